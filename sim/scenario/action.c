@@ -220,7 +220,17 @@ static void act_on_clock(struct sim_world *w, const struct sim_action *x)
     w->coverage.clock_changes++;
     w->drift_ppm =
         (uint32_t)max_u64(w->drift_ppm, (uint64_t)(x->v < 0 ? -x->v : x->v));
+    /* A timer runs by its host's clock, so a faster clock fires it sooner. */
+    const uint64_t run_us = c != NULL ? c->run_us : w->nodes[x->a].run_us;
+    const uint64_t due_ms =
+        run_us == UINT64_MAX ? 0 : sim_clock_ms(clock, run_us);
+    const bool timed = due_ms > sim_clock_ms(clock, w->now_us) + 1;
     sim_clock_rate(clock, w->now_us, (int32_t)x->v);
+    if (timed && c != NULL) {
+        sim_client_wake(c, sim_clock_when_us(clock, due_ms));
+    } else if (timed) {
+        sim_node_wake(&w->nodes[x->a], sim_clock_when_us(clock, due_ms));
+    }
 }
 
 static void transfer(struct sim_world *w, const struct sim_action *x)
