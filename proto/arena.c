@@ -24,24 +24,6 @@ void arena_reset(struct arena *a)
     a->full = false;
 }
 
-void *arena_alloc(struct arena *a, size_t n)
-{
-    ASSERT(a->used <= a->n);
-    ASSERT(a->used % ARENA_ALIGN == 0);
-    /* Compared before rounding up, which could overflow. */
-    if (n > a->n - a->used) {
-        a->full = true;
-        return NULL;
-    }
-    void *at = a->base + a->used;
-    a->used += (n + (ARENA_ALIGN - 1)) / ARENA_ALIGN * ARENA_ALIGN;
-    ASSERT(a->used <= a->n);
-    if (a->used > a->high) {
-        a->high = a->used;
-    }
-    return at;
-}
-
 struct bytes arena_copy(struct arena *a, struct bytes b)
 {
     ASSERT(b.n < SIZE_MAX);

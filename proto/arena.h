@@ -34,7 +34,19 @@ void arena_reset(struct arena *a);
 
 /* Returns memory aligned to ARENA_ALIGN and not zeroed. If it doesn't fit,
  * returns NULL and sets `full`. With n == 0, the address must not be read. */
-void *arena_alloc(struct arena *a, size_t n);
+static inline void *arena_alloc(struct arena *a, size_t n)
+{
+    ASSERT(a->used <= a->n);
+    /* Compared before rounding up, which could overflow. */
+    if (n > a->n - a->used) {
+        a->full = true;
+        return NULL;
+    }
+    void *at = a->base + a->used;
+    a->used += (n + (ARENA_ALIGN - 1)) / ARENA_ALIGN * ARENA_ALIGN;
+    a->high = max_u64(a->high, a->used);
+    return at;
+}
 
 /* Returns a copy followed by a NUL, which `n` doesn't count. {NULL, 0} if it
  * doesn't fit. */
