@@ -14,7 +14,10 @@
     ((cond) ? (void)0 : assert_failed(#cond, __FILE__, __LINE__, __func__))
 #define ASSERT_IMPLIES(a, b) ASSERT(!(a) || (b))
 #define countof(array)       (sizeof(array) / sizeof((array)[0]))
-#define MUST_USE             __attribute__((warn_unused_result))
+/* For the smallest steps of hot paths, in files so large that the compiler
+ * gives up on them. */
+#define ALWAYS_INLINE inline __attribute__((always_inline))
+#define MUST_USE      __attribute__((warn_unused_result))
 
 /* Never returns. Each program that links pure code defines it. */
 void assert_failed(const char *condition, const char *file, int line,
@@ -46,6 +49,9 @@ struct bytes {
 #define COMMAND_VERSION_GROUPS_LAST 3
 /* Nodes that know this version accept requests that other nodes pass on. */
 #define COMMAND_VERSION_PASSED_ON 2
+/* Once the log has this version, no node returns to one that lacks data format
+ * 3. */
+#define COMMAND_VERSION_COMPACT 3
 /* An upgraded node in the simulator: a new version number with the same
  * commands. */
 #define COMMAND_VERSION_NEXT (COMMAND_VERSION + 1)

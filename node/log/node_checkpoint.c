@@ -61,6 +61,8 @@ void node_checkpoint(struct node *n, const struct store_entry *entry)
         return;
     }
     c.hash = registry_hash(n->registry);
+    c.compact =
+        registry_command_version(n->registry) >= COMMAND_VERSION_COMPACT;
     store_put_checkpoint(n->store, &c);
     n->checkpoints.last = c;
     n->checkpoints.batch = store_batch(n->store);

@@ -21,6 +21,7 @@ static void destroy(struct store *s)
     free(s->boot_walk.buffer.data);
     free(s->rows_walk.buffer.data);
     free(s->gather.data);
+    free(s->lasting.data);
     free(s->compressed.data);
     if (s->handed != NULL) {
         store_read_free(s->handed);
@@ -403,6 +404,15 @@ static void add(struct store *s, struct store_op op, struct bytes key,
 
 static const struct bytes nothing = {NULL, 0};
 
+/* Begins an operation that the log can bring back. */
+static struct store_op derived(const struct store *s, enum store_op_type type,
+                               raft_index index)
+{
+    return (struct store_op){.type = (uint32_t)type,
+                             .kind = s->compact ? STORE_KIND_DERIVED : 0,
+                             .index = index};
+}
+
 void store_put_hard_state(struct store *s, raft_term term, raft_id vote)
 {
     add(s,
@@ -445,52 +455,51 @@ void store_append(struct store *s, const struct store_entry *entry)
 void store_put_row(struct store *s, struct bytes key, struct bytes value)
 {
     ASSERT(key.n > 0);
-    add(s, (struct store_op){.type = STORE_OP_PUT_ROW}, key, value);
+    add(s, derived(s, STORE_OP_PUT_ROW, 0), key, value);
 }
 
 void store_delete_row(struct store *s, struct bytes key)
 {
     ASSERT(key.n > 0);
-    add(s, (struct store_op){.type = STORE_OP_DELETE_ROW}, key, nothing);
+    add(s, derived(s, STORE_OP_DELETE_ROW, 0), key, nothing);
 }
 
 /* Adds a checkpoint in its stored form: key and data form one record. */
-static void add_checkpoint(struct store *s, enum store_op_type type,
+static void add_checkpoint(struct store *s, struct store_op op,
                            const struct store_checkpoint *c)
 {
     uint8_t fixed[STORE_CHECKPOINT_BYTES];
     store_checkpoint_encode(c, fixed);
-    add(s, (struct store_op){.type = (uint32_t)type},
-        (struct bytes){fixed, sizeof(fixed)}, c->config);
+    add(s, op, (struct bytes){fixed, sizeof(fixed)}, c->config);
 }
 
 void store_put_checkpoint(struct store *s, const struct store_checkpoint *c)
 {
-    add_checkpoint(s, STORE_OP_CHECKPOINT, c);
+    struct store_op op = derived(s, STORE_OP_CHECKPOINT, 0);
+    op.kind |= c->compact ? STORE_KIND_COMPACT : 0;
+    add_checkpoint(s, op, c);
+    s->compact = s->compact || c->compact;
 }
 
 void store_put_event(struct store *s, raft_index revision, struct bytes batch)
 {
     ASSERT(revision > 0);
-    add(s, (struct store_op){.type = STORE_OP_EVENT, .index = revision},
-        nothing, batch);
+    add(s, derived(s, STORE_OP_EVENT, revision), nothing, batch);
 }
 
 void store_trim_log(struct store *s, raft_index first)
 {
-    add(s, (struct store_op){.type = STORE_OP_TRIM_LOG, .index = first},
-        nothing, nothing);
+    add(s, derived(s, STORE_OP_TRIM_LOG, first), nothing, nothing);
 }
 
 void store_trim_events(struct store *s, raft_index first)
 {
-    add(s, (struct store_op){.type = STORE_OP_TRIM_EVENTS, .index = first},
-        nothing, nothing);
+    add(s, derived(s, STORE_OP_TRIM_EVENTS, first), nothing, nothing);
 }
 
 void store_incoming_begin(struct store *s, const struct store_checkpoint *c)
 {
-    add_checkpoint(s, STORE_OP_INCOMING_BEGIN, c);
+    add_checkpoint(s, (struct store_op){.type = STORE_OP_INCOMING_BEGIN}, c);
 }
 
 void store_incoming_row(struct store *s, struct bytes key, struct bytes value)
@@ -501,7 +510,7 @@ void store_incoming_row(struct store *s, struct bytes key, struct bytes value)
 
 void store_incoming_install(struct store *s, const struct store_checkpoint *c)
 {
-    add_checkpoint(s, STORE_OP_INCOMING_INSTALL, c);
+    add_checkpoint(s, (struct store_op){.type = STORE_OP_INCOMING_INSTALL}, c);
     /* The loop reads the rows from LMDB as soon as this is stored. */
     s->direct = true;
 }

@@ -2,8 +2,8 @@
  * LMDB environment.
  *
  *    store_put_*()    adds operations to the open batch, in memory
- *    store_commit()   closes the batch and queues it for the writer thread,
- *                     which merges queued batches into one transaction
+ *    store_commit()   closes the batch and queues it for the journal; the
+ *                     writer later merges many into one transaction
  *    store_next()     reports STORED(batch), READ(tag, records) or FAILED
  *
  * One writer thread owns every write transaction and every asynchronous read.
@@ -105,6 +105,13 @@ struct store_checkpoint {
     uint64_t time_ms;
     struct bytes config;
     raft_index config_index;
+    /* For store_put_checkpoint(): no version that knows only formats 1 and 2
+     * will open this directory again, and the log can bring back what is
+     * derived from it: rows, checkpoints, events and trims. From this
+     * checkpoint on, the store bundles records, and keeps derived operations
+     * out of the journal. A crash loses those of the last batches, from some
+     * batch on. */
+    bool compact;
 };
 
 /* Locks and opens the directory, and verifies the checksums and the hash chain

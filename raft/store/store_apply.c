@@ -4,17 +4,22 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static void close_log(struct store_txn *t)
+/* Writes the open bundles, so that LMDB has everything so far. */
+static int flush(struct store_txn *t)
 {
-    if (t->log != NULL) {
-        mdb_cursor_close(t->log);
-        t->log = NULL;
+    int rc = store_bundle_flush(&t->log);
+    if (rc == 0) {
+        rc = store_bundle_flush(&t->events);
     }
+    return rc != 0 ? rc : store_bundle_flush(&t->rows);
 }
 
-static int open_log(struct store_txn *t)
+static int open_cursor(struct store_txn *t, MDB_dbi db,
+                       struct store_cursor *out)
 {
-    return t->log != NULL ? 0 : mdb_cursor_open(t->txn, t->s->db.log, &t->log);
+    int rc = flush(t);
+    return rc != 0 ? rc
+                   : store_cursor_open(out, store_table_of(t->s, t->txn, db));
 }
 
 static int damaged_entry(struct store_txn *t, raft_index index)
@@ -36,12 +41,14 @@ static int entry_at(struct store_txn *t, raft_index index,
         *out_chain = st->base_chain;
         return 0;
     }
-    int rc = open_log(t);
+    struct store_cursor cursor;
+    int rc = open_cursor(t, t->s->db.log, &cursor);
     if (rc != 0) {
         return rc;
     }
     struct store_entry entry = {.index = index};
-    rc = store_log_get(t->log, MDB_SET_RANGE, &t->s->gather, &entry);
+    rc = store_log_get(&cursor, MDB_SET_RANGE, &t->s->gather, &entry);
+    store_cursor_close(&cursor);
     if (rc == MDB_NOTFOUND || rc == STORE_DAMAGED ||
         (rc == 0 && entry.index != index)) {
         return damaged_entry(t, index);
@@ -69,15 +76,7 @@ static int apply_append(struct store_txn *t, const struct store_op *op,
     ASSERT(entry.index == st->tail.index + 1);
     ASSERT(entry.term >= st->tail.term);
     ASSERT(entry.chain == store_chain(st->tail_chain, &entry));
-    int rc = open_log(t);
-    if (rc != 0) {
-        return rc;
-    }
-    uint8_t head[STORE_LOG_HEAD_BYTES];
-    store_log_encode(&entry, head);
-    const struct store_chunks record = {
-        entry.index, {head, sizeof(head)}, data};
-    rc = store_chunks_put(t->log, &record, MDB_APPEND, &t->put_n);
+    int rc = store_log_put(t, &entry);
     if (rc == 0) {
         st->tail = (struct raft_pos){entry.index, entry.term};
         st->tail_chain = entry.chain;
@@ -99,8 +98,14 @@ static int apply_truncate(struct store_txn *t, raft_index from)
     if (rc != 0) {
         return rc;
     }
-    close_log(t);
-    rc = store_delete_from(t->txn, t->s->db.log, from);
+    const MDB_dbi db = t->s->db.log;
+    uint8_t key[STORE_KEY_BYTES];
+    store_pack_u64(key, from);
+    rc = store_bundle_cut(&t->log, store_table_of(t->s, t->txn, db),
+                          (struct bytes){key, sizeof key});
+    if (rc == 0) {
+        rc = store_delete_from(t->txn, db, from);
+    }
     if (rc == 0) {
         st->tail = pos;
         st->tail_chain = chain;
@@ -137,30 +142,22 @@ static int apply_event(struct store_txn *t, raft_index revision,
     if (revision < st->events_base) {
         return 0; /* replayed after a restart, but trimmed before */
     }
-    unsigned flags = MDB_APPEND;
+    int rc = 0;
     if (revision <= st->events_last) {
         /* After a restart the log is replayed from the checkpoint on, and
          * produces the same events again. */
-        uint8_t key_bytes[STORE_KEY_BYTES];
-        store_pack_u64(key_bytes, revision);
-        MDB_val key = {sizeof(key_bytes), key_bytes};
-        MDB_val value;
-        int rc = mdb_get(t->txn, t->s->db.events, &key, &value);
-        if (rc != MDB_NOTFOUND) {
+        struct store_record found = {.index = revision};
+        struct store_cursor cursor;
+        rc = open_cursor(t, t->s->db.events, &cursor);
+        if (rc == 0) {
+            rc = store_event_get(&cursor, MDB_SET_RANGE, &t->s->gather, &found);
+            store_cursor_close(&cursor);
+        }
+        if (rc == 0 ? found.index == revision : rc != MDB_NOTFOUND) {
             return rc;
         }
-        flags = 0;
     }
-    MDB_cursor *cursor;
-    int rc = mdb_cursor_open(t->txn, t->s->db.events, &cursor);
-    if (rc != 0) {
-        return rc;
-    }
-    uint8_t head[STORE_EVENT_HEAD_BYTES];
-    store_event_encode(revision, data, head);
-    const struct store_chunks record = {revision, {head, sizeof(head)}, data};
-    rc = store_chunks_put(cursor, &record, flags, &t->put_n);
-    mdb_cursor_close(cursor);
+    rc = store_event_put(t, revision, data);
     st->events_last = max_u64(st->events_last, revision);
     return rc;
 }
@@ -189,6 +186,7 @@ static int apply_checkpoint(struct store_txn *t,
         /* A cluster that starts from an agreed state has a checkpoint but no
          * log. The log must be empty then. */
         ASSERT(st->base.index == st->tail.index);
+        ASSERT(!st->compact); /* the log couldn't bring it back */
         st->base = c->pos;
         st->base_chain = c->chain;
         st->tail = c->pos;
@@ -205,38 +203,47 @@ static int apply_checkpoint(struct store_txn *t,
     ASSERT(chain == c->chain);
     st->checkpoint = c->pos;
     st->checkpoint_chain = c->chain;
-    return store_checkpoint_put(t, "checkpoint", c);
+    if (c->compact && !st->compact) {
+        st->compact = true;
+        rc = store_owner_put(t->s, t->txn, STORE_FORMAT_COMPACT,
+                             t->s->identity.boot);
+    }
+    return rc != 0 ? rc : store_checkpoint_put(t, "checkpoint", c);
 }
 
-static int apply_checkpoint_op(struct store_txn *t, uint32_t type,
+static int apply_checkpoint_op(struct store_txn *t, const struct store_op *op,
                                struct bytes fixed, struct bytes config)
 {
     struct store_checkpoint c;
     bool whole = store_checkpoint_decode(fixed, &c);
     ASSERT(whole);
     c.config = config;
-    if (type == STORE_OP_CHECKPOINT) {
+    c.compact = (op->kind & STORE_KIND_COMPACT) != 0;
+    int rc = flush(t);
+    if (rc != 0) {
+        return rc;
+    }
+    if (op->type == STORE_OP_CHECKPOINT) {
         return apply_checkpoint(t, &c);
     }
-    if (type == STORE_OP_INCOMING_BEGIN) {
+    if (op->type == STORE_OP_INCOMING_BEGIN) {
         return store_apply_incoming_begin(t, &c);
     }
-    ASSERT(type == STORE_OP_INCOMING_INSTALL);
+    ASSERT(op->type == STORE_OP_INCOMING_INSTALL);
     struct store_state *st = &t->state;
     struct raft_pos pos = {0};
     uint64_t chain = 0;
     if (c.pos.index >= st->base.index && c.pos.index <= st->tail.index) {
-        int rc = entry_at(t, c.pos.index, &pos, &chain);
+        rc = entry_at(t, c.pos.index, &pos, &chain);
         if (rc != 0) {
             return rc;
         }
     }
-    close_log(t);
     /* The chain hash must match too: the next start couldn't verify later
      * entries on another chain. */
     bool held =
         pos.index == c.pos.index && pos.term == c.pos.term && chain == c.chain;
-    int rc = store_apply_install(t, &c);
+    rc = store_apply_install(t, &c);
     if (rc != 0) {
         return rc;
     }
@@ -252,8 +259,8 @@ static int apply_checkpoint_op(struct store_txn *t, uint32_t type,
     return mdb_drop(t->txn, t->s->db.log, 0);
 }
 
-int store_apply(struct store_txn *t, const struct store_op *op,
-                struct bytes key, struct bytes data)
+static int apply(struct store_txn *t, const struct store_op *op,
+                 struct bytes key, struct bytes data)
 {
     struct store_state *st = &t->state;
     switch ((enum store_op_type)op->type) {
@@ -283,7 +290,7 @@ int store_apply(struct store_txn *t, const struct store_op *op,
     case STORE_OP_CHECKPOINT:
     case STORE_OP_INCOMING_BEGIN:
     case STORE_OP_INCOMING_INSTALL:
-        return apply_checkpoint_op(t, op->type, key, data);
+        return apply_checkpoint_op(t, op, key, data);
     case STORE_OP_INCOMING_ROW:
         ASSERT(st->incoming);
         return store_apply_row(t, key, data, st->active ^ 1U);
@@ -293,7 +300,7 @@ int store_apply(struct store_txn *t, const struct store_op *op,
     ASSERT(false);
 }
 
-int store_apply_batches(struct store_txn *t, struct bytes batches)
+static int apply_all(struct store_txn *t, struct bytes batches)
 {
     for (size_t at = 0; at < batches.n;) {
         const struct store_batch *batch =
@@ -303,21 +310,29 @@ int store_apply_batches(struct store_txn *t, struct bytes batches)
         struct bytes key;
         struct bytes data;
         while ((op = store_tape_op(&walk, &key, &data)) != NULL) {
-            int rc = store_apply(t, op, key, data);
+            int rc = apply(t, op, key, data);
             if (rc != 0) {
                 return rc;
             }
         }
         at += batch->bytes;
     }
-    return 0;
+    return flush(t);
+}
+
+int store_apply_batches(struct store_txn *t, struct bytes batches)
+{
+    int rc = apply_all(t, batches);
+    store_bundle_fini(&t->log);
+    store_bundle_fini(&t->events);
+    store_bundle_fini(&t->rows);
+    return rc;
 }
 
 int store_tidy(struct store_txn *t, uint32_t keys_max)
 {
     struct store_state *st = &t->state;
     int rc = 0;
-    close_log(t);
     if (st->rows_waste) {
         ASSERT(!st->incoming);
         rc = mdb_drop(t->txn, t->s->db.rows[st->active ^ 1U], 0);

@@ -161,12 +161,12 @@ static bool check_identity(struct opening *o)
                       rc == 0 || rc == MDB_NOTFOUND ? STORE_DAMAGED : rc);
     }
     uint64_t format = store_unpack_u64(payload.data);
-    if (format != STORE_FORMAT_WHOLE && format != STORE_FORMAT_JOURNAL) {
+    if (format < STORE_FORMAT_WHOLE || format > STORE_FORMAT_COMPACT) {
         return say(o,
                    "%s: the database is of format %" PRIu64
                    ", and this program reads formats up to %d; use the program "
                    "that wrote it",
-                   s->dir, format, STORE_FORMAT_JOURNAL);
+                   s->dir, format, STORE_FORMAT_COMPACT);
     }
     uint64_t cluster = store_unpack_u64(payload.data + 8);
     uint64_t node = store_unpack_u64(payload.data + 16);
@@ -187,7 +187,7 @@ static bool check_identity(struct opening *o)
                    "between are lost; " REJOIN,
                    s->dir, boot, id->boot);
     }
-    o->journal = format == STORE_FORMAT_JOURNAL && boot == id->boot;
+    o->journal = format != STORE_FORMAT_WHOLE && boot == id->boot;
     return true;
 }
 
@@ -225,7 +225,7 @@ static bool check_meets(struct opening *o, struct raft_pos pos, uint64_t chain)
     return true;
 }
 
-static bool verify_entries(struct opening *o, MDB_cursor *cursor)
+static bool verify_entries(struct opening *o, struct store_cursor *cursor)
 {
     struct store *s = o->s;
     const struct store_state *st = &s->state;
@@ -281,13 +281,13 @@ static bool verify_log(struct opening *o)
                    s->dir, st->checkpoint.index, st->base.index + 1,
                    st->tail.index);
     }
-    MDB_cursor *cursor;
-    int rc = mdb_cursor_open(o->txn, s->db.log, &cursor);
+    struct store_cursor cursor;
+    int rc = store_cursor_open(&cursor, store_table_of(s, o->txn, s->db.log));
     if (rc != 0) {
         return say_rc(o, "reading the log", rc);
     }
-    bool ok = verify_entries(o, cursor);
-    mdb_cursor_close(cursor);
+    bool ok = verify_entries(o, &cursor);
+    store_cursor_close(&cursor);
     return ok;
 }
 
@@ -429,7 +429,10 @@ static bool open_in_txn(struct opening *o, struct store_boot *out)
     const struct store_mark first = store_journal_first(o->salt, head);
     rc = store_mark_put(o->s, o->txn, &first);
     if (rc == 0) {
-        rc = store_owner_put(o->s, o->txn, STORE_FORMAT_JOURNAL, o->boot);
+        rc = store_owner_put(o->s, o->txn,
+                             o->s->state.compact ? STORE_FORMAT_COMPACT
+                                                 : STORE_FORMAT_JOURNAL,
+                             o->boot);
     }
     return rc == 0 || say_rc(o, "writing the boot generation", rc);
 }
@@ -503,6 +506,7 @@ bool store_boot_open(struct store *s, struct store_boot *out, char *error,
     out->lineage = s->identity.lineage;
     s->boot_first = out->first;
     s->active = s->state.active;
+    s->compact = s->state.compact;
     s->stats.map_bytes = s->map_bytes;
     s->stats.used_bytes = store_used_bytes(s);
     int rc = store_reserve_make(s);
@@ -528,7 +532,7 @@ int store_walk_begin(struct store *s, struct store_walk *walk, MDB_dbi db)
     walk->at = 0;
     int rc = mdb_txn_begin(s->env, NULL, MDB_RDONLY, &walk->txn);
     if (rc == 0) {
-        rc = mdb_cursor_open(walk->txn, db, &walk->cursor);
+        rc = store_cursor_open(&walk->cursor, store_table_of(s, walk->txn, db));
     }
     return rc;
 }
@@ -538,10 +542,9 @@ void store_walk_end(struct store *s, struct store_walk *walk)
     if (walk->txn == NULL) {
         return;
     }
-    mdb_cursor_close(walk->cursor);
+    store_cursor_close(&walk->cursor);
     mdb_txn_abort(walk->txn);
     walk->txn = NULL;
-    walk->cursor = NULL;
     (void)pthread_mutex_lock(s->lock);
     ASSERT(s->walks > 0);
     s->walks--;
@@ -562,7 +565,7 @@ bool store_boot_entry(struct store *s, raft_index from, struct store_entry *out)
         op = MDB_SET_RANGE;
     }
     raft_index want = out->index;
-    int rc = store_log_get(walk->cursor, op, &walk->buffer, out);
+    int rc = store_log_get(&walk->cursor, op, &walk->buffer, out);
     if (rc == MDB_NOTFOUND) {
         store_walk_end(s, walk);
         return false;

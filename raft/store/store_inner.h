@@ -20,25 +20,26 @@
 #include <pthread.h>
 
 #include "raft/store/store.h"
+#include "raft/store/store_bundle.h"
 #include "raft/store/store_identity.h"
 #include "raft/store/store_journal.h"
 #include "raft/store/store_record.h"
 #include "raft/store/store_tape.h"
 
-/* A record is damaged. Other codes are errno (above 0) and LMDB's (below
- * -30,000). */
-#define STORE_DAMAGED (-1)
-
 /* The formats that the database's `identity` record names. 1: it has
- * everything. 2: the journal may have more. */
+ * everything. 2: the journal may have more. 3: like 2, and it has bundles. */
 #define STORE_FORMAT_WHOLE   1
 #define STORE_FORMAT_JOURNAL 2
+#define STORE_FORMAT_COMPACT 3
 
 /* The shares of the journal that one record may take, and that may wait for the
- * writer before it begins a transaction. A transaction takes about as much,
- * because LMDB keeps the memory of the largest one for ever. */
+ * writer before it begins a transaction. */
 #define STORE_RECORD_SHARE 4u
 #define STORE_MOVE_SHARE   4u
+/* A transaction takes about this much at most. So the tapes stay in the
+ * processor's cache, and LMDB, which keeps the memory of its largest
+ * transaction for ever, keeps little. */
+#define STORE_MOVE_BYTES_MAX ((uint64_t)2 << 20)
 /* Batches in the journal stay in memory until LMDB has them. Compressed, they
  * could take many times the journal's size; this limits it. */
 #define STORE_KEPT_TIMES 2u
@@ -75,15 +76,11 @@ struct store_state {
     struct raft_pos incoming_pos;
     uint64_t incoming_chain;
     uint64_t incoming_hash;
+    bool compact; /* by the format in the `identity` record */
     /* Not stored: tables with dropped keys that wait for deletion. */
     bool log_waste;
     bool events_waste;
     bool rows_waste;
-};
-
-struct store_buffer {
-    uint8_t *data;
-    size_t bytes;
 };
 
 struct store_tables {
@@ -97,8 +94,11 @@ struct store_tables {
 struct store_txn {
     struct store *s;
     MDB_txn *txn;
-    MDB_cursor *log; /* kept open from one append to the next */
-    uint32_t put_n;  /* keys added to log and events */
+    uint32_t put_n; /* records added to log and events */
+    /* In format 3, and only within store_apply_batches(): */
+    struct store_bundle log;
+    struct store_bundle events;
+    struct store_bundle rows;
     struct store_state state;
 };
 
@@ -156,7 +156,7 @@ struct store_cut {
 /* A synchronous read on the loop's thread: entries at boot, or rows. */
 struct store_walk {
     MDB_txn *txn;
-    MDB_cursor *cursor;
+    struct store_cursor cursor;
     uint64_t at;
     struct store_buffer buffer;
 };
@@ -180,6 +180,7 @@ struct store {
     uint64_t batch;      /* number of the open one */
     uint64_t read_after; /* the batch that the latest read waits for */
     bool direct;         /* the open batch is */
+    bool compact;        /* see struct store_checkpoint */
     uint8_t *boot_config;
     struct store_walk boot_walk;
     struct store_walk rows_walk;
@@ -193,6 +194,7 @@ struct store {
     size_t map_bytes;
 
     /* Only for the journal's thread. */
+    struct store_buffer lasting; /* batches without derived operations */
     struct store_buffer compressed;
 
     /* Guarded by `lock`; store_tape.h has the rules for the tapes. */
@@ -245,22 +247,26 @@ struct store {
     bool wake_off;
 };
 
+static inline uint64_t store_move_bytes(const struct store *s)
+{
+    return min_u64(s->journal_bytes / STORE_MOVE_SHARE, STORE_MOVE_BYTES_MAX);
+}
+
 /* --- store_table.c: records in tables. Functions return 0, errno, an LMDB code
  * or STORE_DAMAGED. */
-int store_buffer_reserve(struct store_buffer *b, size_t bytes);
-/* A record, split over several keys if it is long. */
-struct store_chunks {
-    uint64_t id;
-    struct bytes head;
-    struct bytes data;
-};
-int store_chunks_put(MDB_cursor *cursor, const struct store_chunks *record,
-                     unsigned flags, uint32_t *keys_n);
+static inline struct store_table store_table_of(const struct store *s,
+                                                MDB_txn *txn, MDB_dbi db)
+{
+    return (struct store_table){txn, db, db == s->db.log || db == s->db.events};
+}
+int store_log_put(struct store_txn *t, const struct store_entry *entry);
+int store_event_put(struct store_txn *t, raft_index revision,
+                    struct bytes data);
 /* Moves the cursor to a log record, reads and checks it. SET_RANGE starts at
  * out->index. After STORE_DAMAGED, out->index names the record. */
-int store_log_get(MDB_cursor *cursor, MDB_cursor_op op,
+int store_log_get(struct store_cursor *cursor, MDB_cursor_op op,
                   struct store_buffer *buffer, struct store_entry *out);
-int store_event_get(MDB_cursor *cursor, MDB_cursor_op op,
+int store_event_get(struct store_cursor *cursor, MDB_cursor_op op,
                     struct store_buffer *buffer, struct store_record *out);
 int store_meta_put(MDB_txn *txn, MDB_dbi db, const char *name,
                    struct bytes payload);
@@ -285,12 +291,10 @@ int store_delete_below(MDB_txn *txn, MDB_dbi db, uint64_t first,
 int store_delete_from(MDB_txn *txn, MDB_dbi db, uint64_t from);
 int store_last_id(MDB_txn *txn, MDB_dbi db, uint64_t *out);
 
-/* --- store_apply.c: carries out one operation; store_tidy() deletes up to
- * keys_max dropped keys. */
-int store_apply(struct store_txn *t, const struct store_op *op,
-                struct bytes key, struct bytes data);
-/* All operations of consecutive batches. */
+/* --- store_apply.c */
+/* Carries out all operations of consecutive batches. */
 int store_apply_batches(struct store_txn *t, struct bytes batches);
+/* Deletes up to keys_max dropped keys. */
 int store_tidy(struct store_txn *t, uint32_t keys_max);
 int store_checkpoint_put(struct store_txn *t, const char *name,
                          const struct store_checkpoint *c);
@@ -302,6 +306,9 @@ int store_apply_row_delete(struct store_txn *t, struct bytes key);
 int store_apply_incoming_begin(struct store_txn *t,
                                const struct store_checkpoint *c);
 int store_apply_install(struct store_txn *t, const struct store_checkpoint *c);
+/* Moves the cursor to a row, reads and checks it. */
+int store_row_get(struct store_cursor *cursor, MDB_cursor_op op,
+                  struct bytes *key, struct bytes *out_value);
 int store_rows_verify(struct store *s, MDB_txn *txn);
 
 /* --- store_read.c: fills in the answer; the writer calls it between

@@ -63,8 +63,8 @@ static struct store_record *add(struct store_read *read)
     return record;
 }
 
-static int entry_at(struct store *s, MDB_cursor *cursor, raft_index index,
-                    struct store_entry *out)
+static int entry_at(struct store *s, struct store_cursor *cursor,
+                    raft_index index, struct store_entry *out)
 {
     /* One step suffices if the cursor is on the entry before. */
     bool follows = out->index != 0 && out->index + 1 == index;
@@ -80,7 +80,7 @@ static int entry_at(struct store *s, MDB_cursor *cursor, raft_index index,
     return rc;
 }
 
-static int read_log(struct store *s, MDB_cursor *cursor,
+static int read_log(struct store *s, struct store_cursor *cursor,
                     struct store_read *read)
 {
     const struct store_state *st = &s->state;
@@ -117,7 +117,7 @@ static int read_log(struct store *s, MDB_cursor *cursor,
     return 0;
 }
 
-static int read_events(struct store *s, MDB_cursor *cursor,
+static int read_events(struct store *s, struct store_cursor *cursor,
                        struct store_read *read)
 {
     if (read->from < s->state.events_base) {
@@ -178,17 +178,9 @@ static int read_checkpoint(struct store *s, MDB_txn *txn, const char *name,
     return 0;
 }
 
-static int read_row(struct store *s, struct store_read *read, MDB_val key,
-                    MDB_val value, bool *out_full)
+static int add_row(struct store_read *read, struct bytes k, struct bytes v,
+                   bool *out_full)
 {
-    struct bytes k = {key.mv_data, key.mv_size};
-    struct bytes v;
-    if (!store_row_decode(k, (struct bytes){value.mv_data, value.mv_size},
-                          &v)) {
-        (void)snprintf(s->what, sizeof(s->what), "a row of checkpoint %llu",
-                       (unsigned long long)s->state.checkpoint.index);
-        return STORE_DAMAGED;
-    }
     enum room room = make_room(read, k.n + v.n);
     if (room == ROOM_MEMORY) {
         return ENOMEM;
@@ -202,7 +194,7 @@ static int read_row(struct store *s, struct store_read *read, MDB_val key,
     return 0;
 }
 
-static int read_rows(struct store *s, MDB_txn *txn, MDB_cursor *cursor,
+static int read_rows(struct store *s, MDB_txn *txn, struct store_cursor *cursor,
                      struct store_read *read)
 {
     if (s->state.checkpoint.index != read->from) {
@@ -217,28 +209,32 @@ static int read_rows(struct store *s, MDB_txn *txn, MDB_cursor *cursor,
     if (rc != 0) {
         return rc;
     }
-    MDB_val key = {read->key_n, read->key};
-    MDB_val value;
-    rc = mdb_cursor_get(cursor, &key, &value,
-                        read->key_n > 0 ? MDB_SET_RANGE : MDB_FIRST);
-    if (rc == 0 && key.mv_size == read->key_n &&
-        memcmp(key.mv_data, read->key, read->key_n) == 0) {
-        rc = mdb_cursor_get(cursor, &key, &value, MDB_NEXT);
+    struct bytes key = {read->key, read->key_n};
+    struct bytes value;
+    rc = store_row_get(cursor, read->key_n > 0 ? MDB_SET_RANGE : MDB_NEXT, &key,
+                       &value);
+    if (rc == 0 && key.n == read->key_n &&
+        memcmp(key.data, read->key, read->key_n) == 0) {
+        rc = store_row_get(cursor, MDB_NEXT, &key, &value);
     }
     while (rc == 0) {
         bool full = false;
-        rc = read_row(s, read, key, value, &full);
+        rc = add_row(read, key, value, &full);
         if (rc != 0 || full) {
             return rc;
         }
-        rc = mdb_cursor_get(cursor, &key, &value, MDB_NEXT);
+        rc = store_row_get(cursor, MDB_NEXT, &key, &value);
+    }
+    if (rc == STORE_DAMAGED) {
+        (void)snprintf(s->what, sizeof(s->what), "a row of checkpoint %llu",
+                       (unsigned long long)s->state.checkpoint.index);
     }
     read->end = rc == MDB_NOTFOUND;
     return rc == MDB_NOTFOUND ? 0 : rc;
 }
 
-static int read_incoming(struct store *s, MDB_txn *txn, MDB_cursor *cursor,
-                         struct store_read *read)
+static int read_incoming(struct store *s, MDB_txn *txn,
+                         struct store_cursor *cursor, struct store_read *read)
 {
     read->end = true;
     if (!s->state.incoming) {
@@ -250,7 +246,7 @@ static int read_incoming(struct store *s, MDB_txn *txn, MDB_cursor *cursor,
     }
     MDB_val key = {0};
     MDB_val value;
-    rc = mdb_cursor_get(cursor, &key, &value, MDB_LAST);
+    rc = mdb_cursor_get(cursor->items, &key, &value, MDB_LAST);
     if (rc != 0 && rc != MDB_NOTFOUND) {
         return rc;
     }
@@ -281,26 +277,26 @@ int store_read_serve(struct store *s, MDB_txn *txn, struct store_read *read)
         db = s->db.rows[active ^ 1U];
         break;
     }
-    MDB_cursor *cursor;
-    int rc = mdb_cursor_open(txn, db, &cursor);
+    struct store_cursor cursor;
+    int rc = store_cursor_open(&cursor, store_table_of(s, txn, db));
     if (rc != 0) {
         return rc;
     }
     switch (read->type) {
     case STORE_READ_LOG:
-        rc = read_log(s, cursor, read);
+        rc = read_log(s, &cursor, read);
         break;
     case STORE_READ_EVENTS:
-        rc = read_events(s, cursor, read);
+        rc = read_events(s, &cursor, read);
         break;
     case STORE_READ_ROWS:
-        rc = read_rows(s, txn, cursor, read);
+        rc = read_rows(s, txn, &cursor, read);
         break;
     case STORE_READ_INCOMING:
-        rc = read_incoming(s, txn, cursor, read);
+        rc = read_incoming(s, txn, &cursor, read);
         break;
     }
-    mdb_cursor_close(cursor);
+    store_cursor_close(&cursor);
     return rc;
 }
 

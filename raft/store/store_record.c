@@ -1,5 +1,7 @@
 #include "raft/store/store_record.h"
 
+#include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
 
@@ -13,6 +15,20 @@ enum log_offset {
     LOG_VERSION = 37,
 };
 
+int store_buffer_reserve(struct store_buffer *b, size_t bytes)
+{
+    if (b->bytes >= bytes) {
+        return 0;
+    }
+    uint8_t *data = realloc(b->data, bytes);
+    if (data == NULL) {
+        return ENOMEM;
+    }
+    b->data = data;
+    b->bytes = bytes;
+    return 0;
+}
+
 /* Hashes the data first and uses the result as seed for the head. This needs
  * neither a copy nor a streaming state. */
 static uint64_t head_checksum(const uint8_t *head, size_t head_n, uint64_t key,
@@ -24,11 +40,12 @@ static uint64_t head_checksum(const uint8_t *head, size_t head_n, uint64_t key,
     return XXH3_64bits_withSeed(head + 8, head_n - 8, seed);
 }
 
-void store_log_encode(const struct store_entry *entry,
-                      uint8_t out_head[STORE_LOG_HEAD_BYTES])
+void store_log_head(const struct store_entry *entry,
+                    uint8_t out_head[STORE_LOG_HEAD_BYTES])
 {
     ASSERT(entry->index > 0);
     ASSERT(entry->data.n <= STORE_DATA_BYTES_MAX);
+    store_pack_u64(out_head + LOG_CHECKSUM, 0);
     store_pack_u64(out_head + LOG_TERM, entry->term);
     store_pack_u64(out_head + LOG_TIME, entry->time_ms);
     store_pack_u64(out_head + LOG_CHAIN, entry->chain);
@@ -37,6 +54,12 @@ void store_log_encode(const struct store_entry *entry,
     out_head[LOG_VERSION] = STORE_RECORD_VERSION;
     out_head[LOG_VERSION + 1] = 0;
     out_head[LOG_VERSION + 2] = 0;
+}
+
+void store_log_encode(const struct store_entry *entry,
+                      uint8_t out_head[STORE_LOG_HEAD_BYTES])
+{
+    store_log_head(entry, out_head);
     store_pack_u64(out_head + LOG_CHECKSUM,
                    head_checksum(out_head, STORE_LOG_HEAD_BYTES, entry->index,
                                  entry->data));
@@ -72,12 +95,19 @@ bool store_log_sound(const uint8_t head[STORE_LOG_HEAD_BYTES],
            head_checksum(head, STORE_LOG_HEAD_BYTES, entry->index, entry->data);
 }
 
+void store_event_head(struct bytes data,
+                      uint8_t out_head[STORE_EVENT_HEAD_BYTES])
+{
+    ASSERT(data.n <= STORE_DATA_BYTES_MAX);
+    store_pack_u64(out_head, 0);
+    store_pack_u32(out_head + 8, (uint32_t)data.n);
+    store_pack_u32(out_head + 12, 0);
+}
+
 void store_event_encode(raft_index revision, struct bytes data,
                         uint8_t out_head[STORE_EVENT_HEAD_BYTES])
 {
-    ASSERT(data.n <= STORE_DATA_BYTES_MAX);
-    store_pack_u32(out_head + 8, (uint32_t)data.n);
-    store_pack_u32(out_head + 12, 0);
+    store_event_head(data, out_head);
     store_pack_u64(out_head, head_checksum(out_head, STORE_EVENT_HEAD_BYTES,
                                            revision, data));
 }
@@ -150,6 +180,7 @@ bool store_checkpoint_decode(struct bytes payload, struct store_checkpoint *out)
     out->hash = store_unpack_u64(payload.data + 24);
     out->time_ms = store_unpack_u64(payload.data + 32);
     out->config_index = store_unpack_u64(payload.data + 40);
+    out->compact = false;
     out->config.data = payload.data + STORE_CHECKPOINT_BYTES;
     out->config.n = payload.n - STORE_CHECKPOINT_BYTES;
     return true;

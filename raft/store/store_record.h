@@ -1,5 +1,5 @@
 /* store_record.h - the format of each kind of record in the database, and its
- * checksum. Pure.
+ * checksum. In format 3, records lie in bundles (store_bundle.h).
  *
  *   log     key    index:8
  *           value  checksum:8 term:8 time_ms:8 chain:8 data_n:4 kind:1
@@ -36,6 +36,19 @@
 #define STORE_CHECKPOINT_BYTES (STORE_CHECKPOINT_WORDS * 8)
 #define STORE_DATA_BYTES_MAX   (1U << 30)
 
+/* A record is damaged. Other codes are errno (above 0) and LMDB's (below
+ * -30,000). */
+#define STORE_DAMAGED (-1)
+
+struct store_buffer {
+    uint8_t *data;
+    size_t bytes;
+};
+
+/* Makes the buffer at least this long, with its content. Returns 0 or ENOMEM.
+ */
+int store_buffer_reserve(struct store_buffer *b, size_t bytes);
+
 static inline void store_pack_u64(uint8_t *out, uint64_t value)
 {
     uint64_t wire = __builtin_bswap64(value);
@@ -70,8 +83,10 @@ static inline void store_copy(uint8_t *out, const uint8_t *in, size_t n)
     }
 }
 
-/* Writes the head of the entry's log record. Its checksum covers head and
- * data. */
+/* Writes the head of the entry's log record, with checksum 0. */
+void store_log_head(const struct store_entry *entry,
+                    uint8_t out_head[STORE_LOG_HEAD_BYTES]);
+/* The same with a checksum, which covers head and data. */
 void store_log_encode(const struct store_entry *entry,
                       uint8_t out_head[STORE_LOG_HEAD_BYTES]);
 
@@ -85,6 +100,8 @@ MUST_USE bool store_log_decode(raft_index index, struct bytes value,
 MUST_USE bool store_log_sound(const uint8_t head[STORE_LOG_HEAD_BYTES],
                               const struct store_entry *entry);
 
+void store_event_head(struct bytes data,
+                      uint8_t out_head[STORE_EVENT_HEAD_BYTES]);
 void store_event_encode(raft_index revision, struct bytes data,
                         uint8_t out_head[STORE_EVENT_HEAD_BYTES]);
 MUST_USE bool store_event_decode(struct bytes value, size_t *out_data_n);

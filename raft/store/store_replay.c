@@ -105,9 +105,6 @@ int store_replay(struct store *s, MDB_txn *txn, const char **out_wrong)
         rc =
             replay(&t, (struct bytes){file.data, file.bytes}, &mark, out_wrong);
     }
-    if (t.log != NULL) {
-        mdb_cursor_close(t.log);
-    }
     free(file.data);
     return rc == 0 ? store_state_put(&t) : rc;
 }

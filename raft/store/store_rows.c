@@ -12,6 +12,12 @@ int store_apply_row(struct store_txn *t, struct bytes key, struct bytes value,
 {
     ASSERT(key.n > 0);
     ASSERT(key.n <= STORE_ROW_KEY_BYTES_MAX);
+    if (t->state.compact) {
+        static const uint8_t head[STORE_ROW_HEAD_BYTES];
+        return store_bundle_put(
+            &t->rows, store_table_of(t->s, t->txn, t->s->db.rows[table]),
+            &(struct store_put){key, {head, sizeof head}, value});
+    }
     MDB_val k = {key.n, (void *)(uintptr_t)key.data};
     MDB_val v = {STORE_ROW_HEAD_BYTES + value.n, NULL};
     int rc = mdb_put(t->txn, t->s->db.rows[table], &k, &v, MDB_RESERVE);
@@ -27,8 +33,13 @@ int store_apply_row(struct store_txn *t, struct bytes key, struct bytes value,
 int store_apply_row_delete(struct store_txn *t, struct bytes key)
 {
     ASSERT(key.n > 0);
+    const MDB_dbi db = t->s->db.rows[t->state.active];
+    if (t->state.compact) {
+        return store_bundle_delete(&t->rows, store_table_of(t->s, t->txn, db),
+                                   key);
+    }
     MDB_val k = {key.n, (void *)(uintptr_t)key.data};
-    int rc = mdb_del(t->txn, t->s->db.rows[t->state.active], &k, NULL);
+    int rc = mdb_del(t->txn, db, &k, NULL);
     /* added and deleted between two checkpoints */
     return rc == MDB_NOTFOUND ? 0 : rc;
 }
@@ -86,27 +97,34 @@ int store_apply_install(struct store_txn *t, const struct store_checkpoint *c)
     return store_checkpoint_put(t, "checkpoint", c);
 }
 
-int store_rows_verify(struct store *s, MDB_txn *txn)
+int store_row_get(struct store_cursor *cursor, MDB_cursor_op op,
+                  struct bytes *key, struct bytes *out_value)
 {
-    MDB_cursor *cursor;
-    int rc = mdb_cursor_open(txn, s->db.rows[s->state.active], &cursor);
+    struct bytes stored;
+    int rc = store_cursor_get(cursor, op, key, &stored);
     if (rc != 0) {
         return rc;
     }
-    uint64_t n = 0;
-    MDB_val key;
-    MDB_val value;
-    while ((rc = mdb_cursor_get(cursor, &key, &value, MDB_NEXT)) == 0) {
-        struct bytes ignored;
-        n++;
-        if (!store_row_decode((struct bytes){key.mv_data, key.mv_size},
-                              (struct bytes){value.mv_data, value.mv_size},
-                              &ignored)) {
-            rc = STORE_DAMAGED;
-            break;
-        }
+    if (!cursor->bundled || stored.n < STORE_ROW_HEAD_BYTES) {
+        return store_row_decode(*key, stored, out_value) ? 0 : STORE_DAMAGED;
     }
-    mdb_cursor_close(cursor);
+    *out_value = (struct bytes){stored.data + STORE_ROW_HEAD_BYTES,
+                                stored.n - STORE_ROW_HEAD_BYTES};
+    return 0;
+}
+
+int store_rows_verify(struct store *s, MDB_txn *txn)
+{
+    struct store_cursor cursor;
+    struct bytes key = {NULL, 0};
+    struct bytes value;
+    uint64_t n = 0;
+    int rc = store_cursor_open(
+        &cursor, store_table_of(s, txn, s->db.rows[s->state.active]));
+    for (; rc == 0; n++) {
+        rc = store_row_get(&cursor, MDB_NEXT, &key, &value);
+    }
+    store_cursor_close(&cursor);
     if (rc != MDB_NOTFOUND) {
         (void)snprintf(s->what, sizeof(s->what), "row %llu of the checkpoint",
                        (unsigned long long)n);
@@ -131,20 +149,15 @@ bool store_rows_next(struct store *s, uint64_t *cursor, struct bytes *out_key,
     }
     ASSERT(walk->txn != NULL);
     ASSERT(walk->at == *cursor);
-    MDB_val key;
-    MDB_val value;
-    int rc = mdb_cursor_get(walk->cursor, &key, &value, MDB_NEXT);
+    *out_key = (struct bytes){NULL, 0};
+    int rc = store_row_get(&walk->cursor, MDB_NEXT, out_key, out_value);
     if (rc == MDB_NOTFOUND) {
         store_walk_end(s, walk);
         return false;
     }
-    ASSERT(rc == 0);
-    *out_key = (struct bytes){key.mv_data, key.mv_size};
-    struct bytes stored = {value.mv_data, value.mv_size};
     /* Every row was verified at open or written since. We can't continue with a
      * damaged one. */
-    bool sound = store_row_decode(*out_key, stored, out_value);
-    ASSERT(sound);
+    ASSERT(rc == 0);
     walk->at++;
     *cursor = walk->at;
     return true;

@@ -6,7 +6,7 @@
  * Batches that arrive during a sync share the next record (group commit), so a
  * slow disk costs latency, not throughput. The writer takes them to LMDB later.
  * This thread waits for it in two cases: the journal is full, or a batch goes
- * to LMDB directly. */
+ * to LMDB directly. Operations that are derived from the log only go there. */
 #include "raft/store/store_inner.h"
 
 #include <errno.h>
@@ -100,13 +100,21 @@ static bool wait_room(struct store *s, const struct record *r, uint64_t bytes,
 
 static bool write_record(struct store *s, struct record *r, uint64_t start_us)
 {
-    const struct bytes data = store_compress(
-        (struct bytes){r->tape->memory + r->from, r->to - r->from},
-        &s->compressed);
+    struct bytes data = {r->tape->memory + r->from, r->to - r->from};
     uint8_t head[STORE_JOURNAL_HEAD_BYTES];
     uint64_t offset = 0;
+    if (store_buffer_reserve(&s->lasting, data.n) != 0) {
+        store_fail(s, ENOMEM, 0, 0);
+        return false;
+    }
+    data.n = store_tape_lasting(data, s->lasting.data);
+    data.data = s->lasting.data;
+    data = store_compress(data, &s->compressed);
     if (!wait_room(s, r, store_journal_bytes(data.n), &offset)) {
         return false;
+    }
+    if (data.n == 0) {
+        return true; /* all of it is derived */
     }
     r->mark = store_journal_encode(&s->newest, offset, data, head);
     int rc = store_journal_write(s, &r->mark, head, data);
@@ -128,7 +136,7 @@ static void hand_on(struct store *s, const struct record *r)
         s->cuts_n++;
     }
     uint64_t bytes = r->to - r->from;
-    uint64_t unmoved = r->mark.bytes > 0 ? max_u64(r->mark.bytes, bytes) : 0;
+    uint64_t unmoved = r->ops && !r->direct ? max_u64(r->mark.bytes, bytes) : 0;
     s->cuts[last].batch = r->last;
     s->cuts[last].bytes += bytes;
     s->cuts[last].unmoved_bytes += unmoved;
@@ -193,11 +201,10 @@ static void stored(struct store *s, const struct record *r, uint64_t took_us)
     s->stored_batch = r->last;
     s->stats.batches_waiting -= r->batches;
     push_stored(s, r->last, took_us);
-    if (r->ops) {
+    if (r->mark.bytes > 0 || r->direct) {
         count_commit(s, took_us);
     }
-    if (s->unmoved_bytes >= s->journal_bytes / STORE_MOVE_SHARE ||
-        s->asked.first != NULL) {
+    if (s->unmoved_bytes >= store_move_bytes(s) || s->asked.first != NULL) {
         (void)pthread_cond_signal(&s->moves);
     }
     (void)pthread_cond_broadcast(&s->done);

@@ -2,23 +2,7 @@
  * events, meta. */
 #include "raft/store/store_inner.h"
 
-#include <errno.h>
-#include <stdlib.h>
 #include <string.h>
-
-int store_buffer_reserve(struct store_buffer *b, size_t bytes)
-{
-    if (b->bytes >= bytes) {
-        return 0;
-    }
-    uint8_t *data = realloc(b->data, bytes);
-    if (data == NULL) {
-        return ENOMEM;
-    }
-    b->data = data;
-    b->bytes = bytes;
-    return 0;
-}
 
 static uint64_t key_id(const MDB_val *key)
 {
@@ -26,52 +10,90 @@ static uint64_t key_id(const MDB_val *key)
     return store_unpack_u64(key->mv_data);
 }
 
-int store_chunks_put(MDB_cursor *cursor, const struct store_chunks *record,
-                     unsigned flags, uint32_t *keys_n)
+/* Writes one key of a single record. */
+static int put_chunk(struct store_txn *t, MDB_dbi db, unsigned flags,
+                     const struct store_put *put)
 {
-    const struct bytes head = record->head;
-    const struct bytes data = record->data;
-    ASSERT(head.n > 0);
-    ASSERT(head.n < STORE_VALUE_BYTES);
-    uint8_t key_bytes[STORE_CHUNK_KEY_BYTES];
-    store_pack_u64(key_bytes, record->id);
-    MDB_val key = {STORE_KEY_BYTES, key_bytes};
-    size_t n = min_u64(data.n, STORE_VALUE_BYTES - head.n);
-    MDB_val value = {head.n + n, NULL};
-    int rc = mdb_cursor_put(cursor, &key, &value, flags | MDB_RESERVE);
-    if (rc != 0) {
-        return rc;
+    MDB_val key = {put->key.n, (void *)(uintptr_t)put->key.data};
+    MDB_val value = {put->head.n + put->data.n, NULL};
+    int rc = mdb_put(t->txn, db, &key, &value, flags | MDB_RESERVE);
+    if (rc == 0) {
+        store_copy(value.mv_data, put->head.data, put->head.n);
+        store_copy((uint8_t *)value.mv_data + put->head.n, put->data.data,
+                   put->data.n);
+        t->put_n++;
     }
-    store_copy(value.mv_data, head.data, head.n);
-    store_copy((uint8_t *)value.mv_data + head.n, data.data, n);
-    size_t done = n;
-    ++*keys_n;
-    for (uint32_t chunk = 1; done < data.n; chunk++) {
-        n = min_u64(data.n - done, STORE_VALUE_BYTES);
-        store_pack_u32(key_bytes + STORE_KEY_BYTES, chunk);
-        key = (MDB_val){STORE_CHUNK_KEY_BYTES, key_bytes};
-        value = (MDB_val){n, NULL};
-        rc = mdb_cursor_put(cursor, &key, &value, flags | MDB_RESERVE);
-        if (rc != 0) {
-            return rc;
-        }
-        store_copy(value.mv_data, data.data + done, n);
-        done += n;
-        ++*keys_n;
+    return rc;
+}
+
+/* Writes a single record, split over several keys if it is long. */
+static int put_chunks(struct store_txn *t, MDB_dbi db, unsigned flags,
+                      const struct store_put *whole)
+{
+    ASSERT(whole->head.n < STORE_VALUE_BYTES);
+    ASSERT(whole->key.n == STORE_KEY_BYTES);
+    uint8_t key[STORE_CHUNK_KEY_BYTES];
+    store_copy(key, whole->key.data, STORE_KEY_BYTES);
+    struct store_put put = *whole;
+    put.data.n = min_u64(whole->data.n, STORE_VALUE_BYTES - whole->head.n);
+    size_t done = put.data.n;
+    int rc = put_chunk(t, db, flags, &put);
+    for (uint32_t chunk = 1; rc == 0 && done < whole->data.n; chunk++) {
+        store_pack_u32(key + STORE_KEY_BYTES, chunk);
+        put = (struct store_put){
+            .key = {key, sizeof key},
+            .data = {whole->data.data + done,
+                     min_u64(whole->data.n - done, STORE_VALUE_BYTES)}};
+        done += put.data.n;
+        rc = put_chunk(t, db, flags, &put);
     }
-    return 0;
+    return rc;
+}
+
+int store_log_put(struct store_txn *t, const struct store_entry *entry)
+{
+    const MDB_dbi db = t->s->db.log;
+    uint8_t key[STORE_KEY_BYTES];
+    uint8_t head[STORE_LOG_HEAD_BYTES];
+    const struct store_put put = {
+        {key, sizeof key}, {head, sizeof head}, entry->data};
+    store_pack_u64(key, entry->index);
+    if (!t->state.compact) {
+        store_log_encode(entry, head);
+        return put_chunks(t, db, MDB_APPEND, &put);
+    }
+    store_log_head(entry, head);
+    t->put_n++;
+    return store_bundle_put(&t->log, store_table_of(t->s, t->txn, db), &put);
+}
+
+int store_event_put(struct store_txn *t, raft_index revision, struct bytes data)
+{
+    const MDB_dbi db = t->s->db.events;
+    uint8_t key[STORE_KEY_BYTES];
+    uint8_t head[STORE_EVENT_HEAD_BYTES];
+    const struct store_put put = {{key, sizeof key}, {head, sizeof head}, data};
+    store_pack_u64(key, revision);
+    if (!t->state.compact) {
+        store_event_encode(revision, data, head);
+        return put_chunks(
+            t, db, revision > t->state.events_last ? MDB_APPEND : 0, &put);
+    }
+    store_event_head(data, head);
+    t->put_n++;
+    return store_bundle_put(&t->events, store_table_of(t->s, t->txn, db), &put);
 }
 
 /* Collects a record's data from its chunks. `value` is the part in the head
  * record; data->n is the expected length. */
-static int chunks_get(MDB_cursor *cursor, struct bytes value,
+static int chunks_get(struct store_cursor *cursor, struct bytes value,
                       struct store_buffer *buffer, struct bytes *data)
 {
     if (value.n == data->n) {
         *data = value;
         return 0;
     }
-    if (value.n > data->n) {
+    if (value.n > data->n || cursor->bundled) {
         return STORE_DAMAGED;
     }
     int rc = store_buffer_reserve(buffer, data->n);
@@ -83,7 +105,7 @@ static int chunks_get(MDB_cursor *cursor, struct bytes value,
     for (uint32_t chunk = 1; done < data->n; chunk++) {
         MDB_val key;
         MDB_val part;
-        rc = mdb_cursor_get(cursor, &key, &part, MDB_NEXT);
+        rc = mdb_cursor_get(cursor->items, &key, &part, MDB_NEXT);
         if (rc == MDB_NOTFOUND) {
             return STORE_DAMAGED;
         }
@@ -103,29 +125,25 @@ static int chunks_get(MDB_cursor *cursor, struct bytes value,
     return 0;
 }
 
-static int seek(MDB_cursor *cursor, MDB_cursor_op op, uint64_t *id,
+static int seek(struct store_cursor *cursor, MDB_cursor_op op, uint64_t *id,
                 struct bytes *out)
 {
     uint8_t key_bytes[STORE_KEY_BYTES];
     store_pack_u64(key_bytes, *id);
-    MDB_val key = {STORE_KEY_BYTES, key_bytes};
-    MDB_val value;
-    int rc = mdb_cursor_get(cursor, &key, &value, op);
+    struct bytes key = {key_bytes, sizeof key_bytes};
+    int rc = store_cursor_get(cursor, op, &key, out);
     if (rc != 0) {
         return rc;
     }
-    if (key.mv_size < STORE_KEY_BYTES) {
+    if (key.n < STORE_KEY_BYTES) {
         return STORE_DAMAGED;
     }
-    *id = key_id(&key);
-    if (key.mv_size != STORE_KEY_BYTES) {
-        return STORE_DAMAGED; /* a chunk without its head record */
-    }
-    *out = (struct bytes){value.mv_data, value.mv_size};
-    return 0;
+    *id = store_unpack_u64(key.data);
+    /* A longer key is of a chunk without its head record. */
+    return key.n == STORE_KEY_BYTES ? 0 : STORE_DAMAGED;
 }
 
-int store_log_get(MDB_cursor *cursor, MDB_cursor_op op,
+int store_log_get(struct store_cursor *cursor, MDB_cursor_op op,
                   struct store_buffer *buffer, struct store_entry *out)
 {
     struct bytes value;
@@ -145,10 +163,11 @@ int store_log_get(MDB_cursor *cursor, MDB_cursor_op op,
         return rc;
     }
     out->data = data;
-    return store_log_sound(value.data, out) ? 0 : STORE_DAMAGED;
+    return cursor->bundled || store_log_sound(value.data, out) ? 0
+                                                               : STORE_DAMAGED;
 }
 
-int store_event_get(MDB_cursor *cursor, MDB_cursor_op op,
+int store_event_get(struct store_cursor *cursor, MDB_cursor_op op,
                     struct store_buffer *buffer, struct store_record *out)
 {
     struct bytes value;
@@ -168,7 +187,9 @@ int store_event_get(MDB_cursor *cursor, MDB_cursor_op op,
         return rc;
     }
     out->value = data;
-    return store_event_sound(value.data, out->index, data) ? 0 : STORE_DAMAGED;
+    return cursor->bundled || store_event_sound(value.data, out->index, data)
+               ? 0
+               : STORE_DAMAGED;
 }
 
 int store_meta_put(MDB_txn *txn, MDB_dbi db, const char *name,
@@ -283,6 +304,12 @@ int store_state_get(struct store *s, MDB_txn *txn, struct store_state *out)
     if (words[1] > UINT32_MAX || words[8] > 1 || words[2] > words[5]) {
         return STORE_DAMAGED;
     }
+    rc = store_meta_get(txn, s->db.meta, "identity", &payload);
+    if (rc != 0 && rc != MDB_NOTFOUND) { /* a new database has none yet */
+        return rc;
+    }
+    out->compact = rc == 0 && payload.n >= 8 &&
+                   store_unpack_u64(payload.data) == STORE_FORMAT_COMPACT;
     return incoming_get(s, txn, out);
 }
 

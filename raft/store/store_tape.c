@@ -158,3 +158,32 @@ const struct store_op *store_tape_op(struct store_tape_walk *walk,
     walk->at += padded(sizeof(*op) + op->key_n + op->data_n);
     return op;
 }
+
+size_t store_tape_lasting(struct bytes batches, uint8_t *out)
+{
+    size_t n = 0;
+    bool any = false;
+    for (size_t at = 0; at < batches.n;) {
+        const struct store_batch *batch =
+            (const struct store_batch *)(const void *)(batches.data + at);
+        struct store_tape_walk walk = store_tape_ops(batch);
+        struct store_batch head = *batch;
+        const struct store_op *op;
+        struct bytes key;
+        struct bytes data;
+        head.bytes = sizeof head;
+        while ((op = store_tape_op(&walk, &key, &data)) != NULL) {
+            const size_t bytes = (size_t)(walk.at - (const uint8_t *)op);
+            if ((op->kind & STORE_KIND_DERIVED) == 0) {
+                __builtin_memcpy(out + n + head.bytes, op, bytes);
+                head.bytes += bytes;
+                any = true;
+            }
+        }
+        __builtin_memcpy(out + n, &head, sizeof head);
+        n += head.bytes;
+        at += batch->bytes;
+    }
+    ASSERT(n <= batches.n);
+    return any ? n : 0;
+}

@@ -34,6 +34,10 @@ enum store_op_type {
     STORE_OP_PROMISE,
 };
 
+/* Flags in `kind`, above an entry's. The journal has no derived operation. */
+#define STORE_KIND_DERIVED 0x100u
+#define STORE_KIND_COMPACT 0x200u /* see struct store_checkpoint */
+
 /* One operation, followed by its key and its data. */
 struct store_op {
     uint32_t type;
@@ -100,6 +104,10 @@ struct store_tape_walk store_tape_ops(const struct store_batch *batch);
 const struct store_op *store_tape_op(struct store_tape_walk *walk,
                                      struct bytes *out_key,
                                      struct bytes *out_data);
+
+/* Copies whole batches without their derived operations. `out` has room for
+ * all. Returns the bytes copied; 0 if no operation is left. */
+size_t store_tape_lasting(struct bytes batches, uint8_t *out);
 
 /* Size of the open batch. */
 static inline size_t store_tape_open_bytes(const struct store_tape *tape)

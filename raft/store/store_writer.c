@@ -71,9 +71,8 @@ static bool read_waits(const struct store *s)
 
 static bool move_due(const struct store *s)
 {
-    return s->cuts_n > 0 &&
-           (s->unmoved_bytes >= s->journal_bytes / STORE_MOVE_SHARE ||
-            s->syncer_waits || s->closing || read_waits(s));
+    return s->cuts_n > 0 && (s->unmoved_bytes >= store_move_bytes(s) ||
+                             s->syncer_waits || s->closing || read_waits(s));
 }
 
 static bool close_due(const struct store *s)
@@ -106,7 +105,7 @@ static void take_tape(struct store_tape *tape, struct group *g)
  * large. */
 static void take_group(struct store *s, struct group *g)
 {
-    const uint64_t bytes_max = s->journal_bytes / STORE_MOVE_SHARE;
+    const uint64_t bytes_max = store_move_bytes(s);
     while (s->cuts_n > 0) {
         const struct store_cut *cut = &s->cuts[s->cuts_first];
         if (g->all.bytes > 0 && g->all.bytes + cut->bytes > bytes_max) {
@@ -271,9 +270,6 @@ static int transact(struct store *s, const struct group *g, uint32_t tidy_keys)
     if (rc == 0) {
         rc = store_tidy(&t, (uint32_t)max_u64(tidy_keys, 2ull * t.put_n));
     }
-    if (t.log != NULL) {
-        mdb_cursor_close(t.log);
-    }
     if (rc != 0) {
         mdb_txn_abort(t.txn);
         return rc;
@@ -318,18 +314,24 @@ static void run_group(struct store *s, const struct group *g)
 }
 
 /* From now on, the journal isn't needed, and an older version may start. */
-static void run_close(struct store *s)
+static int mark_whole(struct store *s)
 {
     MDB_txn *txn;
     int rc = mdb_txn_begin(s->env, NULL, 0, &txn);
-    if (rc == 0) {
-        rc = store_owner_put(s, txn, STORE_FORMAT_WHOLE, s->identity.boot);
-        if (rc == 0) {
-            rc = mdb_txn_commit(txn);
-        } else {
-            mdb_txn_abort(txn);
-        }
+    if (rc != 0) {
+        return rc;
     }
+    rc = store_owner_put(s, txn, STORE_FORMAT_WHOLE, s->identity.boot);
+    if (rc != 0) {
+        mdb_txn_abort(txn);
+        return rc;
+    }
+    return mdb_txn_commit(txn);
+}
+
+static void run_close(struct store *s)
+{
+    int rc = s->state.compact ? 0 : mark_whole(s);
     if (rc != 0) {
         store_fail(s, rc, 0, 0);
         return;

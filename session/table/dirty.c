@@ -7,8 +7,16 @@ void dirty_mark(struct registry *r, enum object_kind kind, slot s)
     ASSERT((o->flags & FLAG_DELETED) == 0 || (o->flags & FLAG_DIRTY) != 0);
     if ((o->flags & FLAG_DIRTY) == 0) {
         o->flags |= FLAG_DIRTY;
-        o->dirty_next = r->dirty[kind];
-        r->dirty[kind] = s;
+        /* At the end: new objects then reach the store in the order of their
+         * keys, which fills its pages. */
+        if (r->dirty[kind] == 0) {
+            r->dirty[kind] = s;
+        } else {
+            struct object *last = pool_at(&r->pools[kind], r->dirty_last[kind]);
+            last->dirty_next = s;
+        }
+        ASSERT(o->dirty_next == 0);
+        r->dirty_last[kind] = s;
         r->dirty_n++;
     }
 }

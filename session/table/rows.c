@@ -374,7 +374,8 @@ static bool walk_object(struct registry *r, enum object_kind kind,
         if (had_row) {
             put_key(arena, key_of(r, kind, s), out);
         }
-        give_back(r, kind, s);
+        o->dirty_next = r->walked_deleted;
+        r->walked_deleted = s;
         return had_row;
     }
     put_key(arena, key_of(r, kind, s), out);
@@ -384,12 +385,29 @@ static bool walk_object(struct registry *r, enum object_kind kind,
     return true;
 }
 
+/* Frees the last one first, so that new objects get the slots in their old
+ * order, which keeps neighbours together. */
+static void free_walked(struct registry *r, enum object_kind kind)
+{
+    while (r->walked_deleted != 0) {
+        const slot s = r->walked_deleted;
+        const struct object *o = pool_at(&r->pools[kind], s);
+        r->walked_deleted = o->dirty_next;
+        give_back(r, kind, s);
+    }
+}
+
 bool registry_rows_next(struct registry *r, struct arena *arena,
                         struct row_change *out)
 {
     for (int kind = 0; kind < OBJECT_KINDS; kind++) {
         while (r->dirty[kind] != 0) {
-            if (walk_object(r, (enum object_kind)kind, arena, out)) {
+            const bool has_row =
+                walk_object(r, (enum object_kind)kind, arena, out);
+            if (r->dirty[kind] == 0) {
+                free_walked(r, (enum object_kind)kind);
+            }
+            if (has_row) {
                 return true;
             }
         }

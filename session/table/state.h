@@ -61,6 +61,8 @@ struct registry {
     /* without deleted objects that wait for a checkpoint; limits count these */
     uint32_t objects_n[OBJECT_KINDS];
     slot dirty[OBJECT_KINDS]; /* heads of lists */
+    slot dirty_last[OBJECT_KINDS];
+    slot walked_deleted; /* head of a list, within one walk of the rows */
     uint32_t dirty_n;
     uint32_t deleted_n; /* deleted objects that wait for a checkpoint */
     struct pool scope_extras;

@@ -366,6 +366,7 @@ static void apply_checkpoint(struct sim_disk *d,
     ASSERT(known);
     ASSERT(pos.term == c->pos.term);
     ASSERT(chain == c->chain);
+    d->compact = d->compact || c->compact;
     set_checkpoint(&d->checkpoint, c);
 }
 

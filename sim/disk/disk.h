@@ -29,6 +29,7 @@ struct sim_disk {
     /* makes a copied disk draw other numbers than the original */
     uint64_t salt;
     bool initialised;
+    bool compact; /* see struct store_checkpoint */
     raft_term term;
     raft_id vote;
     uint64_t promise_ms;

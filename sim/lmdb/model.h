@@ -4,12 +4,14 @@
 #ifndef SIM_LMDB_MODEL_H
 #define SIM_LMDB_MODEL_H
 
-#include "sim/disk/store.h"
+#include "sim/disk/disk.h"
 
 struct store *model_open(struct sim_disk *d, uint64_t promise_ms,
                          struct store_boot *out);
 void model_observe(struct store *s, const struct sim_store_hooks *hooks);
 void model_crash(struct store *s);
+bool model_oldest(const struct store *s, const struct disk_op **out_ops,
+                  uint32_t *out_n);
 bool model_write(struct store *s);
 bool model_boot_entry(struct store *s, raft_index from,
                       struct store_entry *out);

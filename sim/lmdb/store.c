@@ -11,6 +11,7 @@
 #include "sim/disk/disk.h"
 #include "sim/lmdb/calls.h"
 #include "sim/lmdb/compare.h"
+#include "sim/lmdb/derived.h"
 #include "sim/lmdb/model.h"
 #include "sim/lmdb/pilot.h"
 #include "sim/lmdb/wrap.h"
@@ -59,6 +60,7 @@ struct lmdb {
 struct backing {
     const struct sim_disk *key; /* NULL: not in use */
     struct calls_disk *calls;
+    struct derived *derived; /* NULL: it was never opened */
     /* The model of a process that ended during a write. The waiting batches may
      * be in the journal. NULL: no doubt. */
     struct store *doubt;
@@ -139,8 +141,7 @@ static void settle(struct backing *b)
         memcpy(&batch, data.data + at, sizeof batch);
         at += batch.bytes;
         for (; b->stored < batch.number; b->stored++) {
-            bool any = model_write(b->doubt);
-            ASSERT(any);
+            derived_write(b->derived, b->doubt);
         }
     }
     free(expanded.data);
@@ -157,6 +158,7 @@ void wrap_sim_disk_free(struct sim_disk *d)
     if (b != NULL) {
         settle(b);
         calls_disk_free(b->calls);
+        derived_free(b->derived);
         *b = (struct backing){.key = NULL};
     }
     real_sim_disk_free(d);
@@ -171,7 +173,7 @@ struct sim_disk *wrap_sim_disk_copy(const struct sim_disk *d)
     }
     struct sim_disk *copy = real_sim_disk_copy(d);
     if (b != NULL) {
-        (void)back(copy, b->calls);
+        back(copy, b->calls)->derived = derived_copy(b->derived);
     }
     return copy;
 }
@@ -315,7 +317,12 @@ struct store *sim_store_open(struct sim_disk *d, uint64_t promise_ms,
     }
     d->incarnation = out->incarnation;
     d->lineage = out->lineage;
+    if (b->derived != NULL) {
+        derived_lose(b->derived, out, d);
+        derived_free(b->derived);
+    }
     l->model = model_open(d, promise_ms, &shadow);
+    b->derived = derived_new(d);
     compare_boot(out, &shadow);
     compare_content(l->real, l->model, &shadow);
     return l->real;
@@ -330,13 +337,14 @@ static void follow(struct lmdb *l)
     struct store_stats stats;
     store_stats(l->real, &stats);
     uint64_t stored = l->committed - stats.batches_waiting;
+    struct derived *derived = backing_of(l->shadow)->derived;
     for (; l->stored < stored; l->stored++) {
-        bool any = model_write(l->model);
-        ASSERT(any);
+        derived_write(derived, l->model);
         while (model_next(l->model, &event)) {
             ASSERT(event.type == STORE_STORED);
         }
     }
+    derived_moved(derived, l->real->moved_batch);
 }
 
 static void run(struct lmdb *l, struct pilot *p)

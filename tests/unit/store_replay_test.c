@@ -219,11 +219,11 @@ static void formats(void **state)
     assert_int_equal(format(0), 1);
     assert_int_equal(unlink(lab_path(&lab, "journal")), 0);
     expect_last(3);
-    assert_int_equal(format(3), 1);
+    assert_int_equal(format(4), 1);
     assert_false(lab_open(&lab));
-    assert_non_null(strstr(lab.error, "of format 3, and this program reads "
-                                      "formats up to 2"));
-    assert_int_equal(format(1), 3);
+    assert_non_null(strstr(lab.error, "of format 4, and this program reads "
+                                      "formats up to 3"));
+    assert_int_equal(format(1), 4);
     expect_last(3);
 }
 
