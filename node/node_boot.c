@@ -19,6 +19,12 @@ void *node_reserve(size_t bytes_n)
     return memory == MAP_FAILED ? NULL : memory;
 }
 
+void node_give_back(void *memory, size_t bytes_n)
+{
+    /* If that fails, the memory stays in use. */
+    (void)madvise(memory, bytes_n, MADV_DONTNEED);
+}
+
 bool node_reserve_arena(struct arena *a, size_t bytes_n)
 {
     void *memory = node_reserve(bytes_n);

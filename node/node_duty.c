@@ -421,8 +421,7 @@ static Pb__ClaimEvidence evidence_of(struct node *n, uint64_t session,
     e.lease = lease;
     e.time_ms = cluster_ms;
     if (lease != 0 && registry_lease(n->registry, lease, &view) == BATON_OK) {
-        char *relay = answer_text(&n->duties.arena, view.label);
-        e.relay = relay == NULL ? e.relay : relay;
+        e.relay = answer_text(view.label);
     }
     return e;
 }
@@ -483,7 +482,6 @@ void node_claimed(struct node *n, enum cause cause, const Pb__Path *path,
         return;
     }
     raft_index index = 0;
-    arena_reset(&n->duties.arena);
     Pb__RecordClaim record = PB__RECORD_CLAIM__INIT;
     Pb__Command command = own_command(n, PB__COMMAND__OP_RECORD_CLAIM);
     Pb__ClaimEvidence stale =

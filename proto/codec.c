@@ -1,7 +1,5 @@
 #include "proto/codec.h"
 
-#include <string.h>
-
 #include "proto/frame.h"
 
 /* Generated structs begin with their ProtobufCMessage, so both have the same
@@ -48,24 +46,4 @@ size_t codec_frame(const ProtobufCMessage *m, uint8_t *out, size_t out_bytes)
     }
     frame_head(out, n);
     return FRAME_HEAD_BYTES + n;
-}
-
-struct bytes codec_bytes(ProtobufCBinaryData b)
-{
-    ASSERT_IMPLIES(b.len > 0, b.data != NULL);
-    return (struct bytes){b.data, b.len};
-}
-
-ProtobufCBinaryData codec_binary(struct bytes b)
-{
-    ASSERT_IMPLIES(b.n > 0, b.data != NULL);
-    return (ProtobufCBinaryData){.len = b.n, .data = (uint8_t *)b.data};
-}
-
-struct bytes codec_text(const char *text)
-{
-    if (text == NULL) {
-        return (struct bytes){0};
-    }
-    return (struct bytes){(const uint8_t *)text, strlen(text)};
 }

@@ -13,6 +13,8 @@
 #ifndef PROTO_CODEC_H
 #define PROTO_CODEC_H
 
+#include <string.h>
+
 #include <protobuf-c/protobuf-c.h>
 
 #include "baton/v1/admin.pb-c.h"
@@ -74,10 +76,25 @@ MUST_USE size_t codec_frame(const ProtobufCMessage *m, uint8_t *out,
 
 /* Convert views without copying. Don't write to a message made with
  * codec_binary(). */
-struct bytes codec_bytes(ProtobufCBinaryData b);
-ProtobufCBinaryData codec_binary(struct bytes b);
+static inline struct bytes codec_bytes(ProtobufCBinaryData b)
+{
+    ASSERT_IMPLIES(b.len > 0, b.data != NULL);
+    return (struct bytes){b.data, b.len};
+}
+
+static inline ProtobufCBinaryData codec_binary(struct bytes b)
+{
+    ASSERT_IMPLIES(b.n > 0, b.data != NULL);
+    return (ProtobufCBinaryData){.len = b.n, .data = (uint8_t *)b.data};
+}
 
 /* Returns the bytes of a C string without its NUL; none for NULL. */
-struct bytes codec_text(const char *text);
+static inline struct bytes codec_text(const char *text)
+{
+    if (text == NULL) {
+        return (struct bytes){0};
+    }
+    return (struct bytes){(const uint8_t *)text, strlen(text)};
+}
 
 #endif

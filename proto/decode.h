@@ -58,8 +58,8 @@ static inline struct reader reader_of(struct bytes in)
     return (struct reader){in.data, in.n == 0 ? in.data : in.data + in.n};
 }
 
-static inline bool decode_varint_of(struct reader *r, size_t bytes_max,
-                                    uint64_t *out)
+static ALWAYS_INLINE bool decode_varint_of(struct reader *r, size_t bytes_max,
+                                           uint64_t *out)
 {
     /* The common case: tags, lengths and numbers of one byte. */
     if (r->at < r->end && *r->at < 0x80) {
@@ -72,12 +72,12 @@ static inline bool decode_varint_of(struct reader *r, size_t bytes_max,
     return v.end != NULL;
 }
 
-static inline bool decode_varint(struct reader *r, uint64_t *out)
+static ALWAYS_INLINE bool decode_varint(struct reader *r, uint64_t *out)
 {
     return decode_varint_of(r, 10, out);
 }
 
-static inline bool decode_tag(struct reader *r, uint32_t *out)
+static ALWAYS_INLINE bool decode_tag(struct reader *r, uint32_t *out)
 {
     uint64_t tag = 0;
     const bool whole = decode_varint_of(r, 5, &tag);
@@ -85,7 +85,7 @@ static inline bool decode_tag(struct reader *r, uint32_t *out)
     return whole && tag <= UINT32_MAX;
 }
 
-static inline bool decode_fixed(struct reader *r, uint64_t *out)
+static ALWAYS_INLINE bool decode_fixed(struct reader *r, uint64_t *out)
 {
     if ((size_t)(r->end - r->at) < sizeof *out) {
         return false;
@@ -96,7 +96,7 @@ static inline bool decode_fixed(struct reader *r, uint64_t *out)
 }
 
 /* Takes a field with a length. */
-static inline bool decode_long(struct reader *r, struct bytes *out)
+static ALWAYS_INLINE bool decode_long(struct reader *r, struct bytes *out)
 {
     uint64_t n = 0;
     if (!decode_varint_of(r, 5, &n) || n > (size_t)(r->end - r->at)) {

@@ -41,7 +41,7 @@ static inline uint64_t zigzag(int64_t value)
     return (uint64_t)value << 1 ^ (0 - ((uint64_t)value >> 63));
 }
 
-static inline struct space encode_varint(struct space s, uint64_t value)
+static ALWAYS_INLINE struct space encode_varint(struct space s, uint64_t value)
 {
     if (value < 0x80 && s.at != s.end) {
         *s.at++ = (uint8_t)value;
@@ -56,7 +56,7 @@ static inline struct space encode_varint(struct space s, uint64_t value)
     return encode_long_varint(s, value);
 }
 
-static inline struct space encode_fixed(struct space s, uint64_t value)
+static ALWAYS_INLINE struct space encode_fixed(struct space s, uint64_t value)
 {
     _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__,
                    "memory has the byte order of the wire");
@@ -68,13 +68,13 @@ static inline struct space encode_fixed(struct space s, uint64_t value)
 }
 
 /* Begins a field whose length isn't known yet. */
-static inline struct space encode_begin(struct space s, uint32_t tag)
+static ALWAYS_INLINE struct space encode_begin(struct space s, uint32_t tag)
 {
     return encode_varint(encode_varint(s, tag), 0);
 }
 
 /* Ends it. `body`: where encode_begin() stopped. */
-static inline struct space encode_end(struct space s, uint8_t *body)
+static ALWAYS_INLINE struct space encode_end(struct space s, uint8_t *body)
 {
     if (s.at == NULL || s.at - body >= 0x80) {
         return encode_long_length(s, body);
@@ -83,8 +83,8 @@ static inline struct space encode_end(struct space s, uint8_t *body)
     return s;
 }
 
-static inline struct space encode_unknown(struct space s,
-                                          const ProtobufCMessage *m)
+static ALWAYS_INLINE struct space encode_unknown(struct space s,
+                                                 const ProtobufCMessage *m)
 {
     return m->n_unknown_fields == 0 ? s : encode_unknown_fields(s, m);
 }

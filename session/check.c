@@ -8,14 +8,6 @@
 _Static_assert(CAP_END == PB__CAPABILITY_KEY__PRIORITY + 1,
                "a capability for each key");
 
-struct bytes check_bytes(const char *text)
-{
-    if (text == NULL) {
-        return (struct bytes){(const uint8_t *)"", 0};
-    }
-    return (struct bytes){(const uint8_t *)text, strlen(text)};
-}
-
 bool check_name(const char *name)
 {
     return utf8_is_name(check_bytes(name), NAME_BYTES_MAX);

@@ -6,10 +6,18 @@
 #ifndef SESSION_CHECK_H
 #define SESSION_CHECK_H
 
+#include <string.h>
+
 #include "session/table/state.h"
 
 /* Returns the bytes of a C string; NULL counts as empty. */
-struct bytes check_bytes(const char *text);
+static inline struct bytes check_bytes(const char *text)
+{
+    if (text == NULL) {
+        return (struct bytes){(const uint8_t *)"", 0};
+    }
+    return (struct bytes){(const uint8_t *)text, strlen(text)};
+}
 
 enum check_path {
     CHECK_SCOPE,  /* the device may be empty: the group's scope */

@@ -15,9 +15,9 @@ static Pb__ClaimEvidence *claim_to_message(const struct claim *claim,
     m->session = claim->session;
     m->epoch = claim->epoch;
     m->lease = claim->lease;
-    m->relay = answer_text(a, claim->relay);
+    m->relay = answer_text(claim->relay);
     m->time_ms = claim->time_ms;
-    return m->relay == NULL ? NULL : m;
+    return m;
 }
 
 static bool claims_to_message(const struct event *e, struct arena *a,
@@ -37,22 +37,10 @@ static bool claims_to_message(const struct event *e, struct arena *a,
     return true;
 }
 
-static bool names_to_message(const struct event *e, struct arena *a,
-                             Pb__Event *m)
-{
-    m->namespace_ = answer_text(a, e->namespace_name);
-    m->group = answer_text(a, e->group);
-    m->device = answer_text(a, e->device);
-    m->tab = answer_text(a, e->tab);
-    m->text = answer_text(a, e->text);
-    return m->namespace_ != NULL && m->group != NULL && m->device != NULL &&
-           m->tab != NULL && m->text != NULL;
-}
-
 static bool event_to_message(const struct event *e, struct arena *a,
                              Pb__Event *m)
 {
-    pb__event__init(m);
+    *m = (Pb__Event)PB__EVENT__INIT;
     m->kind = (Pb__EventKind)e->kind;
     m->reason = (Pb__GrantReason)e->reason;
     m->cause = (Pb__Cause)e->cause;
@@ -71,10 +59,12 @@ static bool event_to_message(const struct event *e, struct arena *a,
     m->attachment = e->attachment;
     m->state_bytes = e->state_bytes;
     m->n_capabilities = answer_caps(&e->caps, a, &m->capabilities);
-    if (e->kind == EVENT_CLAIM_REJECTED && !claims_to_message(e, a, m)) {
-        return false;
-    }
-    return names_to_message(e, a, m);
+    m->namespace_ = answer_text(e->namespace_name);
+    m->group = answer_text(e->group);
+    m->device = answer_text(e->device);
+    m->tab = answer_text(e->tab);
+    m->text = answer_text(e->text);
+    return e->kind != EVENT_CLAIM_REJECTED || claims_to_message(e, a, m);
 }
 
 Pb__EventBatch *events_to_batch(const struct event *events, uint32_t n,

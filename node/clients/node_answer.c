@@ -6,24 +6,6 @@
  * concerns. */
 #define NEWS_LOOK_BYTES 256u
 
-static char empty_text[1];
-
-char *answer_text(struct arena *a, struct bytes text)
-{
-    if (text.n == 0) {
-        return empty_text;
-    }
-    struct bytes copy = arena_copy(a, text);
-    /* Protobuf-c's strings aren't const, but encoding only reads them. */
-    return copy.data == NULL ? NULL : (char *)(uintptr_t)copy.data;
-}
-
-static char *text_or_empty(struct arena *a, struct bytes text)
-{
-    char *copy = answer_text(a, text);
-    return copy == NULL ? empty_text : copy;
-}
-
 size_t answer_caps(const struct capabilities *caps, struct arena *a,
                    Pb__Capability ***out)
 {
@@ -53,18 +35,19 @@ size_t answer_caps(const struct capabilities *caps, struct arena *a,
 }
 
 void answer_scope(const struct scope_view *scope, uint64_t time_ms,
-                  struct arena *a, Pb__LeaderResult *out, Pb__Path *out_path)
+                  Pb__LeaderResult *out, Pb__Path *out_path)
 {
     pb__path__init(out_path);
-    out_path->namespace_ = text_or_empty(a, scope->namespace_name);
-    out_path->group = text_or_empty(a, scope->group);
-    out_path->device =
-        scope->group_scope ? empty_text : text_or_empty(a, scope->device);
+    out_path->namespace_ = answer_text(scope->namespace_name);
+    out_path->group = answer_text(scope->group);
+    if (!scope->group_scope) {
+        out_path->device = answer_text(scope->device);
+    }
     pb__leader_result__init(out);
     out->scope = out_path;
     out->session = scope->session;
-    out->device = text_or_empty(a, scope->holder_device);
-    out->tab = text_or_empty(a, scope->holder_tab);
+    out->device = answer_text(scope->holder_device);
+    out->tab = answer_text(scope->holder_tab);
     out->epoch = scope->epoch;
     out->backup = scope->backup;
     out->since_ms = scope->session != 0 && time_ms > scope->granted_ms
@@ -73,7 +56,7 @@ void answer_scope(const struct scope_view *scope, uint64_t time_ms,
     out->reason = (Pb__GrantReason)scope->reason;
     out->lease = scope->lease;
     out->handing_over = scope->handing_over;
-    out->relay = text_or_empty(a, scope->relay);
+    out->relay = answer_text(scope->relay);
 }
 
 /* Returns the time left, at least 1 ms; 0 if there is no deadline. */
@@ -89,10 +72,10 @@ void answer_session(const struct session_view *session, uint64_t time_ms,
 {
     pb__session_info__init(out);
     out->session = session->id;
-    out->namespace_ = text_or_empty(a, session->namespace_name);
-    out->group = text_or_empty(a, session->group);
-    out->device = text_or_empty(a, session->device);
-    out->tab = text_or_empty(a, session->tab);
+    out->namespace_ = answer_text(session->namespace_name);
+    out->group = answer_text(session->group);
+    out->device = answer_text(session->device);
+    out->tab = answer_text(session->tab);
     out->lease = session->lease;
     out->role = (Pb__Role)session->role;
     out->group_leader = session->group_leader;

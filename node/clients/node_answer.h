@@ -37,14 +37,22 @@ void answer_renew(struct node *n, uint64_t conn, uint64_t id,
 /* The same, after pending events. Not while an entry is applied. */
 void node_renewed(struct node *n, uint64_t conn, uint64_t id,
                   const struct renewal *renewal);
-/* Convert views to messages, with names and arrays in `a`. */
+/* Convert views to messages, with arrays in `a`. The names stay in the
+ * registry, so they are valid until the next entry is applied. */
 void answer_scope(const struct scope_view *scope, uint64_t time_ms,
-                  struct arena *a, Pb__LeaderResult *out, Pb__Path *out_path);
+                  Pb__LeaderResult *out, Pb__Path *out_path);
 void answer_session(const struct session_view *session, uint64_t time_ms,
                     struct arena *a, Pb__SessionInfo *out);
-char *answer_text(struct arena *a, struct bytes text);
 size_t answer_caps(const struct capabilities *caps, struct arena *a,
                    Pb__Capability ***out);
+
+/* Returns a name of the registry, or a string of a command, for a message. */
+static inline char *answer_text(struct bytes text)
+{
+    ASSERT_IMPLIES(text.n > 0, text.data[text.n] == 0);
+    /* Protobuf-c's strings aren't const, but encoding only reads them. */
+    return (char *)(uintptr_t)(text.n > 0 ? (const char *)text.data : "");
+}
 
 /* How old our data may be: the time since we heard a leader. */
 uint64_t answer_age_ms(const struct node *n);

@@ -83,39 +83,58 @@ bool node_names_command(struct node *n, Pb__Command *c, struct refusal *out)
 
 /* --- reads ---------------------------------------------------------------- */
 
-bool node_names_keep(const struct node *n, struct read *read,
+bool node_names_keep(const struct node *n, struct read_names *names,
                      const Pb__Path *path, struct refusal *out)
 {
+    struct bytes given[ASKED_TAB] = {{NULL, 0}};
     struct asked asked;
-    asked_of(&asked, path);
-    out->status = registry_ask(n->registry, &asked, &out->reason, &out->detail);
-    if (out->status != BATON_OK) {
-        return false;
+    if (path != NULL) {
+        given[ASKED_NAMESPACE] = codec_text(path->namespace_);
+        given[ASKED_GROUP] = codec_text(path->group);
+        given[ASKED_DEVICE] = codec_text(path->device);
     }
-    const char *const given[] = {path->namespace_, path->group, path->device};
-    char *at = read->names;
-    for (size_t i = 0; i < countof(given); i++) {
-        const struct bytes name = codec_text(given[i]);
+    names->plain = true;
+    for (size_t i = 0; i < ASKED_TAB; i++) {
+        names->plain &= given[i].n == 0 || canon_is_plain(given[i]);
+    }
+    if (!names->plain) {
+        asked_of(&asked, path);
+        out->status =
+            registry_ask(n->registry, &asked, &out->reason, &out->detail);
+        if (out->status != BATON_OK) {
+            return false;
+        }
+    }
+    char *at = names->text;
+    for (size_t i = 0; i < ASKED_TAB; i++) {
         /* The registry can't have a longer name. */
-        alike_copy(name.n > NAME_BYTES_MAX ? asked.keys[i] : name, at);
-        at += strlen(at) + 1;
+        const struct bytes name = !names->plain && given[i].n > NAME_BYTES_MAX
+                                      ? asked.keys[i]
+                                      : given[i];
+        alike_copy(name, at);
+        names->n[i] = (uint8_t)name.n;
+        at += name.n + 1;
     }
     return true;
 }
 
-bool node_names_read(const struct node *n, struct read *read,
+bool node_names_read(const struct node *n, struct named_read *read,
                      struct asked *asked, struct refusal *out)
 {
-    char *at = read->names;
+    char *at = read->names.text;
     asked_of(asked, NULL);
-    asked->session = read->session;
-    /* A check of an epoch is about the named scope, not about any scope that
-     * has this epoch. */
-    asked->epoch = read->kind == READ_VERIFY ? 0 : read->epoch;
     for (size_t i = 0; i < ASKED_TAB; i++) {
         asked->parts[i] = at;
-        at += strlen(at) + 1;
+        asked->keys[i] = (struct bytes){(const uint8_t *)at, read->names.n[i]};
+        at += read->names.n[i] + 1;
     }
+    if (read->names.plain && !registry_has_odd(n->registry)) {
+        return true;
+    }
+    asked->session = read->read.session;
+    /* A check of an epoch is about the named scope, not about any scope that
+     * has this epoch. */
+    asked->epoch = read->read.kind == READ_VERIFY ? 0 : read->read.epoch;
     out->status = registry_ask(n->registry, asked, &out->reason, &out->detail);
     return out->status == BATON_OK;
 }

@@ -14,11 +14,11 @@ MUST_USE bool node_names_command(struct node *n, Pb__Command *command,
 /* The command was proposed at that index. */
 void node_names_proposed(struct node *n, const Pb__Command *command,
                          raft_index index);
-/* Copies a path's names into the read, as given. */
-MUST_USE bool node_names_keep(const struct node *n, struct read *read,
+/* Copies a path's names for a read, as given. NULL: there are none. */
+MUST_USE bool node_names_keep(const struct node *n, struct read_names *names,
                               const Pb__Path *path, struct refusal *out);
 /* Looks up the registry's spelling of a read's names. */
-MUST_USE bool node_names_read(const struct node *n, struct read *read,
+MUST_USE bool node_names_read(const struct node *n, struct named_read *read,
                               struct asked *asked, struct refusal *out);
 
 #endif

@@ -6,6 +6,8 @@
 #define SESSIONS_PAGE_MAX     5000u
 #define CURSOR_GROUP          (1ull << 32) /* see page_sessions() */
 #define GROUPS_A_PAGE         65536u       /* groups searched for one page */
+#define RING_FIRST            64u
+#define RING_KEPT             2048u
 #define EXPLAIN_MAX           200u
 /* Cost of looking at one, in bytes. */
 #define SESSION_LOOK_BYTES 64u
@@ -13,9 +15,40 @@
 
 /* --- waiting for a round -------------------------------------------------- */
 
+static struct named_read *named_at(struct node *n, uint64_t i)
+{
+    return &n->reads.ring[i & (n->reads.size - 1)];
+}
+
 static struct read *read_at(struct node *n, uint64_t i)
 {
-    return &n->reads.ring[i & (n->options.reads_max - 1)];
+    return &named_at(n, i)->read;
+}
+
+/* Returns the place for one more read. */
+static struct named_read *ring_add(struct node *n)
+{
+    struct reads *r = &n->reads;
+    if (r->tail - r->head == r->size) {
+        ASSERT(r->size < n->options.reads_max);
+        for (uint64_t i = r->head; i < r->tail; i++) {
+            if ((i & r->size) != 0) {
+                named_at(n, i)[r->size] = *named_at(n, i);
+            }
+        }
+        r->size *= 2;
+    }
+    return named_at(n, r->tail++);
+}
+
+/* Returns the memory of a queue that has ended, such as during an election. */
+static void ring_shrink(struct node *n)
+{
+    struct reads *r = &n->reads;
+    if (r->head == r->tail && r->size > RING_KEPT) {
+        node_give_back(r->ring, r->size * sizeof *r->ring);
+        r->size = RING_KEPT;
+    }
 }
 
 static void refuse(struct node *n, const struct read *read,
@@ -32,47 +65,46 @@ static void refuse(struct node *n, const struct read *read,
     }
 }
 
-static void serve(struct node *n, struct read *read);
+static void serve(struct node *n, struct named_read *named);
 
 void node_read_request(struct node *n, const struct read *want,
                        const Pb__Path *path)
 {
-    struct read local = *want;
+    struct named_read named;
+    struct read *local = &named.read;
     struct refusal refusal = {BATON_OK, REASON_NONE, 0};
-    if (path != NULL && !node_names_keep(n, &local, path, &refusal)) {
-        refuse(n, &local, refusal.status, refusal.reason, refusal.detail);
+    *local = *want;
+    if (!node_names_keep(n, &named.names, path, &refusal)) {
+        refuse(n, local, refusal.status, refusal.reason, refusal.detail);
         return;
     }
     /* R14 also holds without a round: a new leader may have committed entries
      * that it hasn't applied, and the last leader may have answered with
      * them. */
-    bool leased = local.consistency == PB__CONSISTENCY__LEASE &&
+    bool leased = local->consistency == PB__CONSISTENCY__LEASE &&
                   n->options.lease_reads && n->settings_agree &&
                   raft_lease_valid(n->raft, n->now_ms, 0) &&
                   n->applied == raft_commit(n->raft);
-    if (local.consistency == PB__CONSISTENCY__STALE || leased) {
+    if (local->consistency == PB__CONSISTENCY__STALE || leased) {
         n->counters.reads_stale += !leased;
-        serve(n, &local);
+        serve(n, &named);
         return;
     }
-    local.consistency = PB__CONSISTENCY__LINEARIZABLE;
+    local->consistency = PB__CONSISTENCY__LINEARIZABLE;
     if (n->reads.tail - n->reads.head == n->options.reads_max) {
-        refuse(n, &local, BATON_BUSY, REASON_READS_NODE,
+        refuse(n, local, BATON_BUSY, REASON_READS_NODE,
                (int64_t)n->options.reads_max);
         return;
     }
     struct raft_in in = node_raft_in(n);
-    if (raft_read(n->raft, &in, &local.ticket) != BATON_OK) {
-        refuse(n, &local, BATON_NOT_LEADER, REASON_NONE, 0);
+    if (raft_read(n->raft, &in, &local->ticket) != BATON_OK) {
+        refuse(n, local, BATON_NOT_LEADER, REASON_NONE, 0);
         return;
     }
-    if (n->reads.head == n->reads.tail) {
-        /* The memory that is in use already, instead of all that the ring may
-         * take. */
-        n->reads.head = 0;
-        n->reads.tail = 0;
-    }
-    *read_at(n, n->reads.tail++) = local;
+    const uint8_t *names_n = named.names.n;
+    memcpy(ring_add(n), &named,
+           offsetof(struct named_read, names.text) + names_n[0] + names_n[1] +
+               names_n[2] + ASKED_TAB);
 }
 
 void node_reads_failed(struct node *n, uint64_t ticket)
@@ -116,7 +148,7 @@ void node_reads_serve(struct node *n)
             return;
         }
         turn_takes(n);
-        serve(n, read);
+        serve(n, named_at(n, n->reads.head));
     }
 }
 
@@ -134,6 +166,7 @@ void node_reads_tick(struct node *n)
                    REASON_NONE, 0);
         }
     }
+    ring_shrink(n);
     node_history_tick(n);
 }
 
@@ -163,15 +196,13 @@ static enum baton_status build_leader(struct node *n, const struct read *read,
                                       struct building *b)
 {
     struct scope_view scope;
-    memset(&scope, 0, sizeof scope);
     enum baton_status status =
         registry_scope(n->registry, &b->path, &scope, &b->reason);
     if (status != BATON_OK && status != BATON_NOT_FOUND) {
         return status;
     }
     scope.group_scope = b->path.device[0] == '\0';
-    answer_scope(&scope, node_cluster_ms(n), &n->answer, &b->result.leader,
-                 &b->scope_path);
+    answer_scope(&scope, node_cluster_ms(n), &b->result.leader, &b->scope_path);
     b->result.leader.scope = &b->path;
     b->result.leader.consistency = (Pb__Consistency)read->consistency;
     b->result.leader.age_ms = answer_age_ms(n);
@@ -317,7 +348,6 @@ static enum baton_status build_verify(struct node *n, const struct read *read,
                                       struct building *b)
 {
     struct scope_view scope;
-    memset(&scope, 0, sizeof scope);
     enum baton_status status =
         registry_scope(n->registry, &b->path, &scope, &b->reason);
     Pb__VerifyResult *out = begin_verify(read, &scope, b);
@@ -423,8 +453,9 @@ static void serve_renew(struct node *n, const struct read *read)
     }
 }
 
-static void serve(struct node *n, struct read *read)
+static void serve(struct node *n, struct named_read *named)
 {
+    const struct read *read = &named->read;
     struct building b;
     n->counters.reads++;
     if (read->kind == READ_RENEW) {
@@ -442,7 +473,7 @@ static void serve(struct node *n, struct read *read)
     b.detail = 0;
     arena_reset(&n->answer);
     struct refusal refusal;
-    if (!node_names_read(n, read, &b.asked, &refusal)) {
+    if (!node_names_read(n, named, &b.asked, &refusal)) {
         refuse(n, read, refusal.status, refusal.reason, refusal.detail);
         return;
     }
@@ -474,6 +505,7 @@ bool node_reads_init(struct node *n)
 {
     n->reads.ring =
         node_reserve((size_t)n->options.reads_max * sizeof *n->reads.ring);
+    n->reads.size = min_u64(RING_FIRST, n->options.reads_max);
     return n->reads.ring != NULL;
 }
 

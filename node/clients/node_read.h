@@ -41,14 +41,27 @@ struct read {
     uint8_t consistency;
     bool http;
     bool done;
-    /* Namespace, group and device as given, each followed by a NUL. The
-     * registry's spelling is looked up when the read is served. */
-    char names[PATH_BYTES_MAX + 3];
+};
+
+/* Namespace, group and device as given. The registry's spelling is looked up
+ * when the read is served. */
+struct read_names {
+    uint8_t n[ASKED_TAB];
+    bool plain;                    /* all are in their canonical form */
+    char text[PATH_BYTES_MAX + 3]; /* each is followed by a NUL */
+};
+
+struct named_read {
+    struct read read;
+    struct read_names names;
 };
 
 struct reads {
-    struct read *ring; /* options.reads_max */
-    uint64_t head;     /* counts reads without wrapping */
+    struct named_read *ring; /* options.reads_max */
+    /* The part of the ring in use, a power of two. It grows when it is full, so
+     * that the reads of a normal load stay in the processor's cache. */
+    uint64_t size;
+    uint64_t head; /* counts reads without wrapping */
     uint64_t tail;
     uint64_t scan_ms;
     /* The last round that a majority answered, and what it covers. */

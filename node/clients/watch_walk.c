@@ -46,7 +46,7 @@ static void add_scope(struct rows *rows, const struct watch_env *env,
     Pb__LeaderResult *m = arena_alloc(env->arena, sizeof *m);
     Pb__Path *path = arena_alloc(env->arena, sizeof *path);
     ASSERT(m != NULL && path != NULL); /* the arena holds a whole part */
-    answer_scope(view, env->cluster_ms, env->arena, m, path);
+    answer_scope(view, env->cluster_ms, m, path);
     rows->scopes[rows->scopes_n++] = m;
 }
 

@@ -7,6 +7,10 @@
 #define SMALL_BATCHES_MAX 63u
 #define LARGE_BATCH_BYTES ((uint64_t)1 << 20)
 
+/* A command of this length fits even if each of its bytes took 4 KiB in memory.
+ * No struct of a message is that large. */
+#define SMALL_COMMAND_BYTES (ARENA_APPLY_BYTES / 2 / 4096)
+
 static const char *alarm_text(enum raft_alarm alarm)
 {
     switch (alarm) {
@@ -403,6 +407,9 @@ enum baton_status node_propose(struct node *n, enum raft_kind kind,
  * events. */
 static bool fits_apply(struct node *n, struct bytes data)
 {
+    if (data.n <= SMALL_COMMAND_BYTES) {
+        return true;
+    }
     arena_reset(&n->apply);
     return codec_decode_command(data, &n->apply) != NULL &&
            n->apply.used <= ARENA_APPLY_BYTES / 2;

@@ -81,29 +81,13 @@ static bool is_plain_letter(uint32_t point)
     return false;
 }
 
-#define EACH_BYTE(b) ((uint64_t)(b)*0x0101010101010101u)
-
-/* True for eight ASCII characters without '/', control characters and DEL. */
-static bool are_plain(const uint8_t eight[8])
-{
-    uint64_t w = 0;
-    memcpy(&w, eight, sizeof w);
-    const uint64_t slash = w ^ EACH_BYTE('/');
-    const uint64_t del = w ^ EACH_BYTE(0x7F);
-    /* Subtracting sets the highest bit of a byte that was smaller. */
-    const uint64_t less =
-        (w - EACH_BYTE(0x20)) | (slash - EACH_BYTE(1)) | (del - EACH_BYTE(1));
-    return ((w | less) & EACH_BYTE(0x80)) == 0;
-}
-
 static bool is_canonical(struct bytes in, bool has_slash)
 {
     if (in.n == 0 || in.data[0] == ' ' || in.data[in.n - 1] == ' ') {
         return in.n == 0;
     }
-    while (in.n >= 8 && are_plain(in.data)) {
-        in.data += 8;
-        in.n -= 8;
+    if (utf8_is_ascii_name(in)) {
+        return true;
     }
     while (in.n > 0) {
         uint32_t point = in.data[0];

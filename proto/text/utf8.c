@@ -76,6 +76,45 @@ size_t utf8_bad(struct bytes in)
     return f.n == 0 ? 1 : form_match(f, in);
 }
 
+#define EACH_BYTE(b) ((uint64_t)(b)*0x0101010101010101u)
+
+/* Returns 0 for eight printable ASCII characters other than '/'. */
+static inline uint64_t others_in(uint64_t w)
+{
+    const uint64_t slash = w ^ EACH_BYTE('/');
+    const uint64_t del = w ^ EACH_BYTE(0x7F);
+    /* Subtracting sets the highest bit of a byte that was smaller. */
+    const uint64_t less =
+        (w - EACH_BYTE(0x20)) | (slash - EACH_BYTE(1)) | (del - EACH_BYTE(1));
+    return (w | less) & EACH_BYTE(0x80);
+}
+
+static inline uint64_t load(const uint8_t *at, size_t n)
+{
+    uint64_t word = 0;
+    memcpy(&word, at, n);
+    return word;
+}
+
+bool utf8_is_ascii_name(struct bytes in)
+{
+    /* Words overlap, so that none reaches beyond the end. */
+    if (in.n >= 8) {
+        uint64_t others = others_in(load(in.data + in.n - 8, 8));
+        for (size_t i = 0; i + 8 < in.n; i += 8) {
+            others |= others_in(load(in.data + i, 8));
+        }
+        return others == 0;
+    }
+    if (in.n >= 4) {
+        return others_in(load(in.data, 4) << 32 |
+                         load(in.data + in.n - 4, 4)) == 0;
+    }
+    return in.n > 0 &&
+           others_in(EACH_BYTE(in.data[0]) << 16 |
+                     (uint64_t)in.data[in.n / 2] << 8 | in.data[in.n - 1]) == 0;
+}
+
 /* True for valid UTF-8 without control characters and `except`. */
 static bool is_plain(struct bytes in, uint32_t except)
 {
@@ -106,7 +145,8 @@ bool utf8_is_name(struct bytes in, size_t bytes_max)
 {
     ASSERT_IMPLIES(in.n > 0, in.data != NULL);
     ASSERT(bytes_max > 0);
-    return in.n > 0 && in.n <= bytes_max && is_plain(in, '/');
+    return in.n > 0 && in.n <= bytes_max &&
+           (utf8_is_ascii_name(in) || is_plain(in, '/'));
 }
 
 bool utf8_is_text(struct bytes in, size_t bytes_max)

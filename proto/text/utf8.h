@@ -17,6 +17,8 @@ size_t utf8_bad(struct bytes in);
  * (U+0000 to U+001F, U+007F to U+009F) and '/': the rule for names of
  * namespaces, groups, devices and tabs. */
 bool utf8_is_name(struct bytes in, size_t bytes_max);
+/* True for printable ASCII without '/': most names, found quickly. */
+bool utf8_is_ascii_name(struct bytes in);
 
 /* The same for labels and reasons, which may be empty and contain '/'. */
 bool utf8_is_text(struct bytes in, size_t bytes_max);

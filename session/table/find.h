@@ -3,7 +3,7 @@
 #define SESSION_TABLE_FIND_H
 
 #include "session/registry.h"
-#include "session/table/objects.h"
+#include "session/table/state.h"
 
 slot find_namespace(const struct registry *r, struct bytes name);
 slot find_group(const struct registry *r, slot namespace_, struct bytes name);
@@ -17,15 +17,48 @@ MUST_USE enum baton_status find_scope(const struct registry *r,
                                       const Pb__Path *path,
                                       struct scope_ref *out,
                                       uint32_t *out_reason);
-struct scope *scope_at(const struct registry *r, struct scope_ref ref);
+static inline struct scope *scope_at(const struct registry *r,
+                                     struct scope_ref ref)
+{
+    ASSERT(ref.group != 0);
+    if (ref.device == 0) {
+        return &group_at(r, ref.group)->scope;
+    }
+    struct device *d = device_at(r, ref.device);
+    ASSERT(d->group == ref.group);
+    return &d->scope;
+}
+
 /* Returns slot or id of the session behind a contender: itself, or its device's
  * leader tab. 0: none. */
-slot scope_session_slot(const struct registry *r, struct scope_ref ref,
-                        slot contender);
-uint64_t scope_session(const struct registry *r, struct scope_ref ref,
-                       slot contender);
+static inline slot scope_session_slot(const struct registry *r,
+                                      struct scope_ref ref, slot contender)
+{
+    if (contender == 0 || ref.device != 0) {
+        return contender;
+    }
+    return device_at(r, contender)->scope.holder;
+}
+
+static inline uint64_t scope_session(const struct registry *r,
+                                     struct scope_ref ref, slot contender)
+{
+    slot s = scope_session_slot(r, ref, contender);
+    return s == 0 ? 0 : session_at(r, s)->id;
+}
+
 /* Return the namespace of a group or a session. */
-struct namespace_ *group_namespace(const struct registry *r, slot group);
-struct namespace_ *session_namespace(const struct registry *r, slot session);
+static inline struct namespace_ *group_namespace(const struct registry *r,
+                                                 slot group)
+{
+    return namespace_at(r, group_at(r, group)->namespace_);
+}
+
+static inline struct namespace_ *session_namespace(const struct registry *r,
+                                                   slot session)
+{
+    const struct device *d = device_at(r, session_at(r, session)->device);
+    return group_namespace(r, d->group);
+}
 
 #endif

@@ -6,6 +6,14 @@
 
 typedef uint32_t name_ref; /* refers to struct name_pools; 0: empty */
 
+/* A reference has the size class in its top two bits, and the slot in that
+ * pool. */
+#define NAME_CLASS_SHIFT 30
+#define NAME_SLOT_MASK   ((1u << NAME_CLASS_SHIFT) - 1)
+
+/* The length before a name, and the NUL after it. */
+#define NAME_FRAME_BYTES 2u
+
 /* Names in size classes of 16, 32, 64 and 136 bytes, including a length byte
  * before and a NUL after the name. A name lives as long as its object, which is
  * freed at a checkpoint. So views in events stay valid after the object is
@@ -17,7 +25,18 @@ struct name_pools {
 /* `name` has at most NAME_BYTES_MAX. */
 name_ref name_put(struct name_pools *n, struct bytes name);
 /* followed by a NUL */
-struct bytes name_get(const struct name_pools *n, name_ref ref);
+static inline struct bytes name_get(const struct name_pools *n, name_ref ref)
+{
+    if (ref == 0) {
+        return (struct bytes){(const uint8_t *)"", 0};
+    }
+    const struct pool *p = &n->classes[ref >> NAME_CLASS_SHIFT];
+    const uint8_t *item = pool_at(p, ref & NAME_SLOT_MASK);
+    ASSERT(item[0] > 0);
+    ASSERT((uint32_t)item[0] + NAME_FRAME_BYTES <= p->item_bytes);
+    return (struct bytes){item + 1, item[0]};
+}
+
 void name_drop(struct name_pools *n, name_ref ref);
 
 #endif

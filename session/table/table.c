@@ -4,6 +4,8 @@
 
 #include "session/table/pool.h"
 
+#define AHEAD_BUCKETS 3u
+
 static uint32_t buckets(const struct table *t)
 {
     return (1u << t->level) + t->split;
@@ -66,6 +68,21 @@ static uint32_t hash_at(const struct table *t, const struct pool *p, slot s)
     return hash;
 }
 
+/* The chains that are split next lie anywhere in memory. Each step asks for one
+ * more of their objects, so that the split doesn't wait for them. */
+static void fetch_ahead(const struct table *t, const struct pool *p)
+{
+    for (uint32_t ahead = 0; ahead < AHEAD_BUCKETS; ahead++) {
+        slot s = t->heads[(t->split + ahead) & (t->capacity - 1)];
+        for (uint32_t i = ahead + 1; i < AHEAD_BUCKETS && s != 0; i++) {
+            s = *next_of(t, p, s);
+        }
+        if (s != 0) {
+            __builtin_prefetch(next_of(t, p, s), 1);
+        }
+    }
+}
+
 /* Splits the next bucket in two. */
 static void grow(struct table *t, const struct pool *p)
 {
@@ -88,6 +105,7 @@ static void grow(struct table *t, const struct pool *p)
         s = next;
     }
     ASSERT(buckets(t) <= t->capacity);
+    fetch_ahead(t, p);
 }
 
 void table_add(struct table *t, const struct pool *p, slot s)
