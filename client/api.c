@@ -6,6 +6,7 @@
 
 #include "client/calls.h"
 #include "client/client.h"
+#include "client/cluster_map.h"
 #include "client/events.h"
 #include "client/logic/logic_call.h"
 #include "client/logic/logic_lease.h"
@@ -17,7 +18,6 @@
 #include "client/system.h"
 #include "client/watches.h"
 
-#define DEFAULT_ENDPOINTS "127.0.0.1:7201,127.0.0.1:7202,127.0.0.1:7203"
 /* address space only; the system backs it where it's used */
 #define ARENA_BYTES (64u << 20)
 
@@ -73,21 +73,27 @@ static const char *take_options(struct baton *b, const struct baton_options *o)
     return NULL;
 }
 
-/* Uses `list`, else the environment, else the default. False: `error` names the
- * wrong entry and its source. */
-static bool take_endpoints(struct baton *b, const char *list, char *error,
-                           size_t error_bytes)
+/* Chooses the nodes, and keeps the map if it has other clusters. False: `error`
+ * names the wrong entry and its source. */
+static bool take_cluster(struct baton *b, const struct cluster_settings *from,
+                         const char *namespace_name, char *error,
+                         size_t error_bytes)
 {
-    const char *name = "endpoints";
-    if (list == NULL) {
-        list = getenv("BATON_ENDPOINTS");
-        name = "BATON_ENDPOINTS, in the environment";
+    struct cluster_setting list = from->endpoints;
+    struct cluster_map *map = client_alloc(sizeof *map);
+    bool good = cluster_map_read(map, from, error, error_bytes);
+    b->mapped = good ? cluster_map_find(map, namespace_name) : 0;
+    if (b->mapped != CLUSTER_MAP_DEFAULT) {
+        list.text = map->clusters[b->mapped].endpoints;
     }
-    /* Files for Compose pass an unset variable as an empty string. */
-    if (list == NULL || (list[0] == '\0' && b->options.endpoints == NULL)) {
-        list = DEFAULT_ENDPOINTS;
+    good = good && route_init(&b->route, list.text, list.source, error,
+                              error_bytes) == 0;
+    if (good && map->clusters_n > 1) {
+        b->map = map;
+    } else {
+        free(map);
     }
-    return route_init(&b->route, list, name, error, error_bytes) == 0;
+    return good;
 }
 
 static bool start(struct baton *b, char *error, size_t error_bytes)
@@ -112,6 +118,7 @@ static void release(struct baton *b)
     (void)pthread_cond_destroy(&b->answered);
     (void)pthread_mutex_destroy(&b->lock);
     free(b->arena_memory);
+    free(b->map);
     free(b);
 }
 
@@ -145,6 +152,21 @@ enum baton_status baton_open(const struct baton_options *options,
                              struct baton **out, char *error,
                              size_t error_bytes)
 {
+    const struct baton_place place = {0};
+    return baton_open_for(options, &place, out, error, error_bytes);
+}
+
+enum baton_status baton_open_for(const struct baton_options *options,
+                                 const struct baton_place *place,
+                                 struct baton **out, char *error,
+                                 size_t error_bytes)
+{
+    const struct cluster_settings from = {
+        .map = cluster_map_setting(
+            (struct cluster_setting){place->cluster_map, "cluster_map"}),
+        .endpoints = cluster_map_endpoints(
+            (struct cluster_setting){options->endpoints, "endpoints"}),
+    };
     struct baton *b = client_alloc(sizeof *b);
     b->events.fd = -1;
     const char *wrong = take_options(b, options);
@@ -152,7 +174,7 @@ enum baton_status baton_open(const struct baton_options *options,
         free(b);
         return complain(error, error_bytes, BATON_INVALID, wrong);
     }
-    if (!take_endpoints(b, options->endpoints, error, error_bytes)) {
+    if (!take_cluster(b, &from, place->namespace_name, error, error_bytes)) {
         free(b);
         return BATON_INVALID;
     }
@@ -167,6 +189,12 @@ enum baton_status baton_open(const struct baton_options *options,
     }
     *out = b;
     return BATON_OK;
+}
+
+bool baton_serves(const struct baton *b, const char *namespace_name)
+{
+    return b->map == NULL ||
+           cluster_map_find(b->map, namespace_name) == b->mapped;
 }
 
 static enum baton_status leave(struct baton *b, enum baton_leave how,
@@ -224,6 +252,14 @@ uint64_t baton_leads_ms(struct baton *b, const struct baton_handover *h)
     const bool leads = roles_leads_scope(b, h);
     (void)pthread_mutex_unlock(&b->lock);
     return leads ? baton_right_ms(b) : 0;
+}
+
+uint64_t client_cluster(struct baton *b)
+{
+    (void)pthread_mutex_lock(&b->lock);
+    const uint64_t cluster = b->cluster;
+    (void)pthread_mutex_unlock(&b->lock);
+    return cluster;
 }
 
 void client_last_why(struct baton *b, char out[192])

@@ -127,6 +127,31 @@ enum baton_status baton_open(const struct baton_options *options,
                              struct baton **out, char *error,
                              size_t error_bytes);
 
+/* Selects one of several clusters (docs/operations.md). */
+struct baton_place {
+    /* "shop|team-*=HOST:PORT,...,games=HOST:PORT,...". NULL:
+     * $BATON_CLUSTER_MAP; "": none. */
+    const char *cluster_map;
+    /* NULL, or not in the map: the cluster of options->endpoints. */
+    const char *namespace_name;
+};
+/* Like baton_open(), but opens a client of the cluster that has the namespace.
+ * BATON_INVALID also for a wrong or ambiguous map.
+ *
+ * A client has one cluster, with its own lease, session ids, epochs and
+ * revisions: never pass these to a client of another cluster. Calls and watches
+ * that name a namespace of another cluster get BATON_INVALID; "all namespaces"
+ * means those of this cluster. baton_open() is this function with a zeroed
+ * place, so the map in the environment guards its clients, too. */
+enum baton_status baton_open_for(const struct baton_options *options,
+                                 const struct baton_place *place,
+                                 struct baton **out, char *error,
+                                 size_t error_bytes);
+/* True if the client's map puts the namespace into the client's cluster; always
+ * true without a map. One client is enough for all such namespaces. Asks no
+ * node. */
+bool baton_serves(const struct baton *b, const char *namespace_name);
+
 enum baton_leave {
     /* close the lease: its sessions end, and others take over at once */
     BATON_LEAVE_CLOSE,

@@ -17,6 +17,7 @@
  *    loop.c     a turn of the loop, links   policy.c   a policy from JSON
  *    system.c   clock, random, threads      names.c    canonical names
  *    own_sessions.c  the lease's sessions   roles.c    their two roles each
+ *    cluster_map.c   which cluster has a namespace
  */
 #ifndef CLIENT_CLIENT_H
 #define CLIENT_CLIENT_H
@@ -34,6 +35,7 @@
 #include "client/own_sessions.h"
 #include "proto/codec.h"
 
+struct cluster_map;
 struct link;
 struct link_loop;
 struct watcher;
@@ -60,6 +62,9 @@ struct baton {
     char label[NAME_BYTES_MAX + 1];
     uint8_t nonce[16];
     uint64_t random_state;
+    /* Both are constant, so they need no lock. NULL: there's one cluster. */
+    struct cluster_map *map;
+    uint32_t mapped; /* this client's cluster in `map` */
     struct route route;
     struct client_link links[ROUTE_ENDPOINTS_MAX];
     uint64_t cluster; /* the cluster of the nodes; 0: no link was up yet */
@@ -95,6 +100,9 @@ struct baton {
 /* Why a connection to a node last failed; "": none has. Any thread may call
  * it. */
 void client_last_why(struct baton *b, char out[192]);
+/* The id of the nodes' cluster; 0: none has answered. Any thread may call
+ * it. */
+uint64_t client_cluster(struct baton *b);
 uint32_t client_random(struct baton *b);
 void *client_alloc(size_t n); /* zeroed; never NULL */
 

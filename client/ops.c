@@ -72,23 +72,6 @@ struct ask ask_of(const Pb__ClientRequest *request)
     return ask;
 }
 
-static enum baton_status query(struct baton *b, const struct baton_call *call,
-                               ProtobufCMessage *op, struct baton_reply *out)
-{
-    Pb__ClientRequest request = request_of(op);
-    struct ask ask = ask_of(&request);
-    ask.call = call;
-    return client_call(b, &ask, out);
-}
-
-static enum baton_status command(struct baton *b, const struct baton_call *call,
-                                 ProtobufCMessage *op, struct baton_reply *out)
-{
-    Pb__Command c = PB__COMMAND__INIT;
-    set_op(&c.base, op);
-    return query(b, call, &c.base, out);
-}
-
 /* Refuses a call without asking a node. `out` may be NULL. */
 static enum baton_status refuse(struct baton_reply *out,
                                 enum baton_status status, const char *message)
@@ -99,6 +82,63 @@ static enum baton_status refuse(struct baton_reply *out,
         reply_fill(out, &refusal);
     }
     return status;
+}
+
+/* Returns the namespace that an operation names in its Path, or in a field of
+ * its own. NULL: none. */
+static const char *namespace_of(const ProtobufCMessage *op)
+{
+    for (unsigned i = 0; i < op->descriptor->n_fields; i++) {
+        const ProtobufCFieldDescriptor *f = &op->descriptor->fields[i];
+        const void *field = (const uint8_t *)op + f->offset;
+        if (f->descriptor == &pb__path__descriptor) {
+            return (*(const Pb__Path *const *)field)->namespace_;
+        }
+        if (strcmp(f->name, "namespace") == 0) {
+            return *(const char *const *)field;
+        }
+    }
+    return NULL;
+}
+
+/* A session in the wrong cluster would be a second leader of its scope, and an
+ * answer from there would be about another scope. */
+static bool is_elsewhere(const struct baton *b, const char *namespace_name)
+{
+    return namespace_name != NULL && namespace_name[0] != '\0' &&
+           !baton_serves(b, namespace_name);
+}
+
+/* `op` is the request's operation, or that of its Command. */
+static enum baton_status send_op(struct baton *b, const struct baton_call *call,
+                                 const Pb__ClientRequest *request,
+                                 const ProtobufCMessage *op,
+                                 struct baton_reply *out)
+{
+    if (b->map != NULL && is_elsewhere(b, namespace_of(op))) {
+        return refuse(out, BATON_INVALID,
+                      "the cluster map puts this namespace into another "
+                      "cluster: open a client for it with baton_open_for()");
+    }
+    struct ask ask = ask_of(request);
+    ask.call = call;
+    return client_call(b, &ask, out);
+}
+
+static enum baton_status query(struct baton *b, const struct baton_call *call,
+                               ProtobufCMessage *op, struct baton_reply *out)
+{
+    const Pb__ClientRequest request = request_of(op);
+    return send_op(b, call, &request, op, out);
+}
+
+static enum baton_status command(struct baton *b, const struct baton_call *call,
+                                 ProtobufCMessage *op, struct baton_reply *out)
+{
+    Pb__Command c = PB__COMMAND__INIT;
+    set_op(&c.base, op);
+    const Pb__ClientRequest request = request_of(&c.base);
+    return send_op(b, call, &request, op, out);
 }
 
 static enum baton_status refuse_state(struct baton_reply *out)
@@ -448,7 +488,7 @@ enum baton_status baton_transfer(struct baton *b, const struct baton_call *call,
 
 enum baton_status baton_watch(struct baton *b, const struct baton_watch *w)
 {
-    if (w->tag == 0) {
+    if (w->tag == 0 || is_elsewhere(b, w->namespace_name)) {
         return BATON_INVALID;
     }
     (void)pthread_mutex_lock(&b->lock);
