@@ -3,9 +3,49 @@
 #include <stdlib.h>
 
 #include "client/calls.h"
+#include "client/cluster_map.h"
 #include "client/logic/logic_route.h"
 
 #define OLD_HISTORY_MS 2000u
+
+/* Sets *out to the endpoints of the cluster that the arguments select; NULL:
+ * the default ones. Returns like cli_connect(). */
+static int choose_cluster(const struct cli *c, const char **out)
+{
+    static struct cluster_map map;
+    char error[1024];
+    const char *name =
+        c->namespace_name[0] != '\0' ? c->namespace_name : c->cluster_of;
+    struct cluster_settings from = {
+        .map = cluster_map_setting(
+            (struct cluster_setting){c->cluster_map, "--cluster-map"})};
+    /* Without a namespace, --endpoints may name any node of any cluster. */
+    if (name != NULL) {
+        from.endpoints = cluster_map_endpoints(
+            (struct cluster_setting){c->endpoints, "--endpoints"});
+    }
+    if (!cluster_map_read(&map, &from, error, sizeof error)) {
+        return cli_usage(c, "%s", error);
+    }
+    const uint32_t at = cluster_map_find(&map, name);
+    if (c->cluster_of != NULL && map.patterns_n == 0) {
+        return cli_usage(c, "--cluster-of needs a map: set --cluster-map or "
+                            "BATON_CLUSTER_MAP");
+    }
+    if (c->cluster_of != NULL && cluster_map_find(&map, c->cluster_of) != at) {
+        return cli_usage(c,
+                         "\"%s\" isn't in the cluster of \"%s\": leave out "
+                         "--cluster-of",
+                         name, c->cluster_of);
+    }
+    if (name == NULL && map.patterns_n > 0 && c->endpoints == NULL) {
+        cli_say(c, "this asks only the default cluster; --cluster-of "
+                   "NAMESPACE selects another one");
+    }
+    *out =
+        at == CLUSTER_MAP_DEFAULT ? c->endpoints : map.clusters[at].endpoints;
+    return CLI_DONE;
+}
 
 int cli_connect(struct cli *c, const struct baton_options *extra)
 {
@@ -25,11 +65,16 @@ int cli_connect(struct cli *c, const struct baton_options *extra)
                          "BATON_TLS_CERT_KEY) go together: %s is missing",
                          c->tls_ca == NULL ? "--tls-ca" : "--tls-cert-key");
     }
-    options.endpoints = c->endpoints;
+    const int rc = choose_cluster(c, &options.endpoints);
+    if (rc != CLI_DONE) {
+        return rc;
+    }
     options.timeout_ms = c->timeout_ms;
     options.tls_ca_file = c->tls_ca;
     options.tls_cert_key_file = c->tls_cert_key;
-    enum baton_status status = baton_open(&options, &c->b, error, sizeof error);
+    const struct baton_place without_map = {.cluster_map = ""};
+    enum baton_status status =
+        baton_open_for(&options, &without_map, &c->b, error, sizeof error);
     if (status == BATON_INVALID) {
         return cli_usage(c, "%s", error);
     }

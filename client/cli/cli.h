@@ -20,6 +20,10 @@ enum cli_exit {
 
 struct cli {
     const char *endpoints;
+    const char *cluster_map;
+    const char *cluster_of; /* the namespace in --cluster-of */
+    /* the namespace in the verb's arguments; empty: none */
+    char namespace_name[NAME_BYTES_MAX + 1];
     const char *tls_ca;
     const char *tls_cert_key;
     bool json;
@@ -103,8 +107,8 @@ struct cli_target {
  * the error and returns CLI_USAGE. */
 MUST_USE int cli_parse(struct cli *c, const struct cli_option *options,
                        const char *out[CLI_POSITIONAL_MAX], int *out_n);
-/* Removes --endpoints, --json, --timeout, --help and --version from argv, at
- * any place before "--". */
+/* Removes the options of all verbs, such as --endpoints and --json, from argv,
+ * at any place before "--". */
 MUST_USE int cli_parse_globals(struct cli *c, int *argc, char **argv,
                                bool *out_help, bool *out_version);
 /* Reads a whole number with a unit (ms, s, m, h), or 0. False: invalid, or over
@@ -112,7 +116,8 @@ MUST_USE int cli_parse_globals(struct cli *c, int *argc, char **argv,
 bool cli_duration(const char *text, uint32_t *out_ms);
 bool cli_number(const char *text, uint64_t max, uint64_t *out);
 /* Reads NS/G, NS/G/D, or NS/G with a separate `device` (or NULL). `parts_min` 1
- * also allows NS alone, 0 also nothing. Returns like cli_parse(). */
+ * also allows NS alone, 0 also nothing. Notes the namespace in *c, where it
+ * selects the cluster. Returns like cli_parse(). */
 MUST_USE int cli_parse_scope(struct cli *c, const char *path,
                              const char *device, int parts_min,
                              struct cli_scope *out);
@@ -200,8 +205,9 @@ int cli_fail_one_view(const struct cli *c, enum baton_status status,
                       const char *message, struct cli_age age);
 
 /* --- requests (cli.c) ----------------------------------------------------- */
-/* Opens a client in c->b. `extra` has options besides endpoints and timeout, or
- * is NULL. On failure, prints the error and returns an exit code. */
+/* Opens a client in c->b, of the cluster that has the arguments' namespace.
+ * `extra` has options besides endpoints and timeout, or is NULL. On failure,
+ * prints the error and returns an exit code. */
 MUST_USE int cli_connect(struct cli *c, const struct baton_options *extra);
 /* Sends a request and waits for a result of type `want`. Reports if that's one
  * node's view. The result lies in *out_memory, which the caller frees. NULL:

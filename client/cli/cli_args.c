@@ -274,6 +274,8 @@ int cli_parse_globals(struct cli *c, int *argc, char **argv, bool *out_help,
 {
     const struct cli_option globals[] = {
         {"--endpoints", CLI_TEXT, &c->endpoints},
+        {"--cluster-map", CLI_TEXT, &c->cluster_map},
+        {"--cluster-of", CLI_NAME, &c->cluster_of},
         {"--json", CLI_FLAG, &c->json},
         {"--tls-ca", CLI_TEXT, &c->tls_ca},
         {"--tls-cert-key", CLI_TEXT, &c->tls_cert_key},
@@ -348,6 +350,7 @@ int cli_parse_scope(struct cli *c, const char *path, const char *device,
                                "NAMESPACE/GROUP",
                                out->namespace_name);
     }
+    memcpy(c->namespace_name, out->namespace_name, sizeof c->namespace_name);
     if (device == NULL) {
         return CLI_DONE;
     }
