@@ -38,6 +38,11 @@ static bool is_number(const struct setting *s)
     return s->kind == SETTING_NUMBER || s->kind == SETTING_SWITCH;
 }
 
+bool settings_is_list(enum setting_kind kind)
+{
+    return kind == SETTING_LIST || kind == SETTING_MAP;
+}
+
 /* Accepts yes and no as other formats write them. */
 static bool switch_from(const char *text, uint64_t *out)
 {
@@ -105,7 +110,7 @@ const char *settings_plain(enum setting_kind kind, const char *value,
     }
     const char *wrong =
         value_plain((struct bytes){(const uint8_t *)value, n},
-                    kind == SETTING_LIST ? VALUE_LIST : VALUE_ONE, out, &n);
+                    settings_is_list(kind) ? VALUE_LIST : VALUE_ONE, out, &n);
     if (wrong == NULL && kind == SETTING_PATH && out[0] == '~' &&
         access(out, F_OK) != 0 && !expand_home(out, environment)) {
         return "begins with ~, which can't be resolved here: write the whole "

@@ -26,6 +26,7 @@ enum setting_kind {
     SETTING_TEXT,   /* char [] */
     SETTING_PATH,   /* the same; may begin with ~/ */
     SETTING_LIST,   /* the same: A,B,C without spaces and empty parts */
+    SETTING_MAP,    /* a list with parts KEY=VALUE, where KEY is any name */
     SETTING_SWITCH, /* uint64_t, 0 or 1; as a flag it needs no value */
 };
 

@@ -15,6 +15,7 @@ struct file_reading {
     /* setting of the last line; if it is a list, the next line may continue
      * it */
     const struct setting *last;
+    size_t last_indent; /* of the line with its name */
     /* settings found in this file, by their index in the table */
     uint64_t seen;
 };
@@ -115,7 +116,7 @@ static bool give(struct file_reading *f, const struct setting *s,
                  const char *value)
 {
     char where[SETTINGS_WHERE_BYTES];
-    char longer[SETTINGS_LIST_BYTES + VALUE_BYTES_MAX];
+    char longer[2 * (VALUE_BYTES_MAX + 1)];
     const uint64_t bit = 1ull << (s - f->r->s->table);
     const bool again = (f->seen & bit) != 0;
     value += strspn(value, blanks);
@@ -125,7 +126,7 @@ static bool give(struct file_reading *f, const struct setting *s,
     if (!again || strlen(value) > VALUE_BYTES_MAX) {
         return assign(f, s, value, where);
     }
-    if (s->kind != SETTING_LIST) {
+    if (!settings_is_list(s->kind)) {
         return complain(f, "%s is given twice: expected it once", s->name);
     }
     (void)snprintf(longer, sizeof longer, "%s,%s",
@@ -183,6 +184,16 @@ static bool take_line(struct file_reading *f, char *line)
     if (!find_pair(text, &p)) {
         return complain(f, "expected `name = value`, or a comment behind #");
     }
+    const size_t indent = (size_t)(text - line);
+    /* Read as a setting, the line would silently be missing from the map. */
+    if (f->last != NULL && f->last->kind == SETTING_MAP &&
+        indent > f->last_indent) {
+        return complain(f,
+                        "\"%s\" may be a setting or a part of %s: remove the "
+                        "indentation, or put `%s =` before it",
+                        text, f->last->name, f->last->name);
+    }
+    f->last_indent = indent;
     return cut_comment(f, text, p.value) && take_pair(f, &p);
 }
 

@@ -19,6 +19,8 @@ struct settings_reading {
     char **environment;
 };
 
+bool settings_is_list(enum setting_kind kind);
+
 /* Sets a value as written. On failure returns false and a message. */
 MUST_USE bool settings_assign(const struct settings_reading *r,
                               const struct setting *s, const char *value,
