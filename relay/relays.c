@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/random.h>
 
+#include "client/client.h"
 #include "proto/codec.h"
 #include "relay/cluster.h"
 #include "transport/log/log.h"
@@ -87,6 +88,7 @@ static void tell_stop(const struct relays *r, const struct known *k)
     Pb__RelayMail mail = PB__RELAY_MAIL__INIT;
     mail.mail_case = PB__RELAY_MAIL__MAIL_STOPS;
     mail.stops = &stops;
+    mail.cluster = client_cluster(r->b);
     size_t n = codec_encode(&mail.base, bytes, sizeof bytes);
     ASSERT(n > 0);
     /* If this is lost, that relay only waits in vain for its clients to move
@@ -183,6 +185,10 @@ bool relays_mail(struct relays *r, const Pb__RelayMail *mail)
 {
     if (mail->mail_case != PB__RELAY_MAIL__MAIL_STOPS) {
         return false;
+    }
+    /* Equal leases of two clusters share a channel of Redis. */
+    if (mail->cluster != 0 && mail->cluster != client_cluster(r->b)) {
+        return true;
     }
     for (uint32_t i = 0; i < r->known_n; i++) {
         r->known[i].stops |= r->known[i].lease == mail->from;
