@@ -1,5 +1,5 @@
 /* baton_relay_main.c - the relay's process: settings, signals and the one loop
- * around hub.h. */
+ * around edge.h and uplinks.h. */
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
@@ -11,13 +11,12 @@
 #include <unistd.h>
 
 #include "client/baton.h"
-#include "client/client.h"
 #include "client/system.h"
 #include "proto/codec.h"
 #include "proto/text/utf8.h"
-#include "relay/cluster.h"
 #include "relay/edge/edge.h"
 #include "relay/relay_config.h"
+#include "relay/uplinks.h"
 #include "transport/tls/tls.h"
 
 extern char **environ;
@@ -39,15 +38,11 @@ struct relay {
     struct relay_config config;
     char label[NAME_BYTES_MAX + 1];
     char web[SETTINGS_PATH_BYTES];
-    struct baton *baton;
-    struct backplane *backplane;
-    struct hub *hub;
+    struct uplinks uplinks;
     struct edge *edge;
-    struct cluster *cluster;
     struct metrics_from metrics;
     struct token_source *source;
     struct tls_identity *cluster_tls; /* to log changes of its files */
-    bool stale;     /* the log says that the cluster is away */
     uint64_t files; /* a hash of the key and certificate files' state */
     uint64_t look_ms;
     uint64_t wall_ms;
@@ -169,26 +164,6 @@ static void reload(struct relay *r)
                   error);
 }
 
-static void tell_stale(struct relay *r)
-{
-    if (hub_is_stale(r->hub) == r->stale) {
-        return;
-    }
-    r->stale = !r->stale;
-    if (r->stale) {
-        char last[192];
-        client_last_why(r->baton, last);
-        log_write(LOG_WARN,
-                  "cluster_away why=\"no majority of the nodes answers\" "
-                  "last=\"%s\" action=\"baton status shows the unreachable "
-                  "ones; until a majority is back, leaders stop when their "
-                  "right ends, and no new ones start\"",
-                  last);
-    } else {
-        log_write(LOG_INFO, "cluster_back");
-    }
-}
-
 /* Warns at the start: otherwise a missing folder stays unnoticed until a page
  * needs it. */
 static void check_folder(const char *setting, const char *path)
@@ -201,14 +176,15 @@ static void check_folder(const char *setting, const char *path)
     }
 }
 
-/* The wall clock may be set at any time, so the hub gets it regularly. */
+/* The wall clock may be set at any time, so the hubs get it regularly. */
 static void tell_wall(struct relay *r, uint64_t now_ms)
 {
     struct timespec wall;
     if (now_ms >= r->wall_ms && clock_gettime(CLOCK_REALTIME, &wall) == 0) {
         r->wall_ms = now_ms + WALL_MS;
-        hub_wall(r->hub, (int64_t)wall.tv_sec * 1000 + wall.tv_nsec / 1000000,
-                 now_ms);
+        uplinks_wall(&r->uplinks,
+                     (int64_t)wall.tv_sec * 1000 + wall.tv_nsec / 1000000,
+                     now_ms);
     }
 }
 
@@ -296,40 +272,6 @@ static bool open_cluster_tls(struct relay *r, char *error)
     return r->cluster_tls != NULL;
 }
 
-static bool open_baton(struct relay *r, char *error)
-{
-    const struct relay_config *c = &r->config;
-    const struct baton_options o = {
-        .endpoints = given(c->endpoints),
-        .label = r->label,
-        .ttl_ms = (uint32_t)c->ttl_ms,
-        .answer_offers = true,
-        .without_json = true,
-        .tls_ca_file = given(c->cluster_tls_ca),
-        .tls_cert_key_file = given(c->cluster_tls_cert_key),
-    };
-    return baton_open(&o, &r->baton, error, ERROR_BYTES) == BATON_OK;
-}
-
-static bool open_backplane(struct relay *r, char *error)
-{
-    const struct relay_config *c = &r->config;
-    const struct backplane_options o = {
-        .redis = strcmp(c->backplane, "mesh") == 0 ? NULL : c->backplane,
-        .listen = c->mesh_listen,
-        .advertise = given(c->advertise),
-        .tls_ca_file = given(c->cluster_tls_ca),
-        .tls_cert_key_file = given(c->cluster_tls_cert_key),
-        .secret_file = given(c->mesh_secret_file),
-        .answer_ms = (uint32_t)min_u64(c->ttl_ms / 2, 10000),
-    };
-    if (strcmp(c->backplane, "none") == 0) {
-        return true;
-    }
-    r->backplane = backplane_open(&o, error, ERROR_BYTES);
-    return r->backplane != NULL;
-}
-
 static uint64_t random_seed(void)
 {
     uint64_t seed = 0;
@@ -345,29 +287,29 @@ static uint32_t connections_max(const struct relay_config *c)
                                    : (uint32_t)c->connections_max;
 }
 
-static bool open_hub(struct relay *r, char *error)
+static bool open_uplinks(struct relay *r, char *error)
 {
-    const struct relay_config *c = &r->config;
-    const struct hub_options o = {
+    const struct uplinks_options o = {
+        .config = &r->config,
         .label = r->label,
-        .connections_max = connections_max(c),
-        .queue_bytes = (uint32_t)c->queue_kb << 10,
-        .ping_ms = c->fast ? 300 : 0,
-        .idle_ping_ms = c->fast ? 2000 : 0,
-        .timeout_ms = c->fast ? 900 : 0,
-        .hello_ms = (uint32_t)c->hello_ms,
-        .drain_window_ms = (uint32_t)max_u64(c->drain_ms, 1),
-        .messages_per_second = (uint32_t)c->messages_per_second,
-        .user_messages_per_second = (uint32_t)c->user_messages_per_second,
-        .user_connections_max = (uint32_t)c->user_connections_max,
-        .ttl_ms = (uint32_t)c->ttl_ms,
+        .connections_max = connections_max(&r->config),
         .seed = random_seed(),
     };
-    r->hub = hub_open(&o);
-    if (r->hub == NULL) {
-        (void)snprintf(error, ERROR_BYTES, "out of memory");
+    return uplinks_open(&r->uplinks, &o, error, ERROR_BYTES);
+}
+
+/* Lets each source of input wake the loop. */
+static bool watch_fds(const struct relay *r)
+{
+    const int keys_fd = token_source_fd(r->source);
+    bool good = keys_fd < 0 || edge_watch_fd(r->edge, keys_fd);
+    for (uint32_t i = 0; good && i < r->uplinks.n; i++) {
+        const struct uplink *up = &r->uplinks.all[i];
+        good = edge_watch_fd(r->edge, baton_fd(up->baton)) &&
+               (up->backplane == NULL ||
+                edge_watch_fd(r->edge, backplane_fd(up->backplane)));
     }
-    return r->hub != NULL;
+    return good;
 }
 
 static bool open_edge(struct relay *r, char *error)
@@ -391,7 +333,7 @@ static bool open_edge(struct relay *r, char *error)
         .seed = random_seed(),
         .rules = relay_config_rules(c),
         .source = r->source,
-        .hub = r->hub,
+        .uplinks = &r->uplinks,
         .metrics = &r->metrics,
     };
     r->edge = edge_open(&o, error, ERROR_BYTES);
@@ -400,47 +342,29 @@ static bool open_edge(struct relay *r, char *error)
     }
     (void)edge_set_keys(r->edge, token_source_keys(r->source));
     signalled = r->edge;
-    if (edge_watch_fd(r->edge, baton_fd(r->baton)) &&
-        (token_source_fd(r->source) < 0 ||
-         edge_watch_fd(r->edge, token_source_fd(r->source))) &&
-        (r->backplane == NULL ||
-         edge_watch_fd(r->edge, backplane_fd(r->backplane)))) {
+    if (watch_fds(r)) {
         return true;
     }
     (void)snprintf(error, ERROR_BYTES, "out of memory or descriptors");
     return false;
 }
 
-static bool open_cluster(struct relay *r, char *error)
-{
-    const struct cluster_options o = {.baton = r->baton,
-                                      .hub = r->hub,
-                                      .backplane = r->backplane,
-                                      .mesh = r->config.mesh};
-    r->cluster = cluster_open(&o);
-    if (r->cluster == NULL) {
-        (void)snprintf(error, ERROR_BYTES, "out of memory");
-    }
-    return r->cluster != NULL;
-}
-
 static bool open_all(struct relay *r, char *error)
 {
     if (!open_keys(r, error) || !open_cluster_tls(r, error) ||
-        !open_baton(r, error) || !open_backplane(r, error) ||
-        !open_hub(r, error) || !open_edge(r, error) ||
-        !open_cluster(r, error)) {
+        !open_uplinks(r, error) || !open_edge(r, error)) {
         return false;
     }
     r->files = look_at_files(&r->config);
-    r->metrics = (struct metrics_from){r->hub,     r->edge,   r->backplane,
-                                       r->cluster, r->source, r->cluster_tls};
+    r->metrics =
+        (struct metrics_from){&r->uplinks, r->edge, r->source, r->cluster_tls};
     return true;
 }
 
 static void tell_start(const struct relay *r)
 {
     const struct relay_config *c = &r->config;
+    const struct backplane *b = r->uplinks.all[CLUSTER_MAP_DEFAULT].backplane;
     check_folder("web", c->web);
     check_folder("demo", c->demo);
     log_write(LOG_INFO,
@@ -449,8 +373,9 @@ static void tell_start(const struct relay *r)
               BATON_VERSION, c->tls_cert[0] != 0 ? "wss" : "ws", c->listen,
               edge_port(r->edge), edge_loop_name(r->edge),
               c->backplane[0] == 'r' ? "redis" : c->backplane,
-              r->backplane == NULL ? "" : backplane_address(r->backplane),
+              b == NULL ? "" : backplane_address(b),
               edge_connections_max(r->edge));
+    uplinks_tell_start(&r->uplinks);
     if (strcmp(edge_loop_name(r->edge), "poll") == 0) {
         log_write(LOG_WARN,
                   "slow_loop why=\"libwebsockets has no plugin for libev: with "
@@ -464,10 +389,10 @@ static void tell_start(const struct relay *r)
 static void begin_drain(struct relay *r, uint64_t now_ms)
 {
     log_write(LOG_INFO, "draining connections=%u window_ms=%llu",
-              hub_connections(r->hub), (unsigned long long)r->config.drain_ms);
+              uplinks_connections(&r->uplinks),
+              (unsigned long long)r->config.drain_ms);
     edge_drain(r->edge);
-    hub_drain(r->hub, now_ms);
-    cluster_stop(r->cluster);
+    uplinks_drain(&r->uplinks, now_ms);
     r->drain_until_ms = now_ms + r->config.drain_ms + 1;
 }
 
@@ -488,7 +413,7 @@ static bool drained(struct relay *r, uint64_t now_ms)
     if (r->closes) {
         return now_ms >= r->drain_until_ms;
     }
-    if (now_ms < r->drain_until_ms && !cluster_is_last(r->cluster)) {
+    if (now_ms < r->drain_until_ms && !uplinks_are_last(&r->uplinks)) {
         return false;
     }
     r->closes = true;
@@ -507,13 +432,7 @@ static void loop(struct relay *r)
         while (token_source_turn(r->source, now)) {
             use_keys(r);
         }
-        cluster_turn(r->cluster, now);
-        next_ms = hub_tick(r->hub, now);
-        tell_stale(r);
-        if (!cluster_is_last(r->cluster)) {
-            hub_send_elsewhere(r->hub);
-        }
-        cluster_turn(r->cluster, now);
+        next_ms = uplinks_turn(&r->uplinks, now);
         edge_flush(r->edge);
         look(r, now);
         if (drained(r, now)) {
@@ -525,14 +444,7 @@ static void loop(struct relay *r)
 static void end(struct relay *r, int code)
 {
     signalled = NULL;
-    const char *sessions = "none";
-    const bool has_lease = r->cluster != NULL && cluster_lease(r->cluster) != 0;
-    enum baton_status left =
-        r->baton == NULL ? BATON_OK
-                         : baton_close(r->baton, BATON_LEAVE_DETACH, CLOSE_MS);
-    if (has_lease) {
-        sessions = left == BATON_OK ? "handed_over" : "left_to_expire";
-    }
+    const char *sessions = uplinks_leave(&r->uplinks, CLOSE_MS);
     tls_close(r->cluster_tls);
     log_write(code == 0 ? LOG_INFO : LOG_ERROR, "stopped code=%d sessions=%s",
               code, sessions);

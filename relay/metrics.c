@@ -2,12 +2,11 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
-#include "relay/backplane/backplane.h"
-#include "relay/cluster.h"
 #include "relay/edge/edge.h"
-#include "relay/hub/hub.h"
 #include "relay/token/token_source.h"
+#include "relay/uplinks.h"
 #include "transport/tls/tls.h"
 
 struct metrics_text {
@@ -39,52 +38,55 @@ struct relay_metric {
     uint64_t value;
 };
 
-static void put_metric(struct metrics_text *t, const struct relay_metric *m,
-                       bool counts)
+static void put_head(struct metrics_text *t, const struct relay_metric *m)
 {
+    const size_t n = strlen(m->name);
+    const bool counts = n > 6 && strcmp(m->name + n - 6, "_total") == 0;
     put(t, "# HELP baton_relay_%s %s\n# TYPE baton_relay_%s %s\n", m->name,
         m->help, m->name, counts ? "counter" : "gauge");
-    put(t, "baton_relay_%s %llu\n", m->name, (unsigned long long)m->value);
 }
 
 static void put_all(struct metrics_text *t, const struct relay_metric *all,
-                    size_t n, bool counts)
+                    size_t n)
 {
     for (size_t i = 0; i < n; i++) {
-        put_metric(t, &all[i], counts);
+        put_head(t, &all[i]);
+        put(t, "baton_relay_%s %llu\n", all[i].name,
+            (unsigned long long)all[i].value);
     }
 }
 
-static void put_echoes(struct metrics_text *t, const struct hub_counts *c)
+/* --- metrics of each cluster ---------------------------------------------- */
+
+#define CLUSTER_METRICS_MAX 32
+
+struct cluster_metrics {
+    /* {cluster="NAME"} and cluster="NAME", with its comma; both are empty if
+     * there's one cluster */
+    char labels[NAME_BYTES_MAX + 16];
+    char first_label[NAME_BYTES_MAX + 16];
+    struct hub_counts hub;
+    struct relay_metric all[CLUSTER_METRICS_MAX];
+    size_t n;
+};
+
+static void add(struct cluster_metrics *m, const struct relay_metric *more,
+                size_t n)
 {
-    uint64_t total = 0;
-    put(t, "# HELP baton_relay_echo_seconds From a ping to the echo of a "
-           "tab's own JavaScript.\n"
-           "# TYPE baton_relay_echo_seconds histogram\n");
-    for (size_t i = 0; i < countof(c->echo_ms_le); i++) {
-        total += c->echo_ms_le[i];
-        put(t, "baton_relay_echo_seconds_bucket{le=\"%.3f\"} %llu\n",
-            (double)(1u << i) / 1000, (unsigned long long)total);
-    }
-    put(t, "baton_relay_echo_seconds_bucket{le=\"+Inf\"} %llu\n",
-        (unsigned long long)total);
-    put(t,
-        "baton_relay_echo_seconds_sum %.3f\n"
-        "baton_relay_echo_seconds_count %llu\n",
-        (double)c->echo_ms / 1000, (unsigned long long)total);
+    ASSERT(m->n + n <= CLUSTER_METRICS_MAX);
+    memcpy(&m->all[m->n], more, n * sizeof *more);
+    m->n += n;
 }
 
-static void put_hub(struct metrics_text *t, const struct hub *hub)
+static void add_hub(struct cluster_metrics *m, const struct uplink *up)
 {
-    const struct hub_counts c = hub_count(hub);
-    const struct relay_metric now[] = {
+    const struct hub_counts c = hub_count(up->hub);
+    const struct relay_metric all[] = {
         {"connections", "Devices connected.", c.connections},
         {"tabs", "Their tabs.", c.tabs},
         {"sessions", "Tabs with a session in the cluster.", c.sessions},
         {"leaders", "Tabs that lead their device or group.", c.leaders},
         {"stale", "1 if no majority of the cluster answers.", c.stale},
-    };
-    const struct relay_metric ever[] = {
         {"frames_in_total", "Messages from browsers.", c.frames_in},
         {"frames_out_total", "Messages to browsers.", c.frames_out},
         {"presence_dropped_total",
@@ -107,11 +109,82 @@ static void put_hub(struct metrics_text *t, const struct hub *hub)
         {"calls_failed_total",
          "Requests that the cluster refused or didn't answer.", c.calls_failed},
         {"mails_total", "Messages to other relays.", c.mails},
+        {"lease", "The relay's lease, 0: none.", cluster_lease(up->cluster)},
     };
-    put_all(t, now, countof(now), false);
-    put_all(t, ever, countof(ever), true);
-    put_echoes(t, &c);
+    m->hub = c;
+    add(m, all, countof(all));
 }
+
+static void add_backplane(struct cluster_metrics *m, const struct backplane *b)
+{
+    const struct backplane_counts c = backplane_count(b);
+    const struct relay_metric all[] = {
+        {"peers", "Other relays that the registry knows.", c.peers},
+        {"peers_connected", "Other relays with a connection to this one.",
+         c.connected},
+        {"receives_mail", "0 if mail from other relays doesn't reach this one.",
+         c.receives},
+        {"mail_sent_total", "Mail to other relays.", c.sent},
+        {"mail_received_total", "Mail from other relays.", c.received},
+        {"mail_dropped_total", "Mail to relays that couldn't be reached.",
+         c.dropped},
+    };
+    add(m, all, countof(all));
+}
+
+static void put_echoes(struct metrics_text *t, const struct cluster_metrics *m)
+{
+    const struct hub_counts *c = &m->hub;
+    uint64_t total = 0;
+    for (size_t i = 0; i < countof(c->echo_ms_le); i++) {
+        total += c->echo_ms_le[i];
+        put(t, "baton_relay_echo_seconds_bucket{%sle=\"%.3f\"} %llu\n",
+            m->first_label, (double)(1u << i) / 1000,
+            (unsigned long long)total);
+    }
+    put(t, "baton_relay_echo_seconds_bucket{%sle=\"+Inf\"} %llu\n",
+        m->first_label, (unsigned long long)total);
+    put(t,
+        "baton_relay_echo_seconds_sum%s %.3f\n"
+        "baton_relay_echo_seconds_count%s %llu\n",
+        m->labels, (double)c->echo_ms / 1000, m->labels,
+        (unsigned long long)total);
+}
+
+/* The format requires all samples of one metric in a row. */
+static void put_uplinks(struct metrics_text *t, const struct uplinks *u)
+{
+    struct cluster_metrics each[CLUSTER_MAP_CLUSTERS_MAX] = {0};
+    for (uint32_t i = 0; i < u->n; i++) {
+        struct cluster_metrics *m = &each[i];
+        if (u->n > 1) {
+            (void)snprintf(m->labels, sizeof m->labels, "{cluster=\"%s\"}",
+                           u->all[i].name);
+            (void)snprintf(m->first_label, sizeof m->first_label,
+                           "cluster=\"%s\",", u->all[i].name);
+        }
+        add_hub(m, &u->all[i]);
+        if (u->all[i].backplane != NULL) {
+            add_backplane(m, u->all[i].backplane);
+        }
+        ASSERT(m->n == each[0].n);
+    }
+    for (size_t at = 0; at < each[0].n; at++) {
+        put_head(t, &each[0].all[at]);
+        for (uint32_t i = 0; i < u->n; i++) {
+            put(t, "baton_relay_%s%s %llu\n", each[i].all[at].name,
+                each[i].labels, (unsigned long long)each[i].all[at].value);
+        }
+    }
+    put(t, "# HELP baton_relay_echo_seconds From a ping to the echo of a "
+           "tab's own JavaScript.\n"
+           "# TYPE baton_relay_echo_seconds histogram\n");
+    for (uint32_t i = 0; i < u->n; i++) {
+        put_echoes(t, &each[i]);
+    }
+}
+
+/* --- metrics of the whole relay ------------------------------------------- */
 
 static void put_edge(struct metrics_text *t, const struct edge *edge)
 {
@@ -135,27 +208,7 @@ static void put_edge(struct metrics_text *t, const struct edge *edge)
          c.bytes_in},
         {"sent_bytes_total", "Bytes of frames to browsers.", c.bytes_out},
     };
-    put_all(t, ever, countof(ever), true);
-}
-
-static void put_backplane(struct metrics_text *t, const struct backplane *b)
-{
-    const struct backplane_counts c = backplane_count(b);
-    const struct relay_metric now[] = {
-        {"peers", "Other relays that the registry knows.", c.peers},
-        {"peers_connected", "Other relays with a connection to this one.",
-         c.connected},
-        {"receives_mail", "0 if mail from other relays doesn't reach this one.",
-         c.receives},
-    };
-    const struct relay_metric ever[] = {
-        {"mail_sent_total", "Mail to other relays.", c.sent},
-        {"mail_received_total", "Mail from other relays.", c.received},
-        {"mail_dropped_total", "Mail to relays that couldn't be reached.",
-         c.dropped},
-    };
-    put_all(t, now, countof(now), false);
-    put_all(t, ever, countof(ever), true);
+    put_all(t, ever, countof(ever));
 }
 
 static void put_source(struct metrics_text *t,
@@ -173,8 +226,8 @@ static void put_source(struct metrics_text *t,
         {"keys_fetch_failed_total", "Times that keys-url returned no keys.",
          c.failed},
     };
-    put_all(t, now, countof(now), false);
-    put_all(t, ever, countof(ever), true);
+    put_all(t, now, countof(now));
+    put_all(t, ever, countof(ever));
 }
 
 /* Certificates of both sides, for alarms before they expire. */
@@ -191,7 +244,7 @@ static void put_certificates(struct metrics_text *t,
          "since 1970; 0: none.",
          from->cluster_tls == NULL ? 0 : tls_ends_s(from->cluster_tls)},
     };
-    put_all(t, all, countof(all), false);
+    put_all(t, all, countof(all));
 }
 
 size_t metrics_write(const struct metrics_from *from, char *out,
@@ -202,23 +255,12 @@ size_t metrics_write(const struct metrics_from *from, char *out,
         "# HELP baton_relay_info Always 1.\n# TYPE baton_relay_info gauge\n"
         "baton_relay_info{version=\"%s\"} 1\n",
         BATON_VERSION);
-    if (from->hub != NULL) {
-        put_hub(&t, from->hub);
-    }
+    put_uplinks(&t, from->uplinks);
     if (from->edge != NULL) {
         put_edge(&t, from->edge);
     }
     if (from->source != NULL) {
         put_source(&t, from->source);
-    }
-    if (from->backplane != NULL) {
-        put_backplane(&t, from->backplane);
-    }
-    if (from->cluster != NULL) {
-        const struct relay_metric lease = {"lease",
-                                           "The relay's lease, 0: none.",
-                                           cluster_lease(from->cluster)};
-        put_metric(&t, &lease, false);
     }
     put_certificates(&t, from);
     return t.full ? 0 : t.n;

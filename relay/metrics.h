@@ -5,19 +5,16 @@
 #include "client/baton.h"
 #include "proto/base.h"
 
-struct backplane;
-struct cluster;
 struct edge;
-struct hub;
 struct tls_identity;
 struct token_source;
+struct uplinks;
 
-/* Sources of the metrics; NULL ones are left out. */
+/* Sources of the metrics; NULL ones are left out. With several uplinks, their
+ * metrics have the label `cluster`. */
 struct metrics_from {
-    const struct hub *hub;
+    const struct uplinks *uplinks; /* required */
     const struct edge *edge;
-    const struct backplane *backplane;
-    const struct cluster *cluster;
     const struct token_source *source;
     struct tls_identity *cluster_tls;
 };

@@ -15,6 +15,7 @@
 #define TEXT(field) CHARS(SETTING_TEXT, field)
 #define PATH(field) CHARS(SETTING_PATH, field)
 #define LIST(field) CHARS(SETTING_LIST, field)
+#define MAP(field)  CHARS(SETTING_MAP, field)
 #define NUMBER(field, min, max)                                                \
     SETTING_NUMBER, offsetof(struct relay_config, field), 0, min, max
 /* "on" means 1 */
@@ -30,6 +31,7 @@
 /* clang-format off */
 static const struct setting table[] = {
     {"endpoints", LIST(endpoints), "", "The nodes' addresses for clients: HOST:PORT,... Empty: BATON_ENDPOINTS, or 127.0.0.1:7201 to 7203."},
+    {"cluster-map", MAP(cluster_map), "", "Namespaces in other clusters than that of endpoints: NAMESPACE=HOST:PORT,...,PREFIX*=HOST:PORT,... Empty: BATON_CLUSTER_MAP, or none."},
     {"listen", TEXT(listen), "127.0.0.1:7401", "HOST:PORT for browsers: WebSocket, library, /metrics."},
     {"keys", PATH(keys), "", "JWKS file with the keys that sign your users' tokens. This, keys-url or secret-file is required."},
     {"keys-url", TEXT(keys_url), "", "Address of your login service's JWKS: https://..., or http:// on this machine."},
@@ -63,7 +65,7 @@ static const struct setting table[] = {
     {"drain-ms", NUMBER(drain_ms, 0, 600000), "5000", "Time over which clients move to other relays after SIGTERM."},
     {"backplane", TEXT(backplane), "mesh", "How relays reach each other: mesh, none, or redis://[:PASSWORD@]HOST:PORT[/PREFIX] (rediss:// with TLS)."},
     {"mesh", TEXT(mesh), "relays", "Relays with the same name here find each other."},
-    {"mesh-listen", TEXT(mesh_listen), "127.0.0.1:0", "HOST:PORT for other relays; port 0: any."},
+    {"mesh-listen", TEXT(mesh_listen), "127.0.0.1:0", "HOST:PORT for other relays; port 0: any. Each cluster in cluster-map takes the next port."},
     {"advertise", TEXT(advertise), "", "HOST:PORT for other relays, if it differs from mesh-listen."},
     {"mesh-secret-file", PATH(mesh_secret_file), "", "File with the secret that relays prove to each other. Without it or cluster-tls-*, keep mesh-listen private."},
     {"cluster-tls-ca", PATH(cluster_tls_ca), "", "PEM file of the cluster's authority. Turns on TLS to nodes and relays."},
@@ -106,6 +108,27 @@ struct token_rules relay_config_rules(const struct relay_config *c)
                                 .namespace_claim = c->namespace_claim,
                                 .scope_claim = c->scope_claim,
                                 .leeway_s = (uint32_t)c->leeway_s};
+}
+
+/* Returns the port of a checked HOST:PORT; 0 for an empty address. */
+static uint64_t port_of(const char *address)
+{
+    const char *colon = strrchr(address, ':');
+    uint64_t port = 0;
+    return colon != NULL && settings_number(colon + 1, &port) ? port : 0;
+}
+
+void relay_config_mesh_address(const char *address, uint32_t at,
+                               char out[SETTINGS_PATH_BYTES])
+{
+    const uint64_t port = port_of(address);
+    if (port == 0 || at == 0) {
+        (void)snprintf(out, SETTINGS_PATH_BYTES, "%s", address);
+        return;
+    }
+    (void)snprintf(out, SETTINGS_PATH_BYTES, "%.*s:%u",
+                   (int)(strrchr(address, ':') - address), address,
+                   (uint32_t)port + at);
 }
 
 /* --- checks --------------------------------------------------------------- */
@@ -244,6 +267,35 @@ static bool check_addresses(const struct relay_check *k)
     return true;
 }
 
+static bool check_mesh_ports(const struct relay_check *k, const char *name,
+                             const char *address)
+{
+    const struct relay_config *c = k->c;
+    return strcmp(c->backplane, "mesh") != 0 ||
+           port_of(address) + c->map.clusters_n - 1 <= UINT16_MAX ||
+           complain(k, name,
+                    "expected a lower port: each cluster in cluster-map takes "
+                    "the next one");
+}
+
+static bool check_map(const struct relay_check *k)
+{
+    struct relay_config *c = k->c;
+    char map[SETTINGS_NAMED_BYTES];
+    char endpoints[SETTINGS_NAMED_BYTES];
+    relay_config_where(c, "cluster-map", map);
+    relay_config_where(c, "endpoints", endpoints);
+    const struct cluster_settings from = {
+        .map = cluster_map_setting((struct cluster_setting){
+            c->cluster_map[0] == 0 ? NULL : c->cluster_map, map}),
+        .endpoints = cluster_map_endpoints((struct cluster_setting){
+            c->endpoints[0] == 0 ? NULL : c->endpoints, endpoints}),
+    };
+    return cluster_map_read(&c->map, &from, k->error, k->error_bytes) &&
+           check_mesh_ports(k, "mesh-listen", c->mesh_listen) &&
+           check_mesh_ports(k, "advertise", c->advertise);
+}
+
 static bool check_profile(const struct relay_check *k)
 {
     struct relay_config *c = k->c;
@@ -332,7 +384,7 @@ static bool check(const struct relay_check *k)
     if (!check_keys(k)) {
         return false;
     }
-    if (!check_names(k)) {
+    if (!check_names(k) || !check_map(k)) {
         return false;
     }
     if (!log_level_from(c->log_level, &k->c->level)) {

@@ -6,12 +6,14 @@
 #ifndef RELAY_RELAY_CONFIG_H
 #define RELAY_RELAY_CONFIG_H
 
+#include "client/cluster_map.h"
 #include "relay/token/token.h"
 #include "transport/log/log.h"
 #include "transport/settings/settings.h"
 
 struct relay_config {
     char endpoints[SETTINGS_LIST_BYTES];
+    char cluster_map[VALUE_BYTES_MAX + 1];
     char cluster_tls_ca[SETTINGS_PATH_BYTES];
     char cluster_tls_cert_key[SETTINGS_PATH_BYTES];
     char listen[SETTINGS_PATH_BYTES];
@@ -55,6 +57,7 @@ struct relay_config {
     /* Derived from the settings above. */
     enum log_level level;
     bool fast;
+    struct cluster_map map;
 
     settings_where where[SETTINGS_MAX];
 };
@@ -65,6 +68,12 @@ enum settings_result relay_config_read(struct relay_config *out,
 
 /* Returns the rules for tokens; they point into *c. */
 struct token_rules relay_config_rules(const struct relay_config *c);
+
+/* Writes mesh-listen or advertise for the map's cluster number `at`. Each
+ * cluster has a mesh of its own, at the next port; port 0 and an empty address
+ * stay. */
+void relay_config_mesh_address(const char *address, uint32_t at,
+                               char out[SETTINGS_PATH_BYTES]);
 
 /* Like settings_named(). */
 void relay_config_where(const struct relay_config *c, const char *name,

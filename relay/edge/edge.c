@@ -281,7 +281,8 @@ static bool take_memory(struct edge *e)
     e->demo = copy(e->o.demo);
     e->tls_cert = copy(e->o.tls_cert);
     e->tls_key = copy(e->o.tls_key);
-    e->sockets = calloc((size_t)e->o.connections_max + 1, sizeof *e->sockets);
+    e->sockets = calloc(((size_t)e->o.connections_max + 1) * e->o.uplinks->n,
+                        sizeof *e->sockets);
     e->buckets = calloc(BUCKETS_N, sizeof *e->buckets);
     e->guests = calloc(GUESTS_N, sizeof *e->guests);
     e->arena_memory = malloc(ARENA_BYTES);
@@ -445,12 +446,13 @@ void edge_wake(struct edge *e)
 
 void edge_flush(struct edge *e)
 {
-    for (hub_conn c = hub_next_ready(e->o.hub); c != 0;
-         c = hub_next_ready(e->o.hub)) {
-        ASSERT(c <= e->o.connections_max);
-        struct lws *wsi = e->sockets[c];
-        if (wsi != NULL) {
-            edge_socket_flush(e, wsi, lws_wsi_user(wsi));
+    for (uint32_t i = 0; i < e->o.uplinks->n; i++) {
+        struct hub *h = e->o.uplinks->all[i].hub;
+        for (hub_conn c = hub_next_ready(h); c != 0; c = hub_next_ready(h)) {
+            struct lws *wsi = *edge_place(e, i, c);
+            if (wsi != NULL) {
+                edge_socket_flush(e, wsi, lws_wsi_user(wsi));
+            }
         }
     }
 }
@@ -479,7 +481,7 @@ uint32_t edge_set_keys(struct edge *e, const struct token_keys *keys)
         ids[i] = keys->list[i].id;
     }
     e->keys = keys;
-    return hub_keys(e->o.hub, ids, keys->n, client_now_ms());
+    return uplinks_keys(e->o.uplinks, ids, keys->n, client_now_ms());
 }
 
 bool edge_reload_tls(struct edge *e, char *error, size_t error_bytes)
@@ -510,10 +512,13 @@ void edge_drain(struct edge *e)
 
 void edge_close_all(struct edge *e)
 {
-    for (hub_conn c = 1; c <= e->o.connections_max; c++) {
-        if (e->sockets[c] != NULL) {
-            hub_close_connection(e->o.hub, c, PB__CLOSE_CODE__CLOSE_DRAINING,
-                                 "this relay stops");
+    for (uint32_t i = 0; i < e->o.uplinks->n; i++) {
+        for (hub_conn c = 1; c <= e->o.connections_max; c++) {
+            if (*edge_place(e, i, c) != NULL) {
+                hub_close_connection(e->o.uplinks->all[i].hub, c,
+                                     PB__CLOSE_CODE__CLOSE_DRAINING,
+                                     "this relay stops");
+            }
         }
     }
 }

@@ -7,7 +7,8 @@
  * A connection is admitted if its page's Origin is allowed, it speaks baton.v1
  * or baton.v1.json, and its address doesn't connect too often. The first frame
  * has the token. An idle connection costs the state of libwebsockets and a few
- * bytes here.
+ * bytes here. A connection begins at the default cluster's hub, and moves to
+ * that of its token's namespace with its hello (uplinks.h).
  *
  *   for (;;) {
  *       edge_wait(e, ms);     passes all input to the hub
@@ -18,16 +19,16 @@
 #ifndef RELAY_EDGE_EDGE_H
 #define RELAY_EDGE_EDGE_H
 
-#include "relay/hub/hub.h"
 #include "relay/metrics.h"
 #include "relay/token/token_source.h"
+#include "relay/uplinks.h"
 
 /* size of the longest frame from a browser */
 #define EDGE_FRAME_MAX 65536
 
 struct edge;
 
-/* Strings are copied and files opened. `hub`, `source` and `metrics` must
+/* Strings are copied and files opened. `uplinks`, `source` and `metrics` must
  * outlive the edge. */
 struct edge_options {
     const char *listen;
@@ -48,7 +49,7 @@ struct edge_options {
     uint64_t seed;
     struct token_rules rules;
     struct token_source *source; /* fetches unknown keys */
-    struct hub *hub;
+    const struct uplinks *uplinks;
     const struct metrics_from *metrics;
 };
 

@@ -8,14 +8,13 @@
 #include <xxhash.h>
 
 #include "client/system.h"
-#include "relay/backplane/backplane.h"
-#include "relay/cluster.h"
 #include "relay/edge/edge_inner.h"
+#include "relay/readiness.h"
 #include "transport/http/http_edge.h"
 
 #define PATH_BYTES    512
 #define FILE_BYTES    (16u << 20)
-#define METRICS_BYTES 32768
+#define METRICS_BYTES 32768 /* for each cluster */
 /* first and longest interval for checking a page that its client doesn't
  * read */
 #define SLOW_MIN_MS 10
@@ -164,41 +163,28 @@ static struct edge_page *page_file(const char *folder, const char *path)
 
 static struct edge_page *page_metrics(const struct edge *e)
 {
-    struct edge_page *p = page_make(
-        200, "text/plain; version=0.0.4; charset=utf-8", METRICS_BYTES);
+    const size_t bytes = (size_t)METRICS_BYTES * e->o.uplinks->n;
+    struct edge_page *p =
+        page_make(200, "text/plain; version=0.0.4; charset=utf-8", bytes);
     if (p != NULL) {
-        p->n = metrics_write(e->o.metrics, (char *)p->body + LWS_PRE,
-                             METRICS_BYTES);
+        p->n = metrics_write(e->o.metrics, (char *)p->body + LWS_PRE, bytes);
         ASSERT(p->n > 0);
     }
     return p;
 }
 
-static struct edge_page *page_ready(const struct edge *e)
+static struct edge_page *page_ready(const struct edge *e,
+                                    const char *namespace_name)
 {
-    if (e->draining) {
-        return page_text(503, "503 this relay stops\n");
-    }
-    if (e->o.metrics->cluster == NULL ||
-        !cluster_ready(e->o.metrics->cluster)) {
-        return page_text(503, "503 the cluster hasn't answered yet: are its "
-                              "endpoints right?\n");
-    }
-    if (token_source_keys(e->o.source)->n == 0) {
-        return page_text(503, "503 there are no keys to check tokens with yet: "
-                              "does the address in keys-url answer?\n");
-    }
-    if (hub_count(e->o.hub).stale) {
-        return page_text(503,
-                         "503 no majority of the cluster answers: this relay "
-                         "serves the last known state, and grants nothing\n");
-    }
-    const struct backplane *b = e->o.metrics->backplane;
-    if (b != NULL && !backplane_count(b).receives) {
-        return page_text(200, "ok, but messages from other relays don't reach "
-                              "this one: redis_down in its log says why\n");
-    }
-    return page_text(200, "ok\n");
+    char text[READINESS_BYTES];
+    const struct readiness_question q = {
+        .uplinks = e->o.uplinks,
+        .namespace_name = namespace_name,
+        .draining = e->draining,
+        .has_keys = token_source_keys(e->o.source)->n > 0,
+    };
+    const uint32_t status = readiness_write(&q, text);
+    return page_text(status, text);
 }
 
 static struct edge_page *page_at_root(const struct edge *e)
@@ -240,7 +226,11 @@ static struct edge_page *page_for(const struct edge *e, const char *path,
         return page_text(200, "ok\n");
     }
     if (strcmp(path, "/readyz") == 0) {
-        return page_ready(e);
+        return page_ready(e, NULL);
+    }
+    if (strncmp(path, "/readyz/", 8) == 0 && path[8] != 0 &&
+        strchr(path + 8, '/') == NULL) {
+        return page_ready(e, path + 8);
     }
     if (strcmp(path, "/metrics") == 0) {
         return page_metrics(e);

@@ -40,8 +40,9 @@ struct held_part;
 struct socket {
     hub_conn conn;    /* 0: none, or closed */
     uint16_t closing; /* a Pb__CloseCode to send as soon as possible */
-    bool json;
-    bool open;        /* upgraded to a WebSocket, and counted */
+    uint8_t uplink;   /* index of the one whose hub has `conn` */
+    bool json : 1;
+    bool open : 1;    /* upgraded to a WebSocket, and counted */
     uint32_t token_s; /* when it sent its last token, in seconds */
     uint32_t address; /* a hash */
     struct pieces *pieces;
@@ -85,9 +86,9 @@ struct edge {
     uint64_t served_ms; /* when libwebsockets last checked its deadlines */
     bool draining;
     const struct token_keys *keys;
-    struct lws **sockets; /* by hub_conn */
+    struct lws **sockets; /* see edge_place() */
     uint32_t open_n;      /* WebSockets, until their close is acknowledged */
-    uint32_t connections; /* connections known to the hub */
+    uint32_t connections; /* connections known to the hubs */
     uint32_t silent;      /* connections without a hello so far */
     uint32_t connections_max; /* limited by the available descriptors */
     struct bucket *buckets;
@@ -111,6 +112,20 @@ struct edge {
     size_t out_bytes;
     struct edge_counts counts;
 };
+
+static inline struct hub *edge_hub(const struct edge *e, const struct socket *s)
+{
+    return e->o.uplinks->all[s->uplink].hub;
+}
+
+/* Returns the entry of e->sockets for a connection of an uplink's hub. */
+static inline struct lws **edge_place(const struct edge *e, size_t uplink,
+                                      hub_conn c)
+{
+    ASSERT(uplink < e->o.uplinks->n);
+    ASSERT(c <= e->o.connections_max);
+    return &e->sockets[uplink * (e->o.connections_max + 1) + c];
+}
 
 /* --- edge_listen.c -------------------------------------------------------- */
 /* False: failed, with a sentence in `error`. */
@@ -148,6 +163,8 @@ MUST_USE bool edge_admit_message(struct edge *e, uint32_t address);
 
 /* --- edge_socket.c: int results are for libwebsockets --------------------- */
 int edge_socket_open(struct edge *e, struct lws *wsi, struct socket *s);
+/* Moves a connection to another uplink's hub, before its hello. */
+void edge_socket_move(struct edge *e, struct socket *s, uint32_t uplink);
 int edge_socket_receive(struct edge *e, struct lws *wsi, struct socket *s,
                         struct bytes in);
 int edge_socket_write(struct edge *e, struct lws *wsi, struct socket *s);

@@ -53,7 +53,7 @@ static int64_t wall_s(void)
 static void refuse(struct edge *e, const struct socket *s, Pb__CloseCode code,
                    const char *why)
 {
-    hub_close_connection(e->o.hub, s->conn, code, why);
+    hub_close_connection(edge_hub(e, s), s->conn, code, why);
 }
 
 /* --- waiting for keys ----------------------------------------------------- */
@@ -243,7 +243,7 @@ static bool admit(struct edge *e, struct socket *s, const struct taken_frame *t,
     const char *why = "";
     const Pb__CloseCode code =
         t->frame->op_case == PB__TAB_FRAME__OP_HELLO
-            ? hub_hello_fault(e->o.hub, t->frame->hello, &why)
+            ? hub_hello_fault(edge_hub(e, s), t->frame->hello, &why)
             : PB__CLOSE_CODE__CLOSE_NONE;
     if (code != PB__CLOSE_CODE__CLOSE_NONE) {
         refuse(e, s, code, why);
@@ -278,7 +278,11 @@ static void take(struct edge *e, struct socket *s, struct taken_frame *t)
         e->counts.malformed++;
         refuse(e, s, PB__CLOSE_CODE__CLOSE_PROTOCOL, error);
     } else if (admit(e, s, t, &grant)) {
-        hub_frame(e->o.hub, s->conn, t->frame,
+        if (t->frame->op_case == PB__TAB_FRAME__OP_HELLO) {
+            edge_socket_move(e, s,
+                             uplinks_find(e->o.uplinks, grant.namespace_name));
+        }
+        hub_frame(edge_hub(e, s), s->conn, t->frame,
                   has_token(t->frame) ? &grant : NULL, client_now_ms());
     }
 }
@@ -297,7 +301,7 @@ static void take_held(struct edge *e, struct held_part *h)
     for (struct message *m = next_of(e, h); m != NULL; m = next_of(e, h)) {
         const char *why = NULL;
         struct taken_frame t = {{m->data, m->n}, m->mark, true, NULL};
-        if (hub_closing(e->o.hub, s->conn, &why) ==
+        if (hub_closing(edge_hub(e, s), s->conn, &why) ==
             PB__CLOSE_CODE__CLOSE_NONE) {
             take(e, s, &t);
         }

@@ -28,6 +28,7 @@ static void close_later(struct lws *wsi, struct socket *s, Pb__CloseCode code)
 int edge_socket_open(struct edge *e, struct lws *wsi, struct socket *s)
 {
     *s = (struct socket){
+        .uplink = CLUSTER_MAP_DEFAULT,
         .json = lws_get_protocol(wsi)->id == EDGE_JSON,
         .open = true,
         .address = edge_address(e, wsi),
@@ -46,19 +47,34 @@ int edge_socket_open(struct edge *e, struct lws *wsi, struct socket *s)
     /* Silent connections must not take the place of clients with a token. */
     const bool room = e->connections < e->connections_max &&
                       e->silent < e->connections_max / 2 + SILENT_MIN;
-    hub_conn c = room ? hub_connect(e->o.hub, client_now_ms()) : 0;
+    hub_conn c = room ? hub_connect(edge_hub(e, s), client_now_ms()) : 0;
     if (c == 0) {
         e->counts.refused_busy++;
         close_later(wsi, s, PB__CLOSE_CODE__CLOSE_BUSY);
         return 0;
     }
-    ASSERT(c <= e->o.connections_max);
-    ASSERT(e->sockets[c] == NULL);
-    e->sockets[c] = wsi;
+    ASSERT(*edge_place(e, s->uplink, c) == NULL);
+    *edge_place(e, s->uplink, c) = wsi;
     e->connections++;
     e->silent++;
     s->conn = c;
     return 0;
+}
+
+void edge_socket_move(struct edge *e, struct socket *s, uint32_t uplink)
+{
+    if (uplink == s->uplink) {
+        return;
+    }
+    const uint64_t now_ms = client_now_ms();
+    struct lws *wsi = *edge_place(e, s->uplink, s->conn);
+    *edge_place(e, s->uplink, s->conn) = NULL;
+    hub_disconnect(edge_hub(e, s), s->conn, now_ms);
+    s->uplink = (uint8_t)uplink;
+    s->conn = hub_connect(edge_hub(e, s), now_ms);
+    ASSERT(s->conn != 0); /* each hub has room for all connections */
+    ASSERT(*edge_place(e, uplink, s->conn) == NULL);
+    *edge_place(e, uplink, s->conn) = wsi;
 }
 
 /* --- input ---------------------------------------------------------------- */
@@ -83,7 +99,7 @@ static void drop_pieces(struct edge *e, struct socket *s)
 static void refuse_pieces(struct edge *e, struct socket *s)
 {
     drop_pieces(e, s);
-    hub_close_connection(e->o.hub, s->conn, PB__CLOSE_CODE__CLOSE_BUSY,
+    hub_close_connection(edge_hub(e, s), s->conn, PB__CLOSE_CODE__CLOSE_BUSY,
                          "too many messages are on their way at once");
 }
 
@@ -145,19 +161,21 @@ int edge_socket_receive(struct edge *e, struct lws *wsi, struct socket *s,
     const size_t rest = lws_remaining_packet_payload(wsi);
     e->counts.bytes_in += in.n;
     const char *why = NULL;
-    if (s->conn == 0 ||
-        hub_closing(e->o.hub, s->conn, &why) != PB__CLOSE_CODE__CLOSE_NONE) {
+    if (s->conn == 0 || hub_closing(edge_hub(e, s), s->conn, &why) !=
+                            PB__CLOSE_CODE__CLOSE_NONE) {
         return 0;
     }
     if ((lws_frame_is_binary(wsi) != 0) == s->json) {
-        hub_close_connection(e->o.hub, s->conn, PB__CLOSE_CODE__CLOSE_PROTOCOL,
+        hub_close_connection(edge_hub(e, s), s->conn,
+                             PB__CLOSE_CODE__CLOSE_PROTOCOL,
                              s->json ? "expected JSON in text frames"
                                      : "expected binary frames");
         return 0;
     }
     if (so_far + in.n + rest > EDGE_FRAME_MAX) {
         drop_pieces(e, s);
-        hub_close_connection(e->o.hub, s->conn, PB__CLOSE_CODE__CLOSE_LARGE,
+        hub_close_connection(edge_hub(e, s), s->conn,
+                             PB__CLOSE_CODE__CLOSE_LARGE,
                              "a message has at most 65536 bytes");
         return 0;
     }
@@ -262,12 +280,12 @@ static enum next take_next(struct edge *e, const struct socket *s)
     const Pb__RelayFrame *frame = NULL;
     struct bytes b;
     if (s->json) {
-        if (!hub_next_frame(e->o.hub, s->conn, &frame)) {
+        if (!hub_next_frame(edge_hub(e, s), s->conn, &frame)) {
             return NEXT_NONE;
         }
         return put_json(e, &frame->base) ? NEXT_TAKEN : NEXT_FAILED;
     }
-    if (!hub_next_bytes(e->o.hub, s->conn, &b)) {
+    if (!hub_next_bytes(edge_hub(e, s), s->conn, &b)) {
         return NEXT_NONE;
     }
     return put_bytes(e, b) ? NEXT_TAKEN : NEXT_FAILED;
@@ -326,7 +344,7 @@ int edge_socket_write(struct edge *e, struct lws *wsi, struct socket *s)
     if (!write_frames(e, wsi, s, &more)) {
         return -1;
     }
-    Pb__CloseCode code = hub_closing(e->o.hub, s->conn, &reason);
+    Pb__CloseCode code = hub_closing(edge_hub(e, s), s->conn, &reason);
     if (code == PB__CLOSE_CODE__CLOSE_NONE && !more) {
         return 0;
     }
@@ -352,8 +370,8 @@ void edge_socket_flush(struct edge *e, struct lws *wsi, struct socket *s)
     const char *reason = "";
     const bool wrote =
         lws_partial_buffered(wsi) == 0 && write_frames(e, wsi, s, &more);
-    const bool closing =
-        hub_closing(e->o.hub, s->conn, &reason) != PB__CLOSE_CODE__CLOSE_NONE;
+    const bool closing = hub_closing(edge_hub(e, s), s->conn, &reason) !=
+                         PB__CLOSE_CODE__CLOSE_NONE;
     if (!wrote || more || closing) {
         (void)lws_callback_on_writable(wsi);
     }
@@ -368,10 +386,10 @@ void edge_socket_closed(struct edge *e, struct socket *s)
     drop_pieces(e, s);
     edge_message_drop(e, s);
     if (s->conn != 0) {
-        e->sockets[s->conn] = NULL;
+        *edge_place(e, s->uplink, s->conn) = NULL;
         e->connections--;
         e->silent -= s->token_s == 0;
-        hub_disconnect(e->o.hub, s->conn, client_now_ms());
+        hub_disconnect(edge_hub(e, s), s->conn, client_now_ms());
         s->conn = 0;
     }
 }

@@ -4,7 +4,9 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -146,6 +148,12 @@ static void test_wrong(void **state)
          "command line: ttl-ms: expected at least 3000 by the profile fast, "
          "got 2999: with less, leaders would stop and start again between two "
          "pings"},
+        {{"--keys", "k", "--cluster-map", "x=a:1,x=b:1"},
+         "command line: cluster-map: \"x\" is given twice: keep it once, with "
+         "all addresses of its cluster behind one ="},
+        {{"--keys", "k", "--cluster-map", "x=b:1", "--advertise", "r:65535"},
+         "command line: advertise: expected a lower port: each cluster in "
+         "cluster-map takes the next one"},
         {{"--id", "1"},
          "command line: unknown setting \"id\": baton-relay --help lists all "
          "settings"},
@@ -156,12 +164,61 @@ static void test_wrong(void **state)
     }
 }
 
+static enum settings_result read_file(const char *text)
+{
+    char path[] = "/tmp/baton-relay-config-XXXXXX";
+    const int fd = mkstemp(path);
+    assert_true(fd >= 0);
+    assert_int_equal(write(fd, text, strlen(text)), strlen(text));
+    (void)close(fd);
+    const char *const flags[] = {"--keys", "k", "--config", path, NULL};
+    const enum settings_result result = read_flags(flags);
+    (void)unlink(path);
+    return result;
+}
+
+static void test_map_in_a_file(void **state)
+{
+    (void)state;
+    assert_int_equal(read_file("cluster-map = shop = b:1, b:2\n"
+                               "    team-* = c:1,\n"
+                               "        c:2\n"
+                               "cluster-map = web = d:1\n"
+                               "label = west\n"),
+                     SETTINGS_RUN);
+    assert_int_equal(config.map.clusters_n, 4);
+    assert_string_equal(config.map.clusters[2].endpoints, "c:1,c:2");
+    assert_int_equal(cluster_map_find(&config.map, "web"), 3);
+    /* A namespace may have the name of a setting. */
+    assert_int_equal(read_file("cluster-map = shop = b:1\n  web = d:1\n"),
+                     SETTINGS_WRONG);
+    assert_non_null(strstr(error, ":2: \"web = d:1\" may be a setting or"));
+    assert_int_equal(read_file("  cluster-map = shop = b:1\n  web = w\n"),
+                     SETTINGS_RUN);
+}
+
+static void test_mesh_addresses(void **state)
+{
+    (void)state;
+    static const char *const rows[][2] = {
+        {"[::1]:7499", "[::1]:7501"}, {"r:0", "r:0"}, {"", ""}};
+    char address[SETTINGS_PATH_BYTES];
+    for (size_t i = 0; i < countof(rows); i++) {
+        relay_config_mesh_address(rows[i][0], 2, address);
+        assert_string_equal(address, rows[i][1]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_good),  cmocka_unit_test(test_origins),
-        cmocka_unit_test(test_names), cmocka_unit_test(test_shortest_leases),
+        cmocka_unit_test(test_good),
+        cmocka_unit_test(test_origins),
+        cmocka_unit_test(test_names),
+        cmocka_unit_test(test_shortest_leases),
         cmocka_unit_test(test_wrong),
+        cmocka_unit_test(test_map_in_a_file),
+        cmocka_unit_test(test_mesh_addresses),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

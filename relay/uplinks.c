@@ -1,0 +1,299 @@
+#include "relay/uplinks.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "client/client.h"
+#include "transport/log/log.h"
+
+/* the most that log_set() keeps */
+#define WHO_BYTES 160
+/* how much of the label stays beside a cluster's name */
+#define WHO_LABEL_BYTES 64
+
+/* Makes the following log lines name this uplink's cluster, whichever module
+ * writes them. NULL: no cluster. */
+static void log_as(const struct uplinks *u, const struct uplink *up)
+{
+    char who[WHO_BYTES];
+    if (u->n == 1) {
+        return;
+    }
+    if (up == NULL) {
+        (void)snprintf(who, sizeof who, "relay=%s", u->o.label);
+    } else {
+        (void)snprintf(who, sizeof who, "relay=%.*s cluster=%s",
+                       WHO_LABEL_BYTES, u->o.label, up->name);
+    }
+    log_set(who, u->o.config->level);
+}
+
+/* --- opening -------------------------------------------------------------- */
+
+struct uplink_opening {
+    const struct uplinks_options *o;
+    uint32_t at; /* the cluster's index in the map */
+    struct uplink *up;
+    char *error;
+    size_t error_bytes;
+};
+
+static const char *given(const char *text)
+{
+    return text[0] == 0 ? NULL : text;
+}
+
+static bool open_baton(const struct uplink_opening *k)
+{
+    const struct relay_config *c = k->o->config;
+    const struct baton_options o = {
+        .endpoints = k->at == CLUSTER_MAP_DEFAULT
+                         ? given(c->endpoints)
+                         : c->map.clusters[k->at].endpoints,
+        .label = k->o->label,
+        .ttl_ms = (uint32_t)c->ttl_ms,
+        .answer_offers = true,
+        .without_json = true,
+        .tls_ca_file = given(c->cluster_tls_ca),
+        .tls_cert_key_file = given(c->cluster_tls_cert_key),
+    };
+    /* No map, because each cluster has the relays' own namespaces. */
+    const struct baton_place without_map = {.cluster_map = ""};
+    return baton_open_for(&o, &without_map, &k->up->baton, k->error,
+                          k->error_bytes) == BATON_OK;
+}
+
+static bool open_backplane(const struct uplink_opening *k)
+{
+    const struct relay_config *c = k->o->config;
+    char listen[SETTINGS_PATH_BYTES];
+    char advertise[SETTINGS_PATH_BYTES];
+    if (strcmp(c->backplane, "none") == 0) {
+        return true;
+    }
+    relay_config_mesh_address(c->mesh_listen, k->at, listen);
+    relay_config_mesh_address(c->advertise, k->at, advertise);
+    const struct backplane_options o = {
+        .redis = strcmp(c->backplane, "mesh") == 0 ? NULL : c->backplane,
+        .listen = listen,
+        .advertise = given(advertise),
+        .tls_ca_file = given(c->cluster_tls_ca),
+        .tls_cert_key_file = given(c->cluster_tls_cert_key),
+        .secret_file = given(c->mesh_secret_file),
+        .answer_ms = (uint32_t)min_u64(c->ttl_ms / 2, 10000),
+    };
+    k->up->backplane = backplane_open(&o, k->error, k->error_bytes);
+    return k->up->backplane != NULL;
+}
+
+static bool open_hub(const struct uplink_opening *k)
+{
+    const struct relay_config *c = k->o->config;
+    struct uplink *up = k->up;
+    const struct hub_options o = {
+        .label = k->o->label,
+        .connections_max = k->o->connections_max,
+        .queue_bytes = (uint32_t)c->queue_kb << 10,
+        .ping_ms = c->fast ? 300 : 0,
+        .idle_ping_ms = c->fast ? 2000 : 0,
+        .timeout_ms = c->fast ? 900 : 0,
+        .hello_ms = (uint32_t)c->hello_ms,
+        .drain_window_ms = (uint32_t)max_u64(c->drain_ms, 1),
+        .messages_per_second = (uint32_t)c->messages_per_second,
+        .user_messages_per_second = (uint32_t)c->user_messages_per_second,
+        .user_connections_max = (uint32_t)c->user_connections_max,
+        .ttl_ms = (uint32_t)c->ttl_ms,
+        .seed = k->o->seed + k->at,
+    };
+    up->hub = hub_open(&o);
+    const struct cluster_options parts = {.baton = up->baton,
+                                          .hub = up->hub,
+                                          .backplane = up->backplane,
+                                          .mesh = c->mesh};
+    up->cluster = up->hub == NULL ? NULL : cluster_open(&parts);
+    if (up->cluster == NULL) {
+        (void)snprintf(k->error, k->error_bytes, "out of memory");
+    }
+    return up->cluster != NULL;
+}
+
+bool uplinks_open(struct uplinks *u, const struct uplinks_options *options,
+                  char *error, size_t error_bytes)
+{
+    const struct cluster_map *map = &options->config->map;
+    *u = (struct uplinks){.o = *options, .n = map->clusters_n};
+    for (uint32_t i = 0; i < u->n; i++) {
+        const struct uplink_opening k = {&u->o, i, &u->all[i], error,
+                                         error_bytes};
+        u->all[i].name = map->clusters[i].name;
+        /* After a failure, the caller's line names this cluster. */
+        log_as(u, &u->all[i]);
+        if (!open_baton(&k) || !open_backplane(&k) || !open_hub(&k)) {
+            return false;
+        }
+    }
+    log_as(u, NULL);
+    return true;
+}
+
+void uplinks_tell_start(const struct uplinks *u)
+{
+    const struct relay_config *c = u->o.config;
+    const struct cluster_setting fallback = cluster_map_endpoints(
+        (struct cluster_setting){given(c->endpoints), "endpoints"});
+    for (uint32_t i = 0; u->n > 1 && i < u->n; i++) {
+        const struct backplane *b = u->all[i].backplane;
+        log_as(u, &u->all[i]);
+        log_write(LOG_INFO, "cluster_mapped mesh_address=%s endpoints=\"%s\"",
+                  b == NULL ? "" : backplane_address(b),
+                  i == CLUSTER_MAP_DEFAULT ? fallback.text
+                                           : c->map.clusters[i].endpoints);
+    }
+    log_as(u, NULL);
+}
+
+/* --- running -------------------------------------------------------------- */
+
+uint32_t uplinks_find(const struct uplinks *u, const char *namespace_name)
+{
+    return cluster_map_find(&u->o.config->map, namespace_name);
+}
+
+static void tell_stale(struct uplink *up)
+{
+    if (hub_is_stale(up->hub) == up->stale) {
+        return;
+    }
+    up->stale = !up->stale;
+    if (up->stale) {
+        char last[192];
+        client_last_why(up->baton, last);
+        log_write(LOG_WARN,
+                  "cluster_away why=\"no majority of the nodes answers\" "
+                  "last=\"%s\" action=\"baton status shows the unreachable "
+                  "ones; until a majority is back, leaders stop when their "
+                  "right ends, and no new ones start\"",
+                  last);
+    } else {
+        log_write(LOG_INFO, "cluster_back");
+    }
+}
+
+uint64_t uplinks_turn(struct uplinks *u, uint64_t now_ms)
+{
+    uint64_t next_ms = UINT64_MAX;
+    for (uint32_t i = 0; i < u->n; i++) {
+        struct uplink *up = &u->all[i];
+        log_as(u, up);
+        cluster_turn(up->cluster, now_ms);
+        next_ms = min_u64(next_ms, hub_tick(up->hub, now_ms));
+        tell_stale(up);
+        if (!cluster_is_last(up->cluster)) {
+            hub_send_elsewhere(up->hub);
+        }
+        cluster_turn(up->cluster, now_ms);
+    }
+    log_as(u, NULL);
+    return next_ms;
+}
+
+void uplinks_wall(const struct uplinks *u, int64_t unix_ms, uint64_t now_ms)
+{
+    for (uint32_t i = 0; i < u->n; i++) {
+        hub_wall(u->all[i].hub, unix_ms, now_ms);
+    }
+}
+
+uint32_t uplinks_keys(const struct uplinks *u, const uint64_t *keys, size_t n,
+                      uint64_t now_ms)
+{
+    uint32_t gone_n = 0;
+    for (uint32_t i = 0; i < u->n; i++) {
+        gone_n += hub_keys(u->all[i].hub, keys, n, now_ms);
+    }
+    return gone_n;
+}
+
+uint32_t uplinks_connections(const struct uplinks *u)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < u->n; i++) {
+        n += hub_connections(u->all[i].hub);
+    }
+    return n;
+}
+
+/* --- stopping ------------------------------------------------------------- */
+
+void uplinks_drain(const struct uplinks *u, uint64_t now_ms)
+{
+    for (uint32_t i = 0; i < u->n; i++) {
+        log_as(u, &u->all[i]);
+        hub_drain(u->all[i].hub, now_ms);
+        cluster_stop(u->all[i].cluster);
+    }
+    log_as(u, NULL);
+}
+
+bool uplinks_are_last(const struct uplinks *u)
+{
+    bool last = true;
+    for (uint32_t i = 0; i < u->n; i++) {
+        last = last && cluster_is_last(u->all[i].cluster);
+    }
+    return last;
+}
+
+struct uplink_leaving {
+    struct baton *baton;
+    uint32_t timeout_ms;
+    enum baton_status status;
+    bool threaded;
+    pthread_t thread;
+};
+
+static void *leave(void *arg)
+{
+    struct uplink_leaving *l = arg;
+    l->status = baton_close(l->baton, BATON_LEAVE_DETACH, l->timeout_ms);
+    return NULL;
+}
+
+const char *uplinks_leave(struct uplinks *u, uint32_t timeout_ms)
+{
+    struct uplink_leaving all[CLUSTER_MAP_CLUSTERS_MAX] = {{0}};
+    bool any = false;
+    bool handed_over = true;
+    /* baton_close() waits for its cluster. One that is away must not delay the
+     * sessions of the others. */
+    for (uint32_t i = 0; i < u->n; i++) {
+        struct uplink_leaving *l = &all[i];
+        l->baton = u->all[i].baton;
+        l->timeout_ms = timeout_ms;
+        l->threaded =
+            i + 1 < u->n && pthread_create(&l->thread, NULL, leave, l) == 0;
+        if (!l->threaded) {
+            (void)leave(l);
+        }
+    }
+    for (uint32_t i = 0; i < u->n; i++) {
+        const struct uplink *up = &u->all[i];
+        if (all[i].threaded) {
+            (void)pthread_join(all[i].thread, NULL);
+        }
+        if (up->cluster == NULL || cluster_lease(up->cluster) == 0) {
+            continue;
+        }
+        any = true;
+        handed_over = handed_over && all[i].status == BATON_OK;
+        if (u->n > 1) {
+            log_as(u, up);
+            log_write(LOG_INFO, "cluster_left sessions=%s",
+                      all[i].status == BATON_OK ? "handed_over"
+                                                : "left_to_expire");
+        }
+    }
+    log_as(u, NULL);
+    return !any ? "none" : handed_over ? "handed_over" : "left_to_expire";
+}
