@@ -288,6 +288,8 @@ def old_epoch_is_fenced(lab):
     laptop, phone = relay.device(), relay.device(device='phone')
     epoch = laptop.grant('LEVEL_GROUP').epoch
     opened(phone)
+    # A grant may come before the relay knows the group, which messages need.
+    laptop.knows('the phone', lambda: 'phone' in laptop.group)
     until('a backup', lambda: leader(lab, cluster).get('backup', '0') != '0')
     laptop.answer(resign={'tab': 1, 'level': 'LEVEL_GROUP', 'epoch': epoch})
     granted = phone.grant('LEVEL_GROUP').epoch
