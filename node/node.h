@@ -123,6 +123,10 @@ bool node_expects_soon(const struct node *n);
 /* False: queues are full. Take no more client input in this turn. */
 bool turn_has_room(const struct node *n);
 
+/* Gives back the memory that only a peak of work has needed. Call it now and
+ * then, between turns. */
+void node_shrink(struct node *n);
+
 /* Stops the node: hands over leadership, refuses new requests and writes
  * everything. node_stopped() tells when it is done; transport_close() then says
  * goodbye to the clients. */

@@ -10,6 +10,9 @@
  * agreed. */
 #define FOUND_ELECTIONS 10u
 
+/* The part of memory for one turn that most turns use; whole pages. */
+#define SCRATCH_KEPT_BYTES ((size_t)256 << 10)
+
 /* Creates a node from the store's content, and closes it. */
 
 void *node_reserve(size_t bytes_n)
@@ -52,6 +55,21 @@ static bool take_memory(struct node *n)
            node_reserve_arena(&n->apply, ARENA_APPLY_BYTES) &&
            node_reserve_arena(&n->answer, ARENA_ANSWER_BYTES) &&
            node_pending_init(n) && node_reads_init(n) && node_duties_init(n);
+}
+
+static void shrink_scratch(uint8_t *memory, size_t bytes_n)
+{
+    ASSERT(bytes_n > SCRATCH_KEPT_BYTES);
+    node_give_back(memory + SCRATCH_KEPT_BYTES, bytes_n - SCRATCH_KEPT_BYTES);
+}
+
+void node_shrink(struct node *n)
+{
+    const struct arena *arenas[] = {&n->input, &n->apply, &n->answer};
+    for (size_t i = 0; i < countof(arenas); i++) {
+        shrink_scratch(arenas[i]->base, arenas[i]->n);
+    }
+    shrink_scratch(n->frame, FRAME_SCRATCH_BYTES);
 }
 
 /* Every founder writes the first configuration itself, as an identical entry:

@@ -29,7 +29,7 @@ const struct tail_seen *node_tail_seen(const struct node *n, raft_id node);
 
 /* Reserves address space; the system backs only the used part. */
 void *node_reserve(size_t bytes_n);
-/* Frees the memory from the start of a reservation. Its content is lost. */
+/* Frees pages of a reservation. Their content is lost. */
 void node_give_back(void *memory, size_t bytes_n);
 MUST_USE bool node_reserve_arena(struct arena *a, size_t bytes_n);
 void node_release(void *memory, size_t bytes_n);

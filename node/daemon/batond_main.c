@@ -1,6 +1,7 @@
 /* batond_main.c - the process of a node: settings, signals, and the loop around
  * node.h. */
 #include <fcntl.h>
+#include <malloc.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
@@ -23,6 +24,7 @@
 extern char **environ;
 
 #define WAIT_MS_MAX 100u
+#define SHRINK_MS   10000u
 #define CLOSE_MS    300u
 #define ERROR_BYTES 2048u
 
@@ -71,6 +73,7 @@ static uint64_t clock_ms(clockid_t id)
 
 struct batond {
     struct config config;
+    uint64_t shrunk_ms;
     uint64_t looking_since_us; /* 0: no answer is due */
     struct store *store;
     struct store_boot boot;
@@ -441,6 +444,18 @@ static void reload(struct batond *b)
     }
 }
 
+/* A peak leaves memory behind, such as the queue for a peer that was cut off.
+ * The C library keeps freed memory until it is told otherwise. */
+static void shrink_if_due(struct batond *b)
+{
+    const uint64_t now_ms = clock_ms(CLOCK_MONOTONIC_COARSE);
+    if (now_ms >= b->shrunk_ms + SHRINK_MS) {
+        b->shrunk_ms = now_ms;
+        node_shrink(b->node);
+        (void)malloc_trim(0);
+    }
+}
+
 static int loop(struct batond *b)
 {
     for (;;) {
@@ -459,6 +474,7 @@ static int loop(struct batond *b)
             reload(b);
         }
         tls_look(transport_tls(b->transport));
+        shrink_if_due(b);
         if (node_stopped(b->node)) {
             return 0;
         }

@@ -696,6 +696,9 @@ bool store_next(struct store *s, struct store_event *out)
         done = NULL;
     }
     bool found = next_event(s, out);
+    if (done == NULL && !found && s->asked.n == 0 && s->spare.n > 1) {
+        done = store_reads_pop(&s->spare); /* the peak of reads is over */
+    }
     (void)pthread_mutex_unlock(s->lock);
     if (done != NULL) {
         store_read_free(done);

@@ -10,8 +10,11 @@
 #include "raft/store/store_inner.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <sys/uio.h>
 #include <unistd.h>
+
+#define BUFFER_KEPT_BYTES ((size_t)1 << 20)
 
 /* The batches of one record, from one tape. */
 struct record {
@@ -221,6 +224,15 @@ static bool batches_wait(const struct store *s)
     return drain->synced < drain->committed || fill->synced < fill->committed;
 }
 
+/* A long record is rare: it follows a stall of the disk. */
+static void shrink(struct store_buffer *buffer, size_t used)
+{
+    if (buffer->bytes > BUFFER_KEPT_BYTES && used <= BUFFER_KEPT_BYTES) {
+        free(buffer->data);
+        *buffer = (struct store_buffer){NULL, 0};
+    }
+}
+
 static void store_record(struct store *s, struct record *r)
 {
     uint64_t start_us = store_now_us();
@@ -233,6 +245,8 @@ static void store_record(struct store *s, struct record *r)
     if (ok) {
         stored(s, r, store_now_us() - start_us);
     }
+    shrink(&s->lasting, r->to - r->from);
+    shrink(&s->compressed, r->to - r->from);
 }
 
 void *store_syncer_main(void *arg)
