@@ -55,21 +55,6 @@ struct event *emit_session(struct apply *a, enum event_kind kind, slot session)
     return e;
 }
 
-/* Returns the holder's session. Just before a group's grant, its leading device
- * may already have another leader tab. */
-static slot holder_slot(const struct registry *r, struct scope_ref ref)
-{
-    const struct scope *scope = scope_at(r, ref);
-    if (scope->holder_session == 0) {
-        return 0;
-    }
-    slot s = scope_session_slot(r, ref, scope->holder);
-    if (s != 0 && session_at(r, s)->id == scope->holder_session) {
-        return s;
-    }
-    return find_session(r, scope->holder_session);
-}
-
 struct event *emit_scope(struct apply *a, enum event_kind kind,
                          struct scope_ref ref)
 {
@@ -78,7 +63,7 @@ struct event *emit_scope(struct apply *a, enum event_kind kind,
     struct event *e = emit(a, kind);
     fill_group(r, e, ref.group);
     e->group_scope = ref.device == 0;
-    slot holder = holder_slot(r, ref);
+    slot holder = find_holder(r, ref);
     slot device = ref.device;
     if (holder != 0) {
         const struct session *s = session_at(r, holder);

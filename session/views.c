@@ -6,9 +6,9 @@
 #include "session/table/extras.h"
 #include "session/table/find.h"
 
-static void view_holder(const struct registry *r, struct scope_view *out)
+static void view_holder(const struct registry *r, slot s,
+                        struct scope_view *out)
 {
-    slot s = out->session == 0 ? 0 : find_session(r, out->session);
     if (s == 0) {
         return;
     }
@@ -51,7 +51,7 @@ static void view_scope(const struct registry *r, struct scope_ref ref,
         out->offer_to = extra->offer_session;
         out->deadline_ms = extra->deadline_ms;
     }
-    view_holder(r, out);
+    view_holder(r, find_holder(r, ref), out);
 }
 
 enum baton_status registry_scope(const struct registry *r, const Pb__Path *path,

@@ -81,6 +81,11 @@ MUST_USE enum baton_status registry_scope(const struct registry *r,
                                           const Pb__Path *path,
                                           struct scope_view *out,
                                           uint32_t *out_reason);
+/* Brings what registry_scope() reads about these groups into the processor's
+ * cache. Changes no result. */
+#define REGISTRY_WARM_MAX 32u
+void registry_warm(const struct registry *r, struct bytes namespace_name,
+                   const struct bytes *groups, uint32_t n);
 MUST_USE enum baton_status registry_session(const struct registry *r,
                                             uint64_t id,
                                             struct session_view *out);

@@ -130,10 +130,38 @@ static bool may_serve(const struct node *n, const struct read *read)
            n->applied >= n->reads.confirmed_index;
 }
 
+/* Prepares the registry for the next reads, as far as they are about one
+ * namespace. Returns the first read behind them. */
+static uint64_t warm(struct node *n)
+{
+    struct bytes groups[REGISTRY_WARM_MAX];
+    const struct read_names *first = &named_at(n, n->reads.head)->names;
+    const size_t namespace_n = first->n[ASKED_NAMESPACE];
+    uint32_t count = 0;
+    for (; count < countof(groups) && n->reads.head + count < n->reads.tail;
+         count++) {
+        const struct read_names *names =
+            &named_at(n, n->reads.head + count)->names;
+        if (memcmp(names->text, first->text, namespace_n + 1) != 0) {
+            break;
+        }
+        groups[count] =
+            (struct bytes){(const uint8_t *)names->text + namespace_n + 1,
+                           names->n[ASKED_GROUP]};
+    }
+    if (count > 1) {
+        registry_warm(n->registry,
+                      (struct bytes){(const uint8_t *)first->text, namespace_n},
+                      groups, count);
+    }
+    return n->reads.head + count;
+}
+
 void node_reads_serve(struct node *n)
 {
     /* Reads have the same limit as inputs, so that neither delays the other. */
     turn_work_begin(n);
+    uint64_t cold = n->reads.head;
     n->reads.more = false;
     for (; n->reads.head < n->reads.tail; n->reads.head++) {
         struct read *read = read_at(n, n->reads.head);
@@ -148,6 +176,9 @@ void node_reads_serve(struct node *n)
             return;
         }
         turn_takes(n);
+        if (n->reads.head >= cold) {
+            cold = warm(n);
+        }
         serve(n, named_at(n, n->reads.head));
     }
 }

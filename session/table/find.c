@@ -102,6 +102,21 @@ slot find_nonce(const struct registry *r, const uint8_t nonce[16])
     return s;
 }
 
+/* Just before a group's grant, its leading device may already have another
+ * leader tab. */
+slot find_holder(const struct registry *r, struct scope_ref ref)
+{
+    const struct scope *scope = scope_at(r, ref);
+    if (scope->holder_session == 0) {
+        return 0;
+    }
+    slot s = scope_session_slot(r, ref, scope->holder);
+    if (s != 0 && session_at(r, s)->id == scope->holder_session) {
+        return s;
+    }
+    return find_session(r, scope->holder_session);
+}
+
 enum baton_status find_scope(const struct registry *r, const Pb__Path *path,
                              struct scope_ref *out, uint32_t *out_reason)
 {

@@ -11,6 +11,8 @@ slot find_device(const struct registry *r, slot group, struct bytes name);
 slot find_session(const struct registry *r, uint64_t id);
 slot find_lease(const struct registry *r, uint64_t id);
 slot find_nonce(const struct registry *r, const uint8_t nonce[16]);
+/* Returns the session that leads the scope; 0: none. */
+slot find_holder(const struct registry *r, struct scope_ref ref);
 /* Finds the scope of a path. INVALID: malformed, the reason says which part;
  * NOT_FOUND: no such namespace or scope. */
 MUST_USE enum baton_status find_scope(const struct registry *r,

@@ -1,13 +1,13 @@
 /* turn_bench.c - opens 10,000 sessions in a cluster of three nodes, without
  * network, disk or threads.
  *
- *     turn_bench          all of it counts
- *     turn_bench leader   only as many look-ups of their leaders count
+ *     turn_bench
+ *     turn_bench leader   then looks up the leader of each
  *
  * tests/cost_test.py counts the nodes' instructions and allocations:
  * unlike times, they hardly vary. */
 #include <stdio.h>
-#include <valgrind/callgrind.h>
+#include <string.h>
 
 #include "proto/codec.h"
 #include "tests/lab/lab.h"
@@ -151,7 +151,6 @@ int main(int argc, char **argv)
     lab_settle(&lab);
     for_each(&lab, &answers, open_session);
     if (argc > 1 && strcmp(argv[1], "leader") == 0) {
-        CALLGRIND_ZERO_STATS;
         for_each(&lab, &answers, look_up);
     }
     lab_fini(&lab);

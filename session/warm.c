@@ -1,0 +1,88 @@
+/* registry_warm(): a look-up follows eight links through memory, and waits for
+ * each. Many look-ups can wait together, if all take one step before any takes
+ * the next. */
+#include "session/table/alike.h"
+#include "session/table/find.h"
+#include "session/views.h"
+
+#define CACHE_LINE_BYTES 64u
+
+struct warming {
+    uint32_t hash;
+    slot at; /* group, then device, then session; 0: nothing is left */
+    slot backup;
+};
+
+static void fetch(const struct pool *p, slot s)
+{
+    for (size_t at = 0; s != 0 && at < p->item_bytes; at += CACHE_LINE_BYTES) {
+        __builtin_prefetch((const uint8_t *)pool_at(p, s) + at);
+    }
+}
+
+static void fetch_name(const struct registry *r, name_ref name)
+{
+    fetch(&r->names.classes[name >> NAME_CLASS_SHIFT], name & NAME_SLOT_MASK);
+}
+
+static void to_group(const struct registry *r, struct warming *w)
+{
+    w->at = table_first(&r->groups, w->hash);
+    fetch(&r->pools[OBJECT_GROUP], w->at);
+}
+
+static void to_device(const struct registry *r, struct warming *w)
+{
+    while (w->at != 0 && group_at(r, w->at)->object.hash != w->hash) {
+        w->at = group_at(r, w->at)->object.hash_next;
+    }
+    if (w->at != 0) {
+        const struct group *g = group_at(r, w->at);
+        w->at = g->scope.holder;
+        w->backup = g->scope.backup;
+        fetch_name(r, g->name);
+        fetch(&r->pools[OBJECT_DEVICE], w->at);
+        fetch(&r->pools[OBJECT_DEVICE], w->backup);
+    }
+}
+
+static void to_session(const struct registry *r, struct warming *w)
+{
+    if (w->at != 0) {
+        const struct device *d = device_at(r, w->at);
+        w->at = d->scope.holder;
+        fetch_name(r, d->name);
+        fetch(&r->pools[OBJECT_SESSION], w->at);
+    }
+    if (w->backup != 0) {
+        fetch(&r->pools[OBJECT_SESSION], device_at(r, w->backup)->scope.holder);
+    }
+}
+
+void registry_warm(const struct registry *r, struct bytes namespace_name,
+                   const struct bytes *groups, uint32_t n)
+{
+    ASSERT(n <= REGISTRY_WARM_MAX);
+    struct warming all[REGISTRY_WARM_MAX];
+    const slot ns = find_namespace(r, namespace_name);
+    if (ns == 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        all[i] = (struct warming){.hash = alike_hash(r, groups[i], ns)};
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        to_group(r, &all[i]);
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        to_device(r, &all[i]);
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        to_session(r, &all[i]);
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        if (all[i].at != 0) {
+            fetch_name(r, session_at(r, all[i].at)->tab);
+        }
+    }
+}
