@@ -1,6 +1,6 @@
-"""What a session costs: instructions and allocations of three nodes that open
-10,000 of them (tests/bench/turn_bench.c). Valgrind counts both exactly, so a
-busy machine doesn't matter."""
+"""What requests cost: instructions and allocations of three nodes that open
+10,000 sessions, and look up their leaders (tests/bench/turn_bench.c). Valgrind
+counts both exactly, so a busy machine doesn't matter."""
 import collections
 import os
 import re
@@ -11,12 +11,14 @@ from cases import Skip, must, run_in_folders
 
 PROGRAM = 'build/release/tests/bench/turn_bench'
 SESSIONS = 10000
-# The functions whose work counts: a node's turn.
-TURN = ('turn_begin', 'turn_input', 'turn_store', 'turn_end')
-# Instructions for each session, on all three nodes, by this compiler. If a
+# Counting is switched on in a node's turn, and off again in the client that
+# reads its answers.
+TOGGLES = ('turn_begin', 'turn_input', 'turn_store', 'turn_end', 'answered')
+# Instructions for each request, on all three nodes, by this compiler. If a
 # change saves some, write the new figure here. If it needs more, say what for.
 COMPILER = 'gcc 12'
-INSTRUCTIONS = 81800
+OPEN = 57600
+LOOK_UP = 4150
 TOLERANCE = 0.03
 ALLOCATORS = ('malloc', 'calloc', 'realloc', 'aligned_alloc')
 
@@ -28,14 +30,15 @@ def compiler():
 
 
 def counted(folder):
-    """Runs the program. Returns the file with all counts."""
+    """Runs the program. Returns the files with the counts of opens and of
+    look-ups."""
     path = os.path.join(folder, 'counts')
     subprocess.run(
-        ['valgrind', '--tool=callgrind', '--callgrind-out-file=' + path]
-        + ['--toggle-collect=' + name for name in TURN] + [PROGRAM],
+        ['valgrind', '--tool=callgrind', '--callgrind-out-file=' + path,
+         '--dump-before=look_up_all*']
+        + ['--toggle-collect=' + name for name in TOGGLES] + [PROGRAM],
         stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, check=True)
-    with open(path, encoding='utf-8') as file:
-        return file.read().splitlines()
+    return path + '.1', path
 
 
 def allocations(lines):
@@ -59,19 +62,25 @@ def allocations(lines):
             if re.search(r'(^|/)(node|raft|session|proto)/.*\.[ch]$', file)}
 
 
-def opening_a_session(folder):
-    lines = counted(folder)
+def instructions(path):
+    """Returns those for each session. Nothing may be allocated."""
+    with open(path, encoding='utf-8') as file:
+        lines = file.read().splitlines()
     made = allocations(lines)
     must(not made, 'allocations: %s' % made)
-    total = next(int(line.split()[1]) for line in lines
-                 if line.startswith(('summary:', 'totals:')))
-    now = total / SESSIONS
+    return next(int(line.split()[1]) for line in lines
+                if line.startswith(('summary:', 'totals:'))) / SESSIONS
+
+
+def opens_and_look_ups(folder):
+    opens, look_ups = map(instructions, counted(folder))
+    said = '%d instructions to open, %d to look up' % (opens, look_ups)
     if compiler() != COMPILER:
-        raise Skip('%d instructions, but only those of %s are known' % (
-            now, COMPILER))
-    must(abs(now - INSTRUCTIONS) <= TOLERANCE * INSTRUCTIONS,
-         '%d instructions, not %d' % (now, INSTRUCTIONS))
+        raise Skip('%s, but only those of %s are known' % (said, COMPILER))
+    must(abs(opens - OPEN) <= TOLERANCE * OPEN
+         and abs(look_ups - LOOK_UP) <= TOLERANCE * LOOK_UP,
+         '%s, not %d and %d' % (said, OPEN, LOOK_UP))
 
 
 if __name__ == '__main__':
-    sys.exit(run_in_folders(opening_a_session))
+    sys.exit(run_in_folders(opens_and_look_ups))

@@ -16,7 +16,7 @@ enum value_offset {
 
 /* --- records -------------------------------------------------------------- */
 
-struct record {
+struct bundled {
     struct bytes key;
     struct bytes value;
     size_t bytes;
@@ -35,12 +35,12 @@ static void pack_key_n(uint8_t *at, size_t n)
     at[1] = (uint8_t)n;
 }
 
-static struct record record_at(const struct store_buffer *records, size_t at)
+static struct bundled record_at(const struct store_buffer *records, size_t at)
 {
     const uint8_t *head = records->data + at;
     const struct bytes key = {head + RECORD_HEAD_BYTES, unpack_key_n(head)};
     const struct bytes value = {key.data + key.n, store_unpack_u32(head + 2)};
-    return (struct record){key, value, RECORD_HEAD_BYTES + key.n + value.n};
+    return (struct bundled){key, value, RECORD_HEAD_BYTES + key.n + value.n};
 }
 
 /* The order of LMDB's keys. */
@@ -56,7 +56,7 @@ static size_t find(const struct store_buffer *records, size_t records_n,
 {
     size_t at = 0;
     while (at < records_n) {
-        const struct record r = record_at(records, at);
+        const struct bundled r = record_at(records, at);
         if (compare(r.key, key) >= 0) {
             break;
         }
@@ -67,7 +67,7 @@ static size_t find(const struct store_buffer *records, size_t records_n,
 
 /* --- items: what LMDB has under one key ----------------------------------- */
 
-struct item {
+struct table_item {
     struct bytes key;
     struct bytes value;
     struct bytes first; /* key; empty: there is no item */
@@ -86,7 +86,7 @@ static uint64_t checksum(struct bytes key, struct bytes value)
                                 XXH3_64bits(key.data, key.n));
 }
 
-static bool is_bundle(const struct item *item, bool indexed)
+static bool is_bundle(const struct table_item *item, bool indexed)
 {
     static const uint8_t zeros[VALUE_CHECKSUM];
     return item->value.n >= VALUE_FIRST &&
@@ -96,11 +96,11 @@ static bool is_bundle(const struct item *item, bool indexed)
 
 /* Moves the cursor. `key` is for MDB_SET_RANGE. */
 static int item_get(const struct store_cursor *c, MDB_cursor_op op,
-                    struct bytes key, struct item *out)
+                    struct bytes key, struct table_item *out)
 {
     MDB_val k = val_of(key);
     MDB_val v;
-    *out = (struct item){.records_n = 0};
+    *out = (struct table_item){.records_n = 0};
     int rc = mdb_cursor_get(c->items, &k, &v, op);
     if (rc != 0) {
         return rc == MDB_NOTFOUND ? 0 : rc;
@@ -127,7 +127,7 @@ static int item_get(const struct store_cursor *c, MDB_cursor_op op,
 }
 
 /* Gets a bundle's records, and where the last one begins. */
-static int expand(const struct item *item, struct store_buffer *out,
+static int expand(const struct table_item *item, struct store_buffer *out,
                   size_t *out_last)
 {
     const size_t head_n = VALUE_FIRST + item->first.n;
@@ -174,7 +174,7 @@ int store_cursor_get(struct store_cursor *c, MDB_cursor_op op,
 {
     ASSERT(op == MDB_NEXT || op == MDB_SET_RANGE);
     if (op == MDB_SET_RANGE || c->next == c->records_n) {
-        struct item item;
+        struct table_item item;
         size_t last = 0;
         c->next = 0;
         c->records_n = 0;
@@ -195,7 +195,7 @@ int store_cursor_get(struct store_cursor *c, MDB_cursor_op op,
         c->records_n = item.records_n;
         c->next = op == MDB_NEXT ? 0 : find(&c->records, last, *key);
     }
-    const struct record r = record_at(&c->records, c->next);
+    const struct bundled r = record_at(&c->records, c->next);
     c->next += r.bytes;
     *key = r.key;
     *out_value = r.value;
@@ -220,7 +220,7 @@ static void keep_key(struct store_key *out, struct bytes key)
 static int write_part(struct store_bundle *b, size_t from, size_t last)
 {
     const struct bytes first = record_at(&b->records, from).key;
-    const struct record end = record_at(&b->records, last);
+    const struct bundled end = record_at(&b->records, last);
     const size_t n = last + end.bytes - from;
     const size_t head_n = VALUE_FIRST + first.n;
     ASSERT(n <= LZ4_MAX_INPUT_SIZE);
@@ -301,7 +301,7 @@ void store_bundle_fini(struct store_bundle *b)
 
 static const struct bytes no_key = {NULL, 0};
 
-static bool has_room(const struct item *item, size_t bytes)
+static bool has_room(const struct table_item *item, size_t bytes)
 {
     return item->records_n > 0 && item->records_n + bytes <= STORE_BUNDLE_BYTES;
 }
@@ -309,7 +309,7 @@ static bool has_room(const struct item *item, size_t bytes)
 /* Finds the first item whose key isn't below `key`. A single record with that
  * key is deleted, since every change of it replaces it. */
 static int seek(const struct store_cursor *c, struct bytes key,
-                struct item *out)
+                struct table_item *out)
 {
     int rc = item_get(c, MDB_SET_RANGE, key, out);
     if (rc != 0 || out->first.n == 0 || out->records_n > 0 ||
@@ -323,9 +323,9 @@ static int seek(const struct store_cursor *c, struct bytes key,
 /* Chooses the bundle that has the key's place, else a neighbour with room for
  * `bytes`, else none. */
 static int choose(const struct store_cursor *c, struct bytes key, size_t bytes,
-                  struct item *out, struct item *out_behind)
+                  struct table_item *out, struct table_item *out_behind)
 {
-    struct item at;
+    struct table_item at;
     int rc = seek(c, key, &at);
     if (rc == 0 && (at.records_n == 0 || compare(key, at.first) < 0)) {
         *out_behind = at;
@@ -334,7 +334,7 @@ static int choose(const struct store_cursor *c, struct bytes key, size_t bytes,
             return rc;
         }
         if (!has_room(&at, bytes)) {
-            *out = (struct item){.records_n = 0};
+            *out = (struct table_item){.records_n = 0};
             return 0;
         }
         rc = item_get(c, MDB_SET_RANGE, key, &at);
@@ -347,8 +347,8 @@ static int open_at(struct store_bundle *b, struct store_table table,
                    struct bytes key, size_t bytes)
 {
     struct store_cursor c;
-    struct item item;
-    struct item behind;
+    struct table_item item;
+    struct table_item behind;
     int rc = store_bundle_flush(b);
     if (rc != 0 || (rc = store_cursor_open(&c, table)) != 0) {
         return rc;
@@ -407,7 +407,7 @@ static size_t bytes_if_key(const struct store_bundle *b, size_t at,
     if (at == b->records_n) {
         return 0;
     }
-    const struct record r = record_at(&b->records, at);
+    const struct bundled r = record_at(&b->records, at);
     return compare(r.key, key) == 0 ? r.bytes : 0;
 }
 

@@ -1,13 +1,11 @@
-/* turn_bench.c - opens 10,000 sessions in a cluster of three nodes, without
- * network, disk or threads.
+/* turn_bench.c - opens 10,000 sessions in a cluster of three nodes, and looks
+ * up their leaders, without network, disk or threads.
  *
  *     turn_bench
- *     turn_bench leader   then looks up the leader of each
  *
  * tests/cost_test.py counts the nodes' instructions and allocations:
  * unlike times, they hardly vary. */
 #include <stdio.h>
-#include <string.h>
 
 #include "proto/codec.h"
 #include "tests/lab/lab.h"
@@ -130,7 +128,14 @@ static void for_each(struct lab *lab, struct answers *answers,
     ASSERT(answers->n == SESSIONS);
 }
 
-int main(int argc, char **argv)
+/* The counts before this function and after it are kept apart. */
+__attribute__((noinline)) static void look_up_all(struct lab *lab,
+                                                  struct answers *answers)
+{
+    for_each(lab, answers, look_up);
+}
+
+int main(void)
 {
     static struct lab lab;
     struct answers answers = {.lease = 0};
@@ -150,9 +155,7 @@ int main(int argc, char **argv)
     open_lease(&lab);
     lab_settle(&lab);
     for_each(&lab, &answers, open_session);
-    if (argc > 1 && strcmp(argv[1], "leader") == 0) {
-        for_each(&lab, &answers, look_up);
-    }
+    look_up_all(&lab, &answers);
     lab_fini(&lab);
     return 0;
 }

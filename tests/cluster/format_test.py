@@ -7,7 +7,7 @@ import wire
 from lab import Relay, equal, run
 
 # A node's data after kill -9, with ten sessions on a lease of 10 minutes, and the commit whose batond wrote it.
-RELEASED = {'format-1': 'd8ca49f'}
+RELEASED = {'format-1': 'd8ca49f', 'format-2': 'fc54426', 'format-3': '2cc451d'}
 
 
 def tabs(lab, cluster):
