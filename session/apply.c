@@ -127,8 +127,7 @@ static void apply_command(struct apply *a, const Pb__Command *c)
         a->r->commands = c->version;
     }
     /* All fields of the union are pointers to messages. */
-    if (c->version == 0 || c->op_case == PB__COMMAND__OP__NOT_SET ||
-        c->open_lease == NULL) {
+    if (op_of(c)->sender == OP_NOBODY || c->open_lease == NULL) {
         apply_refuse(a, BATON_UNSUPPORTED, REASON_OP, (int64_t)c->op_case);
     } else if ((op_of(c)->sender & OP_CLIENT) != 0 &&
                (c->lease != 0 || c->proposer_term == 0)) {

@@ -238,42 +238,46 @@ static enum baton_status check_set_policy(const Pb__Command *command,
 
 #define OP(name) [PB__COMMAND__OP_##name]
 
-/* sender, names, check, apply */
+/* sender, names, check, apply, since */
 static const struct op ops[] = {
-    OP(OPEN_LEASE) = {OP_CLIENT, NULL, check_open_lease, lease_open},
-    OP(CLOSE_LEASE) = {OP_CLIENT, NULL, NULL, lease_close},
+    OP(OPEN_LEASE) = {OP_CLIENT, NULL, check_open_lease, lease_open, 1},
+    OP(CLOSE_LEASE) = {OP_CLIENT, NULL, NULL, lease_close, 1},
     OP(OPEN_SESSION) = {OP_CLIENT, open_session_names, check_open_session,
-                        session_open},
-    OP(UPDATE_SESSION) = {OP_CLIENT, NULL, check_update_session,
-                          session_update},
-    OP(CLOSE_SESSION) = {OP_CLIENT, NULL, check_close_session, session_close},
-    OP(ATTACH_SESSION) = {OP_CLIENT, NULL, check_attach_session,
-                          session_attach},
-    OP(HANDOFF) = {OP_CLIENT, handoff_names, check_handoff, election_handoff},
+                        session_open, 1},
+    OP(UPDATE_SESSION) = {OP_CLIENT, NULL, check_update_session, session_update,
+                          1},
+    OP(CLOSE_SESSION) = {OP_CLIENT, NULL, check_close_session, session_close,
+                         1},
+    OP(ATTACH_SESSION) = {OP_CLIENT, NULL, check_attach_session, session_attach,
+                          1},
+    OP(HANDOFF) = {OP_CLIENT, handoff_names, check_handoff, election_handoff,
+                   1},
     OP(ANSWER_OFFER) = {OP_CLIENT, answer_names, check_answer_offer,
-                        election_answer},
-    OP(YIELD) = {OP_CLIENT, yield_names, check_yield, election_yield},
-    OP(RESIGN) = {OP_CLIENT, resign_names, check_resign, election_resign},
-    OP(DEMOTE) = {OP_CLIENT, demote_names, check_demote, election_demote},
+                        election_answer, 1},
+    OP(YIELD) = {OP_CLIENT, yield_names, check_yield, election_yield, 1},
+    OP(RESIGN) = {OP_CLIENT, resign_names, check_resign, election_resign, 1},
+    OP(DEMOTE) = {OP_CLIENT, demote_names, check_demote, election_demote, 1},
     OP(SET_POLICY) = {OP_CLIENT, set_policy_names, check_set_policy,
-                      settings_policy},
-    OP(SET_LIMITS) = {OP_EITHER, NULL, NULL, settings_limits},
-    OP(TERM_START) = {OP_LEADER, NULL, NULL, settings_term_start},
-    OP(NODE_SEEN) = {OP_LEADER, NULL, NULL, settings_node_seen},
-    OP(TOUCHED) = {OP_LEADER, NULL, NULL, lease_touch},
-    OP(EXPIRE_LEASE) = {OP_LEADER, NULL, NULL, lease_expire},
-    OP(SWEEP_LEASE) = {OP_LEADER, NULL, NULL, lease_sweep},
-    OP(END_GRACE) = {OP_LEADER, NULL, NULL, session_end_grace},
-    OP(SCOPE_DUE) = {OP_LEADER, NULL, NULL, election_due},
-    OP(RECORD_CLAIM) = {OP_LEADER, NULL, NULL, election_record_claim},
-    OP(RESCORE) = {OP_LEADER, NULL, NULL, election_rescore},
+                      settings_policy, 1},
+    OP(SET_LIMITS) = {OP_EITHER, NULL, NULL, settings_limits, 1},
+    OP(TERM_START) = {OP_LEADER, NULL, NULL, settings_term_start, 1},
+    OP(NODE_SEEN) = {OP_LEADER, NULL, NULL, settings_node_seen, 1},
+    OP(TOUCHED) = {OP_LEADER, NULL, NULL, lease_touch, 1},
+    OP(EXPIRE_LEASE) = {OP_LEADER, NULL, NULL, lease_expire, 1},
+    OP(SWEEP_LEASE) = {OP_LEADER, NULL, NULL, lease_sweep, 1},
+    OP(END_GRACE) = {OP_LEADER, NULL, NULL, session_end_grace, 1},
+    OP(SCOPE_DUE) = {OP_LEADER, NULL, NULL, election_due, 1},
+    OP(RECORD_CLAIM) = {OP_LEADER, NULL, NULL, election_record_claim, 1},
+    OP(RESCORE) = {OP_LEADER, NULL, NULL, election_rescore, 1},
 };
 
 const struct op *op_of(const Pb__Command *c)
 {
     static const struct op unknown = {.sender = OP_NOBODY};
     const size_t at = (size_t)c->op_case;
-    return at < countof(ops) && ops[at].apply != NULL ? &ops[at] : &unknown;
+    const bool known = at < countof(ops) && ops[at].apply != NULL &&
+                       ops[at].since <= c->version;
+    return known ? &ops[at] : &unknown;
 }
 
 enum baton_status op_check(const Pb__Command *c, uint32_t *out_reason,

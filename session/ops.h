@@ -30,6 +30,9 @@ struct op {
     /* Changes the registry and fills the reply, which is OK at this revision
      * when the function is called. */
     void (*apply)(struct apply *a, const Pb__Command *c);
+    /* The first COMMAND_VERSION that has it. In an older command it is unknown,
+     * as it is to an older node. */
+    uint32_t since;
 };
 
 /* Never NULL: an unknown operation has a row that nobody may send. */

@@ -1,4 +1,4 @@
-"""What requests cost: instructions and allocations of three nodes that open
+"""The cost of requests: instructions and allocations of three nodes that open
 10,000 sessions, and look up their leaders (tests/bench/turn_bench.c). Valgrind
 counts both exactly, so a busy machine doesn't matter."""
 import collections

@@ -63,11 +63,9 @@ SLEEP_C = re.compile(r'(?<![\w.>])(sleep|usleep|nanosleep|clock_nanosleep|'
 SLEEP_PYTHON = re.compile(r'\btime\.sleep\s*\(|\bfrom time import.*\bsleep\b')
 
 # Tags that two files define. sim/ implements some types a second time, behind
-# the same header. The others are for their own file alone.
+# the same header.
 TAGS_TWICE = {
     'link', 'link_loop', 'link_state', 'store', 'store_read', 'transport',
-    'call',   # sim/lmdb/calls.c: an operation on a file
-    'group',  # raft/store/store_writer.c: batches for one transaction
 }
 
 UNFINISHED = re.compile(r'\b(TODO|FIXME|XXX|HACK)\b')

@@ -63,6 +63,9 @@ void node_checkpoint(struct node *n, const struct store_entry *entry)
     c.hash = registry_hash(n->registry);
     c.compact =
         registry_command_version(n->registry) >= COMMAND_VERSION_COMPACT;
+    /* The core holds a limited number of terms, and must hold all that follow
+     * the checkpoint which a start finds. With this one it may drop some. */
+    c.lasts = raft_term_at(n->raft, raft_first(n->raft) - 1) != entry->term;
     store_put_checkpoint(n->store, &c);
     n->checkpoints.last = c;
     n->checkpoints.batch = store_batch(n->store);
@@ -115,8 +118,8 @@ void node_events_aged(struct node *n, const struct store_event *event)
     }
 }
 
-/* The checkpoint is on disk. Drops the log before it, except for what slow
- * peers may need. */
+/* The checkpoint is stored. Drops the log before it, except for what slow peers
+ * may need. If a crash takes the checkpoint, the disk still has that log. */
 void node_checkpoint_stored(struct node *n)
 {
     if (n->checkpoints.batch == 0 ||

@@ -1,19 +1,20 @@
-/* store.h - a node's persistent data: log, hard state, rows and events, in one
- * LMDB environment.
+/* store.h - a node's persistent data: log, hard state, rows and events, in a
+ * journal and one LMDB environment.
  *
  *    store_put_*()    adds operations to the open batch, in memory
  *    store_commit()   closes the batch and queues it for the journal; the
  *                     writer later merges many into one transaction
  *    store_next()     reports STORED(batch), READ(tag, records) or FAILED
  *
- * One writer thread owns every write transaction and every asynchronous read.
+ * The journal's thread syncs batches; then they count as stored. The writer's
+ * thread moves them to LMDB later, and answers asynchronous reads.
  * The loop never touches the disk after boot, with one exception: a follower
  * walks store_rows_next() once after it installed a snapshot. The simulator has
  * its own implementation of this header.
  *
  * Ownership: the store copies its arguments before the call returns. Its
- * results are valid until the next store_next(). Threads: only options.wake
- * runs on the writer's thread; all functions are for the loop's.
+ * results are valid until the next store_next(). Threads: both call
+ * options.wake; all functions are for the loop's.
  *
  * A failed write is final: the store reports FAILED once, with the reason, and
  * does nothing more; the caller stops the process. A failed sync is never
@@ -53,8 +54,8 @@ struct store_options {
     /* An absent or empty directory may become ours. It may hold the node's own
      * log, pid file, sockets and settings. */
     bool create;
-    /* Called on the writer's thread when store_next() has something. It must
-     * only wake the loop. */
+    /* Called on one of the store's threads when store_next() has something. It
+     * must only wake the loop. */
     void (*wake)(void *arg);
     void *wake_arg;
 };
@@ -112,6 +113,9 @@ struct store_checkpoint {
      * out of the journal. A crash loses those of the last batches, from some
      * batch on. */
     bool compact;
+    /* For store_put_checkpoint(): no crash loses it once its batch is stored.
+     * The batch waits for LMDB. */
+    bool lasts;
 };
 
 /* Locks and opens the directory, and verifies the checksums and the hash chain

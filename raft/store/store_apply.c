@@ -322,7 +322,11 @@ static int apply_all(struct store_txn *t, struct bytes batches)
 
 int store_apply_batches(struct store_txn *t, struct bytes batches)
 {
+    t->s->what[0] = '\0';
     int rc = apply_all(t, batches);
+    if (rc == STORE_DAMAGED && t->s->what[0] == '\0') {
+        (void)snprintf(t->s->what, sizeof(t->s->what), "a bundle of records");
+    }
     store_bundle_fini(&t->log);
     store_bundle_fini(&t->events);
     store_bundle_fini(&t->rows);

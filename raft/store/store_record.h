@@ -13,7 +13,7 @@
  *   meta    key    a name
  *           value  checksum:8 words of 8 bytes each [bytes]
  *
- * Numbers are big-endian. Only rows and checkpoints may exceed
+ * Numbers are big-endian. Only rows, checkpoints and bundles may exceed
  * STORE_VALUE_BYTES: LMDB stores a longer value on separate pages with a header
  * of 16 bytes, so 4,081 bytes would take two pages. A checksum is the XXH3 of
  * everything after it, seeded with the key; so a record under another record's

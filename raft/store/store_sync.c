@@ -233,7 +233,7 @@ static void shrink(struct store_buffer *buffer, size_t used)
     }
 }
 
-static void store_record(struct store *s, struct record *r)
+static void sync_record(struct store *s, struct record *r)
 {
     uint64_t start_us = store_now_us();
     bool ok = true;
@@ -264,7 +264,7 @@ void *store_syncer_main(void *arg)
         take_record(s, &r);
         s->busy++;
         (void)pthread_mutex_unlock(s->lock);
-        store_record(s, &r);
+        sync_record(s, &r);
         (void)pthread_mutex_lock(s->lock);
         store_rests(s);
     }

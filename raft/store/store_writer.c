@@ -25,7 +25,7 @@ struct part {
 };
 
 /* The batches of one transaction. */
-struct group {
+struct move {
     struct part parts[2];
     uint32_t parts_n;
     struct store_cut all;
@@ -87,40 +87,40 @@ static bool tidy_due(const struct store *s)
            (s->state.log_waste || s->state.events_waste || s->state.rows_waste);
 }
 
-static void take_tape(struct store_tape *tape, struct group *g)
+static void take_tape(struct store_tape *tape, struct move *m)
 {
     struct part part = {tape, tape->taken, tape->taken};
     while (part.to < tape->synced) {
         const struct store_batch *batch = store_tape_batch(tape, part.to);
-        if (batch->number > g->all.batch) {
+        if (batch->number > m->all.batch) {
             break;
         }
-        g->ops = g->ops || batch->bytes > sizeof(*batch);
+        m->ops = m->ops || batch->bytes > sizeof(*batch);
         part.to += batch->bytes;
     }
-    g->parts[g->parts_n++] = part;
+    m->parts[m->parts_n++] = part;
 }
 
 /* Takes the oldest cut, and more as long as the transaction doesn't get too
  * large. */
-static void take_group(struct store *s, struct group *g)
+static void take_move(struct store *s, struct move *m)
 {
     const uint64_t bytes_max = store_move_bytes(s);
     while (s->cuts_n > 0) {
         const struct store_cut *cut = &s->cuts[s->cuts_first];
-        if (g->all.bytes > 0 && g->all.bytes + cut->bytes > bytes_max) {
+        if (m->all.bytes > 0 && m->all.bytes + cut->bytes > bytes_max) {
             break;
         }
-        g->all.batch = cut->batch;
-        g->all.bytes += cut->bytes;
-        g->all.unmoved_bytes += cut->unmoved_bytes;
-        g->all.newest = cut->newest;
+        m->all.batch = cut->batch;
+        m->all.bytes += cut->bytes;
+        m->all.unmoved_bytes += cut->unmoved_bytes;
+        m->all.newest = cut->newest;
         s->cuts_first = (s->cuts_first + 1) % STORE_CUTS_MAX;
         s->cuts_n--;
     }
-    take_tape(&s->tapes[s->drain], g);
+    take_tape(&s->tapes[s->drain], m);
     if (s->drain != s->fill) {
-        take_tape(&s->tapes[s->fill], g);
+        take_tape(&s->tapes[s->fill], m);
     }
 }
 
@@ -182,18 +182,18 @@ uint64_t store_used_bytes(struct store *s)
     return (info.me_last_pgno + 1) * (uint64_t)s->page_bytes;
 }
 
-static void moved(struct store *s, const struct group *g)
+static void moved(struct store *s, const struct move *m)
 {
     uint64_t used = store_used_bytes(s);
     (void)pthread_mutex_lock(s->lock);
-    for (uint32_t i = 0; i < g->parts_n; i++) {
-        g->parts[i].tape->taken = g->parts[i].to;
+    for (uint32_t i = 0; i < m->parts_n; i++) {
+        m->parts[i].tape->taken = m->parts[i].to;
     }
-    ASSERT(g->all.batch > s->moved_batch);
-    ASSERT(g->all.unmoved_bytes <= s->unmoved_bytes);
-    s->moved = g->all.newest;
-    s->moved_batch = g->all.batch;
-    s->unmoved_bytes -= g->all.unmoved_bytes;
+    ASSERT(m->all.batch > s->moved_batch);
+    ASSERT(m->all.unmoved_bytes <= s->unmoved_bytes);
+    s->moved = m->all.newest;
+    s->moved_batch = m->all.batch;
+    s->unmoved_bytes -= m->all.unmoved_bytes;
     s->active = s->state.active;
     s->stats.used_bytes = used;
     next_tape(s);
@@ -241,10 +241,10 @@ int store_map_grow(struct store *s, uint64_t more)
 
 /* --- transactions --------------------------------------------------------- */
 
-static int apply_group(struct store_txn *t, const struct group *g)
+static int apply_move(struct store_txn *t, const struct move *m)
 {
-    for (uint32_t i = 0; i < g->parts_n; i++) {
-        const struct part *part = &g->parts[i];
+    for (uint32_t i = 0; i < m->parts_n; i++) {
+        const struct part *part = &m->parts[i];
         int rc = store_apply_batches(
             t, (struct bytes){part->tape->memory + part->from,
                               part->to - part->from});
@@ -253,20 +253,20 @@ static int apply_group(struct store_txn *t, const struct group *g)
         }
     }
     int rc = store_state_put(t);
-    return rc != 0 ? rc : store_mark_put(t->s, t->txn, &g->all.newest);
+    return rc != 0 ? rc : store_mark_put(t->s, t->txn, &m->all.newest);
 }
 
-/* Runs one transaction: the group, if there is one, and some pending deletions.
+/* Runs one transaction: the move, if there is one, and some pending deletions.
  * It deletes at least tidy_keys from each table, and twice as many as it added,
  * so that a store that is never idle doesn't grow for ever. */
-static int transact(struct store *s, const struct group *g, uint32_t tidy_keys)
+static int transact(struct store *s, const struct move *m, uint32_t tidy_keys)
 {
     struct store_txn t = {.s = s, .state = s->state};
     int rc = mdb_txn_begin(s->env, NULL, 0, &t.txn);
     if (rc != 0) {
         return rc;
     }
-    rc = g != NULL ? apply_group(&t, g) : 0;
+    rc = m != NULL ? apply_move(&t, m) : 0;
     if (rc == 0) {
         rc = store_tidy(&t, (uint32_t)max_u64(tidy_keys, 2ull * t.put_n));
     }
@@ -283,34 +283,34 @@ static int transact(struct store *s, const struct group *g, uint32_t tidy_keys)
 
 /* Grows the map ahead of need. If that wasn't enough, grows it again and
  * repeats the transaction. */
-static int transact_growing(struct store *s, const struct group *g,
+static int transact_growing(struct store *s, const struct move *m,
                             uint32_t tidy_keys, uint64_t bytes)
 {
     uint64_t more = bytes * 2 + ((uint64_t)256 << 10);
     /* If it can't grow, the current size may still suffice. */
     (void)store_map_grow(s, more);
-    int rc = transact(s, g, tidy_keys);
+    int rc = transact(s, m, tidy_keys);
     for (int i = 0; rc == MDB_MAP_FULL && i < MAP_GROWS_MAX; i++) {
         if (set_map(s, s->map_bytes * 2) != 0) {
             break;
         }
-        rc = transact(s, g, tidy_keys);
+        rc = transact(s, m, tidy_keys);
     }
     return rc;
 }
 
-static void run_group(struct store *s, const struct group *g)
+static void run_move(struct store *s, const struct move *m)
 {
     uint64_t start_us = store_now_us();
     int rc = 0;
-    if (g->ops) {
-        rc = transact_growing(s, g, TIDY_KEYS_BUSY, g->all.bytes);
+    if (m->ops) {
+        rc = transact_growing(s, m, TIDY_KEYS_BUSY, m->all.bytes);
     }
     if (rc != 0) {
-        store_fail(s, rc, g->all.bytes, store_now_us() - start_us);
+        store_fail(s, rc, m->all.bytes, store_now_us() - start_us);
         return;
     }
-    moved(s, g);
+    moved(s, m);
 }
 
 /* From now on, the journal isn't needed, and an older version may start. */
@@ -394,14 +394,14 @@ static uint32_t run_reads(struct store *s)
     return n;
 }
 
-static void work(struct store *s, const struct group *g, bool closes)
+static void work(struct store *s, const struct move *m, bool closes)
 {
-    if (g->all.bytes > 0) {
-        run_group(s, g);
+    if (m->all.bytes > 0) {
+        run_move(s, m);
     }
     if (closes) {
         run_close(s);
-    } else if (run_reads(s) == 0 && g->all.bytes == 0) {
+    } else if (run_reads(s) == 0 && m->all.bytes == 0) {
         run_tidy(s);
     }
 }
@@ -411,7 +411,7 @@ void *store_writer_main(void *arg)
     struct store *s = arg;
     (void)pthread_mutex_lock(s->lock);
     for (;;) {
-        struct group g = {0};
+        struct move m = {0};
         while (!s->stop && (s->failed || (!move_due(s) && !close_due(s) &&
                                           !reads_due(s) && !tidy_due(s)))) {
             (void)pthread_cond_wait(&s->moves, s->lock);
@@ -421,11 +421,11 @@ void *store_writer_main(void *arg)
         }
         bool closes = close_due(s);
         if (move_due(s)) {
-            take_group(s, &g);
+            take_move(s, &m);
         }
         s->busy++;
         (void)pthread_mutex_unlock(s->lock);
-        work(s, &g, closes);
+        work(s, &m, closes);
         (void)pthread_mutex_lock(s->lock);
         store_rests(s);
     }

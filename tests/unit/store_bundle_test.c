@@ -23,6 +23,7 @@ static struct lab lab;
 static uint64_t drawn;
 static uint64_t chains[ENTRIES_MAX];
 static raft_index committed;
+static bool lasting; /* for checkpoints */
 
 static int setup(void **state)
 {
@@ -30,6 +31,7 @@ static int setup(void **state)
     lab_init(&lab);
     lab.options.journal_bytes = 4 << 20;
     committed = 0;
+    lasting = false;
     return 0;
 }
 
@@ -68,6 +70,7 @@ static void checkpoint(bool compact)
 {
     struct store_checkpoint c = lab_checkpoint(lab.last, lab.term, lab.chain);
     c.compact = compact;
+    c.lasts = lasting;
     store_put_checkpoint(lab.s, &c);
     committed = lab.last;
 }
@@ -241,6 +244,15 @@ static void a_crash_takes_only_what_is_derived(void **state)
     assert_false(store_rows_next(lab.s, &cursor, &key, &value));
 }
 
+static void but_no_checkpoint_that_lasts(void **state)
+{
+    (void)state;
+    lasting = true;
+    crash_after_fill(true);
+    assert_int_equal(lab.boot.checkpoint.index, 11);
+    assert_int_equal(lab.boot.events_last, 11);
+}
+
 static void before_format_3_it_takes_nothing(void **state)
 {
     (void)state;
@@ -258,6 +270,7 @@ int main(void)
         cmocka_unit_test(less_than_half_the_bytes),
         TEST(damage_is_found),
         TEST(a_crash_takes_only_what_is_derived),
+        TEST(but_no_checkpoint_that_lasts),
         TEST(before_format_3_it_takes_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

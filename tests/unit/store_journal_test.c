@@ -84,8 +84,8 @@ static void expect_whole(const struct ring *r)
     assert_memory_equal(&at, &r->last, sizeof at);
 }
 
-/* Whatever the lengths, and wherever LMDB is: what it lacks is found, and
- * nothing else. */
+/* A start finds exactly the records that LMDB lacks, of any length and at any
+ * place. */
 static void round_after_round(void **state)
 {
     static struct ring r;
@@ -171,7 +171,7 @@ static void damage_is_no_end(void **state)
     }
 }
 
-/* The same file serves the next start. What the last one left there doesn't
+/* The same file serves the next start. Records of the last start don't
  * count, though the numbers fit. */
 static void earlier_starts_dont_count(void **state)
 {
