@@ -14,6 +14,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "sim/disk/disk.h"
 #include "sim/lmdb/pilot.h"
 #include "sim/lmdb/wrap.h"
 
@@ -263,7 +264,12 @@ void calls_disk_sync(struct calls_disk *d, const char *name)
 {
     struct bytes content;
     if (find_name(d, name, &content)) {
-        media_sync(media_open(d->media, name));
+        /* Also the sectors of a failed sync, which no later one writes. */
+        struct media_file *f = media_open(d->media, name);
+        const struct bytes copy = sim_copy(content);
+        media_write(f, 0, copy.data, copy.n, false);
+        media_sync(f);
+        free((void *)(uintptr_t)copy.data);
     }
 }
 

@@ -39,7 +39,7 @@ void calls_disk_fault(struct calls_disk *d, enum calls_fault fault,
 struct bytes calls_disk_read(const struct calls_disk *d, const char *name);
 /* Returns the number of modifying calls so far. */
 uint64_t calls_disk_made(const struct calls_disk *d);
-/* Makes that file durable, as the system does after a while by itself. */
+/* Makes that file durable as it is now, so that no power loss changes it. */
 void calls_disk_sync(struct calls_disk *d, const char *name);
 /* Cuts the power of a disk that isn't open. */
 void calls_disk_power_loss(struct calls_disk *d, struct sim_random *r,
