@@ -326,7 +326,7 @@ enum outcome {
     FAILS_BY_HALF, /* a write is partly in the cache */
 };
 
-enum call {
+enum file_call {
     CALL_PAGES, /* writes to the journal or to data.mdb */
     /* a synchronous write to data.mdb: LMDB's meta page, which completes a
      * transaction */
@@ -335,7 +335,7 @@ enum call {
     CALL_OTHER,
 };
 
-static bool is_hit(enum calls_fault fault, enum call call)
+static bool is_hit(enum calls_fault fault, enum file_call call)
 {
     switch (fault) {
     case CALLS_FINE:
@@ -355,7 +355,7 @@ static bool is_hit(enum calls_fault fault, enum call call)
     return true;
 }
 
-static enum outcome decide(struct calls_disk *d, enum call call)
+static enum outcome decide(struct calls_disk *d, enum file_call call)
 {
     const bool data_write = call == CALL_PAGES || call == CALL_META;
     d->made++;
