@@ -162,7 +162,7 @@ static void take_frame(struct baton *b, uint32_t from, struct bytes body,
 /* Every cluster counts from 1, so in another cluster the ids of this client's
  * lease and sessions, and the revisions of its watches, mean something else. If
  * another cluster answers when no link to the old one is left, it has replaced
- * the old one (docs/operations.md, "All data lost"). While the old one answers,
+ * the old one (docs/operations.md, "Backup"). While the old one answers,
  * the endpoints are misconfigured. Returns false if the link was dropped. */
 static bool is_of_our_cluster(struct baton *b, uint32_t at, uint64_t cluster,
                               uint64_t now_ms)

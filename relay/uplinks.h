@@ -8,7 +8,13 @@
  * Leases, sessions, epochs and revisions have a meaning only in their cluster,
  * and relays know each other by their leases. So uplinks share nothing, and a
  * cluster that is away affects only its own tabs. Without a map there is one
- * uplink. Only this module changes the fields. */
+ * uplink. A connection costs no more with several.
+ *
+ * Log lines about a cluster have `cluster=NAME` before the event. Metrics of
+ * connections, tabs, calls and mail have the label `cluster`; connections
+ * without a hello count for `*`.
+ *
+ * Only this module changes the fields. */
 #ifndef RELAY_UPLINKS_H
 #define RELAY_UPLINKS_H
 

@@ -1,8 +1,14 @@
 /* canon.h - the canonical form of a name, so that names which look the same are
- * the same. docs/names.md has every rule.
+ * the same. docs/names.md has the rules.
  *
  *     "cafe" U+0301 " "  --blanks, accents-->  "caf" U+00E9
  *     "job" U+200B "s"   --invisible-------->  refused: which character, where
+ *
+ * Invisible characters stay where they count: U+200C and U+200D in Persian,
+ * Arabic and Indic names and within emoji, the letters in the flags of England,
+ * Scotland and Wales, and Mongolian's vowel separator and variants. All others
+ * come along with copied text and are refused, as are direction marks and
+ * overrides (U+200E, U+202E, U+2066, ...).
  *
  * Each program applies it where a name comes in. So the log, the rows and all
  * maps hold only canonical names. The canonical form of a canonical name is the

@@ -8,7 +8,8 @@
  * each needed shard gets a link; Redis names the shard's address (MOVED). Links
  * reconnect by themselves; mail for a broken link is dropped. Any program that
  * may publish to the channels is trusted, so restrict that by Redis' ACL. The
- * functions work as in backplane.h. */
+ * relay checks the connection every 5 s. The functions work as in
+ * backplane.h. */
 #ifndef RELAY_BACKPLANE_REDIS_H
 #define RELAY_BACKPLANE_REDIS_H
 

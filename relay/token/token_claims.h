@@ -7,9 +7,8 @@
  *   scope-claim, if set           permissions: this claim alone decides
  *   else baton_scope, if present  the same
  *   else scope                    may hold other services' words:
- *      missing, or only other words        all permissions
- *      a word is ours, or meant to be      exactly our words in it
- *      empty                               none
+ *      missing, empty, or only other words   all permissions
+ *      a word is ours, or meant to be        exactly our words in it
  */
 #ifndef RELAY_TOKEN_TOKEN_CLAIMS_H
 #define RELAY_TOKEN_TOKEN_CLAIMS_H

@@ -1,5 +1,9 @@
 /* token_keys.h - reads files with keys: a JWKS ({"keys": [...]}, RFC 7517) or a
- * single secret. */
+ * single secret.
+ *
+ * A key's `kid`, `alg` and `use` may be missing or null. Its base64url may have
+ * padding, line ends or the older alphabet, and its numbers a leading zero more
+ * or less. An unusable key is skipped with a warning. */
 #ifndef RELAY_TOKEN_TOKEN_KEYS_H
 #define RELAY_TOKEN_TOKEN_KEYS_H
 

@@ -1,5 +1,14 @@
 """Measures memory, descriptors and files of the running processes, and
-finds growth."""
+finds growth.
+
+A soak measures nodes, relays and the clients that make the load. Nodes keep
+recent log entries and events in memory, which rises until these are full. So a
+soak keeps them small (entries-mb 8, events-mb 1), restarts no node after the
+first third, and judges the last half.
+
+The summary's column "steadily" is the growth without its larger steps. In 15
+minutes with 5,000 calls a second, its limit of 1 MB is a quarter of a byte for
+each call."""
 import collections
 import itertools
 import os

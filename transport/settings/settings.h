@@ -5,11 +5,13 @@
  *    argv, environ, file --'    --help, --version, --settings (Markdown)
  *
  * An unknown or invalid setting stops the start, with its source and what was
- * expected. Unknown environment variables only cause a warning. The file
- * (transport/settings/file.h) has lines `name = value`; a list may continue on
- * indented lines. An environment variable has the program's prefix, capitals,
- * and _ for
- * -. Quotes and separators around a value are removed (proto/text/value.h). */
+ * expected. Unknown environment variables only cause a warning. Both messages
+ * name the nearest setting if one is similar.
+ *
+ * The file (transport/settings/file.h) has lines `name = value`; a list may
+ * continue on indented lines. An environment variable has the program's prefix,
+ * capitals, and _ for -. Quotes and separators around a value are removed
+ * (proto/text/value.h). */
 #ifndef TRANSPORT_SETTINGS_SETTINGS_H
 #define TRANSPORT_SETTINGS_SETTINGS_H
 

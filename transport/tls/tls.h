@@ -1,5 +1,6 @@
 /* tls.h - mutual TLS for NNG's streams, using OpenSSL. Certificates are checked
- * before use and reloaded when their files change.
+ * before use (key, dates, signature, usage) and reloaded when their files
+ * change.
  *
  *    files --tls_load()--> checked --> used by new handshakes
  *      '-- changed, or tls_reload() --> valid: replaces the old certificate
