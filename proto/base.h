@@ -44,8 +44,11 @@ struct bytes {
 #define PROTOCOL_VERSION 1
 #define COMMAND_VERSION  3
 /* The first command version with: */
-#define COMMAND_VERSION_WANTED 2 /* EndGrace.wanted */
-/* A group is settled after all sessions that end in the entry. */
+/* EndGrace.wanted. Without it, a detached session keeps its name for its whole
+ * grace. */
+#define COMMAND_VERSION_WANTED 2
+/* A group is settled after all sessions that end in the entry. Older commands
+ * settle it after each of them, so it can go to a worse device. */
 #define COMMAND_VERSION_GROUPS_LAST 3
 /* Nodes that know this version accept requests that other nodes pass on. */
 #define COMMAND_VERSION_PASSED_ON 2

@@ -15,8 +15,8 @@
  *     C        4            D     C        C
  *     C        copy of 2    E     A B      none: refused, always
  *
- * After LINEAGE_BEFORE_MAX unconfirmed starts, a node draws no new number until
- * one is confirmed. */
+ * After LINEAGE_BEFORE_MAX (eight) unconfirmed starts in a row, a node draws no
+ * new number until one is confirmed. */
 #ifndef PROTO_LINEAGE_H
 #define PROTO_LINEAGE_H
 

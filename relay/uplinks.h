@@ -8,7 +8,12 @@
  * Leases, sessions, epochs and revisions have a meaning only in their cluster,
  * and relays know each other by their leases. So uplinks share nothing, and a
  * cluster that is away affects only its own tabs. Without a map there is one
- * uplink. Only this module changes the fields. */
+ * uplink. Only this module changes the fields.
+ *
+ * A connection moves to its hub with its hello, because the token names the
+ * namespace. Each cluster's mesh needs its own port. With Redis, equal
+ * leases of two clusters share a channel, and a relay drops the other
+ * cluster's mail. */
 #ifndef RELAY_UPLINKS_H
 #define RELAY_UPLINKS_H
 

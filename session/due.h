@@ -1,4 +1,8 @@
-/* due.h - deadlines of objects, and the sessions to rescore. */
+/* due.h - deadlines of objects, and the sessions to rescore.
+ *
+ * The leader proposes up to 256 due entries a turn. One entry detaches 64
+ * sessions, or ends the grace of one. The formula of promise 30 in
+ * docs/guarantees.md follows from these numbers. */
 #ifndef SESSION_DUE_H
 #define SESSION_DUE_H
 

@@ -11,7 +11,12 @@
  *
  * A proof is an HMAC-SHA256 with the cluster's secret over the prover's role,
  * both nonces and the prover's identity. So it can't be replayed or sent back
- * to its author. Encodings are bodies; the stream adds their length. */
+ * to its author. Encodings are bodies; the stream adds their length.
+ *
+ * The proof covers 96 bytes, with numbers as 64 bits big-endian: the label
+ * "baton peer 1", padded with zeros to 16; the role (1 dials, 2 accepts);
+ * the prover's nonce; the other nonce; the prover's version, cluster, node,
+ * incarnation and boot. */
 #ifndef TRANSPORT_HELLO_H
 #define TRANSPORT_HELLO_H
 

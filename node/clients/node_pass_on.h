@@ -1,7 +1,22 @@
 /* node_pass_on.h - requests of clients that don't reach the leader
  * (docs/adr/0020-passed-on-requests.md).
  *
- * Owner of `struct passed_on_requests`. */
+ * Owner of `struct passed_on_requests`.
+ *
+ * A request makes one hop: a node never passes on one that came from another
+ * node. It gets one answer: the follower drops a second one. If the follower
+ * loses the leader first, it answers at once: UNKNOWN to a command,
+ * NOT_LEADER to a read or a heartbeat. The client then retries with the same
+ * lease and sequence.
+ *
+ * The right to lead depends on a node that tells the client its roles. So
+ * the follower holds the answer to a heartbeat until it has applied all that
+ * the leader had applied, and tells the lease's watch first. Deadlines stay
+ * safe: the client counts from sending the heartbeat, the leader from
+ * receiving it.
+ *
+ * A follower remembers 4,096 requests. A newer one replaces the oldest,
+ * whose client asks again after its own timeout. */
 #ifndef NODE_CLIENTS_NODE_PASS_ON_H
 #define NODE_CLIENTS_NODE_PASS_ON_H
 

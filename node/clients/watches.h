@@ -13,7 +13,10 @@
  *
  * Owns its memory; struct watch_env lends everything else for the call. Limits:
  * watches_max in total, per_connection_max each. Invariant: a LIVE watch has
- * received every matching event up to the last published revision. */
+ * received every matching event up to the last published revision.
+ *
+ * A connection's output is full at client-queue-mb. history.h has the events
+ * in memory. */
 #ifndef NODE_CLIENTS_WATCHES_H
 #define NODE_CLIENTS_WATCHES_H
 

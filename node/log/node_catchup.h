@@ -1,6 +1,14 @@
 /* node_catchup.h - sends log or a snapshot to peers that lag.
  *
- * Owner of `struct snapshots`. */
+ * Owner of `struct snapshots`.
+ *
+ * A snapshot goes in parts of about 1 MiB, each acknowledged once it's on
+ * the peer's disk. The sender first asks for the peer's last stored row. A
+ * new leader continues from there only if its checkpoint has the same index
+ * and term.
+ *
+ * The sender makes no checkpoint meanwhile (`pinned`). It gives up after
+ * 60 s without progress, or when it loses leadership or the connection. */
 #ifndef NODE_LOG_NODE_CATCHUP_H
 #define NODE_LOG_NODE_CATCHUP_H
 

@@ -3,7 +3,11 @@
  *
  *   node_checkpoint --> open batch --> node_checkpoint_stored --> old log goes
  *
- * Owner of `struct checkpoints` and `struct kept_events`. */
+ * Owner of `struct checkpoints` and `struct kept_events`.
+ *
+ * A checkpoint stores the rows that changed since the last one. Then the older
+ * log goes, except for the last log-keep-entries. If a log holds thousands of
+ * terms, the checkpoint comes early, and nothing before it is kept. */
 #ifndef NODE_LOG_NODE_CHECKPOINT_H
 #define NODE_LOG_NODE_CHECKPOINT_H
 

@@ -1,6 +1,10 @@
 /* node_install.h - receives a snapshot from the leader, in chunks.
  *
- * Owner of `struct installing`. */
+ * Owner of `struct installing`.
+ *
+ * The chunks go into the inactive table of rows, which survives a restart.
+ * If the rows have a wrong hash, the node doesn't use them, and stays out of
+ * the cluster. */
 #ifndef NODE_LOG_NODE_INSTALL_H
 #define NODE_LOG_NODE_INSTALL_H
 

@@ -16,7 +16,12 @@
  * complaint. This file detects both. It is always replaced as a whole: written
  * under another name, synced, renamed, the directory synced. `initialised` is
  * "no" until the database is on disk. A directory left in that state never
- * acknowledged anything, and its database is created again. */
+ * acknowledged anything, and its database is created again.
+ *
+ * The checksum is XXH3 (64 bits, seed 0) over the lines before it. A file
+ * that differs in any byte from this form counts as damaged. `boot` counts
+ * the starts, and is on disk before the node sends anything. `own`, `before`
+ * and `before-boot` are those of the Hello (proto/lineage.h). */
 #ifndef RAFT_STORE_STORE_IDENTITY_H
 #define RAFT_STORE_STORE_IDENTITY_H
 

@@ -12,7 +12,13 @@
  *
  * Each field of struct store says which thread may use it. After boot, `state`
  * summarizes the database's content and belongs to the writer. A transaction
- * works on a copy of it, so a failed one changes nothing. */
+ * works on a copy of it, so a failed one changes nothing.
+ *
+ * Derived operations skip the journal. That is safe because LMDB gets all
+ * operations in their order, and a trim never passes the checkpoint in LMDB.
+ * baton-sim-lmdb checks the result at each start. Only the first checkpoints
+ * of a term make their batch wait for LMDB: the core then forgets older
+ * terms, of which it holds a limited number. */
 #ifndef RAFT_STORE_STORE_INNER_H
 #define RAFT_STORE_STORE_INNER_H
 

@@ -12,7 +12,13 @@
  * this one, or at the start of the file. Checksums are XXH3, seeded with the
  * salt of this start, so that neither an older record nor a client's data is
  * taken for a new record. No two records share a block: a torn write can't
- * damage what was acknowledged. */
+ * damage what was acknowledged.
+ *
+ * The next record has the next number. Each start draws a new salt, and
+ * begins at the start of the file with an empty record. The record that LMDB
+ * names must be there at the next start: it proves that the journal is
+ * neither an older copy nor another node's. store_compress.c compresses long
+ * data. */
 #ifndef RAFT_STORE_STORE_JOURNAL_H
 #define RAFT_STORE_STORE_JOURNAL_H
 

@@ -17,7 +17,18 @@
  * STORE_VALUE_BYTES: LMDB stores a longer value on separate pages with a header
  * of 16 bytes, so 4,081 bytes would take two pages. A checksum is the XXH3 of
  * everything after it, seeded with the key; so a record under another record's
- * key is detected, too. */
+ * key is detected, too.
+ *
+ * An entry's `chain` is the XXH3 of (chain of the entry before, term, kind,
+ * time_ms), 8 bytes each, seeded with the XXH3 of its data (seed 0). The
+ * chain before the first entry is 0.
+ *
+ * No batch is split between transactions. Installing a snapshot switches the
+ * active table, replaces `checkpoint`, and moves the start of the log there.
+ * It drops the log unless the log has the checkpoint's own entry. The
+ * history of events begins again after the checkpoint. A trim moves the
+ * start of the log at once; the keys before it no longer count, and are
+ * deleted in parts. */
 #ifndef RAFT_STORE_STORE_RECORD_H
 #define RAFT_STORE_STORE_RECORD_H
 

@@ -1,5 +1,8 @@
 /* token_keys.h - reads files with keys: a JWKS ({"keys": [...]}, RFC 7517) or a
- * single secret. */
+ * single secret.
+ *
+ * Keys come from a trusted service. So forms that don't change a key's bytes
+ * are accepted: padding, the older base64 alphabet, leading zeros. */
 #ifndef RELAY_TOKEN_TOKEN_KEYS_H
 #define RELAY_TOKEN_TOKEN_KEYS_H
 

@@ -7,7 +7,10 @@
  * No thread, no clock: a batch is stored when the test says so; store_next()
  * then reports it. Closing without writing is a crash. The disk outlives its
  * store and has the real one's assertions. Open it by sim_store_open(), since
- * store_open() needs a directory. Without memory, the test ends. */
+ * store_open() needs a directory. Without memory, the test ends.
+ *
+ * After kill -9, the system may still write the batches that it was given.
+ * So the checks look at the disk, and don't trust the node. */
 #ifndef SIM_DISK_STORE_H
 #define SIM_DISK_STORE_H
 
@@ -86,8 +89,7 @@ enum sim_cut {
 };
 bool sim_store_cut(struct store *s, uint32_t n, enum sim_cut how);
 /* True if this store is meant to raise that coverage counter
- * (sim/world/world.h). The two stores together raise all; see
- * docs/simulation.md. */
+ * (sim/world/world.h). The two stores together raise all. */
 bool sim_store_covers(const char *counter);
 /* True if store_next() has an event. */
 bool sim_store_has_news(const struct store *s);

@@ -1,5 +1,8 @@
 /* swarm.h - runs many seeds, each in its own process, so that a failed ASSERT
- * or a crash ends only that run. */
+ * or a crash ends only that run.
+ *
+ * One seed in fifty runs twice, in two programs with different memory
+ * layouts, and must produce the same trace. */
 #ifndef SIM_REPORT_SWARM_H
 #define SIM_REPORT_SWARM_H
 

@@ -11,6 +11,7 @@
  *
  * Most names explain themselves. These don't:
  *
+ * wall_jumps: counts the clocks of nodes only
  * split_vote: a term had two or more candidates, and no leader
  * prevote_reject_sticky: a node refused a pre-vote because it had just
  *     heard its leader, or leads

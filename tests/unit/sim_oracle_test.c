@@ -1,5 +1,5 @@
 /* sim_oracle_test.c - tests rules that no mutant breaks, because another rule
- * always detects the bug first (docs/simulation.md). In a healthy cluster, each
+ * always detects the bug first (sim/rules/oracle.h). In a healthy cluster, each
  * test shows the rule a forged event, and the rule must report it. */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,7 +2,24 @@
  * verdicts.
  *
  * The table can also test other token libraries, with the keys of
- * token_kit_jwks(). */
+ * token_kit_jwks().
+ *
+ * These are the results of Debian 12's libraries (docs/adr/0016-tokens.md).
+ * The test chose the key by `kid`, and checked time, audience and issuer
+ * afterwards.
+ *
+ *   accepted              good (8)   forged (68)   signed, of odd form (41)
+ *   libcjose 0.6.2.1      6          0             10
+ *   librhonabwy 1.1.11    8          0             11
+ *   libjwt 1.10.2         6          0             14
+ *   relay/token/token.c   8          0             0
+ *
+ * libjwt accepts 4 forged tokens if `alg` isn't compared with the key's. All
+ * three accept a `crit` that demands unknown features. librhonabwy and
+ * libjwt accept two `sub` fields, so a careless issuer could let users
+ * choose their name. libcjose leaves that to its caller, which refused it in
+ * the test. libcjose and libjwt lack Ed25519. librhonabwy needs GnuTLS and
+ * Nettle. */
 #ifndef TESTS_UNIT_TOKEN_CASES_H
 #define TESTS_UNIT_TOKEN_CASES_H
 
