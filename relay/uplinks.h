@@ -14,6 +14,11 @@
  * connections, tabs, calls and mail have the label `cluster`; connections
  * without a hello count for `*`.
  *
+ * A connection moves to its hub with its hello, because the token names the
+ * namespace. Each cluster's mesh needs its own port. With Redis, equal
+ * leases of two clusters share a channel, and a relay drops the other
+ * cluster's mail.
+ *
  * Only this module changes the fields. */
 #ifndef RELAY_UPLINKS_H
 #define RELAY_UPLINKS_H

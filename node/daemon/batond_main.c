@@ -522,6 +522,9 @@ int main(int argc, char **argv)
     static struct batond batond;
     struct settings_source source = {argc, argv, environ};
     char error[ERROR_BYTES];
+    /* malloc_trim() leaves the end of other threads' heaps. They rarely
+     * allocate, so all can share one. */
+    (void)mallopt(M_ARENA_MAX, 1);
     enum settings_result read =
         config_read(&batond.config, &source, error, sizeof error);
     if (read == SETTINGS_DONE) {
