@@ -1,0 +1,373 @@
+/* notice_load - measures how soon programs with libbaton learn of a change. It
+ * prints its result as a line of JSON. etcd_load and zookeeper_load in peers/
+ * do the same works.
+ *
+ *    notice_load HOST:PORT,... succession SCOPES ROUNDS
+ *    notice_load HOST:PORT,... relay SESSIONS
+ *    notice_load HOST:PORT,... watchers CLIENTS WATCHES_EACH CHANGES
+ *
+ * A scope is a group with two devices, each on a client of its own. */
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "client/baton.h"
+
+#define PATIENCE_MS  60000
+#define IN_FLIGHT    1000
+#define NUMBER_MAX   1000000
+#define TTL_MS       60000
+#define DYING_TTL_MS 3000
+/* Between two rounds of successions, as long as etcd needs. */
+#define REST_MS 150
+
+/* A client with at most one session in each scope. */
+struct side {
+    struct baton *client;
+    const char *device;
+    uint64_t *sessions; /* by scope */
+    uint64_t revision;  /* of its last open */
+};
+
+struct samples {
+    double *us;
+    size_t n;
+};
+
+static const char *endpoints;
+static char namespace_name[32];
+
+static void need(bool holds, const char *otherwise)
+{
+    if (!holds) {
+        (void)fprintf(stderr, "notice_load: %s\n", otherwise);
+        exit(1);
+    }
+}
+
+static void must(enum baton_status status, const char *what)
+{
+    if (status != BATON_OK) {
+        (void)fprintf(stderr, "notice_load: %s: %s\n", what,
+                      status_name(status));
+        exit(1);
+    }
+}
+
+static void *zeroed(size_t n, size_t bytes)
+{
+    void *memory = calloc(n, bytes);
+    need(memory != NULL, "out of memory");
+    return memory;
+}
+
+static double now_us(clockid_t clock)
+{
+    struct timespec t;
+    (void)clock_gettime(clock, &t);
+    return (double)t.tv_sec * 1e6 + (double)t.tv_nsec / 1e3;
+}
+
+static int by_size(const void *a, const void *b)
+{
+    const double x = *(const double *)a;
+    const double y = *(const double *)b;
+    return (x > y) - (x < y);
+}
+
+/* Leaves out the first `warm` samples, and frees all. */
+static void report(struct samples *s, size_t warm)
+{
+    double *us = s->us + warm;
+    const size_t n = s->n - warm;
+    qsort(us, n, sizeof *us, by_size);
+    (void)printf("{\"total\":%zu,\"p50_us\":%.1f,\"p99_us\":%.1f}\n", n,
+                 us[n / 2], us[n - 1 - n / 100]);
+    free(s->us);
+}
+
+/* --- clients -------------------------------------------------------------- */
+
+static struct baton *dial(uint32_t ttl_ms)
+{
+    const struct baton_options options = {.endpoints = endpoints,
+                                          .ttl_ms = ttl_ms,
+                                          .timeout_ms = PATIENCE_MS,
+                                          .without_json = true};
+    struct baton *client = NULL;
+    char error[256] = "";
+    need(baton_open(&options, &client, error, sizeof error) == BATON_OK, error);
+    return client;
+}
+
+/* Like baton_poll(), but any failure ends the program. */
+static bool take(struct baton *client, int timeout_ms, struct baton_event *out)
+{
+    if (!baton_poll(client, timeout_ms, out)) {
+        need(timeout_ms == 0, "no event for a minute");
+        return false;
+    }
+    need(out->type != BATON_LEASE_ENDED && out->type != BATON_WATCH_FAILED,
+         out->message);
+    if (out->type == BATON_DONE) {
+        need(out->reply->status == BATON_OK, out->reply->message);
+    }
+    return true;
+}
+
+static struct baton_event await(struct baton *client,
+                                enum baton_event_type type)
+{
+    struct baton_event e;
+    do {
+        (void)take(client, PATIENCE_MS, &e);
+    } while (e.type != type);
+    return e;
+}
+
+static void drain(struct baton *client)
+{
+    struct baton_event e;
+    while (take(client, 0, &e)) {
+    }
+}
+
+static struct side side_open(const char *device, size_t scopes, uint32_t ttl_ms)
+{
+    return (struct side){.client = dial(ttl_ms),
+                         .device = device,
+                         .sessions = zeroed(scopes, sizeof(uint64_t))};
+}
+
+static void side_close(struct side *s, enum baton_leave how)
+{
+    must(baton_close(s->client, how, 0), "leaving");
+    free(s->sessions);
+}
+
+static void send_open(const struct side *s, size_t scope)
+{
+    char group[32];
+    (void)snprintf(group, sizeof group, "g%zu", scope);
+    const struct baton_call call = {.tag = scope + 1};
+    const struct baton_session_options options = {
+        .scope = {namespace_name, group, s->device}, .tab = "tab"};
+    must(baton_session_open(s->client, &call, &options, NULL), "open");
+}
+
+/* Opens a session in each scope. */
+static void join(struct side *s, size_t scopes)
+{
+    size_t sent = 0;
+    for (size_t done = 0; done < scopes; done++) {
+        while (sent < scopes && sent < done + IN_FLIGHT) {
+            send_open(s, sent++);
+        }
+        const struct baton_event e = await(s->client, BATON_DONE);
+        s->sessions[e.tag - 1] = e.reply->id;
+        s->revision = e.reply->id > s->revision ? e.reply->id : s->revision;
+    }
+}
+
+/* Waits until one more session of this side has taken over its group. */
+static void await_succession(const struct side *s)
+{
+    struct baton_event e;
+    do {
+        e = await(s->client, BATON_GRANTED);
+    } while (!e.group_scope);
+    need(e.previous_session != 0, "a successor got a scope without a holder");
+}
+
+/* --- the works ------------------------------------------------------------ */
+
+/* All holders close at once. A sample lasts from the first close until one
+ * successor has its grant. Then the former holders join again, as backups. */
+static void succession(size_t scopes, size_t rounds)
+{
+    const size_t warm = rounds / 10 + 1;
+    struct samples took = {zeroed((warm + rounds) * scopes, sizeof(double)), 0};
+    struct side sides[] = {side_open("a", scopes, TTL_MS),
+                           side_open("b", scopes, TTL_MS)};
+    join(&sides[0], scopes);
+    for (size_t round = 0; round < warm + rounds; round++) {
+        struct side *holders = &sides[round % 2];
+        struct side *successors = &sides[1 - round % 2];
+        join(successors, scopes);
+        (void)poll(NULL, 0, REST_MS);
+        drain(holders->client);
+        drain(successors->client);
+        const double began_us = now_us(CLOCK_MONOTONIC);
+        for (size_t i = 0; i < scopes; i++) {
+            const struct baton_call call = {.tag = i + 1};
+            must(baton_session_close(holders->client, &call,
+                                     holders->sessions[i], NULL, 0),
+                 "close");
+        }
+        for (size_t i = 0; i < scopes; i++) {
+            await_succession(successors);
+            took.us[took.n++] = now_us(CLOCK_MONOTONIC) - began_us;
+        }
+        for (size_t i = 0; i < scopes; i++) {
+            (void)await(holders->client, BATON_DONE);
+        }
+    }
+    report(&took, warm * scopes);
+    side_close(&sides[0], BATON_LEAVE_CLOSE);
+    side_close(&sides[1], BATON_LEAVE_CLOSE);
+}
+
+/* Returns the wall clock at which the Raft leader proposed the end of the
+ * lease, which is the first event after this side's opens. A watch would report
+ * it only after the commit, and would add load. */
+static double expired_us(const struct side *s)
+{
+    static const char field[] = "\"wall_ms\":";
+    const struct baton_query query = {.from = s->revision + 1, .limit = 1};
+    struct baton_reply reply;
+    must(baton_events(s->client, NULL, &query, &reply), "reading the history");
+    const char *event = strstr(reply.json, "\"LEASE_ENDED\"");
+    const char *stamp = event != NULL ? strstr(event, field) : NULL;
+    need(stamp != NULL, "the history lacks the end of the lease");
+    const double us = strtod(stamp + strlen(field), NULL) * 1e3;
+    baton_reply_free(&reply);
+    return us;
+}
+
+/* The holders' client stops without a word. Their grace is the shortest that a
+ * policy allows, and counts in the time. The successors stay open. */
+static void relay(size_t scopes)
+{
+    struct side holders = side_open("a", scopes, DYING_TTL_MS);
+    struct side successors = side_open("b", scopes, TTL_MS);
+    struct baton_reply reply;
+    must(baton_policy_set(successors.client, NULL, namespace_name,
+                          "{\"holder_grace_ms\": 100}", &reply),
+         "setting the policy");
+    baton_reply_free(&reply);
+    join(&holders, scopes);
+    join(&successors, scopes);
+    side_close(&holders, BATON_LEAVE_ABANDON);
+    for (size_t i = 0; i < scopes; i++) {
+        await_succession(&successors);
+    }
+    const double told_us = now_us(CLOCK_REALTIME);
+    const double seconds = (told_us - expired_us(&successors)) / 1e6;
+    (void)printf("{\"total\":%zu,\"seconds\":%.3f,\"per_second\":%.0f}\n",
+                 scopes, seconds, (double)scopes / seconds);
+    side_close(&successors, BATON_LEAVE_ABANDON);
+}
+
+struct audience {
+    size_t clients_n;
+    size_t watches_each;
+    struct baton **clients;
+    struct pollfd *fds;
+};
+
+static void audience_open(struct audience *a)
+{
+    a->clients = zeroed(a->clients_n, sizeof(struct baton *));
+    a->fds = zeroed(a->clients_n, sizeof *a->fds);
+    for (size_t i = 0; i < a->clients_n; i++) {
+        a->clients[i] = dial(TTL_MS);
+        a->fds[i] = (struct pollfd){baton_fd(a->clients[i]), POLLIN, 0};
+        for (size_t tag = 1; tag <= a->watches_each; tag++) {
+            const struct baton_watch watch = {tag, namespace_name, "g0", 0};
+            must(baton_watch(a->clients[i], &watch), "watch");
+            (void)await(a->clients[i], BATON_WATCH_SYNCED);
+        }
+    }
+}
+
+static void audience_close(struct audience *a)
+{
+    for (size_t i = 0; i < a->clients_n; i++) {
+        must(baton_close(a->clients[i], BATON_LEAVE_CLOSE, 0), "leaving");
+    }
+    free(a->clients);
+    free(a->fds);
+}
+
+/* Adds a sample for each watch, when its event arrives. */
+static void audience_hear(const struct audience *a, double began_us,
+                          struct samples *took)
+{
+    const size_t goal = took->n + a->clients_n * a->watches_each;
+    while (took->n < goal) {
+        need(poll(a->fds, a->clients_n, PATIENCE_MS) > 0,
+             "no event for a minute");
+        for (size_t i = 0; i < a->clients_n; i++) {
+            struct baton_event e;
+            while (a->fds[i].revents != 0 && take(a->clients[i], 0, &e)) {
+                need(e.type == BATON_WATCH_EVENT && took->n < goal &&
+                         strcmp(e.kind, "SESSION_UPDATED") == 0,
+                     "a watch reported something else than the change");
+                took->us[took->n++] = now_us(CLOCK_MONOTONIC) - began_us;
+            }
+        }
+    }
+}
+
+/* A session changes a capability, again and again. A sample lasts from the
+ * request until one watch has the event. The next change waits for all. */
+static void watchers(struct audience a, size_t changes)
+{
+    const size_t warm = changes / 10 + 1;
+    const size_t watches = a.clients_n * a.watches_each;
+    struct samples took = {zeroed((warm + changes) * watches, sizeof(double)),
+                           0};
+    struct side writer = side_open("a", 1, TTL_MS);
+    join(&writer, 1);
+    audience_open(&a);
+    for (size_t i = 0; i < warm + changes; i++) {
+        const struct baton_capability battery = {BATON_BATTERY,
+                                                 i % 2 == 0 ? 10 : 90};
+        const struct baton_session_changes change = {.capabilities = &battery,
+                                                     .capabilities_n = 1};
+        const struct baton_call call = {.tag = 1};
+        const double began_us = now_us(CLOCK_MONOTONIC);
+        must(baton_session_update(writer.client, &call, writer.sessions[0],
+                                  &change),
+             "update");
+        audience_hear(&a, began_us, &took);
+        (void)await(writer.client, BATON_DONE);
+    }
+    report(&took, warm * watches);
+    audience_close(&a);
+    side_close(&writer, BATON_LEAVE_CLOSE);
+}
+
+static size_t number(const char *text)
+{
+    char *end = NULL;
+    const long n = strtol(text, &end, 10);
+    need(*end == '\0' && n >= 1 && n <= NUMBER_MAX,
+         "numbers must be from 1 to 1000000");
+    return (size_t)n;
+}
+
+int main(int argc, char **argv)
+{
+    endpoints = argc > 1 ? argv[1] : "";
+    (void)snprintf(namespace_name, sizeof namespace_name, "notice-%d",
+                   (int)getpid());
+    if (argc == 5 && strcmp(argv[2], "succession") == 0) {
+        succession(number(argv[3]), number(argv[4]));
+    } else if (argc == 4 && strcmp(argv[2], "relay") == 0) {
+        relay(number(argv[3]));
+    } else if (argc == 6 && strcmp(argv[2], "watchers") == 0) {
+        watchers((struct audience){.clients_n = number(argv[3]),
+                                   .watches_each = number(argv[4])},
+                 number(argv[5]));
+    } else {
+        (void)fprintf(stderr, "usage: notice_load HOST:PORT,... succession "
+                              "SCOPES ROUNDS | relay SESSIONS | watchers "
+                              "CLIENTS WATCHES_EACH CHANGES\n");
+        return 2;
+    }
+    return 0;
+}
