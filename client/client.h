@@ -80,6 +80,7 @@ struct baton {
     uint32_t renew_refused; /* in a row */
     struct watcher *watchers;
     uint32_t watchers_n;
+    struct map streams;      /* the watchers that have a stream, by its id */
     uint64_t next_stream_id; /* for renewals and watches */
     struct own_sessions own;
     struct events events;

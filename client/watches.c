@@ -42,6 +42,15 @@ enum baton_status watch_add(struct baton *b, const struct baton_watch *w,
     return BATON_OK;
 }
 
+static void forget_stream(struct baton *b, struct watcher *w)
+{
+    if (w->id != 0) {
+        const bool known = map_take(&b->streams, w->id, w);
+        ASSERT(known);
+        w->id = 0;
+    }
+}
+
 static void stop_stream(struct baton *b, struct watcher *w)
 {
     if (w->id == 0) {
@@ -55,7 +64,7 @@ static void stop_stream(struct baton *b, struct watcher *w)
     /* If the request can't be sent, the link breaks, which ends the watch,
      * too. */
     (void)client_send(b, w->endpoint, &request, b->next_stream_id++);
-    w->id = 0;
+    forget_stream(b, w);
 }
 
 bool watch_remove(struct baton *b, uint64_t tag, bool of_lease)
@@ -80,6 +89,7 @@ void watches_fini(struct baton *b)
         b->watchers = w->after;
         free(w);
     }
+    map_fini(&b->streams);
 }
 
 static struct event_node *watch_event(const struct watcher *w,
@@ -92,9 +102,10 @@ static struct event_node *watch_event(const struct watcher *w,
     return n;
 }
 
-static void begin_again(struct watcher *w, uint64_t now_ms, uint64_t wait_ms)
+static void begin_again(struct baton *b, struct watcher *w, uint64_t now_ms,
+                        uint64_t wait_ms)
 {
-    w->id = 0;
+    forget_stream(b, w);
     w->not_before_ms = now_ms + wait_ms;
 }
 
@@ -136,7 +147,9 @@ static void open_stream(struct baton *b, struct watcher *w, uint64_t now_ms)
         w->not_before_ms = now_ms + 20;
         return;
     }
+    ASSERT(w->id == 0);
     w->id = id;
+    map_put(&b->streams, id, w);
     w->endpoint = at;
     w->opened_ms = now_ms;
     w->question = w->of_lease ? 0 : ask_status(b, at);
@@ -238,11 +251,7 @@ uint64_t watches_next_ms(const struct baton *b)
 
 static struct watcher *watch_find(struct baton *b, uint64_t id)
 {
-    struct watcher *w = b->watchers;
-    while (w != NULL && w->id != id) {
-        w = w->after;
-    }
-    return w;
+    return map_get(&b->streams, id);
 }
 
 static const char *kind_name(const Pb__Event *e)
@@ -359,7 +368,7 @@ static bool move(struct baton *b, struct watcher *w, uint64_t now_ms)
         return false;
     }
     stop_stream(b, w);
-    begin_again(w, now_ms, 0);
+    begin_again(b, w, now_ms, 0);
     return true;
 }
 
@@ -407,7 +416,7 @@ static void take_part(struct baton *b, struct watcher *w,
     if (part->lagging) {
         watch_lagging(&w->state);
         stop_stream(b, w);
-        begin_again(w, now_ms, 0);
+        begin_again(b, w, now_ms, 0);
     }
 }
 
@@ -428,7 +437,7 @@ static void refused(struct baton *b, struct watcher *w,
         }
         reset(b, w);
         w->state.started = false; /* reset() has reported the restart */
-        begin_again(w, now_ms, 0);
+        begin_again(b, w, now_ms, 0);
         return;
     case BATON_NOT_LEADER:
     case BATON_NO_QUORUM:
@@ -436,7 +445,7 @@ static void refused(struct baton *b, struct watcher *w,
     case BATON_UNAVAILABLE:
     case BATON_UNKNOWN:
         route_no_leader(&b->route, w->endpoint);
-        begin_again(w, now_ms, wait_ms);
+        begin_again(b, w, now_ms, wait_ms);
         return;
     default:
         break;
@@ -445,26 +454,33 @@ static void refused(struct baton *b, struct watcher *w,
         /* Only a renewal tells whether the lease lives. Without this watch the
          * client doesn't see its roles and soon loses the right to lead, so it
          * retries. */
-        begin_again(w, now_ms, max_u64(wait_ms, 500));
+        begin_again(b, w, now_ms, max_u64(wait_ms, 500));
         return;
     }
     struct event_node *n = watch_event(w, BATON_WATCH_FAILED, m->revision);
     n->event.status = (enum baton_status)m->status;
     event_set_message(n, m->message);
     event_push(b, n);
-    w->id = 0;
+    forget_stream(b, w);
     (void)watch_remove(b, w->tag, false);
+}
+
+static void question_answered(struct baton *b, uint64_t id)
+{
+    for (struct watcher *w = b->watchers; w != NULL; w = w->after) {
+        w->question = w->question == id ? 0 : w->question;
+    }
 }
 
 bool watches_message(struct baton *b, uint32_t from, const Pb__ClientMessage *m,
                      uint64_t now_ms)
 {
-    for (struct watcher *w = b->watchers; w != NULL; w = w->after) {
-        w->question = w->question == m->id ? 0 : w->question;
-    }
     struct watcher *w = watch_find(b, m->id);
-    if (w == NULL || m->id == 0 || w->removed) {
-        return false; /* the watch has ended meanwhile */
+    if (w == NULL) {
+        question_answered(b, m->id);
+    }
+    if (w == NULL || w->removed) {
+        return false; /* not for a watch, or that has ended meanwhile */
     }
     ASSERT(w->endpoint == from);
     if (m->status != PB__STATUS__OK) {
@@ -501,7 +517,7 @@ void watches_lease_at(struct baton *b, uint32_t at, uint64_t revision,
         w->seen = max_u64(w->seen, revision);
         if (w->id != 0 && w->endpoint != at) {
             stop_stream(b, w);
-            begin_again(w, now_ms, 0);
+            begin_again(b, w, now_ms, 0);
         }
     }
 }
@@ -530,7 +546,7 @@ void watches_lease_anew(struct baton *b, uint64_t now_ms)
         if (w->of_lease) {
             stop_stream(b, w);
             watch_reset(&w->state);
-            begin_again(w, now_ms, 0);
+            begin_again(b, w, now_ms, 0);
         }
     }
 }
@@ -548,7 +564,7 @@ void watches_link_down(struct baton *b, uint32_t at, uint64_t now_ms)
 {
     for (struct watcher *w = b->watchers; w != NULL; w = w->after) {
         if (w->id != 0 && w->endpoint == at) {
-            begin_again(w, now_ms, 0);
+            begin_again(b, w, now_ms, 0);
         }
     }
 }
