@@ -1,28 +1,46 @@
 """The comparison with other services: it runs, and computes the right ratios."""
 import json
 import os
+import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 '..', 'bench', 'peers'))
 import compare
-from contestants import output_of
-from lab import equal, run
+import wire
+from contestants import NOTICE_LOAD, Sizes, output_of
+from lab import Lab, equal, run
+
+
+def build_load() -> None:
+    """Cluster tests only get the programs of build/bin."""
+    subprocess.run(['scons', '-Q', os.path.relpath(NOTICE_LOAD, wire.ROOT)],
+                   cwd=wire.ROOT, check=True, stdout=subprocess.DEVNULL)
 
 
 def compares_with_redis(lab):
+    """All works but `alive` and `kill`, which mostly wait."""
+    build_load()
+    works = ','.join(work for work in compare.WORKS
+                     if work not in ('alive', 'kill'))
     out = os.path.join(lab.folder, 'peers.json')
     said = output_of([sys.executable, compare.__file__, 'quick', '--beside',
-                      'Redis', '--only', 'open,one,leader', '--percent', '0.2',
+                      'Redis', '--only', works, '--percent', '0.2',
                       '--out', out])
     with open(out, encoding='utf-8') as file:
         rows = json.load(file)['rows']
-    equal('rows', [one['row'] for one in rows],
-          ['open', 'bytes', 'one', 'leader'])
+    equal('rows', [(one['row'], one['peer']) for one in rows], [
+        ('open', 'Redis'), ('bytes', None), ('bytes', 'Redis'),
+        ('one', 'Redis'), ('leader', 'Redis'), ('succession', None),
+        ('relay', None), ('memory', None), ('memory', 'Redis'),
+        ('resident', 'Redis'), ('restart', None), ('watchers', None)])
     for one in rows:
-        assert one['baton'] > 0 and one['other'] > 0, one
-        equal('ratio', one['ratio'], one['baton'] / one['other'])
-        assert one['work'] in said, said
+        assert one.keys() >= {'work', 'peer', 'baton', 'other', 'unit', 'ratio',
+                              'target_ratio', 'met'}, one
+        assert one['baton'] > 0 and one['work'] in said, (one, said)
+        if one['peer']:
+            assert one['other'] > 0, one
+            equal('ratio', one['ratio'], one['baton'] / one['other'])
 
 
 def counts_rounds(_lab):
@@ -44,5 +62,40 @@ def more_can_be_better(_lab):
     equal('goal', (found['target_ratio'], found['met']), (10, True))
 
 
+def judges_limits(_lab: Lab) -> None:
+    """A limit needs no peer. Later rounds lack the works that store."""
+    found = compare.compare([
+        {'Baton': {'bytes': 351.0, 'memory': 450.0, 'restart': 1.5},
+         'etcd': {'restart': 3.0}},
+        {'Baton': {'bytes': 351.0}, 'etcd': {}}])
+    equal('goals', [(one['row'], one['peer'], one['target'], one['met'])
+                    for one in found],
+          [('bytes', None, 350, False), ('memory', None, 450, True),
+           ('restart', None, 1, False), ('restart', 'etcd', None, None)])
+    equal('table', compare.table(found).splitlines()[-2:], [
+        '| restart with 1,000,000 sessions, until the node serves | 1.50 s '
+        '|  |  |  | at most 1 s | no |',
+        '|  |  | etcd | 3.00 s | 0.5 (0.5 to 0.5) |  |  |'])
+
+
+def fewer_sessions_meet_no_limit(_lab: Lab) -> None:
+    found, = compare.compare([{'Baton': {'restart': 0.1}}], Sizes.quick(0.2))
+    assert '100,000 sessions' in found['work'], found
+    equal('goal', (found['target'], found['met']), (1, None))
+
+
+def keeps_other_results(_lab: Lab) -> None:
+    """A run with some peers replaces only their results, and Baton's own."""
+    old = compare.compare([{'Baton': {'one': 1.0, 'restart': 2.0},
+                            'etcd': {'restart': 4.0}}])
+    new = compare.compare([{'Baton': {'one': 2.0, 'restart': 0.5},
+                            'Redis': {'one': 1.0}}])
+    equal('rows', [(one['row'], one['peer'], one['baton'])
+                   for one in compare.merged(old, new)],
+          [('one', 'Redis', 2.0), ('restart', None, 0.5),
+           ('restart', 'etcd', 2.0)])
+
+
 if __name__ == '__main__':
-    run([compares_with_redis, counts_rounds, more_can_be_better])
+    run([compares_with_redis, counts_rounds, more_can_be_better, judges_limits,
+         fewer_sessions_meet_no_limit, keeps_other_results])

@@ -2,7 +2,8 @@
 this machine, one after the other, in several rounds.
 
     ./dev bench peers               three rounds
-    ./dev bench peers quick         one round of shorter runs, under two minutes
+    ./dev bench peers --percent 20  the same with shorter runs, under ten minutes
+    ./dev bench peers quick         one round with fewer sessions, under two minutes
     ./dev bench peers --only open,leader --beside etcd
     ./dev bench peers --out FILE    writes the figures there, as JSON
     ./dev bench peers --table       writes the last figures to docs/benchmarks.md
@@ -16,9 +17,11 @@ import shutil
 import statistics
 import sys
 from collections import namedtuple
+from typing import Any
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import contestants  # noqa: E402
+from contestants import Figures, Sizes  # noqa: E402
 from lab import Lab  # noqa: E402
 
 RESULTS = os.path.join(contestants.wire.ROOT, 'build/bench/peers.json')
@@ -26,27 +29,45 @@ PAGE = os.path.join(contestants.wire.ROOT, 'docs/benchmarks.md')
 BEGIN = '<!-- ./dev bench peers --table makes this table -->\n'
 END = '<!-- end -->'
 ROUNDS = 3
+FULL = Sizes.of(1)
 
 # A row of the table. `targets`: Baton's figure as a multiple of the other's. If
-# `more` is better, the ratio has to reach it, else to stay below.
-Row = namedtuple('Row', 'what unit digits more targets')
+# `more` is better, the ratio has to reach it, else to stay below. `limit`: the
+# most that Baton's own figure may be. `what` may name fields of Sizes.
+Row = namedtuple('Row', 'what unit digits more targets limit', defaults=[None])
+Result = dict[str, Any]
 ROWS = {
     'open': Row('durable session opens, 1,000 in flight', '/s', 0, True,
                 {'etcd': 10, 'ZooKeeper': 40, 'Redis': 0.5}),
     'bytes': Row('bytes written to disk for each of them, per node', 'bytes', 0,
-                 False, {}),
+                 False, {}, 350),
     'one': Row('the same, one at a time, p50', 'ms', 2, False, {'etcd': 0.5}),
     'leader': Row('who leads, linearizable, 1,000 in flight', '/s', 0, True,
                   {'etcd': 80, 'Redis': 1}),
     'alive': Row('100,000 sessions kept alive for a minute: processor time',
                  's', 2, False, {'etcd': 0.01}),
+    'succession': Row('leader closed until its successor knows, 100 scopes at '
+                      'once, p99', 'ms', 2, False, {'etcd': 0.2}),
+    'relay': Row('a relay with {relayed:,} sessions dies: successors told',
+                 '/s', 0, True, {'etcd': 20}),
     'kill': Row('kill -9 of the leader: time until the next committed write',
                 's', 2, False, {'etcd': 0.7}),
-    'memory': Row('memory for each live session, per node', 'bytes', 0, False,
-                  {'etcd': 0.25}),
+    'memory': Row('anonymous memory for each of {stored:,} sessions, per node',
+                  'bytes', 0, False, {'etcd': 0.25}, 450),
+    'resident': Row('the same with mapped files: all resident memory', 'bytes',
+                    0, False, {}),
+    'restart': Row('restart with {stored:,} sessions, until the node serves',
+                   's', 2, False, {}, 1),
+    'watchers': Row('one change told to 1,000 watchers, p99', 'ms', 2, False,
+                    {'etcd': 0.2}),
 }
 PEERS = contestants.ALL[1:]
-WORKS = ('open', 'one', 'leader', 'alive', 'memory', 'kill')
+# Each group has its own servers, and runs in this order. `memory` would reuse
+# what earlier works have freed, and the sessions that `relay` and `alive` leave
+# behind would end during a measurement of latency.
+GROUPS = (contestants.STORING, ('relay',),
+          ('open', 'one', 'leader', 'succession', 'watchers', 'alive', 'kill'))
+WORKS = tuple(work for group in GROUPS for work in group)
 NEEDS = {'etcd': 'etcd_load', 'ZooKeeper': 'zookeeper_load'}
 
 
@@ -61,12 +82,12 @@ def missing(contestant):
     return program
 
 
-def measure(contestant, works, share):
+def measure(contestant, works, sizes):
     """Returns the figures of these works on new servers, by row."""
     lab = Lab()
     found = {}
     try:
-        servers = contestant(lab, share)
+        servers = contestant(lab, sizes, works)
         for work in works:
             found.update(getattr(servers, work)())
     except BaseException:
@@ -77,15 +98,15 @@ def measure(contestant, works, share):
     return found
 
 
-def measure_all(contestant, works, share):
-    """Returns the figures of one round, by row. Memory that earlier works have
-    left would be used again, so that work has its own servers."""
-    alone = [work for work in works if work == 'memory']
-    others = [work for work in works if work != 'memory']
+def measure_all(contestant: type[contestants.Contestant], works: list[str],
+                sizes: Sizes) -> Figures:
+    """Returns the figures of one round, by row."""
     found = {}
-    for some_works in (alone, others):
-        if some_works:
-            found.update(measure(contestant, some_works, share))
+    for group in GROUPS:
+        chosen = [work for work in group
+                  if work in works and hasattr(contestant, work)]
+        if chosen:
+            found.update(measure(contestant, chosen, sizes))
     return found
 
 
@@ -94,50 +115,90 @@ def shown(row, value):
         if row.unit != '/s' else format(round(value), ',') + '/s'
 
 
-def compare(rounds):
-    """Returns a result for each row and peer. `rounds` has a dictionary of
-    figures by contestant for each round."""
+def work_of(row: Row, sizes: Sizes) -> str:
+    return row.what.format(**sizes._asdict())
+
+
+def alone(key: str, figures: list[float], sizes: Sizes) -> Result:
+    """Returns the result of Baton without a peer. A limit for a number of
+    sessions is neither met nor missed by a run with another number."""
+    row = ROWS[key]
+    figure = statistics.median(figures)
+    judged = (row.limit is not None
+              and work_of(row, sizes) == work_of(row, FULL))
+    return {'row': key, 'work': work_of(row, sizes), 'peer': None,
+            'baton': figure, 'other': None, 'unit': row.unit, 'ratio': None,
+            'least': None, 'most': None, 'target_ratio': None,
+            'target': row.limit, 'met': figure <= row.limit if judged else None}
+
+
+def beside(key: str, peer: str, pairs: list[tuple[float, float]],
+           sizes: Sizes) -> Result:
+    """Returns the result of Baton's and a peer's figures in each round."""
+    row = ROWS[key]
+    ratios = sorted(ours / theirs for ours, theirs in pairs)
+    ratio = statistics.median(ratios)
+    target = row.targets.get(peer)
+    return {'row': key, 'work': work_of(row, sizes), 'peer': peer,
+            'baton': statistics.median(ours for ours, _ in pairs),
+            'other': statistics.median(theirs for _, theirs in pairs),
+            'unit': row.unit, 'ratio': ratio, 'least': ratios[0],
+            'most': ratios[-1], 'target_ratio': target, 'target': None,
+            'met': None if target is None else
+            (ratio >= target if row.more else ratio <= target)}
+
+
+def compare(rounds: list[dict[str, Figures]],
+            sizes: Sizes = FULL) -> list[Result]:
+    """Returns a result for each row and peer. A row with a limit, or without a
+    peer, begins with a result of Baton alone. `rounds` has the figures by
+    contestant for each round."""
     results = []
     for key, row in ROWS.items():
+        ours = [there['Baton'][key] for there in rounds
+                if key in there['Baton']]
+        compared = []
         for peer in (one.name for one in PEERS):
             pairs = [(there['Baton'][key], there[peer][key]) for there in rounds
                      if key in there.get(peer, {})]
-            if not pairs:
-                continue
-            ratios = sorted(ours / theirs for ours, theirs in pairs)
-            ratio = statistics.median(ratios)
-            target = row.targets.get(peer)
-            results.append({
-                'row': key, 'work': row.what, 'peer': peer,
-                'baton': statistics.median(ours for ours, _ in pairs),
-                'other': statistics.median(theirs for _, theirs in pairs),
-                'unit': row.unit, 'ratio': ratio, 'least': ratios[0],
-                'most': ratios[-1], 'target_ratio': target,
-                'met': None if target is None else
-                (ratio >= target if row.more else ratio <= target)})
+            if pairs:
+                compared.append(beside(key, peer, pairs, sizes))
+        if ours and (row.limit is not None or not compared):
+            results.append(alone(key, ours, sizes))
+        results += compared
     return results
 
 
-def ratio_text(result):
-    return '%.3g (%.3g to %.3g)' % (result['ratio'], result['least'],
-                                    result['most'])
+def peer_cells(result: Result) -> list[str]:
+    if result['peer'] is None:
+        return ['', '', '']
+    return [result['peer'], shown(ROWS[result['row']], result['other']),
+            '%.3g (%.3g to %.3g)' % (result['ratio'], result['least'],
+                                     result['most'])]
 
 
-def table(results):
-    lines = ['| work | Baton | beside | | ratio | goal |',
-             '| --- | --- | --- | --- | --- | --- |']
+def goal_cells(result: Result) -> list[str]:
+    row = ROWS[result['row']]
+    if result['target_ratio'] is not None:
+        goal = '%s %g' % ('at least' if row.more else 'at most',
+                          result['target_ratio'])
+    elif result.get('target') is not None:
+        goal = 'at most %g %s' % (result['target'], row.unit)
+    else:
+        return ['', '']
+    return [goal, {True: 'yes', False: 'no', None: 'other size'}[result['met']]]
+
+
+def table(results: list[Result]) -> str:
+    lines = ['| work | Baton | beside | | ratio | goal | met |',
+             '| --- | --- | --- | --- | --- | --- | --- |']
     last = None
     for one in results:
-        row = ROWS[one['row']]
-        first = one['row'] != last
-        last = one['row']
-        goal = one['target_ratio']
-        lines.append('| %s | %s | %s | %s | %s | %s |' % (
-            one['work'] if first else '',
-            shown(row, one['baton']) if first else '', one['peer'],
-            shown(row, one['other']), ratio_text(one),
-            '' if goal is None else '%s %g' % (
-                'at least' if row.more else 'at most', goal)))
+        ours = [one['work'], shown(ROWS[one['row']], one['baton'])]
+        lines.append('| %s |' % ' | '.join(
+            (['', ''] if ours == last else ours) + peer_cells(one)
+            + goal_cells(one)))
+        last = ours
     return '\n'.join(lines)
 
 
@@ -157,8 +218,10 @@ def save(path, results):
 
 def merged(old, new):
     """Replaces old results, in the order of the table."""
+    measured = {one['row'] for one in new}
+    old = [one for one in old if one['peer'] or one['row'] not in measured]
     all_ = {(one['row'], one['peer']): one for one in old + new}
-    names = [peer.name for peer in PEERS]
+    names = [None] + [peer.name for peer in PEERS]
     return sorted(all_.values(), key=lambda one: (
         list(ROWS).index(one['row']), names.index(one['peer'])))
 
@@ -189,13 +252,14 @@ def options_of(arguments):
     parser = argparse.ArgumentParser(prog='./dev bench peers')
     names = [peer.name for peer in PEERS]
     parser.add_argument('quick', nargs='?', choices=['quick'],
-                        help='one round of shorter runs')
+                        help='one round of shorter runs with fewer sessions')
     parser.add_argument('--only', metavar='WORK,...', type=some(WORKS),
                         default=WORKS, help='some of ' + ', '.join(WORKS))
     parser.add_argument('--beside', metavar='NAME,...', type=some(names),
                         default=names, help='some of ' + ', '.join(names))
     parser.add_argument('--percent', type=float, metavar='N',
-                        help='size of the runs; quick: 20')
+                        help='length of the runs; quick: 20, with half '
+                        'as many percent of the sessions')
     parser.add_argument('--out', metavar='FILE', default=RESULTS,
                         help='the figures as JSON, build/bench/peers.json')
     parser.add_argument('--table', action='store_true',
@@ -205,6 +269,7 @@ def options_of(arguments):
 
 def main(options):
     share = (options.percent or (20 if options.quick else 100)) / 100
+    sizes = Sizes.quick(share) if options.quick else Sizes.of(share)
     present = [contestants.Baton]
     for peer in PEERS:
         lacks = peer.name in options.beside and missing(peer)
@@ -215,10 +280,13 @@ def main(options):
     rounds = []
     for number in range(1 if options.quick else ROUNDS):
         rounds.append({})
+        # Storing the sessions takes about as long as all other works.
+        works = [work for work in options.only
+                 if number == 0 or work not in contestants.STORING]
         for one in present:
             print('round %d: %s' % (number + 1, one.name), flush=True)
-            rounds[-1][one.name] = measure_all(one, options.only, share)
-    results = compare(rounds)
+            rounds[-1][one.name] = measure_all(one, works, sizes)
+    results = compare(rounds, sizes)
     save(options.out, merged(load(options.out), results))
     print(table(results))
 

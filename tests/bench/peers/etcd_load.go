@@ -1,10 +1,14 @@
 // etcd_load puts load on an etcd cluster, like `baton bench` on Baton's. It
 // prints its result as a line of JSON.
 //
-//	etcd_load -endpoints H:P,... -clients N -pipeline N -total N open|leader|keep
+//	etcd_load -endpoints H:P,... -clients N -pipeline N -total N open|leader
 //	etcd_load -endpoints H:P,... -clients N -leases N -seconds N renew
-//	etcd_load -endpoints H:P,... -seconds N gap
-//	etcd_load -endpoints H:P,... leads
+//	etcd_load -endpoints H:P,... -clients N -total N fill
+//	etcd_load -endpoints H:P,... -clients 2 -scopes N -rounds N succession
+//	etcd_load -endpoints H:P,... -clients 2 -total N relay
+//	etcd_load -endpoints H:P,... -clients N -watches N -rounds N watchers
+//	etcd_load -endpoints H:P,... -clients 1 gap|leads
+//	etcd_load -endpoints H:P -clients 1 -total N serves
 package main
 
 import (
@@ -14,70 +18,89 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"os/signal"
 	"sort"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"go.etcd.io/etcd/clientv3"
+	"go.etcd.io/etcd/clientv3/concurrency"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 )
 
 var (
 	endpoints = flag.String("endpoints", "", "HOST:PORT,...")
 	clients   = flag.Int("clients", 4, "connections")
 	pipeline  = flag.Int("pipeline", 64, "requests in flight on each connection")
-	total     = flag.Int64("total", 100000, "requests")
+	total     = flag.Int64("total", 100000, "requests, or keys")
 	leases    = flag.Int("leases", 10000, "renew: leases of each connection")
 	seconds   = flag.Int("seconds", 10, "renew: duration")
+	scopes    = flag.Int("scopes", 100, "succession: elections")
+	watches   = flag.Int("watches", 100, "watchers: watches of each connection")
+	rounds    = flag.Int("rounds", 100, "succession, watchers: repetitions")
+)
+
+const (
+	// Keys in a transaction that fills the store (Etcd.batch in contestants.py).
+	batch = 25
+	// A watch from a past revision gets events only when the server has synced
+	// it, which happens every 100 ms. A successor that has waited for long isn't
+	// delayed by that, so each round of successions begins with a rest.
+	rest = 150 * time.Millisecond
 )
 
 // The value of a session's key: 256 bytes.
 var value = strings.Repeat("x", 256)
 
-func connect() *clientv3.Client {
-	client, err := clientv3.New(clientv3.Config{
-		Endpoints:   strings.Split(*endpoints, ","),
-		DialTimeout: 10 * time.Second,
-		DialOptions: []grpc.DialOption{grpc.WithBlock()},
-	})
+var background = context.Background()
+
+func must(err error) {
 	if err != nil {
 		log.Fatal(err)
 	}
+}
+
+// For `serves`, connect retries every 10 ms, so that the client's backoff adds
+// nothing to the server's start.
+func connect() *clientv3.Client {
+	soon := backoff.Config{BaseDelay: 10 * time.Millisecond, Multiplier: 1, MaxDelay: 10 * time.Millisecond}
+	options := []grpc.DialOption{grpc.WithBlock()}
+	if flag.Arg(0) == "serves" {
+		options = append(options, grpc.WithConnectParams(
+			grpc.ConnectParams{Backoff: soon, MinConnectTimeout: 5 * time.Minute}))
+	}
+	client, err := clientv3.New(clientv3.Config{
+		Endpoints:   strings.Split(*endpoints, ","),
+		DialTimeout: 5 * time.Minute,
+		DialOptions: options,
+	})
+	must(err)
 	return client
 }
 
 // open puts a new key, as a session that opens would.
 func open(client *clientv3.Client, i int64) error {
-	_, err := client.Put(context.Background(), fmt.Sprintf("session/%d/%012d", os.Getpid(), i), value)
-	return err
-}
-
-// keep puts a key that lives as long as its lease, as a session does.
-func keep(client *clientv3.Client, i int64) error {
-	lease, err := client.Grant(context.Background(), 600)
-	if err != nil {
-		return err
-	}
-	_, err = client.Put(context.Background(), fmt.Sprintf("kept/%d/%012d", os.Getpid(), i), value,
-		clientv3.WithLease(lease.ID))
+	_, err := client.Put(background, fmt.Sprintf("session/%d/%012d", os.Getpid(), i), value)
 	return err
 }
 
 // leader reads a key linearizably.
 func leader(client *clientv3.Client, i int64) error {
-	_, err := client.Get(context.Background(), "leader")
+	_, err := client.Get(background, "leader")
 	return err
 }
 
 // measure returns how long each of the requests took, and all together.
-func measure(request func(*clientv3.Client, int64) error, from, n int64) ([]time.Duration, time.Duration) {
+func measure(by []*clientv3.Client, request func(*clientv3.Client, int64) error, from, n int64) ([]time.Duration, time.Duration) {
 	took := make([]time.Duration, n)
 	next := int64(-1)
 	var all sync.WaitGroup
 	start := time.Now()
-	for _, client := range connections {
+	for _, client := range by {
 		for i := 0; i < *pipeline; i++ {
 			all.Add(1)
 			go func(client *clientv3.Client) {
@@ -107,19 +130,189 @@ func report(result map[string]float64) {
 	}
 }
 
+func percentiles(took []time.Duration) map[string]float64 {
+	sort.Slice(took, func(i, j int) bool { return took[i] < took[j] })
+	n := len(took)
+	return map[string]float64{
+		"total":  float64(n),
+		"p50_us": float64(took[n/2].Nanoseconds()) / 1e3,
+		"p99_us": float64(took[n-1-n/100].Nanoseconds()) / 1e3,
+	}
+}
+
 func run(request func(*clientv3.Client, int64) error) {
 	warm := *total / 10
-	measure(request, 0, warm)
-	took, all := measure(request, warm, *total)
-	sort.Slice(took, func(i, j int) bool { return took[i] < took[j] })
-	at := func(share float64) float64 {
-		return float64(took[int(share*float64(len(took)-1))].Nanoseconds()) / 1e3
+	measure(connections, request, 0, warm)
+	took, all := measure(connections, request, warm, *total)
+	result := percentiles(took)
+	result["per_second"] = float64(*total) / all.Seconds()
+	report(result)
+}
+
+func keptKey(i int64) string {
+	return fmt.Sprintf("kept/%012d", i)
+}
+
+// fill puts the keys on one lease for each connection, as relays would. It
+// returns the lease of the first.
+func fill(by []*clientv3.Client) clientv3.LeaseID {
+	ids := map[*clientv3.Client]clientv3.LeaseID{}
+	for _, client := range by {
+		lease, err := client.Grant(background, 600)
+		must(err)
+		ids[client] = lease.ID
 	}
-	report(map[string]float64{
-		"per_second": float64(*total) / all.Seconds(),
-		"p50_us":     at(0.5),
-		"p99_us":     at(0.99),
-	})
+	*pipeline = 1000 / batch / len(by)
+	measure(by, func(client *clientv3.Client, at int64) error {
+		var puts []clientv3.Op
+		for i := at * batch; i < (at+1)*batch && i < *total; i++ {
+			puts = append(puts, clientv3.OpPut(keptKey(i), value, clientv3.WithLease(ids[client])))
+		}
+		_, err := client.Txn(background).Then(puts...).Commit()
+		return err
+	}, 0, (*total+batch-1)/batch)
+	return ids[by[0]]
+}
+
+// serves waits until the member answers with the last key of `fill`, from its
+// own data.
+func serves() {
+	for {
+		found, err := connections[0].Get(background, keptKey(*total-1), clientv3.WithSerializable())
+		must(err)
+		if found.Count == 1 {
+			return
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// watch returns when the server has the watch.
+func watch(client *clientv3.Client, prefix string) clientv3.WatchChan {
+	answers := client.Watch(background, prefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify())
+	if first := <-answers; !first.Created {
+		log.Fatal("no watch: ", first.Err())
+	}
+	return answers
+}
+
+// events waits for the next answer of a watch, and returns how many it has.
+func events(answers clientv3.WatchChan) int64 {
+	answer, open := <-answers
+	if !open || answer.Err() != nil {
+		log.Fatal("a watch has ended: ", answer.Err())
+	}
+	return int64(len(answer.Events))
+}
+
+// relay revokes a lease with all keys, and measures until a watcher on another
+// connection has the last deletion.
+func relay() {
+	lease := fill(connections[:1])
+	answers := watch(connections[1], "kept/")
+	time.Sleep(time.Second) // the servers finish the work of the puts
+	start := time.Now()
+	go func() {
+		_, err := connections[0].Revoke(background, lease)
+		must(err)
+	}()
+	for told := int64(0); told < *total; {
+		told += events(answers)
+	}
+	took := time.Since(start).Seconds()
+	report(map[string]float64{"total": float64(*total), "seconds": took, "per_second": float64(*total) / took})
+}
+
+// campaign enters all elections. The channel gets the time of each victory.
+func campaign(elections []*concurrency.Election) chan time.Time {
+	won := make(chan time.Time, len(elections))
+	for _, election := range elections {
+		go func(election *concurrency.Election) {
+			must(election.Campaign(background, "tab"))
+			won <- time.Now()
+		}(election)
+	}
+	return won
+}
+
+func awaitKeys(prefix string, n int) {
+	for {
+		found, err := connections[0].Get(background, prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
+		must(err)
+		if found.Count == int64(n) {
+			return
+		}
+		time.Sleep(5 * time.Millisecond)
+	}
+}
+
+// succession lets all leaders resign at once. A sample lasts until one
+// successor's Campaign returns. Then the former leaders campaign again.
+func succession() {
+	prefix := fmt.Sprintf("election/%d/", os.Getpid())
+	var sides [2][]*concurrency.Election
+	for at := range sides {
+		session, err := concurrency.NewSession(connections[at])
+		must(err)
+		defer session.Close()
+		for i := 0; i < *scopes; i++ {
+			sides[at] = append(sides[at], concurrency.NewElection(session, fmt.Sprintf("%s%d", prefix, i)))
+		}
+	}
+	won := campaign(sides[0])
+	for range sides[0] {
+		<-won
+	}
+	warm := *rounds/10 + 1
+	var took []time.Duration
+	for round := 0; round < warm+*rounds; round++ {
+		won = campaign(sides[1-round%2])
+		awaitKeys(prefix, 2**scopes)
+		time.Sleep(rest)
+		var resigned sync.WaitGroup
+		start := time.Now()
+		for _, election := range sides[round%2] {
+			resigned.Add(1)
+			go func(election *concurrency.Election) {
+				must(election.Resign(background))
+				resigned.Done()
+			}(election)
+		}
+		for range sides[0] {
+			took = append(took, (<-won).Sub(start))
+		}
+		resigned.Wait()
+	}
+	report(percentiles(took[warm**scopes:]))
+}
+
+// watchers changes one key, again and again. A sample lasts from the request
+// until one watch has the event. The next change waits for all.
+func watchers() {
+	key := fmt.Sprintf("watched/%d", os.Getpid())
+	n := len(connections) * *watches
+	heard := make(chan time.Time, n)
+	for i := 0; i < n; i++ {
+		go func(answers clientv3.WatchChan) {
+			for {
+				if events(answers) > 0 {
+					heard <- time.Now()
+				}
+			}
+		}(watch(connections[i%len(connections)], key))
+	}
+	writer := connect()
+	warm := *rounds/10 + 1
+	took := make([]time.Duration, 0, (warm+*rounds)*n)
+	for round := 0; round < warm+*rounds; round++ {
+		start := time.Now()
+		_, err := writer.Put(background, key, fmt.Sprint(round))
+		must(err)
+		for i := 0; i < n; i++ {
+			took = append(took, (<-heard).Sub(start))
+		}
+	}
+	report(percentiles(took[warm*n:]))
 }
 
 // renew keeps leases alive. It says when all are granted, so that the caller
@@ -133,11 +326,11 @@ func renew() {
 			granted.Add(1)
 			limit <- struct{}{}
 			go func(client *clientv3.Client) {
-				lease, err := client.Grant(context.Background(), 10)
+				lease, err := client.Grant(background, 10)
 				if err != nil {
 					log.Fatal(err)
 				}
-				answers, err := client.KeepAlive(context.Background(), lease.ID)
+				answers, err := client.KeepAlive(background, lease.ID)
 				if err != nil {
 					log.Fatal(err)
 				}
@@ -158,62 +351,78 @@ func renew() {
 }
 
 // gap writes one key after the other, and reports the longest time without a
-// committed write. A request to a server without a leader would wait for long,
-// so each gets a short time.
+// committed write. It ends with the first write that it began after SIGTERM. A
+// request to a server without a leader would wait for long, so each gets a
+// short time.
 func gap() {
-	client := connections[0]
+	stop := make(chan os.Signal, 1)
+	signal.Notify(stop, syscall.SIGTERM)
+	_, err := connections[0].Put(background, "gap", value)
+	must(err)
+	fmt.Println("ready")
 	last := time.Now()
-	end := last.Add(time.Duration(*seconds) * time.Second)
 	longest := time.Duration(0)
-	for i := 0; last.Before(end); i++ {
-		soon, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
-		_, err := client.Put(soon, "gap", value)
+	for done := false; !done; {
+		stopping := len(stop) > 0
+		soon, cancel := context.WithTimeout(background, 200*time.Millisecond)
+		_, err := connections[0].Put(soon, "gap", value)
 		cancel()
 		if err != nil {
 			continue
 		}
 		now := time.Now()
-		if i > 0 && now.Sub(last) > longest {
+		if now.Sub(last) > longest {
 			longest = now.Sub(last)
 		}
-		last = now
-		if i == 0 {
-			fmt.Println("ready")
-		}
+		last, done = now, stopping
 	}
 	report(map[string]float64{"gap_ms": float64(longest.Milliseconds())})
 }
 
-// leads prints which of the endpoints leads, from 0.
+// leads waits until all endpoints agree on a leader, and prints which of them it
+// is, from 0.
 func leads() {
 	client := connections[0]
-	for at, endpoint := range client.Endpoints() {
-		status, err := client.Status(context.Background(), endpoint)
-		if err == nil && status.Leader == status.Header.MemberId {
-			report(map[string]float64{"leads": float64(at)})
+	for ; ; time.Sleep(10 * time.Millisecond) {
+		named := map[uint64]int{}
+		leader, leaderAt := uint64(0), 0
+		for at, endpoint := range client.Endpoints() {
+			status, err := client.Status(background, endpoint)
+			if err != nil {
+				continue
+			}
+			named[status.Leader]++
+			if status.Leader == status.Header.MemberId {
+				leader, leaderAt = status.Leader, at
+			}
+		}
+		if leader != 0 && named[leader] == len(client.Endpoints()) {
+			report(map[string]float64{"leads": float64(leaderAt)})
+			return
 		}
 	}
 }
 
 func main() {
 	flag.Parse()
+	works := map[string]func(){
+		"open":       func() { run(open) },
+		"leader":     func() { run(leader) },
+		"fill":       func() { fill(connections) },
+		"renew":      renew,
+		"succession": succession,
+		"relay":      relay,
+		"watchers":   watchers,
+		"serves":     serves,
+		"gap":        gap,
+		"leads":      leads,
+	}
+	work, known := works[flag.Arg(0)]
+	if !known {
+		log.Fatal("which work? open, leader, fill, renew, succession, relay, watchers, serves, gap or leads")
+	}
 	for i := 0; i < *clients; i++ {
 		connections = append(connections, connect())
 	}
-	switch flag.Arg(0) {
-	case "open":
-		run(open)
-	case "leader":
-		run(leader)
-	case "keep":
-		run(keep)
-	case "renew":
-		renew()
-	case "gap":
-		gap()
-	case "leads":
-		leads()
-	default:
-		log.Fatal("which work? open, leader, keep, renew, gap or leads")
-	}
+	work()
 }
