@@ -80,7 +80,7 @@ def judges_limits(_lab: Lab) -> None:
 
 def fewer_sessions_meet_no_limit(_lab: Lab) -> None:
     found, = compare.compare([{'Baton': {'restart': 0.1}}], Sizes.quick(0.2))
-    assert '100,000 sessions' in found['work'], found
+    assert '50,000 sessions' in found['work'], found
     equal('goal', (found['target'], found['met']), (1, None))
 
 

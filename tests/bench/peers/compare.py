@@ -258,8 +258,8 @@ def options_of(arguments):
     parser.add_argument('--beside', metavar='NAME,...', type=some(names),
                         default=names, help='some of ' + ', '.join(names))
     parser.add_argument('--percent', type=float, metavar='N',
-                        help='length of the runs; quick: 20, with half '
-                        'as many percent of the sessions')
+                        help='length of the runs; quick: 20, and the '
+                        'sessions scale with it')
     parser.add_argument('--out', metavar='FILE', default=RESULTS,
                         help='the figures as JSON, build/bench/peers.json')
     parser.add_argument('--table', action='store_true',

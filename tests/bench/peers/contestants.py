@@ -69,7 +69,7 @@ class Sizes(NamedTuple):
         less = cls.of(share / 2)
         # The window holds two renewals of each lease.
         return less._replace(
-            share=share, stored=max(round(less.stored * less.share), 2000),
+            share=share, stored=max(round(less.stored * share / 4), 2000),
             relayed=max(round(less.relayed * less.share), 100), kills=1,
             window_s=6.7)
 

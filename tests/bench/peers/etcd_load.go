@@ -67,15 +67,17 @@ func must(err error) {
 // For `serves`, connect retries every 10 ms, so that the client's backoff adds
 // nothing to the server's start.
 func connect() *clientv3.Client {
-	soon := backoff.Config{BaseDelay: 10 * time.Millisecond, Multiplier: 1, MaxDelay: 10 * time.Millisecond}
+	patience := 10 * time.Second
 	options := []grpc.DialOption{grpc.WithBlock()}
 	if flag.Arg(0) == "serves" {
+		patience = 5 * time.Minute
+		soon := backoff.Config{BaseDelay: 10 * time.Millisecond, Multiplier: 1, MaxDelay: 10 * time.Millisecond}
 		options = append(options, grpc.WithConnectParams(
-			grpc.ConnectParams{Backoff: soon, MinConnectTimeout: 5 * time.Minute}))
+			grpc.ConnectParams{Backoff: soon, MinConnectTimeout: patience}))
 	}
 	client, err := clientv3.New(clientv3.Config{
 		Endpoints:   strings.Split(*endpoints, ","),
-		DialTimeout: 5 * time.Minute,
+		DialTimeout: patience,
 		DialOptions: options,
 	})
 	must(err)

@@ -402,7 +402,7 @@ static struct latch *latches_new(long session, long scopes)
  * many rounds without a rest, so that the JVM compiles these paths. */
 static void succession(long scopes, long rounds)
 {
-    const long warm = 5 * rounds;
+    const long warm = 3 * rounds;
     double *took_us = zeroed(rounds * scopes, sizeof *took_us);
     double all_us = 0;
     struct latch *sides[2];
