@@ -3,6 +3,7 @@ import json
 import os
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 '..', 'bench', 'peers'))
@@ -18,17 +19,25 @@ def build_load() -> None:
                    cwd=wire.ROOT, check=True, stdout=subprocess.DEVNULL)
 
 
-def compares_with_redis(lab):
-    """All works but `alive` and `kill`, which mostly wait."""
-    build_load()
-    works = ','.join(work for work in compare.WORKS
-                     if work not in ('alive', 'kill'))
-    out = os.path.join(lab.folder, 'peers.json')
+def run_briefly(lab: Lab, works: tuple[str, ...]) -> list[compare.Result]:
+    """Leaves out `alive` and `kill`, which mostly wait."""
+    out = os.path.join(lab.folder, works[0] + '.json')
+    only = ','.join(work for work in works if work not in ('alive', 'kill'))
     said = output_of([sys.executable, compare.__file__, 'quick', '--beside',
-                      'Redis', '--only', works, '--percent', '0.2',
+                      'Redis', '--only', only, '--percent', '0.2',
                       '--out', out])
     with open(out, encoding='utf-8') as file:
         rows = json.load(file)['rows']
+    assert all(one['work'] in said for one in rows), said
+    return rows
+
+
+def compares_with_redis(lab):
+    build_load()
+    # No figure counts here, so the groups of works may run at the same time.
+    with ThreadPoolExecutor() as pool:
+        parts = pool.map(lambda works: run_briefly(lab, works), compare.GROUPS)
+    rows = compare.merged([], [one for part in parts for one in part])
     equal('rows', [(one['row'], one['peer']) for one in rows], [
         ('open', 'Redis'), ('bytes', None), ('bytes', 'Redis'),
         ('one', 'Redis'), ('leader', 'Redis'), ('succession', None),
@@ -37,7 +46,7 @@ def compares_with_redis(lab):
     for one in rows:
         assert one.keys() >= {'work', 'peer', 'baton', 'other', 'unit', 'ratio',
                               'target_ratio', 'met'}, one
-        assert one['baton'] > 0 and one['work'] in said, (one, said)
+        assert one['baton'] > 0, one
         if one['peer']:
             assert one['other'] > 0, one
             equal('ratio', one['ratio'], one['baton'] / one['other'])
