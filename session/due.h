@@ -25,8 +25,8 @@ void due_set(struct registry *r, enum due_kind kind, slot object,
  * end.
  *
  * Backups come last (rescore_backups). If a rescored backup ranks lower, the
- * scope looks for a new one among all contenders. If that one still had its old
- * score, this could repeat for each of them. */
+ * scope gets a new one, with an event. If that one still had its old score,
+ * this could repeat for each contender. */
 #define SLOT_END UINT32_MAX
 uint32_t due_rescore(const struct registry *r, slot namespace_, uint64_t *out,
                      uint32_t max, slot *out_next);

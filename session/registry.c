@@ -9,6 +9,8 @@
 /* A checkpoint writes all changed rows in one turn and one transaction. With so
  * many, the others wait long enough. */
 #define DIRTY_MAX 32768u
+/* A walk over fewer contenders costs no more than keeping an index. */
+#define LARGE_FROM 16u
 
 /* Divides the given memory into parts. The same walk measures and assigns
  * them. */
@@ -60,6 +62,19 @@ static void carve_tables(struct carve *c, struct registry *r)
                 offsetof(struct lease, nonce_next));
 }
 
+static void carve_indexes(struct carve *c, struct registry *r)
+{
+    const struct registry_limits *l = &r->limits;
+    r->session_ranks =
+        carve_take(c, ((size_t)l->sessions_n + 1) * sizeof(struct rank));
+    r->device_ranks =
+        carve_take(c, ((size_t)l->devices_n + 1) * sizeof(struct rank));
+    carve_pool(c, &r->tab_links, sizeof(struct tab_link), l->sessions_n);
+    r->tab_links.high = l->sessions_n; /* the sessions' pool hands out slots */
+    carve_table(c, &r->tabs, l->sessions_n, offsetof(struct tab_link, hash),
+                offsetof(struct tab_link, next));
+}
+
 static void carve_all(struct carve *c, struct registry *r)
 {
     static const uint32_t name_bytes[] = {16, 32, 64, 136};
@@ -87,6 +102,7 @@ static void carve_all(struct carve *c, struct registry *r)
         carve_pool(c, &r->names.classes[i], name_bytes[i], names_n);
     }
     carve_tables(c, r);
+    carve_indexes(c, r);
     r->due.size = names_n + 1; /* the same objects, each at most once */
     r->due.items = carve_take(c, r->due.size * sizeof *r->due.items);
 }
@@ -120,6 +136,7 @@ struct registry *registry_init(void *memory,
     r->sessions_max = limits->sessions_n / 2;
     r->leases_max = limits->leases_n / 2;
     r->namespaces_max = limits->namespaces_n / 2;
+    r->large_from = limits->large_from != 0 ? limits->large_from : LARGE_FROM;
     r->cluster_dirty = true;
     return r;
 }

@@ -45,6 +45,9 @@ struct registry_limits {
     /* sessions that are detached, cooling down, demoted or slow */
     uint32_t session_extras_n;
     uint32_t states_n; /* states kept for a successor, 64 KiB each */
+    /* Contenders from which a scope gets indexes; 0: the default. No result
+     * depends on it, so tests give replicas different ones. */
+    uint32_t large_from;
 };
 #define REGISTRY_LIMITS_DEFAULT                                                \
     {                                                                          \
@@ -85,7 +88,7 @@ struct registry_out {
     bool has_reply; /* the entry had a command */
     bool duplicate; /* the reply was found in the client's window */
     struct reply reply;
-    uint32_t compared_n; /* contenders for a scope: most of the entry's work */
+    uint32_t compared_n; /* contenders looked at, for a backup or a name */
     uint32_t events_n;
     struct event events[EVENTS_MAX];
 };

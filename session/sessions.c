@@ -7,6 +7,7 @@
 #include "session/emit.h"
 #include "session/table/extras.h"
 #include "session/table/find.h"
+#include "session/table/tabs.h"
 #include "session/views.h"
 
 /* Where a new session goes; 0 for objects that don't exist yet. */
@@ -15,6 +16,7 @@ struct session_place {
     slot group;
     slot device;
     uint64_t tab_session; /* session that has the tab's name; 0: none */
+    uint32_t compared_n;
 };
 
 static void find_place(const struct registry *r, const Pb__OpenSession *c,
@@ -25,15 +27,11 @@ static void find_place(const struct registry *r, const Pb__OpenSession *c,
     };
     out->group = find_group(r, out->namespace_, check_bytes(c->path->group));
     out->device = find_device(r, out->group, check_bytes(c->path->device));
-    slot s = out->device == 0 ? 0 : device_at(r, out->device)->sessions;
-    struct bytes tab = check_bytes(c->tab);
-    for (; s != 0; s = session_at(r, s)->next) {
-        struct bytes own = name_get(&r->names, session_at(r, s)->tab);
-        if (own.n == tab.n && memcmp(own.data, tab.data, tab.n) == 0) {
-            out->tab_session = session_at(r, s)->id;
-            return;
-        }
-    }
+    const slot s =
+        out->device == 0
+            ? 0
+            : tabs_find(r, out->device, check_bytes(c->tab), &out->compared_n);
+    out->tab_session = s == 0 ? 0 : session_at(r, s)->id;
 }
 
 /* A count and its limit. */
@@ -134,6 +132,7 @@ void session_open(struct apply *a, const Pb__Command *command)
     ASSERT(c->secret.len == sizeof((struct session *)NULL)->secret);
     struct session_place place;
     find_place(r, c, &place);
+    a->out->compared_n += place.compared_n;
     if (place.tab_session != 0) {
         apply_refuse(a, BATON_CONFLICT, REASON_TAB_IN_USE,
                      (int64_t)place.tab_session);
@@ -261,6 +260,7 @@ static void mark_deleted(struct registry *r, slot s)
     /* First dirty: the checkpoint finds deleted objects on that list. */
     dirty_mark(r, OBJECT_SESSION, s);
     session_at(r, s)->object.flags |= FLAG_DELETED;
+    election_session_rank(r, s);
 }
 
 void sessions_close(struct apply *a, const slot *sessions, uint32_t n,
@@ -293,6 +293,7 @@ void sessions_detach(struct apply *a, const slot *sessions, uint32_t n,
         session_extra_need(r, s)->detached_ms = since_ms;
         s->object.flags &= (uint16_t)~FLAG_HOLDER_GRACE_OVER;
         move_session(r, sessions[i], s->lease, true);
+        election_session_rank(r, sessions[i]);
     }
     for (uint32_t i = 0; i < n; i++) {
         emit_session(a, EVENT_SESSION_DETACHED, sessions[i])->cause = cause;

@@ -1,3 +1,4 @@
+#include "session/election/ranking.h"
 #include "session/election/settle.h"
 #include "session/table/extras.h"
 #include "session/table/find.h"
@@ -23,6 +24,12 @@ static bool session_is_demoted(const struct registry *r,
 {
     const struct session_extra *e = session_extra(r, s);
     return e != NULL && e->demoted_until_ms != 0;
+}
+
+uint32_t contenders_n(const struct registry *r, struct scope_ref ref)
+{
+    return ref.device != 0 ? device_at(r, ref.device)->sessions_n
+                           : group_at(r, ref.group)->devices_n;
 }
 
 slot contender_first(const struct registry *r, struct scope_ref ref)
@@ -59,21 +66,32 @@ bool contender_is_demoted(const struct registry *r, struct scope_ref ref,
     return s != 0 && session_is_demoted(r, session_at(r, s));
 }
 
+struct standing contender_standing(const struct registry *r,
+                                   struct scope_ref ref, slot contender)
+{
+    const struct session *s =
+        session_at(r, scope_session_slot(r, ref, contender));
+    return (struct standing){s->id, s->score, session_is_demoted(r, s)};
+}
+
+bool standing_before(struct standing a, struct standing b)
+{
+    if (a.demoted != b.demoted) {
+        return !a.demoted;
+    }
+    if (a.score != b.score) {
+        return a.score > b.score;
+    }
+    ASSERT(a.id != b.id);
+    return a.id < b.id;
+}
+
 bool contender_before(const struct registry *r, struct scope_ref ref, slot x,
                       slot y)
 {
     ASSERT(x != y);
-    const struct session *a = session_at(r, scope_session_slot(r, ref, x));
-    const struct session *b = session_at(r, scope_session_slot(r, ref, y));
-    bool a_demoted = session_is_demoted(r, a);
-    if (a_demoted != session_is_demoted(r, b)) {
-        return !a_demoted;
-    }
-    if (a->score != b->score) {
-        return a->score > b->score;
-    }
-    ASSERT(a->id != b->id);
-    return a->id < b->id;
+    return standing_before(contender_standing(r, ref, x),
+                           contender_standing(r, ref, y));
 }
 
 bool contender_beats(const struct registry *r, struct scope_ref ref,
@@ -105,6 +123,16 @@ slot election_best(const struct registry *r, struct scope_ref ref,
     return best;
 }
 
+slot contender_best(const struct registry *r, struct scope_ref ref,
+                    slot not_this, uint32_t *compared_n)
+{
+    if (scope_at(r, ref)->ranked) {
+        return ranking_best(r, ref, not_this, compared_n);
+    }
+    *compared_n += contenders_n(r, ref);
+    return election_best(r, ref, not_this);
+}
+
 /* Orders the ring that starts after the holder: first sessions that aren't
  * demoted, then by id, starting again from the lowest. */
 static bool ring_before(const struct registry *r, struct scope_ref ref, slot x,
@@ -119,7 +147,7 @@ static bool ring_before(const struct registry *r, struct scope_ref ref, slot x,
     return scope_session(r, ref, x) - from < scope_session(r, ref, y) - from;
 }
 
-slot contender_after_holder(const struct registry *r, struct scope_ref ref)
+static slot walk_after_holder(const struct registry *r, struct scope_ref ref)
 {
     slot holder = scope_at(r, ref)->holder;
     ASSERT(holder != 0);
@@ -134,6 +162,12 @@ slot contender_after_holder(const struct registry *r, struct scope_ref ref)
     return next;
 }
 
+slot contender_after_holder(const struct registry *r, struct scope_ref ref)
+{
+    return scope_at(r, ref)->ranked ? ranking_after_holder(r, ref)
+                                    : walk_after_holder(r, ref);
+}
+
 slot scope_successor(const struct registry *r, struct scope_ref ref)
 {
     const struct scope *scope = scope_at(r, ref);
@@ -144,7 +178,8 @@ slot scope_successor(const struct registry *r, struct scope_ref ref)
     if (scope->backup != 0 && contender_may_lead(r, ref, scope->backup)) {
         return scope->backup;
     }
-    return election_best(r, ref, scope->holder);
+    uint32_t compared_n = 0;
+    return contender_best(r, ref, scope->holder, &compared_n);
 }
 
 /* True if the score is from the current policy. After a new policy each session
@@ -248,7 +283,10 @@ void election_check_scope(const struct registry *r, struct scope_ref ref)
         ASSERT(contender_may_stay(r, ref, scope->holder));
         ASSERT(scope->epoch > scope->previous_epoch);
         ASSERT(scope->backup == election_best(r, ref, scope->holder));
+        ASSERT(!scope->ranked ||
+               ranking_after_holder(r, ref) == walk_after_holder(r, ref));
     }
+    ranking_check(r, ref);
     check_handoff(r, ref);
     /* A new policy changes deadlines. Each scope's is updated when its sessions
      * are rescored. */

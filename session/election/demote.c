@@ -26,6 +26,7 @@ void cooldown_start(struct apply *a, slot session)
 {
     change_extra(a, session)->cooldown_until_ms =
         a->time_ms + session_namespace(a->r, session)->policy.cooldown_ms;
+    election_session_rank(a->r, session);
     election_session_schedule(a->r, session);
 }
 
@@ -33,6 +34,7 @@ static void start_demotion(struct apply *a, slot session, struct bytes text)
 {
     change_extra(a, session)->demoted_until_ms =
         a->time_ms + session_namespace(a->r, session)->policy.demote_for_ms;
+    election_session_rank(a->r, session);
     struct event *e = emit_session(a, EVENT_DEMOTED, session);
     e->reason = GRANT_DEMOTION;
     e->text = text;

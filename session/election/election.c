@@ -3,6 +3,7 @@
 #include "session/apply.h"
 #include "session/check.h"
 #include "session/due.h"
+#include "session/election/ranking.h"
 #include "session/election/settle.h"
 #include "session/emit.h"
 #include "session/table/extras.h"
@@ -47,10 +48,22 @@ static void remember_holder(struct scope *scope)
 
 static slot find_backup(struct apply *a, struct scope_ref ref, slot holder)
 {
-    const struct registry *r = a->r;
-    a->out->compared_n += ref.device != 0 ? device_at(r, ref.device)->sessions_n
-                                          : group_at(r, ref.group)->devices_n;
-    return election_best(r, ref, holder);
+    return contender_best(a->r, ref, holder, &a->out->compared_n);
+}
+
+/* A device stands in its group as its leader tab does. */
+static void rank_device(struct registry *r, struct scope_ref ref)
+{
+    if (ref.device != 0) {
+        ranking_update(r, (struct scope_ref){.group = ref.group}, ref.device);
+    }
+}
+
+void election_session_rank(struct registry *r, slot session)
+{
+    const struct scope_ref ref = device_ref(r, session_at(r, session)->device);
+    ranking_update(r, ref, session);
+    rank_device(r, ref);
 }
 
 void scope_grant(struct apply *a, struct scope_ref ref, const struct grant *g)
@@ -77,6 +90,7 @@ void scope_grant(struct apply *a, struct scope_ref ref, const struct grant *g)
     }
     scope->reason = (uint8_t)g->reason;
     scope->backup = find_backup(a, ref, g->to);
+    rank_device(r, ref);
     if (g->reason == GRANT_BETTER) {
         count_move(a, ref);
     }
@@ -103,6 +117,7 @@ void scope_vacate(struct apply *a, struct scope_ref ref, const struct grant *g)
     scope->holder = 0;
     scope->holder_session = 0;
     scope->backup = 0;
+    rank_device(r, ref);
     scope->reason = (uint8_t)g->reason;
     uint32_t state_bytes = handoff_keep_state(a, ref, g->state);
     scope_extra_trim(r, scope);
@@ -135,8 +150,8 @@ static void succeed(struct apply *a, struct scope_ref ref,
 }
 
 /* The holder stays. Updates the backup by comparing it with the changed
- * contender alone. If the backup itself changed, it may rank lower now, so all
- * are compared. */
+ * contender alone. If the backup itself changed, it may rank lower now, so the
+ * best of all is looked up. */
 static void settle_backup(struct apply *a, struct scope_ref ref,
                           const struct change *c)
 {
@@ -292,6 +307,7 @@ void session_settle(struct apply *a, slot session, const struct change *c)
     struct scope_ref ref = device_ref(r, session_at(r, session)->device);
     const struct scope *scope = scope_at(r, ref);
     slot was = scope->holder;
+    election_session_rank(a->r, session);
     scope_settle(a, ref, c);
     if (scope->holder != was) {
         group_follow(a, ref, c);
@@ -412,6 +428,7 @@ void election_scope_drop(struct apply *a, struct scope_ref ref)
     struct scope *scope = scope_at(a->r, ref);
     ASSERT(scope->holder == 0 && scope->backup == 0);
     ASSERT(scope->phase == PHASE_IDLE);
+    ASSERT(scope->ranks == 0);
     scope_extra_drop(a->r, scope);
     due_set(a->r, ref.device != 0 ? DUE_DEVICE : DUE_GROUP,
             ref.device != 0 ? ref.device : ref.group, UINT64_MAX);
@@ -419,6 +436,7 @@ void election_scope_drop(struct apply *a, struct scope_ref ref)
 
 void election_scope_loaded(struct registry *r, struct scope_ref ref)
 {
+    ranking_update(r, ref, 0);
     scope_schedule(r, ref);
 }
 

@@ -32,6 +32,10 @@
  * group's. */
 void election_session_changed(struct apply *a, slot session);
 
+/* The session's rights or its score changed, and a scope may settle before
+ * this session's own do: updates the trees of ranking.h. */
+void election_session_rank(struct registry *r, slot session);
+
 /* The session is about to close or expire. It no longer counts as a candidate,
  * and both scopes settle without it before the caller unlinks it. `state` goes
  * to its successor; it may be empty. */
@@ -61,7 +65,7 @@ bool election_session_due(struct apply *a, slot session);
  * it is removed. Emits no event: election_session_leaving() did. */
 void election_scope_drop(struct apply *a, struct scope_ref ref);
 
-/* Puts the scope into the due heap, after all rows are loaded. */
+/* Ranks and schedules the scope, after all rows are loaded. */
 void election_scope_loaded(struct registry *r, struct scope_ref ref);
 
 /* The namespace has a new policy. The Raft leader proposes to rescore its
@@ -103,8 +107,7 @@ void policy_to_message(const struct policy *policy, struct arena *arena,
 
 /* --- contenders.c --------------------------------------------------------- */
 /* Returns the best candidate besides `not_this`, 0 if there is none. It walks
- * over all contenders; registry_check() compares results with it, and it finds
- * a new backup. */
+ * over all contenders; registry_check() compares results with it. */
 slot election_best(const struct registry *r, struct scope_ref ref,
                    slot not_this);
 enum role election_role(const struct registry *r, slot session);

@@ -1,6 +1,7 @@
 /* settle.h - functions that the election's files share.
  *
  *     contenders.c  their rights, their order, the successor (read-only)
+ *     ranking.c     that order as a tree, for large scopes
  *     election.c    settling a scope: vacancy, succession, backup, challenge
  *     handoff.c     offer, answer, yield, resign; the scope's deadlines
  *     demote.c      slowness, demotion; a session's deadlines
@@ -20,6 +21,7 @@
 #include "session/table/state.h"
 
 /* --- contenders.c --------------------------------------------------------- */
+uint32_t contenders_n(const struct registry *r, struct scope_ref ref);
 slot contender_first(const struct registry *r, struct scope_ref ref);
 slot contender_next(const struct registry *r, struct scope_ref ref,
                     slot contender);
@@ -34,6 +36,10 @@ bool contender_may_stay(const struct registry *r, struct scope_ref ref,
                         slot contender);
 bool contender_is_demoted(const struct registry *r, struct scope_ref ref,
                           slot contender);
+/* The contender must have a session. */
+struct standing contender_standing(const struct registry *r,
+                                   struct scope_ref ref, slot contender);
+bool standing_before(struct standing a, struct standing b);
 /* True if `x` ranks before `y`. Both are different contenders with a
  * session. */
 bool contender_before(const struct registry *r, struct scope_ref ref, slot x,
@@ -41,6 +47,10 @@ bool contender_before(const struct registry *r, struct scope_ref ref, slot x,
 /* True if the challenger leads by more than the margin. */
 bool contender_beats(const struct registry *r, struct scope_ref ref,
                      slot challenger, slot holder);
+/* Returns what election_best() does, in O(log n). Adds the number of contenders
+ * that it looked at to *compared_n. */
+slot contender_best(const struct registry *r, struct scope_ref ref,
+                    slot not_this, uint32_t *compared_n);
 /* Returns the next candidate after the holder in the ring of session ids.
  * Demoted ones come last. 0: none. */
 slot contender_after_holder(const struct registry *r, struct scope_ref ref);

@@ -6,6 +6,7 @@
 #include "session/table/extras.h"
 #include "session/table/find.h"
 #include "session/table/table.h"
+#include "session/table/tabs.h"
 
 /* Number of objects of one kind. */
 struct tally {
@@ -137,6 +138,9 @@ static void check_session(const struct registry *r, slot s)
     const struct lease *l = lease_at(r, session->lease);
     bool detached = (session->object.flags & FLAG_DETACHED) != 0;
     ASSERT(find_session(r, session->id) == s);
+    uint32_t compared_n = 0;
+    ASSERT(tabs_find(r, session->device, name_get(&r->names, session->tab),
+                     &compared_n) == s);
     ASSERT(session->id <= r->applied);
     ASSERT(session->attachment > 0);
     ASSERT(l->id != 0 && (l->object.flags & FLAG_DELETED) == 0);
@@ -275,6 +279,7 @@ struct sums {
     uint32_t groups_in_namespaces;
     uint32_t devices_in_groups;
     uint32_t sessions_on_leases;
+    uint32_t tabs_listed;
     uint32_t odd;
 };
 
@@ -308,6 +313,9 @@ static void sum_object(const struct registry *r, enum object_kind kind, slot s,
     case OBJECT_DEVICE:
         sums->odd += odd(r, device_at(r, s)->name);
         sum_scope(&device_at(r, s)->scope, sums);
+        if ((device_at(r, s)->object.flags & FLAG_TABS_LISTED) != 0) {
+            sums->tabs_listed += device_at(r, s)->sessions_n;
+        }
         break;
     case OBJECT_SESSION:
         sums->odd += odd(r, session_at(r, s)->tab);
@@ -333,6 +341,7 @@ static void check_sums(const struct registry *r, const struct sums *sums)
     ASSERT(sums->hash + r->cluster_row_hash == r->hash);
     ASSERT(sums->due_n == r->due.n);
     ASSERT(sums->odd == r->odd_n);
+    ASSERT(sums->tabs_listed == r->tabs.n);
     ASSERT(sums->blocks == n[OBJECT_WINDOW]);
     ASSERT(sums->scope_extras == r->scope_extras.live);
     ASSERT(sums->session_extras == r->session_extras.live);
@@ -355,6 +364,7 @@ static void check_tables(const struct registry *r)
     table_check(&r->sessions, &r->pools[OBJECT_SESSION]);
     table_check(&r->leases, &r->pools[OBJECT_LEASE]);
     table_check(&r->nonces, &r->pools[OBJECT_LEASE]);
+    table_check(&r->tabs, &r->tab_links);
     ASSERT(r->namespaces.n == n[OBJECT_NAMESPACE]);
     ASSERT(r->groups.n == n[OBJECT_GROUP]);
     ASSERT(r->devices.n == n[OBJECT_DEVICE]);

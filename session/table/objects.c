@@ -10,6 +10,7 @@
 #include "session/table/find.h"
 #include "session/table/hash.h"
 #include "session/table/table.h"
+#include "session/table/tabs.h"
 
 /* The caller has checked that the name or id is new. registry_check() verifies
  * it. */
@@ -157,6 +158,7 @@ slot make_session(struct registry *r, const struct session_seed *seed)
     }
     d->sessions = s;
     d->sessions_n++;
+    tabs_add(r, s);
     group_namespace(r, d->group)->sessions_n++;
     ring_in(r, lease_at(r, seed->lease), s);
     r->sessions_live++;
@@ -257,6 +259,7 @@ void remove_session(struct apply *a, slot session)
     bool detached = (s->object.flags & FLAG_DETACHED) != 0;
     due_set(r, DUE_SESSION, session, UINT64_MAX);
     session_extra_drop(r, s);
+    tabs_remove(r, session);
     ring_out(r, lease_at(r, s->lease), session, detached);
     if (s->next != 0) {
         session_at(r, s->next)->prev = s->prev;

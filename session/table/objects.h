@@ -34,6 +34,8 @@ struct object {
 #define FLAG_HOLDER_GRACE_OVER 32u
 /* lease: closed by its client, so its sessions close instead of detaching */
 #define FLAG_CLOSING 64u
+/* device: its sessions are in the table of tabs.h */
+#define FLAG_TABS_LISTED 128u
 
 enum scope_phase {
     PHASE_IDLE = 0,     /* vacant or held */
@@ -59,7 +61,29 @@ struct scope {
     uint32_t heap_at; /* position in the due heap; 0: none */
     uint8_t phase;
     uint8_t reason; /* enum grant_reason */
-    uint16_t reserved;
+    bool ranked;    /* its candidates are in a tree: see ranking.h */
+    slot ranks;     /* the tree's root */
+};
+
+/* All that decides the order of two contenders. */
+struct standing {
+    uint64_t id; /* of the session, or of the device's leader tab */
+    int32_t score;
+    bool demoted;
+};
+
+/* A candidate in its scope's tree; all zero for other contenders. */
+struct rank {
+    struct standing standing;
+    slot above;
+    slot below[2]; /* lower ids, higher ids */
+    slot best;     /* of this one and all below it */
+};
+
+/* A session in the table of tabs.h. */
+struct tab_link {
+    uint32_t hash;
+    slot next;
 };
 
 /* Names a scope. */

@@ -3,8 +3,10 @@
  *   objects.h  the objects and their relations
  *   extras.h   data that few of them need
  *   find.h     finds them by name or id
- *   names.h    names        pool.h   arrays of objects      table.h  hash
- * tables
+ *   tabs.h     finds a device's session by its tab
+ *   names.h    names
+ *   pool.h     arrays of objects
+ *   table.h    hash tables
  *
  * An object is named by its slot in a pool, linked by slots, and found by hash.
  * A million sessions take at most 700 bytes each, including devices, groups,
@@ -74,6 +76,14 @@ struct registry {
     struct table sessions;
     struct table leases;
     struct table nonces;
+
+    /* Indexes of scopes with at least this many contenders. Their arrays have
+     * the slots of sessions and devices, and are untouched for other scopes. */
+    uint32_t large_from;
+    struct rank *session_ranks;
+    struct rank *device_ranks;
+    struct pool tab_links;
+    struct table tabs;
 
     struct heap due;
 

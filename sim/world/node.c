@@ -110,6 +110,8 @@ static void set_options(const struct sim_node *n, struct node_options *out)
         .scope_extras_n = 1024,
         .session_extras_n = 4096,
         .states_n = 64,
+        /* Nodes index scopes from different sizes on, and must still agree. */
+        .large_from = n->id,
     };
     out->entries_bytes = 8u << 20;
     out->entries_n = 4096;

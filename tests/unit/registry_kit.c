@@ -357,7 +357,10 @@ void kit_restore(const struct kit *from, struct kit_rows *rows, struct kit *out)
     struct arena arena;
     uint8_t *memory = must_alloc(SCRATCH_BYTES);
     arena_init(&arena, memory, SCRATCH_BYTES);
-    kit_init(out);
+    /* Even small scopes have indexes here, to compare them with the walks. */
+    struct registry_limits limits = KIT_LIMITS;
+    limits.large_from = 1 + (uint32_t)(from->index % 3);
+    kit_init_limits(out, &limits);
     out->index = from->index;
     out->term = from->term;
     out->time_ms = from->time_ms;

@@ -1,0 +1,291 @@
+#include "session/election/ranking.h"
+
+#include <xxhash.h>
+
+#include "session/election/settle.h"
+
+enum {
+    LOWER,
+    HIGHER,
+};
+
+/* One scope's tree. Items have the slots of their contenders. Item 0 stays
+ * zero, and stands for an empty subtree. */
+struct tree {
+    struct rank *items;
+    slot *root;
+    uint64_t seed;
+};
+
+static struct tree tree_of(const struct registry *r, struct scope_ref ref)
+{
+    return (struct tree){
+        .items = ref.device != 0 ? r->session_ranks : r->device_ranks,
+        .root = &scope_at(r, ref)->ranks,
+        .seed = r->hash_seed,
+    };
+}
+
+static uint64_t id_of(const struct tree *t, slot s)
+{
+    return t->items[s].standing.id;
+}
+
+/* An item weighs at least as much as those below it. */
+static uint64_t weight_of(const struct tree *t, slot s)
+{
+    const uint64_t id = id_of(t, s);
+    return XXH3_64bits_withSeed(&id, sizeof id, t->seed);
+}
+
+static slot better(const struct tree *t, slot x, slot y)
+{
+    if (x == 0 || y == 0) {
+        return x == 0 ? y : x;
+    }
+    return standing_before(t->items[x].standing, t->items[y].standing) ? x : y;
+}
+
+static slot best_below(const struct tree *t, slot s)
+{
+    const struct rank *item = &t->items[s];
+    return better(t, t->items[item->below[LOWER]].best,
+                  t->items[item->below[HIGHER]].best);
+}
+
+/* --- changes -------------------------------------------------------------- */
+
+static void refresh(const struct tree *t, slot s)
+{
+    t->items[s].best = better(t, s, best_below(t, s));
+}
+
+static void refresh_upwards(const struct tree *t, slot from)
+{
+    for (slot s = from; s != 0; s = t->items[s].above) {
+        refresh(t, s);
+    }
+}
+
+/* Returns the link that points to the item. */
+static slot *link_to(const struct tree *t, slot s)
+{
+    const slot above = t->items[s].above;
+    slot *link = above == 0
+                     ? t->root
+                     : &t->items[above].below[id_of(t, s) > id_of(t, above)];
+    ASSERT(*link == s);
+    return link;
+}
+
+static void hang(const struct tree *t, slot s, slot above, slot *link)
+{
+    *link = s;
+    if (s != 0) {
+        t->items[s].above = above;
+    }
+}
+
+/* Rotates the item into the place of the one above it. */
+static void lift(const struct tree *t, slot s)
+{
+    struct rank *item = &t->items[s];
+    const slot above = item->above;
+    const bool side = id_of(t, s) > id_of(t, above);
+    hang(t, s, t->items[above].above, link_to(t, above));
+    hang(t, item->below[!side], above, &t->items[above].below[side]);
+    hang(t, above, s, &item->below[!side]);
+    refresh(t, above);
+    refresh(t, s);
+}
+
+static void insert(const struct tree *t, slot s, struct standing standing)
+{
+    struct rank *item = &t->items[s];
+    ASSERT(item->standing.id == 0);
+    slot above = 0;
+    slot *link = t->root;
+    while (*link != 0) {
+        above = *link;
+        ASSERT(standing.id != id_of(t, above));
+        link = &t->items[above].below[standing.id > id_of(t, above)];
+    }
+    item->standing = standing;
+    hang(t, s, above, link);
+    const uint64_t weight = weight_of(t, s);
+    while (item->above != 0 && weight > weight_of(t, item->above)) {
+        lift(t, s);
+    }
+    refresh_upwards(t, s);
+}
+
+static void take_out(const struct tree *t, slot s)
+{
+    struct rank *item = &t->items[s];
+    const slot *below = item->below;
+    while (below[LOWER] != 0 && below[HIGHER] != 0) {
+        lift(t,
+             below[weight_of(t, below[HIGHER]) > weight_of(t, below[LOWER])]);
+    }
+    hang(t, below[below[LOWER] == 0], item->above, link_to(t, s));
+    refresh_upwards(t, item->above);
+    *item = (struct rank){.above = 0};
+}
+
+/* Returns id 0 for a contender that isn't a candidate. */
+static struct standing standing_now(const struct registry *r,
+                                    struct scope_ref ref, slot contender)
+{
+    return contender_may_lead(r, ref, contender)
+               ? contender_standing(r, ref, contender)
+               : (struct standing){.id = 0};
+}
+
+static bool is_same(struct standing x, struct standing y)
+{
+    return x.id == y.id && x.score == y.score && x.demoted == y.demoted;
+}
+
+static void place(const struct registry *r, struct scope_ref ref,
+                  slot contender)
+{
+    const struct tree t = tree_of(r, ref);
+    const struct standing now = standing_now(r, ref, contender);
+    if (is_same(now, t.items[contender].standing)) {
+        return;
+    }
+    if (id_of(&t, contender) != 0) {
+        take_out(&t, contender);
+    }
+    if (now.id != 0) {
+        insert(&t, contender, now);
+    }
+}
+
+void ranking_update(struct registry *r, struct scope_ref ref, slot contender)
+{
+    struct scope *scope = scope_at(r, ref);
+    if (scope->ranked) {
+        ASSERT(contender != 0);
+        place(r, ref, contender);
+    } else if (contenders_n(r, ref) >= r->large_from) {
+        scope->ranked = true;
+        for (slot m = contender_first(r, ref); m != 0;
+             m = contender_next(r, ref, m)) {
+            place(r, ref, m);
+        }
+    }
+}
+
+/* --- questions ------------------------------------------------------------ */
+
+slot ranking_best(const struct registry *r, struct scope_ref ref, slot not_this,
+                  uint32_t *compared_n)
+{
+    const struct tree t = tree_of(r, ref);
+    ASSERT(scope_at(r, ref)->ranked);
+    slot best = t.items[*t.root].best;
+    ++*compared_n;
+    if (best == 0 || best != not_this) {
+        return best;
+    }
+    /* All others are below it, on its path to the root, or beside that path. */
+    best = best_below(&t, not_this);
+    for (slot s = not_this; s != *t.root; s = t.items[s].above) {
+        const slot above = t.items[s].above;
+        const slot beside =
+            t.items[above].below[id_of(&t, s) < id_of(&t, above)];
+        best = better(&t, best, better(&t, above, t.items[beside].best));
+        *compared_n += 2;
+    }
+    return best;
+}
+
+static bool fits(const struct tree *t, slot s, bool demoted_too)
+{
+    return s != 0 && (demoted_too || !t->items[s].standing.demoted);
+}
+
+/* A subtree's best candidate is demoted only if all of them are. */
+static bool has_fit(const struct tree *t, slot subtree, bool demoted_too)
+{
+    return fits(t, t->items[subtree].best, demoted_too);
+}
+
+/* Returns the fitting candidate with the lowest id from `id` on; 0: none. */
+static slot first_from(const struct tree *t, uint64_t id, bool demoted_too)
+{
+    /* The answer is this item, or among the higher ones below it. */
+    slot found = 0;
+    for (slot s = *t->root; s != 0; s = t->items[s].below[id_of(t, s) < id]) {
+        if (id_of(t, s) >= id &&
+            (fits(t, s, demoted_too) ||
+             has_fit(t, t->items[s].below[HIGHER], demoted_too))) {
+            found = s;
+        }
+    }
+    while (found != 0 && !fits(t, found, demoted_too)) {
+        found = t->items[found].below[HIGHER];
+        while (has_fit(t, t->items[found].below[LOWER], demoted_too)) {
+            found = t->items[found].below[LOWER];
+        }
+    }
+    return found;
+}
+
+static slot ring_from(const struct tree *t, uint64_t id, bool demoted_too)
+{
+    const slot s = first_from(t, id, demoted_too);
+    return s != 0 ? s : first_from(t, 0, demoted_too);
+}
+
+slot ranking_after_holder(const struct registry *r, struct scope_ref ref)
+{
+    const struct scope *scope = scope_at(r, ref);
+    const struct tree t = tree_of(r, ref);
+    uint32_t compared_n = 0;
+    const slot best = ranking_best(r, ref, scope->holder, &compared_n);
+    if (best == 0) {
+        return 0;
+    }
+    const bool demoted_too = t.items[best].standing.demoted;
+    slot next = ring_from(&t, scope->holder_session, demoted_too);
+    if (next == scope->holder) {
+        next = ring_from(&t, id_of(&t, next) + 1, demoted_too);
+    }
+    ASSERT(next != 0);
+    ASSERT(next != scope->holder);
+    return next;
+}
+
+/* Returns the number of items directly below it. */
+static uint32_t check_item(const struct tree *t, slot s)
+{
+    const struct rank *item = &t->items[s];
+    ASSERT(item->best == better(t, s, best_below(t, s)));
+    ASSERT(item->above == 0 || weight_of(t, item->above) >= weight_of(t, s));
+    ASSERT(*link_to(t, s) == s);
+    ASSERT(first_from(t, item->standing.id, true) == s);
+    return (uint32_t)(item->below[LOWER] != 0) + (item->below[HIGHER] != 0);
+}
+
+void ranking_check(const struct registry *r, struct scope_ref ref)
+{
+    const struct tree t = tree_of(r, ref);
+    if (!scope_at(r, ref)->ranked) {
+        ASSERT(*t.root == 0);
+        ASSERT(contenders_n(r, ref) < r->large_from);
+        return;
+    }
+    uint32_t candidates_n = 0;
+    uint32_t links_n = *t.root != 0;
+    for (slot m = contender_first(r, ref); m != 0;
+         m = contender_next(r, ref, m)) {
+        ASSERT(is_same(t.items[m].standing, standing_now(r, ref, m)));
+        if (id_of(&t, m) != 0) {
+            candidates_n++;
+            links_n += check_item(&t, m);
+        }
+    }
+    ASSERT(links_n == candidates_n);
+}
