@@ -193,12 +193,13 @@ void node_role_changed(struct node *n)
 
 /* --- expiry --------------------------------------------------------------- */
 
-static void propose_expire(struct node *n, uint32_t slot)
+/* Returns the number of sessions that the entry will detach. */
+static uint32_t propose_expire(struct node *n, uint32_t slot)
 {
     struct lease_view lease;
     if (!registry_lease_at(n->registry, slot, &lease) || lease.ended) {
         deadlines_remove(n->deadlines, slot);
-        return;
+        return 0;
     }
     raft_index index = 0;
     Pb__ExpireLease expire = PB__EXPIRE_LEASE__INIT;
@@ -209,32 +210,45 @@ static void propose_expire(struct node *n, uint32_t slot)
     if (n->duties.expiring_n == countof(n->duties.expiring) ||
         node_propose_command(n, &command, &index) != BATON_OK) {
         deadlines_rearm(n->deadlines, slot, n->now_ms);
-        return;
+        return 0;
     }
-    n->duties.expiring[n->duties.expiring_n].lease = lease.id;
-    n->duties.expiring[n->duties.expiring_n].slot = slot;
-    n->duties.expiring[n->duties.expiring_n].index = index;
-    n->duties.expiring_n++;
+    const uint32_t swept_n =
+        lease.sessions_n <= SWEEP_MAX ? lease.sessions_n : 0;
+    n->duties.expiring[n->duties.expiring_n++] = (struct expiring){
+        .lease = lease.id, .slot = slot, .swept_n = swept_n, .index = index};
+    return swept_n;
 }
 
+/* Proposes in parts, until the entries in flight detach DUE_SESSIONS_MAX
+ * sessions. */
 static void expire_leases(struct node *n)
 {
-    uint32_t slots[countof(n->duties.expiring)];
-    uint32_t room =
-        (uint32_t)countof(n->duties.expiring) - n->duties.expiring_n;
-    uint32_t count = deadlines_expired(n->deadlines, n->now_ms, slots, room);
-    for (uint32_t i = 0; i < count; i++) {
-        propose_expire(n, slots[i]);
+    struct duties *d = &n->duties;
+    uint32_t slots[DUE_SESSIONS_MAX / SWEEP_MAX];
+    uint32_t swept_n = 0;
+    for (uint32_t i = 0; i < d->expiring_n; i++) {
+        swept_n += d->expiring[i].swept_n;
     }
-    n->duties.expire_more = count == room && n->duties.expiring_n > 0;
+    uint32_t room = 0;
+    uint32_t count = 0;
+    do {
+        room = swept_n >= DUE_SESSIONS_MAX
+                   ? 0
+                   : (uint32_t)min_u64(countof(slots),
+                                       countof(d->expiring) - d->expiring_n);
+        count = deadlines_expired(n->deadlines, n->now_ms, slots, room);
+        for (uint32_t i = 0; i < count; i++) {
+            swept_n += propose_expire(n, slots[i]);
+        }
+    } while (count == room && room > 0);
+    d->expire_more = count == room && d->expiring_n > 0;
 }
 
 /* When a network fails, many leases expire together. Proposes the next ones as
  * soon as the last are applied, to end them in time. */
-bool node_expires_more(const struct node *n)
+static bool expires_more(const struct node *n)
 {
-    return n->duties.expire_more && n->duties.expiring_n == 0 && !n->stopping &&
-           node_leads(n);
+    return n->duties.expire_more && n->duties.expiring_n == 0;
 }
 
 static void expire_applied(struct node *n, raft_index index)
@@ -314,15 +328,28 @@ static void touch_leases(struct node *n)
 
 /* --- deadlines in the registry -------------------------------------------- */
 
+/* Only one batch is in flight: until it is applied, the registry returns the
+ * same commands. */
+static bool has_due(const struct node *n)
+{
+    return n->applied >= n->duties.last_index &&
+           registry_due_ms(n->registry) <= node_cluster_ms(n);
+}
+
+bool node_duties_more(const struct node *n)
+{
+    return (expires_more(n) || (!n->duties.due_blocked && has_due(n))) &&
+           !n->stopping && node_leads(n);
+}
+
 static void propose_due(struct node *n)
 {
-    uint64_t now = node_cluster_ms(n);
-    /* Only one batch in flight: until it is applied, the registry returns the
-     * same commands. */
-    if (n->applied < n->duties.last_index ||
-        registry_due_ms(n->registry) > now) {
+    if (!has_due(n)) {
         return;
     }
+    const uint64_t now = node_cluster_ms(n);
+    /* If the log has no room, the next try waits for the next regular turn. */
+    n->duties.due_blocked = true;
     Pb__Command *due = n->duties.due;
     arena_reset(&n->duties.arena);
     const uint32_t version = node_command_version(n);
@@ -335,6 +362,7 @@ static void propose_due(struct node *n)
         if (node_propose_command(n, &due[i], &index) != BATON_OK) {
             break;
         }
+        n->duties.due_blocked = false;
         n->duties.last_index = max_u64(n->duties.last_index, index);
     }
 }
@@ -386,7 +414,7 @@ void node_duties(struct node *n)
         return;
     }
     propose_due(n);
-    if (node_expires_more(n)) {
+    if (expires_more(n)) {
         expire_leases(n);
     }
     if (n->now_ms < n->duties.scan_ms) {

@@ -16,6 +16,7 @@ struct read;
 struct expiring {
     uint64_t lease;
     uint32_t slot;
+    uint32_t swept_n; /* sessions that the same entry detaches */
     raft_index index;
 };
 
@@ -45,7 +46,8 @@ struct duties {
     Pb__Command due[DUE_MAX];
     struct expiring expiring[1024];
     uint32_t expiring_n;
-    bool expire_more;               /* more leases are due than fit */
+    bool due_blocked; /* the last try proposed none of the due commands */
+    bool expire_more; /* more leases are due than fit */
     struct true_claim claims[1024]; /* recent ones, by hash of the session */
     struct false_claims recorded[1024]; /* recent ones, by hash of the scope */
     struct arena arena; /* a command of our own while it is being proposed */
@@ -69,8 +71,9 @@ void node_clear_name(struct node *n, const Pb__Command *command);
 void node_record_peer(struct node *n, raft_id node,
                       const struct peer_self *self);
 void node_forget_peer(struct node *n, raft_id node);
-/* True if more leases have expired and there is room to propose it. */
-bool node_expires_more(const struct node *n);
+/* True if more leases have expired or more commands are due, and the last ones
+ * are applied. */
+bool node_duties_more(const struct node *n);
 void node_duty_applied(struct node *n, raft_index index,
                        const Pb__Command *command);
 /* Remembers a true claim and records a false one. */

@@ -400,7 +400,7 @@ void turn_end(struct node *n)
 
 uint64_t turn_deadline_ms(const struct node *n)
 {
-    if (n->turn.watches_more || node_reads_more(n) || node_expires_more(n) ||
+    if (n->turn.watches_more || node_reads_more(n) || node_duties_more(n) ||
         (n->applied < raft_commit(n->raft) && node_may_apply(n))) {
         return n->now_ms;
     }

@@ -203,8 +203,8 @@ static bool due_sweep(const struct registry *r, slot s, slot *at,
     return m->n_sessions > 0;
 }
 
-/* Proposes several parts at once: a relay with 100,000 sessions is swept in a
- * few rounds instead of a thousand. */
+/* Proposes several parts at once: a relay with 100,000 sessions is swept in
+ * fifty rounds instead of 1,500. */
 static uint32_t due_sweeps(const struct registry *r, slot s, Pb__Command *out,
                            uint32_t max, struct arena *arena)
 {
@@ -286,24 +286,41 @@ static bool due_command(const struct registry *r, enum due_kind kind, slot s,
     return false;
 }
 
+static uint32_t sessions_named(const Pb__Command *commands, uint32_t n)
+{
+    size_t named = 0;
+    for (const Pb__Command *c = commands; c < commands + n; c++) {
+        if (c->op_case == PB__COMMAND__OP_SWEEP_LEASE) {
+            named += c->sweep_lease->n_sessions;
+        } else if (c->op_case == PB__COMMAND__OP_RESCORE) {
+            named += c->rescore->n_sessions;
+        }
+    }
+    return (uint32_t)named;
+}
+
 uint32_t registry_due(const struct registry *r, uint64_t now_ms,
                       Pb__Command *out, uint32_t max, struct arena *arena)
 {
     ASSERT(max <= DUE_MAX);
     struct ahead ahead = {.n = 0};
     uint32_t n = 0;
+    uint32_t named = 0;
     ahead_add(&ahead, r, 1, now_ms);
-    while (n < max && ahead.n > 0) {
+    while (n < max && named < DUE_SESSIONS_MAX && ahead.n > 0) {
         uint32_t at = ahead.at[--ahead.n];
         const uint64_t id = r->due.items[at].id;
         const enum due_kind kind = (enum due_kind)(id >> 32);
         const slot s = (slot)id;
+        const uint32_t parts_max = (uint32_t)min_u64(
+            max - n, (DUE_SESSIONS_MAX - named + SWEEP_MAX - 1) / SWEEP_MAX);
         uint32_t more = kind == DUE_LEASE
-                            ? due_sweeps(r, s, &out[n], max - n, arena)
+                            ? due_sweeps(r, s, &out[n], parts_max, arena)
                             : due_command(r, kind, s, &out[n], arena);
         if (more == 0) {
             break; /* the arena is full; the rest follows in the next call */
         }
+        named += sessions_named(&out[n], more);
         n += more;
         ahead_add(&ahead, r, at * 2, now_ms);
         ahead_add(&ahead, r, at * 2 + 1, now_ms);

@@ -65,6 +65,9 @@ struct registry_limits {
 #define WINDOW_REPLIES_MAX 8192 /* of one client, not yet acknowledged */
 #define STATE_BYTES_MAX    65536
 #define TEXT_BYTES_MAX     256
+/* The leader's own commands in flight change about so many sessions at most. A
+ * client's command waits behind them in the log. */
+#define DUE_SESSIONS_MAX 2048
 
 struct registry_entry {
     uint64_t index;
@@ -152,7 +155,8 @@ MUST_USE enum baton_status registry_load_end(struct registry *r,
 uint64_t registry_due_ms(const struct registry *r);
 /* Writes up to `max` (<= DUE_MAX) commands that are due at `now_ms` to out[],
  * with their fields in `arena`: EndGrace, ScopeDue, SweepLease, Rescore.
- * Changes nothing, so it returns the same commands until they are applied. */
+ * Stops once they name DUE_SESSIONS_MAX sessions. Changes nothing, so it
+ * returns the same commands until they are applied. */
 uint32_t registry_due(const struct registry *r, uint64_t now_ms,
                       Pb__Command *out, uint32_t max, struct arena *arena);
 
