@@ -465,11 +465,11 @@ static void tell(struct watches *ws, const struct watch_env *env, uint32_t slot,
 void watches_publish(struct watches *ws, const struct watch_env *env,
                      const struct event *events, const Pb__EventBatch *batch)
 {
+    ws->hits_n = 0;
     if (ws->n == 0) {
         return;
     }
     ASSERT(batch->n_events <= EVENTS_MAX);
-    ws->hits_n = 0;
     struct bytes encoded = {NULL, 0};
     for (uint32_t i = 0; i < batch->n_events; i++) {
         hit_event(ws, i, &events[i], batch);
@@ -478,6 +478,11 @@ void watches_publish(struct watches *ws, const struct watch_env *env,
         ws->slots[ws->hits[h]].hit = false;
         tell(ws, env, ws->hits[h], batch, &encoded);
     }
+}
+
+uint32_t watches_told(const struct watches *ws)
+{
+    return ws->hits_n;
 }
 
 void watches_tell_quiet(struct watches *ws, const struct watch_env *env)

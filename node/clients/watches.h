@@ -76,6 +76,8 @@ void watches_close_conn(struct watches *ws, uint64_t conn);
  * as messages, in the same order. */
 void watches_publish(struct watches *ws, const struct watch_env *env,
                      const struct event *events, const Pb__EventBatch *batch);
+/* Returns the number of watches that the last batch went to. */
+uint32_t watches_told(const struct watches *ws);
 
 /* Continues watches that aren't LIVE, for a limited time. Returns true if some
  * could continue at once. */

@@ -192,10 +192,11 @@ static bool apply_entry(struct node *n, const struct store_entry *entry)
 }
 
 /* The cost of the last entry, beside that of a small one. One entry can end 64
- * sessions, or compare all devices of a large group. */
+ * sessions, and each of its events can go to thousands of watches. */
 static uint32_t last_cost(const struct node *n)
 {
-    return 1 + n->result.events_n / 2 + n->result.compared_n / 128;
+    const uint32_t events_n = n->result.events_n;
+    return 1 + events_n / 2 + events_n * watches_told(n->watches) / 16;
 }
 
 bool node_may_apply(const struct node *n)
