@@ -377,6 +377,20 @@ static enum baton_status build_policy(struct node *n, struct building *b)
     return status;
 }
 
+static enum baton_status build_explain(struct node *n, struct building *b)
+{
+    Pb__ExplainResult *out = &b->result.explain;
+    b->message.result_case = PB__CLIENT_MESSAGE__RESULT_EXPLAIN;
+    b->message.explain = out;
+    const enum baton_status status = registry_explain(
+        n->registry, &b->path, EXPLAIN_MAX, &n->answer, out, &b->reason);
+    if (status == BATON_OK) {
+        /* It looked at all contenders, also those that the answer lacks. */
+        turn_worked(n, (uint64_t)out->left_out * SESSION_LOOK_BYTES);
+    }
+    return status;
+}
+
 static enum baton_status build(struct node *n, const struct read *read,
                                struct building *b)
 {
@@ -386,10 +400,7 @@ static enum baton_status build(struct node *n, const struct read *read,
     case READ_SESSIONS:
         return build_sessions(n, read, b);
     case READ_EXPLAIN:
-        b->message.result_case = PB__CLIENT_MESSAGE__RESULT_EXPLAIN;
-        b->message.explain = &b->result.explain;
-        return registry_explain(n->registry, &b->path, EXPLAIN_MAX, &n->answer,
-                                &b->result.explain, &b->reason);
+        return build_explain(n, b);
     case READ_VERIFY:
         return build_verify(n, read, b);
     case READ_CLAIM:
