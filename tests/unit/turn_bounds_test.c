@@ -1,0 +1,251 @@
+/* turn_bounds_test.c - the work of one turn, and the work that a leader puts
+ * into the log before a client's command, have limits that don't grow with the
+ * number of sessions or watches. All limits are counts, on a single node. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "proto/codec.h"
+#include "tests/lab/lab.h"
+#include "tests/unit/assert_stub.h"
+
+#define SESSIONS (5 * DUE_SESSIONS_MAX / 2)
+#define TTL_MS   2000u
+
+static struct lab lab;
+static uint64_t ids[SESSIONS]; /* of the replies since the last gather() */
+static uint32_t ids_n;
+static uint32_t explained_n;
+static uint64_t sequence; /* all leases share one count */
+
+static void answered(void *arg, raft_id node, uint64_t conn, struct bytes body)
+{
+    static uint8_t memory[1 << 20];
+    struct arena arena;
+    (void)arg;
+    (void)node;
+    if (conn != 1) {
+        return;
+    }
+    arena_init(&arena, memory, sizeof memory);
+    const Pb__ClientMessage *m = codec_decode_message(body, &arena);
+    assert_non_null(m);
+    assert_int_equal(m->status, PB__STATUS__OK);
+    if (m->result_case == PB__CLIENT_MESSAGE__RESULT_EXPLAIN) {
+        explained_n++;
+    } else {
+        ids[ids_n++] = m->reply->id;
+    }
+}
+
+static int start(void **state)
+{
+    (void)state;
+    lab_init(&lab, 1, &(struct lab_listener){.client = answered});
+    struct registry_limits *limits = &lab.options.registry_limits;
+    limits->groups_n = limits->devices_n = limits->sessions_n = 4 * SESSIONS;
+    limits->scope_extras_n = limits->session_extras_n = 4 * SESSIONS;
+    limits->window_blocks_n = limits->leases_n = 4096;
+    lab.options.pending_max = 8192;
+    lab.options.entries_n = 16384;
+    lab.options.watches_max = lab.options.watches_per_connection_max = 256;
+    sequence = 0;
+    assert_true(lab_start(&lab, 1));
+    lab_run(&lab, 3000);
+    return 0;
+}
+
+static int end(void **state)
+{
+    (void)state;
+    lab_fini(&lab);
+    return 0;
+}
+
+static void gather(void)
+{
+    ids_n = 0;
+    lab_gather(&lab, 1, true);
+}
+
+static void settle(void)
+{
+    lab_gather(&lab, 1, false);
+    lab_settle(&lab);
+}
+
+static void ask(uint64_t conn, Pb__ClientRequest *request)
+{
+    static const uint8_t correlation[16];
+    static uint64_t id;
+    uint8_t body[512];
+    request->version = PROTOCOL_VERSION;
+    request->id = ++id;
+    request->correlation_id =
+        codec_binary((struct bytes){correlation, sizeof correlation});
+    const size_t n = codec_encode(&request->base, body, sizeof body);
+    lab_client(&lab, 1, conn, (struct bytes){body, n});
+}
+
+static void command(uint64_t lease, Pb__Command *c)
+{
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    c->lease = lease;
+    c->sequence = lease == 0 ? 0 : ++sequence;
+    c->first_outstanding = c->sequence;
+    request.op_case = PB__CLIENT_REQUEST__OP_COMMAND;
+    request.command = c;
+    ask(1, &request);
+}
+
+/* Returns the first lease. The others have the next ids. */
+static uint64_t open_leases(uint32_t n)
+{
+    gather();
+    for (uint32_t i = 0; i < n; i++) {
+        const uint8_t nonce[16] = {1, (uint8_t)i};
+        Pb__OpenLease open = PB__OPEN_LEASE__INIT;
+        Pb__Command c = PB__COMMAND__INIT;
+        open.nonce = codec_binary((struct bytes){nonce, sizeof nonce});
+        open.ttl_ms = TTL_MS;
+        c.op_case = PB__COMMAND__OP_OPEN_LEASE;
+        c.open_lease = &open;
+        command(0, &c);
+    }
+    settle();
+    assert_int_equal(ids[n - 1], ids[0] + n - 1);
+    return ids[0];
+}
+
+/* Asks for `n` sessions, as devices of the group ns/g. */
+static void ask_sessions(uint64_t first_lease, uint32_t leases_n, uint32_t n)
+{
+    static const uint8_t secret[16] = {7};
+    gather();
+    for (uint32_t i = 0; i < n; i++) {
+        char device[32];
+        (void)snprintf(device, sizeof device, "d%u", i);
+        Pb__Path path = PB__PATH__INIT;
+        Pb__OpenSession open = PB__OPEN_SESSION__INIT;
+        Pb__Command c = PB__COMMAND__INIT;
+        path.namespace_ = (char *)"ns";
+        path.group = (char *)"g";
+        path.device = device;
+        open.path = &path;
+        open.tab = (char *)"t";
+        open.secret = codec_binary((struct bytes){secret, sizeof secret});
+        c.op_case = PB__COMMAND__OP_OPEN_SESSION;
+        c.open_session = &open;
+        command(first_lease + i % leases_n, &c);
+    }
+}
+
+static const struct node *node(void)
+{
+    return lab_node(&lab, 1)->real;
+}
+
+static uint64_t detached(void)
+{
+    struct registry_counts counts;
+    registry_counts(node_registry(node()), &counts);
+    return counts.detached;
+}
+
+/* Lets the leases expire. Then no more time passes, and the node gets only the
+ * turns that it asks for. Each batch may add `entries_max` entries. */
+static void expire_in_batches(uint32_t leases_n, uint64_t entries_max)
+{
+    ask_sessions(open_leases(leases_n), leases_n, SESSIONS);
+    settle();
+    struct lab_node *n = lab_node(&lab, 1);
+    const struct raft *raft = node_raft(node());
+    const raft_index before = raft_last(raft);
+    for (uint32_t ms = 0; raft_last(raft) == before; ms += 400) {
+        assert_true(ms < 2 * TTL_MS);
+        lab_stall(&lab, 1, 400);
+    }
+    while (detached() < SESSIONS) {
+        assert_in_range(raft_last(raft) - node_applied(node()), 0, entries_max);
+        if (turn_deadline_ms(node()) <= n->now_ms) {
+            lab_stall(&lab, 1, 0);
+        } else {
+            /* With nothing in flight, it would idle while work is due. */
+            assert_true(raft_last(raft) > node_applied(node()));
+            assert_true(lab_write(&lab, 1));
+        }
+    }
+}
+
+static void test_a_large_lease_is_swept_in_batches(void **state)
+{
+    (void)state;
+    expire_in_batches(1, DUE_SESSIONS_MAX / SWEEP_MAX);
+}
+
+static void test_small_leases_expire_in_batches(void **state)
+{
+    (void)state;
+    expire_in_batches(SESSIONS / SWEEP_MAX, DUE_SESSIONS_MAX / SWEEP_MAX);
+}
+
+static void test_watches_count_as_work_of_an_entry(void **state)
+{
+    (void)state;
+    const uint64_t lease = open_leases(1);
+    gather();
+    for (uint32_t i = 0; i < lab.options.watches_max; i++) {
+        Pb__Watch watch = PB__WATCH__INIT;
+        Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+        request.op_case = PB__CLIENT_REQUEST__OP_WATCH;
+        request.watch = &watch;
+        ask(2, &request);
+    }
+    settle();
+    ask_sessions(lease, 1, 500);
+    lab_gather(&lab, 1, false);
+    while (ids_n == 0) {
+        assert_true(lab_write(&lab, 1));
+    }
+    assert_in_range(ids_n, 1, 128);
+    lab_settle(&lab);
+    assert_int_equal(ids_n, 500);
+}
+
+static void test_contenders_count_as_work_of_an_explanation(void **state)
+{
+    (void)state;
+    ask_sessions(open_leases(1), 1, SESSIONS);
+    settle();
+    gather();
+    for (uint32_t i = 0; i < 20; i++) {
+        Pb__Path path = PB__PATH__INIT;
+        Pb__GetExplain get = PB__GET_EXPLAIN__INIT;
+        Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+        path.namespace_ = (char *)"ns";
+        path.group = (char *)"g";
+        get.scope = &path;
+        request.op_case = PB__CLIENT_REQUEST__OP_GET_EXPLAIN;
+        request.get_explain = &get;
+        ask(1, &request);
+    }
+    lab_gather(&lab, 1, false);
+    assert_in_range(explained_n, 1, 4);
+    lab_settle(&lab);
+    assert_int_equal(explained_n, 20);
+}
+
+#define ON_A_NODE(test) cmocka_unit_test_setup_teardown(test, start, end)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        ON_A_NODE(test_a_large_lease_is_swept_in_batches),
+        ON_A_NODE(test_small_leases_expire_in_batches),
+        ON_A_NODE(test_watches_count_as_work_of_an_entry),
+        ON_A_NODE(test_contenders_count_as_work_of_an_explanation),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
