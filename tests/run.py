@@ -311,6 +311,7 @@ def cluster(path, kind='cluster'):
                       [sys.executable, path], 900,
                       ['bin-debug' if '--debug' in sys.argv else 'bin']
                       + (['faults'] if 'faults' in path else [])
+                      + (['bench'] if 'growth' in path else [])
                       + (['stage'] if 'older_program' in path else []), env)
 
 

@@ -2,7 +2,8 @@
 # run.sh [OP ...] - measures the figures of docs/benchmarks.md: three nodes and
 # the load on this machine, release build, default durability. `run.sh relay` is
 # about relays (relay.py), `run.sh peers` compares with other services
-# (peers/compare.py). TMPDIR sets the disk for the nodes' data.
+# (peers/compare.py), `run.sh growth` measures large clusters (growth.py).
+# TMPDIR sets the disk for the nodes' data.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 if [[ ${1:-} == relay ]]; then
@@ -12,5 +13,9 @@ fi
 if [[ ${1:-} == peers ]]; then
     shift
     exec python3 tests/bench/peers/compare.py "$@"
+fi
+if [[ ${1:-} == growth ]]; then
+    shift
+    exec python3 tests/bench/growth.py "$@"
 fi
 exec python3 tests/bench/figures.py "$@"

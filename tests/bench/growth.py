@@ -1,0 +1,278 @@
+"""Measures how Baton behaves as it grows, on real nodes with default settings.
+
+    tests/bench/run.sh growth            all of it
+    tests/bench/run.sh growth --docs     and writes table and picture to docs/
+    tests/bench/run.sh growth waits tabs some parts
+    tests/bench/run.sh growth --table    writes the last figures to docs/
+
+The part `waits` measures a client's longest wait during the load of others. The
+other parts are the picture's panels: the cost of an operation over one size.
+Figures and picture go to build/bench/."""
+import argparse
+import contextlib
+import dataclasses
+import json
+import os
+import resource
+import statistics
+import subprocess
+import sys
+from typing import Any, Callable, Iterator
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
+                                '..', 'cluster'))
+import growth_plot  # noqa: E402
+import wire  # noqa: E402
+from lab import Lab, clean_environment  # noqa: E402
+from relay import DEFAULTS, END, PAGE, PROGRAMS, line, machine  # noqa: E402
+
+PICTURE = os.path.join(wire.ROOT, 'docs/img/growth.svg')
+BEGIN = '<!-- ./dev bench growth --docs makes this table -->\n'
+COLUMNS = ['meanwhile', 'lasts', 'read: p99', 'longest', 'write: p99',
+           'longest', 'longest work of the loop']
+MILLION = 1000000
+# A round of writes spans several checkpoints.
+REPLACES = 8192
+READS = 100000
+ROUNDS = 3
+STATE_BYTES_A_ROUND = 32 << 20
+
+Figures = dict[str, Any]
+
+
+class Load:
+    """A fresh cluster, and the program that loads it (growth_load.c)."""
+
+    def __init__(self, lab: Lab, nodes: int, **settings: int) -> None:
+        self.cluster = lab.cluster(nodes, **DEFAULTS, **settings)
+        self.leader = self.cluster.leader()
+        self.term = self.leader.status().self.term
+        pids = [str(node.process.pid)
+                for node in [self.leader] + self.cluster.followers()]
+        self.program = subprocess.Popen(
+            [os.path.join(PROGRAMS, 'growth_load'),
+             self.leader.client.split(':')[1]] + pids,
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+            env=clean_environment())
+        lab.undo += [self.program.wait, self.program.kill]
+
+    def order(self, *words: object) -> Figures:
+        print(*words, file=self.program.stdin, flush=True)
+        answer = self.program.stdout.readline()
+        assert answer, 'growth_load failed at %r' % (words,)
+        assert self.leader.status().self.term == self.term, \
+            'the Raft leader was deposed at %r' % (words,)
+        return json.loads(answer)
+
+
+@contextlib.contextmanager
+def loaded(nodes: int = 3, **settings: int) -> Iterator[Load]:
+    lab = Lab()
+    try:
+        yield Load(lab, nodes, **settings)
+    except Exception:
+        lab.print_logs(15)
+        raise
+    finally:
+        lab.end()
+
+
+# --- waits ---
+
+def cells(row: Figures) -> list[str]:
+    read, write = row['read'], row['write']
+    times_us = [read['p99_us'], read['longest_us'], write['p99_us'],
+                write['longest_us'], max(read['loop_us'], write['loop_us'])]
+    return [row['what'], '%.1f s' % (row['took_us'] / 1e6)] + [
+        '%.1f ms' % (us / 1e3) for us in times_us]
+
+
+def waits(shrink: int) -> list[Figures]:
+    """Each session has a group and a device of its own: that makes the most
+    rows and events."""
+    sessions, policies, clients, leaders, devices = (
+        max(n // shrink, 1) for n in (MILLION, 10000, 4000, 1000, 60000))
+    rows = []
+
+    def situation(short: str, what: str, *order: object) -> None:
+        rows.append(dict(load.order('probe', *order), short=short, what=what))
+        print(line(cells(rows[-1])), flush=True)
+
+    print(line(COLUMNS), flush=True)
+    with loaded() as load:
+        situation('sessions open', f'{sessions:,} sessions open, 1,000 in '
+                  'flight', 'open', 0, sessions, 1, 1, 10)
+        situation('no load', 'nothing', 'idle', 0, max(3000 // shrink, 100))
+        situation('policies are set', f'{policies:,} empty namespaces get a '
+                  'policy', 'policies', 0, policies)
+        situation('clients start', f'{clients:,} clients connect and start '
+                  'their lease watch', 'clients', 0, clients)
+        load.order('open', 1, 1, devices, 1, 1)
+        situation('leaders close', f'{leaders:,} leaders of a group of '
+                  f'{devices:,} devices close at once', 'close', 1, leaders)
+        situation('all leases end', f'the leases of {sessions:,} sessions end',
+                  'end', 0, 1)
+    return rows
+
+
+# --- costs ---
+
+@dataclasses.dataclass(frozen=True)
+class Point:
+    """A cluster and its crowd (crowd.h)."""
+    groups: int = 1000
+    devices: int = 2
+    tabs: int = 5
+    leases: int = 10
+    nodes: int = 3
+    state_bytes: int = 0
+
+
+@dataclasses.dataclass(frozen=True)
+class Panel:
+    sizes: list[int]
+    point: Callable[[int], Point]
+
+
+# Crowds have at least 1,000 sessions, so that as many commands are in flight.
+PANELS = {
+    'sessions': Panel([1000, 10000, 100000, MILLION],
+                      lambda n: Point(groups=n // 10)),
+    'groups': Panel([1000, 10000, 100000, MILLION],
+                    lambda n: Point(groups=n, devices=1, tabs=1)),
+    'tabs': Panel([2, 10, 100, 1000, 10000, 60000],
+                  lambda n: Point(max(10000 // n, 1), devices=1, tabs=n)),
+    'devices': Panel([2, 10, 100, 1000, 10000, 60000],
+                     lambda n: Point(max(10000 // n, 1), devices=n, tabs=1)),
+    'relays': Panel([1, 10, 100, 1000, 10000], lambda n: Point(leases=n)),
+    'nodes': Panel([1, 3, 5, 7], lambda n: Point(nodes=n)),
+    'values': Panel([0, 1024, 4096, 16384, 65536],
+                    lambda n: Point(devices=1, state_bytes=n)),
+}
+
+
+def cost(load: Load, point: Point, shrink: int) -> Figures:
+    """Returns processor time in microseconds, the median of the rounds. A write
+    counts for one node, a read for all together."""
+    replaces = max(min(REPLACES // shrink,
+                       STATE_BYTES_A_ROUND // (point.state_bytes + 1)), 1)
+    reads = max(READS // shrink, 1000)
+    load.order('open', 0, point.groups, point.devices, point.tabs, point.leases)
+    write_us = statistics.median(
+        load.order('replace', 0, replaces, point.state_bytes)['used_us']
+        for _ in range(ROUNDS))
+    read_us = statistics.median(load.order('read', 0, reads)['used_us']
+                                for _ in range(ROUNDS))
+    return {'write_us': write_us / replaces / point.nodes,
+            'read_us': read_us / reads}
+
+
+def costs(name: str, shrink: int) -> list[Figures]:
+    panel = PANELS[name]
+    rows = []
+    sizes = panel.sizes if shrink == 1 else panel.sizes[:2]
+    with contextlib.ExitStack() as clusters:
+        nodes = 0
+        for size in sizes:
+            point = panel.point(size)
+            if point.nodes == nodes:
+                load.order('end', 0, 0)
+            else:
+                clusters.close()
+                nodes = point.nodes
+                # Polling for answers would count as work.
+                load = clusters.enter_context(loaded(nodes, spin_us=0))
+            rows.append(dict(cost(load, point, shrink), size=size))
+            print('%s %s: a new leader %.1f us, who leads %.2f us' % (
+                name, format(size, ','), rows[-1]['write_us'],
+                rows[-1]['read_us']), flush=True)
+    return rows
+
+
+# --- results ---
+
+PARTS = ['waits'] + list(PANELS)
+
+
+def write(path: str, text: str) -> None:
+    os.makedirs(os.path.dirname(os.path.abspath(path)), exist_ok=True)
+    with open(path, 'w', encoding='utf-8') as file:
+        file.write(text)
+
+
+def saved(path: str) -> Figures:
+    if not os.path.exists(path):
+        return {}
+    with open(path, encoding='utf-8') as file:
+        return json.load(file)
+
+
+def picture(results: Figures) -> str:
+    return growth_plot.draw({name: results[name]['rows'] for name in PARTS})
+
+
+def write_docs(results: Figures) -> None:
+    missing = [name for name in PARTS
+               if results.get(name, {}).get('shrink') != 1]
+    if missing:
+        sys.exit('no figures of full size yet: run ./dev bench growth %s'
+                 % ' '.join(missing))
+    about = results['waits']['machine']
+    lines = [line(COLUMNS), line(['---'] * len(COLUMNS))]
+    lines += [line(cells(row)) for row in results['waits']['rows']]
+    lines += ['', '%(cpu)s, %(cores)d cores, %(memory_gb)d GB; Linux %(linux)s;'
+              ' load average before the run: %(load_before).1f.' % about]
+    with open(PAGE, encoding='utf-8') as file:
+        before, rest = file.read().split(BEGIN)
+    write(PAGE, '%s%s\n%s\n\n%s' % (before, BEGIN, '\n'.join(lines),
+                                    rest[rest.index(END):]))
+    write(PICTURE, picture(results))
+
+
+def arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        prog='./dev bench growth', description=__doc__,
+        formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument('parts', nargs='*', metavar='PART',
+                        help=', '.join(PARTS))
+    parser.add_argument('--docs', action='store_true',
+                        help='write table and picture to docs/ afterwards')
+    parser.add_argument('--table', action='store_true',
+                        help='the same with the last figures, without a run')
+    parser.add_argument('--shrink', type=int, default=1, metavar='N',
+                        help='a trial: 1/N of the load, two sizes in a panel')
+    parser.add_argument('--out', metavar='FILE', help='the figures, as JSON',
+                        default=os.path.join(wire.ROOT,
+                                             'build/bench/growth.json'))
+    given = parser.parse_args()
+    for name in given.parts:
+        if name not in PARTS:
+            parser.error('unknown part %s: choose from %s'
+                         % (name, ', '.join(PARTS)))
+    if given.shrink < 1:
+        parser.error('--shrink must be at least 1')
+    return given
+
+
+def main() -> None:
+    given = arguments()
+    # Each client takes a file in the load program, and one in the node.
+    files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    results = saved(given.out)
+    for name in [] if given.table else given.parts or PARTS:
+        about = machine()
+        rows = (waits(given.shrink) if name == 'waits'
+                else costs(name, given.shrink))
+        results[name] = {'machine': about, 'shrink': given.shrink, 'rows': rows}
+        write(given.out, json.dumps(results, indent=2))
+    if all(name in results for name in PARTS):
+        path = os.path.splitext(given.out)[0] + '.svg'
+        write(path, picture(results))
+        print('the picture:', os.path.relpath(path))
+    if given.docs or given.table:
+        write_docs(results)
+
+
+if __name__ == '__main__':
+    main()

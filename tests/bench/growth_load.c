@@ -1,0 +1,236 @@
+/* growth_load.c - the load of growth.py, on a cluster at 127.0.0.1.
+ *
+ *     growth_load PORT PID...
+ *
+ * PORT and the first PID are the Raft leader's, the other PIDs the followers'.
+ * Each line of stdin is an order, and gets a line of JSON when the cluster has
+ * done all that follows from it. There are two crowds (crowd.h), C is 0 or 1.
+ *
+ *     open C GROUPS DEVICES TABS LEASES
+ *     end C DETACH
+ *     replace C N STATE_BYTES
+ *     close C N        N leaders at once
+ *     read C N
+ *     policies C N
+ *     clients C N      N clients connect, open a lease and a session, watch
+ *                      the lease, and disconnect when all have its state
+ *     idle C MS
+ *
+ * The answer has the time until then, and the processor time of all nodes.
+ * With "probe" before the order, it also has the waits of two probes. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "tests/bench/crowd.h"
+#include "tests/bench/probe.h"
+#include "tests/unit/assert_stub.h"
+
+#define NODES_MAX   16
+#define NUMBERS_MAX 5
+#define LOOK_MS     20
+/* Nodes that use less processor time in LOOK_MS have nothing left to do. */
+#define QUIET_US 1500u
+
+static uint16_t port;
+static pid_t pids[NODES_MAX];
+static int pids_n;
+static struct node_stream *control;
+static struct probe *writer; /* NULL: no probes run */
+static struct crowd *crowds[2];
+static uint64_t crowd_sessions[2];
+
+static uint64_t nodes_used_us(void)
+{
+    uint64_t sum = 0;
+    for (int i = 0; i < pids_n; i++) {
+        clockid_t clock = 0;
+        struct timespec t;
+        if (clock_getcpuclockid(pids[i], &clock) != 0 ||
+            clock_gettime(clock, &t) != 0) {
+            stream_fail("can't read a node's processor time", "it has ended");
+        }
+        sum += (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+    }
+    return sum;
+}
+
+static const Pb__StatusResult *status(void)
+{
+    Pb__GetStatus get = PB__GET_STATUS__INIT;
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    request.op_case = PB__CLIENT_REQUEST__OP_GET_STATUS;
+    request.get_status = &get;
+    stream_ask(control, &request);
+    return stream_next(control)->status_result;
+}
+
+/* The entries in the log besides the probe's. */
+static uint64_t entries_of_others(void)
+{
+    const uint64_t last = status()->self->log_last;
+    return last - probe_count(writer);
+}
+
+/* Waits for the work that the cluster does by itself after an order. The count
+ * of the probe's entries may be off by the one in flight. */
+static void wait_for_rest(void)
+{
+    uint64_t now = writer != NULL ? entries_of_others() : nodes_used_us();
+    uint64_t before = 0;
+    do {
+        before = now;
+        probe_pause(LOOK_MS);
+        now = writer != NULL ? entries_of_others() : nodes_used_us();
+    } while (now > before + (writer != NULL ? 1 : QUIET_US));
+}
+
+static void end_crowd(uint32_t c, bool detach)
+{
+    const uint64_t left = status()->sessions - crowd_sessions[c];
+    crowd_end(crowds[c], detach);
+    crowds[c] = NULL;
+    while (status()->sessions > left) {
+        probe_pause(LOOK_MS);
+    }
+}
+
+struct watcher {
+    struct node_stream *stream;
+    struct stream_lease lease;
+};
+
+static void watch_lease(struct watcher *w)
+{
+    Pb__Watch watch = PB__WATCH__INIT;
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    watch.lease = w->lease.id;
+    request.op_case = PB__CLIENT_REQUEST__OP_WATCH;
+    request.watch = &watch;
+    stream_ask(w->stream, &request);
+    stream_flush(w->stream);
+}
+
+/* All clients take each step together. */
+static void start_clients(uint32_t n)
+{
+    struct watcher *all = stream_alloc(n, sizeof *all);
+    for (uint32_t i = 0; i < n; i++) {
+        all[i].stream = stream_open(port);
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        stream_open_lease(all[i].stream);
+        stream_flush(all[i].stream);
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        char group[32];
+        all[i].lease.id = stream_reply(all[i].stream, NULL);
+        (void)snprintf(group, sizeof group, "job-%" PRIu64, all[i].lease.id);
+        stream_open_session(all[i].stream, &all[i].lease,
+                            (const char *[]){"jobs", group, "host", "worker"});
+        stream_flush(all[i].stream);
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        (void)stream_reply(all[i].stream, &all[i].lease);
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        watch_lease(&all[i]);
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        while (!stream_next(all[i].stream)->watch->synced) {
+        }
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        stream_close(all[i].stream);
+    }
+    free(all);
+}
+
+static void carry_out(const char *verb, const uint32_t numbers[NUMBERS_MAX])
+{
+    static const char *const names[] = {"app", "other"};
+    const uint32_t c = numbers[0];
+    const uint32_t n = numbers[1];
+    const bool opens = strcmp(verb, "open") == 0;
+    if (c >= countof(crowds) || (crowds[c] == NULL) != opens) {
+        stream_fail(verb, "the crowd isn't there, or is open already");
+    }
+    if (opens) {
+        crowds[c] = crowd_open(
+            port, names[c],
+            (struct crowd_shape){n, numbers[2], numbers[3], numbers[4]});
+        crowd_sessions[c] = (uint64_t)n * numbers[2] * numbers[3];
+    } else if (strcmp(verb, "end") == 0) {
+        end_crowd(c, n != 0);
+    } else if (strcmp(verb, "replace") == 0) {
+        crowd_replace(crowds[c], n, numbers[2]);
+    } else if (strcmp(verb, "close") == 0) {
+        crowd_close_leaders(crowds[c], n);
+        crowd_sessions[c] -= n;
+    } else if (strcmp(verb, "read") == 0) {
+        crowd_read(crowds[c], n);
+    } else if (strcmp(verb, "policies") == 0) {
+        crowd_set_policies(crowds[c], n);
+    } else if (strcmp(verb, "clients") == 0) {
+        start_clients(n);
+    } else if (strcmp(verb, "idle") == 0) {
+        probe_pause((int)n);
+    } else {
+        stream_fail(verb, "unknown order");
+    }
+    wait_for_rest();
+}
+
+static void print_waits(const char *name, struct probe_waits w)
+{
+    printf(",\"%s\":{\"n\":%" PRIu64 ",\"p99_us\":%" PRIu64
+           ",\"longest_us\":%" PRIu64 ",\"loop_us\":%" PRIu64 "}",
+           name, w.n, w.p99_us, w.longest_us, w.loop_us);
+}
+
+static void take_order(char *line)
+{
+    char *rest = NULL;
+    const char *verb = strtok_r(line, " \n", &rest);
+    struct probe *reader = NULL;
+    if (verb != NULL && strcmp(verb, "probe") == 0) {
+        reader = probe_start(PROBE_READ, port, pids[0]);
+        writer = probe_start(PROBE_WRITE, port, pids[0]);
+        verb = strtok_r(NULL, " \n", &rest);
+    }
+    uint32_t numbers[NUMBERS_MAX] = {0};
+    for (size_t i = 0; verb != NULL && i < NUMBERS_MAX; i++) {
+        numbers[i] = (uint32_t)strtoul(rest, &rest, 10);
+    }
+    const uint64_t begun_us = probe_now_us();
+    const uint64_t used_us = nodes_used_us();
+    carry_out(verb == NULL ? "" : verb, numbers);
+    printf("{\"took_us\":%" PRIu64 ",\"used_us\":%" PRIu64,
+           probe_now_us() - begun_us, nodes_used_us() - used_us);
+    if (reader != NULL) {
+        print_waits("read", probe_stop(reader));
+        print_waits("write", probe_stop(writer));
+        writer = NULL;
+    }
+    printf("}\n");
+    (void)fflush(stdout);
+}
+
+int main(int argc, char **argv)
+{
+    char line[256];
+    if (argc < 3 || argc > 2 + NODES_MAX) {
+        stream_fail("usage", "growth_load PORT PID...");
+    }
+    port = (uint16_t)strtoul(argv[1], NULL, 10);
+    for (int i = 2; i < argc; i++) {
+        pids[pids_n++] = (pid_t)strtol(argv[i], NULL, 10);
+    }
+    control = stream_open(port);
+    while (fgets(line, sizeof line, stdin) != NULL) {
+        take_order(line);
+    }
+    return 0;
+}

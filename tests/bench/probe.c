@@ -1,0 +1,145 @@
+#include "tests/bench/probe.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "tests/bench/node_stream.h"
+
+#define WAITS_MAX (1u << 20) /* more than a quarter of an hour has */
+
+struct probe {
+    enum probe_kind kind;
+    struct node_stream *stream;
+    struct stream_lease lease;
+    uint64_t session;
+    int schedstat; /* of the Raft leader's main thread, which runs the loop */
+    pthread_t thread;
+    atomic_bool stops;
+    _Atomic uint64_t n;
+    uint64_t loop_us;
+    uint64_t waits_us[WAITS_MAX];
+};
+
+uint64_t probe_now_us(void)
+{
+    struct timespec t;
+    (void)clock_gettime(CLOCK_MONOTONIC, &t);
+    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+}
+
+void probe_pause(int ms)
+{
+    (void)poll(NULL, 0, ms);
+}
+
+static uint64_t loop_used_us(const struct probe *p)
+{
+    char text[96] = "";
+    if (pread(p->schedstat, text, sizeof text - 1, 0) <= 0) {
+        stream_fail("can't read the Raft leader's schedstat", strerror(errno));
+    }
+    return strtoull(text, NULL, 10) / 1000;
+}
+
+/* Each write changes the value. Otherwise it would need no entry. */
+static void write_once(struct probe *p)
+{
+    Pb__Capability visible = PB__CAPABILITY__INIT;
+    Pb__UpdateSession update = PB__UPDATE_SESSION__INIT;
+    Pb__Command command = PB__COMMAND__INIT;
+    visible.key = PB__CAPABILITY_KEY__VISIBLE;
+    visible.value = (int32_t)(p->lease.sent % 2);
+    update.session = p->session;
+    update.capabilities = (Pb__Capability *[]){&visible};
+    update.n_capabilities = 1;
+    command.op_case = PB__COMMAND__OP_UPDATE_SESSION;
+    command.update_session = &update;
+    stream_command(p->stream, &p->lease, &command);
+    (void)stream_reply(p->stream, &p->lease);
+}
+
+static void *run(void *arg)
+{
+    struct probe *p = arg;
+    do {
+        const uint64_t loop_us = loop_used_us(p);
+        const uint64_t asked_us = probe_now_us();
+        if (p->kind == PROBE_WRITE) {
+            write_once(p);
+        } else {
+            stream_get_leader(p->stream, "probe", "probe");
+            (void)stream_next(p->stream);
+        }
+        p->waits_us[p->n] = probe_now_us() - asked_us;
+        p->loop_us = max_u64(p->loop_us, loop_used_us(p) - loop_us);
+        p->n++;
+        probe_pause(1);
+    } while (!p->stops && p->n < WAITS_MAX);
+    return NULL;
+}
+
+struct probe *probe_start(enum probe_kind kind, uint16_t port, pid_t pid)
+{
+    char path[64];
+    struct probe *p = stream_alloc(1, sizeof *p);
+    (void)snprintf(path, sizeof path, "/proc/%d/schedstat", pid);
+    p->schedstat = open(path, O_RDONLY);
+    if (p->schedstat < 0) {
+        stream_fail(path, strerror(errno));
+    }
+    p->kind = kind;
+    p->stream = stream_open(port);
+    stream_open_lease(p->stream);
+    p->lease.id = stream_reply(p->stream, NULL);
+    stream_open_session(p->stream, &p->lease,
+                        (const char *[]){"probe", "probe", "probe",
+                                         kind == PROBE_READ ? "r" : "w"});
+    p->session = stream_reply(p->stream, &p->lease);
+    const int error = pthread_create(&p->thread, NULL, run, p);
+    if (error != 0) {
+        stream_fail("can't start a probe", strerror(error));
+    }
+    return p;
+}
+
+uint64_t probe_count(const struct probe *p)
+{
+    return p->n;
+}
+
+static int by_size(const void *a, const void *b)
+{
+    const uint64_t x = *(const uint64_t *)a;
+    const uint64_t y = *(const uint64_t *)b;
+    return x < y ? -1 : x > y;
+}
+
+struct probe_waits probe_stop(struct probe *p)
+{
+    p->stops = true;
+    (void)pthread_join(p->thread, NULL);
+    const uint64_t n = p->n;
+    qsort(p->waits_us, n, sizeof *p->waits_us, by_size);
+    const struct probe_waits waits = {.n = n,
+                                      .p99_us = p->waits_us[n * 99 / 100],
+                                      .longest_us = p->waits_us[n - 1],
+                                      .loop_us = p->loop_us};
+    Pb__CloseLease end = PB__CLOSE_LEASE__INIT;
+    Pb__Command command = PB__COMMAND__INIT;
+    command.op_case = PB__COMMAND__OP_CLOSE_LEASE;
+    command.close_lease = &end;
+    stream_command(p->stream, &p->lease, &command);
+    (void)stream_reply(p->stream, &p->lease);
+    stream_close(p->stream);
+    (void)close(p->schedstat);
+    free(p);
+    return waits;
+}

@@ -1,0 +1,38 @@
+/* probe.h - a client that measures its own waits while others load the cluster.
+ *
+ * It has a thread and a stream of its own, and one request in flight. After
+ * each answer it pauses for a millisecond, so it meets any longer stall. */
+#ifndef TESTS_BENCH_PROBE_H
+#define TESTS_BENCH_PROBE_H
+
+#include <sys/types.h>
+
+#include "proto/base.h"
+
+enum probe_kind {
+    PROBE_READ,  /* who leads, linearizable */
+    PROBE_WRITE, /* a durable change of its session */
+};
+
+struct probe_waits {
+    uint64_t n;
+    uint64_t p99_us;
+    uint64_t longest_us;
+    /* The most processor time that the Raft leader's loop used during one wait.
+     * Other programs on the machine hardly change it. */
+    uint64_t loop_us;
+};
+
+struct probe;
+
+/* `port`, `pid`: of the Raft leader. */
+struct probe *probe_start(enum probe_kind kind, uint16_t port, pid_t pid);
+/* Returns the number of requests that were answered so far. */
+uint64_t probe_count(const struct probe *p);
+/* Closes its session and frees the probe. */
+struct probe_waits probe_stop(struct probe *p);
+
+uint64_t probe_now_us(void);
+void probe_pause(int ms);
+
+#endif
