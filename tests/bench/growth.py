@@ -83,7 +83,7 @@ def cells(row: Figures) -> list[str]:
     read, write = row['read'], row['write']
     times_us = [read['p99_us'], read['longest_us'], write['p99_us'],
                 write['longest_us'], max(read['loop_us'], write['loop_us'])]
-    return [row['what'], '%.1f s' % (row['took_us'] / 1e6)] + [
+    return [row['what'], '%.2f s' % (row['took_us'] / 1e6)] + [
         '%.1f ms' % (us / 1e3) for us in times_us]
 
 
