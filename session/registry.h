@@ -45,6 +45,9 @@ struct registry_limits {
     /* sessions that are detached, cooling down, demoted or slow */
     uint32_t session_extras_n;
     uint32_t states_n; /* states kept for a successor, 64 KiB each */
+    /* Contenders from which a scope gets indexes; 0: the default. No result
+     * depends on it, so tests give replicas different ones. */
+    uint32_t large_from;
 };
 #define REGISTRY_LIMITS_DEFAULT                                                \
     {                                                                          \
@@ -62,6 +65,9 @@ struct registry_limits {
 #define WINDOW_REPLIES_MAX 8192 /* of one client, not yet acknowledged */
 #define STATE_BYTES_MAX    65536
 #define TEXT_BYTES_MAX     256
+/* The leader's own commands in flight change about so many sessions at most. A
+ * client's command waits behind them in the log. */
+#define DUE_SESSIONS_MAX 2048
 
 struct registry_entry {
     uint64_t index;
@@ -85,7 +91,7 @@ struct registry_out {
     bool has_reply; /* the entry had a command */
     bool duplicate; /* the reply was found in the client's window */
     struct reply reply;
-    uint32_t compared_n; /* contenders for a scope: most of the entry's work */
+    uint32_t compared_n; /* contenders looked at, for a backup or a name */
     uint32_t events_n;
     struct event events[EVENTS_MAX];
 };
@@ -149,7 +155,8 @@ MUST_USE enum baton_status registry_load_end(struct registry *r,
 uint64_t registry_due_ms(const struct registry *r);
 /* Writes up to `max` (<= DUE_MAX) commands that are due at `now_ms` to out[],
  * with their fields in `arena`: EndGrace, ScopeDue, SweepLease, Rescore.
- * Changes nothing, so it returns the same commands until they are applied. */
+ * Stops once they name DUE_SESSIONS_MAX sessions. Changes nothing, so it
+ * returns the same commands until they are applied. */
 uint32_t registry_due(const struct registry *r, uint64_t now_ms,
                       Pb__Command *out, uint32_t max, struct arena *arena);
 
