@@ -63,8 +63,12 @@ void raft_reads_flush(struct raft *r, const struct raft_in *in,
                       struct raft_out *out)
 {
     /* With several rounds in flight, new reads wait until one is answered, or
-     * for the next heartbeat, which retries them all. */
-    if (r->reads_open && raft_term_committed(r) &&
+     * for the next heartbeat, which retries them all. They also wait for a
+     * round of this millisecond: on a fast network, a second one costs more
+     * time than it saves. */
+    const bool just_asked =
+        r->reads_n > 0 && r->round_sent_ms[r->round % ROUNDS_MAX] == in->now_ms;
+    if (r->reads_open && raft_term_committed(r) && !just_asked &&
         r->reads_n < READ_ROUNDS_FLYING) {
         raft_round_start(r, in, out);
     }
