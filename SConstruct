@@ -97,6 +97,11 @@ for variant, flags in VARIANTS.items():
     # --as-needed: link only the libraries that a program uses.
     env['LINKFLAGS'] = (['-Wl,--as-needed'] + Split(flags['link'])
                         + Split(os.environ.get('LDFLAGS', '')))
+    # gcc optimizes batond as a whole, which makes it a tenth faster. Its objects
+    # also have plain code, so that the other programs link quickly.
+    env['WHOLE'] = variant == 'release' and 'clang' not in env['CC']
+    if env['WHOLE']:
+        env.Append(LINKFLAGS=['-fno-lto'])
     environments[variant] = env
     for folder in USES:
         if os.path.exists(os.path.join(folder, 'SConscript')):

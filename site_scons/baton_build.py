@@ -52,6 +52,15 @@ def pic_env(env):
     return made
 
 
+def whole_env(env):
+    """For a program that is optimized as a whole when it is linked."""
+    made = env.Clone()
+    if env['WHOLE']:
+        made['LINKFLAGS'] = (without(env['LINKFLAGS'], ('-fno-lto',))
+                             + ['-flto=auto'])
+    return made
+
+
 def generated_env(env):
     """For protoc-c's code, which shifts into the sign bit and has warnings."""
     made = env.Clone()
@@ -74,7 +83,10 @@ def folder_rules(env, name, sources, generated=()):
     a program x (x_y_main.c: x-y)."""
     mains = [node for node in sources if node.name.endswith('_main.c')]
     members = [node for node in sources if node not in mains]
-    objects = env.Object(members) + generated_env(env).Object(generated)
+    own = env.Clone()
+    if env['WHOLE'] and name in ['node'] + USES['node']:
+        own.Append(CCFLAGS=['-flto', '-ffat-lto-objects'])
+    objects = own.Object(members) + generated_env(own).Object(generated)
     # An empty folder has no library.
     if objects:
         env['LIBRARIES'][name] = env.StaticLibrary(name, objects)[0]
@@ -87,7 +99,8 @@ def folder_rules(env, name, sources, generated=()):
             + generated_env(pic).SharedObject(generated))
     for main in mains:
         program = main.name[:-len('_main.c')].replace('_', '-')
-        env['PROGRAMS'][program] = env.Program(
+        linker = whole_env(own) if program == 'batond' else own
+        env['PROGRAMS'][program] = linker.Program(
             program, [main], LIBS=linked(env, [name] + USES[name]))[0]
 
 

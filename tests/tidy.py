@@ -406,7 +406,9 @@ def rule_stories(_sources):
 def symbols(archive):
     """Yields (member, name, section) of each symbol. The section is *UND*
     for a needed symbol and None for a name that others may use."""
-    made = subprocess.run(['nm', '-A', '--format=sysv', archive],
+    # With a target, nm reads the plain code, and not that for the linker.
+    made = subprocess.run(['nm', '-A', '--format=sysv', '--target=elf64-little',
+                           archive],
                           stdout=subprocess.PIPE, check=True, text=True)
     for line in made.stdout.splitlines():
         columns = line.split('|')
