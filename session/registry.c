@@ -195,9 +195,11 @@ bool registry_needs_checkpoint(const struct registry *r)
 
 bool registry_wants_checkpoint(const struct registry *r)
 {
-    if (r->dirty_n >= DIRTY_MAX) {
-        return true;
-    }
+    return r->dirty_n >= DIRTY_MAX || registry_is_crowded(r);
+}
+
+bool registry_is_crowded(const struct registry *r)
+{
     /* Half of each pool is for deleted objects that wait for a checkpoint.
      * Report when half of that is used. */
     for (int kind = 0; kind < OBJECT_KINDS; kind++) {

@@ -134,8 +134,10 @@ uint64_t registry_hash(const struct registry *r);
 /* Returns a row's part of the state hash, which is the sum of all parts modulo
  * 2^64; never 0. So a checkpoint can be verified before its rows are loaded. */
 uint64_t registry_row_hash(struct bytes key, struct bytes value);
-/* True if so many deleted objects wait for the walk over rows that a checkpoint
- * should come soon. */
+/* True if so many deleted objects wait for the walk over rows that room for new
+ * ones runs short. */
+bool registry_is_crowded(const struct registry *r);
+/* True then, or if a later walk would take too long. */
 bool registry_wants_checkpoint(const struct registry *r);
 /* True if they leave hardly any room for new objects. */
 bool registry_needs_checkpoint(const struct registry *r);

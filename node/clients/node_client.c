@@ -72,7 +72,7 @@ static bool changes_nothing(const struct node *n, const Pb__Command *command)
  * the next checkpoint, which would free the slots of deleted ones. */
 static bool has_no_room_yet(const struct node *n, const Pb__Command *command)
 {
-    return node_snapshots_sent(n) && registry_wants_checkpoint(n->registry) &&
+    return node_snapshots_sent(n) && registry_is_crowded(n->registry) &&
            (command->op_case == PB__COMMAND__OP_OPEN_SESSION ||
             command->op_case == PB__COMMAND__OP_OPEN_LEASE);
 }
