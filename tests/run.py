@@ -312,6 +312,7 @@ def cluster(path, kind='cluster'):
                       ['bin-debug' if '--debug' in sys.argv else 'bin']
                       + (['faults'] if 'faults' in path else [])
                       + (['bench'] if 'growth' in path else [])
+                      + (['bench'] if 'peers' in path else [])
                       + (['stage'] if 'older_program' in path else []), env)
 
 

@@ -1,22 +1,14 @@
 """The comparison with other services: it runs, and computes the right ratios."""
 import json
 import os
-import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 '..', 'bench', 'peers'))
 import compare
-import wire
-from contestants import NOTICE_LOAD, Sizes, output_of
+from contestants import Sizes, output_of
 from lab import Lab, equal, run
-
-
-def build_load() -> None:
-    """Cluster tests only get the programs of build/bin."""
-    subprocess.run(['scons', '-Q', os.path.relpath(NOTICE_LOAD, wire.ROOT)],
-                   cwd=wire.ROOT, check=True, stdout=subprocess.DEVNULL)
 
 
 def run_briefly(lab: Lab, works: tuple[str, ...]) -> list[compare.Result]:
@@ -33,7 +25,6 @@ def run_briefly(lab: Lab, works: tuple[str, ...]) -> list[compare.Result]:
 
 
 def compares_with_redis(lab):
-    build_load()
     # No figure counts here, so the groups of works may run at the same time.
     with ThreadPoolExecutor() as pool:
         parts = pool.map(lambda works: run_briefly(lab, works), compare.GROUPS)

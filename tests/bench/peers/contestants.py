@@ -14,6 +14,7 @@ works of Contestant; some have these:
     restart     time from the start of a follower after kill -9 until it answers
                 a client from its own data"""
 import contextlib
+import glob
 import json
 import os
 import signal
@@ -38,6 +39,7 @@ JCMD = ['java', '-m', 'jdk.jcmd/sun.tools.jcmd.JCmd']
 TICKS = os.sysconf('SC_CLK_TCK')
 MINUTE_S = 60
 LIVE = 100000       # sessions to keep alive
+GROUPS = 1250       # whose leaders `baton bench leader` looks up
 RENEWALS = 18       # of each in a minute, with a TTL of 10 s
 SCOPES = 100        # whose leaders go at once
 AUDIENCE = (10, 100)  # connections, and watches of each
@@ -72,6 +74,20 @@ class Sizes(NamedTuple):
             share=share, stored=max(round(less.stored * share / 4), 2000),
             relayed=max(round(less.relayed * less.share), 100), kills=1,
             window_s=6.7)
+
+
+def disk_bytes(folder: str) -> int:
+    """Returns the bytes that the folder's disk has got from anybody. The count
+    of a process is higher: it has whole runs of pages, of which one changed. A
+    file system without a device of its own counts as all disks."""
+    os.sync()
+    device = os.stat(folder).st_dev
+    own = '/sys/dev/block/%d:%d/stat' % (os.major(device), os.minor(device))
+    total = 0
+    for path in glob.glob(own) or glob.glob('/sys/block/[svxn]*/stat'):
+        with open(path, encoding='ascii') as file:
+            total += 512 * int(file.read().split()[6])
+    return total
 
 
 def output_of(command):
@@ -128,8 +144,8 @@ class Contestant:
             self.lab.folder, '%s%d.log' % (name, len(self.lab.processes))))
 
     def written(self) -> int:
-        """Returns how many bytes the servers have written to disk, once they
-        have stopped writing."""
+        """Returns how many bytes the disk has got, once the servers have
+        stopped writing."""
         def total() -> int:
             return sum(proc_number(server, 'io', 'write_bytes')
                        for server in self.servers)
@@ -139,7 +155,7 @@ class Contestant:
             time.sleep(QUIET_S)
             return total() == before and not self.rewrites()
         until('the end of the writes', quiet, PATIENCE_S)
-        return total()
+        return disk_bytes(self.lab.folder)
 
     def rewrites(self) -> bool:
         """True while another process writes for a server."""
@@ -279,15 +295,11 @@ class Baton(Contestant):
         when the node stops. So this stops the nodes, and starts a new cluster
         for the next work."""
         self.cluster.level()
-        self.written()
-        total = 0
         for server in self.servers:
             server.signal(signal.SIGTERM)
         for server in self.servers:
-            _, status, usage = os.wait4(server.pid, 0)
-            server.popen.returncode = os.waitstatus_to_exitcode(status)
-            assert server.popen.returncode == 0, server.said()
-            total += 512 * usage.ru_oublock
+            assert server.ended() == 0, server.said()
+        total = disk_bytes(self.lab.folder)
         self.start()
         return total
 
@@ -547,7 +559,8 @@ class Redis(Contestant):
     name = 'Redis'
     many = 2000000
     commands = {'open': 'SET session:__rand_int__ %s NX PX 60000' % ('x' * 256),
-                'leader': 'GET leader',
+                'fill': 'SET session:__rand_int__ ' + 'x' * 256,
+                'leader': 'GET session:__rand_int__',
                 'renew': 'PEXPIRE session:__rand_int__ 10000'}
 
     def start(self):
@@ -564,10 +577,18 @@ class Redis(Contestant):
                               stderr=subprocess.PIPE).stdout == b'PONG\n'
 
     def load(self, work, clients, pipeline, total):
-        # The range of keys is large, or SET would refuse most of them.
+        # The range of keys is large, or SET NX would refuse most of them. GET
+        # needs keys that exist.
+        keys = GROUPS if work == 'leader' else 2000000000
+        if work == 'leader':
+            self.benchmark('fill', keys, 10, 100, 20 * keys)
+        return self.benchmark(work, keys, clients, pipeline, total)
+
+    def benchmark(self, work: str, keys: int, clients: int, pipeline: int,
+                  total: int) -> Figures:
         said = output_of([
             'redis-benchmark', '-p', self.port, '-c', str(clients), '-P',
-            str(pipeline), '-n', str(total), '-r', '2000000000', '--csv']
+            str(pipeline), '-n', str(total), '-r', str(keys), '--csv']
             + self.commands[work].split())
         words = said.strip().splitlines()[-1].split(',')
         per_second, p50_ms, p99_ms = (
@@ -587,9 +608,9 @@ class Redis(Contestant):
         self.keep(10, 100, self.sizes.stored)
 
     def alive(self):
+        self.benchmark('fill', LIVE, 10, 100, 8 * LIVE)
         before = self.cpu()
-        total = LIVE * RENEWALS
-        self.load('renew', 10, 100, total)
+        self.benchmark('renew', LIVE, 10, 100, LIVE * RENEWALS)
         return {'alive': self.cpu() - before}
 
 
