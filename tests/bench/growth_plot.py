@@ -56,8 +56,8 @@ class Axis:
 AXES = {
     'sessions': Axis('Sessions', 'ten for each user'),
     'groups': Axis('Groups', 'one session in each'),
-    'tabs': Axis('Tabs in a group', 'all on one device'),
-    'devices': Axis('Devices of a user', 'one tab on each'),
+    'tabs': Axis('Tabs', 'of one group, on one device'),
+    'devices': Axis('Devices', 'of one user, with one tab each'),
     'relays': Axis('Relays', 'leases that share 10,000 sessions'),
     'nodes': Axis('Nodes', 'a write on each node; a read on all'),
     'values': Axis('Values', 'state for the successor', kilobytes,
@@ -195,7 +195,7 @@ def waits_panel(rows: Rows) -> list[str]:
 
 
 def heading() -> list[str]:
-    parts = [text(MARGIN, 40, 'What an operation costs as Baton grows',
+    parts = [text(MARGIN, 40, 'The cost of an operation as Baton grows',
                   'title ink'),
              text(MARGIN, 62, 'Processor time of real nodes, including network '
                   'and disk. Both axes are logarithmic.', 'lead soft')]
@@ -216,7 +216,7 @@ def draw(rows: dict[str, Rows]) -> str:
     return '\n'.join([
         '<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" '
         'viewBox="0 0 %d %d" role="img">' % (WIDTH, HEIGHT, WIDTH, HEIGHT),
-        '<title>What an operation costs as Baton grows</title>',
+        '<title>The cost of an operation as Baton grows</title>',
         '<style>%s%s\n@media (prefers-color-scheme:dark){%s}\n</style>'
         % (LAYOUT, colours(LIGHT), colours(DARK)),
         box(0, 0, (WIDTH, HEIGHT), 'page', 12), *heading(), *cards, '</svg>\n'])
