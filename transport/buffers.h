@@ -25,7 +25,7 @@ struct buffers {
 };
 
 void buffers_init(struct buffers *p);
-/* Frees the kept buffers. All others must have been returned. */
+/* Frees the kept buffers. The pool stays usable for the others. */
 void buffers_fini(struct buffers *p);
 
 /* Provides at least n bytes. Returns false and leaves *out unchanged if memory

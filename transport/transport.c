@@ -473,6 +473,11 @@ void transport_flush(struct transport *t)
     }
 }
 
+void transport_shrink(struct transport *t)
+{
+    buffers_fini(&t->env.pool);
+}
+
 void transport_http_reply(struct transport *t, uint64_t ticket, uint32_t status,
                           const char *content_type, struct bytes body)
 {

@@ -171,6 +171,8 @@ void transport_clients_pause(struct transport *t, bool pause);
 /* Starts to write everything queued since the last call, with one write for
  * each stream. */
 void transport_flush(struct transport *t);
+/* Frees the buffers that are kept for reuse. */
+void transport_shrink(struct transport *t);
 
 /* Answers a TRANSPORT_HTTP input of transport/http/http.h. content_type must be
  * static. */

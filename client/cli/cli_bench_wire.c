@@ -94,8 +94,7 @@ static void make(struct bench *b, enum bench_kind kind,
                  Pb__ClientRequest *request)
 {
     struct bench_template *t = &b->templates[kind];
-    uint8_t correlation[16];
-    memset(correlation, 0x42, sizeof correlation);
+    static const uint8_t correlation[16] = "BBBBBBBBBBBBBBBB";
     request->version = PROTOCOL_VERSION;
     request->id = MARK_ID;
     request->correlation_id =

@@ -93,11 +93,12 @@ bool node_names_keep(const struct node *n, struct read_names *names,
         given[ASKED_GROUP] = codec_text(path->group);
         given[ASKED_DEVICE] = codec_text(path->device);
     }
-    names->plain = true;
+    bool plain = true;
     for (size_t i = 0; i < ASKED_TAB; i++) {
-        names->plain &= given[i].n == 0 || canon_is_plain(given[i]);
+        plain = plain && (given[i].n == 0 || canon_is_plain(given[i]));
     }
-    if (!names->plain) {
+    names->plain = plain;
+    if (!plain) {
         asked_of(&asked, path);
         out->status =
             registry_ask(n->registry, &asked, &out->reason, &out->detail);
@@ -108,9 +109,8 @@ bool node_names_keep(const struct node *n, struct read_names *names,
     char *at = names->text;
     for (size_t i = 0; i < ASKED_TAB; i++) {
         /* The registry can't have a longer name. */
-        const struct bytes name = !names->plain && given[i].n > NAME_BYTES_MAX
-                                      ? asked.keys[i]
-                                      : given[i];
+        const struct bytes name =
+            !plain && given[i].n > NAME_BYTES_MAX ? asked.keys[i] : given[i];
         alike_copy(name, at);
         names->n[i] = (uint8_t)name.n;
         at += name.n + 1;

@@ -186,6 +186,7 @@ static void deliver(struct node *n, const struct passed_on *p,
 static void hold_answer(struct node *n, struct passed_on *p, struct bytes body,
                         raft_index after)
 {
+    ASSERT(body.n > 0); /* it has a revision */
     if (n->passed_on.held_bytes + body.n <= HELD_BYTES_MAX) {
         p->answer = malloc(body.n);
     }

@@ -452,6 +452,7 @@ static void shrink_if_due(struct batond *b)
     if (now_ms >= b->shrunk_ms + SHRINK_MS) {
         b->shrunk_ms = now_ms;
         node_shrink(b->node);
+        transport_shrink(b->transport);
         (void)malloc_trim(0);
     }
 }

@@ -327,6 +327,7 @@ int store_apply_batches(struct store_txn *t, struct bytes batches)
     if (rc == STORE_DAMAGED && t->s->what[0] == '\0') {
         (void)snprintf(t->s->what, sizeof(t->s->what), "a bundle of records");
     }
+    t->put_n += t->log.written_n + t->events.written_n;
     store_bundle_fini(&t->log);
     store_bundle_fini(&t->events);
     store_bundle_fini(&t->rows);

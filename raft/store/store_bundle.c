@@ -242,6 +242,7 @@ static int write_part(struct store_bundle *b, size_t from, size_t last)
     store_pack_u64(head + VALUE_CHECKSUM, checksum(end.key, value));
     MDB_val k = val_of(end.key);
     MDB_val v = val_of(value);
+    b->written_n++;
     /* At the end of a table, LMDB can fill its pages. */
     const bool appends = b->limit.n == 0 && b->stored.n == 0;
     return mdb_put(b->table.txn, b->table.db, &k, &v, appends ? MDB_APPEND : 0);

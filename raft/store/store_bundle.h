@@ -64,6 +64,7 @@ struct store_bundle {
     struct store_key stored; /* its key in LMDB; empty: it is new */
     struct store_key limit;  /* the first key behind it; empty: none */
     bool changed;
+    uint32_t written_n; /* bundles so far */
 };
 
 /* A record's value is its head and its data. */

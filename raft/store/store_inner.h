@@ -100,7 +100,7 @@ struct store_tables {
 struct store_txn {
     struct store *s;
     MDB_txn *txn;
-    uint32_t put_n; /* records added to log and events */
+    uint32_t put_n; /* keys added to log and events */
     /* In format 3, and only within store_apply_batches(): */
     struct store_bundle log;
     struct store_bundle events;

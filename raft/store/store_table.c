@@ -63,7 +63,6 @@ int store_log_put(struct store_txn *t, const struct store_entry *entry)
         return put_chunks(t, db, MDB_APPEND, &put);
     }
     store_log_head(entry, head);
-    t->put_n++;
     return store_bundle_put(&t->log, store_table_of(t->s, t->txn, db), &put);
 }
 
@@ -80,7 +79,6 @@ int store_event_put(struct store_txn *t, raft_index revision, struct bytes data)
             t, db, revision > t->state.events_last ? MDB_APPEND : 0, &put);
     }
     store_event_head(data, head);
-    t->put_n++;
     return store_bundle_put(&t->events, store_table_of(t->s, t->txn, db), &put);
 }
 

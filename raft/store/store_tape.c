@@ -5,8 +5,9 @@
 
 #include "raft/store/store_record.h"
 
-/* Memory that a tape keeps between bursts. */
-#define KEEP_BYTES ((size_t)4 << 20)
+/* Memory that a tape keeps between bursts: a little more than a transaction
+ * takes. */
+#define KEEP_BYTES ((size_t)2304 << 10)
 
 static size_t padded(size_t n)
 {

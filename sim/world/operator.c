@@ -180,7 +180,7 @@ void sim_operator_stop(struct sim_operator *o)
 static void send(struct sim_operator *o, struct task *t,
                  Pb__ClientRequest *request)
 {
-    uint8_t correlation[CORRELATION_N] = {0};
+    static const uint8_t correlation[CORRELATION_N];
     uint8_t body[REQUEST_BYTES];
     request->version = PROTOCOL_VERSION;
     request->id = ++o->requests;
