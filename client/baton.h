@@ -491,7 +491,8 @@ enum baton_event_type {
      * state. The same epoch may come again after BATON_LOST if the lease was
      * only late: no other session led in between, and state_bytes is 0, because
      * you had that state before. If it's over before you fetch it, only
-     * BATON_LOST comes */
+     * BATON_LOST comes. If it came before the answer that opened the session,
+     * as it may after a lost answer, it comes again behind that answer */
     BATON_GRANTED,
     /* the session may get the baton; answer within deadline_ms. epoch is the
      * offer's number */

@@ -150,11 +150,28 @@ void roles_opening(struct baton *b)
     b->own.opening_n++;
 }
 
+/* A later session's answer came first, and released this one's events. The
+ * program didn't know the session then, so it gets the grants again. */
+static void grant_again(struct baton *b, uint64_t id)
+{
+    const struct own_session *m = own_session_find(&b->own, id);
+    for (int group = 0; m != NULL && group <= 1; group++) {
+        const struct client_role *r = group ? &m->group : &m->device;
+        const struct news news = {.group = group, .epoch = r->epoch};
+        if (r->told) {
+            event_push(b, make_event(BATON_GRANTED, m, &news));
+        }
+    }
+}
+
 void roles_opened(struct baton *b, uint64_t id)
 {
     struct own_sessions *ms = &b->own;
     ASSERT(ms->opening_n > 0);
     ms->opening_n--;
+    if (id != 0 && id < ms->answered_max) {
+        grant_again(b, id);
+    }
     ms->answered_max = max_u64(ms->answered_max, id);
     struct event_node *n = ms->held_first;
     ms->held_first = NULL;

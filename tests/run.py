@@ -415,6 +415,8 @@ def all_tests():
         lmdb = 'build/%s/sim/baton-sim-lmdb'
         wide += [
             swarm('sim', 'bin', 'build/bin/baton-sim', 'bin', 1, 200),
+            # Two opens are answered out of order, with a grant between them.
+            swarm('sim', 'kept', 'build/bin/baton-sim', 'bin', 1539, 1539),
             swarm('sim', 'debug', 'build/debug/sim/baton-sim', 'debug',
                   201, 220),
             swarm('lmdb', 'release', lmdb % 'release', lmdb % 'release', 1, 50),
