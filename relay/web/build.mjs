@@ -19,8 +19,24 @@ const here = dirname(fileURLToPath(import.meta.url));
 const out = resolve(process.argv[2] ?? join(here, "../../build/web"));
 const types = join(out, "types");
 
-/** Each becomes a file, so that optional parts are loaded only if needed. */
-const names = ["client", "neighbours", "queue", "panel", "node"];
+/**
+ * Each becomes a file. So does every src/NAME.ts that some source loads with
+ * import("./NAME.js"): such a part is downloaded only if it's needed. It has
+ * its own copy of the modules that it imports.
+ */
+const names = new Set(["client", "panel", "node"]);
+
+const parts = {
+  name: "parts",
+  setup(bundler) {
+    bundler.onResolve({ filter: /^\.\/[\w-]+\.js$/ }, ({ path, kind }) => {
+      if (kind == "dynamic-import" || path == "./client.js") {
+        names.add(path.slice("./".length, -".js".length));
+        return { path, external: true };
+      }
+    });
+  },
+};
 
 mkdirSync(out, { recursive: true });
 for (const name of names) {
@@ -32,7 +48,7 @@ for (const name of names) {
     format: "esm",
     target: "es2022",
     platform: name == "node" ? "node" : "browser",
-    external: names.map((other) => `./${other}.js`),
+    plugins: [parts],
     minify: true,
     loader: { ".css": "text" },
     sourcemap: true,
@@ -77,8 +93,13 @@ execFileSync(
   ]),
   { stdio: "inherit" },
 );
-for (const name of ["client", "node", "panel", "types"]) {
-  cpSync(join(types, "src", `${name}.d.ts`), join(out, `${name}.d.ts`));
+const declared = new Set(["client", "node", "panel"]);
+for (const name of declared) {
+  const text = readFileSync(join(types, "src", `${name}.d.ts`), "utf8");
+  for (const [, other] of text.matchAll(/"\.\/([\w-]+)\.js"/g)) {
+    declared.add(other);
+  }
+  writeFileSync(join(out, `${name}.d.ts`), text);
 }
 rmSync(types, { recursive: true });
 cpSync(join(here, "../../LICENSE"), join(out, "LICENSE"));
