@@ -32,7 +32,6 @@ import {
   NOT_ALLOWED,
   fromBytes,
   toBytes,
-  type RelayFrame,
   type TabFrame,
   type TabOpen,
   type TabSend,
@@ -182,6 +181,11 @@ export class Host {
     if (kin) {
       this.#mourn(kin);
     }
+    if (message.told) {
+      this.#tabs.forEach(
+        (to) => to != tab && to.port.postMessage({ told: message.told }),
+      );
+    }
   }
 
   /** Says goodbye for a tab that crashed together with the last host. */
@@ -313,10 +317,10 @@ export class Host {
   /** Claims, updates and messages wait for the rate limit, messages last. */
   #hold(tab: HostTab, re: number, kind: string, go: () => void): void {
     const own = this.#held.filter(([from]) => from == tab);
-    if (!/send|claim|update/.test(kind)) {
+    if (!/send|claim|update|part/.test(kind)) {
       go();
     } else if (own.length < limits.HELD_MAX || kind == "update") {
-      this.#held[kind == "send" ? "push" : "unshift"]([tab, re, go]);
+      this.#held[/send|part/.test(kind) ? "push" : "unshift"]([tab, re, go]);
       this.#flow();
     } else {
       const text = `${limits.HELD_MAX} requests wait for the relay already: await some`;
@@ -414,7 +418,7 @@ export class Host {
       socket.onopen = () => this.#greet(token);
       socket.onmessage = ({ data }: { data: ArrayBuffer }) => {
         try {
-          this.#receive(fromBytes(new Uint8Array(data)));
+          this.#receive(new Uint8Array(data));
         } catch (error) {
           this.#lost(0, String(error));
         }
@@ -579,7 +583,8 @@ export class Host {
 
   // --- what the relay says ---
 
-  #receive(frame: RelayFrame): void {
+  #receive(raw: Uint8Array): void {
+    const frame = fromBytes(raw);
     const {
       re,
       welcome,
@@ -628,6 +633,7 @@ export class Host {
       tab.port.postMessage({
         frame: {
           ...frame,
+          raw,
           re: id,
           status: frame.status == fine ? 0 : frame.status,
         },
@@ -650,6 +656,9 @@ export class Host {
     }
     if (cluster) {
       this.#say({ stale: cluster.stale });
+    }
+    if (!re && !Object.values(frame).some((body) => typeof body == "object")) {
+      this.#tell({ raw });
     }
     this.#expect(this.#quiet_ms);
   }

@@ -142,6 +142,10 @@ export class Lead {
     return !!(this.held || this.#gave);
   }
 
+  get term(): Term | undefined {
+    return this.leads ? this.#term : undefined;
+  }
+
   get state(): unknown {
     return this.#term?.state;
   }

@@ -1,20 +1,27 @@
 /* One tab: the API's functions and the tab's side of the protocol. */
 import { alarm, alarmId, isLate } from "./alarm.js";
 import { clock } from "./clock.js";
+import { decode, encode, tables } from "./codec.js";
 import { Emitter } from "./events.js";
 import { devicesOf, type Group } from "./group.js";
 import { Lead, pack, parse, type Owner } from "./lead.js";
 import { follow, hidden } from "./lifecycle.js";
 import { connectHost, type Link, type LinkOptions } from "./link.js";
 import { letter } from "./mail.js";
+import type { Core, CoreEvents } from "./part.js";
 import { failure, isSettled, oneOf, Requests } from "./requests.js";
 import { isWilling, Report } from "./report.js";
 import { checkChanges, isPhone, watchSenses } from "./senses.js";
-import { CONNECTING, type HostStatus, type Kin, type ToTab } from "./talk.js";
+import {
+  CONNECTING,
+  HOME,
+  TALK,
+  type HostStatus,
+  type Kin,
+  type ToTab,
+} from "./talk.js";
 import type {
-  Baton,
   Changes,
-  Events,
   Leader,
   LeadOptions,
   Options,
@@ -66,7 +73,7 @@ export const random = (bytes: number): Uint8Array =>
 export const randomName = (): string =>
   Array.from(random(6), (byte) => byte.toString(36).padStart(2, "0")).join("");
 
-export class Tab implements Baton, Owner {
+export class Tab implements Core, Owner {
   readonly device: string;
   tab: string;
   readonly debug = {
@@ -74,15 +81,19 @@ export class Tab implements Baton, Owner {
     ping: () => this.#rtt(),
   };
 
-  readonly #options: Options;
+  readonly options: Options;
+  readonly tools = { tables, encode, decode, failure };
+  readonly home: string;
   readonly #linkOptions: LinkOptions;
   #link!: Link;
   #here = false; // false: closed or frozen
   readonly #closed = new AbortController();
+  readonly closed = this.#closed.signal;
   #first?: { resolve(): void; reject(error: Error): void };
   #patience?: ReturnType<typeof setTimeout>;
 
-  #session = 0;
+  session = 0;
+  features = 0;
   #secret = random(16);
   #roles = [0, 0];
   #lookedOn = false; // it was an observer before this connection
@@ -115,20 +126,21 @@ export class Tab implements Baton, Owner {
   #group: Group = { devices: {} };
   #status = CONNECTING;
   #shown = ["", ""]; // the leaders in the last event
-  readonly #events = new Emitter<Events>();
+  readonly #events = new Emitter<CoreEvents>();
   readonly #log: { time: number; text: string }[] = [];
 
   constructor(options: Options, link: LinkOptions) {
-    this.#options = options;
+    this.options = options;
     this.#linkOptions = link;
     this.device = link.device;
     this.tab = link.tab;
+    this.home = link.name.replace(TALK, HOME);
     this.#requests = new Requests((ask) => {
       const { state, reason } = this.#status;
-      const refused = state == "closed" && !this.#session;
+      const refused = state == "closed" && !this.session;
       // A leader may send a last message while it closes, because its session
       // ends only with the goodbye.
-      const here = this.#here || (ask.send && this.#session);
+      const here = this.#here || (ask.send && this.session);
       if (here && !refused) {
         this.#link.post({ ask });
       } else {
@@ -157,7 +169,7 @@ export class Tab implements Baton, Owner {
           this.report();
         },
       },
-      this.#options.lifecycle?.resignOnFreeze != false,
+      this.options.lifecycle?.resignOnFreeze != false,
       signal,
     );
     this.#arrive();
@@ -209,7 +221,7 @@ export class Tab implements Baton, Owner {
     this.#release();
     this.#lock = "";
     this.#kin = undefined; // that may be this tab; another one leads afterwards
-    this.#session = 0;
+    this.session = 0;
     // If another tab thinks that this one crashed, it can close only the old
     // session, not the next one.
     this.#secret = random(16);
@@ -230,7 +242,7 @@ export class Tab implements Baton, Owner {
   }
 
   #mayConnect(): boolean {
-    const when = this.#options.lifecycle?.connectWhenHidden ?? "desktop";
+    const when = this.options.lifecycle?.connectWhenHidden ?? "desktop";
     return !hidden() || when == "always" || (when == "desktop" && !isPhone());
   }
 
@@ -251,8 +263,8 @@ export class Tab implements Baton, Owner {
         tab: 0,
         name: this.tab,
         ...this.#report.whole(),
-        observer: this.#options.eligible?.tab == false,
-        session: this.#session,
+        observer: this.options.eligible?.tab == false,
+        session: this.session,
         secret: this.#secret,
       },
     });
@@ -261,12 +273,12 @@ export class Tab implements Baton, Owner {
   /** Opens a new session, which may lead immediately. */
   #reopen(): void {
     void this.#requests.once({ leave: { frozen: false } });
-    this.#session = 0;
+    this.session = 0;
     this.#open();
   }
 
   async #giveToken(): Promise<void> {
-    let { token = "" } = this.#options;
+    let { token = "" } = this.options;
     try {
       token = typeof token == "string" ? token : await token();
       if (typeof token != "string") {
@@ -288,13 +300,14 @@ export class Tab implements Baton, Owner {
     if (!this.#here) {
       return;
     }
-    const { roll, needs_token, frame, counted = 0, features } = message;
+    const { roll, needs_token, frame, counted = 0, raw, told } = message;
     const { group, gap, status, kin = this.#kin } = message;
     this.#kin = kin;
+    this.features = message.features ?? this.features;
     if (roll) {
       // This may be a new host after a crash, which knows nothing of pending
       // requests.
-      this.#requests.lose(this.#session ? LOST : AWAY);
+      this.#requests.lose(this.session ? LOST : AWAY);
       this.#open();
     }
     if (needs_token) {
@@ -305,21 +318,27 @@ export class Tab implements Baton, Owner {
     }
     if (group) {
       this.#group = group;
-      this.#events.emit("presence", () => ({
+      this.emit("presence", () => ({
         devices: devicesOf(this.#group),
       }));
       this.#showLeaders();
       this.#passOn();
     }
     if (gap) {
-      this.#events.emit("gap", () => undefined);
+      this.emit("gap", () => undefined);
     }
     if (frame) {
-      this.#frame(frame, counted, features);
+      this.#frame(frame, counted);
+    }
+    if (raw) {
+      this.emit("frame", () => raw);
+    }
+    if (told) {
+      this.emit("told", () => told);
     }
   }
 
-  #frame(frame: RelayFrame, counted: number, features?: number): void {
+  #frame(frame: RelayFrame, counted: number): void {
     const { re, ping, state, offer, grant, revoke, delivery } = frame;
     const lead = this.#leads[((offer ?? grant ?? revoke)?.level ?? 0) - 1];
     // The right starts when we sent the last answer that the relay has counted.
@@ -337,7 +356,7 @@ export class Tab implements Baton, Owner {
       this.#check();
     }
     if (state) {
-      if (state.resumed && this.#lookedOn && !features) {
+      if (state.resumed && this.#lookedOn && !this.features) {
         this.#reopen(); // with an older relay, an observer stays one forever
         return;
       }
@@ -367,7 +386,7 @@ export class Tab implements Baton, Owner {
       this.#note(reason ? `${state}: ${reason}` : state);
     }
     this.#status = status;
-    this.#events.emit("status", () => this.#fullStatus());
+    this.emit("status", () => this.#fullStatus());
     if (state == "closed") {
       // Waiting requests must be refused, also those that were lost just now
       // and are about to wait.
@@ -378,8 +397,8 @@ export class Tab implements Baton, Owner {
     } else if (state == "offline" && code != TOKEN_REFUSED) {
       this.#first?.resolve();
     } else if (state == "online") {
-      if (this.#options.queue == "indexeddb" && user) {
-        this.#store = `${this.#linkOptions.name}/${user}`;
+      if (this.options.queue == "indexeddb" && user) {
+        this.#store = `${this.home}/${user}`;
       }
       clearTimeout(this.#patience);
       this.#patience = setTimeout(() => this.#first?.resolve(), REFUSAL_MS);
@@ -389,12 +408,12 @@ export class Tab implements Baton, Owner {
   #state(state: TabState, { status = 0, message = "", retry_ms }: RelayFrame) {
     const { session, resumed } = state;
     if (session) {
-      if (session != this.#session) {
+      if (session != this.session) {
         this.#leads.forEach((lead) => lead.drop("its session has ended"));
         this.#note(resumed ? "session resumed" : "session opened");
         this.#tired = false;
       }
-      this.#session = session;
+      this.session = session;
       this.#roles = [state.device_role, state.group_role];
       this.#tries = 0;
       this.#first?.resolve();
@@ -404,9 +423,10 @@ export class Tab implements Baton, Owner {
       // arrive after this one's start.
       this.#link.post({ kin: this.#kin });
       this.#sendKept();
+      this.emit("session", () => undefined);
       return;
     }
-    this.#session = 0;
+    this.session = 0;
     this.#leads.forEach((lead) => lead.drop(message));
     this.#note(`no session: ${message}`);
     if (status == NOT_ALLOWED || status == INVALID) {
@@ -426,14 +446,14 @@ export class Tab implements Baton, Owner {
     const soon = status == CONFLICT || status == EXPIRED;
     clearTimeout(this.#again);
     this.#again = setTimeout(
-      () => this.#session || this.#open(),
+      () => this.session || this.#open(),
       retry_ms || (soon ? this.#tries * OFTEN_MS : SELDOM_MS),
     );
     this.#tries++;
   }
 
   #deliver({ device, tab, level, epoch, data: bytes }: Delivery): void {
-    this.#events.emit("message", () => ({
+    this.emit("message", () => ({
       device,
       tab,
       scope: SCOPES[level - 1],
@@ -475,7 +495,7 @@ export class Tab implements Baton, Owner {
   }
 
   failed(error: unknown): void {
-    if (!this.#events.emit("error", () => error)) {
+    if (!this.emit("error", () => error)) {
       console.error(error);
     }
   }
@@ -516,6 +536,10 @@ export class Tab implements Baton, Owner {
     }
   }
 
+  term(scope: Scope): Term | undefined {
+    return this.#leadOf(scope).term;
+  }
+
   get hasWork(): boolean {
     return this.#leads.some((lead) => lead.hasWork);
   }
@@ -538,6 +562,16 @@ export class Tab implements Baton, Owner {
     return this.#requests.ask(frame);
   }
 
+  once(frame: TabFrame): Promise<RelayFrame> {
+    return this.#requests.once(frame);
+  }
+
+  tell(told: unknown): void {
+    if (this.#here) {
+      this.#link.post({ told });
+    }
+  }
+
   async send(to: Target, data: unknown, term?: Term): Promise<void> {
     const send = letter(to, data, term);
     const store = !term && this.#store; // a term ends with its page
@@ -552,7 +586,7 @@ export class Tab implements Baton, Owner {
 
   #sendKept(): void {
     const store = this.#store;
-    if (!store || !this.#session) {
+    if (!store || !this.session) {
       return;
     }
     const send = async (send: TabSend) => {
@@ -587,7 +621,7 @@ export class Tab implements Baton, Owner {
   }
 
   report(): void {
-    if (this.#session) {
+    if (this.session) {
       if (this.#tired && this.hasWork && !this.holds && this.#mayConnect()) {
         this.#reopen();
       } else {
@@ -598,10 +632,17 @@ export class Tab implements Baton, Owner {
 
   // --- events ---
 
-  on<K extends keyof Events>(name: K, listener: (event: Events[K]) => void) {
+  emit<K extends keyof CoreEvents>(name: K, make: () => CoreEvents[K]) {
+    return this.#events.emit(name, make);
+  }
+
+  on<K extends keyof CoreEvents>(
+    name: K,
+    listener: (event: CoreEvents[K]) => void,
+  ) {
     const off = this.#events.add(name, listener);
     queueMicrotask(() => {
-      const known: { [K in keyof Events]?: Events[K][] } = {
+      const known: { [K in keyof CoreEvents]?: CoreEvents[K][] } = {
         leader: this.#leaders().filter(({ epoch }) => epoch),
         presence: [{ devices: devicesOf(this.#group) }],
         status: [this.#fullStatus()],
@@ -647,7 +688,7 @@ export class Tab implements Baton, Owner {
       const shown = JSON.stringify(leader);
       if (shown != this.#shown[at]) {
         this.#shown[at] = shown;
-        this.#events.emit("leader", () => leader);
+        this.emit("leader", () => leader);
       }
     });
   }
@@ -667,7 +708,7 @@ export class Tab implements Baton, Owner {
     return {
       device: this.device,
       tab: this.tab,
-      session: this.#session,
+      session: this.session,
       status: this.#fullStatus(),
       leaders: this.#leaders(),
       devices: devicesOf(this.#group),

@@ -5,7 +5,9 @@ import type { Group } from "./group.js";
 import type { Status } from "./types.js";
 import type { RelayFrame, TabFrame, TabLeave, TabOpen } from "./wire.js";
 
-export const TALK = "baton-4";
+export const TALK = "baton-5";
+/** Starts the names in storage, which must outlive a change of TALK. */
+export const HOME = "baton-4";
 
 /** A tab's view of the host; the tab adds how it reaches it. */
 export type HostStatus = Omit<Status, "transport">;
@@ -50,6 +52,8 @@ export interface ToHost {
   bye?: TabLeave;
   /** Sent when there's a session, for a host that may not know it. */
   kin?: Kin | null;
+  /** From a part, for the other tabs. */
+  told?: unknown;
 }
 
 export interface ToTab {
@@ -76,6 +80,10 @@ export interface ToTab {
    * device's tabs, so the next host tries it first.
    */
   at?: number;
+  /** An encoded RelayFrame with an event that only a part may know. */
+  raw?: Uint8Array;
+  /** From a part in another tab. */
+  told?: unknown;
 }
 
 /** The used part of a MessagePort. */

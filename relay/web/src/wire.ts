@@ -68,6 +68,11 @@ export interface TabFrame {
   send?: TabSend;
   claim?: { tab?: number; key: string; ttl_ms: number };
   token?: { token: string };
+  /**
+   * An operation whose table is in a part: its field's number in TabFrame, and
+   * its encoded message. The host adds `tab` as that message's field 1.
+   */
+  part?: { tab?: number; field: number; data: Uint8Array };
 }
 
 export interface DeviceView {
@@ -169,6 +174,8 @@ export interface RelayFrame {
   claimed?: { won: boolean; device: string };
   go_away?: { window_ms: number; reason: string };
   cluster?: { stale: boolean; age_ms: number };
+  /** With an answer: the encoded frame, for a part that knows its body. */
+  raw?: Uint8Array;
 }
 
 export const schema = tables(`
@@ -205,8 +212,16 @@ RelayFrame re status message:s retry_ms welcome6 ping state offer grant revoke v
  * bytes. The difference is for numbers that the host fills in. */
 export const FRAME_BYTES = 65_500;
 
-export const toBytes = (frame: TabFrame): Uint8Array<ArrayBuffer> =>
-  encode(schema, "TabFrame", frame);
+export function toBytes(frame: TabFrame): Uint8Array<ArrayBuffer> {
+  const { id, part } = frame;
+  return part
+    ? encode(tables(`TabFrame id part${part.field}:b`), "TabFrame", {
+        id,
+        // Encoded messages merge when joined, and a leave has `tab` as field 1.
+        part: [...encode(schema, "leave", { tab: part.tab }), ...part.data],
+      })
+    : encode(schema, "TabFrame", frame);
+}
 export const fromBytes = (data: Uint8Array): RelayFrame =>
   decode(schema, "RelayFrame", data) as RelayFrame;
 

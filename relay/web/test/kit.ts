@@ -30,6 +30,8 @@ export async function pass(ms: number, step = 50): Promise<void> {
 export class Line {
   readonly url: string;
   readonly got: TabFrame[] = [];
+  /** The same frames as bytes, for operations whose tables are in a part. */
+  readonly raw: Uint8Array[] = [];
   /** Length of the longest frame so far, in bytes. */
   longest = 0;
   /**
@@ -68,6 +70,7 @@ export class Line {
 
   /* Called by the client. */
   send(data: ArrayBuffer): void {
+    this.raw.push(new Uint8Array(data));
     this.longest = Math.max(this.longest, data.byteLength);
     const all = decode(schema, "TabFrame", new Uint8Array(data));
     const frame = Object.fromEntries(
@@ -84,8 +87,10 @@ export class Line {
 
   /* Sends frames as the relay does. Node delivers frames that arrived together
    * in one go. */
-  say(...frames: RelayFrame[]): void {
-    const all = frames.map((frame) => encode(schema, "RelayFrame", frame));
+  say(...frames: (RelayFrame | Uint8Array)[]): void {
+    const all = frames.map((frame) =>
+      frame instanceof Uint8Array ? frame : encode(schema, "RelayFrame", frame),
+    );
     setImmediate(() => {
       for (const bytes of all) {
         if (!this.ended) {

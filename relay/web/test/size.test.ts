@@ -5,7 +5,7 @@ import { gzipSync } from "node:zlib";
 
 /* The size of library, codec and worker, which are one file that each page
  * loads first. */
-const BYTES_MAX = 12_288;
+const BYTES_MAX = 14_336;
 
 test("client.js is small", (t) => {
   const file = readFileSync("build/web/client.js");

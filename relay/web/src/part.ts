@@ -1,0 +1,75 @@
+/* The contract between the core and the parts that it loads when they are used.
+ *
+ * A part is a file of its own in the build, which the core gets by
+ * `import("./NAME.js")`. It imports only types and constants from the core, and
+ * uses everything else through `Core`: other imports would be copies. A build
+ * that bundles the parts has no import() left, as service workers require. */
+import type { decode, encode, tables } from "./codec.js";
+import type {
+  Baton,
+  BatonError,
+  Events,
+  Options,
+  Scope,
+  Term,
+} from "./types.js";
+import type { RelayFrame, TabFrame } from "./wire.js";
+
+/** The API's events, and those for parts. */
+export interface CoreEvents extends Events {
+  /**
+   * The tab has a session on this connection, perhaps again. The relay has
+   * forgotten what parts asked for on an earlier connection.
+   */
+  session: undefined;
+  /** An encoded RelayFrame with an event that the core doesn't know. */
+  frame: Uint8Array;
+  /** A part in another tab of this host has called tell(). */
+  told: unknown;
+}
+
+/** Functions of the core that parts need, too. */
+export interface Tools {
+  tables: typeof tables;
+  encode: typeof encode;
+  decode: typeof decode;
+  failure(status: number, message: string): BatonError;
+}
+
+export interface Core extends Baton {
+  readonly options: Options;
+  readonly tools: Tools;
+  /** Aborts at close(). */
+  readonly closed: AbortSignal;
+  /** 0: none. */
+  readonly session: number;
+  /** The relay's features (enum Feature), known from the first session on. */
+  readonly features: number;
+  /**
+   * Names this device, scope and relays in storage, in every version. Add the
+   * user of on("status") for data that belongs to one.
+   */
+  readonly home: string;
+  on<K extends keyof CoreEvents>(
+    name: K,
+    listener: (event: CoreEvents[K]) => void,
+  ): () => void;
+  /** False: there's no listener, and `make` isn't called. */
+  emit<K extends keyof CoreEvents>(name: K, make: () => CoreEvents[K]): boolean;
+  /**
+   * Sends a request once, and resolves with any answer: also with the statuses
+   * AWAY (not sent) and LOST (sent, but no answer).
+   */
+  once(frame: TabFrame): Promise<RelayFrame>;
+  /**
+   * Waits for a session, repeats a request whose answer was lost, and rejects
+   * if the relay refuses it.
+   */
+  ask(frame: TabFrame): Promise<RelayFrame>;
+  /** Passes a cloneable value to the host's other tabs, also while offline. */
+  tell(told: unknown): void;
+  /** The term, while this tab leads that scope. */
+  term(scope: Scope): Term | undefined;
+  /** Reports to on("error"), or else to the console. */
+  failed(error: unknown): void;
+}
