@@ -72,9 +72,11 @@ static bool take_number(Pb__Policy *policy, const ProtobufCFieldDescriptor *d,
     json_int_t number = 0;
     if (!integer_of(value, &number)) {
         (void)snprintf(error, error_bytes,
-                       "%s is %s: it must be an integer from %u to %u, or "
+                       "%s is %s: it must be an integer from %llu to %llu, or "
                        "0 for its default",
-                       d->name, type_name(value), field->min, field->max);
+                       d->name, type_name(value),
+                       (unsigned long long)field->min,
+                       (unsigned long long)field->max);
         return false;
     }
     bool in_range =
@@ -82,9 +84,11 @@ static bool take_number(Pb__Policy *policy, const ProtobufCFieldDescriptor *d,
                         (uint64_t)number <= field->max);
     if (!in_range) {
         (void)snprintf(error, error_bytes,
-                       "%s is %lld: it must be from %u to %u, or 0 for its "
+                       "%s is %lld: it must be from %llu to %llu, or 0 for its "
                        "default",
-                       d->name, (long long)number, field->min, field->max);
+                       d->name, (long long)number,
+                       (unsigned long long)field->min,
+                       (unsigned long long)field->max);
         return false;
     }
     set_field(policy, d, (uint64_t)number);

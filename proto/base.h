@@ -32,6 +32,13 @@ struct bytes {
 /* Longest name (namespace, group, device, tab), in bytes of UTF-8. */
 #define NAME_BYTES_MAX 128
 
+/* Limits for shared data, whatever the policy. A message has room for a value
+ * and an envelope. */
+#define KEY_BYTES_MAX     255
+#define VALUE_BYTES_MAX   65536u
+#define PAYLOAD_BYTES_MAX (VALUE_BYTES_MAX + 4096u)
+#define KEY_TTL_MAX_MS    (3650ull * 86400000)
+
 /* Limits for a lease's TTL. */
 #define LEASE_TTL_MIN_MS 1000u
 #define LEASE_TTL_MAX_MS 600000u
@@ -42,7 +49,7 @@ struct bytes {
 /* Versions of the wire protocol and of the commands in the log. They change
  * independently. */
 #define PROTOCOL_VERSION 1
-#define COMMAND_VERSION  3
+#define COMMAND_VERSION  4
 /* The first command version with: */
 /* EndGrace.wanted. Without it, a detached session keeps its name for its whole
  * grace. */
@@ -55,6 +62,8 @@ struct bytes {
 /* Once the log has this version, no node returns to one that lacks data format
  * 3. */
 #define COMMAND_VERSION_COMPACT 3
+/* Shared data: its commands, and its fields in SetPolicy and SetLimits. */
+#define COMMAND_VERSION_SHARED 4
 /* An upgraded node in the simulator: a new version number with the same
  * commands. */
 #define COMMAND_VERSION_NEXT (COMMAND_VERSION + 1)

@@ -29,6 +29,14 @@ static const struct policy_field fields[] = {
     [19] = {"devices_per_group_max", 1, 1u << 20, false, "devices"},
     [20] = {"tabs_per_device_max", 1, 1u << 16, false, "tabs"},
     [21] = {"state_bytes_max", 1, 1u << 16, false, "bytes"},
+    [22] = {"keys_max", 1, 4096, false, "keys"},
+    [23] = {"value_bytes_max", 1, VALUE_BYTES_MAX, false, "bytes"},
+    [24] = {"shared_bytes_max", 1024, 8u << 20, false, "bytes"},
+    [25] = {"versions_kept", 1, 100, false, "versions"},
+    [26] = {"shared_keep_ms", SECOND, KEY_TTL_MAX_MS, false, "ms"},
+    [27] = {"messages_kept", 1, 4096, false, "messages"},
+    [28] = {"message_bytes_kept", 1024, 8u << 20, false, "bytes"},
+    [29] = {"message_keep_ms", SECOND, 7 * DAY, false, "ms"},
 };
 
 const struct policy_field *policy_field(int64_t number)

@@ -91,10 +91,23 @@
  * comes first. Not a setting. */
 #define STATE_KEEP_MS 60000
 
+/* Shared data of one group: settings and small documents, not a database. The
+ * ranges bound the work of an entry that erases a group. */
+#define POLICY_KEYS_MAX         256
+#define POLICY_VALUE_BYTES_MAX  65536
+#define POLICY_SHARED_BYTES_MAX (1u << 20)
+#define POLICY_VERSIONS_KEPT    10
+#define POLICY_SHARED_KEEP_MS   (30ull * 86400000)
+
+/* Kept messages bridge a tunnel or a relay's restart, not a night. */
+#define POLICY_MESSAGES_KEPT      256
+#define POLICY_MESSAGE_BYTES_KEPT (256u << 10)
+#define POLICY_MESSAGE_KEEP_MS    120000
+
 struct policy_field {
     const char *name;
-    uint32_t min;
-    uint32_t max;
+    uint64_t min;
+    uint64_t max;
     bool zero_is_off; /* else 0 takes the default */
     /* with the field that limits it; NULL: not a number */
     const char *unit;

@@ -339,6 +339,50 @@ static const struct status_message by_reason[] = {
      "shortly. If that node doesn't take over, the old leader continues."},
     {BATON_BUSY, REASON_DISK_BEHIND,
      "The leader's disk is behind, and nothing was done: try again shortly."},
+    {BATON_UNSUPPORTED, REASON_UPGRADE,
+     "The request needs command version {}, which not all nodes know yet: "
+     "finish upgrading the cluster (`baton status` shows the nodes' "
+     "versions)."},
+
+    {BATON_INVALID, REASON_KEY, "The key is malformed: give 1 to 255 " A_TEXT},
+    {BATON_INVALID, REASON_WRITER,
+     "The writer's name is malformed: give at most 128 " A_TEXT},
+    {BATON_INVALID, REASON_KEY_TTL,
+     "The key's time to live is out of range: give at most {} ms, or 0 for "
+     "none."},
+    {BATON_INVALID, REASON_ERASE,
+     "A deletion has a value, a time to live or the leader's mark: leave them "
+     "out."},
+    {BATON_INVALID, REASON_GROUP_ONLY,
+     "The path names a device, but this request is about a whole group: give "
+     "NAMESPACE/GROUP."},
+    {BATON_LIMIT, REASON_VALUE_BYTES,
+     "The value is longer than the {} bytes that are allowed: shorten it; the "
+     "namespace's policy can allow up to 65536 (value_bytes_max)."},
+    {BATON_LIMIT, REASON_KEYS_GROUP,
+     "The group has all the {} keys that its policy allows: delete some, or "
+     "raise keys_max."},
+    {BATON_LIMIT, REASON_SHARED_GROUP,
+     "The group's keys would take more than the {} bytes that its policy "
+     "allows: delete some, or raise shared_bytes_max."},
+    {BATON_LIMIT, REASON_SHARED_CLUSTER,
+     "The shared data of all groups would take more than the {} bytes that the "
+     "cluster allows: delete some, or raise the cluster's shared_bytes_max."},
+    {BATON_INVALID, REASON_SHARED_CLUSTER,
+     "The cluster's shared_bytes_max is out of range: give 1 to {}, or 0 to "
+     "leave it."},
+    {BATON_LIMIT, REASON_MESSAGE_BYTES,
+     "The message is longer than the {} bytes that can be kept: shorten it; "
+     "the namespace's policy can allow up to 69632 (message_bytes_kept)."},
+    {BATON_CONFLICT, REASON_KEY_REVISION,
+     "The key's revision is {} (0: absent), not the expected one: read it "
+     "again, then decide."},
+    {BATON_NOT_ALLOWED, REASON_LEADERS_KEY,
+     "The key belongs to the group's leader: write it under the group's "
+     "current epoch."},
+    {BATON_BUSY, REASON_EXPIRING,
+     "A key's time to live is over, and its expiry isn't logged yet: try again "
+     "shortly."},
 };
 
 const char *status_name(enum baton_status status)
@@ -431,9 +475,9 @@ static void put_policy_range(struct sink *s, int64_t number)
     } else if (field->unit == NULL) {
         put_text(s, "each capability at most once, with -1000 to 1000 points");
     } else {
-        put_number(s, field->min);
+        put_number(s, (int64_t)field->min);
         put_text(s, " to ");
-        put_number(s, field->max);
+        put_number(s, (int64_t)field->max);
         put_text(s, " ");
         put_text(s, field->unit);
         put_text(s, field->zero_is_off ? ", or 0 for off" : "");

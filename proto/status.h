@@ -126,6 +126,23 @@ enum baton_reason {
     REASON_MEMBER_SILENT, /* detail: the node whose vote is needed */
     REASON_HANDING_OVER,  /* detail: the node that is to lead */
     REASON_DISK_BEHIND,
+    /* UNSUPPORTED until all nodes know the command version in `detail` */
+    REASON_UPGRADE,
+    /* Shared data. INVALID: the field. */
+    REASON_KEY,
+    REASON_WRITER,
+    REASON_KEY_TTL,
+    REASON_ERASE,      /* a deletion with a value, a TTL or the leader's mark */
+    REASON_GROUP_ONLY, /* the path has a device */
+    /* LIMIT: `detail` is the limit. */
+    REASON_VALUE_BYTES,
+    REASON_KEYS_GROUP,
+    REASON_SHARED_GROUP,
+    REASON_SHARED_CLUSTER,
+    REASON_MESSAGE_BYTES,
+    REASON_KEY_REVISION, /* CONFLICT; detail: the key's revision, 0 if absent */
+    REASON_LEADERS_KEY,  /* NOT_ALLOWED */
+    REASON_EXPIRING,     /* BUSY */
     REASON_END,
 };
 

@@ -49,6 +49,12 @@ enum event_kind {
     EVENT_LEASE_OPENED = 15,
     EVENT_LEASE_ENDED = 16,
     EVENT_NODE_SEEN = 17, /* attachment: the node; epoch: its boot */
+    /* Shared data. Their slots are 0 if the group has no session. */
+    EVENT_KEY_SET = 18,
+    EVENT_KEY_DELETED = 19,
+    EVENT_MESSAGE_KEPT = 20,
+    /* Has the names, for watches. The history must not keep them. */
+    EVENT_GROUP_FORGOTTEN = 21,
 };
 
 enum cause {
@@ -63,6 +69,7 @@ enum cause {
     CAUSE_STALE_CLAIM = 8,
     CAUSE_FORGED_CLAIM = 9,
     CAUSE_DOUBLE_CLAIM = 10,
+    CAUSE_FORGOTTEN = 11,
 };
 
 enum capability {

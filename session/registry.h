@@ -45,6 +45,9 @@ struct registry_limits {
     /* sessions that are detached, cooling down, demoted or slow */
     uint32_t session_extras_n;
     uint32_t states_n; /* states kept for a successor, 64 KiB each */
+    /* Highest limit for all shared data; 0: 2 MiB. It reserves a little more
+     * than twice as much address space. */
+    uint32_t shared_bytes;
     /* Contenders from which a scope gets indexes; 0: the default. No result
      * depends on it, so tests give replicas different ones. */
     uint32_t large_from;
@@ -55,6 +58,7 @@ struct registry_limits {
         .sessions_n = 1u << 22, .leases_n = 1u << 20,                          \
         .window_blocks_n = 1u << 21, .scope_extras_n = 1u << 22,               \
         .session_extras_n = 1u << 22, .states_n = 1u << 12,                    \
+        .shared_bytes = 1u << 30,                                              \
     }
 
 /* Limits for one entry. */

@@ -136,6 +136,7 @@ static void test_capacities(void **state)
         .scope_extras_n = 4194304,
         .session_extras_n = 4194304,
         .states_n = 4096,
+        .shared_bytes = 1073741824,
     };
     assert_memory_equal(&limits, &expected, sizeof limits);
 }

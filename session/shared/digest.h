@@ -1,0 +1,19 @@
+/* digest.h - stands for a group whose name must not be kept: the SHA-256 of
+ * "NAMESPACE/GROUP". Someone who knows the name can find its records, with
+ * `printf NAMESPACE/GROUP | sha256sum`. */
+#ifndef SESSION_SHARED_DIGEST_H
+#define SESSION_SHARED_DIGEST_H
+
+#include "proto/base.h"
+
+#define DIGEST_BYTES      32
+#define DIGEST_TEXT_BYTES (2 * DIGEST_BYTES + 1)
+
+/* Both names have at most NAME_BYTES_MAX. */
+void digest_group(struct bytes namespace_name, struct bytes group,
+                  uint8_t out[DIGEST_BYTES]);
+/* The same in hex with a NUL, as in the event GROUP_FORGOTTEN. */
+void digest_group_text(struct bytes namespace_name, struct bytes group,
+                       char out[DIGEST_TEXT_BYTES]);
+
+#endif
