@@ -144,6 +144,7 @@ void hub_close(struct hub *h)
         hub_disconnect(h, id, h->now_ms);
     }
     free_calls(h);
+    hub_posted_fini(h);
     free_tabs(h);
     hub_reservations_fini(h);
     free_rooms(h);

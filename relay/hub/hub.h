@@ -35,6 +35,16 @@ struct hub;
 #define HUB_HELLO_SENDS_MAX 100
 /* length of a key that a tab reserves */
 #define HUB_KEY_BYTES_MAX 256
+/* the most for hub_options.message_bytes, and for a key's value */
+#define HUB_DATA_BYTES_MAX 65536
+/* a client's frame: the longest data, with all names beside it */
+#define HUB_FRAME_BYTES_MAX (HUB_DATA_BYTES_MAX + 10240)
+/* a mail to another relay: the longest message, with its receivers */
+#define HUB_MAIL_BYTES_MAX (HUB_DATA_BYTES_MAX + 16384)
+/* keys that begin with this are the relays' own, and hidden from tabs */
+#define HUB_OWN_KEYS ".baton/"
+/* length of a message's kind */
+#define HUB_KIND_BYTES_MAX 64
 typedef uint32_t hub_conn; /* 0: none; reused after hub_disconnect() */
 
 struct hub_options {
@@ -56,6 +66,8 @@ struct hub_options {
     uint32_t user_connections_max; /* per group; 0: 64 */
     uint32_t leave_grace_ms;       /* 0: 12,000 */
     uint32_t ttl_ms;               /* of the relay's lease; 0: 5,000 */
+    uint32_t message_bytes;        /* data of a message; 0: 65,536, the most */
+    bool tell_posted;              /* hub_next_posted() has a reader */
     uint64_t seed;                 /* for jitter */
 };
 struct hub *hub_open(const struct hub_options *options);
@@ -163,6 +175,17 @@ void hub_mail_waits(struct hub *h);
 void hub_way(struct hub *h, uint64_t lease, bool open, uint64_t now_ms);
 void hub_mail(struct hub *h, const Pb__RelayMail *mail, uint64_t now_ms);
 
+/* --- kept messages -------------------------------------------------------- */
+/* A message of a tab here that the cluster has accepted; not a repeat. */
+struct hub_posted {
+    const char *namespace_name;
+    const char *group;
+    uint64_t revision;
+    const Pb__KeptMessage *message;
+};
+/* Gets the next one; it lasts until the next call for the hub. False: none. */
+bool hub_next_posted(struct hub *h, struct hub_posted *out);
+
 /* --- time ----------------------------------------------------------------- */
 /* Returns the latest time for the next call. */
 uint64_t hub_tick(struct hub *h, uint64_t now_ms);
@@ -181,6 +204,14 @@ struct hub_counts {
     uint64_t frames_in, frames_out, dropped_presence, refused_bulk, closed_slow;
     uint64_t closed_rate, fenced, silent, resumed, opened, calls, calls_failed,
         mails;
+    uint64_t messages_sent; /* accepted from tabs */
+    /* queued for a connection; `recovered`: the kept ones of them that were
+     * older than it */
+    uint64_t messages_delivered, messages_recovered;
+    /* direct ones that didn't reach a connection or relay, and gaps */
+    uint64_t messages_lost;
+    uint64_t messages_unkept;          /* should be kept, but went directly */
+    uint64_t state_writes, state_reads; /* calls to the cluster */
     uint64_t echo_ms_le[16]; /* [i]: echo round trips up to 2^i ms */
     uint64_t echo_ms;        /* sum of all round trips */
     bool stale;              /* no majority answers */

@@ -13,6 +13,7 @@
  *   hub_room.c     namespaces, groups, devices
  *   hub_view.c     views of a group for clients
  *   hub_mail.c     messages between tabs, here and at other relays
+ *   hub_posted.c   messages that the cluster has accepted, for the webhook
  *   hub_presence.c activity and frozen state of devices
  *   hub_reserve.c  keys that one tab reserves
  *   hub_session.c  a tab's session in the cluster
@@ -28,6 +29,12 @@
  * relay's limits keep it from getting there. */
 void *hub_alloc(size_t n);
 void hub_tell_all(struct hub *h, const Pb__RelayFrame *frame);
+
+/* --- hub_posted.c --------------------------------------------------------- */
+/* `message` is an encoded KeptMessage. */
+void hub_posted_add(struct hub *h, struct hub_room *r, struct packet *message,
+                    uint64_t revision);
+void hub_posted_fini(struct hub *h);
 
 /* --- hub_frame.c ---------------------------------------------------------- */
 /* Handles all frames but hellos and tokens. */

@@ -193,6 +193,8 @@ struct hub {
     uint32_t receivers_size;
     struct map reservations; /* reserved keys, by the hash of group and key */
     struct reservation *reservations_first;
+    struct posted *posted_first; /* for hub_next_posted() */
+    struct posted *posted_last;
 
     struct correlation correlation; /* of the current frame or answer */
     /* backs the pointers in the last call or frame given out */
