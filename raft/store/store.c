@@ -102,6 +102,19 @@ void store_put_event(struct store *s, raft_index revision, struct bytes batch)
     add(s, derived(s, STORE_OP_EVENT, revision), nothing, batch);
 }
 
+void store_replace_event(struct store *s, raft_index revision,
+                         struct bytes batch)
+{
+    ASSERT(revision > 0);
+    add(s, (struct store_op){.type = STORE_OP_REPLACE_EVENT, .index = revision},
+        nothing, batch);
+}
+
+void store_put_erasures(struct store *s, struct bytes note)
+{
+    add(s, (struct store_op){.type = STORE_OP_ERASURES}, nothing, note);
+}
+
 void store_trim_log(struct store *s, raft_index first)
 {
     add(s, derived(s, STORE_OP_TRIM_LOG, first), nothing, nothing);
@@ -302,6 +315,8 @@ bool store_next(struct store *s, struct store_event *out)
 {
     free(s->boot_config);
     s->boot_config = NULL;
+    free(s->boot_erasures);
+    s->boot_erasures = NULL;
     *out = (struct store_event){0};
     struct store_read *done = s->handed;
     s->handed = NULL;

@@ -86,6 +86,8 @@ struct store_boot {
     /* No event is missing from this revision on; at least 1. */
     raft_index events_from;
     raft_index events_last; /* revision of the newest event; 0: none stored */
+    /* of store_put_erasures(); valid until store_next() */
+    struct bytes erasures;
 };
 
 /* One log entry as stored. `chain` hashes the chain before it, term, kind, time
@@ -160,6 +162,11 @@ void store_put_row(struct store *s, struct bytes key, struct bytes value);
 void store_delete_row(struct store *s, struct bytes key);
 void store_put_checkpoint(struct store *s, const struct store_checkpoint *c);
 void store_put_event(struct store *s, raft_index revision, struct bytes batch);
+/* Replaces the events of a revision, if the store has them. */
+void store_replace_event(struct store *s, raft_index revision,
+                         struct bytes batch);
+/* Replaces the node's note of the events that it still has to replace. */
+void store_put_erasures(struct store *s, struct bytes note);
 /* Drop log entries or events below `first`. The writer deletes them in small
  * parts between other work. */
 void store_trim_log(struct store *s, raft_index first);

@@ -134,6 +134,20 @@ static int apply_trim_log(struct store_txn *t, raft_index first)
     return rc;
 }
 
+/* Returns 0 if the table has events of this revision, else MDB_NOTFOUND or an
+ * error. */
+static int find_event(struct store_txn *t, raft_index revision)
+{
+    struct store_record found = {.index = revision};
+    struct store_cursor cursor;
+    int rc = open_cursor(t, t->s->db.events, &cursor);
+    if (rc == 0) {
+        rc = store_event_get(&cursor, MDB_SET_RANGE, &t->s->gather, &found);
+        store_cursor_close(&cursor);
+    }
+    return rc == 0 && found.index != revision ? MDB_NOTFOUND : rc;
+}
+
 static int apply_event(struct store_txn *t, raft_index revision,
                        struct bytes data)
 {
@@ -146,20 +160,29 @@ static int apply_event(struct store_txn *t, raft_index revision,
     if (revision <= st->events_last) {
         /* After a restart the log is replayed from the checkpoint on, and
          * produces the same events again. */
-        struct store_record found = {.index = revision};
-        struct store_cursor cursor;
-        rc = open_cursor(t, t->s->db.events, &cursor);
-        if (rc == 0) {
-            rc = store_event_get(&cursor, MDB_SET_RANGE, &t->s->gather, &found);
-            store_cursor_close(&cursor);
-        }
-        if (rc == 0 ? found.index == revision : rc != MDB_NOTFOUND) {
+        rc = find_event(t, revision);
+        if (rc != MDB_NOTFOUND) {
             return rc;
         }
     }
     rc = store_event_put(t, revision, data);
     st->events_last = max_u64(st->events_last, revision);
     return rc;
+}
+
+static int apply_replace_event(struct store_txn *t, raft_index revision,
+                               struct bytes data)
+{
+    struct store_state *st = &t->state;
+    int rc =
+        revision < st->events_base ? MDB_NOTFOUND : find_event(t, revision);
+    if (rc != 0) {
+        return rc == MDB_NOTFOUND ? 0 : rc;
+    }
+    /* The journal is replayed before the last revision is looked up. */
+    st->events_last = max_u64(st->events_last, revision);
+    rc = store_chunks_delete(t->txn, t->s->db.events, revision);
+    return rc != 0 ? rc : store_event_put(t, revision, data);
 }
 
 int store_checkpoint_put(struct store_txn *t, const char *name,
@@ -296,6 +319,10 @@ static int apply(struct store_txn *t, const struct store_op *op,
         return store_apply_row(t, key, data, st->active ^ 1U);
     case STORE_OP_PROMISE:
         return store_promise_put(t->s, t->txn, op->time_ms);
+    case STORE_OP_REPLACE_EVENT:
+        return apply_replace_event(t, op->index, data);
+    case STORE_OP_ERASURES:
+        return store_meta_put(t->txn, t->s->db.meta, "erasures", data);
     }
     ASSERT(false);
 }

@@ -351,6 +351,24 @@ static bool find_checkpoint(struct opening *o, struct store_boot *out)
     return true;
 }
 
+static bool find_erasures(struct opening *o, struct store_boot *out)
+{
+    struct store *s = o->s;
+    struct bytes note = {NULL, 0};
+    int rc = store_meta_get(o->txn, s->db.meta, "erasures", &note);
+    if (rc == 0 && note.n > 0) {
+        s->boot_erasures = malloc(note.n);
+        rc = s->boot_erasures == NULL ? ENOMEM : 0;
+    }
+    if (rc != 0 && rc != MDB_NOTFOUND) {
+        (void)snprintf(s->what, sizeof(s->what), "the record of erasures");
+        return say_rc(o, "reading the erasures", rc);
+    }
+    store_copy(s->boot_erasures, note.data, note.n);
+    out->erasures = (struct bytes){s->boot_erasures, note.n};
+    return true;
+}
+
 /* --- opening -------------------------------------------------------------- */
 
 static bool load(struct opening *o, struct store_boot *out)
@@ -369,7 +387,7 @@ static bool load(struct opening *o, struct store_boot *out)
     out->last = st->tail;
     out->last_chain = st->tail_chain;
     out->fresh = st->term == 0 && st->vote == 0 && st->tail.index == 0;
-    if (!verify_log(o) || !find_checkpoint(o, out)) {
+    if (!verify_log(o) || !find_checkpoint(o, out) || !find_erasures(o, out)) {
         return false;
     }
     rc = store_rows_verify(s, o->txn);
@@ -443,6 +461,8 @@ static bool transact(struct opening *o, struct store_boot *out)
     *out = (struct store_boot){0};
     free(s->boot_config);
     s->boot_config = NULL;
+    free(s->boot_erasures);
+    s->boot_erasures = NULL;
     int rc = mdb_txn_begin(s->env, NULL, 0, &o->txn);
     if (rc != 0) {
         return say_rc(o, "opening the database", rc);

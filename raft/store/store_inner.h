@@ -188,6 +188,7 @@ struct store {
     bool direct;         /* the open batch is */
     bool compact;        /* see struct store_checkpoint */
     uint8_t *boot_config;
+    uint8_t *boot_erasures;
     struct store_walk boot_walk;
     struct store_walk rows_walk;
     raft_index boot_first;
@@ -268,6 +269,9 @@ static inline struct store_table store_table_of(const struct store *s,
 int store_log_put(struct store_txn *t, const struct store_entry *entry);
 int store_event_put(struct store_txn *t, raft_index revision,
                     struct bytes data);
+/* Deletes the further keys of a long single record, so that a shorter one can
+ * replace it. */
+int store_chunks_delete(MDB_txn *txn, MDB_dbi db, uint64_t id);
 /* Moves the cursor to a log record, reads and checks it. SET_RANGE starts at
  * out->index. After STORE_DAMAGED, out->index names the record. */
 int store_log_get(struct store_cursor *cursor, MDB_cursor_op op,

@@ -17,6 +17,7 @@
 static void destroy(struct store *s)
 {
     free(s->boot_config);
+    free(s->boot_erasures);
     free(s->boot_walk.buffer.data);
     free(s->rows_walk.buffer.data);
     free(s->gather.data);

@@ -82,6 +82,19 @@ int store_event_put(struct store_txn *t, raft_index revision, struct bytes data)
     return store_bundle_put(&t->events, store_table_of(t->s, t->txn, db), &put);
 }
 
+int store_chunks_delete(MDB_txn *txn, MDB_dbi db, uint64_t id)
+{
+    uint8_t bytes[STORE_CHUNK_KEY_BYTES];
+    store_pack_u64(bytes, id);
+    int rc = 0;
+    for (uint32_t chunk = 1; rc == 0; chunk++) {
+        MDB_val key = {sizeof bytes, bytes};
+        store_pack_u32(bytes + STORE_KEY_BYTES, chunk);
+        rc = mdb_del(txn, db, &key, NULL);
+    }
+    return rc == MDB_NOTFOUND ? 0 : rc;
+}
+
 /* Collects a record's data from its chunks. `value` is the part in the head
  * record; data->n is the expected length. */
 static int chunks_get(struct store_cursor *cursor, struct bytes value,

@@ -100,7 +100,7 @@ static bool ops_sound(struct bytes ops)
         }
         __builtin_memcpy(&op, ops.data, sizeof(op));
         size_t n = padded(sizeof(op) + op.key_n + op.data_n);
-        if (op.type < STORE_OP_HARD_STATE || op.type > STORE_OP_PROMISE ||
+        if (op.type < STORE_OP_HARD_STATE || op.type > STORE_OP_ERASURES ||
             op.key_n > STORE_ROW_KEY_BYTES_MAX ||
             op.data_n > STORE_DATA_BYTES_MAX || n > ops.n) {
             return false;

@@ -32,6 +32,8 @@ enum store_op_type {
     STORE_OP_INCOMING_ROW,
     STORE_OP_INCOMING_INSTALL,
     STORE_OP_PROMISE,
+    STORE_OP_REPLACE_EVENT,
+    STORE_OP_ERASURES,
 };
 
 /* Flags in `kind`, above an entry's. The journal has no derived operation. */
