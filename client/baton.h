@@ -248,7 +248,7 @@ struct baton_reply {
     const struct baton_session *sessions;
     size_t sessions_n;
     uint64_t next; /* cursor of the next page; 0: the end */
-    /* From baton_state(): */
+    /* From baton_state(), baton_key_get(): */
     const uint8_t *state;
     size_t state_n;
     /* From baton_explain(), baton_policy(), baton_events() and baton_cluster():
@@ -437,6 +437,9 @@ enum baton_status baton_events(struct baton *b, const struct baton_call *call,
 enum baton_status baton_cluster(struct baton *b, const struct baton_call *call,
                                 struct baton_reply *out);
 
+/* --- shared data: a group's keys and kept messages ------------------------ */
+#include "client/baton_shared.h"
+
 /* --- operator's commands -------------------------------------------------- */
 /* Offers the baton to session `to` (0: the backup). OK: id is the offer; a
  * watch reports the outcome. NOT_FOUND, CONFLICT. */
@@ -455,6 +458,13 @@ enum baton_status baton_policy_set(struct baton *b,
                                    const struct baton_call *call,
                                    const char *namespace_name, const char *json,
                                    struct baton_reply *out);
+/* Erases a group: closes its sessions, and deletes its shared data and its
+ * names in the kept history (docs/operations.md). OK, also for an unknown
+ * group. detail 1: it has many sessions, and the cluster closes them in parts;
+ * the event "GROUP_FORGOTTEN" marks the end. */
+enum baton_status baton_forget(struct baton *b, const struct baton_call *call,
+                               const struct baton_scope *group,
+                               struct baton_reply *out);
 /* Makes `node` the Raft leader (0: the best follower). OK: session is the new
  * leader's node id, epoch its term. */
 enum baton_status baton_transfer(struct baton *b, const struct baton_call *call,

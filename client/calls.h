@@ -140,6 +140,14 @@ bool client_send(struct baton *b, uint32_t at, Pb__ClientRequest *op,
 Pb__ClientRequest request_of(ProtobufCMessage *op);
 /* Whether the request reads or changes data, and which nodes may answer it. */
 struct ask ask_of(const Pb__ClientRequest *request);
+/* Make a call of baton.h, with an operation of ClientRequest or of Command. */
+enum baton_status ops_query(struct baton *b, const struct baton_call *call,
+                            ProtobufCMessage *op, struct baton_reply *out);
+enum baton_status ops_command(struct baton *b, const struct baton_call *call,
+                              ProtobufCMessage *op, struct baton_reply *out);
+/* Refuses a call without asking a node. `out` may be NULL. */
+enum baton_status ops_refuse(struct baton_reply *out, enum baton_status status,
+                             const char *message);
 
 /* --- reply.c -------------------------------------------------------------- */
 void reply_fill(struct baton_reply *out, const struct answer *a);

@@ -18,6 +18,7 @@
  *    system.c   clock, random, threads      names.c    canonical names
  *    own_sessions.c  the lease's sessions   roles.c    their two roles each
  *    cluster_map.c   which cluster has a namespace
+ *    shared.c   functions of baton.h for keys and kept messages
  */
 #ifndef CLIENT_CLIENT_H
 #define CLIENT_CLIENT_H

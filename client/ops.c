@@ -62,6 +62,9 @@ struct ask ask_of(const Pb__ClientRequest *request)
     case PB__CLIENT_REQUEST__OP_GET_POLICY:
         ask.place = place_of(request->get_policy->consistency);
         break;
+    case PB__CLIENT_REQUEST__OP_GET_SHARED:
+        ask.place = place_of(request->get_shared->consistency);
+        break;
     case PB__CLIENT_REQUEST__OP_GET_STATUS:
     case PB__CLIENT_REQUEST__OP_GET_EVENTS:
         ask.place = PLACE_ANY;
@@ -72,9 +75,8 @@ struct ask ask_of(const Pb__ClientRequest *request)
     return ask;
 }
 
-/* Refuses a call without asking a node. `out` may be NULL. */
-static enum baton_status refuse(struct baton_reply *out,
-                                enum baton_status status, const char *message)
+enum baton_status ops_refuse(struct baton_reply *out, enum baton_status status,
+                             const char *message)
 {
     if (out != NULL) {
         struct answer refusal = {0};
@@ -116,24 +118,25 @@ static enum baton_status send_op(struct baton *b, const struct baton_call *call,
                                  struct baton_reply *out)
 {
     if (b->map != NULL && is_elsewhere(b, namespace_of(op))) {
-        return refuse(out, BATON_INVALID,
-                      "the cluster map puts this namespace into another "
-                      "cluster: open a client for it with baton_open_for()");
+        return ops_refuse(
+            out, BATON_INVALID,
+            "the cluster map puts this namespace into another "
+            "cluster: open a client for it with baton_open_for()");
     }
     struct ask ask = ask_of(request);
     ask.call = call;
     return client_call(b, &ask, out);
 }
 
-static enum baton_status query(struct baton *b, const struct baton_call *call,
-                               ProtobufCMessage *op, struct baton_reply *out)
+enum baton_status ops_query(struct baton *b, const struct baton_call *call,
+                            ProtobufCMessage *op, struct baton_reply *out)
 {
     const Pb__ClientRequest request = request_of(op);
     return send_op(b, call, &request, op, out);
 }
 
-static enum baton_status command(struct baton *b, const struct baton_call *call,
-                                 ProtobufCMessage *op, struct baton_reply *out)
+enum baton_status ops_command(struct baton *b, const struct baton_call *call,
+                              ProtobufCMessage *op, struct baton_reply *out)
 {
     Pb__Command c = PB__COMMAND__INIT;
     set_op(&c.base, op);
@@ -143,8 +146,8 @@ static enum baton_status command(struct baton *b, const struct baton_call *call,
 
 static enum baton_status refuse_state(struct baton_reply *out)
 {
-    return refuse(out, BATON_LIMIT,
-                  "the state is too long: at most 65536 bytes");
+    return ops_refuse(out, BATON_LIMIT,
+                      "the state is too long: at most 65536 bytes");
 }
 
 /* More items than there are keys; the cluster refuses duplicates. */
@@ -177,13 +180,14 @@ static enum baton_status open_session(struct baton *b,
 {
     struct capability_list list;
     if (!fill_capabilities(&list, o->capabilities, o->capabilities_n)) {
-        return refuse(out, BATON_INVALID, "too many capabilities: at most 32");
+        return ops_refuse(out, BATON_INVALID,
+                          "too many capabilities: at most 32");
     }
     uint8_t secret[BATON_SECRET_BYTES];
     if (o->secret != NULL) {
         memcpy(secret, o->secret, sizeof secret);
     } else if (!client_fill_random(secret, sizeof secret)) {
-        return refuse(out, BATON_UNAVAILABLE, "out of random numbers");
+        return ops_refuse(out, BATON_UNAVAILABLE, "out of random numbers");
     }
     Pb__Path path = path_of(&o->scope);
     Pb__OpenSession op = PB__OPEN_SESSION__INIT;
@@ -194,7 +198,7 @@ static enum baton_status open_session(struct baton *b,
     op.capabilities = list.pointers;
     op.observer = o->observer;
     op.replace = replace;
-    return command(b, call, &op.base, out);
+    return ops_command(b, call, &op.base, out);
 }
 
 enum baton_status baton_session_open(struct baton *b,
@@ -229,7 +233,7 @@ baton_session_update(struct baton *b, const struct baton_call *call,
     op.capabilities = list.pointers;
     op.set_observer = changes->set_observer;
     op.observer = changes->observer;
-    return command(b, call, &op.base, NULL);
+    return ops_command(b, call, &op.base, NULL);
 }
 
 enum baton_status baton_session_close(struct baton *b,
@@ -243,7 +247,7 @@ enum baton_status baton_session_close(struct baton *b,
     Pb__CloseSession op = PB__CLOSE_SESSION__INIT;
     op.session = session;
     op.state = codec_binary((struct bytes){state, state_n});
-    return command(b, call, &op.base, NULL);
+    return ops_command(b, call, &op.base, NULL);
 }
 
 enum baton_status baton_session_attach(struct baton *b,
@@ -254,7 +258,7 @@ enum baton_status baton_session_attach(struct baton *b,
     Pb__AttachSession op = PB__ATTACH_SESSION__INIT;
     op.session = session;
     op.secret = codec_binary((struct bytes){secret, BATON_SECRET_BYTES});
-    return command(b, call, &op.base, out);
+    return ops_command(b, call, &op.base, out);
 }
 
 /* Splits "NS/GROUP/DEVICE" in `buffer`. */
@@ -292,7 +296,7 @@ enum baton_status baton_answer(struct baton *b, const struct baton_call *call,
     op.session = offered->session;
     op.offer = offered->epoch;
     op.accept = accept;
-    return command(b, call, &op.base, NULL);
+    return ops_command(b, call, &op.base, NULL);
 }
 
 enum baton_status baton_yield(struct baton *b, const struct baton_call *call,
@@ -308,7 +312,7 @@ enum baton_status baton_yield(struct baton *b, const struct baton_call *call,
     op.session = h->session;
     op.epoch = h->epoch;
     op.state = codec_binary((struct bytes){h->state, h->state_n});
-    return command(b, call, &op.base, out);
+    return ops_command(b, call, &op.base, out);
 }
 
 enum baton_status baton_resign(struct baton *b, const struct baton_call *call,
@@ -323,7 +327,7 @@ enum baton_status baton_resign(struct baton *b, const struct baton_call *call,
     op.scope = &path;
     op.epoch = h->epoch;
     op.state = codec_binary((struct bytes){h->state, h->state_n});
-    return command(b, call, &op.base, out);
+    return ops_command(b, call, &op.base, out);
 }
 
 enum baton_status baton_handoff(struct baton *b, const struct baton_call *call,
@@ -334,7 +338,7 @@ enum baton_status baton_handoff(struct baton *b, const struct baton_call *call,
     Pb__Handoff op = PB__HANDOFF__INIT;
     op.scope = &path;
     op.to = to;
-    return command(b, call, &op.base, out);
+    return ops_command(b, call, &op.base, out);
 }
 
 enum baton_status baton_demote(struct baton *b, const struct baton_call *call,
@@ -345,7 +349,7 @@ enum baton_status baton_demote(struct baton *b, const struct baton_call *call,
     Pb__Demote op = PB__DEMOTE__INIT;
     op.scope = &path;
     op.reason = (char *)(reason != NULL ? reason : "");
-    return command(b, call, &op.base, out);
+    return ops_command(b, call, &op.base, out);
 }
 
 enum baton_status baton_state(struct baton *b, const struct baton_call *call,
@@ -357,7 +361,7 @@ enum baton_status baton_state(struct baton *b, const struct baton_call *call,
     op.scope = &path;
     op.session = h->session;
     op.epoch = h->epoch;
-    return query(b, call, &op.base, out);
+    return ops_query(b, call, &op.base, out);
 }
 
 enum baton_status baton_claim(struct baton *b, const struct baton_call *call,
@@ -374,7 +378,7 @@ enum baton_status baton_claim(struct baton *b, const struct baton_call *call,
     op.epoch = h->epoch;
     op.lease = lease;
     /* A repeated claim is recorded once, so it's safe to retry like a query. */
-    return query(b, call, &op.base, out);
+    return ops_query(b, call, &op.base, out);
 }
 
 enum baton_status baton_leader(struct baton *b, const struct baton_call *call,
@@ -385,7 +389,7 @@ enum baton_status baton_leader(struct baton *b, const struct baton_call *call,
     Pb__GetLeader op = PB__GET_LEADER__INIT;
     op.scope = &path;
     op.consistency = (Pb__Consistency)q->consistency;
-    return query(b, call, &op.base, out);
+    return ops_query(b, call, &op.base, out);
 }
 
 enum baton_status baton_verify(struct baton *b, const struct baton_call *call,
@@ -397,7 +401,7 @@ enum baton_status baton_verify(struct baton *b, const struct baton_call *call,
     op.scope = &path;
     op.epoch = q->epoch;
     op.consistency = (Pb__Consistency)q->consistency;
-    return query(b, call, &op.base, out);
+    return ops_query(b, call, &op.base, out);
 }
 
 enum baton_status baton_sessions(struct baton *b, const struct baton_call *call,
@@ -412,7 +416,7 @@ enum baton_status baton_sessions(struct baton *b, const struct baton_call *call,
     op.session = q->session;
     op.cursor = q->from;
     op.limit = q->limit;
-    return query(b, call, &op.base, out);
+    return ops_query(b, call, &op.base, out);
 }
 
 enum baton_status baton_explain(struct baton *b, const struct baton_call *call,
@@ -423,7 +427,7 @@ enum baton_status baton_explain(struct baton *b, const struct baton_call *call,
     Pb__GetExplain op = PB__GET_EXPLAIN__INIT;
     op.scope = &path;
     op.consistency = (Pb__Consistency)q->consistency;
-    return query(b, call, &op.base, out);
+    return ops_query(b, call, &op.base, out);
 }
 
 enum baton_status baton_policy(struct baton *b, const struct baton_call *call,
@@ -434,7 +438,7 @@ enum baton_status baton_policy(struct baton *b, const struct baton_call *call,
     Pb__GetPolicy op = PB__GET_POLICY__INIT;
     op.namespace_ = path.namespace_;
     op.consistency = (Pb__Consistency)q->consistency;
-    return query(b, call, &op.base, out);
+    return ops_query(b, call, &op.base, out);
 }
 
 enum baton_status baton_events(struct baton *b, const struct baton_call *call,
@@ -449,14 +453,14 @@ enum baton_status baton_events(struct baton *b, const struct baton_call *call,
     op.to = q->to;
     op.limit = q->limit;
     op.seen = q->seen;
-    return query(b, call, &op.base, out);
+    return ops_query(b, call, &op.base, out);
 }
 
 enum baton_status baton_cluster(struct baton *b, const struct baton_call *call,
                                 struct baton_reply *out)
 {
     Pb__GetStatus op = PB__GET_STATUS__INIT;
-    return query(b, call, &op.base, out);
+    return ops_query(b, call, &op.base, out);
 }
 
 enum baton_status baton_policy_set(struct baton *b,
@@ -468,12 +472,12 @@ enum baton_status baton_policy_set(struct baton *b,
     void *memory = NULL;
     Pb__Policy *policy = policy_parse(json, &memory, error, sizeof error);
     if (policy == NULL) {
-        return refuse(out, BATON_INVALID, error);
+        return ops_refuse(out, BATON_INVALID, error);
     }
     Pb__SetPolicy op = PB__SET_POLICY__INIT;
     op.namespace_ = (char *)namespace_name;
     op.policy = policy;
-    enum baton_status status = command(b, call, &op.base, out);
+    enum baton_status status = ops_command(b, call, &op.base, out);
     free(memory);
     return status;
 }
@@ -483,7 +487,7 @@ enum baton_status baton_transfer(struct baton *b, const struct baton_call *call,
 {
     Pb__Transfer op = PB__TRANSFER__INIT;
     op.node = node;
-    return query(b, call, &op.base, out);
+    return ops_query(b, call, &op.base, out);
 }
 
 enum baton_status baton_watch(struct baton *b, const struct baton_watch *w)

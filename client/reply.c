@@ -6,6 +6,13 @@
 #include "client/client.h"
 #include "proto/text/json.h"
 
+/* What baton_reply.memory points to. Programs allocate that struct, so it can't
+ * get more fields. */
+struct reply_memory {
+    void *decoded;
+    struct baton_shared shared;
+};
+
 Pb__Path path_of(const struct baton_scope *s)
 {
     Pb__Path path = PB__PATH__INIT;
@@ -18,7 +25,13 @@ Pb__Path path_of(const struct baton_scope *s)
 
 void baton_reply_free(struct baton_reply *r)
 {
-    free(r->memory);
+    struct reply_memory *memory = r->memory;
+    if (memory != NULL) {
+        free(memory->decoded);
+        free((void *)memory->shared.versions);
+        free((void *)memory->shared.messages);
+        free(memory);
+    }
     free((void *)r->json);
     free((void *)r->sessions);
     *r = (struct baton_reply){0};
@@ -67,6 +80,79 @@ static void fill_sessions(struct baton_reply *out, const Pb__SessionsResult *s)
     out->next = s->next;
     out->age_ms = s->age_ms;
     out->age_unknown = s->age_unknown;
+}
+
+const struct baton_shared *baton_shared_of(const struct baton_reply *r)
+{
+    static const struct baton_shared empty;
+    const struct reply_memory *memory = r->memory;
+    return memory != NULL ? &memory->shared : &empty;
+}
+
+static struct baton_version *versions_of(const Pb__SharedResult *s)
+{
+    struct baton_version *all = client_alloc((s->n_keys + 1) * sizeof *all);
+    for (size_t i = 0; i < s->n_keys; i++) {
+        const Pb__KeyVersion *from = s->keys[i];
+        all[i] = (struct baton_version){
+            .key = from->key,
+            .revision = from->revision,
+            .value = from->value.data,
+            .value_n = from->value.len,
+            .deleted = from->deleted,
+            .expired = from->expired,
+            .leader_only = from->leader_only,
+            .replaced = from->replaced,
+            .writer = from->writer,
+            .base = from->base_revision,
+            .write_id = from->write_id,
+            .ttl_ms = from->ttl_ms,
+            .wall_ms = from->wall_ms,
+        };
+    }
+    return all;
+}
+
+static struct baton_message *messages_of(const Pb__SharedResult *s)
+{
+    struct baton_message *all = client_alloc((s->n_messages + 1) * sizeof *all);
+    for (size_t i = 0; i < s->n_messages; i++) {
+        const Pb__SharedMessage *from = s->messages[i];
+        all[i] = (struct baton_message){
+            .revision = from->revision,
+            .payload = from->payload.data,
+            .payload_n = from->payload.len,
+            .write_id = from->write_id,
+            .wall_ms = from->wall_ms,
+        };
+    }
+    return all;
+}
+
+static void fill_shared(struct baton_reply *out, const Pb__SharedResult *s)
+{
+    struct reply_memory *memory = out->memory;
+    memory->shared = (struct baton_shared){
+        .versions = versions_of(s),
+        .versions_n = s->n_keys,
+        .messages = messages_of(s),
+        .messages_n = s->n_messages,
+        .prune = s->prune,
+        .live = s->live,
+        .live_n = s->n_live,
+        .gap = s->gap,
+        .dropped = s->dropped,
+        .forgetting = s->forgetting,
+    };
+    out->next = s->next;
+    out->age_ms = s->age_ms;
+    out->age_unknown = s->age_unknown;
+    /* For baton_key_get(): an answer doesn't say what was asked. */
+    if (s->n_keys == 1 && !s->keys[0]->deleted) {
+        out->id = s->keys[0]->revision;
+        out->state = s->keys[0]->value.data;
+        out->state_n = s->keys[0]->value.len;
+    }
 }
 
 static void fill_json(struct baton_reply *out, const ProtobufCMessage *m)
@@ -119,6 +205,9 @@ static void fill_result(struct baton_reply *out, const Pb__ClientMessage *m)
         out->state_n = m->state->state.len;
         out->epoch = m->state->epoch;
         break;
+    case PB__CLIENT_MESSAGE__RESULT_SHARED:
+        fill_shared(out, m->shared);
+        break;
     case PB__CLIENT_MESSAGE__RESULT_STATUS_RESULT:
         fill_json(out, &m->status_result->base);
         out->session = m->status_result->leader;
@@ -142,7 +231,9 @@ void reply_fill(struct baton_reply *out, const struct answer *a)
     if (m == NULL) {
         return;
     }
-    out->memory = memory;
+    struct reply_memory *kept = client_alloc(sizeof *kept);
+    kept->decoded = memory;
+    out->memory = kept;
     out->reason = m->reason;
     out->revision = m->revision;
     fill_result(out, m);

@@ -1,0 +1,153 @@
+/* shared.c - the functions of baton.h for a group's keys and kept messages. */
+#include "client/calls.h"
+
+_Static_assert(BATON_KEY_BYTES_MAX == KEY_BYTES_MAX, "as in the cluster");
+_Static_assert(BATON_VALUE_BYTES_MAX == VALUE_BYTES_MAX, "as in the cluster");
+_Static_assert(BATON_PAYLOAD_BYTES_MAX == PAYLOAD_BYTES_MAX,
+               "as in the cluster");
+
+/* Protobuf-c's strings aren't const, but encoding only reads them. */
+static char *text_of(const char *text)
+{
+    return (char *)(text != NULL ? text : "");
+}
+
+/* --- writes --------------------------------------------------------------- */
+
+/* Returns the fields that setting and deleting have in common. */
+static Pb__PutKey put_of(const struct baton_write *w, Pb__Path *group)
+{
+    Pb__PutKey op = PB__PUT_KEY__INIT;
+    op.group = group;
+    op.key = text_of(w->key);
+    op.conditional = w->conditional;
+    op.expected = w->conditional ? w->expected : 0;
+    op.epoch = w->epoch;
+    op.writer = text_of(w->writer);
+    op.base_revision = w->base;
+    op.write_id = w->write_id;
+    return op;
+}
+
+enum baton_status baton_key_set(struct baton *b, const struct baton_call *call,
+                                const struct baton_write *w,
+                                struct baton_reply *out)
+{
+    if (w->value_n > BATON_VALUE_BYTES_MAX) {
+        return ops_refuse(out, BATON_LIMIT,
+                          "the value is too long: at most 65536 bytes "
+                          "(value_bytes_max)");
+    }
+    Pb__Path path = path_of(&w->scope);
+    Pb__PutKey op = put_of(w, &path);
+    op.value = codec_binary((struct bytes){w->value, w->value_n});
+    op.ttl_ms = w->ttl_ms;
+    op.leader_only = w->leader_only;
+    return ops_command(b, call, &op.base, out);
+}
+
+enum baton_status baton_key_delete(struct baton *b,
+                                   const struct baton_call *call,
+                                   const struct baton_write *w,
+                                   struct baton_reply *out)
+{
+    Pb__Path path = path_of(&w->scope);
+    Pb__PutKey op = put_of(w, &path);
+    op.erase = true;
+    return ops_command(b, call, &op.base, out);
+}
+
+enum baton_status baton_message_post(struct baton *b,
+                                     const struct baton_call *call,
+                                     const struct baton_post *p,
+                                     struct baton_reply *out)
+{
+    if (p->payload_n > BATON_PAYLOAD_BYTES_MAX) {
+        return ops_refuse(out, BATON_LIMIT,
+                          "the message is too long: at most 69632 bytes");
+    }
+    Pb__Path path = path_of(&p->scope);
+    Pb__PostMessage op = PB__POST_MESSAGE__INIT;
+    op.group = &path;
+    op.payload = codec_binary((struct bytes){p->payload, p->payload_n});
+    op.write_id = p->write_id;
+    return ops_command(b, call, &op.base, out);
+}
+
+enum baton_status baton_forget(struct baton *b, const struct baton_call *call,
+                               const struct baton_scope *group,
+                               struct baton_reply *out)
+{
+    Pb__Path path = path_of(group);
+    Pb__Forget op = PB__FORGET__INIT;
+    op.group = &path;
+    return ops_command(b, call, &op.base, out);
+}
+
+/* --- reads ---------------------------------------------------------------- */
+
+/* Returns a question for the newest versions. */
+static Pb__GetShared get_of(const struct baton_read *r, Pb__Path *group)
+{
+    Pb__GetShared op = PB__GET_SHARED__INIT;
+    op.group = group;
+    op.consistency = (Pb__Consistency)r->consistency;
+    op.keys = true;
+    op.key = text_of(r->key);
+    op.prefix = r->prefix && op.key[0] != '\0';
+    op.since = r->since;
+    op.cursor = r->cursor;
+    op.seen = r->seen;
+    op.limit_bytes = r->limit_bytes;
+    return op;
+}
+
+enum baton_status baton_key_get(struct baton *b, const struct baton_call *call,
+                                const struct baton_read *r,
+                                struct baton_reply *out)
+{
+    Pb__Path path = path_of(&r->scope);
+    Pb__GetShared op = get_of(r, &path);
+    if (op.key[0] == '\0') {
+        return ops_refuse(out, BATON_INVALID,
+                          "the key is missing: baton_changes() lists all");
+    }
+    op.prefix = false;
+    op.since = 0;
+    op.cursor = 0;
+    return ops_query(b, call, &op.base, out);
+}
+
+enum baton_status baton_changes(struct baton *b, const struct baton_call *call,
+                                const struct baton_read *r,
+                                struct baton_reply *out)
+{
+    Pb__Path path = path_of(&r->scope);
+    Pb__GetShared op = get_of(r, &path);
+    op.messages = r->with_messages;
+    return ops_query(b, call, &op.base, out);
+}
+
+enum baton_status baton_key_versions(struct baton *b,
+                                     const struct baton_call *call,
+                                     const struct baton_read *r,
+                                     struct baton_reply *out)
+{
+    Pb__Path path = path_of(&r->scope);
+    Pb__GetShared op = get_of(r, &path);
+    op.versions = true;
+    return ops_query(b, call, &op.base, out);
+}
+
+enum baton_status baton_messages(struct baton *b, const struct baton_call *call,
+                                 const struct baton_read *r,
+                                 struct baton_reply *out)
+{
+    Pb__Path path = path_of(&r->scope);
+    Pb__GetShared op = get_of(r, &path);
+    op.keys = false;
+    op.key = text_of(NULL);
+    op.prefix = false;
+    op.messages = true;
+    return ops_query(b, call, &op.base, out);
+}
