@@ -25,14 +25,19 @@ static const struct tool_verb verbs[] = {
      "Leaves out secrets (HS256), which have no public half.\n"},
     {"sign",
      "--keys FILE [--ns NAMESPACE] --user USER [--device DEVICE] [--ttl 1h]\n"
-     "         [--scope WORDS] [--aud AUDIENCE] [--iss ISSUER] [--kid NAME]",
-     "KSkNudtsUI", 0, tool_sign, "prints a token",
+     "         [--scope WORDS] [--aud AUDIENCE] [--iss ISSUER] [--kid NAME]\n"
+     "         [--origin ORIGIN,...]\n"
+     "       baton-token sign --keys FILE [--ns NAMESPACE] --backend ...",
+     "KSkNudtsUIOB", 0, tool_sign, "prints a token",
      "Signs with the last key in FILE, or with --kid.\n\n"
      "  --secret-file FILE  signs with a secret (HS256), in place of --keys\n"
      "  --ttl               a number with s, m, h or d\n"
      "  --device            the only device that may use the token\n"
      "  --scope             some of \"session lead send presence claim read\"; "
-     "default: all\n"},
+     "default: all\n"
+     "  --origin            the only pages that may use the token\n"
+     "  --backend           for your servers: the HTTP API, for all users of "
+     "the namespace\n"},
     {"check",
      "--config FILE TOKEN\n"
      "       baton-token check --keys FILE|--keys-url URL|--secret-file FILE\n"
@@ -40,8 +45,8 @@ static const struct tool_verb verbs[] = {
      "[--ns NAMESPACE]\n"
      "         [--user-claim CLAIM] [--namespace-claim CLAIM] "
      "[--scope-claim CLAIM]\n"
-     "         [--leeway 30s] TOKEN",
-     "CKSFfNUIl123", 1, tool_check,
+     "         [--leeway 30s] [--origin ORIGIN] TOKEN",
+     "CKSFfNUIl123O", 1, tool_check,
      "checks a token as a relay does, and gives the reason",
      "--config FILE reads the relay's settings file, and BATON_RELAY_* in the "
      "environment. The other\n"
@@ -62,6 +67,8 @@ static const struct option options[] = {
     {"device", required_argument, NULL, 'd'},
     {"ttl", required_argument, NULL, 't'},
     {"scope", required_argument, NULL, 's'},
+    {"origin", required_argument, NULL, 'O'},
+    {"backend", no_argument, NULL, 'B'},
     {"aud", required_argument, NULL, 'U'},
     {"iss", required_argument, NULL, 'I'},
     {"leeway", required_argument, NULL, 'l'},
@@ -131,6 +138,9 @@ static int take(struct tool_asked *asked, int letter, const char *value)
     case 'A':
         asked->add = true;
         return TOOL_DONE;
+    case 'B':
+        asked->backend = true;
+        return TOOL_DONE;
     case 'a':
         return token_alg_find(value, &asked->alg)
                    ? TOOL_DONE
@@ -160,7 +170,8 @@ static int take(struct tool_asked *asked, int letter, const char *value)
                  {'U', &asked->audience},  {'I', &asked->issuer},
                  {'F', &asked->keys_url},  {'f', &asked->keys_url_ca},
                  {'C', &asked->config},    {'1', &asked->claims[0]},
-                 {'2', &asked->claims[1]}, {'3', &asked->claims[2]}};
+                 {'2', &asked->claims[1]}, {'3', &asked->claims[2]},
+                 {'O', &asked->origin}};
     size_t i = 0;
     while (texts[i].letter != letter) {
         i++;

@@ -7,6 +7,7 @@
 #include "proto/codec.h"
 #include "proto/text/address.h"
 #include "proto/text/canon.h"
+#include "relay/origin.h"
 #include "relay/token/token_fetch.h"
 
 #define CHARS(kind, field)                                                     \
@@ -44,7 +45,7 @@ static const struct setting table[] = {
     {"namespace-claim", TEXT(namespace_claim), "", "Token claim with the namespace. Empty: ns."},
     {"scope-claim", TEXT(scope_claim), "", "The only token claim with permissions; a token without it is refused. Empty: baton_scope, or scope."},
     {"leeway-s", NUMBER(leeway_s, 0, 3600), "30", "Accepted difference between this clock and the token issuer's, in seconds."},
-    {"origin", LIST(origin), "", "Pages that may connect: https://app.example,... or * for all. Empty: pages from this address."},
+    {"origin", LIST(origin), "", "Pages and extensions that may connect: https://app.example,https://*.example,chrome-extension://ID,... or * for all. Empty: pages from this address."},
     {"tls-cert", PATH(tls_cert), "", "PEM file with the certificate chain for browsers. Turns on TLS."},
     {"tls-key", PATH(tls_key), "", "PEM file with the key of tls-cert."},
     {"forwarded", SWITCH_OR_NUMBER(forwarded, 16), "0", "Number of your proxies in front of the relay. It takes the client's address from X-Forwarded-For or Forwarded, at this place from the right. Without a number: 1."},
@@ -60,6 +61,7 @@ static const struct setting table[] = {
     {"messages-per-second", NUMBER(messages_per_second, 1, 1000000), "100", "Messages of one device; ten times as many in a burst."},
     {"user-messages-per-second", NUMBER(user_messages_per_second, 1, 1000000), "1000", "The same for all devices of one user, without echoes and goodbyes."},
     {"address-messages-per-second", NUMBER(address_messages_per_second, 0, 1000000), "5000", "The same for one address. 0: no limit."},
+    {"payload-kb", NUMBER(payload_kb, 1, 64), "64", "Longest data of a message, KiB. The policy limits shared values."},
     {"queue-kb", NUMBER(queue_kb, 16, 1048576), "256", "Data that may wait for one slow device, KiB."},
     {"hello-ms", NUMBER(hello_ms, 100, 600000), "5000", "Time for a new connection to send its hello."},
     {"drain-ms", NUMBER(drain_ms, 0, 600000), "5000", "Time over which clients move to other relays after SIGTERM."},
@@ -177,40 +179,16 @@ static bool check_pairs(const struct relay_check *k)
     return true;
 }
 
-/* Returns the length of an origin (scheme://host[:port]) in `text`, without a
- * final slash, dot or default port. 0: not an origin. */
-static size_t origin_bytes(const char *text, size_t n)
-{
-    const bool tls = n > 8 && strncasecmp(text, "https://", 8) == 0;
-    const size_t scheme_n = tls                                             ? 8
-                            : n > 7 && strncasecmp(text, "http://", 7) == 0 ? 7
-                                                                            : 0;
-    const char *port = tls ? ":443" : ":80";
-    const size_t port_n = strlen(port);
-    if (text[n - 1] == '/') {
-        n--;
-    }
-    if (n > scheme_n + port_n && memcmp(text + n - port_n, port, port_n) == 0) {
-        n -= port_n;
-    }
-    if (text[n - 1] == '.') {
-        n--;
-    }
-    const bool good = scheme_n > 0 && n > scheme_n &&
-                      memchr(text + scheme_n, '/', n - scheme_n) == NULL;
-    return good ? n : 0;
-}
-
 /* Browsers send origins in one canonical form; bring the list to the same. */
 static bool check_origins(const struct relay_check *k)
 {
     char *out = k->c->origin;
     const char *at = out;
-    while (at[0] != 0 && strcmp(k->c->origin, "*") != 0) {
+    while (at[0] != 0) {
+        char form[ORIGIN_BYTES];
         const size_t n = strcspn(at, ",");
-        const size_t kept = origin_bytes(at, n);
         const bool more = at[n] == ',';
-        if (kept == 0) {
+        if (!origin_form((struct bytes){(const uint8_t *)at, n}, form)) {
             char what[SETTINGS_LIST_BYTES + 96];
             (void)snprintf(what, sizeof what,
                            "expected https://HOST[:PORT],... as browsers name "
@@ -218,7 +196,9 @@ static bool check_origins(const struct relay_check *k)
                            (int)n, at);
             return complain(k, "origin", what);
         }
-        memmove(out, at, kept);
+        const size_t kept = strlen(form);
+        ASSERT(kept <= n);
+        memcpy(out, form, kept);
         out += kept;
         at += n + more;
         if (more) {

@@ -47,7 +47,9 @@ struct relay_config {
     uint64_t messages_per_second;
     uint64_t user_messages_per_second;
     uint64_t address_messages_per_second;
+    uint64_t payload_kb;
     uint64_t queue_kb;
+    char webhook_url[SETTINGS_PATH_BYTES];
     uint64_t hello_ms;
     uint64_t drain_ms;
     char web[SETTINGS_PATH_BYTES];

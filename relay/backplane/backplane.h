@@ -14,7 +14,8 @@
 
 #include "proto/base.h"
 
-#define BACKPLANE_MAIL_MAX 16384
+/* the longest payload, with its sender and receivers */
+#define BACKPLANE_MAIL_MAX (96u << 10)
 
 struct backplane;
 

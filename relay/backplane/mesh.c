@@ -153,6 +153,11 @@ static void failed(struct mesh *m, struct mesh_peer *p, const char *why)
     drop_waiting(m, p);
 }
 
+static bool send_over(struct mesh_conn *c, struct bytes mail)
+{
+    return mail.n <= c->mail_max && stream_send(&c->stream, mail);
+}
+
 void mesh_went_up(struct mesh *m, struct mesh_peer *p)
 {
     struct bytes in = {p->waiting.data, p->waiting_n};
@@ -161,7 +166,7 @@ void mesh_went_up(struct mesh *m, struct mesh_peer *p)
     p->failures = 0;
     size_t consumed = 0;
     while (frame_next(in, BACKPLANE_MAIL_MAX, &mail, &consumed) == FRAME_OK) {
-        if (stream_send(&p->conn->stream, mail)) {
+        if (send_over(p->conn, mail)) {
             m->counts.sent++;
             p->waiting_mails--;
         }
@@ -275,8 +280,7 @@ static enum backplane_fate try_send(struct mesh *m, uint64_t lease,
         return BACKPLANE_DROPPED;
     }
     if (p->conn != NULL && p->conn->state == MESH_OPEN) {
-        return stream_send(&p->conn->stream, mail) ? BACKPLANE_SENT
-                                                   : BACKPLANE_DROPPED;
+        return send_over(p->conn, mail) ? BACKPLANE_SENT : BACKPLANE_DROPPED;
     }
     if (p->failures == 0 && p->conn == NULL && p->dialer == NULL) {
         start_dial(m, p);

@@ -268,6 +268,8 @@ static void greet(struct mesh_conn *c, struct bytes body)
     } else if (c->dialed) {
         /* a relay that sends this answers pulses, too */
         c->answers.every_ms = h.answer_ms;
+        c->mail_max =
+            h.frame_bytes_max != 0 ? h.frame_bytes_max : BACKPLANE_MAIL_MAX;
         greet_out(c, &h);
     } else if (c->state == MESH_PROOF) {
         greet_proof(c, &h);

@@ -45,9 +45,12 @@ struct mesh_conn {
     /* the peer that was dialled, until the stream is closed */
     struct mesh_peer *peer;
     enum mesh_state state;
-    uint64_t lease;     /* the other relay's, as claimed or as dialled */
-    uint64_t since_ms;  /* opened; from MESH_OPEN on: greeted */
-    struct pulse pulse; /* of a dialled stream */
+    uint64_t lease;    /* the other relay's, as claimed or as dialled */
+    uint64_t since_ms; /* opened; from MESH_OPEN on: greeted */
+    /* the longest mail that the dialled relay takes; an older one ends the
+     * stream above it */
+    uint64_t mail_max;
+    struct pulse pulse;           /* of a dialled stream */
     struct pulse_answers answers; /* of an accepted stream */
     uint8_t nonce[HELLO_NONCE_BYTES];
     uint8_t their_nonce[HELLO_NONCE_BYTES];

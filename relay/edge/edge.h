@@ -34,7 +34,8 @@ struct edge_options {
     const char *listen;
     const char *tls_cert; /* PEM files; both or NULL */
     const char *tls_key;
-    /* scheme://host[:port],... or *; empty: only the relay's own host */
+    /* patterns of relay/origin.h, with commas; empty: only the relay's own host
+     */
     const char *origins;
     const char *web;  /* directory served as /baton/; NULL: none */
     const char *demo; /* directory served as / and /demo/; NULL: none */

@@ -1,6 +1,7 @@
 #include <arpa/inet.h>
 #include <ctype.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <xxhash.h>
@@ -9,6 +10,7 @@
 #include "proto/codec.h"
 #include "relay/edge/edge_inner.h"
 #include "relay/edge/forwarded.h"
+#include "relay/origin.h"
 #include "transport/log/log.h"
 
 #define PROTOCOLS_BYTES 128
@@ -17,26 +19,12 @@
 
 /* --- Origin --------------------------------------------------------------- */
 
-static bool is_listed(const char *list, const char *origin)
-{
-    const size_t n = strlen(origin);
-    for (const char *at = list; at[0] != 0;) {
-        size_t item_n = strcspn(at, ",");
-        if (item_n == n && strncasecmp(at, origin, n) == 0) {
-            return true;
-        }
-        at += item_n;
-        at += at[0] == ',';
-    }
-    return false;
-}
-
 static bool origin_may(const struct edge *e, struct lws *wsi,
                        const char *origin)
 {
     char host[512];
     if (e->origins[0] != 0) {
-        return is_listed(e->origins, origin);
+        return origin_is_listed(e->origins, origin);
     }
     const char *rest = strstr(origin, "://");
     return rest != NULL &&
@@ -96,16 +84,18 @@ int edge_refuse_large(struct edge *e, struct lws *wsi)
     return http_refuse(wsi, 431, http_too_large);
 }
 
-bool edge_admit_origin(struct edge *e, struct lws *wsi)
+bool edge_admit_origin(struct edge *e, struct lws *wsi, struct socket *s)
 {
-    char origin[512] = "";
-    if (lws_hdr_total_length(wsi, WSI_TOKEN_ORIGIN) == 0 ||
-        strcmp(e->origins, "*") == 0) {
+    char origin[ORIGIN_BYTES] = "";
+    if (lws_hdr_total_length(wsi, WSI_TOKEN_ORIGIN) == 0) {
         return true;
     }
-    if (lws_hdr_copy(wsi, origin, sizeof origin, WSI_TOKEN_ORIGIN) > 0 &&
-        origin_may(e, wsi, origin)) {
-        return true;
+    if (lws_hdr_copy(wsi, origin, sizeof origin, WSI_TOKEN_ORIGIN) <= 0) {
+        (void)snprintf(origin, sizeof origin, "null");
+    }
+    if (origin_may(e, wsi, origin)) {
+        s->origin = strdup(origin);
+        return s->origin != NULL;
     }
     e->counts.refused_origin++;
     tell_refused(e, origin);

@@ -45,6 +45,7 @@ struct socket {
     bool open : 1;    /* upgraded to a WebSocket, and counted */
     uint32_t token_s; /* when it sent its last token, in seconds */
     uint32_t address; /* a hash */
+    char *origin;     /* of its page, for each token; NULL: a program */
     struct pieces *pieces;
     struct list_node in_hellos; /* linked while `pieces` belong to its hello */
     struct held_part *held;     /* messages that wait for their token's key */
@@ -146,7 +147,8 @@ struct edge_refusal edge_admit(struct edge *e, struct lws *wsi);
 /* Checks the page's Origin. Programs without a browser send none and could send
  * any. This runs after the upgrade, because browsers hide HTTP errors from the
  * page. */
-MUST_USE bool edge_admit_origin(struct edge *e, struct lws *wsi);
+MUST_USE bool edge_admit_origin(struct edge *e, struct lws *wsi,
+                                struct socket *s);
 /* Refuses a request with too long headers and logs it. Returns the result for
  * libwebsockets. */
 int edge_refuse_large(struct edge *e, struct lws *wsi);

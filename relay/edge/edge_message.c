@@ -136,7 +136,10 @@ static void refuse_token(struct edge *e, const struct socket *s,
     token_refusal_text(why, reason, sizeof reason);
     e->counts.refused_token++;
     edge_tell_token(e, why);
-    refuse(e, s, PB__CLOSE_CODE__CLOSE_TOKEN, reason);
+    refuse(e, s,
+           why->verdict == TOKEN_WRONG_ORIGIN ? PB__CLOSE_CODE__CLOSE_FORBIDDEN
+                                              : PB__CLOSE_CODE__CLOSE_TOKEN,
+           reason);
 }
 
 /* Handles a token that failed. True: its key may still come, so the message
@@ -182,8 +185,8 @@ static bool check_token(struct edge *e, struct socket *s,
         refuse(e, s, PB__CLOSE_CODE__CLOSE_RATE, "too many tokens at once");
         return false;
     }
-    const struct token_question question = {e->keys, &e->o.rules,
-                                            codec_text(token), wall_s()};
+    const struct token_question question = {
+        e->keys, &e->o.rules, codec_text(token), wall_s(), s->origin};
     struct token_refusal why;
     const bool good = token_verify(&question, out, &why) == TOKEN_OK;
     const bool held = !good && waits_for_key(e, s, t, &why);

@@ -40,7 +40,7 @@ int edge_socket_open(struct edge *e, struct lws *wsi, struct socket *s)
         close_later(wsi, s, PB__CLOSE_CODE__CLOSE_RATE);
         return 0;
     }
-    if (!edge_admit_origin(e, wsi)) {
+    if (!edge_admit_origin(e, wsi, s)) {
         close_later(wsi, s, PB__CLOSE_CODE__CLOSE_FORBIDDEN);
         return 0;
     }
@@ -385,6 +385,8 @@ void edge_socket_closed(struct edge *e, struct socket *s)
 {
     drop_pieces(e, s);
     edge_message_drop(e, s);
+    free(s->origin);
+    s->origin = NULL;
     if (s->conn != 0) {
         *edge_place(e, s->uplink, s->conn) = NULL;
         e->connections--;

@@ -197,8 +197,7 @@ enum token_verdict token_verify(const struct token_question *question,
     /* The signature is good: the claims come from an owner of the key. */
     json_t *claims = read_object(parts.payload);
     verdict = claims != NULL
-                  ? token_claims_read(claims, question->rules, question->now_s,
-                                      &grant, why)
+                  ? token_claims_read(claims, question, &grant, why)
                   : token_refuse(why, TOKEN_MALFORMED, "", NULL,
                                  "claims of JSON in base64url, none of them "
                                  "twice");

@@ -20,14 +20,18 @@
 
 /* Permissions of the token's holder; token_claims.h says how they are read. */
 enum token_scope {
-    TOKEN_SCOPE_SESSION = 1 << 0,  /* "session": open tabs in the group */
-    TOKEN_SCOPE_LEAD = 1 << 1,     /* "lead": be elected */
-    TOKEN_SCOPE_SEND = 1 << 2,     /* "send": send messages to the group */
-    TOKEN_SCOPE_PRESENCE = 1 << 3, /* "presence": see the group's devices */
-    TOKEN_SCOPE_CLAIM = 1 << 4,    /* "claim": claim keys */
-    TOKEN_SCOPE_READ = 1 << 5,     /* "read": see the leaders */
-    TOKEN_SCOPE_ALL = (1 << 6) - 1,
+    TOKEN_SCOPE_SESSION = 1 << 0,   /* "session": open tabs in the group */
+    TOKEN_SCOPE_LEAD = 1 << 1,      /* "lead": be elected */
+    TOKEN_SCOPE_SEND = 1 << 2,      /* "send": send messages to the group */
+    TOKEN_SCOPE_PRESENCE = 1 << 3,  /* "presence": see the group's devices */
+    TOKEN_SCOPE_CLAIM = 1 << 4,     /* "claim": claim keys */
+    TOKEN_SCOPE_READ = 1 << 5,      /* "read": see the leaders */
+    TOKEN_SCOPE_ALL = (1 << 6) - 1, /* all that a user may have */
+    /* use the HTTP API, for all users of the namespace */
+    TOKEN_SCOPE_BACKEND = 1 << 6,
 };
+/* No login service has this word for a role of its own. */
+#define TOKEN_BACKEND_WORD "baton:backend"
 
 /* Returns the scope for a word of n bytes; 0: unknown. */
 uint32_t token_scope_find(const char *word, size_t n);
@@ -72,6 +76,7 @@ enum token_verdict {
     TOKEN_WRONG_ISSUER,
     /* signature good, but a needed claim is missing or wrong */
     TOKEN_BAD_CLAIMS,
+    TOKEN_WRONG_ORIGIN,
 };
 
 #define TOKEN_CLAIM_BYTES 64
@@ -105,7 +110,8 @@ struct token_question {
     const struct token_keys *keys; /* may be shared by threads */
     const struct token_rules *rules;
     struct bytes token;
-    int64_t now_s; /* in Unix seconds */
+    int64_t now_s;      /* in Unix seconds */
+    const char *origin; /* of the page that shows it; NULL: a program */
 };
 
 /* Verifies a token. Sets *out if the token is good, else *why; the other one

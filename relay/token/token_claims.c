@@ -4,11 +4,13 @@
 #include <string.h>
 
 #include "proto/text/canon.h"
+#include "relay/origin.h"
 
 /* end of the year 9999; a later time is in milliseconds by mistake */
 #define TIME_S_MAX 253402300799
 
-#define OWN_SCOPE "baton_scope"
+#define OWN_SCOPE  "baton_scope"
+#define OWN_ORIGIN "baton_origin"
 
 static bool is_given(const char *rule)
 {
@@ -214,8 +216,8 @@ static bool read_names(const json_t *claims, const struct token_rules *rules,
 
 /* --- scope ---------------------------------------------------------------- */
 
-static const char *const scope_words[] = {"session",  "lead",  "send",
-                                          "presence", "claim", "read"};
+static const char *const scope_words[] = {
+    "session", "lead", "send", "presence", "claim", "read", TOKEN_BACKEND_WORD};
 
 uint32_t token_scope_find(const char *word, size_t n)
 {
@@ -315,7 +317,7 @@ static bool read_shared_scope(const json_t *value, uint32_t *out)
     if (!read_words(value, &words) || (json_is_array(value) && words.meant)) {
         return false;
     }
-    *out = words.meant ? words.ours : TOKEN_SCOPE_ALL;
+    *out = words.meant ? words.ours & TOKEN_SCOPE_ALL : TOKEN_SCOPE_ALL;
     return true;
 }
 
@@ -345,15 +347,57 @@ static bool read_scopes(const json_t *claims, const struct token_rules *rules,
     return false;
 }
 
+/* --- origin --------------------------------------------------------------- */
+
+/* Reads patterns with blanks or commas between them. False: one is wrong. */
+static bool match_patterns(const char *text, const char *origin, bool *found)
+{
+    for (text += strspn(text, " ,"); *text != '\0';
+         text += strspn(text, " ,")) {
+        char form[ORIGIN_BYTES];
+        const struct bytes pattern = {(const uint8_t *)text,
+                                      strcspn(text, " ,")};
+        if (!origin_form(pattern, form)) {
+            return false;
+        }
+        *found = *found || (origin != NULL && origin_matches(pattern, origin));
+        text += pattern.n;
+    }
+    return true;
+}
+
+/* Programs pass, because they could send any Origin. */
+static enum token_verdict check_origin(const json_t *claims, const char *origin,
+                                       struct token_refusal *why)
+{
+    const json_t *value = json_object_get(claims, OWN_ORIGIN);
+    bool found = value == NULL || origin == NULL;
+    bool good = value == NULL || json_is_array(value) ||
+                (json_is_string(value) &&
+                 match_patterns(json_string_value(value), origin, &found));
+    for (size_t i = 0; good && i < json_array_size(value); i++) {
+        const char *text = json_string_value(json_array_get(value, i));
+        good = text != NULL && match_patterns(text, origin, &found);
+    }
+    if (!good) {
+        return token_refuse(why, TOKEN_BAD_CLAIMS, OWN_ORIGIN, value,
+                            "origins such as https://app.example");
+    }
+    return found ? TOKEN_OK
+                 : token_refuse(why, TOKEN_WRONG_ORIGIN, OWN_ORIGIN, value,
+                                origin);
+}
+
 /* --- all claims ----------------------------------------------------------- */
 
 enum token_verdict token_claims_read(const json_t *claims,
-                                     const struct token_rules *rules,
-                                     int64_t now_s, struct token_grant *grant,
+                                     const struct token_question *question,
+                                     struct token_grant *grant,
                                      struct token_refusal *why)
 {
+    const struct token_rules *rules = question->rules;
     enum token_verdict verdict =
-        check_times(claims, rules->leeway_s, now_s, grant, why);
+        check_times(claims, rules->leeway_s, question->now_s, grant, why);
     if (verdict == TOKEN_OK) {
         verdict = check_parties(claims, rules, why);
     }
@@ -362,6 +406,6 @@ enum token_verdict token_claims_read(const json_t *claims,
     }
     return read_names(claims, rules, grant, why) &&
                    read_scopes(claims, rules, &grant->scopes, why)
-               ? TOKEN_OK
+               ? check_origin(claims, question->origin, why)
                : TOKEN_BAD_CLAIMS;
 }

@@ -4,11 +4,15 @@
  *   sub, or user-claim            user
  *   ns, or namespace-claim        namespace; default: the relay's own
  *   exp, nbf, iat, iss, aud       whether the token is valid here and now
+ *   baton_origin                  the pages that may use it (relay/origin.h)
  *   scope-claim, if set           permissions: this claim alone decides
  *   else baton_scope, if present  the same
  *   else scope                    may hold other services' words:
  *      missing, empty, or only other words   all permissions
  *      a word is ours, or meant to be        exactly our words in it
+ *
+ * `scope` never grants TOKEN_SCOPE_BACKEND, because some login services put any
+ * word there that a user asks for.
  */
 #ifndef RELAY_TOKEN_TOKEN_CLAIMS_H
 #define RELAY_TOKEN_TOKEN_CLAIMS_H
@@ -18,11 +22,9 @@
 #include "relay/token/token.h"
 
 /* Sets *grant or *why. */
-MUST_USE enum token_verdict token_claims_read(const json_t *claims,
-                                              const struct token_rules *rules,
-                                              int64_t now_s,
-                                              struct token_grant *grant,
-                                              struct token_refusal *why);
+MUST_USE enum token_verdict
+token_claims_read(const json_t *claims, const struct token_question *question,
+                  struct token_grant *grant, struct token_refusal *why);
 
 /* Fills *why and returns its verdict. `found` is NULL if the claim is
  * missing. */

@@ -14,6 +14,7 @@
 #include "proto/codec.h"
 #include "proto/text/canon.h"
 #include "proto/text/utf8.h"
+#include "relay/origin.h"
 #include "relay/token/token_base64.h"
 
 /* --- messages ------------------------------------------------------------- */
@@ -273,6 +274,40 @@ int tool_public(const struct tool_asked *asked)
 
 /* --- sign ----------------------------------------------------------------- */
 
+static int check_permissions(const struct tool_asked *asked)
+{
+    if (asked->backend && (asked->scope != NULL || asked->names[2] != NULL)) {
+        return tool_usage(asked,
+                          "--backend takes neither --scope nor --device");
+    }
+    const char *at = asked->origin != NULL ? asked->origin : "";
+    while (*at != '\0') {
+        char form[ORIGIN_BYTES];
+        const struct bytes one = {(const uint8_t *)at, strcspn(at, ", ")};
+        if (one.n > 0 &&
+            (!origin_form(one, form) || !utf8_is_text(one, ORIGIN_BYTES))) {
+            return tool_usage(asked,
+                              "--origin has \"%.*s\": expected origins such as "
+                              "https://app.example",
+                              (int)one.n, at);
+        }
+        at += one.n + (at[one.n] != '\0');
+    }
+    at = asked->scope != NULL ? asked->scope : "";
+    while (*at != '\0') {
+        size_t n = strcspn(at, " ");
+        if (n > 0 && (token_scope_find(at, n) & TOKEN_SCOPE_ALL) == 0) {
+            return tool_usage(asked,
+                              "--scope has \"%.*s\": expected some of session "
+                              "lead send presence claim read, with blanks "
+                              "between them",
+                              (int)n, at);
+        }
+        at += n + (at[n] == ' ');
+    }
+    return TOOL_DONE;
+}
+
 /* Checks that a relay could accept these values. */
 static int check_asked(const struct tool_asked *asked)
 {
@@ -280,7 +315,7 @@ static int check_asked(const struct tool_asked *asked)
     if ((asked->keys == NULL) == (asked->secret_file == NULL)) {
         return tool_usage(asked, "expected --keys FILE or --secret-file FILE");
     }
-    if (asked->names[1] == NULL) {
+    if (asked->names[1] == NULL && !asked->backend) {
         return tool_usage(asked, "--user is missing");
     }
     for (size_t i = 0; i < countof(what); i++) {
@@ -307,19 +342,7 @@ static int check_asked(const struct tool_asked *asked)
                               i == 0 ? "--aud" : "--iss", texts[i]);
         }
     }
-    const char *at = asked->scope != NULL ? asked->scope : "";
-    while (*at != '\0') {
-        size_t n = strcspn(at, " ");
-        if (n > 0 && token_scope_find(at, n) == 0) {
-            return tool_usage(asked,
-                              "--scope has \"%.*s\": expected some of session "
-                              "lead send presence claim read, with blanks "
-                              "between them",
-                              (int)n, at);
-        }
-        at += n + (at[n] == ' ');
-    }
-    return asked->ttl_s > 0 ? TOOL_DONE
+    return asked->ttl_s > 0 ? check_permissions(asked)
                             : tool_usage(asked, "--ttl must not be 0");
 }
 
@@ -381,7 +404,7 @@ static char *make_text(const struct tool_asked *asked,
         json_pack("{s:s, s:s}", "alg", token_alg_name(key->alg), "typ", "JWT");
     put(&header, "kid", key->kid[0] != '\0' ? key->kid : NULL);
     json_t *claims = json_pack("{s:I, s:I}", "iat", now_s, "exp", expires_at);
-    put(&claims, "sub", asked->names[1]);
+    put(&claims, "sub", asked->names[1] != NULL ? asked->names[1] : "backend");
     put(&claims, "ns", asked->names[0]);
     put(&claims, "dev", asked->names[2]);
     put(&claims, "scope", asked->scope);
@@ -389,6 +412,8 @@ static char *make_text(const struct tool_asked *asked,
         /* An empty `scope` would allow everything. */
         put(&claims, "baton_scope", "");
     }
+    put(&claims, "baton_scope", asked->backend ? TOKEN_BACKEND_WORD : NULL);
+    put(&claims, "baton_origin", asked->origin);
     put(&claims, "aud", asked->audience);
     put(&claims, "iss", asked->issuer);
     char *first = encoded(header);

@@ -44,6 +44,7 @@ struct tool_asked {
     const char *kid;
     const char *names[3]; /* namespace, user, device */
     const char *scope;
+    const char *origin; /* sign: patterns; check: the page's */
     const char *audience;
     const char *issuer;
     const char *config;    /* a relay's configuration file */
@@ -52,6 +53,7 @@ struct tool_asked {
     int64_t ttl_s;
     int64_t leeway_s; /* -1: not given */
     bool add;
+    bool backend;
 };
 
 /* The verbs. Each returns an exit code and prints its own errors. */

@@ -82,7 +82,7 @@ static void show_grant(const struct token_grant *grant)
                  tool_time(grant->expires_at, when), grant->namespace_name,
                  grant->user,
                  grant->device[0] != '\0' ? grant->device : "(any)");
-    for (uint32_t scope = 1; scope < TOKEN_SCOPE_ALL; scope <<= 1) {
+    for (uint32_t scope = 1; scope <= TOKEN_SCOPE_BACKEND; scope <<= 1) {
         if ((grant->scopes & scope) != 0) {
             (void)printf(" %s", token_scope_name((enum token_scope)scope));
         }
@@ -211,10 +211,10 @@ static struct token_keys *load_keys(const struct relay_config *c)
 
 /* Returns the exit code. */
 static int check(const char *token, const struct token_keys *keys,
-                 const struct token_rules *rules)
+                 const struct token_rules *rules, const char *origin)
 {
     const struct token_question question = {keys, rules, codec_text(token),
-                                            (int64_t)time(NULL)};
+                                            (int64_t)time(NULL), origin};
     struct token_grant grant;
     struct token_refusal why;
     if (token_verify(&question, &grant, &why) != TOKEN_OK) {
@@ -285,7 +285,7 @@ int tool_check(const struct tool_asked *asked)
     if (asked->leeway_s >= 0) {
         rules.leeway_s = (uint32_t)asked->leeway_s;
     }
-    rc = check(plain_token(text), keys, &rules);
+    rc = check(plain_token(text), keys, &rules, asked->origin);
     free(text);
     token_keys_free(keys);
     file_free(&read);

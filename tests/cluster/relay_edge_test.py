@@ -53,6 +53,32 @@ def origins(lab):
     equal('count', listed.metric('refused_origin_total'), 4)
 
 
+def extensions(lab):
+    relay = Gateway(lab, lab.cluster(size=1), origin='Chrome-Extension://abc/,'
+                    'moz-extension://,capacitor://localhost,'
+                    'https://*.app.example:443').start()
+    for origin in ('chrome-extension://abc', 'moz-extension://4f0e-77',
+                   'capacitor://localhost', 'https://eu.app.example'):
+        equal(origin, answer_to_nonsense(relay, origin), 4202)
+    for origin in ('chrome-extension://abd', 'https://app.example',
+                   'https://myapp.example', 'null'):
+        equal(origin, answer_to_nonsense(relay, origin), 4201)
+    claims = {'baton_origin': ['HTTPS://EU.app.example/', 'moz-extension://*',
+                               'https://other.example']}
+    for number, origin in enumerate(('https://eu.app.example',
+                                     'moz-extension://4f0e-77')):
+        relay.device(device=str(number), claims=claims, Origin=origin).grant()
+    closed = relay.device(claims=claims, Origin='https://us.app.example') \
+        .socket.until_closed()
+    equal('not in the token', closed.code, 4201)
+    assert 'baton_origin' in closed.reason, closed.reason
+    equal('only in the token',
+          answer_to_nonsense(relay, 'https://other.example'), 4201)
+    relay.device(claims=claims).grant()
+    equal('a wrong pattern', relay.device(claims={'baton_origin': 'a.example'})
+          .socket.until_closed().code, 4101)
+
+
 def subprotocols(lab):
     relay = Gateway(lab, lab.cluster(size=1)).start()
     for asked in (None, 'soap', 'http', 'http, baton.v1',
@@ -214,5 +240,6 @@ def certificate_is_renewed(lab):
 
 
 if __name__ == '__main__':
-    run([origins, subprotocols, tokens, pages, foreign_web_folder, metrics,
+    run([origins, extensions,
+         subprotocols, tokens, pages, foreign_web_folder, metrics,
          speaks_tls, certificate_is_renewed])

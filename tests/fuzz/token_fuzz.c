@@ -50,8 +50,11 @@ static enum token_verdict verify(const char *token, size_t n)
     struct token_grant grant;
     struct token_refusal why;
     char text[124];
-    const struct token_question question = {
-        known(), &rules, {(const uint8_t *)token, n}, NOW_S};
+    const struct token_question question = {known(),
+                                            &rules,
+                                            {(const uint8_t *)token, n},
+                                            NOW_S,
+                                            "https://a.example"};
     enum token_verdict verdict = token_verify(&question, &grant, &why);
     ASSERT(ERR_peek_error() == 0);
     if (verdict == TOKEN_OK) {
@@ -59,7 +62,8 @@ static enum token_verdict verify(const char *token, size_t n)
         ASSERT(is_name(grant.user));
         ASSERT(grant.device[0] == '\0' || is_name(grant.device));
         ASSERT(grant.expires_at > NOW_S);
-        ASSERT((grant.scopes & ~(uint32_t)TOKEN_SCOPE_ALL) == 0);
+        ASSERT((grant.scopes &
+                ~(uint32_t)(TOKEN_SCOPE_ALL | TOKEN_SCOPE_BACKEND)) == 0);
     } else {
         ASSERT(why.verdict == verdict);
         token_refusal_text(&why, text, sizeof text);

@@ -59,7 +59,10 @@ static void test_origins(void **state)
     static const char *const rows[][2] = {
         {"https://a.example/", "https://a.example"},
         {"https://a.example:443, http://b:80/", "https://a.example,http://b"},
-        {"HTTPS://A.example.,", "HTTPS://A.example"},
+        {"HTTPS://A.example.,", "https://a.example"},
+        {"Chrome-Extension://ABC/,moz-extension://*",
+         "chrome-extension://abc,moz-extension://"},
+        {"https://*.A.example:443/", "https://*.a.example"},
         {"http://b:443", "http://b:443"},
         {"\"https://a.example\"", "https://a.example"},
         {"*", "*"},

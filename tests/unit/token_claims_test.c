@@ -25,8 +25,9 @@ static enum token_verdict ask(const char *payload,
         fail_msg("%s: %s", error.text, payload);
     }
     memset(&grant, 0, sizeof grant);
+    const struct token_question question = {.rules = rules, .now_s = NOW};
     enum token_verdict verdict =
-        token_claims_read(claims, rules, NOW, &grant, &why);
+        token_claims_read(claims, &question, &grant, &why);
     json_decref(claims);
     return verdict;
 }
@@ -255,6 +256,9 @@ static void test_own_scope(void **state)
          TOKEN_SCOPE_LEAD | TOKEN_SCOPE_READ},
         {"\"baton_scope\":[\"lead\",\"read\"],\"scope\":[\"openid\"]", "",
          TOKEN_SCOPE_LEAD | TOKEN_SCOPE_READ},
+        {"\"baton_scope\":\"baton:backend\"", NULL, TOKEN_SCOPE_BACKEND},
+        {"\"scope\":\"baton:backend\"", NULL, 0},
+        {"\"roles\":[\"backend\"]", "roles", 0},
         {"\"baton_scope\":\"\"", NULL, 0},
         {"\"baton_scope\":[]", NULL, 0},
         {"\"baton_scope\":7", NULL, REFUSED},

@@ -44,7 +44,7 @@ static enum token_verdict verify(const struct token_keys *by,
                                  struct token_grant *out)
 {
     const struct token_question question = {
-        by, rules, {(const uint8_t *)t.text, t.n}, now_s};
+        by, rules, {(const uint8_t *)t.text, t.n}, now_s, NULL};
     enum token_verdict verdict = token_verify(&question, out, &why);
     assert_true(verdict == TOKEN_OK || verdict == why.verdict);
     return verdict;
