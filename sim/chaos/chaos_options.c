@@ -18,7 +18,7 @@ void chaos_options(uint64_t seed, struct sim_options *out)
 {
     static const uint32_t sizes[] = {1, 2, 3, 3, 3, 3, 4, 5, 5, 5, 5, 7};
     struct sim_random r = sim_random_of(seed, SIM_FOR_OPTIONS, 0);
-    *out = (struct sim_options){.seed = seed};
+    *out = (struct sim_options){.seed = seed, .commands = COMMAND_VERSION};
     out->nodes_n = sizes[sim_below(&r, countof(sizes))];
     out->clients_n = (uint32_t)sim_magnitude(&r, 2, 24);
     out->chaos_us = sim_between(&r, 20, 90) * SIM_S;

@@ -188,7 +188,7 @@ void cover_applied(struct sim_node *n, uint32_t version)
             mixed || (w->nodes[id].up && w->nodes[id].commands != n->commands);
     }
     w->coverage.mixed_version_apply += mixed;
-    w->coverage.new_version_apply += version > COMMAND_VERSION;
+    w->coverage.new_version_apply += version > w->options.commands;
 }
 
 void cover_installs(struct sim_node *n, raft_index index)

@@ -254,7 +254,7 @@ static void set_up(struct sim_world *w, struct sim_node *n)
     for (raft_id id = 1; id <= w->nodes_n; id++) {
         n->upgraded = n->upgraded || w->nodes[id].upgraded;
     }
-    if (n->up && n->upgraded != (n->commands > COMMAND_VERSION)) {
+    if (n->up && n->upgraded != (n->commands > w->options.commands)) {
         /* The removed node still runs the old version; restart it with the new
          * one. Watches there must restart at another node. */
         sim_node_kill(n);

@@ -117,6 +117,7 @@ enum scenario_setting {
     SET_JITTER,
     SET_CROWD,
     SET_CHOOSY,
+    SET_COMMANDS,
     SETTINGS_N,
 };
 
@@ -201,6 +202,8 @@ static bool parse_setting(struct sentence *p, enum scenario_setting which)
         return words_u32(p, 0, SIM_CROWD_MAX, &o->crowd_n);
     case SET_CHOOSY:
         return words_switch(p, &o->choosy);
+    case SET_COMMANDS:
+        return words_u32(p, SIM_COMMANDS_MIN, COMMAND_VERSION, &o->commands);
     case SETTINGS_N:
         break;
     }
@@ -213,7 +216,8 @@ static bool parse_set(struct sentence *p)
         "election", "heartbeat",   "ttl",    "groups",     "devices",
         "drift",    "delay",       "disk",   "checkpoint", "keep",
         "chunk",    "lease-reads", "queue",  "events",     "sessions",
-        "changes",  "inflight",    "jitter", "crowd",      "choosy"};
+        "changes",  "inflight",    "jitter", "crowd",      "choosy",
+        "commands"};
     uint32_t which = 0;
     do {
         if (!words_word(p, "a setting", words, countof(words), &which) ||
@@ -320,6 +324,7 @@ static void defaults(struct scenario *s)
         .client_queue_bytes = 8u << 20,
         .events_keep = 100000,
         .sessions_max = 2048,
+        .commands = COMMAND_VERSION,
     };
 }
 

@@ -87,7 +87,7 @@ static void set_options(const struct sim_node *n, struct node_options *out)
     out->id = n->id;
     out->cluster = 7;
     (void)snprintf(out->version, sizeof out->version, "sim");
-    out->commands = n->upgraded ? COMMAND_VERSION_NEXT : COMMAND_VERSION;
+    out->commands = n->upgraded ? o->commands + 1 : o->commands;
     out->election_ms =
         n->election_set_ms > 0 ? n->election_set_ms : o->election_ms;
     out->heartbeat_ms = o->heartbeat_ms;

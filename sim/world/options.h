@@ -11,6 +11,9 @@
 #define SIM_MS          1000u
 #define SIM_S           1000000u
 
+/* The oldest command version that a run can start with. */
+#define SIM_COMMANDS_MIN 3u
+
 /* Host numbers: nodes are 1 .. SIM_NODES_MAX, followed by the clients and the
  * operator. */
 #define SIM_HOST_OF_CLIENT(c) (SIM_NODES_MAX + 1u + (c))
@@ -46,6 +49,8 @@ struct sim_options {
     uint64_t client_queue_bytes; /* limit of a client's stream, each way */
     uint32_t events_keep;        /* revisions of history kept, at least */
     uint32_t sessions_max;       /* in the cluster */
+    /* the newest command version that nodes know until they are upgraded */
+    uint32_t commands;
     bool lease_reads;
     bool choosy;  /* every third client declines some offers */
     bool calm;    /* no faults */

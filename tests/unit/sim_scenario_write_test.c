@@ -44,6 +44,7 @@ static const struct {
     {"jitter", "set jitter off"},
     {"crowd", "set crowd 70"},
     {"choosy", "set choosy on"},
+    {"commands", "set commands 3"},
 };
 
 static void write_again(const char *text, char out[TEXT_BYTES])
