@@ -143,6 +143,7 @@ void sim_disk_free(struct sim_disk *d)
     sim_items_clear(&d->rows);
     sim_items_clear(&d->incoming_rows);
     sim_items_clear(&d->events);
+    sim_drop(&d->erasures);
     sim_drop(&d->checkpoint.config);
     sim_drop(&d->incoming_checkpoint.config);
     free(d);
@@ -162,6 +163,7 @@ struct sim_disk *sim_disk_copy(const struct sim_disk *d)
     copy_items(&copy->rows, &d->rows);
     copy_items(&copy->incoming_rows, &d->incoming_rows);
     copy_items(&copy->events, &d->events);
+    copy->erasures = sim_copy(d->erasures);
     copy->checkpoint.config = sim_copy(d->checkpoint.config);
     copy->incoming_checkpoint.config = sim_copy(d->incoming_checkpoint.config);
     return copy;
@@ -302,6 +304,17 @@ static void apply_event(struct sim_disk *d, const struct sim_item *item)
     event->index = item->index;
     event->key = sim_copy((struct bytes){NULL, 0});
     event->value = sim_copy(item->value);
+}
+
+static void replace_event(struct sim_disk *d, const struct sim_item *item)
+{
+    for (uint32_t i = 0; i < d->events.n; i++) {
+        if (d->events.at[i].index == item->index) {
+            sim_drop(&d->events.at[i].value);
+            d->events.at[i].value = sim_copy(item->value);
+            return;
+        }
+    }
 }
 
 static void apply_trim_events(struct sim_disk *d, raft_index first)
@@ -463,6 +476,13 @@ void sim_disk_apply(struct sim_disk *d, const struct disk_op *op)
         break;
     case SIM_PROMISE:
         d->promise_ms = item->time_ms;
+        break;
+    case SIM_REPLACE_EVENT:
+        replace_event(d, item);
+        break;
+    case SIM_ERASURES:
+        sim_drop(&d->erasures);
+        d->erasures = sim_copy(item->value);
         break;
     }
 }

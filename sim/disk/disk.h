@@ -43,6 +43,7 @@ struct sim_disk {
     struct store_checkpoint checkpoint;
     struct sim_items events;
     raft_index events_base;
+    struct bytes erasures; /* owned */
 };
 
 enum sim_op_type {
@@ -59,6 +60,8 @@ enum sim_op_type {
     SIM_INCOMING_ROW,
     SIM_INCOMING_INSTALL,
     SIM_PROMISE,
+    SIM_REPLACE_EVENT,
+    SIM_ERASURES,
 };
 
 struct disk_op {

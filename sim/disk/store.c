@@ -165,6 +165,17 @@ void store_put_event(struct store *s, raft_index revision, struct bytes batch)
     add(s, SIM_EVENT, none, batch)->item.index = revision;
 }
 
+void store_replace_event(struct store *s, raft_index revision,
+                         struct bytes batch)
+{
+    add(s, SIM_REPLACE_EVENT, none, batch)->item.index = revision;
+}
+
+void store_put_erasures(struct store *s, struct bytes note)
+{
+    (void)add(s, SIM_ERASURES, none, note);
+}
+
 void store_trim_log(struct store *s, raft_index first)
 {
     add(s, SIM_TRIM_LOG, none, none)->item.index = first;
@@ -462,6 +473,7 @@ struct store *sim_store_open(struct sim_disk *d, uint64_t promise_ms,
         .checkpoint_time_ms = d->checkpoint.time_ms,
         .checkpoint_config = d->checkpoint.config,
         .checkpoint_config_index = d->checkpoint.config_index,
+        .erasures = d->erasures,
     };
     out->events_from = max_u64(d->events_base, 1);
     if (d->events.n > 0) {

@@ -45,6 +45,10 @@ static size_t say_op(char *out, size_t bytes, size_t at,
         return say(out, bytes, at, "vote", op->vote);
     case SIM_PROMISE:
         return say(out, bytes, at, "promise", op->item.time_ms);
+    case SIM_REPLACE_EVENT:
+        return say(out, bytes, at, "replace_event", op->item.index);
+    case SIM_ERASURES:
+        return say(out, bytes, at, "erasures_bytes", op->item.value.n);
     case SIM_TRUNCATE:
         return say(out, bytes, at, "truncate", op->item.index);
     case SIM_CHECKPOINT:

@@ -60,6 +60,9 @@ void compare_boot(const struct store_boot *a, const struct store_boot *b)
     if (!same_bytes(a->checkpoint_config, b->checkpoint_config)) {
         compare_broken("LMDB has another configuration than the model");
     }
+    if (!same_bytes(a->erasures, b->erasures)) {
+        compare_broken("LMDB has other erasures than the model");
+    }
 }
 
 void compare_content(struct store *real, struct store *model,

@@ -25,6 +25,9 @@ void model_put_row(struct store *s, struct bytes key, struct bytes value);
 void model_delete_row(struct store *s, struct bytes key);
 void model_put_checkpoint(struct store *s, const struct store_checkpoint *c);
 void model_put_event(struct store *s, raft_index revision, struct bytes batch);
+void model_replace_event(struct store *s, raft_index revision,
+                         struct bytes batch);
+void model_put_erasures(struct store *s, struct bytes note);
 void model_trim_log(struct store *s, raft_index first);
 void model_trim_events(struct store *s, raft_index first);
 void model_incoming_begin(struct store *s, const struct store_checkpoint *c);

@@ -28,6 +28,8 @@
 #define store_delete_row         model_delete_row
 #define store_put_checkpoint     model_put_checkpoint
 #define store_put_event          model_put_event
+#define store_replace_event      model_replace_event
+#define store_put_erasures       model_put_erasures
 #define store_trim_log           model_trim_log
 #define store_trim_events        model_trim_events
 #define store_incoming_begin     model_incoming_begin

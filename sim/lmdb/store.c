@@ -585,6 +585,9 @@ BOTH(put_checkpoint, (struct store * s, const struct store_checkpoint *c),
      (s, c))
 BOTH(put_event, (struct store * s, raft_index revision, struct bytes batch),
      (s, revision, batch))
+BOTH(replace_event, (struct store * s, raft_index revision, struct bytes batch),
+     (s, revision, batch))
+BOTH(put_erasures, (struct store * s, struct bytes note), (s, note))
 BOTH(trim_log, (struct store * s, raft_index first), (s, first))
 BOTH(trim_events, (struct store * s, raft_index first), (s, first))
 BOTH(incoming_begin, (struct store * s, const struct store_checkpoint *c),
