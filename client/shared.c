@@ -2,7 +2,8 @@
 #include "client/calls.h"
 
 _Static_assert(BATON_KEY_BYTES_MAX == KEY_BYTES_MAX, "as in the cluster");
-_Static_assert(BATON_VALUE_BYTES_MAX == VALUE_BYTES_MAX, "as in the cluster");
+_Static_assert(BATON_VALUE_BYTES_MAX == KEY_VALUE_BYTES_MAX,
+               "as in the cluster");
 _Static_assert(BATON_PAYLOAD_BYTES_MAX == PAYLOAD_BYTES_MAX,
                "as in the cluster");
 

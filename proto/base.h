@@ -34,10 +34,10 @@ struct bytes {
 
 /* Limits for shared data, whatever the policy. A message has room for a value
  * and an envelope. */
-#define KEY_BYTES_MAX     255
-#define VALUE_BYTES_MAX   65536u
-#define PAYLOAD_BYTES_MAX (VALUE_BYTES_MAX + 4096u)
-#define KEY_TTL_MAX_MS    (3650ull * 86400000)
+#define KEY_BYTES_MAX       255
+#define KEY_VALUE_BYTES_MAX 65536u
+#define PAYLOAD_BYTES_MAX   (KEY_VALUE_BYTES_MAX + 4096u)
+#define KEY_TTL_MAX_MS      (3650ull * 86400000)
 
 /* Limits for a lease's TTL. */
 #define LEASE_TTL_MIN_MS 1000u
