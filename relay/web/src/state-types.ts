@@ -41,6 +41,8 @@ export interface Version<V = unknown> {
 
 /** This device's write has lost against one that didn't know it. */
 export interface Conflict<T = Record<string, unknown>> {
+  /** As in baton.state(name). */
+  name: string;
   key: StateKey<T>;
   mine: T[StateKey<T>] | undefined;
   /** The key's value now. */
@@ -60,7 +62,7 @@ export interface StateStatus {
 }
 
 export interface StateEvents<T> {
-  /** Without a listener, conflicts go to the console. */
+  /** Without a listener here or at the client, it goes to the console. */
   conflict: Conflict<T>;
   status: StateStatus;
 }

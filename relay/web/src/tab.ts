@@ -12,6 +12,7 @@ import type { Core, CoreEvents } from "./part.js";
 import { failure, isSettled, oneOf, Requests } from "./requests.js";
 import { isWilling, Report } from "./report.js";
 import { checkChanges, isPhone, watchSenses } from "./senses.js";
+import { states } from "./state-front.js";
 import {
   CONNECTING,
   HOME,
@@ -614,6 +615,8 @@ export class Tab implements Core, Owner {
     const { claimed } = await this.ask({ claim: { key, ttl_ms: ttl } });
     return !!claimed?.won;
   }
+
+  readonly state = states(this);
 
   async update(changes: Changes): Promise<void> {
     checkChanges(changes);

@@ -1,4 +1,7 @@
 /* The API of @baton/client. */
+import type { Conflict, SharedState, StateOptions } from "./state-types.js";
+
+export type * from "./state-types.js";
 
 /**
  * Tabs of a device elect the device's leader tab. The leader tabs of a user's
@@ -198,6 +201,8 @@ export interface Events {
   message: Message;
   /** Events were missed for good. The current state is complete. */
   gap: undefined;
+  /** Of any name in state(). */
+  conflict: Conflict;
   status: Status;
   /**
    * The function in lead() threw, so the tab has resigned; or a term.state was
@@ -281,6 +286,11 @@ export interface Baton {
    * time. Default: 30,000.
    */
   claim(key: string, options?: { ttl?: number }): Promise<boolean>;
+  /** The map with that name, which all of the user's devices share. */
+  state<T extends object = Record<string, unknown>>(
+    name: string,
+    options?: StateOptions<T>,
+  ): SharedState<T>;
   close(): Promise<void>;
   readonly debug: {
     snapshot(): Snapshot;

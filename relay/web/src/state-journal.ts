@@ -1,0 +1,129 @@
+/* Passes a tab's changes to the device's other tabs and to storage, in one
+ * batch for each turn of the event loop. */
+import type { Core } from "./part.js";
+import type { Mine, Replica, Write } from "./state-replica.js";
+import type { Store } from "./state-store.js";
+
+/** What tabs tell each other. */
+export interface Told {
+  state?: { user: string; writes: Write[] };
+}
+
+export class Journal {
+  /** Absent: the writes end with this page. */
+  store?: Store;
+  readonly #core: Core;
+  readonly #added = new Set<Write>();
+  readonly #changed = new Set<Write>();
+  readonly #ended = new Set<Write>();
+  readonly #removed = new Set<Write>();
+  readonly #mine = new Set<Mine>();
+  #revision = 0; // of the map, when it was last saved
+  #adding: Promise<unknown> = Promise.resolve();
+  /** Writes that storage has refused. */
+  readonly #refused = new WeakSet<Write>();
+  #failed = false;
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
+
+  add(write: Write): void {
+    this.#added.add(write);
+  }
+
+  change(write: Write): void {
+    this.#changed.add(write);
+  }
+
+  /** Only a write's own page removes it, because it needs the outcome. */
+  remove(write: Write): void {
+    this.#changed.add(write);
+    this.#removed.add(write);
+  }
+
+  /** Leaves the outcome in storage, for a page that doesn't listen now. */
+  end(write: Write): void {
+    this.#ended.add(write);
+  }
+
+  keep(mine?: Mine): void {
+    if (mine) {
+      this.#mine.add(mine);
+    }
+  }
+
+  /**
+   * True if the write outlives its page. A term doesn't. Without a user, a
+   * later page couldn't tell whose write it is.
+   */
+  keeps(write: Write): boolean {
+    const owned = !!(write.user || this.#core.options.scope);
+    return !!this.store && owned && !write.epoch && !this.#refused.has(write);
+  }
+
+  /** Resolves when storage has answered for all added writes. */
+  get added(): Promise<unknown> {
+    return this.#adding;
+  }
+
+  flush({ user, map }: Replica): void {
+    const copies = (writes: Iterable<Write>) =>
+      [...writes].map((write) => ({ ...write }));
+    const writes = copies(new Set([...this.#changed, ...this.#added]));
+    if (writes.length) {
+      this.#core.tell({ state: { user, writes } } satisfies Told);
+    }
+    const added = [...this.#added].filter(
+      (write) => this.keeps(write) && !this.#removed.has(write),
+    );
+    const changed = [...this.#changed, ...this.#ended].filter(
+      (write) => !this.#added.has(write) && !this.#removed.has(write),
+    );
+    const ids = (writes: Write[]) => writes.map(({ id }) => id);
+    const removed = [...this.#removed];
+    if (added.length) {
+      // A replaced write goes with the one that replaces it. A confirmed one
+      // goes with the map that includes it.
+      const unused = removed.filter(({ outcome }) => !outcome?.revision);
+      this.#adding = this.store!.add(copies(added), ids(unused)).catch(
+        (error) => {
+          added.forEach((write) => this.#refused.add(write));
+          this.fail(error);
+        },
+      );
+    }
+    const mine = [...this.#mine];
+    const news = changed.length + removed.length + mine.length;
+    if (news || map.revision != this.#revision) {
+      this.#revision = map.revision;
+      this.store
+        ?.save({
+          user,
+          copy: map.copy,
+          mine,
+          changed: copies(changed),
+          removed: ids(removed),
+        })
+        .catch(this.fail);
+    }
+    for (const set of [
+      this.#added,
+      this.#changed,
+      this.#ended,
+      this.#removed,
+      this.#mine,
+    ]) {
+      set.clear();
+    }
+  }
+
+  /** Reports the first failure of storage; later calls try it again. */
+  fail = (cause: unknown): void => {
+    if (!this.#failed && !this.#core.closed.aborted) {
+      this.#failed = true;
+      const text = `shared state can't be stored, so unconfirmed writes end with this page: ${String(cause)}`;
+      this.#core.failed(new Error(text, { cause }));
+    }
+  };
+}

@@ -1,0 +1,64 @@
+/* baton.state() in the whole client: before its part has loaded, and with an
+ * older relay. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { decode, encode, tables } from "../src/codec.js";
+import { FEATURE_STATE, SCHEMA, type Requests } from "../src/state-wire.js";
+import { pass } from "./kit.js";
+import { baton, open, relay, useRelay } from "./page.js";
+import { Cluster } from "./state-cluster.js";
+
+useRelay();
+
+const schema = tables(`${SCHEMA}TabFrame id subscribe14 put history`);
+
+function serveState(): Cluster {
+  const cluster = new Cluster();
+  relay.features |= FEATURE_STATE;
+  relay.on = (line, { id: re }) => {
+    const frame = decode(schema, "TabFrame", line.raw.at(-1)!);
+    const { subscribe, put, history } = frame as Partial<Requests>;
+    const answers = history
+      ? cluster.history(history.key)
+      : put
+        ? [cluster.put(put, "phone")]
+        : [{}];
+    const ours = !!(subscribe ?? put ?? history);
+    const frames = [
+      ...answers.map((answer) => ({ ...answer, re })),
+      ...cluster.changes({ revision: 0 }).map((shared) => ({ shared })),
+    ];
+    if (ours) {
+      line.say(...frames.map((one) => encode(schema, "RelayFrame", one)));
+    }
+    return ours;
+  };
+  return cluster;
+}
+
+test("calls before the part has loaded keep their order", async () => {
+  const cluster = serveState();
+  await open();
+  const prefs = baton.state<{ n: number }>("prefs");
+  const seen: unknown[] = [];
+  prefs.subscribe("n", (n) => seen.push(n));
+  prefs.subscribe(() => seen.push("removed"))();
+  void prefs.set("n", 1);
+  assert.equal(prefs.get("n"), 1);
+  assert.equal(await prefs.update("n", (n = 0) => n + 1), 2);
+  assert.deepEqual(cluster.values("prefs"), { n: 2 });
+  assert.deepEqual(seen, [2]);
+  assert.equal(baton.state("prefs").get("n"), 2);
+});
+
+test("an older relay gets no request, and the page a clear error", async () => {
+  await open();
+  const prefs = baton.state("prefs");
+  const refusal = { status: "UNSUPPORTED", message: /upgrade/ };
+  await assert.rejects(prefs.set("a", 1), refusal);
+  await assert.rejects(prefs.ready, refusal);
+  await pass(100);
+  assert.equal(prefs.get("a"), undefined);
+  assert.equal(relay.line.raw.length, 1);
+});
