@@ -326,6 +326,9 @@ static const struct status_message by_reason[] = {
     {BATON_UNAVAILABLE, REASON_BEHIND,
      "This node has applied nothing after revision {} yet: ask another one, or "
      "try again shortly."},
+    {BATON_INVALID, REASON_BEHIND,
+     "The revision is beyond this cluster's last one, {}: it is from another "
+     "cluster; read again from 0."},
     {BATON_INVALID, REASON_NODE,
      "The new node's number is out of range: give 1 to 1000000."},
     {BATON_INVALID, REASON_PEER_ADDRESS,

@@ -29,6 +29,8 @@ void session_update(struct apply *a, const Pb__Command *command);
 void session_close(struct apply *a, const Pb__Command *command);
 void session_attach(struct apply *a, const Pb__Command *command);
 void session_end_grace(struct apply *a, const Pb__Command *command);
+/* Sorts a few slots by session id, since slots differ between replicas. */
+void sessions_sort(const struct registry *r, slot *sessions, uint32_t n);
 /* Close or detach several sessions, in the order given. All are marked first,
  * because a scope grants only once in an entry and must not grant to a session
  * that ends next. Detached sessions count their grace from `since_ms`. */
@@ -42,6 +44,13 @@ void settings_term_start(struct apply *a, const Pb__Command *command);
 void settings_node_seen(struct apply *a, const Pb__Command *command);
 void settings_policy(struct apply *a, const Pb__Command *command);
 void settings_limits(struct apply *a, const Pb__Command *command);
+
+/* --- policy.c: fields that older versions lack ---------------------------- */
+/* Returns the policy as nodes of that command version read it. */
+Pb__Policy policy_of_version(const Pb__Policy *message, uint32_t version);
+/* Clears the fields about shared data that have their default, so that rows
+ * stay as older versions wrote them. Returns true if one is left. */
+bool policy_trim_shared(Pb__Policy *message);
 
 /* --- window.c: exactly once ----------------------------------------------- */
 /* Returns the reply kept for this sequence, or NULL. */

@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "session/election/election.h"
+#include "session/shared/shared.h"
+#include "session/shared/shelf.h"
 #include "session/table/extras.h"
 #include "session/table/find.h"
 
@@ -22,6 +24,8 @@ static uint32_t *heap_at_of(struct registry *r, enum due_kind kind, slot s)
         return &group_at(r, s)->scope.heap_at;
     case DUE_NAMESPACE:
         return &namespace_at(r, s)->heap_at;
+    case DUE_RECORD:
+        return &record_at(r, s)->heap_at;
     }
     ASSERT(kind == DUE_SESSION); /* no other kinds */
     return NULL;
@@ -273,7 +277,8 @@ static bool due_command(const struct registry *r, enum due_kind kind, slot s,
     case DUE_SESSION:
         return due_grace(r, s, out, arena);
     case DUE_LEASE:
-        break; /* see due_sweeps() */
+    case DUE_RECORD:
+        break; /* these may need several commands */
     case DUE_DEVICE:
         return due_scope(r, (struct scope_ref){device_at(r, s)->group, s}, out,
                          arena);
@@ -314,13 +319,21 @@ uint32_t registry_due(const struct registry *r, uint64_t now_ms,
         const slot s = (slot)id;
         const uint32_t parts_max = (uint32_t)min_u64(
             max - n, (DUE_SESSIONS_MAX - named + SWEEP_MAX - 1) / SWEEP_MAX);
-        uint32_t more = kind == DUE_LEASE
-                            ? due_sweeps(r, s, &out[n], parts_max, arena)
-                            : due_command(r, kind, s, &out[n], arena);
+        uint32_t more = 0;
+        uint32_t work = 0;
+        if (kind == DUE_RECORD) {
+            const struct due_room room = {&out[n], parts_max, arena};
+            more = shared_due(r, s, room, &work);
+        } else {
+            more = kind == DUE_LEASE
+                       ? due_sweeps(r, s, &out[n], parts_max, arena)
+                       : due_command(r, kind, s, &out[n], arena);
+            work = sessions_named(&out[n], more);
+        }
         if (more == 0) {
             break; /* the arena is full; the rest follows in the next call */
         }
-        named += sessions_named(&out[n], more);
+        named += work;
         n += more;
         ahead_add(&ahead, r, at * 2, now_ms);
         ahead_add(&ahead, r, at * 2 + 1, now_ms);

@@ -18,6 +18,7 @@ enum due_kind {
     DUE_DEVICE = 3,
     DUE_GROUP = 4,
     DUE_NAMESPACE = 5, /* sessions to rescore under a new policy */
+    DUE_RECORD = 6,    /* shared data: a key's time to live, or a shelf */
 };
 
 /* Sets the object's deadline; UINT64_MAX removes it. */

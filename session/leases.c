@@ -69,22 +69,6 @@ static void sweep(struct apply *a, slot lease, const slot *sessions, uint32_t n)
     schedule_sweep(r, lease);
 }
 
-/* Sorts a few slots by session id, since slots differ between replicas. */
-static void sort_by_id(const struct registry *r, slot *sessions, uint32_t n)
-{
-    ASSERT(n <= SWEEP_MAX);
-    for (uint32_t i = 1; i < n; i++) {
-        slot s = sessions[i];
-        uint32_t at = i;
-        while (at > 0 &&
-               session_at(r, sessions[at - 1])->id > session_at(r, s)->id) {
-            sessions[at] = sessions[at - 1];
-            at--;
-        }
-        sessions[at] = s;
-    }
-}
-
 static void end_lease(struct apply *a, slot lease, enum cause cause)
 {
     struct registry *r = a->r;
@@ -118,7 +102,7 @@ static void end_lease(struct apply *a, slot lease, enum cause cause)
         s = session_at(r, s)->lease_next;
     } while (s != l->sessions);
     ASSERT(n == l->sessions_n);
-    sort_by_id(r, sessions, n);
+    sessions_sort(r, sessions, n);
     sweep(a, lease, sessions, n);
 }
 

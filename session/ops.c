@@ -4,6 +4,7 @@
 #include "session/check.h"
 #include "session/commands.h"
 #include "session/election/election.h"
+#include "session/shared/shared.h"
 #include "session/table/alike.h"
 
 /* --- names ---------------------------------------------------------------- */
@@ -58,6 +59,26 @@ static Pb__Path *resign_names(const Pb__Command *c, struct asked *out)
 static Pb__Path *demote_names(const Pb__Command *c, struct asked *out)
 {
     return scope_names(out, c->demote->scope, 0, c->demote->epoch);
+}
+
+static Pb__Path *put_key_names(const Pb__Command *c, struct asked *out)
+{
+    asked_of(out, c->put_key->group);
+    out->epoch = c->put_key->epoch;
+    out->makes = !c->put_key->erase;
+    return c->put_key->group;
+}
+
+static Pb__Path *post_names(const Pb__Command *c, struct asked *out)
+{
+    asked_of(out, c->post_message->group);
+    out->makes = true;
+    return c->post_message->group;
+}
+
+static Pb__Path *forget_names(const Pb__Command *c, struct asked *out)
+{
+    return scope_names(out, c->forget->group, 0, 0);
 }
 
 /* --- fields --------------------------------------------------------------- */
@@ -231,7 +252,8 @@ static enum baton_status check_set_policy(const Pb__Command *command,
     if (c->policy == NULL) {
         return invalid(REASON_POLICY_FIELD, out_reason);
     }
-    return policy_from_message(c->policy, &policy, out_reason, out_detail);
+    const Pb__Policy known = policy_of_version(c->policy, command->version);
+    return policy_from_message(&known, &policy, out_reason, out_detail);
 }
 
 /* --- the table ------------------------------------------------------------ */
@@ -269,6 +291,13 @@ static const struct op ops[] = {
     OP(SCOPE_DUE) = {OP_LEADER, NULL, NULL, election_due, 1},
     OP(RECORD_CLAIM) = {OP_LEADER, NULL, NULL, election_record_claim, 1},
     OP(RESCORE) = {OP_LEADER, NULL, NULL, election_rescore, 1},
+    OP(PUT_KEY) = {OP_CLIENT, put_key_names, shared_check_put, shared_put, 4},
+    OP(POST_MESSAGE) = {OP_CLIENT, post_names, shared_check_post, shared_post,
+                        4},
+    OP(FORGET) = {OP_CLIENT, forget_names, shared_check_forget, shared_forget,
+                  4},
+    OP(EXPIRE_SHARED) = {OP_LEADER, NULL, NULL, shared_expire, 4},
+    OP(SWEEP_GROUP) = {OP_LEADER, NULL, NULL, shared_sweep, 4},
 };
 
 const struct op *op_of(const Pb__Command *c)
@@ -294,12 +323,36 @@ Pb__Path *asked_of_command(const Pb__Command *c, struct asked *out)
     return op->names == NULL ? NULL : op->names(c, out);
 }
 
+/* True if older nodes would refuse the command, or ignore a part of it. */
+static bool needs_shared(const Pb__Command *c)
+{
+    const size_t at = (size_t)c->op_case;
+    if (c->open_lease == NULL || at >= countof(ops)) {
+        return false;
+    }
+    if (c->op_case == PB__COMMAND__OP_SET_LIMITS) {
+        return c->set_limits->shared_bytes_max != 0;
+    }
+    if (c->op_case == PB__COMMAND__OP_SET_POLICY &&
+        c->set_policy->policy != NULL) {
+        Pb__Policy policy = *c->set_policy->policy;
+        return policy_trim_shared(&policy);
+    }
+    return ops[at].sender == OP_CLIENT &&
+           ops[at].since == COMMAND_VERSION_SHARED;
+}
+
 enum baton_status registry_check_command(const Pb__Command *command,
                                          uint32_t *out_reason,
                                          int64_t *out_detail)
 {
     if (command->version == 0 || command->version > COMMAND_VERSION_NEXT) {
         *out_reason = REASON_NONE;
+        return BATON_UNSUPPORTED;
+    }
+    if (command->version < COMMAND_VERSION_SHARED && needs_shared(command)) {
+        *out_reason = REASON_UPGRADE;
+        *out_detail = COMMAND_VERSION_SHARED;
         return BATON_UNSUPPORTED;
     }
     /* All fields of the union are pointers to messages. */

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "proto/policy.h"
+#include "session/commands.h"
 #include "session/election/election.h"
 
 void policy_default(struct policy *out)
@@ -36,6 +37,14 @@ void policy_default(struct policy *out)
         .breaker_open_ms = POLICY_BREAKER_OPEN_MS,
         .demote_after_ms = POLICY_DEMOTE_AFTER_MS,
         .demote_for_ms = POLICY_DEMOTE_FOR_MS,
+        .shared = {.keys_max = POLICY_KEYS_MAX,
+                   .value_bytes_max = POLICY_VALUE_BYTES_MAX,
+                   .shared_bytes_max = POLICY_SHARED_BYTES_MAX,
+                   .versions_kept = POLICY_VERSIONS_KEPT,
+                   .shared_keep_ms = POLICY_SHARED_KEEP_MS,
+                   .messages_kept = POLICY_MESSAGES_KEPT,
+                   .message_bytes_kept = POLICY_MESSAGE_BYTES_KEPT,
+                   .message_keep_ms = POLICY_MESSAGE_KEEP_MS},
     };
 }
 
@@ -53,6 +62,12 @@ bool policy_is_default(const struct policy *policy)
 #define NUMBER(number, field)                                                  \
     [number] = {offsetof(Pb__Policy, field), offsetof(struct policy, field),   \
                 sizeof(((struct policy *)NULL)->field)}
+#define SHARED(number, field)                                                  \
+    [number] = {offsetof(Pb__Policy, field),                                   \
+                offsetof(struct policy, shared.field),                         \
+                sizeof(((struct shared_policy *)NULL)->field)}
+#define SHARED_FIRST 22
+#define SHARED_LAST  29
 
 static const struct number {
     uint32_t message_at;
@@ -79,6 +94,14 @@ static const struct number {
     NUMBER(19, devices_per_group_max),
     NUMBER(20, tabs_per_device_max),
     NUMBER(21, state_bytes_max),
+    SHARED(22, keys_max),
+    SHARED(23, value_bytes_max),
+    SHARED(24, shared_bytes_max),
+    SHARED(25, versions_kept),
+    SHARED(26, shared_keep_ms),
+    SHARED(27, messages_kept),
+    SHARED(28, message_bytes_kept),
+    SHARED(29, message_keep_ms),
 };
 
 static uint64_t number_of(const Pb__Policy *m, const struct number *n)
@@ -216,4 +239,32 @@ void policy_to_message(const struct policy *policy, struct arena *arena,
         memcpy((uint8_t *)out + n->message_at,
                (const uint8_t *)policy + n->policy_at, n->bytes);
     }
+}
+
+Pb__Policy policy_of_version(const Pb__Policy *message, uint32_t version)
+{
+    Pb__Policy known = *message;
+    if (version < COMMAND_VERSION_SHARED) {
+        for (size_t i = SHARED_FIRST; i <= SHARED_LAST; i++) {
+            memset((uint8_t *)&known + numbers[i].message_at, 0,
+                   numbers[i].bytes);
+        }
+    }
+    return known;
+}
+
+bool policy_trim_shared(Pb__Policy *message)
+{
+    struct policy none;
+    bool left = false;
+    policy_default(&none);
+    for (size_t i = SHARED_FIRST; i <= SHARED_LAST; i++) {
+        const struct number *n = &numbers[i];
+        uint8_t *at = (uint8_t *)message + n->message_at;
+        if (memcmp(at, (const uint8_t *)&none + n->policy_at, n->bytes) == 0) {
+            memset(at, 0, n->bytes);
+        }
+        left = left || number_of(message, n) != 0;
+    }
+    return left;
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "session/shared/blob.h"
 #include "session/table/extras.h"
 #include "session/table/state.h"
 #include "session/table/table.h"
@@ -9,6 +10,8 @@
 /* A checkpoint writes all changed rows in one turn and one transaction. With so
  * many, the others wait long enough. */
 #define DIRTY_MAX 32768u
+/* The same for the bytes of new versions and messages. */
+#define UNWRITTEN_BYTES_MAX (8u << 20)
 /* A walk over fewer contenders costs no more than keeping an index. */
 #define LARGE_FROM 16u
 
@@ -75,11 +78,31 @@ static void carve_indexes(struct carve *c, struct registry *r)
                 offsetof(struct tab_link, next));
 }
 
+/* Returns the highest number of records that aren't deleted. */
+static uint32_t carve_shared(struct carve *c, struct registry *r)
+{
+    const uint32_t bytes = r->limits.shared_bytes + SHARED_SPARE_BYTES;
+    /* A new trace is added before the oldest one gives way. */
+    const uint32_t traces_n =
+        r->limits.shared_bytes / SHARED_BYTES_PER_TRACE + 1;
+    const uint32_t records_n = bytes / ITEM_COST + traces_n;
+    carve_pool(c, &r->pools[OBJECT_RECORD], sizeof(struct record),
+               2 * records_n);
+    carve_pool(c, &r->shared.chunks, sizeof(struct chunk),
+               bytes / CHUNK_DATA_BYTES + traces_n);
+    carve_table(c, &r->shared.table, records_n, offsetof(struct object, hash),
+                offsetof(struct object, hash_next));
+    return records_n;
+}
+
 static void carve_all(struct carve *c, struct registry *r)
 {
     static const uint32_t name_bytes[] = {16, 32, 64, 136};
     const struct registry_limits *l = &r->limits;
     struct pool *pools = r->pools;
+    if (l->shared_bytes == 0) {
+        r->limits.shared_bytes = SHARED_BYTES_SMALL;
+    }
     carve_pool(c, &pools[OBJECT_NAMESPACE], sizeof(struct namespace_),
                l->namespaces_n);
     carve_pool(c, &pools[OBJECT_GROUP], sizeof(struct group), l->groups_n);
@@ -103,7 +126,8 @@ static void carve_all(struct carve *c, struct registry *r)
     }
     carve_tables(c, r);
     carve_indexes(c, r);
-    r->due.size = names_n + 1; /* the same objects, each at most once */
+    const uint32_t records_n = carve_shared(c, r);
+    r->due.size = names_n + records_n + 1; /* each object at most once */
     r->due.items = carve_take(c, r->due.size * sizeof *r->due.items);
 }
 
@@ -128,6 +152,7 @@ struct registry *registry_init(void *memory,
            limits->groups_n / 2 + limits->devices_n / 2);
     ASSERT(limits->sessions_n >= 2 && limits->leases_n >= 2);
     ASSERT(limits->namespaces_n >= 2 && limits->window_blocks_n >= 2);
+    ASSERT(limits->shared_bytes <= 1u << 31);
     struct carve c = {.base = memory};
     struct registry *r = carve_take(&c, sizeof *r);
     r->limits = *limits;
@@ -195,7 +220,9 @@ bool registry_needs_checkpoint(const struct registry *r)
 
 bool registry_wants_checkpoint(const struct registry *r)
 {
-    return r->dirty_n >= DIRTY_MAX || registry_is_crowded(r);
+    return r->dirty_n >= DIRTY_MAX ||
+           r->shared.unwritten_bytes >= UNWRITTEN_BYTES_MAX ||
+           registry_is_crowded(r);
 }
 
 bool registry_is_crowded(const struct registry *r)

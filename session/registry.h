@@ -6,6 +6,9 @@
  *                 (led by a  (led by a
  *                  device)    session)
  *
+ * A group's keys and kept messages are independent of its sessions: see
+ * shared/records.h.
+ *
  * registry_apply() takes one committed entry and returns at most one reply and
  * a limited list of events. Nothing else changes the registry. Its clock is the
  * entries' stamps, which never go back. Results never depend on slots or on the
@@ -127,7 +130,7 @@ struct row_change {
     struct bytes value; /* empty: the row is deleted */
 };
 /* Arena space that a row needs, including its message. */
-#define ROW_BYTES_MAX (STATE_BYTES_MAX + 8192)
+#define ROW_BYTES_MAX (2 * PAYLOAD_BYTES_MAX + 8192)
 /* Returns the next changed row, or false at the end. Always walk to the end:
  * only then is registry_hash() the state hash at the applied index. Each call
  * needs ROW_BYTES_MAX free in `arena`; you may reset it between calls. Ends the
@@ -160,9 +163,9 @@ MUST_USE enum baton_status registry_load_end(struct registry *r,
 /* Returns the earliest deadline in cluster time, or UINT64_MAX. */
 uint64_t registry_due_ms(const struct registry *r);
 /* Writes up to `max` (<= DUE_MAX) commands that are due at `now_ms` to out[],
- * with their fields in `arena`: EndGrace, ScopeDue, SweepLease, Rescore.
- * Stops once they name DUE_SESSIONS_MAX sessions. Changes nothing, so it
- * returns the same commands until they are applied. */
+ * with their fields in `arena`: EndGrace, ScopeDue, SweepLease, Rescore,
+ * ExpireShared, SweepGroup. Stops once they name DUE_SESSIONS_MAX sessions.
+ * Changes nothing, so it returns the same commands until they are applied. */
 uint32_t registry_due(const struct registry *r, uint64_t now_ms,
                       Pb__Command *out, uint32_t max, struct arena *arena);
 

@@ -263,6 +263,21 @@ static void mark_deleted(struct registry *r, slot s)
     election_session_rank(r, s);
 }
 
+void sessions_sort(const struct registry *r, slot *sessions, uint32_t n)
+{
+    ASSERT(n <= SWEEP_MAX);
+    for (uint32_t i = 1; i < n; i++) {
+        slot s = sessions[i];
+        uint32_t at = i;
+        while (at > 0 &&
+               session_at(r, sessions[at - 1])->id > session_at(r, s)->id) {
+            sessions[at] = sessions[at - 1];
+            at--;
+        }
+        sessions[at] = s;
+    }
+}
+
 void sessions_close(struct apply *a, const slot *sessions, uint32_t n,
                     enum cause cause)
 {

@@ -87,8 +87,9 @@ void settings_policy(struct apply *a, const Pb__Command *command)
     uint32_t reason = REASON_NONE;
     int64_t detail = 0;
     ASSERT(check_name(c->namespace_) && c->policy != NULL);
+    const Pb__Policy known = policy_of_version(c->policy, a->version);
     enum baton_status status =
-        policy_from_message(c->policy, &policy, &reason, &detail);
+        policy_from_message(&known, &policy, &reason, &detail);
     if (status != BATON_OK) {
         apply_refuse(a, status, reason, detail);
         return;
@@ -138,6 +139,14 @@ void settings_limits(struct apply *a, const Pb__Command *command)
         !limit_fits(a, c->namespaces_max, r->limits.namespaces_n,
                     REASON_NAMESPACES_CLUSTER)) {
         return;
+    }
+    if (a->version >= COMMAND_VERSION_SHARED && c->shared_bytes_max != 0) {
+        if (c->shared_bytes_max > r->limits.shared_bytes) {
+            apply_refuse(a, BATON_INVALID, REASON_SHARED_CLUSTER,
+                         r->limits.shared_bytes);
+            return;
+        }
+        r->shared.bytes_max = c->shared_bytes_max;
     }
     r->sessions_max = c->sessions_max != 0 ? c->sessions_max : r->sessions_max;
     r->leases_max = c->leases_max != 0 ? c->leases_max : r->leases_max;

@@ -9,7 +9,8 @@
  * frame. */
 #define SHARED_PAGE_ARENA_BYTES (1u << 20)
 
-/* Fills one page, except for its age. The caller has given the group's names
+/* Fills one page, except for its age. Keys and writers are never made
+ * canonical. The caller has given the group's names
  * the registry's spelling (alike.h), and has checked `seen` and the
  * consistency. The result's strings and arrays are in `arena`.
  *

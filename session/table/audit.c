@@ -2,6 +2,8 @@
  * simple on purpose; tests and the simulator call it after each step. */
 #include "session/due.h"
 #include "session/election/election.h"
+#include "session/shared/shared.h"
+#include "session/shared/shelf.h"
 #include "session/table/alike.h"
 #include "session/table/extras.h"
 #include "session/table/find.h"
@@ -234,6 +236,9 @@ static bool live_object(const struct registry *r, enum object_kind kind, slot s)
     case OBJECT_WINDOW:
         return is_live(&window_at(r, s)->object,
                        window_at(r, s)->lease_id != 0);
+    case OBJECT_RECORD:
+        return is_live(&record_at(r, s)->object,
+                       record_at(r, s)->kind != RECORD_NONE);
     case OBJECT_KINDS:
         break;
     }
@@ -260,6 +265,7 @@ static void check_object(const struct registry *r, enum object_kind kind,
         check_lease(r, s);
         break;
     case OBJECT_WINDOW: /* checked with its lease: check_windows() */
+    case OBJECT_RECORD: /* see shared_check() */
     case OBJECT_KINDS:
         break;
     }
@@ -330,6 +336,7 @@ static void sum_object(const struct registry *r, enum object_kind kind, slot s,
         sums->leases_live += (lease_at(r, s)->object.flags & FLAG_ENDED) == 0;
         break;
     case OBJECT_WINDOW:
+    case OBJECT_RECORD:
     case OBJECT_KINDS:
         break;
     }
@@ -375,7 +382,7 @@ static void check_tables(const struct registry *r)
 
 void registry_check(const struct registry *r)
 {
-    struct sums sums = {.hash = 0};
+    struct sums sums = {.due_n = shared_check(r)};
     uint32_t deleted = 0;
     uint32_t dirty = 0;
     heap_check(&r->due);

@@ -7,6 +7,7 @@
 #include "session/commands.h"
 #include "session/due.h"
 #include "session/election/election.h"
+#include "session/shared/shared.h"
 #include "session/table/extras.h"
 #include "session/table/find.h"
 #include "session/table/rows.h"
@@ -30,7 +31,8 @@ static bool load_cluster(struct registry *r, const Pb__ClusterRow *row,
                          uint64_t hash)
 {
     if (row == NULL || r->cluster_row_hash != 0 ||
-        row->n_nodes > REGISTRY_NODES_MAX) {
+        row->n_nodes > REGISTRY_NODES_MAX ||
+        row->shared_bytes_max > r->limits.shared_bytes) {
         return false;
     }
     r->time_ms = row->time_ms;
@@ -41,6 +43,8 @@ static bool load_cluster(struct registry *r, const Pb__ClusterRow *row,
     r->sessions_max = row->sessions_max;
     r->leases_max = row->leases_max;
     r->namespaces_max = row->namespaces_max;
+    r->shared.bytes_max = row->shared_bytes_max;
+    r->shared.horizon = row->shared_horizon;
     for (size_t i = 0; i < row->n_nodes; i++) {
         r->nodes[r->nodes_n++] = (struct seen_node){
             .node = row->nodes[i]->node,
@@ -294,6 +298,14 @@ static bool load_scope(struct registry *r, const Pb__ScopeRow *row,
            load_scope_extra(r, ref, row);
 }
 
+static bool load_record(struct registry *r, slot s, uint64_t hash)
+{
+    if (s != 0) {
+        loaded(r, OBJECT_RECORD, s, hash);
+    }
+    return s != 0;
+}
+
 enum baton_status registry_load_row(struct registry *r, struct bytes key,
                                     struct bytes value, struct arena *scratch)
 {
@@ -322,6 +334,9 @@ enum baton_status registry_load_row(struct registry *r, struct bytes key,
     case ROW_DEVICE:
         good =
             load_scope(r, codec_decode_scope_row(value, scratch), kind, hash);
+        break;
+    case ROW_SHARED:
+        good = load_record(r, shared_load_row(r, key, value, scratch), hash);
         break;
     }
     return good ? BATON_OK : BATON_INVALID;
@@ -383,5 +398,6 @@ enum baton_status registry_load_end(struct registry *r, uint64_t applied)
         return BATON_INVALID;
     }
     schedule_all(r);
+    shared_load_end(r);
     return BATON_OK;
 }

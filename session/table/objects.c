@@ -5,6 +5,7 @@
 #include "session/apply.h"
 #include "session/due.h"
 #include "session/election/election.h"
+#include "session/shared/shared.h"
 #include "session/table/alike.h"
 #include "session/table/extras.h"
 #include "session/table/find.h"
@@ -219,6 +220,9 @@ static void remove_group_if_empty(struct apply *a, slot group)
     ns->groups_n--;
     leave_name(r, g->name);
     dirty_delete(r, OBJECT_GROUP, group);
+    if (r->shared.shelves_n > 0) {
+        shared_group_left(a, group);
+    }
     remove_namespace_if_empty(r, g->namespace_);
 }
 

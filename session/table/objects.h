@@ -92,6 +92,18 @@ struct scope_ref {
     slot device; /* 0: the group's scope */
 };
 
+/* The part of a policy that limits a group's shared data. */
+struct shared_policy {
+    uint32_t keys_max;
+    uint32_t value_bytes_max;
+    uint32_t shared_bytes_max;
+    uint32_t versions_kept;
+    uint32_t messages_kept;
+    uint32_t message_bytes_kept;
+    uint64_t shared_keep_ms;
+    uint64_t message_keep_ms;
+};
+
 struct namespace_ {
     struct object object;
     uint64_t born; /* index of the entry that created it: key of its row */
@@ -131,6 +143,7 @@ struct namespace_ {
         uint64_t breaker_open_ms;
         uint64_t demote_after_ms;
         uint64_t demote_for_ms;
+        struct shared_policy shared;
     } policy;
 };
 

@@ -5,55 +5,47 @@
 #include <xxhash.h>
 
 #include "proto/codec.h"
+#include "session/commands.h"
 #include "session/election/election.h"
+#include "session/shared/shared.h"
 #include "session/table/extras.h"
 #include "session/table/find.h"
 
 /* --- keys ----------------------------------------------------------------- */
-static void key_add(struct row_key *key, uint64_t value)
-{
-    ASSERT(key->n + 8 <= ROW_KEY_MAX);
-    for (int shift = 56; shift >= 0; shift -= 8) {
-        key->data[key->n++] = (uint8_t)(value >> shift);
-    }
-}
-
-static struct row_key key_begin(enum row_kind kind)
-{
-    return (struct row_key){.n = 1, .data = {(uint8_t)kind}};
-}
-
 /* Returns the key of an object's row. For the cluster's row, pass
  * OBJECT_KINDS. */
 static struct row_key key_of(const struct registry *r, enum object_kind kind,
                              slot s)
 {
-    struct row_key key = key_begin(ROW_CLUSTER);
+    struct row_key key = row_key_begin(ROW_CLUSTER);
     switch (kind) {
     case OBJECT_NAMESPACE:
-        key = key_begin(ROW_NAMESPACE);
-        key_add(&key, namespace_at(r, s)->born);
+        key = row_key_begin(ROW_NAMESPACE);
+        row_key_add(&key, namespace_at(r, s)->born);
         break;
     case OBJECT_LEASE:
-        key = key_begin(ROW_LEASE);
-        key_add(&key, lease_at(r, s)->id);
+        key = row_key_begin(ROW_LEASE);
+        row_key_add(&key, lease_at(r, s)->id);
         break;
     case OBJECT_WINDOW:
-        key = key_begin(ROW_WINDOW);
-        key_add(&key, window_at(r, s)->lease_id);
-        key_add(&key, window_at(r, s)->block);
+        key = row_key_begin(ROW_WINDOW);
+        row_key_add(&key, window_at(r, s)->lease_id);
+        row_key_add(&key, window_at(r, s)->block);
         break;
     case OBJECT_SESSION:
-        key = key_begin(ROW_SESSION);
-        key_add(&key, session_at(r, s)->id);
+        key = row_key_begin(ROW_SESSION);
+        row_key_add(&key, session_at(r, s)->id);
         break;
     case OBJECT_GROUP:
-        key = key_begin(ROW_GROUP);
-        key_add(&key, group_at(r, s)->born);
+        key = row_key_begin(ROW_GROUP);
+        row_key_add(&key, group_at(r, s)->born);
         break;
     case OBJECT_DEVICE:
-        key = key_begin(ROW_DEVICE);
-        key_add(&key, device_at(r, s)->born);
+        key = row_key_begin(ROW_DEVICE);
+        row_key_add(&key, device_at(r, s)->born);
+        break;
+    case OBJECT_RECORD:
+        key = shared_row_key(r, s);
         break;
     case OBJECT_KINDS: /* the cluster's row */
         break;
@@ -121,6 +113,8 @@ static struct bytes encode_cluster(const struct registry *r,
     row.sessions_max = r->sessions_max;
     row.leases_max = r->leases_max;
     row.namespaces_max = r->namespaces_max;
+    row.shared_bytes_max = r->shared.bytes_max;
+    row.shared_horizon = r->shared.horizon;
     row.n_nodes = r->nodes_n;
     row.nodes = pointers;
     return encode(arena, &row.base);
@@ -138,6 +132,7 @@ static struct bytes encode_namespace(const struct registry *r, slot s,
     row.born = ns->born;
     if (!policy_is_default(&ns->policy)) {
         policy_to_message(&ns->policy, arena, &policy);
+        (void)policy_trim_shared(&policy);
         row.policy = &policy;
     }
     return encode(arena, &row.base);
@@ -311,6 +306,8 @@ static struct bytes encode_object(const struct registry *r,
                             (struct scope_ref){.group = d->group, .device = s},
                             d->born, arena);
     }
+    case OBJECT_RECORD:
+        return encode(arena, shared_row(r, s, arena));
     case OBJECT_KINDS:
         break;
     }
@@ -338,6 +335,7 @@ static void give_back(struct registry *r, enum object_kind kind, slot s)
         name = device_at(r, s)->name;
         break;
     case OBJECT_WINDOW:
+    case OBJECT_RECORD:
     case OBJECT_KINDS:
         break;
     }
@@ -412,6 +410,7 @@ bool registry_rows_next(struct registry *r, struct arena *arena,
             }
         }
     }
+    r->shared.unwritten_bytes = 0;
     if (!r->cluster_dirty) {
         ASSERT(r->deleted_n == 0);
         return false;

@@ -26,6 +26,7 @@ enum row_kind {
     ROW_SESSION = 5,   /* id */
     ROW_GROUP = 6,     /* born */
     ROW_DEVICE = 7,    /* born */
+    ROW_SHARED = 8, /* born of the shelf or trace; of an item, its revision */
 };
 
 #define ROW_KEY_MAX 17
@@ -34,5 +35,18 @@ struct row_key {
     uint32_t n;
     uint8_t data[ROW_KEY_MAX];
 };
+
+static inline void row_key_add(struct row_key *key, uint64_t value)
+{
+    ASSERT(key->n + 8 <= ROW_KEY_MAX);
+    for (int shift = 56; shift >= 0; shift -= 8) {
+        key->data[key->n++] = (uint8_t)(value >> shift);
+    }
+}
+
+static inline struct row_key row_key_begin(enum row_kind kind)
+{
+    return (struct row_key){.n = 1, .data = {(uint8_t)kind}};
+}
 
 #endif

@@ -19,6 +19,7 @@
 
 #include "proto/heap.h"
 #include "session/registry.h"
+#include "session/shared/records.h"
 #include "session/table/names.h"
 #include "session/table/objects.h"
 #include "session/table/pool.h"
@@ -31,6 +32,7 @@ enum object_kind {
     OBJECT_SESSION,
     OBJECT_LEASE,
     OBJECT_WINDOW,
+    OBJECT_RECORD, /* of shared data */
     OBJECT_KINDS,
 };
 
@@ -95,6 +97,8 @@ struct registry {
     uint64_t detached_n;
     uint64_t leases_live;
     uint64_t batons_n;
+
+    struct shared shared;
 };
 
 static inline struct namespace_ *namespace_at(const struct registry *r, slot s)

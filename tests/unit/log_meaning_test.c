@@ -117,6 +117,14 @@ static void test_default_policy(void **state)
         .breaker_open_ms = 300000,
         .demote_after_ms = 1500,
         .demote_for_ms = 60000,
+        .shared = {.keys_max = 256,
+                   .value_bytes_max = 65536,
+                   .shared_bytes_max = 1048576,
+                   .versions_kept = 10,
+                   .shared_keep_ms = 2592000000,
+                   .messages_kept = 256,
+                   .message_bytes_kept = 262144,
+                   .message_keep_ms = 120000},
     };
     assert_true(policy_is_default(&expected));
 }

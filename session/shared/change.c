@@ -1,0 +1,113 @@
+#include "session/shared/change.h"
+
+#include <string.h>
+
+#include "session/emit.h"
+
+void change_used(struct apply *a, const struct place *p)
+{
+    struct shelf *shelf = shelf_at(a->r, p->shelf);
+    shelf->idle_ms = a->time_ms;
+    shelf->until_ms = p->group != 0 ? 0 : a->time_ms + p->policy.shared_keep_ms;
+    shelf_changed(a->r, p->shelf);
+}
+
+static void drop_older(struct registry *r, slot version)
+{
+    while (item_at(r, version)->older != 0) {
+        item_remove(r, item_at(r, version)->older);
+    }
+}
+
+/* Readers that haven't seen the deletion must prune from now on. */
+static void purge(struct registry *r, slot deletion)
+{
+    const struct item *item = item_at(r, deletion);
+    struct shelf *shelf = shelf_at(r, item->shelf);
+    ASSERT(item->deleted);
+    ASSERT(item->newer == 0);
+    shelf->purged = max_u64(shelf->purged, item->revision);
+    drop_older(r, deletion);
+    item_remove(r, deletion);
+}
+
+static void trim_versions(struct registry *r, slot s, uint32_t kept)
+{
+    for (uint32_t n = 1; n < kept && item_at(r, s)->older != 0; n++) {
+        s = item_at(r, s)->older;
+    }
+    drop_older(r, s);
+}
+
+static void trim_deleted(struct registry *r, const struct place *p)
+{
+    const struct shelf *shelf = shelf_at(r, p->shelf);
+    slot s = shelf->versions.first;
+    while (shelf->deleted_n > p->policy.keys_max) {
+        const slot next = record_at(r, s)->next;
+        if (item_at(r, s)->newer == 0 && item_at(r, s)->deleted) {
+            purge(r, s);
+        }
+        s = next;
+    }
+}
+
+static void trim_bytes(struct registry *r, const struct place *p)
+{
+    const struct shelf *shelf = shelf_at(r, p->shelf);
+    const uint64_t cluster_max = shelf_bytes_max(r);
+    slot s = shelf->versions.first;
+    while (shelf->versions.bytes > shelf->keys_bytes &&
+           (shelf->versions.bytes > p->policy.shared_bytes_max ||
+            r->shared.bytes > cluster_max)) {
+        const slot next = record_at(r, s)->next;
+        if (item_at(r, s)->newer != 0) {
+            item_remove(r, s);
+        } else if (item_at(r, s)->deleted) {
+            purge(r, s);
+        }
+        s = next;
+    }
+}
+
+void change_trim(struct registry *r, const struct place *p, slot newest)
+{
+    if (newest != 0) {
+        trim_versions(r, newest, p->policy.versions_kept);
+    }
+    trim_deleted(r, p);
+    trim_bytes(r, p);
+}
+
+void change_drop_oldest_message(struct registry *r, slot shelf)
+{
+    struct shelf *s = shelf_at(r, shelf);
+    const uint64_t revision = item_at(r, s->messages.first)->revision;
+    ASSERT(revision > s->dropped);
+    s->dropped = revision;
+    item_remove(r, s->messages.first);
+}
+
+static struct bytes keep(char *room, size_t room_n, struct bytes text)
+{
+    ASSERT(text.n < room_n);
+    room[text.n] = 0;
+    if (text.n > 0) {
+        memcpy(room, text.data, text.n);
+    }
+    return (struct bytes){(const uint8_t *)room, text.n};
+}
+
+struct event *change_emit(struct apply *a, const struct place *p,
+                          enum event_kind kind, struct bytes text)
+{
+    struct shared *s = &a->r->shared;
+    struct event *e = emit_session(a, kind, 0);
+    e->namespace_name =
+        keep(s->told_namespace, sizeof s->told_namespace, p->namespace_name);
+    e->group = keep(s->told_group, sizeof s->told_group, p->group_name);
+    e->text = keep(s->told_text, sizeof s->told_text, text);
+    e->namespace_slot = p->namespace_;
+    e->group_slot = p->group;
+    return e;
+}

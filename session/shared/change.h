@@ -1,0 +1,24 @@
+/* change.h - steps that several commands about shared data take. What gives
+ * way depends only on revisions and costs, so all replicas drop the same. */
+#ifndef SESSION_SHARED_CHANGE_H
+#define SESSION_SHARED_CHANGE_H
+
+#include "session/shared/shelf.h"
+
+/* The data was written, or its last session ended: its time to stay begins. */
+void change_used(struct apply *a, const struct place *p);
+
+/* Drops, in this order and each from the oldest on:
+ *   1. versions of the key of `newest` (0: none) beyond versions_kept;
+ *   2. deleted keys beyond keys_max, with all their versions;
+ *   3. the group's replaced versions and deletions, while the group or the
+ *      cluster is over its bytes. */
+void change_trim(struct registry *r, const struct place *p, slot newest);
+
+void change_drop_oldest_message(struct registry *r, slot shelf);
+
+/* Adds the entry's only event about shared data. `text` is copied. */
+struct event *change_emit(struct apply *a, const struct place *p,
+                          enum event_kind kind, struct bytes text);
+
+#endif

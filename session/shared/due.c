@@ -1,0 +1,114 @@
+/* The commands that the Raft leader proposes for shared data. */
+#include "session/shared/blob.h"
+#include "session/shared/shared.h"
+#include "session/shared/shelf.h"
+
+/* Erasing so many items takes about as long as closing one session. */
+#define ITEMS_PER_SESSION 8
+
+static Pb__Path *path_of(const struct registry *r, slot shelf,
+                         struct arena *arena)
+{
+    Pb__Path *path = arena_alloc(arena, sizeof *path);
+    char *names = arena_alloc(arena, SHELF_NAME_BYTES_MAX + 1);
+    if (path == NULL || names == NULL) {
+        return NULL;
+    }
+    pb__path__init(path);
+    path->namespace_ = names;
+    path->group = shelf_names(r, shelf, names);
+    return path;
+}
+
+static void command_init(Pb__Command *out, Pb__Command__OpCase op)
+{
+    pb__command__init(out);
+    out->version = COMMAND_VERSION;
+    out->op_case = op;
+}
+
+static bool due_expire(const struct registry *r, slot s, Pb__Path *path,
+                       struct due_room room)
+{
+    const struct record *record = record_at(r, s);
+    const size_t key_n =
+        record->kind == RECORD_VERSION ? record->item.key_n : 0;
+    Pb__ExpireShared *m = arena_alloc(room.arena, sizeof *m);
+    char *key = arena_alloc(room.arena, key_n + 1);
+    if (m == NULL || key == NULL) {
+        return false;
+    }
+    blob_get(&r->shared.chunks, record->blob, (uint8_t *)key, key_n);
+    key[key_n] = '\0';
+    pb__expire_shared__init(m);
+    m->group = path;
+    m->key = key;
+    command_init(room.commands, PB__COMMAND__OP_EXPIRE_SHARED);
+    room.commands->expire_shared = m;
+    return true;
+}
+
+/* Returns the group's next session; 0 at the end. */
+static slot session_after(const struct registry *r, slot s)
+{
+    const struct session *session = session_at(r, s);
+    if (session->next != 0) {
+        return session->next;
+    }
+    const slot device = device_at(r, session->device)->next;
+    return device == 0 ? 0 : device_at(r, device)->sessions;
+}
+
+/* Proposes several parts at once, like the sweep of a lease. */
+static uint32_t due_sweeps(const struct registry *r, Pb__Path *path,
+                           struct due_room room, uint32_t *out_work)
+{
+    struct place p;
+    place_of_path(r, path, &p);
+    const uint64_t index = shelf_at(r, p.shelf)->forgetting;
+    slot at = p.group == 0
+                  ? 0
+                  : device_at(r, group_at(r, p.group)->devices)->sessions;
+    uint32_t n = 0;
+    do {
+        Pb__SweepGroup *m = arena_alloc(room.arena, sizeof *m);
+        uint64_t *ids = arena_alloc(room.arena, SWEEP_MAX * sizeof *ids);
+        if (m == NULL || ids == NULL) {
+            break;
+        }
+        pb__sweep_group__init(m);
+        m->group = path;
+        m->sessions = ids;
+        for (; at != 0 && m->n_sessions < SWEEP_MAX;
+             at = session_after(r, at)) {
+            if (session_at(r, at)->id < index) {
+                ids[m->n_sessions++] = session_at(r, at)->id;
+            }
+        }
+        m->done = at == 0;
+        *out_work += (uint32_t)m->n_sessions;
+        command_init(&room.commands[n], PB__COMMAND__OP_SWEEP_GROUP);
+        room.commands[n++].sweep_group = m;
+    } while (at != 0 && n < room.max);
+    return n;
+}
+
+uint32_t shared_due(const struct registry *r, slot record, struct due_room room,
+                    uint32_t *out_work)
+{
+    const bool of_key = record_at(r, record)->kind == RECORD_VERSION;
+    const slot s = of_key ? item_at(r, record)->shelf : record;
+    const struct shelf *shelf = shelf_at(r, s);
+    Pb__Path *path = path_of(r, s, room.arena);
+    ASSERT(room.max > 0);
+    *out_work =
+        of_key ? 0
+               : (shelf->versions.n + shelf->messages.n) / ITEMS_PER_SESSION;
+    if (path == NULL) {
+        return 0;
+    }
+    if (!of_key && shelf->forgetting != 0) {
+        return due_sweeps(r, path, room, out_work);
+    }
+    return due_expire(r, record, path, room);
+}

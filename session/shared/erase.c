@@ -1,0 +1,267 @@
+/* How shared data ends: by time (ExpireShared), or by request (Forget and
+ * SweepGroup). The Raft leader's commands are checked again here. */
+#include "session/check.h"
+#include "session/commands.h"
+#include "session/shared/blob.h"
+#include "session/shared/change.h"
+#include "session/shared/shared.h"
+#include "session/table/find.h"
+
+/* The policy's ranges bound the number of items. */
+static void erase_shelf(struct apply *a, struct place *p)
+{
+    struct registry *r = a->r;
+    struct shelf *shelf = shelf_at(r, p->shelf);
+    while (shelf->versions.n > 0) {
+        item_remove(r, shelf->versions.first);
+    }
+    while (shelf->messages.n > 0) {
+        change_drop_oldest_message(r, p->shelf);
+    }
+    shelf->purged = a->index;
+    shelf->forgetting = 0;
+    if (p->group == 0) {
+        shelf_remove(a, p);
+    } else {
+        change_used(a, p);
+    }
+}
+
+/* Finds the place of the Raft leader's command. Refuses the command and returns
+ * false if it has no shelf. */
+static bool find_shelf(struct apply *a, const Pb__Path *path, struct place *out)
+{
+    uint32_t reason = REASON_NONE;
+    if (shared_check_group(path, &reason) != BATON_OK) {
+        apply_refuse(a, BATON_INVALID, reason, 0);
+        return false;
+    }
+    place_of_path(a->r, path, out);
+    if (out->shelf == 0) {
+        apply_refuse(a, BATON_CONFLICT, REASON_NOT_DUE, 0);
+    }
+    return out->shelf != 0;
+}
+
+/* --- time ----------------------------------------------------------------- */
+
+/* Replaces the expired version by a deletion, which remembers its write id. */
+static bool expire_key(struct apply *a, const struct place *p, struct bytes key)
+{
+    struct registry *r = a->r;
+    uint8_t names[KEY_BYTES_MAX + NAME_BYTES_MAX];
+    const slot s = item_find_key(r, p->shelf, key);
+    if (s == 0 || !item_is_over(item_at(r, s), a->time_ms)) {
+        return false;
+    }
+    const struct item *old = item_at(r, s);
+    ASSERT(item_is_current(old));
+    blob_get(&r->shared.chunks, record_at(r, s)->blob, names,
+             key.n + old->writer_n);
+    const struct item_seed seed = {
+        .item = {.revision = a->index,
+                 .base = old->revision,
+                 .write_id = old->write_id,
+                 .written_ms = a->time_ms,
+                 .deleted = true,
+                 .expired = true},
+        .key = key,
+        .writer = {names + key.n, old->writer_n},
+    };
+    const slot deletion = item_add(r, p->shelf, &seed);
+    item_remove(r, s);
+    change_trim(r, p, deletion);
+    shelf_changed(r, p->shelf);
+    a->out->reply.id = a->index;
+    change_emit(a, p, EVENT_KEY_DELETED, key)->cause = CAUSE_EXPIRED;
+    return true;
+}
+
+static bool expire_messages(struct apply *a, const struct place *p)
+{
+    const struct record_list *list = &shelf_at(a->r, p->shelf)->messages;
+    const uint32_t before_n = list->n;
+    while (list->n > 0 &&
+           item_is_over(item_at(a->r, list->first), a->time_ms)) {
+        change_drop_oldest_message(a->r, p->shelf);
+    }
+    if (list->n < before_n) {
+        shelf_changed(a->r, p->shelf);
+    }
+    return list->n < before_n;
+}
+
+/* An empty shelf doesn't wait for its time: a visitor who sent one message
+ * would take room for a month. */
+static bool expire_shelf(struct apply *a, struct place *p)
+{
+    struct shelf *shelf = shelf_at(a->r, p->shelf);
+    const bool empty = shelf->versions.n == 0 && shelf->messages.n == 0;
+    if (shelf->until_ms == 0 || shelf->forgetting != 0 ||
+        (!empty && shelf->until_ms > a->time_ms)) {
+        return false;
+    }
+    /* Sessions may have come, or the policy may allow more time by now. */
+    const uint64_t until_ms = shelf->idle_ms + p->policy.shared_keep_ms;
+    if (p->group != 0 || (!empty && until_ms > a->time_ms)) {
+        shelf->until_ms = p->group != 0 ? 0 : until_ms;
+        shelf_changed(a->r, p->shelf);
+        return true;
+    }
+    erase_shelf(a, p);
+    if (!empty) {
+        change_emit(a, p, EVENT_KEY_DELETED, check_bytes(NULL))->cause =
+            CAUSE_EXPIRED;
+    }
+    return true;
+}
+
+void shared_expire(struct apply *a, const Pb__Command *command)
+{
+    const Pb__ExpireShared *c = command->expire_shared;
+    const struct bytes key = check_bytes(c->key);
+    struct place p;
+    bool due = false;
+    if (!find_shelf(a, c->group, &p)) {
+        return;
+    }
+    if (key.n > 0) {
+        due = expire_key(a, &p, key);
+    } else {
+        due = expire_messages(a, &p);
+        due = expire_shelf(a, &p) || due;
+    }
+    if (!due) {
+        apply_refuse(a, BATON_CONFLICT, REASON_NOT_DUE, 0);
+    }
+}
+
+void shared_group_left(struct apply *a, slot group)
+{
+    const struct registry *r = a->r;
+    struct place p;
+    place_find(r, name_get(&r->names, group_namespace(r, group)->name),
+               name_get(&r->names, group_at(r, group)->name), &p);
+    ASSERT(p.group == 0);
+    if (p.shelf != 0) {
+        change_used(a, &p);
+    }
+}
+
+/* --- Forget --------------------------------------------------------------- */
+
+/* Finds the group's sessions that were opened before that index. Returns their
+ * number, or SWEEP_MAX + 1 if there are more than fit. */
+static uint32_t sessions_before(const struct registry *r, slot group,
+                                uint64_t index, slot out[SWEEP_MAX])
+{
+    uint32_t n = 0;
+    slot d = group == 0 ? 0 : group_at(r, group)->devices;
+    for (; d != 0; d = device_at(r, d)->next) {
+        slot s = device_at(r, d)->sessions;
+        for (; s != 0; s = session_at(r, s)->next) {
+            if (session_at(r, s)->id >= index) {
+                continue;
+            }
+            if (n == SWEEP_MAX) {
+                return n + 1;
+            }
+            out[n++] = s;
+        }
+    }
+    return n;
+}
+
+/* Comes after the sessions' events, so that it is the last to name the
+ * group. */
+static void forget_data(struct apply *a, const Pb__Path *path)
+{
+    char digest[DIGEST_TEXT_BYTES];
+    struct place p;
+    place_of_path(a->r, path, &p);
+    if (p.shelf != 0) {
+        erase_shelf(a, &p);
+    }
+    digest_group_text(p.namespace_name, p.group_name, digest);
+    (void)change_emit(a, &p, EVENT_GROUP_FORGOTTEN, check_bytes(digest));
+}
+
+/* The mark needs a shelf. It may exceed the limit: Forget makes room. */
+static void forget_in_parts(struct apply *a, struct place *p)
+{
+    struct registry *r = a->r;
+    const uint64_t max = (uint64_t)r->limits.shared_bytes + SHARED_FORGET_BYTES;
+    if (p->shelf == 0 && r->shared.bytes + SHELF_COST > max) {
+        apply_refuse(a, BATON_LIMIT, REASON_SHARED_CLUSTER,
+                     (int64_t)shelf_bytes_max(r));
+        return;
+    }
+    shelf_need(a, p);
+    shelf_at(r, p->shelf)->forgetting = a->index;
+    change_used(a, p);
+    a->out->reply.detail = 1;
+}
+
+void shared_forget(struct apply *a, const Pb__Command *command)
+{
+    const Pb__Path *path = command->forget->group;
+    slot sessions[SWEEP_MAX];
+    struct place p;
+    place_of_path(a->r, path, &p);
+    const uint32_t n = sessions_before(a->r, p.group, a->index, sessions);
+    if (n > SWEEP_MAX) {
+        forget_in_parts(a, &p);
+        return;
+    }
+    sessions_sort(a->r, sessions, n);
+    sessions_close(a, sessions, n, CAUSE_FORGOTTEN);
+    forget_data(a, path);
+}
+
+/* Skips sessions that ended meanwhile, and those that Forget didn't mean. */
+static uint32_t sessions_named(const struct registry *r, const struct place *p,
+                               const Pb__SweepGroup *c, slot out[SWEEP_MAX])
+{
+    uint32_t n = 0;
+    for (size_t i = 0; i < c->n_sessions; i++) {
+        const slot s = find_session(r, c->sessions[i]);
+        bool meant = s != 0 &&
+                     c->sessions[i] < shelf_at(r, p->shelf)->forgetting &&
+                     device_at(r, session_at(r, s)->device)->group == p->group;
+        for (uint32_t k = 0; k < n; k++) {
+            meant = meant && out[k] != s;
+        }
+        if (meant) {
+            out[n++] = s;
+        }
+    }
+    return n;
+}
+
+void shared_sweep(struct apply *a, const Pb__Command *command)
+{
+    const Pb__SweepGroup *c = command->sweep_group;
+    const struct registry *r = a->r;
+    slot sessions[SWEEP_MAX];
+    struct place p;
+    if (!find_shelf(a, c->group, &p)) {
+        return;
+    }
+    const uint64_t index = shelf_at(r, p.shelf)->forgetting;
+    if (index == 0) {
+        apply_refuse(a, BATON_CONFLICT, REASON_NOT_DUE, 0);
+        return;
+    }
+    if (c->n_sessions > SWEEP_MAX) {
+        apply_refuse(a, BATON_INVALID, REASON_SESSION, SWEEP_MAX);
+        return;
+    }
+    const uint32_t n = sessions_named(r, &p, c, sessions);
+    a->out->reply.detail = n;
+    sessions_close(a, sessions, n, CAUSE_FORGOTTEN);
+    place_of_path(r, c->group, &p);
+    /* Another Forget may have come after the leader's decision. */
+    if (c->done && sessions_before(r, p.group, index, sessions) == 0) {
+        forget_data(a, c->group);
+    }
+}

@@ -1,0 +1,61 @@
+/* shared.h - the shared data of groups: keys with their versions, and kept
+ * messages. This is what the rest of session/ calls; read.h is for nodes.
+ * command.proto defines the commands, and records.h the memory. */
+#ifndef SESSION_SHARED_SHARED_H
+#define SESSION_SHARED_SHARED_H
+
+#include "session/apply.h"
+#include "session/table/rows.h"
+
+/* --- check.c: fields, as in session/check.h ------------------------------- */
+MUST_USE enum baton_status shared_check_group(const Pb__Path *path,
+                                              uint32_t *out_reason);
+bool shared_is_key(const char *key);
+MUST_USE enum baton_status shared_check_put(const Pb__Command *command,
+                                            uint32_t *out_reason,
+                                            int64_t *out_detail);
+MUST_USE enum baton_status shared_check_post(const Pb__Command *command,
+                                             uint32_t *out_reason,
+                                             int64_t *out_detail);
+MUST_USE enum baton_status shared_check_forget(const Pb__Command *command,
+                                               uint32_t *out_reason,
+                                               int64_t *out_detail);
+
+/* --- write.c and erase.c: commands, as in session/commands.h -------------- */
+void shared_put(struct apply *a, const Pb__Command *command);
+void shared_post(struct apply *a, const Pb__Command *command);
+void shared_forget(struct apply *a, const Pb__Command *command);
+void shared_sweep(struct apply *a, const Pb__Command *command);
+void shared_expire(struct apply *a, const Pb__Command *command);
+/* The group's last session ended. Call this once the group can't be found, and
+ * before its namespace is removed. */
+void shared_group_left(struct apply *a, slot group);
+
+/* --- due.c ---------------------------------------------------------------- */
+/* Writes 1 to `max` commands for a record that is due; 0 if the arena is full.
+ * *out_work: what applying them costs, counted in sessions. */
+struct due_room {
+    Pb__Command *commands;
+    uint32_t max;
+    struct arena *arena;
+};
+uint32_t shared_due(const struct registry *r, slot record, struct due_room room,
+                    uint32_t *out_work);
+
+/* --- rows.c --------------------------------------------------------------- */
+/* The key of a record's row; also of a deleted one. */
+struct row_key shared_row_key(const struct registry *r, slot record);
+/* Returns the row's message, in `arena`. */
+const ProtobufCMessage *shared_row(const struct registry *r, slot record,
+                                   struct arena *arena);
+/* Returns the new record; 0: this version can't have written the row. */
+slot shared_load_row(struct registry *r, struct bytes key, struct bytes value,
+                     struct arena *scratch);
+void shared_load_end(struct registry *r);
+
+/* --- audit.c -------------------------------------------------------------- */
+/* The part of registry_check(). Returns the number of records with a
+ * deadline. */
+uint32_t shared_check(const struct registry *r);
+
+#endif

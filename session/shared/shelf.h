@@ -1,0 +1,101 @@
+/* shelf.h - finds, makes and removes the records of records.h. Only shelf.c
+ * changes their links and counts. For the files of session/shared/ alone. */
+#ifndef SESSION_SHARED_SHELF_H
+#define SESSION_SHARED_SHELF_H
+
+#include "session/apply.h"
+#include "session/table/state.h"
+
+static inline struct record *record_at(const struct registry *r, slot s)
+{
+    return pool_at(&r->pools[OBJECT_RECORD], s);
+}
+
+static inline struct shelf *shelf_at(const struct registry *r, slot s)
+{
+    struct record *record = record_at(r, s);
+    ASSERT(record->kind == RECORD_SHELF || record->kind == RECORD_TRACE);
+    return &record->shelf;
+}
+
+static inline struct item *item_at(const struct registry *r, slot s)
+{
+    struct record *record = record_at(r, s);
+    ASSERT(record->kind == RECORD_VERSION || record->kind == RECORD_MESSAGE);
+    return &record->item;
+}
+
+static inline uint32_t item_cost(const struct registry *r, slot s)
+{
+    return ITEM_COST + record_at(r, s)->blob_n;
+}
+
+/* True for a key's newest version, unless that is a deletion. */
+static inline bool item_is_current(const struct item *item)
+{
+    return item->newer == 0 && !item->deleted;
+}
+
+static inline bool item_is_over(const struct item *item, uint64_t now_ms)
+{
+    return item->expires_ms != 0 && item->expires_ms <= now_ms;
+}
+
+/* --- a group, and what the registry has under its name -------------------- */
+struct place {
+    struct bytes namespace_name; /* the caller's memory */
+    struct bytes group_name;
+    slot namespace_; /* each 0 if it doesn't exist */
+    slot group;
+    slot shelf;
+    struct shared_policy policy;
+};
+/* Both names are valid. */
+void place_find(const struct registry *r, struct bytes namespace_name,
+                struct bytes group, struct place *out);
+void place_of_path(const struct registry *r, const Pb__Path *path,
+                   struct place *out);
+/* Returns a revision that no dropped message of the group exceeds. */
+uint64_t place_dropped(const struct registry *r, const struct place *p);
+
+/* --- shelves and traces --------------------------------------------------- */
+/* Returns the cluster's limit. */
+uint64_t shelf_bytes_max(const struct registry *r);
+/* Finds a shelf by its name, or a trace by its digest. */
+slot shelf_find(const struct registry *r, enum record_kind kind,
+                struct bytes name);
+/* Adds an empty shelf or trace. The name is new. */
+slot shelf_add(struct registry *r, enum record_kind kind, uint64_t born,
+               struct bytes name);
+/* Gives the place a shelf unless it has one. It replaces the trace. */
+void shelf_need(struct apply *a, struct place *p);
+/* Removes the empty shelf of a group without sessions, and leaves a trace. */
+void shelf_remove(struct apply *a, struct place *p);
+/* Writes "NAMESPACE\0GROUP\0". Returns the group's name. */
+char *shelf_names(const struct registry *r, slot shelf,
+                  char out[SHELF_NAME_BYTES_MAX + 1]);
+/* Returns the shelf's next deadline, or UINT64_MAX. */
+uint64_t shelf_due_ms(const struct registry *r, slot shelf);
+/* Call this after changing a shelf or its lists: marks its row, and schedules
+ * it. */
+void shelf_changed(struct registry *r, slot shelf);
+
+/* --- items ---------------------------------------------------------------- */
+/* Returns the key's newest version, or the message with that write id; 0:
+ * none. `shelf` may be 0. */
+slot item_find_key(const struct registry *r, slot shelf, struct bytes key);
+slot item_find_message(const struct registry *r, slot shelf, uint64_t write_id);
+
+struct item_seed {
+    struct item item; /* without its links and lengths */
+    struct bytes key; /* empty: a message */
+    struct bytes writer;
+    struct bytes value;
+};
+/* Adds an item, whose revision is the shelf's highest. */
+slot item_add(struct registry *r, slot shelf, const struct item_seed *seed);
+/* Removes any item. If it is a key's newest version, the one before it becomes
+ * that. */
+void item_remove(struct registry *r, slot item);
+
+#endif

@@ -1,0 +1,226 @@
+/* PutKey and PostMessage. Each decides everything before it changes
+ * anything. */
+#include "proto/codec.h"
+#include "session/check.h"
+#include "session/shared/change.h"
+#include "session/shared/shared.h"
+
+static void answer_repeat(struct apply *a, uint64_t revision)
+{
+    a->out->reply.id = revision;
+    a->out->reply.detail = 1;
+}
+
+static bool refuse_limit(struct apply *a, uint32_t reason, uint64_t limit)
+{
+    apply_refuse(a, BATON_LIMIT, reason, (int64_t)limit);
+    return false;
+}
+
+/* What a write adds, and what it replaces, as costs. */
+struct growth {
+    uint64_t added;
+    uint64_t freed;
+};
+
+/* The group's old versions count as free. A write that doesn't grow passes even
+ * if the limit was lowered. */
+static bool fits_cluster(struct apply *a, const struct place *p,
+                         struct growth g)
+{
+    const struct registry *r = a->r;
+    uint64_t bytes = r->shared.bytes + g.added - g.freed;
+    if (p->shelf == 0) {
+        bytes += SHELF_COST;
+    } else {
+        const struct shelf *shelf = shelf_at(r, p->shelf);
+        bytes -= shelf->versions.bytes - shelf->keys_bytes;
+    }
+    return g.added <= g.freed || bytes <= shelf_bytes_max(r) ||
+           refuse_limit(a, REASON_SHARED_CLUSTER, shelf_bytes_max(r));
+}
+
+/* --- keys ----------------------------------------------------------------- */
+
+/* Returns the revision that the write got the first time; 0: it is new. */
+static uint64_t first_revision(const struct registry *r, slot newest,
+                               uint64_t write_id)
+{
+    for (slot s = newest; s != 0 && write_id != 0; s = item_at(r, s)->older) {
+        const struct item *item = item_at(r, s);
+        if (item->write_id == write_id) {
+            return item->expired ? item->base : item->revision;
+        }
+    }
+    return 0;
+}
+
+/* Returns the epoch under which the group is led; 0: it isn't. */
+static uint64_t current_epoch(const struct registry *r, const struct place *p)
+{
+    if (p->group == 0) {
+        return 0;
+    }
+    const struct scope *scope = &group_at(r, p->group)->scope;
+    return scope->holder_session == 0 ? 0 : scope->epoch;
+}
+
+/* `present`: the key's version; NULL if the key is absent. */
+static bool may_write(struct apply *a, const struct place *p,
+                      const Pb__PutKey *c, const struct item *present)
+{
+    const uint64_t epoch = current_epoch(a->r, p);
+    const uint64_t revision = present == NULL ? 0 : present->revision;
+    if (c->epoch != 0 && c->epoch != epoch) {
+        apply_refuse(a, BATON_STALE_EPOCH, REASON_EPOCH_CURRENT,
+                     (int64_t)epoch);
+        return false;
+    }
+    if (c->epoch == 0 && present != NULL && present->leader_only) {
+        apply_refuse(a, BATON_NOT_ALLOWED, REASON_LEADERS_KEY, 0);
+        return false;
+    }
+    if (c->conditional && c->expected != revision) {
+        apply_refuse(a, BATON_CONFLICT, REASON_KEY_REVISION, (int64_t)revision);
+        return false;
+    }
+    return true;
+}
+
+/* An expired key takes its room until its expiry is logged. */
+static bool value_fits(struct apply *a, const struct place *p,
+                       const struct item_seed *seed, slot newest)
+{
+    static const struct shelf none = {.keys_n = 0};
+    const struct registry *r = a->r;
+    const struct shelf *shelf = p->shelf == 0 ? &none : shelf_at(r, p->shelf);
+    const bool replaces = newest != 0 && !item_at(r, newest)->deleted;
+    const struct growth g = {
+        .added = ITEM_COST + seed->key.n + seed->writer.n + seed->value.n,
+        .freed = replaces ? item_cost(r, newest) : 0,
+    };
+    if (seed->value.n > p->policy.value_bytes_max) {
+        return refuse_limit(a, REASON_VALUE_BYTES, p->policy.value_bytes_max);
+    }
+    if (!replaces && shelf->keys_n >= p->policy.keys_max) {
+        return refuse_limit(a, REASON_KEYS_GROUP, p->policy.keys_max);
+    }
+    if (g.added > g.freed &&
+        shelf->keys_bytes + g.added - g.freed > p->policy.shared_bytes_max) {
+        return refuse_limit(a, REASON_SHARED_GROUP, p->policy.shared_bytes_max);
+    }
+    return fits_cluster(a, p, g);
+}
+
+static struct item_seed version_of(const struct apply *a, const Pb__PutKey *c,
+                                   const struct item *present)
+{
+    const bool marked =
+        c->leader_only || (present != NULL && present->leader_only);
+    return (struct item_seed){
+        .item = {.revision = a->index,
+                 .base = c->base_revision,
+                 .write_id = c->write_id,
+                 .written_ms = a->time_ms,
+                 .expires_ms = c->ttl_ms == 0 ? 0 : a->time_ms + c->ttl_ms,
+                 .deleted = c->erase != 0,
+                 .leader_only = marked && !c->erase},
+        .key = check_bytes(c->key),
+        .writer = check_bytes(c->writer),
+        .value = codec_bytes(c->value),
+    };
+}
+
+void shared_put(struct apply *a, const Pb__Command *command)
+{
+    const Pb__PutKey *c = command->put_key;
+    struct registry *r = a->r;
+    struct place p;
+    place_of_path(r, c->group, &p);
+    const slot newest = item_find_key(r, p.shelf, check_bytes(c->key));
+    const uint64_t first = first_revision(r, newest, c->write_id);
+    if (first != 0) {
+        answer_repeat(a, first);
+        return;
+    }
+    const struct item *present = newest == 0 ? NULL : item_at(r, newest);
+    if (present != NULL &&
+        (present->deleted || item_is_over(present, a->time_ms))) {
+        present = NULL;
+    }
+    if (!may_write(a, &p, c, present) || (c->erase && present == NULL)) {
+        return;
+    }
+    /* A deletion always fits: at worst it gives way itself. */
+    const struct item_seed seed = version_of(a, c, present);
+    if (!c->erase && !value_fits(a, &p, &seed, newest)) {
+        return;
+    }
+    shelf_need(a, &p);
+    change_trim(r, &p, item_add(r, p.shelf, &seed));
+    change_used(a, &p);
+    a->out->reply.id = a->index;
+    change_emit(a, &p, c->erase ? EVENT_KEY_DELETED : EVENT_KEY_SET, seed.key)
+        ->epoch = c->epoch;
+}
+
+/* --- messages ------------------------------------------------------------- */
+
+/* Returns how many of the oldest messages give way to the new one, and adds
+ * their cost to `g`. */
+static uint32_t messages_displaced(const struct registry *r,
+                                   const struct place *p, struct growth *g)
+{
+    if (p->shelf == 0) {
+        return 0;
+    }
+    const struct record_list *list = &shelf_at(r, p->shelf)->messages;
+    uint32_t n = 0;
+    slot s = list->first;
+    while (list->n - n >= p->policy.messages_kept ||
+           list->bytes - g->freed + g->added > p->policy.message_bytes_kept) {
+        g->freed += item_cost(r, s);
+        n++;
+        s = record_at(r, s)->next;
+    }
+    return n;
+}
+
+void shared_post(struct apply *a, const Pb__Command *command)
+{
+    const Pb__PostMessage *c = command->post_message;
+    struct registry *r = a->r;
+    struct place p;
+    place_of_path(r, c->group, &p);
+    const slot first = item_find_message(r, p.shelf, c->write_id);
+    if (first != 0) {
+        answer_repeat(a, item_at(r, first)->revision);
+        return;
+    }
+    struct growth g = {.added = ITEM_COST + c->payload.len};
+    if (g.added > p.policy.message_bytes_kept) {
+        (void)refuse_limit(a, REASON_MESSAGE_BYTES,
+                           p.policy.message_bytes_kept - ITEM_COST);
+        return;
+    }
+    const uint32_t displaced_n = messages_displaced(r, &p, &g);
+    if (!fits_cluster(a, &p, g)) {
+        return;
+    }
+    shelf_need(a, &p);
+    for (uint32_t i = 0; i < displaced_n; i++) {
+        change_drop_oldest_message(r, p.shelf);
+    }
+    const struct item_seed seed = {
+        .item = {.revision = a->index,
+                 .write_id = c->write_id,
+                 .written_ms = a->time_ms,
+                 .expires_ms = a->time_ms + p.policy.message_keep_ms},
+        .value = codec_bytes(c->payload),
+    };
+    (void)item_add(r, p.shelf, &seed);
+    change_trim(r, &p, 0);
+    change_used(a, &p);
+    a->out->reply.id = a->index;
+    (void)change_emit(a, &p, EVENT_MESSAGE_KEPT, check_bytes(NULL));
+}
