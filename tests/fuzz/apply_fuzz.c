@@ -27,6 +27,7 @@ static const struct registry_limits limits = {
     .scope_extras_n = 32,
     .session_extras_n = 32,
     .states_n = 2,
+    .shared_bytes = 8192,
 };
 
 static uint8_t scratch[SCRATCH_BYTES];

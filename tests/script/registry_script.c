@@ -20,7 +20,7 @@
  *   demote lease=1 scope=ns/g epoch=3 text=slow
  *   record-claim scope=ns/g session=2 epoch=3 lease=1
  *   policy lease=1 ns=ns margin=10 ...
- *   limits sessions=10 leases=3 namespaces=2
+ *   limits sessions=10 leases=3 namespaces=2 shared=4096
  *   term-start wall=N / node node=1 incarnation=N boot=N / noop
  *   again          applies the last command once more
  *   time ms=500    advances the clock
@@ -31,12 +31,13 @@
  *                  continues with the second
  *
  * Commands of clients take seq=N and first=N. By default, sequence numbers
- * count up. */
+ * count up. registry_shared.h has the verbs about shared data. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "tests/script/datadriven.h"
+#include "tests/script/registry_shared.h"
 #include "tests/script/registry_text.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/registry_kit.h"
@@ -411,6 +412,7 @@ static void run_limits(struct world *w, struct build *b, FILE *f)
     m.sessions_max = num(b, "sessions");
     m.leases_max = num(b, "leases");
     m.namespaces_max = num(b, "namespaces");
+    m.shared_bytes_max = num(b, "shared");
     b->command.op_case = PB__COMMAND__OP_SET_LIMITS;
     b->command.set_limits = &m;
     from_leader(w, b, f);
@@ -643,6 +645,7 @@ static void *begin(void *arg)
 static void run(void *state, const struct datadriven_command *command,
                 FILE *output)
 {
+    struct world *w = state;
     struct build *b = calloc(1, sizeof *b);
     ASSERT(b != NULL);
     b->text = command;
@@ -651,10 +654,13 @@ static void run(void *state, const struct datadriven_command *command,
     while (i < countof(verbs) && strcmp(verbs[i].verb, command->verb) != 0) {
         i++;
     }
-    if (i == countof(verbs)) {
+    if (i < countof(verbs)) {
+        verbs[i].run(w, b, output);
+    } else if (script_shared_command(command, &b->command)) {
+        (num(b, "lease") != 0 ? from_client : from_leader)(w, b, output);
+    } else if (!script_shared_show(&w->kit, command, output)) {
         datadriven_fail(command, "no such command");
     }
-    verbs[i].run(state, b, output);
     free(b);
 }
 

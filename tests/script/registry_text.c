@@ -2,6 +2,8 @@
 
 #include <inttypes.h>
 
+#include "proto/codec.h"
+
 static const char *enum_name(const ProtobufCEnumDescriptor *type, int value)
 {
     const ProtobufCEnumValue *v =
@@ -82,6 +84,20 @@ static const char *const reasons[REASON_END] = {
     NAME(NO_LEARNER),
     NAME(NO_MEMBER),
     NAME(LAST_VOTER),
+    NAME(UPGRADE),
+    NAME(KEY),
+    NAME(WRITER),
+    NAME(KEY_TTL),
+    NAME(ERASE),
+    NAME(GROUP_ONLY),
+    NAME(VALUE_BYTES),
+    NAME(KEYS_GROUP),
+    NAME(SHARED_GROUP),
+    NAME(SHARED_CLUSTER),
+    NAME(MESSAGE_BYTES),
+    NAME(KEY_REVISION),
+    NAME(LEADERS_KEY),
+    NAME(EXPIRING),
 };
 
 const char *text_reason(uint32_t reason)
@@ -233,6 +249,11 @@ void text_command(FILE *f, const Pb__Command *c)
         number(f, "version", c->rescore->policy_version);
         number(f, "sessions", c->rescore->n_sessions);
         (void)fprintf(f, "%s", c->rescore->done ? " done" : "");
+        break;
+    case PB__COMMAND__OP_EXPIRE_SHARED:
+        (void)fprintf(f, "EXPIRE_SHARED");
+        text_path(f, c->expire_shared->group);
+        word(f, "key", codec_text(c->expire_shared->key));
         break;
     default:
         (void)fprintf(f, "op %d", (int)c->op_case);

@@ -58,6 +58,7 @@ static inline struct rig *rig_new(void)
         .scope_extras_n = 320,
         .session_extras_n = 1024,
         .states_n = 2,
+        .shared_bytes = 8192,
         .large_from = 3, /* so that tests have scopes of both kinds */
     };
     struct rig *g = calloc(1, sizeof *g);
