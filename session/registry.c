@@ -86,7 +86,7 @@ static uint32_t carve_shared(struct carve *c, struct registry *r)
     const uint32_t traces_n =
         r->limits.shared_bytes / SHARED_BYTES_PER_TRACE + 1;
     const uint32_t records_n = bytes / ITEM_COST + traces_n;
-    carve_pool(c, &r->pools[OBJECT_RECORD], sizeof(struct record),
+    carve_pool(c, &r->pools[OBJECT_RECORD], sizeof(struct shared_record),
                2 * records_n);
     carve_pool(c, &r->shared.chunks, sizeof(struct chunk),
                bytes / CHUNK_DATA_BYTES + traces_n);

@@ -6,7 +6,7 @@
 #include "session/shared/shelf.h"
 
 /* Sums over all records. */
-struct sums {
+struct shared_sums {
     uint64_t bytes;
     uint64_t unwritten_bytes;
     uint32_t records;
@@ -19,9 +19,9 @@ struct sums {
 };
 
 static void check_record(const struct registry *r, slot s, uint64_t due_ms,
-                         struct sums *sums)
+                         struct shared_sums *sums)
 {
-    const struct record *record = record_at(r, s);
+    const struct shared_record *record = record_at(r, s);
     const uint32_t chunks = blob_chunks(&r->shared.chunks, record->blob);
     ASSERT((record->object.flags & FLAG_DELETED) == 0);
     ASSERT(record->born != 0 && record->born <= r->applied);
@@ -42,7 +42,7 @@ static void check_list(const struct registry *r, const struct record_list *list,
     struct record_list seen = {.n = 0};
     uint64_t before = 0;
     for (slot s = list->first; s != 0; s = record_at(r, s)->next) {
-        const struct record *record = record_at(r, s);
+        const struct shared_record *record = record_at(r, s);
         const uint64_t index =
             kind == RECORD_TRACE ? record->born : record->item.revision;
         ASSERT(record->kind == kind);
@@ -59,10 +59,10 @@ static void check_list(const struct registry *r, const struct record_list *list,
 }
 
 static void check_item(const struct registry *r, slot shelf, slot s,
-                       struct sums *sums)
+                       struct shared_sums *sums)
 {
-    const struct record *record = record_at(r, s);
-    const struct item *item = &record->item;
+    const struct shared_record *record = record_at(r, s);
+    const struct shared_item *item = &record->item;
     const bool expires = record->kind == RECORD_VERSION &&
                          item_is_current(item) && item->expires_ms != 0;
     check_record(r, s, expires ? item->expires_ms : UINT64_MAX, sums);
@@ -76,8 +76,8 @@ static void check_item(const struct registry *r, slot shelf, slot s,
 
 static void check_version(const struct registry *r, slot s)
 {
-    const struct record *record = record_at(r, s);
-    const struct item *item = &record->item;
+    const struct shared_record *record = record_at(r, s);
+    const struct shared_item *item = &record->item;
     uint8_t room[KEY_BYTES_MAX];
     const struct bytes key = {room, item->key_n};
     blob_get(&r->shared.chunks, record->blob, room, key.n);
@@ -90,20 +90,21 @@ static void check_version(const struct registry *r, slot s)
         ASSERT(item_find_key(r, item->shelf, key) == s);
         return;
     }
-    const struct record *newer = record_at(r, item->newer);
+    const struct shared_record *newer = record_at(r, item->newer);
     ASSERT(newer->item.older == s);
     ASSERT(newer->item.revision > item->revision);
     ASSERT(newer->item.key_n == key.n);
     ASSERT(blob_begins(&r->shared.chunks, newer->blob, key));
 }
 
-static void check_versions(const struct registry *r, slot of, struct sums *sums)
+static void check_versions(const struct registry *r, slot of,
+                           struct shared_sums *sums)
 {
     const struct shelf *shelf = shelf_at(r, of);
     struct shelf seen = {.keys_n = 0};
     check_list(r, &shelf->versions, RECORD_VERSION);
     for (slot s = shelf->versions.first; s != 0; s = record_at(r, s)->next) {
-        const struct item *item = item_at(r, s);
+        const struct shared_item *item = item_at(r, s);
         check_item(r, of, s, sums);
         check_version(r, s);
         seen.keys_n += item_is_current(item);
@@ -117,12 +118,13 @@ static void check_versions(const struct registry *r, slot of, struct sums *sums)
     sums->indexed += seen.keys_n + seen.deleted_n;
 }
 
-static void check_messages(const struct registry *r, slot of, struct sums *sums)
+static void check_messages(const struct registry *r, slot of,
+                           struct shared_sums *sums)
 {
     const struct shelf *shelf = shelf_at(r, of);
     check_list(r, &shelf->messages, RECORD_MESSAGE);
     for (slot s = shelf->messages.first; s != 0; s = record_at(r, s)->next) {
-        const struct item *item = item_at(r, s);
+        const struct shared_item *item = item_at(r, s);
         check_item(r, of, s, sums);
         ASSERT(item->revision > shelf->dropped);
         ASSERT(item->expires_ms > item->written_ms);
@@ -133,12 +135,13 @@ static void check_messages(const struct registry *r, slot of, struct sums *sums)
     }
 }
 
-static void check_shelf(const struct registry *r, slot s, struct sums *sums)
+static void check_shelf(const struct registry *r, slot s,
+                        struct shared_sums *sums)
 {
     const struct shelf *shelf = shelf_at(r, s);
     char names[SHELF_NAME_BYTES_MAX + 1];
     const char *group = shelf_names(r, s, names);
-    struct place p;
+    struct shared_place p;
     place_find(r, check_bytes(names), check_bytes(group), &p);
     ASSERT(p.shelf == s);
     /* Data without sessions has an end. */
@@ -154,7 +157,7 @@ static void check_shelf(const struct registry *r, slot s, struct sums *sums)
     sums->bytes += SHELF_COST;
 }
 
-static void check_traces(const struct registry *r, struct sums *sums)
+static void check_traces(const struct registry *r, struct shared_sums *sums)
 {
     const struct record_list *traces = &r->shared.traces;
     check_list(r, traces, RECORD_TRACE);
@@ -172,11 +175,11 @@ static void check_traces(const struct registry *r, struct sums *sums)
 
 uint32_t shared_check(const struct registry *r)
 {
-    const struct shared *shared = &r->shared;
-    struct sums sums = {.bytes = 0};
+    const struct shared_data *shared = &r->shared;
+    struct shared_sums sums = {.bytes = 0};
     table_check(&shared->table, &r->pools[OBJECT_RECORD]);
     for (slot s = 1; s <= r->pools[OBJECT_RECORD].high; s++) {
-        const struct record *record = record_at(r, s);
+        const struct shared_record *record = record_at(r, s);
         if (record->kind == RECORD_SHELF &&
             (record->object.flags & FLAG_DELETED) == 0) {
             check_shelf(r, s, &sums);

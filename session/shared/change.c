@@ -4,7 +4,7 @@
 
 #include "session/emit.h"
 
-void change_used(struct apply *a, const struct place *p)
+void change_used(struct apply *a, const struct shared_place *p)
 {
     struct shelf *shelf = shelf_at(a->r, p->shelf);
     shelf->idle_ms = a->time_ms;
@@ -22,7 +22,7 @@ static void drop_older(struct registry *r, slot version)
 /* Readers that haven't seen the deletion must prune from now on. */
 static void purge(struct registry *r, slot deletion)
 {
-    const struct item *item = item_at(r, deletion);
+    const struct shared_item *item = item_at(r, deletion);
     struct shelf *shelf = shelf_at(r, item->shelf);
     ASSERT(item->deleted);
     ASSERT(item->newer == 0);
@@ -39,7 +39,7 @@ static void trim_versions(struct registry *r, slot s, uint32_t kept)
     drop_older(r, s);
 }
 
-static void trim_deleted(struct registry *r, const struct place *p)
+static void trim_deleted(struct registry *r, const struct shared_place *p)
 {
     const struct shelf *shelf = shelf_at(r, p->shelf);
     slot s = shelf->versions.first;
@@ -52,7 +52,7 @@ static void trim_deleted(struct registry *r, const struct place *p)
     }
 }
 
-static void trim_bytes(struct registry *r, const struct place *p)
+static void trim_bytes(struct registry *r, const struct shared_place *p)
 {
     const struct shelf *shelf = shelf_at(r, p->shelf);
     const uint64_t cluster_max = shelf_bytes_max(r);
@@ -70,7 +70,7 @@ static void trim_bytes(struct registry *r, const struct place *p)
     }
 }
 
-void change_trim(struct registry *r, const struct place *p, slot newest)
+void change_trim(struct registry *r, const struct shared_place *p, slot newest)
 {
     if (newest != 0) {
         trim_versions(r, newest, p->policy.versions_kept);
@@ -98,10 +98,10 @@ static struct bytes keep(char *room, size_t room_n, struct bytes text)
     return (struct bytes){(const uint8_t *)room, text.n};
 }
 
-struct event *change_emit(struct apply *a, const struct place *p,
+struct event *change_emit(struct apply *a, const struct shared_place *p,
                           enum event_kind kind, struct bytes text)
 {
-    struct shared *s = &a->r->shared;
+    struct shared_data *s = &a->r->shared;
     struct event *e = emit_session(a, kind, 0);
     e->namespace_name =
         keep(s->told_namespace, sizeof s->told_namespace, p->namespace_name);

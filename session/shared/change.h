@@ -6,19 +6,19 @@
 #include "session/shared/shelf.h"
 
 /* The data was written, or its last session ended: its time to stay begins. */
-void change_used(struct apply *a, const struct place *p);
+void change_used(struct apply *a, const struct shared_place *p);
 
 /* Drops, in this order and each from the oldest on:
  *   1. versions of the key of `newest` (0: none) beyond versions_kept;
  *   2. deleted keys beyond keys_max, with all their versions;
  *   3. the group's replaced versions and deletions, while the group or the
  *      cluster is over its bytes. */
-void change_trim(struct registry *r, const struct place *p, slot newest);
+void change_trim(struct registry *r, const struct shared_place *p, slot newest);
 
 void change_drop_oldest_message(struct registry *r, slot shelf);
 
 /* Adds the entry's only event about shared data. `text` is copied. */
-struct event *change_emit(struct apply *a, const struct place *p,
+struct event *change_emit(struct apply *a, const struct shared_place *p,
                           enum event_kind kind, struct bytes text);
 
 #endif

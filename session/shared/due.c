@@ -30,7 +30,7 @@ static void command_init(Pb__Command *out, Pb__Command__OpCase op)
 static bool due_expire(const struct registry *r, slot s, Pb__Path *path,
                        struct due_room room)
 {
-    const struct record *record = record_at(r, s);
+    const struct shared_record *record = record_at(r, s);
     const size_t key_n =
         record->kind == RECORD_VERSION ? record->item.key_n : 0;
     Pb__ExpireShared *m = arena_alloc(room.arena, sizeof *m);
@@ -63,7 +63,7 @@ static slot session_after(const struct registry *r, slot s)
 static uint32_t due_sweeps(const struct registry *r, Pb__Path *path,
                            struct due_room room, uint32_t *out_work)
 {
-    struct place p;
+    struct shared_place p;
     place_of_path(r, path, &p);
     const uint64_t index = shelf_at(r, p.shelf)->forgetting;
     slot at = p.group == 0

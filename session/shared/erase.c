@@ -8,7 +8,7 @@
 #include "session/table/find.h"
 
 /* The policy's ranges bound the number of items. */
-static void erase_shelf(struct apply *a, struct place *p)
+static void erase_shelf(struct apply *a, struct shared_place *p)
 {
     struct registry *r = a->r;
     struct shelf *shelf = shelf_at(r, p->shelf);
@@ -29,7 +29,8 @@ static void erase_shelf(struct apply *a, struct place *p)
 
 /* Finds the place of the Raft leader's command. Refuses the command and returns
  * false if it has no shelf. */
-static bool find_shelf(struct apply *a, const Pb__Path *path, struct place *out)
+static bool find_shelf(struct apply *a, const Pb__Path *path,
+                       struct shared_place *out)
 {
     uint32_t reason = REASON_NONE;
     if (shared_check_group(path, &reason) != BATON_OK) {
@@ -46,7 +47,8 @@ static bool find_shelf(struct apply *a, const Pb__Path *path, struct place *out)
 /* --- time ----------------------------------------------------------------- */
 
 /* Replaces the expired version by a deletion, which remembers its write id. */
-static bool expire_key(struct apply *a, const struct place *p, struct bytes key)
+static bool expire_key(struct apply *a, const struct shared_place *p,
+                       struct bytes key)
 {
     struct registry *r = a->r;
     uint8_t names[KEY_BYTES_MAX + NAME_BYTES_MAX];
@@ -54,7 +56,7 @@ static bool expire_key(struct apply *a, const struct place *p, struct bytes key)
     if (s == 0 || !item_is_over(item_at(r, s), a->time_ms)) {
         return false;
     }
-    const struct item *old = item_at(r, s);
+    const struct shared_item *old = item_at(r, s);
     ASSERT(item_is_current(old));
     blob_get(&r->shared.chunks, record_at(r, s)->blob, names,
              key.n + old->writer_n);
@@ -77,7 +79,7 @@ static bool expire_key(struct apply *a, const struct place *p, struct bytes key)
     return true;
 }
 
-static bool expire_messages(struct apply *a, const struct place *p)
+static bool expire_messages(struct apply *a, const struct shared_place *p)
 {
     const struct record_list *list = &shelf_at(a->r, p->shelf)->messages;
     const uint32_t before_n = list->n;
@@ -93,7 +95,7 @@ static bool expire_messages(struct apply *a, const struct place *p)
 
 /* An empty shelf doesn't wait for its time: a visitor who sent one message
  * would take room for a month. */
-static bool expire_shelf(struct apply *a, struct place *p)
+static bool expire_shelf(struct apply *a, struct shared_place *p)
 {
     struct shelf *shelf = shelf_at(a->r, p->shelf);
     const bool empty = shelf->versions.n == 0 && shelf->messages.n == 0;
@@ -120,7 +122,7 @@ void shared_expire(struct apply *a, const Pb__Command *command)
 {
     const Pb__ExpireShared *c = command->expire_shared;
     const struct bytes key = check_bytes(c->key);
-    struct place p;
+    struct shared_place p;
     bool due = false;
     if (!find_shelf(a, c->group, &p)) {
         return;
@@ -139,7 +141,7 @@ void shared_expire(struct apply *a, const Pb__Command *command)
 void shared_group_left(struct apply *a, slot group)
 {
     const struct registry *r = a->r;
-    struct place p;
+    struct shared_place p;
     place_find(r, name_get(&r->names, group_namespace(r, group)->name),
                name_get(&r->names, group_at(r, group)->name), &p);
     ASSERT(p.group == 0);
@@ -177,7 +179,7 @@ static uint32_t sessions_before(const struct registry *r, slot group,
 static void forget_data(struct apply *a, const Pb__Path *path)
 {
     char digest[DIGEST_TEXT_BYTES];
-    struct place p;
+    struct shared_place p;
     place_of_path(a->r, path, &p);
     if (p.shelf != 0) {
         erase_shelf(a, &p);
@@ -187,7 +189,7 @@ static void forget_data(struct apply *a, const Pb__Path *path)
 }
 
 /* The mark needs a shelf. It may exceed the limit: Forget makes room. */
-static void forget_in_parts(struct apply *a, struct place *p)
+static void forget_in_parts(struct apply *a, struct shared_place *p)
 {
     struct registry *r = a->r;
     const uint64_t max = (uint64_t)r->limits.shared_bytes + SHARED_FORGET_BYTES;
@@ -206,7 +208,7 @@ void shared_forget(struct apply *a, const Pb__Command *command)
 {
     const Pb__Path *path = command->forget->group;
     slot sessions[SWEEP_MAX];
-    struct place p;
+    struct shared_place p;
     place_of_path(a->r, path, &p);
     const uint32_t n = sessions_before(a->r, p.group, a->index, sessions);
     if (n > SWEEP_MAX) {
@@ -219,7 +221,8 @@ void shared_forget(struct apply *a, const Pb__Command *command)
 }
 
 /* Skips sessions that ended meanwhile, and those that Forget didn't mean. */
-static uint32_t sessions_named(const struct registry *r, const struct place *p,
+static uint32_t sessions_named(const struct registry *r,
+                               const struct shared_place *p,
                                const Pb__SweepGroup *c, slot out[SWEEP_MAX])
 {
     uint32_t n = 0;
@@ -243,7 +246,7 @@ void shared_sweep(struct apply *a, const Pb__Command *command)
     const Pb__SweepGroup *c = command->sweep_group;
     const struct registry *r = a->r;
     slot sessions[SWEEP_MAX];
-    struct place p;
+    struct shared_place p;
     if (!find_shelf(a, c->group, &p)) {
         return;
     }

@@ -13,7 +13,7 @@
 
 /* The items that a request means, in the order of their revisions. A copy of it
  * walks them again. */
-struct walk {
+struct shared_walk {
     const struct registry *r;
     struct bytes key; /* with `one_key` the key, else a prefix */
     bool versions;
@@ -22,9 +22,9 @@ struct walk {
     slot message;
 };
 
-static bool key_matches(const struct walk *w, slot s)
+static bool key_matches(const struct shared_walk *w, slot s)
 {
-    const struct record *record = record_at(w->r, s);
+    const struct shared_record *record = record_at(w->r, s);
     return record->item.key_n >= w->key.n &&
            blob_begins(&w->r->shared.chunks, record->blob, w->key);
 }
@@ -43,7 +43,8 @@ static slot first_after(const struct registry *r,
     return record_at(r, s)->next;
 }
 
-static slot first_of_key(const struct walk *w, slot shelf, uint64_t revision)
+static slot first_of_key(const struct shared_walk *w, slot shelf,
+                         uint64_t revision)
 {
     slot first = 0;
     slot s = item_find_key(w->r, shelf, w->key);
@@ -59,11 +60,11 @@ static bool wants_keys(const Pb__GetShared *ask)
     return ask->keys || ask->versions || check_bytes(ask->key).n > 0;
 }
 
-static struct walk walk_begin(const struct registry *r,
-                              const Pb__GetShared *ask, slot shelf,
-                              uint64_t after)
+static struct shared_walk walk_begin(const struct registry *r,
+                                     const Pb__GetShared *ask, slot shelf,
+                                     uint64_t after)
 {
-    struct walk w = {
+    struct shared_walk w = {
         .r = r, .key = check_bytes(ask->key), .versions = ask->versions != 0};
     w.one_key = !ask->prefix && w.key.n > 0;
     if (shelf != 0 && wants_keys(ask)) {
@@ -77,13 +78,13 @@ static struct walk walk_begin(const struct registry *r,
     return w;
 }
 
-static slot version_after(const struct walk *w, slot s)
+static slot version_after(const struct shared_walk *w, slot s)
 {
     return w->one_key ? item_at(w->r, s)->newer : record_at(w->r, s)->next;
 }
 
 /* Returns 0 at the end. */
-static slot walk_next(struct walk *w)
+static slot walk_next(struct shared_walk *w)
 {
     const struct registry *r = w->r;
     while (w->version != 0 &&
@@ -104,21 +105,21 @@ static slot walk_next(struct walk *w)
 
 /* --- one page ------------------------------------------------------------- */
 
-struct page {
+struct shared_page {
     uint32_t versions_n;
     uint32_t messages_n;
     uint64_t next;
     bool expiring; /* it has a key whose expiry isn't logged yet */
 };
 
-static struct page page_measure(struct walk w, uint64_t bytes_max,
-                                uint64_t now_ms)
+static struct shared_page page_measure(struct shared_walk w, uint64_t bytes_max,
+                                       uint64_t now_ms)
 {
-    struct page page = {.next = 0};
+    struct shared_page page = {.next = 0};
     uint64_t bytes = 0;
     uint64_t last = 0;
     for (slot s = walk_next(&w); s != 0; s = walk_next(&w)) {
-        const struct item *item = item_at(w.r, s);
+        const struct shared_item *item = item_at(w.r, s);
         bytes += item_cost(w.r, s);
         if (last != 0 && bytes > bytes_max) {
             page.next = last;
@@ -135,7 +136,8 @@ static struct page page_measure(struct walk w, uint64_t bytes_max,
     return page;
 }
 
-static uint64_t wall_of(const struct registry *r, const struct item *item)
+static uint64_t wall_of(const struct registry *r,
+                        const struct shared_item *item)
 {
     return r->wall_known ? item->written_ms + (uint64_t)r->wall_offset_ms : 0;
 }
@@ -143,8 +145,8 @@ static uint64_t wall_of(const struct registry *r, const struct item *item)
 static Pb__KeyVersion *version_message(const struct registry *r, slot s,
                                        uint64_t now_ms, struct arena *arena)
 {
-    const struct record *record = record_at(r, s);
-    const struct item *item = &record->item;
+    const struct shared_record *record = record_at(r, s);
+    const struct shared_item *item = &record->item;
     const bool over = item_is_over(item, now_ms);
     const size_t names_n = (size_t)item->key_n + item->writer_n;
     const size_t n = over ? names_n : record->blob_n;
@@ -178,7 +180,7 @@ static Pb__KeyVersion *version_message(const struct registry *r, slot s,
 static Pb__SharedMessage *kept_message(const struct registry *r, slot s,
                                        struct arena *arena)
 {
-    const struct record *record = record_at(r, s);
+    const struct shared_record *record = record_at(r, s);
     Pb__SharedMessage *m = arena_alloc(arena, sizeof *m);
     uint8_t *room = arena_alloc(arena, record->blob_n);
     if (m == NULL || room == NULL) {
@@ -194,8 +196,9 @@ static Pb__SharedMessage *kept_message(const struct registry *r, slot s,
 }
 
 /* Returns false if the arena is full. */
-static bool page_fill(struct walk w, const struct page *page, uint64_t now_ms,
-                      struct arena *arena, Pb__SharedResult *out)
+static bool page_fill(struct shared_walk w, const struct shared_page *page,
+                      uint64_t now_ms, struct arena *arena,
+                      Pb__SharedResult *out)
 {
     out->keys = arena_alloc(arena, page->versions_n * sizeof(void *));
     out->messages = arena_alloc(arena, page->messages_n * sizeof(void *));
@@ -227,7 +230,7 @@ static bool list_live(const struct registry *r, const Pb__GetShared *ask,
                       slot shelf, struct arena *arena, Pb__SharedResult *out)
 {
     const uint32_t n = shelf == 0 ? 0 : shelf_at(r, shelf)->keys_n;
-    struct walk w = walk_begin(r, ask, shelf, 0);
+    struct shared_walk w = walk_begin(r, ask, shelf, 0);
     w.message = 0;
     out->prune = true;
     out->live = arena_alloc(arena, n * sizeof *out->live);
@@ -272,15 +275,15 @@ enum baton_status registry_shared(const struct registry *r,
     if (status != BATON_OK) {
         return status;
     }
-    struct place p;
+    struct shared_place p;
     place_of_path(r, ask->group, &p);
     now_ms = max_u64(now_ms, r->time_ms);
     const uint64_t after = max_u64(ask->since, ask->cursor);
     const uint64_t bytes_max = ask->limit_bytes == 0
                                    ? PAGE_BYTES
                                    : min_u64(ask->limit_bytes, PAGE_BYTES_MAX);
-    const struct walk w = walk_begin(r, ask, p.shelf, after);
-    const struct page page = page_measure(w, bytes_max, now_ms);
+    const struct shared_walk w = walk_begin(r, ask, p.shelf, after);
+    const struct shared_page page = page_measure(w, bytes_max, now_ms);
     if (page.expiring && ask->consistency != PB__CONSISTENCY__STALE) {
         *out_reason = REASON_EXPIRING;
         return BATON_BUSY;

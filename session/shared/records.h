@@ -68,7 +68,7 @@ struct shelf {
 };
 
 /* A version or a message. Its blob has key, writer and value. */
-struct item {
+struct shared_item {
     uint64_t revision;
     uint64_t base;
     uint64_t write_id;
@@ -84,7 +84,7 @@ struct item {
     bool leader_only;
 };
 
-struct record {
+struct shared_record {
     struct object object;
     /* Index of the entry that made the shelf or trace; of an item: its
      * shelf's. */
@@ -97,12 +97,13 @@ struct record {
     uint8_t kind;
     union {
         struct shelf shelf;
-        struct item item;
+        struct shared_item item;
     };
 };
-_Static_assert(sizeof(struct record) + 64 <= ITEM_COST, "covers a last chunk");
+_Static_assert(sizeof(struct shared_record) + 64 <= ITEM_COST,
+               "covers a last chunk");
 
-struct shared {
+struct shared_data {
     uint64_t bytes;     /* cost of all shelves and items */
     uint64_t bytes_max; /* replicated: SetLimits; 0: the default */
     uint64_t horizon;

@@ -11,14 +11,14 @@
 
 #define SHELF_KEY_BYTES 9
 
-static bool is_item(const struct record *record)
+static bool is_item(const struct shared_record *record)
 {
     return record->kind == RECORD_VERSION || record->kind == RECORD_MESSAGE;
 }
 
 struct row_key shared_row_key(const struct registry *r, slot record)
 {
-    const struct record *of = record_at(r, record);
+    const struct shared_record *of = record_at(r, record);
     struct row_key key = row_key_begin(ROW_SHARED);
     row_key_add(&key, of->born);
     if (is_item(of)) {
@@ -44,7 +44,7 @@ static char *take_text(struct arena *arena, const uint8_t *data, size_t n)
     return text;
 }
 
-static const ProtobufCMessage *shelf_row(const struct record *record,
+static const ProtobufCMessage *shelf_row(const struct shared_record *record,
                                          struct bytes blob, struct arena *arena)
 {
     Pb__ShelfRow *row = take(arena, sizeof *row);
@@ -60,10 +60,10 @@ static const ProtobufCMessage *shelf_row(const struct record *record,
     return &row->base;
 }
 
-static const ProtobufCMessage *item_row(const struct record *record,
+static const ProtobufCMessage *item_row(const struct shared_record *record,
                                         struct bytes blob, struct arena *arena)
 {
-    const struct item *item = &record->item;
+    const struct shared_item *item = &record->item;
     const size_t names_n = (size_t)item->key_n + item->writer_n;
     Pb__ItemRow *row = take(arena, sizeof *row);
     pb__item_row__init(row);
@@ -86,7 +86,7 @@ static const ProtobufCMessage *item_row(const struct record *record,
 const ProtobufCMessage *shared_row(const struct registry *r, slot record,
                                    struct arena *arena)
 {
-    const struct record *of = record_at(r, record);
+    const struct shared_record *of = record_at(r, record);
     uint8_t *data = take(arena, of->blob_n);
     const struct bytes blob = {data, of->blob_n};
     blob_get(&r->shared.chunks, of->blob, data, of->blob_n);

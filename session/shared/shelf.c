@@ -22,7 +22,7 @@ static void list_append(struct registry *r, struct record_list *list, slot s)
 
 static void list_remove(struct registry *r, struct record_list *list, slot s)
 {
-    const struct record *record = record_at(r, s);
+    const struct shared_record *record = record_at(r, s);
     ASSERT(list->n > 0);
     *(record->prev == 0 ? &list->first : &record_at(r, record->prev)->next) =
         record->next;
@@ -36,7 +36,7 @@ static slot record_make(struct registry *r, enum record_kind kind,
                         const struct bytes *parts, size_t parts_n)
 {
     const slot s = pool_take(&r->pools[OBJECT_RECORD]);
-    struct record *record = record_at(r, s);
+    struct shared_record *record = record_at(r, s);
     r->objects_n[OBJECT_RECORD]++;
     dirty_mark(r, OBJECT_RECORD, s);
     record->kind = (uint8_t)kind;
@@ -50,7 +50,7 @@ static slot record_make(struct registry *r, enum record_kind kind,
 /* The chunks are free at once; only the record waits for a checkpoint. */
 static void record_delete(struct registry *r, slot s)
 {
-    struct record *record = record_at(r, s);
+    struct shared_record *record = record_at(r, s);
     due_set(r, DUE_RECORD, s, UINT64_MAX);
     blob_drop(&r->shared.chunks, record->blob);
     record->blob = 0;
@@ -84,7 +84,7 @@ static slot index_next(const struct registry *r, uint32_t hash,
 
 /* --- places --------------------------------------------------------------- */
 
-static struct bytes place_name(const struct place *p,
+static struct bytes place_name(const struct shared_place *p,
                                uint8_t room[SHELF_NAME_BYTES_MAX])
 {
     const size_t at = p->namespace_name.n;
@@ -97,10 +97,10 @@ static struct bytes place_name(const struct place *p,
 }
 
 void place_find(const struct registry *r, struct bytes namespace_name,
-                struct bytes group, struct place *out)
+                struct bytes group, struct shared_place *out)
 {
     uint8_t room[SHELF_NAME_BYTES_MAX];
-    *out = (struct place){
+    *out = (struct shared_place){
         .namespace_name = namespace_name,
         .group_name = group,
         .namespace_ = find_namespace(r, namespace_name),
@@ -117,12 +117,12 @@ void place_find(const struct registry *r, struct bytes namespace_name,
 }
 
 void place_of_path(const struct registry *r, const Pb__Path *path,
-                   struct place *out)
+                   struct shared_place *out)
 {
     place_find(r, check_bytes(path->namespace_), check_bytes(path->group), out);
 }
 
-static slot place_trace(const struct registry *r, const struct place *p)
+static slot place_trace(const struct registry *r, const struct shared_place *p)
 {
     uint8_t digest[DIGEST_BYTES];
     if (r->shared.traces.n == 0) {
@@ -132,7 +132,7 @@ static slot place_trace(const struct registry *r, const struct place *p)
     return shelf_find(r, RECORD_TRACE, (struct bytes){digest, sizeof digest});
 }
 
-uint64_t place_dropped(const struct registry *r, const struct place *p)
+uint64_t place_dropped(const struct registry *r, const struct shared_place *p)
 {
     const slot s = p->shelf != 0 ? p->shelf : place_trace(r, p);
     if (s != 0) {
@@ -159,7 +159,7 @@ slot shelf_find(const struct registry *r, enum record_kind kind,
     const uint32_t hash = hash_name(r->hash_seed, name, 0);
     slot s = index_next(r, hash, kind, 0);
     for (; s != 0; s = index_next(r, hash, kind, s)) {
-        const struct record *record = record_at(r, s);
+        const struct shared_record *record = record_at(r, s);
         if (record->blob_n == name.n &&
             blob_begins(&r->shared.chunks, record->blob, name)) {
             break;
@@ -193,7 +193,7 @@ static void trace_remove(struct registry *r, slot s)
     record_delete(r, s);
 }
 
-void shelf_need(struct apply *a, struct place *p)
+void shelf_need(struct apply *a, struct shared_place *p)
 {
     struct registry *r = a->r;
     uint8_t room[SHELF_NAME_BYTES_MAX];
@@ -211,10 +211,11 @@ void shelf_need(struct apply *a, struct place *p)
     shelf_at(r, p->shelf)->purged = a->index - 1;
 }
 
-static void trace_add(struct apply *a, const struct place *p, uint64_t dropped)
+static void trace_add(struct apply *a, const struct shared_place *p,
+                      uint64_t dropped)
 {
     struct registry *r = a->r;
-    struct shared *shared = &r->shared;
+    struct shared_data *shared = &r->shared;
     uint8_t digest[DIGEST_BYTES];
     digest_group(p->namespace_name, p->group_name, digest);
     const slot s = shelf_add(r, RECORD_TRACE, a->index,
@@ -228,7 +229,7 @@ static void trace_add(struct apply *a, const struct place *p, uint64_t dropped)
     }
 }
 
-void shelf_remove(struct apply *a, struct place *p)
+void shelf_remove(struct apply *a, struct shared_place *p)
 {
     struct registry *r = a->r;
     const struct shelf *shelf = shelf_at(r, p->shelf);
@@ -247,7 +248,7 @@ void shelf_remove(struct apply *a, struct place *p)
 char *shelf_names(const struct registry *r, slot shelf,
                   char out[SHELF_NAME_BYTES_MAX + 1])
 {
-    const struct record *record = record_at(r, shelf);
+    const struct shared_record *record = record_at(r, shelf);
     size_t at = 0;
     ASSERT(record->kind == RECORD_SHELF);
     blob_get(&r->shared.chunks, record->blob, (uint8_t *)out, record->blob_n);
@@ -269,7 +270,7 @@ uint64_t shelf_due_ms(const struct registry *r, slot shelf)
     uint64_t at_ms = s->until_ms != 0 ? s->until_ms : UINT64_MAX;
     if (s->messages.n > 0) {
         /* A quarter later, so that one entry drops many messages. */
-        const struct item *m = item_at(r, s->messages.first);
+        const struct shared_item *m = item_at(r, s->messages.first);
         at_ms =
             min_u64(at_ms, m->expires_ms + (m->expires_ms - m->written_ms) / 4);
     }
@@ -289,7 +290,7 @@ slot item_find_key(const struct registry *r, slot shelf, struct bytes key)
     const uint32_t hash = hash_name(r->hash_seed, key, shelf);
     slot s = index_next(r, hash, RECORD_VERSION, 0);
     for (; s != 0; s = index_next(r, hash, RECORD_VERSION, s)) {
-        const struct record *record = record_at(r, s);
+        const struct shared_record *record = record_at(r, s);
         if (record->item.shelf == shelf && record->item.key_n == key.n &&
             blob_begins(&r->shared.chunks, record->blob, key)) {
             break;
@@ -320,7 +321,7 @@ slot item_find_message(const struct registry *r, slot shelf, uint64_t write_id)
  * among the deadlines. */
 static void newest_begins(struct registry *r, slot s)
 {
-    const struct item *item = item_at(r, s);
+    const struct shared_item *item = item_at(r, s);
     struct shelf *shelf = shelf_at(r, item->shelf);
     ASSERT(item->newer == 0);
     index_add(r, s);
@@ -338,7 +339,7 @@ static void newest_begins(struct registry *r, slot s)
 
 static void newest_ends(struct registry *r, slot s)
 {
-    const struct item *item = item_at(r, s);
+    const struct shared_item *item = item_at(r, s);
     struct shelf *shelf = shelf_at(r, item->shelf);
     ASSERT(item->newer == 0);
     index_remove(r, s);
@@ -354,7 +355,7 @@ static void newest_ends(struct registry *r, slot s)
 
 static void version_link(struct registry *r, slot s, struct bytes key)
 {
-    struct item *item = item_at(r, s);
+    struct shared_item *item = item_at(r, s);
     record_at(r, s)->object.hash = hash_name(r->hash_seed, key, item->shelf);
     item->older = item_find_key(r, item->shelf, key);
     if (item->older != 0) {
@@ -367,7 +368,7 @@ static void version_link(struct registry *r, slot s, struct bytes key)
 
 static void version_unlink(struct registry *r, slot s)
 {
-    const struct item *item = item_at(r, s);
+    const struct shared_item *item = item_at(r, s);
     list_remove(r, &shelf_at(r, item->shelf)->versions, s);
     if (item->older != 0) {
         item_at(r, item->older)->newer = item->newer;
@@ -384,7 +385,7 @@ static void version_unlink(struct registry *r, slot s)
 
 static void message_link(struct registry *r, slot s)
 {
-    const struct item *item = item_at(r, s);
+    const struct shared_item *item = item_at(r, s);
     list_append(r, &shelf_at(r, item->shelf)->messages, s);
     r->shared.messages_n++;
     if (item->write_id != 0) {
@@ -396,7 +397,7 @@ static void message_link(struct registry *r, slot s)
 
 static void message_unlink(struct registry *r, slot s)
 {
-    const struct item *item = item_at(r, s);
+    const struct shared_item *item = item_at(r, s);
     list_remove(r, &shelf_at(r, item->shelf)->messages, s);
     r->shared.messages_n--;
     if (item->write_id != 0) {
@@ -413,7 +414,7 @@ slot item_add(struct registry *r, slot shelf, const struct item_seed *seed)
     const slot s =
         record_make(r, seed->key.n > 0 ? RECORD_VERSION : RECORD_MESSAGE, parts,
                     countof(parts));
-    struct record *record = record_at(r, s);
+    struct shared_record *record = record_at(r, s);
     record->born = record_at(r, shelf)->born;
     record->item = seed->item;
     record->item.shelf = shelf;
@@ -431,7 +432,7 @@ slot item_add(struct registry *r, slot shelf, const struct item_seed *seed)
 
 void item_remove(struct registry *r, slot item)
 {
-    const struct record *record = record_at(r, item);
+    const struct shared_record *record = record_at(r, item);
     if (record->kind == RECORD_VERSION) {
         version_unlink(r, item);
     } else {

@@ -6,21 +6,21 @@
 #include "session/apply.h"
 #include "session/table/state.h"
 
-static inline struct record *record_at(const struct registry *r, slot s)
+static inline struct shared_record *record_at(const struct registry *r, slot s)
 {
     return pool_at(&r->pools[OBJECT_RECORD], s);
 }
 
 static inline struct shelf *shelf_at(const struct registry *r, slot s)
 {
-    struct record *record = record_at(r, s);
+    struct shared_record *record = record_at(r, s);
     ASSERT(record->kind == RECORD_SHELF || record->kind == RECORD_TRACE);
     return &record->shelf;
 }
 
-static inline struct item *item_at(const struct registry *r, slot s)
+static inline struct shared_item *item_at(const struct registry *r, slot s)
 {
-    struct record *record = record_at(r, s);
+    struct shared_record *record = record_at(r, s);
     ASSERT(record->kind == RECORD_VERSION || record->kind == RECORD_MESSAGE);
     return &record->item;
 }
@@ -31,18 +31,18 @@ static inline uint32_t item_cost(const struct registry *r, slot s)
 }
 
 /* True for a key's newest version, unless that is a deletion. */
-static inline bool item_is_current(const struct item *item)
+static inline bool item_is_current(const struct shared_item *item)
 {
     return item->newer == 0 && !item->deleted;
 }
 
-static inline bool item_is_over(const struct item *item, uint64_t now_ms)
+static inline bool item_is_over(const struct shared_item *item, uint64_t now_ms)
 {
     return item->expires_ms != 0 && item->expires_ms <= now_ms;
 }
 
 /* --- a group, and what the registry has under its name -------------------- */
-struct place {
+struct shared_place {
     struct bytes namespace_name; /* the caller's memory */
     struct bytes group_name;
     slot namespace_; /* each 0 if it doesn't exist */
@@ -52,11 +52,11 @@ struct place {
 };
 /* Both names are valid. */
 void place_find(const struct registry *r, struct bytes namespace_name,
-                struct bytes group, struct place *out);
+                struct bytes group, struct shared_place *out);
 void place_of_path(const struct registry *r, const Pb__Path *path,
-                   struct place *out);
+                   struct shared_place *out);
 /* Returns a revision that no dropped message of the group exceeds. */
-uint64_t place_dropped(const struct registry *r, const struct place *p);
+uint64_t place_dropped(const struct registry *r, const struct shared_place *p);
 
 /* --- shelves and traces --------------------------------------------------- */
 /* Returns the cluster's limit. */
@@ -68,9 +68,9 @@ slot shelf_find(const struct registry *r, enum record_kind kind,
 slot shelf_add(struct registry *r, enum record_kind kind, uint64_t born,
                struct bytes name);
 /* Gives the place a shelf unless it has one. It replaces the trace. */
-void shelf_need(struct apply *a, struct place *p);
+void shelf_need(struct apply *a, struct shared_place *p);
 /* Removes the empty shelf of a group without sessions, and leaves a trace. */
-void shelf_remove(struct apply *a, struct place *p);
+void shelf_remove(struct apply *a, struct shared_place *p);
 /* Writes "NAMESPACE\0GROUP\0". Returns the group's name. */
 char *shelf_names(const struct registry *r, slot shelf,
                   char out[SHELF_NAME_BYTES_MAX + 1]);
@@ -87,8 +87,8 @@ slot item_find_key(const struct registry *r, slot shelf, struct bytes key);
 slot item_find_message(const struct registry *r, slot shelf, uint64_t write_id);
 
 struct item_seed {
-    struct item item; /* without its links and lengths */
-    struct bytes key; /* empty: a message */
+    struct shared_item item; /* without its links and lengths */
+    struct bytes key;        /* empty: a message */
     struct bytes writer;
     struct bytes value;
 };

@@ -18,15 +18,15 @@ static bool refuse_limit(struct apply *a, uint32_t reason, uint64_t limit)
 }
 
 /* What a write adds, and what it replaces, as costs. */
-struct growth {
+struct shared_growth {
     uint64_t added;
     uint64_t freed;
 };
 
 /* The group's old versions count as free. A write that doesn't grow passes even
  * if the limit was lowered. */
-static bool fits_cluster(struct apply *a, const struct place *p,
-                         struct growth g)
+static bool fits_cluster(struct apply *a, const struct shared_place *p,
+                         struct shared_growth g)
 {
     const struct registry *r = a->r;
     uint64_t bytes = r->shared.bytes + g.added - g.freed;
@@ -47,7 +47,7 @@ static uint64_t first_revision(const struct registry *r, slot newest,
                                uint64_t write_id)
 {
     for (slot s = newest; s != 0 && write_id != 0; s = item_at(r, s)->older) {
-        const struct item *item = item_at(r, s);
+        const struct shared_item *item = item_at(r, s);
         if (item->write_id == write_id) {
             return item->expired ? item->base : item->revision;
         }
@@ -56,7 +56,8 @@ static uint64_t first_revision(const struct registry *r, slot newest,
 }
 
 /* Returns the epoch under which the group is led; 0: it isn't. */
-static uint64_t current_epoch(const struct registry *r, const struct place *p)
+static uint64_t current_epoch(const struct registry *r,
+                              const struct shared_place *p)
 {
     if (p->group == 0) {
         return 0;
@@ -66,8 +67,8 @@ static uint64_t current_epoch(const struct registry *r, const struct place *p)
 }
 
 /* `present`: the key's version; NULL if the key is absent. */
-static bool may_write(struct apply *a, const struct place *p,
-                      const Pb__PutKey *c, const struct item *present)
+static bool may_write(struct apply *a, const struct shared_place *p,
+                      const Pb__PutKey *c, const struct shared_item *present)
 {
     const uint64_t epoch = current_epoch(a->r, p);
     const uint64_t revision = present == NULL ? 0 : present->revision;
@@ -88,14 +89,14 @@ static bool may_write(struct apply *a, const struct place *p,
 }
 
 /* An expired key takes its room until its expiry is logged. */
-static bool value_fits(struct apply *a, const struct place *p,
+static bool value_fits(struct apply *a, const struct shared_place *p,
                        const struct item_seed *seed, slot newest)
 {
     static const struct shelf none = {.keys_n = 0};
     const struct registry *r = a->r;
     const struct shelf *shelf = p->shelf == 0 ? &none : shelf_at(r, p->shelf);
     const bool replaces = newest != 0 && !item_at(r, newest)->deleted;
-    const struct growth g = {
+    const struct shared_growth g = {
         .added = ITEM_COST + seed->key.n + seed->writer.n + seed->value.n,
         .freed = replaces ? item_cost(r, newest) : 0,
     };
@@ -113,7 +114,7 @@ static bool value_fits(struct apply *a, const struct place *p,
 }
 
 static struct item_seed version_of(const struct apply *a, const Pb__PutKey *c,
-                                   const struct item *present)
+                                   const struct shared_item *present)
 {
     const bool marked =
         c->leader_only || (present != NULL && present->leader_only);
@@ -135,7 +136,7 @@ void shared_put(struct apply *a, const Pb__Command *command)
 {
     const Pb__PutKey *c = command->put_key;
     struct registry *r = a->r;
-    struct place p;
+    struct shared_place p;
     place_of_path(r, c->group, &p);
     const slot newest = item_find_key(r, p.shelf, check_bytes(c->key));
     const uint64_t first = first_revision(r, newest, c->write_id);
@@ -143,7 +144,7 @@ void shared_put(struct apply *a, const Pb__Command *command)
         answer_repeat(a, first);
         return;
     }
-    const struct item *present = newest == 0 ? NULL : item_at(r, newest);
+    const struct shared_item *present = newest == 0 ? NULL : item_at(r, newest);
     if (present != NULL &&
         (present->deleted || item_is_over(present, a->time_ms))) {
         present = NULL;
@@ -169,7 +170,8 @@ void shared_put(struct apply *a, const Pb__Command *command)
 /* Returns how many of the oldest messages give way to the new one, and adds
  * their cost to `g`. */
 static uint32_t messages_displaced(const struct registry *r,
-                                   const struct place *p, struct growth *g)
+                                   const struct shared_place *p,
+                                   struct shared_growth *g)
 {
     if (p->shelf == 0) {
         return 0;
@@ -190,14 +192,14 @@ void shared_post(struct apply *a, const Pb__Command *command)
 {
     const Pb__PostMessage *c = command->post_message;
     struct registry *r = a->r;
-    struct place p;
+    struct shared_place p;
     place_of_path(r, c->group, &p);
     const slot first = item_find_message(r, p.shelf, c->write_id);
     if (first != 0) {
         answer_repeat(a, item_at(r, first)->revision);
         return;
     }
-    struct growth g = {.added = ITEM_COST + c->payload.len};
+    struct shared_growth g = {.added = ITEM_COST + c->payload.len};
     if (g.added > p.policy.message_bytes_kept) {
         (void)refuse_limit(a, REASON_MESSAGE_BYTES,
                            p.policy.message_bytes_kept - ITEM_COST);

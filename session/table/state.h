@@ -98,7 +98,7 @@ struct registry {
     uint64_t leases_live;
     uint64_t batons_n;
 
-    struct shared shared;
+    struct shared_data shared;
 };
 
 static inline struct namespace_ *namespace_at(const struct registry *r, slot s)
