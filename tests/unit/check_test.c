@@ -383,6 +383,96 @@ static void test_the_same_in_apply(void **state)
     kit_fini(&k);
 }
 
+static void test_shared_data_at_the_edge(void **state)
+{
+    (void)state;
+    char key[KEY_BYTES_MAX + 2] = "";
+    struct whole w;
+    Pb__PutKey put = PB__PUT_KEY__INIT;
+    Pb__PostMessage post = PB__POST_MESSAGE__INIT;
+    Pb__Forget forget = PB__FORGET__INIT;
+    refuses(PB__COMMAND__OP_PUT_KEY, &put, REASON_NAMESPACE);
+    refuses(PB__COMMAND__OP_POST_MESSAGE, &post, REASON_NAMESPACE);
+    refuses(PB__COMMAND__OP_FORGET, &forget, REASON_NAMESPACE);
+    refuses(PB__COMMAND__OP_EXPIRE_SHARED, &forget, REASON_OP);
+    refuses(PB__COMMAND__OP_SWEEP_GROUP, &forget, REASON_OP);
+    good(&w, PB__COMMAND__OP_DEMOTE);
+    put.group = post.group = &w.path;
+    refuses(PB__COMMAND__OP_PUT_KEY, &put, REASON_GROUP_ONLY);
+    w.path.device = "";
+    refuses(PB__COMMAND__OP_PUT_KEY, &put, REASON_KEY);
+    put.key = "a\n";
+    refuses(PB__COMMAND__OP_PUT_KEY, &put, REASON_KEY);
+    put.key = memset(key, '/', KEY_BYTES_MAX + 1);
+    refuses(PB__COMMAND__OP_PUT_KEY, &put, REASON_KEY);
+    key[KEY_BYTES_MAX] = '\0';
+    put.writer = key;
+    refuses(PB__COMMAND__OP_PUT_KEY, &put, REASON_WRITER);
+    put.writer = key + KEY_BYTES_MAX - NAME_BYTES_MAX;
+    put.ttl_ms = KEY_TTL_MAX_MS + 1;
+    refuses(PB__COMMAND__OP_PUT_KEY, &put, REASON_KEY_TTL);
+    put.ttl_ms--;
+    put.erase = true;
+    refuses(PB__COMMAND__OP_PUT_KEY, &put, REASON_ERASE);
+    put.erase = false;
+    put.leader_only = true;
+    refuses(PB__COMMAND__OP_PUT_KEY, &put, REASON_EPOCH);
+    put.epoch = 7;
+    w.command.op_case = PB__COMMAND__OP_PUT_KEY;
+    w.command.put_key = &put;
+    put.value.len = KEY_VALUE_BYTES_MAX;
+    assert_int_equal(refused(&w, BATON_OK), REASON_NONE);
+    put.value.len++;
+    assert_int_equal(refused(&w, BATON_LIMIT), REASON_VALUE_BYTES);
+    w.command.op_case = PB__COMMAND__OP_POST_MESSAGE;
+    w.command.post_message = &post;
+    post.payload.len = PAYLOAD_BYTES_MAX;
+    assert_int_equal(refused(&w, BATON_OK), REASON_NONE);
+    post.payload.len++;
+    assert_int_equal(refused(&w, BATON_LIMIT), REASON_MESSAGE_BYTES);
+}
+
+static uint32_t in_mid_upgrade(Pb__Command__OpCase op, void *message,
+                               enum baton_status want)
+{
+    struct whole w;
+    good(&w, PB__COMMAND__OP_DEMOTE);
+    w.command.version = COMMAND_VERSION_SHARED - 1;
+    w.command.op_case = op;
+    w.command.demote = message; /* a union of pointers */
+    return refused(&w, want);
+}
+
+static void waits_for_upgrade(Pb__Command__OpCase op, void *message)
+{
+    assert_int_equal(in_mid_upgrade(op, message, BATON_UNSUPPORTED),
+                     REASON_UPGRADE);
+}
+
+static void test_shared_data_in_mid_upgrade(void **state)
+{
+    (void)state;
+    Pb__PutKey put = PB__PUT_KEY__INIT;
+    Pb__PostMessage post = PB__POST_MESSAGE__INIT;
+    Pb__Forget forget = PB__FORGET__INIT;
+    Pb__SetLimits limits = PB__SET_LIMITS__INIT;
+    Pb__SetPolicy set = PB__SET_POLICY__INIT;
+    Pb__Policy policy = PB__POLICY__INIT;
+    waits_for_upgrade(PB__COMMAND__OP_PUT_KEY, &put);
+    waits_for_upgrade(PB__COMMAND__OP_POST_MESSAGE, &post);
+    waits_for_upgrade(PB__COMMAND__OP_FORGET, &forget);
+    (void)in_mid_upgrade(PB__COMMAND__OP_SET_LIMITS, &limits, BATON_OK);
+    limits.shared_bytes_max = 4096;
+    waits_for_upgrade(PB__COMMAND__OP_SET_LIMITS, &limits);
+    /* A policy that was read from an upgraded node has the defaults. */
+    set.namespace_ = "ns";
+    set.policy = &policy;
+    policy.keys_max = 256;
+    (void)in_mid_upgrade(PB__COMMAND__OP_SET_POLICY, &set, BATON_OK);
+    policy.keys_max = 255;
+    waits_for_upgrade(PB__COMMAND__OP_SET_POLICY, &set);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -394,6 +484,8 @@ int main(void)
         cmocka_unit_test(test_commands_at_the_edge),
         cmocka_unit_test(test_sessions_and_states_at_the_edge),
         cmocka_unit_test(test_scopes_at_the_edge),
+        cmocka_unit_test(test_shared_data_at_the_edge),
+        cmocka_unit_test(test_shared_data_in_mid_upgrade),
         cmocka_unit_test(test_the_same_in_apply),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

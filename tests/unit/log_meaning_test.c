@@ -18,6 +18,7 @@
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/registry_kit.h"
 #include "tests/unit/registry_noise.h"
+#include "tests/unit/shared_noise.h"
 
 #define STEPS      3000
 #define CHECKPOINT 100 /* steps between checkpoints */
@@ -37,7 +38,11 @@ static void step(struct kit *k, struct noise *noise)
         noise_note(noise, k->out);
     }
     noise->term = k->term;
-    noise_command(noise, &message);
+    if (k->version >= COMMAND_VERSION_SHARED && noise_one_in(noise, 2)) {
+        message.command = *shared_noise_command(noise);
+    } else {
+        noise_command(noise, &message);
+    }
     message.command.version = k->version;
     size_t n = codec_encode(&message.command.base, bytes, sizeof bytes);
     assert_true(n > 0);
@@ -49,7 +54,7 @@ static void step(struct kit *k, struct noise *noise)
 }
 
 /* The hash covers all rows at the end, including the replies kept for retries.
- * Changes of registry_noise.c, registry_kit.c or session/due.c produce other
+ * Changes of the noise, registry_kit.c or a due.c produce other
  * entries and so another hash. Commit them alone, without other changes in
  * session/.
  */
@@ -80,6 +85,7 @@ static void test_entries(void **state)
     (void)state;
     assert_int_equal(hash_of_entries(1), 0xd3e06b67601a59b6);
     assert_int_equal(hash_of_entries(2), 0x23c8e4135811f137);
+    assert_int_equal(hash_of_entries(4), 0xec204e79932e7edb);
 }
 
 /* A row without a policy means the default one, and so does a field that an
