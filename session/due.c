@@ -35,17 +35,18 @@ void due_set(struct registry *r, enum due_kind kind, slot object,
              uint64_t at_ms)
 {
     uint32_t *place = heap_at_of(r, kind, object);
+    struct heap *heap = kind == DUE_RECORD ? &r->shared.due : &r->due;
     if (at_ms == UINT64_MAX) {
-        heap_drop(&r->due, place);
+        heap_drop(heap, place);
     } else {
         const uint64_t id = (uint64_t)kind << 32 | object;
-        heap_set(&r->due, (struct heap_item){at_ms, id, place});
+        heap_set(heap, (struct heap_item){at_ms, id, place});
     }
 }
 
 uint64_t registry_due_ms(const struct registry *r)
 {
-    return heap_at(&r->due, 1);
+    return min_u64(heap_at(&r->due, 1), heap_at(&r->shared.due, 1));
 }
 
 /* True for the backup of its device, and for the leader tab of its group's
@@ -137,11 +138,11 @@ struct ahead {
     uint32_t n;
 };
 
-static void ahead_add(struct ahead *w, const struct registry *r, uint32_t at,
+static void ahead_add(struct ahead *w, const struct heap *heap, uint32_t at,
                       uint64_t now_ms)
 {
-    const struct heap_item *items = r->due.items;
-    if (at > r->due.n || items[at].at > now_ms) {
+    const struct heap_item *items = heap->items;
+    if (at > heap->n || items[at].at > now_ms) {
         return;
     }
     /* Each visited item adds two: at most one more than was visited. */
@@ -304,40 +305,63 @@ static uint32_t sessions_named(const Pb__Command *commands, uint32_t n)
     return (uint32_t)named;
 }
 
+/* The commands of one call of registry_due(). */
+struct due_batch {
+    struct due_room room;
+    uint32_t n;
+    uint32_t named; /* sessions, or other work of that size */
+};
+
+/* Returns false if the arena is full. */
+static bool batch_add(struct due_batch *b, const struct registry *r,
+                      uint64_t id)
+{
+    const enum due_kind kind = (enum due_kind)(id >> 32);
+    const slot s = (slot)id;
+    const uint32_t parts_max =
+        (DUE_SESSIONS_MAX - b->named + SWEEP_MAX - 1) / SWEEP_MAX;
+    const struct due_room room = {
+        .commands = &b->room.commands[b->n],
+        .max = (uint32_t)min_u64(b->room.max - b->n, parts_max),
+        .arena = b->room.arena,
+    };
+    uint32_t more = 0;
+    uint32_t work = 0;
+    if (kind == DUE_RECORD) {
+        more = shared_due(r, s, room, &work);
+    } else {
+        more = kind == DUE_LEASE
+                   ? due_sweeps(r, s, room.commands, room.max, room.arena)
+                   : due_command(r, kind, s, room.commands, room.arena);
+        work = sessions_named(room.commands, more);
+    }
+    b->named += work;
+    b->n += more;
+    return more > 0;
+}
+
+static void batch_fill(struct due_batch *b, const struct registry *r,
+                       const struct heap *heap, uint64_t now_ms)
+{
+    struct ahead ahead = {.n = 0};
+    ahead_add(&ahead, heap, 1, now_ms);
+    while (b->n < b->room.max && b->named < DUE_SESSIONS_MAX && ahead.n > 0) {
+        const uint32_t at = ahead.at[--ahead.n];
+        if (!batch_add(b, r, heap->items[at].id)) {
+            break; /* the rest follows in the next call */
+        }
+        ahead_add(&ahead, heap, at * 2, now_ms);
+        ahead_add(&ahead, heap, at * 2 + 1, now_ms);
+    }
+}
+
 uint32_t registry_due(const struct registry *r, uint64_t now_ms,
                       Pb__Command *out, uint32_t max, struct arena *arena)
 {
     ASSERT(max <= DUE_MAX);
-    struct ahead ahead = {.n = 0};
-    uint32_t n = 0;
-    uint32_t named = 0;
-    ahead_add(&ahead, r, 1, now_ms);
-    while (n < max && named < DUE_SESSIONS_MAX && ahead.n > 0) {
-        uint32_t at = ahead.at[--ahead.n];
-        const uint64_t id = r->due.items[at].id;
-        const enum due_kind kind = (enum due_kind)(id >> 32);
-        const slot s = (slot)id;
-        const uint32_t parts_max = (uint32_t)min_u64(
-            max - n, (DUE_SESSIONS_MAX - named + SWEEP_MAX - 1) / SWEEP_MAX);
-        uint32_t more = 0;
-        uint32_t work = 0;
-        if (kind == DUE_RECORD) {
-            const struct due_room room = {&out[n], parts_max, arena};
-            more = shared_due(r, s, room, &work);
-        } else {
-            more = kind == DUE_LEASE
-                       ? due_sweeps(r, s, &out[n], parts_max, arena)
-                       : due_command(r, kind, s, &out[n], arena);
-            work = sessions_named(&out[n], more);
-        }
-        if (more == 0) {
-            break; /* the arena is full; the rest follows in the next call */
-        }
-        named += work;
-        n += more;
-        ahead_add(&ahead, r, at * 2, now_ms);
-        ahead_add(&ahead, r, at * 2 + 1, now_ms);
-    }
-    ASSERT(n <= max);
-    return n;
+    struct due_batch batch = {.room = {out, max, arena}};
+    batch_fill(&batch, r, &r->due, now_ms);
+    batch_fill(&batch, r, &r->shared.due, now_ms);
+    ASSERT(batch.n <= max);
+    return batch.n;
 }

@@ -9,8 +9,9 @@
 #include "session/registry.h"
 #include "session/table/pool.h"
 
-/* Objects with a deadline in cluster time. One heap holds them all; an item's
- * id is kind << 32 | slot. */
+/* Objects with a deadline in cluster time. An item's id is kind << 32 | slot.
+ * Shared data has a heap of its own, which comes second: a million keys that
+ * expire together must not delay an election. */
 enum due_kind {
     DUE_SESSION = 1, /* graces, cooldown, demotion */
     DUE_LEASE = 2,   /* ended: sessions to sweep */

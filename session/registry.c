@@ -78,8 +78,7 @@ static void carve_indexes(struct carve *c, struct registry *r)
                 offsetof(struct tab_link, next));
 }
 
-/* Returns the highest number of records that aren't deleted. */
-static uint32_t carve_shared(struct carve *c, struct registry *r)
+static void carve_shared(struct carve *c, struct registry *r)
 {
     const uint32_t bytes = r->limits.shared_bytes + SHARED_SPARE_BYTES;
     /* A new trace is added before the oldest one gives way. */
@@ -92,7 +91,9 @@ static uint32_t carve_shared(struct carve *c, struct registry *r)
                bytes / CHUNK_DATA_BYTES + traces_n);
     carve_table(c, &r->shared.table, records_n, offsetof(struct object, hash),
                 offsetof(struct object, hash_next));
-    return records_n;
+    struct heap *due = &r->shared.due;
+    due->size = records_n + 1;
+    due->items = carve_take(c, due->size * sizeof *due->items);
 }
 
 static void carve_all(struct carve *c, struct registry *r)
@@ -126,8 +127,8 @@ static void carve_all(struct carve *c, struct registry *r)
     }
     carve_tables(c, r);
     carve_indexes(c, r);
-    const uint32_t records_n = carve_shared(c, r);
-    r->due.size = names_n + records_n + 1; /* each object at most once */
+    carve_shared(c, r);
+    r->due.size = names_n + 1; /* the same objects, each at most once */
     r->due.items = carve_take(c, r->due.size * sizeof *r->due.items);
 }
 

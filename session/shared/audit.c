@@ -27,9 +27,10 @@ static void check_record(const struct registry *r, slot s, uint64_t due_ms,
     ASSERT(record->born != 0 && record->born <= r->applied);
     ASSERT(chunks ==
            (record->blob_n + CHUNK_DATA_BYTES - 1) / CHUNK_DATA_BYTES);
-    ASSERT(heap_at(&r->due, record->heap_at) == due_ms);
-    ASSERT_IMPLIES(record->heap_at != 0, r->due.items[record->heap_at].id ==
-                                             ((uint64_t)DUE_RECORD << 32 | s));
+    ASSERT(heap_at(&r->shared.due, record->heap_at) == due_ms);
+    ASSERT_IMPLIES(record->heap_at != 0,
+                   r->shared.due.items[record->heap_at].id ==
+                       ((uint64_t)DUE_RECORD << 32 | s));
     sums->records++;
     sums->chunks += chunks;
     sums->due += record->heap_at != 0;
@@ -173,10 +174,11 @@ static void check_traces(const struct registry *r, struct shared_sums *sums)
     }
 }
 
-uint32_t shared_check(const struct registry *r)
+void shared_check(const struct registry *r)
 {
     const struct shared_data *shared = &r->shared;
     struct shared_sums sums = {.bytes = 0};
+    heap_check(&shared->due);
     table_check(&shared->table, &r->pools[OBJECT_RECORD]);
     for (slot s = 1; s <= r->pools[OBJECT_RECORD].high; s++) {
         const struct shared_record *record = record_at(r, s);
@@ -196,5 +198,5 @@ uint32_t shared_check(const struct registry *r)
     ASSERT(sums.unwritten_bytes == shared->unwritten_bytes);
     ASSERT(sums.bytes <=
            (uint64_t)r->limits.shared_bytes + SHARED_FORGET_BYTES);
-    return sums.due;
+    ASSERT(sums.due == shared->due.n);
 }

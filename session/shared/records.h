@@ -17,6 +17,7 @@
 #ifndef SESSION_SHARED_RECORDS_H
 #define SESSION_SHARED_RECORDS_H
 
+#include "proto/heap.h"
 #include "session/shared/digest.h"
 #include "session/table/objects.h"
 #include "session/table/table.h"
@@ -115,6 +116,7 @@ struct shared_data {
     struct record_list traces;
     struct pool chunks;
     struct table table;
+    struct heap due;
     /* The views of the last event: chunks aren't contiguous. */
     char told_namespace[NAME_BYTES_MAX + 1];
     char told_group[NAME_BYTES_MAX + 1];

@@ -32,13 +32,13 @@ void shared_expire(struct apply *a, const Pb__Command *command);
 void shared_group_left(struct apply *a, slot group);
 
 /* --- due.c ---------------------------------------------------------------- */
-/* Writes 1 to `max` commands for a record that is due; 0 if the arena is full.
- * *out_work: what applying them costs, counted in sessions. */
 struct due_room {
     Pb__Command *commands;
     uint32_t max;
     struct arena *arena;
 };
+/* Writes 1 to `max` commands for a record that is due; 0 if the arena is full.
+ * *out_work: what applying them costs, counted in sessions. */
 uint32_t shared_due(const struct registry *r, slot record, struct due_room room,
                     uint32_t *out_work);
 
@@ -54,8 +54,7 @@ slot shared_load_row(struct registry *r, struct bytes key, struct bytes value,
 void shared_load_end(struct registry *r);
 
 /* --- audit.c -------------------------------------------------------------- */
-/* The part of registry_check(). Returns the number of records with a
- * deadline. */
-uint32_t shared_check(const struct registry *r);
+/* Its part of registry_check(). */
+void shared_check(const struct registry *r);
 
 #endif

@@ -382,11 +382,12 @@ static void check_tables(const struct registry *r)
 
 void registry_check(const struct registry *r)
 {
-    struct sums sums = {.due_n = shared_check(r)};
+    struct sums sums = {.hash = 0};
     uint32_t deleted = 0;
     uint32_t dirty = 0;
     heap_check(&r->due);
     check_tables(r);
+    shared_check(r);
     for (int k = 0; k < OBJECT_KINDS; k++) {
         enum object_kind kind = (enum object_kind)k;
         struct tally tally = tally_kind(r, kind);

@@ -85,7 +85,7 @@ static void test_entries(void **state)
     (void)state;
     assert_int_equal(hash_of_entries(1), 0xd3e06b67601a59b6);
     assert_int_equal(hash_of_entries(2), 0x23c8e4135811f137);
-    assert_int_equal(hash_of_entries(4), 0xec204e79932e7edb);
+    assert_int_equal(hash_of_entries(4), 0x6ccceb4b5c2f2e5c);
 }
 
 /* A row without a policy means the default one, and so does a field that an

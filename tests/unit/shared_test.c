@@ -271,6 +271,26 @@ static void test_gaps_outlast_their_traces(void **state)
     kit_fini(&k);
 }
 
+/* Even deadlines of shared data that are long overdue come second. */
+static void test_sessions_are_due_first(void **state)
+{
+    (void)state;
+    struct kit k;
+    begin(&k, 0);
+    assert_int_equal(post(&k, "ns/g", 1)->status, BATON_OK);
+    k.time_ms += 200000;
+    const uint64_t away = kit_lease(&k, 2, "away");
+    (void)kit_session(&k, away, "ns/h/d/t", 0);
+    (void)kit_expire(&k, away);
+    k.time_ms += 30000;
+    assert_int_equal(kit_due_some(&k, 1), 1);
+    assert_int_equal(kit_events(&k, EVENT_SESSION_CLOSED), 1);
+    assert_int_equal(get(&k, "ns/g", 0).n_messages, 1);
+    assert_int_equal(kit_due(&k), 1);
+    assert_int_equal(get(&k, "ns/g", 0).n_messages, 0);
+    kit_fini(&k);
+}
+
 static void open_devices(struct kit *k, uint64_t lease, int from, int to)
 {
     char path[32];
@@ -434,6 +454,7 @@ int main(void)
         cmocka_unit_test(test_a_full_cluster_refuses),
         cmocka_unit_test(test_large_values_ask_for_checkpoints),
         cmocka_unit_test(test_gaps_outlast_their_traces),
+        cmocka_unit_test(test_sessions_are_due_first),
         cmocka_unit_test(test_forget_in_parts),
         cmocka_unit_test(test_forget_of_a_group_that_left),
         cmocka_unit_test(test_forget_of_60000_devices),
