@@ -2,6 +2,7 @@
  * second or less often; those of a worker aren't throttled. Without a worker
  * (in Node, or if the page's policy forbids it), isLate() stays true. */
 let worker: Worker | undefined;
+let refused = false; // each further attempt would cause a report
 let works = false;
 let ids = 0;
 const acts = new Map<number, () => void>();
@@ -15,7 +16,7 @@ export const isLate = (): boolean => !works;
 export const alarmId = (): number => ++ids;
 
 export function alarm(id: number, ms: number, then: () => void): void {
-  if (!globalThis.Worker) {
+  if (refused || !globalThis.Worker) {
     return;
   }
   try {
@@ -35,6 +36,6 @@ export function alarm(id: number, ms: number, then: () => void): void {
     acts.set(id, then);
     worker.postMessage([id, ms]);
   } catch {
-    // Fall back to the page's own timers.
+    refused = true; // the page's own timers remain
   }
 }

@@ -2,24 +2,14 @@
  * SharedWorker, which then hosts the device's connection. */
 import { Host } from "./host.js";
 import { failure } from "./requests.js";
-import { randomName, Tab } from "./tab.js";
+import { randomName } from "./session.js";
+import { inExtension, needsShelf, openShelf, ownDevice } from "./storage.js";
+import { Tab } from "./tab.js";
 import { TALK, type HostPort } from "./talk.js";
 import type { Baton, Options, WebSocketClass } from "./types.js";
 import { INVALID } from "./wire.js";
 
 export type * from "./types.js";
-
-const DEVICE_KEY = "baton-device";
-
-function ownDevice(): string {
-  try {
-    const known = localStorage.getItem(DEVICE_KEY) ?? randomName();
-    localStorage.setItem(DEVICE_KEY, known);
-    return known;
-  } catch {
-    return randomName(); // no storage: the device lasts as long as the page
-  }
-}
 
 interface WorkerScope {
   SharedWorkerGlobalScope?: unknown;
@@ -53,7 +43,7 @@ function socketUrl(url: string): string {
 
 /**
  * Resolves when a relay has welcomed this tab, or after 5 s; the library keeps
- * trying by itself. Rejects if a relay refuses for good.
+ * trying by itself. Rejects if a relay refuses for good, or `signal` aborts.
  */
 export async function connect(
   url: string | string[],
@@ -63,20 +53,26 @@ export async function connect(
     // an app that runs in our worker stops here: it's no tab
     return new Promise(() => {});
   }
-  const { webSocket, transports = ["worker", "tab", "own"] } = options;
+  const { webSocket, signal, transports = ["worker", "tab", "own"] } = options;
   const urls = [url].flat().map(socketUrl);
-  const device = options.device ?? ownDevice();
+  if (needsShelf()) {
+    await openShelf(randomName());
+  }
+  signal?.throwIfAborted();
+  const device = options.device ?? ownDevice(randomName());
   const tab = new Tab(options, {
     name: JSON.stringify([TALK, device, options.scope ?? "", ...urls]),
     urls,
     device,
     tab: options.tab ?? randomName(),
     transports: webSocket ? ["own"] : transports,
-    worker: options.worker ?? ownFile(),
+    // An extension's service worker can't reach a SharedWorker.
+    worker: inExtension() ? "" : (options.worker ?? ownFile()),
     webSocket: webSocket ?? (WebSocket as unknown as WebSocketClass),
   });
   try {
     await tab.start();
+    signal?.throwIfAborted();
   } catch (error) {
     await tab.close();
     throw error;

@@ -18,7 +18,7 @@ const FIELDS = [
   ["tab", "session", "epoch"],
   ["tabs"],
   ["activity"],
-  ["capabilities"],
+  ["capabilities", "features"],
 ];
 
 export function merge(
@@ -68,5 +68,6 @@ export const devicesOf = (group: Group): Device[] =>
     epoch: view.epoch,
     tabs: view.tabs,
     activity: view.activity,
+    features: view.features ?? [],
     capabilities: describe(view.capabilities ?? []),
   }));

@@ -7,14 +7,13 @@
  * The right to lead ends by itself at `until` on this tab's clock, before the
  * relay lets another tab lead.
  *
- * User code runs within end(), by listeners of the signal, and at the end of
- * #start(). It may call any function of Baton there, so check the state again
- * after these calls. */
+ * User code runs when a job starts or stops. It may call any function of Baton
+ * there, so check the state again after these calls. */
 import { clock } from "./clock.js";
+import { Job, type Run } from "./job.js";
 import { failure } from "./requests.js";
 import type { BatonError, LeadOptions, Scope, Term } from "./types.js";
 import {
-  CONFLICT,
   INVALID,
   LIMIT,
   type Grant,
@@ -23,8 +22,7 @@ import {
   type TabFrame,
 } from "./wire.js";
 
-type Run = (term: Term) => unknown;
-type OpenTerm = { -readonly [K in keyof Term]: Term[K] };
+type Granted = Pick<Grant, "epoch" | "state" | "idle">;
 
 /** The functions of its tab that a Lead uses. */
 export interface Owner {
@@ -39,6 +37,8 @@ export interface Owner {
   changed(why: string): void;
   /** The tab may hold something else now, so its report may change. */
   report(): void;
+  /** A function for that scope has ended, or rests. */
+  rested(scope: Scope): void;
   failed(error: unknown): void;
   /**
    * The time between the abort and the end of the right, for late timers and
@@ -81,9 +81,11 @@ export function pack(
   }
 }
 
-export function parse(data: Uint8Array): unknown {
+export function parse(data: Uint8Array | string): unknown {
   try {
-    return JSON.parse(new TextDecoder().decode(data)) as unknown;
+    return JSON.parse(
+      typeof data == "string" ? data : new TextDecoder().decode(data),
+    ) as unknown;
   } catch {
     return undefined;
   }
@@ -98,20 +100,18 @@ export class Lead {
    * the next ping may renew it.
    */
   held = 0;
-  readonly #scope: Scope;
+  /** The functions of a term share this; each term has a new one. */
+  shared: { state?: unknown } = {};
+  readonly scope: Scope;
+  readonly owner: Owner;
   readonly #level: number;
-  readonly #owner: Owner;
   readonly #above?: Lead;
-  #run?: Run;
-  #warm?: boolean;
-  #term?: OpenTerm;
-  #abort = new AbortController();
-  #done?: Promise<unknown>;
-  #granted = (): void => undefined;
-  #isReady?: () => void;
-  /** The warm code is ready, so offers are accepted immediately. */
-  #waits = false;
-  #grant?: Grant;
+  readonly #jobs = new Set<Job>();
+  /** The offer that waits for warm code. */
+  #offer = 0;
+  /** The relay was told that the tab has no work for this scope. */
+  #idle = false;
+  #grant?: Granted;
   /**
    * The epoch that was given up. Until the relay answers, a grant of it is
    * outdated.
@@ -124,95 +124,64 @@ export class Lead {
   #shut = false;
 
   /**
-   * `above` is the user's scope for a device's: only a device's holder can lead
-   * the user, so both are given up together.
+   * `above` is the user's scope for a device's: a tab that gives up its device
+   * gives up both.
    */
   constructor(scope: Scope, level: number, owner: Owner, above?: Lead) {
-    this.#scope = scope;
+    this.scope = scope;
     this.#level = level;
-    this.#owner = owner;
+    this.owner = owner;
     this.#above = above;
   }
 
   get hasWork(): boolean {
-    return !!this.#run;
+    return [...this.#jobs].some((job) => !job.rests);
   }
 
   get holds(): boolean {
     return !!(this.held || this.#gave);
   }
 
+  /** It has no work, but a state to pass on, which an idle tab can't. */
+  get lingers(): boolean {
+    return !this.hasWork && this.holds && this.state !== undefined;
+  }
+
   get term(): Term | undefined {
-    return this.leads ? this.#term : undefined;
+    return [...this.#jobs].find((job) => this.leads && job.term)?.term;
   }
 
   get state(): unknown {
-    return this.#term?.state;
+    return this.shared.state;
   }
 
   handle(run: Run, { warm }: LeadOptions = {}): () => void {
-    if (this.#run) {
-      throw failure(
-        CONFLICT,
-        `lead("${this.#scope}") has a function already: end that one first`,
-      );
-    }
-    this.#run = run;
-    this.#warm = warm;
+    const job = new Job(this, run, warm);
+    this.#jobs.add(job);
     if (this.leads) {
-      this.#start();
+      job.start();
     }
     return () => {
-      if (this.#run == run) {
-        this.#run = undefined;
-        this.#abort.abort();
+      if (this.#jobs.delete(job)) {
+        job.end();
+        this.answerOffer();
       }
     };
   }
 
-  #begin(): OpenTerm {
-    const abort = (this.#abort = new AbortController());
-    this.#waits = false;
-    const granted = new Promise<void>((resolve, reject) => {
-      this.#granted = resolve;
-      abort.signal.addEventListener("abort", () =>
-        reject(abort.signal.reason as Error),
-      );
-    });
-    granted.catch(() => undefined);
-    return (this.#term = {
-      scope: this.#scope,
-      epoch: 0,
-      signal: abort.signal,
-      state: undefined,
-      right: () => {
-        const left = this.check();
-        return this.leads && !abort.signal.aborted ? left : 0;
-      },
-      ready: () => {
-        this.#waits = true;
-        this.#isReady?.();
-        return granted;
-      },
-    });
-  }
-
-  #start(): void {
-    const { epoch, state } = this;
-    const term = this.#abort.signal.aborted
-      ? Object.assign(this.#begin(), { epoch, state })
-      : this.#term!;
-    if (this.leads) {
-      this.#granted();
+  /**
+   * Returns whether to tell the relay that the tab is idle for this scope. If
+   * the relay `knows` that word, the cluster may then take the baton at any
+   * time, so only a later grant counts.
+   */
+  tellIdle(knows: boolean): boolean {
+    const idle = !this.hasWork && !this.lingers;
+    this.#idle = idle && knows;
+    if (this.#idle) {
+      this.hold();
+      this.end("it has no work");
     }
-    this.#done = (async () => this.#run?.(term))().catch((error: unknown) => {
-      if (!term.signal.aborted) {
-        this.#owner.failed(error);
-        this.#quietly(this.resign("it failed"));
-        // end warm code too; the next offer or grant starts again
-        this.#abort.abort();
-      }
-    });
+    return idle;
   }
 
   /**
@@ -220,32 +189,32 @@ export class Lead {
    * has no function.
    */
   offer({ offer }: Offer): void {
-    const answer = () => {
-      this.#isReady = undefined;
-      const accept = this.#owner.hasWork;
-      const ready = { level: this.#level, offer, accept };
-      this.#quietly(this.#owner.ask({ ready }));
-    };
-    const open = this.#term && !this.#abort.signal.aborted;
-    if (!this.#warm || !this.#run || (open && this.#waits)) {
-      answer();
-      return;
-    }
-    this.#isReady = answer;
-    if (!open) {
-      this.#begin();
-      this.#start();
+    this.#offer = offer;
+    this.#jobs.forEach((job) => job.warm && !job.rests && job.start());
+    this.answerOffer();
+  }
+
+  answerOffer(): void {
+    const offer = this.#offer;
+    if (offer && ![...this.#jobs].some((job) => job.prepares)) {
+      this.#offer = 0;
+      const ready = { level: this.#level, offer, accept: this.owner.hasWork };
+      this.#quietly(this.owner.ask({ ready }));
     }
   }
 
-  grant(grant: Grant, until: number): void {
+  grant(grant: Granted, until: number): void {
     if (this.#shut || grant.epoch == this.#gave) {
       return;
     }
-    this.#grant = grant;
+    this.#grant = grant.idle || this.#idle ? undefined : grant;
     this.held = grant.epoch;
     if (this.epoch != grant.epoch) {
+      this.#offer = 0;
       this.end("a new term");
+    }
+    if (!this.#grant && this.epoch != this.held) {
+      this.shared = {}; // the state of an earlier term must not pass on
     }
     this.renew(until);
   }
@@ -258,29 +227,24 @@ export class Lead {
     this.check(0); // after a sleep the right is over, and the term starts again
     if (this.#grant) {
       this.until = this.leads ? Math.max(until, this.until) : until;
-      if (!this.leads && this.#left(this.#owner.leeway()) > 0) {
+      if (!this.leads && this.#left(this.owner.leeway()) > 0) {
         this.#enter(this.#grant);
       }
     }
   }
 
-  #enter({ epoch, state }: Grant): void {
-    const warm = this.#term && !this.#term.epoch && !this.#abort.signal.aborted;
-    const before = this.state;
-    const term = warm ? this.#term! : this.#begin();
+  #enter({ epoch, state }: Granted): void {
     // After giving up device and user together, the state has both parts.
-    term.state =
-      epoch == this.epoch
-        ? before
-        : (parse(state) as Record<Scope, unknown> | undefined)?.[this.#scope];
+    this.shared = {
+      state:
+        epoch == this.epoch
+          ? this.state
+          : (parse(state) as Record<Scope, unknown> | undefined)?.[this.scope],
+    };
     this.leads = true;
-    this.epoch = term.epoch = epoch;
-    this.#owner.changed(`leads ${this.#scope}, epoch ${epoch}`);
-    if (warm) {
-      this.#granted();
-    } else {
-      this.#start();
-    }
+    this.epoch = epoch;
+    this.owner.changed(`leads ${this.scope}, epoch ${epoch}`);
+    this.#jobs.forEach((job) => this.leads && !job.rests && job.start());
   }
 
   /**
@@ -294,18 +258,19 @@ export class Lead {
   /** Ends the part for good. */
   drop(why: string): void {
     this.hold();
-    this.held = 0;
+    this.held = this.#offer = 0;
     this.end(why);
-    this.#abort.abort(); // also ends waiting warm code
+    this.#jobs.forEach((job) => job.stop()); // also ends waiting warm code
   }
 
   /** Ends the term, whatever the user's code is doing. */
   end(why: string): void {
     if (this.leads) {
       this.leads = false;
-      const text = `doesn't lead ${this.#scope} any more: ${why}`;
-      this.#abort.abort(new DOMException(`this tab ${text}`, "AbortError"));
-      this.#owner.changed(text);
+      const text = `doesn't lead ${this.scope} any more: ${why}`;
+      const reason = new DOMException(`this tab ${text}`, "AbortError");
+      this.#jobs.forEach((job) => job.stop(reason));
+      this.owner.changed(text);
     }
   }
 
@@ -313,17 +278,20 @@ export class Lead {
     if (epoch != this.held) {
       return;
     }
-    const above = this.#dropAll(reason);
     if (deadline_ms) {
+      const above = this.#dropAll(reason);
+      const jobs = [...this.#jobs, ...(above ? above.#jobs : [])];
       // Gives cleanup after the signal some time.
       await Promise.race([
-        Promise.all([this.#done, above && above.#done]),
+        Promise.all(jobs.map((job) => job.done)),
         new Promise((done) => setTimeout(done, deadline_ms * 0.8)),
       ]);
       const yielded = { level: this.#level, epoch, state: this.#packed(above) };
       this.#quietly(this.#give(epoch, { yielded }));
     } else {
-      this.#owner.report();
+      // The tab may keep the user; if not, the relay revokes that, too.
+      this.drop(reason);
+      this.owner.report();
     }
   }
 
@@ -334,7 +302,7 @@ export class Lead {
       const level = this.#level;
       if (to_device) {
         // The named device is asked first; this tab leads until it's ready.
-        await this.#owner.ask({ resign: { level, epoch, to_device, reason } });
+        await this.owner.ask({ resign: { level, epoch, to_device, reason } });
         return;
       }
       const state = this.#packed(this.#dropAll(reason || "resigned"));
@@ -344,7 +312,7 @@ export class Lead {
 
   /** Gives up a scope that has no function here, like resign(). */
   pass(to_device?: string): void {
-    if (!this.#run) {
+    if (!this.hasWork) {
       this.#quietly(this.resign("nobody to do the work", to_device));
     }
   }
@@ -356,7 +324,7 @@ export class Lead {
   #quietly(asked: Promise<unknown>): void {
     asked.catch((error: BatonError) => {
       if (/INVALID|LIMIT/.test(error.status)) {
-        this.#owner.failed(error);
+        this.owner.failed(error);
       }
     });
   }
@@ -372,12 +340,12 @@ export class Lead {
   async #give(epoch: number, frame: TabFrame): Promise<void> {
     this.#stopped(epoch);
     try {
-      await this.#owner.ask(frame);
+      await this.owner.ask(frame);
     } finally {
       if (this.#gave == epoch) {
         this.#stopped(0); // otherwise a later request is pending
       }
-      this.#owner.report();
+      this.owner.report();
     }
   }
 
@@ -391,10 +359,10 @@ export class Lead {
   #packed(above?: Lead): Uint8Array {
     return pack(
       {
-        [this.#scope]: this.state,
+        [this.scope]: this.state,
         ...(above && { user: above.state }),
       },
-      this.#owner,
+      this.owner,
     );
   }
 
@@ -403,7 +371,7 @@ export class Lead {
   }
 
   /** Ends the term in time. Returns the ms until the next check. */
-  check(leeway = this.#owner.leeway()): number {
+  check(leeway = this.owner.leeway()): number {
     const left = this.#left(leeway);
     if (left <= 0) {
       this.end("the relay doesn't answer");

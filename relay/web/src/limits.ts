@@ -1,10 +1,15 @@
-/* How long a device waits, and how much it holds: host.ts. */
+/* How long a device waits, and how much it holds. */
 
 /* Pauses between attempts to connect: the first one, the longest one, and the
  * longest one if the relay is busy or refuses the token. */
 export const FIRST_MS = 300;
 export const LONGEST_MS = 5_000;
 export const LONGEST_BUSY_MS = 20_000;
+/* The longest time between two requests of the scout. While it reaches no
+ * relay, pauses are longer by DOWN_MS, so that the browser doesn't delay the
+ * attempt that counts. */
+export const SCOUT_MS = 1_500;
+export const DOWN_MS = 10_000;
 /* Deadlines of an attempt to connect. Only slow networks need the longer one,
  * so it applies to every third attempt. The others end soon, because an attempt
  * that began while the network was down may never succeed. */
@@ -27,6 +32,10 @@ export const HELLO_TABS = 200;
  * in a row, with growing pauses between them. While a login service replaces
  * its key, it may still issue tokens with the old one. */
 export const REFUSALS = 8;
+/* The same for its first connection, for which connect() waits. */
+export const FIRST_REFUSALS = 3;
+/* A goodbye that wasn't sent is void after this time: its session has ended. */
+export const WILL_MS = 15_000;
 /* The relay closes a connection that sends two tokens within two seconds. */
 export const RENEWAL_MS = 3_000;
 export const TIMER_MAX_MS = 2 ** 31 - 1;

@@ -28,12 +28,16 @@ export interface LinkOptions {
   webSocket: WebSocketClass;
   /** Index of the address that the last host was connected to, if known. */
   at?: number;
+  /** For a contender: its slot, and its way to the host. */
+  slot?: string;
+  connect?: typeof connectHost;
 }
 export type Receive = (message: ToTab) => void;
 
 export interface Link {
   transport: Transport;
-  post(message: ToHost): void;
+  /** True: the host is in this page, and couldn't send this goodbye. */
+  post(message: ToHost): boolean | void;
   close(): void;
 }
 export type Way = Omit<Link, "transport">;
@@ -59,7 +63,7 @@ function hostHere(o: LinkOptions, receive: Receive, shared: boolean): Hosting {
   host.add(port);
   return {
     post: (data) => port.onmessage!({ data }),
-    add: (guest) => host.add(guest),
+    add: (guest) => void host.add(guest),
     close: () => {
       host.stop();
       port2.onmessage = null;
@@ -116,7 +120,12 @@ export function connectHost(o: LinkOptions, receive: Receive): Link {
         receive(message);
       }
     };
-    const fail = (again?: boolean) => void next(again);
+    const fail = (again?: boolean) => {
+      if (!again && transport == "worker") {
+        o.worker = ""; // a page's policy would report each further attempt
+      }
+      void next(again);
+    };
     try {
       let way: Way;
       if (transport == "worker") {

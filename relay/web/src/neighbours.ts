@@ -77,10 +77,11 @@ export class Neighbours implements Way {
     this.#listen(this.#silence_ms);
   }
 
-  post(data: ToHost): void {
+  post(data: ToHost): boolean | void {
     if (this.#host) {
-      this.#host.post(data);
-    } else if (!this.#closed) {
+      return this.#host.post(data);
+    }
+    if (!this.#closed) {
       this.#write("", data);
     }
   }
@@ -99,7 +100,7 @@ export class Neighbours implements Way {
     return new BroadcastChannel(`${this.#o.name}/${id}`);
   }
 
-  #write(to: string, data: ToHost & ToTab, asks?: boolean): void {
+  #write(to: string, data: ToHost | ToTab, asks?: boolean): void {
     const channel = this.#known && !asks ? this.#own : this.#channel;
     channel.postMessage({ to, from: this.#id, data, asks });
   }
@@ -130,7 +131,7 @@ export class Neighbours implements Way {
       }
     } else if (
       (to == "*" || to == this.#id) &&
-      (isChief || data.kin === null) // a goodbye
+      (isChief || (data.kin && !data.frame)) // a goodbye
     ) {
       this.#known ||= !!own && isChief;
       const next_ms = data.frame?.ping?.next_ms;

@@ -19,6 +19,8 @@ type Handler = ((event: never) => void) | null;
 
 /** The part of the browser's WebSocket that the client uses. */
 export class NodeWebSocket implements WebSocketLike {
+  /** It takes the same way to a relay as fetch(). */
+  static readonly direct = true;
   binaryType = "arraybuffer";
   onopen: Handler = null;
   onmessage: Handler = null;

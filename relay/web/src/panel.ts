@@ -87,12 +87,16 @@ export class BatonPanel extends HTMLElement {
 
   constructor() {
     super();
-    const style = make("style", "", css);
+    // A strict content security policy would refuse a <style> element.
+    const style = new CSSStyleSheet();
+    style.replaceSync(css);
     const events = make("div", "body", make("section", "", this.#log));
     this.#fold.addEventListener("toggle", () => this.#show());
     this.#log.before(make("h3", "", "Events in this tab"));
     this.#fold.append(this.#head, this.#top, events);
-    this.attachShadow({ mode: "open" }).append(style, this.#fold);
+    const root = this.attachShadow({ mode: "open" });
+    root.adoptedStyleSheets = [style];
+    root.append(this.#fold);
   }
 
   /** The result of connect(). */

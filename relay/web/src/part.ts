@@ -1,10 +1,14 @@
 /* The contract between the core and the parts that it loads when they are used.
  *
  * A part is a file of its own in the build, which the core gets by
- * `import("./NAME.js")`. It imports only types and constants from the core, and
- * uses everything else through `Core`: other imports would be copies. A build
+ * `import("./NAME.js")`. It has its own copy of each module that it imports, so
+ * it takes what the core has through `Core` where it can. A build
  * that bundles the parts has no import() left, as service workers require. */
 import type { decode, encode, tables } from "./codec.js";
+import type { messageOf } from "./inbox.js";
+import type { LinkOptions } from "./link.js";
+import type { letter } from "./mail.js";
+import type { ToHost, ToTab } from "./talk.js";
 import type {
   Baton,
   BatonError,
@@ -12,6 +16,7 @@ import type {
   Options,
   Scope,
   Term,
+  Transport,
 } from "./types.js";
 import type { RelayFrame, TabFrame } from "./wire.js";
 
@@ -26,6 +31,10 @@ export interface CoreEvents extends Events {
   frame: Uint8Array;
   /** A part in another tab of this host has called tell(). */
   told: unknown;
+  /** Each message from the host. */
+  host: ToTab;
+  /** The tab is about to close or freeze; it can still post. */
+  leave: undefined;
 }
 
 /** Functions of the core that parts need, too. */
@@ -33,6 +42,8 @@ export interface Tools {
   tables: typeof tables;
   encode: typeof encode;
   decode: typeof decode;
+  letter: typeof letter;
+  messageOf: typeof messageOf;
   failure(status: number, message: string): BatonError;
 }
 
@@ -70,6 +81,14 @@ export interface Core extends Baton {
   tell(told: unknown): void;
   /** The term, while this tab leads that scope. */
   term(scope: Scope): Term | undefined;
+  readonly transport: Transport;
+  /** Posts to the host. True: it's a goodbye that couldn't be sent. */
+  post(message: ToHost): boolean | void;
+  /** Returns another tab of this page, which start() connects. */
+  spawn(options: Options, link: Partial<LinkOptions>): Core;
+  start(): Promise<void>;
+  /** Adds a line to the log of debug.snapshot(). */
+  changed(why: string): void;
   /** Reports to on("error"), or else to the console. */
   failed(error: unknown): void;
 }

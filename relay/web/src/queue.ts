@@ -1,9 +1,24 @@
 /* Messages that outlive their page; loaded only if needed. The first tab of the
  * device with a connection sends them. If it closes, another tab continues. */
-import type { TabSend } from "./wire.js";
+import type { Core } from "./part.js";
+import {
+  BUSY,
+  CLOSE_FORGOTTEN,
+  LIMIT,
+  UNAVAILABLE,
+  UNKNOWN,
+  type TabSend,
+} from "./wire.js";
 
 const STORE = "sends";
 const MOST = 1000;
+/* Pauses while the relay can't take a message. */
+const FIRST_MS = 1_000;
+const LONGEST_MS = 10_000;
+
+/** True if the relay's answer is final, so a retry makes no sense. */
+const isSettled = (status: number): boolean =>
+  status >= 0 && ![UNKNOWN, BUSY, UNAVAILABLE].includes(status);
 
 function open(name: string): Promise<IDBDatabase> {
   return new Promise((resolve, reject) => {
@@ -36,19 +51,11 @@ async function inStore<T>(
   }
 }
 
-export async function put(name: string, send: TabSend): Promise<void> {
-  if ((await inStore(name, (store) => store.count())) >= MOST) {
-    const text = `${MOST} messages wait for a connection already`;
-    throw Object.assign(new Error(text), { status: "LIMIT" });
-  }
-  await inStore(name, (store) => store.add(send));
-}
-
 /**
  * Sends the messages in order, by one tab at a time. Each is kept until `send`
  * returns true. If it returns false, the rest waits for the next call.
  */
-export async function empty(
+async function empty(
   name: string,
   send: (kept: TabSend) => Promise<boolean>,
 ): Promise<void> {
@@ -67,4 +74,88 @@ export async function empty(
     }
   };
   await (navigator.locks?.request(`${name}/queue`, all) ?? all());
+}
+
+export class Queue {
+  readonly #core: Core;
+  /** Each user has their own store. */
+  #name = "";
+  #again?: ReturnType<typeof setTimeout>;
+  #again_ms = FIRST_MS;
+
+  constructor(core: Core) {
+    this.#core = core;
+    const follow = ({ user, code }: { user: string; code: number }) => {
+      this.#name = `${core.home}/${user}`;
+      if (code == CLOSE_FORGOTTEN) {
+        inStore(this.#name, (store) => store.clear()).catch(() => undefined);
+      }
+    };
+    follow(core.debug.snapshot().status);
+    core.on("status", (status) => status.user && follow(status));
+    core.on("session", () => this.#empty());
+    core.on("leave", () => clearTimeout(this.#again));
+    this.#empty();
+  }
+
+  /**
+   * Delivers a message to the device's tabs, and stores it for the others.
+   * False: the browser refuses to store it.
+   */
+  async put(send: TabSend): Promise<boolean> {
+    const { tools } = this.#core;
+    const { status = 0, message = "" } = await this.#core.once({ send });
+    if (isSettled(status)) {
+      if (status) {
+        throw tools.failure(status, message);
+      }
+      return true;
+    }
+    let full = false;
+    try {
+      await inStore(this.#name, (store) => {
+        const count = store.count();
+        count.onsuccess = () => {
+          full = count.result >= MOST;
+          if (!full) {
+            store.add(send);
+          }
+        };
+        return count;
+      });
+    } catch {
+      return false;
+    }
+    if (full) {
+      const text = `${MOST} messages wait for a connection already`;
+      throw tools.failure(LIMIT, text);
+    }
+    this.#empty(); // it may be online again
+    return true;
+  }
+
+  #empty(): void {
+    const core = this.#core;
+    if (core.session && core.debug.snapshot().status.state == "online") {
+      empty(this.#name, (send) => this.#send(send)).catch(() => undefined);
+    }
+  }
+
+  async #send(send: TabSend): Promise<boolean> {
+    const core = this.#core;
+    const { status = 0, message = "" } = await core.once({ send });
+    const settled = isSettled(status);
+    if (status && settled) {
+      core.failed(core.tools.failure(status, message));
+    }
+    this.#again_ms = settled
+      ? FIRST_MS
+      : Math.min(this.#again_ms * 2, LONGEST_MS);
+    if (!settled && status > 0) {
+      // The relay can't take the message yet.
+      clearTimeout(this.#again);
+      this.#again = setTimeout(() => this.#empty(), this.#again_ms);
+    }
+    return settled;
+  }
 }

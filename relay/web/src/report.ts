@@ -10,8 +10,15 @@ const LOW_PERCENT = 20;
  * that two reluctant devices don't pass the baton back and forth. */
 const RELUCTANT = -100;
 
-type Whole = Required<Pick<TabOpen, "capabilities" | "idle" | "late">>;
-type Teller = Pick<Owner, "hasWork" | "holds" | "late" | "ask">;
+type Whole = Required<
+  Pick<
+    TabOpen,
+    "capabilities" | "idle" | "late" | "idle_device" | "idle_group" | "features"
+  >
+>;
+interface Teller extends Pick<Owner, "hasWork" | "holds" | "late" | "ask"> {
+  tellIdle(): boolean[];
+}
 
 /** True if the holder of that device would lead the user, as far as known. */
 export const isWilling = (device?: DeviceView): boolean =>
@@ -22,13 +29,18 @@ export class Report {
   readonly #eligible: NonNullable<Options["eligible"]>;
   readonly #owner: Teller;
   #activity?: string;
-  #told: Whole = { capabilities: [], idle: false, late: false };
+  #features: string[];
+  #told = {} as Whole;
   #asked: NonNullable<TabFrame["update"]> = {};
   #last: Promise<unknown> = Promise.resolve();
   #next?: Promise<void>;
 
-  constructor({ capabilities, eligible = {} }: Options, owner: Teller) {
+  constructor(
+    { capabilities, eligible = {}, features = [] }: Options,
+    owner: Teller,
+  ) {
     this.#set = { ...capabilities };
+    this.#features = [...features];
     this.#eligible = eligible;
     this.#owner = owner;
   }
@@ -39,6 +51,7 @@ export class Report {
 
   /** Returns the complete report, for a new session. */
   whole(): Whole {
+    const [idle_device, idle_group] = this.#owner.tellIdle();
     const { hasWork, holds, late } = this.#owner;
     const { tab = true, device = true } = this.#eligible;
     const { battery = 100, charging } = describe(sense(this.#set));
@@ -54,15 +67,21 @@ export class Report {
       capabilities: [],
       set_observer: false,
       set_late: false,
+      set_idle: false,
+      set_features: false,
     });
     return (this.#told = {
       capabilities: sense({ ...this.#set, priority }),
       idle: !tab || !(hasWork || holds),
       late,
+      idle_device,
+      idle_group,
+      features: this.#features,
     });
   }
 
-  change({ activity, ...capabilities }: Changes): Promise<void> {
+  change({ activity, features, ...capabilities }: Changes): Promise<void> {
+    this.#features = features ? [...features] : this.#features;
     Object.assign(this.#set, capabilities);
     this.#activity = activity ?? this.#activity;
     this.#next ??= this.#last.then(() => {
@@ -76,28 +95,27 @@ export class Report {
 
   async #tell(): Promise<void> {
     const before = this.#told;
-    const { capabilities: all, idle: observer, late } = this.whole();
-    const capabilities = all.filter(
+    const now = this.whole();
+    const differs = (...names: (keyof Whole)[]) =>
+      names.some((name) => now[name] != before[name]);
+    const activity = this.#activity;
+    const capabilities = now.capabilities.filter(
       ({ key, value }) =>
-        !before.capabilities.some(
+        !before.capabilities?.some(
           (old) => old.key == key && old.value == value,
         ),
     );
-    const activity = this.#activity;
-    const set_activity = activity != undefined;
-    const set_observer = observer != before.idle;
-    const set_late = late != before.late;
-    if (capabilities.length || set_activity || set_observer || set_late) {
+    const sets = {
+      set_activity: activity != undefined,
+      set_observer: differs("idle"),
+      set_late: differs("late"),
+      set_idle: differs("idle_device", "idle_group"),
+      set_features: differs("features"),
+    };
+    if (capabilities.length || Object.values(sets).includes(true)) {
       this.#activity = undefined;
-      this.#asked = {
-        capabilities,
-        set_activity,
-        activity,
-        set_observer,
-        observer,
-        set_late,
-        late,
-      };
+      const observer = now.idle;
+      this.#asked = { ...now, ...sets, capabilities, activity, observer };
       await this.#owner.ask({ update: this.#asked });
     }
   }

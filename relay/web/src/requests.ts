@@ -3,15 +3,13 @@ import { clock } from "./clock.js";
 import type { BatonError } from "./types.js";
 import {
   AWAY,
-  BUSY,
-  FRAME_BYTES,
   INVALID,
   LIMIT,
   LOST,
   STALE_EPOCH,
   UNAVAILABLE,
   UNKNOWN,
-  toBytes,
+  KEPT,
   type RelayFrame,
   type TabFrame,
 } from "./wire.js";
@@ -23,10 +21,6 @@ const STATUS =
   );
 const QUEUE_MAX = 1000;
 const TIMES_MAX = 100;
-
-/** True if the relay's answer is final, so a retry makes no sense. */
-export const isSettled = (status: number): boolean =>
-  status >= 0 && ![UNKNOWN, BUSY, UNAVAILABLE].includes(status);
 
 export function failure(status: number, message: string): BatonError {
   const word = STATUS[status] ?? String(status);
@@ -86,12 +80,7 @@ export class Requests {
   }
 
   /** Resolves with any answer, also if there's no connection. */
-  async once(frame: TabFrame): Promise<RelayFrame> {
-    const { length } = toBytes(frame);
-    if (length > FRAME_BYTES) {
-      const message = `the request has ${length} bytes, the limit is ${FRAME_BYTES}: shorten it`;
-      return { status: LIMIT, message };
-    }
+  once(frame: TabFrame): Promise<RelayFrame> {
     return new Promise((resolve) => {
       const id = ++this.#ids;
       const sent = clock();
@@ -111,8 +100,8 @@ export class Requests {
    * Waits for a session if there's none. Repeats the request if its answer was
    * lost, unless it could take effect twice.
    */
-  async ask(frame: TabFrame): Promise<RelayFrame> {
-    for (let lost = false; ;) {
+  async ask(frame: TabFrame, relay: { features: number }): Promise<RelayFrame> {
+    for (;;) {
       if (this.#closed) {
         throw failure(
           UNAVAILABLE,
@@ -128,8 +117,10 @@ export class Requests {
       if (status > 0) {
         throw failure(status, message);
       }
-      lost ||= status == LOST;
-      if (lost && (frame.send ?? frame.resign?.to_device)) {
+      // The cluster keeps a message once, however often it's sent.
+      const { send, resign } = frame;
+      const once = send?.keep && relay.features & KEPT;
+      if (status == LOST && !once && (send ?? resign?.to_device)) {
         const text =
           "the connection was lost: the request may have taken effect";
         throw failure(UNKNOWN, text);

@@ -15,7 +15,7 @@ const WORDS: Record<string, string[]> = {
 
 export function checkChanges(changes: Changes): void {
   for (const [name, value] of Object.entries(changes)) {
-    oneOf(["activity", ...KEYS], "field", name);
+    oneOf(["activity", "features", ...KEYS], "field", name);
     if (WORDS[name] && value && value != "auto") {
       oneOf(WORDS[name], name, value);
     }
@@ -45,7 +45,8 @@ let laptop = false;
 function kind(): string | undefined {
   const agent = here.userAgent ?? "";
   laptop ||= !!battery && (!battery.charging || battery.level < 1);
-  return typeof document == "undefined"
+  // A browser's workers have no document, but a location.
+  return !(globalThis.document ?? globalThis.location)
     ? "server"
     : /iPad|Tablet|Android(?!.*Mobile)/.test(agent)
       ? "tablet"

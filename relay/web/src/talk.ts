@@ -3,7 +3,13 @@
  * change other than a new field needs a new number in TALK. */
 import type { Group } from "./group.js";
 import type { Status } from "./types.js";
-import type { RelayFrame, TabFrame, TabLeave, TabOpen } from "./wire.js";
+import type {
+  Cursor,
+  RelayFrame,
+  TabFrame,
+  TabLeave,
+  TabOpen,
+} from "./wire.js";
 
 export const TALK = "baton-5";
 /** Starts the names in storage, which must outlive a change of TALK. */
@@ -21,18 +27,26 @@ export const CONNECTING: HostStatus = {
 };
 
 /**
- * Data about the device's leader tab. The other tabs keep it, in case that tab
- * and the host crash together.
+ * A tab for which another host may have to say goodbye. The other tabs keep
+ * this: for a leader, in case it crashes together with the host, and for a tab
+ * whose goodbye wasn't sent.
  */
 export interface Kin {
-  lock: string;
+  /** With its session. */
   open: TabOpen;
+  /** The tab holds this lock while it lives. Absent: it has left. */
+  lock?: string;
+  bye?: TabLeave;
+  /** The goodbye is void after this time of Date.now(). */
+  until?: number;
 }
 
 export interface ToHost {
   /** Registers the tab: at the start, and as an answer to `roll`. */
   open?: TabOpen;
-  /** A Web Lock that the tab holds while it lives. */
+  /** With `open`: the tab's place in the kept messages. */
+  cursor?: Cursor;
+  /** A Web Lock that the tab holds while it lives; empty: none any more. */
   lock?: string;
   /** The number of the answered ping. */
   echo?: number;
@@ -50,8 +64,13 @@ export interface ToHost {
   wake?: boolean;
   /** The tab closes or freezes. */
   bye?: TabLeave;
-  /** Sent when there's a session, for a host that may not know it. */
-  kin?: Kin | null;
+  /** With `bye`: what a later connection needs to say it. */
+  will?: Kin;
+  /** Sent when there's a session, for a host that may not know them. */
+  kin?: Kin[];
+  /** A message of the tab's contender with this number. */
+  guest?: number;
+  inner?: ToHost;
   /** From a part, for the other tabs. */
   told?: unknown;
 }
@@ -68,13 +87,18 @@ export interface ToTab {
   group?: Group;
   /** With a frame: the relay's features (enum Feature). */
   features?: number;
-  /** With a group: events were missed. */
+  /** Events or messages were missed. */
   gap?: boolean;
   status?: HostStatus;
   /** A Web Lock that the host holds while it lives. */
   lock?: string;
-  /** null: the leader tab has said goodbye. */
-  kin?: Kin | null;
+  /** The host doesn't watch the tab's lock any more. */
+  unlock?: boolean;
+  /** With a ping, or after a goodbye. */
+  kin?: Kin[];
+  /** A message for the tab's contender with this number. */
+  guest?: number;
+  inner?: ToTab;
   /**
    * With a ping: index of the connected relay's address. That relay knows the
    * device's tabs, so the next host tries it first.
@@ -89,7 +113,25 @@ export interface ToTab {
 /** The used part of a MessagePort. */
 export interface Port<Out, In> {
   postMessage(message: Out): void;
-  onmessage: ((event: { data: In }) => void) | null;
+  onmessage: ((event: { data: In }) => boolean | void) | null;
 }
 export type HostPort = Port<ToTab, ToHost>;
-export type TabPort = Port<ToHost, ToTab>;
+
+/** A tab as its host sees it. */
+export interface HostTab {
+  port: HostPort;
+  number: number;
+  /** Set while the tab has answered the last roll call. */
+  open?: TabOpen;
+  cursor?: Cursor;
+  session: number;
+  counted: number;
+  lock?: string;
+  alarm?: ReturnType<typeof setTimeout>;
+  /** It's a contender for this slot. */
+  slot?: string;
+  /** Its contenders, by their numbers. */
+  guests: Record<number, HostTab>;
+  /** It's a ghost, which only says this goodbye. */
+  will?: Kin;
+}

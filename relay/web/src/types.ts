@@ -4,8 +4,8 @@ import type { Conflict, SharedState, StateOptions } from "./state-types.js";
 export type * from "./state-types.js";
 
 /**
- * Tabs of a device elect the device's leader tab. The leader tabs of a user's
- * devices elect the user's leader tab.
+ * "device": one tab of each device leads. "user": one tab of one of the user's
+ * devices leads.
  */
 export type Scope = "device" | "user";
 
@@ -13,9 +13,12 @@ export interface Term {
   readonly scope: Scope;
   /**
    * Rises with each new holder. Send it with each write, so that your storage
-   * can refuse writes with an older one. 0 while `warm` code prepares.
+   * can refuse writes with an older one. 0 while `warm` code prepares, and -1
+   * in a local term.
    */
   readonly epoch: number;
+  /** The device elected this tab by itself; the cluster knows nothing of it. */
+  readonly local?: boolean;
   /**
    * Aborts before another tab can lead: after a hand-off, a freeze or a lost
    * connection.
@@ -31,7 +34,7 @@ export interface Term {
   /**
    * The previous holder's state at first; set it for the next one. It can be
    * any JSON value up to 65,000 bytes. A longer one is left out and reported by
-   * on("error").
+   * on("error"). A tab's functions for one scope share it.
    */
   state: unknown;
   /**
@@ -47,7 +50,43 @@ export interface LeadOptions {
    * `await term.ready()`.
    */
   warm?: boolean;
+  /**
+   * For "device": while no relay is reachable, the device's tabs elect a leader
+   * by themselves.
+   */
+  local?: boolean;
 }
+
+/** The term of one of at most `slots` workers. */
+export interface SlotTerm extends Omit<Term, "scope"> {
+  /** The name given to lead(). */
+  readonly scope: string;
+  /** From 0 to `slots` - 1. Each slot has its own epochs and state. */
+  readonly slot: number;
+}
+
+export interface SendOptions {
+  /** Sends as the leader; the message is refused if the term is over. */
+  term?: Term;
+  /**
+   * The cluster keeps the message for devices that are away. Default: true for
+   * "all" and for a named device. Never for "leader" and "backup".
+   */
+  keep?: boolean;
+  /** Overtakes waiting messages of a lower urgency. Default: "normal". */
+  urgency?: "urgent" | "normal" | "bulk";
+  /** Your word for it, up to 64 bytes; receivers and the webhook get it. */
+  kind?: string;
+}
+
+export interface RequestOptions extends Pick<SendOptions, "term" | "urgency"> {
+  /** In ms, including any wait for a connection. Default: 10,000. */
+  timeout?: number;
+  signal?: AbortSignal;
+}
+
+/** Returns the answer, or a promise of it. `from` names the asking tab. */
+export type Handler<T = unknown> = (data: T, from: Message) => unknown;
 
 export type DeviceKind = "desktop" | "laptop" | "tablet" | "phone" | "server";
 export type Network = "ethernet" | "wifi" | "4g" | "3g" | "slow" | "offline";
@@ -75,6 +114,8 @@ export interface Changes extends Capabilities {
    * bytes.
    */
   activity?: string;
+  /** Replaces those given to connect(). */
+  features?: string[];
 }
 
 export interface Options {
@@ -86,6 +127,13 @@ export interface Options {
    */
   scope?: string | Record<string, string>;
   capabilities?: Capabilities;
+  /**
+   * Your own capabilities, such as "print": up to 16 names. Other devices see
+   * them, and a policy can weigh them in elections.
+   */
+  features?: string[];
+  /** Aborting it rejects connect(), or closes the client afterwards. */
+  signal?: AbortSignal;
   eligible?: {
     /** false: this tab never leads, even if it calls lead(). */
     tab?: boolean;
@@ -101,7 +149,7 @@ export interface Options {
     /** Default: "desktop", so hidden tabs on phones disconnect. */
     connectWhenHidden?: "always" | "desktop" | "never";
   };
-  /** A permanent name. Default: a random one, kept in localStorage. */
+  /** A permanent name. Default: a random one, kept in the browser's storage. */
   device?: string;
   /** Unique on the device. Default: random. */
   tab?: string;
@@ -135,6 +183,7 @@ export type Transport = "worker" | "tab" | "own";
 export interface WebSocketLike {
   binaryType: string;
   readonly bufferedAmount: number;
+  readonly readyState?: number;
   onopen: ((event: never) => void) | null;
   onmessage: ((event: never) => void) | null;
   onclose: ((event: never) => void) | null;
@@ -165,9 +214,17 @@ export interface Device {
   tabs: number;
   activity: string;
   capabilities: Capabilities;
+  /** Of any of its tabs. */
+  features: string[];
 }
 
 export interface Message {
+  /** Marks the message in the logs of relays and nodes; empty from old pages. */
+  id: string;
+  kind: string;
+  /** It was sent while this device was away. */
+  recovered: boolean;
+  /** The sender; both are empty for your backend. */
   device: string;
   tab: string;
   /** The scope that the sender led, and its epoch; 0 if it sent no term. */
@@ -199,14 +256,14 @@ export interface Events {
   leader: Leader;
   presence: { devices: Device[] };
   message: Message;
-  /** Events were missed for good. The current state is complete. */
+  /** Messages or events may be lost. The current state is complete. */
   gap: undefined;
   /** Of any name in state(). */
   conflict: Conflict;
   status: Status;
   /**
-   * The function in lead() threw, so the tab has resigned; or a term.state was
-   * too long. Without a listener, errors go to the console.
+   * A function in lead() threw, or a term.state was too long. Without a
+   * listener, errors go to the console.
    */
   error: unknown;
 }
@@ -221,6 +278,21 @@ export type Target =
   | "all"
   | "device"
   | { device?: string; tab?: string; role?: "leader" | "backup" };
+
+/** This tab's messages, without requests. */
+export interface Counts {
+  /** Calls of send() that succeeded. */
+  sent: number;
+  /** Calls of send() that failed. */
+  lost: number;
+  /** Messages that a listener got. */
+  delivered: number;
+  /** Those of them that were sent while the device was away. */
+  recovered: number;
+  gaps: number;
+  /** The `id` of the last message given to send(). */
+  last: string;
+}
 
 export interface Snapshot {
   device: string;
@@ -237,6 +309,7 @@ export interface Snapshot {
   right: Record<Scope, number>;
   /** Requests without an answer or a connection. */
   queue: number;
+  messages: Counts;
   /** Round trips to the relay in ms. */
   rtt: { p50: number; p95: number; n: number };
   /**
@@ -252,13 +325,20 @@ export interface Baton {
   readonly tab: string;
   /**
    * Calls `run` whenever this tab leads `scope`; immediately if it does
-   * already. If `run` throws, the tab resigns. Returns a function that ends
-   * this. Without a call of lead(), the tab stays an observer.
+   * already. If `run` throws, it's called again after a growing pause. Returns
+   * a function that ends this. Without a call of lead(), the tab stays an
+   * observer.
    */
   lead(
     scope: Scope,
     run: (term: Term) => unknown,
     options?: LeadOptions,
+  ): () => void;
+  /** Runs `run` in at most `slots` of the user's tabs that use this name. */
+  lead(
+    name: string,
+    run: (term: SlotTerm) => unknown,
+    options: { slots: number },
   ): () => void;
   /**
    * Calls `listener` for each event, and at once for the current leader,
@@ -271,10 +351,24 @@ export interface Baton {
   /** Reports changes of this tab. Calls in quick succession share a message. */
   update(changes: Changes): Promise<void>;
   /**
-   * Sends bytes as they are, anything else as JSON; up to 4,096 bytes. With a
+   * Sends bytes as they are, anything else as JSON; up to 65,536 bytes. With a
    * term, the message is sent as the leader, and refused if the term is over.
    */
-  send(to: Target, data: unknown, term?: Term): Promise<void>;
+  send(to: Target, data: unknown, options?: Term | SendOptions): Promise<void>;
+  /**
+   * Asks one tab, and resolves with the answer of its handler. For a device,
+   * that's its leader tab. Rejects with a RequestError.
+   */
+  request<T = unknown>(
+    to: Exclude<Target, "all">,
+    data: unknown,
+    options?: RequestOptions,
+  ): Promise<T>;
+  /**
+   * Answers requests to this tab; of several handlers, the newest does. Returns
+   * a function that ends this.
+   */
+  respond<T = unknown>(handler: Handler<T>): () => void;
   /** Stops leading, in favour of the next candidate or the named device. */
   resign(
     scope: Scope,
@@ -309,4 +403,9 @@ export interface BatonError extends Error {
    * The code with which the relay closed the connection; only from connect().
    */
   code?: number;
+}
+
+export interface RequestError extends BatonError {
+  /** False: no handler got the request, so it's safe to ask again. */
+  maybeDone: boolean;
 }

@@ -15,6 +15,29 @@ export interface TabOpen {
   secret: Uint8Array;
   idle?: boolean;
   late?: boolean;
+  idle_device?: boolean;
+  idle_group?: boolean;
+  features?: string[];
+  slot?: string;
+}
+/** A place in a cluster's log. */
+export interface Cursor {
+  stream?: Uint8Array;
+  revision: number;
+}
+export interface Kept extends Cursor {
+  gap?: boolean;
+}
+/** The fields that a message has both when it's sent and when it arrives. */
+interface Envelope {
+  data: Uint8Array;
+  id?: number;
+  kind?: string;
+  correlation_id?: Uint8Array;
+  /** Numbers of 64 bits, as varints. */
+  request?: Uint8Array;
+  answers?: Uint8Array;
+  failed?: number;
 }
 export interface TabLeave {
   tab?: number;
@@ -29,25 +52,28 @@ export interface TabResign {
   reason?: string;
   state?: Uint8Array;
 }
-export interface TabSend {
+export interface TabSend extends Envelope {
   tab?: number;
   target: number;
   device?: string;
   name?: string;
-  data: Uint8Array;
   level?: number;
   epoch?: number;
+  keep?: boolean;
+  urgency?: number;
 }
 /** One operation, with an id if it needs an answer. */
 export interface TabFrame {
   id?: number;
   hello?: {
     version: number;
+    features?: number;
     token: string;
     device: string;
     tabs: TabOpen[];
     stream?: Uint8Array;
     revision: number;
+    kept?: Cursor;
   };
   echo?: { seq: number; tabs: number[] };
   open?: TabOpen;
@@ -60,6 +86,11 @@ export interface TabFrame {
     observer?: boolean;
     set_late?: boolean;
     late?: boolean;
+    set_idle?: boolean;
+    idle_device?: boolean;
+    idle_group?: boolean;
+    set_features?: boolean;
+    features?: string[];
   };
   leave?: TabLeave;
   ready?: { tab?: number; level: number; offer: number; accept: boolean };
@@ -85,6 +116,7 @@ export interface DeviceView {
   tabs: number;
   activity: string;
   capabilities: Capability[];
+  features?: string[];
 }
 export interface GroupLeader {
   device: string;
@@ -101,14 +133,16 @@ export interface View {
   devices: DeviceView[];
   leader?: GroupLeader;
 }
-export interface Delivery {
+export interface Delivery extends Envelope {
   tabs: number[];
   device: string;
   tab: string;
   session: number;
-  data: Uint8Array;
   level: number;
   epoch: number;
+  revision?: number;
+  recovered?: boolean;
+  to_tab?: string;
 }
 export interface Grant {
   tab: number;
@@ -117,6 +151,7 @@ export interface Grant {
   right_ms: number;
   echoes: number;
   state: Uint8Array;
+  idle?: boolean;
 }
 export interface Revoke {
   tab: number;
@@ -137,6 +172,7 @@ export interface TabState {
   device_role: number;
   group_role: number;
   resumed: boolean;
+  slot?: boolean;
 }
 export interface Ping {
   seq: number;
@@ -156,6 +192,8 @@ export interface Welcome {
    * Bursts may have ten times as many. Older relays send nothing and allow 100.
    */
   messages_per_second?: number;
+  message_bytes?: number;
+  frame_bytes?: number;
 }
 /** An answer if `re` isn't 0, else an event. */
 export interface RelayFrame {
@@ -174,43 +212,42 @@ export interface RelayFrame {
   claimed?: { won: boolean; device: string };
   go_away?: { window_ms: number; reason: string };
   cluster?: { stale: boolean; age_ms: number };
+  kept?: Kept;
   /** With an answer: the encoded frame, for a part that knows its body. */
   raw?: Uint8Array;
 }
 
 export const schema = tables(`
 capability key value:i
-open tab name:s capabilities*capability observer:o session secret:b idle:o late:o
+open tab name:s capabilities*capability observer:o session secret:b idle:o late:o idle_device:o idle_group:o features*s slot:s
 echo seq tabs*
-update tab capabilities*capability set_activity:o activity:s set_observer:o observer:o set_late:o late:o
+update tab capabilities*capability set_activity:o activity:s set_observer:o observer:o set_late:o late:o set_idle:o idle_device:o idle_group:o set_features:o features*s
 leave tab frozen:o state:b
 ready tab level offer:u accept:o
 yielded tab level epoch state:b
 resign tab level epoch to_device:s reason:s state:b
-send tab target device:s name:s data:b level epoch
+send tab target device:s name:s data:b level epoch keep:o id urgency kind:s correlation_id13:b request:r answers:r failed
 claim tab key:s ttl_ms
 token token:s
-hello version token3:s device:s tabs*open stream:r revision
+cursor stream:r revision
+hello version features token:s device:s tabs*open stream:r revision kept10:cursor
 TabFrame id hello3 echo open update leave ready yielded resign send claim token
-welcome features2 namespace:s group:s device:s token_ms relay8:s messages_per_second
+welcome features2 namespace:s group:s device:s token_ms relay8:s messages_per_second message_bytes frame_bytes
 ping seq echoes right_ms next_ms
-state tab session device_role group_role resumed:o
+state tab session device_role group_role resumed:o slot:o
 offer tab level offer:u deadline_ms
-grant tab level epoch right_ms echoes state:b
+grant tab level epoch right_ms echoes state:b idle:o
 revoke tab level epoch deadline_ms reason:s
-device device:s mask presence tab:s session epoch tabs activity:s capabilities*capability
+device device:s mask presence tab:s session epoch tabs activity:s capabilities*capability features*s
 leader device:s tab:s session epoch backup_device:s
 view stream:r revision whole:o recovered:o devices*device leader
-delivery tabs* device:s tab:s session data:b level epoch
+delivery tabs* device:s tab:s session data:b level epoch revision id kind11:s recovered:o correlation_id:b request:r answers:r failed to_tab:s
+kept stream:r revision gap:o
 claimed won:o device:s
 go_away window_ms reason:s
 cluster stale:o age_ms
-RelayFrame re status message:s retry_ms welcome6 ping state offer grant revoke view delivery claimed go_away cluster
+RelayFrame re status message:s retry_ms welcome6 ping state offer grant revoke view delivery claimed go_away cluster kept20
 `);
-
-/* The relay closes the connection for good if a frame has more than 65,536
- * bytes. The difference is for numbers that the host fills in. */
-export const FRAME_BYTES = 65_500;
 
 export function toBytes(frame: TabFrame): Uint8Array<ArrayBuffer> {
   const { id, part } = frame;
@@ -235,6 +272,7 @@ export const NOT_ALLOWED = 8;
 export const INVALID = 9;
 export const LIMIT = 10;
 export const BUSY = 13;
+export const UNSUPPORTED = 14;
 export const UNAVAILABLE = 15;
 /* Values of enum CloseCode. From 4100 on: try once more with a new token. From
  * 4200 on: give up. */
@@ -243,6 +281,7 @@ export const CLOSE_REPLACED = 4005;
 export const CLOSE_TOKENS = 4100;
 export const TOKEN_REFUSED = 4101;
 export const CLOSE_FINAL = 4200;
+export const CLOSE_FORGOTTEN = 4205;
 /** Not from the relay: the host has no connection now, so keep the request. */
 export const AWAY = -1;
 /** The same, but the request was sent and may have taken effect. */
@@ -255,3 +294,11 @@ export const GROUP = 2;
 export const TO_TAB = 1;
 export const TO_DEVICE = 2;
 export const TO_LEADER = 3;
+export const TO_ALL = 5;
+
+/* The used bits of enum Feature, and all that this library knows. */
+export const KEPT = 8;
+export const REQUESTS = 16;
+export const IDLE_SCOPES = 32;
+export const SLOTS = 128;
+export const KNOWN_FEATURES = 255;

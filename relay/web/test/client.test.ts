@@ -137,16 +137,6 @@ test("a right to lead doesn't outlive a sleep", async () => {
   assert.equal(terms[0].signal.aborted, true);
 });
 
-test("an exception while leading resigns", async () => {
-  await open();
-  const errors = collect("error");
-  baton.lead("user", () => Promise.reject(new Error("no disk")));
-  relay.grant(2, 6);
-  await settle();
-  assert.equal((errors[0] as Error).message, "no disk");
-  assert.equal(relay.line.last("resign")!.epoch, 6);
-});
-
 /** Refuses the name of the first tab that connects. */
 function refuseName() {
   let refused = false;

@@ -25,6 +25,8 @@ const NAMES: Record<string, string> = {
   Claimed: "Claimed",
   GoAway: "GoAway",
   Cluster: "Cluster",
+  Cursor: "Cursor",
+  Kept: "Kept",
   Capability: "Capability",
   TabFrame: "TabFrame",
   RelayFrame: "RelayFrame",

@@ -237,10 +237,9 @@ test("a grant that crosses a resignation doesn't count", async () => {
 test("the answer to an older resignation doesn't revive a newer one", async () => {
   await open();
   const epochs: number[] = [];
-  baton.on("error", () => undefined);
   baton.lead("user", ({ epoch }) => {
     epochs.push(epoch);
-    throw new Error("no network");
+    baton.resign("user").catch(() => undefined);
   });
   relay.on = (_line, frame) => !!frame.resign; // not answered yet
   relay.grant(2, 5);

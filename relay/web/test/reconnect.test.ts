@@ -98,7 +98,7 @@ test("doesn't wait for an attempt that began while the network was cut", async (
   assert.ok(relay.lines.length >= before + 2, `${relay.lines.length}`);
 });
 
-test("after a refused token, it asks for one more, then gives up", async () => {
+test("after a refused token, it asks for three more, then gives up", async () => {
   relay.on = (line, frame) => {
     if (frame.hello) {
       line.end(4101, "the token has expired");
@@ -112,7 +112,7 @@ test("after a refused token, it asks for one more, then gives up", async () => {
   );
   await pass(60_000, 500);
   await refused;
-  assert.equal(tokens, 2);
+  assert.equal(tokens, 4);
 });
 
 test("a later refusal is reported once; a new tab tries again", async () => {

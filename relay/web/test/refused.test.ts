@@ -65,7 +65,7 @@ test("no request makes a frame that is too long for the relay", async () => {
   relay.grant(2, 6);
   await settle();
   const long = "ü".repeat(40_000);
-  const limit = { status: "LIMIT", message: /80\d+ bytes, .* 65500/ };
+  const limit = { status: "LIMIT", message: /80\d+ bytes, .* 65536/ };
   await assert.rejects(baton.update({ activity: long }), limit);
   await assert.rejects(baton.claim(long, { ttl: 1000 }), limit);
   await assert.rejects(baton.send({ device: long }, 1), limit);
@@ -78,16 +78,12 @@ test("no request makes a frame that is too long for the relay", async () => {
 
 test("errors have a status and list the valid values", async () => {
   await open();
-  baton.lead("user", () => undefined);
-  assert.throws(() => baton.lead("user", () => undefined), {
-    status: "CONFLICT",
-  });
   const refused = (message: RegExp) => ({ status: "INVALID", message });
   const targets = /"boss" isn't a target: tab, device, leader, backup, all$/;
   await assert.rejects(baton.send("boss" as "all", 1), refused(targets));
   await assert.rejects(
     baton.update({ foo: 1 } as object),
-    refused(/"foo" isn't a field: activity, battery, .*priority$/),
+    refused(/"foo" isn't a field: activity, features, battery, .*priority$/),
   );
   await assert.rejects(
     baton.update({ kind: "toaster" as "phone" }),
@@ -98,7 +94,7 @@ test("errors have a status and list the valid values", async () => {
   assert.equal(relay.line.last("claim")!.ttl_ms, 30_000);
 });
 
-test("an exception in a lone tab causes a single error event", async () => {
+test("a refused resignation after failures causes no further error event", async () => {
   await open();
   const errors = collect("error") as Error[];
   relay.on = (line, { id, resign }) => {
@@ -107,14 +103,19 @@ test("an exception in a lone tab causes a single error event", async () => {
     }
     return !!resign;
   };
+  const leader = { device: "phone", tab: "", session: 0, epoch: 6 };
+  const view = { revision: 5, whole: true, recovered: false, devices: [] };
+  relay.line.say({
+    view: { ...view, leader: { ...leader, backup_device: "laptop" } },
+  });
   // An unhandled rejection would fail the test.
   baton.lead("user", () => Promise.reject(new Error("no disk")));
   relay.grant(2, 6);
-  await settle();
+  await pass(1000);
   assert.ok(relay.line.last("resign"));
   assert.deepEqual(
     errors.map(({ message }) => message),
-    ["no disk"],
+    ["no disk", "no disk", "no disk"],
   );
 });
 

@@ -1,0 +1,538 @@
+/* A tab's side of the protocol: its way to the host, its session, and its
+ * rights to lead. tab.ts adds the API. */
+import { alarm, alarmId, isLate } from "./alarm.js";
+import { Alive } from "./alive.js";
+import { clock } from "./clock.js";
+import { Emitter } from "./events.js";
+import { hex } from "./inbox.js";
+import { Lead, pack, type Owner } from "./lead.js";
+import { follow, hidden } from "./lifecycle.js";
+import { WILL_MS } from "./limits.js";
+import { connectHost, type Link, type LinkOptions } from "./link.js";
+import { random } from "./mail.js";
+import type { CoreEvents } from "./part.js";
+import { Report } from "./report.js";
+import { failure, Requests } from "./requests.js";
+import { isPhone, watchSenses } from "./senses.js";
+import { keep, kept } from "./storage.js";
+import {
+  CONNECTING,
+  HOME,
+  TALK,
+  type HostStatus,
+  type Kin,
+  type ToHost,
+  type ToTab,
+} from "./talk.js";
+import type { Options, Scope, Transport } from "./types.js";
+import {
+  AWAY,
+  CONFLICT,
+  DEVICE,
+  EXPIRED,
+  GROUP,
+  IDLE_SCOPES,
+  INVALID,
+  LIMIT,
+  LOST,
+  NOT_ALLOWED,
+  TOKEN_REFUSED,
+  type Cursor,
+  type RelayFrame,
+  type TabFrame,
+  type TabOpen,
+  type TabState,
+} from "./wire.js";
+
+const START_MS = 5_000;
+/* Without a majority there's no session. But a refusal follows directly after
+ * the welcome. */
+const REFUSAL_MS = 250;
+const OFTEN_MS = 1_000;
+const SELDOM_MS = 10_000;
+/* After the host has given up on refused tokens, a tab tries again so late. */
+const TOKEN_MS = 30_000;
+/* Browsers run a hidden page's timers once a second. */
+const HIDDEN_TIMER_MS = 1_000;
+const LEEWAY_MS = 100;
+/* A name may have 128 bytes; this leaves room for a randomName() after it. */
+const NAME_BYTES = 115;
+
+export const randomName = (): string => hex(random(6));
+
+export abstract class Session implements Owner {
+  readonly device: string;
+  tab: string;
+  readonly options: Options;
+  readonly home: string;
+  session = 0;
+  features = 0;
+
+  protected readonly linkOptions: LinkOptions;
+  protected readonly leads: [Lead, Lead];
+  protected readonly requests: Requests;
+  protected readonly told: Report;
+  protected readonly events = new Emitter<CoreEvents>();
+  protected status = CONNECTING;
+  protected roles = [0, 0];
+  protected pings = 0;
+  /** The session gave up without work, so it has a cooldown. */
+  protected tired = false;
+
+  #link!: Link;
+  #here = false; // false: closed or frozen
+  readonly #closed = new AbortController();
+  readonly closed = this.#closed.signal;
+  #first?: { resolve(): void; reject(error: unknown): void };
+  #patience?: ReturnType<typeof setTimeout>;
+  readonly #alive = new Alive((message) => this.post(message));
+  #kin?: Kin[];
+
+  #secret = random(16);
+  #open?: TabOpen; // the last one sent
+  #opened = false; // the host knows that this tab is alive
+  #since = 0; // time of that
+  #opening = false; // no state has answered that yet
+  #lookedOn = false; // it was an observer before this connection
+  #tries = 0;
+  #again?: ReturnType<typeof setTimeout>;
+
+  // times of answered pings, by number
+  readonly #answered = new Map<number, number>();
+  #timer?: ReturnType<typeof setTimeout>;
+  readonly #alarm = alarmId();
+
+  constructor(options: Options, link: LinkOptions) {
+    this.options = options;
+    this.linkOptions = link;
+    this.device = link.device;
+    this.tab = link.tab;
+    this.home = link.name.replace(TALK, HOME);
+    this.requests = new Requests((ask) => {
+      const { state, reason } = this.status;
+      const refused = state == "closed" && !this.session;
+      // A leader may send a last message while it closes, because its session
+      // ends only with the goodbye.
+      const here = this.#here || (ask.send && this.session);
+      if (here && !refused) {
+        this.#link.post({ ask });
+      } else {
+        const status = refused ? NOT_ALLOWED : AWAY;
+        this.requests.answer({ re: ask.id, status, message: reason });
+      }
+    });
+    this.told = new Report(options, this);
+    const user = new Lead("user", GROUP, this);
+    this.leads = [new Lead("device", DEVICE, this, user), user];
+  }
+
+  /** The tab's place in the kept messages. */
+  protected abstract get cursor(): Cursor | undefined;
+  abstract changed(why: string): void;
+  abstract rested(scope: Scope): void;
+
+  /**
+   * Resolves when a relay has welcomed the tab, or the first attempt failed or
+   * takes too long. The library keeps trying.
+   */
+  start(): Promise<void> {
+    const { closed } = this;
+    const { signal, lifecycle } = this.options;
+    watchSenses(() => this.report(), closed);
+    follow(
+      {
+        leave: (frozen) => this.#leave(frozen),
+        wake: () => this.#wake(),
+        seen: () => {
+          this.#check(); // its timers depend on visibility
+          this.report();
+        },
+      },
+      lifecycle?.resignOnFreeze != false,
+      closed,
+    );
+    signal?.addEventListener("abort", () => this.close(), { signal: closed });
+    this.#arrive();
+    return new Promise<void>((resolve, reject) => {
+      this.#first = { resolve, reject };
+      this.#patience = setTimeout(resolve, START_MS);
+    }).finally(() => clearTimeout(this.#patience));
+  }
+
+  async close(): Promise<void> {
+    this.#first?.resolve();
+    this.#closed.abort();
+    this.#leave(false);
+    this.requests.close();
+  }
+
+  emit<K extends keyof CoreEvents>(name: K, make: () => CoreEvents[K]) {
+    return this.events.emit(name, make);
+  }
+
+  failed(error: unknown): void {
+    if (!this.emit("error", () => error)) {
+      console.error(error);
+    }
+  }
+
+  // --- start and end ---
+
+  get transport(): Transport {
+    return this.#link.transport;
+  }
+
+  post(message: ToHost): boolean | void {
+    // Parts and user code may run while the tab leaves.
+    return (this.#here || !!this.session) && this.#link.post(message);
+  }
+
+  #arrive(): void {
+    const { connect = connectHost } = this.linkOptions;
+    this.#here = true;
+    this.#link = connect(this.linkOptions, (message) => this.receive(message));
+    this.#kin = kept(this.home);
+    if (this.#kin) {
+      keep(this.home);
+    }
+    this.#guard(true);
+  }
+
+  #guard(needed: boolean): void {
+    // A new name each time, because a host that waited for the last lock may be
+    // getting it just now.
+    this.#alive.check(needed, () => `${this.home}/${randomName()}`);
+  }
+
+  /**
+   * The page's code may stop after this, so everything must be done before it
+   * returns.
+   */
+  #leave(frozen: boolean): void {
+    if (!this.#here) {
+      return;
+    }
+    this.emit("leave", () => undefined);
+    this.#here = false;
+    const held = this.leads.filter((lead) => lead.held);
+    this.leads.forEach((lead) => lead.drop(frozen ? "frozen" : "closed"));
+    // Listeners of the signal may have set a state.
+    const [device, user] = this.leads.map((lead) =>
+      held.includes(lead) ? lead.state : undefined,
+    );
+    const bye = { frozen, state: pack({ device, user }, this) };
+    const { session } = this;
+    const until = Date.now() + WILL_MS;
+    const will = { open: { ...this.#open!, session }, bye, until };
+    const unsent = this.#link.post({ bye, will: session ? will : undefined });
+    if (held.length && (unsent || this.status.state != "online")) {
+      // There may be no other tab to say it; then the next page does.
+      const others = kept<Kin[]>(this.home) ?? [];
+      keep(this.home, [
+        ...others.filter((one) => one.until! > Date.now()),
+        will,
+      ]);
+    }
+    this.#link.close();
+    this.#alive.release();
+    this.session = 0;
+    // If another tab thinks that this one crashed, it can close only the old
+    // session, not the next one.
+    this.#secret = random(16);
+    clearTimeout(this.#timer);
+    clearTimeout(this.#again);
+    this.requests.lose(LOST);
+  }
+
+  #wake(): void {
+    this.#check();
+    if (this.#here) {
+      this.#link.post({ wake: true });
+      if (!this.#opened) {
+        this.#introduce();
+      }
+    } else if (!this.closed.aborted) {
+      this.#arrive();
+    }
+  }
+
+  #mayConnect(): boolean {
+    const when = this.options.lifecycle?.connectWhenHidden ?? "desktop";
+    return !hidden() || when == "always" || (when == "desktop" && !isPhone());
+  }
+
+  #introduce(): void {
+    // Pings for other tabs arrive here too and must not extend rights from the
+    // last connection.
+    this.leads.forEach((lead) => lead.hold());
+    this.#opened = this.#here && this.#mayConnect();
+    if (!this.#opened) {
+      return; // continues when the page becomes visible
+    }
+    this.#since = clock();
+    this.#opening = true;
+    this.#answered.clear();
+    this.#lookedOn = this.told.idle;
+    this.#open = {
+      tab: 0,
+      name: this.tab,
+      ...this.told.whole(),
+      observer: this.options.eligible?.tab == false,
+      session: this.session,
+      secret: this.#secret,
+      slot: this.linkOptions.slot,
+    };
+    const { lock } = this.#alive;
+    this.#link.post({ lock, open: this.#open, cursor: this.cursor });
+  }
+
+  /** Opens a new session, which may lead immediately. */
+  #reopen(): void {
+    void this.once({ leave: { frozen: false } });
+    this.session = 0;
+    this.#introduce();
+  }
+
+  #introduceIn(ms: number): void {
+    clearTimeout(this.#again);
+    this.#again = setTimeout(() => this.#introduce(), ms);
+  }
+
+  async #giveToken(): Promise<void> {
+    let { token = "" } = this.options;
+    try {
+      token = typeof token == "string" ? token : await token();
+      if (typeof token != "string") {
+        throw new TypeError(`token() gave ${token}, not text`);
+      }
+      // a token from a file may end with a newline
+      this.post({ token: token.trim() });
+    } catch (error) {
+      this.post({ failed: `no token: ${String(error)}` });
+    }
+  }
+
+  // --- messages from the host ---
+
+  /** Returns false if the tab has left. */
+  protected receive(message: ToTab): boolean {
+    const { roll, needs_token, frame, counted = 0, status, kin } = message;
+    if (!frame?.ping) {
+      this.#check(); // a ping may extend the right first
+    }
+    if (!this.#here) {
+      return false;
+    }
+    this.#kin = kin ?? this.#kin;
+    this.features = message.features ?? this.features;
+    if (kin && !frame) {
+      // The last host may report a goodbye after the next one has started.
+      this.post({ kin: kin.filter(({ bye }) => bye) });
+    }
+    if (message.unlock && !this.#alive.lock) {
+      this.#alive.release();
+    }
+    if (roll) {
+      // This may be a new host after a crash, which knows nothing of pending
+      // requests.
+      this.requests.lose(this.session ? LOST : AWAY);
+      this.#introduce();
+    }
+    if (needs_token) {
+      void this.#giveToken();
+    }
+    if (status) {
+      this.#online(status);
+    }
+    if (frame) {
+      this.#frame(frame, counted);
+    }
+    return true;
+  }
+
+  #frame(frame: RelayFrame, counted: number): void {
+    const { re, ping, state, offer, grant, revoke } = frame;
+    const lead = this.leads[((offer ?? grant ?? revoke)?.level ?? 0) - 1];
+    // The right starts when we sent the last answer that the relay has counted.
+    const from = this.#answered.get(counted) ?? this.#since;
+    if (ping) {
+      this.pings++;
+      this.#answered.set(ping.seq, clock());
+      this.post({ echo: ping.seq });
+      for (const seq of this.#answered.keys()) {
+        if (seq < counted) {
+          this.#answered.delete(seq);
+        }
+      }
+      this.leads.forEach((each) => each.renew(from + ping.right_ms));
+      this.#check();
+    }
+    if (state) {
+      if (state.resumed && this.#lookedOn && !this.features) {
+        this.#reopen(); // with an older relay, an observer stays one forever
+        return;
+      }
+      if (state.session) {
+        this.#seated(state);
+      } else {
+        this.#refused(frame);
+      }
+    }
+    if (offer) {
+      lead?.offer(offer);
+    }
+    if (grant) {
+      lead?.grant(grant, from + grant.right_ms);
+      this.#check();
+    }
+    if (revoke) {
+      void lead?.revoke(revoke);
+    }
+    if (re) {
+      this.requests.answer(frame);
+    }
+  }
+
+  #online(status: HostStatus): void {
+    const { state, reason, code } = status;
+    const before = this.status;
+    if (state == "closed") {
+      // Waiting requests must be refused, also those that were lost just now
+      // and are about to wait.
+      setTimeout(() => this.requests.go(), 0);
+      this.#first?.reject(
+        Object.assign(failure(NOT_ALLOWED, reason), { code }),
+      );
+      if (code == TOKEN_REFUSED) {
+        this.#introduceIn(TOKEN_MS * (1 + Math.random()));
+      }
+    } else if (state == "offline" && code != TOKEN_REFUSED) {
+      this.#first?.resolve();
+    } else if (state == "online") {
+      clearTimeout(this.#patience);
+      this.#patience = setTimeout(() => this.#first?.resolve(), REFUSAL_MS);
+    }
+    // After refused tokens, the tab stays closed until one is accepted.
+    const tries = before.state == "closed" && before.code == TOKEN_REFUSED;
+    if (!tries || state == "online") {
+      this.status = status;
+      this.moved(before);
+    }
+  }
+
+  /** The status has changed. */
+  protected abstract moved(before: HostStatus): void;
+
+  #seated({ session, resumed, device_role, group_role }: TabState): void {
+    if (session != this.session) {
+      this.leads.forEach((lead) => lead.drop("its session has ended"));
+      this.changed(resumed ? "session resumed" : "session opened");
+      this.tired = false;
+    }
+    this.session = session;
+    this.roles = [device_role, group_role];
+    this.#tries = 0;
+    clearTimeout(this.#again);
+    this.#first?.resolve();
+    this.requests.go();
+    this.report(); // lead() may have been called since the open
+    // Not earlier, because the last host's message that the tab left may
+    // arrive after this one's start.
+    this.post({ kin: this.#kin });
+    if (this.#opening) {
+      this.#opening = false;
+      this.emit("session", () => undefined);
+    }
+  }
+
+  #refused({ status = 0, message = "", retry_ms }: RelayFrame): void {
+    this.session = 0;
+    this.leads.forEach((lead) => lead.drop(message));
+    this.changed(`no session: ${message}`);
+    if (status == NOT_ALLOWED || status == INVALID) {
+      this.#first?.reject(failure(status, message));
+      this.#online({ ...this.status, state: "closed", reason: message });
+      return; // it would be refused again
+    }
+    if (status == LIMIT) {
+      this.failed(failure(status, message));
+    }
+    if (status == CONFLICT) {
+      const { tab } = this.linkOptions;
+      const room = new Uint8Array(NAME_BYTES);
+      const { read } = new TextEncoder().encodeInto(tab, room);
+      this.tab = `${tab.slice(0, read)}-${randomName()}`;
+    }
+    const soon = status == CONFLICT || status == EXPIRED;
+    this.#introduceIn(retry_ms || (soon ? this.#tries * OFTEN_MS : SELDOM_MS));
+    this.#tries++;
+  }
+
+  // --- leading ---
+
+  get late(): boolean {
+    return hidden() && this.transport != "worker" && isLate();
+  }
+
+  get hasWork(): boolean {
+    return this.leads.some((lead) => lead.hasWork);
+  }
+
+  get holds(): boolean {
+    return this.leads.some((lead) => lead.holds);
+  }
+
+  /** The relay can leave a scope to other tabs. A slot is a single scope. */
+  get knowsIdle(): boolean {
+    return !this.linkOptions.slot && !!(this.features & IDLE_SCOPES);
+  }
+
+  /** For the report: whether the tab is idle, by scope. */
+  tellIdle(): boolean[] {
+    return this.leads.map(
+      (lead) => lead.tellIdle(this.knowsIdle) && !this.linkOptions.slot,
+    );
+  }
+
+  leeway(): number {
+    return this.late ? HIDDEN_TIMER_MS + LEEWAY_MS : LEEWAY_MS;
+  }
+
+  #check(): void {
+    const ms = Math.min(...this.leads.map((lead) => lead.check()));
+    clearTimeout(this.#timer);
+    if (!this.#here) {
+      return;
+    }
+    this.#guard(this.holds || !hidden());
+    if (ms < Infinity) {
+      this.#timer = setTimeout(() => this.#check(), ms);
+      // A hidden page's own timers may be late.
+      if (this.transport != "worker") {
+        alarm(this.#alarm, ms, () => this.#check());
+      } else if (hidden()) {
+        this.post({ alarm: ms });
+      }
+    }
+  }
+
+  report(): void {
+    if (this.session) {
+      if (this.tired && this.hasWork && !this.holds && this.#mayConnect()) {
+        this.#reopen();
+      } else {
+        void this.told.change({}).catch(() => undefined);
+      }
+    }
+  }
+
+  // --- requests ---
+
+  ask(frame: TabFrame): Promise<RelayFrame> {
+    return this.requests.ask(frame, this);
+  }
+
+  once(frame: TabFrame): Promise<RelayFrame> {
+    return this.requests.once(frame);
+  }
+}
