@@ -89,8 +89,17 @@ need_node() {
         "of $NODE_OLDEST or later yourself, in a folder that PATH names"
 }
 
-need_chromium() {
-    command -v chromium >/dev/null || need_packages "${BROWSER_PACKAGES[@]}"
+# need_browser chromium|firefox|webkit|all
+need_browser() {
+    local packages=()
+    if [[ $1 =~ ^(chromium|all)$ ]] && ! command -v "${CHROMIUM:-chromium}"; then
+        packages+=(chromium)
+    fi >/dev/null
+    if [[ $1 =~ ^(firefox|all)$ ]] && ! command -v "${FIREFOX:-firefox-esr}"; then
+        packages+=(firefox-esr)
+    fi >/dev/null
+    [[ ! $1 =~ ^(webkit|all)$ ]] || packages+=("${WEBKIT_PACKAGES[@]}")
+    need_packages "${packages[@]}"
 }
 
 # need_modules FOLDER: installs npm packages, which are only for building and

@@ -436,6 +436,10 @@ def all_tests():
     real.append(lines_test('browser', 'scenarios',
                            ['bash', 'dev', 'browser'] + full,
                            7200 if full else 900, ['bin']))
+    real += [lines_test('browser', name,
+                        ['bash', 'dev', 'browser', '--browser', name]
+                        + (full or ['--few']), 7200 if full else 900, ['bin'])
+             for name in ('firefox', 'webkit')]
     return beside, wide, real
 
 

@@ -71,7 +71,8 @@ const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 
 async function leadUser(term) {
   state.user = lastEpoch = term.epoch;
-  note("leads", { epoch: term.epoch });
+  note("leads", { epoch: term.epoch, state: term.state });
+  term.state = { epoch: term.epoch }; // for the next leader
   term.signal.addEventListener("abort", () => {
     note("over", { epoch: term.epoch });
     state.user = 0;

@@ -2,21 +2,19 @@
 // chromium.mjs has pages that can be hidden.
 import { chromium } from "playwright-core";
 
-import { chromiumPath, until } from "./chromium.mjs";
+import { chromiumPath, confinedTo } from "./chromium.mjs";
+import { Page } from "./driver.mjs";
 
-class AwakePage {
+class AwakePage extends Page {
   #page;
 
   constructor(page) {
+    super();
     this.#page = page;
   }
 
   evaluate(expression) {
     return this.#page.evaluate(expression);
-  }
-
-  until(expression, ms) {
-    return until(this, expression, ms);
   }
 
   close() {
@@ -25,29 +23,29 @@ class AwakePage {
 }
 
 export class Awake {
-  #browser;
-  #usual;
+  #browser = chromium.launch({
+    executablePath: chromiumPath(),
+    chromiumSandbox: process.getuid?.() !== 0,
+    args: confinedTo(),
+  });
+  #usual = this.newContext();
 
-  async start() {
-    this.#browser = await chromium.launch({
-      executablePath: chromiumPath(),
-      chromiumSandbox: process.getuid?.() !== 0,
-    });
-    this.#usual = await this.newContext();
+  async version() {
+    return `Chromium ${(await this.#browser).version()}`;
   }
 
   /** A separate profile: cookies, storage and workers. */
-  newContext() {
-    return this.#browser.newContext();
+  async newContext() {
+    return (await this.#browser).newContext();
   }
 
   async open(url, { context = this.#usual } = {}) {
-    const page = await context.newPage();
+    const page = await (await context).newPage();
     await page.goto(url);
     return new AwakePage(page);
   }
 
-  close() {
-    return this.#browser.close();
+  async close() {
+    await (await this.#browser).close();
   }
 }

@@ -14,7 +14,8 @@ export async function cached(stage, { times, silent }) {
   const back = [];
   const { samples } = await succession(stage, {
     times,
-    before: silent ? (leader) => leader.evaluate(DEAF) : undefined,
+    before: (leader) =>
+      leader.evaluate(`globalThis.kept = true; ${silent ? DEAF : ""}`),
     leave: (page) => page.navigate(stage.lab.elsewhere),
     after: async (page) => {
       await page.until(`location.href === "${stage.lab.elsewhere}"`);
@@ -22,6 +23,11 @@ export async function cached(stage, { times, silent }) {
       await page.back();
       await page.until(SETTLED);
       back.push(Date.now() - from);
+      // Without the goodbye, the page still has its locks.
+      stage.expect(
+        silent || (await page.evaluate("globalThis.kept")),
+        `${page.lane} was loaded again, not restored`,
+      );
       await pause(50);
       const leads = await page.evaluate("demo.state.user");
       stage.expect(
@@ -35,7 +41,7 @@ export async function cached(stage, { times, silent }) {
     samples,
     more: [
       {
-        title: "restored from the cache: a follower with a session",
+        title: `it returns${silent ? " from that" : ""}: a follower with a session`,
         samples: back,
         bound: BACK_MS,
       },

@@ -1,10 +1,19 @@
 // Controls Chromium by its DevTools protocol over a pipe, because Playwright
 // keeps pages from being hidden, frozen, cached or crashed.
-import { spawn, execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
+import { setTimeout } from "node:timers/promises";
 
+import { Calls, eventually, Page, Processes, program } from "./driver.mjs";
+
+/** Keeps Chromium from reaching any host but loopback and these. */
+export const confinedTo = (hosts = []) => [
+  `--host-resolver-rules=${["MAP * ~NOTFOUND", "127.0.0.1", "localhost", ...hosts].join(", EXCLUDE ")}`,
+  "--no-proxy-server",
+];
+
+const CLOSE_MS = 3000;
 const FLAGS = [
   "--headless=new",
   "--disable-gpu",
@@ -17,45 +26,13 @@ const FLAGS = [
 ];
 
 /** Returns the path of the browser: $CHROMIUM, or one on PATH. */
-export function chromiumPath() {
-  if (process.env.CHROMIUM) {
-    return process.env.CHROMIUM;
-  }
-  for (const name of ["chromium", "chromium-browser", "google-chrome"]) {
-    try {
-      return execFileSync("sh", ["-c", `command -v ${name}`], {
-        encoding: "utf8",
-      }).trim();
-    } catch {
-      // Try the next name.
-    }
-  }
-  throw new Error("no chromium on PATH; install it, or set CHROMIUM");
-}
+export const chromiumPath = () =>
+  program("CHROMIUM", ["chromium", "chromium-browser", "google-chrome"]);
 
-/* For error messages: the state of a demo page, or the title of another
- * page. */
-const STATE = `JSON.stringify([
-  globalThis.demo?.state ?? document.title,
-  globalThis.demo?.baton?.debug.snapshot().status,
-  globalThis.demo?.baton?.debug.snapshot().log.slice(-5).map(({ text }) => text),
-])`;
-
-/** Waits until the expression is true in the page. Polls every 20 ms. */
-export async function until(page, expression, ms = 20000) {
-  const end = Date.now() + ms;
-  while (!(await page.evaluate(`Boolean(${expression})`).catch(() => false))) {
-    if (Date.now() > end) {
-      const state = await page.evaluate(STATE).catch((error) => error.message);
-      throw new Error(`not within ${ms} ms: ${expression}; state: ${state}`);
-    }
-    await new Promise((done) => setTimeout(done, 20));
-  }
-}
-
-/** One tab. */
-export class Page {
+/** A tab, or an extension's service worker. */
+class ChromiumPage extends Page {
   constructor(browser, target, session) {
+    super();
     this.browser = browser;
     this.target = target;
     this.session = session;
@@ -79,10 +56,6 @@ export class Page {
       throw new Error(exception?.description ?? text);
     }
     return result.value;
-  }
-
-  until(expression, ms) {
-    return until(this, expression, ms);
   }
 
   /** Brings the page to the front, which hides the others in its window. */
@@ -117,6 +90,10 @@ export class Page {
     return this.send("Page.navigate", { url });
   }
 
+  reload() {
+    return this.send("Page.reload");
+  }
+
   /** Goes back in the history, as the browser's button does. */
   async back() {
     const { entries, currentIndex } = await this.send(
@@ -140,73 +117,85 @@ export class Page {
 }
 
 export class Chromium {
-  #process;
-  #folder;
-  #next = 1;
-  #waiting = new Map();
-  #rest = "";
-  #ended = false;
-
-  /**
-   * @param {string[]} flags in addition to the usual ones
-   * @param {string} parent where to create the profile's folder
-   */
-  constructor(flags = [], parent = tmpdir()) {
-    this.#folder = mkdtempSync(path.join(parent, "baton-chromium-"));
-    const root = process.getuid?.() === 0 ? ["--no-sandbox"] : [];
-    this.#process = spawn(
-      chromiumPath(),
-      [...FLAGS, ...root, ...flags, `--user-data-dir=${this.#folder}`],
-      {
-        // Its own process group, for asleep().
-        detached: true,
-        stdio: ["ignore", "ignore", "ignore", "pipe", "pipe"],
+  static modes = {
+    // After ten seconds instead of a minute or more.
+    throttled: {
+      flags: [
+        "--enable-features=IntensiveWakeUpThrottling:grace_period_seconds/10/grace_period_seconds_loaded/10",
+      ],
+    },
+    // Its policy freezes all hidden tabs that it may, as Energy Saver does with
+    // busy ones after five minutes.
+    freezesSoon: {
+      flags: ["--enable-features=InfiniteTabsFreezing:num_protected_tabs/1"],
+    },
+    private: { incognito: true },
+    noStorage: {
+      preferences: {
+        profile: { default_content_setting_values: { cookies: 2 } },
       },
-    );
-    this.#process.on("exit", () => this.#end());
-    this.#process.stdio[3].on("error", () => {});
-    this.#process.stdio[4].setEncoding("utf8");
-    this.#process.stdio[4].on("data", (text) => this.#read(text));
-  }
+    },
+    extension: { flags: ["--enable-unsafe-extension-debugging"] },
+  };
+  static lacks = { coarseClocks: "Chromium has no setting for coarse clocks" };
 
-  get pid() {
-    return this.#process.pid;
-  }
+  #processes;
+  #pipe;
+  #calls = new Calls();
+  #rest = "";
+  #usual;
+  #ended;
 
-  #end() {
-    this.#ended = true;
-    for (const { reject } of this.#waiting.values()) {
-      reject(new Error("the browser has ended"));
+  /** `flags`: in addition to the usual ones; `hosts`: see confinedTo(). */
+  constructor(settings = {}, parent = tmpdir()) {
+    const { flags = [], hosts, preferences, incognito } = settings;
+    this.#processes = new Processes(parent, "chromium");
+    const profile = path.join(this.#processes.home, "profile");
+    if (preferences) {
+      mkdirSync(path.join(profile, "Default"), { recursive: true });
+      const file = path.join(profile, "Default/Preferences");
+      writeFileSync(file, JSON.stringify(preferences));
     }
-    this.#waiting.clear();
+    const root = process.getuid?.() === 0 ? ["--no-sandbox"] : [];
+    const started = this.#processes.start(
+      chromiumPath(),
+      [
+        ...FLAGS,
+        ...confinedTo(hosts),
+        ...root,
+        ...flags,
+        `--user-data-dir=${profile}`,
+      ],
+      { stdio: ["ignore", "ignore", "ignore", "pipe", "pipe"] },
+    );
+    this.#ended = new Promise((done) => started.on("exit", done));
+    void this.#ended.then(() => this.#calls.end());
+    this.#pipe = started.stdio[3].on("error", () => {});
+    started.stdio[4].setEncoding("utf8").on("error", () => {});
+    started.stdio[4].on("data", (text) => this.#read(text));
+    this.#usual = incognito ? this.newContext() : undefined;
   }
 
   #read(text) {
     const parts = (this.#rest + text).split("\0");
     this.#rest = parts.pop();
     for (const part of parts) {
-      const message = JSON.parse(part);
-      const waiting = this.#waiting.get(message.id);
-      this.#waiting.delete(message.id);
-      if (message.error) {
-        waiting?.reject(new Error(message.error.message));
-      } else {
-        waiting?.resolve(message.result);
-      }
+      const { id, result, error } = JSON.parse(part);
+      this.#calls.answer(id, result, error?.message);
     }
   }
 
   send(method, params = {}, sessionId = undefined) {
-    if (this.#ended) {
-      return Promise.reject(new Error("the browser has ended"));
-    }
-    const id = this.#next++;
-    const answer = new Promise((resolve, reject) => {
-      this.#waiting.set(id, { resolve, reject });
-    });
-    const text = JSON.stringify({ id, method, params, sessionId });
-    this.#process.stdio[3].write(`${text}\0`);
-    return answer;
+    return this.#calls.make((id) =>
+      this.#pipe.write(
+        `${JSON.stringify({ id, method, params, sessionId })}\0`,
+      ),
+    );
+  }
+
+  async version() {
+    const { product } = await this.send("Browser.getVersion");
+    return `Chromium ${product.split("/")[1]}`;
   }
 
   /**
@@ -217,25 +206,41 @@ export class Chromium {
   async open(url, { context, width, height } = {}) {
     const { targetId } = await this.send("Target.createTarget", {
       url,
-      browserContextId: context,
+      browserContextId: context ?? (await this.#usual),
       width,
       height,
       newWindow: Boolean(width),
     });
+    return this.#attach(targetId);
+  }
+
+  async #attach(targetId) {
     const { sessionId } = await this.send("Target.attachToTarget", {
       targetId,
       flatten: true,
     });
-    return new Page(this, targetId, sessionId);
+    return new ChromiumPage(this, targetId, sessionId);
   }
 
-  /**
-   * Stops all processes of the browser for a while, as when a machine sleeps.
-   */
-  async asleep(ms) {
-    process.kill(-this.pid, "SIGSTOP");
-    await new Promise((done) => setTimeout(done, ms));
-    process.kill(-this.pid, "SIGCONT");
+  /** Installs the extension in a folder, and returns its origin. */
+  async install(folder) {
+    const { id } = await this.send("Extensions.loadUnpacked", { path: folder });
+    return `chrome-extension://${id}`;
+  }
+
+  /** Waits until the origin's service worker runs. close() stops it. */
+  async serviceWorker(origin) {
+    const { targetId } = await eventually("a service worker runs", async () => {
+      const { targetInfos } = await this.send("Target.getTargets");
+      return targetInfos.find(
+        ({ type, url }) => type === "service_worker" && url.startsWith(origin),
+      );
+    });
+    return this.#attach(targetId);
+  }
+
+  asleep(ms) {
+    return this.#processes.asleep(ms);
   }
 
   /** A separate profile: cookies, storage and workers. */
@@ -245,18 +250,9 @@ export class Chromium {
   }
 
   async close() {
-    const ended = new Promise((done) => this.#process.on("exit", done));
-    if (!this.#ended) {
-      void this.send("Browser.close").catch(() => {});
-      const late = setTimeout(() => this.#process.kill("SIGKILL"), 3000);
-      await ended;
-      clearTimeout(late);
-    }
-    try {
-      process.kill(-this.pid, "SIGKILL"); // helpers may still write to the folder
-    } catch {
-      // All have ended.
-    }
-    rmSync(this.#folder, { recursive: true, force: true, maxRetries: 5 });
+    // So it removes its files in the system's temporary folder.
+    void this.send("Browser.close").catch(() => {});
+    await Promise.race([this.#ended, setTimeout(CLOSE_MS, 0, { ref: false })]);
+    await this.#processes.close();
   }
 }

@@ -10,54 +10,23 @@ import {
   readFileSync,
   writeFileSync,
 } from "node:fs";
-import net from "node:net";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
-import { Chromium } from "./chromium.mjs";
+import { startBrowser } from "./browsers.mjs";
+import { eventually, freePort, pause } from "./driver.mjs";
+
+export { eventually, pause };
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const run = promisify(execFile);
-
-export const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 
 /** Returns the quantile as one of the measured values. */
 export function quantile(values, share) {
   const sorted = [...values].sort((a, b) => a - b);
   return sorted[Math.max(Math.ceil(share * sorted.length) - 1, 0)];
-}
-
-/**
- * Polls until `ask` returns a true value, and returns that.
- * @param {string | (() => string)} what describes the condition for the error
- */
-export async function eventually(what, ask, ms = 20000) {
-  const end = Date.now() + ms;
-  for (;;) {
-    const value = await ask();
-    if (value) {
-      return value;
-    }
-    if (Date.now() > end) {
-      const text = typeof what === "string" ? what : what();
-      throw new Error(`not within ${ms} ms: ${text}`);
-    }
-    await pause(5);
-  }
-}
-
-/** Returns the port if it's free, else 0. Port 0 selects any free port. */
-function freePort(port = 0) {
-  return new Promise((done) => {
-    const probe = net.createServer();
-    probe.on("error", () => done(0));
-    probe.listen(port, "127.0.0.1", () => {
-      const found = probe.address().port;
-      probe.close(() => done(found));
-    });
-  });
 }
 
 /** Returns DEV_PORT_OFFSET if its ports are free, else a random offset. */
@@ -107,18 +76,26 @@ class Relay {
     await eventually(`relay ${this.name} is ready`, ready);
   }
 
+  async connections() {
+    const answer = await fetch(`${this.url.replace("ws", "http")}/metrics`);
+    return Number(
+      /^baton_relay_connections (\d+)/m.exec(await answer.text())[1],
+    );
+  }
+
   kill(signal) {
     this.#process.kill(signal);
   }
 
   /**
    * Restarts as in an update: the relay drains and exits before the new one
-   * starts.
+   * starts. `between` runs while there is none.
    */
-  async restart() {
+  async restart(between) {
     const ended = new Promise((done) => this.#process.on("exit", done));
     this.kill("SIGTERM");
     await ended;
+    await between?.();
     await this.start();
   }
 }
@@ -173,6 +150,11 @@ export class Lab {
     const ended = new Promise((done) => this.#keeper.on("exit", done));
     this.#keeper.stdin.end();
     await ended;
+  }
+
+  /** Returns a new folder, which lasts as long as the lab. */
+  folder() {
+    return mkdtempSync(path.join(this.#folder, "files-"));
   }
 
   /** Sets a namespace's policy. */
@@ -241,14 +223,16 @@ export class Lab {
         super(route(), protocols);
       }
     }
-    const token = async () =>
-      (await fetch(`${this.server}/token?user=${user}&${claims}`)).text();
     return connect("ws://relay", {
       device,
       webSocket: Routed,
-      token,
+      token: () => this.token(user, claims),
       ...options,
     });
+  }
+
+  async token(user, claims = "") {
+    return (await fetch(`${this.server}/token?user=${user}&${claims}`)).text();
   }
 
   /** Returns the settings of a relay that ./dev up started. */
@@ -262,8 +246,9 @@ export class Lab {
     );
   }
 
-  browser(flags) {
-    const made = new Chromium(flags, this.#folder);
+  /** See startBrowser(). */
+  browser(name, mode) {
+    const made = startBrowser(name, mode, this.#folder);
     this.#browsers.push(made);
     return made;
   }
@@ -276,24 +261,26 @@ export class Lab {
    * Returns the URL of a demo tab, which leads on request and then writes to
    * the counter.
    * @param {object} page `wired`: connects through links that can be counted
-   *   and cut; the rest are parameters of tab.js
+   *   and cut; `site`: serves the page instead of r1; the rest are parameters of tab.js
    */
-  pageUrl({ device, tab, user, options, wired, ...more }) {
+  pageUrl({ device, tab, user, options, wired, site, ...more }) {
     const links = `ws://127.0.0.1:${7602 + this.offset}`;
     const query = new URLSearchParams({
       device,
       tab,
       user,
-      server: this.server,
+      server: site ? "/server" : this.server,
       relays: ["r1", "r2"]
         .map((relay) => (wired ? `${links}/${relay}` : this.relayUrl(relay)))
         .join(),
+      ...(site && { relays: site.relay.url }),
       options: JSON.stringify(options),
       // The counter detects leaders that overlap for longer than this.
       every: 50,
       ...more,
     });
-    return `http://127.0.0.1:${7401 + this.offset}/demo/tab.html?${query}`;
+    const origin = site?.origin ?? `http://127.0.0.1:${7401 + this.offset}`;
+    return `${origin}/demo/tab.html?${query}`;
   }
 
   /** Returns the direct URL of r1 or r2, without links that can be cut. */

@@ -34,6 +34,7 @@ const EVENTS = [
   },
   {
     title: "frozen",
+    needs: "freeze",
     before: (_leader, another) => another.activate(),
     leave: (page) => page.freeze(),
     after: (page) => void page.close(),
@@ -44,7 +45,7 @@ const EVENTS = [
 /** @param {string} name of ELECTIONS */
 export async function rival(stage, name, { times }) {
   const more = [];
-  for (const event of EVENTS) {
+  for (const event of EVENTS.filter(({ needs }) => !stage.lacks(needs))) {
     const there = stage.as(`${stage.user}-${event.title}`);
     const row = { title: `${name}: the leading tab is ${event.title}` };
     let frozen;

@@ -1,10 +1,16 @@
-// Runs the browser's scenarios: real pages in Chromium, with a cluster, two
-// relays and the fenced counter.
+// Runs the browser's scenarios: real pages, with a cluster, two relays and the
+// fenced counter.
 //
-//   node tests/browser/run.mjs [--full] [--list] [NAME...]
+//   node tests/browser/run.mjs [OPTION...] [NAME...]
 //
-// --full repeats each scenario as often as docs/benchmarks.md needs it. Each
-// one writes build/browser/NAME.json (build/browser/short/ without --full), in
+//   --browser B  chromium (the default), firefox, webkit or all
+//   --few        only those that every run of the tests needs in each browser
+//   --full       repeats each scenario as often as docs/benchmarks.md needs it
+//   --docs       --full, and writes the figures to that page
+//   --jobs N     so many browsers at once, at most
+//   --list
+//
+// Each scenario writes build/browser/B/NAME.json (B/short/ without --full), in
 // ms: {scenario, rows: [{title, bound, n, p50, p95, p99, max}], violations}.
 //
 // A violation fails the scenario. An exceeded bound fails it only with --full,
@@ -12,18 +18,24 @@
 import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 
+import { BROWSERS } from "./browsers.mjs";
 import { eventually, Lab, quantile } from "./lab.mjs";
 import { Stage } from "./stage.mjs";
+import { writeTable } from "./table.mjs";
 
 const { values: options, positionals: wanted } = parseArgs({
   options: {
+    browser: { type: "string", default: "chromium" },
+    few: { type: "boolean", default: false },
+    docs: { type: "boolean", default: false },
+    jobs: { type: "string", default: "3" },
     full: { type: "boolean", default: false },
     list: { type: "boolean", default: false },
   },
   allowPositionals: true,
 });
+options.full ||= options.docs;
 
-const AT_ONCE = 3;
 const SERVERS_MS = 60000;
 
 const folder = new URL("scenarios/", import.meta.url);
@@ -33,8 +45,12 @@ for (const file of readdirSync(folder).sort()) {
   scenarios.push({ name: file.replace(/\.mjs$/, ""), ...scenario });
 }
 const chosen = scenarios.filter(
-  ({ name }) =>
-    wanted.length === 0 || wanted.some((word) => name.includes(word)),
+  ({ name, everywhere }) =>
+    (everywhere || !options.few) &&
+    (wanted.length === 0 || wanted.some((word) => name.includes(word))),
+);
+const engines = Object.keys(BROWSERS).filter((name) =>
+  [name, "all"].includes(options.browser),
 );
 
 /** Summarizes samples as a row of the table. */
@@ -73,8 +89,8 @@ function summary({ name, title, bound }, { samples = [], more = [] }) {
   };
 }
 
-async function runOne(lab, scenario) {
-  const stage = new Stage(lab, scenario.name);
+async function runOne(lab, engine, scenario) {
+  const stage = new Stage(lab, scenario.name, engine);
   let made = {};
   try {
     // The previous scenario may have killed some.
@@ -92,51 +108,86 @@ async function runOne(lab, scenario) {
   return all;
 }
 
+/** Prints the result as a line for tests/run.py, and its violations. */
+function tell(name, { rows, violations }) {
+  const times = rows
+    .filter((row) => row.n > 0)
+    .map((row) => `n ${row.n}, p50 ${row.p50} ms, p99 ${row.p99} ms`)
+    .join("; ");
+  const [why = times] = violations;
+  const mark = violations.length === 0 ? "ok" : "not ok";
+  console.log(`${mark} ${name}: ${why.split("\n")[0]}`);
+  violations.forEach((text) => console.log(`    ${text}`));
+}
+
+/** Runs the chosen scenarios in one browser, and returns their results. */
+async function runAll(lab, engine) {
+  const folder = `build/browser/${engine}${options.full ? "" : "/short"}`;
+  mkdirSync(folder, { recursive: true });
+  const results = new Map();
+  const run = async (scenario) => {
+    const name = `${engines.length > 1 ? `${engine}/` : ""}${scenario.name}`;
+    const lacks = BROWSERS[engine].lacks[scenario.needs];
+    if (lacks) {
+      console.log(`skip ${name}: ${lacks}`);
+      results.set(scenario, { ...summary(scenario, {}), skipped: true });
+      return;
+    }
+    const made = await runOne(lab, engine, scenario);
+    const text = `${JSON.stringify(made, null, 2)}\n`;
+    writeFileSync(`${folder}/${scenario.name}.json`, text);
+    results.set(scenario, made);
+    tell(name, made);
+  };
+  // Most scenarios wait most of the time, so they run together. Those that
+  // break shared servers run last, alone. With --full, only scenarios that just
+  // wait run together.
+  const together = chosen.filter(({ breaks, waits }) =>
+    options.full ? waits : !breaks,
+  );
+  const alone = chosen.filter((scenario) => !together.includes(scenario));
+  const turns = Array.from({ length: Number(options.jobs) }, async () => {
+    while (together.length > 0) {
+      await run(together.shift());
+    }
+  });
+  await Promise.all(turns);
+  for (const scenario of alone) {
+    await run(scenario);
+  }
+  return chosen.map((scenario) => results.get(scenario));
+}
+
+/** Writes the browser's column. A scenario that broke off has no figures. */
+async function publish(lab, engine, results) {
+  const version = await lab.browser(engine).version();
+  const rows = results.flatMap(({ rows }) => rows);
+  writeTable(engine, version.replace(/(\.\d+)\..*/, "$1"), rows);
+}
+
+if (engines.length === 0 || !(options.jobs >= 1)) {
+  const names = Object.keys(BROWSERS).join(", ");
+  console.error(`--browser takes ${names} or all, and --jobs 1 or more`);
+  process.exit(2);
+}
 if (options.list) {
   chosen.forEach(({ name, title }) => console.log(`${name}  ${title}`));
   process.exit(0);
 }
-const results = options.full ? "build/browser" : "build/browser/short";
-mkdirSync(results, { recursive: true });
-const lab = new Lab();
-await lab.start();
-let failed = 0;
-
-async function runAndTell(scenario) {
-  const made = await runOne(lab, scenario);
-  writeFileSync(
-    `${results}/${scenario.name}.json`,
-    `${JSON.stringify(made, null, 2)}\n`,
-  );
-  const good = made.violations.length === 0;
-  failed += good ? 0 : 1;
-  const times = made.rows
-    .filter((row) => row.n > 0)
-    .map((row) => `n ${row.n}, p50 ${row.p50} ms, p99 ${row.p99} ms`)
-    .join("; ");
-  const [why = times] = made.violations;
-  console.log(
-    `${good ? "ok" : "not ok"} ${scenario.name}: ${why.split("\n")[0]}`,
-  );
-  made.violations.forEach((text) => console.log(`    ${text}`));
-}
-
-// Most scenarios wait most of the time, so they run together. Those that break
-// shared servers run last, alone. With --full, only scenarios that just wait
-// run together.
-const together = chosen.filter(({ breaks, waits }) =>
-  options.full ? waits : !breaks,
-);
-const alone = chosen.filter((scenario) => !together.includes(scenario));
-const turns = Array.from({ length: AT_ONCE }, async () => {
-  while (together.length > 0) {
-    await runAndTell(together.shift());
+const all = [];
+for (const engine of engines) {
+  // A new cluster, which doesn't know the users of the last browser.
+  const lab = new Lab();
+  await lab.start();
+  const results = await runAll(lab, engine);
+  if (options.docs) {
+    await publish(lab, engine, results);
   }
-});
-await Promise.all(turns);
-for (const scenario of alone) {
-  await runAndTell(scenario);
+  await lab.stop();
+  all.push(...results);
 }
-await lab.stop();
-console.log(`${chosen.length - failed} passed, ${failed} failed`);
+const failed = all.filter(({ violations }) => violations.length > 0).length;
+const skipped = all.filter(({ skipped }) => skipped).length;
+const passed = all.length - failed - skipped;
+console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
 process.exit(failed > 0 ? 1 : 0);

@@ -1,18 +1,22 @@
 // The context of one scenario: a separate user, which isolates scenarios from
 // each other, its browsers, and the violations.
-import { Awake } from "./awake.mjs";
+import { BROWSERS } from "./browsers.mjs";
+import { Site } from "./site.mjs";
 
 export class Stage {
   violations = [];
   #users = new Set();
   #options = {};
   #browser;
+  #sites = [];
 
   /**
    * @param {import("./lab.mjs").Lab} lab
    * @param {string} user
+   * @param {string} engine a name of BROWSERS
    */
-  constructor(lab, user) {
+  constructor(lab, user, engine) {
+    this.engine = engine;
     this.lab = lab;
     this.user = user;
     this.#users.add(user);
@@ -20,7 +24,7 @@ export class Stage {
 
   /** Returns the same stage for another user. */
   as(user) {
-    const other = new Stage(this.lab, user);
+    const other = new Stage(this.lab, user, this.engine);
     other.#browser = this.browser;
     other.#options = this.#options;
     other.#users = this.#users.add(user);
@@ -35,7 +39,7 @@ export class Stage {
    * @param {(stage: Stage) => Promise<object>} act
    */
   async again(user, options, act) {
-    const other = new Stage(this.lab, user);
+    const other = new Stage(this.lab, user, this.engine);
     other.#options = options;
     other.#users = this.#users.add(user);
     other.violations = this.violations;
@@ -47,23 +51,31 @@ export class Stage {
   }
 
   get browser() {
-    this.#browser ??= this.lab.browser();
+    this.#browser ??= this.lab.browser(this.engine);
     return this.#browser;
   }
 
-  /** Selects a browser with additional flags. Call it before the first page. */
-  use(flags) {
-    this.#browser = this.lab.browser(flags);
+  /** Returns why the browser lacks an ability or a mode, or undefined. */
+  lacks(ability) {
+    return BROWSERS[this.engine].lacks[ability];
   }
 
-  /** Selects Playwright, whose pages are always visible. */
-  async awake() {
-    this.#browser = new Awake();
-    await this.#browser.start();
+  /** Selects one of the browser's modes. Call it before the first page. */
+  use(mode) {
+    this.#browser = this.lab.browser(this.engine, mode);
+  }
+
+  /** Starts an app's own web server; see Site. */
+  async site(how) {
+    const site = new Site(this.lab, how);
+    this.#sites.push(site);
+    await site.start();
+    return site;
   }
 
   async close() {
     await this.#browser?.close();
+    this.#sites.forEach((site) => site.stop());
   }
 
   /** @param {string} text the violation if `good` is false */

@@ -37,6 +37,8 @@ async function nextIsKnown(pages) {
  * @param {(leader, another) => Promise<void> | void} [how.before] prepares the
  *   pages for `leave`
  * @param {(leader) => Promise<void> | void} how.leave ends the leading page
+ * @param {(successor, term, epoch) => Promise<void>} [how.arrived] checks the
+ *   successor; `epoch` is the last leader's
  * @param {(leader) => Promise<boolean | void>} [how.after] runs once the
  *   successor leads; true: the page stays a candidate
  * @returns {Promise<{samples: number[], pages: object[]}>} the ms from leaving
@@ -84,8 +86,9 @@ export async function succession(stage, how) {
     pages.delete(leader.lane);
     const from = Date.now();
     await how.leave(leader);
-    const { since } = await stage.nextTerm(epoch, how);
-    samples.push(since - from);
+    const term = await stage.nextTerm(epoch, how);
+    samples.push(term.since - from);
+    await how.arrived?.(pages.get(term.writer) ?? leader, term, epoch);
     if (await how.after?.(leader)) {
       pages.set(leader.lane, leader);
     } else {
@@ -93,6 +96,25 @@ export async function succession(stage, how) {
     }
   }
   return { samples, pages: [...pages.values()] };
+}
+
+/**
+ * A succession in which each leader must get the term.state of the last one.
+ * Without a goodbye, it would come late and get none.
+ */
+export function handsOver(stage, how) {
+  return succession(stage, {
+    ...how,
+    arrived: async (page, { epoch }, last) => {
+      const { state } = await page.evaluate(
+        `demo.seen.find((one) => one.what === "leads" && one.epoch === ${epoch})`,
+      );
+      stage.expect(
+        state?.epoch === last,
+        `${page.lane} got the state ${JSON.stringify(state)} after epoch ${last}`,
+      );
+    },
+  });
 }
 
 /**

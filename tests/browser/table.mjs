@@ -1,30 +1,45 @@
-// Writes the results of `./dev test browser --full` to the table in
-// docs/benchmarks.md: node tests/browser/table.mjs
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+// Writes results of the scenarios to the table in docs/benchmarks.md. Cells
+// without a new result keep their figures.
+import { readFileSync, writeFileSync } from "node:fs";
 
-const RESULTS = "build/browser";
+import { BROWSERS } from "./browsers.mjs";
+
 const PAGE = "docs/benchmarks.md";
-const BEGIN = "<!-- tests/browser/table.mjs makes this table -->\n";
+const BEGIN = "<!-- ./dev browser --docs makes this table -->\n";
 const END = "<!-- end -->";
+const COLUMNS = ["what happens", "times", ...Object.keys(BROWSERS), "bound"];
 
-const columns = ["what happens", "times", "p50", "p99", "bound"];
 const line = (cells) => `| ${cells.join(" | ")} |`;
+const cellsOf = (text) => text.slice(2, -2).split(" | ");
 
-function row({ title, n, p50, p99, bound, note }) {
-  const times = [p50, p99, bound].map((value) => value ?? "");
-  return line(n > 0 ? [title, n, ...times] : [title, note, "", "", ""]);
+/**
+ * @param {string} engine a name of BROWSERS
+ * @param {string} version becomes the heading of its column
+ * @param {object[]} rows in the order of the scenarios; see run.mjs
+ */
+export function writeTable(engine, version, rows) {
+  const [before, rest] = readFileSync(PAGE, "utf8").split(BEGIN);
+  if (!rest?.includes(END)) {
+    throw new Error(`${PAGE} has no place for the table: ${BEGIN}${END}`);
+  }
+  const end = rest.indexOf(END);
+  const table = rest.slice(0, end).trim().split("\n").map(cellsOf);
+  const column = COLUMNS.indexOf(engine);
+  table[0][column] = version;
+  let at = 1;
+  for (const { title, n, p50, p99, bound = "", note } of rows) {
+    const known = table.findIndex(([its]) => its === title);
+    if (known < 0 && (n > 0 || note)) {
+      table.splice(++at, 0, [title, ...COLUMNS.slice(1).map(() => "")]);
+    } else if (known >= 0) {
+      at = known;
+    } else {
+      continue;
+    }
+    table[at][1] = n || table[at][1];
+    table[at][column] = n > 0 ? `${p50} / ${p99}` : (note ?? "");
+    table[at][COLUMNS.length - 1] = bound;
+  }
+  const text = table.map(line).join("\n");
+  writeFileSync(PAGE, `${before}${BEGIN}\n${text}\n\n${rest.slice(end)}`);
 }
-
-const rows = readdirSync(RESULTS)
-  .filter((name) => name.endsWith(".json"))
-  .sort()
-  .flatMap((name) => JSON.parse(readFileSync(`${RESULTS}/${name}`)).rows)
-  .filter(({ n, note }) => n > 0 || note);
-const table = [line(columns), line(columns.map(() => "---")), ...rows.map(row)];
-const page = readFileSync(PAGE, "utf8");
-const [before, rest] = page.split(BEGIN);
-if (!rest?.includes(END)) {
-  throw new Error(`${PAGE} has no place for the table: ${BEGIN}${END}`);
-}
-const after = rest.slice(rest.indexOf(END));
-writeFileSync(PAGE, `${before}${BEGIN}\n${table.join("\n")}\n\n${after}`);

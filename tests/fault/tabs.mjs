@@ -53,7 +53,8 @@ async function inNode(tab) {
 
 async function inChromium() {
   const { Chromium } = await import("../browser/chromium.mjs");
-  const browser = new Chromium([], folder);
+  const hosts = relays.split(",").map((url) => new URL(url).hostname);
+  const browser = new Chromium({ hosts }, folder);
   process.on("SIGTERM", () => browser.close().then(() => process.exit(0)));
   return async (tab) => {
     const page = await browser.open(

@@ -79,7 +79,10 @@ export default {
     const { lab } = stage;
     const url = `http://127.0.0.1:${7401 + lab.offset}/demo/`;
     const page = await stage.browser.open(url);
-    await page.send("Emulation.setDeviceMetricsOverride", VIEW);
+    const draws = !stage.lacks("picture");
+    if (draws) {
+      await page.send("Emulation.setDeviceMetricsOverride", VIEW);
+    }
     await page.until('document.querySelector("#epoch")', PATIENCE_MS);
     const demo = new Demo(page);
     let epoch = await demo.next(0);
@@ -114,7 +117,9 @@ export default {
     );
     const { overlaps } = await lab.count("alice");
     stage.expect(overlaps === 0, `${overlaps} writes by two leaders at once`);
-    writeFileSync("build/browser/demo.png", await page.screenshot());
+    if (draws) {
+      writeFileSync("build/browser/demo.png", await page.screenshot());
+    }
     return {};
   },
 };

@@ -37,7 +37,7 @@ export default {
   title: `${TABS} tabs open at once: from the last page load until all know the leader`,
   bound: 500,
   run: async (stage, { full }) => {
-    await stage.awake();
+    stage.use("awake");
     // They open in an existing window, because a new one also loads pages of
     // the browser's own.
     await stage.browser.open(stage.lab.elsewhere);

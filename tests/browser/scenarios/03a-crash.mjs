@@ -2,6 +2,7 @@ import { SETTLED } from "../stage.mjs";
 import { succession } from "../succession.mjs";
 
 export default {
+  everywhere: true,
   title: "the leading tab's process is killed",
   bound: 100,
   run: async (stage, { full }) => {

@@ -1,6 +1,7 @@
 import { staysOut, succession } from "../succession.mjs";
 
 export default {
+  needs: "freeze",
   title: "the leading tab is hidden, then frozen",
   bound: 100,
   run: (stage, { full }) =>

@@ -1,6 +1,7 @@
 import { silence } from "../silence.mjs";
 
 export default {
+  needs: "freeze",
   waits: true,
   title: "the leading tab is frozen without a goodbye",
   bound: 6000,

@@ -1,6 +1,7 @@
 import { silence } from "../silence.mjs";
 
 export default {
+  needs: "freeze",
   title: "the same with the relay profile fast",
   bound: 1500,
   run: async (stage, { full }) => {

@@ -26,13 +26,12 @@ async function slowed(page) {
  * starts after a minute or more, here after ten seconds. */
 export default {
   waits: true,
+  needs: "throttled",
   title: "a leading tab that is hidden for long: round trip to the relay",
   bound: 50,
   run: async (stage, { full }) => {
     const hiddenFor = full ? 180000 : 8000;
-    stage.use([
-      "--enable-features=IntensiveWakeUpThrottling:grace_period_seconds/10/grace_period_seconds_loaded/10",
-    ]);
+    stage.use("throttled");
     // Frequent network traffic would prevent throttling, so the page writes
     // only once.
     const page = await stage.open({

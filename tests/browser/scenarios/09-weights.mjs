@@ -83,7 +83,7 @@ export default {
   run: async (stage, { full }) => {
     // The baton follows the weights at once.
     await stage.lab.policy(NAMESPACE, { min_tenure_ms: 100, breaker_moves: 0 });
-    await stage.awake();
+    stage.use("awake");
     const pages = await openAll(stage);
     const samples = await handOver(stage, pages, full ? 50 : 3);
     await tell(pages.laptop, EMPTY);

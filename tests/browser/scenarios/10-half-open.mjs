@@ -24,7 +24,7 @@ export default {
   run: async (stage, { full }) => {
     // A short cooldown lets a device lead again soon after it has resigned.
     await stage.lab.policy(NAMESPACE, { cooldown_ms: 1000 });
-    await stage.awake();
+    stage.use("awake");
     const { lab, user } = stage;
     const watchers = await Promise.all(
       ["r1", "r2"].map((relay) =>

@@ -8,7 +8,7 @@ export default {
   title: "kill -9 of the relay: the leading tab reconnects to another",
   bound: 3000,
   run: async (stage, { full }) => {
-    await stage.awake();
+    stage.use("awake");
     const pages = [];
     for (const device of ["killed-one", "killed-two"]) {
       pages.push(await stage.open({ device, tab: "only" }));

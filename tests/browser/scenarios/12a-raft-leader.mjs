@@ -11,7 +11,7 @@ export default {
   bound: STALL_MS,
   run: async (stage, { full }) => {
     const { lab } = stage;
-    await stage.awake();
+    stage.use("awake");
     const page = await stage.open({ device: "steady", tab: "only" });
     await page.until(SETTLED);
     await stage.nextTerm(0);

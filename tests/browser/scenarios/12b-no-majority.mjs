@@ -6,7 +6,7 @@ export default {
   title: "two of three nodes are paused, then resumed: a tab leads again",
   run: async (stage, { full }) => {
     const { lab } = stage;
-    await stage.awake();
+    stage.use("awake");
     const pages = [];
     for (const device of ["one", "two"]) {
       pages.push(await stage.open({ device, tab: "only" }));

@@ -106,7 +106,7 @@ export default {
     const { lab, expect } = stage;
     const settings = { "drain-ms": WINDOW_MS, "connects-per-second": 0 };
     const relays = [await lab.relay(settings), await lab.relay(settings)];
-    await stage.awake();
+    stage.use("awake");
     const pages = await openPages(stage, relays, full ? 100 : 6);
     for (const page of pages) {
       await page.until(SETTLED);

@@ -18,7 +18,8 @@ export default {
       }
       const blank = await stage.browser.open("about:blank");
       await blank.activate();
-      for (const page of pages) {
+      const frozen = stage.lacks("freeze") ? [] : [...pages];
+      for (const page of frozen) {
         await page.until("document.hidden");
         await page.freeze();
       }
@@ -26,7 +27,7 @@ export default {
       const { open } = await wires();
       stage.expect(open === 1, `all tabs frozen: ${open} connections`);
       await pages.shift().close();
-      for (const page of pages) {
+      for (const page of frozen.slice(1)) {
         await page.resume();
         await page.until(SETTLED);
       }

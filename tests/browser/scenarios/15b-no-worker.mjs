@@ -9,6 +9,7 @@ const WAYS = [
   },
   {
     title: "frozen",
+    needs: "freeze",
     before: (_leader, another) => another.activate(),
     leave: (page) => page.freeze(),
     after: "stays out",
@@ -34,7 +35,8 @@ export default {
   title: "without SharedWorker: the leading tab is closed, killed or frozen",
   run: async (stage, { full }) => {
     const more = [];
-    for (const { title, after, ...way } of WAYS) {
+    const ways = WAYS.filter(({ needs }) => !stage.lacks(needs));
+    for (const { title, after, ...way } of ways) {
       const samples = [];
       for (let time = 0; time < (full ? 50 : 1); time++) {
         const name = `${title}-${time}`;

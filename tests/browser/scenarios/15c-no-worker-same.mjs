@@ -15,7 +15,10 @@ export default {
   title: "without SharedWorker: other scenarios, a few times each",
   run: async (stage) => {
     const more = [];
-    for (const [name, { title, bound, run }] of Object.entries(SAME)) {
+    for (const [name, { title, bound, needs, run }] of Object.entries(SAME)) {
+      if (stage.lacks(needs)) {
+        continue;
+      }
       const { samples } = await stage.again(
         `${stage.user}-${name}`,
         { transports: ["tab"] },

@@ -35,7 +35,7 @@ export default {
   title: "a message to another device, through two relays",
   bound: 100,
   run: async (stage, { full }) => {
-    await stage.awake();
+    stage.use("awake");
     const open = async (device, tab, relay) => {
       const page = await stage.open({
         device,
