@@ -271,6 +271,13 @@ enum baton_capability_key {
     BATON_CORES = 7,     /* 1 to 4,096 */
     BATON_MEMORY_MB = 8, /* 1 to 16,777,216 */
     BATON_PRIORITY = 9,  /* -100 to 100 */
+    /* 1: the session has no work for its device's or its group's scope. It then
+     * holds that baton only while no session with work can, and may lose it
+     * without a hand-off. So stop the work before you set 1, and
+     * begin it only under a BATON_GRANTED whose `kind` isn't "IDLE". A holder
+     * gets one when you set 0. */
+    BATON_IDLE_DEVICE = 10,
+    BATON_IDLE_GROUP = 11,
 };
 struct baton_capability {
     enum baton_capability_key key;
@@ -327,6 +334,15 @@ enum baton_status
 baton_session_update(struct baton *b, const struct baton_call *call,
                      uint64_t session,
                      const struct baton_session_changes *changes);
+/* Replaces the session's features: the app's own capabilities, such as "print".
+ * Watches show them, and the policy's feature_weights give points for them. At
+ * most 16 different names of up to 32 letters, digits, '_', '.', ':' or '-',
+ * and 128 bytes in all, with one more for each. Statuses as for an update;
+ * UNSUPPORTED until all nodes know features. */
+enum baton_status baton_session_features(struct baton *b,
+                                         const struct baton_call *call,
+                                         uint64_t session,
+                                         const char *const *names, size_t n);
 /* Closes a session. Its successor gets `state`, up to BATON_STATE_BYTES_MAX; it
  * may be NULL with 0. OK, NOT_FOUND, NOT_ALLOWED, LIMIT. */
 enum baton_status baton_session_close(struct baton *b,
@@ -542,7 +558,8 @@ struct baton_event {
     const char *device; /* of the session */
     const char *tab;
     /* BATON_WATCH_EVENT: a name of EventKind in docs/protocol.md, such as
-     * "GRANTED". */
+     * "GRANTED". BATON_GRANTED: "IDLE" if the session has no work for the
+     * scope. */
     const char *kind;
     const char *json;    /* BATON_WATCH_*: all fields */
     const char *message; /* text for people; may be empty */

@@ -7,6 +7,7 @@
 #include "client/logic/logic_call.h"
 #include "client/system.h"
 #include "client/watches.h"
+#include "proto/feature.h"
 #include "transport/dial.h"
 
 /* Sets `op` in the only field of `m` that has its type. */
@@ -233,6 +234,22 @@ baton_session_update(struct baton *b, const struct baton_call *call,
     op.capabilities = list.pointers;
     op.set_observer = changes->set_observer;
     op.observer = changes->observer;
+    return ops_command(b, call, &op.base, NULL);
+}
+
+enum baton_status baton_session_features(struct baton *b,
+                                         const struct baton_call *call,
+                                         uint64_t session,
+                                         const char *const *names, size_t n)
+{
+    Pb__UpdateSession op = PB__UPDATE_SESSION__INIT;
+    op.session = session;
+    op.set_features = true;
+    op.n_features = n;
+    op.features = (char **)(uintptr_t)names;
+    if (!features_are_valid(op.features, n)) {
+        return BATON_INVALID;
+    }
     return ops_command(b, call, &op.base, NULL);
 }
 

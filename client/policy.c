@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "client/client.h"
+#include "proto/feature.h"
 #include "proto/policy.h"
 #include "transport/settings/file_json.h"
 
@@ -11,6 +12,9 @@ struct parsed {
     Pb__Policy policy;
     Pb__Weight weights[32];
     Pb__Weight *pointers[32];
+    Pb__FeatureWeight features[FEATURE_WEIGHTS_MAX];
+    Pb__FeatureWeight *feature_pointers[FEATURE_WEIGHTS_MAX];
+    char feature_names[FEATURE_WEIGHTS_MAX][FEATURE_BYTES_MAX + 1];
 };
 
 static void set_field(Pb__Policy *policy, const ProtobufCFieldDescriptor *d,
@@ -101,6 +105,7 @@ static int weight_key(const char *name)
     const ProtobufCEnumDescriptor *d = &pb__capability_key__descriptor;
     for (unsigned i = 0; i < d->n_values; i++) {
         if (d->values[i].value != 0 &&
+            d->values[i].value <= PB__CAPABILITY_KEY__PRIORITY &&
             strcasecmp(d->values[i].name, name) == 0) {
             return d->values[i].value;
         }
@@ -153,6 +158,44 @@ static bool take_weights(struct parsed *p, const json_t *object, char *error,
     return true;
 }
 
+static bool take_features(struct parsed *p, const json_t *object, char *error,
+                          size_t error_bytes)
+{
+    if (!json_is_object(object) ||
+        json_object_size(object) > FEATURE_WEIGHTS_MAX) {
+        (void)snprintf(error, error_bytes,
+                       "feature_weights must be an object with at most %u "
+                       "features, such as {\"print\": 500}",
+                       FEATURE_WEIGHTS_MAX);
+        return false;
+    }
+    size_t n = 0;
+    const char *name = NULL;
+    json_t *value = NULL;
+    json_object_foreach((json_t *)object, name, value)
+    {
+        json_int_t weight = 0;
+        if (!feature_is_name(name) || !integer_of(value, &weight) ||
+            weight < -POLICY_WEIGHT_MAX || weight > POLICY_WEIGHT_MAX) {
+            (void)snprintf(error, error_bytes,
+                           "feature_weights.%.64s is invalid: a feature has up "
+                           "to 32 letters, digits, '_', '.', ':' or '-', and "
+                           "its weight is an integer from -1000 to 1000",
+                           name);
+            return false;
+        }
+        pb__feature_weight__init(&p->features[n]);
+        p->features[n].name =
+            memcpy(p->feature_names[n], name, strlen(name) + 1);
+        p->features[n].weight = (int32_t)weight;
+        p->feature_pointers[n] = &p->features[n];
+        n++;
+    }
+    p->policy.feature_weights = p->feature_pointers;
+    p->policy.n_feature_weights = n;
+    return true;
+}
+
 static bool take_all(struct parsed *p, const json_t *root, char *error,
                      size_t error_bytes)
 {
@@ -166,6 +209,8 @@ static bool take_all(struct parsed *p, const json_t *root, char *error,
         bool ok = false;
         if (strcmp(name, "weights") == 0) {
             ok = take_weights(p, value, error, error_bytes);
+        } else if (strcmp(name, "feature_weights") == 0) {
+            ok = take_features(p, value, error, error_bytes);
         } else if (field != NULL) {
             ok = take_number(&p->policy, field, value, error, error_bytes);
         } else {

@@ -47,6 +47,7 @@ struct news {
     uint64_t previous_session;
     uint64_t left_ms; /* until its deadline */
     uint32_t state_bytes;
+    bool idle; /* of a grant */
 };
 
 static enum baton_event_type type_of(enum role_change change)
@@ -82,6 +83,9 @@ static struct event_node *make_event(enum baton_event_type type,
     n->event.revision = news->revision;
     n->event.previous_session = news->previous_session;
     n->event.state_bytes = news->state_bytes;
+    if (type == BATON_GRANTED && r->idle) {
+        n->event.kind = "IDLE";
+    }
     if (news->left_ms != 0) {
         n->wall_deadline_ms = client_now_ms() + news->left_ms;
     }
@@ -234,6 +238,9 @@ static void apply(struct baton *b, struct own_session *m, struct news news)
     bool told = r->told;
     enum role_kind role = r->role;
     enum role_change change = role_news(r, news.what, news.epoch, b->leads);
+    if (news.what == ROLE_NEWS_GRANTED && news.epoch == r->epoch) {
+        r->idle = news.idle;
+    }
     count_told(&b->own, told, r->told);
     seat(&b->own, m, news.group, role);
     if (change == ROLE_LOST || change == ROLE_YIELD) {
@@ -278,6 +285,18 @@ void roles_state_end(struct baton *b, uint64_t revision)
     }
 }
 
+static bool row_is_idle(const Pb__SessionInfo *row, bool group)
+{
+    const Pb__CapabilityKey key = group ? PB__CAPABILITY_KEY__IDLE_GROUP
+                                        : PB__CAPABILITY_KEY__IDLE_DEVICE;
+    for (size_t i = 0; i < row->n_capabilities; i++) {
+        if (row->capabilities[i]->key == key) {
+            return row->capabilities[i]->value != 0;
+        }
+    }
+    return false;
+}
+
 static void row_scope(struct baton *b, struct own_session *m,
                       const Pb__SessionInfo *row, bool group)
 {
@@ -290,6 +309,7 @@ static void row_scope(struct baton *b, struct own_session *m,
     struct news news = {.group = group, .epoch = epoch};
     if (leader && epoch != 0) {
         news.what = ROLE_NEWS_GRANTED;
+        news.idle = row_is_idle(row, group);
         news.state_bytes =
             group ? row->group_state_bytes : row->device_state_bytes;
     } else if (r->role == ROLE_IS_LEADER) {
@@ -456,6 +476,7 @@ static void about(struct baton *b, uint64_t session, const Pb__Event *e,
         .left_ms =
             e->deadline_ms > e->time_ms ? e->deadline_ms - e->time_ms : 0,
         .state_bytes = e->state_bytes,
+        .idle = e->idle,
     };
     apply(b, m, news);
 }

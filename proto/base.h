@@ -64,6 +64,8 @@ struct bytes {
 #define COMMAND_VERSION_COMPACT 3
 /* Shared data: its commands, and its fields in SetPolicy and SetLimits. */
 #define COMMAND_VERSION_SHARED 4
+/* The capabilities IDLE_DEVICE and IDLE_GROUP, and features. */
+#define COMMAND_VERSION_IDLE 4
 /* An upgraded node in the simulator: a new version number with the same
  * commands. */
 #define COMMAND_VERSION_NEXT (COMMAND_VERSION + 1)

@@ -20,6 +20,8 @@ static const struct range ranges[] = {
     [PB__CAPABILITY_KEY__CORES] = {1, 4096, REASON_CORES},
     [PB__CAPABILITY_KEY__MEMORY_MB] = {1, 16777216, REASON_MEMORY},
     [PB__CAPABILITY_KEY__PRIORITY] = {-100, 100, REASON_PRIORITY},
+    [PB__CAPABILITY_KEY__IDLE_DEVICE] = {0, 1, REASON_IDLE},
+    [PB__CAPABILITY_KEY__IDLE_GROUP] = {0, 1, REASON_IDLE},
 };
 
 enum baton_reason capability_fault(const Pb__Capability *c, int64_t *out_detail)

@@ -138,6 +138,14 @@ static const struct status_message by_reason[] = {
      "The capability memory_mb is out of range: give 1 to 16777216 MiB."},
     {BATON_INVALID, REASON_PRIORITY,
      "The capability priority is out of range: give -100 to 100."},
+    {BATON_INVALID, REASON_IDLE,
+     "The capabilities idle_device and idle_group are 0 or 1."},
+    {BATON_INVALID, REASON_FEATURES,
+     "The features are invalid: give at most 16 different names, each of up to "
+     "32 letters, digits, '_', '.', ':' or '-', and 128 bytes in all."},
+    {BATON_INVALID, REASON_POLICY_FEATURES,
+     "The policy's feature_weights are invalid: give at most 8 different "
+     "features, each with -1000 to 1000 points."},
     {BATON_INVALID, REASON_STATE_BYTES,
      "The state for the successor is too long: give at most {} bytes; the "
      "namespace's policy can allow up to 65536 (state_bytes_max)."},

@@ -143,6 +143,10 @@ enum baton_reason {
     REASON_KEY_REVISION, /* CONFLICT; detail: the key's revision, 0 if absent */
     REASON_LEADERS_KEY,  /* NOT_ALLOWED */
     REASON_EXPIRING,     /* BUSY */
+    /* INVALID */
+    REASON_IDLE,
+    REASON_FEATURES,
+    REASON_POLICY_FEATURES,
     REASON_END,
 };
 

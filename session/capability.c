@@ -21,6 +21,10 @@ int32_t capability_value(const struct capabilities *caps, enum capability key)
         return (int32_t)caps->memory_mb;
     case CAP_PRIORITY:
         return caps->priority;
+    case CAP_IDLE_DEVICE:
+        return caps->idle_device;
+    case CAP_IDLE_GROUP:
+        return caps->idle_group;
     case CAP_END:
         break;
     }

@@ -5,7 +5,7 @@
 #include "proto/capability.h"
 #include "proto/text/utf8.h"
 
-_Static_assert(CAP_END == PB__CAPABILITY_KEY__PRIORITY + 1,
+_Static_assert(CAP_END == PB__CAPABILITY_KEY__IDLE_GROUP + 1,
                "a capability for each key");
 
 bool check_name(const char *name)
@@ -65,6 +65,12 @@ static void put_capability(struct capabilities *caps, enum capability key,
         break;
     case CAP_PRIORITY:
         caps->priority = (int8_t)value;
+        break;
+    case CAP_IDLE_DEVICE:
+        caps->idle_device = (uint8_t)value;
+        break;
+    case CAP_IDLE_GROUP:
+        caps->idle_group = (uint8_t)value;
         break;
     case CAP_END:
         break;

@@ -49,14 +49,14 @@ uint64_t registry_due_ms(const struct registry *r)
     return min_u64(heap_at(&r->due, 1), heap_at(&r->shared.due, 1));
 }
 
-/* True for the backup of its device, and for the leader tab of its group's
+/* True for the backup of its device, and for the delegate of its group's
  * backup. */
 static bool is_backup(const struct registry *r, slot session)
 {
     slot device = session_at(r, session)->device;
     const struct device *d = device_at(r, device);
     return d->scope.backup == session ||
-           (d->scope.holder == session &&
+           (device_delegate(r, device) == session &&
             group_at(r, d->group)->scope.backup == device);
 }
 

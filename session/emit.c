@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "session/apply.h"
+#include "session/table/features.h"
 #include "session/table/find.h"
 #include "session/table/state.h"
 
@@ -47,6 +48,9 @@ struct event *emit_session(struct apply *a, enum event_kind kind, slot session)
     e->session = s->id;
     e->lease = lease_at(r, s->lease)->id;
     e->caps = s->caps;
+    if (kind == EVENT_SESSION_UPDATED || kind == EVENT_SESSION_ATTACHED) {
+        e->features = features_of(r, s);
+    }
     e->score = s->score;
     e->attachment = s->attachment;
     e->role =
@@ -77,6 +81,7 @@ struct event *emit_scope(struct apply *a, enum event_kind kind,
     }
     e->session = scope->holder_session;
     e->epoch = scope->epoch;
+    e->idle = kind == EVENT_GRANTED && scope->idle;
     e->reason = (enum grant_reason)scope->reason;
     e->previous_epoch = scope->previous_epoch;
     e->previous_session = scope->previous_session;

@@ -28,6 +28,7 @@ enum grant_reason {
     GRANT_ROTATION = 6,
     GRANT_DEMOTION = 7,
     GRANT_DEVICE = 8,
+    GRANT_IDLE = 9,
 };
 
 enum event_kind {
@@ -82,8 +83,12 @@ enum capability {
     CAP_CORES = 7,
     CAP_MEMORY_MB = 8,
     CAP_PRIORITY = 9,
-    CAP_END = 10,
+    CAP_IDLE_DEVICE = 10,
+    CAP_IDLE_GROUP = 11,
+    CAP_END = 12,
 };
+/* The keys below this one have a weight. */
+#define CAP_SCORED_END CAP_IDLE_DEVICE
 
 /* A session's capabilities. `known` has bit (1 << key) set for each known one;
  * unknown ones are 0. */
@@ -98,6 +103,8 @@ struct capabilities {
     uint8_t network;
     uint8_t visible;
     int8_t priority;
+    uint8_t idle_device;
+    uint8_t idle_group;
 };
 
 /* Returns the value of a capability; 0 if it is unknown. */
@@ -120,11 +127,13 @@ struct event {
     enum cause cause;
     enum role role;
     bool group_scope;
+    bool idle;
     struct bytes namespace_name;
     struct bytes group;
     struct bytes device;
     struct bytes tab;
     struct bytes text;
+    struct bytes features; /* SESSION_UPDATED, _ATTACHED: see proto/feature.h */
     uint64_t session;
     uint64_t lease;
     uint64_t previous_lease;

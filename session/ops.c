@@ -132,12 +132,33 @@ static enum baton_status check_open_lease(const Pb__Command *command,
                : invalid(REASON_LABEL, out_reason);
 }
 
+/* Older nodes don't know the idle keys, and refuse them. */
+static enum baton_status check_command_caps(Pb__Capability **list, size_t n,
+                                            uint32_t version,
+                                            uint32_t *out_reason,
+                                            int64_t *out_detail)
+{
+    struct capabilities caps = {.known = 0};
+    for (size_t i = 0; version < COMMAND_VERSION_IDLE && i < n; i++) {
+        if ((int)list[i]->key == CAP_IDLE_DEVICE ||
+            (int)list[i]->key == CAP_IDLE_GROUP) {
+            enum baton_status before =
+                check_capabilities(list, i, &caps, out_reason, out_detail);
+            if (before != BATON_OK) {
+                return before;
+            }
+            *out_detail = list[i]->key;
+            return invalid(REASON_CAPABILITY_KEY, out_reason);
+        }
+    }
+    return check_capabilities(list, n, &caps, out_reason, out_detail);
+}
+
 static enum baton_status check_open_session(const Pb__Command *command,
                                             uint32_t *out_reason,
                                             int64_t *out_detail)
 {
     const Pb__OpenSession *c = command->open_session;
-    struct capabilities caps = {.known = 0};
     enum baton_status status = check_path(c->path, CHECK_DEVICE, out_reason);
     if (status != BATON_OK) {
         return status;
@@ -148,8 +169,14 @@ static enum baton_status check_open_session(const Pb__Command *command,
     if (c->secret.len != 16) {
         return invalid(REASON_SECRET, out_reason);
     }
-    return check_capabilities(c->capabilities, c->n_capabilities, &caps,
-                              out_reason, out_detail);
+    return check_command_caps(c->capabilities, c->n_capabilities,
+                              command->version, out_reason, out_detail);
+}
+
+bool op_sets_features(const Pb__Command *c)
+{
+    return c->version >= COMMAND_VERSION_IDLE &&
+           c->update_session->set_features;
 }
 
 static enum baton_status check_update_session(const Pb__Command *command,
@@ -157,12 +184,15 @@ static enum baton_status check_update_session(const Pb__Command *command,
                                               int64_t *out_detail)
 {
     const Pb__UpdateSession *c = command->update_session;
-    struct capabilities caps = {.known = 0};
     enum baton_status status = check_session(c->session, out_reason);
+    if (op_sets_features(command) &&
+        !features_are_valid(c->features, c->n_features)) {
+        return invalid(REASON_FEATURES, out_reason);
+    }
     return status != BATON_OK
                ? status
-               : check_capabilities(c->capabilities, c->n_capabilities, &caps,
-                                    out_reason, out_detail);
+               : check_command_caps(c->capabilities, c->n_capabilities,
+                                    command->version, out_reason, out_detail);
 }
 
 static enum baton_status check_close_session(const Pb__Command *command,
@@ -324,11 +354,14 @@ Pb__Path *asked_of_command(const Pb__Command *c, struct asked *out)
 }
 
 /* True if older nodes would refuse the command, or ignore a part of it. */
-static bool needs_shared(const Pb__Command *c)
+static bool needs_version_4(const Pb__Command *c)
 {
     const size_t at = (size_t)c->op_case;
     if (c->open_lease == NULL || at >= countof(ops)) {
         return false;
+    }
+    if (c->op_case == PB__COMMAND__OP_UPDATE_SESSION) {
+        return c->update_session->set_features;
     }
     if (c->op_case == PB__COMMAND__OP_SET_LIMITS) {
         return c->set_limits->shared_bytes_max != 0;
@@ -336,7 +369,7 @@ static bool needs_shared(const Pb__Command *c)
     if (c->op_case == PB__COMMAND__OP_SET_POLICY &&
         c->set_policy->policy != NULL) {
         Pb__Policy policy = *c->set_policy->policy;
-        return policy_trim_shared(&policy);
+        return policy_trim_shared(&policy) || policy.n_feature_weights > 0;
     }
     return ops[at].sender == OP_CLIENT &&
            ops[at].since == COMMAND_VERSION_SHARED;
@@ -350,7 +383,7 @@ enum baton_status registry_check_command(const Pb__Command *command,
         *out_reason = REASON_NONE;
         return BATON_UNSUPPORTED;
     }
-    if (command->version < COMMAND_VERSION_SHARED && needs_shared(command)) {
+    if (command->version < COMMAND_VERSION_SHARED && needs_version_4(command)) {
         *out_reason = REASON_UPGRADE;
         *out_detail = COMMAND_VERSION_SHARED;
         return BATON_UNSUPPORTED;

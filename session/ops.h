@@ -42,4 +42,7 @@ const struct op *op_of(const Pb__Command *c);
 MUST_USE enum baton_status op_check(const Pb__Command *c, uint32_t *out_reason,
                                     int64_t *out_detail);
 
+/* True for an UpdateSession with features, in a version that has them. */
+bool op_sets_features(const Pb__Command *c);
+
 #endif

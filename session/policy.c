@@ -143,7 +143,7 @@ static int64_t take_weights(const Pb__Policy *m, struct policy *p)
     for (size_t i = 0; i < m->n_weights; i++) {
         const Pb__Weight *w = m->weights[i];
         int64_t key = (int64_t)w->key;
-        if (key <= 0 || key >= CAP_END) {
+        if (key <= 0 || key >= CAP_SCORED_END) {
             return key == 0 ? -1 : key;
         }
         uint32_t bit = 1u << (uint32_t)key;
@@ -155,6 +155,37 @@ static int64_t take_weights(const Pb__Policy *m, struct policy *p)
         p->weights[key] = w->weight;
     }
     return 0;
+}
+
+static bool take_features(const Pb__Policy *m, struct policy *p)
+{
+    if (m->n_feature_weights > FEATURE_WEIGHTS_MAX) {
+        return false;
+    }
+    for (size_t i = 0; i < m->n_feature_weights; i++) {
+        const Pb__FeatureWeight *w = m->feature_weights[i];
+        if (!feature_is_name(w->name) || w->weight > POLICY_WEIGHT_MAX ||
+            w->weight < -POLICY_WEIGHT_MAX) {
+            return false;
+        }
+        for (size_t k = 0; k < i; k++) {
+            if (strcmp(p->features[k].name, w->name) == 0) {
+                return false;
+            }
+        }
+        memcpy(p->features[i].name, w->name, strlen(w->name));
+        p->features[i].weight = w->weight;
+    }
+    return true;
+}
+
+size_t policy_features_n(const struct policy *policy)
+{
+    size_t n = 0;
+    while (n < FEATURE_WEIGHTS_MAX && policy->features[n].name[0] != '\0') {
+        n++;
+    }
+    return n;
 }
 
 /* Adapts a default to a related field that was set. */
@@ -196,6 +227,10 @@ enum baton_status policy_from_message(const Pb__Policy *message,
         *out_detail = bad;
         return BATON_INVALID;
     }
+    if (message != NULL && !take_features(message, &p)) {
+        *out_reason = REASON_POLICY_FEATURES;
+        return BATON_INVALID;
+    }
     bad = message == NULL ? 0 : take_numbers(message, &p);
     if (message != NULL && bad == 0) {
         fit_defaults(message, &p);
@@ -213,7 +248,7 @@ enum baton_status policy_from_message(const Pb__Policy *message,
 static void put_weights(const struct policy *policy, struct arena *arena,
                         Pb__Policy *out)
 {
-    size_t n = CAP_END - 1;
+    size_t n = CAP_SCORED_END - 1;
     Pb__Weight *items = arena_alloc(arena, n * sizeof *items);
     Pb__Weight **list = arena_alloc(arena, n * sizeof(void *));
     if (items == NULL || list == NULL) {
@@ -229,11 +264,36 @@ static void put_weights(const struct policy *policy, struct arena *arena,
     out->n_weights = n;
 }
 
+static void put_features(const struct policy *policy, struct arena *arena,
+                         Pb__Policy *out)
+{
+    const size_t n = policy_features_n(policy);
+    if (n == 0) {
+        return;
+    }
+    Pb__FeatureWeight *items = arena_alloc(arena, n * sizeof *items);
+    Pb__FeatureWeight **list = arena_alloc(arena, n * sizeof(void *));
+    struct feature_weight *copy = arena_alloc(arena, sizeof policy->features);
+    if (items == NULL || list == NULL || copy == NULL) {
+        return;
+    }
+    memcpy(copy, policy->features, sizeof policy->features);
+    for (size_t i = 0; i < n; i++) {
+        pb__feature_weight__init(&items[i]);
+        items[i].name = copy[i].name;
+        items[i].weight = copy[i].weight;
+        list[i] = &items[i];
+    }
+    out->feature_weights = list;
+    out->n_feature_weights = n;
+}
+
 void policy_to_message(const struct policy *policy, struct arena *arena,
                        Pb__Policy *out)
 {
     pb__policy__init(out);
     put_weights(policy, arena, out);
+    put_features(policy, arena, out);
     for (size_t i = 2; i < countof(numbers); i++) {
         const struct number *n = &numbers[i];
         memcpy((uint8_t *)out + n->message_at,
@@ -244,6 +304,9 @@ void policy_to_message(const struct policy *policy, struct arena *arena,
 Pb__Policy policy_of_version(const Pb__Policy *message, uint32_t version)
 {
     Pb__Policy known = *message;
+    if (version < COMMAND_VERSION_IDLE) {
+        known.n_feature_weights = 0;
+    }
     if (version < COMMAND_VERSION_SHARED) {
         for (size_t i = SHARED_FIRST; i <= SHARED_LAST; i++) {
             memset((uint8_t *)&known + numbers[i].message_at, 0,

@@ -117,6 +117,8 @@ static void carve_all(struct carve *c, struct registry *r)
                l->scope_extras_n);
     carve_pool(c, &r->session_extras, sizeof(struct session_extra),
                l->session_extras_n);
+    carve_pool(c, &r->feature_lists, sizeof(struct feature_list),
+               l->session_extras_n);
     carve_pool(c, &r->states, sizeof(struct state_blob), l->states_n);
     /* One name each, and all may have the same size. Unused address space costs
      * nothing. */

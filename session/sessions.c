@@ -5,7 +5,9 @@
 #include "session/commands.h"
 #include "session/election/election.h"
 #include "session/emit.h"
+#include "session/ops.h"
 #include "session/table/extras.h"
+#include "session/table/features.h"
 #include "session/table/find.h"
 #include "session/table/tabs.h"
 #include "session/views.h"
@@ -105,7 +107,7 @@ static void set_capabilities(struct registry *r, slot session,
     const struct namespace_ *ns = session_namespace(r, session);
     score_quantise(&caps);
     s->caps = caps;
-    s->score = score_of(&ns->policy, &s->caps);
+    s->score = score_of_session(r, session);
     s->policy_version = ns->policy_version;
     dirty_mark(r, OBJECT_SESSION, session);
 }
@@ -167,18 +169,22 @@ static bool same_capabilities(const struct capabilities *x,
            x->charging == y->charging && x->kind == y->kind &&
            x->network == y->network && x->rtt_ms == y->rtt_ms &&
            x->visible == y->visible && x->cores == y->cores &&
-           x->memory_mb == y->memory_mb && x->priority == y->priority;
+           x->memory_mb == y->memory_mb && x->priority == y->priority &&
+           x->idle_device == y->idle_device && x->idle_group == y->idle_group;
 }
 
 /* `caps`: after the update, not quantised. */
-static bool update_changes(const struct session *s,
+static bool update_changes(const struct registry *r, const struct session *s,
                            const struct capabilities *caps,
-                           const Pb__UpdateSession *c)
+                           const Pb__Command *command)
 {
+    const Pb__UpdateSession *c = command->update_session;
     struct capabilities quantised = *caps;
     score_quantise(&quantised);
     bool observer = (s->object.flags & FLAG_OBSERVER) != 0;
     return (c->set_observer && (c->observer != 0) != observer) ||
+           (op_sets_features(command) &&
+            !features_same(r, s, c->features, c->n_features)) ||
            !same_capabilities(&s->caps, &quantised);
 }
 
@@ -204,7 +210,7 @@ bool registry_update_is_noop(const struct registry *r,
     int64_t detail = 0;
     return check_capabilities(c->capabilities, c->n_capabilities, &caps,
                               &reason, &detail) == BATON_OK &&
-           !update_changes(session, &caps, c);
+           !update_changes(r, session, &caps, command);
 }
 
 void session_update(struct apply *a, const Pb__Command *command)
@@ -227,11 +233,14 @@ void session_update(struct apply *a, const Pb__Command *command)
     }
     a->out->reply.id = session->id;
     a->out->reply.detail = session->attachment;
-    if (!update_changes(session, &caps, c)) {
+    if (!update_changes(r, session, &caps, command)) {
         return;
     }
     if (c->set_observer) {
         set_observer(session, c->observer);
+    }
+    if (op_sets_features(command)) {
+        features_set(r, session, c->features, c->n_features);
     }
     set_capabilities(r, s, caps);
     (void)emit_session(a, EVENT_SESSION_UPDATED, s);

@@ -4,6 +4,7 @@
 
 #include "session/election/election.h"
 #include "session/table/extras.h"
+#include "session/table/features.h"
 #include "session/table/find.h"
 
 static void view_holder(const struct registry *r, slot s,
@@ -108,6 +109,7 @@ static void view_session(const struct registry *r, slot s,
         .group = name_get(&r->names, g->name),
         .device = name_get(&r->names, d->name),
         .tab = name_get(&r->names, session->tab),
+        .features = features_of(r, session),
         .caps = session->caps,
         .score = session->score,
         .attachment = session->attachment,

@@ -42,6 +42,7 @@ struct session_view {
     struct bytes group;
     struct bytes device;
     struct bytes tab;
+    struct bytes features; /* see proto/feature.h */
     struct capabilities caps;
     int32_t score;
     uint32_t attachment;

@@ -242,6 +242,13 @@ static void policy_weights(struct json_writer *w, const Pb__Policy *p)
         json_i64(w, p->weights[i]->weight);
     }
     json_object_end(w);
+    json_key(w, "feature_weights");
+    json_object_begin(w);
+    for (size_t i = 0; i < p->n_feature_weights; i++) {
+        json_key(w, p->feature_weights[i]->name);
+        json_i64(w, p->feature_weights[i]->weight);
+    }
+    json_object_end(w);
 }
 
 static uint64_t policy_value(const Pb__Policy *p,
@@ -275,6 +282,13 @@ static void policy_print(const struct cli *c, const Pb__Policy *p)
                          p->weights[i]->weight);
         }
         (void)printf("%s}", p->n_weights == 0 ? "" : "\n  ");
+        (void)printf(",\n  \"feature_weights\": {");
+        for (size_t i = 0; i < p->n_feature_weights; i++) {
+            (void)printf("%s\"%s\": %d", i == 0 ? "" : ", ",
+                         p->feature_weights[i]->name,
+                         p->feature_weights[i]->weight);
+        }
+        (void)printf("}");
     }
     for (unsigned i = 0; i < pb__policy__descriptor.n_fields; i++) {
         const ProtobufCFieldDescriptor *d = &pb__policy__descriptor.fields[i];

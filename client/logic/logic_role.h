@@ -42,6 +42,7 @@ struct client_role {
     uint64_t last_epoch; /* highest one granted so far; older news is ignored */
     uint64_t told_epoch; /* last one reported to the program */
     uint64_t offer;      /* a pending offer to us */
+    bool idle;           /* the last grant is no right to work */
     bool yielding;       /* we were asked to hand over */
     /* The program knows that it leads, and not yet that this ended. */
     bool told;

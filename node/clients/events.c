@@ -46,6 +46,7 @@ static bool event_to_message(const struct event *e, struct arena *a,
     m->cause = (Pb__Cause)e->cause;
     m->role = (Pb__Role)e->role;
     m->group_scope = e->group_scope;
+    m->idle = e->idle;
     m->session = e->session;
     m->lease = e->lease;
     m->previous_lease = e->previous_lease;
@@ -59,6 +60,7 @@ static bool event_to_message(const struct event *e, struct arena *a,
     m->attachment = e->attachment;
     m->state_bytes = e->state_bytes;
     m->n_capabilities = answer_caps(&e->caps, a, &m->capabilities);
+    m->n_features = answer_features(e->features, a, &m->features);
     m->namespace_ = answer_text(e->namespace_name);
     m->group = answer_text(e->group);
     m->device = answer_text(e->device);

@@ -1,6 +1,7 @@
 #include <stdio.h>
 
 #include "node/node_state.h"
+#include "proto/feature.h"
 
 /* Approximate size of a batch of events. Each is decoded to check whom it
  * concerns. */
@@ -32,6 +33,12 @@ size_t answer_caps(const struct capabilities *caps, struct arena *a,
     ASSERT(i == n);
     *out = list;
     return n;
+}
+
+size_t answer_features(struct bytes features, struct arena *a, char ***out)
+{
+    *out = features.n == 0 ? NULL : arena_alloc(a, FEATURES_MAX * sizeof **out);
+    return *out == NULL ? 0 : features_split(features, *out);
 }
 
 void answer_scope(const struct scope_view *scope, uint64_t time_ms,
@@ -85,6 +92,7 @@ void answer_session(const struct session_view *session, uint64_t time_ms,
     out->observer = session->observer;
     out->attachment = session->attachment;
     out->n_capabilities = answer_caps(&session->caps, a, &out->capabilities);
+    out->n_features = answer_features(session->features, a, &out->features);
     out->opened_ms =
         time_ms > session->opened_ms ? time_ms - session->opened_ms : 0;
     out->device_epoch = session->device_epoch;

@@ -19,11 +19,17 @@ static bool session_may_lead(const struct registry *r, const struct session *s)
     return e == NULL || e->cooldown_until_ms == 0;
 }
 
-static bool session_is_demoted(const struct registry *r,
-                               const struct session *s)
+struct standing session_standing(const struct registry *r, slot session,
+                                 bool in_group)
 {
+    const struct session *s = session_at(r, session);
     const struct session_extra *e = session_extra(r, s);
-    return e != NULL && e->demoted_until_ms != 0;
+    const bool demoted = e != NULL && e->demoted_until_ms != 0;
+    const bool idle =
+        (in_group ? s->caps.idle_group : s->caps.idle_device) != 0;
+    return (struct standing){
+        s->id, s->score,
+        (uint8_t)((demoted ? TIER_DEMOTED : 0) | (idle ? TIER_IDLE : 0))};
 }
 
 uint32_t contenders_n(const struct registry *r, struct scope_ref ref)
@@ -59,25 +65,30 @@ bool contender_may_stay(const struct registry *r, struct scope_ref ref,
     return s != 0 && session_may_stay(session_at(r, s));
 }
 
-bool contender_is_demoted(const struct registry *r, struct scope_ref ref,
-                          slot contender)
+uint8_t contender_tier(const struct registry *r, struct scope_ref ref,
+                       slot contender)
 {
     slot s = scope_session_slot(r, ref, contender);
-    return s != 0 && session_is_demoted(r, session_at(r, s));
+    return s == 0 ? 0 : session_standing(r, s, ref.device == 0).tier;
+}
+
+bool contender_is_idle(const struct registry *r, struct scope_ref ref,
+                       slot contender)
+{
+    return (contender_tier(r, ref, contender) & TIER_IDLE) != 0;
 }
 
 struct standing contender_standing(const struct registry *r,
                                    struct scope_ref ref, slot contender)
 {
-    const struct session *s =
-        session_at(r, scope_session_slot(r, ref, contender));
-    return (struct standing){s->id, s->score, session_is_demoted(r, s)};
+    return session_standing(r, scope_session_slot(r, ref, contender),
+                            ref.device == 0);
 }
 
 bool standing_before(struct standing a, struct standing b)
 {
-    if (a.demoted != b.demoted) {
-        return !a.demoted;
+    if (a.tier != b.tier) {
+        return a.tier < b.tier;
     }
     if (a.score != b.score) {
         return a.score > b.score;
@@ -98,8 +109,7 @@ bool contender_beats(const struct registry *r, struct scope_ref ref,
                      slot challenger, slot holder)
 {
     ASSERT(challenger != holder);
-    if (contender_is_demoted(r, ref, challenger) !=
-        contender_is_demoted(r, ref, holder)) {
+    if (contender_tier(r, ref, challenger) != contender_tier(r, ref, holder)) {
         return contender_before(r, ref, challenger, holder);
     }
     const struct session *c =
@@ -133,15 +143,14 @@ slot contender_best(const struct registry *r, struct scope_ref ref,
     return election_best(r, ref, not_this);
 }
 
-/* Orders the ring that starts after the holder: first sessions that aren't
- * demoted, then by id, starting again from the lowest. */
+/* Orders the ring that starts after the holder: by tier, then by id, starting
+ * again from the lowest. */
 static bool ring_before(const struct registry *r, struct scope_ref ref, slot x,
                         slot y)
 {
     uint64_t from = scope_at(r, ref)->holder_session;
-    bool x_demoted = contender_is_demoted(r, ref, x);
-    if (x_demoted != contender_is_demoted(r, ref, y)) {
-        return !x_demoted;
+    if (contender_tier(r, ref, x) != contender_tier(r, ref, y)) {
+        return contender_tier(r, ref, x) < contender_tier(r, ref, y);
     }
     /* Unsigned distances wrap around the ring. */
     return scope_session(r, ref, x) - from < scope_session(r, ref, y) - from;
@@ -199,11 +208,12 @@ uint64_t scope_move_ms(const struct registry *r, struct scope_ref ref)
     const struct scope_extra *e = scope_extra(r, scope);
     const struct policy *p = policy_of(r, ref.group);
     uint64_t breaker_ms = e == NULL ? 0 : e->breaker_until_ms;
-    bool demoted = contender_is_demoted(r, ref, scope->holder);
-    if (demoted != contender_is_demoted(r, ref, scope->backup)) {
-        /* A demoted holder passes the baton on at once. So it never moves to a
-         * demoted one, not even by rotation. */
-        return demoted ? scope->granted_ms : UINT64_MAX;
+    const uint8_t tier = contender_tier(r, ref, scope->holder);
+    const uint8_t next_tier = contender_tier(r, ref, scope->backup);
+    if (tier != next_tier) {
+        /* The baton moves to a lower tier at once. So it never moves to a
+         * higher one, not even by rotation. */
+        return next_tier < tier ? scope->granted_ms : UINT64_MAX;
     }
     if (p->max_tenure_ms != 0) {
         return max_u64(scope->held_since_ms + p->max_tenure_ms, breaker_ms);
@@ -264,7 +274,8 @@ static void check_handoff(const struct registry *r, struct scope_ref ref)
         ASSERT(handoff_is_sound(r, ref));
     }
     if (e != NULL && e->state != 0) {
-        ASSERT(e->state_epoch == (scope->holder == 0 ? 0 : scope->epoch));
+        ASSERT(e->state_epoch == (scope->holder == 0 ? 0 : scope->epoch) ||
+               (scope->idle && e->state_epoch == 0));
         ASSERT(e->deadline_ms != 0);
     }
 }
@@ -285,6 +296,10 @@ void election_check_scope(const struct registry *r, struct scope_ref ref)
         ASSERT(scope->backup == election_best(r, ref, scope->holder));
         ASSERT(!scope->ranked ||
                ranking_after_holder(r, ref) == walk_after_holder(r, ref));
+    }
+    ASSERT(scope->idle == contender_is_idle(r, ref, scope->holder));
+    if (ref.device != 0) {
+        delegate_check(r, ref);
     }
     ranking_check(r, ref);
     check_handoff(r, ref);

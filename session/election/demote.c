@@ -136,6 +136,24 @@ static void demote_tab(struct apply *a, struct scope_ref device)
     group_follow(a, device, &c);
 }
 
+/* Returns the scope's successor, unless that would return the baton at once. */
+static slot successor_on_request(const struct registry *r, struct scope_ref ref)
+{
+    const slot to = scope_successor(r, ref);
+    return handoff_may_follow(r, ref, to) ? to : 0;
+}
+
+/* Returns the tab that can replace the device's delegate; 0: none. */
+static slot next_delegate(const struct registry *r, struct scope_ref device)
+{
+    const slot apart = device_delegate_apart(r, device.device);
+    if (apart == 0) {
+        return successor_on_request(r, device);
+    }
+    const slot best = delegate_best(r, device, apart);
+    return best != 0 && session_standing(r, best, true).tier == 0 ? best : 0;
+}
+
 /* Moves the group's baton to another device that can lead. If there is none, or
  * only demoted ones that would have to return it at once, it moves to another
  * tab of the same device. */
@@ -143,22 +161,27 @@ static void demote_device(struct apply *a, struct scope_ref group,
                           struct scope_ref device)
 {
     const struct registry *r = a->r;
-    slot other = scope_successor(r, group);
-    slot tab = scope_successor(r, device);
-    bool other_demoted = other == 0 || contender_is_demoted(r, group, other);
-    if (other == 0 ||
-        (other_demoted && tab != 0 && !contender_is_demoted(r, device, tab))) {
-        demote_tab(a, device);
-        return;
-    }
-    /* The tab may lose its device, too. The group grants next, and only once in
-     * an entry. */
-    const struct change of_tab = {.contender = scope_at(r, device)->holder,
+    const slot other = successor_on_request(r, group);
+    const slot tab = next_delegate(r, device);
+    const struct change of_tab = {.contender =
+                                      device_delegate(r, device.device),
                                   .reason = GRANT_DEMOTION};
-    scope_settle(a, device, &of_tab);
-    const struct grant g = {.to = other, .reason = GRANT_DEMOTION};
-    scope_grant(a, group, &g);
-    scope_settled(a, group);
+    const bool stays_on_device =
+        other == 0 || (tab != 0 && session_standing(r, tab, true).tier <
+                                       contender_tier(r, group, other));
+    if (!stays_on_device) {
+        /* The tab may lose its device, too. The group grants next, and only
+         * once in an entry. */
+        scope_settle(a, device, &of_tab);
+        delegate_settle(a, device, of_tab.contender);
+        const struct grant g = {.to = other, .reason = GRANT_DEMOTION};
+        scope_grant(a, group, &g);
+        scope_settled(a, group);
+    } else if (of_tab.contender == scope_at(r, device)->holder) {
+        demote_tab(a, device);
+    } else {
+        session_settle(a, of_tab.contender, &of_tab);
+    }
 }
 
 void election_demote(struct apply *a, const Pb__Command *command)
@@ -184,7 +207,8 @@ void election_demote(struct apply *a, const Pb__Command *command)
     }
     slot session = scope_session_slot(r, ref, scope->holder);
     const struct scope_ref device = {ref.group, session_at(r, session)->device};
-    if (scope_successor(r, ref) == 0 && scope_successor(r, device) == 0) {
+    if (successor_on_request(r, ref) == 0 &&
+        (ref.device != 0 || next_delegate(r, device) == 0)) {
         /* A demotion never leaves the scope vacant. */
         apply_refuse(a, BATON_CONFLICT, REASON_NO_SUCCESSOR, 0);
         return;

@@ -51,11 +51,19 @@ static slot find_backup(struct apply *a, struct scope_ref ref, slot holder)
     return contender_best(a->r, ref, holder, &a->out->compared_n);
 }
 
-/* A device stands in its group as its leader tab does. */
-static void rank_device(struct registry *r, struct scope_ref ref)
+/* The scope's holder changed. If it is a device's, its delegate follows. A tab
+ * that gave up the device has stopped its work for the group, too. So if it
+ * remains the delegate, it needs a new epoch there. */
+static void follow_holder(struct apply *a, struct scope_ref ref, slot gave_up)
 {
-    if (ref.device != 0) {
-        ranking_update(r, (struct scope_ref){.group = ref.group}, ref.device);
+    if (ref.device == 0) {
+        return;
+    }
+    delegate_settle(a, ref, 0);
+    struct scope *group = &group_at(a->r, ref.group)->scope;
+    if (gave_up != 0 && group->holder == ref.device &&
+        device_delegate(a->r, ref.device) == gave_up) {
+        group->idle = true;
     }
 }
 
@@ -63,14 +71,15 @@ void election_session_rank(struct registry *r, slot session)
 {
     const struct scope_ref ref = device_ref(r, session_at(r, session)->device);
     ranking_update(r, ref, session);
-    rank_device(r, ref);
+    ranking_update(r, (struct scope_ref){.group = ref.group}, ref.device);
 }
 
 void scope_grant(struct apply *a, struct scope_ref ref, const struct grant *g)
 {
     struct registry *r = a->r;
     struct scope *scope = scope_at(r, ref);
-    ASSERT(contender_may_lead(r, ref, g->to) || g->reason == GRANT_DEVICE);
+    const slot was = scope->holder;
+    ASSERT(contender_may_lead(r, ref, g->to) || g->to == was);
     ASSERT(scope->epoch < a->index); /* S1, S2: one grant in an entry */
     if (scope->phase != PHASE_IDLE) {
         if (scope_extra(r, scope)->offer_to == g->to) {
@@ -79,7 +88,10 @@ void scope_grant(struct apply *a, struct scope_ref ref, const struct grant *g)
             handoff_fail(a, ref, CAUSE_REPLACED);
         }
     }
-    r->batons_n += scope->holder == 0;
+    if (ref.device != 0 && g->reason == GRANT_IDLE) {
+        delegate_keep(r, ref); /* it may be working for the group */
+    }
+    r->batons_n += was == 0;
     remember_holder(scope);
     scope->epoch = a->index;
     scope->granted_ms = a->time_ms;
@@ -89,8 +101,9 @@ void scope_grant(struct apply *a, struct scope_ref ref, const struct grant *g)
         scope->held_since_ms = a->time_ms;
     }
     scope->reason = (uint8_t)g->reason;
+    scope->idle = contender_is_idle(r, ref, g->to);
     scope->backup = find_backup(a, ref, g->to);
-    rank_device(r, ref);
+    follow_holder(a, ref, g->reason == GRANT_IDLE ? 0 : was);
     if (g->reason == GRANT_BETTER) {
         count_move(a, ref);
     }
@@ -99,7 +112,7 @@ void scope_grant(struct apply *a, struct scope_ref ref, const struct grant *g)
     dirty_scope(r, ref);
     struct event *e = emit_scope(a, EVENT_GRANTED, ref);
     e->cause = g->cause;
-    e->state_bytes = state_bytes;
+    e->state_bytes = scope->idle ? 0 : state_bytes;
     ASSERT(scope->holder_session != 0);
 }
 
@@ -117,7 +130,8 @@ void scope_vacate(struct apply *a, struct scope_ref ref, const struct grant *g)
     scope->holder = 0;
     scope->holder_session = 0;
     scope->backup = 0;
-    rank_device(r, ref);
+    scope->idle = false;
+    follow_holder(a, ref, 0);
     scope->reason = (uint8_t)g->reason;
     uint32_t state_bytes = handoff_keep_state(a, ref, g->state);
     scope_extra_trim(r, scope);
@@ -175,18 +189,36 @@ static void settle_backup(struct apply *a, struct scope_ref ref,
     (void)emit_scope(a, EVENT_BACKUP_CHANGED, ref);
 }
 
+/* True if the holder can't continue. Nor can a device that is left with an idle
+ * delegate, if another device has work. */
+static bool holder_is_over(struct apply *a, struct scope_ref ref)
+{
+    const struct registry *r = a->r;
+    const struct scope *scope = scope_at(r, ref);
+    if (!contender_may_stay(r, ref, scope->holder)) {
+        return true;
+    }
+    if (scope->holder_session == scope_session(r, ref, scope->holder) ||
+        !contender_is_idle(r, ref, scope->holder)) {
+        return false;
+    }
+    const slot best = find_backup(a, ref, scope->holder);
+    return best != 0 && !contender_is_idle(r, ref, best);
+}
+
 static void settle_holder(struct apply *a, struct scope_ref ref,
                           const struct change *c)
 {
     struct registry *r = a->r;
-    const struct scope *scope = scope_at(r, ref);
+    struct scope *scope = scope_at(r, ref);
+    const bool idle = contender_is_idle(r, ref, scope->holder);
     if (scope->holder == 0) {
         /* The scope is vacant, so no other contender can lead. */
         if (contender_may_lead(r, ref, c->contender)) {
             const struct grant g = {.to = c->contender, .reason = GRANT_FIRST};
             scope_grant(a, ref, &g);
         }
-    } else if (!contender_may_stay(r, ref, scope->holder)) {
+    } else if (holder_is_over(a, ref)) {
         succeed(a, ref, c);
     } else if (scope->holder_session != scope_session(r, ref, scope->holder)) {
         const struct grant g = {.to = scope->holder,
@@ -194,7 +226,15 @@ static void settle_holder(struct apply *a, struct scope_ref ref,
                                 .cause = c->cause,
                                 .state = c->state};
         scope_grant(a, ref, &g);
+    } else if (scope->idle && !idle) {
+        const struct grant g = {
+            .to = scope->holder, .reason = GRANT_IDLE, .state = c->state};
+        scope_grant(a, ref, &g);
     } else {
+        if (idle && !scope->idle) {
+            scope->idle = true;
+            dirty_scope(r, ref);
+        }
         settle_backup(a, ref, c);
     }
 }
@@ -209,23 +249,25 @@ static bool may_grant(const struct apply *a, struct scope_ref ref)
            (!leads || g->scope.epoch < a->index);
 }
 
-/* Moves the baton from a demoted holder to a candidate that isn't demoted.
- * Returns true if there is one. If the scope has granted in this entry already,
- * scope_due_ms() makes it move in the next one. */
-static bool leave_demoted(struct apply *a, struct scope_ref ref)
+/* Moves the baton from an idle or demoted holder to a lower tier.
+ * Returns true if that has a candidate. If the scope has granted in this entry
+ * already, scope_due_ms() makes it move in the next one. */
+static bool leave_tier(struct apply *a, struct scope_ref ref)
 {
     struct registry *r = a->r;
     const struct scope *scope = scope_at(r, ref);
-    if (!contender_is_demoted(r, ref, scope->holder) ||
-        contender_is_demoted(r, ref, scope->backup)) {
+    const uint8_t tier = contender_tier(r, ref, scope->backup);
+    if (tier >= contender_tier(r, ref, scope->holder)) {
         return false;
     }
     slot to = scope_successor(r, ref);
-    if (contender_is_demoted(r, ref, to)) {
-        to = scope->backup; /* the offer was to another demoted one */
+    if (contender_tier(r, ref, to) > tier) {
+        to = scope->backup; /* instead of the one that has an offer */
     }
     if (may_grant(a, ref)) {
-        const struct grant g = {.to = to, .reason = GRANT_DEMOTION};
+        const bool for_work = scope->idle && (tier & TIER_IDLE) == 0;
+        const struct grant g = {
+            .to = to, .reason = for_work ? GRANT_IDLE : GRANT_DEMOTION};
         scope_grant(a, ref, &g);
     }
     return true;
@@ -242,7 +284,7 @@ static void challenge(struct apply *a, struct scope_ref ref)
         !contender_may_lead(r, ref, scope->backup)) {
         return;
     }
-    if (leave_demoted(a, ref)) {
+    if (leave_tier(a, ref)) {
         return;
     }
     /* The device may have got a new leader tab in this entry. Then
@@ -306,17 +348,17 @@ void session_settle(struct apply *a, slot session, const struct change *c)
     ASSERT(c->contender == session);
     struct scope_ref ref = device_ref(r, session_at(r, session)->device);
     const struct scope *scope = scope_at(r, ref);
-    slot was = scope->holder;
+    const slot holder = scope->holder;
+    const slot delegate = device_delegate(r, ref.device);
     election_session_rank(a->r, session);
     scope_settle(a, ref, c);
-    if (scope->holder != was) {
-        group_follow(a, ref, c);
-    } else if (was == session) {
-        struct change of_device = *c;
-        of_device.contender = ref.device;
-        of_device.other_session = false;
-        struct scope_ref group = {.group = ref.group};
-        scope_settle(a, group, &of_device);
+    delegate_settle(a, ref, session);
+    struct change of_device = *c;
+    of_device.contender = ref.device;
+    of_device.other_session = device_delegate(r, ref.device) != delegate;
+    if (of_device.other_session || scope->holder != holder ||
+        delegate == session) {
+        scope_settle(a, (struct scope_ref){.group = ref.group}, &of_device);
     }
 }
 
@@ -325,7 +367,7 @@ static void rescore(struct apply *a, slot session)
     struct registry *r = a->r;
     struct session *s = session_at(r, session);
     const struct namespace_ *ns = session_namespace(r, session);
-    int32_t score = score_of(&ns->policy, &s->caps);
+    int32_t score = score_of_session(r, session);
     if (score != s->score || s->policy_version != ns->policy_version) {
         s->score = score;
         s->policy_version = ns->policy_version;
@@ -353,7 +395,8 @@ void election_session_leaving(struct apply *a, slot session, enum cause cause,
     ASSERT((s->object.flags & FLAG_DELETED) != 0);
     /* Only a holder leaves state. If a demoted holder leaves in the same entry,
      * this session isn't its successor. */
-    bool leads = device_at(a->r, s->device)->scope.holder == session;
+    bool leads = device_at(a->r, s->device)->scope.holder == session ||
+                 device_delegate(a->r, s->device) == session;
     const struct change c = {.contender = session,
                              .reason = GRANT_SUCCESSION,
                              .cause = cause,
@@ -403,11 +446,14 @@ void election_sessions_leaving(struct apply *a, const slot *sessions,
     for (uint32_t i = 0; i < n; i++) {
         struct scope_ref ref =
             device_ref(r, session_at(r, sessions[i])->device);
-        slot was = scope_at(r, ref)->holder;
+        const slot holder = scope_at(r, ref)->holder;
+        const slot delegate = device_delegate(r, ref.device);
         emit_session(a, EVENT_SESSION_CLOSED, sessions[i])->cause = cause;
         c.contender = sessions[i];
         scope_settle(a, ref, &c);
-        if (scope_at(r, ref)->holder != was) {
+        delegate_settle(a, ref, sessions[i]);
+        if (scope_at(r, ref)->holder != holder ||
+            device_delegate(r, ref.device) != delegate) {
             changed_n = add_changed(r, changed, changed_n, ref);
         }
     }
@@ -416,7 +462,7 @@ void election_sessions_leaving(struct apply *a, const slot *sessions,
         const struct scope_ref group = {.group = changed[i].group};
         slot holder = scope_at(r, group)->holder;
         c.contender = changed[i].device;
-        if (holder != 0 && !contender_may_stay(r, group, holder)) {
+        if (holder != 0 && holder_is_over(a, group)) {
             settle_backup(a, group, &c); /* the backup succeeds the holder */
         }
         scope_settle(a, group, &c);

@@ -6,21 +6,24 @@
  *   offer --decline, timeout, successor gone--> held, as before
  *
  * A session is a candidate unless it is an observer, detached or cooling down.
- * A device is one if such a session leads it, and has that session's score. A
+ * A device stands in its group as its delegate does, which is its leader tab
+ * unless that is idle for the group (delegate.c). A
  * holder that is detached stays until its grace is over; one that cools down
- * because of another scope stays, too. Candidates rank by: not demoted, then
- * score, then the older session id. The best one besides the holder is the
- * backup, which gets a vacant baton in the same entry (scope_successor() in
+ * because of another scope stays, too. Candidates rank by: not idle, not
+ * demoted, score, then the older session id. The best one besides the holder is
+ * the backup, which gets a vacant baton in the same entry (scope_successor() in
  * contenders.c).
  *
  * Optional moves, to a better candidate or by rotation, respect minimum tenure,
  * cooldown and the breaker, and go through offer, accept and yield. If only
- * time prevents one, the scope waits in the due heap. A demoted holder loses
- * the baton at once if there is a candidate that isn't demoted.
+ * time prevents one, the scope waits in the due heap. An idle or demoted holder
+ * loses the baton at once to a candidate of a lower tier. An idle holder does
+ * no work under its epoch, so it gets a new one when it has work. The state of
+ * its predecessor waits until then.
  *
  * Invariants (registry_check): S1 one session per (scope, epoch); S2 epoch =
  * index of the granting entry, so it rises; S9 holders and backups exist; a
- * group's holder_session is its holder device's holder_session. */
+ * group's holder_session is its holder device's delegate. */
 #ifndef SESSION_ELECTION_ELECTION_H
 #define SESSION_ELECTION_ELECTION_H
 
@@ -88,6 +91,8 @@ void election_record_claim(struct apply *a, const Pb__Command *command);
  * 5 %; rtt, memory and cores to powers of two. */
 void score_quantise(struct capabilities *caps);
 int32_t score_of(const struct policy *policy, const struct capabilities *caps);
+/* Returns the sum of the points for its capabilities and its features. */
+int32_t score_of_session(const struct registry *r, slot session);
 /* Returns the points for one capability; 0 if it is unknown (see score.c for
  * the reason). */
 int32_t score_part(const struct policy *policy, const struct capabilities *caps,
@@ -96,6 +101,7 @@ int32_t score_part(const struct policy *policy, const struct capabilities *caps,
 /* --- policy.c ------------------------------------------------------------- */
 void policy_default(struct policy *out);
 bool policy_is_default(const struct policy *policy);
+size_t policy_features_n(const struct policy *policy);
 /* Fills in defaults and checks ranges. INVALID: reason POLICY_FIELD, with the
  * field's number in *out_detail. */
 MUST_USE enum baton_status policy_from_message(const Pb__Policy *message,

@@ -6,6 +6,7 @@
 
 #include "session/election/settle.h"
 #include "session/table/extras.h"
+#include "session/table/features.h"
 #include "session/table/find.h"
 #include "session/views.h"
 
@@ -84,7 +85,7 @@ static void show(const struct registry *r, struct scope_ref ref,
     shown->n++;
 }
 
-static const char *const key_names[CAP_END] = {
+static const char *const key_names[CAP_SCORED_END] = {
     [CAP_BATTERY] = "battery",   [CAP_CHARGING] = "charging",
     [CAP_KIND] = "kind",         [CAP_NETWORK] = "network",
     [CAP_RTT_MS] = "rtt_ms",     [CAP_VISIBLE] = "visible",
@@ -92,23 +93,35 @@ static const char *const key_names[CAP_END] = {
     [CAP_PRIORITY] = "priority",
 };
 
-static void fill_parts(const struct policy *policy, const struct session *s,
+static void fill_parts(const struct registry *r, slot session,
                        struct arena *arena, Pb__Candidate *out)
 {
-    size_t n = CAP_END - 1;
+    const struct session *s = session_at(r, session);
+    const struct policy *policy = &session_namespace(r, session)->policy;
+    const size_t caps_n = CAP_SCORED_END - 1;
+    const size_t n = caps_n + policy_features_n(policy);
     Pb__ScorePart *items = arena_alloc(arena, n * sizeof *items);
     Pb__ScorePart **list = arena_alloc(arena, n * sizeof(void *));
     if (items == NULL || list == NULL) {
         return;
     }
     for (size_t i = 0; i < n; i++) {
-        enum capability key = (enum capability)(i + 1);
         pb__score_part__init(&items[i]);
+        list[i] = &items[i];
+    }
+    for (size_t i = caps_n; i < n; i++) {
+        const struct feature_weight *feature = &policy->features[i - caps_n];
+        items[i].name = format(arena, "feature %s", feature->name);
+        items[i].known = features_have(features_of(r, s), feature->name);
+        items[i].value = items[i].known;
+        items[i].points = items[i].known ? feature->weight : 0;
+    }
+    for (size_t i = 0; i < caps_n; i++) {
+        enum capability key = (enum capability)(i + 1);
         items[i].name = (char *)(uintptr_t)key_names[key];
         items[i].value = capability_value(&s->caps, key);
         items[i].points = score_part(policy, &s->caps, key);
         items[i].known = (s->caps.known & (1u << key)) != 0;
-        list[i] = &items[i];
     }
     out->parts = list;
     out->n_parts = n;
@@ -183,7 +196,10 @@ static void fill_candidate(const struct registry *r, struct scope_ref ref,
     out->tab = text_of(arena, name_get(&r->names, s->tab));
     out->score = s->score;
     out->note = note_of(r, s, arena);
-    fill_parts(policy_of(r, ref.group), s, arena, out);
+    if (out->note[0] == '\0' && contender_is_idle(r, ref, contender)) {
+        out->note = format(arena, "idle: ranks behind all that have work");
+    }
+    fill_parts(r, session, arena, out);
 }
 
 static const char *reason_text(enum grant_reason reason)
@@ -207,6 +223,8 @@ static const char *reason_text(enum grant_reason reason)
         return "the previous holder was demoted";
     case GRANT_DEVICE:
         return "its device leads, and it became the device's leader tab";
+    case GRANT_IDLE:
+        return "it has work for the scope, and the previous holder had none";
     case GRANT_NONE:
         break;
     }
@@ -249,12 +267,14 @@ static char *why_not_backup(const struct registry *r, struct scope_ref ref,
         session_at(r, scope_session_slot(r, ref, scope->backup));
     const struct session *h =
         session_at(r, scope_session_slot(r, ref, scope->holder));
-    if (contender_is_demoted(r, ref, scope->backup) &&
-        !contender_is_demoted(r, ref, scope->holder)) {
+    if (contender_tier(r, ref, scope->backup) >
+        contender_tier(r, ref, scope->holder)) {
+        const bool idle =
+            !scope->idle && contender_is_idle(r, ref, scope->backup);
         return format(arena,
-                      " Session %llu is next, but demoted: it leads only if "
+                      " Session %llu is next, but %s: it leads only if "
                       "the holder can't continue.",
-                      (unsigned long long)b->id);
+                      (unsigned long long)b->id, idle ? "idle" : "demoted");
     }
     long long lead = (long long)b->score - h->score;
     const char *side = lead < 0 ? "behind" : "ahead of";

@@ -11,7 +11,7 @@ bool handoff_is_sound(const struct registry *r, struct scope_ref ref)
     const struct scope *scope = scope_at(r, ref);
     const struct scope_extra *e = scope_extra(r, scope);
     ASSERT(scope->phase != PHASE_IDLE && e != NULL);
-    /* The device may have another leader tab now, which wasn't asked. */
+    /* The device may have another delegate now, which wasn't asked. */
     return contender_may_lead(r, ref, e->offer_to) &&
            scope_session(r, ref, e->offer_to) == e->offer_session;
 }
@@ -113,14 +113,14 @@ uint32_t handoff_keep_state(struct apply *a, struct scope_ref ref,
         memcpy(blob->data, state.data, state.n);
         blob->n = (uint32_t)state.n;
     } else if (e->state != 0 && e->state_epoch != 0) {
-        /* The state was for a former holder. One that was left for a vacant
-         * scope stays for the next holder. */
+        /* The state was for a former holder. One that was left for a vacant or
+         * idle scope stays for the next holder. */
         drop_state(r, e);
     }
     if (e->state == 0) {
         return 0;
     }
-    e->state_epoch = scope->holder == 0 ? 0 : scope->epoch;
+    e->state_epoch = scope->holder == 0 || scope->idle ? 0 : scope->epoch;
     e->deadline_ms = a->time_ms + STATE_KEEP_MS;
     return ((const struct state_blob *)pool_at(&r->states, e->state))->n;
 }
@@ -183,6 +183,13 @@ static void answer_holder(struct apply *a, struct scope_ref ref)
     reply->epoch = scope->holder == 0 ? 0 : scope->epoch;
 }
 
+bool handoff_may_follow(const struct registry *r, struct scope_ref ref,
+                        slot contender)
+{
+    return contender != 0 && contender_may_lead(r, ref, contender) &&
+           (scope_at(r, ref)->idle || !contender_is_idle(r, ref, contender));
+}
+
 /* Returns the contender for the session, or refuses and returns 0 if the baton
  * can't be offered to it. */
 static slot offerable(struct apply *a, struct scope_ref ref, uint64_t id)
@@ -190,8 +197,9 @@ static slot offerable(struct apply *a, struct scope_ref ref, uint64_t id)
     const struct registry *r = a->r;
     const struct scope *scope = scope_at(r, ref);
     if (id == 0) {
-        if (scope->backup == 0) {
+        if (!handoff_may_follow(r, ref, scope->backup)) {
             apply_refuse(a, BATON_CONFLICT, REASON_NO_SUCCESSOR, 0);
+            return 0;
         }
         return scope->backup;
     }
@@ -211,8 +219,11 @@ static slot offerable(struct apply *a, struct scope_ref ref, uint64_t id)
         apply_refuse(a, BATON_CONFLICT, REASON_ALREADY_HOLDER, 0);
         return 0;
     }
-    if (contender == scope->holder || !contender_may_lead(r, ref, contender) ||
-        scope_session(r, ref, contender) != id) {
+    /* The leader tab names its device as well as the delegate does. */
+    const bool stands = scope_session(r, ref, contender) == id ||
+                        device_at(r, device)->scope.holder == s;
+    if (contender == scope->holder || !stands ||
+        !handoff_may_follow(r, ref, contender)) {
         apply_refuse(a, BATON_CONFLICT, REASON_NOT_ELIGIBLE, 0);
         return 0;
     }
@@ -220,8 +231,8 @@ static slot offerable(struct apply *a, struct scope_ref ref, uint64_t id)
 }
 
 /* Settles the scope, and its group if the baton moved; returns true then. It
- * moves only away from a demoted holder that kept it because the scope had
- * already granted in that entry. */
+ * moves only away from an idle or demoted holder that kept it because the scope
+ * had already granted in that entry. */
 static bool settled_and_followed(struct apply *a, struct scope_ref ref)
 {
     const struct scope *scope = scope_at(a->r, ref);
@@ -230,8 +241,8 @@ static bool settled_and_followed(struct apply *a, struct scope_ref ref)
     if (scope->epoch == epoch) {
         return false;
     }
-    const struct change c = {.reason = GRANT_DEMOTION};
-    ASSERT(scope->reason == GRANT_DEMOTION);
+    const struct change c = {.reason = (enum grant_reason)scope->reason};
+    ASSERT(c.reason == GRANT_DEMOTION || c.reason == GRANT_IDLE);
     group_follow(a, ref, &c);
     return true;
 }

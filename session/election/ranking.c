@@ -143,7 +143,7 @@ static struct standing standing_now(const struct registry *r,
 
 static bool is_same(struct standing x, struct standing y)
 {
-    return x.id == y.id && x.score == y.score && x.demoted == y.demoted;
+    return x.id == y.id && x.score == y.score && x.tier == y.tier;
 }
 
 static void place(const struct registry *r, struct scope_ref ref,
@@ -201,42 +201,42 @@ slot ranking_best(const struct registry *r, struct scope_ref ref, slot not_this,
     return best;
 }
 
-static bool fits(const struct tree *t, slot s, bool demoted_too)
+static bool fits(const struct tree *t, slot s, uint8_t tier_max)
 {
-    return s != 0 && (demoted_too || !t->items[s].standing.demoted);
+    return s != 0 && t->items[s].standing.tier <= tier_max;
 }
 
-/* A subtree's best candidate is demoted only if all of them are. */
-static bool has_fit(const struct tree *t, slot subtree, bool demoted_too)
+/* A subtree's best candidate has its lowest tier. */
+static bool has_fit(const struct tree *t, slot subtree, uint8_t tier_max)
 {
-    return fits(t, t->items[subtree].best, demoted_too);
+    return fits(t, t->items[subtree].best, tier_max);
 }
 
 /* Returns the fitting candidate with the lowest id from `id` on; 0: none. */
-static slot first_from(const struct tree *t, uint64_t id, bool demoted_too)
+static slot first_from(const struct tree *t, uint64_t id, uint8_t tier_max)
 {
     /* The answer is this item, or among the higher ones below it. */
     slot found = 0;
     for (slot s = *t->root; s != 0; s = t->items[s].below[id_of(t, s) < id]) {
         if (id_of(t, s) >= id &&
-            (fits(t, s, demoted_too) ||
-             has_fit(t, t->items[s].below[HIGHER], demoted_too))) {
+            (fits(t, s, tier_max) ||
+             has_fit(t, t->items[s].below[HIGHER], tier_max))) {
             found = s;
         }
     }
-    while (found != 0 && !fits(t, found, demoted_too)) {
+    while (found != 0 && !fits(t, found, tier_max)) {
         found = t->items[found].below[HIGHER];
-        while (has_fit(t, t->items[found].below[LOWER], demoted_too)) {
+        while (has_fit(t, t->items[found].below[LOWER], tier_max)) {
             found = t->items[found].below[LOWER];
         }
     }
     return found;
 }
 
-static slot ring_from(const struct tree *t, uint64_t id, bool demoted_too)
+static slot ring_from(const struct tree *t, uint64_t id, uint8_t tier_max)
 {
-    const slot s = first_from(t, id, demoted_too);
-    return s != 0 ? s : first_from(t, 0, demoted_too);
+    const slot s = first_from(t, id, tier_max);
+    return s != 0 ? s : first_from(t, 0, tier_max);
 }
 
 slot ranking_after_holder(const struct registry *r, struct scope_ref ref)
@@ -248,10 +248,10 @@ slot ranking_after_holder(const struct registry *r, struct scope_ref ref)
     if (best == 0) {
         return 0;
     }
-    const bool demoted_too = t.items[best].standing.demoted;
-    slot next = ring_from(&t, scope->holder_session, demoted_too);
+    const uint8_t tier_max = t.items[best].standing.tier;
+    slot next = ring_from(&t, scope->holder_session, tier_max);
     if (next == scope->holder) {
-        next = ring_from(&t, id_of(&t, next) + 1, demoted_too);
+        next = ring_from(&t, id_of(&t, next) + 1, tier_max);
     }
     ASSERT(next != 0);
     ASSERT(next != scope->holder);
@@ -265,7 +265,7 @@ static uint32_t check_item(const struct tree *t, slot s)
     ASSERT(item->best == better(t, s, best_below(t, s)));
     ASSERT(item->above == 0 || weight_of(t, item->above) >= weight_of(t, s));
     ASSERT(*link_to(t, s) == s);
-    ASSERT(first_from(t, item->standing.id, true) == s);
+    ASSERT(first_from(t, item->standing.id, UINT8_MAX) == s);
     return (uint32_t)(item->below[LOWER] != 0) + (item->below[HIGHER] != 0);
 }
 

@@ -5,6 +5,8 @@
  * same score. */
 #include "proto/policy.h"
 #include "session/election/election.h"
+#include "session/table/features.h"
+#include "session/table/find.h"
 
 #define RTT_FLOOR_MS 16
 #define BATTERY_STEP 5
@@ -130,17 +132,19 @@ static int32_t part_of(const struct capabilities *caps, enum capability key)
         return clamp_part(25 * ((int32_t)log2_of(caps->memory_mb) - 12));
     case CAP_PRIORITY:
         return caps->priority;
+    case CAP_IDLE_DEVICE:
+    case CAP_IDLE_GROUP:
     case CAP_END:
         break;
     }
-    ASSERT(key > 0 && key < CAP_END);
+    ASSERT(key > 0 && key < CAP_SCORED_END);
     return 0;
 }
 
 int32_t score_part(const struct policy *policy, const struct capabilities *caps,
                    enum capability key)
 {
-    ASSERT(key > 0 && key < CAP_END);
+    ASSERT(key > 0 && key < CAP_SCORED_END);
     if (!is_known(caps, key)) {
         return 0;
     }
@@ -152,8 +156,21 @@ int32_t score_part(const struct policy *policy, const struct capabilities *caps,
 int32_t score_of(const struct policy *policy, const struct capabilities *caps)
 {
     int32_t score = 0;
-    for (int key = CAP_BATTERY; key < CAP_END; key++) {
+    for (int key = CAP_BATTERY; key < CAP_SCORED_END; key++) {
         score += score_part(policy, caps, (enum capability)key);
+    }
+    return score;
+}
+
+int32_t score_of_session(const struct registry *r, slot session)
+{
+    const struct session *s = session_at(r, session);
+    const struct policy *policy = &session_namespace(r, session)->policy;
+    int32_t score = score_of(policy, &s->caps);
+    for (size_t i = 0, n = policy_features_n(policy); i < n; i++) {
+        if (features_have(features_of(r, s), policy->features[i].name)) {
+            score += policy->features[i].weight;
+        }
     }
     return score;
 }

@@ -3,6 +3,7 @@
  *     contenders.c  their rights, their order, the successor (read-only)
  *     ranking.c     that order as a tree, for large scopes
  *     election.c    settling a scope: vacancy, succession, backup, challenge
+ *     delegate.c    the tab that stands for a device in its group
  *     handoff.c     offer, answer, yield, resign; the scope's deadlines
  *     demote.c      slowness, demotion; a session's deadlines
  *
@@ -26,16 +27,21 @@ slot contender_first(const struct registry *r, struct scope_ref ref);
 slot contender_next(const struct registry *r, struct scope_ref ref,
                     slot contender);
 /* True if the contender can be chosen. A session can unless it is an observer,
- * leaving, detached or cooling down; a device can if such a session leads
- * it. */
+ * leaving, detached or cooling down; a device can if its delegate
+ * can. */
 bool contender_may_lead(const struct registry *r, struct scope_ref ref,
                         slot contender);
 /* True if the holder may keep the baton. A detached one may until its grace is
  * over; a cooldown doesn't matter. */
 bool contender_may_stay(const struct registry *r, struct scope_ref ref,
                         slot contender);
-bool contender_is_demoted(const struct registry *r, struct scope_ref ref,
-                          slot contender);
+/* Returns TIER_* bits; 0 for a contender without a session. */
+uint8_t contender_tier(const struct registry *r, struct scope_ref ref,
+                       slot contender);
+bool contender_is_idle(const struct registry *r, struct scope_ref ref,
+                       slot contender);
+struct standing session_standing(const struct registry *r, slot session,
+                                 bool in_group);
 /* The contender must have a session. */
 struct standing contender_standing(const struct registry *r,
                                    struct scope_ref ref, slot contender);
@@ -52,7 +58,7 @@ bool contender_beats(const struct registry *r, struct scope_ref ref,
 slot contender_best(const struct registry *r, struct scope_ref ref,
                     slot not_this, uint32_t *compared_n);
 /* Returns the next candidate after the holder in the ring of session ids.
- * Demoted ones come last. 0: none. */
+ * Higher tiers come last. 0: none. */
 slot contender_after_holder(const struct registry *r, struct scope_ref ref);
 /* Returns the session or device that gets the baton if the holder loses it now:
  * the target of an offer, else the backup, else the best candidate; 0: none. */
@@ -77,7 +83,7 @@ void scope_vacate(struct apply *a, struct scope_ref ref, const struct grant *g);
 /* A change of one contender of a scope. */
 struct change {
     slot contender;
-    bool other_session;       /* a device: it has another leader tab */
+    bool other_session;       /* a device: it has another delegate */
     enum grant_reason reason; /* for a grant that follows from this */
     enum cause cause;
     struct bytes state;
@@ -85,7 +91,7 @@ struct change {
 void scope_settle(struct apply *a, struct scope_ref ref,
                   const struct change *c);
 /* Settles the scope of the session's device, and its group's if the device's
- * leader tab is affected. */
+ * delegate is affected. */
 void session_settle(struct apply *a, slot session, const struct change *c);
 /* The device's scope has a new holder: settles the group's. Does nothing for a
  * group's scope. */
@@ -97,16 +103,31 @@ void scope_schedule(struct registry *r, struct scope_ref ref);
  * every change of a scope. */
 void scope_settled(struct apply *a, struct scope_ref ref);
 
+/* --- delegate.c ----------------------------------------------------------- */
+/* Chooses the device's delegate, and ranks the device in its group. `changed`
+ * is the only session that changed; 0: the device has another leader tab. */
+void delegate_settle(struct apply *a, struct scope_ref device, slot changed);
+/* Call it before a grant of the device, so that its delegate stays. */
+void delegate_keep(struct registry *r, struct scope_ref device);
+/* Returns the best candidate with work for the group; 0: none. O(tabs). */
+slot delegate_best(const struct registry *r, struct scope_ref device,
+                   slot not_this);
+void delegate_check(const struct registry *r, struct scope_ref device);
+
 /* --- handoff.c ------------------------------------------------------------ */
 void handoff_offer(struct apply *a, struct scope_ref ref, slot to,
                    enum grant_reason reason);
 /* Ends the hand-off without a grant: the holder keeps the baton. */
 void handoff_fail(struct apply *a, struct scope_ref ref, enum cause cause);
+/* True if the baton can be passed to the contender on request. An idle one
+ * would have to return it at once, unless the holder is idle, too. */
+bool handoff_may_follow(const struct registry *r, struct scope_ref ref,
+                        slot contender);
 /* True while the successor can still take over. */
 bool handoff_is_sound(const struct registry *r, struct scope_ref ref);
-/* Keeps `state` for the current holder, or for the next one if the scope is
- * vacant. Returns its size, or 0 if there is none, it exceeds the policy, or
- * the cluster keeps too many. */
+/* Keeps `state` for the current holder, or for the next one with work if the
+ * scope is vacant or idle. Returns its size, or 0 if there is none, it exceeds
+ * the policy, or the cluster keeps too many. */
 uint32_t handoff_keep_state(struct apply *a, struct scope_ref ref,
                             struct bytes state);
 /* Ends the hand-off without an event. */

@@ -6,6 +6,7 @@
 #include "session/shared/shelf.h"
 #include "session/table/alike.h"
 #include "session/table/extras.h"
+#include "session/table/features.h"
 #include "session/table/find.h"
 #include "session/table/table.h"
 #include "session/table/tabs.h"
@@ -155,7 +156,7 @@ static void check_session(const struct registry *r, slot s)
     const struct namespace_ *ns = session_namespace(r, s);
     ASSERT(session->policy_version <= ns->policy_version);
     if (session->policy_version == ns->policy_version) {
-        ASSERT(session->score == score_of(&ns->policy, &session->caps));
+        ASSERT(session->score == score_of_session(r, s));
     } else {
         ASSERT(ns->rescoring);
     }
@@ -278,6 +279,7 @@ struct sums {
     uint32_t blocks;
     uint32_t scope_extras;
     uint32_t session_extras;
+    uint32_t feature_lists;
     uint64_t detached;
     uint64_t leases_live;
     uint64_t batons;
@@ -327,6 +329,7 @@ static void sum_object(const struct registry *r, enum object_kind kind, slot s,
         sums->odd += odd(r, session_at(r, s)->tab);
         sums->due_n += session_at(r, s)->heap_at != 0;
         sums->session_extras += session_at(r, s)->extra != 0;
+        sums->feature_lists += features_of(r, session_at(r, s)).n != 0;
         sums->detached += (session_at(r, s)->object.flags & FLAG_DETACHED) != 0;
         break;
     case OBJECT_LEASE:
@@ -352,6 +355,7 @@ static void check_sums(const struct registry *r, const struct sums *sums)
     ASSERT(sums->blocks == n[OBJECT_WINDOW]);
     ASSERT(sums->scope_extras == r->scope_extras.live);
     ASSERT(sums->session_extras == r->session_extras.live);
+    ASSERT(sums->feature_lists == r->feature_lists.live);
     ASSERT(sums->detached == r->detached_n);
     ASSERT(sums->leases_live == r->leases_live);
     ASSERT(sums->batons == r->batons_n);

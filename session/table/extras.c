@@ -36,7 +36,7 @@ void session_extra_trim(struct registry *r, struct session *s)
 {
     const struct session_extra *e = session_extra(r, s);
     if (e != NULL && e->detached_ms == 0 && e->cooldown_until_ms == 0 &&
-        e->demoted_until_ms == 0 && e->slow_since_ms == 0) {
+        e->demoted_until_ms == 0 && e->slow_since_ms == 0 && e->features == 0) {
         session_extra_drop(r, s);
     }
 }
@@ -54,10 +54,15 @@ void scope_extra_trim(struct registry *r, struct scope *scope)
 
 void session_extra_drop(struct registry *r, struct session *s)
 {
-    if (s->extra != 0) {
-        pool_give(&r->session_extras, s->extra);
-        s->extra = 0;
+    const struct session_extra *e = session_extra(r, s);
+    if (e == NULL) {
+        return;
     }
+    if (e->features != 0) {
+        pool_give(&r->feature_lists, e->features);
+    }
+    pool_give(&r->session_extras, s->extra);
+    s->extra = 0;
 }
 
 void scope_extra_drop(struct registry *r, struct scope *scope)

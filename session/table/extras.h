@@ -3,6 +3,7 @@
 #ifndef SESSION_TABLE_EXTRAS_H
 #define SESSION_TABLE_EXTRAS_H
 
+#include "proto/feature.h"
 #include "session/registry.h"
 #include "session/table/objects.h"
 #include "session/table/pool.h"
@@ -19,14 +20,20 @@ struct scope_extra {
     uint64_t state_epoch;
     slot offer_to; /* contender */
     slot state;    /* struct state_blob; 0: none */
+    slot delegate; /* of a device; 0: its leader tab */
     uint32_t moves;
     uint8_t offer_reason;
-    uint8_t reserved[3];
+    uint8_t reserved[7];
 };
 
 struct state_blob {
     uint32_t n;
     uint8_t data[STATE_BYTES_MAX];
+};
+
+struct feature_list {
+    uint32_t n;
+    uint8_t names[FEATURES_BYTES_MAX]; /* each with a NUL after it */
 };
 
 struct session_extra {
@@ -36,6 +43,7 @@ struct session_extra {
     uint64_t demoted_until_ms; /* ranks last until then; 0: not demoted */
     /* Since when the rtt has been too high; 0: not slow. */
     uint64_t slow_since_ms;
+    slot features; /* struct feature_list; 0: none */
 };
 
 /* NULL: none, which means the same as all zero. */

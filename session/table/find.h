@@ -3,6 +3,7 @@
 #define SESSION_TABLE_FIND_H
 
 #include "session/registry.h"
+#include "session/table/extras.h"
 #include "session/table/state.h"
 
 slot find_namespace(const struct registry *r, struct bytes name);
@@ -31,15 +32,29 @@ static inline struct scope *scope_at(const struct registry *r,
     return &d->scope;
 }
 
+/* Returns the device's delegate if that isn't its leader tab, else 0. */
+static inline slot device_delegate_apart(const struct registry *r, slot device)
+{
+    const struct scope *scope = &device_at(r, device)->scope;
+    return scope->extra == 0 ? 0 : scope_extra(r, scope)->delegate;
+}
+
+/* Returns the tab that stands for the device in its group; 0: none. */
+static inline slot device_delegate(const struct registry *r, slot device)
+{
+    const slot apart = device_delegate_apart(r, device);
+    return apart != 0 ? apart : device_at(r, device)->scope.holder;
+}
+
 /* Returns slot or id of the session behind a contender: itself, or its device's
- * leader tab. 0: none. */
+ * delegate. 0: none. */
 static inline slot scope_session_slot(const struct registry *r,
                                       struct scope_ref ref, slot contender)
 {
     if (contender == 0 || ref.device != 0) {
         return contender;
     }
-    return device_at(r, contender)->scope.holder;
+    return device_delegate(r, contender);
 }
 
 static inline uint64_t scope_session(const struct registry *r,

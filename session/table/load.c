@@ -9,6 +9,7 @@
 #include "session/election/election.h"
 #include "session/shared/shared.h"
 #include "session/table/extras.h"
+#include "session/table/features.h"
 #include "session/table/find.h"
 #include "session/table/rows.h"
 
@@ -182,6 +183,9 @@ static void load_session_fields(struct registry *r, slot s,
             .slow_since_ms = row->slow_since_ms,
         };
     }
+    if (row->n_features > 0) {
+        features_set(r, session, row->features, row->n_features);
+    }
 }
 
 static bool load_session(struct registry *r, const Pb__SessionRow *row,
@@ -193,6 +197,7 @@ static bool load_session(struct registry *r, const Pb__SessionRow *row,
     if (row == NULL || row->id == 0 || row->secret.len != 16 ||
         !check_name(row->tab) || !has_slot(r, OBJECT_SESSION) ||
         find_session(r, row->id) != 0 ||
+        !features_are_valid(row->features, row->n_features) ||
         check_path(row->path, CHECK_DEVICE, &reason) != BATON_OK ||
         check_capabilities(row->capabilities, row->n_capabilities, &caps,
                            &reason, &detail) != BATON_OK) {
@@ -260,7 +265,9 @@ static bool load_scope_extra(struct registry *r, struct scope_ref ref,
         blob->n = (uint32_t)row->state.len;
         memcpy(blob->data, row->state.data, row->state.len);
     }
-    bool good = load_contender(r, ref, row->offer_to, &extra->offer_to);
+    bool good = load_contender(r, ref, row->offer_to, &extra->offer_to) &&
+                (ref.device != 0 || row->delegate == 0) &&
+                load_contender(r, ref, row->delegate, &extra->delegate);
     scope_extra_trim(r, scope);
     return good;
 }
@@ -289,6 +296,7 @@ static bool load_scope(struct registry *r, const Pb__ScopeRow *row,
     scope->previous_epoch = row->previous_epoch;
     scope->previous_session = row->previous_session;
     scope->phase = (uint8_t)row->phase;
+    scope->idle = row->idle;
     scope->reason = (uint8_t)row->reason;
     r->batons_n += row->holder != 0;
     loaded(r, ref.device != 0 ? OBJECT_DEVICE : OBJECT_GROUP,

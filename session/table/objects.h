@@ -9,6 +9,7 @@
 #ifndef SESSION_TABLE_OBJECTS_H
 #define SESSION_TABLE_OBJECTS_H
 
+#include "proto/feature.h"
 #include "session/event.h"
 #include "session/registry.h"
 #include "session/table/names.h"
@@ -51,7 +52,7 @@ struct scope {
     /* Start of the holder's tenure. For a device it continues when another of
      * its tabs leads. */
     uint64_t held_since_ms;
-    /* Id; 0: vacant. In a group's scope: the leading device's leader tab. */
+    /* Id; 0: vacant. In a group's scope: the leading device's delegate. */
     uint64_t holder_session;
     uint64_t previous_epoch;
     uint64_t previous_session;
@@ -62,14 +63,21 @@ struct scope {
     uint8_t phase;
     uint8_t reason; /* enum grant_reason */
     bool ranked;    /* its candidates are in a tree: see ranking.h */
-    slot ranks;     /* the tree's root */
+    /* The holder doesn't work under this epoch, and needs a new one for that.
+     */
+    bool idle;
+    slot ranks; /* the tree's root */
 };
+
+/* Bits of a tier. A lower tier ranks first, whatever the scores are. */
+#define TIER_DEMOTED 1u
+#define TIER_IDLE    2u /* it has no work for the scope */
 
 /* All that decides the order of two contenders. */
 struct standing {
-    uint64_t id; /* of the session, or of the device's leader tab */
+    uint64_t id; /* of the session, or of the device's delegate */
     int32_t score;
-    bool demoted;
+    uint8_t tier;
 };
 
 /* A candidate in its scope's tree; all zero for other contenders. */
@@ -121,7 +129,11 @@ struct namespace_ {
     bool rescore_backups; /* only backups are left: see due_rescore() */
     bool rescoring;
     struct policy {
-        int32_t weights[CAP_END];
+        struct feature_weight {
+            char name[FEATURE_BYTES_MAX + 4]; /* empty: the end of the list */
+            int32_t weight;
+        } features[FEATURE_WEIGHTS_MAX];
+        int32_t weights[CAP_SCORED_END];
         uint32_t margin;
         uint32_t breaker_moves;
         uint32_t demote_rtt_ms;

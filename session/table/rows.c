@@ -9,6 +9,7 @@
 #include "session/election/election.h"
 #include "session/shared/shared.h"
 #include "session/table/extras.h"
+#include "session/table/features.h"
 #include "session/table/find.h"
 
 /* --- keys ----------------------------------------------------------------- */
@@ -205,6 +206,7 @@ static struct bytes encode_session(const struct registry *r, slot s,
     Pb__Path path = PB__PATH__INIT;
     Pb__Capability caps[CAP_END];
     Pb__Capability *pointers[CAP_END];
+    char *features[FEATURES_MAX];
     slot device = session->device;
     fill_path(r, (struct scope_ref){device_at(r, device)->group, device},
               &path);
@@ -236,6 +238,8 @@ static struct bytes encode_session(const struct registry *r, slot s,
         row.cooldown_until_ms = extra->cooldown_until_ms;
         row.demoted_until_ms = extra->demoted_until_ms;
         row.slow_since_ms = extra->slow_since_ms;
+        row.n_features = features_split(features_of(r, session), features);
+        row.features = features;
     }
     return encode(arena, &row.base);
 }
@@ -253,6 +257,9 @@ static void fill_scope_extra(const struct registry *r,
     row->audited_session = extra->audited_session;
     row->audited_epoch = extra->audited_epoch;
     row->state_epoch = extra->state_epoch;
+    if (extra->delegate != 0) {
+        row->delegate = session_at(r, extra->delegate)->id;
+    }
     if (extra->state != 0) {
         const struct state_blob *blob = pool_at(&r->states, extra->state);
         row->state = binary(blob->data, blob->n);
@@ -277,6 +284,7 @@ static struct bytes encode_scope(const struct registry *r, struct scope_ref ref,
     row.previous_epoch = scope->previous_epoch;
     row.previous_session = scope->previous_session;
     row.phase = scope->phase;
+    row.idle = scope->idle;
     row.born = born;
     if (extra != NULL) {
         fill_scope_extra(r, extra, &row);

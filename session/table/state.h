@@ -71,6 +71,7 @@ struct registry {
     uint32_t deleted_n; /* deleted objects that wait for a checkpoint */
     struct pool scope_extras;
     struct pool session_extras;
+    struct pool feature_lists;
     struct pool states;
     struct name_pools names;
 

@@ -106,11 +106,17 @@ static int32_t signed_number(const struct datadriven_command *c,
 static size_t caps_of(struct build *b)
 {
     static const char *const names[CAP_END] = {
-        [CAP_BATTERY] = "battery",   [CAP_CHARGING] = "charging",
-        [CAP_KIND] = "kind",         [CAP_NETWORK] = "network",
-        [CAP_RTT_MS] = "rtt",        [CAP_VISIBLE] = "visible",
-        [CAP_CORES] = "cores",       [CAP_MEMORY_MB] = "memory",
+        [CAP_BATTERY] = "battery",
+        [CAP_CHARGING] = "charging",
+        [CAP_KIND] = "kind",
+        [CAP_NETWORK] = "network",
+        [CAP_RTT_MS] = "rtt",
+        [CAP_VISIBLE] = "visible",
+        [CAP_CORES] = "cores",
+        [CAP_MEMORY_MB] = "memory",
         [CAP_PRIORITY] = "priority",
+        [CAP_IDLE_DEVICE] = "idle_device",
+        [CAP_IDLE_GROUP] = "idle_group",
     };
     size_t n = 0;
     for (uint32_t key = 1; key < CAP_END; key++) {

@@ -80,6 +80,8 @@ static const struct {
     {CAP_CORES, 1, 4096, REASON_CORES},
     {CAP_MEMORY_MB, 1, 16777216, REASON_MEMORY},
     {CAP_PRIORITY, -100, 100, REASON_PRIORITY},
+    {CAP_IDLE_DEVICE, 0, 1, REASON_IDLE},
+    {CAP_IDLE_GROUP, 0, 1, REASON_IDLE},
 };
 
 static void one_capability(int32_t key, int32_t value, uint32_t want_reason)

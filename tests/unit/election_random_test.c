@@ -30,6 +30,7 @@ struct day {
     uint32_t groups;
     uint32_t devices;
     uint32_t leases_n;
+    bool idles; /* some sessions have no work for a scope */
     /* last session opened at each place; it may have closed since */
     uint64_t sessions[PLACES];
     uint64_t leases[LEASES];
@@ -104,6 +105,10 @@ static void open_somewhere(struct day *d)
     }
     struct rig_caps caps = {.n = 0};
     rig_cap(&caps, CAP_PRIORITY, (int32_t)draw(201) - 100);
+    if (d->idles) {
+        rig_cap(&caps, CAP_IDLE_DEVICE, (int32_t)draw(2));
+        rig_cap(&caps, CAP_IDLE_GROUP, (int32_t)draw(2));
+    }
     (void)snprintf(d->path, sizeof d->path, "ns/g%d/d%d/t%d",
                    (int)(at / (DEVICES * TABS)), (int)(at / TABS % DEVICES),
                    (int)(at % TABS));
@@ -275,6 +280,20 @@ static void crowded_step(struct day *d)
     }
 }
 
+static void idle_step(struct day *d)
+{
+    if (draw(5) == 0) {
+        const uint64_t id = some_session(d);
+        (void)rig_update(d->g, id,
+                         draw(2) == 0 ? CAP_IDLE_DEVICE : CAP_IDLE_GROUP,
+                         (int32_t)draw(2));
+    } else if (draw(4) == 0) {
+        crowded_step(d);
+    } else {
+        step(d);
+    }
+}
+
 /* Counts the grants of the last entry by reason. */
 static void count_grants(const struct rig *g, uint32_t *reasons)
 {
@@ -307,7 +326,7 @@ static void run_day(uint64_t seed, struct day d, void (*next)(struct day *),
 static void test_random_days(void **state)
 {
     (void)state;
-    uint32_t reasons[GRANT_DEVICE + 1] = {0};
+    uint32_t reasons[GRANT_IDLE + 1] = {0};
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         run_day(seed,
                 (struct day){
@@ -325,7 +344,7 @@ static void test_random_days(void **state)
 static void test_crowded_days(void **state)
 {
     (void)state;
-    uint32_t reasons[GRANT_DEVICE + 1] = {0};
+    uint32_t reasons[GRANT_IDLE + 1] = {0};
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         run_day(seed, (struct day){.groups = 1, .devices = 2, .leases_n = 2},
                 crowded_step, reasons);
@@ -334,11 +353,28 @@ static void test_crowded_days(void **state)
     assert_true(reasons[GRANT_DEVICE] > SEEDS);
 }
 
+static void test_idle_days(void **state)
+{
+    (void)state;
+    uint32_t reasons[GRANT_IDLE + 1] = {0};
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        const struct day d = {.groups = 1,
+                              .devices = 1 + (uint32_t)(seed % DEVICES),
+                              .leases_n = 3,
+                              .idles = true};
+        run_day(seed, d, idle_step, reasons);
+    }
+    for (int i = GRANT_FIRST; i <= GRANT_IDLE; i++) {
+        assert_true(reasons[i] > 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_random_days),
         cmocka_unit_test(test_crowded_days),
+        cmocka_unit_test(test_idle_days),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

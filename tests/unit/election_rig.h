@@ -173,7 +173,7 @@ static inline const char *rig_reason(enum grant_reason reason)
 {
     static const char *const words[] = {
         "none",   "first",    "succession", "resigned", "handoff",
-        "better", "rotation", "demotion",   "device",
+        "better", "rotation", "demotion",   "device",   "idle",
     };
     return reason < countof(words) ? words[reason] : "?";
 }
@@ -256,6 +256,41 @@ static inline void rig_checkpoint(struct rig *g)
     while (registry_rows_next(g->r, &arena, &change)) {
         arena_reset(&arena);
     }
+}
+
+/* Replaces the registry by one that is loaded from its rows, as a restart does.
+ * It needs all rows, so no rig_checkpoint() may come before it. */
+static inline void rig_restart(struct rig *g)
+{
+    static uint8_t memory[2][ROW_BYTES_MAX];
+    struct rig *fresh = rig_new();
+    struct arena rows;
+    struct arena scratch;
+    struct row_change change;
+    arena_init(&rows, memory[0], sizeof memory[0]);
+    arena_init(&scratch, memory[1], sizeof memory[1]);
+    struct row_change all[64];
+    size_t n = 0;
+    while (registry_rows_next(g->r, &rows, &change)) {
+        assert_true(n < countof(all));
+        size_t at = n++;
+        for (; at > 0 && all[at - 1].key.data[0] > change.key.data[0]; at--) {
+            all[at] = all[at - 1];
+        }
+        all[at] = change;
+    }
+    for (size_t i = 0; i < n; i++) {
+        assert_int_equal(
+            registry_load_row(fresh->r, all[i].key, all[i].value, &scratch),
+            BATON_OK);
+    }
+    assert_int_equal(registry_load_end(fresh->r, g->index), BATON_OK);
+    registry_check(fresh->r);
+    void *old = g->memory;
+    g->memory = fresh->memory;
+    g->r = fresh->r;
+    fresh->memory = old;
+    rig_free(fresh);
 }
 
 static inline void rig_client(struct rig *g, Pb__Command *c)
@@ -375,6 +410,21 @@ static inline const struct reply *rig_observe(struct rig *g, uint64_t session,
     m.session = session;
     m.set_observer = true;
     m.observer = observer;
+    c.op_case = PB__COMMAND__OP_UPDATE_SESSION;
+    c.update_session = &m;
+    return rig_apply(g, &c);
+}
+
+static inline const struct reply *rig_features(struct rig *g, uint64_t session,
+                                               char **names, size_t n)
+{
+    Pb__Command c = PB__COMMAND__INIT;
+    Pb__UpdateSession m = PB__UPDATE_SESSION__INIT;
+    rig_client(g, &c);
+    m.session = session;
+    m.set_features = true;
+    m.features = names;
+    m.n_features = n;
     c.op_case = PB__COMMAND__OP_UPDATE_SESSION;
     c.update_session = &m;
     return rig_apply(g, &c);

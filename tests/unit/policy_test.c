@@ -32,7 +32,7 @@ static void test_defaults_are_a_valid_policy(void **state)
     policy_default(&policy);
     arena_init(&arena, memory, sizeof memory);
     policy_to_message(&policy, &arena, &message);
-    assert_int_equal(message.n_weights, CAP_END - 1);
+    assert_int_equal(message.n_weights, CAP_SCORED_END - 1);
     assert_int_equal(policy_from_message(&message, &again, &reason, &detail),
                      BATON_OK);
     assert_same(&policy, &again);
@@ -145,10 +145,14 @@ static void test_weights(void **state)
         int32_t weight;
         int64_t bad;
     } cases[] = {
-        {CAP_BATTERY, 1000, 0},      {CAP_BATTERY, -1000, 0},
-        {CAP_BATTERY, 0, 0},         {CAP_PRIORITY, 1001, CAP_PRIORITY},
-        {CAP_KIND, -1001, CAP_KIND}, {0, 5, -1},
-        {CAP_END, 5, CAP_END},       {99, 5, 99},
+        {CAP_BATTERY, 1000, 0},
+        {CAP_BATTERY, -1000, 0},
+        {CAP_BATTERY, 0, 0},
+        {CAP_PRIORITY, 1001, CAP_PRIORITY},
+        {CAP_KIND, -1001, CAP_KIND},
+        {0, 5, -1},
+        {CAP_SCORED_END, 5, CAP_SCORED_END},
+        {99, 5, 99},
     };
     for (size_t i = 0; i < countof(cases); i++) {
         Pb__Weight weight = PB__WEIGHT__INIT;

@@ -39,6 +39,8 @@ static struct capabilities one(enum capability key, int32_t value)
     case CAP_PRIORITY:
         caps.priority = (int8_t)value;
         break;
+    case CAP_IDLE_DEVICE:
+    case CAP_IDLE_GROUP:
     case CAP_END:
         fail();
     }
@@ -121,7 +123,7 @@ static void test_unknown_is_the_middle(void **state)
     const struct capabilities worst = one(CAP_BATTERY, 0);
     assert_true(score_of(&policy, &worst) < 0);
     assert_true(score_of(&policy, &best) > 0);
-    for (int key = CAP_BATTERY; key < CAP_END; key++) {
+    for (int key = CAP_BATTERY; key < CAP_SCORED_END; key++) {
         assert_int_equal(score_part(&policy, &nothing, (enum capability)key),
                          0);
     }
@@ -195,10 +197,10 @@ static void test_extreme_weights(void **state)
     (void)state;
     struct policy policy;
     policy_default(&policy);
-    for (int key = CAP_BATTERY; key < CAP_END; key++) {
+    for (int key = CAP_BATTERY; key < CAP_SCORED_END; key++) {
         policy.weights[key] = -POLICY_WEIGHT_MAX;
     }
-    struct capabilities caps = {.known = (1u << CAP_END) - 2,
+    struct capabilities caps = {.known = (1u << CAP_SCORED_END) - 2,
                                 .battery = 100,
                                 .charging = 1,
                                 .kind = PB__DEVICE_KIND__SERVER,
