@@ -366,7 +366,15 @@ void election_resign(struct apply *a, const Pb__Command *command)
         return;
     }
     const struct scope *scope = scope_at(r, ref);
-    cooldown_start(a, scope_session_slot(r, ref, scope->holder));
+    const slot session = scope_session_slot(r, ref, scope->holder);
+    const struct scope_ref device = {ref.group, session_at(r, session)->device};
+    cooldown_start(a, session);
+    if (device_delegate_apart(r, device.device) == session) {
+        /* It may have been the device's backup. */
+        const struct change of_tab = {.contender = session,
+                                      .reason = GRANT_RESIGNED};
+        scope_settle(a, device, &of_tab);
+    }
     struct change change = {.reason = GRANT_RESIGNED,
                             .state = {c->state.data, c->state.len}};
     struct grant g = {.to = scope_successor(r, ref),
