@@ -11,7 +11,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         &pb__command__descriptor,     &pb__lease_row__descriptor,
         &pb__window_row__descriptor,  &pb__session_row__descriptor,
         &pb__scope_row__descriptor,   &pb__policy_row__descriptor,
-        &pb__cluster_row__descriptor, &pb__event_batch__descriptor,
+        &pb__cluster_row__descriptor, &pb__shelf_row__descriptor,
+        &pb__item_row__descriptor,    &pb__event_batch__descriptor,
     };
     struct bytes in = {data, size};
     for (size_t i = 0; i < countof(types); i++) {

@@ -45,7 +45,8 @@ struct fill_types fill_types_all(void)
         &pb__config_data__descriptor,    &pb__lease_row__descriptor,
         &pb__window_row__descriptor,     &pb__session_row__descriptor,
         &pb__scope_row__descriptor,      &pb__policy_row__descriptor,
-        &pb__cluster_row__descriptor,    &pb__event_batch__descriptor,
+        &pb__cluster_row__descriptor,    &pb__shelf_row__descriptor,
+        &pb__item_row__descriptor,       &pb__event_batch__descriptor,
     };
     struct fill_types all = {.n = 0};
     for (size_t i = 0; i < countof(roots); i++) {

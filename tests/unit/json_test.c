@@ -174,7 +174,7 @@ static void test_numbers_by_their_kind(void **state)
     limits.leases_max = 9;
     assert_true(json_write(&limits.base, 0, out, sizeof out) > 0);
     assert_string_equal(out, "{\"sessions_max\":0,\"leases_max\":9,"
-                             "\"namespaces_max\":0}");
+                             "\"namespaces_max\":0,\"shared_bytes_max\":0}");
 }
 
 /* A selected field of a oneof is written even if it has only default values,
