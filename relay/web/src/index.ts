@@ -1,0 +1,46 @@
+/* @baton/client for bundlers. Vite, webpack and Parcel recognise the URL below,
+ * and copy the worker's file into the app. */
+import { connect as connectAnywhere } from "./client.js";
+import type { Baton, Options } from "./types.js";
+
+export type * from "./types.js";
+
+let said = false;
+
+/** A worker must come from the page's own origin. */
+function workerUrl(): string {
+  try {
+    const { href, origin } = new URL("./baton-worker.js", import.meta.url);
+    return origin == location.origin ? href : "";
+  } catch {
+    return ""; // this bundle has no import.meta
+  }
+}
+
+function explain(worker: string | URL): void {
+  const why = worker
+    ? `${String(worker)} didn't start: the bundler hasn't copied it, or the page's policy forbids it`
+    : "The library's files aren't on the page's origin";
+  console.warn(
+    `Baton runs without its SharedWorker, so a new leader takes a little longer when a tab closes. ${why}. ` +
+      'Serve @baton/client/baton-worker.js yourself, and give its URL as the option "worker"; or set transports: ["tab", "own"].',
+  );
+}
+
+export async function connect(
+  url: string | string[],
+  options: Options = {},
+): Promise<Baton> {
+  const { worker = workerUrl(), transports, webSocket } = options;
+  const baton = await connectAnywhere(url, { ...options, worker });
+  const wanted = !webSocket && (transports?.[0] ?? "worker") == "worker";
+  if (wanted && globalThis.SharedWorker) {
+    baton.on("status", ({ transport }) => {
+      if (transport != "worker" && !said) {
+        said = true;
+        explain(worker);
+      }
+    });
+  }
+  return baton;
+}
