@@ -114,7 +114,8 @@ export function useBaton(
     const [connected, leave] = share(key, latest);
     let mounted = true;
     let off: (() => void) | undefined;
-    const show = (connection: Connection) => mounted && setKnown({ key, connected, connection });
+    const show = (connection: Connection) =>
+      mounted && setKnown({ key, connected, connection });
     connected.then(
       (baton) => {
         if (mounted) {

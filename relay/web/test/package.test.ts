@@ -1,48 +1,133 @@
-/* Tests the npm package as its users get it: packed, and unpacked beside a
- * program. */
+/* Tests the npm package as its users get it, and build with it. */
 import assert from "node:assert/strict";
 import { execFile, execFileSync, spawnSync } from "node:child_process";
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 
 import { Chromium, chromium } from "./chromium.js";
+import {
+  addPackages,
+  app,
+  clone,
+  filesIn,
+  install,
+  installed,
+  packed,
+  run,
+  temporary,
+  tool,
+} from "./install.js";
 import { FakeRelay } from "./server.js";
-
-const web = resolve("relay/web");
-const app = resolve("build/web-test/app");
-const installed = join(app, "node_modules/@baton/client");
-const tool = (name: string) => join(web, "node_modules", name);
 
 let relay: FakeRelay;
 let url: string;
+let browser: Chromium;
+
+const read = (...path: string[]) => readFileSync(join(...path), "utf8");
 
 before(async () => {
-  rmSync(app, { recursive: true, force: true });
-  mkdirSync(installed, { recursive: true });
-  execFileSync("npm", ["pack", "--silent", "--pack-destination", app], {
-    cwd: web,
-  });
-  const { version } = JSON.parse(
-    readFileSync(join(web, "package.json"), "utf8"),
-  ) as { version: string };
-  const archive = join(app, `baton-client-${version}.tgz`);
-  execFileSync("tar", ["xzf", archive, "--strip-components=1"], {
-    cwd: installed,
-  });
-  writeFileSync(join(app, "package.json"), '{"type":"module"}');
   relay = new FakeRelay("");
   url = await relay.start();
+  await install();
+  if (chromium) {
+    browser = new Chromium();
+  }
 });
-after(() => relay.stop());
+after(async () => {
+  await browser?.end();
+  relay.stop();
+  rmSync(temporary, { recursive: true, force: true });
+});
 
-test("the package has no dependencies at run time", () => {
-  const about = JSON.parse(
-    readFileSync(join(installed, "package.json"), "utf8"),
-  ) as Record<string, unknown>;
+test("the package has no dependencies at run time, and React is optional", () => {
+  const about = JSON.parse(read(installed, "package.json")) as Record<
+    string,
+    unknown
+  >;
   assert.equal(about.dependencies, undefined);
-  assert.equal(about.peerDependencies, undefined);
+  assert.deepEqual(about.peerDependencies, { react: ">=18" });
+  assert.ok(!existsSync(join(app, "node_modules/react")));
+  addPackages("react", "react-dom", "@types/react", "vite", "webpack");
+});
+
+test("npm pack and a git URL give the same files, and leave the clone clean", async () => {
+  assert.deepEqual(filesIn(installed), filesIn(packed));
+  assert.equal((await run(clone, "git", "status", "--short")).stdout, "");
+  const { stdout } = await run(
+    ".",
+    process.execPath,
+    "relay/web/pack.mjs",
+    "root",
+  );
+  assert.equal(
+    read("package.json"),
+    stdout,
+    "run: node relay/web/pack.mjs root >package.json",
+  );
+});
+
+test("the package stands alone: licence, links and source maps", () => {
+  for (const folder of [installed, packed]) {
+    assert.equal(read(folder, "LICENSE"), read("LICENSE"));
+    assert.match(
+      read(folder, "README.md"),
+      /^# @baton\/client.*\]\(dist\/manual/s,
+    );
+    for (const file of filesIn(folder).map((path) => join(folder, path))) {
+      const text = read(file);
+      assert.ok(!text.includes(temporary), `${file} names this machine`);
+      if (file.endsWith(".md")) {
+        for (const [, path] of text.matchAll(/\]\((?!\w+:)([^\s)#]+)/g)) {
+          assert.ok(existsSync(join(dirname(file), path)), `${file}: ${path}`);
+        }
+      } else if (file.endsWith(".map")) {
+        const map = JSON.parse(text) as Record<string, string[]>;
+        assert.equal(
+          map.sourcesContent.filter(Boolean).length,
+          map.sources.length,
+          file,
+        );
+      }
+    }
+  }
+});
+
+test("the files for workers import nothing", () => {
+  for (const name of ["whole.js", "baton-worker.js"]) {
+    assert.doesNotMatch(read(installed, "dist", name), /\bimport\b ?[(.{"]/);
+  }
+});
+
+const SERVER = `const { createElement } = await load("react");
+const { renderToString } = await load("react-dom/server");
+const { useBaton, useLeader, useSharedState } = await load("@baton/client/react");
+await load("@baton/client/panel");
+for (const name of ["/whole", "/client.js"]) await import("@baton/client" + name);
+function Page() {
+  const { baton } = useBaton("wss://relay.invalid");
+  const [theme] = useSharedState(baton, "prefs", "theme", "light");
+  return [typeof baton, useLeader(baton, "user"), theme].join();
+}
+console.log(typeof (await load("@baton/client")).connect, renderToString(createElement(Page)));
+`;
+
+test("a server can import or require each part, and render the hooks", async () => {
+  writeFileSync(
+    join(app, "ssr.mjs"),
+    `const load = (name) => import(name);${SERVER}`,
+  );
+  writeFileSync(
+    join(app, "ssr.cjs"),
+    `(async (load) => {${SERVER}})(require);`,
+  );
+  for (const file of ["ssr.mjs", "ssr.cjs"]) {
+    assert.deepEqual(await run(app, process.execPath, file), {
+      stdout: "function undefined,false,light\n",
+      stderr: "",
+    });
+  }
 });
 
 /**
@@ -84,8 +169,17 @@ document.createElement("baton-panel").baton = baton;
 off();
 `;
 
+const COMMON = `import { connect } from "@baton/client";
+import { useBaton, useSharedState } from "@baton/client/react";
+
+void connect("/").then((baton) => baton.state<{ n: number }>("a").get("n")?.toFixed());
+const [n, set] = useSharedState(useBaton("/").baton, "a", "n", 0);
+void set((old) => old + n);
+`;
+
 test("a correct TypeScript program type-checks, and a wrong one doesn't", () => {
-  assert.equal(check("nodenext", { "program.ts": PROGRAM }), "");
+  const programs = { "program.ts": PROGRAM, "common.cts": COMMON };
+  assert.equal(check("node16", programs), "");
   const wrong = PROGRAM.replace('"user"', '"planet"');
   assert.match(check("nodenext", { "wrong.ts": wrong }), /"planet"/);
 });
@@ -115,7 +209,12 @@ const URLS = `declare module "*?url" {
 `;
 
 test("the examples in the docs type-check", () => {
-  const pages = ["README.md", "docs/relay.md", "relay/web/README.md"];
+  const pages = [
+    "README.md",
+    "docs/relay.md",
+    "docs/state.md",
+    "relay/web/README.md",
+  ];
   const examples = pages
     .flatMap((page) => blocks(page, "js"))
     .map((text) =>
@@ -145,7 +244,6 @@ test(
     const [page] = blocks("relay/web/README.md", "html");
     relay.files["/"] = page;
     relay.files["/demo/token"] = "alice\n";
-    const browser = new Chromium();
     const title = 'document.querySelector("h1")?.textContent';
     const first = await browser.open(url);
     await first.until(`/^This tab leads, epoch \\d+$/.test(${title})`);
@@ -154,7 +252,7 @@ test(
     assert.equal(await second.until(title), "This tab follows");
     await first.close();
     await second.until(`/leads/.test(${title})`);
-    await browser.end();
+    await second.close();
   },
 );
 
@@ -178,6 +276,8 @@ console.log(epoch > 0);
  * page. */
 const BUNDLED = `import { connect } from "@baton/client";
 fetch(globalThis.document ? "/ran" : "/ran-in-a-worker");
+globalThis.warnings = [];
+console.warn = (text) => warnings.push(text);
 const query = new URLSearchParams(location.search);
 const worker = query.get("worker") ?? undefined;
 const device = query.get("device");
@@ -186,7 +286,7 @@ baton.lead("user", () => void fetch(globalThis.document ? "/led" : "/led-in-a-wo
 `;
 
 test(
-  "bundled: a worker only if it's named, and no tab without a page",
+  "with esbuild: a worker only if it's named, else one warning; no tab without a page",
   withBrowser,
   async () => {
     writeFileSync(join(app, "app.js"), BUNDLED);
@@ -199,7 +299,6 @@ test(
     relay.files["/"] = `<script type="module" src="/app.js"></script>`;
     relay.files["/app.js"] = script;
     relay.files["/myclient.js"] = script;
-    const browser = new Chromium();
     const ways = {
       "": "tab",
       "/baton/client.js": "worker",
@@ -213,12 +312,124 @@ test(
         await page.until("!!globalThis.baton?.debug.snapshot().session");
         const by = "baton.debug.snapshot().status.transport";
         assert.equal(await page.run(by), transport);
+        const warnings = await page.run<string[]>("warnings");
+        assert.equal(warnings.length, worker ? 0 : 1, String(warnings));
         const seats = relay.seats.filter((seat) => seat.device == device);
         assert.equal(seats.length, tabs);
       }
     }
-    await browser.end();
     assert.ok(relay.asked.has("/led"));
     assert.ok(!relay.asked.has("/led-in-a-worker"));
+  },
+);
+
+const VITE = `import { build } from "vite";
+await build({ base: "/vite/", logLevel: "warn", build: { outDir: "vite" } });`;
+const WEBPACK = `import webpack from "webpack";
+const output = { path: process.cwd() + "/webpack", publicPath: "/webpack/" };
+webpack({ mode: "production", entry: "./app.js", output }, (error, stats) =>
+  console.error(error ?? stats.toString("errors-warnings")));`;
+
+test(
+  "Vite and webpack bring the worker and the parts along",
+  withBrowser,
+  async () => {
+    const page = (script: string) =>
+      `<script type="module" src="${script}"></script>`;
+    writeFileSync(join(app, "index.html"), page("/app.js"));
+    writeFileSync(join(app, "app.js"), BUNDLED);
+    relay.files["/webpack/index.html"] = page("/webpack/main.js");
+    const tries = Object.entries({ vite: VITE, webpack: WEBPACK }).map(
+      async ([name, script]) => {
+        writeFileSync(join(app, `${name}.mjs`), script);
+        const { stderr } = await run(app, process.execPath, `${name}.mjs`);
+        assert.match(stderr.trim(), /^(webpack compiled successfully)?$/);
+        for (const file of filesIn(join(app, name))) {
+          relay.files[`/${name}/${file}`] = read(app, name, file);
+          assert.ok(
+            !read(app, name, file).includes(temporary),
+            `${file} names this machine`,
+          );
+        }
+        const tab = await browser.open(
+          `${url}/${name}/index.html?device=${name}`,
+        );
+        await tab.until("!!globalThis.baton?.debug.snapshot().session");
+        assert.equal(
+          await tab.run("baton.debug.snapshot().status.transport"),
+          "worker",
+        );
+        assert.deepEqual(await tab.run("warnings"), []);
+        const loads =
+          'baton.state("prefs").ready.catch((error) => error.status)';
+        assert.equal(await tab.run(loads), "UNSUPPORTED");
+        await tab.close();
+      },
+    );
+    await Promise.all(tries);
+  },
+);
+
+/* The second relay is away, so its state changes only in the device's tabs. */
+const REACT = `import { createElement as h, StrictMode } from "react";
+import { createRoot } from "react-dom/client";
+import { useBaton, useLeader, useSharedState } from "@baton/client/react";
+const options = { device: "react", token: "react", worker: "/baton/client.js" };
+Object.assign(globalThis, { terms: [], clients: new Set() });
+function Leader() {
+  const { baton } = useBaton("/", options);
+  if (baton) clients.add(baton);
+  return useLeader(baton, "device", (term) => void terms.push(term)) ? "leads" : "follows";
+}
+function Counter() {
+  const { baton } = useBaton(location.hash.slice(1), options);
+  const [n, set, { pending }] = useSharedState(baton, "counter", "n", 0);
+  globalThis.add = () => void set((n) => n + 1);
+  return \` \${n} \${pending}\`;
+}
+const root = createRoot(document.body.appendChild(document.createElement("p")));
+globalThis.show = (key) => root.render(key && h(StrictMode, { key }, h(Leader), h(Leader), h(Counter)));
+show("first");
+`;
+
+test(
+  "React in StrictMode: one client, a leader, and shared state",
+  withBrowser,
+  async (t) => {
+    writeFileSync(join(app, "react.js"), REACT);
+    const flags = ["--bundle", "--format=esm", "--minify-whitespace"];
+    const { stdout } = await run(
+      app,
+      tool(".bin/esbuild"),
+      "react.js",
+      ...flags,
+    );
+    relay.files["/react.js"] = stdout;
+    relay.files["/react"] =
+      '<body><script type="module" src="/react.js"></script>';
+    const away = new FakeRelay("");
+    t.after(() => away.stop());
+    const page = `${url}/react#${await away.start()}`;
+    away.leave();
+    const shows = (text: string) =>
+      `document.querySelector("p")?.textContent == "${text}"`;
+    const seats = () => relay.seats.filter(({ device }) => device == "react");
+    const first = await browser.open(page);
+    await first.until(shows("leadsleads 0 0"));
+    await first.run('show("mounted again")');
+    await first.until(
+      "terms.length >= 4 && terms.filter((term) => !term.signal.aborted).length == 2",
+    );
+    assert.deepEqual([await first.run("clients.size"), seats().length], [1, 1]);
+    const second = await browser.open(page);
+    await second.until(
+      `globalThis.clients?.size && ${shows("followsfollows 0 0")}`,
+    );
+    await second.run("add(), add()");
+    await second.until(shows("followsfollows 2 2"));
+    await first.until(shows("leadsleads 2 2"));
+    await first.run("show(null)");
+    await second.until(shows("leadsleads 2 2"));
+    await first.until("![...clients][0].debug.snapshot().session");
   },
 );
