@@ -52,6 +52,16 @@ test("calls before the part has loaded keep their order", async () => {
   assert.equal(baton.state("prefs").get("n"), 2);
 });
 
+test("the parts of a long history pass the host", async () => {
+  serveState();
+  await open();
+  const prefs = baton.state("prefs");
+  for (let n = 0; n < 10; n++) {
+    await prefs.set("n", n);
+  }
+  assert.equal((await prefs.history("n")).length, 10);
+});
+
 test("an older relay gets no request, and the page a clear error", async () => {
   await open();
   const prefs = baton.state("prefs");
