@@ -3,9 +3,10 @@
  * A group has keys with versions, and kept messages. They need no session, and
  * stay for as long as the namespace's policy says. Scopes here have no device.
  * A watch of the group reports each change, without its value: "KEY_SET",
- * "KEY_DELETED", "MESSAGE_KEPT", "GROUP_FORGOTTEN". Until all nodes are
- * upgraded, writes get UNSUPPORTED or INVALID. Calls that are in flight
- * together may take effect in any order. */
+ * "KEY_DELETED", "MESSAGE_KEPT", "GROUP_FORGOTTEN". Its state has no keys: read
+ * them after each BATON_WATCH_SYNCED. Until all nodes are upgraded, writes get
+ * UNSUPPORTED or INVALID. Calls that are in flight together may take effect in
+ * any order. */
 #ifndef CLIENT_BATON_SHARED_H
 #define CLIENT_BATON_SHARED_H
 

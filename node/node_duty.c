@@ -70,6 +70,23 @@ uint32_t node_command_version(const struct node *n)
     return version > used ? version : used;
 }
 
+bool node_version_is_known(const struct node *n)
+{
+    for (uint32_t i = 0; i < countof(n->catchups); i++) {
+        const struct catchup *c = &n->catchups[i];
+        struct node_past past = {.commands = 0};
+        if (c->node == 0 || !c->up || c->outdated ||
+            !node_is_member(n, c->node)) {
+            continue;
+        }
+        (void)registry_node(n->registry, c->node, &past);
+        if (c->self.commands > past.commands) {
+            return false;
+        }
+    }
+    return node_leads(n);
+}
+
 static Pb__Command own_command(const struct node *n, Pb__Command__OpCase op)
 {
     Pb__Command command = PB__COMMAND__INIT;

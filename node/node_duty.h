@@ -65,6 +65,9 @@ void node_duties(struct node *n);
 /* Returns the version for new commands: the newest one that all members know,
  * but not below the registry's. Until our log is applied: the registry's. */
 uint32_t node_command_version(const struct node *n);
+/* False while that version may be about to rise: the term has just begun, or
+ * the log lacks a member's newer version. */
+bool node_version_is_known(const struct node *n);
 /* Before a command that takes a detached session's name: ends it. */
 void node_clear_name(struct node *n, const Pb__Command *command);
 /* Propose to record a node's identity, or to remove it. */

@@ -14,6 +14,8 @@
 #include "node/clients/node_past.h"
 #include "node/clients/node_pending.h"
 #include "node/clients/node_read.h"
+#include "node/clients/node_sessions.h"
+#include "node/clients/node_shared.h"
 #include "node/clients/watches.h"
 #include "node/daemon/node_http.h"
 #include "node/log/entries.h"

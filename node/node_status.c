@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/node_state.h"
+#include "session/shared/read.h"
 
 #define BATONS_MAX 20u
 
@@ -297,6 +298,23 @@ static void put_registry(struct node *n, struct text *x)
     put_metrics(x, metrics, countof(metrics));
 }
 
+static void put_shared(struct node *n, struct text *x)
+{
+    struct shared_counts counts;
+    registry_shared_counts(n->registry, &counts);
+    const struct metric metrics[] = {
+        {"shared_groups", "gauge", "Groups that have shared data.",
+         counts.groups},
+        {"shared_keys", "gauge", "Keys of shared state.", counts.keys},
+        {"shared_messages", "gauge", "Kept messages.", counts.messages},
+        {"shared_bytes", "gauge",
+         "Size of all keys' versions and kept messages.", counts.bytes},
+        {"shared_bytes_max", "gauge", "The cluster's limit for that size.",
+         counts.bytes_max},
+    };
+    put_metrics(x, metrics, countof(metrics));
+}
+
 static void put_requests(struct node *n, struct text *x)
 {
     struct transport_stats s;
@@ -403,6 +421,7 @@ size_t status_metrics(struct node *n, char *out, size_t out_bytes)
         n->options.version, n->options.id);
     put_raft(n, &x);
     put_registry(n, &x);
+    put_shared(n, &x);
     put_requests(n, &x);
     put_store(n, &x);
     return x.n < out_bytes ? x.n : out_bytes - 1;

@@ -6,6 +6,8 @@
 /* Approximate size of a batch of events. Each is decoded to check whom it
  * concerns. */
 #define NEWS_LOOK_BYTES 256u
+/* From this size on, a page of shared data may have to wait. */
+#define LARGE_PAGE_BYTES (16u << 10)
 
 size_t answer_caps(const struct capabilities *caps, struct arena *a,
                    Pb__Capability ***out)
@@ -124,6 +126,15 @@ bool answer_send(struct node *n, uint64_t conn, const Pb__ClientMessage *m)
         answer_refuse(n, conn, m->id,
                       (struct refusal){BATON_LIMIT, REASON_QUEUE_BYTES,
                                        FRAME_CLIENT_BYTES_MAX});
+        return false;
+    }
+    /* A relay may ask for many groups' data at once. That must not cost it the
+     * connection, or delay its heartbeats and events. */
+    if (m->result_case == PB__CLIENT_MESSAGE__RESULT_SHARED &&
+        len >= LARGE_PAGE_BYTES &&
+        transport_room(n->transport, conn) < len + WATCH_ROOM_BYTES) {
+        answer_refuse(n, conn, m->id,
+                      (struct refusal){BATON_BUSY, REASON_NONE, 0});
         return false;
     }
     if (transport_send(n->transport, conn, (struct bytes){n->frame, len})) {

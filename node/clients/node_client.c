@@ -92,6 +92,9 @@ static void request_command(struct node *n, uint64_t conn,
         refusal.status =
             registry_check_command(command, &refusal.reason, &refusal.detail);
     }
+    if (refusal.reason == REASON_UPGRADE && !node_version_is_known(n)) {
+        refusal = (struct refusal){BATON_BUSY, REASON_NONE, 0};
+    }
     if (refusal.status != BATON_OK) {
         n->counters.commands_refused++;
         answer_refuse(n, conn, request->id, refusal);
@@ -247,6 +250,9 @@ static const Pb__Path *read_of(const Pb__ClientRequest *request,
         read->session = request->get_state->session;
         read->epoch = request->get_state->epoch;
         return request->get_state->scope;
+    case PB__CLIENT_REQUEST__OP_GET_SHARED:
+        node_shared_of(request->get_shared, read);
+        return request->get_shared->group;
     default:
         return NULL;
     }
@@ -269,6 +275,8 @@ static void request_read(struct node *n, uint64_t conn,
     } else if (path == NULL) {
         answer_refuse(n, conn, request->id,
                       (struct refusal){BATON_INVALID, REASON_NAMESPACE, 0});
+    } else if (read.kind == READ_SHARED) {
+        node_read_shared(n, &read, path, request->get_shared->key);
     } else {
         node_read_request(n, &read, path);
     }

@@ -98,6 +98,7 @@ bool node_names_keep(const struct node *n, struct read_names *names,
         plain = plain && (given[i].n == 0 || canon_is_plain(given[i]));
     }
     names->plain = plain;
+    names->key_bytes = 0;
     if (!plain) {
         asked_of(&asked, path);
         out->status =

@@ -48,6 +48,9 @@ static bool is_for_leader(const Pb__ClientRequest *request)
     case PB__CLIENT_REQUEST__OP_GET_POLICY:
         how = request->get_policy->consistency;
         break;
+    case PB__CLIENT_REQUEST__OP_GET_SHARED:
+        how = request->get_shared->consistency;
+        break;
     default:
         return false;
     }
@@ -155,6 +158,7 @@ void node_answer_passed_on(struct node *n, uint64_t conn,
                                        FRAME_CLIENT_BYTES_MAX});
         return;
     }
+    turn_worked(n, len);
     Pb__PassedOn passed = PB__PASSED_ON__INIT;
     passed.ticket = m->id;
     passed.answer = codec_binary((struct bytes){n->command, len});

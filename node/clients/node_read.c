@@ -4,14 +4,9 @@
 
 #define SESSIONS_PAGE_DEFAULT 1000u
 #define SESSIONS_PAGE_MAX     5000u
-#define CURSOR_GROUP          (1ull << 32) /* see page_sessions() */
-#define GROUPS_A_PAGE         65536u       /* groups searched for one page */
 #define RING_FIRST            64u
 #define RING_KEPT             2048u
 #define EXPLAIN_MAX           200u
-/* Cost of looking at one, in bytes. */
-#define SESSION_LOOK_BYTES 64u
-#define GROUP_LOOK_BYTES   16u
 
 /* --- waiting for a round -------------------------------------------------- */
 
@@ -67,44 +62,65 @@ static void refuse(struct node *n, const struct read *read,
 
 static void serve(struct node *n, struct named_read *named);
 
-void node_read_request(struct node *n, const struct read *want,
-                       const Pb__Path *path)
+static void wait_for_round(struct node *n, struct named_read *named)
+{
+    struct read *read = &named->read;
+    read->consistency = PB__CONSISTENCY__LINEARIZABLE;
+    if (n->reads.tail - n->reads.head == n->options.reads_max) {
+        refuse(n, read, BATON_BUSY, REASON_READS_NODE,
+               (int64_t)n->options.reads_max);
+        return;
+    }
+    struct raft_in in = node_raft_in(n);
+    if (raft_read(n->raft, &in, &read->ticket) != BATON_OK) {
+        refuse(n, read, BATON_NOT_LEADER, REASON_NONE, 0);
+        return;
+    }
+    const uint8_t *names_n = named->names.n;
+    memcpy(ring_add(n), named,
+           offsetof(struct named_read, names.text) + names_n[0] + names_n[1] +
+               names_n[2] + ASKED_TAB + named->names.key_bytes);
+}
+
+/* `key` is NULL unless it's READ_SHARED. */
+static void request(struct node *n, const struct read *want,
+                    const Pb__Path *path, const char *key)
 {
     struct named_read named;
-    struct read *local = &named.read;
     struct refusal refusal = {BATON_OK, REASON_NONE, 0};
-    *local = *want;
-    if (!node_names_keep(n, &named.names, path, &refusal)) {
-        refuse(n, local, refusal.status, refusal.reason, refusal.detail);
+    named.read = *want;
+    if (!node_names_keep(n, &named.names, path, &refusal) ||
+        (key != NULL && !node_shared_keep(&named.names, key, &refusal))) {
+        refuse(n, want, refusal.status, refusal.reason, refusal.detail);
         return;
     }
     /* R14 also holds without a round: a new leader may have committed entries
      * that it hasn't applied, and the last leader may have answered with
      * them. */
-    bool leased = local->consistency == PB__CONSISTENCY__LEASE &&
+    bool leased = want->consistency == PB__CONSISTENCY__LEASE &&
                   n->options.lease_reads && n->settings_agree &&
                   raft_lease_valid(n->raft, n->now_ms, 0) &&
                   n->applied == raft_commit(n->raft);
-    if (local->consistency == PB__CONSISTENCY__STALE || leased) {
+    if (want->consistency == PB__CONSISTENCY__STALE || leased) {
         n->counters.reads_stale += !leased;
         serve(n, &named);
-        return;
+    } else {
+        wait_for_round(n, &named);
     }
-    local->consistency = PB__CONSISTENCY__LINEARIZABLE;
-    if (n->reads.tail - n->reads.head == n->options.reads_max) {
-        refuse(n, local, BATON_BUSY, REASON_READS_NODE,
-               (int64_t)n->options.reads_max);
-        return;
-    }
-    struct raft_in in = node_raft_in(n);
-    if (raft_read(n->raft, &in, &local->ticket) != BATON_OK) {
-        refuse(n, local, BATON_NOT_LEADER, REASON_NONE, 0);
-        return;
-    }
-    const uint8_t *names_n = named.names.n;
-    memcpy(ring_add(n), &named,
-           offsetof(struct named_read, names.text) + names_n[0] + names_n[1] +
-               names_n[2] + ASKED_TAB);
+}
+
+void node_read_request(struct node *n, const struct read *want,
+                       const Pb__Path *path)
+{
+    ASSERT(want->kind != READ_SHARED);
+    request(n, want, path, NULL);
+}
+
+void node_read_shared(struct node *n, const struct read *want,
+                      const Pb__Path *group, const char *key)
+{
+    ASSERT(want->kind == READ_SHARED);
+    request(n, want, group, key);
 }
 
 void node_reads_failed(struct node *n, uint64_t ticket)
@@ -215,6 +231,7 @@ struct building {
         Pb__VerifyResult verify;
         Pb__PolicyRow policy;
         Pb__StateResult state;
+        Pb__SharedResult shared;
     } result;
     Pb__Policy policy;
     uint32_t reason;
@@ -243,85 +260,6 @@ static enum baton_status build_leader(struct node *n, const struct read *read,
     return status;
 }
 
-/* A page being filled. */
-struct session_page {
-    Pb__SessionsResult *out;
-    uint32_t limit;
-    bool full;
-};
-
-/* Adds a group's sessions after the first `skip`. Returns how many it looked
- * at. */
-static uint32_t page_group(struct node *n, uint32_t group, uint32_t skip,
-                           struct session_page *page)
-{
-    struct session_view view;
-    uint64_t cursor = 0;
-    uint32_t looked = 0;
-    while (registry_group_session(n->registry, group, &cursor, &view)) {
-        turn_worked(n, SESSION_LOOK_BYTES);
-        if (looked >= skip) {
-            Pb__SessionInfo *info = page->out->n_sessions == page->limit
-                                        ? NULL
-                                        : arena_alloc(&n->answer, sizeof *info);
-            if (info == NULL) {
-                page->full = true;
-                return looked;
-            }
-            answer_session(&view, node_cluster_ms(n), &n->answer, info);
-            page->out->sessions[page->out->n_sessions++] = info;
-        }
-        looked++;
-    }
-    return looked;
-}
-
-/* Fills the next page. The cursor has the group's slot above 32 bits, and the
- * number of its sessions already sent below. */
-static void page_sessions(struct node *n, const struct read *read,
-                          const struct building *b, struct session_page *page)
-{
-    const struct registry *r = n->registry;
-    const struct bytes namespace_name = b->asked.keys[ASKED_NAMESPACE];
-    const struct bytes group_name = b->asked.keys[ASKED_GROUP];
-    uint32_t group = (uint32_t)(read->cursor >> 32);
-    uint32_t skip = (uint32_t)read->cursor;
-    group = group == 0 ? 1 : group;
-    if (namespace_name.n > 0 && !registry_has_alike(r, namespace_name)) {
-        return;
-    }
-    const uint32_t end = registry_group_slots(r);
-    const uint32_t last =
-        group > UINT32_MAX - GROUPS_A_PAGE ? UINT32_MAX : group + GROUPS_A_PAGE;
-    for (; group <= end; group++) {
-        if (group_name.n > 0) {
-            const uint32_t next =
-                registry_next_alike(r, namespace_name, group_name, group - 1);
-            if (next == 0) {
-                return;
-            }
-            skip = next == group ? skip : 0;
-            group = next;
-        } else if (group == last) {
-            page->out->next = group * CURSOR_GROUP;
-            return;
-        }
-        turn_worked(n, GROUP_LOOK_BYTES);
-        if (registry_group_namespace(r, group) == 0 ||
-            (namespace_name.n > 0 &&
-             !registry_is_alike(r, group, namespace_name))) {
-            skip = 0;
-            continue;
-        }
-        uint32_t looked = page_group(n, group, skip, page);
-        if (page->full) {
-            page->out->next = group * CURSOR_GROUP + looked;
-            return;
-        }
-        skip = 0;
-    }
-}
-
 static enum baton_status build_sessions(struct node *n, const struct read *read,
                                         struct building *b)
 {
@@ -337,7 +275,7 @@ static enum baton_status build_sessions(struct node *n, const struct read *read,
     b->message.sessions = out;
     if (read->session == 0) {
         struct session_page page = {.out = out, .limit = limit};
-        page_sessions(n, read, b, &page);
+        node_sessions_page(n, read->cursor, &b->asked, &page);
         return BATON_OK;
     }
     struct session_view view;
@@ -452,9 +390,22 @@ static enum baton_status build_explain(struct node *n, struct building *b)
     return status;
 }
 
-static enum baton_status build(struct node *n, const struct read *read,
+static enum baton_status
+build_shared(struct node *n, const struct named_read *named, struct building *b)
+{
+    const struct refusal result =
+        node_shared_build(n, named, &b->path, &b->result.shared);
+    b->reason = result.reason;
+    b->detail = result.detail;
+    b->message.result_case = PB__CLIENT_MESSAGE__RESULT_SHARED;
+    b->message.shared = &b->result.shared;
+    return result.status;
+}
+
+static enum baton_status build(struct node *n, const struct named_read *named,
                                struct building *b)
 {
+    const struct read *read = &named->read;
     switch ((enum read_kind)read->kind) {
     case READ_LEADER:
         return build_leader(n, read, b);
@@ -470,6 +421,8 @@ static enum baton_status build(struct node *n, const struct read *read,
         return build_policy(n, b);
     case READ_STATE:
         return build_state(n, read, b);
+    case READ_SHARED:
+        return build_shared(n, named, b);
     case READ_RENEW:
     case READ_UPDATED:
         break;
@@ -524,7 +477,13 @@ static void serve(struct node *n, struct named_read *named)
     b.path.group = b.asked.parts[ASKED_GROUP];
     b.path.device = b.asked.parts[ASKED_DEVICE];
     answer_init(n, &b.message, read->id);
-    enum baton_status status = build(n, read, &b);
+    enum baton_status status = build(n, named, &b);
+    if (status == BATON_BUSY && b.reason == REASON_EXPIRING) {
+        /* We log that expiry in a moment. A copy, because the ring may grow. */
+        struct named_read again = *named;
+        wait_for_round(n, &again);
+        return;
+    }
     b.message.status = (Pb__Status)status;
     b.message.reason = b.reason;
     if (status != BATON_OK) {
@@ -535,7 +494,7 @@ static void serve(struct node *n, struct named_read *named)
         }
     }
     if (read->http) {
-        node_http_answer(n, read->conn, &b.message);
+        node_http_answer(n, named, &b.message);
     } else {
         (void)answer_send(n, read->conn, &b.message);
     }

@@ -11,7 +11,10 @@
 #include "proto/codec.h"
 #include "session/table/alike.h"
 
-#define PATH_BYTES_MAX (3 * NAME_BYTES_MAX)
+/* The longest names of a read: namespace, group, no device, a key; each with a
+ * NUL. */
+#define READ_TEXT_BYTES (2 * NAME_BYTES_MAX + KEY_BYTES_MAX + 4)
+_Static_assert(KEY_BYTES_MAX >= NAME_BYTES_MAX, "a device fits instead");
 
 enum read_kind {
     READ_LEADER = 1,
@@ -21,6 +24,7 @@ enum read_kind {
     READ_CLAIM,
     READ_POLICY,
     READ_STATE,
+    READ_SHARED,
     READ_RENEW,
     READ_UPDATED, /* an update that changes nothing; epoch: the attachment */
 };
@@ -36,19 +40,26 @@ struct read {
     uint64_t epoch;
     uint64_t lease;
     uint64_t cursor; /* RENEW: its number */
+    uint64_t since;  /* SHARED, like the last four: see GetShared */
+    uint64_t seen;
     uint32_t limit;
     uint8_t kind;
     uint8_t consistency;
     bool http;
     bool done;
+    bool keys;
+    bool messages;
+    bool prefix;
+    bool versions;
 };
 
 /* Namespace, group and device as given. The registry's spelling is looked up
  * when the read is served. */
 struct read_names {
     uint8_t n[ASKED_TAB];
-    bool plain;                    /* all are in their canonical form */
-    char text[PATH_BYTES_MAX + 3]; /* each is followed by a NUL */
+    bool plain;         /* all are in their canonical form */
+    uint16_t key_bytes; /* SHARED: its key follows, with a NUL; else 0 */
+    char text[READ_TEXT_BYTES]; /* each is followed by a NUL */
 };
 
 struct named_read {
@@ -75,6 +86,9 @@ MUST_USE bool node_reads_init(struct node *n);
 void node_reads_fini(struct node *n);
 void node_read_request(struct node *n, const struct read *want,
                        const Pb__Path *path);
+/* The same for READ_SHARED. */
+void node_read_shared(struct node *n, const struct read *want,
+                      const Pb__Path *group, const char *key);
 /* A majority answered the round of these reads, which must see `index`. */
 void node_reads_confirmed(struct node *n, uint64_t ticket, raft_index index);
 /* No read is answered from a state before `index`. */

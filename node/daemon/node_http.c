@@ -10,6 +10,8 @@
  *   /metrics   /healthz   /readyz   /status
  *   /v1/leader/NAMESPACE/GROUP[/DEVICE]      ?consistency=stale | lease
  *   /v1/sessions/NAMESPACE[/GROUP]   ?consistency=stale, ?cursor=N, ?limit=N
+ *   /v1/state/NAMESPACE/GROUP[/KEY]  ?consistency=stale, ?cursor=N, ?since=N,
+ *                                    ?prefix=1, ?versions=1
  *
  * Routes under /v1/ refuse unknown parameters: after a typing error in
  * ?consistency=stale, the caller would expect another kind of answer. The other
@@ -19,6 +21,8 @@
 #define PARTS_MAX       4u
 #define HTTP_TIMEOUT_MS 4000u
 #define WHY_BYTES       256u
+/* Of shared state. In JSON it fits JSON_BYTES even if each byte is escaped. */
+#define STATE_PAGE_BYTES (64u << 10)
 
 /* A response. */
 struct http_page {
@@ -95,41 +99,13 @@ static struct json_writer json_begin(struct node *n)
     return w;
 }
 
-static void put_text(struct json_writer *w, const char *key, const char *text)
-{
-    json_key(w, key);
-    json_cstring(w, text);
-}
-
-static void put_number(struct json_writer *w, const char *key, uint64_t number)
-{
-    json_key(w, key);
-    json_u64(w, number);
-}
-
-/* Writes null if the age is unknown. */
-static void put_age(struct json_writer *w, uint64_t age_ms, bool unknown)
-{
-    json_key(w, "age_ms");
-    if (unknown) {
-        json_nothing(w);
-    } else {
-        json_u64(w, age_ms);
-    }
-}
-
-/* Writes 64 bits as a string: see docs/protocol.md. */
-static void put_id(struct json_writer *w, const char *key, uint64_t id)
-{
-    json_key(w, key);
-    json_u64_string(w, id);
-}
-
 static void put_error(struct json_writer *w, enum baton_status status,
                       const char *message)
 {
-    put_text(w, "error", status_name(status));
-    put_text(w, "message", message);
+    json_key(w, "error");
+    json_cstring(w, status_name(status));
+    json_key(w, "message");
+    json_cstring(w, message);
 }
 
 /* Leaves out what is unknown. */
@@ -140,9 +116,11 @@ static void put_leader_hint(struct node *n, struct json_writer *w)
     if (leader == NULL) {
         return;
     }
-    put_number(w, "leader", leader->id);
+    json_key(w, "leader");
+    json_u64(w, leader->id);
     if (leader->http[0] != 0) {
-        put_text(w, "leader_http", leader->http);
+        json_key(w, "leader_http");
+        json_cstring(w, leader->http);
     }
 }
 
@@ -168,97 +146,32 @@ void node_http_refuse(struct node *n, uint64_t ticket, enum baton_status status,
     refuse(n, ticket, status, text);
 }
 
-static void put_leader(struct json_writer *w, const Pb__LeaderResult *r,
-                       uint64_t revision)
-{
-    static const char *const consistencies[] = {"linearizable", "stale",
-                                                "lease"};
-    char scope[3 * NAME_BYTES_MAX + 3];
-    (void)snprintf(scope, sizeof scope, "%s/%s%s%s", r->scope->namespace_,
-                   r->scope->group, r->scope->device[0] == 0 ? "" : "/",
-                   r->scope->device);
-    put_text(w, "scope", scope);
-    put_id(w, "session", r->session);
-    put_text(w, "device", r->device);
-    put_text(w, "tab", r->tab);
-    put_id(w, "epoch", r->epoch);
-    put_id(w, "backup", r->backup);
-    put_number(w, "since_ms", r->since_ms);
-    put_id(w, "revision", revision);
-    put_text(w, "consistency",
-             r->consistency < countof(consistencies)
-                 ? consistencies[r->consistency]
-                 : "unknown");
-    put_age(w, r->age_ms, r->age_unknown);
-    put_text(w, "relay", r->relay);
-}
-
-static const char *role_text(Pb__Role role)
-{
-    switch (role) {
-    case PB__ROLE__ROLE_OBSERVER:
-        return "observer";
-    case PB__ROLE__ROLE_CANDIDATE:
-        return "candidate";
-    case PB__ROLE__ROLE_BACKUP:
-        return "backup";
-    case PB__ROLE__ROLE_LEADER:
-        return "leader";
-    case PB__ROLE__ROLE_NONE:
-    default:
-        return "none";
-    }
-}
-
-static void put_session(struct json_writer *w, const Pb__SessionInfo *s)
-{
-    char group[2 * NAME_BYTES_MAX + 2];
-    (void)snprintf(group, sizeof group, "%s/%s", s->namespace_, s->group);
-    json_object_begin(w);
-    put_id(w, "session", s->session);
-    put_text(w, "group", group);
-    put_text(w, "device", s->device);
-    put_text(w, "tab", s->tab);
-    put_text(w, "role", role_text(s->role));
-    json_key(w, "group_leader");
-    json_bool(w, s->group_leader);
-    json_key(w, "score");
-    json_i64(w, s->score);
-    put_id(w, "lease", s->lease);
-    put_text(w, "state", s->detached ? "detached" : "attached");
-    json_object_end(w);
-}
-
-static void put_sessions(struct json_writer *w, const Pb__SessionsResult *r,
-                         uint64_t revision)
-{
-    json_key(w, "sessions");
-    json_array_begin(w);
-    for (size_t i = 0; i < r->n_sessions; i++) {
-        put_session(w, r->sessions[i]);
-    }
-    json_array_end(w);
-    put_id(w, "next", r->next);
-    put_id(w, "revision", revision);
-    put_age(w, r->age_ms, r->age_unknown);
-}
-
-void node_http_answer(struct node *n, uint64_t ticket,
+/* True if the request was for the value of one key, which has none. */
+static bool is_absent(const struct named_read *asked,
                       const Pb__ClientMessage *m)
 {
-    enum baton_status status = (enum baton_status)m->status;
+    const struct read *read = &asked->read;
+    return m->result_case == PB__CLIENT_MESSAGE__RESULT_SHARED &&
+           asked->names.key_bytes > 1 && !read->prefix && !read->versions &&
+           read->since == 0 && read->cursor == 0 &&
+           (m->shared->n_keys == 0 || m->shared->keys[0]->deleted);
+}
+
+void node_http_answer(struct node *n, const struct named_read *asked,
+                      const Pb__ClientMessage *m)
+{
+    const bool absent = is_absent(asked, m);
+    enum baton_status status =
+        absent ? BATON_NOT_FOUND : (enum baton_status)m->status;
     struct json_writer w = json_begin(n);
     json_object_begin(&w);
     if (status != BATON_OK) {
-        put_error(&w, status, m->message);
+        put_error(&w, status,
+                  absent ? "The group has no such key." : m->message);
     }
-    if (m->result_case == PB__CLIENT_MESSAGE__RESULT_LEADER_RESULT) {
-        put_leader(&w, m->leader_result, m->revision);
-    } else if (m->result_case == PB__CLIENT_MESSAGE__RESULT_SESSIONS) {
-        put_sessions(&w, m->sessions, m->revision);
-    }
+    node_http_put_result(&w, m);
     json_object_end(&w);
-    reply_json(n, ticket, http_status(status), &w);
+    reply_json(n, asked->read.conn, http_status(status), &w);
 }
 
 /* --- the request ---------------------------------------------------------- */
@@ -358,15 +271,51 @@ static bool set_limit(struct bytes text, struct read *read)
     return true;
 }
 
+static bool set_since(struct bytes text, struct read *read)
+{
+    return number(text, &read->since);
+}
+
+static bool set_prefix(struct bytes text, struct read *read)
+{
+    read->prefix = same(text, "1");
+    return read->prefix || same(text, "0");
+}
+
+static bool set_versions(struct bytes text, struct read *read)
+{
+    read->versions = same(text, "1");
+    return read->versions || same(text, "0");
+}
+
 static const struct parameter {
     const char *name;
     bool (*set)(struct bytes text, struct read *read);
     const char *expected;
+    uint32_t kinds; /* a bit for each kind of read that accepts it */
 } parameters[] = {
-    /* /v1/leader accepts only the first. */
-    {"consistency", set_consistency, "linearizable, stale or lease"},
-    {"cursor", set_cursor, "a whole number, `next` of the page before"},
-    {"limit", set_limit, "a whole number up to 4294967295"},
+    {"consistency", set_consistency, "linearizable, stale or lease",
+     UINT32_MAX},
+    {"cursor", set_cursor, "a whole number, `next` of the page before",
+     1u << READ_SESSIONS | 1u << READ_SHARED},
+    {"limit", set_limit, "a whole number up to 4294967295",
+     1u << READ_SESSIONS},
+    {"since", set_since, "a revision", 1u << READ_SHARED},
+    {"prefix", set_prefix, "0 or 1", 1u << READ_SHARED},
+    {"versions", set_versions, "0 or 1", 1u << READ_SHARED},
+};
+
+static const struct http_route {
+    const char *form;
+    size_t parts_min;
+    size_t parts_max;
+    const char *parameters;
+} routes[] = {
+    [READ_LEADER] = {"leader/NAMESPACE/GROUP[/DEVICE]", 2, 3, "consistency"},
+    [READ_SESSIONS] = {"sessions/NAMESPACE[/GROUP]", 1, 2,
+                       "consistency, cursor or limit"},
+    [READ_SHARED] = {"state/NAMESPACE/GROUP[/KEY]", 2, 2,
+                     "consistency, cursor, since, prefix or versions"},
 };
 
 /* Reads NAME=VALUE or NAME. On failure returns false and a message. */
@@ -377,7 +326,6 @@ static bool take_parameter(struct node *n, struct bytes text, struct read *read,
     size_t len = equals == NULL ? text.n : (size_t)(equals - text.data);
     struct bytes name = decode(n, (struct bytes){text.data, len});
     struct bytes value = {text.data + len, 0};
-    size_t known_n = read->kind == READ_SESSIONS ? countof(parameters) : 1;
     if (equals != NULL) {
         value = decode(n, (struct bytes){equals + 1, text.n - len - 1});
     }
@@ -387,9 +335,9 @@ static bool take_parameter(struct node *n, struct bytes text, struct read *read,
                        "each %%");
         return false;
     }
-    for (size_t i = 0; i < known_n; i++) {
+    for (size_t i = 0; i < countof(parameters); i++) {
         const struct parameter *p = &parameters[i];
-        if (!same(name, p->name)) {
+        if (!same(name, p->name) || (p->kinds & 1u << read->kind) == 0) {
             continue;
         }
         if ((*seen & 1u << i) != 0) {
@@ -406,10 +354,10 @@ static bool take_parameter(struct node *n, struct bytes text, struct read *read,
         }
         return true;
     }
-    (void)snprintf(
-        why, WHY_BYTES, "there is no parameter \"%.*s\" here: expected %s",
-        (int)min_u64(name.n, 64), (const char *)name.data,
-        known_n == 1 ? "consistency" : "consistency, cursor or limit");
+    (void)snprintf(why, WHY_BYTES,
+                   "there is no parameter \"%.*s\" here: expected %s",
+                   (int)min_u64(name.n, 64), (const char *)name.data,
+                   routes[read->kind].parameters);
     return false;
 }
 
@@ -451,6 +399,21 @@ static size_t split(struct node *n, struct bytes rest, char *out[PARTS_MAX])
     return at <= rest.n ? 0 : count;
 }
 
+/* Takes what follows NAMESPACE/GROUP/ off the path: a key may contain '/'.
+ * NULL: it is malformed. */
+static const char *cut_key(struct node *n, struct bytes *path)
+{
+    size_t slashes_n = 0;
+    for (size_t i = 0; i < path->n; i++) {
+        if (path->data[i] == '/' && ++slashes_n == 2) {
+            const struct bytes key = {path->data + i + 1, path->n - i - 1};
+            path->n = i;
+            return segment(n, key);
+        }
+    }
+    return "";
+}
+
 static void api(struct node *n, uint64_t ticket, enum read_kind kind,
                 struct bytes rest, struct bytes query)
 {
@@ -468,14 +431,15 @@ static void api(struct node *n, uint64_t ticket, enum read_kind kind,
         .deadline_ms = n->now_ms + HTTP_TIMEOUT_MS,
         .received_ms = n->now_ms,
     };
+    const char *key = kind == READ_SHARED ? cut_key(n, &rest) : "";
     size_t len = split(n, rest, parts);
-    bool leader = kind == READ_LEADER;
-    if (len < (leader ? 2u : 1u) || len > (leader ? 3u : 2u)) {
-        refuse(n, ticket, BATON_INVALID,
-               leader ? "expected GET /v1/leader/NAMESPACE/GROUP[/DEVICE], "
-                        "names of 1 to 128 bytes of UTF-8, percent-encoded"
-                      : "expected GET /v1/sessions/NAMESPACE[/GROUP], "
-                        "names of 1 to 128 bytes of UTF-8, percent-encoded");
+    if (len < routes[kind].parts_min || len > routes[kind].parts_max ||
+        key == NULL) {
+        (void)snprintf(why, sizeof why,
+                       "expected GET /v1/%s, names of 1 to 128 bytes of UTF-8, "
+                       "percent-encoded",
+                       routes[kind].form);
+        refuse(n, ticket, BATON_INVALID, why);
         return;
     }
     if (!take_query(n, query, &read, why)) {
@@ -485,7 +449,13 @@ static void api(struct node *n, uint64_t ticket, enum read_kind kind,
     path.namespace_ = parts[0];
     path.group = len > 1 ? parts[1] : path.group;
     path.device = len > 2 ? parts[2] : path.device;
-    node_read_request(n, &read, &path);
+    if (kind == READ_SHARED) {
+        read.keys = true;
+        read.limit = STATE_PAGE_BYTES;
+        node_read_shared(n, &read, &path, key);
+    } else {
+        node_read_request(n, &read, &path);
+    }
 }
 
 static void http_metrics(struct node *n, uint64_t ticket)
@@ -558,10 +528,13 @@ void node_http(struct node *n, uint64_t ticket, struct bytes path)
         api(n, ticket, READ_LEADER, rest, query);
     } else if (has_prefix(path, "/v1/sessions/", &rest)) {
         api(n, ticket, READ_SESSIONS, rest, query);
+    } else if (has_prefix(path, "/v1/state/", &rest)) {
+        api(n, ticket, READ_SHARED, rest, query);
     } else {
         reply_text(n, ticket, 404,
                    "there is /metrics, /healthz, /readyz, /status, "
-                   "/v1/leader/NAMESPACE/GROUP[/DEVICE] and "
-                   "/v1/sessions/NAMESPACE[/GROUP]\n");
+                   "/v1/leader/NAMESPACE/GROUP[/DEVICE], "
+                   "/v1/sessions/NAMESPACE[/GROUP] and "
+                   "/v1/state/NAMESPACE/GROUP[/KEY]\n");
     }
 }

@@ -2,13 +2,15 @@
 #ifndef NODE_DAEMON_NODE_HTTP_H
 #define NODE_DAEMON_NODE_HTTP_H
 
-#include "node/node.h"
-#include "proto/codec.h"
+#include "node/clients/node_read.h"
+#include "proto/text/json.h"
 
 void node_http(struct node *n, uint64_t ticket, struct bytes path);
-void node_http_answer(struct node *n, uint64_t ticket,
+void node_http_answer(struct node *n, const struct named_read *asked,
                       const Pb__ClientMessage *m);
 void node_http_refuse(struct node *n, uint64_t ticket, enum baton_status status,
                       uint32_t reason, int64_t detail);
+/* node_http_json.c: adds an answer's result to the open object. */
+void node_http_put_result(struct json_writer *w, const Pb__ClientMessage *m);
 
 #endif

@@ -7,6 +7,7 @@
 /* Limit for one turn, so that the loop can do other work: so many entries, or
  * fewer that cost more. */
 #define APPLY_MAX        4096u
+#define APPLY_COST_BYTES 512u /* of data cost as much as a small entry */
 #define APPLY_READ_BYTES (1u << 20)
 
 struct watch_env node_watch_env(struct node *n)
@@ -220,7 +221,7 @@ void node_apply(struct node *n)
         if (!apply_entry(n, &entry)) {
             break;
         }
-        cost += last_cost(n);
+        cost += last_cost(n) + (uint32_t)(entry.data.n / APPLY_COST_BYTES);
     }
     if (cost > 0) {
         raft_applied(n->raft, n->applied);

@@ -1,0 +1,84 @@
+#include "node/clients/node_shared.h"
+
+#include <string.h>
+
+#include "node/node_state.h"
+#include "session/shared/read.h"
+
+/* Cost of a search among a group's items, in bytes; the answer counts too. */
+#define SHARED_LOOK_BYTES 4096u
+
+_Static_assert(SHARED_PAGE_ARENA_BYTES < ARENA_ANSWER_BYTES / 2,
+               "a page fits, and its JSON");
+
+void node_shared_of(const Pb__GetShared *get, struct read *out)
+{
+    out->kind = READ_SHARED;
+    out->consistency = (uint8_t)get->consistency;
+    out->cursor = get->cursor;
+    out->limit = get->limit_bytes;
+    out->since = get->since;
+    out->seen = get->seen;
+    out->keys = get->keys;
+    out->messages = get->messages;
+    out->prefix = get->prefix;
+    out->versions = get->versions;
+}
+
+static size_t key_offset(const struct read_names *names)
+{
+    return (size_t)names->n[ASKED_NAMESPACE] + names->n[ASKED_GROUP] +
+           ASKED_TAB;
+}
+
+bool node_shared_keep(struct read_names *names, const char *key,
+                      struct refusal *out)
+{
+    const size_t key_n = strlen(key);
+    if (names->n[ASKED_DEVICE] > 0 || key_n > KEY_BYTES_MAX) {
+        *out = (struct refusal){
+            BATON_INVALID,
+            key_n > KEY_BYTES_MAX ? REASON_KEY : REASON_GROUP_ONLY, 0};
+        return false;
+    }
+    memcpy(names->text + key_offset(names), key, key_n + 1);
+    names->key_bytes = (uint16_t)(key_n + 1);
+    return true;
+}
+
+struct refusal node_shared_build(struct node *n, const struct named_read *named,
+                                 Pb__Path *group, Pb__SharedResult *out)
+{
+    const struct read *read = &named->read;
+    const bool stale = read->consistency == PB__CONSISTENCY__STALE;
+    if (max_u64(read->seen, max_u64(read->since, read->cursor)) > n->applied) {
+        /* A confirmed leader has every revision that a client can know. */
+        return (struct refusal){stale ? BATON_UNAVAILABLE : BATON_INVALID,
+                                REASON_BEHIND, (int64_t)n->applied};
+    }
+    Pb__GetShared get = PB__GET_SHARED__INIT;
+    get.group = group;
+    get.since = read->since;
+    get.keys = read->keys;
+    get.messages = read->messages;
+    /* the registry only reads it */
+    get.key = (char *)(uintptr_t)named->names.text + key_offset(&named->names);
+    get.prefix = read->prefix;
+    get.versions = read->versions;
+    get.consistency = (Pb__Consistency)read->consistency;
+    get.cursor = read->cursor;
+    get.limit_bytes = read->limit;
+    /* As of its arrival: later expiries must not keep a read waiting. */
+    const uint64_t cluster_ms = node_cluster_ms(n);
+    const uint64_t arrived_ms =
+        cluster_ms - min_u64(cluster_ms, n->now_ms - read->received_ms);
+    struct refusal result = {BATON_OK, REASON_NONE, 0};
+    turn_worked(n, SHARED_LOOK_BYTES);
+    result.status = registry_shared(n->registry, &get, arrived_ms, &n->answer,
+                                    out, &result.reason);
+    if (result.status == BATON_OK) {
+        out->age_ms = answer_age_ms(n);
+        out->age_unknown = answer_age_unknown(n);
+    }
+    return result;
+}
