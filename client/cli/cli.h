@@ -13,7 +13,7 @@
 enum cli_exit {
     CLI_DONE = 0,
     CLI_USAGE = 1,
-    CLI_NONE = 2,      /* not found: no leader, no such session */
+    CLI_NONE = 2,      /* not found: no leader, no such session or key */
     CLI_NO_QUORUM = 3, /* or no node answered within --timeout */
     CLI_REFUSED = 4,
 };
@@ -33,6 +33,9 @@ struct cli {
     const struct verb *verb;
     /* raise this signal at exit, because it ended COMMAND; 0: none */
     int end_by;
+    /* Arguments from this place on are data: they keep their quotes, and may be
+     * negative numbers or follow "--". 0: none are. */
+    int verbatim_from;
     int argc; /* arguments after the verb */
     char **argv;
 };
@@ -64,6 +67,8 @@ int cli_handoff(struct cli *c);
 int cli_resign(struct cli *c);
 int cli_demote(struct cli *c);
 int cli_policy(struct cli *c);
+int cli_state(struct cli *c);
+int cli_forget(struct cli *c);
 int cli_elect(struct cli *c);
 int cli_transfer(struct cli *c);
 int cli_member(struct cli *c);

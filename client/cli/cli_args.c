@@ -235,21 +235,39 @@ static int take_option(struct cli *c, const struct cli_option *o, size_t place,
     return take_value(c, o, value);
 }
 
+static bool is_verbatim(const struct cli *c, int place)
+{
+    return c->verbatim_from > 0 && place >= c->verbatim_from;
+}
+
+static bool is_option(const char *arg, bool verbatim)
+{
+    const bool negative =
+        verbatim && arg[0] == '-' && arg[1] >= '0' && arg[1] <= '9';
+    return arg[0] == '-' && arg[1] != '\0' && !negative;
+}
+
 int cli_parse(struct cli *c, const struct cli_option *options,
               const char *out[CLI_POSITIONAL_MAX], int *out_n)
 {
+    bool behind = false; /* "--" */
     *out_n = 0;
     struct words w = {.argc = c->argc, .argv = c->argv};
     for (; w.at < w.argc; w.at++) {
         char *arg = w.argv[w.at];
-        if (strcmp(arg, "--") == 0) {
-            break;
+        const bool verbatim = is_verbatim(c, *out_n);
+        if (!behind && strcmp(arg, "--") == 0) {
+            if (c->verbatim_from == 0) {
+                break;
+            }
+            behind = true;
+            continue;
         }
-        if (arg[0] != '-' || arg[1] == '\0') {
+        if (behind || !is_option(arg, verbatim)) {
             if (*out_n == CLI_POSITIONAL_MAX) {
                 return cli_surplus(c, arg);
             }
-            const int rc = unquote(c, arg, arg);
+            const int rc = verbatim ? CLI_DONE : unquote(c, arg, arg);
             if (rc != CLI_DONE) {
                 return rc;
             }

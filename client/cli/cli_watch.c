@@ -9,6 +9,13 @@
 
 #define WATCH_TAG 1
 
+/* True if the history has erased the event's names. */
+static bool is_forgotten(const Pb__Event *e)
+{
+    return e->namespace_[0] != '\0' && e->group[0] == '\0' &&
+           e->kind != PB__EVENT_KIND__POLICY_SET;
+}
+
 static const char *event_scope(const Pb__Event *e)
 {
     static char text[SCOPE_BYTES];
@@ -62,6 +69,9 @@ static void event_json(const Pb__Event *e, uint64_t revision)
     if (e->deadline_ms != 0) {
         cli_json_number(w, "deadline_ms", e->deadline_ms);
     }
+    if (is_forgotten(e)) {
+        cli_json_flag(w, "forgotten", true);
+    }
     if (e->n_claims > 0) {
         claims_json(w, e);
     }
@@ -77,9 +87,9 @@ static void id_text(const char *name, uint64_t id)
 
 static void event_text(const Pb__Event *e, uint64_t revision)
 {
-    (void)printf("%-10llu %-16s %s", (unsigned long long)revision,
+    (void)printf("%-10llu %-16s %s%s", (unsigned long long)revision,
                  cli_enum(&pb__event_kind__descriptor, (int)e->kind),
-                 event_scope(e));
+                 event_scope(e), is_forgotten(e) ? "/(forgotten)" : "");
     if (e->tab[0] != '\0') {
         (void)printf("  %s/%s", e->device, e->tab);
     }
