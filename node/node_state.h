@@ -22,6 +22,7 @@
 #include "node/log/node_apply.h"
 #include "node/log/node_catchup.h"
 #include "node/log/node_checkpoint.h"
+#include "node/log/node_erase.h"
 #include "node/log/node_install.h"
 #include "node/log/node_peer.h"
 #include "node/log/node_raft.h"
@@ -51,6 +52,7 @@ enum read_tag {
     TAG_HISTORY,
     TAG_WATCH,
     TAG_AGE,
+    TAG_ERASE,
 };
 #define TAG(kind, id) (((uint64_t)(kind) << 56) | (uint64_t)(id))
 #define TAG_KIND(tag) ((enum read_tag)((tag) >> 56))
@@ -129,6 +131,7 @@ struct node {
     struct addresses addresses;          /* node_address.c */
     struct checkpoints checkpoints;      /* node_checkpoint.c */
     struct kept_events kept;             /* node_checkpoint.c */
+    struct erasing erasing;              /* node_erase.c */
     struct snapshots snapshots;          /* node_catchup.c */
     struct batches batches;              /* node_raft.c */
     struct held_messages held;           /* node_raft.c */

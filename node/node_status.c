@@ -311,6 +311,10 @@ static void put_shared(struct node *n, struct text *x)
          "Size of all keys' versions and kept messages.", counts.bytes},
         {"shared_bytes_max", "gauge", "The cluster's limit for that size.",
          counts.bytes_max},
+        {"erasures_pending", "gauge",
+         "Forgotten groups whose names this node's stored events may still "
+         "have.",
+         node_erasures(n)->n},
     };
     put_metrics(x, metrics, countof(metrics));
 }

@@ -272,6 +272,9 @@ static void store_read_back(struct node *n, const struct store_event *event)
     case TAG_AGE:
         node_events_aged(n, event);
         break;
+    case TAG_ERASE:
+        node_erase_read(n, event);
+        break;
     }
 }
 
@@ -383,6 +386,7 @@ void turn_end(struct node *n)
     transport_flush(n->transport);
     node_commit_batch(n);
     node_apply(n);
+    node_erase_step(n);
     node_passed_on_serve(n);
     node_reads_serve(n);
     struct watch_env env = node_watch_env(n);
@@ -404,7 +408,8 @@ uint64_t turn_deadline_ms(const struct node *n)
         (n->applied < raft_commit(n->raft) && node_may_apply(n))) {
         return n->now_ms;
     }
-    uint64_t at = raft_deadline_ms(n->raft);
+    uint64_t at = min_u64(raft_deadline_ms(n->raft),
+                          max_u64(node_erase_deadline_ms(n), n->now_ms));
     if (node_was_leading(n)) {
         at = min_u64(at, n->now_ms + 50);
     }

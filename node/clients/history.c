@@ -100,8 +100,8 @@ uint64_t history_from(const struct history *h)
     return h->from;
 }
 
-bool history_get(const struct history *h, uint64_t from, uint64_t *out_revision,
-                 struct bytes *out_batch)
+/* Returns the first record with revision >= from; NULL: none. */
+static struct event_record *find(const struct history *h, uint64_t from)
 {
     uint64_t low = h->first;
     uint64_t high = h->end;
@@ -113,10 +113,34 @@ bool history_get(const struct history *h, uint64_t from, uint64_t *out_revision,
             high = middle;
         }
     }
-    if (low == h->end) {
+    return low == h->end ? NULL : record_at(h, low);
+}
+
+void history_shorten(struct history *h, uint64_t revision, struct bytes batch)
+{
+    struct event_record *r = revision < h->from ? NULL : find(h, revision);
+    if (r != NULL && r->revision == revision && batch.n < r->n) {
+        uint8_t *at = h->bytes + r->at % h->bytes_n;
+        memcpy(at, batch.data, batch.n);
+        memset(at + batch.n, 0, r->n - batch.n);
+        r->n = batch.n;
+    }
+}
+
+void history_trim(struct history *h, uint64_t first)
+{
+    while (h->first < h->end && record_at(h, h->first)->revision < first) {
+        forget_first(h);
+    }
+}
+
+bool history_get(const struct history *h, uint64_t from, uint64_t *out_revision,
+                 struct bytes *out_batch)
+{
+    const struct event_record *r = find(h, from);
+    if (r == NULL) {
         return false;
     }
-    const struct event_record *r = record_at(h, low);
     *out_revision = r->revision;
     *out_batch = (struct bytes){h->bytes + r->at % h->bytes_n, r->n};
     return true;

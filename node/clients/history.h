@@ -20,6 +20,10 @@ void history_reset(struct history *h, uint64_t from);
 /* Adds a batch. Revisions must rise. A batch larger than the ring empties
  * it. */
 void history_put(struct history *h, uint64_t revision, struct bytes batch);
+/* Replaces that revision's batch, if the history has a longer one. */
+void history_shorten(struct history *h, uint64_t revision, struct bytes batch);
+/* Drops the batches before `first`. */
+void history_trim(struct history *h, uint64_t first);
 /* Returns the revision from which the history is complete. */
 uint64_t history_from(const struct history *h);
 /* Returns the first batch with revision >= from; false: none. */

@@ -48,6 +48,9 @@ static void propose_for_client(struct node *n, uint64_t conn,
     if (status == BATON_OK) {
         n->counters.commands++;
         node_names_proposed(n, request->command, p.index);
+        if (request->command->op_case == PB__COMMAND__OP_FORGET) {
+            node_erase_proposed(n, p.index);
+        }
         node_pending_put(n, &p);
     } else if (status == BATON_NOT_LEADER) {
         answer_not_leader(n, conn, request->id);
@@ -69,9 +72,13 @@ static bool changes_nothing(const struct node *n, const Pb__Command *command)
 }
 
 /* True while a new session or lease has to wait. A snapshot being sent delays
- * the next checkpoint, which would free the slots of deleted ones. */
+ * the next checkpoint, which would free the slots of deleted ones. A Forget
+ * waits while the history has many groups left to erase. */
 static bool has_no_room_yet(const struct node *n, const Pb__Command *command)
 {
+    if (command->op_case == PB__COMMAND__OP_FORGET) {
+        return !node_erase_has_room(n);
+    }
     return node_snapshots_sent(n) && registry_is_crowded(n->registry) &&
            (command->op_case == PB__COMMAND__OP_OPEN_SESSION ||
             command->op_case == PB__COMMAND__OP_OPEN_LEASE);

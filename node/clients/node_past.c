@@ -53,6 +53,7 @@ static bool select_events(struct node *n, const struct history_read *h,
     if (batch == NULL) {
         return false;
     }
+    (void)erasures_apply(node_erasures(n), batch);
     size_t count = 0;
     for (size_t i = 0; i < batch->n_events; i++) {
         if (watch_matches(h->namespace_name, h->group, 0, batch->events[i])) {

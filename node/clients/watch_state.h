@@ -55,6 +55,7 @@ struct watch {
     uint8_t kind;
     uint8_t phase;
     bool tell_reset;
+    bool has_state; /* its client may keep a copy of the state */
     char namespace_name[NAME_BYTES_MAX + 1];
     char group[NAME_BYTES_MAX + 1];
     /* during publish: the events of the batch for this watch */

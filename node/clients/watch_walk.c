@@ -245,19 +245,26 @@ static bool walk(struct watches *ws, const struct watch_env *env, uint32_t slot)
 /* --- catching up ---------------------------------------------------------- */
 
 /* Sends the events of an encoded batch that match this watch. Returns false if
- * there is no room. */
-static bool pass_on(const struct watch_env *env, struct watch *w,
-                    struct bytes encoded)
+ * there is no room, or if the watch starts again with the state. */
+static bool pass_on(struct watches *ws, const struct watch_env *env,
+                    uint32_t slot, struct bytes encoded)
 {
+    struct watch *w = &ws->slots[slot];
     arena_reset(env->arena);
     Pb__EventBatch *batch = codec_decode_event_batch(encoded, env->arena);
     ASSERT(batch != NULL);
+    (void)erasures_apply(env->erasures, batch);
     size_t n = 0;
     for (size_t i = 0; i < batch->n_events; i++) {
-        if (watch_matches(w->namespace_name, w->group, w->lease,
-                          batch->events[i])) {
-            batch->events[n++] = batch->events[i];
+        Pb__Event *event = batch->events[i];
+        if (!watch_matches(w->namespace_name, w->group, w->lease, event)) {
+            continue;
         }
+        if (w->has_state && erasures_is_erased(event)) {
+            watch_begin_state(ws, slot, true);
+            return false;
+        }
+        batch->events[n++] = event;
     }
     if (n == 0) {
         return true;
@@ -306,8 +313,8 @@ static bool catch_up(struct watches *ws, const struct watch_env *env,
             }
             return false;
         }
-        if (!pass_on(env, w, encoded)) {
-            return false;
+        if (!pass_on(ws, env, slot, encoded)) {
+            return w->phase == WATCH_STATE;
         }
         w->next_revision = revision + 1;
     }
@@ -354,7 +361,7 @@ void watches_read(struct watches *ws, const struct watch_env *env, uint64_t id,
         if (event->records[i].index < w->next_revision) {
             continue;
         }
-        if (!pass_on(env, w, event->records[i].value)) {
+        if (!pass_on(ws, env, slot, event->records[i].value)) {
             return;
         }
         w->next_revision = event->records[i].index + 1;

@@ -223,6 +223,7 @@ enum baton_status watches_open(struct watches *ws, const struct watch_env *env,
     set_filter(w, &asked, watch->lease);
     link_slot(ws, slot);
     w->next_revision = watch->from;
+    w->has_state = watch->from == 0 || watch->seen != 0 || watch->lease != 0;
     w->seen = max_u64(watch->seen, watch->from == 0 ? 0 : watch->from - 1);
     if (watch->from == 0) {
         watch_begin_state(ws, slot, false);
@@ -274,6 +275,7 @@ void watch_phase_set(struct watches *ws, uint32_t slot, enum watch_phase phase)
 {
     struct watch *w = &ws->slots[slot];
     w->phase = (uint8_t)phase;
+    w->has_state = w->has_state || phase == WATCH_LIVE;
     if (phase == WATCH_LIVE && w->active_at != 0) {
         uint32_t last = ws->active[--ws->active_n];
         ws->active[w->active_at - 1] = last;
@@ -303,6 +305,9 @@ bool watch_matches(const char *namespace_name, const char *group,
     if (lease != 0) {
         return event->lease == lease || event->previous_lease == lease ||
                event->backup_lease == lease;
+    }
+    if (group[0] != 0 && event->group[0] == 0) {
+        return erasures_is_record_of(event, namespace_name, group);
     }
     return (namespace_name[0] == 0 ||
             is_alike(event->namespace_, namespace_name)) &&

@@ -11,6 +11,10 @@
  * state of that revision. A slow watch isn't dropped: it lags, and continues
  * from its position when there is room.
  *
+ * Events of a forgotten group have lost their names (erasures.h), so a client
+ * can't apply them to its state. A watch that would catch up over one gets
+ * `reset` instead, unless its client only asked for past events.
+ *
  * Owns its memory; struct watch_env lends everything else for the call. Limits:
  * watches_max in total, per_connection_max each. Invariant: a LIVE watch has
  * received every matching event up to the last published revision.
@@ -21,6 +25,7 @@
 #define NODE_CLIENTS_WATCHES_H
 
 #include "baton/v1/client.pb-c.h"
+#include "node/clients/erasures.h"
 #include "node/clients/history.h"
 #include "proto/arena.h"
 #include "raft/store/store.h"
@@ -39,7 +44,8 @@ struct watch_env {
     struct store *store;
     const struct registry *registry;
     const struct history *history;
-    struct arena *arena; /* scratch; the functions reset it */
+    const struct erasures *erasures; /* NULL: none */
+    struct arena *arena;             /* scratch; the functions reset it */
     /* scratch for one encoded message and a batch after it: more than
      * FRAME_CLIENT_BYTES_MAX */
     uint8_t *frame;

@@ -17,6 +17,7 @@ struct watch_env node_watch_env(struct node *n)
         .store = n->store,
         .registry = n->registry,
         .history = n->history,
+        .erasures = node_erasures(n),
         .arena = &n->answer,
         .frame = n->frame,
         .frame_bytes = FRAME_SCRATCH_BYTES,
@@ -130,6 +131,11 @@ static void publish(struct node *n, uint64_t time_ms)
     node_events_put(n, encoded);
     struct watch_env env = node_watch_env(n);
     watches_publish(n->watches, &env, n->result.events, batch);
+    for (size_t i = 0; i < batch->n_events; i++) {
+        if (batch->events[i]->kind == PB__EVENT_KIND__GROUP_FORGOTTEN) {
+            node_erase_group(n, batch->events[i]);
+        }
+    }
 }
 
 /* --- entries -------------------------------------------------------------- */

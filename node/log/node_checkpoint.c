@@ -66,6 +66,7 @@ void node_checkpoint(struct node *n, const struct store_entry *entry)
     /* The core holds a limited number of terms, and must hold all that follow
      * the checkpoint which a start finds. With this one it may drop some. */
     c.lasts = raft_term_at(n->raft, raft_first(n->raft) - 1) != entry->term;
+    node_erase_save(n);
     store_put_checkpoint(n->store, &c);
     n->checkpoints.last = c;
     n->checkpoints.batch = store_batch(n->store);
@@ -77,7 +78,18 @@ void node_checkpoint(struct node *n, const struct store_entry *entry)
              (unsigned long long)c.hash);
 }
 
-static void trim_events(struct node *n, raft_index first)
+void node_checkpoint_early(struct node *n)
+{
+    struct store_entry entry;
+    if (n->checkpoints.batch == 0 && node_may_apply(n) &&
+        !node_snapshots_sent(n) && n->applied > n->checkpoints.last.pos.index &&
+        raft_config_at(n->raft, n->applied) != NULL &&
+        entries_get(n->entries, n->applied, &entry)) {
+        node_checkpoint(n, &entry);
+    }
+}
+
+void node_events_trim(struct node *n, raft_index first)
 {
     if (first > n->kept.from) {
         n->kept.from = first;
@@ -111,7 +123,7 @@ void node_events_aged(struct node *n, const struct store_event *event)
         }
     }
     if (old_n > 0) {
-        trim_events(n, event->records[old_n - 1].index + 1);
+        node_events_trim(n, event->records[old_n - 1].index + 1);
     }
     if (old_n == event->records_n && !event->end && !event->gone) {
         ask_age(n, AGE_READ_BYTES);
@@ -140,7 +152,7 @@ void node_checkpoint_stored(struct node *n)
         node_batch_changed(n);
     }
     if (n->applied > n->options.events_keep_n) {
-        trim_events(n, n->applied - n->options.events_keep_n);
+        node_events_trim(n, n->applied - n->options.events_keep_n);
     }
     if (!n->kept.age_reading) {
         ask_age(n, 1); /* only the oldest event, which usually isn't too old */

@@ -40,6 +40,9 @@ struct kept_events {
  * index. */
 bool node_checkpoint_wanted(const struct node *n);
 void node_checkpoint(struct node *n, const struct store_entry *entry);
+/* Takes one at the applied index, unless something is in the way, such as
+ * another one that isn't stored yet. */
+void node_checkpoint_early(struct node *n);
 void node_checkpoint_stored(struct node *n);
 /* The disk has this one, from before our start or from a snapshot. */
 void node_checkpoint_set(struct node *n, const struct store_checkpoint *c);
@@ -57,6 +60,8 @@ void node_events_reset(struct node *n, raft_index from, raft_index last);
 void node_events_put(struct node *n, struct bytes encoded);
 /* Returns the oldest revision on disk; 0: none. */
 raft_index node_events_from(const struct node *n);
+/* Drops the events before `first`. */
+void node_events_trim(struct node *n, raft_index first);
 /* Drops the oldest events if they are too old. */
 void node_events_aged(struct node *n, const struct store_event *event);
 

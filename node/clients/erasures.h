@@ -1,0 +1,51 @@
+/* erasures.h - forgotten groups whose names may still be in the kept history,
+ * and what erasing does to an event.
+ *
+ * An erased event keeps its kind, numbers, times and namespace. All its other
+ * texts and its capabilities are gone, except for the digest in
+ * GROUP_FORGOTTEN. Every reader of the history calls erasures_apply(), so
+ * answers don't wait until the stored events have changed
+ * (node/log/node_erase.h).
+ *
+ * Owns no memory. Invariant: `all` is sorted by group, each group once. */
+#ifndef NODE_CLIENTS_ERASURES_H
+#define NODE_CLIENTS_ERASURES_H
+
+#include "baton/v1/types.pb-c.h"
+#include "proto/base.h"
+
+#define ERASURES_MAX 4096u
+
+struct erasure {
+    uint64_t group;    /* erasures_hash() */
+    uint64_t revision; /* its events up to this one are erased */
+};
+
+struct erasures {
+    uint32_t n;
+    struct erasure all[ERASURES_MAX];
+};
+
+/* Names that look the same have the same hash. */
+uint64_t erasures_hash(const char *namespace_name, const char *group);
+
+/* Adds a group, or raises its revision. The caller makes sure there's room. */
+void erasures_add(struct erasures *list, struct erasure erasure);
+/* Removes those up to this revision. */
+void erasures_remove(struct erasures *list, uint64_t revision);
+/* Returns the lowest revision; UINT64_MAX: the list is empty. */
+uint64_t erasures_oldest(const struct erasures *list);
+
+/* The list as it is stored, valid until it changes, and the reverse. */
+struct bytes erasures_note(const struct erasures *list);
+void erasures_load(struct erasures *list, struct bytes note);
+
+/* Erases the events of listed groups. Returns true if it changed any. `list`
+ * may be NULL. */
+bool erasures_apply(const struct erasures *list, Pb__EventBatch *batch);
+bool erasures_is_erased(const Pb__Event *event);
+/* True for the GROUP_FORGOTTEN of these keys (session/table/alike.h). */
+bool erasures_is_record_of(const Pb__Event *event, const char *namespace_name,
+                           const char *group);
+
+#endif

@@ -1,0 +1,177 @@
+#include "node/log/node_erase.h"
+
+#include "node/node_state.h"
+
+/* A pass takes a small share of the loop's time: it decodes this much, then
+ * pauses. Afterwards it rests for a multiple of its duration, so that a steady
+ * trickle of forgotten groups doesn't keep it running. */
+#define STEP_BYTES  (512u << 10)
+#define STEP_MS     20u
+#define REST_TIMES  4u
+#define REST_MAX_MS 60000u
+
+void node_erase_init(struct node *n, struct bytes note)
+{
+    erasures_load(&n->erasing.list, note);
+}
+
+const struct erasures *node_erasures(const struct node *n)
+{
+    return &n->erasing.list;
+}
+
+/* --- the list ------------------------------------------------------------- */
+
+static uint32_t proposed_n(const struct node *n)
+{
+    const struct erasing *e = &n->erasing;
+    /* Another leader may have cut the log before our last one. */
+    const raft_index last = min_u64(e->proposed_index, raft_last(n->raft));
+    return last <= n->applied
+               ? 0
+               : (uint32_t)min_u64(e->proposed_n, last - n->applied);
+}
+
+/* Half of the list is left for followers whose passes are slower. */
+bool node_erase_has_room(const struct node *n)
+{
+    return n->erasing.list.n + proposed_n(n) < ERASURES_MAX / 2;
+}
+
+void node_erase_proposed(struct node *n, raft_index index)
+{
+    n->erasing.proposed_n = proposed_n(n) + 1;
+    n->erasing.proposed_index = index;
+}
+
+/* A node that is far behind the others drops its oldest history instead, as it
+ * would for a snapshot. Clients then read that from another node. */
+static void make_room(struct node *n)
+{
+    const raft_index oldest =
+        min_u64(erasures_oldest(&n->erasing.list), n->applied);
+    node_events_trim(n, oldest + 1);
+    history_trim(n->history, oldest + 1);
+    erasures_remove(&n->erasing.list, oldest);
+}
+
+void node_erase_group(struct node *n, const Pb__Event *event)
+{
+    struct erasing *e = &n->erasing;
+    if (e->list.n == ERASURES_MAX) {
+        make_room(n);
+    }
+    /* If it's still full, it is a note from behind this entry, which has the
+     * group or has finished it. */
+    if (e->list.n < ERASURES_MAX) {
+        erasures_add(&e->list, (struct erasure){erasures_hash(event->namespace_,
+                                                              event->group),
+                                                event->revision});
+    }
+    e->unsaved = true;
+}
+
+static void put_note(struct node *n)
+{
+    store_put_erasures(n->store, erasures_note(&n->erasing.list));
+    node_batch_urgent(n);
+}
+
+void node_erase_save(struct node *n)
+{
+    if (n->erasing.unsaved) {
+        n->erasing.unsaved = false;
+        put_note(n);
+    }
+}
+
+/* --- a pass --------------------------------------------------------------- */
+
+static bool has_work(const struct node *n)
+{
+    return n->erasing.list.n > 0 && erasures_oldest(&n->erasing.list) <=
+                                        node_checkpoint_last(n)->pos.index;
+}
+
+uint64_t node_erase_deadline_ms(const struct node *n)
+{
+    const struct erasing *e = &n->erasing;
+    if (e->reading || n->stopping || (e->to == 0 && !has_work(n))) {
+        return UINT64_MAX;
+    }
+    return e->to != 0 || e->list.n >= ERASURES_MAX / 4 ? e->step_ms
+                                                       : e->rest_ms;
+}
+
+void node_erase_step(struct node *n)
+{
+    struct erasing *e = &n->erasing;
+    if (e->unsaved) {
+        node_checkpoint_early(n);
+    }
+    if (n->now_ms < node_erase_deadline_ms(n)) {
+        return;
+    }
+    if (e->to == 0) {
+        e->from = 1;
+        e->to = node_checkpoint_last(n)->pos.index;
+        e->began_ms = n->now_ms;
+    }
+    e->from = max_u64(e->from, node_events_from(n));
+    e->reading = true;
+    store_read_events(n->store, TAG(TAG_ERASE, 0), e->from, e->to, STEP_BYTES);
+}
+
+/* Returns true if the stored batch had names to erase. */
+static bool erase_batch(struct node *n, const struct store_record *record)
+{
+    struct bytes encoded = record->value;
+    arena_reset(&n->answer);
+    Pb__EventBatch *batch = codec_decode_event_batch(encoded, &n->answer);
+    ASSERT(batch != NULL);
+    const bool changed = erasures_apply(&n->erasing.list, batch);
+    if (changed) {
+        encoded = (struct bytes){n->frame, codec_encode(&batch->base, n->frame,
+                                                        FRAME_SCRATCH_BYTES)};
+        ASSERT(encoded.n > 0);
+        store_replace_event(n->store, record->index, encoded);
+        node_batch_changed(n);
+    }
+    /* After a restart, the log brings back names that the disk has lost. */
+    history_shorten(n->history, record->index, encoded);
+    return changed;
+}
+
+static void end_pass(struct node *n)
+{
+    struct erasing *e = &n->erasing;
+    const uint32_t before_n = e->list.n;
+    const uint64_t took_ms = n->now_ms - e->began_ms;
+    /* Memory may reach further back than the disk. */
+    history_trim(n->history, node_events_from(n));
+    erasures_remove(&e->list, e->to);
+    put_note(n);
+    node_log(n, 2, "history_erased groups=%u revision=%llu ms=%llu",
+             before_n - e->list.n, (unsigned long long)e->to,
+             (unsigned long long)took_ms);
+    e->to = 0;
+    e->rest_ms = n->now_ms + min_u64(REST_TIMES * took_ms, REST_MAX_MS);
+}
+
+void node_erase_read(struct node *n, const struct store_event *event)
+{
+    struct erasing *e = &n->erasing;
+    bool changed = false;
+    ASSERT(e->reading);
+    e->reading = false;
+    e->step_ms = n->now_ms + STEP_MS;
+    for (uint32_t i = 0; i < event->records_n; i++) {
+        changed = erase_batch(n, &event->records[i]) || changed;
+        turn_worked(n, event->records[i].value.n);
+        e->from = event->records[i].index + 1;
+    }
+    /* One more read moves the last changes from the journal to the table. */
+    if (event->end && !changed) {
+        end_pass(n);
+    }
+}

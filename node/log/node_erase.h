@@ -1,0 +1,51 @@
+/* node_erase.h - erases the names of forgotten groups from this node's stored
+ * events.
+ *
+ *   GROUP_FORGOTTEN --> the list --> checkpoint, with --> a pass over --> off
+ *                                    the list as a note   the events      the
+ *                                                                         list
+ * Readers of the history apply the list meanwhile (node/clients/erasures.h).
+ * After a restart, the note brings back the groups before the checkpoint, and
+ * the log those behind it. The checkpoint comes early, which also takes the
+ * group's rows off the disk. One pass serves all groups that waited for it.
+ *
+ * Owner of `struct erasing`. */
+#ifndef NODE_LOG_NODE_ERASE_H
+#define NODE_LOG_NODE_ERASE_H
+
+#include "node/clients/erasures.h"
+#include "node/node.h"
+
+struct erasing {
+    struct erasures list;
+    bool unsaved;      /* a group was added since the last checkpoint */
+    bool reading;      /* the pass waits for the disk */
+    raft_index from;   /* where the pass continues */
+    raft_index to;     /* its last revision; 0: there is no pass */
+    uint64_t began_ms; /* of the pass */
+    uint64_t step_ms;  /* its next read isn't earlier */
+    uint64_t rest_ms; /* the next pass isn't earlier, unless many groups wait */
+    /* As leader: commands that will add to the list, and the last one. */
+    uint32_t proposed_n;
+    raft_index proposed_index;
+};
+
+/* `note`: from store_boot. */
+void node_erase_init(struct node *n, struct bytes note);
+const struct erasures *node_erasures(const struct node *n);
+
+/* False: the passes can't keep up, so a Forget has to wait. */
+bool node_erase_has_room(const struct node *n);
+void node_erase_proposed(struct node *n, raft_index index);
+/* The entry that was just applied has this GROUP_FORGOTTEN. */
+void node_erase_group(struct node *n, const Pb__Event *event);
+/* Adds the note to the batch of a checkpoint. */
+void node_erase_save(struct node *n);
+
+/* After what is committed was applied. */
+void node_erase_step(struct node *n);
+void node_erase_read(struct node *n, const struct store_event *event);
+/* Returns when a pass can continue; UINT64_MAX: none waits for the time. */
+uint64_t node_erase_deadline_ms(const struct node *n);
+
+#endif
