@@ -30,8 +30,9 @@ DIFFERS = [(re.compile(pattern), new) for pattern, new in (
     (r'(127\.0\.0\.1:7[23]0)\d', r'\1N'),
     (r'\d+ ((at|de)tached)$', r'N \1'),                   # the lease
     (r'^(acme/\S+ \S+) \d+ T$', r'\1 N T'),               # the epoch
+    (r'\d+ \d{4}-\S+Z', 'N T'),                           # a key's version
     (r'stopped( n\d)+', 'stopped N'))]
-NUMBERS = re.compile(r'\b(?:session|epoch) +(\d+)')
+NUMBERS = re.compile(r'\b(?:session|epoch|is set, revision) +(\d+)')
 
 
 def normal(line):
@@ -90,8 +91,10 @@ class Shell:
         """Replaces the page's folders and numbers by the actual ones."""
         command = command.replace('.baton/', self.dev.data + '/').replace(
             '$PWD/build/bin', self.dev.bin)
-        return re.sub(r'(--to|verify \S+) (\d+)', lambda found: '%s %s' % (
-            found.group(1), self.numbers[found.group(2)]), command)
+        return re.sub(r'(--to|verify \S+|restore \S+ \S+) (\d+)',
+                      lambda found: '%s %s' % (
+                          found.group(1), self.numbers[found.group(2)]),
+                      command)
 
     def theirs(self, text):
         """Replaces the actual folders and ports by the page's."""
