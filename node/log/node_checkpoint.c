@@ -60,13 +60,13 @@ void node_checkpoint(struct node *n, const struct store_entry *entry)
                  (unsigned long long)entry->index);
         return;
     }
+    node_erase_save(n);
     c.hash = registry_hash(n->registry);
     c.compact =
         registry_command_version(n->registry) >= COMMAND_VERSION_COMPACT;
     /* The core holds a limited number of terms, and must hold all that follow
      * the checkpoint which a start finds. With this one it may drop some. */
     c.lasts = raft_term_at(n->raft, raft_first(n->raft) - 1) != entry->term;
-    node_erase_save(n);
     store_put_checkpoint(n->store, &c);
     n->checkpoints.last = c;
     n->checkpoints.batch = store_batch(n->store);

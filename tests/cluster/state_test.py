@@ -167,6 +167,9 @@ def state_outlives_the_nodes(lab):
     add(lab, cluster, node, three)
     cluster.level()
     assert node.metrics()['baton_snapshots_installed_total'] >= 1
+    for _ in range(16):
+        put(relay, 'count', b'39')
+    cluster.level()
     cluster.same_state()
     for one in three:
         one.kill()
@@ -224,7 +227,7 @@ def reads_by_http(lab):
           ['"dark"', '"light"'])
     equal('changes', values('?versions=1&since=%d' % first), ['"light"'])
     equal('absent', get('/prefs', 404)['error'], 'NOT_FOUND')
-    for wrong in ('/', '?limit=1', '?prefix=yes', '/a%zz', '?since=99999'):
+    for wrong in ('/', '?limit=1', '?prefix=yes', '/a%FF', '?since=99999'):
         get(wrong, 400)
     # JSON needs six bytes for each of these.
     for at in range(3):
