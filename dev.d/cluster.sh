@@ -323,7 +323,7 @@ watch_live() {
 
 library_is_new() {
     [[ -s build/web/client.js &&
-        -z $(find relay/web/src relay/web/{package.json,build.mjs} \
+        -z $(find relay/web/src relay/web/{package.json,*.mjs} \
             -newer build/web/client.js -print -quit) ]]
 }
 
