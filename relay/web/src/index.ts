@@ -34,7 +34,8 @@ export async function connect(
   const { worker = workerUrl(), transports, webSocket } = options;
   const baton = await connectAnywhere(url, { ...options, worker });
   const wanted = !webSocket && (transports?.[0] ?? "worker") == "worker";
-  if (wanted && globalThis.SharedWorker) {
+  // An extension's pages share its service worker's connection instead.
+  if (wanted && globalThis.SharedWorker && /^http/.test(location.protocol)) {
     baton.on("status", ({ transport }) => {
       if (transport != "worker" && !said) {
         said = true;

@@ -7,6 +7,8 @@ import type { Store } from "./state-store.js";
 /** What tabs tell each other. */
 export interface Told {
   state?: { user: string; writes: Write[] };
+  /** The tab closes or freezes; its last writes reach only storage. */
+  state_leaves?: boolean;
 }
 
 export class Journal {

@@ -41,6 +41,8 @@ import {
 } from "./wire.js";
 
 const TIMER_MAX_MS = 2 ** 31 - 1;
+/* A closing page may still write, in its own listeners for pagehide. */
+const LEAVE_MS = 500;
 const REPLACED: Outcome = { status: 0, revision: 0 };
 
 /** 53 bits, so that it's exact as a number. */
@@ -112,6 +114,7 @@ export class Sync implements SenderOwner {
     core.on("session", () => this.#join());
     core.on("frame", (raw) => this.#receive(this.wire.receive(raw)));
     core.on("told", (told) => this.#hear(told as Told));
+    core.on("leave", () => core.tell({ state_leaves: true } satisfies Told));
     core.closed.addEventListener("abort", () => this.#close());
     if (core.closed.aborted) {
       this.#close();
@@ -365,7 +368,10 @@ export class Sync implements SenderOwner {
     }
   }
 
-  #hear({ state }: Told): void {
+  #hear({ state, state_leaves }: Told): void {
+    if (state_leaves) {
+      setTimeout(() => this.#core.closed.aborted || this.#read(), LEAVE_MS);
+    }
     if (state?.user == this.replica.user) {
       for (const write of state.writes) {
         this.replica.learn(write);

@@ -1,6 +1,7 @@
 /* baton.state() in the whole client: before its part has loaded, and with an
  * older relay. */
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
 import { decode, encode, tables } from "../src/codec.js";
@@ -71,4 +72,36 @@ test("an older relay gets no request, and the page a clear error", async () => {
   await pass(100);
   assert.equal(prefs.get("a"), undefined);
   assert.equal(relay.line.raw.length, 1);
+});
+
+/** Returns the text of a message in relay.proto, without comments. */
+function declared(message: string): string {
+  const text = readFileSync("proto/baton/v1/relay.proto", "utf8");
+  const pattern = new RegExp(`^message ${message} \\{.*?\\}`, "ms");
+  return pattern.exec(text.replace(/\/\/.*/g, ""))![0];
+}
+
+test("the tables match relay.proto", () => {
+  const names: Record<string, string> = {
+    subscribe: "TabSubscribe",
+    put: "TabPut",
+    history: "TabHistory",
+    version: "KeyState",
+  };
+  const nameOf = (table: string) =>
+    names[table] ?? table[0].toUpperCase() + table.slice(1);
+  const types: Record<string, string> = {
+    u: "uint\\d+|Status",
+    r: "uint64",
+    o: "bool",
+    s: "string",
+    b: "bytes",
+  };
+  for (const [table, fields] of schema) {
+    for (const { name, number, many, kind } of fields) {
+      const type = `${many ? "repeated " : ""}(${types[kind] ?? nameOf(kind)})`;
+      const field = new RegExp(`[{;]\\s+${type} ${name} = ${number};`);
+      assert.match(declared(nameOf(table)), field);
+    }
+  }
 });

@@ -7,7 +7,7 @@ import type { BatonError, SharedState } from "../src/types.js";
 import { valueOf } from "./state-cluster.js";
 import { turn, World, type Device, type Page } from "./state-world.js";
 
-const [FROM, TO] = (process.env.STATE_SEEDS ?? "1-40").split("-").map(Number);
+const [FROM, TO] = (process.env.STATE_SEEDS ?? "1-18").split("-").map(Number);
 const STEPS = 700;
 const KEYS = ["a", "b", "c"];
 

@@ -360,6 +360,11 @@ export class Page {
     this.freeze();
   }
 
+  leave(): void {
+    this.#events.emit("leave", () => undefined);
+    this.freeze();
+  }
+
   close(): void {
     this.#closed.abort();
     this.freeze();

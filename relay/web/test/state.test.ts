@@ -343,6 +343,17 @@ test("close() ends the calls, and says that stored writes go on", async () => {
   assert.deepEqual(stored(), { a: 1 });
 });
 
+test("a sibling sends what a page writes while it closes", async () => {
+  const page = phone.page();
+  const [state] = [await prefs(page), await prefs(phone)];
+  page.leave();
+  void state.set("draft", 1);
+  await turn();
+  page.kill();
+  await world.run(1_500);
+  assert.deepEqual(stored(), { draft: 1 });
+});
+
 test("another cluster's map replaces the stored one", async () => {
   const state = await prefs(phone);
   await world.until(Promise.all([state.set("a", 1), state.set("b", 1)]));
