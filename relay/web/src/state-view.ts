@@ -245,14 +245,14 @@ export class View implements Viewer {
       if (!status) {
         return versions.map((version) => {
           const { text, revision, writer, expires } = entryOf(version, now);
-          const { age_ms, leader_only: leaderOnly } = version;
+          const { wall_ms: time, leader_only: leaderOnly } = version;
           const value = parse(text);
           return [
             {
               value,
               revision,
               writer,
-              time: now - age_ms,
+              time,
               expires,
               leaderOnly,
             },

@@ -14,7 +14,7 @@ export interface KeyState {
   id: number;
   ttl_ms: number;
   leader_only: boolean;
-  age_ms: number;
+  wall_ms: number;
 }
 export interface Shared {
   stream?: Uint8Array;
@@ -55,7 +55,7 @@ export const SCHEMA = `
 subscribe stream2:r revision
 put value2:b deleted:o id based_on conditional:o ttl_ms epoch key:s leader_only:o
 history key2:s
-version key:s revision value:b deleted:o writer:s based_on id ttl_ms leader_only:o age_ms
+version key:s revision value:b deleted:o writer:s based_on id ttl_ms leader_only:o wall_ms
 shared stream:r revision whole:o keys*version prune:o live* first:o since
 written revision
 versions versions*version more:o

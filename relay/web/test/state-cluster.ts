@@ -79,7 +79,7 @@ export class Cluster {
       ...put,
       writer,
       revision: ++this.revision,
-      age_ms: 0,
+      wall_ms: Date.now(),
       leader_only: put.leader_only || (!put.deleted && !!current?.leader_only),
       expires: put.ttl_ms && Date.now() + put.ttl_ms,
     });
