@@ -195,6 +195,7 @@ static bool open_store(struct batond *b, char *error, size_t error_bytes)
         .node = (raft_id)c->id,
         .map_bytes = c->map_mb << 20,
         .reserve_bytes = c->reserve_mb << 20,
+        .warm_bytes = STORE_WARM_BYTES,
         .queue_bytes_max = c->queue_mb << 20,
         .promise_ms = c->election_ms,
         .create = true,

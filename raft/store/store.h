@@ -35,6 +35,9 @@
 
 struct store;
 
+/* The changed pages of a transaction after a peak or a stall of the disk. */
+#define STORE_WARM_BYTES ((uint64_t)5 << 20)
+
 struct store_options {
     const char *dir;  /* created (0700) if `create` is set */
     uint64_t cluster; /* must match the identity file, if there is one */
@@ -46,6 +49,8 @@ struct store_options {
     uint64_t reserve_bytes;
     /* size of the journal; 0: STORE_JOURNAL_BYTES. Never shrinks. */
     uint64_t journal_bytes;
+    /* memory that LMDB takes at the start for the pages of its transactions */
+    uint64_t warm_bytes;
     /* limit for queued batches: see store_room() */
     uint64_t queue_bytes_max;
     /* How long this start may promise its vote to a leader: its election

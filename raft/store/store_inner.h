@@ -373,6 +373,9 @@ int store_journal_make(struct store *s);
 /* Begins a new journal in it. */
 int store_journal_begin(struct store *s, uint64_t salt);
 
+/* --- store_warm.c: at a start, before the threads run. Writes nothing. */
+void store_warm(struct store *s);
+
 /* --- store_compress.c: the data of a record in the journal. */
 /* Returns the batches, or a shorter form of them in the buffer. */
 struct bytes store_compress(struct bytes batches, struct store_buffer *buffer);

@@ -310,8 +310,12 @@ struct store *store_open(const struct store_options *options,
     }
     struct store_boot boot;
     if (!open_files(s, error, error_bytes) ||
-        !store_boot_open(s, &boot, error, error_bytes) ||
-        !start_threads(s, error, error_bytes)) {
+        !store_boot_open(s, &boot, error, error_bytes)) {
+        destroy(s);
+        return NULL;
+    }
+    store_warm(s);
+    if (!start_threads(s, error, error_bytes)) {
         destroy(s);
         return NULL;
     }

@@ -38,10 +38,7 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     (void)state;
-    if (lab.s != NULL) {
-        lab_must_close(&lab);
-    }
-    lab_fini(&lab);
+    lab_end(&lab);
     return 0;
 }
 

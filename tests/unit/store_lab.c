@@ -432,3 +432,11 @@ void lab_work(struct lab *lab, uint32_t batch)
         return;
     }
 }
+
+void lab_end(struct lab *lab)
+{
+    if (lab->s != NULL) {
+        lab_must_close(lab);
+    }
+    lab_fini(lab);
+}

@@ -31,6 +31,9 @@ void lab_init(struct lab *lab);
 /* Removes the directory with its content. */
 void lab_fini(struct lab *lab);
 
+/* The same, after closing the store if it is open. */
+void lab_end(struct lab *lab);
+
 /* Opens the store and finds the end of its log. Returns false with a reason in
  * lab->error. */
 bool lab_open(struct lab *lab);

@@ -546,8 +546,15 @@ class ZooKeeper(Peer):
                        'VM.set_flag MinHeapFreeRatio 40\n')
         for server in self.servers:
             output_of(JCMD + [str(server.pid), '-f', script])
-        time.sleep(QUIET_S)  # a thread returns the heap in the background
-        return super().footprint()
+        footprint = super().footprint
+
+        def returned() -> bool:
+            """A thread returns the heap in the background."""
+            before = footprint()['memory']
+            time.sleep(QUIET_S)
+            return footprint()['memory'] >= before
+        until('the return of the heap', returned, PATIENCE_S)
+        return footprint()
 
     def fill(self) -> None:
         await_line(self.background('fill', self.command(
