@@ -221,8 +221,11 @@ function checkPlain(
     );
     const at = versions.findLastIndex(({ writer }) => writer == device.name);
     const [mine, next] = [versions[at], versions[at + 1]];
+    // If a later writer has seen it, its value was meant to go.
+    const seen = versions.some(({ based_on }) => based_on == mine?.revision);
     if (
       word &&
+      !seen &&
       mine &&
       next &&
       next.based_on < mine.revision &&
