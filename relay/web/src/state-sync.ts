@@ -114,7 +114,10 @@ export class Sync implements SenderOwner {
     core.on("session", () => this.#join());
     core.on("frame", (raw) => this.#receive(this.wire.receive(raw)));
     core.on("told", (told) => this.#hear(told as Told));
-    core.on("leave", () => core.tell({ state_leaves: true } satisfies Told));
+    core.on("leave", () => {
+      core.tell({ state_leaves: true } satisfies Told);
+      this.#disconnect();
+    });
     core.closed.addEventListener("abort", () => this.#close());
     if (core.closed.aborted) {
       this.#close();
@@ -139,10 +142,7 @@ export class Sync implements SenderOwner {
       return;
     }
     if (state != "online" || !this.#core.session) {
-      this.#connection++;
-      this.live = this.#subscribed = false;
-      this.replica.map.interrupt();
-      this.wire.lose(LOST);
+      this.#disconnect();
     }
     if (user) {
       this.#become(user);
@@ -161,6 +161,13 @@ export class Sync implements SenderOwner {
     if (!before) {
       this.#join();
     }
+  }
+
+  #disconnect(): void {
+    this.#connection++;
+    this.live = this.#subscribed = false;
+    this.replica.map.interrupt();
+    this.wire.lose(LOST);
   }
 
   #join(): void {
@@ -252,8 +259,8 @@ export class Sync implements SenderOwner {
       } else {
         reject(this.#core.tools.failure(rest ? UNKNOWN : status, why + rest));
       }
-      if (!kept) {
-        this.change(write, { outcome: write.outcome ?? REPLACED });
+      if (!kept && !write.outcome) {
+        this.change(write, { outcome: REPLACED });
       }
     }
   }
@@ -261,10 +268,8 @@ export class Sync implements SenderOwner {
   #close(): void {
     const message = "the client is closed: call connect() again";
     this.refusal = { status: UNAVAILABLE, revision: 0, message };
-    this.#connection++;
-    this.live = this.#subscribed = false;
+    this.#disconnect();
     this.loaded = true;
-    this.wire.lose(LOST);
     this.#release(UNAVAILABLE, message);
     this.#step();
   }
@@ -457,8 +462,7 @@ export class Sync implements SenderOwner {
     if (
       outcome?.status &&
       outcome.status != CONFLICT &&
-      !this.#calls.has(write.id) &&
-      this.live
+      !this.#calls.has(write.id)
     ) {
       // Its page is gone, so no promise reports it.
       const message = `a stored write of "${write.key}" was refused: ${outcome.message}`;
