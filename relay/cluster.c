@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client/baton.h"
+#include "client/calls.h"
 #include "client/events.h"
 #include "relay/forms.h"
 #include "relay/relays.h"
@@ -34,6 +35,7 @@ struct cluster {
     uint64_t claims_ms; /* when to check it again */
     uint8_t *arena_memory;
     struct arena arena;
+    uint8_t mail[BACKPLANE_MAIL_MAX]; /* scratch: an encoded one */
 };
 
 struct cluster *cluster_open(const struct cluster_options *options)
@@ -173,6 +175,13 @@ static enum baton_status carry_out(struct baton *b, const struct hub_call *h)
         return ask_session(b, &call, h);
     case HUB_CLUSTER:
         return baton_cluster(b, &call, NULL);
+    case HUB_FEATURES:
+        return baton_session_features(b, &call, h->session, h->features,
+                                      h->features_n);
+    case HUB_READ:
+        return ops_query(b, &call, h->op, NULL);
+    case HUB_WRITE:
+        return ops_command(b, &call, h->op, NULL);
     case HUB_UNWATCH:
         /* the watch may have ended already */
         (void)baton_unwatch(b, h->session);
@@ -273,13 +282,15 @@ static void take_lease(struct cluster *c, const struct baton_event *e)
 }
 
 /* Returns the event's message if the hub needs it: for watches, and for answers
- * with sessions or JSON. Other answers are complete in the reply. */
+ * with sessions, shared data or JSON. Other answers are complete in the reply.
+ */
 static const ProtobufCMessage *message_of(const struct cluster *c,
                                           const struct baton_event *e)
 {
     const struct baton_reply *r = e->reply;
     const bool tells = e->type >= BATON_WATCH_SESSION ||
-                       (r != NULL && (r->sessions_n > 0 || r->json != NULL));
+                       (r != NULL && (r->sessions_n > 0 || r->json != NULL ||
+                                      baton_shared_of(r)->versions != NULL));
     return tells ? client_polled(c->o.baton) : NULL;
 }
 
@@ -309,9 +320,9 @@ static bool take_events(struct cluster *c, uint64_t now_ms)
 
 /* --- mail ----------------------------------------------------------------- */
 
-static bool give_mail(const struct cluster *c, uint64_t now_ms)
+static bool give_mail(struct cluster *c, uint64_t now_ms)
 {
-    uint8_t bytes[BACKPLANE_MAIL_MAX];
+    uint8_t *bytes = c->mail;
     const Pb__RelayMail *mail = NULL;
     uint64_t lease = 0;
     bool any = false;
@@ -322,7 +333,7 @@ static bool give_mail(const struct cluster *c, uint64_t now_ms)
     }
     while (hub_next_mail(c->o.hub, &lease, &mail)) {
         any = true;
-        size_t n = codec_encode(&mail->base, bytes, sizeof bytes);
+        size_t n = codec_encode(&mail->base, bytes, BACKPLANE_MAIL_MAX);
         if (n == 0 || c->o.backplane == NULL) {
             hub_mailed(c->o.hub, BATON_NOT_FOUND);
             continue;
@@ -366,6 +377,19 @@ static bool take_mail(struct cluster *c, uint64_t now_ms)
     return n > 0;
 }
 
+static void log_steps(const struct cluster *c)
+{
+    struct hub_step step;
+    while (hub_next_step(c->o.hub, &step)) {
+        char hex[2 * sizeof step.correlation + 1];
+        for (size_t i = 0; i < sizeof step.correlation; i++) {
+            (void)snprintf(hex + 2 * i, 3, "%02x", step.correlation[i]);
+        }
+        log_write(LOG_DEBUG, "message step=%s correlation=%s revision=%llu",
+                  step.what, hex, (unsigned long long)step.revision);
+    }
+}
+
 void cluster_turn(struct cluster *c, uint64_t now_ms)
 {
     bool any = true;
@@ -380,6 +404,7 @@ void cluster_turn(struct cluster *c, uint64_t now_ms)
         any = give_calls(c, now_ms) || any;
         any = give_mail(c, now_ms) || any;
     }
+    log_steps(c);
     look_at_claims(c, now_ms);
     if (c->relays != NULL) {
         relays_tick(c->relays, now_ms);

@@ -39,6 +39,16 @@ static void send(Pb__TabSend *s, struct arena *a)
 {
     name(&s->device, a);
     name(&s->name, a);
+    for (size_t i = 0; i < s->n_had; i++) {
+        name(&s->had[i], a);
+    }
+}
+
+static void open_tab(Pb__TabOpen *o, struct arena *a)
+{
+    name(&o->name, a);
+    o->slot =
+        (char *)(uintptr_t)canonical(o->slot, canon_text, NAME_BYTES_MAX, a);
 }
 
 /* The hub handles the device's name, because it answers with the client's own
@@ -46,7 +56,7 @@ static void send(Pb__TabSend *s, struct arena *a)
 static void hello(Pb__TabHello *h, struct arena *a)
 {
     for (size_t i = 0; i < h->n_tabs; i++) {
-        name(&h->tabs[i]->name, a);
+        open_tab(h->tabs[i], a);
     }
     for (size_t i = 0; i < h->n_resigns; i++) {
         name(&h->resigns[i]->to_device, a);
@@ -63,7 +73,7 @@ void forms_frame(Pb__TabFrame *frame, struct arena *a)
         hello(frame->hello, a);
         break;
     case PB__TAB_FRAME__OP_OPEN:
-        name(&frame->open->name, a);
+        open_tab(frame->open, a);
         break;
     case PB__TAB_FRAME__OP_RESIGN:
         name(&frame->resign->to_device, a);

@@ -104,6 +104,9 @@ static bool open_hub(const struct uplink_opening *k)
         .user_messages_per_second = (uint32_t)c->user_messages_per_second,
         .user_connections_max = (uint32_t)c->user_connections_max,
         .ttl_ms = (uint32_t)c->ttl_ms,
+        .message_bytes = (uint32_t)c->payload_kb << 10,
+        .tell_posted = c->webhook_url[0] != '\0',
+        .tell_steps = c->level == LOG_DEBUG,
         .seed = k->o->seed + k->at,
     };
     up->hub = hub_open(&o);
@@ -193,6 +196,7 @@ uint64_t uplinks_turn(struct uplinks *u, uint64_t now_ms)
             hub_send_elsewhere(up->hub);
         }
         cluster_turn(up->cluster, now_ms);
+        next_ms = hub_hurries(up->hub) ? now_ms : next_ms;
     }
     log_as(u, NULL);
     return next_ms;

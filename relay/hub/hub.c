@@ -44,7 +44,11 @@ static struct hub_options filled(const struct hub_options *options)
     take_default(&o.user_messages_per_second, 1000);
     take_default(&o.user_connections_max, 64);
     take_default(&o.leave_grace_ms, 12000);
+    take_default(&o.close_grace_ms, 2500);
     take_default(&o.ttl_ms, 5000);
+    take_default(&o.message_bytes, HUB_DATA_BYTES_MAX);
+    o.message_bytes = (uint32_t)min_u64(o.message_bytes, HUB_DATA_BYTES_MAX);
+    o.close_grace_ms = (uint32_t)min_u64(o.close_grace_ms, o.leave_grace_ms);
     /* A right to lead must outlast the next ping, with a margin. */
     o.timeout_ms = (uint32_t)max_u64(o.timeout_ms, (uint64_t)o.ping_ms * 3 / 2);
     return o;
@@ -58,6 +62,7 @@ struct hub *hub_open(const struct hub_options *options)
     ASSERT(h->label != NULL);
     h->grace_ms = h->o.timeout_ms / 4;
     const struct views_options v = {.leave_grace_ms = h->o.leave_grace_ms,
+                                    .close_grace_ms = h->o.close_grace_ms,
                                     .frozen_max = h->o.user_connections_max,
                                     .seed = h->o.seed};
     h->views = views_open(&v);
@@ -73,6 +78,15 @@ struct hub *hub_open(const struct hub_options *options)
     return h;
 }
 
+static void free_list(struct hub *h, struct pending_call **first)
+{
+    while (*first != NULL) {
+        struct pending_call *c = *first;
+        *first = c->next;
+        hub_call_free(h, c);
+    }
+}
+
 static void free_calls(struct hub *h)
 {
     for (uint32_t i = h->timers.n; i > 0; i--) {
@@ -83,11 +97,9 @@ static void free_calls(struct hub *h)
             i = h->timers.n + 1; /* start again: removal moved the others */
         }
     }
-    while (h->calls_first != NULL) {
-        struct pending_call *c = h->calls_first;
-        h->calls_first = c->next;
-        hub_call_free(h, c);
-    }
+    free_list(h, &h->calls_first);
+    free_list(h, &h->reads.first);
+    free_list(h, &h->writes.first);
     h->calls_last = NULL;
     for (uint32_t i = 0; i < h->calls.size; i++) {
         struct pending_call *c = h->calls.entries[i].value;
@@ -119,6 +131,7 @@ static void free_tabs(struct hub *h)
             heap_drop(&h->timers, &t->timer);
             hub_lead_forget(t);
             free((void *)(uintptr_t)t->state.data);
+            free(t->features);
             free(t);
         }
         hub_device_trim(h, d);
@@ -144,7 +157,9 @@ void hub_close(struct hub *h)
         hub_disconnect(h, id, h->now_ms);
     }
     free_calls(h);
+    hub_writes_fini(h);
     hub_posted_fini(h);
+    hub_mail_fini(h);
     free_tabs(h);
     hub_reservations_fini(h);
     free_rooms(h);
@@ -156,7 +171,7 @@ void hub_close(struct hub *h)
     if (h->packet != NULL) {
         hub_packet_drop(h->packet);
     }
-    hub_mail_fini(h);
+    free(h->steps.list);
     free(h->receivers);
     views_close(h->views);
     map_fini(&h->devices);
@@ -231,6 +246,11 @@ void hub_wall(struct hub *h, int64_t unix_ms, uint64_t now_ms)
     h->wall_offset_ms = unix_ms - (int64_t)now_ms;
 }
 
+uint64_t hub_wall_ms(const struct hub *h)
+{
+    return (uint64_t)(h->wall_offset_ms + (int64_t)h->now_ms);
+}
+
 /* --- time ----------------------------------------------------------------- */
 
 uint64_t hub_tick(struct hub *h, uint64_t now_ms)
@@ -254,6 +274,9 @@ uint64_t hub_tick(struct hub *h, uint64_t now_ms)
         case HUB_TIMER_ROOM:
             hub_room_due(h, OF_TIMER(struct hub_room, timer));
             break;
+        case HUB_TIMER_DEVICE:
+            hub_device_gone(h, OF_TIMER(struct hub_device, timer));
+            break;
         }
     }
     hub_check_stale(h);
@@ -262,6 +285,13 @@ uint64_t hub_tick(struct hub *h, uint64_t now_ms)
         next_ms = min_u64(next_ms, max_u64(h->probe_ms, now_ms + 1));
     }
     return min_u64(next_ms, now_ms + 1000);
+}
+
+bool hub_hurries(struct hub *h)
+{
+    const bool hurries = h->hurries;
+    h->hurries = false;
+    return hurries;
 }
 
 void hub_tell_all(struct hub *h, const Pb__RelayFrame *frame)

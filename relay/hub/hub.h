@@ -18,10 +18,11 @@
  * left is closed again. A tab that stops echoing pings loses its session,
  * because a frozen page still answers WebSocket pings.
  *
- * Sending has three classes: control (answers, leadership, pings), then
- * presence, then bulk (messages of tabs). Control is never dropped; a client
- * that doesn't read it is closed. New presence replaces unsent presence. Bulk
- * is bounded; when it's full, the sender gets an error. */
+ * Sending has classes (hub_queue.h). Control (answers, leadership, pings) comes
+ * first and is never dropped; a client that doesn't read it is closed. New
+ * presence replaces unsent presence. Direct messages are bounded; when their
+ * class is full, the sender gets an error. Shared state and kept messages wait
+ * in the cluster until there is room. */
 #ifndef RELAY_HUB_HUB_H
 #define RELAY_HUB_HUB_H
 
@@ -64,11 +65,15 @@ struct hub_options {
      * 1,000 */
     uint32_t user_messages_per_second;
     uint32_t user_connections_max; /* per group; 0: 64 */
-    uint32_t leave_grace_ms;       /* 0: 12,000 */
-    uint32_t ttl_ms;               /* of the relay's lease; 0: 5,000 */
-    uint32_t message_bytes;        /* data of a message; 0: 65,536, the most */
-    bool tell_posted;              /* hub_next_posted() has a reader */
-    uint64_t seed;                 /* for jitter */
+    /* how long a device stays in Views after its relay has gone; 0: 12,000 */
+    uint32_t leave_grace_ms;
+    /* the same after its last tab or connection has ended; 0: 2,500 */
+    uint32_t close_grace_ms;
+    uint32_t ttl_ms;        /* of the relay's lease; 0: 5,000 */
+    uint32_t message_bytes; /* data of a message; 0: 65,536, the most */
+    bool tell_posted;       /* hub_next_posted() has a reader */
+    bool tell_steps;        /* hub_next_step() has one */
+    uint64_t seed;          /* random */
 };
 struct hub *hub_open(const struct hub_options *options);
 void hub_close(struct hub *h);
@@ -122,6 +127,9 @@ enum hub_call_type {
     HUB_STATE,    /* session, epoch: fetches the predecessor's state */
     HUB_SESSION,  /* session: reads the age of a reserved key */
     HUB_CLUSTER,  /* reads the cluster's id */
+    HUB_FEATURES, /* session, features */
+    HUB_READ,     /* op: a GetShared */
+    HUB_WRITE,    /* op: a PutKey or PostMessage */
     HUB_UNWATCH,  /* session (the tag of its HUB_WATCH); has no answer */
     HUB_WATCH,    /* scope.namespace_name */
 };
@@ -138,7 +146,10 @@ struct hub_call {
     const uint8_t *secret; /* BATON_SECRET_BYTES */
     const struct baton_capability *capabilities;
     size_t capabilities_n;
+    const char *const *features;
+    size_t features_n;
     struct bytes state;
+    ProtobufCMessage *op;
     const uint8_t *correlation; /* 16 bytes, or NULL */
 };
 /* Gets the next call; it lasts until the next call for the hub. False: none. */
@@ -175,7 +186,14 @@ void hub_mail_waits(struct hub *h);
 void hub_way(struct hub *h, uint64_t lease, bool open, uint64_t now_ms);
 void hub_mail(struct hub *h, const Pb__RelayMail *mail, uint64_t now_ms);
 
-/* --- kept messages -------------------------------------------------------- */
+/* --- messages ------------------------------------------------------------- */
+/* A step of a message that has a correlation id. */
+struct hub_step {
+    const char *what;  /* sent, kept, delivered, recovered or lost */
+    uint64_t revision; /* of a kept message; else 0 */
+    uint8_t correlation[16];
+};
+bool hub_next_step(struct hub *h, struct hub_step *out);
 /* A message of a tab here that the cluster has accepted; not a repeat. */
 struct hub_posted {
     const char *namespace_name;
@@ -189,6 +207,9 @@ bool hub_next_posted(struct hub *h, struct hub_posted *out);
 /* --- time ----------------------------------------------------------------- */
 /* Returns the latest time for the next call. */
 uint64_t hub_tick(struct hub *h, uint64_t now_ms);
+/* True once after work began to wait for room in a queue. Writing the frames
+ * may make room, so the next turn should follow without a wait. */
+bool hub_hurries(struct hub *h);
 /* Sends GoAway to all clients and accepts no new ones. The caller leaves the
  * cluster with BATON_LEAVE_DETACH when hub_connections() is 0 or the window
  * ends. */
@@ -210,11 +231,11 @@ struct hub_counts {
     uint64_t messages_delivered, messages_recovered;
     /* direct ones that didn't reach a connection or relay, and gaps */
     uint64_t messages_lost;
-    uint64_t messages_unkept;          /* should be kept, but went directly */
+    uint64_t messages_unkept;           /* should be kept, but went directly */
     uint64_t state_writes, state_reads; /* calls to the cluster */
-    uint64_t echo_ms_le[16]; /* [i]: echo round trips up to 2^i ms */
-    uint64_t echo_ms;        /* sum of all round trips */
-    bool stale;              /* no majority answers */
+    uint64_t echo_ms_le[16];            /* [i]: echo round trips up to 2^i ms */
+    uint64_t echo_ms;                   /* sum of all round trips */
+    bool stale;                         /* no majority answers */
 };
 struct hub_counts hub_count(const struct hub *h);
 /* True if no majority of the cluster has answered for some time. */

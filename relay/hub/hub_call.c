@@ -11,6 +11,8 @@
 /* sessions opened, changed or closed at once; one if the cluster doesn't
  * answer */
 #define JOBS_OUT_MAX 2048
+/* reads, and writes, of shared data at once; each can have a page of memory */
+#define LANE_OUT_MAX 256
 #define PROBE_MIN_MS 250
 #define PROBE_MAX_MS 2000
 #define STALE_MS     4000
@@ -74,8 +76,23 @@ static struct pending_call *copy_call(struct hub *h,
     return made;
 }
 
+/* NULL: such calls don't wait. */
+static struct lane *lane_of(struct hub *h, const struct pending_call *c)
+{
+    if (c->type == HUB_READ) {
+        return &h->reads;
+    }
+    return c->type == HUB_WRITE ? &h->writes : NULL;
+}
+
 static void append(struct hub *h, struct pending_call *c)
 {
+    struct lane *lane = lane_of(h, c);
+    if (lane != NULL) {
+        *(lane->first == NULL ? &lane->first : &lane->last->next) = c;
+        lane->last = c;
+        return;
+    }
     if (h->calls_last == NULL) {
         h->calls_first = c;
     } else {
@@ -93,9 +110,15 @@ struct pending_call *hub_call(struct hub *h, const struct pending_call *c)
 
 struct pending_call *hub_call_again(struct hub *h, const struct pending_call *c)
 {
+    return hub_call_later(h, c, PROBE_MIN_MS);
+}
+
+struct pending_call *hub_call_later(struct hub *h, const struct pending_call *c,
+                                    uint32_t delay_ms)
+{
     struct pending_call *made = copy_call(h, c);
     made->timer = 0;
-    heap_put(&h->timers, (struct heap_item){h->now_ms + PROBE_MIN_MS,
+    heap_put(&h->timers, (struct heap_item){h->now_ms + delay_ms,
                                             HUB_TIMER_CALL, &made->timer});
     return made;
 }
@@ -173,9 +196,10 @@ static void fill(struct hub *h, const struct pending_call *c,
     }
 }
 
-static void fill_capabilities(struct hub *h, struct tab *t, uint16_t which,
-                              struct hub_call *out)
+static void fill_capabilities(struct hub *h, struct pending_call *c,
+                              uint16_t which, struct hub_call *out)
 {
+    struct tab *t = c->tab;
     size_t n = 0;
     for (uint32_t i = 0; i < HUB_CAPABILITIES; i++) {
         if ((which & (1u << i)) != 0) {
@@ -187,6 +211,9 @@ static void fill_capabilities(struct hub *h, struct tab *t, uint16_t which,
     t->changed = 0;
     out->capabilities = h->shown_capabilities;
     out->capabilities_n = n;
+    if ((which & HUB_IDLE) != 0) {
+        hub_work_fill(h, c, out);
+    }
 }
 
 static void fill_job(struct hub *h, struct tab *t, enum hub_call_type type,
@@ -212,11 +239,15 @@ static void fill_job(struct hub *h, struct tab *t, enum hub_call_type type,
     out->observer = t->observer;
     switch (type) {
     case HUB_OPEN:
-        fill_capabilities(h, t, t->known, out);
+        fill_capabilities(h, c, t->known, out);
+        t->features_changed = t->features != NULL;
         break;
     case HUB_UPDATE:
         out->set_observer = (t->changed & HUB_OBSERVER) != 0;
-        fill_capabilities(h, t, t->changed, out);
+        fill_capabilities(h, c, t->changed, out);
+        break;
+    case HUB_FEATURES:
+        hub_features_fill(h, c, out);
         break;
     case HUB_CLOSE:
         out->state = t->state;
@@ -230,6 +261,36 @@ static bool may_start_job(const struct hub *h)
 {
     return h->failures == 0 ? h->jobs_out < JOBS_OUT_MAX
                             : h->jobs_out == 0 && h->now_ms >= h->probe_ms;
+}
+
+/* The operation is made only now, so that one read covers all that happened
+ * while it waited. */
+static ProtobufCMessage *begin_shared(struct hub *h, struct pending_call *c)
+{
+    if (c->writer != NULL) {
+        return hub_write_begin(h, c->writer);
+    }
+    return c->type == HUB_READ ? hub_feed_begin(h, c) : hub_mark_begin(h, c);
+}
+
+static bool next_in(struct hub *h, struct lane *lane, struct hub_call *out)
+{
+    while (lane->first != NULL && lane->out < LANE_OUT_MAX) {
+        struct pending_call *c = lane->first;
+        lane->first = c->next;
+        c->next = NULL;
+        ProtobufCMessage *op = begin_shared(h, c);
+        if (op != NULL) {
+            lane->out++;
+            h->counts.calls++;
+            map_put(&h->calls, c->tag, c);
+            fill(h, c, out);
+            out->op = op;
+            return true;
+        }
+        hub_call_free(h, c);
+    }
+    return false;
 }
 
 bool hub_next_call(struct hub *h, struct hub_call *out)
@@ -267,7 +328,9 @@ bool hub_next_call(struct hub *h, struct hub_call *out)
         hub_session_doubt(h, t);
         hub_tab_free_if_idle(h, t);
     }
-    return false;
+    /* A writer that ends without a call can add one to the other lane. */
+    return next_in(h, &h->writes, out) || next_in(h, &h->reads, out) ||
+           next_in(h, &h->writes, out);
 }
 
 /* --- answers -------------------------------------------------------------- */
@@ -290,6 +353,29 @@ static void count_outcome(struct hub *h, enum baton_status status)
     h->probe_ms = h->now_ms + backoff_ms(probe, ++h->failures);
 }
 
+/* A failure here doesn't slow down the calls for sessions. */
+static void shared_done(struct hub *h, const struct pending_call *c,
+                        const struct baton_reply *r,
+                        const ProtobufCMessage *raw)
+{
+    const Pb__ClientMessage *m = (const Pb__ClientMessage *)raw;
+    const bool read = r->status == BATON_OK && m != NULL &&
+                      m->result_case == PB__CLIENT_MESSAGE__RESULT_SHARED;
+    const Pb__SharedResult *page = read ? m->shared : NULL;
+    lane_of(h, c)->out--;
+    if (r->status == BATON_OK) {
+        hub_answered(h);
+    }
+    h->counts.calls_failed += hub_is_away(r->status);
+    if (c->writer != NULL) {
+        hub_write_done(h, c->writer, r, page);
+    } else if (c->type == HUB_READ) {
+        hub_feed_done(h, c, r, page);
+    } else {
+        hub_mark_done(h, c, r);
+    }
+}
+
 void hub_done(struct hub *h, const struct baton_event *e,
               const ProtobufCMessage *raw)
 {
@@ -300,6 +386,11 @@ void hub_done(struct hub *h, const struct baton_event *e,
     if (c->type == HUB_CLUSTER) {
         /* Any node answers this, so it doesn't show that a majority works. */
         hub_cluster_done(h, c, e->reply, raw);
+        hub_call_free(h, c);
+        return;
+    }
+    if (lane_of(h, c) != NULL) {
+        shared_done(h, c, e->reply, raw);
         hub_call_free(h, c);
         return;
     }

@@ -3,6 +3,8 @@
 #define RELAY_HUB_HUB_CALL_H
 
 #include "relay/hub/hub.h"
+#include "relay/hub/hub_lead.h"
+#include "relay/hub/shared/hub_shared.h"
 
 struct hub_room;
 struct hub_namespace;
@@ -16,8 +18,8 @@ struct correlation {
     uint8_t id[16];
 };
 
-/* A call to the cluster. Its tab waits for the answer to OPEN, ATTACH, UPDATE
- * and CLOSE. */
+/* A call to the cluster. Its tab waits for the answer to OPEN, ATTACH, UPDATE,
+ * FEATURES and CLOSE. */
 struct pending_call {
     struct pending_call *next;
     uint32_t timer; /* runs until the retry */
@@ -27,8 +29,12 @@ struct pending_call {
     struct tab *tab;                 /* NULL: no tab waits */
     struct hub_namespace *ns;        /* for HUB_WATCH */
     struct reservation *reservation; /* the reservation that it's a step of */
-    struct hub_room *room;           /* a reference */
-    char *device;                    /* NULL: the group's scope */
+    /* READ and WRITE: for this writer; without one, for the room's feed or
+     * mark */
+    struct writer *writer;
+    enum feed feed;
+    struct hub_room *room; /* a reference */
+    char *device;          /* NULL: the group's scope */
     uint64_t session;
     uint64_t epoch;
     struct bytes state; /* owned */
@@ -36,6 +42,8 @@ struct pending_call {
     uint32_t serial;
     uint32_t re;
     bool accept;
+    bool modern;           /* an older cluster refuses it */
+    bool idle[HUB_LEVELS]; /* it reports the tab as idle */
     struct correlation correlation;
 };
 
@@ -46,6 +54,8 @@ struct bytes hub_copy(struct bytes state);
 /* Queues the call again after a delay. */
 struct pending_call *hub_call_again(struct hub *h,
                                     const struct pending_call *c);
+struct pending_call *hub_call_later(struct hub *h, const struct pending_call *c,
+                                    uint32_t delay_ms);
 void hub_call_due(struct hub *h, struct pending_call *c);
 /* Marks the tab's next call with the current frame's correlation id. */
 void hub_correlate(const struct hub *h, struct tab *t);

@@ -18,7 +18,9 @@ static void check_tab(const struct hub *h, const struct tab *t)
     for (int i = 0; i < HUB_LEVELS; i++) {
         check_lead(t, &t->lead[i]);
     }
-    ASSERT_IMPLIES(t->lead[HUB_GROUP].told, t->lead[HUB_DEVICE].told);
+    ASSERT_IMPLIES(t->slot, t->lead[HUB_GROUP].epoch == 0);
+    /* A tab that gives up its device has stopped leading its group. */
+    ASSERT_IMPLIES(t->lead[HUB_DEVICE].given, !t->lead[HUB_GROUP].told);
     ASSERT_IMPLIES(t->held, t->session != 0);
     ASSERT_IMPLIES(t->held, map_get(&h->sessions, t->session) == t);
     ASSERT_IMPLIES(t->conn != NULL, t->wanted);
@@ -49,15 +51,22 @@ static uint32_t check_device(const struct hub *h, const struct hub_device *d)
 static uint32_t check_conn(const struct hub *h, const struct browser_conn *c)
 {
     uint32_t n = 0;
+    uint32_t slots_n = 0;
     for (const struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
-        ASSERT(t->conn == c && t->device == c->device);
+        ASSERT(t->conn == c && (t->device == c->device) == !t->slot);
+        slots_n += t->slot;
         n++;
     }
     ASSERT(n == c->tabs_n);
+    ASSERT(slots_n == c->slots_n);
     ASSERT(h->conns[c->id] == c);
-    ASSERT_IMPLIES(c->out != NULL, c->out->first[HUB_CONTROL] != NULL ||
-                                       c->out->first[HUB_PRESENCE] != NULL ||
-                                       c->out->first[HUB_BULK] != NULL);
+    uint32_t frames_n = 0;
+    for (int i = 0; c->out != NULL && i < HUB_CLASSES; i++) {
+        ASSERT((c->out->first[i] != NULL) == (c->out->frames[i] > 0));
+        frames_n += c->out->frames[i];
+    }
+    ASSERT((c->out != NULL) == (frames_n > 0));
+    ASSERT_IMPLIES(c->kept.at.asked, c->room->reading[FEED_KEPT]);
     /* Each connection has a next deadline, unless it's being closed. */
     ASSERT((c->timer != 0) == (c->closing == PB__CLOSE_CODE__CLOSE_NONE));
     return n;

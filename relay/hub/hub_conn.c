@@ -11,6 +11,8 @@
 /* Blanks around a name can make it longer than its own canonical form. Then the
  * client sees the canonical form. */
 #define SPELLING_BYTES_MAX 1024
+/* all bits of enum Feature */
+#define FEATURES (2u * PB__FEATURE__FEATURE_SLOTS - 1)
 
 struct browser_conn *hub_conn_of(const struct hub *h, hub_conn id)
 {
@@ -47,11 +49,13 @@ void hub_disconnect(struct hub *h, hub_conn id, uint64_t now_ms)
     while (c->tabs != NULL) {
         hub_tab_park(h, c->tabs);
     }
+    hub_writer_leave(h, c);
     if (c->room != NULL) {
         struct hub_room *room = c->room;
         struct hub_device *device = c->device;
         hub_room_leave(c);
         device->conns_n--;
+        hub_device_cut(h, device);
         hub_device_trim(h, device);
         hub_room_drop(h, room);
     }
@@ -64,6 +68,7 @@ void hub_disconnect(struct hub *h, hub_conn id, uint64_t now_ms)
     if (c->sends != NULL) {
         hub_packet_drop(c->sends);
     }
+    free(c->map);
     free(c->why);
     free(c->spelling);
     free(c);
@@ -157,7 +162,9 @@ static void welcome(struct hub *h, struct browser_conn *c, uint32_t re)
 {
     Pb__Welcome w = PB__WELCOME__INIT;
     w.version = PROTOCOL_VERSION;
-    w.features = PB__FEATURE__FEATURE_OBSERVER | PB__FEATURE__FEATURE_LATE;
+    w.features = FEATURES;
+    w.message_bytes = h->o.message_bytes;
+    w.frame_bytes = HUB_FRAME_BYTES_MAX;
     w.namespace_ = c->room->ns->name;
     w.group = (char *)group_name(c->room->group);
     w.device = c->device->name;
@@ -234,6 +241,10 @@ static Pb__CloseCode refusal(const struct hub *h, const char *device,
         *why = "the token is for another device";
         return PB__CLOSE_CODE__CLOSE_FORBIDDEN;
     }
+    if (hub_is_slot_group(grant->user)) {
+        *why = "the token's user has the name of a slot";
+        return PB__CLOSE_CODE__CLOSE_FORBIDDEN;
+    }
     if (h->drain_ms != 0) {
         *why = "this relay is stopping: connect to another one";
         return PB__CLOSE_CODE__CLOSE_DRAINING;
@@ -283,6 +294,12 @@ void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabHello *hello,
     c->stream = hello->stream;
     c->revision = hello->revision;
     c->read = hello->revision;
+    c->features = (uint16_t)(hello->features & FEATURES);
+    if (hello->kept != NULL) {
+        c->kept.cursors = true;
+        c->kept.at.stream = hello->kept->stream;
+        c->kept.at.revision = hello->kept->revision;
+    }
     set_token(h, c, grant);
     welcome(h, c, 0);
     for (size_t i = 0; i < hello->n_tabs; i++) {
@@ -340,6 +357,9 @@ bool hub_is_work(const Pb__TabFrame *frame)
     case PB__TAB_FRAME__OP_UPDATE:
     case PB__TAB_FRAME__OP_SEND:
     case PB__TAB_FRAME__OP_CLAIM:
+    case PB__TAB_FRAME__OP_SUBSCRIBE:
+    case PB__TAB_FRAME__OP_PUT:
+    case PB__TAB_FRAME__OP_HISTORY:
         return true;
     default:
         return false;

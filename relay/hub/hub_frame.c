@@ -22,7 +22,7 @@ static void leave(struct hub *h, struct browser_conn *c,
     struct hub_device *d = c->device;
     t->goodbye = true;
     hub_tab_leave(h, t, codec_bytes(leave->state));
-    if (leave->frozen && c->tabs_n == 0 && d->conns_n == 1) {
+    if (leave->frozen && c->tabs_n == c->slots_n && d->conns_n == 1) {
         /* The last tab that was awake froze: keep showing the device. */
         d->frozen = true;
         hub_presence(h, d);
@@ -74,6 +74,7 @@ void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
         if (hub_tab_open(h, c, frame->open, frame->id)) {
             hub_lead_again(h, c, frame->open->tab);
         }
+        hub_feed_wake(h, c);
         hub_conn_schedule(h, c);
         return;
     case PB__TAB_FRAME__OP_UPDATE:
@@ -96,6 +97,11 @@ void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
         return;
     case PB__TAB_FRAME__OP_CLAIM:
         hub_reserve(h, c, frame);
+        return;
+    case PB__TAB_FRAME__OP_SUBSCRIBE:
+    case PB__TAB_FRAME__OP_PUT:
+    case PB__TAB_FRAME__OP_HISTORY:
+        hub_map_op(h, c, frame);
         return;
     case PB__TAB_FRAME__OP_HELLO:
     case PB__TAB_FRAME__OP_TOKEN:

@@ -12,8 +12,12 @@
  *   hub_queue.c    send queues, by class
  *   hub_room.c     namespaces, groups, devices
  *   hub_view.c     views of a group for clients
- *   hub_mail.c     messages between tabs, here and at other relays
- *   hub_posted.c   messages that the cluster has accepted, for the webhook
+ *   hub_send.c     a tab's message: its checks and its way
+ *   hub_mail.c     direct messages, here and at other relays
+ *   hub_step.c     steps of messages, for the log
+ *   hub_slot.c     the scopes of slots
+ *   hub_work.c     idle scopes and features
+ *   shared/        shared state and kept messages
  *   hub_presence.c activity and frozen state of devices
  *   hub_reserve.c  keys that one tab reserves
  *   hub_session.c  a tab's session in the cluster
@@ -23,18 +27,26 @@
 #define RELAY_HUB_HUB_INNER_H
 
 #include "relay/hub/hub_state.h"
+#include "relay/hub/hub_work.h"
 
 /* --- hub.c ---------------------------------------------------------------- */
 /* Returns zeroed memory. Without memory, an assertion ends the process; a
  * relay's limits keep it from getting there. */
 void *hub_alloc(size_t n);
+/* The wall clock, in Unix ms. */
+uint64_t hub_wall_ms(const struct hub *h);
 void hub_tell_all(struct hub *h, const Pb__RelayFrame *frame);
 
-/* --- hub_posted.c --------------------------------------------------------- */
-/* `message` is an encoded KeptMessage. */
-void hub_posted_add(struct hub *h, struct hub_room *r, struct packet *message,
-                    uint64_t revision);
-void hub_posted_fini(struct hub *h);
+/* --- hub_step.c ----------------------------------------------------------- */
+void hub_step(struct hub *h, const char *what, const Pb__Delivery *d,
+              uint64_t revision);
+
+/* --- hub_slot.c ----------------------------------------------------------- */
+/* Finds or makes the device of a contender, and writes its name there. */
+struct hub_device *hub_slot_get(struct hub *h, const struct browser_conn *c,
+                                const Pb__TabOpen *open,
+                                char out_tab[NAME_BYTES_MAX + 1]);
+bool hub_is_slot_group(const char *group);
 
 /* --- hub_frame.c ---------------------------------------------------------- */
 /* Handles all frames but hellos and tokens. */

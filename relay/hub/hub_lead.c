@@ -19,6 +19,8 @@
 #define KEPT_STATE_BYTES 65536u
 /* how long the cluster keeps a predecessor's state */
 #define STATE_KEPT_MS 60000
+/* the longest time between two events of one entry */
+#define SETTLING_MS 500
 
 static Pb__Level level_of(const struct baton_event *e)
 {
@@ -47,14 +49,20 @@ struct pending_call hub_lead_call(const struct tab *t, enum hub_call_type type,
 
 /* --- grants --------------------------------------------------------------- */
 
-static bool may_be_told(const struct tab *t, Pb__Level level)
+static bool may_be_told(const struct hub *h, const struct tab *t,
+                        Pb__Level level)
 {
-    return level == PB__LEVEL__LEVEL_DEVICE ||
-           (t->lead[HUB_DEVICE].told && t->lead[HUB_DEVICE].yield_ms == 0);
+    const struct lead *device = &t->lead[HUB_DEVICE];
+    if (level == PB__LEVEL__LEVEL_DEVICE) {
+        return true;
+    }
+    return device->epoch == 0 ? h->now_ms >= t->settling_ms
+                              : device->told && device->yield_ms == 0;
 }
 
 static void begin(struct hub *h, struct tab *t, Pb__Level level);
 static void ask_to_yield(struct hub *h, struct tab *t, Pb__Level level);
+static void give_up(struct hub *h, struct tab *t, Pb__Level level);
 
 static void grant(struct hub *h, struct tab *t, Pb__Level level,
                   struct bytes state)
@@ -69,6 +77,7 @@ static void grant(struct hub *h, struct tab *t, Pb__Level level,
     grant.tab = t->number;
     grant.level = level;
     grant.epoch = l->epoch;
+    grant.idle = l->idle;
     grant.right_ms = hub_right_of(h, t);
     if (l->yield_ms != 0) {
         /* The client counts the right from its own echo; the successor waits no
@@ -95,14 +104,13 @@ static void grant(struct hub *h, struct tab *t, Pb__Level level,
     }
 }
 
-/* Grants leadership at `level`, after fetching the predecessor's state. Only a
- * tab that leads its device can lead the group, so the group's grant follows
- * the device's. */
+/* Grants leadership at `level`, after fetching the predecessor's state. If the
+ * tab has both scopes, the group's grant follows the device's. */
 static void begin(struct hub *h, struct tab *t, Pb__Level level)
 {
     struct lead *l = hub_lead_of(t, level);
     if (t->conn == NULL || l->epoch == 0 || l->told || l->given ||
-        !may_be_told(t, level)) {
+        !may_be_told(h, t, level)) {
         return; /* granted later, after a reconnect */
     }
     if (l->fetching) {
@@ -114,6 +122,35 @@ static void begin(struct hub *h, struct tab *t, Pb__Level level)
         (void)hub_call(h, &c);
     } else {
         grant(h, t, level, (struct bytes){0});
+    }
+}
+
+void hub_group_alone(struct hub *h, struct tab *t)
+{
+    if (t->lead[HUB_DEVICE].epoch == 0) {
+        begin(h, t, PB__LEVEL__LEVEL_GROUP);
+    }
+}
+
+/* True if the tab's device can have its two batons at different tabs, as far as
+ * this relay knows. */
+static bool may_be_apart(const struct tab *t)
+{
+    const struct tab *o = t->device->tabs;
+    while (o != NULL && (o == t || !o->idle[HUB_GROUP])) {
+        o = o->device_next;
+    }
+    return t->idle[HUB_DEVICE] || o != NULL;
+}
+
+/* The tab has the group without its device, but the next event may change that.
+ * Otherwise the echo of a ping ends the wait. */
+static void settle(struct hub *h, struct tab *t)
+{
+    t->settling_ms = h->now_ms + SETTLING_MS;
+    if (t->conn != NULL) {
+        t->conn->next_ping_ms = min_u64(t->conn->next_ping_ms, t->settling_ms);
+        hub_conn_schedule(h, t->conn);
     }
 }
 
@@ -129,8 +166,8 @@ static void revoke(struct hub *h, const struct tab *t, Pb__Revoke *revoke)
     (void)hub_send(h, t->conn, HUB_CONTROL, &frame);
 }
 
-/* A tab that gives up its device can't lead the group any more, so it stops
- * there first. */
+/* A tab that gives up its device gives up the group, too, and stops there
+ * first. */
 static void stop_group(struct hub *h, struct tab *t)
 {
     struct lead *group = hub_lead_of(t, PB__LEVEL__LEVEL_GROUP);
@@ -147,8 +184,12 @@ static void stop_group(struct hub *h, struct tab *t)
 static void lose(struct hub *h, struct tab *t, Pb__Level level, const char *why)
 {
     struct lead *l = hub_lead_of(t, level);
-    if (level == PB__LEVEL__LEVEL_DEVICE) {
+    /* A tab without work for its device keeps the group. */
+    const bool both = level == PB__LEVEL__LEVEL_DEVICE && l->epoch != 0 &&
+                      (!l->idle || l->given || l->yield_ms != 0);
+    if (both && t->lead[HUB_GROUP].epoch != 0) {
         stop_group(h, t);
+        settle(h, t);
     }
     if (l->told) {
         Pb__Revoke over = PB__REVOKE__INIT;
@@ -222,13 +263,21 @@ static void granted(struct hub *h, struct tab *t, const struct baton_event *e)
         return; /* a repeated event; the resignation is already on its way */
     }
     const struct resignation resigned = l->resign;
-    *l = (struct lead){.epoch = e->epoch,
-                       .over = l->over,
-                       .role = BATON_ROLE_LEADER,
-                       .state_until_ms =
-                           e->state_bytes > 0 ? h->now_ms + STATE_KEPT_MS : 0};
+    *l = (struct lead){
+        .epoch = e->epoch,
+        .over = l->over,
+        .role = BATON_ROLE_LEADER,
+        .idle = t->idle[level - 1] || t->paused[level - 1] ||
+                (e->kind != NULL && strcmp(e->kind, "IDLE") == 0),
+        .state_until_ms = e->state_bytes > 0 ? h->now_ms + STATE_KEPT_MS : 0};
+    if (level == PB__LEVEL__LEVEL_GROUP) {
+        t->settling_ms = 0;
+        if (t->lead[HUB_DEVICE].epoch == 0 && !may_be_apart(t)) {
+            settle(h, t);
+        }
+    }
     if (resigned.epoch == e->epoch) {
-        l->given = true;
+        give_up(h, t, level);
         struct pending_call c = hub_lead_call(t, HUB_RESIGN, level);
         c.state = resigned.state;
         (void)hub_call(h, &c);
@@ -277,7 +326,8 @@ static void lead_again(struct hub *h, struct tab *t)
     device->told = false;
     group->told = asked;
     begin(h, t, PB__LEVEL__LEVEL_DEVICE);
-    group->told = group->told && device->told;
+    hub_group_alone(h, t);
+    group->told = group->told && (device->told || device->epoch == 0);
     if (asked && group->told) {
         ask_to_yield(h, t, PB__LEVEL__LEVEL_GROUP);
     }
@@ -293,9 +343,7 @@ void hub_lead_again(struct hub *h, const struct browser_conn *c,
     }
 }
 
-/* Tells the client again what it leads at `level`, after it gave up something
- * it didn't have. For the group, the device's right continues. */
-static void level_again(struct hub *h, struct tab *t, Pb__Level level)
+void hub_level_again(struct hub *h, struct tab *t, Pb__Level level)
 {
     const struct lead *device = &t->lead[HUB_DEVICE];
     struct lead *group = &t->lead[HUB_GROUP];
@@ -341,7 +389,7 @@ static const char *why_lost(const struct hub *h, const struct baton_event *e)
 
 void hub_lead_event(struct hub *h, struct tab *t, const struct baton_event *e)
 {
-    if (!t->wanted) {
+    if (!t->wanted || (t->slot && e->group_scope)) {
         return;
     }
     struct lead *l = hub_lead_of(t, level_of(e));
@@ -412,7 +460,7 @@ static void not_taken(struct hub *h, struct tab *t,
      * its own state. */
     l->yield_ms = 0;
     l->given = false;
-    if (may_be_told(t, call->level)) {
+    if (may_be_told(h, t, call->level)) {
         grant(h, t, call->level, call->state);
     }
 }
@@ -440,7 +488,7 @@ void hub_lead_done(struct hub *h, const struct pending_call *call,
         answer_asker(h, call, r);
     }
     if (current && call->type == HUB_STATE && !l->given && !l->told) {
-        if (may_be_told(t, call->level)) {
+        if (may_be_told(h, t, call->level)) {
             grant(h, t, call->level,
                   r->status == BATON_OK ? (struct bytes){r->state, r->state_n}
                                         : (struct bytes){0});
@@ -450,7 +498,7 @@ void hub_lead_done(struct hub *h, const struct pending_call *call,
     } else if (!current && gives && t != NULL && t->conn != NULL) {
         /* As in refuse(): the client may have ignored a grant while it
          * waited. */
-        level_again(h, t, call->level);
+        hub_level_again(h, t, call->level);
     }
 }
 
@@ -509,7 +557,7 @@ static void refuse(struct hub *h, struct tab *t, Pb__Level level,
                    const struct hub_refusal *r)
 {
     hub_answer(h, t->conn, r->re, r->status, r->message);
-    level_again(h, t, level);
+    hub_level_again(h, t, level);
 }
 
 static const char stale[] = "the tab doesn't lead under that epoch any more";
@@ -571,7 +619,7 @@ void hub_resign(struct hub *h, struct browser_conn *c,
         refuse(h, t, r->level, &over);
         return;
     }
-    const uint64_t to = leader_of(c, r->to_device);
+    const uint64_t to = t->slot ? 0 : leader_of(c, r->to_device);
     if (r->to_device[0] != '\0' && to == 0) {
         hub_answer(h, c, frame->id, BATON_NOT_FOUND,
                    "the device named in the request has no leader");

@@ -33,6 +33,7 @@ struct lead {
     uint64_t state_until_ms;
     uint64_t over; /* newest epoch that it lost */
     uint8_t role;  /* enum baton_role */
+    bool idle;     /* the epoch is no right to work */
     bool fetching; /* the predecessor's state; Grant waits for it */
     bool told;     /* Grant was sent: the client may believe that it leads */
     bool given;    /* the client gave it up; the cluster hasn't confirmed yet */
@@ -45,6 +46,12 @@ void hub_lead_done(struct hub *h, const struct pending_call *call,
  * offered. */
 void hub_lead_again(struct hub *h, const struct browser_conn *c,
                     uint32_t number);
+/* Tells the client again what it leads at `level`. For the group, the device's
+ * right continues. */
+void hub_level_again(struct hub *h, struct tab *t, Pb__Level level);
+/* Grants the group to a tab that has it without its device, once that is
+ * certain. */
+void hub_group_alone(struct hub *h, struct tab *t);
 /* Frees what the tab keeps, without telling its client. */
 void hub_lead_forget(struct tab *t);
 /* Ends all leadership of the tab and tells its client why. */

@@ -14,7 +14,6 @@
 #include "relay/hub/hub_queue.h"
 #include "relay/hub/hub_room.h"
 
-#define DATA_BYTES_MAX 4096
 /* A mail with this many sessions and the longest message fits into one message
  * of the backplane. */
 #define SESSIONS_A_MAIL 900
@@ -136,50 +135,55 @@ static void aim_session(struct hub *h, const struct hub_room *r,
     }
 }
 
-/* Fills h->receivers. False: `send` has an unknown target. */
-static bool find_targets(struct hub *h, const struct tab *t,
-                         const Pb__TabSend *send)
+bool hub_is_for_tab(const Pb__KeptMessage *m, const char *device,
+                    const char *tab)
 {
-    const struct hub_room *r = t->device->room;
-    const char *named = send->device[0] == '\0' ? NULL : send->device;
-    const char *device = named == NULL ? t->device->name : named;
-    struct group_tab m;
+    const bool home = strcmp(device, m->delivery->device) == 0;
+    for (size_t i = 0; home && i < m->n_had; i++) {
+        if (strcmp(m->had[i], tab) == 0) {
+            return false;
+        }
+    }
+    return m->target == PB__TARGET__TARGET_TAB
+               ? strcmp(tab, m->to_tab) == 0
+               : !home || strcmp(tab, m->delivery->tab) != 0;
+}
+
+/* Fills h->receivers. */
+static void find_targets(struct hub *h, const struct hub_room *r,
+                         const Pb__KeptMessage *m)
+{
+    const char *device = m->to_device[0] == '\0' ? NULL : m->to_device;
+    struct group_tab to;
     uint64_t cursor = 0;
     h->receivers_n = 0;
-    switch ((int)send->target) {
-    case PB__TARGET__TARGET_TAB:
-        while (group_next_tab(r->group, device, &cursor, &m)) {
-            if (strcmp(m.tab, send->name) == 0) {
-                aim(h, &m);
+    if (m->target == PB__TARGET__TARGET_LEADER) {
+        aim_session(h, r, group_holder(r->group, device).session);
+    } else if (m->target == PB__TARGET__TARGET_BACKUP) {
+        aim_session(h, r, group_holder(r->group, device).backup);
+    } else {
+        while (group_next_tab(r->group, device, &cursor, &to)) {
+            if (hub_is_for_tab(m, to.device, to.tab)) {
+                aim(h, &to);
             }
         }
-        return true;
-    case PB__TARGET__TARGET_DEVICE:
-    case PB__TARGET__TARGET_ALL:
-        if (send->target == PB__TARGET__TARGET_ALL) {
-            device = NULL;
-        }
-        while (group_next_tab(r->group, device, &cursor, &m)) {
-            if (m.session != t->session) {
-                aim(h, &m);
-            }
-        }
-        return true;
-    case PB__TARGET__TARGET_LEADER:
-        aim_session(h, r, group_holder(r->group, named).session);
-        return true;
-    case PB__TARGET__TARGET_BACKUP:
-        aim_session(h, r, group_holder(r->group, named).backup);
-        return true;
-    default:
-        return false;
     }
 }
 
 /* --- delivery here -------------------------------------------------------- */
 
-/* Sends one frame for all receiving tabs of a connection. */
-static bool deliver_to(struct hub *h, struct browser_conn *c, Pb__Delivery *d)
+static enum hub_class class_of(const Pb__Delivery *d)
+{
+    if (d->revision != 0) {
+        return HUB_KEPT;
+    }
+    if (d->urgency == PB__URGENCY__URGENCY_URGENT) {
+        return HUB_URGENT;
+    }
+    return d->urgency == PB__URGENCY__URGENCY_BULK ? HUB_BULK : HUB_NORMAL;
+}
+
+bool hub_deliver_to(struct hub *h, struct browser_conn *c, Pb__Delivery *d)
 {
     uint32_t *tabs = hub_alloc(c->tabs_n * sizeof *tabs);
     d->tabs = tabs;
@@ -194,10 +198,21 @@ static bool deliver_to(struct hub *h, struct browser_conn *c, Pb__Delivery *d)
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     frame.body_case = PB__RELAY_FRAME__BODY_DELIVERY;
     frame.delivery = d;
-    bool sent = hub_send(h, c, HUB_BULK, &frame);
+    struct packet *p = hub_packet(&frame.base);
+    p->urgency = (uint8_t)d->urgency;
+    const bool sent = hub_send_packet(h, c, class_of(d), p);
+    hub_packet_drop(p);
     free(tabs);
     d->tabs = NULL;
     d->n_tabs = 0;
+    if (sent) {
+        h->counts.messages_delivered++;
+        hub_step(h, d->recovered ? "recovered" : "delivered", d, d->revision);
+    } else {
+        h->counts.messages_lost++;
+        hub_step(h, "lost", d, d->revision);
+        c->kept.listening_ms = hub_wall_ms(h);
+    }
     return sent;
 }
 
@@ -220,16 +235,24 @@ static struct mail_outcome deliver(struct hub *h, const struct hub_room *r,
                                    struct sessions to, Pb__Delivery *d)
 {
     struct mail_outcome o = {0};
+    bool away = false;
     for (size_t i = 0; i < to.n; i++) {
         struct tab *t = reachable(h, r, to.list[i]);
         if (t != NULL) {
-            t->meant = true;
+            t->meant = d->request == 0 ||
+                       (t->conn->features & PB__FEATURE__FEATURE_REQUESTS) != 0;
+            o.deaf += !t->meant;
         }
+        away = away || t == NULL;
+    }
+    if (away) {
+        h->counts.messages_lost++;
+        hub_step(h, "lost", d, 0);
     }
     for (size_t i = 0; i < to.n; i++) {
         struct tab *t = reachable(h, r, to.list[i]);
         if (t != NULL && t->meant) {
-            bool sent = deliver_to(h, t->conn, d);
+            bool sent = hub_deliver_to(h, t->conn, d);
             o.sent += sent;
             o.busy += !sent;
         }
@@ -242,6 +265,18 @@ static int by_lease(const void *a, const void *b)
     const struct receiver *x = a;
     const struct receiver *y = b;
     return x->lease < y->lease ? -1 : x->lease > y->lease;
+}
+
+static void post_delivery(struct hub *h, const struct hub_room *r,
+                          uint64_t lease, Pb__MailDelivery *there,
+                          struct receipt *receipt)
+{
+    Pb__RelayMail mail = hub_mail_about(h, r);
+    mail.mail_case = PB__RELAY_MAIL__MAIL_DELIVERY;
+    mail.delivery = there;
+    struct packet *p = hub_packet(&mail.base);
+    hub_post(h, lease, p, receipt);
+    hub_packet_drop(p);
 }
 
 /* Delivers to h->receivers, here and through other relays. */
@@ -266,56 +301,77 @@ static void spread(struct hub *h, const struct hub_room *r, Pb__Delivery *d,
                 deliver(h, r, (struct sessions){sessions, n}, d);
             receipt->outcome.sent += here.sent;
             receipt->outcome.busy += here.busy;
+            receipt->outcome.deaf += here.deaf;
             continue;
         }
         Pb__MailDelivery there = PB__MAIL_DELIVERY__INIT;
         there.sessions = sessions;
         there.n_sessions = n;
         there.delivery = d;
-        Pb__RelayMail mail = hub_mail_about(h, r);
-        mail.mail_case = PB__RELAY_MAIL__MAIL_DELIVERY;
-        mail.delivery = &there;
-        struct packet *p = hub_packet(&mail.base);
-        hub_post(h, lease, p, receipt);
-        hub_packet_drop(p);
+        there.bounce = d->request != 0 && n == h->receivers_n;
+        post_delivery(h, r, lease, &there, receipt);
     }
 }
 
 /* --- results -------------------------------------------------------------- */
 
+static void answer_unkept(struct hub *h, struct browser_conn *c, uint32_t re)
+{
+    Pb__Sent sent = PB__SENT__INIT;
+    Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+    frame.re = re;
+    frame.body_case = PB__RELAY_FRAME__BODY_SENT;
+    frame.sent = &sent;
+    (void)hub_send(h, c, HUB_CONTROL, &frame);
+}
+
 static void answer(struct hub *h, const struct receipt *r)
 {
     const struct mail_outcome *o = &r->outcome;
-    struct browser_conn *c = hub_conn_of(h, r->conn);
-    if (c == NULL || c->serial != r->serial) {
+    const uint32_t re = r->asker.re;
+    const bool lost = o->busy > 0 || o->cut > 0 || o->apart > 0;
+    if (r->unkept != NULL) {
+        hub_unkept(h, r->unkept, o->cut > 0 || o->apart > 0);
+    }
+    struct browser_conn *c = hub_conn_of(h, r->asker.conn);
+    if (c == NULL || c->serial != r->asker.serial || re == 0) {
         return;
     }
-    const bool lost = o->busy > 0 || o->cut > 0 || o->apart > 0;
-    if (o->sent > 0 || (r->to_all && !lost)) {
-        hub_answer(h, c, r->re, BATON_OK, "");
+    const bool left = o->sent > 0 || (r->to_all && !lost && o->deaf == 0);
+    if (left && r->unkept != NULL) {
+        answer_unkept(h, c, re);
+    } else if (left) {
+        hub_answer(h, c, re, BATON_OK, "");
     } else if (o->busy > 0) {
-        hub_answer(h, c, r->re, BATON_BUSY,
+        hub_answer(h, c, re, BATON_BUSY,
                    "the recipient doesn't read fast enough: try again later");
     } else if (o->cut > 0) {
-        hub_answer(h, c, r->re, BATON_UNAVAILABLE,
+        hub_answer(h, c, re, BATON_UNAVAILABLE,
                    "the recipient's relay can't be reached now: try "
                    "again later");
     } else if (o->apart > 0) {
-        hub_answer(h, c, r->re, BATON_NOT_FOUND,
+        hub_answer(h, c, re, BATON_NOT_FOUND,
                    "the recipient is at another relay, and this one has no "
                    "backplane");
+    } else if (o->deaf > 0) {
+        hub_answer(h, c, re, BATON_NOT_FOUND,
+                   "the recipient's client is too old for requests");
     } else {
-        hub_answer(h, c, r->re, BATON_NOT_FOUND, "no recipient is connected");
+        hub_answer(h, c, re, BATON_NOT_FOUND, "no recipient is connected");
     }
 }
 
-static void drop_receipt(struct receipt *r)
+static void drop_receipt(struct hub *h, struct receipt *r)
 {
-    if (r != NULL) {
-        r->mails--;
-        if (r->mails == 0) {
-            free(r);
-        }
+    if (r == NULL) {
+        return;
+    }
+    r->mails--;
+    if (r->mails == 0 && r->unkept != NULL) {
+        hub_room_drop(h, r->unkept);
+    }
+    if (r->mails == 0) {
+        free(r);
     }
 }
 
@@ -326,13 +382,14 @@ static void mail_done(struct hub *h, struct mail *m, enum baton_status status)
     if (r == NULL) {
         return;
     }
+    h->counts.messages_lost += status != BATON_OK;
     r->outcome.sent += status == BATON_OK;
     r->outcome.cut += status == BATON_UNAVAILABLE;
     r->outcome.apart += status == BATON_NOT_FOUND;
     if (r->mails == 1) {
         answer(h, r);
     }
-    drop_receipt(r);
+    drop_receipt(h, r);
 }
 
 void hub_mailed(struct hub *h, enum baton_status status)
@@ -365,11 +422,11 @@ static void waiting_done(struct hub *h, uint64_t lease,
     }
 }
 
-static void drop_mails(struct mails *all)
+static void drop_mails(struct hub *h, struct mails *all)
 {
     struct mail *m = NULL;
     while ((m = take_first(all)) != NULL) {
-        drop_receipt(m->receipt);
+        drop_receipt(h, m->receipt);
         if (m->packet != NULL) {
             hub_packet_drop(m->packet);
         }
@@ -382,159 +439,46 @@ void hub_mail_fini(struct hub *h)
     if (h->tried != NULL) {
         hub_mail_waits(h);
     }
-    drop_mails(&h->mails);
-    drop_mails(&h->waiting);
+    drop_mails(h, &h->mails);
+    drop_mails(h, &h->waiting);
 }
 
 /* --- a tab's message ------------------------------------------------------ */
 
-/* Checks that a tab which speaks as the holder leads under that epoch. If not,
- * the cluster's log records the claim and the actual holder. */
-static bool may_speak_for(struct hub *h, const struct tab *t,
-                          const Pb__TabSend *send)
+static void send_direct(struct hub *h, struct hub_room *r,
+                        const Pb__KeptMessage *m, struct receipt *receipt)
 {
-    const bool group = send->level == PB__LEVEL__LEVEL_GROUP;
-    const struct holder now =
-        group_holder(t->device->room->group, group ? NULL : t->device->name);
-    const struct lead *l = &t->lead[group ? HUB_GROUP : HUB_DEVICE];
-    ASSERT(t->held);
-    if (l->epoch == send->epoch && !l->given && now.epoch <= send->epoch) {
-        return true;
-    }
-    /* The tab may have led at another relay before, and its grant may be on the
-     * way to us. The view of the group may also be behind. */
-    if (now.epoch == send->epoch && now.session == t->session &&
-        l->epoch == 0 && l->over < send->epoch) {
-        return true;
-    }
-    h->counts.fenced++;
-    const struct pending_call claim = {
-        .type = HUB_ACCUSE,
-        .room = t->device->room,
-        .device = group ? NULL : t->device->name,
-        .session = t->session,
-        .epoch = send->epoch,
-    };
-    (void)hub_call(h, &claim);
-    return false;
-}
-
-static const char *fault_of(const struct browser_conn *c,
-                            const Pb__TabSend *send, enum baton_status *status)
-{
-    *status = BATON_NOT_ALLOWED;
-    if ((c->scopes & TOKEN_SCOPE_SEND) == 0) {
-        return "the token doesn't allow messages";
-    }
-    *status = BATON_INVALID;
-    if (send->data.len > DATA_BYTES_MAX) {
-        return "a message has at most 4,096 bytes";
-    }
-    if (send->epoch != 0 && send->level != PB__LEVEL__LEVEL_DEVICE &&
-        send->level != PB__LEVEL__LEVEL_GROUP) {
-        return "with an epoch, the level is 1 (device) or 2 (group)";
-    }
-    *status = BATON_UNAVAILABLE;
-    if (!c->room->ns->ready) {
-        return "this relay doesn't know the group yet: try again";
-    }
-    return NULL;
-}
-
-void hub_message(struct hub *h, struct browser_conn *c, const Pb__TabSend *send,
-                 uint32_t re)
-{
-    enum baton_status status;
-    const char *fault = fault_of(c, send, &status);
-    const struct tab *t = hub_tab_of(c, send->tab);
-    if (fault == NULL && t == NULL) {
-        status = BATON_NOT_FOUND;
-        fault = "there is no tab with that number on this connection";
-    }
-    if (fault == NULL && send->epoch != 0 && !t->held) {
-        /* All clients of the group see the holder's session id, so naming it
-         * proves nothing. */
-        status = BATON_UNAVAILABLE;
-        fault = "the tab has no session yet that it could lead by: try again";
-    }
-    if (fault == NULL && send->epoch != 0 && !may_speak_for(h, t, send)) {
-        status = BATON_STALE_EPOCH;
-        fault = "the tab doesn't lead under that epoch: nothing was sent";
-    }
-    if (fault == NULL && !find_targets(h, t, send)) {
-        status = BATON_INVALID;
-        fault = "the message's target is unknown";
-    }
-    if (fault != NULL) {
-        hub_answer(h, c, re, status, fault);
-        return;
-    }
-    Pb__Delivery d = PB__DELIVERY__INIT;
-    d.device = t->device->name;
-    d.tab = (char *)t->name;
-    d.session = t->held ? t->session : 0;
-    d.data = send->data;
-    d.level = send->epoch == 0 ? PB__LEVEL__LEVEL_NONE : send->level;
-    d.epoch = send->epoch;
-    struct receipt *receipt = hub_alloc(sizeof *receipt);
-    *receipt = (struct receipt){
-        .mails = 1, /* one for this function, until all are posted */
-        .conn = c->id,
-        .serial = c->serial,
-        .re = re,
-        .to_all = send->target == PB__TARGET__TARGET_ALL,
-    };
-    spread(h, c->room, &d, receipt);
+    receipt->mails = 1; /* one for this function, until all are posted */
+    receipt->to_all = m->target == PB__TARGET__TARGET_ALL;
+    find_targets(h, r, m);
+    spread(h, r, m->delivery, receipt);
     if (receipt->mails == 1) {
         answer(h, receipt);
     }
-    drop_receipt(receipt);
+    drop_receipt(h, receipt);
 }
 
-/* A holder's message waits for its tab's session. Later messages of that tab
- * wait behind it to stay in order. */
-static bool waits(const struct browser_conn *c, const Pb__TabSend *send,
-                  const Pb__TabHello *waiting)
+void hub_send_live(struct hub *h, struct hub_room *r, const Pb__KeptMessage *m,
+                   struct asker asker)
 {
-    const struct tab *t = hub_tab_of(c, send->tab);
-    size_t i = 0;
-    while (i < waiting->n_sends && waiting->sends[i]->tab != send->tab) {
-        i++;
-    }
-    return t != NULL && !t->held && (send->epoch != 0 || i < waiting->n_sends);
+    struct receipt *receipt = hub_alloc(sizeof *receipt);
+    receipt->asker = asker;
+    send_direct(h, r, m, receipt);
 }
 
-void hub_send_queued(struct hub *h, struct browser_conn *c)
+void hub_send_unkept(struct hub *h, struct hub_room *r,
+                     const Pb__KeptMessage *m, struct asker asker)
 {
-    struct packet *p = c->sends;
-    if (p == NULL || !c->viewed || c->closing != PB__CLOSE_CODE__CLOSE_NONE) {
-        return;
-    }
-    c->sends = NULL;
-    /* In its own arena, since delivery uses the hub's. */
-    const size_t n = 4096 + 16 * (size_t)p->n;
-    uint8_t *memory = hub_alloc(n);
-    struct arena a;
-    arena_init(&a, memory, n);
-    const Pb__TabHello *hello = (const Pb__TabHello *)codec_decode(
-        &pb__tab_hello__descriptor, (struct bytes){p->data, p->n}, &a);
-    Pb__TabSend *list[HUB_HELLO_SENDS_MAX];
-    Pb__TabHello waiting = PB__TAB_HELLO__INIT;
-    waiting.sends = list;
-    for (size_t i = 0; hello != NULL && i < hello->n_sends; i++) {
-        if (waits(c, hello->sends[i], &waiting)) {
-            ASSERT(waiting.n_sends < HUB_HELLO_SENDS_MAX);
-            list[waiting.n_sends] = hello->sends[i];
-            waiting.n_sends++;
-        } else if (hub_device_pays(h, c) && hub_user_pays(h, c)) {
-            hub_message(h, c, hello->sends[i], 0);
-        } else {
-            break;
-        }
-    }
-    c->sends = waiting.n_sends == 0 ? NULL : hub_packet(&waiting.base);
-    hub_packet_drop(p);
-    free(memory);
+    struct receipt *receipt = hub_alloc(sizeof *receipt);
+    receipt->asker = asker;
+    receipt->unkept = r;
+    hub_room_hold(r);
+    send_direct(h, r, m, receipt);
+}
+
+struct asker hub_asker(const struct browser_conn *c, uint32_t re)
+{
+    return c == NULL ? (struct asker){0} : (struct asker){c->id, c->serial, re};
 }
 
 /* --- mail from other relays ----------------------------------------------- */
@@ -546,6 +490,33 @@ void hub_way(struct hub *h, uint64_t lease, bool open, uint64_t now_ms)
     if (open) {
         hub_presence_again(h, lease);
     }
+}
+
+/* The asking tab of a request learns at once that nobody got it. */
+static void take_delivery(struct hub *h, const struct hub_room *r,
+                          const Pb__RelayMail *mail)
+{
+    const Pb__MailDelivery *m = mail->delivery;
+    m->delivery->revision = 0; /* only the cluster's order has one */
+    const struct mail_outcome o = deliver(
+        h, r, (struct sessions){m->sessions, m->n_sessions}, m->delivery);
+    if (o.sent > 0 || !m->bounce) {
+        return;
+    }
+    Pb__Delivery d = PB__DELIVERY__INIT;
+    d.answers = m->delivery->request;
+    d.failed = PB__FAILURE__FAILURE_UNDELIVERED;
+    d.correlation_id = m->delivery->correlation_id;
+    struct group_tab to;
+    if (m->n_sessions > 0 && group_find_tab(r->group, m->sessions[0], &to)) {
+        d.device = (char *)to.device;
+        d.tab = (char *)to.tab;
+    }
+    Pb__MailDelivery back = PB__MAIL_DELIVERY__INIT;
+    back.sessions = &m->delivery->session;
+    back.n_sessions = 1;
+    back.delivery = &d;
+    post_delivery(h, r, mail->from, &back, NULL);
 }
 
 void hub_mail(struct hub *h, const Pb__RelayMail *mail, uint64_t now_ms)
@@ -560,14 +531,11 @@ void hub_mail(struct hub *h, const Pb__RelayMail *mail, uint64_t now_ms)
     switch (mail->mail_case) {
     case PB__RELAY_MAIL__MAIL_DELIVERY:
         if (mail->delivery->delivery != NULL) {
-            (void)deliver(h, r,
-                          (struct sessions){mail->delivery->sessions,
-                                            mail->delivery->n_sessions},
-                          mail->delivery->delivery);
+            take_delivery(h, r, mail);
         }
         break;
     case PB__RELAY_MAIL__MAIL_PRESENCE:
-        hub_presence_take(h, r, mail->presence);
+        hub_presence_take(h, r, mail->presence, mail->from);
         break;
     case PB__RELAY_MAIL__MAIL_ASK:
         hub_presence_tell(h, r, mail->from);

@@ -15,16 +15,21 @@ struct mail_outcome {
     uint32_t busy;  /* queue full */
     uint32_t cut;   /* relay unreachable now */
     uint32_t apart; /* no backplane to that relay */
+    uint32_t deaf;  /* tabs whose client doesn't know requests */
+};
+struct asker { /* a request that waits for its answer */
+    hub_conn conn;
+    uint32_t serial;
+    uint32_t re;
 };
 /* Collects the results of a message's mails; the sender is answered when all
  * are known. */
 struct receipt {
     struct mail_outcome outcome;
     uint32_t mails; /* without a result yet */
-    hub_conn conn;
-    uint32_t serial;
-    uint32_t re;
-    bool to_all; /* then an empty group is no error */
+    struct asker asker;
+    struct hub_room *unkept; /* a reference, if the message should be kept */
+    bool to_all;             /* then an empty group is no error */
 };
 
 struct mail {
@@ -43,11 +48,39 @@ struct receiver { /* a session that a message is for */
     uint64_t session;
 };
 
+struct leader_claim { /* epoch 0: the tab doesn't speak as a leader */
+    uint32_t tab;
+    Pb__Level level;
+    uint64_t epoch;
+};
+
+/* --- hub_send.c ----------------------------------------------------------- */
+/* NULL: the tab exists, and leads if it says so. */
+const char *hub_speaker_fault(struct hub *h, const struct browser_conn *c,
+                              const struct leader_claim *said,
+                              enum baton_status *status);
 void hub_message(struct hub *h, struct browser_conn *c, const Pb__TabSend *send,
                  uint32_t re);
 /* Sends the messages of its hello once they can be: the group is known, and the
  * sending tab has a session if it needs one. */
 void hub_send_queued(struct hub *h, struct browser_conn *c);
+
+/* --- hub_mail.c ----------------------------------------------------------- */
+/* `c` may be NULL. */
+struct asker hub_asker(const struct browser_conn *c, uint32_t re);
+/* Sends a message to the tabs that are connected now. `m` may have any target,
+ * with a device as in TabSend for a leader or backup. */
+void hub_send_live(struct hub *h, struct hub_room *r, const Pb__KeptMessage *m,
+                   struct asker asker);
+/* The same for a message that the cluster didn't keep. */
+void hub_send_unkept(struct hub *h, struct hub_room *r,
+                     const Pb__KeptMessage *m, struct asker asker);
+/* True if this tab of a receiving device gets the message. */
+bool hub_is_for_tab(const Pb__KeptMessage *m, const char *device,
+                    const char *tab);
+/* Sends one frame for the connection's tabs that are `meant`. False: there's no
+ * room. */
+bool hub_deliver_to(struct hub *h, struct browser_conn *c, Pb__Delivery *d);
 /* Starts a mail about this group; the caller adds the content. */
 Pb__RelayMail hub_mail_about(const struct hub *h, const struct hub_room *r);
 /* Sends a packet to one relay. `receipt` collects the result, or is NULL. */

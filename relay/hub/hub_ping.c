@@ -10,6 +10,7 @@
  * Both come after the end of the right. */
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/hub_queue.h"
+#include "relay/hub/hub_room.h"
 
 /* how much slower than ours a browser's clock may run, in thousandths */
 #define DRIFT_PERMILLE 10
@@ -21,6 +22,10 @@
  * that right within the usual bounds, the tab is pinged more often. */
 #define LATE_MS      1500
 #define LATE_PING_MS 1000
+/* Other devices see within 10 s that one is cut off. That takes the time to its
+ * next ping, the timeout and the grace. */
+#define WATCHED_PING_MS 6000
+#define SHOWN_MS        9500
 /* margin for a busy machine in the times that clients rely on */
 #define BUSY_MS 1000
 
@@ -72,10 +77,15 @@ uint64_t hub_silent_at(const struct hub *h, const struct tab *t)
                                        h->grace_ms;
 }
 
-/* Tabs that lead, or are next in their group, are pinged more often. */
+/* Tabs that lead, or are next in their group, are pinged more often. So is a
+ * device whose user has others. */
 static uint32_t period_ms(const struct hub *h, const struct browser_conn *c)
 {
     uint32_t ms = h->o.idle_ping_ms;
+    const uint32_t own_n = (uint32_t)(c->tabs_n - c->slots_n);
+    if (own_n > 0 && group_tabs_n(c->room->group) > own_n) {
+        ms = (uint32_t)min_u64(ms, WATCHED_PING_MS);
+    }
     for (const struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
         if (hub_leads(t) || t->lead[HUB_GROUP].role == BATON_ROLE_BACKUP) {
             ms = (uint32_t)min_u64(ms, ping_ms(h, t));
@@ -171,6 +181,7 @@ static void echoed(struct hub *h, const struct browser_conn *c, struct tab *t,
     if (!t->held) {
         hub_job(h, t); /* its call may have waited for a sign of life */
     }
+    hub_work_again(h, t);
     if (seq == c->pings) {
         count_echo(h, t, h->now_ms - c->ping_ms[seq % HUB_PINGS]);
         report_rtt(h, t);
@@ -210,6 +221,7 @@ void hub_echo(struct hub *h, struct browser_conn *c, const Pb__TabEcho *echo)
         struct tab *t = hub_tab_of(c, echo->tabs[i]);
         if (t != NULL) {
             echoed(h, c, t, echo->seq);
+            hub_group_alone(h, t);
             again = again || needs_ping(h, c, t);
         }
     }
@@ -227,6 +239,7 @@ void hub_check_silence(struct hub *h, struct browser_conn *c)
                        "no tab has answered for long");
         return;
     }
+    const bool had_tabs = c->tabs_n > c->slots_n;
     struct tab *next = NULL;
     for (struct tab *t = c->tabs; t != NULL; t = next) {
         next = t->conn_next;
@@ -237,5 +250,9 @@ void hub_check_silence(struct hub *h, struct browser_conn *c)
                 "the tab didn't answer pings, so its session was closed: "
                 "open it again");
         }
+    }
+    if (had_tabs && c->tabs_n == c->slots_n && c->device->conns_n == 1 &&
+        h->now_ms + h->o.close_grace_ms > c->heard_ms + SHOWN_MS) {
+        hub_device_gone(h, c->device);
     }
 }

@@ -11,19 +11,22 @@ static Pb__MailPresence presence_of(const struct hub_device *d)
     p.device = (char *)d->name;
     p.number = d->number;
     p.frozen = d->frozen;
+    p.gone = d->gone;
     p.activity = d->activity == NULL ? (char *)"" : d->activity;
     return p;
 }
 
 void hub_presence_take(struct hub *h, const struct hub_room *r,
-                       const Pb__MailPresence *p)
+                       const Pb__MailPresence *p, uint64_t from)
 {
     const struct presence told = {
         .device = p->device,
         .number = p->number,
         .frozen = p->frozen,
         .gone = p->gone,
-        .activity = p->activity,
+        .lease = from,
+        /* It may have a newer one at another relay. */
+        .activity = p->gone ? NULL : p->activity,
     };
     group_presence(h->views, r->group, &told, h->now_ms);
 }
@@ -32,15 +35,42 @@ void hub_presence(struct hub *h, struct hub_device *d)
 {
     /* Numbers follow the wall clock, so that the device's current relay wins.
      * They also rise if the previous relay's clock was ahead. */
-    const uint64_t wall_ms = (uint64_t)(h->wall_offset_ms + (int64_t)h->now_ms);
+    const uint64_t wall_ms = hub_wall_ms(h);
     const uint64_t known = group_presence_number(d->room->group, d->name);
     d->number = max_u64(max_u64(d->number, known) + 1, wall_ms);
     Pb__MailPresence p = presence_of(d);
-    hub_presence_take(h, d->room, &p);
+    hub_presence_take(h, d->room, &p, h->lease);
     Pb__RelayMail mail = hub_mail_about(h, d->room);
     mail.mail_case = PB__RELAY_MAIL__MAIL_PRESENCE;
     mail.presence = &p;
     hub_post_all(h, d->room, &mail);
+}
+
+void hub_device_cut(struct hub *h, struct hub_device *d)
+{
+    if (d->conns_n == 0 && d->tabs != NULL) {
+        heap_put(&h->timers, (struct heap_item){h->now_ms + h->o.close_grace_ms,
+                                                HUB_TIMER_DEVICE, &d->timer});
+    }
+}
+
+/* Without the cluster, a device that moved to another relay can't show it. */
+void hub_device_gone(struct hub *h, struct hub_device *d)
+{
+    if (!d->gone && !d->frozen && !h->stale) {
+        d->gone = true;
+        hub_presence(h, d);
+    }
+}
+
+void hub_device_back(struct hub *h, struct hub_device *d)
+{
+    heap_drop(&h->timers, &d->timer);
+    d->frozen = false;
+    if (d->gone) {
+        d->gone = false;
+        hub_presence(h, d);
+    }
 }
 
 void hub_presence_tell(struct hub *h, const struct hub_room *r, uint64_t to)

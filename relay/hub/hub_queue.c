@@ -7,6 +7,9 @@
 #include "relay/hub/hub_room.h"
 
 #define ARENA_MAX (256u << 20)
+/* A share may hold only one long message, so a few of them may exceed it. */
+#define LONG_BYTES        8192
+#define LONG_MESSAGES_MAX 4
 
 void hub_make_ready(struct hub *h, struct browser_conn *c)
 {
@@ -58,6 +61,7 @@ static void clear_class(struct outbox *o, enum hub_class class)
     }
     o->last[class] = NULL;
     o->bytes[class] = 0;
+    o->frames[class] = 0;
 }
 
 void hub_queue_clear(struct browser_conn *c)
@@ -83,20 +87,41 @@ static void drop_if_empty(struct browser_conn *c)
     c->out = NULL;
 }
 
-/* The part of the queue that a class may fill. Bulk leaves room for presence,
- * and both leave room for control. */
-static uint32_t share_of(const struct hub *h, enum hub_class class)
+void hub_queue_drop_updates(struct browser_conn *c)
 {
-    switch (class) {
-    case HUB_CONTROL:
-    case HUB_CLASSES:
-        break;
-    case HUB_PRESENCE:
-        return h->o.queue_bytes / 2;
-    case HUB_BULK:
-        return h->o.queue_bytes / 4;
+    struct outbox *o = c->out;
+    if (o == NULL) {
+        return;
     }
-    return h->o.queue_bytes;
+    o->last[HUB_SHARED] = NULL;
+    for (struct outgoing **at = &o->first[HUB_SHARED]; *at != NULL;) {
+        struct outgoing *one = *at;
+        if (one->packet->update) {
+            *at = one->next;
+            o->bytes[HUB_SHARED] -= one->packet->n;
+            o->frames[HUB_SHARED]--;
+            hub_packet_drop(one->packet);
+            free(one);
+        } else {
+            o->last[HUB_SHARED] = one;
+            at = &one->next;
+        }
+    }
+    drop_if_empty(c);
+}
+
+uint32_t hub_share_of(const struct hub *h, enum hub_class class)
+{
+    if (class == HUB_CONTROL) {
+        return h->o.queue_bytes;
+    }
+    return h->o.queue_bytes / (class == HUB_PRESENCE ? 2 : 4);
+}
+
+bool hub_has_room(const struct hub *h, const struct browser_conn *c,
+                  enum hub_class class)
+{
+    return c->out == NULL || c->out->bytes[class] < hub_share_of(h, class);
 }
 
 /* False: don't queue the frame. */
@@ -104,7 +129,8 @@ static bool make_room(struct hub *h, struct browser_conn *c,
                       enum hub_class class, uint32_t n)
 {
     struct outbox *o = c->out;
-    if (o->first[class] == NULL || o->bytes[class] + n <= share_of(h, class)) {
+    const uint32_t share = hub_share_of(h, class);
+    if (o->first[class] == NULL || o->bytes[class] + n <= share) {
         return true;
     }
     switch (class) {
@@ -127,9 +153,18 @@ static bool make_room(struct hub *h, struct browser_conn *c,
         drop_if_empty(c);
         hub_make_ready(h, c);
         break;
+    case HUB_URGENT:
+    case HUB_NORMAL:
     case HUB_BULK:
+        if (o->frames[class] < LONG_MESSAGES_MAX &&
+            o->bytes[class] + n > (o->frames[class] + 1) * LONG_BYTES) {
+            return true;
+        }
         h->counts.refused_bulk++;
         break;
+    case HUB_SHARED:
+    case HUB_KEPT:
+        return true;
     }
     return false;
 }
@@ -157,6 +192,11 @@ bool hub_send_packet(struct hub *h, struct browser_conn *c,
     }
     o->last[class] = add;
     o->bytes[class] += p->n;
+    o->frames[class]++;
+    if (class == HUB_KEPT) {
+        o->kept_urgent += p->urgency == PB__URGENCY__URGENCY_URGENT;
+        o->kept_bulk += p->urgency == PB__URGENCY__URGENCY_BULK;
+    }
     hub_make_ready(h, c);
     return true;
 }
@@ -165,6 +205,7 @@ bool hub_send(struct hub *h, struct browser_conn *c, enum hub_class class,
               const Pb__RelayFrame *frame)
 {
     struct packet *p = hub_packet(&frame->base);
+    p->update = frame->body_case == PB__RELAY_FRAME__BODY_SHARED;
     bool sent = hub_send_packet(h, c, class, p);
     hub_packet_drop(p);
     return sent;
@@ -180,7 +221,7 @@ void hub_answer(struct hub *h, struct browser_conn *c, uint32_t re,
     frame.re = re;
     frame.status = (Pb__Status)status;
     frame.message = (char *)message;
-    frame.retry_ms = hub_is_away(status) ? 1000 : 0;
+    frame.retry_ms = hub_is_away(status) ? HUB_RETRY_MS : 0;
     (void)hub_send(h, c, HUB_CONTROL, &frame);
 }
 
@@ -202,22 +243,44 @@ hub_conn hub_next_ready(struct hub *h)
     return 0;
 }
 
-static struct packet *take_first(struct browser_conn *c)
+static enum hub_class next_class(const struct outbox *o)
 {
-    struct outbox *o = c->out;
-    int class = 0;
-    while (class < HUB_CLASSES && o->first[class] == NULL) {
+    enum hub_class kept_after = HUB_BULK;
+    if (o->kept_urgent > 0) {
+        kept_after = HUB_URGENT;
+    } else if (o->frames[HUB_KEPT] > o->kept_bulk) {
+        kept_after = HUB_NORMAL;
+    }
+    enum hub_class class = HUB_CONTROL;
+    while (o->first[class] == NULL && class != kept_after) {
         class ++;
     }
-    ASSERT(class < HUB_CLASSES);
+    return o->first[class] != NULL ? class : HUB_KEPT;
+}
+
+static struct packet *take_first(struct hub *h, struct browser_conn *c)
+{
+    struct outbox *o = c->out;
+    const enum hub_class class = next_class(o);
+    const bool had_room = hub_has_room(h, c, class);
     struct outgoing *first = o->first[class];
+    ASSERT(first != NULL);
     struct packet *p = first->packet;
     o->first[class] = first->next;
     o->last[class] = first->next == NULL ? NULL : o->last[class];
     o->bytes[class] -= p->n;
+    o->frames[class]--;
+    if (class == HUB_KEPT) {
+        o->kept_urgent -= p->urgency == PB__URGENCY__URGENCY_URGENT;
+        o->kept_bulk -= p->urgency == PB__URGENCY__URGENCY_BULK;
+    }
     free(first);
     c->read = p->revision != 0 ? p->revision : c->read;
     drop_if_empty(c);
+    if (!had_room && hub_has_room(h, c, class)) {
+        hub_writer_wake(h, c->writer);
+        hub_feed_wake(h, c);
+    }
     return p;
 }
 
@@ -225,6 +288,14 @@ static void call(char **device, const struct browser_conn *c)
 {
     if (strcmp(*device, c->device->name) == 0) {
         *device = c->spelling;
+    }
+}
+
+static void call_writers(Pb__KeyState *const *keys, size_t n,
+                         const struct browser_conn *c)
+{
+    for (size_t i = 0; i < n; i++) {
+        call(&keys[i]->writer, c);
     }
 }
 
@@ -241,6 +312,10 @@ static struct packet *respell(struct hub *h, const struct browser_conn *c,
         call(&f->delivery->device, c);
     } else if (f->body_case == PB__RELAY_FRAME__BODY_CLAIMED) {
         call(&f->claimed->device, c);
+    } else if (f->body_case == PB__RELAY_FRAME__BODY_SHARED) {
+        call_writers(f->shared->keys, f->shared->n_keys, c);
+    } else if (f->body_case == PB__RELAY_FRAME__BODY_VERSIONS) {
+        call_writers(f->versions->versions, f->versions->n_versions, c);
     } else if (f->body_case == PB__RELAY_FRAME__BODY_VIEW) {
         for (size_t i = 0; i < f->view->n_devices; i++) {
             call(&f->view->devices[i]->device, c);
@@ -271,7 +346,7 @@ bool hub_next_bytes(struct hub *h, hub_conn id, struct bytes *out)
     if (c->out == NULL) {
         return false;
     }
-    h->packet = take_first(c);
+    h->packet = take_first(h, c);
     if (c->spelling != NULL) {
         h->packet = respell(h, c, h->packet);
     }

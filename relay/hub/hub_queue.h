@@ -8,10 +8,19 @@
 
 struct browser_conn;
 
+/* in an answer that says "try again" */
+#define HUB_RETRY_MS 1000
+
+/* In the order of sending. Kept messages can't overtake each other, so all of
+ * them go as early as the most urgent one. */
 enum hub_class {
     HUB_CONTROL,
+    HUB_URGENT,
     HUB_PRESENCE,
+    HUB_SHARED,
+    HUB_NORMAL,
     HUB_BULK,
+    HUB_KEPT,
     HUB_CLASSES
 };
 
@@ -19,6 +28,8 @@ struct packet {        /* an encoded frame, shared by its receivers */
     uint64_t revision; /* set if the packet is a View that serves as a cursor */
     uint32_t refs;
     uint32_t n;
+    uint8_t urgency; /* of a Delivery: Pb__Urgency */
+    bool update;     /* it's a Shared */
     uint8_t data[];
 };
 struct outgoing {
@@ -29,10 +40,13 @@ struct outbox { /* exists only while it has frames */
     struct outgoing *first[HUB_CLASSES];
     struct outgoing *last[HUB_CLASSES];
     uint32_t bytes[HUB_CLASSES];
+    uint32_t frames[HUB_CLASSES];
+    uint32_t kept_urgent; /* frames in HUB_KEPT that are urgent */
+    uint32_t kept_bulk;
 };
 
 /* Queues a frame for one connection; `frame` stays the caller's. False: the
- * queue is full, which only happens to bulk. */
+ * queue is full, which only happens to direct messages. */
 bool hub_send(struct hub *h, struct browser_conn *c, enum hub_class class,
               const Pb__RelayFrame *frame);
 /* Encodes a message once for many connections. The caller releases its
@@ -48,6 +62,13 @@ void hub_answer(struct hub *h, struct browser_conn *c, uint32_t re,
 const ProtobufCMessage *hub_unpack(struct hub *h,
                                    const ProtobufCMessageDescriptor *type,
                                    struct bytes in);
+/* The part of the queue that a class may fill. */
+uint32_t hub_share_of(const struct hub *h, enum hub_class class);
+/* HUB_SHARED and HUB_KEPT take any frame; ask this before you read a page. */
+bool hub_has_room(const struct hub *h, const struct browser_conn *c,
+                  enum hub_class class);
+/* Drops the Shared frames that wait. */
+void hub_queue_drop_updates(struct browser_conn *c);
 void hub_queue_clear(struct browser_conn *c);
 void hub_make_ready(struct hub *h, struct browser_conn *c);
 

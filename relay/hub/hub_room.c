@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include "relay/hub/hub_inner.h"
+#include "relay/hub/hub_queue.h"
 
 #define WATCH_RETRY_MS 1000
 /* how long an empty namespace stays watched; the number of watches is limited
@@ -119,6 +120,43 @@ static void not_ready(struct hub *h, struct hub_namespace *s)
     }
 }
 
+/* The tabs end, so that none opens a new session under the erased name. */
+static void erase(struct hub *h, struct hub_room *r)
+{
+    hub_room_hold(r);
+    for (struct browser_conn *c = r->conns; c != NULL; c = c->room_next) {
+        hub_queue_clear(c);
+        hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_FORGOTTEN,
+                       "the user was erased");
+        while (c->tabs != NULL) {
+            hub_tab_leave(h, c->tabs, (struct bytes){0});
+        }
+    }
+    hub_writes_forget(h, r);
+    r->unkept_ms = 0;
+    hub_room_drop(h, r);
+}
+
+/* Disconnected tabs of an erased group make no calls, and end by their timers
+ * unless their client returns. */
+static void take_event(struct hub *h, const struct hub_namespace *s,
+                       const Pb__Event *e)
+{
+    const bool erased = e->kind == PB__EVENT_KIND__GROUP_FORGOTTEN ||
+                        (e->kind == PB__EVENT_KIND__SESSION_CLOSED &&
+                         e->cause == PB__CAUSE__CAUSE_FORGOTTEN);
+    const bool shared = e->kind == PB__EVENT_KIND__KEY_SET ||
+                        e->kind == PB__EVENT_KIND__KEY_DELETED ||
+                        e->kind == PB__EVENT_KIND__MESSAGE_KEPT;
+    struct hub_room *r =
+        erased || shared ? hub_room_find(h, s->name, e->group) : NULL;
+    if (r != NULL && erased) {
+        erase(h, r);
+    } else if (r != NULL) {
+        hub_feed_event(h, r, e);
+    }
+}
+
 void hub_watch_event(struct hub *h, const struct baton_event *e,
                      const ProtobufCMessage *raw)
 {
@@ -139,6 +177,7 @@ void hub_watch_event(struct hub *h, const struct baton_event *e,
     }
     if (e->type == BATON_WATCH_EVENT) {
         hub_meet(h, s, (const Pb__Event *)raw);
+        take_event(h, s, (const Pb__Event *)raw);
     }
     bool ready = views_ready(h->views, s->name);
     if (ready && !s->ready) {
@@ -341,6 +380,7 @@ void hub_device_trim(struct hub *h, struct hub_device *d)
         return;
     }
     (void)map_take(&h->devices, d->hash, d);
+    heap_drop(&h->timers, &d->timer);
     hub_room_drop(h, d->room);
     free(d->activity);
     free(d);

@@ -4,6 +4,7 @@
 
 #include "relay/edge/rate.h"
 #include "relay/hub/hub.h"
+#include "relay/hub/shared/hub_shared.h"
 #include "relay/views/views.h"
 
 struct browser_conn;
@@ -29,7 +30,11 @@ struct hub_room {
     rate_mark paid;
     uint32_t conns_n;
     uint32_t refs;
-    bool greeted; /* presence was exchanged with other relays */
+    /* since when messages went directly without a mark, in Unix ms; 0: none */
+    uint64_t unkept_ms;
+    bool marking;        /* a call for that mark is pending */
+    bool reading[FEEDS]; /* a call for that feed is */
+    bool greeted;        /* presence was exchanged with other relays */
 };
 
 struct hub_device {
@@ -37,9 +42,11 @@ struct hub_device {
     struct hub_room *room; /* a reference */
     struct tab *tabs;
     uint32_t conns_n;
+    uint32_t timer;  /* without a connection: until it counts as gone */
     uint64_t number; /* of the last presence sent; 0: none */
     char *activity;  /* NULL: none */
     bool frozen;
+    bool gone; /* Views hide it, though it may still have sessions */
     char name[];
 };
 
@@ -93,6 +100,12 @@ void hub_presence_again(struct hub *h, uint64_t lease);
 /* Sends presence to relay `to`, or to all if it's 0. */
 void hub_presence_tell(struct hub *h, const struct hub_room *r, uint64_t to);
 void hub_presence_take(struct hub *h, const struct hub_room *r,
-                       const Pb__MailPresence *p);
+                       const Pb__MailPresence *p, uint64_t from);
+/* A device's sessions wait longer for its return than Views should show it. So
+ * the relay reports it as gone: a while after its last connection has ended
+ * (hub_device_cut), or at once. It's back when one of its tabs opens. */
+void hub_device_cut(struct hub *h, struct hub_device *d);
+void hub_device_gone(struct hub *h, struct hub_device *d);
+void hub_device_back(struct hub *h, struct hub_device *d);
 
 #endif

@@ -2,7 +2,7 @@
  * one call at a time:
  *
  *   wanted, none held    OPEN, or ATTACH to its former session
- *   wanted, held         UPDATE if something changed
+ *   wanted, held         UPDATE or FEATURES if something changed
  *   not wanted, unsure   OPEN again, to learn what there is to close
  *   not wanted, held     CLOSE
  *   said goodbye         ATTACH to its former session, to close it
@@ -75,8 +75,8 @@ bool hub_session_next(const struct hub *h, const struct tab *t,
         return next_to_end(h, t, out);
     }
     if (t->held) {
-        *out = HUB_UPDATE;
-        return t->changed != 0;
+        *out = t->changed != 0 ? HUB_UPDATE : HUB_FEATURES;
+        return t->changed != 0 || hub_features_due(t);
     }
     *out = t->session != 0 ? HUB_ATTACH : HUB_OPEN;
     /* A disconnected client may be at another relay by now. */
@@ -170,6 +170,7 @@ static void resume(struct hub *h, struct tab *t)
     hold(h, t, t->session);
     t->resumed = true;
     t->conflict = false;
+    hub_work_resumed(t);
     t->changed = t->known;
     h->counts.resumed++;
     tell_held(h, t);
@@ -207,7 +208,10 @@ void hub_session_done(struct hub *h, struct tab *t,
     }
     struct hub_refusal refusal = {.re = t->re, .status = BATON_OK};
     const bool away = hub_is_away(r->status);
-    switch (call->type) {
+    /* Nothing happened if an older cluster refused the call. */
+    switch (hub_work_done(h, call, r) ? HUB_FEATURES : call->type) {
+    case HUB_FEATURES:
+        break;
     case HUB_OPEN:
         opened(h, t, r, &refusal);
         break;

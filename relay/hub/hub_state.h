@@ -14,6 +14,7 @@
 #ifndef RELAY_HUB_HUB_STATE_H
 #define RELAY_HUB_HUB_STATE_H
 
+#include "proto/feature.h"
 #include "proto/heap.h"
 #include "proto/map.h"
 #include "relay/edge/rate.h"
@@ -21,12 +22,15 @@
 #include "relay/hub/hub_call.h"
 #include "relay/hub/hub_lead.h"
 #include "relay/hub/hub_mail.h"
+#include "relay/hub/shared/hub_shared.h"
 #include "relay/views/views.h"
 
 #define HUB_CAPABILITIES 9
 /* the bit behind the capabilities': whether the tab may lead */
 #define HUB_OBSERVER (1u << HUB_CAPABILITIES)
-#define HUB_PINGS    2
+/* and the one for the scopes that it has no work for */
+#define HUB_IDLE  (HUB_OBSERVER << 1)
+#define HUB_PINGS 2
 /* the precision of hub_right(): smaller changes are rounding */
 #define RIGHT_STEP_MS 10
 
@@ -35,7 +39,8 @@ enum hub_timer { /* the type of object that has the timer */
     HUB_TIMER_TAB,
     HUB_TIMER_CALL,
     HUB_TIMER_RESERVATION,
-    HUB_TIMER_ROOM
+    HUB_TIMER_ROOM,
+    HUB_TIMER_DEVICE
 };
 
 struct tab {
@@ -55,6 +60,9 @@ struct tab {
     /* when the oldest unanswered ping was sent; 0: none */
     uint64_t unanswered_ms;
     uint64_t right_until_ms; /* the latest end of its right that it knows */
+    /* until then, an event about its device may follow one about its group */
+    uint64_t settling_ms;
+    char *features; /* each with a blank after it; owned; NULL: none */
     struct lead lead[HUB_LEVELS];
     uint8_t secret[BATON_SECRET_BYTES];
     int32_t capabilities[HUB_CAPABILITIES]; /* by key - 1 */
@@ -66,7 +74,12 @@ struct tab {
     struct correlation correlation; /* for its next call */
     struct bytes state; /* for its successor, once it has left; owned */
     bool observer;
-    bool late; /* its browser's timers run late */
+    bool idle[HUB_LEVELS];   /* it has no work for that scope */
+    bool paused[HUB_LEVELS]; /* it was idle, and the cluster may not know */
+    bool features_changed;
+    bool plain; /* the cluster has refused its idle scopes or features */
+    bool slot;  /* a contender; its device isn't the connection's */
+    bool late;  /* its browser's timers run late */
     /* its token doesn't let it lead, so it takes over no existing session,
      * which might lead */
     bool restricted;
@@ -111,15 +124,35 @@ struct browser_conn {
     char *why;
     /* a TabHello with the messages that still wait; NULL: none */
     struct packet *sends;
+    struct kept_place kept;
+    struct map_place *map; /* NULL: not subscribed */
+    struct writer *writer; /* NULL: no write waits */
     uint32_t id;
     uint32_t serial; /* tells it apart from earlier users of `id` */
     uint32_t pings;
     uint32_t echoes;
     uint32_t scopes;
+    uint16_t features; /* enum Feature, of its hello */
     uint16_t tabs_n;
+    uint16_t slots_n; /* the contenders among its tabs */
     uint16_t closing; /* Pb__CloseCode */
     bool ready;
     bool viewed; /* it has had a full View, so changes may follow */
+};
+
+/* Reads or writes of shared data. They wait for their turn here, so that they
+ * can't crowd out the calls for sessions and leaders. */
+struct lane {
+    struct pending_call *first;
+    struct pending_call *last;
+    uint32_t out;
+};
+
+struct steps { /* a queue in [at .. n) */
+    struct hub_step *list;
+    uint32_t at;
+    uint32_t n;
+    uint32_t size;
 };
 
 struct hub {
@@ -161,6 +194,13 @@ struct hub {
     struct map calls; /* pending ones, by tag */
     struct pending_call *calls_first;
     struct pending_call *calls_last;
+    struct lane reads;
+    struct lane writes;
+    struct writer *writers;
+    uint64_t writes_bytes; /* of all writers */
+    /* until then, calls leave out what an older cluster refuses */
+    uint64_t plain_until_ms;
+    bool hurries;
     struct tab *jobs_first; /* tabs whose session needs a call */
     struct tab *jobs_last;
     uint32_t jobs_n;
@@ -195,16 +235,19 @@ struct hub {
     struct reservation *reservations_first;
     struct posted *posted_first; /* for hub_next_posted() */
     struct posted *posted_last;
+    struct steps steps;
 
     struct correlation correlation; /* of the current frame or answer */
     /* backs the pointers in the last call or frame given out */
     struct pending_call *shown;
     struct packet *packet;
-    struct baton_capability shown_capabilities[HUB_CAPABILITIES];
+    struct baton_capability shown_capabilities[HUB_CAPABILITIES + HUB_LEVELS];
+    const char *shown_features[FEATURES_MAX];
+    struct shared_op op;
     struct arena arena;
     uint8_t *arena_memory;
-    uint64_t random;
-    char text[256]; /* scratch: the message of a refusal */
+    uint64_t random; /* counts the ids drawn */
+    char text[256];  /* scratch: the message of a refusal */
     struct hub_counts counts;
 };
 

@@ -5,9 +5,12 @@
 #include <string.h>
 
 #include "proto/capability.h"
+#include "proto/text/utf8.h"
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/hub_queue.h"
 #include "relay/hub/hub_room.h"
+
+#define SLOTS_PER_CONNECTION 256
 
 const char hub_name_in_use[] =
     "another tab of this device has that name: open it under another one";
@@ -35,6 +38,7 @@ static void detach(struct hub *h, struct tab *t)
     }
     *at = t->conn_next;
     c->tabs_n--;
+    c->slots_n -= t->slot;
     t->conn = NULL;
     t->conn_next = NULL;
     t->re = 0;
@@ -64,6 +68,7 @@ void hub_tab_free_if_idle(struct hub *h, struct tab *t)
     }
     heap_drop(&h->timers, &t->timer);
     free((void *)(uintptr_t)t->state.data);
+    free(t->features);
     free(t);
     hub_device_trim(h, d);
 }
@@ -109,7 +114,9 @@ void hub_tab_end(struct hub *h, struct tab *t, enum baton_status status,
 void hub_tab_hurry(struct hub *h, struct tab *t)
 {
     const struct lead *device = &t->lead[HUB_DEVICE];
-    if (t->conn != NULL || device->epoch == 0 || device->given) {
+    const struct lead *group = &t->lead[HUB_GROUP];
+    const struct lead *first = device->epoch != 0 ? device : group;
+    if (t->conn != NULL || first->epoch == 0 || first->given) {
         return;
     }
     const uint64_t at_ms =
@@ -193,24 +200,27 @@ static void join(struct hub *h, struct browser_conn *c, struct tab *t,
     t->conn_next = c->tabs;
     c->tabs = t;
     c->tabs_n++;
+    c->slots_n += t->slot;
     t->number = number;
     t->heard_ms = h->now_ms;
     t->alive_ms = h->now_ms;
     t->unanswered_ms = 0;
-    t->device->frozen = false;
+    hub_device_back(h, t->device);
     h->counts.tabs++;
     heap_drop(&h->timers, &t->timer);
 }
 
-static struct tab *make(struct browser_conn *c, const Pb__TabOpen *open)
+static struct tab *make(const struct browser_conn *c, struct hub_device *d,
+                        const Pb__TabOpen *open)
 {
     size_t n = strlen(open->name) + 1;
     struct tab *t = hub_alloc(sizeof *t + n);
     memcpy(t->name, open->name, n);
     memcpy(t->secret, open->secret.data, sizeof t->secret);
-    t->device = c->device;
-    t->device_next = c->device->tabs;
-    c->device->tabs = t;
+    t->device = d;
+    t->device_next = d->tabs;
+    d->tabs = t;
+    t->slot = d != c->device;
     t->wanted = true;
     t->restricted = is_restricted(c);
     t->session = t->restricted ? 0 : open->session;
@@ -242,14 +252,18 @@ static void take_over(struct hub *h, struct browser_conn *c, struct tab *t,
     h->counts.resumed++;
 }
 
+static const char number_in_use[] =
+    "a tab's number must not be 0 or in use on its connection";
+
 static const char *fault_of(struct hub *h, const struct browser_conn *c,
                             const Pb__TabOpen *open, enum baton_status *status)
 {
     *status = BATON_INVALID;
-    const struct tab *same = hub_tab_of(c, open->tab);
-    if (open->tab == 0 ||
-        (same != NULL && strcmp(same->name, open->name) != 0)) {
-        return "a tab's number must not be 0 or in use on its connection";
+    if (open->tab == 0) {
+        return number_in_use;
+    }
+    if (!utf8_is_text(codec_text(open->slot), NAME_BYTES_MAX)) {
+        return "a slot's name has at most 128 bytes of text";
     }
     const char *fault = hub_name_fault(h, "tab", open->name);
     if (fault != NULL) {
@@ -259,6 +273,9 @@ static const char *fault_of(struct hub *h, const struct browser_conn *c,
         return "a tab's secret has 16 bytes";
     }
     fault = capabilities_fault(h, open->capabilities, open->n_capabilities);
+    if (fault == NULL) {
+        fault = hub_features_fault(open->features, open->n_features);
+    }
     if (fault != NULL) {
         return fault;
     }
@@ -270,14 +287,53 @@ static const char *fault_of(struct hub *h, const struct browser_conn *c,
     return NULL;
 }
 
-static struct tab *namesake(const struct browser_conn *c,
-                            const Pb__TabOpen *open)
+static struct tab *namesake(const struct hub_device *d, const char *name)
 {
-    struct tab *t = c->device->tabs;
-    while (t != NULL && (!t->wanted || strcmp(t->name, open->name) != 0)) {
+    struct tab *t = d->tabs;
+    while (t != NULL && (!t->wanted || strcmp(t->name, name) != 0)) {
         t = t->device_next;
     }
     return t;
+}
+
+/* `t` is the tab that has the name already, or NULL. */
+static const char *place_fault(const struct hub *h,
+                               const struct browser_conn *c,
+                               const struct tab *t, const Pb__TabOpen *open,
+                               enum baton_status *status)
+{
+    const struct tab *same = hub_tab_of(c, open->tab);
+    *status = BATON_INVALID;
+    if (same != NULL && same != t) {
+        return number_in_use;
+    }
+    *status = BATON_CONFLICT;
+    if (t != NULL &&
+        (memcmp(t->secret, open->secret.data, sizeof t->secret) != 0 ||
+         (!t->restricted && is_restricted(c)))) {
+        return hub_name_in_use;
+    }
+    *status = BATON_LIMIT;
+    if (t != NULL && t->conn == c) {
+        return NULL;
+    }
+    if (open->slot[0] != '\0') {
+        return c->slots_n >= SLOTS_PER_CONNECTION
+                   ? "at most 256 contenders for slots on one connection"
+                   : NULL;
+    }
+    return (uint32_t)(c->tabs_n - c->slots_n) >= h->o.tabs_per_connection
+               ? "too many tabs on one connection"
+               : NULL;
+}
+
+static void take_settings(struct tab *t, const Pb__TabOpen *open)
+{
+    take_capabilities(t, open->capabilities, open->n_capabilities);
+    set_observer(t, open->observer || open->idle);
+    hub_work_idle(t, open->idle_device, open->idle_group);
+    hub_work_features(t, open->features, open->n_features);
+    t->late = open->late;
 }
 
 bool hub_tab_open(struct hub *h, struct browser_conn *c,
@@ -289,32 +345,28 @@ bool hub_tab_open(struct hub *h, struct browser_conn *c,
         tell_ended(h, c, open->tab, &r);
         return false;
     }
-    struct tab *t = namesake(c, open);
-    if (t != NULL &&
-        (memcmp(t->secret, open->secret.data, sizeof t->secret) != 0 ||
-         (!t->restricted && is_restricted(c)))) {
-        r.status = BATON_CONFLICT;
-        r.message = hub_name_in_use;
-        tell_ended(h, c, open->tab, &r);
-        return false;
+    char name[NAME_BYTES_MAX + 1];
+    Pb__TabOpen as = *open;
+    struct hub_device *d = c->device;
+    if (open->slot[0] != '\0') {
+        d = hub_slot_get(h, c, open, name);
+        as.name = name;
     }
-    const bool more = t == NULL || t->conn != c;
-    if (more && c->tabs_n >= h->o.tabs_per_connection) {
-        r.status = BATON_LIMIT;
-        r.message = "too many tabs on one connection";
+    struct tab *t = namesake(d, as.name);
+    r.message = place_fault(h, c, t, open, &r.status);
+    if (r.message != NULL) {
         tell_ended(h, c, open->tab, &r);
+        hub_device_trim(h, d);
         return false;
     }
     if (t != NULL) {
         take_over(h, c, t, open->tab);
     } else {
-        t = make(c, open);
+        t = make(c, d, &as);
         join(h, c, t, open->tab);
     }
     t->re = re;
-    take_capabilities(t, open->capabilities, open->n_capabilities);
-    set_observer(t, open->observer || open->idle);
-    t->late = open->late;
+    take_settings(t, open);
     if (t->held) {
         hub_tab_tell(h, t);
     }
@@ -329,6 +381,17 @@ const char *hub_tab_update(struct hub *h, struct tab *t,
         capabilities_fault(h, update->capabilities, update->n_capabilities);
     if (fault == NULL) {
         take_capabilities(t, update->capabilities, update->n_capabilities);
+    }
+    if (update->set_features) {
+        const char *wrong =
+            hub_features_fault(update->features, update->n_features);
+        if (wrong == NULL) {
+            hub_work_features(t, update->features, update->n_features);
+        }
+        fault = fault != NULL ? fault : wrong;
+    }
+    if (update->set_idle) {
+        hub_work_idle(t, update->idle_device, update->idle_group);
     }
     if (update->set_observer) {
         set_observer(t, update->observer);
@@ -349,6 +412,7 @@ void hub_tab_tell(struct hub *h, struct tab *t)
     state.device_role = (Pb__Role)t->lead[HUB_DEVICE].role;
     state.group_role = (Pb__Role)t->lead[HUB_GROUP].role;
     state.resumed = t->resumed;
+    state.slot = t->slot;
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     frame.re = t->re;
     frame.body_case = PB__RELAY_FRAME__BODY_STATE;

@@ -92,6 +92,7 @@ void hub_show_room(struct hub *h, struct browser_conn *c)
     if (any) {
         c->seen = max_u64(c->seen, c->revision);
         hub_room_greet(h, c->room);
+        hub_feed_join(h, c);
     }
     hub_send_queued(h, c);
 }

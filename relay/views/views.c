@@ -24,6 +24,9 @@ struct views *views_open(const struct views_options *options)
     if (options->leave_grace_ms == 0) {
         v->options.leave_grace_ms = LEAVE_GRACE_MS;
     }
+    if (options->close_grace_ms == 0) {
+        v->options.close_grace_ms = v->options.leave_grace_ms;
+    }
     if (options->frozen_ms == 0) {
         v->options.frozen_ms = FROZEN_MS;
     }
@@ -71,6 +74,7 @@ void views_close(struct views *v)
     map_fini(&v->sessions);
     map_fini(&v->devices);
     map_fini(&v->groups);
+    map_fini(&v->features);
     free(v);
 }
 
@@ -163,6 +167,16 @@ struct holder group_holder(const struct view_group *g, const char *device)
     }
     const struct view_device *d = device_find(g, device);
     return d != NULL ? d->holder : (struct holder){.session = 0};
+}
+
+uint64_t group_revision(const struct view_group *g)
+{
+    return g->ns->revision;
+}
+
+uint32_t group_tabs_n(const struct view_group *g)
+{
+    return g->sessions_n;
 }
 
 static void fill_tab(const struct view_session *s, struct group_tab *out)

@@ -28,7 +28,8 @@
  *
  * Presence: a device with a session on some relay is ACTIVE, or AWAY if all its
  * tabs are hidden. Without such a session its presence stays for
- * leave_grace_ms, which covers a page reload or a relay restart. Then it's
+ * close_grace_ms, which covers a page reload; if its sessions are only
+ * detached, for leave_grace_ms, which covers a relay restart. Then it's
  * OFFLINE, and Views leave it out. If its relay reported a freeze
  * (group_presence), it's FROZEN instead. A freeze needs no session and device
  * names are free, so a group has at most frozen_max frozen devices; others
@@ -50,6 +51,7 @@ struct views_options {
     uint32_t gone_max;       /* removed devices to remember; 0: 65,536 */
     uint32_t past_max;       /* former holders to remember; 0: 65,536 */
     uint32_t leave_grace_ms; /* 0: 12,000 */
+    uint32_t close_grace_ms; /* at most that; 0: the same */
     uint32_t frozen_ms;      /* how long a device stays FROZEN; 0: 3,600,000 */
     uint32_t frozen_max;     /* per group; 0: 64 */
     /* random, so that nobody can choose names that slow down lookups */
@@ -99,6 +101,10 @@ struct holder {
     uint64_t backup;
 };
 struct holder group_holder(const struct view_group *g, const char *device);
+/* The last complete revision of the group's namespace. */
+uint64_t group_revision(const struct view_group *g);
+uint32_t group_tabs_n(const struct view_group *g);
+bool group_tab_has_features(const struct view_group *g, uint64_t session);
 /* False: no such session. */
 bool group_find_tab(const struct view_group *g, uint64_t session,
                     struct group_tab *out);
@@ -112,7 +118,9 @@ struct presence {
     const char *device;
     uint64_t number; /* older numbers than the known one are ignored */
     bool frozen; /* ends when a session of the device is opened or attached */
-    bool gone;   /* skip the grace: OFFLINE unless it has a session */
+    /* skip the grace: OFFLINE unless it has a session outside of `lease` */
+    bool gone;
+    uint64_t lease;       /* of the reporting relay */
     const char *activity; /* NULL: unchanged */
 };
 void group_presence(struct views *v, struct view_group *g,

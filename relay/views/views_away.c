@@ -42,8 +42,10 @@ static void enter(struct view_device *d, enum away_list list, uint64_t now_ms)
     struct away_queue *q = &v->away[list];
     d->group->frozen_n += list == AWAY_FROZEN;
     a->list = (uint8_t)list;
-    a->until_ms = now_ms + (list == AWAY_FROZEN ? v->options.frozen_ms
-                                                : v->options.leave_grace_ms);
+    const uint32_t grace_ms = list == AWAY_CLOSED ? v->options.close_grace_ms
+                                                  : v->options.leave_grace_ms;
+    a->until_ms =
+        now_ms + (list == AWAY_FROZEN ? v->options.frozen_ms : grace_ms);
     a->before = q->last;
     *(q->last != NULL ? &q->last->next : &q->first) = a;
     q->last = a;
@@ -110,7 +112,9 @@ static void place_away(struct view_device *d, uint64_t revision,
         if (d->presence == PB__PRESENCE__PRESENCE_FROZEN) {
             set_presence(d, PB__PRESENCE__PRESENCE_AWAY, revision);
         }
-        enter(d, AWAY_LEAVING, now_ms);
+        if (a->list != AWAY_LEAVING && a->list != AWAY_CLOSED) {
+            enter(d, d->sessions_n == 0 ? AWAY_CLOSED : AWAY_LEAVING, now_ms);
+        }
     }
 }
 
@@ -165,6 +169,39 @@ void away_forget(struct views *v, uint64_t now_ms)
     }
 }
 
+void group_erase(struct view_group *g, uint64_t revision)
+{
+    if (g == NULL) {
+        return;
+    }
+    struct view_device *next = NULL;
+    for (struct view_device *d = g->devices; d != NULL; d = next) {
+        next = d->next;
+        if (d->sessions_n == 0) {
+            device_drop(d);
+        }
+    }
+    past_clear(g);
+    g->since = revision;
+    g->lost = revision;
+    if (g->held != NULL && !g->held->leader && g->held->devices_n == 0) {
+        group_unqueue(g);
+    }
+    (void)group_drop_unused(g);
+}
+
+/* Marks the device's sessions at the reporting relay as lost, or as found. */
+static void set_lost(struct view_device *d, const struct presence *p)
+{
+    for (struct view_session *s = d->sessions; s != NULL; s = s->next) {
+        if (s->caps.attached && s->lease == p->lease) {
+            session_tally(s, -1);
+            s->lost = p->gone;
+            session_tally(s, 1);
+        }
+    }
+}
+
 void group_presence(struct views *v, struct view_group *g,
                     const struct presence *p, uint64_t now_ms)
 {
@@ -175,6 +212,7 @@ void group_presence(struct views *v, struct view_group *g,
     if (p->number >= a->number) {
         a->number = p->number;
         a->frozen = p->frozen && !p->gone;
+        set_lost(d, p);
         if (p->activity != NULL) {
             /* The device has no session yet: keep its activity for one grace
              * period. */

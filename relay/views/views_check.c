@@ -13,8 +13,8 @@ static void check_device(const struct views *v, const struct view_device *d)
         bool hidden =
             (s->caps.known & (1u << BATON_VISIBLE)) != 0 && !s->caps.visible;
         sessions_n++;
-        attached_n += s->caps.attached;
-        active_n += s->caps.attached && !hidden;
+        attached_n += s->caps.attached && !s->lost;
+        active_n += s->caps.attached && !s->lost && !hidden;
         before = s;
     }
     ASSERT(sessions_n == d->sessions_n);

@@ -11,22 +11,12 @@ struct said {
     const char *tab;
     Pb__Capability *const *capabilities;
     size_t capabilities_n;
+    char *const *features;
+    size_t features_n;
     bool attached;
     uint64_t revision;
     uint64_t now_ms;
 };
-
-static bool is_active(const struct view_caps *caps)
-{
-    bool hidden = (caps->known & (1u << BATON_VISIBLE)) != 0 && !caps->visible;
-    return caps->attached && !hidden;
-}
-
-static void count(struct view_device *d, const struct view_caps *caps, int by)
-{
-    d->attached_n += (uint32_t)(caps->attached ? by : 0);
-    d->active_n += (uint32_t)(is_active(caps) ? by : 0);
-}
 
 /* The session may be a holder or backup that was reported before the session
  * itself. */
@@ -47,7 +37,10 @@ static void remove_session(struct view_session *s, uint64_t revision,
     if (d->group->holder.session == s->id) {
         past_add(d->group);
     }
-    count(d, &s->caps, -1);
+    session_tally(s, -1);
+    if (view_features_set(s, NULL, 0)) {
+        device_changed(d, PB__DEVICE_FIELD__DEVICE_CAPABILITIES, revision);
+    }
     session_drop(s);
     device_changed(d, PB__DEVICE_FIELD__DEVICE_TABS, revision);
     device_place(d, revision, now_ms);
@@ -86,13 +79,15 @@ static void put_session(struct namespace_view *ns, const struct said *said)
     }
     struct view_device *d = s->device;
     struct view_caps was = s->caps;
+    session_tally(s, -1);
+    s->lost = s->lost && said->attached && said->lease == s->lease;
     caps_set(&s->caps, said->capabilities, said->capabilities_n);
     s->caps.attached = said->attached;
     s->caps.told = true;
     s->lease = said->lease;
-    count(d, &was, -1);
-    count(d, &s->caps, 1);
-    if (d->holder.session == s->id && !caps_same(&was, &s->caps)) {
+    session_tally(s, 1);
+    if (view_features_set(s, said->features, said->features_n) ||
+        (d->holder.session == s->id && !caps_same(&was, &s->caps))) {
         mask |= PB__DEVICE_FIELD__DEVICE_CAPABILITIES;
     }
     if (said->attached && !was.attached) {
@@ -163,6 +158,8 @@ static void take_event(struct namespace_view *ns, const Pb__Event *e,
                         .tab = e->tab,
                         .capabilities = e->capabilities,
                         .capabilities_n = e->n_capabilities,
+                        .features = e->features,
+                        .features_n = e->n_features,
                         .attached = e->kind != PB__EVENT_KIND__SESSION_DETACHED,
                         .revision = revision,
                         .now_ms = now_ms,
@@ -179,6 +176,9 @@ static void take_event(struct namespace_view *ns, const Pb__Event *e,
     case PB__EVENT_KIND__BACKUP_CHANGED:
         put_scope(ns, e->group, e->group_scope ? "" : e->device,
                   (struct holder){e->session, e->epoch, e->backup}, revision);
+        return;
+    case PB__EVENT_KIND__GROUP_FORGOTTEN:
+        group_erase(group_find(ns, e->group), revision);
         return;
     default: /* changes nothing in a View */
         return;
@@ -272,6 +272,8 @@ static void take_session(struct namespace_view *ns, const Pb__SessionInfo *row,
                         .tab = row->tab,
                         .capabilities = row->capabilities,
                         .capabilities_n = row->n_capabilities,
+                        .features = row->features,
+                        .features_n = row->n_features,
                         .attached = !row->detached,
                         .revision = revision,
                         .now_ms = now_ms,

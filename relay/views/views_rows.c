@@ -163,9 +163,21 @@ struct view_session *session_make(struct view_device *d, uint64_t id,
     return s;
 }
 
+void session_tally(const struct view_session *s, int by)
+{
+    const struct view_caps *caps = &s->caps;
+    const bool hidden =
+        (caps->known & (1u << BATON_VISIBLE)) != 0 && !caps->visible;
+    if (caps->attached && !s->lost) {
+        s->device->attached_n += (uint32_t)by;
+        s->device->active_n += (uint32_t)(hidden ? 0 : by);
+    }
+}
+
 void session_drop(struct view_session *s)
 {
     struct view_device *d = s->device;
+    (void)view_features_set(s, NULL, 0);
     if (s->next != NULL) {
         s->next->before = s->before;
     }

@@ -4,6 +4,7 @@
  *   views_event.c  events of the watch into rows
  *   views_away.c   devices without a session: grace, frozen, gone
  *   views_tell.c   rows into Views
+ *   views_features.c  features of sessions
  *   views_past.c   former holders
  *   views_check.c  invariants
  *   views.c        open, hold, query
@@ -20,8 +21,9 @@
 #include "proto/map.h"
 #include "relay/views/views.h"
 
-#define PART_DEVICES   128 /* per View */
-#define CAPABILITIES_N 9
+#define PART_DEVICES        128 /* per View */
+#define CAPABILITIES_N      9
+#define DEVICE_FEATURES_MAX 32
 #define DEVICE_ALL                                                             \
     (PB__DEVICE_FIELD__DEVICE_PRESENCE | PB__DEVICE_FIELD__DEVICE_LEADER |     \
      PB__DEVICE_FIELD__DEVICE_TABS | PB__DEVICE_FIELD__DEVICE_ACTIVITY |       \
@@ -51,6 +53,7 @@ struct view_session {
     uint64_t id;
     uint64_t lease;
     struct view_caps caps;
+    bool lost; /* attached, but its relay has reported the device as gone */
     char tab[];
 };
 
@@ -64,16 +67,17 @@ struct view_device {
     struct holder holder;
     uint64_t changed; /* revision of its last change */
     uint32_t sessions_n;
-    uint32_t attached_n;
-    uint32_t active_n; /* attached and not hidden */
-    uint8_t presence;  /* enum Presence; OFFLINE: not shown to clients */
-    uint8_t mask;      /* changes to send; if not 0, it's in held->devices */
+    uint32_t attached_n; /* without lost ones */
+    uint32_t active_n;   /* attached and not hidden */
+    uint8_t presence;    /* enum Presence; OFFLINE: not shown to clients */
+    uint8_t mask;        /* changes to send; if not 0, it's in held->devices */
     char name[];
 };
 
 enum away_list {
     AWAY_NONE = 0,
     AWAY_LEAVING, /* shown unchanged until the grace ends */
+    AWAY_CLOSED,  /* the same without a session, for a shorter time */
     AWAY_FROZEN,
     AWAY_GONE, /* OFFLINE without a session; kept for clients that reconnect */
     AWAY_LISTS,
@@ -161,6 +165,7 @@ struct view_buffer {
     Pb__DeviceView *device_list[PART_DEVICES];
     Pb__Capability capabilities[PART_DEVICES][CAPABILITIES_N];
     Pb__Capability *capability_lists[PART_DEVICES][CAPABILITIES_N];
+    char *features[PART_DEVICES][DEVICE_FEATURES_MAX];
 };
 
 struct views {
@@ -170,6 +175,8 @@ struct views {
     struct map sessions; /* by id */
     struct map devices;  /* by the hash of group and name */
     struct map groups;
+    /* by session, for those that have any: names with their NULs, then "" */
+    struct map features;
     struct away_queue away[AWAY_LISTS];
     struct past *past_oldest;
     struct past *past_newest;
@@ -200,6 +207,16 @@ void session_drop(struct view_session *s);
 /* Drops the group if it's empty and not held. True: dropped. */
 bool group_drop_unused(struct view_group *g);
 
+/* Adds the session to its device's counts (by 1), or takes it out (-1). */
+void session_tally(const struct view_session *s, int by);
+
+/* --- views_features.c ----------------------------------------------------- */
+/* Replaces the session's features. True: they have changed. */
+bool view_features_set(struct view_session *s, char *const *names, size_t n);
+/* Lists those of all the device's sessions, sorted, each once. */
+size_t view_features_get(const struct view_device *d,
+                         char *out[DEVICE_FEATURES_MAX]);
+
 /* --- views_away.c --------------------------------------------------------- */
 struct away *device_away(struct view_device *d); /* allocated on first use */
 /* Updates presence and list after a change of its sessions or state. */
@@ -212,6 +229,8 @@ void device_offline(struct view_device *d, uint64_t now_ms);
 /* Forgets removed devices that no client needs, and the oldest ones beyond the
  * limit. */
 void away_forget(struct views *v, uint64_t now_ms);
+/* Drops the group's former holders, and its devices without a session. */
+void group_erase(struct view_group *g, uint64_t revision);
 
 /* --- views_past.c --------------------------------------------------------- */
 /* Records the group's current holder. Call it before the holder or its session

@@ -174,6 +174,10 @@ static void add_device(struct views *v, const struct view_device *d,
         d->away->activity != NULL) {
         m->activity = d->away->activity;
     }
+    if ((mask & PB__DEVICE_FIELD__DEVICE_CAPABILITIES) != 0) {
+        m->features = r->features[i];
+        m->n_features = view_features_get(d, r->features[i]);
+    }
     const struct view_session *s = session_find(v, d->holder.session);
     if (s == NULL) {
         return;

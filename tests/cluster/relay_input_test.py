@@ -201,7 +201,7 @@ def long_and_odd(lab):
                                                 'value': 101}]}, 'INVALID'),
         ('update', {'tab': 1, 'capabilities': [{'key': 0, 'value': 1}]},
          'INVALID'),
-        ('send', dict(send, data=b'x' * 4097), 'INVALID'),
+        ('send', dict(send, data=b'x' * 65537), 'INVALID'),
         ('send', dict(send, target=0), 'INVALID'),
         ('send', dict(send, target=6), 'INVALID'),
         ('send', dict(send, epoch=5), 'INVALID'),
@@ -223,7 +223,7 @@ def long_and_odd(lab):
         send, level='LEVEL_GROUP', epoch=epoch)).status, 'OK')
     equal('128 bytes', device.answer(open=dict(tab, name='x' * 128)).status,
           'OK')
-    equal('4,096 bytes', device.answer(send=dict(send, data=b'x' * 4096)).status,
+    equal('64 KiB', device.answer(send=dict(send, data=b'x' * 65536)).status,
           'OK')
     bystander.undisturbed()
 

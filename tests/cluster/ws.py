@@ -199,16 +199,17 @@ def token(secret, user='alice', ns='acme', ttl=3600, **claims):
 
 # Fields of a DeviceView, by the bits of its mask.
 FIELDS = {1: ['presence'], 2: ['tab', 'session', 'epoch'], 4: ['tabs'],
-          8: ['activity'], 16: ['capabilities']}
+          8: ['activity'], 16: ['capabilities', 'features']}
 
 
 class Device:
     """A device with its tabs. It answers pings as pages do. `heard` has all
     received frames, `frames` those that no wait() has taken yet. `seen`:
-    the last View of an earlier connection."""
+    the last View of an earlier connection. `more`: further fields of the
+    hello."""
 
     def __init__(self, address, token_text, device='laptop', tabs=('one',),
-                 sessions=None, secret=None, hello=True, seen=None,
+                 sessions=None, secret=None, hello=True, seen=None, more=None,
                  **options):
         self.socket = Socket(address, **options)
         self.json = self.socket.protocol == 'baton.v1.json'
@@ -226,7 +227,7 @@ class Device:
                 'stream': seen.stream if seen else 0,
                 'revision': seen.revision if seen else 0,
                 'tabs': [self.open_of(number, name) for number, name
-                         in enumerate(tabs, 1)]})
+                         in enumerate(tabs, 1)], **(more or {})})
 
     def open_of(self, tab, name):
         return {'tab': tab, 'name': name, 'secret': self.secret,

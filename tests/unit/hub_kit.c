@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
+#include "relay/hub/hub_queue.h"
 #include "tests/unit/hub_cluster.h"
 
 /* --- time ----------------------------------------------------------------- */
@@ -24,7 +25,7 @@ static void read_all(struct kit *k)
          c = hub_next_ready(k->hub)) {
         const Pb__RelayFrame *frame = NULL;
         uint32_t ping = 0;
-        while (hub_next_frame(k->hub, c, &frame)) {
+        while (c != k->stuck && hub_next_frame(k->hub, c, &frame)) {
             if (frame->body_case == PB__RELAY_FRAME__BODY_PING) {
                 k->ping = frame->ping->seq;
                 ping = k->answers ? k->ping : 0;
@@ -59,7 +60,9 @@ void kit_turn(struct kit *k)
             k->calls[call.type]++;
             k->correlated[call.type] =
                 call.correlation == NULL ? 0 : call.correlation[0];
-            kit_cluster_call(k, &call);
+            if (k->on_call == NULL || !k->on_call(k, &call)) {
+                kit_cluster_call(k, &call);
+            }
         }
         (void)hub_tick(k->hub, k->now_ms);
         hub_check(k->hub);
@@ -75,6 +78,13 @@ void kit_wait(struct kit *k, uint64_t ms)
         k->now_ms = min_u64(end_ms, k->now_ms + 10);
         kit_turn(k);
     }
+}
+
+void kit_read(struct kit *k, hub_conn c)
+{
+    k->stuck = 0;
+    hub_make_ready(k->hub, hub_conn_of(k->hub, c));
+    kit_wait(k, 100);
 }
 
 void kit_open(struct kit *k, const struct hub_options *options)
@@ -137,6 +147,8 @@ hub_conn kit_hello(struct kit *k, const struct kit_hello *hello)
     h.n_tabs = hello->tab == NULL ? 0 : 1;
     h.stream = k->seen_stream;
     h.revision = k->seen_revision;
+    h.features = k->features;
+    h.kept = k->kept;
     h.sends = k->sends;
     h.n_sends = k->sends_n;
     Pb__TabFrame frame = PB__TAB_FRAME__INIT;

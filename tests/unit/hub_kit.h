@@ -84,7 +84,13 @@ struct kit {
                      const char *why);
     /* A scope has another holder from now on. */
     void (*on_grant)(struct kit *k, const struct kit_scope *s, uint64_t before);
+    /* Sees each call first. True: it has taken the call. NULL: none. */
+    bool (*on_call)(struct kit *k, const struct hub_call *call);
     void *arg;
+    struct shelf *shelf;  /* shared data (hub_shelf.h); NULL: none */
+    hub_conn stuck;       /* this client doesn't read; 0: all do */
+    uint64_t features;    /* in hellos */
+    Pb__Cursor *kept;     /* in hellos */
     uint32_t allowed;     /* token scopes in hellos; 0: all */
     bool idle;            /* tabs in hellos can't lead */
     uint64_t key;         /* id of the key that signs the tokens */
@@ -107,6 +113,9 @@ void kit_close(struct kit *k);
 void kit_turn(struct kit *k);
 /* Advances the clock in steps of at most 10 ms, with kit_turn() after each. */
 void kit_wait(struct kit *k, uint64_t ms);
+
+/* Lets the stuck client read again, and waits a moment. */
+void kit_read(struct kit *k, hub_conn c);
 
 uint64_t kit_random(struct kit *k, uint64_t below);
 struct kit_session *kit_session(struct kit *k, uint64_t id);

@@ -20,6 +20,7 @@ struct kit_news {
     enum role_news what;
     /* from the library itself: arrives even while the cluster is away */
     bool local;
+    bool idle; /* a grant that is no right to work */
     uint64_t at_ms;
     struct baton_event e;
     struct baton_reply reply;

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define DATA_SHOWN_MAX 4096
+
 static void put(struct kit *k, const char *format, ...)
 {
     struct say *s = k->arg;
@@ -50,6 +52,7 @@ static void put_grant(struct kit *k, const Pb__Grant *g)
     put(k, "grant tab %u %s epoch %llu right %u echoes %u", g->tab,
         level_name(g->level), (unsigned long long)g->epoch, g->right_ms,
         g->echoes);
+    put(k, "%s", g->idle ? " idle" : "");
     if (g->state.len > 0) {
         put(k, " state %.*s", (int)g->state.len, (const char *)g->state.data);
     }
@@ -71,10 +74,74 @@ static void put_view(struct kit *k, const Pb__View *v)
             d->activity[0] != '\0') {
             put(k, "[%s]", d->activity);
         }
+        for (size_t j = 0; j < d->n_features; j++) {
+            put(k, "+%s", d->features[j]);
+        }
     }
     const struct say *s = k->arg;
     if (s->leaders && v->leader != NULL) {
         put(k, ", %s leads", v->leader->device);
+    }
+}
+
+/* Long data is shown as its first byte and its length. */
+static void put_data(struct kit *k, ProtobufCBinaryData data)
+{
+    if (data.len > DATA_SHOWN_MAX) {
+        put(k, "%c*%zu", data.data[0], data.len);
+    } else if (data.len > 0) {
+        put(k, "%.*s", (int)data.len, (const char *)data.data);
+    }
+}
+
+static void put_delivery(struct kit *k, const Pb__Delivery *d)
+{
+    put(k, "delivery from %s/%s to %zu: ", d->device, d->tab, d->n_tabs);
+    put_data(k, d->data);
+    if (d->epoch != 0) {
+        put(k, " as the %s's leader in session %llu", level_name(d->level),
+            (unsigned long long)d->session);
+    }
+    put(k, "%s%s%s%s%s", d->revision != 0 ? " kept" : "",
+        d->recovered ? " recovered" : "", d->request != 0 ? " request" : "",
+        d->answers != 0 ? " answer" : "", d->failed != 0 ? " failed" : "");
+}
+
+static void put_keys(struct kit *k, Pb__KeyState *const *keys, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        put(k, " %s%s", keys[i]->key, keys[i]->deleted ? " deleted" : "=");
+        put_data(k, keys[i]->value);
+    }
+}
+
+/* False: the frame isn't about shared data. */
+static bool put_shared(struct kit *k, const Pb__RelayFrame *f)
+{
+    switch (f->body_case) {
+    case PB__RELAY_FRAME__BODY_SHARED:
+        put(k, "shared%s%s", f->shared->first ? " first" : "",
+            f->shared->whole ? " whole" : "");
+        put_keys(k, f->shared->keys, f->shared->n_keys);
+        put(k, "%s", f->shared->revision != 0 ? " last" : "");
+        return true;
+    case PB__RELAY_FRAME__BODY_VERSIONS:
+        put(k, "versions");
+        put_keys(k, f->versions->versions, f->versions->n_versions);
+        put(k, "%s", f->versions->more ? " more" : "");
+        return true;
+    case PB__RELAY_FRAME__BODY_WRITTEN:
+        put(k, "written");
+        return true;
+    case PB__RELAY_FRAME__BODY_KEPT:
+        put(k, "cursor%s%s", f->kept->gap ? " gap" : "",
+            f->kept->current ? " current" : "");
+        return true;
+    case PB__RELAY_FRAME__BODY_SENT:
+        put(k, "sent %s", f->sent->revision != 0 ? "kept" : "directly");
+        return true;
+    default:
+        return false;
     }
 }
 
@@ -109,14 +176,7 @@ static void put_body(struct kit *k, const Pb__RelayFrame *f)
         put_view(k, f->view);
         break;
     case PB__RELAY_FRAME__BODY_DELIVERY:
-        put(k, "delivery from %s/%s to %zu: %.*s", f->delivery->device,
-            f->delivery->tab, f->delivery->n_tabs, (int)f->delivery->data.len,
-            (const char *)f->delivery->data.data);
-        if (f->delivery->epoch != 0) {
-            put(k, " as the %s's leader in session %llu",
-                level_name(f->delivery->level),
-                (unsigned long long)f->delivery->session);
-        }
+        put_delivery(k, f->delivery);
         break;
     case PB__RELAY_FRAME__BODY_CLAIMED:
         put(k, "claimed %s", f->claimed->won ? "won" : "lost");
@@ -131,15 +191,27 @@ static void put_body(struct kit *k, const Pb__RelayFrame *f)
         put(k, "cluster %s", f->cluster->stale ? "stale" : "fresh");
         break;
     default:
-        put(k, "answer");
+        if (!put_shared(k, f)) {
+            put(k, "answer");
+        }
         break;
     }
+}
+
+static bool is_about_roles(const Pb__RelayFrame *f)
+{
+    return f->body_case >= PB__RELAY_FRAME__BODY_WELCOME &&
+           f->body_case <= PB__RELAY_FRAME__BODY_CLUSTER &&
+           f->body_case != PB__RELAY_FRAME__BODY_DELIVERY;
 }
 
 void say_frame(struct kit *k, hub_conn c, const Pb__RelayFrame *frame)
 {
     const struct say *s = k->arg;
     if (frame->body_case == PB__RELAY_FRAME__BODY_PING && !s->pings) {
+        return;
+    }
+    if (s->quiet && is_about_roles(frame)) {
         return;
     }
     put(k, "%u: ", c);
@@ -170,8 +242,9 @@ void say_mail(struct kit *k, uint64_t lease, const Pb__RelayMail *mail)
             (const char *)mail->delivery->delivery->data.data);
         break;
     case PB__RELAY_MAIL__MAIL_PRESENCE:
-        put(k, "%s %s%s\n", mail->presence->device, mail->presence->activity,
-            mail->presence->frozen ? " frozen" : "");
+        put(k, "%s %s%s%s\n", mail->presence->device, mail->presence->activity,
+            mail->presence->frozen ? " frozen" : "",
+            mail->presence->gone ? " gone" : "");
         break;
     default:
         put(k, "who is there?\n");

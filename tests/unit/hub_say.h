@@ -24,6 +24,7 @@ struct say {
     char text[SAY_BYTES];
     size_t n;
     bool pings;   /* include pings */
+    bool quiet;   /* only messages, shared data and answers */
     bool leaders; /* include the group's leader in views */
 };
 

@@ -314,10 +314,10 @@ static void an_absent_leader_is_replaced(void **state)
                "1: view phone(active)\n");
     hub_disconnect(k->hub, c, k->now_ms);
     kit_wait(k, 3000);
-    say_expect(k, "");
+    say_expect(k, "2: view laptop(offline)\n");
     kit_wait(k, 200);
     say_expect(k, "2: grant tab 1 group epoch 109 right 2703 echoes 3\n"
-                  "2: view laptop\n");
+                  "2: view laptop(offline)\n");
 }
 
 /* The device keeps the group's baton and its other tab gets it, but that one is
@@ -332,11 +332,11 @@ static void an_absent_leader_with_two_tabs_is_replaced(void **state)
     say_forget(k);
     hub_disconnect(k->hub, c, k->now_ms);
     kit_wait(k, 3000);
-    say_expect(k, "");
+    say_expect(k, "2: view laptop(offline)\n");
     kit_wait(k, 200);
-    say_expect(k, "2: view laptop\n"
+    say_expect(k, "2: view laptop(offline)\n"
                   "2: grant tab 1 group epoch 113 right 2703 echoes 3\n"
-                  "2: view laptop\n");
+                  "2: view laptop(offline)\n");
 }
 
 /* A client that connects later gets the present state. */

@@ -354,7 +354,8 @@ static void check_capabilities(const struct model_device *d,
                                const struct session_view *s)
 {
     uint32_t n = 0;
-    for (int key = 1; key < CAP_END; key++) {
+    /* Views leave out the idle scopes, which follow. */
+    for (int key = 1; key <= BATON_PRIORITY; key++) {
         n += (s->caps.known >> key) & 1;
         assert_int_equal(d->capabilities[key],
                          capability_value(&s->caps, (enum capability)key));

@@ -1,0 +1,263 @@
+/* Checks a tab's message, and chooses its way: through the cluster, which keeps
+ * it (hub_shared.h), or directly (hub_mail.c). */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "proto/text/utf8.h"
+#include "relay/hub/hub_inner.h"
+#include "relay/hub/hub_queue.h"
+#include "relay/hub/hub_room.h"
+
+#define HAD_MAX 64
+/* JavaScript's numbers have this many bits */
+#define ID_BITS 53
+
+static const char no_tab[] =
+    "there is no tab with that number on this connection";
+
+/* Checks that a tab which speaks as the holder leads under that epoch. If not,
+ * the cluster's log records the claim and the actual holder. */
+static bool may_speak_for(struct hub *h, const struct tab *t,
+                          const struct leader_claim *said)
+{
+    const bool group = said->level == PB__LEVEL__LEVEL_GROUP;
+    const struct holder now =
+        group_holder(t->device->room->group, group ? NULL : t->device->name);
+    const struct lead *l = &t->lead[group ? HUB_GROUP : HUB_DEVICE];
+    ASSERT(t->held);
+    if (l->epoch == said->epoch && !l->given && now.epoch <= said->epoch) {
+        return true;
+    }
+    /* The tab may have led at another relay before, and its grant may be on the
+     * way to us. The view of the group may also be behind. */
+    if (now.epoch == said->epoch && now.session == t->session &&
+        l->epoch == 0 && l->over < said->epoch) {
+        return true;
+    }
+    h->counts.fenced++;
+    const struct pending_call claim = {
+        .type = HUB_ACCUSE,
+        .room = t->device->room,
+        .device = group ? NULL : t->device->name,
+        .session = t->session,
+        .epoch = said->epoch,
+    };
+    (void)hub_call(h, &claim);
+    return false;
+}
+
+const char *hub_speaker_fault(struct hub *h, const struct browser_conn *c,
+                              const struct leader_claim *said,
+                              enum baton_status *status)
+{
+    const struct tab *t = hub_tab_of(c, said->tab);
+    *status = BATON_NOT_FOUND;
+    if (t == NULL || t->slot) {
+        return no_tab;
+    }
+    /* All clients of the group see the holder's session id, so naming it proves
+     * nothing. */
+    *status = BATON_UNAVAILABLE;
+    if (said->epoch != 0 && !t->held) {
+        return "the tab has no session yet that it could lead by: try again";
+    }
+    *status = BATON_STALE_EPOCH;
+    if (said->epoch != 0 && !may_speak_for(h, t, said)) {
+        return "the tab doesn't lead under that epoch: nothing was sent";
+    }
+    return NULL;
+}
+
+static bool is_kept(const Pb__TabSend *send)
+{
+    return send->keep && send->request == 0 && send->answers == 0 &&
+           (send->target == PB__TARGET__TARGET_ALL ||
+            send->target == PB__TARGET__TARGET_DEVICE ||
+            send->target == PB__TARGET__TARGET_TAB);
+}
+
+static const char *field_fault(struct hub *h, const Pb__TabSend *send)
+{
+    if (send->epoch != 0 && send->level != PB__LEVEL__LEVEL_DEVICE &&
+        send->level != PB__LEVEL__LEVEL_GROUP) {
+        return "with an epoch, the level is 1 (device) or 2 (group)";
+    }
+    if (send->target < PB__TARGET__TARGET_TAB ||
+        send->target > PB__TARGET__TARGET_ALL) {
+        return "the message's target is unknown";
+    }
+    if ((uint32_t)send->urgency > PB__URGENCY__URGENCY_BULK) {
+        return "the urgency is 0 (normal), 1 (urgent) or 2 (bulk)";
+    }
+    if (!utf8_is_text(codec_text(send->kind), HUB_KIND_BYTES_MAX)) {
+        return "a message's kind has at most 64 bytes of text";
+    }
+    if (send->n_had > HAD_MAX) {
+        return "at most 64 tabs can have a message already";
+    }
+    const char *fault = NULL;
+    for (size_t i = 0; fault == NULL && i < send->n_had; i++) {
+        fault = hub_name_fault(h, "tab", send->had[i]);
+    }
+    if (fault == NULL && is_kept(send) && send->device[0] != '\0') {
+        fault = hub_name_fault(h, "device", send->device);
+    }
+    if (fault == NULL && is_kept(send) &&
+        send->target == PB__TARGET__TARGET_TAB) {
+        fault = hub_name_fault(h, "tab", send->name);
+    }
+    return fault;
+}
+
+static const char *fault_of(struct hub *h, const struct browser_conn *c,
+                            const Pb__TabSend *send, enum baton_status *status)
+{
+    *status = BATON_NOT_ALLOWED;
+    if ((c->scopes & TOKEN_SCOPE_SEND) == 0) {
+        return "the token doesn't allow messages";
+    }
+    *status = BATON_INVALID;
+    if (send->data.len > h->o.message_bytes) {
+        (void)snprintf(h->text, sizeof h->text,
+                       "a message has at most %u bytes at this relay "
+                       "(payload-kb)",
+                       h->o.message_bytes);
+        return h->text;
+    }
+    const char *fault = field_fault(h, send);
+    if (fault != NULL) {
+        return fault;
+    }
+    *status = BATON_UNAVAILABLE;
+    if (!c->room->ns->ready) {
+        return "this relay doesn't know the group yet: try again";
+    }
+    const struct leader_claim said = {send->tab, send->level, send->epoch};
+    return hub_speaker_fault(h, c, &said, status);
+}
+
+static uint64_t draw_id(struct hub *h)
+{
+    h->random++;
+    const uint64_t bits =
+        XXH3_64bits_withSeed(&h->random, sizeof h->random, h->o.seed);
+    return (bits >> (64 - ID_BITS)) | 1;
+}
+
+static Pb__Delivery delivery_of(struct hub *h, const struct tab *t,
+                                const Pb__TabSend *send)
+{
+    Pb__Delivery d = PB__DELIVERY__INIT;
+    d.device = t->device->name;
+    d.tab = (char *)t->name;
+    d.session = t->held ? t->session : 0;
+    d.data = send->data;
+    d.level = send->epoch == 0 ? PB__LEVEL__LEVEL_NONE : send->level;
+    d.epoch = send->epoch;
+    d.id = send->id == 0 && is_kept(send) ? draw_id(h) : send->id;
+    d.urgency = send->urgency;
+    d.kind = send->kind;
+    d.request = send->request;
+    d.answers = send->answers;
+    d.failed = send->failed;
+    if (h->correlation.known) {
+        d.correlation_id = codec_binary(
+            (struct bytes){h->correlation.id, sizeof h->correlation.id});
+    }
+    return d;
+}
+
+static void take(struct hub *h, struct browser_conn *c, const Pb__TabSend *send,
+                 uint32_t re)
+{
+    Pb__Delivery d = delivery_of(h, hub_tab_of(c, send->tab), send);
+    Pb__KeptMessage m = PB__KEPT_MESSAGE__INIT;
+    m.target = send->target;
+    m.delivery = &d;
+    m.had = send->had;
+    m.n_had = send->n_had;
+    if (send->target != PB__TARGET__TARGET_ALL) {
+        m.to_device = send->device;
+    }
+    if (send->target <= PB__TARGET__TARGET_DEVICE && send->device[0] == '\0') {
+        m.to_device = c->device->name;
+    }
+    if (send->target == PB__TARGET__TARGET_TAB) {
+        m.to_tab = send->name;
+    }
+    h->counts.messages_sent++;
+    hub_step(h, "sent", &d, 0);
+    if (is_kept(send)) {
+        hub_write(h, c, re, &m.base);
+    } else {
+        hub_send_live(h, c->room, &m, hub_asker(c, re));
+    }
+}
+
+void hub_message(struct hub *h, struct browser_conn *c, const Pb__TabSend *send,
+                 uint32_t re)
+{
+    const struct correlation before = h->correlation;
+    if (send->correlation_id.len == sizeof h->correlation.id) {
+        h->correlation.known = true;
+        memcpy(h->correlation.id, send->correlation_id.data,
+               sizeof h->correlation.id);
+    }
+    enum baton_status status;
+    const char *fault = fault_of(h, c, send, &status);
+    if (fault == NULL) {
+        take(h, c, send, re);
+    } else {
+        hub_answer(h, c, re, status, fault);
+    }
+    h->correlation = before;
+}
+
+/* A holder's message waits for its tab's session. Later messages of that tab
+ * wait behind it to stay in order. */
+static bool waits(const struct browser_conn *c, const Pb__TabSend *send,
+                  const Pb__TabHello *waiting)
+{
+    const struct tab *t = hub_tab_of(c, send->tab);
+    size_t i = 0;
+    while (i < waiting->n_sends && waiting->sends[i]->tab != send->tab) {
+        i++;
+    }
+    return t != NULL && !t->held && (send->epoch != 0 || i < waiting->n_sends);
+}
+
+void hub_send_queued(struct hub *h, struct browser_conn *c)
+{
+    struct packet *p = c->sends;
+    if (p == NULL || !c->viewed || c->closing != PB__CLOSE_CODE__CLOSE_NONE) {
+        return;
+    }
+    c->sends = NULL;
+    /* In its own arena, since delivery uses the hub's. */
+    const size_t n = 4096 + 16 * (size_t)p->n +
+                     2 * HUB_HELLO_SENDS_MAX * sizeof(Pb__TabSend);
+    uint8_t *memory = hub_alloc(n);
+    struct arena a;
+    arena_init(&a, memory, n);
+    const Pb__TabHello *hello = (const Pb__TabHello *)codec_decode(
+        &pb__tab_hello__descriptor, (struct bytes){p->data, p->n}, &a);
+    Pb__TabSend *list[HUB_HELLO_SENDS_MAX];
+    Pb__TabHello waiting = PB__TAB_HELLO__INIT;
+    waiting.sends = list;
+    for (size_t i = 0; hello != NULL && i < hello->n_sends; i++) {
+        if (waits(c, hello->sends[i], &waiting)) {
+            ASSERT(waiting.n_sends < HUB_HELLO_SENDS_MAX);
+            list[waiting.n_sends] = hello->sends[i];
+            waiting.n_sends++;
+        } else if (hub_device_pays(h, c) && hub_user_pays(h, c)) {
+            hub_message(h, c, hello->sends[i], 0);
+        } else {
+            break;
+        }
+    }
+    c->sends = waiting.n_sends == 0 ? NULL : hub_packet(&waiting.base);
+    hub_packet_drop(p);
+    free(memory);
+}

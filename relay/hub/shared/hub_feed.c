@@ -1,0 +1,202 @@
+/* Decides when a group's shared data is read, from which revision on, and for
+ * which connections. */
+#include "relay/hub/hub_inner.h"
+#include "relay/hub/hub_queue.h"
+#include "relay/hub/hub_room.h"
+
+#define PAGE_BYTES_MAX (256u << 10)
+/* waits after a failed read: as a rule, without a majority, after a refusal */
+#define AGAIN_MS   100
+#define STALE_MS   1000
+#define REFUSED_MS 5000
+
+Pb__Path *hub_shared_path(struct hub *h, const struct hub_room *r)
+{
+    pb__path__init(&h->op.path);
+    h->op.path.namespace_ = r->ns->name;
+    h->op.path.group = (char *)group_name(r->group);
+    return &h->op.path;
+}
+
+Pb__GetShared *hub_shared_read(struct hub *h, const struct hub_room *r)
+{
+    Pb__GetShared *get = &h->op.get;
+    pb__get_shared__init(get);
+    get->group = hub_shared_path(h, r);
+    get->limit_bytes =
+        (uint32_t)min_u64(hub_share_of(h, HUB_SHARED), PAGE_BYTES_MAX);
+    return get;
+}
+
+/* NULL: the connection doesn't follow this feed now. */
+static struct place *place_in(struct browser_conn *c, enum feed feed)
+{
+    if (feed == FEED_KEPT) {
+        return c->kept.started ? &c->kept.at : NULL;
+    }
+    struct map_place *m = c->map;
+    if (m == NULL || !c->kept.started) {
+        return NULL;
+    }
+    const bool pages = m->page != 0 || m->at.revision == 0;
+    return pages == (feed == FEED_PAGES) ? &m->at : NULL;
+}
+
+/* Without `viewed`, the cluster may be another one; hub_feed_join() follows. */
+static bool wants(struct hub *h, struct browser_conn *c, enum feed feed)
+{
+    const struct place *p = place_in(c, feed);
+    if (p == NULL || !p->behind || p->asked || !c->viewed ||
+        c->closing != PB__CLOSE_CODE__CLOSE_NONE ||
+        (feed == FEED_KEPT && c->tabs_n == c->slots_n)) {
+        return false;
+    }
+    const bool room =
+        hub_has_room(h, c, feed == FEED_KEPT ? HUB_KEPT : HUB_SHARED);
+    h->hurries = h->hurries || !room;
+    return room;
+}
+
+void hub_feed_wake(struct hub *h, struct browser_conn *c)
+{
+    for (enum feed feed = 0; c->room != NULL && feed < FEEDS; feed++) {
+        if (!c->room->reading[feed] && wants(h, c, feed)) {
+            c->room->reading[feed] = true;
+            const struct pending_call call = {
+                .type = HUB_READ, .room = c->room, .feed = feed};
+            (void)hub_call(h, &call);
+        }
+    }
+}
+
+void hub_feed_join(struct hub *h, struct browser_conn *c)
+{
+    if (c->kept.started && c->kept.at.stream == h->cluster) {
+        c->kept.at.behind = true;
+    } else {
+        hub_kept_start(h, c);
+    }
+    if (c->map != NULL && c->map->at.stream != h->cluster) {
+        *c->map = (struct map_place){.at.stream = h->cluster};
+    }
+    if (c->map != NULL) {
+        c->map->at.behind = true;
+    }
+    hub_feed_wake(h, c);
+}
+
+void hub_feed_event(struct hub *h, struct hub_room *r, const Pb__Event *e)
+{
+    const bool kept = e->kind == PB__EVENT_KIND__MESSAGE_KEPT;
+    const bool key = e->kind == PB__EVENT_KIND__KEY_SET ||
+                     e->kind == PB__EVENT_KIND__KEY_DELETED;
+    if (!kept && (!key || hub_key_is_own(e->text))) {
+        return;
+    }
+    for (struct browser_conn *c = r->conns; c != NULL; c = c->room_next) {
+        struct place *p = kept ? &c->kept.at : NULL;
+        p = key && c->map != NULL ? &c->map->at : p;
+        if (p != NULL && p->revision < e->revision) {
+            p->behind = true;
+            hub_feed_wake(h, c);
+        }
+    }
+}
+
+/* Connections share a page of the map only at the same point of their
+ * updates. */
+static bool joins(const struct browser_conn *c, Pb__GetShared *get, bool first)
+{
+    const uint64_t since = c->map->page == 0 ? 0 : c->map->since;
+    if (first) {
+        get->since = since;
+        get->cursor = c->map->page;
+    }
+    return get->since == since && get->cursor == c->map->page;
+}
+
+ProtobufCMessage *hub_feed_begin(struct hub *h, struct pending_call *call)
+{
+    struct hub_room *r = call->room;
+    Pb__GetShared *get = hub_shared_read(h, r);
+    get->messages = call->feed == FEED_KEPT;
+    get->keys = !get->messages;
+    get->since = UINT64_MAX;
+    bool any = false;
+    for (struct browser_conn *c = r->conns; c != NULL; c = c->room_next) {
+        if (!wants(h, c, call->feed) ||
+            (call->feed == FEED_PAGES && !joins(c, get, !any))) {
+            continue;
+        }
+        struct place *p = place_in(c, call->feed);
+        p->asked = true;
+        p->behind = false;
+        any = true;
+        if (call->feed != FEED_PAGES) {
+            get->since = min_u64(get->since, p->revision);
+        }
+    }
+    r->reading[call->feed] = any;
+    call->epoch = get->since;
+    h->counts.state_reads += any && get->keys;
+    return any ? &get->base : NULL;
+}
+
+/* Returns the connection's place if the pending read is for it. */
+static struct place *asker(struct browser_conn *c, enum feed feed)
+{
+    struct place *p = place_in(c, feed);
+    return p != NULL && p->asked ? p : NULL;
+}
+
+static void failed(struct hub *h, const struct pending_call *call,
+                   const struct baton_reply *r)
+{
+    const bool away = hub_is_away(r->status);
+    for (struct browser_conn *c = call->room->conns; c != NULL;
+         c = c->room_next) {
+        struct place *p = asker(c, call->feed);
+        if (p != NULL) {
+            p->asked = false;
+            p->behind = true;
+        }
+        if (p != NULL && !away) {
+            hub_map_refused(h, c, r);
+        }
+    }
+    const uint32_t away_ms = h->stale ? STALE_MS : AGAIN_MS;
+    (void)hub_call_later(h, call, away ? away_ms : REFUSED_MS);
+}
+
+void hub_feed_done(struct hub *h, const struct pending_call *call,
+                   const struct baton_reply *r, const Pb__SharedResult *page)
+{
+    struct hub_room *room = call->room;
+    /* The log never reached the cursors, as after a restore from a backup. */
+    Pb__SharedResult earlier = PB__SHARED_RESULT__INIT;
+    if (r->status == BATON_INVALID && r->reason == REASON_BEHIND &&
+        call->epoch != 0) {
+        earlier.revision =
+            min_u64(group_revision(room->group), call->epoch - 1);
+        page = &earlier;
+    }
+    if (page == NULL && (call->feed != FEED_KEPT || hub_is_away(r->status))) {
+        failed(h, call, r);
+        return;
+    }
+    for (struct browser_conn *c = room->conns; c != NULL; c = c->room_next) {
+        struct place *p = asker(c, call->feed);
+        if (p != NULL && !c->viewed) {
+            p->asked = false;
+        } else if (p != NULL && call->feed != FEED_KEPT) {
+            hub_map_page(h, c, call->epoch, page);
+        }
+    }
+    if (call->feed == FEED_KEPT) {
+        hub_kept_page(h, room, page);
+    }
+    room->reading[call->feed] = false;
+    for (struct browser_conn *c = room->conns; c != NULL; c = c->room_next) {
+        hub_feed_wake(h, c);
+    }
+}

@@ -1,0 +1,231 @@
+/* Delivers kept messages in the cluster's order, and reports gaps. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "relay/hub/hub_inner.h"
+#include "relay/hub/hub_queue.h"
+#include "relay/hub/hub_room.h"
+
+#define MARK_AGAIN_MS 1000
+/* how much the wall clocks of two relays may differ */
+#define CLOCKS_MS 1000
+/* the time of a mark that counts for all connections */
+#define EVER_MS 1
+
+static void tell_cursor(struct hub *h, struct browser_conn *c, bool gap,
+                        bool current)
+{
+    h->counts.messages_lost += gap;
+    if (!c->kept.cursors) {
+        return;
+    }
+    Pb__Kept kept = PB__KEPT__INIT;
+    kept.stream = c->kept.at.stream;
+    kept.revision = c->kept.at.revision;
+    kept.gap = gap;
+    kept.current = current;
+    Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+    frame.body_case = PB__RELAY_FRAME__BODY_KEPT;
+    frame.kept = &kept;
+    (void)hub_send(h, c, HUB_KEPT, &frame);
+}
+
+void hub_kept_start(struct hub *h, struct browser_conn *c)
+{
+    struct kept_place *k = &c->kept;
+    const bool resumes = k->at.stream == h->cluster;
+    const bool gap = !resumes && k->at.stream != 0;
+    const bool was_current = k->current;
+    k->at = (struct place){
+        .stream = h->cluster,
+        .revision = resumes ? k->at.revision : group_revision(c->room->group),
+        .behind = resumes,
+    };
+    k->started = true;
+    k->current = !resumes;
+    k->listening_ms = hub_wall_ms(h);
+    tell_cursor(h, c, gap, k->current && !was_current);
+}
+
+/* --- one message ---------------------------------------------------------- */
+
+static bool is_for_device(const Pb__KeptMessage *m, const char *device)
+{
+    return m->target == PB__TARGET__TARGET_ALL ||
+           ((m->target == PB__TARGET__TARGET_DEVICE ||
+             m->target == PB__TARGET__TARGET_TAB) &&
+            strcmp(m->to_device, device) == 0);
+}
+
+/* False: the message isn't for this connection. */
+static bool deliver(struct hub *h, struct browser_conn *c,
+                    const Pb__KeptMessage *m)
+{
+    const char *device = c->device->name;
+    if (!is_for_device(m, device)) {
+        return false;
+    }
+    bool any = false;
+    for (struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
+        t->meant = !t->slot && hub_is_for_tab(m, device, t->name);
+        any = any || t->meant;
+    }
+    /* A client with a cursor may keep it for a tab that is still to open. */
+    if (!any &&
+        (!c->kept.cursors || strcmp(m->delivery->device, device) == 0)) {
+        return false;
+    }
+    m->delivery->recovered = !c->kept.current;
+    h->counts.messages_recovered += !c->kept.current;
+    return hub_deliver_to(h, c, m->delivery);
+}
+
+/* `m` is NULL if the payload is no KeptMessage. */
+static void take(struct hub *h, struct browser_conn *c, uint64_t revision,
+                 const Pb__KeptMessage *m)
+{
+    struct kept_place *k = &c->kept;
+    k->at.revision = revision;
+    if (m != NULL && m->unkept_ms != 0) {
+        k->untold = k->listening_ms + CLOCKS_MS <= m->unkept_ms;
+        if (!k->untold) {
+            tell_cursor(h, c, true, false);
+        }
+        return;
+    }
+    k->untold = m == NULL || m->delivery == NULL || !deliver(h, c, m);
+}
+
+static void spread(struct hub *h, const struct hub_room *r,
+                   const Pb__SharedMessage *kept)
+{
+    /* Any client of the cluster can post, so the payload may be anything. */
+    const size_t n = 4096 + 16 * kept->payload.len;
+    uint8_t *memory = malloc(n);
+    ASSERT(memory != NULL);
+    struct arena a;
+    arena_init(&a, memory, n);
+    const Pb__KeptMessage *m = (const Pb__KeptMessage *)codec_decode(
+        &pb__kept_message__descriptor, codec_bytes(kept->payload), &a);
+    if (m != NULL && m->delivery != NULL) {
+        m->delivery->revision = kept->revision;
+        m->delivery->target = m->target;
+        m->delivery->to_tab = m->to_tab;
+    }
+    for (struct browser_conn *c = r->conns; c != NULL; c = c->room_next) {
+        if (c->kept.at.asked && c->kept.at.revision < kept->revision) {
+            take(h, c, kept->revision, m);
+        }
+    }
+    free(memory);
+}
+
+/* --- one page ------------------------------------------------------------- */
+
+static void begin_page(struct hub *h, struct browser_conn *c,
+                       const Pb__SharedResult *page)
+{
+    struct place *p = &c->kept.at;
+    if (page == NULL) {
+        if (!c->kept.current) {
+            tell_cursor(h, c, true, false);
+        }
+    } else if (p->revision > page->revision) {
+        p->revision = page->revision;
+        p->behind = true;
+        tell_cursor(h, c, true, false);
+    } else if (page->gap && p->revision < page->dropped) {
+        tell_cursor(h, c, true, false);
+        c->kept.untold = true;
+    }
+}
+
+/* The client also learns of messages that weren't for it. Otherwise its cursor
+ * would stay before them, and their expiry would look like a gap. */
+static void end_page(struct hub *h, struct browser_conn *c,
+                     const Pb__SharedResult *page)
+{
+    struct kept_place *k = &c->kept;
+    const bool last = page == NULL || page->next == 0;
+    if (page != NULL && last) {
+        k->at.revision = page->revision;
+    }
+    k->at.asked = false;
+    k->at.behind = k->at.behind || !last;
+    if (k->untold || (last && !k->current)) {
+        tell_cursor(h, c, false, last && !k->current);
+    }
+    k->untold = false;
+    k->current = k->current || last;
+}
+
+void hub_kept_page(struct hub *h, struct hub_room *r,
+                   const Pb__SharedResult *page)
+{
+    for (struct browser_conn *c = r->conns; c != NULL; c = c->room_next) {
+        if (c->kept.at.asked && c->tabs_n == c->slots_n) {
+            c->kept.at.asked = false; /* its last tab has left meanwhile */
+            c->kept.at.behind = true;
+        } else if (c->kept.at.asked) {
+            begin_page(h, c, page);
+        }
+    }
+    for (size_t i = 0; page != NULL && i < page->n_messages; i++) {
+        spread(h, r, page->messages[i]);
+    }
+    for (struct browser_conn *c = r->conns; c != NULL; c = c->room_next) {
+        if (c->kept.at.asked) {
+            end_page(h, c, page);
+        }
+    }
+}
+
+/* --- marks for messages that went directly -------------------------------- */
+
+static void note_unkept(struct hub_room *r, uint64_t wall_ms)
+{
+    r->unkept_ms = r->unkept_ms == 0 ? wall_ms : min_u64(r->unkept_ms, wall_ms);
+}
+
+void hub_unkept(struct hub *h, struct hub_room *r, bool lost)
+{
+    h->counts.messages_unkept++;
+    note_unkept(r, lost ? EVER_MS : hub_wall_ms(h));
+    if (!r->marking) {
+        r->marking = true;
+        const struct pending_call call = {.type = HUB_WRITE, .room = r};
+        (void)hub_call(h, &call);
+    }
+}
+
+ProtobufCMessage *hub_mark_begin(struct hub *h, struct pending_call *call)
+{
+    struct hub_room *r = call->room;
+    if (r->unkept_ms == 0) {
+        r->marking = false; /* the group was forgotten */
+        return NULL;
+    }
+    Pb__KeptMessage mark = PB__KEPT_MESSAGE__INIT;
+    mark.unkept_ms = r->unkept_ms;
+    call->epoch = r->unkept_ms;
+    r->unkept_ms = 0;
+    Pb__PostMessage *post = &h->op.post;
+    pb__post_message__init(post);
+    post->group = hub_shared_path(h, r);
+    post->payload.data = h->op.mark;
+    post->payload.len = codec_encode(&mark.base, h->op.mark, sizeof h->op.mark);
+    return &post->base;
+}
+
+void hub_mark_done(struct hub *h, const struct pending_call *call,
+                   const struct baton_reply *r)
+{
+    struct hub_room *room = call->room;
+    if (hub_is_away(r->status) || r->status == BATON_EXPIRED) {
+        note_unkept(room, call->epoch);
+    }
+    room->marking = room->unkept_ms != 0;
+    if (room->marking) {
+        (void)hub_call_later(h, call, MARK_AGAIN_MS);
+    }
+}

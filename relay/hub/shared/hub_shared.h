@@ -1,0 +1,133 @@
+/* hub_shared.h - the group's shared state and kept messages. Both live in the
+ * cluster; the hub keeps only each connection's place in them.
+ *
+ *   TabPut, kept TabSend --> writer --> cluster --event--> feed --> GetShared
+ *   (hub_write.c: one call at a time,                  (hub_feed.c)     |
+ *    so they stay in order)            Shared (hub_map.c)      <--------+
+ *                                      Delivery (hub_kept.c)   <--------'
+ *
+ * An event marks the group's connections as behind. One read then serves all of
+ * them that have room in their queues; the others read when they have room. So
+ * a slow client costs two pages at most, and delays nobody.
+ *
+ * A room has at most one read for each feed. Reads are linearizable, so a
+ * cursor beyond a result's revision is none of this cluster. */
+#ifndef RELAY_HUB_SHARED_HUB_SHARED_H
+#define RELAY_HUB_SHARED_HUB_SHARED_H
+
+#include "baton/v1/client.pb-c.h"
+#include "relay/hub/hub.h"
+
+struct browser_conn;
+struct hub_room;
+struct packet;
+struct pending_call;
+struct writer;
+
+enum feed {
+    FEED_KEPT,
+    FEED_CHANGES, /* of the map */
+    FEED_PAGES,   /* the whole map, or the rest of an update with many parts */
+    FEEDS
+};
+
+/* A connection has all data up to `revision`, or has it in its queue. */
+struct place {
+    uint64_t stream;
+    uint64_t revision;
+    bool behind; /* there may be more than the pending read brings */
+    bool asked;  /* the pending read is for it */
+};
+struct kept_place {
+    struct place at;
+    /* it has got all direct messages since then; Unix ms */
+    uint64_t listening_ms;
+    bool started; /* the group's first View is out */
+    bool cursors; /* its client takes Kept frames */
+    bool current; /* it has got what it missed before it began */
+    bool untold;  /* its client has an older cursor */
+};
+struct map_place {
+    struct place at; /* revision 0: it needs the whole map */
+    uint64_t since;  /* with `page`: of the read that continues */
+    uint64_t page;   /* 0: no update is under way */
+    bool refused;    /* its client knows that the cluster refuses the read */
+};
+
+/* The operation of the last call given out. */
+struct shared_op {
+    Pb__Path path;
+    uint8_t mark[16]; /* the payload of `post`, for hub_unkept() */
+    union {
+        Pb__GetShared get;
+        Pb__PutKey put;
+        Pb__PostMessage post;
+    };
+};
+
+/* --- hub_feed.c ----------------------------------------------------------- */
+/* Starts the connection's feeds, or checks them after events were missed. Call
+ * it whenever the connection has got the group's state. */
+void hub_feed_join(struct hub *h, struct browser_conn *c);
+/* Starts the reads that the connection needs and has room for. */
+void hub_feed_wake(struct hub *h, struct browser_conn *c);
+/* Takes any event of the room's group. */
+void hub_feed_event(struct hub *h, struct hub_room *r, const Pb__Event *e);
+/* Makes the read, when its turn has come. NULL: nobody needs it any more. */
+ProtobufCMessage *hub_feed_begin(struct hub *h, struct pending_call *call);
+void hub_feed_done(struct hub *h, const struct pending_call *call,
+                   const struct baton_reply *r, const Pb__SharedResult *page);
+/* Return parts of h->op. */
+Pb__Path *hub_shared_path(struct hub *h, const struct hub_room *r);
+Pb__GetShared *hub_shared_read(struct hub *h, const struct hub_room *r);
+
+/* --- hub_map.c ------------------------------------------------------------ */
+/* Handles TabSubscribe, TabPut and TabHistory. */
+void hub_map_op(struct hub *h, struct browser_conn *c,
+                const Pb__TabFrame *frame);
+void hub_map_page(struct hub *h, struct browser_conn *c, uint64_t since,
+                  const Pb__SharedResult *page);
+void hub_map_refused(struct hub *h, struct browser_conn *c,
+                     const struct baton_reply *r);
+bool hub_key_is_own(const char *key);
+/* The result points into `v`. */
+Pb__KeyState hub_key_state(const Pb__KeyVersion *v);
+
+/* --- hub_kept.c ----------------------------------------------------------- */
+void hub_kept_start(struct hub *h, struct browser_conn *c);
+/* Delivers a page to the connections that it was read for. NULL: the cluster
+ * keeps no messages. */
+void hub_kept_page(struct hub *h, struct hub_room *r,
+                   const Pb__SharedResult *page);
+/* A message that should be kept went directly. Leaves a mark in the cluster as
+ * soon as it answers, so that absent devices get a gap. `lost`: connected ones
+ * may lack it, too. */
+void hub_unkept(struct hub *h, struct hub_room *r, bool lost);
+ProtobufCMessage *hub_mark_begin(struct hub *h, struct pending_call *call);
+void hub_mark_done(struct hub *h, const struct pending_call *call,
+                   const struct baton_reply *r);
+
+/* --- hub_write.c ---------------------------------------------------------- */
+/* Queues a TabPut, TabHistory or KeptMessage behind the connection's earlier
+ * ones, and answers `re` when it's done. */
+void hub_write(struct hub *h, struct browser_conn *c, uint32_t re,
+               const ProtobufCMessage *m);
+/* Continues a writer that waited for room in its connection's queue. */
+void hub_writer_wake(struct hub *h, struct writer *w);
+/* NULL: it needs no call now, and may be freed. */
+ProtobufCMessage *hub_write_begin(struct hub *h, struct writer *w);
+void hub_write_done(struct hub *h, struct writer *w,
+                    const struct baton_reply *r, const Pb__SharedResult *page);
+/* The connection ends. Its writes are still carried out. */
+void hub_writer_leave(struct hub *h, struct browser_conn *c);
+/* Drops the room's writes that haven't begun. */
+void hub_writes_forget(struct hub *h, const struct hub_room *r);
+void hub_writes_fini(struct hub *h);
+
+/* --- hub_posted.c --------------------------------------------------------- */
+/* `message` is an encoded KeptMessage. */
+void hub_posted_add(struct hub *h, struct hub_room *r, struct packet *message,
+                    uint64_t revision);
+void hub_posted_fini(struct hub *h);
+
+#endif
