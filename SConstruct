@@ -66,7 +66,7 @@ base = Environment(
     CPPPATH=['$OUT/proto', '#'],
     CPPDEFINES={'BATON_VERSION': r'\"%s\"' % VERSION},
     SYSTEM_LIBS=Split('nng protobuf-c lmdb xxhash lz4 jansson websockets hiredis '
-                      'ev curl unistring ssl crypto pthread'),
+                      'ev curl z unistring ssl crypto pthread'),
     CCCOMSTR='  CC      $TARGET', SHCCCOMSTR='  CC      $TARGET',
     LINKCOMSTR='  LINK    $TARGET', SHLINKCOMSTR='  LINK    $TARGET',
     ARCOMSTR='  AR      $TARGET', RANLIBCOMSTR='  RANLIB  $TARGET',

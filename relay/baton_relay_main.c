@@ -39,6 +39,7 @@ struct relay {
     char label[NAME_BYTES_MAX + 1];
     char web[SETTINGS_PATH_BYTES];
     struct uplinks uplinks;
+    struct backend *backend;
     struct edge *edge;
     struct metrics_from metrics;
     struct token_source *source;
@@ -91,7 +92,7 @@ static const char *given(const char *text)
 static uint64_t look_at_files(const struct relay_config *c)
 {
     const char *const paths[] = {c->keys, c->secret_file, c->tls_cert,
-                                 c->tls_key};
+                                 c->tls_key, c->webhook_secret_file};
     uint64_t sum = 1;
     for (size_t i = 0; i < countof(paths); i++) {
         struct stat s;
@@ -162,6 +163,11 @@ static void reload(struct relay *r)
     tell_reloaded("keys", load_keys(r, error), error);
     tell_reloaded("certificate", edge_reload_tls(r->edge, error, sizeof error),
                   error);
+    struct webhook *webhook = backend_webhook(r->backend);
+    if (webhook != NULL) {
+        tell_reloaded("webhook_secret",
+                      webhook_read_secret(webhook, error, sizeof error), error);
+    }
 }
 
 /* Warns at the start: otherwise a missing folder stays unnoticed until a page
@@ -295,14 +301,19 @@ static bool open_uplinks(struct relay *r, char *error)
         .connections_max = connections_max(&r->config),
         .seed = random_seed(),
     };
-    return uplinks_open(&r->uplinks, &o, error, ERROR_BYTES);
+    if (!uplinks_open(&r->uplinks, &o, error, ERROR_BYTES)) {
+        return false;
+    }
+    r->backend = backend_open(&r->uplinks, error, ERROR_BYTES);
+    return r->backend != NULL;
 }
 
 /* Lets each source of input wake the loop. */
 static bool watch_fds(const struct relay *r)
 {
     const int keys_fd = token_source_fd(r->source);
-    bool good = keys_fd < 0 || edge_watch_fd(r->edge, keys_fd);
+    bool good = (keys_fd < 0 || edge_watch_fd(r->edge, keys_fd)) &&
+                edge_watch_fd(r->edge, backend_fd(r->backend));
     for (uint32_t i = 0; good && i < r->uplinks.n; i++) {
         const struct uplink *up = &r->uplinks.all[i];
         good = edge_watch_fd(r->edge, baton_fd(up->baton)) &&
@@ -330,10 +341,13 @@ static bool open_edge(struct relay *r, char *error)
         .connects_per_second = (uint32_t)c->connects_per_second,
         .user_connects_per_second = (uint32_t)c->user_connects_per_second,
         .address_messages_per_second = (uint32_t)c->address_messages_per_second,
+        .backend_requests_per_second = (uint32_t)c->backend_requests_per_second,
+        .deflate_bytes = (uint32_t)c->deflate_bytes,
         .seed = random_seed(),
         .rules = relay_config_rules(c),
         .source = r->source,
         .uplinks = &r->uplinks,
+        .backend = r->backend,
         .metrics = &r->metrics,
     };
     r->edge = edge_open(&o, error, ERROR_BYTES);
@@ -356,8 +370,8 @@ static bool open_all(struct relay *r, char *error)
         return false;
     }
     r->files = look_at_files(&r->config);
-    r->metrics =
-        (struct metrics_from){&r->uplinks, r->edge, r->source, r->cluster_tls};
+    r->metrics = (struct metrics_from){&r->uplinks, r->edge, r->source,
+                                       r->cluster_tls, r->backend};
     return true;
 }
 
@@ -407,7 +421,8 @@ static bool drained(struct relay *r, uint64_t now_ms)
     if (r->drain_until_ms == 0) {
         begin_drain(r, now_ms);
     }
-    if (stop_asked > 1 || edge_is_empty(r->edge)) {
+    if (stop_asked > 1 ||
+        (edge_is_empty(r->edge) && backend_is_idle(r->backend))) {
         return true;
     }
     if (r->closes) {
@@ -433,6 +448,7 @@ static void loop(struct relay *r)
             use_keys(r);
         }
         next_ms = uplinks_turn(&r->uplinks, now);
+        next_ms = min_u64(next_ms, backend_turn(r->backend, now));
         edge_flush(r->edge);
         look(r, now);
         if (drained(r, now)) {

@@ -58,7 +58,7 @@ static void put_all(struct metrics_text *t, const struct relay_metric *all,
 
 /* --- metrics of each cluster ---------------------------------------------- */
 
-#define CLUSTER_METRICS_MAX 32
+#define CLUSTER_METRICS_MAX 40
 
 struct cluster_metrics {
     /* {cluster="NAME"} and cluster="NAME", with its comma; both are empty if
@@ -109,6 +109,24 @@ static void add_hub(struct cluster_metrics *m, const struct uplink *up)
         {"calls_failed_total",
          "Requests that the cluster refused or didn't answer.", c.calls_failed},
         {"mails_total", "Messages to other relays.", c.mails},
+        {"messages_sent_total", "Messages accepted from tabs.",
+         c.messages_sent},
+        {"messages_delivered_total", "Messages queued for a connection.",
+         c.messages_delivered},
+        {"messages_recovered_total",
+         "Kept messages delivered to a device that had been away.",
+         c.messages_recovered},
+        {"messages_lost_total",
+         "Direct messages that didn't reach a connection or relay, and gaps in "
+         "kept ones.",
+         c.messages_lost},
+        {"messages_unkept_total",
+         "Messages that went directly because the cluster couldn't keep them.",
+         c.messages_unkept},
+        {"state_writes_total", "Writes of shared state for tabs.",
+         c.state_writes},
+        {"state_reads_total", "Reads of shared data from the cluster.",
+         c.state_reads},
         {"lease", "The relay's lease, 0: none.", cluster_lease(up->cluster)},
     };
     m->hub = c;
@@ -207,8 +225,45 @@ static void put_edge(struct metrics_text *t, const struct edge *edge)
         {"received_bytes_total", "Bytes of messages from browsers.",
          c.bytes_in},
         {"sent_bytes_total", "Bytes of frames to browsers.", c.bytes_out},
+        {"deflated_total", "Compressed frames to browsers.", c.deflated},
+        {"deflate_saved_bytes_total", "Bytes that their compression saved.",
+         c.deflate_saved_bytes},
+        {"inflated_total", "Compressed messages from browsers.", c.inflated},
+        {"backend_requests_total", "POSTs to /v1/.", c.requests},
+        {"backend_failed_total", "Those that got an error.", c.requests_failed},
     };
     put_all(t, ever, countof(ever));
+}
+
+static void put_backend(struct metrics_text *t, const struct backend *b)
+{
+    const struct backend_counts c = backend_count(b);
+    const struct relay_metric api[] = {
+        {"backend_messages_total", "Messages kept for /v1/send.", c.sent},
+        {"backend_state_writes_total", "Writes by /v1/state.", c.writes},
+        {"backend_state_reads_total", "Reads by /v1/state.", c.reads},
+        {"backend_sessions",
+         "Sessions of /v1/sessions that were renewed here within their TTL.",
+         c.sessions},
+        {"backend_sessions_expired_total",
+         "Those closed because they weren't renewed.", c.sessions_expired},
+    };
+    put_all(t, api, countof(api));
+    if (backend_webhook(b) == NULL) {
+        return;
+    }
+    const struct webhook_counts w = webhook_count(backend_webhook(b));
+    const struct relay_metric hook[] = {
+        {"webhook_queued", "POSTs that wait or are under way.", w.queued},
+        {"webhook_delivered_total", "POSTs answered with 2xx.", w.delivered},
+        {"webhook_failed_total", "Attempts that failed.", w.failed},
+        {"webhook_dropped_total",
+         "POSTs given up, or dropped from a full queue.", w.dropped},
+        {"webhook_lookups_dropped_total",
+         "Times that a user's devices couldn't be read or written.",
+         c.lookups_dropped},
+    };
+    put_all(t, hook, countof(hook));
 }
 
 static void put_source(struct metrics_text *t,
@@ -261,6 +316,9 @@ size_t metrics_write(const struct metrics_from *from, char *out,
     }
     if (from->source != NULL) {
         put_source(&t, from->source);
+    }
+    if (from->backend != NULL) {
+        put_backend(&t, from->backend);
     }
     put_certificates(&t, from);
     return t.full ? 0 : t.n;

@@ -5,6 +5,7 @@
 #include "client/baton.h"
 #include "proto/base.h"
 
+struct backend;
 struct edge;
 struct tls_identity;
 struct token_source;
@@ -17,6 +18,7 @@ struct metrics_from {
     const struct edge *edge;
     const struct token_source *source;
     struct tls_identity *cluster_tls;
+    const struct backend *backend;
 };
 
 /* Writes the text format 0.0.4. Returns its length; 0: it doesn't fit. */

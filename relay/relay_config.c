@@ -7,6 +7,7 @@
 #include "proto/codec.h"
 #include "proto/text/address.h"
 #include "proto/text/canon.h"
+#include "relay/backend/webhook.h"
 #include "relay/origin.h"
 #include "relay/token/token_fetch.h"
 
@@ -61,10 +62,17 @@ static const struct setting table[] = {
     {"messages-per-second", NUMBER(messages_per_second, 1, 1000000), "100", "Messages of one device; ten times as many in a burst."},
     {"user-messages-per-second", NUMBER(user_messages_per_second, 1, 1000000), "1000", "The same for all devices of one user, without echoes and goodbyes."},
     {"address-messages-per-second", NUMBER(address_messages_per_second, 0, 1000000), "5000", "The same for one address. 0: no limit."},
+    {"backend-requests-per-second", NUMBER(backend_requests_per_second, 0, 1000000), "2000", "POSTs to /v1/ from one address; ten times as many in a burst. 0: no limit."},
     {"payload-kb", NUMBER(payload_kb, 1, 64), "64", "Longest data of a message, KiB. The policy limits shared values."},
+    {"deflate-bytes", NUMBER(deflate_bytes, 0, 1048576), "1024", "Shortest frame that is compressed for clients that offer permessage-deflate. 0: no compression in either direction."},
     {"queue-kb", NUMBER(queue_kb, 16, 1048576), "256", "Data that may wait for one slow device, KiB."},
     {"hello-ms", NUMBER(hello_ms, 100, 600000), "5000", "Time for a new connection to send its hello."},
     {"drain-ms", NUMBER(drain_ms, 0, 600000), "5000", "Time over which clients move to other relays after SIGTERM."},
+    {"webhook-url", TEXT(webhook_url), "", "Gets a POST for each device that is away when a message is kept for it. Empty: none."},
+    {"webhook-secret-file", PATH(webhook_secret_file), "", "File with the secret that signs these POSTs, at least 32 bytes."},
+    {"webhook-ca", PATH(webhook_ca), "", "PEM file of the authority for webhook-url. Empty: the system's authorities."},
+    {"webhook-queue", NUMBER(webhook_queue, 1, 1000000), "10000", "POSTs that may wait for webhook-url."},
+    {"webhook-recheck-ms", NUMBER(webhook_recheck_ms, 0, 600000), "25000", "A device that is gone this long after a message is named, too. 0: off."},
     {"backplane", TEXT(backplane), "mesh", "How relays reach each other: mesh, none, or redis://[:PASSWORD@]HOST:PORT[/PREFIX] (rediss:// with TLS)."},
     {"mesh", TEXT(mesh), "relays", "Relays with the same name here find each other."},
     {"mesh-listen", TEXT(mesh_listen), "127.0.0.1:0", "HOST:PORT for other relays; port 0: any. Each cluster in cluster-map takes the next port."},
@@ -164,6 +172,8 @@ static bool check_pairs(const struct relay_check *k)
         {"tls-cert", c->tls_cert, "tls-key", c->tls_key},
         {"cluster-tls-ca", c->cluster_tls_ca, "cluster-tls-cert-key",
          c->cluster_tls_cert_key},
+        {"webhook-url", c->webhook_url, "webhook-secret-file",
+         c->webhook_secret_file},
     };
     for (size_t i = 0; i < countof(pairs); i++) {
         const struct setting_pair *p = &pairs[i];
@@ -319,6 +329,18 @@ static bool check_keys(const struct relay_check *k)
            complain(k, "keys-url-ca", "needs keys-url");
 }
 
+static bool check_webhook(const struct relay_check *k)
+{
+    const struct relay_config *c = k->c;
+    if (c->webhook_url[0] == 0) {
+        return c->webhook_ca[0] == 0 ||
+               complain(k, "webhook-ca", "needs webhook-url");
+    }
+    return webhook_url_is_good(c->webhook_url) ||
+           complain(k, "webhook-url",
+                    "expected https://HOST/PATH or http://HOST/PATH");
+}
+
 /* Replaces the names by their canonical forms. */
 static bool check_names(const struct relay_check *k)
 {
@@ -361,7 +383,7 @@ static bool check(const struct relay_check *k)
     if (!check_pairs(k) || !check_origins(k) || !check_addresses(k)) {
         return false;
     }
-    if (!check_keys(k)) {
+    if (!check_keys(k) || !check_webhook(k)) {
         return false;
     }
     if (!check_names(k) || !check_map(k)) {

@@ -48,12 +48,18 @@ struct relay_config {
     uint64_t user_messages_per_second;
     uint64_t address_messages_per_second;
     uint64_t payload_kb;
+    uint64_t deflate_bytes;
     uint64_t queue_kb;
-    char webhook_url[SETTINGS_PATH_BYTES];
     uint64_t hello_ms;
     uint64_t drain_ms;
     char web[SETTINGS_PATH_BYTES];
     char demo[SETTINGS_PATH_BYTES];
+    uint64_t backend_requests_per_second;
+    char webhook_url[SETTINGS_PATH_BYTES];
+    char webhook_secret_file[SETTINGS_PATH_BYTES];
+    char webhook_ca[SETTINGS_PATH_BYTES];
+    uint64_t webhook_queue;
+    uint64_t webhook_recheck_ms;
     char log_level[SETTINGS_PATH_BYTES];
 
     /* Derived from the settings above. */

@@ -33,6 +33,8 @@
 #define SEND_BYTES  65536
 #define ARENA_BYTES (1u << 20)
 #define SERVE_MS    1000
+/* longer frames to browsers stay uncompressed */
+#define DEFLATE_BYTES_MAX (2 * EDGE_JSON_FRAME_MAX)
 
 /* --- callbacks ------------------------------------------------------------ */
 
@@ -59,10 +61,13 @@ static int on_http(struct edge *e, struct lws *wsi, struct socket *s,
         return edge_http_request(e, wsi, s);
     case LWS_CALLBACK_HTTP_WRITEABLE:
         return edge_http_write(e, wsi, s);
+    case LWS_CALLBACK_HTTP_BODY_COMPLETION:
+        return edge_api_complete(e, wsi, s);
     case LWS_CALLBACK_CLOSED_HTTP:
     case LWS_CALLBACK_HTTP_DROP_PROTOCOL:
         if (s != NULL) {
             edge_http_closed(s);
+            edge_api_closed(e, s);
         }
         return 0;
     case LWS_CALLBACK_RAW_RX_FILE:
@@ -98,12 +103,16 @@ static int callback(struct lws *wsi, enum lws_callback_reasons reason,
     switch ((int)reason) {
     case LWS_CALLBACK_HTTP_CONFIRM_UPGRADE:
         return on_upgrade(e, wsi);
+    case LWS_CALLBACK_ADD_HEADERS:
+        return edge_socket_agree(s, in);
     case LWS_CALLBACK_ESTABLISHED:
         edge_guest_left(wsi);
         http_wire_end(lws_get_socket_fd(wsi));
         return edge_socket_open(e, wsi, s);
     case LWS_CALLBACK_RECEIVE:
         return edge_socket_receive(e, wsi, s, (struct bytes){in, in_n});
+    case LWS_CALLBACK_HTTP_BODY:
+        return edge_api_body(s, (struct bytes){in, in_n});
     case LWS_CALLBACK_SERVER_WRITEABLE:
         return edge_socket_write(e, wsi, s);
     case LWS_CALLBACK_TIMER:
@@ -133,6 +142,28 @@ static const struct lws_protocols protocols[] = {
     PROTOCOL("http", EDGE_HTTP),       PROTOCOL("listen", EDGE_LISTEN),
     PROTOCOL("baton.v1", EDGE_BINARY), PROTOCOL("baton.v1.json", EDGE_JSON),
     {NULL, NULL, 0, 0, 0, NULL, 0},
+};
+
+/* libwebsockets' own extension keeps zlib's state for each connection, and
+ * inflates without a limit. This one does nothing, but makes libwebsockets
+ * accept compressed frames. */
+static int pass_through(struct lws_context *context,
+                        const struct lws_extension *extension, struct lws *wsi,
+                        enum lws_extension_callback_reasons reason, void *user,
+                        void *in, size_t in_n)
+{
+    (void)context;
+    (void)extension;
+    (void)wsi;
+    (void)reason;
+    (void)user;
+    (void)in;
+    (void)in_n;
+    return 0;
+}
+static const struct lws_extension extensions[] = {
+    {"permessage-deflate", pass_through, "permessage-deflate"},
+    {NULL, NULL, NULL},
 };
 
 /* The hub pings and detects silence. With pings of its own, libwebsockets would
@@ -232,6 +263,7 @@ static bool open_context(struct edge *e, char *error, size_t error_bytes)
     memset(&info, 0, sizeof info);
     info.port = CONTEXT_PORT_NO_LISTEN_SERVER;
     info.protocols = protocols;
+    info.extensions = e->deflater != NULL ? extensions : NULL;
     /* The signedness of these fields differs between versions of
      * libwebsockets. */
     info.gid = (__typeof__(info.gid))-1;
@@ -286,10 +318,13 @@ static bool take_memory(struct edge *e)
     e->buckets = calloc(BUCKETS_N, sizeof *e->buckets);
     e->guests = calloc(GUESTS_N, sizeof *e->guests);
     e->arena_memory = malloc(ARENA_BYTES);
+    e->deflater =
+        e->o.deflate_bytes == 0 ? NULL : deflater_open(DEFLATE_BYTES_MAX);
     e->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     e->spare_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
     if (e->sockets == NULL || e->buckets == NULL || e->guests == NULL ||
-        e->arena_memory == NULL || e->origins == NULL) {
+        e->arena_memory == NULL || e->origins == NULL ||
+        (e->o.deflate_bytes > 0 && e->deflater == NULL)) {
         return false;
     }
     arena_init(&e->arena, e->arena_memory, ARENA_BYTES);
@@ -389,6 +424,7 @@ void edge_close(struct edge *e)
     free(e->buckets);
     free(e->guests);
     free(e->arena_memory);
+    deflater_close(e->deflater);
     free(e->out);
     free(e);
 }
@@ -446,6 +482,7 @@ void edge_wake(struct edge *e)
 
 void edge_flush(struct edge *e)
 {
+    edge_api_flush(e);
     for (uint32_t i = 0; i < e->o.uplinks->n; i++) {
         struct hub *h = e->o.uplinks->all[i].hub;
         for (hub_conn c = hub_next_ready(h); c != 0; c = hub_next_ready(h)) {
@@ -525,7 +562,7 @@ void edge_close_all(struct edge *e)
 
 bool edge_is_empty(const struct edge *e)
 {
-    return e->open_n == 0;
+    return e->open_n == 0 && e->calls_n == 0;
 }
 
 struct edge_counts edge_count(const struct edge *e)

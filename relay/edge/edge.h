@@ -19,17 +19,19 @@
 #ifndef RELAY_EDGE_EDGE_H
 #define RELAY_EDGE_EDGE_H
 
+#include "relay/backend/backend.h"
 #include "relay/metrics.h"
 #include "relay/token/token_source.h"
 #include "relay/uplinks.h"
 
-/* size of the longest frame from a browser */
-#define EDGE_FRAME_MAX 65536
+/* Size of the longest message from a browser. JSON has bytes in hex. */
+#define EDGE_FRAME_MAX      HUB_FRAME_BYTES_MAX
+#define EDGE_JSON_FRAME_MAX (2 * (size_t)HUB_FRAME_BYTES_MAX)
 
 struct edge;
 
-/* Strings are copied and files opened. `uplinks`, `source` and `metrics` must
- * outlive the edge. */
+/* Strings are copied and files opened. `uplinks`, `backend`, `source` and
+ * `metrics` must outlive the edge. */
 struct edge_options {
     const char *listen;
     const char *tls_cert; /* PEM files; both or NULL */
@@ -47,10 +49,14 @@ struct edge_options {
     uint32_t connects_per_second; /* per address */
     uint32_t user_connects_per_second;
     uint32_t address_messages_per_second;
+    uint32_t backend_requests_per_second; /* per address */
+    /* shortest frame that is compressed; 0: no permessage-deflate */
+    uint32_t deflate_bytes;
     uint64_t seed;
     struct token_rules rules;
     struct token_source *source; /* fetches unknown keys */
     const struct uplinks *uplinks;
+    struct backend *backend;
     const struct metrics_from *metrics;
 };
 
@@ -93,12 +99,15 @@ void edge_flush(struct edge *e);
 void edge_drain(struct edge *e);
 /* Closes all connections with CLOSE_DRAINING. */
 void edge_close_all(struct edge *e);
-/* True if all connections are gone, and closed clients have acknowledged it. */
+/* True if all WebSockets are gone, closed clients have acknowledged it, and no
+ * request of the backend waits. */
 bool edge_is_empty(const struct edge *e);
 
 struct edge_counts {
     uint64_t accepted, refused_origin, refused_rate, refused_busy;
     uint64_t refused_token, malformed, pages, bytes_in, bytes_out;
+    uint64_t deflated, deflate_saved_bytes, inflated;
+    uint64_t requests, requests_failed; /* of the backend's API */
 };
 struct edge_counts edge_count(const struct edge *e);
 

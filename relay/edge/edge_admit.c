@@ -235,6 +235,12 @@ bool edge_admit_message(struct edge *e, uint32_t address)
     return take(e, ~address, e->o.address_messages_per_second);
 }
 
+bool edge_admit_request(struct edge *e, uint32_t address)
+{
+    /* another entry than those of its connections and messages */
+    return take(e, address ^ 0x55555555u, e->o.backend_requests_per_second);
+}
+
 bool edge_admit_user(struct edge *e, const struct token_grant *grant)
 {
     uint64_t space = XXH3_64bits_withSeed(

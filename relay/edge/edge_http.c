@@ -232,6 +232,9 @@ static struct edge_page *page_for(const struct edge *e, const char *path,
         strchr(path + 8, '/') == NULL) {
         return page_ready(e, path + 8);
     }
+    if (request_path(path) != PATH_NONE) {
+        return page_text(405, "405 expected POST\n");
+    }
     if (strcmp(path, "/metrics") == 0) {
         return page_metrics(e);
     }
@@ -263,12 +266,22 @@ int edge_http_request(struct edge *e, struct lws *wsi, struct socket *s)
     if (http_wire_is_large(lws_get_socket_fd(wsi))) {
         return edge_refuse_large(e, wsi);
     }
+    const bool odd = http_wire_line(lws_get_socket_fd(wsi)).odd;
     http_wire_drop(lws_get_socket_fd(wsi));
+    if (lws_hdr_copy(wsi, path, sizeof path, WSI_TOKEN_POST_URI) > 0 &&
+        request_path(path) != PATH_NONE) {
+        edge_http_closed(s);
+        /* A proxy in front of us could see the end of its body elsewhere. */
+        return odd ? http_refuse(wsi, 400, "malformed request line or headers")
+                   : edge_api_request(e, wsi, s, request_path(path));
+    }
     const bool head = lws_hdr_total_length(wsi, WSI_TOKEN_HEAD_URI) > 0;
     const enum lws_token_indexes token =
         head ? WSI_TOKEN_HEAD_URI : WSI_TOKEN_GET_URI;
     if (lws_hdr_total_length(wsi, token) == 0) {
-        return http_refuse(wsi, 405, "only GET and HEAD");
+        return http_refuse(wsi, 405,
+                           "only GET and HEAD, and POST for /v1/send, "
+                           "/v1/state and /v1/sessions");
     }
     if (lws_hdr_copy(wsi, path, sizeof path, token) <= 0) {
         return http_refuse(wsi, 414, "the path is too long");
@@ -298,6 +311,23 @@ int edge_http_request(struct edge *e, struct lws *wsi, struct socket *s)
     return 0;
 }
 
+bool edge_http_json(struct lws *wsi, struct socket *s, uint32_t status,
+                    const char *json)
+{
+    const size_t n = strlen(json);
+    struct edge_page *p = page_make(status, "application/json", n + 1);
+    ASSERT(s->page == NULL);
+    if (p == NULL) {
+        return false;
+    }
+    memcpy(p->body + LWS_PRE, json, n + 1);
+    p->body[LWS_PRE + n] = '\n';
+    p->wsi = wsi;
+    s->page = p;
+    http_go_on(wsi);
+    return true;
+}
+
 struct header {
     const char *name;
     const char *value;
@@ -314,6 +344,11 @@ static bool write_headers(struct lws *wsi, const struct edge_page *p)
         {"x-content-type-options:", "nosniff"},
         {"etag:", p->tag[0] != 0 ? p->tag : NULL},
         {"access-control-allow-origin:", p->shared ? "*" : NULL},
+        /* The library probes a relay with HEAD, also from isolated pages. */
+        {"cross-origin-resource-policy:",
+         p->shared || p->head ? "cross-origin" : NULL},
+        {"www-authenticate:", p->status == 401 ? "Bearer" : NULL},
+        {"allow:", p->status == 405 ? "POST" : NULL},
         {"content-encoding:", p->packed ? "gzip" : NULL},
         {"vary:", p->shared ? "accept-encoding" : NULL},
         {"connection:",
@@ -362,6 +397,7 @@ int edge_http_write(struct edge *e, struct lws *wsi, struct socket *s)
         break;
     }
     edge_http_closed(s);
+    edge_api_closed(e, s);
     const bool ends = http_wire_is_lost(lws_get_socket_fd(wsi));
     return ends || lws_http_transaction_completed(wsi) != 0 ? -1 : 0;
 }

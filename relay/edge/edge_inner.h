@@ -6,6 +6,7 @@
  *   edge_socket.c   frames in and out
  *   edge_message.c  decoding and admission of messages
  *   edge_http.c     pages
+ *   edge_api.c      requests of the app's backend
  */
 #ifndef RELAY_EDGE_EDGE_INNER_H
 #define RELAY_EDGE_EDGE_INNER_H
@@ -13,6 +14,7 @@
 #include <libwebsockets.h>
 
 #include "proto/arena.h"
+#include "relay/edge/deflate.h"
 #include "relay/edge/edge.h"
 #include "relay/edge/rate.h"
 #include "transport/http/http_edge.h"
@@ -32,6 +34,7 @@ struct pieces {
     uint8_t data[];
 };
 
+struct edge_call;
 struct edge_page;
 struct held_part;
 
@@ -42,6 +45,8 @@ struct socket {
     uint16_t closing; /* a Pb__CloseCode to send as soon as possible */
     uint8_t uplink;   /* index of the one whose hub has `conn` */
     bool json : 1;
+    bool deflate : 1; /* it has agreed on permessage-deflate */
+    bool packed : 1;  /* the message that arrives is compressed */
     bool open : 1;    /* upgraded to a WebSocket, and counted */
     uint32_t token_s; /* when it sent its last token, in seconds */
     uint32_t address; /* a hash */
@@ -50,6 +55,7 @@ struct socket {
     struct list_node in_hellos; /* linked while `pieces` belong to its hello */
     struct held_part *held;     /* messages that wait for their token's key */
     struct edge_page *page;     /* HTTP: the answer being written */
+    struct edge_call *call;     /* HTTP: the POST that it answers */
 };
 
 /* The rate limit of one address or user. */
@@ -104,8 +110,10 @@ struct edge {
     /* connections whose messages wait for a key, oldest first */
     struct list held;
     uint64_t held_bytes;
-    struct list slow_pages; /* pages whose clients have stopped reading */
-    uint64_t large_told_ms; /* earliest time to log too large headers */
+    uint32_t calls_n; /* POSTs that were admitted and aren't answered yet */
+    struct list slow_pages;    /* pages whose clients have stopped reading */
+    uint64_t large_told_ms;    /* earliest time to log too large headers */
+    struct deflater *deflater; /* NULL: off */
     uint8_t *arena_memory;
     struct arena arena;
     uint8_t *out; /* output buffer: LWS_PRE bytes, then the frames */
@@ -162,8 +170,11 @@ void edge_tell_token(struct edge *e, const struct token_refusal *why);
 MUST_USE bool edge_admit_address(struct edge *e, uint32_t address);
 MUST_USE bool edge_admit_user(struct edge *e, const struct token_grant *grant);
 MUST_USE bool edge_admit_message(struct edge *e, uint32_t address);
+MUST_USE bool edge_admit_request(struct edge *e, uint32_t address);
 
 /* --- edge_socket.c: int results are for libwebsockets --------------------- */
+/* Completes the answer to an upgrade with the terms of compression. */
+int edge_socket_agree(struct socket *s, struct lws_process_html_args *answer);
 int edge_socket_open(struct edge *e, struct lws *wsi, struct socket *s);
 /* Moves a connection to another uplink's hub, before its hello. */
 void edge_socket_move(struct edge *e, struct socket *s, uint32_t uplink);
@@ -190,5 +201,18 @@ int edge_http_write(struct edge *e, struct lws *wsi, struct socket *s);
  * check; UINT64_MAX: none. */
 uint64_t edge_http_look(struct edge *e, uint64_t now_ms);
 void edge_http_closed(struct socket *s);
+/* Starts to write an answer; copies `json`. False: out of memory. */
+MUST_USE bool edge_http_json(struct lws *wsi, struct socket *s, uint32_t status,
+                             const char *json);
+
+/* --- edge_api.c: int results are for libwebsockets ------------------------ */
+int edge_api_request(struct edge *e, struct lws *wsi, struct socket *s,
+                     enum request_path path);
+int edge_api_body(struct socket *s, struct bytes in);
+int edge_api_complete(struct edge *e, struct lws *wsi, struct socket *s);
+/* Starts to write the backend's answers. */
+void edge_api_flush(struct edge *e);
+/* The answer is written, or the connection is gone. */
+void edge_api_closed(struct edge *e, struct socket *s);
 
 #endif

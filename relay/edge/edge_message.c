@@ -56,6 +56,13 @@ static void refuse(struct edge *e, const struct socket *s, Pb__CloseCode code,
     hub_close_connection(edge_hub(e, s), s->conn, code, why);
 }
 
+static bool is_open(const struct edge *e, const struct socket *s)
+{
+    const char *why = NULL;
+    return hub_closing(edge_hub(e, s), s->conn, &why) ==
+           PB__CLOSE_CODE__CLOSE_NONE;
+}
+
 /* --- waiting for keys ----------------------------------------------------- */
 
 /* False: no room. */
@@ -287,6 +294,9 @@ static void take(struct edge *e, struct socket *s, struct taken_frame *t)
         }
         hub_frame(edge_hub(e, s), s->conn, t->frame,
                   has_token(t->frame) ? &grant : NULL, client_now_ms());
+        if (t->frame->op_case == PB__TAB_FRAME__OP_HELLO && is_open(e, s)) {
+            backend_seen(e->o.backend, &grant, t->frame->hello->device);
+        }
     }
 }
 
@@ -302,10 +312,8 @@ static void take_held(struct edge *e, struct held_part *h)
     struct socket *s = h->socket;
     s->held = NULL;
     for (struct message *m = next_of(e, h); m != NULL; m = next_of(e, h)) {
-        const char *why = NULL;
         struct taken_frame t = {{m->data, m->n}, m->mark, true, NULL};
-        if (hub_closing(edge_hub(e, s), s->conn, &why) ==
-            PB__CLOSE_CODE__CLOSE_NONE) {
+        if (is_open(e, s)) {
             take(e, s, &t);
         }
         free(m);

@@ -18,6 +18,8 @@
 #define LINGER_US 5000000
 /* connections without a hello: this many, plus half of all */
 #define SILENT_MIN 16
+/* RSV1, in the first byte of a message's first frame: it is compressed */
+#define PACKED_BIT 0x40
 
 static void close_later(struct lws *wsi, struct socket *s, Pb__CloseCode code)
 {
@@ -25,11 +27,27 @@ static void close_later(struct lws *wsi, struct socket *s, Pb__CloseCode code)
     (void)lws_callback_on_writable(wsi);
 }
 
+int edge_socket_agree(struct socket *s, struct lws_process_html_args *answer)
+{
+    /* libwebsockets ends its headers with an accepted extension, and has no way
+     * to add parameters that the client didn't offer. */
+    static const char accepted[] = "Extensions: permessage-deflate\r\n";
+    static const char terms[] = DEFLATE_TERMS "\r\n";
+    const size_t accepted_n = sizeof accepted - 1;
+    s->deflate = memcmp(answer->p - accepted_n, accepted, accepted_n) == 0;
+    if (s->deflate) {
+        ASSERT(answer->max_len > (int)sizeof terms);
+        answer->p = mempcpy(answer->p - 2, terms, sizeof terms - 1);
+    }
+    return 0;
+}
+
 int edge_socket_open(struct edge *e, struct lws *wsi, struct socket *s)
 {
     *s = (struct socket){
         .uplink = CLUSTER_MAP_DEFAULT,
         .json = lws_get_protocol(wsi)->id == EDGE_JSON,
+        .deflate = s->deflate,
         .open = true,
         .address = edge_address(e, wsi),
     };
@@ -154,6 +172,41 @@ static bool keep_piece(struct edge *e, struct socket *s, struct bytes in)
     return true;
 }
 
+static size_t frame_max(const struct socket *s)
+{
+    return s->json ? EDGE_JSON_FRAME_MAX : EDGE_FRAME_MAX;
+}
+
+static void refuse_large(struct edge *e, const struct socket *s)
+{
+    char why[64];
+    (void)snprintf(why, sizeof why, "a message has at most %zu bytes",
+                   frame_max(s));
+    hub_close_connection(edge_hub(e, s), s->conn, PB__CLOSE_CODE__CLOSE_LARGE,
+                         why);
+}
+
+static void take_whole(struct edge *e, struct socket *s, struct bytes in)
+{
+    e->counts.inflated += s->packed;
+    switch (s->packed ? deflater_unpack(e->deflater, in, frame_max(s), &in)
+                      : INFLATED) {
+    case INFLATED:
+        edge_message(e, s, in);
+        break;
+    case INFLATED_TOO_LONG:
+        refuse_large(e, s);
+        break;
+    case INFLATED_MALFORMED:
+        e->counts.malformed++;
+        hub_close_connection(edge_hub(e, s), s->conn,
+                             PB__CLOSE_CODE__CLOSE_PROTOCOL,
+                             "expected a message that is compressed by itself "
+                             "(client_no_context_takeover)");
+        break;
+    }
+}
+
 int edge_socket_receive(struct edge *e, struct lws *wsi, struct socket *s,
                         struct bytes in)
 {
@@ -172,16 +225,20 @@ int edge_socket_receive(struct edge *e, struct lws *wsi, struct socket *s,
                                      : "expected binary frames");
         return 0;
     }
-    if (so_far + in.n + rest > EDGE_FRAME_MAX) {
+    if (s->pieces == NULL) {
+        s->packed =
+            s->deflate && (lws_get_reserved_bits(wsi) & PACKED_BIT) != 0;
+    }
+    /* Compression can turn a byte into nine bits. */
+    const size_t most = frame_max(s) + (s->packed ? frame_max(s) / 8 : 0);
+    if (rest > most || so_far + in.n + rest > most) {
         drop_pieces(e, s);
-        hub_close_connection(edge_hub(e, s), s->conn,
-                             PB__CLOSE_CODE__CLOSE_LARGE,
-                             "a message has at most 65536 bytes");
+        refuse_large(e, s);
         return 0;
     }
     const bool whole = rest == 0 && lws_is_final_fragment(wsi) != 0;
-    if (whole && so_far == 0) {
-        edge_message(e, s, in);
+    if (whole && s->pieces == NULL) {
+        take_whole(e, s, in);
         return 0;
     }
     if (!keep_piece(e, s, in)) {
@@ -189,7 +246,7 @@ int edge_socket_receive(struct edge *e, struct lws *wsi, struct socket *s,
         return 0;
     }
     if (whole) {
-        edge_message(e, s, (struct bytes){s->pieces->data, s->pieces->n});
+        take_whole(e, s, (struct bytes){s->pieces->data, s->pieces->n});
         drop_pieces(e, s);
     }
     return 0;
@@ -233,39 +290,55 @@ static size_t put_head(uint8_t *out, bool text, size_t n)
 
 #define HEAD_BYTES 10
 
-/* The length is known only afterwards, so the text is written behind the
- * longest possible header and then moved. */
-static bool put_json(struct edge *e, const ProtobufCMessage *m)
+/* Where the next message is written. Its length is known only afterwards, so
+ * this is behind the longest possible header. */
+static uint8_t *next_message(const struct edge *e)
 {
-    size_t room = 1024 + codec_size(m) * 4;
-    for (;;) {
-        if (!make_room(e, HEAD_BYTES + room)) {
-            return false;
-        }
-        uint8_t *at = e->out + LWS_PRE + e->out_n;
-        size_t n =
-            json_write(m, JSON_SKIP_DEFAULTS, (char *)at + HEAD_BYTES, room);
-        if (n > 0) {
-            size_t head_n = put_head(at, true, n);
-            memmove(at + head_n, at + HEAD_BYTES, n);
-            e->out_n += head_n + n;
-            return true;
-        }
-        room *= 2;
-    }
+    return e->out + LWS_PRE + e->out_n + HEAD_BYTES;
 }
 
-static bool put_bytes(struct edge *e, struct bytes b)
+/* Makes a frame of the n bytes at next_message(). */
+static void put_frame(struct edge *e, const struct socket *s, size_t n)
+{
+    uint8_t *message = next_message(e);
+    uint8_t *at = message - HEAD_BYTES;
+    const size_t sent_n = s->deflate && n >= e->o.deflate_bytes
+                              ? deflater_pack(e->deflater, message, n)
+                              : n;
+    const size_t head_n = put_head(at, s->json, sent_n);
+    if (sent_n < n) {
+        at[0] |= PACKED_BIT;
+        e->counts.deflated++;
+        e->counts.deflate_saved_bytes += n - sent_n;
+    }
+    memmove(at + head_n, message, sent_n);
+    e->out_n += head_n + sent_n;
+}
+
+static bool put_json(struct edge *e, const struct socket *s,
+                     const ProtobufCMessage *m)
+{
+    for (size_t room = 1024 + codec_size(m) * 4;
+         make_room(e, HEAD_BYTES + room); room *= 2) {
+        size_t n =
+            json_write(m, JSON_SKIP_DEFAULTS, (char *)next_message(e), room);
+        if (n > 0) {
+            put_frame(e, s, n);
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool put_bytes(struct edge *e, const struct socket *s, struct bytes b)
 {
     if (!make_room(e, HEAD_BYTES + b.n)) {
         return false;
     }
-    uint8_t *at = e->out + LWS_PRE + e->out_n;
-    size_t head_n = put_head(at, false, b.n);
     if (b.n > 0) {
-        memcpy(at + head_n, b.data, b.n);
+        memcpy(next_message(e), b.data, b.n);
     }
-    e->out_n += head_n + b.n;
+    put_frame(e, s, b.n);
     return true;
 }
 
@@ -283,12 +356,12 @@ static enum next take_next(struct edge *e, const struct socket *s)
         if (!hub_next_frame(edge_hub(e, s), s->conn, &frame)) {
             return NEXT_NONE;
         }
-        return put_json(e, &frame->base) ? NEXT_TAKEN : NEXT_FAILED;
+        return put_json(e, s, &frame->base) ? NEXT_TAKEN : NEXT_FAILED;
     }
     if (!hub_next_bytes(edge_hub(e, s), s->conn, &b)) {
         return NEXT_NONE;
     }
-    return put_bytes(e, b) ? NEXT_TAKEN : NEXT_FAILED;
+    return put_bytes(e, s, b) ? NEXT_TAKEN : NEXT_FAILED;
 }
 
 /* Writes the hub's waiting frames at once, up to a batch. False: close the

@@ -52,6 +52,14 @@ static bool is_loopback(CURLU *parts)
     return near;
 }
 
+bool token_fetch_is_local(const char *url)
+{
+    CURLU *parts = parse(url);
+    const bool local = parts != NULL && is_loopback(parts);
+    curl_url_cleanup(parts);
+    return local;
+}
+
 const char *token_fetch_fault(const char *url)
 {
     const char *fault = NULL;

@@ -12,6 +12,9 @@
 /* Returns why a URL isn't allowed, or NULL; static. */
 const char *token_fetch_fault(const char *url);
 
+/* True if the URL names this machine. */
+bool token_fetch_is_local(const char *url);
+
 struct token_fetch {
     const char *url;     /* checked by token_fetch_fault() */
     const char *ca_file; /* PEM; NULL: the system's authorities */

@@ -1,11 +1,16 @@
 """Starts baton-relay for tests, and makes tokens for its clients."""
 import http.client
+import json
 import os
 
 import ws
 from lab import BIN, PATIENCE, free_port, until
 
 SECRET = b'this is no secret: every test knows it'
+
+
+def backend_token(**claims):
+    return ws.token(SECRET, 'server', baton_scope='baton:backend', **claims)
 
 
 class Gateway:
@@ -59,6 +64,25 @@ class Gateway:
                                    in answer.getheaders()}, answer.read()
         finally:
             connection.close()
+
+    def post(self, path, body, token=None, **claims):
+        """Asks the backend's API. Returns (status, answer)."""
+        token = token or backend_token(**claims)
+        connection = http.client.HTTPConnection(self.address, timeout=PATIENCE)
+        try:
+            connection.request(
+                'POST', path,
+                body if isinstance(body, bytes) else json.dumps(body),
+                {'Authorization': 'Bearer ' + token})
+            answer = connection.getresponse()
+            return answer.status, json.loads(answer.read())
+        finally:
+            connection.close()
+
+    def ok(self, path, **body):
+        status, answer = self.post(path, body)
+        assert status == 200, (path, status, answer)
+        return answer
 
     def metric(self, name):
         text = self.get('/metrics')[2].decode()

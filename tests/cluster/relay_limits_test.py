@@ -163,12 +163,12 @@ def sizes_and_numbers(lab):
     cluster = lab.cluster(size=1)
     relay = Gateway(lab, cluster, connections_max=3).start()
     silent = ws.Socket(relay.address)
-    for size in (65537, 4 << 20):
+    for size in (75777, 4 << 20):
         large = ws.Socket(relay.address)
         large.send(b'x' * size)
         told = large.until_closed()
         equal('large', (told.code, told.reason),
-              (4204, 'a message has at most 65536 bytes'))
+              (4204, 'a message has at most 75776 bytes'))
     pieces = ws.Socket(relay.address)
     for _ in range(20):
         pieces.send(b'x' * 4000, ws.BINARY if _ == 0 else ws.CONTINUATION,

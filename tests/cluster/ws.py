@@ -9,10 +9,13 @@ import socket
 import ssl
 import struct
 import time
+import zlib
 
 import wire
 
 CONTINUATION, TEXT, BINARY, CLOSE, PING, PONG = 0, 1, 2, 8, 9, 10
+# permessage-deflate (RFC 7692): its bit, and the end that messages leave out
+PACKED, TAIL = 4, b'\0\0\xff\xff'
 GUID = b'258EAFA5-E914-47DA-95CA-C5AB0DC85B11'
 
 
@@ -54,6 +57,12 @@ def frame(opcode, payload, fin=True, rsv=0):
     return head + mask + masked(payload, mask)
 
 
+def deflated(payload, level=6):
+    packer = zlib.compressobj(level, wbits=-15)
+    return (packer.compress(payload)
+            + packer.flush(zlib.Z_SYNC_FLUSH))[:-len(TAIL)]
+
+
 class Socket:
     """A connection. With `protocol` None, it requests no subprotocol."""
 
@@ -83,6 +92,8 @@ class Socket:
         accept = base64.b64encode(hashlib.sha1(key + GUID).digest()).decode()
         assert said['sec-websocket-accept'] == accept, said
         self.protocol = said.get('sec-websocket-protocol')
+        self.extensions = said.get('sec-websocket-extensions')
+        self.inflated = 0
 
     def more(self, deadline):
         left = deadline - time.monotonic()
@@ -110,6 +121,9 @@ class Socket:
             (line.split(':', 1) for line in lines[1:])}
 
     def send(self, payload, opcode=BINARY, **more):
+        """Compresses whole messages if the relay has agreed to that."""
+        if self.extensions and opcode in (TEXT, BINARY) and not more:
+            payload, more = deflated(payload), {'rsv': PACKED}
         self.send_raw(frame(opcode, payload, **more))
 
     def send_raw(self, data):
@@ -133,7 +147,12 @@ class Socket:
         if len(data) < at + n:
             return None
         self.buffer = data[at + n:]
-        return data[0] >= 0x80, data[0] & 0x0f, data[at:at + n]
+        payload = data[at:at + n]
+        if data[0] >> 4 & PACKED:
+            assert self.extensions, 'compressed without an agreement'
+            payload = zlib.decompressobj(-15).decompress(payload + TAIL)
+            self.inflated += 1
+        return data[0] >= 0x80, data[0] & 0x0f, payload
 
     def receive(self, patience=10.0):
         """Returns (opcode, payload) of the next message. Answers pings."""

@@ -7,11 +7,12 @@
 #include "proto/codec.h"
 #include "proto/text/json.h"
 #include "relay/edge/json_in.h"
+#include "relay/hub/hub.h"
 #include "tests/fuzz/decode.h"
 #include "tests/unit/assert_stub.h"
 
 /* The relay's own limits. */
-#define FRAME_MAX   65536
+#define FRAME_MAX   (2 * HUB_FRAME_BYTES_MAX)
 #define ARENA_BYTES (1u << 20)
 
 static _Alignas(ARENA_ALIGN) uint8_t memory[2][ARENA_BYTES];

@@ -13,7 +13,9 @@
  * reads the next one after answering. */
 #define LINES_BYTES_MAX (4 * HTTP_LINE_MAX)
 /* Headers with longer names are dropped. */
-#define NAME_MAX_BYTES 24
+#define NAME_MAX_BYTES 48
+/* A longer Content-Length is odd. */
+#define LENGTH_DIGITS_MAX 12
 
 enum place {
     BETWEEN = 0, /* between requests, where empty lines are ignored */
@@ -25,9 +27,19 @@ enum place {
 /* The treatment of the current line. */
 enum fate {
     PASSED = 0,
-    HELD,         /* a header whose name is incomplete */
-    HELD_UPGRADE, /* the value of a header Upgrade */
+    HELD,          /* a header whose name is incomplete */
+    HELD_UPGRADE,  /* the value of a header Upgrade */
+    HELD_OFFERS,   /* that of Sec-WebSocket-Extensions */
+    PASSED_LENGTH, /* that of a POST's Content-Length */
     DROPPED,
+};
+
+/* The current offer in Sec-WebSocket-Extensions. */
+enum offer {
+    OFFER_EMPTY = 0,
+    OFFER_FITS,
+    OFFER_OTHER,
+    OFFER_TAKEN, /* an earlier one fits */
 };
 
 struct http_wire {
@@ -39,9 +51,16 @@ struct http_wire {
     bool upgrade;   /* it requests a WebSocket: what follows isn't HTTP */
     bool websocket; /* the current header Upgrade names it */
     bool raw;
-    bool lost; /* later requests were lost */
+    bool post;    /* the current request's method */
+    bool deflate; /* it offers permessage-deflate on terms that we meet */
+    enum offer offer;
+    uint8_t lengths_n; /* its headers Content-Length */
+    uint8_t digits_n;
+    uint64_t length;
+    uint64_t body_left; /* bytes that pass unchanged before the next head */
+    bool lost;          /* later requests were lost */
     uint8_t name_n;
-    char name[NAME_MAX_BYTES]; /* or a word of a header Upgrade */
+    char name[NAME_MAX_BYTES]; /* or a word of a held value */
     size_t head_n;
     size_t passed_n;
     size_t line_n;  /* length of the current line */
@@ -76,12 +95,26 @@ static void keep(struct http_wire *w, uint8_t c)
     w->lines[w->n++] = c;
 }
 
+/* Call it at the end of a first line. */
+static bool is_post(const struct http_wire *w)
+{
+    static const char post[] = "POST ";
+    const size_t kept_n = min_u64(w->line_n, HTTP_LINE_MAX);
+    return !w->odd && kept_n >= sizeof post - 1 &&
+           memcmp(w->lines + w->n - kept_n, post, sizeof post - 1) == 0;
+}
+
 static void head_end(struct http_wire *w)
 {
     w->place = BETWEEN;
     w->head_n = 0;
     w->passed_n = 0;
     w->raw = w->upgrade;
+    w->deflate = false;
+    w->body_left = w->length;
+    w->length = 0;
+    w->lengths_n = 0;
+    w->digits_n = 0;
 }
 
 static void line_end(struct http_wire *w)
@@ -93,6 +126,7 @@ static void line_end(struct http_wire *w)
         head_end(w);
         break;
     case LINE:
+        w->post = is_post(w);
         keep(w, '\n');
         w->line_n = 0;
         w->place = HEADER_BEGIN;
@@ -132,6 +166,19 @@ static void see(struct http_wire *w, uint8_t c)
 
 /* --- libwebsockets' part -------------------------------------------------- */
 
+static bool holds(const struct http_wire *w, const char *word)
+{
+    return strlen(word) == w->name_n &&
+           strncasecmp(word, w->name, w->name_n) == 0;
+}
+
+static void hold_byte(struct http_wire *w, uint8_t c)
+{
+    if (w->name_n < NAME_MAX_BYTES) {
+        w->name[w->name_n++] = (char)c;
+    }
+}
+
 /* Returns the name under which libwebsockets receives a header, or NULL if it
  * doesn't. */
 static const char *passed_name(const struct http_wire *w)
@@ -157,12 +204,15 @@ static const char *passed_name(const struct http_wire *w)
         {"forwarded", "via"},
     };
     for (size_t i = 0; i < countof(names); i++) {
-        if (strlen(names[i].name) == w->name_n &&
-            strncasecmp(names[i].name, w->name, w->name_n) == 0) {
+        if (holds(w, names[i].name)) {
             return names[i].as;
         }
     }
-    return NULL;
+    /* Other requests may have long credentials that are meant for a proxy. */
+    if (w->post && holds(w, "authorization")) {
+        return "authorization";
+    }
+    return w->post && holds(w, "expect") ? "expect" : NULL;
 }
 
 /* Handles a byte of a header's name, or the colon after it. Returns the size of
@@ -177,6 +227,12 @@ static size_t hold(struct http_wire *w, uint8_t c, uint8_t *out)
         }
         return 0;
     }
+    if (holds(w, "sec-websocket-extensions")) {
+        w->fate = HELD_OFFERS;
+        w->offer = OFFER_EMPTY;
+        w->name_n = 0;
+        return 0;
+    }
     const char *name = passed_name(w);
     if (name == NULL || strcmp(name, "upgrade") == 0) {
         w->fate = name == NULL ? DROPPED : HELD_UPGRADE;
@@ -185,6 +241,11 @@ static size_t hold(struct http_wire *w, uint8_t c, uint8_t *out)
         return 0;
     }
     w->fate = PASSED;
+    if (w->post && holds(w, "content-length")) {
+        w->fate = PASSED_LENGTH;
+        w->odd = w->odd || w->lengths_n > 0;
+        w->lengths_n = 1;
+    }
     size_t n = 0;
     for (; name[n] != 0; n++) {
         out[n] = (uint8_t)name[n];
@@ -200,18 +261,13 @@ static size_t hold(struct http_wire *w, uint8_t c, uint8_t *out)
  * Returns the size of the output. */
 static size_t hold_upgrade(struct http_wire *w, uint8_t c, uint8_t *out)
 {
-    static const char websocket[] = "websocket";
     static const char header[] = "upgrade:websocket";
     const bool ends = c == '\r' || c == '\n';
     if (!ends && c != ',' && c != ' ' && c != '\t') {
-        if (w->name_n < NAME_MAX_BYTES) {
-            w->name[w->name_n++] = (char)c;
-        }
+        hold_byte(w, c);
         return 0;
     }
-    w->websocket =
-        w->websocket || (w->name_n == sizeof websocket - 1 &&
-                         strncasecmp(w->name, websocket, w->name_n) == 0);
+    w->websocket = w->websocket || holds(w, "websocket");
     w->name_n = 0;
     if (!ends) {
         return 0;
@@ -227,6 +283,71 @@ static size_t hold_upgrade(struct http_wire *w, uint8_t c, uint8_t *out)
     return sizeof header;
 }
 
+/* An offer fits unless it limits our window or has an unknown parameter. */
+static void take_offer_word(struct http_wire *w)
+{
+    if (w->name_n == 0 || w->offer == OFFER_TAKEN) {
+        w->name_n = 0;
+        return;
+    }
+    const bool is_value =
+        w->name[0] == '"' || (w->name[0] >= '0' && w->name[0] <= '9');
+    const bool fits =
+        w->offer == OFFER_EMPTY
+            ? holds(w, "permessage-deflate")
+            : w->offer == OFFER_FITS &&
+                  (is_value || holds(w, "client_max_window_bits") ||
+                   holds(w, "client_no_context_takeover") ||
+                   holds(w, "server_no_context_takeover"));
+    w->offer = fits ? OFFER_FITS : OFFER_OTHER;
+    w->name_n = 0;
+}
+
+/* Handles a byte of the value of Sec-WebSocket-Extensions (RFC 7692, 5).
+ * libwebsockets hangs up on a long list or a second offer, so it only receives
+ * the bare name, once. Returns the size of the output. */
+static size_t hold_offers(struct http_wire *w, uint8_t c, uint8_t *out)
+{
+    static const char header[] = "sec-websocket-extensions:permessage-deflate";
+    _Static_assert(sizeof header <= NAME_MAX_BYTES, "see http_wire_room()");
+    const bool ends = c == '\r' || c == '\n';
+    if (!ends && c != ',' && c != ';' && c != '=' && c != ' ' && c != '\t') {
+        hold_byte(w, c);
+        return 0;
+    }
+    take_offer_word(w);
+    if (!ends) {
+        if (c == ',' && w->offer != OFFER_TAKEN) {
+            w->offer = w->offer == OFFER_FITS ? OFFER_TAKEN : OFFER_EMPTY;
+        }
+        return 0;
+    }
+    if ((w->offer != OFFER_FITS && w->offer != OFFER_TAKEN) || w->deflate ||
+        w->large) {
+        w->fate = DROPPED;
+        return 0;
+    }
+    w->fate = PASSED;
+    w->deflate = true;
+    memcpy(out, header, sizeof header - 1);
+    out[sizeof header - 1] = c;
+    return sizeof header;
+}
+
+/* Reads a byte of Content-Length. Anything that libwebsockets could read as
+ * another number is odd. */
+static void count_length(struct http_wire *w, uint8_t c)
+{
+    if (c >= '0' && c <= '9' && w->digits_n < LENGTH_DIGITS_MAX) {
+        w->length = w->length * 10 + (uint64_t)(c - '0');
+        w->digits_n++;
+    } else if (c != ' ') {
+        w->odd = true;
+    } else if (w->digits_n > 0) {
+        w->digits_n = LENGTH_DIGITS_MAX;
+    }
+}
+
 /* Handles one byte. If the head is too long, only line ends are passed on, so
  * that libwebsockets reaches the end of the request and can answer it. */
 static size_t pass(struct http_wire *w, uint8_t c, uint8_t *out)
@@ -238,9 +359,12 @@ static size_t pass(struct http_wire *w, uint8_t c, uint8_t *out)
     if (in_line && w->fate == HELD_UPGRADE) {
         return hold_upgrade(w, c, out);
     }
+    if (in_line && w->fate == HELD_OFFERS) {
+        return hold_offers(w, c, out);
+    }
     if (c == '\r' || c == '\n') {
         out[0] = c;
-        return !in_line || w->fate == PASSED;
+        return !in_line || w->fate == PASSED || w->fate == PASSED_LENGTH;
     }
     if (!in_line) {
         w->fate = w->place == BETWEEN ? PASSED : w->large ? DROPPED : HELD;
@@ -249,8 +373,11 @@ static size_t pass(struct http_wire *w, uint8_t c, uint8_t *out)
     if (w->fate == HELD) {
         return hold(w, c, out);
     }
+    if (w->fate == PASSED_LENGTH) {
+        count_length(w, c);
+    }
     out[0] = c;
-    return w->fate == PASSED && !w->large;
+    return w->fate != DROPPED && !w->large;
 }
 
 static struct http_wire *find(int fd)
@@ -281,12 +408,18 @@ ssize_t http_wire_take(int fd, uint8_t *out, size_t room, size_t n,
             out[passed++] = c;
             continue;
         }
-        const bool ends = w->place == HEADER_BEGIN && c == '\n';
-        const size_t more = pass(w, c, out + passed);
-        passed += more;
-        w->passed_n += more;
-        see(w, c);
-        if (ends && !w->raw) {
+        const bool ends =
+            w->body_left > 0 || (w->place == HEADER_BEGIN && c == '\n');
+        if (w->body_left > 0) {
+            out[passed++] = c;
+            w->body_left--;
+        } else {
+            const size_t more = pass(w, c, out + passed);
+            passed += more;
+            w->passed_n += more;
+            see(w, c);
+        }
+        if (ends && !w->raw && w->body_left == 0) {
             *out_used = i + 1;
             break;
         }

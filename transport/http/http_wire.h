@@ -9,6 +9,8 @@
  * headers exceed its memory. And a header whose name is the beginning of one
  * that it knows (Proxy, If) keeps it from finding the end of the request.
  *
+ * The body of a POST with a Content-Length passes unchanged.
+ *
  * The filter replaces the recv() that libwebsockets calls: a definition in the
  * program takes precedence over a shared library's. It acts only in the thread
  * that called http_wire_open(); call all functions from there. A connection

@@ -1,0 +1,68 @@
+/* backend.h - what a relay does for the app's servers (docs/backend.md): their
+ * requests over HTTP, and the webhook for devices that aren't connected.
+ *
+ *   edge --backend_start()--------> +---------+ <--> a libbaton client for
+ *        <--backend_next_answer()-- | backend |      each cluster
+ *        --backend_seen()---------> |         |
+ *   hubs --hub_next_posted()------> +---------+ ---> webhook.h
+ *
+ * The clients are its own, and open at their first use. So the hubs see its
+ * sessions and messages like those of any other program. No function blocks. */
+#ifndef RELAY_BACKEND_BACKEND_H
+#define RELAY_BACKEND_BACKEND_H
+
+#include "relay/backend/request.h"
+#include "relay/backend/webhook.h"
+#include "relay/uplinks.h"
+
+struct backend;
+struct backend_job;
+
+/* The uplinks must outlive it, like all of the process: it has no end. NULL:
+ * `error` has a sentence. */
+struct backend *backend_open(const struct uplinks *uplinks, char *error,
+                             size_t error_bytes);
+/* Readable when backend_turn() has work. */
+int backend_fd(const struct backend *b);
+/* Call it after uplinks_turn(). Returns the latest time for the next call. */
+uint64_t backend_turn(struct backend *b, uint64_t now_ms);
+/* True if stopping now would cut off no request, and no first call of the
+ * webhook. */
+bool backend_is_idle(struct backend *b);
+/* NULL: none is set. */
+struct webhook *backend_webhook(const struct backend *b);
+
+struct backend_question {
+    enum request_path path;
+    const struct token_grant *grant; /* has TOKEN_SCOPE_BACKEND */
+    struct bytes body;
+    void *caller; /* returned with the answer */
+};
+/* Copies what it keeps. The job lasts until its answer is taken. */
+struct backend_job *backend_start(struct backend *b,
+                                  const struct backend_question *q);
+/* The caller is gone. The job goes on, but its answer is dropped. */
+void backend_abandon(struct backend_job *job);
+
+struct backend_answer {
+    void *caller;
+    uint32_t status; /* of HTTP */
+    char *json;      /* the receiver frees it */
+};
+/* False: none. */
+bool backend_next_answer(struct backend *b, struct backend_answer *out);
+/* Returns the JSON of an error; the caller frees it. */
+char *backend_error(enum baton_status status, const char *message);
+
+/* A device has connected; the webhook will name it while it's away. */
+void backend_seen(struct backend *b, const struct token_grant *grant,
+                  const char *device);
+
+struct backend_counts {
+    uint64_t jobs, sessions; /* now */
+    uint64_t sent, writes, reads, sessions_expired;
+    uint64_t lookups_dropped;
+};
+struct backend_counts backend_count(const struct backend *b);
+
+#endif

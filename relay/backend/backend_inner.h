@@ -1,0 +1,132 @@
+/* backend_inner.h - state and functions that the backend's files share.
+ *
+ *   backend.c           clients, jobs, errors
+ *   backend_shared.c    /v1/send, /v1/state
+ *   backend_sessions.c  /v1/sessions
+ *   backend_absent.c    finds the devices that the webhook names
+ */
+#ifndef RELAY_BACKEND_BACKEND_INNER_H
+#define RELAY_BACKEND_BACKEND_INNER_H
+
+#include <jansson.h>
+
+#include "proto/map.h"
+#include "relay/backend/backend.h"
+#include "transport/list.h"
+
+/* The client of one cluster. */
+struct backend_client {
+    struct backend *backend;
+    struct baton *baton; /* NULL: not needed so far */
+    uint64_t lease;      /* 0: none */
+    /* backend_sessions.c: the sessions on the lease, by id and as a list */
+    struct map sessions_by_id;
+    struct list sessions;
+    uint64_t sessions_look_ms;
+    /* Closes of expired sessions, by their id. The answer to a read may come
+     * after that to a later close. */
+    uint8_t closes[256];
+};
+
+/* Part of each object that calls the cluster. The call's tag is its address,
+ * so the object must last until `done` is called. */
+struct waiter {
+    void (*done)(struct waiter *w, const struct baton_reply *reply);
+};
+
+struct backend_job {
+    struct waiter waiter;
+    struct list_node node; /* in `answered`, or behind a session's close */
+    struct backend *backend;
+    struct backend_client *client;
+    void *caller; /* NULL: gone */
+    char namespace_name[NAME_BYTES_MAX + 1];
+    char writer[NAME_BYTES_MAX + 1];
+    struct request request;
+    uint8_t correlation_id[16];
+    json_t *found; /* backend_shared.c: the versions of earlier pages */
+    size_t found_bytes;
+    struct {
+        bool attached;  /* this job has brought it to our lease */
+        uint8_t closes; /* the client's count when the read began */
+        uint64_t lease;
+        uint64_t epoch;    /* 0: it doesn't lead */
+        uint64_t yield_ms; /* left of a hand-off; 0: none */
+    } session;
+    uint32_t status;
+    char *json;
+    uint8_t body[];
+};
+
+struct backend {
+    const struct uplinks *uplinks;
+    const struct relay_config *config;
+    int epoll_fd; /* has the clients' descriptors */
+    struct backend_client clients[CLUSTER_MAP_CLUSTERS_MAX];
+    struct list answered;
+    struct webhook *webhook; /* NULL: none */
+    struct {
+        struct list ready;
+        struct list later; /* in the order of their times */
+        uint32_t n;        /* in both lists, and running */
+        uint32_t running;
+    } lookups;
+    struct backend_counts counts;
+};
+
+/* --- backend.c ------------------------------------------------------------ */
+/* NULL: it can't be opened now. */
+struct backend_client *backend_client(struct backend *b,
+                                      const char *namespace_name);
+/* Returns the call whose answer goes to `done`. */
+struct baton_call waiter_call(struct waiter *w,
+                              void (*done)(struct waiter *w,
+                                           const struct baton_reply *reply));
+/* Takes libbaton's result of that call. If it was refused, `done` runs now. */
+void waiter_asked(struct waiter *w, enum baton_status status);
+
+/* The same with the job's correlation id. */
+struct baton_call job_call(struct backend_job *job,
+                           void (*done)(struct waiter *w,
+                                        const struct baton_reply *reply));
+static inline struct backend_job *job_of(struct waiter *w)
+{
+    return LIST_OWNER(w, struct backend_job, waiter);
+}
+static inline struct baton_scope job_group(const struct backend_job *job)
+{
+    return (struct baton_scope){job->namespace_name, job->request.user, NULL};
+}
+/* Each of these ends the job. */
+void job_answer(struct backend_job *job, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void job_fail(struct backend_job *job, enum baton_status status,
+              const char *message);
+void job_too_long(struct backend_job *job, const char *message);
+/* Returns false, and leaves the job alone, if the reply is OK. */
+bool job_refused(struct backend_job *job, const struct baton_reply *reply);
+
+/* Returns the JSON text of a value, which it frees; the caller frees the text.
+ */
+char *backend_dump(json_t *value);
+
+/* --- backend_shared.c ----------------------------------------------------- */
+void shared_send(struct backend_job *job);
+void shared_write(struct backend_job *job);
+void shared_read(struct backend_job *job);
+
+/* --- backend_sessions.c --------------------------------------------------- */
+void sessions_open(struct backend_job *job);
+/* Renews or closes. */
+void sessions_resume(struct backend_job *job);
+/* Takes each event but the answers to calls. */
+void sessions_event(struct backend_client *c, const struct baton_event *e);
+/* Closes sessions that weren't renewed. Returns the time of the next call. */
+uint64_t sessions_tick(struct backend_client *c, uint64_t now_ms);
+
+/* --- backend_absent.c ----------------------------------------------------- */
+void absent_posted(struct backend *b, const struct hub_posted *posted);
+/* Returns the time of the next call. */
+uint64_t absent_tick(struct backend *b, uint64_t now_ms);
+
+#endif

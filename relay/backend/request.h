@@ -1,0 +1,72 @@
+/* request.h - reads the JSON body of a request to the backend's API
+ * (docs/backend.md). No I/O; safe for any bytes.
+ *
+ * A message's data and a key's value stay the text that the caller wrote, so
+ * that no number loses digits. An unknown field is an error, and a field with
+ * null counts as missing. */
+#ifndef RELAY_BACKEND_REQUEST_H
+#define RELAY_BACKEND_REQUEST_H
+
+#include "relay/hub/hub.h"
+
+/* the longest data in base64, with room for escapes and the other fields */
+#define REQUEST_BYTES_MAX   (256u << 10)
+#define REQUEST_ERROR_BYTES 320
+/* a session's id in decimal, a dot, and its secret in hex */
+#define REQUEST_HANDLE_BYTES (20 + 1 + 2 * BATON_SECRET_BYTES + 1)
+
+enum request_path {
+    PATH_NONE,
+    PATH_SEND,
+    PATH_STATE,
+    PATH_SESSIONS,
+};
+
+enum request_op {
+    OP_SEND,
+    OP_GET,
+    OP_LIST,
+    OP_VERSIONS,
+    OP_SET,
+    OP_DELETE,
+    OP_OPEN,
+    OP_RENEW,
+    OP_CLOSE,
+};
+
+/* Names have their canonical form. Missing fields are empty or 0. */
+struct request {
+    enum request_op op;
+    char user[NAME_BYTES_MAX + 1];
+    char device[NAME_BYTES_MAX + 1];
+    char tab[NAME_BYTES_MAX + 1];
+    char key[BATON_KEY_BYTES_MAX + 1]; /* OP_LIST: the prefix */
+    char kind[HUB_KIND_BYTES_MAX + 1];
+    struct bytes data; /* or the value; in the body, or in `decoded` */
+    uint8_t *decoded;
+    Pb__Urgency urgency;
+    uint64_t id;
+    bool conditional;
+    uint64_t if_revision;
+    uint64_t ttl_ms;
+    uint64_t epoch;
+    bool leader_only;
+    int32_t priority;
+    uint64_t session;
+    uint8_t secret[BATON_SECRET_BYTES];
+};
+
+enum request_path request_path(const char *path);
+
+/* False: `error` has a sentence that names the field. In both cases, free *out
+ * with request_fini(). The body must outlive it. */
+MUST_USE bool request_read(enum request_path path, struct bytes body,
+                           struct request *out,
+                           char error[REQUEST_ERROR_BYTES]);
+/* Accepts zeroed memory. */
+void request_fini(struct request *r);
+
+/* Writes r->session and r->secret as the field `session` has them. */
+void request_handle(const struct request *r, char out[REQUEST_HANDLE_BYTES]);
+
+#endif

@@ -1,0 +1,330 @@
+#include "relay/backend/webhook.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <time.h>
+
+#include <curl/curl.h>
+#include <openssl/hmac.h>
+#include <openssl/sha.h>
+
+#include "client/system.h"
+#include "relay/token/token_fetch.h"
+#include "transport/list.h"
+#include "transport/log/log.h"
+#include "transport/settings/file.h"
+
+#define ATTEMPTS_MAX     8
+#define FIRST_RETRY_MS   1000
+#define RUNNING_MAX      16
+#define CONNECT_MS       5000L
+#define WHOLE_MS         10000L
+#define IDLE_MS          60000
+#define TELL_MS          10000
+#define SECRET_BYTES_MIN 32
+#define SECRET_BYTES_MAX 4096
+
+struct hook_call {
+    struct list_node node;
+    uint64_t due_ms;
+    uint32_t failures;
+    struct curl_slist *headers; /* of the current attempt */
+    char body[];
+};
+
+struct webhook {
+    struct webhook_options o;
+    bool local; /* the URL names this machine */
+    CURLM *multi;
+    uint64_t told_ms; /* earliest time to log again */
+    /* The lock guards the rest. */
+    pthread_mutex_t lock;
+    struct file_text secret;
+    /* by their number of failures, so each list is in the order of time */
+    struct list waiting[ATTEMPTS_MAX];
+    uint32_t running;
+    char failure[128]; /* the latest one; empty: logged */
+    struct webhook_counts counts;
+};
+
+bool webhook_url_is_good(const char *url)
+{
+    CURLU *parts = curl_url();
+    const bool good = parts != NULL &&
+                      (strncasecmp(url, "https://", 8) == 0 ||
+                       strncasecmp(url, "http://", 7) == 0) &&
+                      curl_url_set(parts, CURLUPART_URL, url, 0) == 0;
+    curl_url_cleanup(parts);
+    return good;
+}
+
+/* --- attempts: these functions run with the lock -------------------------- */
+
+static void end_call(struct webhook *w, struct hook_call *call)
+{
+    w->counts.queued--;
+    w->counts.untried -= call->failures == 0;
+    free(call);
+}
+
+/* `why` is NULL after a success. */
+static void end_attempt(struct webhook *w, struct hook_call *call,
+                        const char *why)
+{
+    curl_slist_free_all(call->headers);
+    call->headers = NULL;
+    w->running--;
+    if (why == NULL) {
+        w->counts.delivered++;
+        end_call(w, call);
+        return;
+    }
+    w->counts.failed++;
+    (void)snprintf(w->failure, sizeof w->failure, "%s", why);
+    if (call->failures + 1 == ATTEMPTS_MAX) {
+        w->counts.dropped++;
+        end_call(w, call);
+        return;
+    }
+    w->counts.untried -= call->failures == 0;
+    call->due_ms =
+        client_now_ms() + ((uint64_t)FIRST_RETRY_MS << call->failures);
+    list_append(&w->waiting[++call->failures], &call->node);
+}
+
+/* Each attempt has a new time, so that receivers can refuse old copies. */
+static bool sign(const struct webhook *w, struct hook_call *call)
+{
+    uint8_t mac[SHA256_DIGEST_LENGTH];
+    char header[64 + 2 * sizeof mac];
+    const long long now_s = (long long)time(NULL);
+    char *text = NULL;
+    const int n = asprintf(&text, "%lld.%s", now_s, call->body);
+    if (n < 0) {
+        return false;
+    }
+    const bool good = HMAC(EVP_sha256(), w->secret.text, (int)w->secret.n,
+                           (const uint8_t *)text, (size_t)n, mac, NULL) != NULL;
+    free(text);
+    char *at = header + snprintf(header, sizeof header,
+                                 "Baton-Signature: t=%lld,v1=", now_s);
+    for (size_t i = 0; good && i < sizeof mac; i++) {
+        (void)snprintf(at + 2 * i, 3, "%02x", mac[i]);
+    }
+    call->headers = curl_slist_append(NULL, "Content-Type: application/json");
+    return good && call->headers != NULL &&
+           curl_slist_append(call->headers, header) != NULL;
+}
+
+static size_t ignore_body(char *data, size_t size, size_t n, void *arg)
+{
+    (void)data;
+    (void)arg;
+    return size * n;
+}
+
+static bool set_up(const struct webhook *w, CURL *curl, struct hook_call *call)
+{
+    return curl_easy_setopt(curl, CURLOPT_URL, w->o.url) == 0 &&
+           curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https") == 0 &&
+           /* A proxy would resolve a loopback address to itself. */
+           (!w->local || curl_easy_setopt(curl, CURLOPT_PROXY, "") == 0) &&
+           (w->o.ca_file == NULL ||
+            (curl_easy_setopt(curl, CURLOPT_CAINFO, w->o.ca_file) == 0 &&
+             curl_easy_setopt(curl, CURLOPT_CAPATH, NULL) == 0)) &&
+           curl_easy_setopt(curl, CURLOPT_SSLVERSION,
+                            (long)CURL_SSLVERSION_TLSv1_2) == 0 &&
+           curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS) == 0 &&
+           curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, WHOLE_MS) == 0 &&
+           curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L) == 0 &&
+           curl_easy_setopt(curl, CURLOPT_USERAGENT, "baton/" BATON_VERSION) ==
+               0 &&
+           curl_easy_setopt(curl, CURLOPT_HTTPHEADER, call->headers) == 0 &&
+           curl_easy_setopt(curl, CURLOPT_POSTFIELDS, &call->body[0]) == 0 &&
+           curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, ignore_body) == 0 &&
+           curl_easy_setopt(curl, CURLOPT_PRIVATE, (void *)call) == 0;
+}
+
+static void begin_attempt(struct webhook *w, struct hook_call *call)
+{
+    CURL *curl = curl_easy_init();
+    w->running++;
+    if (curl == NULL || !sign(w, call) || !set_up(w, curl, call) ||
+        curl_multi_add_handle(w->multi, curl) != CURLM_OK) {
+        curl_easy_cleanup(curl);
+        end_attempt(w, call, "out of memory, or libcurl lacks something");
+    }
+}
+
+/* New calls go first. Returns the time until the next one is due. */
+static uint64_t begin_due(struct webhook *w)
+{
+    const uint64_t now_ms = client_now_ms();
+    uint64_t wait_ms = IDLE_MS;
+    for (size_t i = 0; i < ATTEMPTS_MAX; i++) {
+        for (struct list_node *n = list_first(&w->waiting[i]);
+             n != NULL && w->running < RUNNING_MAX;
+             n = list_first(&w->waiting[i])) {
+            struct hook_call *call = LIST_OWNER(n, struct hook_call, node);
+            if (call->due_ms > now_ms) {
+                wait_ms = min_u64(wait_ms, call->due_ms - now_ms);
+                break;
+            }
+            list_remove(n);
+            begin_attempt(w, call);
+        }
+    }
+    return wait_ms;
+}
+
+static void take_results(struct webhook *w)
+{
+    int left = 0;
+    for (const CURLMsg *m = curl_multi_info_read(w->multi, &left); m != NULL;
+         m = curl_multi_info_read(w->multi, &left)) {
+        CURL *curl = m->easy_handle;
+        const CURLcode code = m->data.result;
+        char *call = NULL;
+        long status = 0;
+        char why[48];
+        (void)curl_easy_getinfo(curl, CURLINFO_PRIVATE, &call);
+        (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+        (void)curl_multi_remove_handle(w->multi, curl);
+        curl_easy_cleanup(curl);
+        (void)snprintf(why, sizeof why, "HTTP status %ld, expected 2xx",
+                       status);
+        end_attempt(w, (struct hook_call *)(void *)call,
+                    status / 100 == 2 ? NULL
+                    : status == 0     ? curl_easy_strerror(code)
+                                      : why);
+    }
+}
+
+static void *run(void *arg)
+{
+    struct webhook *w = arg;
+    for (;;) {
+        int running = 0;
+        (void)curl_multi_perform(w->multi, &running);
+        (void)pthread_mutex_lock(&w->lock);
+        take_results(w);
+        const uint64_t wait_ms = begin_due(w);
+        (void)pthread_mutex_unlock(&w->lock);
+        (void)curl_multi_poll(w->multi, NULL, 0, (int)wait_ms, NULL);
+    }
+    return NULL;
+}
+
+/* --- the relay's thread --------------------------------------------------- */
+
+bool webhook_read_secret(struct webhook *w, char *error, size_t error_bytes)
+{
+    static const struct file_limit limit = {"a secret", SECRET_BYTES_MAX};
+    struct file_text secret = {.text = NULL};
+    if (!file_read_secret(w->o.secret_file, limit, &secret,
+                          (struct file_error){error, error_bytes})) {
+        return false;
+    }
+    if (secret.n < SECRET_BYTES_MIN) {
+        (void)snprintf(error, error_bytes,
+                       "%s: expected a secret of at least %d bytes, such as "
+                       "openssl rand -hex 32 prints",
+                       w->o.secret_file, SECRET_BYTES_MIN);
+        file_free(&secret);
+        return false;
+    }
+    (void)pthread_mutex_lock(&w->lock);
+    file_free(&w->secret);
+    w->secret = secret;
+    (void)pthread_mutex_unlock(&w->lock);
+    return true;
+}
+
+struct webhook *webhook_open(const struct webhook_options *options, char *error,
+                             size_t error_bytes)
+{
+    struct webhook *w = calloc(1, sizeof *w);
+    pthread_t thread;
+    (void)snprintf(error, error_bytes, "out of memory, threads or descriptors");
+    if (w == NULL) {
+        return NULL;
+    }
+    w->o = *options;
+    w->local = token_fetch_is_local(options->url);
+    (void)pthread_mutex_init(&w->lock, NULL);
+    for (size_t i = 0; i < ATTEMPTS_MAX; i++) {
+        list_init(&w->waiting[i]);
+    }
+    if (webhook_read_secret(w, error, error_bytes) &&
+        curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK &&
+        (w->multi = curl_multi_init()) != NULL &&
+        pthread_create(&thread, NULL, run, w) == 0) {
+        (void)pthread_detach(thread);
+        return w;
+    }
+    (void)curl_multi_cleanup(w->multi);
+    file_free(&w->secret);
+    free(w);
+    return NULL;
+}
+
+/* False: all calls in the queue are under way. */
+static bool drop_one(struct webhook *w)
+{
+    for (size_t i = ATTEMPTS_MAX; i > 0; i--) {
+        struct list_node *n = list_first(&w->waiting[i - 1]);
+        if (n != NULL) {
+            list_remove(n);
+            end_call(w, LIST_OWNER(n, struct hook_call, node));
+            return true;
+        }
+    }
+    return false;
+}
+
+void webhook_post(struct webhook *w, const char *body)
+{
+    const size_t n = strlen(body) + 1;
+    (void)pthread_mutex_lock(&w->lock);
+    const bool full = w->counts.queued >= w->o.queue_max;
+    struct hook_call *call =
+        !full || drop_one(w) ? calloc(1, sizeof *call + n) : NULL;
+    w->counts.dropped += full || call == NULL;
+    if (call != NULL) {
+        memcpy(call->body, body, n);
+        list_append(&w->waiting[0], &call->node);
+        w->counts.queued++;
+        w->counts.untried++;
+    }
+    (void)pthread_mutex_unlock(&w->lock);
+    (void)curl_multi_wakeup(w->multi);
+}
+
+void webhook_tell(struct webhook *w, uint64_t now_ms)
+{
+    if (now_ms < w->told_ms) {
+        return;
+    }
+    (void)pthread_mutex_lock(&w->lock);
+    if (w->failure[0] != 0) {
+        w->told_ms = now_ms + TELL_MS;
+        log_write(LOG_WARN,
+                  "webhook_failed why=\"%s\" queued=%llu dropped=%llu "
+                  "action=\"check webhook-url; the relay retries for 2 min\"",
+                  w->failure, (unsigned long long)w->counts.queued,
+                  (unsigned long long)w->counts.dropped);
+        w->failure[0] = 0;
+    }
+    (void)pthread_mutex_unlock(&w->lock);
+}
+
+struct webhook_counts webhook_count(struct webhook *w)
+{
+    (void)pthread_mutex_lock(&w->lock);
+    const struct webhook_counts counts = w->counts;
+    (void)pthread_mutex_unlock(&w->lock);
+    return counts;
+}

@@ -1,0 +1,106 @@
+#include "relay/edge/deflate.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define ZLIB_CONST
+#include <zlib.h>
+
+/* without zlib's header and checksum */
+#define RAW_WINDOW_BITS (-15)
+#define MEMORY_LEVEL    8
+
+/* Each message ends with this, and leaves it out (RFC 7692, 7.2.1). */
+static const uint8_t tail[] = {0x00, 0x00, 0xff, 0xff};
+
+struct deflater {
+    z_stream packing;
+    z_stream unpacking;
+    size_t bytes_max;
+    uint8_t *packed;
+    uint8_t *unpacked; /* has one more byte, which shows an excess */
+};
+
+struct deflater *deflater_open(size_t bytes_max)
+{
+    struct deflater *d = calloc(1, sizeof *d);
+    if (d == NULL) {
+        return NULL;
+    }
+    d->bytes_max = bytes_max;
+    d->packed = malloc(bytes_max);
+    d->unpacked = malloc(bytes_max + 1);
+    /* The fastest level, because the relay's one thread waits for it. */
+    if (d->packed == NULL || d->unpacked == NULL ||
+        deflateInit2(&d->packing, Z_BEST_SPEED, Z_DEFLATED, RAW_WINDOW_BITS,
+                     MEMORY_LEVEL, Z_DEFAULT_STRATEGY) != Z_OK ||
+        inflateInit2(&d->unpacking, RAW_WINDOW_BITS) != Z_OK) {
+        deflater_close(d);
+        return NULL;
+    }
+    return d;
+}
+
+void deflater_close(struct deflater *d)
+{
+    if (d != NULL) {
+        (void)deflateEnd(&d->packing);
+        (void)inflateEnd(&d->unpacking);
+        free(d->packed);
+        free(d->unpacked);
+        free(d);
+    }
+}
+
+size_t deflater_pack(struct deflater *d, uint8_t *message, size_t n)
+{
+    z_stream *z = &d->packing;
+    if (n > d->bytes_max || deflateReset(z) != Z_OK) {
+        return n;
+    }
+    z->next_in = message;
+    z->avail_in = (uInt)n;
+    z->next_out = d->packed;
+    z->avail_out = (uInt)n;
+    if (deflate(z, Z_SYNC_FLUSH) != Z_OK || z->avail_out == 0) {
+        return n;
+    }
+    const size_t packed_n = n - z->avail_out - sizeof tail;
+    ASSERT(memcmp(d->packed + packed_n, tail, sizeof tail) == 0);
+    memcpy(message, d->packed, packed_n);
+    return packed_n;
+}
+
+static int feed(z_stream *z, struct bytes in)
+{
+    z->next_in = in.data;
+    z->avail_in = (uInt)in.n;
+    return in.n == 0 ? Z_OK : inflate(z, Z_SYNC_FLUSH);
+}
+
+enum inflated deflater_unpack(struct deflater *d, struct bytes in, size_t limit,
+                              struct bytes *out)
+{
+    /* in z_stream.data_type: the input ended between two blocks */
+    static const int between_blocks = 128;
+    z_stream *z = &d->unpacking;
+    ASSERT(limit <= d->bytes_max);
+    int result = inflateReset(z);
+    z->next_out = d->unpacked;
+    z->avail_out = (uInt)limit + 1;
+    if (result == Z_OK) {
+        result = feed(z, in);
+    }
+    if (result == Z_OK) {
+        result = feed(z, (struct bytes){tail, sizeof tail});
+    }
+    if (z->avail_out == 0) {
+        return INFLATED_TOO_LONG;
+    }
+    if (result != Z_STREAM_END &&
+        (result != Z_OK || (z->data_type & between_blocks) == 0)) {
+        return INFLATED_MALFORMED;
+    }
+    *out = (struct bytes){d->unpacked, limit + 1 - z->avail_out};
+    return INFLATED;
+}

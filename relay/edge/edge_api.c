@@ -1,0 +1,214 @@
+/* Carries a POST of the app's backend:
+ *
+ *   head --> token checked --> body --> backend_start() ... answer --> page
+ *
+ * A refused request's body is read and dropped before the answer. A close with
+ * unread input would reset the connection, and the answer could be lost. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <time.h>
+
+#include "relay/edge/edge_inner.h"
+
+/* requests with a good token, from their head to their answer */
+#define CALLS_MAX 512
+/* The relay hangs up on a longer body without reading it. */
+#define DROPPED_BYTES_MAX (8u << 20)
+/* for all of a request's calls to the cluster */
+#define ANSWER_SECONDS 60
+
+struct edge_call {
+    struct lws *wsi;
+    enum request_path path;
+    struct token_grant grant;
+    uint32_t refused; /* an HTTP status; 0: it isn't */
+    char *refusal;    /* its JSON */
+    bool complete;
+    struct backend_job *job;
+    uint8_t *body; /* NULL if refused */
+    size_t n;
+    size_t length;
+};
+
+static bool refuse(struct edge_call *call, uint32_t code,
+                   enum baton_status status, const char *message)
+{
+    call->refused = code;
+    call->refusal = backend_error(status, message);
+    return false;
+}
+
+static bool check_token(struct edge *e, struct edge_call *call)
+{
+    static const char scheme[] = "Bearer ";
+    char header[HTTP_PASSED_MAX];
+    char text[TOKEN_WHY_BYTES];
+    struct token_refusal why;
+    if (lws_hdr_copy(call->wsi, header, sizeof header,
+                     WSI_TOKEN_HTTP_AUTHORIZATION) <= 0 ||
+        strncasecmp(header, scheme, sizeof scheme - 1) != 0) {
+        return refuse(call, 401, BATON_NOT_ALLOWED,
+                      "expected the header Authorization: Bearer TOKEN");
+    }
+    const char *token = header + sizeof scheme - 1;
+    const struct token_question question = {
+        e->keys, &e->o.rules, codec_text(token + strspn(token, " ")),
+        (int64_t)time(NULL), NULL};
+    if (token_verify(&question, &call->grant, &why) == TOKEN_OK) {
+        return (call->grant.scopes & TOKEN_SCOPE_BACKEND) != 0 ||
+               refuse(
+                   call, 403, BATON_NOT_ALLOWED,
+                   "this is a user's token: expected " TOKEN_BACKEND_WORD
+                   " in baton_scope, as baton-token sign --backend writes it");
+    }
+    token_refusal_text(&why, text, sizeof text);
+    e->counts.refused_token++;
+    edge_tell_token(e, &why);
+    if (why.newer_key) {
+        /* This starts a fetch, so that a later request finds a new key. */
+        (void)token_source_ask(e->o.source, token_source_mark(e->o.source));
+    }
+    return refuse(call, 401, BATON_NOT_ALLOWED, text);
+}
+
+/* Runs the cheap checks first. */
+static bool admit(struct edge *e, struct edge_call *call)
+{
+    if (e->draining) {
+        return refuse(call, 503, BATON_UNAVAILABLE,
+                      "this relay is stopping: try another one");
+    }
+    if (!edge_admit_request(e, edge_address(e, call->wsi))) {
+        return refuse(call, 429, BATON_BUSY,
+                      "this address exceeds backend-requests-per-second: try "
+                      "again later");
+    }
+    if (!check_token(e, call)) {
+        return false;
+    }
+    if (call->length > REQUEST_BYTES_MAX) {
+        return refuse(call, 413, BATON_LIMIT,
+                      "a request has at most 262144 bytes");
+    }
+    /* A job goes on after its caller has left. */
+    const bool room =
+        e->calls_n < CALLS_MAX && backend_count(e->o.backend).jobs < CALLS_MAX;
+    call->body = room ? malloc(call->length + 1) : NULL;
+    e->calls_n += call->body != NULL;
+    return call->body != NULL ||
+           refuse(call, 503, BATON_BUSY,
+                  "too many requests are under way: try again later");
+}
+
+/* Some clients wait for this before they send the body. */
+static bool say_continue(struct lws *wsi)
+{
+    static const char line[] = "HTTP/1.1 100 Continue\r\n\r\n";
+    uint8_t memory[LWS_PRE + sizeof line];
+    memcpy(memory + LWS_PRE, line, sizeof line);
+    return lws_hdr_total_length(wsi, WSI_TOKEN_HTTP_EXPECT) == 0 ||
+           lws_write(wsi, memory + LWS_PRE, sizeof line - 1,
+                     LWS_WRITE_HTTP_HEADERS) == (int)sizeof line - 1;
+}
+
+int edge_api_request(struct edge *e, struct lws *wsi, struct socket *s,
+                     enum request_path path)
+{
+    char length[32];
+    if (lws_hdr_total_length(wsi, WSI_TOKEN_HTTP_TRANSFER_ENCODING) > 0 ||
+        lws_hdr_copy(wsi, length, sizeof length,
+                     WSI_TOKEN_HTTP_CONTENT_LENGTH) <= 0) {
+        return http_refuse(wsi, 411, "expected a body with a Content-Length");
+    }
+    const uint64_t n = strtoull(length, NULL, 10);
+    if (n > DROPPED_BYTES_MAX) {
+        return http_refuse(wsi, 413, "a request has at most 262144 bytes");
+    }
+    _Static_assert(REQUEST_BYTES_MAX == 262144, "as in the sentences");
+    edge_api_closed(e, s);
+    s->call = calloc(1, sizeof *s->call);
+    if (s->call == NULL) {
+        return -1;
+    }
+    *s->call = (struct edge_call){.wsi = wsi, .path = path, .length = n};
+    e->counts.requests++;
+    (void)admit(e, s->call);
+    return say_continue(wsi) ? 0 : -1;
+}
+
+int edge_api_body(struct socket *s, struct bytes in)
+{
+    struct edge_call *call = s->call;
+    if (call == NULL || in.n > call->length - call->n) {
+        return -1;
+    }
+    if (call->body != NULL && in.n > 0) {
+        memcpy(call->body + call->n, in.data, in.n);
+    }
+    call->n += in.n;
+    return 0;
+}
+
+static bool answer(struct edge *e, struct socket *s, uint32_t status,
+                   const char *json)
+{
+    struct lws *wsi = s->call->wsi;
+    e->counts.requests_failed += status != 200;
+    return edge_http_json(wsi, s, status, json);
+}
+
+int edge_api_complete(struct edge *e, struct lws *wsi, struct socket *s)
+{
+    struct edge_call *call = s->call;
+    if (call == NULL || call->n != call->length) {
+        return -1;
+    }
+    /* libwebsockets reports the end again if a next request comes before the
+     * answer, and would then misread that request. */
+    if (call->complete) {
+        http_wire_lose(lws_get_socket_fd(wsi));
+        return 0;
+    }
+    (void)lws_rx_flow_control(wsi, 0);
+    call->complete = true;
+    lws_set_timeout(wsi, PENDING_TIMEOUT_HTTP_CONTENT, ANSWER_SECONDS);
+    if (call->refused != 0) {
+        return answer(e, s, call->refused, call->refusal) ? 0 : -1;
+    }
+    const struct backend_question q = {
+        call->path, &call->grant, {call->body, call->n}, s};
+    call->job = backend_start(e->o.backend, &q);
+    return 0;
+}
+
+void edge_api_flush(struct edge *e)
+{
+    struct backend_answer a;
+    while (backend_next_answer(e->o.backend, &a)) {
+        struct socket *s = a.caller;
+        s->call->job = NULL;
+        if (!answer(e, s, a.status, a.json)) {
+            lws_set_timeout(s->call->wsi, PENDING_TIMEOUT_HTTP_CONTENT,
+                            LWS_TO_KILL_ASYNC);
+        }
+        free(a.json);
+    }
+}
+
+void edge_api_closed(struct edge *e, struct socket *s)
+{
+    struct edge_call *call = s->call;
+    if (call == NULL) {
+        return;
+    }
+    if (call->job != NULL) {
+        backend_abandon(call->job);
+    }
+    e->calls_n -= call->body != NULL;
+    free(call->body);
+    free(call->refusal);
+    free(call);
+    s->call = NULL;
+}
