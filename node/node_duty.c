@@ -80,7 +80,8 @@ bool node_version_is_known(const struct node *n)
             continue;
         }
         (void)registry_node(n->registry, c->node, &past);
-        if (c->self.commands > past.commands) {
+        if (c->self.boot > past.record.boot &&
+            c->self.commands > past.commands) {
             return false;
         }
     }

@@ -71,9 +71,9 @@ static bool changes_nothing(const struct node *n, const Pb__Command *command)
            registry_update_is_noop(n->registry, command);
 }
 
-/* True while a new session or lease has to wait. A snapshot being sent delays
- * the next checkpoint, which would free the slots of deleted ones. A Forget
- * waits while the history has many groups left to erase. */
+/* True while a new session, lease, version or message has to wait. A snapshot
+ * being sent delays the next checkpoint, which would free the slots of deleted
+ * ones. A Forget waits while the history has many groups left to erase. */
 static bool has_no_room_yet(const struct node *n, const Pb__Command *command)
 {
     if (command->op_case == PB__COMMAND__OP_FORGET) {
@@ -81,7 +81,9 @@ static bool has_no_room_yet(const struct node *n, const Pb__Command *command)
     }
     return node_snapshots_sent(n) && registry_is_crowded(n->registry) &&
            (command->op_case == PB__COMMAND__OP_OPEN_SESSION ||
-            command->op_case == PB__COMMAND__OP_OPEN_LEASE);
+            command->op_case == PB__COMMAND__OP_OPEN_LEASE ||
+            command->op_case == PB__COMMAND__OP_PUT_KEY ||
+            command->op_case == PB__COMMAND__OP_POST_MESSAGE);
 }
 
 static void request_command(struct node *n, uint64_t conn,

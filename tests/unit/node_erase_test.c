@@ -94,6 +94,7 @@ static void start(uint32_t nodes_n)
     Pb__OpenLease open = PB__OPEN_LEASE__INIT;
     Pb__Command c = PB__COMMAND__INIT;
     lab_init(&lab, nodes_n, &(struct lab_listener){.client = answered});
+    lab.commands = COMMAND_VERSION;
     lab.options.pending_max = 2 * ERASURES_MAX;
     lab.options.entries_n = 4 * ERASURES_MAX;
     lab.options.checkpoint_entries = 4 * ERASURES_MAX;
