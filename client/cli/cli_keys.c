@@ -41,6 +41,16 @@ int cli_take_key(struct cli *c, const struct cli_option *options,
                : CLI_DONE;
 }
 
+int cli_fail_shared(const struct cli *c, const struct baton_reply *r)
+{
+    /* An older node only says that it doesn't know the request. */
+    if (r->reason == REASON_OP) {
+        return cli_fail(c, BATON_UNSUPPORTED,
+                        "the nodes are too old for this: upgrade all of them");
+    }
+    return cli_fail(c, r->status, r->message);
+}
+
 /* --- copies --------------------------------------------------------------- */
 
 static void *copy_of(const void *data, size_t n)

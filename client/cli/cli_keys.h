@@ -21,6 +21,9 @@ MUST_USE int cli_take_key(struct cli *c, const struct cli_option *options,
                           struct cli_key_form form,
                           struct cli_key_arguments *out);
 
+/* Like cli_fail(), for the reply to a call about shared data. */
+int cli_fail_shared(const struct cli *c, const struct baton_reply *r);
+
 /* Copies of versions, which it owns. Zeroed, it's empty. */
 struct cli_keys {
     struct baton_version *all;

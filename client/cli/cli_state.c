@@ -84,8 +84,7 @@ static int write_key(struct cli *c, const struct cli_scope *scope,
     const enum baton_status status = deletes
                                          ? baton_key_delete(c->b, NULL, w, &r)
                                          : baton_key_set(c->b, NULL, w, &r);
-    const int rc =
-        status == BATON_OK ? CLI_DONE : cli_fail(c, status, r.message);
+    const int rc = status == BATON_OK ? CLI_DONE : cli_fail_shared(c, &r);
     if (rc == CLI_DONE && c->json) {
         struct json_writer *json = cli_json_begin();
         cli_json_text(json, "group", cli_scope_text(scope));
@@ -240,7 +239,7 @@ int cli_forget(struct cli *c)
     struct baton_reply r = {0};
     const enum baton_status status = baton_forget(c->b, NULL, &group, &r);
     if (status != BATON_OK) {
-        rc = cli_fail(c, status, r.message);
+        rc = cli_fail_shared(c, &r);
     } else if (r.detail != 0) {
         rc = await_forgotten(c, group);
     }

@@ -43,7 +43,7 @@ static int read_pages(struct cli *c, struct baton_read read, bool versions,
             versions ? baton_key_versions(c->b, NULL, &read, &r)
                      : baton_changes(c->b, NULL, &read, &r);
         if (status != BATON_OK) {
-            const int rc = cli_fail(c, status, r.message);
+            const int rc = cli_fail_shared(c, &r);
             baton_reply_free(&r);
             return rc;
         }
@@ -261,7 +261,7 @@ static int catch_up(struct cli *c, struct follower *f)
     const bool waits =
         cli_exit_of(status) == CLI_NO_QUORUM && f->read.since != 0;
     const int rc =
-        status == BATON_OK || waits ? CLI_DONE : cli_fail(c, status, r.message);
+        status == BATON_OK || waits ? CLI_DONE : cli_fail_shared(c, &r);
     baton_reply_free(&r);
     return rc;
 }
