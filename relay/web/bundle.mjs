@@ -7,6 +7,8 @@ import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { minify } from "terser";
 
+import { shortNames } from "./short.mjs";
+
 const here = dirname(fileURLToPath(import.meta.url));
 
 /**
@@ -28,6 +30,7 @@ export async function bundle(source, file, { external, ...more } = {}) {
         return kept ? { path: kept, external: true } : undefined;
       }),
   };
+  const { plugins, ...names } = shortNames();
   await build({
     absWorkingDir: here,
     entryPoints: source && [`src/${source}.ts`],
@@ -36,7 +39,8 @@ export async function bundle(source, file, { external, ...more } = {}) {
     format: "esm",
     target: "es2022",
     platform: source == "node" ? "node" : "browser",
-    plugins: [plugin],
+    plugins: [plugin, ...plugins],
+    ...names,
     minify: true,
     loader: { ".css": "text" },
     sourcemap: true,
@@ -50,7 +54,14 @@ async function squeeze(file) {
   const { code, map } = await minify(readFileSync(file, "utf8"), {
     module: true,
     ecma: 2020,
-    compress: { passes: 3, pure_getters: true, sequences: false, inline: 1 },
+    compress: {
+      passes: 3,
+      pure_getters: true,
+      sequences: false,
+      inline: 1,
+      lhs_constants: false,
+      unsafe_arrows: true,
+    },
     sourceMap: {
       content: readFileSync(`${file}.map`, "utf8"),
       url: `${basename(file)}.map`,

@@ -1,41 +1,51 @@
-/* Exact timers for hidden pages. Browsers run a hidden page's own timers once a
- * second or less often; those of a worker aren't throttled. Without a worker
- * (in Node, or if the page's policy forbids it), isLate() stays true. */
-let worker: Worker | undefined;
-let refused = false; // each further attempt would cause a report
+/* Exact timers for hidden pages; loaded by a leader without a SharedWorker.
+ * Browsers run a hidden page's own timers once a second or less often; those of
+ * a worker aren't throttled. If the page's policy forbids a worker, `works`
+ * stays false. */
+const SCRIPT =
+  "postMessage(0);let t=[];onmessage=({data:[i,m]})=>{clearTimeout(t[i]);t[i]=setTimeout(postMessage,m,i)}";
+
+/* null: refused; the policy would report each further attempt */
+let worker: Worker | null | undefined;
 let works = false;
 let ids = 0;
 const acts = new Map<number, () => void>();
 
-export const isLate = (): boolean => !works;
-
-/**
- * Each user of alarms has an id with one alarm; a new one replaces the old one.
- * An alarm may ring early, and is gone then.
- */
-export const alarmId = (): number => ++ids;
-
-export function alarm(id: number, ms: number, then: () => void): void {
-  if (refused || !globalThis.Worker) {
-    return;
-  }
+function start(): Worker | null {
   try {
-    worker ??= new Worker(
-      URL.createObjectURL(
-        new Blob([
-          "postMessage(0);let t=[];onmessage=({data:[i,m]})=>{clearTimeout(t[i]);t[i]=setTimeout(postMessage,m,i)}",
-        ]),
-      ),
-    );
-    worker.onmessage = ({ data }: { data: number }) => {
+    const started = new Worker(URL.createObjectURL(new Blob([SCRIPT])));
+    started.onmessage = ({ data }: { data: number }) => {
       works = true;
       const act = acts.get(data);
       acts.delete(data);
       act?.();
     };
-    acts.set(id, then);
-    worker.postMessage([id, ms]);
+    return started;
   } catch {
-    refused = true; // the page's own timers remain
+    return null;
+  }
+}
+
+export class Alarm {
+  readonly #id = ++ids;
+  readonly #act: () => void;
+
+  constructor(act: () => void) {
+    this.#act = act;
+    if (worker === undefined) {
+      worker = start();
+    }
+  }
+
+  get works(): boolean {
+    return works;
+  }
+
+  /** Replaces the last time. The alarm may ring early, and is gone then. */
+  set(ms: number): void {
+    if (worker) {
+      acts.set(this.#id, this.#act);
+      worker.postMessage([this.#id, ms]);
+    }
   }
 }

@@ -1,5 +1,6 @@
 /* Requests between tabs, and their answers; loaded at the first one. Each is a
  * direct message, sent at most once. */
+import { letter, messageOf } from "./mail.js";
 import type { Core } from "./part.js";
 import type {
   Handler,
@@ -81,12 +82,12 @@ export async function take(core: Core, delivery: Delivery): Promise<void> {
   }
   const reply = async (data: unknown, failed?: number) => {
     const options = { keep: false, kind: kindOf(data) };
-    const send = core.tools.letter({ device, tab }, data, options);
+    const send = letter({ device, tab }, data, options);
     await core.ask({ send: { ...send, answers: request, failed } });
   };
   const last = handlers.at(-1);
   try {
-    const message: Message = core.tools.messageOf(delivery);
+    const message: Message = messageOf(delivery);
     await (last
       ? reply(await last.handler(valueOf(delivery), message))
       : reply("", NO_HANDLER));
@@ -135,7 +136,7 @@ function letterOf(
           role: named.role ?? "leader",
         };
   const kind = kindOf(data);
-  const send = core.tools.letter(one, data, { ...options, keep: false, kind });
+  const send = letter(one, data, { ...options, keep: false, kind });
   return { ...send, request: newNumber() };
 }
 

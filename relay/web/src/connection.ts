@@ -4,7 +4,7 @@
  *        ^                                                    |
  *        '-- roll: who is alive? <-- pause (full jitter) <-- lost */
 import * as limits from "./limits.js";
-import { scout } from "./scout.js";
+import type { Scout } from "./scout.js";
 import { CONNECTING, type ToTab } from "./talk.js";
 import type { Status, WebSocketClass, WebSocketLike } from "./types.js";
 import {
@@ -56,8 +56,7 @@ export class Connection {
   #watch?: ReturnType<typeof setTimeout>;
   #renewal?: ReturnType<typeof setTimeout>;
   #farewell?: ReturnType<typeof setTimeout>;
-  #endScout?: () => void;
-  #down = false; // the scout reaches no relay
+  #scout?: Scout;
   #token_ms = 0; // lifetime of the last token; 0: none was accepted
   #last = ""; // token
   #quiet_ms = limits.CONNECT_MS;
@@ -73,6 +72,19 @@ export class Connection {
     this.#socketClass = socketClass;
     this.#host = host;
     this.at = at;
+    // Now, because the relay that serves it is gone when it's needed.
+    import("./scout.js").then(
+      ({ Scout }) => {
+        this.#scout = new Scout(urls, socketClass, (found, hangs) => {
+          if (hangs || this.#retry) {
+            this.at = found;
+            this.#drop();
+            this.#roll();
+          }
+        });
+      },
+      () => undefined,
+    );
   }
 
   /** The relay's rate limit or a slow network makes requests wait. */
@@ -119,7 +131,7 @@ export class Connection {
   }
 
   stop(): void {
-    this.#callOff();
+    this.#scout?.stop();
     this.#drop();
   }
 
@@ -188,7 +200,7 @@ export class Connection {
         return;
       }
       const greet = () => {
-        this.#callOff();
+        this.#scout?.stop();
         this.greeted = true;
         this.#last = token;
         this.#host.greet(token);
@@ -329,7 +341,7 @@ export class Connection {
       this.#refusals >
         (this.#token_ms ? limits.REFUSALS : limits.FIRST_REFUSALS);
     if (over) {
-      this.#callOff();
+      this.#scout?.stop();
       this.#token_ms = this.#refusals = this.#failures = 0;
     } else {
       this.#failures += code >= CLOSE_BUSY && code <= CLOSE_REPLACED ? 5 : 1;
@@ -340,31 +352,13 @@ export class Connection {
       this.#busy = true;
       this.#retry = setTimeout(
         () => this.#roll(),
-        Math.random() * longest + (this.#down ? limits.DOWN_MS : 0),
+        Math.random() * longest + (this.#scout?.down ? limits.DOWN_MS : 0),
       );
       if (code < CLOSE_BUSY) {
-        this.#sendScout();
+        this.#scout?.start();
       }
     }
     this.#say({ state: over ? "closed" : "offline", code, reason });
-  }
-
-  #sendScout(): void {
-    this.#endScout ??= scout(this.#urls, this.#socketClass, (at) => {
-      const back = this.#down && at >= 0;
-      this.#down = at < 0;
-      if (back) {
-        this.at = at;
-        this.#drop(); // an attempt that began earlier may hang
-        this.#roll();
-      }
-    });
-  }
-
-  #callOff(): void {
-    this.#endScout?.();
-    this.#endScout = undefined;
-    this.#down = false;
   }
 
   /** The first tab that answers is asked for a token. */

@@ -288,12 +288,10 @@ export class Host implements Carried {
       this.#shared &&
       !send.epoch &&
       (send.target != TO_ALL || (welcome?.features ?? KEPT) & KEPT);
-    const around = {
-      device,
-      tabs: this.#pages,
-      group: this.#group,
-      connected: greeted,
-    };
+    const group = this.#group;
+    // Until the number of tabs is known, the relay decides.
+    const all = group.devices[device]?.tabs ?? (greeted ? Infinity : 0);
+    const around = { device, tabs: this.#pages, group, all };
     if (near && deliverNearby(around, tab, send)) {
       answer(tab, id, 0);
     } else if (greeted && tab.open && status.state == "online") {

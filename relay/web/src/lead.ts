@@ -199,7 +199,7 @@ export class Lead {
     if (offer && ![...this.#jobs].some((job) => job.prepares)) {
       this.#offer = 0;
       const ready = { level: this.#level, offer, accept: this.owner.hasWork };
-      this.#quietly(this.owner.ask({ ready }));
+      this.quietly(this.owner.ask({ ready }));
     }
   }
 
@@ -287,7 +287,7 @@ export class Lead {
         new Promise((done) => setTimeout(done, deadline_ms * 0.8)),
       ]);
       const yielded = { level: this.#level, epoch, state: this.#packed(above) };
-      this.#quietly(this.#give(epoch, { yielded }));
+      this.quietly(this.#give(epoch, { yielded }));
     } else {
       // The tab may keep the user; if not, the relay revokes that, too.
       this.drop(reason);
@@ -310,18 +310,11 @@ export class Lead {
     }
   }
 
-  /** Gives up a scope that has no function here, like resign(). */
-  pass(to_device?: string): void {
-    if (!this.hasWork) {
-      this.#quietly(this.resign("nobody to do the work", to_device));
-    }
-  }
-
   /**
    * Ignores errors that don't matter to the user: the term is over already, or
    * there's no successor. Reports a state that the cluster refused.
    */
-  #quietly(asked: Promise<unknown>): void {
+  quietly(asked: Promise<unknown>): void {
     asked.catch((error: BatonError) => {
       if (/INVALID|LIMIT/.test(error.status)) {
         this.owner.failed(error);

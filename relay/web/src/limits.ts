@@ -5,10 +5,8 @@
 export const FIRST_MS = 300;
 export const LONGEST_MS = 5_000;
 export const LONGEST_BUSY_MS = 20_000;
-/* The longest time between two requests of the scout. While it reaches no
- * relay, pauses are longer by DOWN_MS, so that the browser doesn't delay the
- * attempt that counts. */
-export const SCOUT_MS = 1_500;
+/* While the scout reaches no relay, pauses are so much longer, so that the
+ * browser doesn't delay the attempt that counts. */
 export const DOWN_MS = 10_000;
 /* Deadlines of an attempt to connect. Only slow networks need the longer one,
  * so it applies to every third attempt. The others end soon, because an attempt
@@ -39,3 +37,7 @@ export const WILL_MS = 15_000;
 /* The relay closes a connection that sends two tokens within two seconds. */
 export const RENEWAL_MS = 3_000;
 export const TIMER_MAX_MS = 2 ** 31 - 1;
+/* The priority of a tab that is chosen only if there's no other candidate. It's
+ * a weight and no exclusion, so that two reluctant devices don't pass the baton
+ * back and forth. */
+export const RELUCTANT = -100;

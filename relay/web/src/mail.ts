@@ -1,15 +1,18 @@
-/* Converts a message from the API to the protocol. */
+/* Converts a message between the API and the protocol. */
+import { parse } from "./lead.js";
 import { failure, oneOf } from "./requests.js";
-import type { SendOptions, Target } from "./types.js";
-import { DEVICE, GROUP, LIMIT, type TabSend } from "./wire.js";
+import type { Message, Scope, SendOptions, Target } from "./types.js";
+import { DEVICE, GROUP, LIMIT, type Delivery, type TabSend } from "./wire.js";
 
 /* Names by enum Target and enum Urgency. */
 const TARGETS = " tab device leader backup all".split(" ");
 const URGENCIES = ["normal", "urgent", "bulk"];
 const DATA_BYTES = 65_536;
 
-export const random = (bytes: number): Uint8Array =>
-  crypto.getRandomValues(new Uint8Array(bytes));
+const SCOPES: Scope[] = ["device", "user"];
+
+export const hex = (bytes: Uint8Array = new Uint8Array()): string =>
+  Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 
 export function letter(
   to: Target,
@@ -31,7 +34,7 @@ export function letter(
     typeof to == "string" ? to : (role ?? (tab ? "tab" : "device"));
   oneOf(TARGETS, "target", target);
   oneOf(URGENCIES, "level of urgency", urgency);
-  const correlation_id = random(16);
+  const correlation_id = crypto.getRandomValues(new Uint8Array(16));
   return {
     target: TARGETS.indexOf(target),
     device,
@@ -44,5 +47,23 @@ export function letter(
     urgency: URGENCIES.indexOf(urgency),
     kind,
     correlation_id,
+  };
+}
+
+export function messageOf(delivery: Delivery): Message {
+  const { kind = "", recovered = false, device, tab, epoch } = delivery;
+  const { correlation_id, level, data: bytes } = delivery;
+  return {
+    id: hex(correlation_id),
+    kind,
+    recovered,
+    device,
+    tab,
+    scope: SCOPES[level - 1],
+    epoch,
+    bytes,
+    get data() {
+      return parse(bytes);
+    },
   };
 }

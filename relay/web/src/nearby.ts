@@ -3,12 +3,12 @@ import { leaderSession, type Group } from "./group.js";
 import type { HostTab } from "./talk.js";
 import { TO_ALL, TO_DEVICE, TO_LEADER, TO_TAB, type TabSend } from "./wire.js";
 
-export interface Neighbourhood {
+interface Neighbourhood {
   device: string;
   tabs: HostTab[];
   group: Group;
-  /** A relay may know of further tabs. */
-  connected: boolean;
+  /** The device's tabs: one whose worker started too late has another host. */
+  all: number;
 }
 
 /**
@@ -16,14 +16,11 @@ export interface Neighbourhood {
  * receiver is left. Tabs drop the relay's copy by its id.
  */
 export function deliverNearby(
-  { device, tabs, group, connected }: Neighbourhood,
+  { device, tabs, group, all }: Neighbourhood,
   from: HostTab,
   send: TabSend,
 ): boolean {
   const { target, name } = send;
-  // A tab whose worker started too late has another host. Until the number of
-  // tabs is known, the relay decides.
-  const all = group.devices[device]?.tabs ?? (connected ? Infinity : 0);
   if (target == TO_DEVICE && all > tabs.filter((tab) => tab.session).length) {
     return false;
   }

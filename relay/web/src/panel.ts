@@ -74,7 +74,10 @@ function fact(name: string, value: string): Node {
   return make("div", "", make("h3", "", name), make("b", "", value));
 }
 
-export class BatonPanel extends HTMLElement {
+/* A server may import this file, too. */
+const Base = globalThis.HTMLElement ?? Object;
+
+export class BatonPanel extends Base {
   #baton?: Baton;
   readonly #fold = document.createElement("details");
   readonly #head = make("summary", "");
@@ -225,6 +228,6 @@ declare global {
     "baton-panel": BatonPanel;
   }
 }
-if (!customElements.get("baton-panel")) {
+if (globalThis.customElements && !customElements.get("baton-panel")) {
   customElements.define("baton-panel", BatonPanel);
 }

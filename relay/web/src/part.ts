@@ -5,20 +5,20 @@
  * it takes what the core has through `Core` where it can. A build
  * that bundles the parts has no import() left, as service workers require. */
 import type { decode, encode, tables } from "./codec.js";
-import type { messageOf } from "./inbox.js";
 import type { LinkOptions } from "./link.js";
-import type { letter } from "./mail.js";
-import type { ToHost, ToTab } from "./talk.js";
+import type { keep } from "./storage.js";
+import type { HostStatus, ToHost, ToTab } from "./talk.js";
 import type {
   Baton,
   BatonError,
+  Counts,
   Events,
   Options,
   Scope,
   Term,
   Transport,
 } from "./types.js";
-import type { RelayFrame, TabFrame } from "./wire.js";
+import type { Cursor, RelayFrame, TabFrame } from "./wire.js";
 
 /** The API's events, and those for parts. */
 export interface CoreEvents extends Events {
@@ -42,8 +42,7 @@ export interface Tools {
   tables: typeof tables;
   encode: typeof encode;
   decode: typeof decode;
-  letter: typeof letter;
-  messageOf: typeof messageOf;
+  keep: typeof keep;
   failure(status: number, message: string): BatonError;
 }
 
@@ -81,6 +80,10 @@ export interface Core extends Baton {
   tell(told: unknown): void;
   /** The term, while this tab leads that scope. */
   term(scope: Scope): Term | undefined;
+  readonly status: HostStatus;
+  /** The tab's place in the kept messages. */
+  cursor?: Cursor;
+  readonly counts: Counts;
   readonly transport: Transport;
   /** Posts to the host. True: it's a goodbye that couldn't be sent. */
   post(message: ToHost): boolean | void;

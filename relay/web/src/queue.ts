@@ -91,7 +91,7 @@ export class Queue {
         inStore(this.#name, (store) => store.clear()).catch(() => undefined);
       }
     };
-    follow(core.debug.snapshot().status);
+    follow(core.status);
     core.on("status", (status) => status.user && follow(status));
     core.on("session", () => this.#empty());
     core.on("leave", () => clearTimeout(this.#again));
@@ -136,7 +136,7 @@ export class Queue {
 
   #empty(): void {
     const core = this.#core;
-    if (core.session && core.debug.snapshot().status.state == "online") {
+    if (core.session && core.status.state == "online") {
       empty(this.#name, (send) => this.#send(send)).catch(() => undefined);
     }
   }

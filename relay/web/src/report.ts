@@ -1,14 +1,12 @@
 /* A tab's report about itself. Changes during a pending report are sent
  * together in the next one. */
 import type { Owner } from "./lead.js";
+import { RELUCTANT } from "./limits.js";
 import { describe, sense } from "./senses.js";
 import type { Capabilities, Changes, Options } from "./types.js";
-import type { DeviceView, TabFrame, TabOpen } from "./wire.js";
+import type { TabFrame, TabOpen } from "./wire.js";
 
 const LOW_PERCENT = 20;
-/* Chosen only if there's no other candidate. It's a weight and no exclusion, so
- * that two reluctant devices don't pass the baton back and forth. */
-const RELUCTANT = -100;
 
 type Whole = Required<
   Pick<
@@ -19,10 +17,6 @@ type Whole = Required<
 interface Teller extends Pick<Owner, "hasWork" | "holds" | "late" | "ask"> {
   tellIdle(): boolean[];
 }
-
-/** True if the holder of that device would lead the user, as far as known. */
-export const isWilling = (device?: DeviceView): boolean =>
-  describe(device?.capabilities ?? []).priority != RELUCTANT;
 
 export class Report {
   readonly #set: Capabilities;
@@ -96,8 +90,6 @@ export class Report {
   async #tell(): Promise<void> {
     const before = this.#told;
     const now = this.whole();
-    const differs = (...names: (keyof Whole)[]) =>
-      names.some((name) => now[name] != before[name]);
     const activity = this.#activity;
     const capabilities = now.capabilities.filter(
       ({ key, value }) =>
@@ -107,10 +99,12 @@ export class Report {
     );
     const sets = {
       set_activity: activity != undefined,
-      set_observer: differs("idle"),
-      set_late: differs("late"),
-      set_idle: differs("idle_device", "idle_group"),
-      set_features: differs("features"),
+      set_observer: now.idle != before.idle,
+      set_late: now.late != before.late,
+      set_idle:
+        now.idle_device != before.idle_device ||
+        now.idle_group != before.idle_group,
+      set_features: now.features != before.features,
     };
     if (capabilities.length || Object.values(sets).includes(true)) {
       this.#activity = undefined;

@@ -1,58 +1,94 @@
-/* Looks for a relay by HTTP while none is connected. Frequent WebSocket
- * attempts wouldn't do: each needs a token, browsers delay them more after each
- * failure, and one that hangs blocks the next. */
-import { SCOUT_MS } from "./limits.js";
+/* Looks for a relay by HTTP while none is connected; loaded in the background.
+ * Frequent WebSocket attempts wouldn't do: each needs a token, browsers delay
+ * them more after each failure, and one that hangs blocks the next. */
 import type { WebSocketClass } from "./types.js";
+
+/* Between two rounds pass half of this to all of it, at random. So the devices
+ * of a relay that returns arrive spread over this time. */
+const ROUND_MS = 1_500;
+const ANSWER_MS = 3_000;
 
 /* A content security policy has refused a request, and would report each. */
 let forbidden = false;
+globalThis.addEventListener?.("securitypolicyviolation", (event) => {
+  forbidden ||= event.effectiveDirective == "connect-src";
+});
+
+/** Resolves with `at` if the relay answers. */
+async function ask(url: string, at: number): Promise<number> {
+  const { status } = await fetch(url.replace("ws", "http"), {
+    method: "HEAD",
+    mode: "no-cors",
+    cache: "no-store",
+    signal: AbortSignal.timeout(ANSWER_MS),
+  });
+  if (status >= 500) {
+    throw new Error("a proxy answers for a relay that is gone");
+  }
+  return at;
+}
 
 /**
- * Calls `found` about once a second, at random times, with the index of an
- * address that answers, or -1. Returns a function that ends this.
+ * Gets the index of an address that answers: in the first round, and after none
+ * did. In that case, an attempt that began earlier may hang.
  */
-export function scout(
-  urls: string[],
-  socketClass: WebSocketClass & { direct?: boolean },
-  found: (at: number) => void,
-): () => void {
-  const over = new AbortController();
-  const { signal } = over;
-  const ask = async (url: string, at: number) => {
-    const { status } = await fetch(url.replace("ws", "http"), {
-      method: "HEAD",
-      mode: "no-cors",
-      cache: "no-store",
-      signal: AbortSignal.timeout(SCOUT_MS * 2),
-    });
-    // A proxy answers for a relay that is gone.
-    return status < 500 ? at : Promise.reject(new Error());
-  };
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const later = () =>
-    (timer = setTimeout(
-      async () => {
-        later();
-        const at = forbidden
-          ? 0
-          : await Promise.any(urls.map(ask)).catch(() => -1);
-        if (!signal.aborted) {
-          found(at);
-        }
-      },
-      (SCOUT_MS * (1 + Math.random())) / 2,
-    ));
-  // An app's own class may take another way than fetch().
-  if (socketClass.direct ?? socketClass == (globalThis.WebSocket as unknown)) {
-    globalThis.addEventListener?.(
-      "securitypolicyviolation",
-      (event) => (forbidden ||= /^connect/.test(event.effectiveDirective)),
-      { signal },
-    );
-    later();
+type Back = (at: number, hangs: boolean) => void;
+
+export class Scout {
+  /** No relay has answered in the last round. */
+  down = false;
+  readonly #urls: string[];
+  readonly #back: Back;
+  #timer?: ReturnType<typeof setTimeout>;
+  /** Numbers the rounds; the result of one that was overtaken is void. */
+  #begun = 0;
+  #ended = 0;
+  #stopped = 0;
+
+  constructor(
+    urls: string[],
+    socketClass: WebSocketClass & { direct?: boolean },
+    back: Back,
+  ) {
+    // An app's own class may take another way than fetch().
+    const direct =
+      socketClass.direct ?? socketClass == (globalThis.WebSocket as unknown);
+    this.#urls = direct ? urls : [];
+    this.#back = back;
   }
-  return () => {
-    over.abort();
-    clearTimeout(timer);
-  };
+
+  start(): void {
+    if (this.#urls.length) {
+      this.#timer ??= setTimeout(
+        () => void this.#round(),
+        (ROUND_MS * (1 + Math.random())) / 2,
+      );
+    }
+  }
+
+  stop(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    this.#ended = this.#stopped = this.#begun;
+    this.down = false;
+  }
+
+  async #round(): Promise<void> {
+    const round = ++this.#begun;
+    this.#timer = undefined;
+    this.start();
+    const at = forbidden
+      ? 0
+      : await Promise.any(this.#urls.map(ask)).catch(() => -1);
+    // An answer counts also if a round before it still hangs.
+    if (round > this.#ended) {
+      const hangs = this.down || round > this.#ended + 1;
+      const first = this.#ended == this.#stopped;
+      this.#ended = round;
+      this.down = at < 0;
+      if (at >= 0 && (hangs || first)) {
+        this.#back(at, hangs);
+      }
+    }
+  }
 }

@@ -1,15 +1,13 @@
 /* A tab's side of the protocol: its way to the host, its session, and its
  * rights to lead. tab.ts adds the API. */
-import { alarm, alarmId, isLate } from "./alarm.js";
+import type { Alarm } from "./alarm.js";
 import { Alive } from "./alive.js";
 import { clock } from "./clock.js";
 import { Emitter } from "./events.js";
-import { hex } from "./inbox.js";
 import { Lead, pack, type Owner } from "./lead.js";
 import { follow, hidden } from "./lifecycle.js";
 import { WILL_MS } from "./limits.js";
 import { connectHost, type Link, type LinkOptions } from "./link.js";
-import { random } from "./mail.js";
 import type { CoreEvents } from "./part.js";
 import { Report } from "./report.js";
 import { failure, Requests } from "./requests.js";
@@ -58,7 +56,10 @@ const LEEWAY_MS = 100;
 /* A name may have 128 bytes; this leaves room for a randomName() after it. */
 const NAME_BYTES = 115;
 
-export const randomName = (): string => hex(random(6));
+const random = (bytes: number): Uint8Array =>
+  crypto.getRandomValues(new Uint8Array(bytes));
+export const randomName = (): string =>
+  Array.from(random(6), (byte) => byte.toString(36).padStart(2, "0")).join("");
 
 export abstract class Session implements Owner {
   readonly device: string;
@@ -67,17 +68,19 @@ export abstract class Session implements Owner {
   readonly home: string;
   session = 0;
   features = 0;
+  status = CONNECTING;
+  /** The tab's place in the kept messages. */
+  cursor?: Cursor;
 
-  protected readonly linkOptions: LinkOptions;
-  protected readonly leads: [Lead, Lead];
+  readonly linkOptions: LinkOptions;
+  readonly leads: [Lead, Lead];
   protected readonly requests: Requests;
   protected readonly told: Report;
   protected readonly events = new Emitter<CoreEvents>();
-  protected status = CONNECTING;
   protected roles = [0, 0];
   protected pings = 0;
   /** The session gave up without work, so it has a cooldown. */
-  protected tired = false;
+  tired = false;
 
   #link!: Link;
   #here = false; // false: closed or frozen
@@ -100,7 +103,7 @@ export abstract class Session implements Owner {
   // times of answered pings, by number
   readonly #answered = new Map<number, number>();
   #timer?: ReturnType<typeof setTimeout>;
-  readonly #alarm = alarmId();
+  #alarm?: Alarm | null; // null: it's loading, or failed to
 
   constructor(options: Options, link: LinkOptions) {
     this.options = options;
@@ -108,6 +111,7 @@ export abstract class Session implements Owner {
     this.device = link.device;
     this.tab = link.tab;
     this.home = link.name.replace(TALK, HOME);
+    this.cursor = kept(`${this.home}/cursor`);
     this.requests = new Requests((ask) => {
       const { state, reason } = this.status;
       const refused = state == "closed" && !this.session;
@@ -126,8 +130,6 @@ export abstract class Session implements Owner {
     this.leads = [new Lead("device", DEVICE, this, user), user];
   }
 
-  /** The tab's place in the kept messages. */
-  protected abstract get cursor(): Cursor | undefined;
   abstract changed(why: string): void;
   abstract rested(scope: Scope): void;
 
@@ -227,11 +229,7 @@ export abstract class Session implements Owner {
     const unsent = this.#link.post({ bye, will: session ? will : undefined });
     if (held.length && (unsent || this.status.state != "online")) {
       // There may be no other tab to say it; then the next page does.
-      const others = kept<Kin[]>(this.home) ?? [];
-      keep(this.home, [
-        ...others.filter((one) => one.until! > Date.now()),
-        will,
-      ]);
+      keep(this.home, [...(kept<Kin[]>(this.home) ?? []), will]);
     }
     this.#link.close();
     this.#alive.release();
@@ -316,7 +314,7 @@ export abstract class Session implements Owner {
 
   /** Returns false if the tab has left. */
   protected receive(message: ToTab): boolean {
-    const { roll, needs_token, frame, counted = 0, status, kin } = message;
+    const { roll, needs_token, frame, counted, status, kin } = message;
     if (!frame?.ping) {
       this.#check(); // a ping may extend the right first
     }
@@ -333,9 +331,10 @@ export abstract class Session implements Owner {
       this.#alive.release();
     }
     if (roll) {
-      // This may be a new host after a crash, which knows nothing of pending
-      // requests.
-      this.requests.lose(this.session ? LOST : AWAY);
+      if (counted == undefined) {
+        // It's a new host, which knows nothing of pending requests.
+        this.requests.lose(this.session ? LOST : AWAY);
+      }
       this.#introduce();
     }
     if (needs_token) {
@@ -345,7 +344,7 @@ export abstract class Session implements Owner {
       this.#online(status);
     }
     if (frame) {
-      this.#frame(frame, counted);
+      this.#frame(frame, counted ?? 0);
     }
     return true;
   }
@@ -471,7 +470,7 @@ export abstract class Session implements Owner {
   // --- leading ---
 
   get late(): boolean {
-    return hidden() && this.transport != "worker" && isLate();
+    return hidden() && this.transport != "worker" && !this.#alarm?.works;
   }
 
   get hasWork(): boolean {
@@ -508,10 +507,21 @@ export abstract class Session implements Owner {
     if (ms < Infinity) {
       this.#timer = setTimeout(() => this.#check(), ms);
       // A hidden page's own timers may be late.
-      if (this.transport != "worker") {
-        alarm(this.#alarm, ms, () => this.#check());
-      } else if (hidden()) {
-        this.post({ alarm: ms });
+      if (this.transport == "worker") {
+        if (hidden()) {
+          this.post({ alarm: ms });
+        }
+      } else if (this.#alarm === undefined && globalThis.Worker) {
+        this.#alarm = null;
+        import("./alarm.js").then(
+          ({ Alarm }) => {
+            this.#alarm = new Alarm(() => this.#check());
+            this.#check();
+          },
+          () => undefined,
+        );
+      } else {
+        this.#alarm?.set(ms);
       }
     }
   }

@@ -2,17 +2,16 @@
 import { clock } from "./clock.js";
 import { decode, encode, tables } from "./codec.js";
 import { devicesOf, type Group } from "./group.js";
-import { hex, Inbox, messageOf, SCOPES } from "./inbox.js";
 import type { Run } from "./job.js";
 import type { Lead } from "./lead.js";
 import type { LinkOptions } from "./link.js";
-import { letter } from "./mail.js";
+import type { Messages } from "./messages.js";
 import type { Core, CoreEvents } from "./part.js";
-import { isWilling } from "./report.js";
 import { failure, oneOf } from "./requests.js";
 import { checkChanges } from "./senses.js";
 import { Session } from "./session.js";
 import { states } from "./state-front.js";
+import { keep } from "./storage.js";
 import type { HostStatus, ToTab } from "./talk.js";
 import type {
   Changes,
@@ -28,19 +27,15 @@ import type {
   Target,
   Term,
 } from "./types.js";
-import {
-  CLOSE_FORGOTTEN,
-  TO_ALL,
-  TO_DEVICE,
-  TOKEN_REFUSED,
-  type Cursor,
-} from "./wire.js";
+import { TOKEN_REFUSED } from "./wire.js";
 
+const SCOPES: Scope[] = ["device", "user"];
 /* Names by enum Role. "leader" is missing, because the tab knows by itself
  * whether it leads. If it led at the last report and doesn't now, it's a
  * candidate again. */
 const ROLES = " observer candidate backup candidate".split(" ");
 const LOG_MAX = 100;
+const EARLY_MAX = 16;
 const CLAIM_MS = 30_000;
 
 export class Tab extends Session implements Core {
@@ -51,20 +46,25 @@ export class Tab extends Session implements Core {
       return this.requests.times.at(-1)!;
     },
   };
-  readonly tools = { tables, encode, decode, failure, letter, messageOf };
+  readonly tools = { tables, encode, decode, failure, keep };
+  readonly counts = {
+    sent: 0,
+    lost: 0,
+    delivered: 0,
+    recovered: 0,
+    gaps: 0,
+    last: "",
+  };
   readonly state = states(this);
 
-  readonly #inbox: Inbox = new Inbox(this);
-  /** Messages that outlive the page, once a relay has identified the user. */
-  #queue?: Promise<import("./queue.js").Queue | undefined>;
+  #messages?: Messages;
+  #loading?: Promise<Messages>;
+  /** The host's news about messages, until that part has loaded. */
+  readonly #early: ToTab[] = [];
   #group: Group = { devices: {} };
   #shown = ["", ""]; // the leaders in the last event
   #advice = ""; // the last one in the console
   readonly #log: { time: number; text: string }[] = [];
-
-  protected get cursor(): Cursor | undefined {
-    return this.#inbox.cursor;
-  }
 
   spawn(options: Options, link: Partial<LinkOptions>): Core {
     return new Tab(options, { ...this.linkOptions, tab: this.tab, ...link });
@@ -96,14 +96,22 @@ export class Tab extends Session implements Core {
       this.#showLeaders();
       this.#passOn();
     }
-    if (gap) {
-      this.#inbox.gap();
+    if (gap || frame?.delivery || frame?.kept) {
+      if (this.#messages) {
+        this.#messages.hear(message);
+      } else {
+        this.#early.push(message);
+      }
     }
-    if (frame?.delivery) {
-      this.#inbox.take(frame.delivery);
-    }
-    if (frame?.kept) {
-      this.#inbox.move(frame.kept);
+    // A leader may send as its page closes, which can't wait for a download.
+    if (
+      gap ||
+      frame?.delivery ||
+      frame?.grant ||
+      this.#early[EARLY_MAX] ||
+      this.options.queue
+    ) {
+      void this.#load();
     }
     if (raw) {
       this.emit("frame", () => raw);
@@ -116,23 +124,14 @@ export class Tab extends Session implements Core {
   }
 
   protected moved(before: HostStatus): void {
-    const { state, reason, code } = this.status;
+    const { state, reason } = this.status;
     if (state != before.state && state != "connecting") {
       this.#note(reason ? `${state}: ${reason}` : state);
     }
     if (state == "online") {
       this.#advice = "";
-      if (this.options.queue == "indexeddb") {
-        this.#queue ??= import("./queue.js").then(
-          ({ Queue }) => new Queue(this),
-          () => undefined,
-        );
-      }
     } else if (state != "connecting" && before.state != "online") {
       this.#advise(); // an attempt has failed, not just a connection
-    }
-    if (code == CLOSE_FORGOTTEN) {
-      this.#inbox.forget();
     }
     this.emit("status", () => this.#fullStatus());
   }
@@ -192,31 +191,15 @@ export class Tab extends Session implements Core {
     setTimeout(() => this.#passOn(scope), 0);
   }
 
-  /**
-   * Without work, the tab leads until another tab could do it. So while it's
-   * alone, it can start again at once.
-   */
   #passOn(ended?: Scope): void {
-    const { devices, leader } = this.#group;
-    const next = leader?.backup_device;
-    const [device, user] = this.leads;
-    const others = this.linkOptions.slot ?? devices[this.device]?.tabs > 1;
-    // An idle tab gives way by itself, but that passes no state on.
     const due = (lead: Lead) =>
-      this.knowsIdle ? lead.lingers : !this.hasWork && this.holds;
-    if (others && due(device)) {
-      this.tired = true;
-      device.pass();
-    } else if (
-      next &&
-      (this.knowsIdle
-        ? user.lingers
-        : ended == "user" || (!this.hasWork && isWilling(devices[next])))
-    ) {
-      user.pass(next);
-    } else if (others && this.knowsIdle && user.lingers) {
-      this.tired = true;
-      user.pass();
+      this.knowsIdle ? lead.lingers : lead.held && !lead.hasWork;
+    // Offline, a browser might remember the failed download.
+    if (this.leads.some(due) && this.status.state == "online") {
+      import("./passing.js").then(
+        ({ passOn }) => passOn(this, this.#group, ended),
+        (error) => this.failed(error),
+      );
     }
   }
 
@@ -238,29 +221,24 @@ export class Tab extends Session implements Core {
     this.post({ told });
   }
 
+  #load(): Promise<Messages> {
+    if (!this.#loading) {
+      this.#loading = import("./messages.js").then(({ Messages }) => {
+        const messages = (this.#messages = new Messages(this));
+        this.#early.splice(0).forEach((message) => messages.hear(message));
+        return messages;
+      });
+      this.#loading.catch((error) => this.failed(error));
+    }
+    return this.#loading;
+  }
+
   async send(
     to: Target,
     data: unknown,
-    how: Term | SendOptions = {},
+    how?: Term | SendOptions,
   ): Promise<void> {
-    const options = "epoch" in how ? { term: how } : how;
-    const send = letter(to, data, options);
-    const { counts } = this.#inbox;
-    if (send.target == TO_ALL || send.target == TO_DEVICE) {
-      this.#inbox.isNew(send.id); // the sender isn't a receiver
-    }
-    counts.last = hex(send.correlation_id);
-    try {
-      // A term ends with its page.
-      const waits = !options.term && this.status.state != "online";
-      if (!(waits && this.#queue && (await (await this.#queue)?.put(send)))) {
-        await this.ask({ send });
-      }
-      counts.sent++;
-    } catch (error) {
-      counts.lost++;
-      throw error;
-    }
+    return (this.#messages ?? (await this.#load())).send(to, data, how);
   }
 
   async request<T>(
@@ -304,7 +282,12 @@ export class Tab extends Session implements Core {
       if (this.events.has(name, listener)) {
         known[name]?.forEach((event) => listener(event));
       }
-      this.#inbox.flush();
+      if (name == "message" || name == "gap") {
+        this.#load().then(
+          (messages) => messages.flush(),
+          () => undefined,
+        );
+      }
     });
     return off;
   }
@@ -367,7 +350,7 @@ export class Tab extends Session implements Core {
       ),
       right: both(({ leads, until }) => (leads ? until - clock() : 0)),
       queue: this.requests.size,
-      messages: { ...this.#inbox.counts },
+      messages: { ...this.counts },
       rtt: this.requests.rtt,
       pings: this.pings,
       log: [...this.#log],

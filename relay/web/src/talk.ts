@@ -76,6 +76,7 @@ export interface ToHost {
 }
 
 export interface ToTab {
+  /** Asks who is alive. With `counted`, the host has known the tab before. */
   roll?: boolean;
   needs_token?: boolean;
   frame?: RelayFrame;

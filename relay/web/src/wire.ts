@@ -235,7 +235,7 @@ TabFrame id hello3 echo open update leave ready yielded resign send claim token
 welcome features2 namespace:s group:s device:s token_ms relay8:s messages_per_second message_bytes frame_bytes
 ping seq echoes right_ms next_ms
 state tab session device_role group_role resumed:o slot:o
-offer tab level offer:u deadline_ms
+offer tab level offer:u
 grant tab level epoch right_ms echoes state:b idle:o
 revoke tab level epoch deadline_ms reason:s
 device device:s mask presence tab:s session epoch tabs activity:s capabilities*capability features*s
@@ -243,9 +243,9 @@ leader device:s tab:s session epoch backup_device:s
 view stream:r revision whole:o recovered:o devices*device leader
 delivery tabs* device:s tab:s session data:b level epoch revision id kind11:s recovered:o correlation_id:b request:r answers:r failed to_tab:s
 kept stream:r revision gap:o
-claimed won:o device:s
-go_away window_ms reason:s
-cluster stale:o age_ms
+claimed won:o
+go_away window_ms
+cluster stale:o
 RelayFrame re status message:s retry_ms welcome6 ping state offer grant revoke view delivery claimed go_away cluster kept20
 `);
 

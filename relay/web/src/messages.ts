@@ -1,0 +1,168 @@
+/* A tab's messages; loaded when it sends, listens or gets one. Each arrives
+ * once, and the tab keeps its place in those that the cluster keeps.
+ *
+ * The stored cursor moves only past messages that a listener got. So kept
+ * messages wait here for the page's first listener, and the next page gets them
+ * if there's none. */
+import { hex, letter, messageOf } from "./mail.js";
+import type { Core } from "./part.js";
+import type { Queue } from "./queue.js";
+import type { ToTab } from "./talk.js";
+import type { SendOptions, Status, Target, Term } from "./types.js";
+import {
+  CLOSE_FORGOTTEN,
+  TO_ALL,
+  TO_DEVICE,
+  type Delivery,
+  type Kept,
+} from "./wire.js";
+
+/* More than a cluster keeps by default, and than may wait for the relay. */
+const SEEN_MAX = 2000;
+const WAITING_MAX = 256;
+
+export class Messages {
+  readonly #core: Core;
+  readonly #seen = new Set<number>();
+  #waiting: Delivery[] = [];
+  /** A gap waits for its first listener. */
+  #missed = false;
+  /** Messages that outlive the page, once a relay has identified the user. */
+  #queue?: Promise<Queue | undefined>;
+
+  constructor(core: Core) {
+    this.#core = core;
+    core.on("status", (status) => this.#follow(status));
+  }
+
+  #follow({ user, code }: Status): void {
+    const core = this.#core;
+    if (user && core.options.queue == "indexeddb") {
+      this.#queue ??= import("./queue.js").then(
+        ({ Queue }) => new Queue(core),
+        () => undefined,
+      );
+    }
+    if (code == CLOSE_FORGOTTEN) {
+      this.#waiting = [];
+      core.cursor = undefined;
+      this.#store();
+    }
+  }
+
+  async send(
+    to: Target,
+    data: unknown,
+    how: Term | SendOptions = {},
+  ): Promise<void> {
+    const core = this.#core;
+    const options = "epoch" in how ? { term: how } : how;
+    const send = letter(to, data, options);
+    if (send.target == TO_ALL || send.target == TO_DEVICE) {
+      this.#isNew(send.id); // the sender isn't a receiver
+    }
+    core.counts.last = hex(send.correlation_id);
+    try {
+      // A term ends with its page.
+      const waits = !options.term && core.status.state != "online";
+      if (!(waits && this.#queue && (await (await this.#queue)?.put(send)))) {
+        await core.ask({ send });
+      }
+      core.counts.sent++;
+    } catch (error) {
+      core.counts.lost++;
+      throw error;
+    }
+  }
+
+  /** Takes what the host says about messages. */
+  hear({ gap, frame: { delivery, kept } = {} }: ToTab): void {
+    if (gap) {
+      this.#gap();
+    }
+    if (delivery) {
+      this.#take(delivery);
+    }
+    if (kept) {
+      this.#move(kept);
+    }
+  }
+
+  /** Gives new listeners what has waited for them. */
+  flush(): void {
+    if (this.#missed) {
+      this.#missed = !this.#core.emit("gap", () => undefined);
+    }
+    while (this.#waiting.length && this.#show(this.#waiting[0])) {
+      this.#waiting.shift();
+      this.#store();
+    }
+  }
+
+  /** Returns false if a message with that id has come, or was this tab's. */
+  #isNew(id = 0): boolean {
+    const seen = this.#seen;
+    const known = seen.has(id);
+    if (seen.add(id).size > SEEN_MAX) {
+      seen.delete(seen.values().next().value!);
+    }
+    return !id || !known;
+  }
+
+  #take(delivery: Delivery): void {
+    const { id, revision, request, answers } = delivery;
+    if (request ?? answers) {
+      import("./calls.js").then(
+        ({ take }) => take(this.#core, delivery),
+        (error) => this.#core.failed(error),
+      );
+    } else if (this.#isNew(id)) {
+      this.flush();
+      const waits = !this.#show(delivery) && revision;
+      if (waits && this.#waiting.push(delivery) > WAITING_MAX) {
+        this.#waiting.shift();
+        this.#gap();
+      }
+    }
+    if (revision) {
+      this.#move({ revision });
+    }
+  }
+
+  #show(delivery: Delivery): boolean {
+    const { counts } = this.#core;
+    return this.#core.emit("message", () => {
+      const message = messageOf(delivery);
+      counts.delivered++;
+      counts.recovered += +message.recovered;
+      return message;
+    });
+  }
+
+  #move({ stream = this.#core.cursor?.stream, revision, gap }: Kept): void {
+    const old = this.#core.cursor;
+    // The relay starts at the oldest cursor of the host's tabs.
+    const behind =
+      old && revision <= old.revision && `${stream}` == `${old.stream}`;
+    if (gap || !behind) {
+      this.#core.cursor = { stream, revision };
+      this.#store();
+    }
+    if (gap) {
+      this.#gap();
+    }
+  }
+
+  #store(): void {
+    const { tools, home, cursor } = this.#core;
+    if (!this.#waiting.length) {
+      tools.keep(`${home}/cursor`, cursor);
+    }
+  }
+
+  #gap(): void {
+    this.#core.counts.gaps++;
+    this.#missed = true;
+    this.flush();
+  }
+}
