@@ -4,7 +4,7 @@
 import { clock } from "./clock.js";
 import type { ToHost } from "./talk.js";
 
-const DOZE_MS = 60_000;
+const DOZE_MS = 20_000;
 
 export class Alive {
   /** The name of the lock that the host should watch. */

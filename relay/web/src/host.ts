@@ -98,7 +98,7 @@ export class Host implements Carried {
   /** Returns true for a goodbye that couldn't be sent. */
   #hear(tab: HostTab, message: ToHost): boolean | undefined {
     const { open, lock, echo, ask, token, failed, alarm, wake } = message;
-    const { bye, kin, told, guest, inner } = message;
+    const { bye, kin, told, guest, inner, deposit } = message;
     if (!this.#tabs.has(tab.number)) {
       return;
     }
@@ -139,6 +139,11 @@ export class Host implements Carried {
     if (told) {
       this.#pages.forEach((to) => to != tab && to.port.postMessage({ told }));
     }
+    if (deposit) {
+      tab.deposit = deposit;
+      setTimeout(() => (tab.deposit = undefined), limits.WILL_MS);
+      this.tell({ kin: this.#kin() });
+    }
     return bye && this.#leave(tab, bye, message.will);
   }
 
@@ -155,8 +160,11 @@ export class Host implements Carried {
       .request(lock, { signal }, async () => {
         // a round trip: the tab's goodbye may arrive after its lock
         await navigator.locks.query();
+        if (tab.deposit) {
+          await new Promise((done) => setTimeout(done, limits.BYE_MS));
+        }
         if (tab.lock == lock) {
-          this.#leave(tab);
+          this.#leave(tab, tab.deposit);
         }
       })
       .catch(() => undefined);
@@ -224,9 +232,9 @@ export class Host implements Carried {
   #kin(): Kin[] | undefined {
     const leaders = [...this.#leaders.values()];
     const kin = [...this.#tabs.values()].flatMap((tab) => {
-      const { will, lock, open, session } = tab;
+      const { will, lock, open, session, deposit: bye } = tab;
       const leads = lock && open && leaders.includes(tab);
-      return will ?? (leads ? { lock, open: { ...open, session } } : []);
+      return will ?? (leads ? { lock, bye, open: { ...open, session } } : []);
     });
     return kin.length ? kin : undefined;
   }
@@ -266,7 +274,10 @@ export class Host implements Carried {
       }
     };
     const ghost = this.add({ postMessage, onmessage: null });
-    const again = (ghost.open = { ...open, tab: ghost.number });
+    // Its last open may be older than its work. As idle, it would lose its
+    // batons before it has passed on their state.
+    const busy = { idle: false, idle_device: false, idle_group: false };
+    const again = (ghost.open = { ...open, ...busy, tab: ghost.number });
     ghost.will = { open, bye, until };
     this.#connection.send({ open: again });
   }

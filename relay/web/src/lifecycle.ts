@@ -3,6 +3,8 @@
 export interface Life {
   /** `frozen`: the page may return. None of its code may run after this. */
   leave(frozen: boolean): void;
+  /** The page may end soon, unless the user or a download keeps it. */
+  warn(): void;
   wake(): void;
   /** The page became visible or hidden. */
   seen(): void;
@@ -32,6 +34,7 @@ export function follow(
   on(globalThis, "pagehide", (event) =>
     life.leave((event as PageTransitionEvent).persisted),
   );
+  on(globalThis, "beforeunload", () => life.warn());
   on(globalThis, "pageshow online focus", () => life.wake());
   on(document, "resume", () => life.wake());
   on(document, "visibilitychange", () => {

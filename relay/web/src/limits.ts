@@ -34,6 +34,8 @@ export const REFUSALS = 8;
 export const FIRST_REFUSALS = 3;
 /* A goodbye that wasn't sent is void after this time: its session has ended. */
 export const WILL_MS = 15_000;
+/* A closed tab's goodbye may arrive so long after its lock. */
+export const BYE_MS = 20;
 /* The relay closes a connection that sends two tokens within two seconds. */
 export const RENEWAL_MS = 3_000;
 export const TIMER_MAX_MS = 2 ** 31 - 1;

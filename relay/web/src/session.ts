@@ -144,6 +144,7 @@ export abstract class Session implements Owner {
     follow(
       {
         leave: (frozen) => this.#leave(frozen),
+        warn: () => this.holds && this.post({ deposit: this.#bye(false) }),
         wake: () => this.#wake(),
         seen: () => {
           this.#check(); // its timers depend on visibility
@@ -206,6 +207,13 @@ export abstract class Session implements Owner {
     this.#alive.check(needed, () => `${this.home}/${randomName()}`);
   }
 
+  #bye(frozen: boolean, held = this.leads.filter((lead) => lead.held)) {
+    const [device, user] = this.leads.map((lead) =>
+      held.includes(lead) ? lead.state : undefined,
+    );
+    return { frozen, state: pack({ device, user }, this) };
+  }
+
   /**
    * The page's code may stop after this, so everything must be done before it
    * returns.
@@ -219,10 +227,7 @@ export abstract class Session implements Owner {
     const held = this.leads.filter((lead) => lead.held);
     this.leads.forEach((lead) => lead.drop(frozen ? "frozen" : "closed"));
     // Listeners of the signal may have set a state.
-    const [device, user] = this.leads.map((lead) =>
-      held.includes(lead) ? lead.state : undefined,
-    );
-    const bye = { frozen, state: pack({ device, user }, this) };
+    const bye = this.#bye(frozen, held);
     const { session } = this;
     const until = Date.now() + WILL_MS;
     const will = { open: { ...this.#open!, session }, bye, until };

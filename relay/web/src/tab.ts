@@ -27,7 +27,6 @@ import type {
   Target,
   Term,
 } from "./types.js";
-import { TOKEN_REFUSED } from "./wire.js";
 
 const SCOPES: Scope[] = ["device", "user"];
 /* Names by enum Role. "leader" is missing, because the tab knows by itself
@@ -63,7 +62,7 @@ export class Tab extends Session implements Core {
   readonly #early: ToTab[] = [];
   #group: Group = { devices: {} };
   #shown = ["", ""]; // the leaders in the last event
-  #advice = ""; // the last one in the console
+  #outage = {}; // a new one after each connection
   readonly #log: { time: number; text: string }[] = [];
 
   spawn(options: Options, link: Partial<LinkOptions>): Core {
@@ -129,26 +128,22 @@ export class Tab extends Session implements Core {
       this.#note(reason ? `${state}: ${reason}` : state);
     }
     if (state == "online") {
-      this.#advice = "";
-    } else if (state != "connecting" && before.state != "online") {
-      this.#advise(); // an attempt has failed, not just a connection
+      this.#outage = {};
+    } else if (
+      state == "closed" ||
+      (state == "offline" && before.state != "online")
+    ) {
+      // An attempt has failed, not just a connection.
+      const {
+        status,
+        linkOptions: { urls, slot },
+      } = this;
+      import("./advice.js").then(
+        ({ advise }) => slot ?? advise(this.#outage, urls, status),
+        () => undefined, // the relay that serves it is gone; the browser says so
+      );
     }
     this.emit("status", () => this.#fullStatus());
-  }
-
-  /** Says once in the console why there's no connection. */
-  #advise(): void {
-    const { reason, code } = this.status;
-    const { urls, slot } = this.linkOptions;
-    const advice =
-      code == TOKEN_REFUSED || /token/.test(reason)
-        ? "check the token and the relay's keys"
-        : "check the address, that the relay runs, and its --origin";
-    if (advice != this.#advice && !slot) {
-      this.#advice = advice;
-      const why = reason || "no answer";
-      console.warn(`Baton can't connect to ${urls} (${why}): ${advice}`);
-    }
   }
 
   // --- leading ---

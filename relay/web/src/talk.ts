@@ -66,6 +66,11 @@ export interface ToHost {
   bye?: TabLeave;
   /** With `bye`: what a later connection needs to say it. */
   will?: Kin;
+  /**
+   * The goodbye in case the tab ends without one. Firefox cancels the scripts
+   * of a closed tab at any moment, also during `pagehide`.
+   */
+  deposit?: TabLeave;
   /** Sent when there's a session, for a host that may not know them. */
   kin?: Kin[];
   /** A message of the tab's contender with this number. */
@@ -133,6 +138,7 @@ export interface HostTab {
   slot?: string;
   /** Its contenders, by their numbers. */
   guests: Record<number, HostTab>;
+  deposit?: TabLeave;
   /** It's a ghost, which only says this goodbye. */
   will?: Kin;
 }
