@@ -14,6 +14,7 @@
 #include "sim/rules/cover.h"
 #include "sim/rules/oracle.h"
 #include "sim/scenario/action.h"
+#include "sim/shared/shared_oracle.h"
 #include "sim/world/operator.h"
 #include "sim/world/program.h"
 
@@ -403,13 +404,14 @@ static bool settle(struct sim_world *w, struct drawn *d,
      * any more. */
     oracle_leases_end(w);
     oracle_logs_end(w, amid_change);
+    shared_oracle_end(w->shared);
     return chaos_roll_back(d->chaos) && go_on(w, 10 * SIM_S) &&
            oracle_rolled_back(w);
 }
 
-/* All clients leave, and what they leave behind expires within two minutes.
- * After that nothing may happen for an hour, or for as many heartbeats as an
- * hour has at 100 ms. */
+/* All clients leave, and what they leave behind expires within two minutes;
+ * kept messages within two and a half. After that nothing may happen for an
+ * hour, or for as many heartbeats as an hour has at 100 ms. */
 static void idle(struct sim_world *w)
 {
     struct sim_idle before;
@@ -419,7 +421,7 @@ static void idle(struct sim_world *w)
         sim_act(w, &(struct sim_action){.verb = SIM_CRASH,
                                         .a = w->clients[i]->host});
     }
-    if (go_on(w, 120 * SIM_S)) {
+    if (go_on(w, w->shared == NULL ? 120 * SIM_S : 150 * SIM_S)) {
         oracle_idle_begins(w, &before);
         (void)go_on(w, us);
         oracle_idle_ends(w, &before);

@@ -593,7 +593,8 @@ struct chaos *chaos_start(struct sim_world *w, bool on)
     c->rolls = sim_chance(&c->settings, 100);
     c->upgrades =
         sim_random_of(w->options.seed, SIM_FOR_EXTRAS, SIM_EXTRA_UPGRADES);
-    c->upgrades_on = sim_chance(&c->upgrades, 200);
+    c->upgrades_on =
+        sim_chance(&c->upgrades, 200) || w->options.commands < COMMAND_VERSION;
     c->ways = sim_random_of(w->options.seed, SIM_FOR_EXTRAS, SIM_EXTRA_EIO);
     c->each_way = sim_chance(&c->ways, 250);
     c->leaving =

@@ -14,6 +14,24 @@ static void extra_options(struct sim_options *out)
     out->choosy = sim_chance(&choosy, 200);
 }
 
+static void shared_options(struct sim_options *out)
+{
+    struct sim_random r =
+        sim_random_of(out->seed, SIM_FOR_EXTRAS, SIM_EXTRA_SHARED);
+    if (!sim_chance(&r, 250)) {
+        return;
+    }
+    out->shared_rate = (uint32_t)sim_magnitude(&r, 5, 40);
+    out->shared_tight = sim_chance(&r, 600);
+    if (sim_chance(&r, 200)) {
+        out->commands = COMMAND_VERSION_SHARED - 1;
+    }
+    /* A Forget needs several parts only for a large group. */
+    if (out->crowd_n > 0) {
+        out->groups_n = 1;
+    }
+}
+
 void chaos_options(uint64_t seed, struct sim_options *out)
 {
     static const uint32_t sizes[] = {1, 2, 3, 3, 3, 3, 4, 5, 5, 5, 5, 7};
@@ -52,5 +70,6 @@ void chaos_options(uint64_t seed, struct sim_options *out)
     }
     out->inflight_max = (uint32_t)sim_magnitude(&r, 1, 256);
     extra_options(out);
+    shared_options(out);
     changes_options(out);
 }

@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "sim/shared/sharer.h"
+
 size_t pick_capabilities(struct sim_client *c,
                          struct baton_capability out[SIM_CAPS_MAX])
 {
@@ -54,13 +56,17 @@ void pick_policy(struct sim_client *c, struct sim_op *op,
     uint64_t offer = sim_magnitude(&c->random, 200, 2000);
     uint64_t min_tenure = sim_magnitude(&c->random, 100, 8000);
     op->margin = (uint32_t)sim_between(&c->random, 1, 200);
+    char shared[SHARER_POLICY_BYTES];
+    sharer_policy(c, shared);
     (void)snprintf(
         json, PICK_POLICY_BYTES,
-        "{\"weights\": {\"priority\": %d}, \"margin\": %u, \"min_tenure_ms\": "
+        "{%s\"weights\": {\"priority\": %d}, \"margin\": %u, "
+        "\"min_tenure_ms\": "
         "%u, \"session_grace_ms\": %llu, "
         "\"holder_grace_ms\": %llu, \"offer_ms\": %u, \"yield_ms\": %u, "
         "\"max_tenure_ms\": %u}",
-        (int)(op->margin * 5) - 300, (unsigned)op->margin, (unsigned)min_tenure,
-        (unsigned long long)grace * 2, (unsigned long long)grace,
-        (unsigned)offer, (unsigned)yield, (unsigned)max_tenure);
+        shared, (int)(op->margin * 5) - 300, (unsigned)op->margin,
+        (unsigned)min_tenure, (unsigned long long)grace * 2,
+        (unsigned long long)grace, (unsigned)offer, (unsigned)yield,
+        (unsigned)max_tenure);
 }

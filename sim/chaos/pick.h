@@ -4,7 +4,7 @@
 
 #include "sim/world/client.h"
 
-#define PICK_POLICY_BYTES 320
+#define PICK_POLICY_BYTES 640
 
 /* Returns the number of capabilities. */
 size_t pick_capabilities(struct sim_client *c,

@@ -336,6 +336,7 @@ static void carry_out(struct model *m, const struct model_entry *e)
 {
     const Pb__Command *c = e->command;
     bool its_turn = counts(m, e);
+    m->counted = its_turn;
     switch (c->op_case) {
     case PB__COMMAND__OP_OPEN_SESSION:
         /* Only the cluster knows whether there's room and the name is free. */
@@ -428,6 +429,7 @@ bool model_take(struct model *m, const struct model_entry *e,
     m->revision = e->revision;
     m->time_ms = e->time_ms;
     m->giver = 0;
+    m->counted = false;
     if (e->command != NULL) {
         model_given(m, e->command);
         carry_out(m, e);

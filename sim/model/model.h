@@ -96,6 +96,9 @@ void model_free(struct model *m);
  * *out. */
 bool model_take(struct model *m, const struct model_entry *e,
                 struct model_fault *out);
+/* True if the last entry had a command that was neither a repetition nor
+ * void. */
+bool model_counted(const struct model *m);
 /* Returns the time of the last entry. */
 uint64_t model_time_ms(const struct model *m);
 

@@ -82,6 +82,7 @@ struct model {
     /* the session that gives up its batons in this command; 0: none */
     uint64_t giver;
     struct model_state given; /* the state that it leaves */
+    bool counted;             /* the command of this entry */
     struct model_fault *fault;
 };
 

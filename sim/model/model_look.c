@@ -113,6 +113,11 @@ bool model_came_again(const struct model *m, uint64_t revision)
     return facts_get(&m->again, revision, &again);
 }
 
+bool model_counted(const struct model *m)
+{
+    return m->counted;
+}
+
 uint64_t model_time_ms(const struct model *m)
 {
     return m->time_ms;

@@ -7,6 +7,7 @@
 #include "sim/rules/oracle.h"
 #include "sim/rules/raft_seen.h"
 #include "sim/rules/session_seen.h"
+#include "sim/shared/shared_oracle.h"
 
 /* An entry that a Raft leader appended. Several can share an index; one of them
  * gets committed. */
@@ -14,6 +15,7 @@ struct proposal {
     struct proposal *older;
     raft_term term;
     uint64_t time_ms;
+    uint64_t at_us;
     uint32_t n;
     uint8_t command[]; /* empty: no command */
 };
@@ -81,8 +83,11 @@ void oracle_proposed(struct sim_world *w, const struct store_entry *e)
     uint32_t n = e->kind == RAFT_NORMAL ? (uint32_t)e->data.n : 0;
     struct proposal *p = malloc(sizeof *p + n);
     ASSERT(p != NULL);
-    *p = (struct proposal){
-        .older = o->at[place], .term = e->term, .time_ms = e->time_ms, .n = n};
+    *p = (struct proposal){.older = o->at[place],
+                           .term = e->term,
+                           .time_ms = e->time_ms,
+                           .at_us = w->now_us,
+                           .n = n};
     if (n > 0) {
         memcpy(p->command, e->data.data, n);
     }
@@ -123,6 +128,10 @@ static void take(struct sim_node *n, Pb__Event *const *events, size_t events_n)
     }
     if (!model_take(o->model, &e, &fault)) {
         sim_world_fail(n->world, SIM_UNSAFE, fault.rule, "%s", fault.text);
+    }
+    if (n->world->shared != NULL) {
+        shared_oracle_take(n->world->shared, &e, model_counted(o->model),
+                           p->at_us);
     }
     forget(o->at[o->taken]);
     o->at[o->taken++] = NULL;

@@ -67,7 +67,17 @@
  * leases_swept: a lease had so many sessions that they ended in parts
  * mixed_version_apply, new_version_apply: a node applied a command while
  *     one of another version ran; a command was written in the newer
- *     version */
+ *     version
+ * shared_counted, shared_cas_refused: a compare-and-set raised a counter; a
+ *     conditional write met another revision
+ * shared_repeats, shared_repeats_other_lease: a write id prevented a second
+ *     effect; the first write had come under another lease
+ * shared_conflicts: a program found that its write was replaced unseen
+ * shared_pages_moved, shared_pruned: two pages of a read had different
+ *     revisions; a reader dropped a key whose deletion was no longer known
+ * shared_history_erased: a client read an event without its group's name
+ * shared_before_upgrade, shared_after_upgrade: a cluster that started with
+ *     an older version refused a write; accepted one */
 #ifndef SIM_RULES_COVER_H
 #define SIM_RULES_COVER_H
 

@@ -118,6 +118,8 @@ enum scenario_setting {
     SET_CROWD,
     SET_CHOOSY,
     SET_COMMANDS,
+    SET_SHARED,
+    SET_TIGHT,
     SETTINGS_N,
 };
 
@@ -204,6 +206,10 @@ static bool parse_setting(struct sentence *p, enum scenario_setting which)
         return words_switch(p, &o->choosy);
     case SET_COMMANDS:
         return words_u32(p, SIM_COMMANDS_MIN, COMMAND_VERSION, &o->commands);
+    case SET_SHARED:
+        return words_u32(p, 0, 1000, &o->shared_rate);
+    case SET_TIGHT:
+        return words_switch(p, &o->shared_tight);
     case SETTINGS_N:
         break;
     }
@@ -217,7 +223,7 @@ static bool parse_set(struct sentence *p)
         "drift",    "delay",       "disk",   "checkpoint", "keep",
         "chunk",    "lease-reads", "queue",  "events",     "sessions",
         "changes",  "inflight",    "jitter", "crowd",      "choosy",
-        "commands"};
+        "commands", "shared",      "tight"};
     uint32_t which = 0;
     do {
         if (!words_word(p, "a setting", words, countof(words), &which) ||

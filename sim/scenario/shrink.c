@@ -324,6 +324,7 @@ static void simpler_options(struct shrinking *s)
     less_of(s, offsetof(struct sim_options, clients_n), 1);
     if (!expected) {
         less_of(s, offsetof(struct sim_options, rate), 1);
+        less_of(s, offsetof(struct sim_options, shared_rate), 0);
     }
     less_of(s, offsetof(struct sim_options, tabs_n), 1);
     less_of(s, offsetof(struct sim_options, groups_n), 1);

@@ -7,6 +7,7 @@
 #include "client/loop.h"
 #include "client/system.h"
 #include "sim/rules/oracle.h"
+#include "sim/shared/sharer.h"
 #include "sim/world/link.h"
 #include "sim/world/program.h"
 #include "sim/world/transport.h"
@@ -68,6 +69,7 @@ struct sim_client *sim_client_new(struct sim_world *w, uint32_t number)
     c->random = sim_random_of(o->seed, SIM_FOR_WORKLOAD, number);
     c->system = sim_random_of(o->seed, SIM_FOR_CLIENT, number);
     c->offers = sim_random_of(o->seed, SIM_FOR_EXTRAS, 1000 + number);
+    c->sharer = sharer_new(o, number);
     c->tabs_n = o->tabs_n < SIM_TABS_MAX ? o->tabs_n : SIM_TABS_MAX;
     c->places_n = SIM_TABS_MAX;
     if (number == 0 && o->crowd_n > 0) {
@@ -88,6 +90,7 @@ void sim_client_free(struct sim_client *c)
 {
     if (c != NULL) {
         sim_client_kill(c);
+        free(c->sharer);
         free(c);
     }
 }
@@ -136,6 +139,7 @@ void sim_client_kill(struct sim_client *c)
     }
     sim_net_unread(c->world->net, c->host, false);
     program_gone(c);
+    sharer_gone(c);
     c->up = false;
     c->changed_us = c->world->now_us;
     sim_queue_drop(&c->world->queue, &c->run_place);
@@ -237,7 +241,9 @@ static void take_events(struct sim_client *c)
 {
     struct baton_event e;
     while (c->up && baton_poll(c->baton, 0, &e)) {
-        program_event(c, &e);
+        if (!sharer_event(c, &e)) {
+            program_event(c, &e);
+        }
     }
 }
 
@@ -263,12 +269,13 @@ static void run(void *arg, uint64_t a, uint64_t b)
     loop_take(c->baton);
     take_events(c);
     program_step(c);
+    const uint64_t share_us = sharer_step(c);
     int wait_ms = loop_work(c->baton);
     oracle_renewals(c);
     take_events(c);
     oracle_calls(c);
     uint64_t now_us = c->world->now_us;
-    uint64_t next_us = max_u64(c->op_us, now_us + STEP_US);
+    uint64_t next_us = max_u64(min_u64(c->op_us, share_us), now_us + STEP_US);
     if (c->baton->calls.changed || sim_link_waiting(c->loop)) {
         next_us = now_us + STEP_US;
     } else if (wait_ms >= 0) {

@@ -71,6 +71,8 @@ struct sim_op {
     uint32_t margin; /* of the policy being set */
 };
 
+struct sharer;
+
 struct sim_client {
     struct sim_world *world;
     uint32_t number; /* from 0 */
@@ -83,6 +85,7 @@ struct sim_client {
     struct sim_random random; /* for its program */
     struct sim_random system; /* for libbaton */
     struct sim_random offers; /* for the choice of offers to decline */
+    struct sharer *sharer;    /* NULL: it uses no shared data */
     struct baton *baton;
     struct link_loop *loop;
     char endpoints[256];

@@ -113,6 +113,34 @@
     X(trunc_conf_entry)                                                        \
     X(mixed_version_apply)                                                     \
     X(new_version_apply)                                                       \
+    X(shared_writes)                                                           \
+    X(shared_counted)                                                          \
+    X(shared_cas_refused)                                                      \
+    X(shared_repeats)                                                          \
+    X(shared_repeats_other_lease)                                              \
+    X(shared_conflicts)                                                        \
+    X(shared_stale_epoch)                                                      \
+    X(shared_leaders_key)                                                      \
+    X(shared_limit_value)                                                      \
+    X(shared_limit_keys)                                                       \
+    X(shared_limit_group)                                                      \
+    X(shared_limit_cluster)                                                    \
+    X(shared_limit_message)                                                    \
+    X(shared_versions_gave_way)                                                \
+    X(shared_keys_expired)                                                     \
+    X(shared_messages_aged)                                                    \
+    X(shared_groups_expired)                                                   \
+    X(shared_pages)                                                            \
+    X(shared_pages_moved)                                                      \
+    X(shared_copies)                                                           \
+    X(shared_pruned)                                                           \
+    X(shared_messages_heard)                                                   \
+    X(shared_gaps)                                                             \
+    X(shared_forgotten)                                                        \
+    X(shared_forgotten_in_parts)                                               \
+    X(shared_history_erased)                                                   \
+    X(shared_before_upgrade)                                                   \
+    X(shared_after_upgrade)                                                    \
     X(members_removed)                                                         \
     X(leader_removed)
 

@@ -79,6 +79,24 @@ uint32_t sim_node_drift_ppm(const struct sim_options *o)
     return (uint32_t)min_u64(max_u64(o->drift_ppm, 1000), 100000);
 }
 
+struct registry_limits sim_node_registry_limits(const struct sim_options *o)
+{
+    return (struct registry_limits){
+        .namespaces_n = 16,
+        .groups_n = 256,
+        .devices_n = 1024,
+        /* half of it is for rows that wait for removal */
+        .sessions_n = 2 * o->sessions_max,
+        .leases_n = 1024,
+        .window_blocks_n = 8192,
+        .scope_extras_n = 1024,
+        .session_extras_n = 4096,
+        .states_n = 64,
+        /* so that a small pool runs short, too */
+        .shared_bytes = o->shared_tight ? SIM_TIGHT_BYTES : 2u << 20,
+    };
+}
+
 static void set_options(const struct sim_node *n, struct node_options *out)
 {
     const struct sim_world *w = n->world;
@@ -99,20 +117,9 @@ static void set_options(const struct sim_node *n, struct node_options *out)
     out->checkpoint_entries = o->checkpoint_entries;
     out->log_keep_entries = o->log_keep_entries;
     out->inflight_max = o->inflight_max;
-    out->registry_limits = (struct registry_limits){
-        .namespaces_n = 16,
-        .groups_n = 256,
-        .devices_n = 1024,
-        /* half of it is for rows that wait for removal */
-        .sessions_n = 2 * o->sessions_max,
-        .leases_n = 1024,
-        .window_blocks_n = 8192,
-        .scope_extras_n = 1024,
-        .session_extras_n = 4096,
-        .states_n = 64,
-        /* Nodes index scopes from different sizes on, and must still agree. */
-        .large_from = n->id,
-    };
+    out->registry_limits = sim_node_registry_limits(o);
+    /* Nodes index scopes from different sizes on, and must still agree. */
+    out->registry_limits.large_from = n->id;
     out->entries_bytes = 8u << 20;
     out->entries_n = 4096;
     out->append_entries_max = 1024; /* a larger batch might never fit */

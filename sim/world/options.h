@@ -14,6 +14,9 @@
 /* The oldest command version that a run can start with. */
 #define SIM_COMMANDS_MIN 3u
 
+/* Room for all shared data of a cluster with small limits. */
+#define SIM_TIGHT_BYTES (64u << 10)
+
 /* Host numbers: nodes are 1 .. SIM_NODES_MAX, followed by the clients and the
  * operator. */
 #define SIM_HOST_OF_CLIENT(c) (SIM_NODES_MAX + 1u + (c))
@@ -30,7 +33,8 @@ struct sim_options {
     uint64_t election_ms;
     uint64_t heartbeat_ms;
     uint32_t ttl_ms;
-    uint32_t rate; /* operations a second of all clients */
+    uint32_t rate;        /* operations a second of all clients */
+    uint32_t shared_rate; /* the same, about shared data; 0: none */
     uint32_t groups_n;
     uint32_t devices_n; /* per group */
     uint32_t tabs_n;    /* per client */
@@ -52,9 +56,10 @@ struct sim_options {
     /* the newest command version that nodes know until they are upgraded */
     uint32_t commands;
     bool lease_reads;
-    bool choosy;  /* every third client declines some offers */
-    bool calm;    /* no faults */
-    bool changes; /* members are added and removed */
+    bool shared_tight; /* clients set small limits for shared data */
+    bool choosy;       /* every third client declines some offers */
+    bool calm;         /* no faults */
+    bool changes;      /* members are added and removed */
     /* all nodes draw the same numbers, so equal waits end in simultaneous
      * campaigns */
     bool same_chance;

@@ -20,6 +20,7 @@ enum sim_purpose {
     SIM_FOR_OPERATOR,
     SIM_FOR_MEMBERS,
     SIM_FOR_EXTRAS,
+    SIM_FOR_SHARED,
 };
 
 /* splitmix64 (Steele, Lea, Flood 2014). */
@@ -45,6 +46,7 @@ enum sim_extra {
     SIM_EXTRA_LEAVES = 193,   /* clients that leave in good order; 1 in 5 */
     SIM_EXTRA_UPGRADES = 226, /* nodes of the next version; 1 in 5 */
     SIM_EXTRA_LONG_CUT = 313, /* links that stay cut; 1 in 5 */
+    SIM_EXTRA_SHARED = 9631,  /* shared data; 1 in 4, from seed 21 on */
 };
 uint64_t sim_random(struct sim_random *r);
 /* 0 .. n - 1; n > 0. */

@@ -9,6 +9,7 @@
 #include "sim/report/trace.h"
 #include "sim/rules/cover.h"
 #include "sim/rules/oracle.h"
+#include "sim/shared/shared_oracle.h"
 #include "sim/world/operator.h"
 
 #define SIM_INSTANT_MAX 10000u
@@ -160,6 +161,7 @@ struct sim_world *sim_world_new(const struct sim_options *options)
     w->net = sim_net_new(&w->queue, &w->now_us, &net, &hooks);
     w->raft = raft_oracle_new();
     w->sessions = session_oracle_new(w);
+    w->shared = shared_oracle_new(w);
     w->cover = cover_new();
     w->history = sim_history_new(&w->options);
     w->nodes_n = options->nodes_n + options->spares_n;
@@ -193,6 +195,7 @@ void sim_world_free(struct sim_world *w)
     sim_net_free(w->net);
     raft_oracle_free(w->raft);
     session_oracle_free(w->sessions);
+    shared_oracle_free(w->shared);
     cover_free(w->cover);
     sim_history_free(w->history);
     sim_queue_fini(&w->queue);

@@ -6,6 +6,7 @@
  *   net.c, store.c    a node's net, disk   link.c         a client's net
  *   *_oracle.c        the invariants; raft_seen.h and session_seen.h list them
  *   model.c           a second implementation of the session commands
+ *   sharer.c          uses shared data     ledger.c       its model
  *   history.c         what clients saw     linear.c       is it linearizable?
  *   trace.c           records a run        draw.c, .html  draw it
  *   cover.c           counts events        amnesia.c      nodes that lose data
@@ -48,6 +49,7 @@ struct sim_client;
 struct sim_record;
 struct raft_oracle;
 struct session_oracle;
+struct shared_oracle;
 struct cover;
 struct sim_history;
 struct sim_operator;
@@ -70,6 +72,7 @@ struct sim_world {
     bool clocks_vary;
     struct raft_oracle *raft;
     struct session_oracle *sessions;
+    struct shared_oracle *shared; /* NULL: no shared data */
     struct cover *cover;
     struct sim_history *history; /* NULL: not recorded */
     struct sim_coverage coverage;

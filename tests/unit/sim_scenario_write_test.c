@@ -45,6 +45,8 @@ static const struct {
     {"crowd", "set crowd 70"},
     {"choosy", "set choosy on"},
     {"commands", "set commands 3"},
+    {"shared", "set shared 7"},
+    {"tight", "set tight on"},
 };
 
 static void write_again(const char *text, char out[TEXT_BYTES])

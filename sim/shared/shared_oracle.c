@@ -1,0 +1,346 @@
+#include "sim/shared/shared_oracle.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "session/shared/read.h"
+#include "sim/rules/session_seen.h"
+
+#define ARENA_BYTES    (SHARED_PAGE_ARENA_BYTES + ROW_BYTES_MAX)
+#define REGISTRY_ALIGN 64u
+/* for the leader's turn, the entry's way, and messages that waited in cut
+ * links */
+#define SLACK_US      (3 * SIM_S)
+#define LOOK_EVERY_MS 250u
+
+static struct registry *registry_new(struct shared_oracle *o)
+{
+    const struct registry_limits limits =
+        sim_node_registry_limits(&o->world->options);
+    uint8_t *memory = calloc(1, registry_bytes(&limits) + REGISTRY_ALIGN);
+    ASSERT(memory != NULL);
+    o->registry_memory = memory;
+    return registry_init(
+        memory + (REGISTRY_ALIGN - (uintptr_t)memory % REGISTRY_ALIGN),
+        &limits);
+}
+
+struct shared_oracle *shared_oracle_new(struct sim_world *w)
+{
+    struct shared_counts counts;
+    if (w->options.shared_rate == 0) {
+        return NULL;
+    }
+    struct shared_oracle *o = calloc(1, sizeof *o);
+    ASSERT(o != NULL);
+    o->world = w;
+    o->registry = registry_new(o);
+    o->applied = malloc(sizeof *o->applied);
+    o->arena_memory = malloc(ARENA_BYTES);
+    ASSERT(o->applied != NULL);
+    ASSERT(o->arena_memory != NULL);
+    arena_init(&o->arena, o->arena_memory, ARENA_BYTES);
+    registry_shared_counts(o->registry, &counts);
+    ledger_init(&o->ledger, counts.bytes_max, &w->coverage);
+    return o;
+}
+
+void shared_oracle_free(struct shared_oracle *o)
+{
+    if (o == NULL) {
+        return;
+    }
+    ledger_fini(&o->ledger);
+    map_fini(&o->times);
+    map_fini(&o->bases);
+    map_fini(&o->forgets);
+    free(o->outcomes);
+    free(o->arena_memory);
+    free(o->applied);
+    free(o->registry_memory);
+    free(o);
+}
+
+/* --- the reply and the event ---------------------------------------------- */
+
+static void count_refusal(struct sim_coverage *c, uint32_t reason)
+{
+    c->shared_cas_refused += reason == REASON_KEY_REVISION;
+    c->shared_stale_epoch += reason == REASON_EPOCH_CURRENT;
+    c->shared_leaders_key += reason == REASON_LEADERS_KEY;
+    c->shared_limit_value += reason == REASON_VALUE_BYTES;
+    c->shared_limit_keys += reason == REASON_KEYS_GROUP;
+    c->shared_limit_group += reason == REASON_SHARED_GROUP;
+    c->shared_limit_cluster += reason == REASON_SHARED_CLUSTER;
+    c->shared_limit_message += reason == REASON_MESSAGE_BYTES;
+}
+
+static void check_reply(struct shared_oracle *o,
+                        const struct ledger_outcome *due)
+{
+    const struct reply *r = &o->applied->reply;
+    if (r->status != due->status || r->reason != due->reason ||
+        r->id != due->id || r->detail != due->detail) {
+        ledger_wrong(&o->ledger, r->status == BATON_LIMIT ? "S27" : due->rule,
+                     "the reply is %s (reason %u, id %llu, detail %lld), but "
+                     "should be %s (%u, %llu, %lld)",
+                     status_name(r->status), r->reason,
+                     (unsigned long long)r->id, (long long)r->detail,
+                     status_name(due->status), due->reason,
+                     (unsigned long long)due->id, (long long)due->detail);
+    }
+    count_refusal(&o->world->coverage, due->reason);
+    if (o->outcomes_n == o->outcomes_capacity) {
+        o->outcomes_capacity =
+            o->outcomes_capacity == 0 ? 256 : o->outcomes_capacity * 2;
+        o->outcomes =
+            realloc(o->outcomes, o->outcomes_capacity * sizeof *o->outcomes);
+        ASSERT(o->outcomes != NULL);
+    }
+    o->outcomes[o->outcomes_n++] = *due;
+}
+
+static bool is_shared(Pb__EventKind kind)
+{
+    return kind == PB__EVENT_KIND__KEY_SET ||
+           kind == PB__EVENT_KIND__KEY_DELETED ||
+           kind == PB__EVENT_KIND__MESSAGE_KEPT ||
+           kind == PB__EVENT_KIND__GROUP_FORGOTTEN;
+}
+
+/* True if the event names the group, and the key of this entry's item. */
+static bool names_change(const struct ledger *l, uint32_t group,
+                         const Pb__Event *e)
+{
+    const struct ledger_item *item =
+        ledger_find(&l->groups[group], l->revision);
+    return e->kind == PB__EVENT_KIND__GROUP_FORGOTTEN ||
+           (strcmp(e->group, shared_group_name(group)) == 0 &&
+            strcmp(e->text, item == NULL ? "" : shared_key_name(item->key)) ==
+                0);
+}
+
+/* S23: readers learn of each change by one event. */
+static void check_event(struct shared_oracle *o, const struct model_entry *e,
+                        Pb__EventKind due)
+{
+    const uint32_t group = ledger_group_of(e->command);
+    const bool expiry = e->command != NULL &&
+                        e->command->op_case == PB__COMMAND__OP_EXPIRE_SHARED;
+    uint32_t told_n = 0;
+    bool right = true;
+    for (size_t i = 0; i < e->events_n; i++) {
+        if (is_shared(e->events[i]->kind)) {
+            told_n++;
+            right = e->events[i]->kind == due &&
+                    names_change(&o->ledger, group, e->events[i]);
+        }
+    }
+    if (!right || told_n != (due != 0)) {
+        ledger_wrong(&o->ledger, expiry ? "S25" : "S23",
+                     "the nodes report %u%s events about shared data, but "
+                     "should report one of kind %d (0: none)",
+                     told_n, right ? "" : " wrong", (int)due);
+    }
+}
+
+/* --- the state ------------------------------------------------------------ */
+
+static void compare_group(struct shared_oracle *o, uint32_t group)
+{
+    char space[] = SIM_NAMESPACE;
+    Pb__Path path = PB__PATH__INIT;
+    Pb__GetShared ask = PB__GET_SHARED__INIT;
+    path.namespace_ = space;
+    path.group = (char *)(uintptr_t)shared_group_name(group);
+    ask.group = &path;
+    ask.versions = true;
+    ask.messages = true;
+    ask.consistency = PB__CONSISTENCY__STALE;
+    do {
+        Pb__SharedResult page = PB__SHARED_RESULT__INIT;
+        uint32_t reason = REASON_NONE;
+        arena_reset(&o->arena);
+        const enum baton_status status =
+            registry_shared(o->registry, &ask, 0, &o->arena, &page, &reason);
+        ASSERT(status == BATON_OK);
+        ASSERT(page.next == 0 || page.next > ask.cursor);
+        ledger_shown(&o->ledger, group, &page);
+        ask.cursor = page.next;
+    } while (ask.cursor != 0);
+    ledger_compared(&o->ledger, group);
+}
+
+/* S27: the registry counts the bytes that it has. Different sums also show that
+ * an entry changed a group that it doesn't name. */
+static void compare_bytes(struct shared_oracle *o, uint64_t bytes)
+{
+    struct ledger *l = &o->ledger;
+    for (uint32_t group = 0;
+         group < SHARED_GROUPS_N && bytes != ledger_cluster_bytes(l); group++) {
+        compare_group(o, group);
+    }
+    if (bytes != ledger_cluster_bytes(l) || l->groups_n > SHARED_GROUPS_N) {
+        ledger_wrong(l, "S27",
+                     "the registry counts %llu shared bytes in %llu groups, "
+                     "but has %llu",
+                     (unsigned long long)bytes, (unsigned long long)l->groups_n,
+                     (unsigned long long)ledger_cluster_bytes(l));
+    }
+}
+
+/* S21: compare-and-set loses no increment. */
+static void check_counter(struct ledger *l, const struct ledger_group *g)
+{
+    const struct ledger_item *now = ledger_find(g, l->revision);
+    if (now == NULL || now->key != SHARED_COUNTER) {
+        return;
+    }
+    const struct ledger_item *before =
+        ledger_newest(g, SHARED_COUNTER, l->revision - 1);
+    const uint64_t count = before == NULL ? 0 : before->value.number;
+    l->coverage->shared_counted++;
+    if (now->value.number != count + 1) {
+        ledger_wrong(l, "S21", "a counter goes from %llu to %llu",
+                     (unsigned long long)count,
+                     (unsigned long long)now->value.number);
+    }
+}
+
+static void check_change(struct shared_oracle *o, uint32_t group,
+                         Pb__EventKind event)
+{
+    struct sim_world *w = o->world;
+    struct ledger *l = &o->ledger;
+    compare_group(o, group);
+    check_counter(l, &l->groups[group]);
+    if (event == PB__EVENT_KIND__KEY_SET ||
+        event == PB__EVENT_KIND__MESSAGE_KEPT) {
+        ledger_check_limits(l, group);
+        w->coverage.shared_writes++;
+        w->coverage.shared_after_upgrade +=
+            w->options.commands < COMMAND_VERSION_SHARED;
+    } else if (event == PB__EVENT_KIND__GROUP_FORGOTTEN) {
+        (void)facts_first(&o->forgets, l->revision, group);
+        o->forgotten[group] = l->revision;
+    }
+    o->changed_us[group] = event != 0 ? w->now_us : o->changed_us[group];
+}
+
+/* --- deadlines ------------------------------------------------------------ */
+
+/* Returns the revision of the oldest thing that should be gone by the last
+ * entry's time; 0: none. */
+static uint64_t first_overdue(const struct ledger *l,
+                              const struct ledger_group *g)
+{
+    const bool unused =
+        g->sessions_n == 0 && g->used_ms + g->keep_ms <= l->time_ms;
+    uint32_t messages_n = 0;
+    for (uint32_t i = g->first; g->forgetting == 0 && i < g->n; i++) {
+        const struct ledger_item *item = &g->items[i];
+        if (item->dropped != 0) {
+            continue;
+        }
+        /* Messages go in order, even after the policy's time was shortened. */
+        const bool over =
+            item->key == SHARED_MESSAGE
+                ? messages_n++ == 0 &&
+                      item->written_ms + item->keep_ms * 5 / 4 <= l->time_ms
+                : item->replaced == 0 && ledger_over(item, l->time_ms);
+        if (over || unused) {
+            return item->revision;
+        }
+    }
+    return g->forgetting;
+}
+
+/* S25, S29: each Raft leader needs little time for what is due. */
+static void check_overdue(struct shared_oracle *o, uint32_t group)
+{
+    const struct served *served = &o->world->sessions->served;
+    const struct ledger_group *g = &o->ledger.groups[group];
+    struct shared_overdue *late = &o->overdue[group];
+    const uint64_t what = first_overdue(&o->ledger, g);
+    if (what != late->what) {
+        *late = (struct shared_overdue){what, served->us};
+    }
+    if (what != 0 &&
+        served->us > max_u64(late->served_us, served->term_us) + SLACK_US) {
+        sim_world_fail(
+            o->world, SIM_NOT_LIVE, g->forgetting != 0 ? "S29" : "S25",
+            "%s %llu of %s is overdue after %llu ms with a leader",
+            g->forgetting != 0 ? "the Forget at" : "the expiry of item",
+            (unsigned long long)what, shared_group_name(group),
+            (unsigned long long)((served->us - late->served_us) / SIM_MS));
+    }
+}
+
+/* --- entries -------------------------------------------------------------- */
+
+/* Walks the rows as a node's checkpoint does, which frees deleted objects. */
+static void make_room(struct shared_oracle *o)
+{
+    struct row_change row;
+    if (registry_wants_checkpoint(o->registry)) {
+        do {
+            arena_reset(&o->arena);
+        } while (registry_rows_next(o->registry, &o->arena, &row));
+    }
+}
+
+/* Returns the epoch under which the group was led before this entry; 0:
+ * none. */
+static uint64_t epoch_before(const struct shared_oracle *o, uint32_t group,
+                             uint64_t revision)
+{
+    const struct reign r = scope_seen_then(
+        scope_seen_at(o->world->sessions, shared_group_number(group), 0, true),
+        revision - 1);
+    return r.session == 0 ? 0 : r.epoch;
+}
+
+void shared_oracle_take(struct shared_oracle *o, const struct model_entry *e,
+                        bool counts, uint64_t proposed_us)
+{
+    struct ledger *l = &o->ledger;
+    const uint32_t group = ledger_group_of(e->command);
+    const bool named = group < SHARED_GROUPS_N;
+    registry_apply(
+        o->registry,
+        &(struct registry_entry){e->revision, e->term, e->time_ms, e->command},
+        o->applied);
+    const struct ledger_outcome due = ledger_take(
+        l, &(struct ledger_entry){
+               .entry = e,
+               .counts = counts,
+               .proposed_us = proposed_us,
+               .epoch = named ? epoch_before(o, group, e->revision) : 0,
+               .reason = o->applied->reply.reason});
+    struct shared_counts stock;
+    registry_shared_counts(o->registry, &stock);
+    l->groups_n = stock.groups;
+    (void)facts_first(&o->times, e->revision, e->time_ms);
+    o->ready = registry_command_version(o->registry) >= COMMAND_VERSION_SHARED;
+    if (due.rule != NULL) {
+        check_reply(o, &due);
+    }
+    check_event(o, e, due.event);
+    if (named) {
+        check_change(o, group, due.event);
+    }
+    compare_bytes(o, stock.bytes);
+    if (l->fault.rule[0] != 0) {
+        sim_world_fail(o->world, SIM_UNSAFE, l->fault.rule,
+                       "at revision %llu, %s", (unsigned long long)e->revision,
+                       l->fault.text);
+        l->fault.rule[0] = 0;
+    }
+    if (e->time_ms >= o->looked_ms + LOOK_EVERY_MS) {
+        o->looked_ms = e->time_ms;
+        for (uint32_t i = 0; i < SHARED_GROUPS_N; i++) {
+            check_overdue(o, i);
+        }
+    }
+    make_room(o);
+}
