@@ -18,6 +18,12 @@ bool feature_is_name(const char *name)
     return n > 0 && name[n] == '\0';
 }
 
+bool feature_same(const char *x, const char *y)
+{
+    const size_t n = strlen(x);
+    return n == strlen(y) && memcmp(x, y, n) == 0;
+}
+
 bool features_are_valid(char *const *names, size_t n)
 {
     size_t bytes = 0;
@@ -26,7 +32,7 @@ bool features_are_valid(char *const *names, size_t n)
             return false;
         }
         for (size_t k = 0; k < i; k++) {
-            if (strcmp(names[k], names[i]) == 0) {
+            if (feature_same(names[k], names[i])) {
                 return false;
             }
         }
@@ -51,7 +57,7 @@ bool features_have(struct bytes features, const char *name)
     char *names[FEATURES_MAX];
     const size_t n = features_split(features, names);
     for (size_t i = 0; i < n; i++) {
-        if (strcmp(names[i], name) == 0) {
+        if (feature_same(names[i], name)) {
             return true;
         }
     }

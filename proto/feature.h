@@ -12,6 +12,7 @@
 
 /* True for 1 to 32 of A-Z, a-z, 0-9, '_', '.', ':' and '-'. */
 bool feature_is_name(const char *name);
+bool feature_same(const char *x, const char *y);
 /* True if all are names, differ, and keep the limits. */
 bool features_are_valid(char *const *names, size_t n);
 

@@ -169,7 +169,7 @@ static bool take_features(const Pb__Policy *m, struct policy *p)
             return false;
         }
         for (size_t k = 0; k < i; k++) {
-            if (strcmp(p->features[k].name, w->name) == 0) {
+            if (feature_same(p->features[k].name, w->name)) {
                 return false;
             }
         }

@@ -19,14 +19,18 @@ static bool session_may_lead(const struct registry *r, const struct session *s)
     return e == NULL || e->cooldown_until_ms == 0;
 }
 
+static bool session_is_idle(const struct session *s, bool in_group)
+{
+    return (in_group ? s->caps.idle_group : s->caps.idle_device) != 0;
+}
+
 struct standing session_standing(const struct registry *r, slot session,
                                  bool in_group)
 {
     const struct session *s = session_at(r, session);
     const struct session_extra *e = session_extra(r, s);
     const bool demoted = e != NULL && e->demoted_until_ms != 0;
-    const bool idle =
-        (in_group ? s->caps.idle_group : s->caps.idle_device) != 0;
+    const bool idle = session_is_idle(s, in_group);
     return (struct standing){
         s->id, s->score,
         (uint8_t)((demoted ? TIER_DEMOTED : 0) | (idle ? TIER_IDLE : 0))};
@@ -75,7 +79,8 @@ uint8_t contender_tier(const struct registry *r, struct scope_ref ref,
 bool contender_is_idle(const struct registry *r, struct scope_ref ref,
                        slot contender)
 {
-    return (contender_tier(r, ref, contender) & TIER_IDLE) != 0;
+    slot s = scope_session_slot(r, ref, contender);
+    return s != 0 && session_is_idle(session_at(r, s), ref.device == 0);
 }
 
 struct standing contender_standing(const struct registry *r,

@@ -79,10 +79,13 @@ static void appoint(struct registry *r, struct scope_ref device, slot apart)
 
 void delegate_settle(struct apply *a, struct scope_ref device, slot changed)
 {
-    ASSERT(device.device != 0);
+    const struct scope *scope = &device_at(a->r, device.device)->scope;
+    if (scope->extra == 0 &&
+        (scope->holder == 0 || has_work(a->r, scope->holder))) {
+        return; /* the common case: the leader tab it is */
+    }
     const slot chosen = choose(a, device, changed);
-    appoint(a->r, device,
-            chosen == scope_at(a->r, device)->holder ? 0 : chosen);
+    appoint(a->r, device, chosen == scope->holder ? 0 : chosen);
     ranking_update(a->r, (struct scope_ref){.group = device.group},
                    device.device);
 }

@@ -60,6 +60,7 @@ static void follow_holder(struct apply *a, struct scope_ref ref, slot gave_up)
         return;
     }
     delegate_settle(a, ref, 0);
+    ranking_update(a->r, (struct scope_ref){.group = ref.group}, ref.device);
     struct scope *group = &group_at(a->r, ref.group)->scope;
     if (gave_up != 0 && group->holder == ref.device &&
         device_delegate(a->r, ref.device) == gave_up) {
@@ -367,9 +368,9 @@ static void rescore(struct apply *a, slot session)
     struct registry *r = a->r;
     struct session *s = session_at(r, session);
     const struct namespace_ *ns = session_namespace(r, session);
-    int32_t score = score_of_session(r, session);
-    if (score != s->score || s->policy_version != ns->policy_version) {
-        s->score = score;
+    /* A change of the session itself has set its score already. */
+    if (s->policy_version != ns->policy_version) {
+        s->score = score_of_session(r, session);
         s->policy_version = ns->policy_version;
         dirty_mark(r, OBJECT_SESSION, session);
     }

@@ -104,7 +104,7 @@ void scope_schedule(struct registry *r, struct scope_ref ref);
 void scope_settled(struct apply *a, struct scope_ref ref);
 
 /* --- delegate.c ----------------------------------------------------------- */
-/* Chooses the device's delegate, and ranks the device in its group. `changed`
+/* Chooses the device's delegate, and ranks the device by it. `changed`
  * is the only session that changed; 0: the device has another leader tab. */
 void delegate_settle(struct apply *a, struct scope_ref device, slot changed);
 /* Call it before a grant of the device, so that its delegate stays. */

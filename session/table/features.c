@@ -20,7 +20,7 @@ bool features_same(const struct registry *r, const struct session *s,
     char *own[FEATURES_MAX];
     bool same = features_split(features_of(r, s), own) == n;
     for (size_t i = 0; same && i < n; i++) {
-        same = strcmp(own[i], names[i]) == 0;
+        same = feature_same(own[i], names[i]);
     }
     return same;
 }
