@@ -83,11 +83,8 @@ async function offline(same, open, pages, server) {
   );
   await two.until('prefs.get("font") == "serif"');
   await server.set("theme", "light");
-  const later = await open("three");
   await Promise.all(pages.map((page) => page.close()));
-  await later.reload();
-  await later.until("globalThis.demo?.baton");
-  await later.evaluate(OPEN);
+  const later = await open("three");
   same(await later.evaluate('["font", "theme", "visits"].map(prefs.get)'), [
     "serif",
     "dark",
@@ -101,6 +98,7 @@ export default {
   bound: 100,
   everywhere: true,
   run: async (stage, { full }) => {
+    stage.use("awake");
     const { lab, user } = stage;
     const same = (got, wanted) =>
       stage.expect(
