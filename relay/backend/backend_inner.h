@@ -42,7 +42,7 @@ struct backend_job {
     void *caller; /* NULL: gone */
     char namespace_name[NAME_BYTES_MAX + 1];
     char writer[NAME_BYTES_MAX + 1];
-    struct request request;
+    struct api_request request;
     uint8_t correlation_id[16];
     json_t *found; /* backend_shared.c: the versions of earlier pages */
     size_t found_bytes;

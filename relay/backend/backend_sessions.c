@@ -47,7 +47,7 @@ struct held_session {
     struct list waiting; /* jobs that need the result of that close */
 };
 
-static void name_tab(const struct request *r, char out[NAME_BYTES_MAX + 1])
+static void name_tab(const struct api_request *r, char out[NAME_BYTES_MAX + 1])
 {
     uint8_t hash[SHA256_DIGEST_LENGTH];
     (void)SHA256(r->secret, sizeof r->secret, hash);
@@ -291,7 +291,7 @@ static void on_session(struct waiter *w, const struct baton_reply *reply)
 {
     struct backend_job *job = job_of(w);
     struct backend_client *c = job->client;
-    const struct request *r = &job->request;
+    const struct api_request *r = &job->request;
     if (!is_gone(reply) && job_refused(job, reply)) {
         return;
     }
@@ -339,7 +339,7 @@ static void on_opened(struct waiter *w, const struct baton_reply *reply)
 
 void sessions_open(struct backend_job *job)
 {
-    struct request *r = &job->request;
+    struct api_request *r = &job->request;
     if (job->backend->counts.sessions >= SESSIONS_MAX ||
         !client_fill_random(r->secret, sizeof r->secret)) {
         job_fail(job, BATON_BUSY,

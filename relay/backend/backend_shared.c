@@ -18,7 +18,7 @@
 static void fill_message(struct backend_job *job, Pb__KeptMessage *m,
                          Pb__Delivery *delivery)
 {
-    struct request *r = &job->request;
+    struct api_request *r = &job->request;
     pb__delivery__init(delivery);
     delivery->data = codec_binary(r->data);
     delivery->id = r->id;
@@ -62,7 +62,7 @@ static void on_posted(struct waiter *w, const struct baton_reply *reply)
 
 void shared_send(struct backend_job *job)
 {
-    struct request *r = &job->request;
+    struct api_request *r = &job->request;
     const uint64_t bytes_max = job->backend->config->payload_kb << 10;
     Pb__KeptMessage m;
     Pb__Delivery delivery;
@@ -106,7 +106,7 @@ static void on_written(struct waiter *w, const struct baton_reply *reply)
 
 void shared_write(struct backend_job *job)
 {
-    const struct request *r = &job->request;
+    const struct api_request *r = &job->request;
     const struct baton_write write = {
         .scope = job_group(job),
         .key = r->key,
@@ -291,7 +291,7 @@ static void on_page(struct waiter *w, const struct baton_reply *reply)
 /* `before`: the previous page, or NULL. */
 static void ask_page(struct backend_job *job, const struct baton_reply *before)
 {
-    const struct request *r = &job->request;
+    const struct api_request *r = &job->request;
     const struct baton_read read = {
         .scope = job_group(job),
         .key = r->key,

@@ -80,7 +80,7 @@ static const char *const op_names[] = {
     [OP_OPEN] = "open",         [OP_RENEW] = "renew", [OP_CLOSE] = "close",
 };
 
-struct reading {
+struct request_reading {
     struct bytes body;
     size_t at;
     json_t *values[F_END];     /* NULL: missing */
@@ -88,9 +88,9 @@ struct reading {
     char *error;
 };
 
-static bool wrong(const struct reading *g, const char *format, ...)
+static bool wrong(const struct request_reading *g, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-static bool wrong(const struct reading *g, const char *format, ...)
+static bool wrong(const struct request_reading *g, const char *format, ...)
 {
     char text[2 * REQUEST_ERROR_BYTES];
     va_list args;
@@ -116,7 +116,7 @@ enum request_path request_path(const char *path)
 
 /* --- the object ----------------------------------------------------------- */
 
-static void skip_blanks(struct reading *g)
+static void skip_blanks(struct request_reading *g)
 {
     while (g->at < g->body.n && g->body.data[g->at] != 0 &&
            strchr(" \t\r\n", g->body.data[g->at]) != NULL) {
@@ -124,7 +124,7 @@ static void skip_blanks(struct reading *g)
     }
 }
 
-static bool take_char(struct reading *g, char c)
+static bool take_char(struct request_reading *g, char c)
 {
     skip_blanks(g);
     const bool found = g->at < g->body.n && g->body.data[g->at] == (uint8_t)c;
@@ -132,7 +132,7 @@ static bool take_char(struct reading *g, char c)
     return found;
 }
 
-static bool expect(struct reading *g, char c)
+static bool expect(struct request_reading *g, char c)
 {
     return take_char(g, c) ||
            wrong(g, "the body isn't a JSON object: expected '%c' at byte %zu",
@@ -140,7 +140,7 @@ static bool expect(struct reading *g, char c)
 }
 
 /* NULL: failed. Jansson would refuse whole numbers beyond 64 bits. */
-static json_t *take_value(struct reading *g, struct bytes *out_text)
+static json_t *take_value(struct request_reading *g, struct bytes *out_text)
 {
     json_error_t error;
     skip_blanks(g);
@@ -173,7 +173,7 @@ static bool is_word(const json_t *value, const char *word)
     return text.n == strlen(word) && memcmp(text.data, word, text.n) == 0;
 }
 
-static bool take_member(struct reading *g)
+static bool take_member(struct request_reading *g)
 {
     struct bytes text;
     json_t *name = take_value(g, &text);
@@ -194,7 +194,7 @@ static bool take_member(struct reading *g)
     return g->values[f] != NULL;
 }
 
-static bool take_object(struct reading *g)
+static bool take_object(struct request_reading *g)
 {
     if (!expect(g, '{')) {
         return false;
@@ -216,13 +216,13 @@ static bool take_object(struct reading *g)
 
 /* --- fields: a missing one leaves its result unchanged -------------------- */
 
-static bool has(const struct reading *g, enum field f)
+static bool has(const struct request_reading *g, enum field f)
 {
     return g->values[f] != NULL &&
            (f == F_DATA || f == F_VALUE || !json_is_null(g->values[f]));
 }
 
-static bool read_op(const struct reading *g, enum request_path path,
+static bool read_op(const struct request_reading *g, enum request_path path,
                     enum request_op *out)
 {
     const bool state = path == PATH_STATE;
@@ -242,7 +242,7 @@ static bool read_op(const struct reading *g, enum request_path path,
                        : "open, renew or close");
 }
 
-static bool check_presence(const struct reading *g, enum request_op op)
+static bool check_presence(const struct request_reading *g, enum request_op op)
 {
     for (enum field f = 0; f < F_END; f++) {
         if (has(g, f) && (fields[f].allowed & BIT(op)) == 0) {
@@ -255,7 +255,7 @@ static bool check_presence(const struct reading *g, enum request_op op)
     return !has(g, F_TAB) || has(g, F_DEVICE) || wrong(g, "tab needs device");
 }
 
-static bool read_name(const struct reading *g, enum field f,
+static bool read_name(const struct request_reading *g, enum field f,
                       char out[NAME_BYTES_MAX + 1])
 {
     struct canon_fault fault = {0};
@@ -278,7 +278,7 @@ static bool read_name(const struct reading *g, enum field f,
     return true;
 }
 
-static bool read_text(const struct reading *g, enum field f, char *out,
+static bool read_text(const struct request_reading *g, enum field f, char *out,
                       size_t bytes)
 {
     if (!has(g, f)) {
@@ -313,14 +313,15 @@ static bool is_number(const json_t *value, uint64_t *out)
     return errno == 0;
 }
 
-static bool read_number(const struct reading *g, enum field f, uint64_t *out)
+static bool read_number(const struct request_reading *g, enum field f,
+                        uint64_t *out)
 {
     return !has(g, f) || is_number(g->values[f], out) ||
            wrong(g, "%s: expected a whole number, 0 or more", fields[f].name);
 }
 
 /* Other text than a number is hashed, so that an app can use its own ids. */
-static bool read_id(const struct reading *g, uint64_t *out)
+static bool read_id(const struct request_reading *g, uint64_t *out)
 {
     const struct bytes text = string_of(g->values[F_ID]);
     if (!has(g, F_ID) || (is_number(g->values[F_ID], out) && *out != 0)) {
@@ -334,7 +335,7 @@ static bool read_id(const struct reading *g, uint64_t *out)
 }
 
 /* Takes both alphabets of RFC 4648, with or without padding. */
-static bool decode(struct bytes text, struct request *r)
+static bool decode(struct bytes text, struct api_request *r)
 {
     for (int i = 0; i < 2 && text.n > 0 && text.data[text.n - 1] == '='; i++) {
         text.n--;
@@ -354,7 +355,7 @@ static bool decode(struct bytes text, struct request *r)
     return good;
 }
 
-static bool read_data(const struct reading *g, struct request *r)
+static bool read_data(const struct request_reading *g, struct api_request *r)
 {
     const enum field plain = r->op == OP_SEND ? F_DATA : F_VALUE;
     const enum field coded = r->op == OP_SEND ? F_DATA_BASE64 : F_VALUE_BASE64;
@@ -374,7 +375,7 @@ static bool read_data(const struct reading *g, struct request *r)
            wrong(g, "%s: expected a string in base64", fields[coded].name);
 }
 
-static bool read_message(const struct reading *g, struct request *r)
+static bool read_message(const struct request_reading *g, struct api_request *r)
 {
     const json_t *urgency = g->values[F_URGENCY];
     if (is_word(urgency, "urgent")) {
@@ -388,7 +389,7 @@ static bool read_message(const struct reading *g, struct request *r)
            read_text(g, F_KIND, r->kind, sizeof r->kind);
 }
 
-static bool read_state(const struct reading *g, struct request *r)
+static bool read_state(const struct request_reading *g, struct api_request *r)
 {
     r->conditional = has(g, F_IF_REVISION);
     r->leader_only = json_is_true(g->values[F_LEADER_ONLY]);
@@ -415,7 +416,7 @@ static bool read_state(const struct reading *g, struct request *r)
            wrong(g, "leader_only needs epoch");
 }
 
-static bool is_handle(struct bytes text, struct request *r)
+static bool is_handle(struct bytes text, struct api_request *r)
 {
     static const char hex[] = "0123456789abcdef";
     const char *at = (const char *)text.data;
@@ -433,7 +434,7 @@ static bool is_handle(struct bytes text, struct request *r)
     return r->session != 0;
 }
 
-static bool read_session(const struct reading *g, struct request *r)
+static bool read_session(const struct request_reading *g, struct api_request *r)
 {
     const double priority = json_number_value(g->values[F_PRIORITY]);
     const bool in_range = priority >= -PRIORITY_MAX && priority <= PRIORITY_MAX;
@@ -455,12 +456,12 @@ static bool read_session(const struct reading *g, struct request *r)
 /* --- requests ------------------------------------------------------------- */
 
 bool request_read(enum request_path path, struct bytes body,
-                  struct request *out, char error[REQUEST_ERROR_BYTES])
+                  struct api_request *out, char error[REQUEST_ERROR_BYTES])
 {
-    struct reading g = {.body = body, .error = error};
+    struct request_reading g = {.body = body, .error = error};
     ASSERT(path != PATH_NONE);
     ASSERT(body.n <= REQUEST_BYTES_MAX);
-    *out = (struct request){.op = OP_SEND};
+    *out = (struct api_request){.op = OP_SEND};
     const bool good =
         take_object(&g) && read_op(&g, path, &out->op) &&
         check_presence(&g, out->op) && read_name(&g, F_USER, out->user) &&
@@ -473,13 +474,13 @@ bool request_read(enum request_path path, struct bytes body,
     return good;
 }
 
-void request_fini(struct request *r)
+void request_fini(struct api_request *r)
 {
     free(r->decoded);
     r->decoded = NULL;
 }
 
-void request_handle(const struct request *r, char out[REQUEST_HANDLE_BYTES])
+void request_handle(const struct api_request *r, char out[REQUEST_HANDLE_BYTES])
 {
     char *at = out + snprintf(out, REQUEST_HANDLE_BYTES, "%llu.",
                               (unsigned long long)r->session);

@@ -35,7 +35,7 @@ enum request_op {
 };
 
 /* Names have their canonical form. Missing fields are empty or 0. */
-struct request {
+struct api_request {
     enum request_op op;
     char user[NAME_BYTES_MAX + 1];
     char device[NAME_BYTES_MAX + 1];
@@ -61,12 +61,13 @@ enum request_path request_path(const char *path);
 /* False: `error` has a sentence that names the field. In both cases, free *out
  * with request_fini(). The body must outlive it. */
 MUST_USE bool request_read(enum request_path path, struct bytes body,
-                           struct request *out,
+                           struct api_request *out,
                            char error[REQUEST_ERROR_BYTES]);
 /* Accepts zeroed memory. */
-void request_fini(struct request *r);
+void request_fini(struct api_request *r);
 
 /* Writes r->session and r->secret as the field `session` has them. */
-void request_handle(const struct request *r, char out[REQUEST_HANDLE_BYTES]);
+void request_handle(const struct api_request *r,
+                    char out[REQUEST_HANDLE_BYTES]);
 
 #endif

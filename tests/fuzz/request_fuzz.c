@@ -12,7 +12,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void check(const struct request *r)
+static void check(const struct api_request *r)
 {
     const bool by_handle = r->op == OP_RENEW || r->op == OP_CLOSE;
     ASSERT(by_handle ? r->session != 0
@@ -34,7 +34,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     for (enum request_path path = PATH_SEND;
          path <= PATH_SESSIONS && size <= REQUEST_BYTES_MAX; path++) {
-        struct request r;
+        struct api_request r;
         char error[REQUEST_ERROR_BYTES] = "";
         if (request_read(path, (struct bytes){data, size}, &r, error)) {
             check(&r);

@@ -10,7 +10,7 @@
 
 #include "tests/unit/assert_stub.h"
 
-static struct request r;
+static struct api_request r;
 static char error[REQUEST_ERROR_BYTES];
 
 /* The texts here have ' in place of ". */
