@@ -72,7 +72,7 @@ def offers(lab):
     device.grant()
     equal('payload-kb', [device.answer(send={
         'tab': 1, 'target': 'TARGET_ALL', 'data': bytes(n)}).status
-        for n in (1024, 1025)], ['OK', 'LIMIT'])
+        for n in (1024, 1025)], ['OK', 'INVALID'])
 
 
 def wrong_messages(lab):
