@@ -19,7 +19,7 @@ correlation_id hello mask accept inner unlock claimed failed until tell answer
 home receive lose ids kept won cluster dropped place settle isOver retry_ms
 age_ms whole emit events version changed check drop stop wake raw view hear
 flush release tools tables failure spawn shared stream number reset quietly
-deposit
+deposit frame told ttl_ms
 `
   .trim()
   .split(/\s+/);

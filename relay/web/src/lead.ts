@@ -12,7 +12,7 @@
 import { clock } from "./clock.js";
 import { Job, type Run } from "./job.js";
 import { failure } from "./requests.js";
-import type { BatonError, LeadOptions, Scope, Term } from "./types.js";
+import type { BatonError, LeadOptions, Scope } from "./types.js";
 import {
   INVALID,
   LIMIT,
@@ -145,10 +145,6 @@ export class Lead {
   /** It has no work, but a state to pass on, which an idle tab can't. */
   get lingers(): boolean {
     return !this.hasWork && this.holds && this.state !== undefined;
-  }
-
-  get term(): Term | undefined {
-    return [...this.#jobs].find((job) => this.leads && job.term)?.term;
   }
 
   get state(): unknown {

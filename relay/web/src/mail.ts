@@ -17,8 +17,9 @@ export const hex = (bytes: Uint8Array = new Uint8Array()): string =>
 export function letter(
   to: Target,
   data: unknown,
-  { term, keep, urgency = "normal", kind }: SendOptions,
+  { term: given, keep, urgency = "normal", kind }: SendOptions,
 ): TabSend {
+  const term = given?.local ? undefined : given; // the cluster doesn't know it
   const bytes =
     data instanceof Uint8Array
       ? data

@@ -14,8 +14,6 @@ import type {
   Counts,
   Events,
   Options,
-  Scope,
-  Term,
   Transport,
 } from "./types.js";
 import type { Cursor, RelayFrame, TabFrame } from "./wire.js";
@@ -78,8 +76,6 @@ export interface Core extends Baton {
   ask(frame: TabFrame): Promise<RelayFrame>;
   /** Passes a cloneable value to the host's other tabs, also while offline. */
   tell(told: unknown): void;
-  /** The term, while this tab leads that scope. */
-  term(scope: Scope): Term | undefined;
   readonly status: HostStatus;
   /** The tab's place in the kept messages. */
   cursor?: Cursor;
@@ -87,8 +83,8 @@ export interface Core extends Baton {
   readonly transport: Transport;
   /** Posts to the host. True: it's a goodbye that couldn't be sent. */
   post(message: ToHost): boolean | void;
-  /** Returns another tab of this page, which start() connects. */
-  spawn(options: Options, link: Partial<LinkOptions>): Core;
+  readonly linkOptions: LinkOptions;
+  /** Connects a tab that a part has made. */
   start(): Promise<void>;
   /** Adds a line to the log of debug.snapshot(). */
   changed(why: string): void;

@@ -110,7 +110,13 @@ export class Report {
       this.#activity = undefined;
       const observer = now.idle;
       this.#asked = { ...now, ...sets, capabilities, activity, observer };
-      await this.#owner.ask({ update: this.#asked });
+      await this.#owner.ask({ update: this.#asked }).catch((error) => {
+        // The next session would be refused for them.
+        if (this.#features == now.features) {
+          this.#features = before.features;
+        }
+        throw error;
+      });
     }
   }
 }

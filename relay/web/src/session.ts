@@ -407,7 +407,7 @@ export abstract class Session implements Owner {
       this.#first?.reject(
         Object.assign(failure(NOT_ALLOWED, reason), { code }),
       );
-      if (code == TOKEN_REFUSED) {
+      if (code == TOKEN_REFUSED && typeof this.options.token == "function") {
         this.#introduceIn(TOKEN_MS * (1 + Math.random()));
       }
     } else if (state == "offline" && code != TOKEN_REFUSED) {

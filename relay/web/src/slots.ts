@@ -4,6 +4,7 @@
 import type { Run } from "./job.js";
 import type { Link, Receive } from "./link.js";
 import type { Core } from "./part.js";
+import type { Tab } from "./tab.js";
 import type { LeadOptions, Term } from "./types.js";
 import { INVALID, SLOTS, UNSUPPORTED } from "./wire.js";
 
@@ -78,9 +79,12 @@ class Pool {
 
   #contend(slot: number): Core {
     const core = this.#core;
-    const contender = core.spawn(
+    // Not by an import, which would be a copy.
+    const contender = new (core.constructor as typeof Tab)(
       { ...core.options, queue: "memory", signal: undefined, features: [] },
       {
+        ...core.linkOptions,
+        tab: core.tab,
         slot: `${this.#name}/${slot}`,
         connect: (_, receive) => through(core, receive, () => this.#refuse()),
       },

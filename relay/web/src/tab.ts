@@ -4,7 +4,6 @@ import { decode, encode, tables } from "./codec.js";
 import { devicesOf, type Group } from "./group.js";
 import type { Run } from "./job.js";
 import type { Lead } from "./lead.js";
-import type { LinkOptions } from "./link.js";
 import type { Messages } from "./messages.js";
 import type { Core, CoreEvents } from "./part.js";
 import { failure, oneOf } from "./requests.js";
@@ -18,7 +17,6 @@ import type {
   Handler,
   Leader,
   LeadOptions,
-  Options,
   RequestOptions,
   Scope,
   SendOptions,
@@ -64,10 +62,6 @@ export class Tab extends Session implements Core {
   #shown = ["", ""]; // the leaders in the last event
   #outage = {}; // a new one after each connection
   readonly #log: { time: number; text: string }[] = [];
-
-  spawn(options: Options, link: Partial<LinkOptions>): Core {
-    return new Tab(options, { ...this.linkOptions, tab: this.tab, ...link });
-  }
 
   /** Starts a part when it has loaded; returns a function that ends it. */
   #use<P>(part: Promise<P>, start: (part: P) => () => void): () => void {
@@ -196,10 +190,6 @@ export class Tab extends Session implements Core {
         (error) => this.failed(error),
       );
     }
-  }
-
-  term(scope: Scope): Term | undefined {
-    return this.#leadOf(scope).term;
   }
 
   async resign(

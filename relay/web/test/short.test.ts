@@ -31,9 +31,9 @@ test("no shortened name is part of the API", () => {
 
 test("no shortened name is used as a string", () => {
   for (const file of sources) {
-    // Type arguments and indexed types leave no string behind.
+    // Types leave no string behind, and an event's name isn't a property.
     const code = read(`src/${file}`).replace(
-      /(Pick|Omit)<[^>]*>|[A-Z]\w+\["\w+"\]/g,
+      /(Pick|Omit)<[^>]*>|[A-Z]\w+\["\w+"\]|(on|emit)\("\w+"/g,
       "",
     );
     const used = long.filter((name) => code.includes(`"${name}"`));

@@ -1,0 +1,94 @@
+/* A browser with several tabs in one process: a SharedWorker with a real host,
+ * Web Locks, localStorage and the page's events. All tabs share one document. */
+import { afterEach, beforeEach, mock } from "node:test";
+
+import { connect } from "../src/client.js";
+import { Host } from "../src/host.js";
+import type { HostPort, ToHost, ToTab } from "../src/talk.js";
+import type { Baton, Options } from "../src/types.js";
+import type { RelayFrame } from "../src/wire.js";
+import { Relay, settle, useClock } from "./kit.js";
+
+export let relay: Relay;
+export let page: EventTarget & { hidden: boolean };
+/** The names of the locks that are held. */
+export const locks = new Map<string, Promise<unknown>>();
+const stored = new Map<string, string>();
+const tabs: Baton[] = [];
+let host: Host | undefined;
+
+class Worker {
+  readonly port = {
+    onmessage: null as ((event: { data: ToTab }) => void) | null,
+    postMessage: (data: ToHost) =>
+      void setImmediate(() => this.#far.onmessage!({ data })),
+    close: () => undefined,
+  };
+  readonly #far: HostPort = {
+    onmessage: null,
+    postMessage: (message) => {
+      const data = structuredClone(message);
+      setImmediate(() => this.port.onmessage?.({ data }));
+    },
+  };
+
+  constructor() {
+    if (!host || host.isOver) {
+      host = new Host(["ws://one"], "phone", relay.socket, true);
+    }
+    host.add(this.#far);
+  }
+}
+
+function request(name: string, ...rest: unknown[]): Promise<unknown> {
+  const done = Promise.resolve(locks.get(name)).then(rest.at(-1) as () => void);
+  locks.set(name, done);
+  return done.finally(() => locks.get(name) == done && locks.delete(name));
+}
+
+export function useDevice(): void {
+  let globals: Record<string, unknown>;
+  beforeEach(() => {
+    useClock();
+    relay = new Relay();
+    relay.features = 255;
+    page = Object.assign(new EventTarget(), { hidden: false });
+    globals = {
+      document: page,
+      SharedWorker: Worker,
+      WebSocket: class {},
+      navigator: { locks: { request, query: settle } },
+      addEventListener: page.addEventListener.bind(page),
+      localStorage: {
+        getItem: (key: string) => stored.get(key) ?? null,
+        setItem: (key: string, value: string) => stored.set(key, value),
+      },
+    };
+    for (const [name, value] of Object.entries(globals)) {
+      Object.defineProperty(globalThis, name, { value, configurable: true });
+    }
+  });
+  afterEach(async () => {
+    await Promise.all(tabs.splice(0).map((tab) => tab.close()));
+    await settle();
+    host?.stop();
+    stored.clear();
+    Object.keys(globals).forEach((name) =>
+      Reflect.deleteProperty(globalThis, name),
+    );
+    mock.timers.reset();
+  });
+}
+
+export async function openTab(options: Options = {}): Promise<Baton> {
+  const own = { worker: "client.js", device: "phone", token: "t" };
+  const tab = await connect("ws://one", { ...own, ...options });
+  tabs.push(tab);
+  await settle();
+  return tab;
+}
+
+export async function say(...frames: RelayFrame[]): Promise<void> {
+  relay.line.say(...frames);
+  await settle();
+}

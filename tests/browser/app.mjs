@@ -1,0 +1,45 @@
+// A page with nothing but the library, for scenarios that call its API.
+import { isDeepStrictEqual } from "node:util";
+
+const PAGE = `<!doctype html><script type="module">
+import { connect } from "/baton/client.js";
+const { relay, user, ...options } = JSON.parse(decodeURIComponent(location.search.slice(1)));
+const token = async () => (await fetch("/server/token?user=" + user)).text();
+const baton = await connect(relay, { token, ...options });
+globalThis.heard = [];
+globalThis.errors = [];
+baton.on("message", ({ data }) => heard.push(data));
+baton.on("gap", () => heard.push("gap"));
+baton.on("error", (error) => errors.push(String(error)));
+globalThis.baton = baton;
+</script>`;
+
+export const ONLINE = 'baton.debug.snapshot().status.state == "online"';
+
+/**
+ * Starts a site with its own relay. `open` gets options of connect(). `same`
+ * notes a violation unless two values are equal.
+ */
+export async function startApp(stage) {
+  const site = await stage.site({ files: { "/app.html": PAGE } });
+  const open = async (options) => {
+    const all = { relay: site.relay.url, user: stage.user, ...options };
+    const query = encodeURIComponent(JSON.stringify(all));
+    const page = await stage.browser.open(`${site.origin}/app.html?${query}`);
+    await page.until("globalThis.baton?.debug.snapshot().session");
+    return page;
+  };
+  const same = (what, got, wanted) =>
+    stage.expect(
+      isDeepStrictEqual(got, wanted),
+      `${what}: ${JSON.stringify(got)} isn't ${JSON.stringify(wanted)}`,
+    );
+  const client = (device, options) =>
+    stage.lab.client({
+      user: stage.user,
+      device,
+      route: () => stage.lab.relayUrl("r2"),
+      ...options,
+    });
+  return { relay: site.relay, open, same, client };
+}
