@@ -5,8 +5,8 @@ ones, and at the end a summary on one screen with "N passed, N failed".
     tests/run.py [--no-build] [--rewrite] [--list] [--debug] [--full] [NAME...]
 
 NAME is a test (raft_test, tidy), a kind (unit, tsan, script, fuzz, install,
-check, sim, lmdb, web, cluster, browser), kind/test, or a pattern of these with
-*.
+check, sim, lmdb, web, cluster, browser, example), kind/test, or a pattern of
+these with *.
 
 --rewrite  saves the output of script tests as their expected output
 --debug    runs cluster tests with the debug programs
@@ -440,7 +440,22 @@ def all_tests():
                         ['bash', 'dev', 'browser', '--browser', name]
                         + (full or ['--few']), 7200 if full else 900, ['bin'])
              for name in ('firefox', 'webkit')]
-    return beside, wide, real
+    return beside, wide, real + [apps(full)]
+
+
+def apps(full):
+    """The apps in examples/ are one test, because they share a cluster and a
+    browser. example/NAME chooses among them."""
+    each = [Test('example', path.split('/')[-2], None) for path
+            in sorted(glob.glob(os.path.join(ROOT, 'examples/*/test.mjs')))]
+    chosen = [app.name for app in each if any(map(app.matches, sys.argv[1:]))]
+    test = lines_test('example', 'apps',
+                      ['bash', 'dev', 'example', '--test'] + full + chosen,
+                      900, ['bin'],
+                      lambda _: {'BATON_BIN': os.path.join(ROOT, 'build/bin')})
+    each.append(Test(test.kind, test.name, None))
+    test.matches = lambda pattern: any(app.matches(pattern) for app in each)
+    return test
 
 
 def example(name):
