@@ -108,8 +108,9 @@ class FirefoxPage extends Page {
     return this.#send("traverseHistory", { delta: -1 });
   }
 
+  /** With `beforeunload`, as when the user closes it. */
   close() {
-    return this.#send("close");
+    return this.#send("close", { promptUnload: true });
   }
 }
 
@@ -127,6 +128,7 @@ export class Firefox {
     noStorage: { preferences: { "network.cookie.cookieBehavior": 2 } },
   };
   static lacks = {
+    cache: "Firefox doesn't cache a page that uses Web Locks",
     freeze: "Firefox doesn't freeze tabs",
     freezesSoon: "Firefox doesn't freeze tabs",
     throttled: "Firefox doesn't slow timers to one a minute",

@@ -3,6 +3,8 @@ import { SETTLED } from "../stage.mjs";
 
 const TOKEN_S = 4;
 const ASLEEP_MS = 6000;
+/* Keys rotate, so the library asks again after a refusal, with pauses. */
+const REFUSED_MAX = 4;
 
 export default {
   title: "the machine sleeps until its token has expired: it reconnects",
@@ -52,7 +54,7 @@ export default {
     const told = await refused.evaluate(`${REFUSED}.length`);
     const asked = await refused.evaluate("demo.count.tokens");
     stage.expect(told === 1, `it was refused ${told} times`);
-    stage.expect(asked <= 2, `it asked for ${asked} tokens that are refused`);
+    stage.expect(asked <= REFUSED_MAX, `it asked for ${asked} tokens that are refused`);
     return { samples };
   },
 };

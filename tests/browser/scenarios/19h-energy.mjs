@@ -1,5 +1,7 @@
 import { SETTLED } from "../stage.mjs";
 
+/* A hidden follower gives its lock back within this time. */
+const DOZE_MS = 90000;
 /* The page records it, because a frozen page still evaluates for the driver. */
 const WATCH = `document.addEventListener("freeze", () => (demo.frozen = true))`;
 
@@ -21,7 +23,7 @@ export default {
     }
     const { epoch } = await stage.count();
     await (await stage.browser.open("about:blank")).activate();
-    await pages[2].until("demo.frozen", 30000);
+    await pages[2].until("demo.frozen", DOZE_MS);
     stage.expect((await stage.count()).epoch === epoch, "the leader changed");
     await pages[2].activate();
     await pages[2].until(SETTLED);
