@@ -209,7 +209,7 @@ export class Chromium {
       browserContextId: context ?? (await this.#usual),
       width,
       height,
-      newWindow: Boolean(width),
+      newWindow: width ? true : undefined,
     });
     return this.#attach(targetId);
   }
