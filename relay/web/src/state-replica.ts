@@ -15,6 +15,8 @@ import { SharedMap, textAt, type Entry, type Text } from "./state-map.js";
 export const WRITES_MAX = 1_000;
 export const WRITES_BYTES = 4 << 20;
 export const MINE_MAX = 512;
+/* The base of a device without a map: older than any version. */
+const UNSEEN = 1;
 /* Ended writes that a late record can't bring back. */
 const ENDED_MAX = 4 * WRITES_MAX;
 
@@ -77,8 +79,8 @@ export function wasOverwritten(mine: Mine, versions: Entry[]): boolean {
   return (
     !!next &&
     next.base < mine.revision &&
-    // A conditional write to an absent key has the base 0.
-    !(mine.text == undefined && !next.base) &&
+    // 0: the writer required an absent key, or names no base, as backends do.
+    next.base > 0 &&
     versions[0].text != mine.text
   );
 }
@@ -131,7 +133,10 @@ export class Replica {
     // Behind a write, the page didn't see the map's newer values. For an absent
     // key, the map's revision covers its deletion.
     const base =
-      this.last(key)?.base ?? (this.map.revisionOf(key) || this.map.revision);
+      this.last(key)?.base ||
+      this.map.revisionOf(key) ||
+      this.map.revision ||
+      UNSEEN;
     const order = Math.max(now, this.#order + 1);
     return { order, base, before: textAt(now, this.shown(key)) };
   }
@@ -215,7 +220,7 @@ export class Replica {
   forgetRevisions(): void {
     this.mine.clear();
     for (const write of this.writes) {
-      write.base = 0;
+      write.base = UNSEEN;
       write.outcome &&= { ...write.outcome, revision: 0 };
     }
   }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, mock, test } from "node:test";
 
-import { FORGOTTEN } from "../src/state-wire.js";
+import { FORGOTTEN, type Requests } from "../src/state-wire.js";
 import type { SharedState, StateOptions, Term } from "../src/types.js";
 import { useClock } from "./kit.js";
 import { turn, World, type Device, type Page } from "./state-world.js";
@@ -141,6 +141,24 @@ test("writes that knew the last one are no conflicts", async () => {
   await world.until(here.set("n", 3, { ttl: 100 }));
   await world.run(1_000);
   assert.deepEqual([phone.conflicts, laptop.conflicts], [[], []]);
+});
+
+test("a device that never had the map causes a conflict, a backend doesn't", async () => {
+  const here = await prefs(phone);
+  const tablet = world.device("tablet");
+  void (await prefs(tablet)).set("a", "tablet");
+  await world.until(Promise.all([here.set("a", 1), here.set("b", 1)]));
+  const value = new TextEncoder().encode("plain text");
+  world
+    .cluster()
+    .put({ key: "prefs/b", value, id: 1 } as Requests["put"], "backend");
+  tablet.connect();
+  await world.run();
+  assert.deepEqual(here.all(), { a: "tablet", b: "plain text" });
+  assert.deepEqual(
+    phone.conflicts.map(({ writer }) => writer),
+    ["tablet"],
+  );
 });
 
 test("merge() gets the base and both values", async () => {
