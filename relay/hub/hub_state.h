@@ -148,7 +148,7 @@ struct lane {
     uint32_t out;
 };
 
-struct steps { /* a queue in [at .. n) */
+struct step_queue { /* a queue in [at .. n) */
     struct hub_step *list;
     uint32_t at;
     uint32_t n;
@@ -235,7 +235,7 @@ struct hub {
     struct reservation *reservations_first;
     struct posted *posted_first; /* for hub_next_posted() */
     struct posted *posted_last;
-    struct steps steps;
+    struct step_queue steps;
 
     struct correlation correlation; /* of the current frame or answer */
     /* backs the pointers in the last call or frame given out */

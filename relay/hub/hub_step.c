@@ -12,7 +12,7 @@ void hub_step(struct hub *h, const char *what, const Pb__Delivery *d,
         return;
     }
     memcpy(step.correlation, d->correlation_id.data, sizeof step.correlation);
-    struct steps *s = &h->steps;
+    struct step_queue *s = &h->steps;
     if (s->n == s->size) {
         s->size = s->size == 0 ? 64 : s->size * 2;
         s->list = realloc(s->list, s->size * sizeof *s->list);
@@ -24,7 +24,7 @@ void hub_step(struct hub *h, const char *what, const Pb__Delivery *d,
 
 bool hub_next_step(struct hub *h, struct hub_step *out)
 {
-    struct steps *s = &h->steps;
+    struct step_queue *s = &h->steps;
     if (s->at == s->n) {
         s->at = 0;
         s->n = 0;

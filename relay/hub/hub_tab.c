@@ -157,6 +157,10 @@ static const char *capabilities_fault(struct hub *h,
                               sizeof h->text);
             return h->text;
         }
+        if (list[i]->key > HUB_CAPABILITIES) {
+            return "a tab's idle scopes aren't capabilities: set idle_device "
+                   "or idle_group";
+        }
     }
     return NULL;
 }

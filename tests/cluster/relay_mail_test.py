@@ -132,7 +132,8 @@ def reaches_whom_it_is_for(lab, backplane):
                   'OK' if whom else 'NOT_FOUND')
             if whom:
                 wanted[data] = whom
-            equal('too long', group.send(sender, to, data + b'.'), 'INVALID')
+            equal('too long', group.send(sender, to, data.ljust(65537)),
+                  'INVALID')
         found = group.collect(sender)
         for data in set(found) | set(wanted):
             equal('%r: %s' % (sender, re.sub(b'[.]+$', b'', data)),

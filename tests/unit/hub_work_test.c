@@ -106,6 +106,21 @@ static void even_a_short_pause_reaches_the_cluster(void **state)
     assert_true(has_said(k, "grant tab 1 group") && !has_said(k, " idle\n"));
 }
 
+static void idle_scopes_are_no_capabilities_of_a_tab(void **state)
+{
+    struct kit *k = *state;
+    Pb__Capability idle = PB__CAPABILITY__INIT;
+    idle.key = PB__CAPABILITY_KEY__IDLE_DEVICE;
+    idle.value = 1;
+    Pb__Capability *list[] = {&idle};
+    Pb__TabUpdate u = PB__TAB_UPDATE__INIT;
+    u.capabilities = list;
+    u.n_capabilities = 1;
+    update(k, 1, &u);
+    kit_wait(k, 50);
+    assert_int_equal(k->calls[HUB_UPDATE], 0);
+}
+
 static void a_tab_without_work_for_its_device_keeps_the_group(void **state)
 {
     struct kit *k = *state;
@@ -330,6 +345,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(even_a_short_pause_reaches_the_cluster),
+        TEST(idle_scopes_are_no_capabilities_of_a_tab),
         TEST(a_tab_without_work_for_its_device_keeps_the_group),
         TEST(a_tab_leads_the_group_for_a_sibling_elsewhere),
         TEST(an_older_cluster_elects_as_before),

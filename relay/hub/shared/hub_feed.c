@@ -29,7 +29,7 @@ Pb__GetShared *hub_shared_read(struct hub *h, const struct hub_room *r)
 }
 
 /* NULL: the connection doesn't follow this feed now. */
-static struct place *place_in(struct browser_conn *c, enum feed feed)
+static struct feed_place *place_in(struct browser_conn *c, enum feed feed)
 {
     if (feed == FEED_KEPT) {
         return c->kept.started ? &c->kept.at : NULL;
@@ -45,7 +45,7 @@ static struct place *place_in(struct browser_conn *c, enum feed feed)
 /* Without `viewed`, the cluster may be another one; hub_feed_join() follows. */
 static bool wants(struct hub *h, struct browser_conn *c, enum feed feed)
 {
-    const struct place *p = place_in(c, feed);
+    const struct feed_place *p = place_in(c, feed);
     if (p == NULL || !p->behind || p->asked || !c->viewed ||
         c->closing != PB__CLOSE_CODE__CLOSE_NONE ||
         (feed == FEED_KEPT && c->tabs_n == c->slots_n)) {
@@ -94,7 +94,7 @@ void hub_feed_event(struct hub *h, struct hub_room *r, const Pb__Event *e)
         return;
     }
     for (struct browser_conn *c = r->conns; c != NULL; c = c->room_next) {
-        struct place *p = kept ? &c->kept.at : NULL;
+        struct feed_place *p = kept ? &c->kept.at : NULL;
         p = key && c->map != NULL ? &c->map->at : p;
         if (p != NULL && p->revision < e->revision) {
             p->behind = true;
@@ -128,7 +128,7 @@ ProtobufCMessage *hub_feed_begin(struct hub *h, struct pending_call *call)
             (call->feed == FEED_PAGES && !joins(c, get, !any))) {
             continue;
         }
-        struct place *p = place_in(c, call->feed);
+        struct feed_place *p = place_in(c, call->feed);
         p->asked = true;
         p->behind = false;
         any = true;
@@ -143,9 +143,9 @@ ProtobufCMessage *hub_feed_begin(struct hub *h, struct pending_call *call)
 }
 
 /* Returns the connection's place if the pending read is for it. */
-static struct place *asker(struct browser_conn *c, enum feed feed)
+static struct feed_place *asker(struct browser_conn *c, enum feed feed)
 {
-    struct place *p = place_in(c, feed);
+    struct feed_place *p = place_in(c, feed);
     return p != NULL && p->asked ? p : NULL;
 }
 
@@ -155,7 +155,7 @@ static void failed(struct hub *h, const struct pending_call *call,
     const bool away = hub_is_away(r->status);
     for (struct browser_conn *c = call->room->conns; c != NULL;
          c = c->room_next) {
-        struct place *p = asker(c, call->feed);
+        struct feed_place *p = asker(c, call->feed);
         if (p != NULL) {
             p->asked = false;
             p->behind = true;
@@ -185,7 +185,7 @@ void hub_feed_done(struct hub *h, const struct pending_call *call,
         return;
     }
     for (struct browser_conn *c = room->conns; c != NULL; c = c->room_next) {
-        struct place *p = asker(c, call->feed);
+        struct feed_place *p = asker(c, call->feed);
         if (p != NULL && !c->viewed) {
             p->asked = false;
         } else if (p != NULL && call->feed != FEED_KEPT) {

@@ -36,7 +36,7 @@ void hub_kept_start(struct hub *h, struct browser_conn *c)
     const bool resumes = k->at.stream == h->cluster;
     const bool gap = !resumes && k->at.stream != 0;
     const bool was_current = k->current;
-    k->at = (struct place){
+    k->at = (struct feed_place){
         .stream = h->cluster,
         .revision = resumes ? k->at.revision : group_revision(c->room->group),
         .behind = resumes,
@@ -125,7 +125,7 @@ static void spread(struct hub *h, const struct hub_room *r,
 static void begin_page(struct hub *h, struct browser_conn *c,
                        const Pb__SharedResult *page)
 {
-    struct place *p = &c->kept.at;
+    struct feed_place *p = &c->kept.at;
     if (page == NULL) {
         if (!c->kept.current) {
             tell_cursor(h, c, true, false);

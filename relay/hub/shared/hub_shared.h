@@ -32,14 +32,14 @@ enum feed {
 };
 
 /* A connection has all data up to `revision`, or has it in its queue. */
-struct place {
+struct feed_place {
     uint64_t stream;
     uint64_t revision;
     bool behind; /* there may be more than the pending read brings */
     bool asked;  /* the pending read is for it */
 };
 struct kept_place {
-    struct place at;
+    struct feed_place at;
     /* it has got all direct messages since then; Unix ms */
     uint64_t listening_ms;
     bool started; /* the group's first View is out */
@@ -48,10 +48,10 @@ struct kept_place {
     bool untold;  /* its client has an older cursor */
 };
 struct map_place {
-    struct place at; /* revision 0: it needs the whole map */
-    uint64_t since;  /* with `page`: of the read that continues */
-    uint64_t page;   /* 0: no update is under way */
-    bool refused;    /* its client knows that the cluster refuses the read */
+    struct feed_place at; /* revision 0: it needs the whole map */
+    uint64_t since;       /* with `page`: of the read that continues */
+    uint64_t page;        /* 0: no update is under way */
+    bool refused; /* its client knows that the cluster refuses the read */
 };
 
 /* The operation of the last call given out. */

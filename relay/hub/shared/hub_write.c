@@ -13,8 +13,8 @@
 /* for one writer, in units of the connection's queue */
 #define WRITER_QUEUES 4
 
-struct job {
-    struct job *next;
+struct write_job {
+    struct write_job *next;
     const ProtobufCMessageDescriptor *type;
     struct packet *packet;
     struct correlation correlation;
@@ -27,8 +27,8 @@ struct writer {
     struct writer **at;
     struct hub_room *room;     /* a reference */
     struct browser_conn *conn; /* NULL: it has ended */
-    struct job *first;
-    struct job *last;
+    struct write_job *first;
+    struct write_job *last;
     uint64_t bytes;
     /* of a history: the next page, and the answer's frames, newest first */
     uint64_t page;
@@ -40,10 +40,10 @@ struct writer {
 
 static uint64_t bytes_of(const struct packet *p)
 {
-    return sizeof(struct job) + sizeof *p + p->n;
+    return sizeof(struct write_job) + sizeof *p + p->n;
 }
 
-static void free_job(struct hub *h, struct writer *w, struct job *j)
+static void free_job(struct hub *h, struct writer *w, struct write_job *j)
 {
     w->bytes -= bytes_of(j->packet);
     h->writes_bytes -= bytes_of(j->packet);
@@ -63,7 +63,7 @@ static void end_job(struct hub *h, struct writer *w, bool send)
         hub_packet_drop(v->packet);
         free(v);
     }
-    struct job *j = w->first;
+    struct write_job *j = w->first;
     w->first = j->next;
     w->page = 0;
     w->forgotten = false;
@@ -93,12 +93,12 @@ void hub_writes_fini(struct hub *h)
     }
 }
 
-static bool is_history(const struct job *j)
+static bool is_history(const struct write_job *j)
 {
     return j->type == &pb__tab_history__descriptor;
 }
 
-static bool is_message(const struct job *j)
+static bool is_message(const struct write_job *j)
 {
     return j->type == &pb__kept_message__descriptor;
 }
@@ -146,7 +146,7 @@ void hub_writes_forget(struct hub *h, const struct hub_room *r)
             w->forgotten = true;
             w->last = w->first;
             while (w->first->next != NULL) {
-                struct job *j = w->first->next;
+                struct write_job *j = w->first->next;
                 w->first->next = j->next;
                 free_job(h, w, j);
             }
@@ -186,11 +186,11 @@ void hub_write(struct hub *h, struct browser_conn *c, uint32_t re,
         c->writer = make_writer(h, c);
     }
     struct writer *w = c->writer;
-    struct job *j = hub_alloc(sizeof *j);
-    *j = (struct job){.type = m->descriptor,
-                      .packet = hub_packet(m),
-                      .correlation = h->correlation,
-                      .re = re};
+    struct write_job *j = hub_alloc(sizeof *j);
+    *j = (struct write_job){.type = m->descriptor,
+                            .packet = hub_packet(m),
+                            .correlation = h->correlation,
+                            .re = re};
     w->bytes += bytes_of(j->packet);
     h->writes_bytes += bytes_of(j->packet);
     *(w->first == NULL ? &w->first : &w->last->next) = j;
@@ -200,7 +200,7 @@ void hub_write(struct hub *h, struct browser_conn *c, uint32_t re,
 
 /* --- calls ---------------------------------------------------------------- */
 
-static const void *unpack(struct hub *h, const struct job *j)
+static const void *unpack(struct hub *h, const struct write_job *j)
 {
     return hub_unpack(h, j->type,
                       (struct bytes){j->packet->data, j->packet->n});
@@ -289,7 +289,7 @@ static void refuse_later(struct hub *h, struct writer *w)
 {
     w->last = w->first;
     while (w->last->next != NULL) {
-        struct job *j = w->last->next;
+        struct write_job *j = w->last->next;
         if (j->type != w->first->type) {
             w->last = j;
             continue;
