@@ -81,6 +81,9 @@ enum baton_status check_capabilities(Pb__Capability **list, size_t n,
                                      struct capabilities *out,
                                      uint32_t *out_reason, int64_t *out_detail)
 {
+    if (n == 0) {
+        return BATON_OK;
+    }
     uint32_t seen = 0;
     struct capabilities caps = *out;
     for (size_t i = 0; i < n; i++) {

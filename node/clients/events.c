@@ -60,7 +60,9 @@ static bool event_to_message(const struct event *e, struct arena *a,
     m->attachment = e->attachment;
     m->state_bytes = e->state_bytes;
     m->n_capabilities = answer_caps(&e->caps, a, &m->capabilities);
-    m->n_features = answer_features(e->features, a, &m->features);
+    if (e->features.n > 0) {
+        m->n_features = answer_features(e->features, a, &m->features);
+    }
     m->namespace_ = answer_text(e->namespace_name);
     m->group = answer_text(e->group);
     m->device = answer_text(e->device);

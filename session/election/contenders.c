@@ -19,11 +19,6 @@ static bool session_may_lead(const struct registry *r, const struct session *s)
     return e == NULL || e->cooldown_until_ms == 0;
 }
 
-static bool session_is_idle(const struct session *s, bool in_group)
-{
-    return (in_group ? s->caps.idle_group : s->caps.idle_device) != 0;
-}
-
 struct standing session_standing(const struct registry *r, slot session,
                                  bool in_group)
 {
@@ -74,13 +69,6 @@ uint8_t contender_tier(const struct registry *r, struct scope_ref ref,
 {
     slot s = scope_session_slot(r, ref, contender);
     return s == 0 ? 0 : session_standing(r, s, ref.device == 0).tier;
-}
-
-bool contender_is_idle(const struct registry *r, struct scope_ref ref,
-                       slot contender)
-{
-    slot s = scope_session_slot(r, ref, contender);
-    return s != 0 && session_is_idle(session_at(r, s), ref.device == 0);
 }
 
 struct standing contender_standing(const struct registry *r,

@@ -77,13 +77,9 @@ static void appoint(struct registry *r, struct scope_ref device, slot apart)
     }
 }
 
-void delegate_settle(struct apply *a, struct scope_ref device, slot changed)
+void delegate_choose(struct apply *a, struct scope_ref device, slot changed)
 {
     const struct scope *scope = &device_at(a->r, device.device)->scope;
-    if (scope->extra == 0 &&
-        (scope->holder == 0 || has_work(a->r, scope->holder))) {
-        return; /* the common case: the leader tab it is */
-    }
     const slot chosen = choose(a, device, changed);
     appoint(a->r, device, chosen == scope->holder ? 0 : chosen);
     ranking_update(a->r, (struct scope_ref){.group = device.group},

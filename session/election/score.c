@@ -156,8 +156,9 @@ int32_t score_part(const struct policy *policy, const struct capabilities *caps,
 int32_t score_of(const struct policy *policy, const struct capabilities *caps)
 {
     int32_t score = 0;
-    for (int key = CAP_BATTERY; key < CAP_SCORED_END; key++) {
-        score += score_part(policy, caps, (enum capability)key);
+    uint32_t left = caps->known & ((1u << CAP_SCORED_END) - 1);
+    for (; left != 0; left &= left - 1) {
+        score += score_part(policy, caps, (enum capability)__builtin_ctz(left));
     }
     return score;
 }

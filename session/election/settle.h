@@ -38,8 +38,16 @@ bool contender_may_stay(const struct registry *r, struct scope_ref ref,
 /* Returns TIER_* bits; 0 for a contender without a session. */
 uint8_t contender_tier(const struct registry *r, struct scope_ref ref,
                        slot contender);
-bool contender_is_idle(const struct registry *r, struct scope_ref ref,
-                       slot contender);
+static inline bool session_is_idle(const struct session *s, bool in_group)
+{
+    return (in_group ? s->caps.idle_group : s->caps.idle_device) != 0;
+}
+static inline bool contender_is_idle(const struct registry *r,
+                                     struct scope_ref ref, slot contender)
+{
+    const slot s = scope_session_slot(r, ref, contender);
+    return s != 0 && session_is_idle(session_at(r, s), ref.device == 0);
+}
 struct standing session_standing(const struct registry *r, slot session,
                                  bool in_group);
 /* The contender must have a session. */
@@ -106,7 +114,18 @@ void scope_settled(struct apply *a, struct scope_ref ref);
 /* --- delegate.c ----------------------------------------------------------- */
 /* Chooses the device's delegate, and ranks the device by it. `changed`
  * is the only session that changed; 0: the device has another leader tab. */
-void delegate_settle(struct apply *a, struct scope_ref device, slot changed);
+void delegate_choose(struct apply *a, struct scope_ref device, slot changed);
+/* The same, and quick if the leader tab remains the delegate, as most do. */
+static inline void delegate_settle(struct apply *a, struct scope_ref device,
+                                   slot changed)
+{
+    const struct scope *scope = &device_at(a->r, device.device)->scope;
+    if (scope->extra != 0 ||
+        (scope->holder != 0 &&
+         session_at(a->r, scope->holder)->caps.idle_group != 0)) {
+        delegate_choose(a, device, changed);
+    }
+}
 /* Call it before a grant of the device, so that its delegate stays. */
 void delegate_keep(struct registry *r, struct scope_ref device);
 /* Returns the best candidate with work for the group; 0: none. O(tabs). */
