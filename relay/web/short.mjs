@@ -6,27 +6,26 @@
 import { readFileSync } from "node:fs";
 
 export const LONG = `
-leads post requests linkOptions owner ask greeted offer report hasWork held
-lock welcome counted bye seq kin rests times grant cursor group delivery idle
-holds late idle_device idle_group prepares many observer resumed roll will alarm
-revoke lingers tired knowsIdle askToken echoes echo guests answerOffer hold
-tellIdle right_ms pass set_activity set_observer set_late set_idle set_features
-to_device rested renew leeway deadline_ms urls secret answers namespace
-backup_device to_tab messages_per_second greet go_away token_ms next_ms
-window_ms message_bytes lenient frame_bytes isFull guest askAgain refuses
-needs_token yielded seen moved device_role group_role handle counts
-correlation_id hello mask accept inner unlock claimed failed until tell answer
-home receive lose ids kept won cluster dropped place settle isOver retry_ms
-age_ms whole emit events version changed check drop stop wake raw view hear
-flush release tools tables failure spawn shared stream number reset quietly
-deposit frame told ttl_ms
+leads post lock number offer linkOptions until ask grant told set_idle ttl_ms
+idle home check rests resumed group prepares inner stream ids backup_device
+counts tables rested namespace whole mask echoes cursor kept echo held delivery
+hello right_ms set_activity version greeted emit idle_device idle_group dropped
+receive answerOffer owner times wake isOver answers secret settle failed next_ms
+shared report seen spawn pass frame led knowsIdle bye messages_per_second
+correlation_id lenient observer renew requests set_late reset late answer
+needs_token events revoke yielded set_features token_ms quietly message_bytes
+flush go_away many view claimed won urls roll holds cluster lingers deadline_ms
+isFull tell device_role release guest window_ms tellIdle set_observer stop tools
+to_device will welcome hasWork tired accept alarm drop changed age_ms group_role
+handle hold moved askAgain kin deposit seq askToken to_tab guests unlock
+frame_bytes lose greet counted leeway retry_ms raw failure hear place refuses
 `
   .trim()
   .split(/\s+/);
 
-/* Without the letters that name a kind in the wire tables, and without the "t"
- * and "d" of the properties `at` and `id`. */
-const LETTERS = "acefghjklmnpqvwxyz";
+/* Frequent in minified code, so they compress well. Without those that name a
+ * kind in the wire tables, and without the "a" of the property `at`. */
+const LETTERS = "tehnlcdpgfmvkwy";
 
 function short(name) {
   const at = LONG.indexOf(name);

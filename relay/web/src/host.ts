@@ -38,8 +38,6 @@ export class Host implements Carried {
   readonly #tabs = new Map<number, HostTab>();
   #numbers = 0;
   #teller?: HostTab; // was asked for a token
-  /** The tabs with the latest grants, by level or slot. */
-  readonly #leaders = new Map<number | string, HostTab>();
   /** The locks of all tabs so far, and the sessions that it has mourned. */
   readonly #met = new Set<string | number>();
 
@@ -230,10 +228,9 @@ export class Host implements Carried {
 
   /** What the next host needs to say goodbye for this one's tabs. */
   #kin(): Kin[] | undefined {
-    const leaders = [...this.#leaders.values()];
     const kin = [...this.#tabs.values()].flatMap((tab) => {
       const { will, lock, open, session, deposit: bye } = tab;
-      const leads = lock && open && leaders.includes(tab);
+      const leads = lock && open && tab.led;
       return will ?? (leads ? { lock, bye, open: { ...open, session } } : []);
     });
     return kin.length ? kin : undefined;
@@ -372,9 +369,7 @@ export class Host implements Carried {
     }
     if (tab) {
       tab.session = state?.session ?? tab.session;
-      if (grant) {
-        this.#leaders.set(tab.slot ?? grant.level, tab);
-      }
+      tab.led ||= !!grant;
       const { counted } = tab;
       tab.port.postMessage({ frame, counted, features: welcome?.features });
     }

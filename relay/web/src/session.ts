@@ -285,7 +285,7 @@ export abstract class Session implements Owner {
       secret: this.#secret,
       slot: this.linkOptions.slot,
     };
-    const { lock } = this.#alive;
+    const lock = this.#alive.lock || undefined; // "" would give one back
     this.#link.post({ lock, open: this.#open, cursor: this.cursor });
   }
 

@@ -139,6 +139,8 @@ export interface HostTab {
   /** Its contenders, by their numbers. */
   guests: Record<number, HostTab>;
   deposit?: TabLeave;
+  /** It has had a grant, so others should be able to mourn it. */
+  led?: boolean;
   /** It's a ghost, which only says this goodbye. */
   will?: Kin;
 }
