@@ -80,24 +80,44 @@ function worker(
   const shared = new SharedWorker(o.worker, { type: "module", name: o.name });
   const { port } = shared;
   const timer = setTimeout(() => fail(), WORKER_MS);
-  const gone = new AbortController();
+  let lock: string | undefined;
+  let gone: AbortController | undefined;
+  let dozes = false;
+  // The worker lives in the process of some tab and dies if that crashes. Only
+  // the lost lock reveals this. Chrome doesn't freeze a page that waits for a
+  // lock, so a tab that has given its own back only looks now and then.
+  const look = (how: LockOptions) =>
+    lock &&
+    navigator.locks
+      .request(lock, how, (free) => free && fail(true))
+      .catch(() => undefined);
+  const watch = () => {
+    gone?.abort();
+    gone = new AbortController();
+    void (dozes || look({ signal: gone.signal }));
+  };
+  const poll = setInterval(() => look({ ifAvailable: true }), WORKER_MS);
   shared.onerror = () => fail();
   port.onmessage = ({ data }: { data: ToTab }) => {
     clearTimeout(timer);
     if (data.lock) {
-      // The worker lives in the process of some tab and dies if that crashes.
-      // Only the lost lock reveals this.
-      navigator.locks
-        .request(data.lock, { signal: gone.signal }, () => fail(true))
-        .catch(() => undefined);
+      lock = data.lock;
+      watch();
     }
     receive(data);
   };
   return {
-    post: (message) => port.postMessage(message),
+    post: (message) => {
+      if (message.lock != undefined) {
+        dozes = !message.lock;
+        watch();
+      }
+      port.postMessage(message);
+    },
     close: () => {
       clearTimeout(timer);
-      gone.abort();
+      clearInterval(poll);
+      gone?.abort();
       shared.onerror = port.onmessage = null;
       port.close();
     },

@@ -82,6 +82,15 @@ export class Neighbours implements Way {
       return this.#host.post(data);
     }
     if (!this.#closed) {
+      // Chrome doesn't freeze a page that waits for a lock. A tab that has
+      // given its own back relies on #listen().
+      if (data.lock == "" && !data.open) {
+        const queue = this.#queue;
+        this.#queue = undefined;
+        queue?.abort();
+      } else if (data.lock && !this.#queue) {
+        this.#queueUp(false);
+      }
       this.#write("", data);
     }
   }

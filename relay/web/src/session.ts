@@ -25,6 +25,7 @@ import {
 import type { Options, Scope, Transport } from "./types.js";
 import {
   AWAY,
+  CLOSE_FORGOTTEN,
   CONFLICT,
   DEVICE,
   EXPIRED,
@@ -42,6 +43,8 @@ import {
   type TabState,
 } from "./wire.js";
 
+/* enum Role */
+const BACKUP = 3;
 const START_MS = 5_000;
 /* Without a majority there's no session. But a refusal follows directly after
  * the welcome. */
@@ -407,6 +410,9 @@ export abstract class Session implements Owner {
       this.#first?.reject(
         Object.assign(failure(NOT_ALLOWED, reason), { code }),
       );
+      if (code == CLOSE_FORGOTTEN) {
+        this.leads.forEach((lead) => lead.drop(reason)); // its session is gone
+      }
       if (code == TOKEN_REFUSED && typeof this.options.token == "function") {
         this.#introduceIn(TOKEN_MS * (1 + Math.random()));
       }
@@ -508,7 +514,8 @@ export abstract class Session implements Owner {
     if (!this.#here) {
       return;
     }
-    this.#guard(this.holds || !hidden());
+    // The backup must notice at once if the host crashes with the leader.
+    this.#guard(this.holds || this.roles[0] == BACKUP || !hidden());
     if (ms < Infinity) {
       this.#timer = setTimeout(() => this.#check(), ms);
       // A hidden page's own timers may be late.

@@ -119,6 +119,14 @@ test("a tab keeps the user when another tab takes its idle device", async () => 
   assert.deepEqual(user.living(), [6]);
 });
 
+test("a term ends at once when its user is erased", async () => {
+  const user = lead(await openTab(), "user");
+  await grant(2, 6);
+  relay.line.end(4205, "the user was erased");
+  await settle();
+  assert.deepEqual([user.terms.length, user.living()], [1, []]);
+});
+
 test("features are reported, and refused ones aren't kept", async () => {
   const tab = await openTab({ features: ["print"] });
   await tab.update({ features: ["print", "scan"] });
