@@ -456,6 +456,9 @@ enum baton_status baton_cluster(struct baton *b, const struct baton_call *call,
 /* --- shared data: a group's keys and kept messages ------------------------ */
 #include "client/baton_shared.h"
 
+/* --- slots: at most N workers at once ------------------------------------- */
+#include "client/baton_slots.h"
+
 /* --- operator's commands -------------------------------------------------- */
 /* Offers the baton to session `to` (0: the backup). OK: id is the offer; a
  * watch reports the outcome. NOT_FOUND, CONFLICT. */

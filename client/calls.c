@@ -72,15 +72,21 @@ static void calls_unlink(struct calls *list, struct call *c)
     c->after = NULL;
 }
 
-/* Encodes the operation once: every retry sends the same bytes. */
-static void take_op(struct call *c, const Pb__ClientRequest *request)
+static bool is_command(const Pb__ClientRequest *request, Pb__Command__OpCase op)
 {
-    const ProtobufCMessage *m = &request->base;
-    if (request->op_case == PB__CLIENT_REQUEST__OP_COMMAND) {
-        m = &request->command->base;
+    return request->op_case == PB__CLIENT_REQUEST__OP_COMMAND &&
+           request->command->op_case == op;
+}
+
+/* Encodes the operation once: every retry sends the same bytes. */
+static void take_op(struct call *c, const struct ask *ask)
+{
+    const ProtobufCMessage *m = &ask->request->base;
+    if (ask->request->op_case == PB__CLIENT_REQUEST__OP_COMMAND) {
+        m = &ask->request->command->base;
         c->is_command = true;
-        c->wants_lease =
-            request->command->op_case != PB__COMMAND__OP_OPEN_LEASE;
+        c->wants_lease = ask->kind != CALL_ONCE &&
+                         !is_command(ask->request, PB__COMMAND__OP_OPEN_LEASE);
     }
     size_t n = codec_size(m);
     c->op = client_alloc(n + 1);
@@ -96,12 +102,6 @@ static void take_correlation(struct call *c, const struct baton_call *call)
     }
     bool filled = client_fill_random(c->correlation, CORRELATION_N);
     ASSERT(filled);
-}
-
-static bool is_command(const Pb__ClientRequest *request, Pb__Command__OpCase op)
-{
-    return request->op_case == PB__CLIENT_REQUEST__OP_COMMAND &&
-           request->command->op_case == op;
 }
 
 /* Updates of one session run one after the other. An update that changes
@@ -143,7 +143,7 @@ struct call *call_make(struct baton *b, const struct ask *ask,
             ask->call->timeout_ms != 0 ? ask->call->timeout_ms : timeout_ms;
     }
     call_init(&c->state, ask->kind, client_now_ms() + timeout_ms);
-    take_op(c, ask->request);
+    take_op(c, ask);
     take_correlation(c, ask->call);
     line_up(list, c, ask->request);
     c->opens = is_command(ask->request, PB__COMMAND__OP_OPEN_SESSION);

@@ -12,6 +12,7 @@
 #include "client/names.h"
 #include "client/own_sessions.h"
 #include "client/roles.h"
+#include "client/slot_names.h"
 #include "client/system.h"
 #include "client/watches.h"
 
@@ -202,7 +203,9 @@ static void tell(struct baton *b, const struct own_session *m,
         losses_add(b, m->id, n->scope, news->epoch);
     }
     push(b, m, n);
-    if (change == ROLE_OFFERED && !b->options.answer_offers) {
+    /* slots.c answers for its contenders. */
+    if (change == ROLE_OFFERED && !b->options.answer_offers &&
+        !slot_names_is_group(own_session_name(m, 1))) {
         accept_offer(b, m, news);
     }
 }

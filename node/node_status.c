@@ -157,6 +157,23 @@ static void fill_batons(struct node *n, struct arena *a, Pb__StatusResult *out)
     }
 }
 
+static void fill_limits(struct node *n, struct arena *a,
+                        const struct registry_counts *counts,
+                        Pb__StatusResult *out)
+{
+    struct shared_counts shared;
+    registry_shared_counts(n->registry, &shared);
+    out->namespaces = counts->namespaces;
+    out->shared_bytes = shared.bytes;
+    out->limits = arena_alloc(a, sizeof *out->limits);
+    ASSERT(out->limits != NULL);
+    pb__set_limits__init(out->limits);
+    out->limits->sessions_max = counts->sessions_max;
+    out->limits->leases_max = counts->leases_max;
+    out->limits->namespaces_max = counts->namespaces_max;
+    out->limits->shared_bytes_max = shared.bytes_max;
+}
+
 void status_fill(struct node *n, struct arena *a, Pb__StatusResult *out)
 {
     struct registry_counts counts;
@@ -184,6 +201,7 @@ void status_fill(struct node *n, struct arena *a, Pb__StatusResult *out)
     ASSERT(out->self != NULL);
     fill_self(n, out->self);
     fill_nodes(n, a, out);
+    fill_limits(n, a, &counts, out);
     fill_batons(n, a, out);
     ASSERT(counts.batons >= out->n_batons);
     out->batons_more = counts.batons - out->n_batons;

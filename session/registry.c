@@ -207,6 +207,9 @@ void registry_counts(const struct registry *r, struct registry_counts *out)
         .detached = r->detached_n,
         .leases = r->leases_live,
         .batons = r->batons_n,
+        .sessions_max = r->sessions_max,
+        .leases_max = r->leases_max,
+        .namespaces_max = r->namespaces_max,
     };
 }
 

@@ -186,6 +186,10 @@ struct registry_counts {
     uint64_t detached;
     uint64_t leases; /* not ended */
     uint64_t batons; /* scopes that are held */
+    /* the limits that SetLimits changes */
+    uint64_t sessions_max;
+    uint64_t leases_max;
+    uint64_t namespaces_max;
 };
 
 uint64_t registry_applied(const struct registry *r);

@@ -81,6 +81,12 @@ int cli_connect(struct cli *c, const struct baton_options *extra)
     return status == BATON_OK ? CLI_DONE : cli_fail(c, status, error);
 }
 
+bool cli_next_event(const struct cli *c, struct baton_event *out)
+{
+    return c->slots != NULL ? baton_slots_poll(c->slots, 0, out)
+                            : baton_poll(c->b, 0, out);
+}
+
 Pb__Consistency cli_consistency(bool stale)
 {
     return stale ? PB__CONSISTENCY__STALE : PB__CONSISTENCY__LINEARIZABLE;

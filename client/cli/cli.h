@@ -29,6 +29,7 @@ struct cli {
     bool json;
     uint32_t timeout_ms;
     struct baton *b;
+    struct baton_slots *slots; /* of elect --slots; else NULL */
     bool one_view_told; /* it was reported, so further pages don't repeat it */
     const struct verb *verb;
     /* raise this signal at exit, because it ended COMMAND; 0: none */
@@ -70,6 +71,8 @@ int cli_policy(struct cli *c);
 int cli_state(struct cli *c);
 int cli_forget(struct cli *c);
 int cli_elect(struct cli *c);
+int cli_slots(struct cli *c);
+int cli_limits(struct cli *c);
 int cli_transfer(struct cli *c);
 int cli_member(struct cli *c);
 int cli_bench(struct cli *c);
@@ -87,6 +90,12 @@ enum cli_option_type {
     CLI_ID,      /* uint64_t, at least 1 */
     CLI_MS,      /* uint32_t: "10s", "500ms", "1m" */
     CLI_TTL,     /* uint32_t: time to live of a lease, 1s to 10m */
+    CLI_LIST,    /* struct cli_list: the option may be repeated */
+};
+
+struct cli_list {
+    const char *values[16];
+    size_t n;
 };
 
 struct cli_option {
@@ -147,6 +156,9 @@ const char *cli_capability_word(const char *key, int32_t value);
  * sentence in `error`. */
 bool cli_capabilities(const char *text, struct baton_capability *out,
                       size_t *out_n, char *error, size_t error_bytes);
+/* cli_slots.c: checks --slots and --pool. Returns like cli_parse(). */
+MUST_USE int cli_check_pool(const struct cli *c, const struct baton_pool *pool,
+                            uint64_t slots);
 /* Reports that the arguments from `arg` on are too many. Returns CLI_USAGE. */
 int cli_surplus(const struct cli *c, const char *arg);
 /* Prints the error and the verb's usage. Returns CLI_USAGE. */
@@ -220,6 +232,8 @@ MUST_USE int cli_connect(struct cli *c, const struct baton_options *extra);
 Pb__ClientMessage *cli_ask(struct cli *c, ProtobufCMessage *op,
                            Pb__ClientMessage__ResultCase want,
                            void **out_memory, int *out_exit);
+/* Gets the next event without waiting, through c->slots if there is one. */
+bool cli_next_event(const struct cli *c, struct baton_event *out);
 Pb__Consistency cli_consistency(bool stale);
 
 #endif

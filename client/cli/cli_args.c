@@ -155,6 +155,18 @@ static int take_duration(const struct cli *c, const struct cli_option *o,
     return CLI_DONE;
 }
 
+static int take_item(const struct cli *c, const struct cli_option *o,
+                     const char *value)
+{
+    struct cli_list *list = o->out;
+    if (list->n == countof(list->values)) {
+        return cli_usage(c, "%s is given more than %zu times", o->name,
+                         list->n);
+    }
+    list->values[list->n++] = value;
+    return CLI_DONE;
+}
+
 static int unquote(const struct cli *c, const char *what, char *value)
 {
     const char *wrong = value_argument(value);
@@ -180,6 +192,8 @@ static int take_value(const struct cli *c, const struct cli_option *o,
     case CLI_U64:
     case CLI_ID:
         return take_number(c, o, value);
+    case CLI_LIST:
+        return take_item(c, o, value);
     case CLI_MS:
     case CLI_TTL:
         break;
@@ -228,7 +242,7 @@ static int take_option(struct cli *c, const struct cli_option *o, size_t place,
         }
         value = w->argv[++w->at];
     }
-    if ((w->seen & 1ull << place) != 0) {
+    if ((w->seen & 1ull << place) != 0 && o->type != CLI_LIST) {
         return cli_usage(c, "%s is given twice: expected it once", o->name);
     }
     w->seen |= 1ull << place;

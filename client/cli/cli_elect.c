@@ -8,7 +8,10 @@
  * A separate guard process (cli_guard.h) starts and ends COMMAND. elect keeps
  * telling it how long the right to lead lasts. So COMMAND ends in time even if
  * elect is stopped, stuck or killed. If the guard is stuck, on_lost kills it
- * from another thread. */
+ * from another thread.
+ *
+ * With --slots, the baton is a slot (baton_slots.h). elect's session in the
+ * group is then an observer: it keeps the name, and shows the worker. */
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
@@ -18,26 +21,33 @@
 
 #include "client/baton.h"
 #include "client/cli/cli.h"
+#include "client/cli/cli_features.h"
 #include "client/cli/cli_guard.h"
 #include "client/cli/cli_name.h"
 #include "client/cli/cli_signals.h"
 #include "client/names.h"
 #include "client/system.h"
 
+#define SLOTS_POLL_MS 500
+#define FEATURES_TAG  1
+
 struct election {
     struct cli *c;
     struct cli_scope scope; /* of the group */
     char device[NAME_BYTES_MAX + 1];
     char tab[NAME_BYTES_MAX + 1];
+    struct cli_list features;
+    uint64_t slots_n; /* 0: the baton is the group's */
+    struct baton_pool pool;
     uint32_t ttl_ms;
     uint32_t warn_ms; /* SIGTERM is sent this long before the right ends */
     uint8_t secret[BATON_SECRET_BYTES]; /* for all sessions that we open */
     struct guard guard;
-    uint64_t session;  /* 0: none */
-    bool campaigned;   /* has campaigned before */
-    uint64_t epoch;    /* of the grant that started COMMAND */
-    bool running;      /* COMMAND is running */
-    bool yielding;     /* a successor waits */
+    uint64_t session;           /* 0: none */
+    bool campaigned;            /* has campaigned before */
+    struct baton_handover held; /* the grant that started COMMAND */
+    bool running;               /* COMMAND is running */
+    bool yielding;              /* a successor waits */
     bool yield_device; /* yield the device's baton instead of the group's */
     uint64_t yield_epoch;
     bool over; /* `code` is set */
@@ -66,23 +76,27 @@ static void on_lost(void *arg, uint64_t session, const char *scope,
 /* Leaves a quarter of the warning time for SIGKILL to take effect. */
 static struct guard_until right_until(const struct election *e)
 {
-    const struct baton_handover h = {
-        .scope = {e->scope.namespace_name, e->scope.group, NULL},
-        .session = e->session,
-        .epoch = e->epoch};
     /* Read the clock first, so that a delay can only move the end forward. */
     const uint64_t now_ms = client_now_ms();
-    const uint64_t end_ms = now_ms + baton_leads_ms(e->c->b, &h);
+    const uint64_t end_ms = now_ms + baton_leads_ms(e->c->b, &e->held);
     return (struct guard_until){.term_ms = end_ms - e->warn_ms,
                                 .kill_ms = end_ms - e->warn_ms / 4};
 }
 
-static void start(struct election *e, uint64_t epoch)
+static void start(struct election *e, const struct baton_event *grant)
 {
     e->running = true;
-    e->epoch = epoch;
+    if (e->c->slots != NULL) {
+        guard_slot(&e->guard, baton_slots_held(e->c->slots, &e->held),
+                   grant->scope);
+    } else {
+        e->held = (struct baton_handover){
+            .scope = {e->scope.namespace_name, e->scope.group, NULL},
+            .session = grant->session,
+            .epoch = grant->epoch};
+    }
     atomic_store(&running, e->guard.pid);
-    guard_start(&e->guard, epoch, right_until(e));
+    guard_start(&e->guard, grant->epoch, right_until(e));
 }
 
 /* Sends SIGTERM now and SIGKILL within `within_ms`. */
@@ -93,7 +107,8 @@ static void stop(struct election *e, uint64_t within_ms)
     }
 }
 
-/* Yields the group's baton, or the device's, which includes the group's. */
+/* Yields the slot, the group's baton, or the device's, which includes the
+ * group's. */
 static void hand_over(struct election *e)
 {
     struct baton_handover h = {.scope = {e->scope.namespace_name,
@@ -101,6 +116,9 @@ static void hand_over(struct election *e)
                                          e->yield_device ? e->device : NULL},
                                .session = e->session,
                                .epoch = e->yield_epoch};
+    if (e->c->slots != NULL) {
+        h = e->held;
+    }
     struct baton_reply r = {0};
     enum baton_status status = baton_yield(e->c->b, NULL, &h, &r);
     if (status != BATON_OK) {
@@ -155,17 +173,53 @@ static void look_at_guard(struct election *e)
     }
 }
 
+/* True if the failure is temporary: the cluster is unreachable, or our lease or
+ * session has just ended. */
+static bool may_pass(enum baton_status status)
+{
+    return status == BATON_UNKNOWN || status == BATON_NO_QUORUM ||
+           status == BATON_UNAVAILABLE || status == BATON_BUSY ||
+           status == BATON_EXPIRED || status == BATON_NOT_FOUND;
+}
+
+/* Doesn't wait for the answer, because the session may lead by now. */
+static void retry_features(struct election *e, enum baton_status last)
+{
+    const struct baton_call call = {.tag = FEATURES_TAG};
+    if (e->session != 0 && (last == BATON_UNKNOWN || last == BATON_NO_QUORUM)) {
+        (void)baton_session_features(e->c->b, &call, e->session,
+                                     e->features.values, e->features.n);
+    }
+}
+
+/* Handles what only a worker of a pool gets. */
+static void take_pool_event(struct election *e, const struct baton_event *ev)
+{
+    if (ev->tag == BATON_SLOTS_TAG && !e->running && !may_pass(ev->status)) {
+        e->over = true;
+        e->code = cli_fail(e->c, ev->status, ev->message);
+    } else if (ev->type == BATON_SESSION_CLOSED && ev->session == e->session) {
+        /* for instance, because the group was forgotten */
+        stop(e, 0);
+        e->session = 0;
+    }
+}
+
 static void take_event(struct election *e, const struct baton_event *ev)
 {
-    bool ours = ev->session == e->session && ev->group_scope;
+    const bool of_slot = e->c->slots != NULL && ev->session != e->session;
+    const bool ours = of_slot || (ev->session == e->session && ev->group_scope);
+    if (e->c->slots != NULL) {
+        take_pool_event(e, ev);
+    }
     switch (ev->type) {
     case BATON_GRANTED:
         if (ours && !e->running && !e->over) {
-            start(e, ev->epoch);
+            start(e, ev);
         }
         break;
     case BATON_YIELD:
-        if (ev->session == e->session) {
+        if (of_slot || ev->session == e->session) {
             e->yielding = true;
             e->yield_device = !ev->group_scope;
             e->yield_epoch = ev->epoch;
@@ -187,6 +241,11 @@ static void take_event(struct election *e, const struct baton_event *ev)
             stop(e, 0);
         }
         break;
+    case BATON_DONE:
+        if (ev->tag == FEATURES_TAG) {
+            retry_features(e, ev->status);
+        }
+        break;
     case BATON_LEASE_ENDED:
         stop(e, 0);
         e->session = 0;
@@ -196,15 +255,6 @@ static void take_event(struct election *e, const struct baton_event *ev)
     }
 }
 
-/* True if the failure is temporary: the cluster is unreachable, or our lease or
- * session has just ended. */
-static bool may_pass(enum baton_status status)
-{
-    return status == BATON_UNKNOWN || status == BATON_NO_QUORUM ||
-           status == BATON_UNAVAILABLE || status == BATON_BUSY ||
-           status == BATON_EXPIRED || status == BATON_NOT_FOUND;
-}
-
 /* Opens a session. CLI_DONE: it's open, or a retry makes sense, or a signal
  * came. */
 static int campaign(struct election *e)
@@ -212,13 +262,19 @@ static int campaign(struct election *e)
     const struct baton_session_options o = {
         .scope = {e->scope.namespace_name, e->scope.group, e->device},
         .tab = e->tab,
-        .secret = e->secret};
+        .secret = e->secret,
+        .observer = e->c->slots != NULL};
     struct baton_reply r = {0};
     enum baton_status status = cli_open_session(e->c, &o, &r);
     int rc = CLI_DONE;
     if (status == BATON_OK) {
         e->session = r.id;
         e->campaigned = true;
+        status = cli_features_set(e->c, &e->features, &r);
+        retry_features(e, status);
+        if (status != BATON_OK && !may_pass(status)) {
+            rc = cli_fail(e->c, status, r.message);
+        }
     } else if (status != BATON_CONFLICT &&
                (!e->campaigned || !may_pass(status))) {
         rc = cli_fail(e->c, status, r.message);
@@ -251,6 +307,24 @@ static void take_signal(struct election *e)
     }
 }
 
+static int patience_ms(const struct election *e)
+{
+    const int tick_ms = (int)e->ttl_ms / 20;
+    if (e->c->slots != NULL) {
+        return tick_ms < SLOTS_POLL_MS ? tick_ms : SLOTS_POLL_MS;
+    }
+    return !e->running && e->session != 0 ? -1 : tick_ms;
+}
+
+/* A worker contends only while it has its name. */
+static bool next_event(struct election *e, struct baton_event *out)
+{
+    if (e->c->slots != NULL && !e->running) {
+        baton_slots_contend(e->c->slots, e->session != 0);
+    }
+    return cli_next_event(e->c, out);
+}
+
 static int run(struct election *e)
 {
     while (!e->over) {
@@ -265,14 +339,13 @@ static int run(struct election *e)
             {.fd = cli_signal_fd(), .events = POLLIN},
             {.fd = e->guard.fd, .events = POLLIN},
         };
-        const bool waits = !e->running && e->session != 0;
-        (void)poll(fds, countof(fds), waits ? -1 : (int)e->ttl_ms / 20);
+        (void)poll(fds, countof(fds), patience_ms(e));
         if (fds[1].revents != 0) {
             take_signal(e);
         }
         look_at_guard(e);
         struct baton_event ev;
-        while (!e->over && baton_poll(e->c->b, 0, &ev)) {
+        while (!e->over && next_event(e, &ev)) {
             take_event(e, &ev);
         }
         if (e->running) {
@@ -287,6 +360,9 @@ static int take_args(struct cli *c, struct election *e, char ***out_command)
     const char *tab = NULL;
     const struct cli_option options[] = {{"--tab", CLI_NAME, &tab},
                                          {"--ttl", CLI_TTL, &e->ttl_ms},
+                                         {"--feature", CLI_LIST, &e->features},
+                                         {"--slots", CLI_ID, &e->slots_n},
+                                         {"--pool", CLI_TEXT, &e->pool.name},
                                          {NULL, CLI_FLAG, NULL}};
     const char *args[CLI_POSITIONAL_MAX];
     int n = 0;
@@ -321,7 +397,32 @@ static int take_args(struct cli *c, struct election *e, char ***out_command)
     } else {
         (void)snprintf(e->tab, sizeof e->tab, "elect-%d", (int)getpid());
     }
-    return cli_parse_group(c, args[0], 2, &e->scope);
+    rc = cli_parse_group(c, args[0], 2, &e->scope);
+    e->pool.namespace_name = e->scope.namespace_name;
+    e->pool.group = e->scope.group;
+    if (rc == CLI_DONE && (e->slots_n != 0 || e->pool.name != NULL)) {
+        rc = cli_check_pool(c, &e->pool, e->slots_n);
+    }
+    return rc == CLI_DONE ? cli_features_check(c, &e->features) : rc;
+}
+
+static int open_slots(struct election *e)
+{
+    char worker[2 * NAME_BYTES_MAX + 2];
+    char error[256];
+    (void)snprintf(worker, sizeof worker, "%s@%s", e->tab, e->device);
+    const struct baton_slots_options o = {.pool = e->pool,
+                                          .slots = (uint32_t)e->slots_n,
+                                          .worker = worker,
+                                          .features = e->features.values,
+                                          .features_n = e->features.n};
+    const enum baton_status status =
+        baton_slots_open(e->c->b, &o, &e->c->slots, error, sizeof error);
+    if (status != BATON_OK) {
+        return cli_fail(e->c, status, error);
+    }
+    baton_slots_contend(e->c->slots, false);
+    return CLI_DONE;
 }
 
 static int elect(struct election *e)
@@ -343,7 +444,8 @@ static int elect(struct election *e)
         return rc;
     }
     client = e->c->b;
-    return run(e);
+    rc = e->slots_n != 0 ? open_slots(e) : CLI_DONE;
+    return rc == CLI_DONE ? run(e) : rc;
 }
 
 int cli_elect(struct cli *c)
@@ -361,5 +463,7 @@ int cli_elect(struct cli *c)
     }
     rc = elect(&e);
     guard_close(&e.guard);
+    baton_slots_free(c->slots);
+    c->slots = NULL;
     return rc;
 }

@@ -16,6 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "client/events.h"
 #include "client/system.h"
 
 /* interval of checks for remaining processes */
@@ -28,7 +29,8 @@ enum order_kind {
     ORDER_START = 1,
     ORDER_EXTEND,
     ORDER_STOP,
-    ORDER_SIGNAL
+    ORDER_SIGNAL,
+    ORDER_SLOT
 };
 
 struct order {
@@ -36,6 +38,8 @@ struct order {
     int signo;
     uint64_t epoch;
     struct guard_until until;
+    int slot;
+    char scope[SCOPE_BYTES];
 };
 
 struct report {
@@ -47,7 +51,8 @@ struct report {
 struct ward {
     int fd;
     int timer_fd;
-    const char *scope;
+    char scope[SCOPE_BYTES];
+    int slot; /* -1: none */
     char **command;
     pid_t elect;
     pid_t job;    /* COMMAND's process group; 0: its own */
@@ -210,6 +215,11 @@ static _Noreturn void child_exec(const struct ward *w, uint64_t epoch,
     }
     (void)setenv("BATON_EPOCH", text, 1);
     (void)setenv("BATON_SCOPE", w->scope, 1);
+    (void)unsetenv("BATON_SLOT"); /* that of an elect around us */
+    if (w->slot >= 0) {
+        (void)snprintf(text, sizeof text, "%d", w->slot);
+        (void)setenv("BATON_SLOT", text, 1);
+    }
     (void)signal(SIGPIPE, SIG_DFL);
     sigset_t none;
     (void)sigemptyset(&none);
@@ -297,6 +307,10 @@ static void obey(struct ward *w, const struct order *o)
         break;
     case ORDER_SIGNAL:
         signal_command(w, o->signo);
+        break;
+    case ORDER_SLOT:
+        w->slot = o->slot;
+        memcpy(w->scope, o->scope, sizeof w->scope);
         break;
     }
 }
@@ -467,10 +481,11 @@ bool guard_open(struct guard *g, const char *scope, char **command)
     if (pid == 0) {
         (void)close(fds[0]);
         struct ward w = {.fd = fds[1],
-                         .scope = scope,
+                         .slot = -1,
                          .command = command,
                          .elect = elect,
                          .job = in_job ? getpgrp() : 0};
+        (void)snprintf(w.scope, sizeof w.scope, "%s", scope);
         guard_run(&w);
     }
     int error = errno;
@@ -501,6 +516,13 @@ void guard_start(const struct guard *g, uint64_t epoch, struct guard_until u)
     const struct order o = {.kind = ORDER_START, .epoch = epoch, .until = u};
     /* the guard stops with our job until COMMAND runs */
     (void)kill(g->pid, SIGCONT);
+    tell(g, &o);
+}
+
+void guard_slot(const struct guard *g, int slot, const char *scope)
+{
+    struct order o = {.kind = ORDER_SLOT, .slot = slot};
+    (void)snprintf(o.scope, sizeof o.scope, "%s", scope);
     tell(g, &o);
 }
 

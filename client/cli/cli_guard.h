@@ -40,6 +40,9 @@ struct guard_until {
 MUST_USE bool guard_open(struct guard *g, const char *scope, char **command);
 /* Starts COMMAND; call it once. */
 void guard_start(const struct guard *g, uint64_t epoch, struct guard_until u);
+/* Gives COMMAND a slot, whose scope replaces that of guard_open(). Call it
+ * before guard_start(). */
+void guard_slot(const struct guard *g, int slot, const char *scope);
 /* Replaces the times until which COMMAND may run. */
 void guard_extend(const struct guard *g, struct guard_until u);
 /* Sends SIGTERM now, and SIGKILL by kill_ms, regardless of guard_extend(). */

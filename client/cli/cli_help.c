@@ -17,7 +17,8 @@ const struct verb cli_verbs[] = {
      "  baton --json status | jq '.nodes[] | select(.role == \"leader\").id'\n",
      cli_status},
     {"session",
-     "open --group NS/G --device D --tab T [--cap K=V,...] [--observer] [--ttl "
+     "open --group NS/G --device D --tab T [--cap K=V,...] [--feature NAME]... "
+     "[--observer] [--ttl "
      "10s]",
      "opens a session, keeps it, and prints its roles",
      "Stays in the foreground and renews the session's lease. Prints a line "
@@ -39,6 +40,8 @@ const struct verb cli_verbs[] = {
      "              network=ethernet|wifi|4g|3g|slow|none, rtt_ms, "
      "visible=0|1,\n"
      "              cores, memory_mb, priority=-100..100\n"
+     "  --feature   a capability of your own, such as print; up to 16. The\n"
+     "              policy's feature_weights give points for them\n"
      "  --observer  never leads\n"
      "  --ttl       TTL of the lease, 1s to 10m\n"
      "\n"
@@ -187,13 +190,25 @@ const struct verb cli_verbs[] = {
      "  baton forget acme/alice\n"
      "  baton events acme/alice --from 1\n",
      cli_forget},
-    {"elect", "NS/G [--tab NAME] [--ttl 10s] -- COMMAND...",
+    {"elect",
+     "NS/G [--slots N [--pool NAME]] [--feature NAME]... [--tab NAME] [--ttl "
+     "10s] -- COMMAND...",
      "runs COMMAND only while it leads",
      "Waits until it leads the group, with a device of its own, and starts "
      "COMMAND with\n"
      "BATON_EPOCH and BATON_SCOPE set. Exits with COMMAND's code, or 128 + "
      "signal.\n"
      "Options after -- belong to COMMAND.\n"
+     "\n"
+     "  --slots    up to N workers run at once, 1 to 256; give all the same N. "
+     "Each\n"
+     "             waits for a slot instead of the group's baton. COMMAND also "
+     "gets\n"
+     "             BATON_SLOT, from 0; BATON_SCOPE and BATON_EPOCH are the "
+     "slot's\n"
+     "  --pool     one of the group's pools, as pages name it in lead(); "
+     "default: slots\n"
+     "  --feature  as in baton session open\n"
      "\n"
      "Before the right to lead ends, COMMAND's process group gets SIGTERM, and "
      "then all\n"
@@ -223,8 +238,33 @@ const struct verb cli_verbs[] = {
      "start for\n"
      "    COMMAND (systemd-run, at, docker).\n"
      "\n"
-     "  baton elect jobs/nightly -- ./run-the-nightly-job\n",
+     "  baton elect jobs/nightly -- ./run-the-nightly-job\n"
+     "  baton elect jobs/video --slots 5 -- ./encode\n",
      cli_elect},
+    {"slots", "NS/G --slots N [--pool NAME]",
+     "lists the holders of a pool's slots",
+     "Each slot is a scope, which leader, explain, verify, handoff and demote "
+     "take.\n"
+     "baton sessions NS/G lists all workers of baton elect, also those that "
+     "wait.\n"
+     "\n"
+     "  baton slots jobs/video --slots 5\n",
+     cli_slots},
+    {"limits", "[set NAME=VALUE...]",
+     "shows or changes the limits of the whole cluster",
+     "The names are sessions_max, leases_max, namespaces_max and "
+     "shared_bytes_max,\n"
+     "which also takes KiB, MiB or GiB. Other limits are in a namespace's "
+     "policy.\n"
+     "The table is one node's view.\n"
+     "\n"
+     "A value above what the nodes can hold refuses the whole change. A limit "
+     "below\n"
+     "the present use ends nothing, but refuses what is new.\n"
+     "\n"
+     "  baton limits\n"
+     "  baton limits set shared_bytes_max=512MiB sessions_max=100000\n",
+     cli_limits},
     {"transfer", "NODE", "makes a node the Raft leader (0: the best one)",
      "  baton transfer 2\n", cli_transfer},
     {"member",

@@ -71,7 +71,7 @@ static bool wait_a_little(const struct cli *c)
     struct pollfd signals = {.fd = cli_signal_fd(), .events = POLLIN};
     struct baton_event e;
     /* Events can't concern us yet, since we have no session. */
-    while (baton_poll(c->b, 0, &e)) {
+    while (cli_next_event(c, &e)) {
     }
     return poll(&signals, 1, LOOK_MS) > 0;
 }

@@ -4,6 +4,7 @@
 #include "client/calls.h"
 #include "client/cli/cli.h"
 #include "client/events.h"
+#include "proto/feature.h"
 
 /* The request of leader, verify and explain. */
 struct question {
@@ -161,11 +162,38 @@ static void session_json(const Pb__SessionInfo *s, uint64_t revision,
     cli_json_id(w, "device_epoch", s->device_epoch);
     cli_json_id(w, "group_epoch", s->group_epoch);
     cli_json_number(w, "opened_ms", s->opened_ms);
+    json_key(w, "features");
+    json_array_begin(w);
+    for (size_t i = 0; i < s->n_features; i++) {
+        json_text(w, codec_text(s->features[i]));
+    }
+    json_array_end(w);
     cli_json_id(w, "revision", revision);
     if (age.kind != CLI_AGE_UNTOLD) {
         cli_json_one_view(w, age);
     }
     cli_json_end();
+}
+
+static void features_cell(struct cli_table *t, const Pb__SessionInfo *s)
+{
+    char text[FEATURES_BYTES_MAX] = "";
+    for (size_t i = 0; i < s->n_features; i++) {
+        const size_t n = strlen(text);
+        (void)snprintf(text + n, sizeof text - n, "%s%s", i == 0 ? "" : ",",
+                       s->features[i]);
+    }
+    cli_table_add(t, "%s", text);
+}
+
+static bool has_features(const Pb__SessionsResult *page)
+{
+    for (size_t i = 0; i < page->n_sessions; i++) {
+        if (page->sessions[i]->n_features > 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static void session_row(struct cli_table *t, const Pb__SessionInfo *s)
@@ -186,8 +214,9 @@ static void session_row(struct cli_table *t, const Pb__SessionInfo *s)
 /* Prints each page as it arrives. */
 static int list_pages(struct cli *c, Pb__GetSessions *op)
 {
-    static const char *const heads[] = {"SESSION", "GROUP", "DEVICE", "TAB",
-                                        "ROLE",    "SCORE", "LEASE",  "STATE"};
+    static const char *const heads[] = {"SESSION", "GROUP", "DEVICE",
+                                        "TAB",     "ROLE",  "SCORE",
+                                        "LEASE",   "STATE", "FEATURES"};
     const bool stale = op->consistency == PB__CONSISTENCY__STALE;
     int rc = CLI_DONE;
     do {
@@ -202,12 +231,17 @@ static int list_pages(struct cli *c, Pb__GetSessions *op)
         if (stale) {
             age = cli_age(s->age_ms, s->age_unknown);
         }
-        struct cli_table *t = cli_table_make(heads, (int)countof(heads));
+        const bool features = has_features(s);
+        struct cli_table *t =
+            cli_table_make(heads, (int)countof(heads) - (features ? 0 : 1));
         for (size_t i = 0; i < s->n_sessions; i++) {
             if (c->json) {
                 session_json(s->sessions[i], m->revision, age);
-            } else {
-                session_row(t, s->sessions[i]);
+                continue;
+            }
+            session_row(t, s->sessions[i]);
+            if (features) {
+                features_cell(t, s->sessions[i]);
             }
         }
         if (!c->json && (s->n_sessions > 0 || op->cursor == 0)) {

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cli_features.h"
 #include "client/cli/cli_name.h"
 #include "client/cli/cli_signals.h"
 
@@ -16,6 +17,7 @@ struct session_opening {
     const char *device;
     const char *tab;
     const char *cap;
+    struct cli_list features;
     bool observer;
     uint32_t ttl_ms;
     struct cli_scope scope;
@@ -30,6 +32,7 @@ static int take_args(struct cli *c, struct session_opening *o)
         {"--device", CLI_NAME, &o->device},
         {"--tab", CLI_NAME, &o->tab},
         {"--cap", CLI_TEXT, &o->cap},
+        {"--feature", CLI_LIST, &o->features},
         {"--observer", CLI_FLAG, &o->observer},
         {"--ttl", CLI_TTL, &o->ttl_ms},
         {NULL, CLI_FLAG, NULL},
@@ -61,7 +64,7 @@ static int take_args(struct cli *c, struct session_opening *o)
         !cli_capabilities(o->cap, o->caps, &o->caps_n, error, sizeof error)) {
         return cli_usage(c, "%s", error);
     }
-    return CLI_DONE;
+    return cli_features_check(c, &o->features);
 }
 
 struct line {
@@ -234,6 +237,9 @@ static int open_and_follow(struct cli *c, const struct session_opening *o)
     enum baton_status status = cli_open_session(c, &so, &r);
     if (status == BATON_CONFLICT) {
         return signalled(c);
+    }
+    if (status == BATON_OK) {
+        status = cli_features_set(c, &o->features, &r);
     }
     if (status != BATON_OK) {
         int code = cli_fail(c, status, r.message);

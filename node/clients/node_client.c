@@ -86,6 +86,23 @@ static bool has_no_room_yet(const struct node *n, const Pb__Command *command)
             command->op_case == PB__COMMAND__OP_POST_MESSAGE);
 }
 
+/* A cluster at leases_max opens no lease, but must still let an operator raise
+ * that limit. So SetLimits without a lease becomes the leader's own command. */
+static enum baton_status
+check_command(const struct node *n, Pb__Command *command, struct refusal *out)
+{
+    if (command->op_case != PB__COMMAND__OP_SET_LIMITS || command->lease != 0) {
+        return registry_check_command(command, &out->reason, &out->detail);
+    }
+    command->sequence = 0;
+    command->first_outstanding = 0;
+    Pb__Command with_lease = *command;
+    with_lease.lease = 1;
+    with_lease.sequence = 1;
+    command->proposer_term = raft_term_now(n->raft);
+    return registry_check_command(&with_lease, &out->reason, &out->detail);
+}
+
 static void request_command(struct node *n, uint64_t conn,
                             const Pb__ClientRequest *request)
 {
@@ -98,8 +115,7 @@ static void request_command(struct node *n, uint64_t conn,
     command->version = node_command_version(n);
     command->proposer_term = 0;
     if (node_names_command(n, command, &refusal)) {
-        refusal.status =
-            registry_check_command(command, &refusal.reason, &refusal.detail);
+        refusal.status = check_command(n, command, &refusal);
     }
     if (refusal.reason == REASON_UPGRADE && !node_version_is_known(n)) {
         refusal = (struct refusal){BATON_BUSY, REASON_NONE, 0};
