@@ -25,7 +25,9 @@ export async function cached(stage, { times, silent }) {
       back.push(Date.now() - from);
       // Without the goodbye, the page still has its locks.
       stage.expect(
-        silent || stage.lacks("cache") || (await page.evaluate("globalThis.kept")),
+        silent ||
+          stage.lacks("cache") ||
+          (await page.evaluate("globalThis.kept")),
         `${page.lane} was loaded again, not restored`,
       );
       await pause(50);

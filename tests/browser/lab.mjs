@@ -35,7 +35,11 @@ async function freeOffset() {
   for (let tries = 0; tries < 200; tries++) {
     const offset =
       given && tries === 0 ? given : 3000 + Math.floor(Math.random() * 21000);
-    const ports = [7100, 7200, 7300, 7400, 7500, 7600].flatMap((base) => [base + 1, base + 2, base + 3]);
+    const ports = [7100, 7200, 7300, 7400, 7500, 7600].flatMap((base) => [
+      base + 1,
+      base + 2,
+      base + 3,
+    ]);
     const free = await Promise.all(
       ports.map((port) => freePort(port + offset)),
     );

@@ -54,7 +54,10 @@ export default {
     const told = await refused.evaluate(`${REFUSED}.length`);
     const asked = await refused.evaluate("demo.count.tokens");
     stage.expect(told === 1, `it was refused ${told} times`);
-    stage.expect(asked <= REFUSED_MAX, `it asked for ${asked} tokens that are refused`);
+    stage.expect(
+      asked <= REFUSED_MAX,
+      `it asked for ${asked} tokens that are refused`,
+    );
     return { samples };
   },
 };
