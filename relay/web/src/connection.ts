@@ -127,6 +127,8 @@ export class Connection {
       this.#probe();
     } else if (this.#retry) {
       this.#roll();
+    } else {
+      this.#failures = 0; // if the current attempt fails, the next follows soon
     }
   }
 

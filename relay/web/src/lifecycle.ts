@@ -5,6 +5,8 @@ export interface Life {
   leave(frozen: boolean): void;
   /** The page may end soon, unless the user or a download keeps it. */
   warn(): void;
+  /** It returns from the back-forward cache, perhaps without having left. */
+  restored(): void;
   wake(): void;
   /** The page became visible or hidden. */
   seen(): void;
@@ -35,6 +37,11 @@ export function follow(
     life.leave((event as PageTransitionEvent).persisted),
   );
   on(globalThis, "beforeunload", () => life.warn());
+  on(globalThis, "pageshow", (event) => {
+    if ((event as PageTransitionEvent).persisted) {
+      life.restored();
+    }
+  });
   on(globalThis, "pageshow online focus", () => life.wake());
   on(document, "resume", () => life.wake());
   on(document, "visibilitychange", () => {

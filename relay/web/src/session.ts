@@ -148,6 +148,8 @@ export abstract class Session implements Owner {
       {
         leave: (frozen) => this.#leave(frozen),
         warn: () => this.holds && this.post({ deposit: this.#bye(false) }),
+        // WebKit has released its lock, so another tab leads already.
+        restored: () => this.holds && this.#leave(true),
         wake: () => this.#wake(),
         seen: () => {
           this.#check(); // its timers depend on visibility

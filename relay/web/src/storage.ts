@@ -45,9 +45,18 @@ export async function openShelf(fresh: string): Promise<void> {
     .catch(() => undefined);
 }
 
+/** A site's service worker can't read localStorage, but is the same device. */
+async function share(name: string): Promise<void> {
+  if (await navigator.serviceWorker?.ready) {
+    const { open } = await import("./shelf.js");
+    (await open(DEVICE_KEY, name)).setItem(DEVICE_KEY, name);
+  }
+}
+
 /** Returns the stored name of the device, or stores `fresh` as that. */
 export function ownDevice(fresh: string): string {
   const name = item(DEVICE_KEY) ?? fresh;
   item(DEVICE_KEY, name);
+  share(name).catch(() => undefined);
   return name;
 }
