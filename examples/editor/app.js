@@ -1,0 +1,93 @@
+// A Yjs document. Edits travel as Baton's messages, and the user's leader tab
+// stores the document at the backend.
+import { connect } from "/baton/client.js";
+import * as Y from "/npm/yjs.js";
+
+const area = document.querySelector("#area");
+const say = (text) => (document.querySelector("#saving").textContent = text);
+const doc = new Y.Doc();
+const text = doc.getText();
+
+async function token() {
+  const answer = await fetch("/token");
+  if (!answer.ok) throw new Error(`/token: ${answer.status}`);
+  return answer.text();
+}
+const baton = await connect("/", { token });
+
+// Offline, messages wait. If one fails, catchUp() sends the edit again.
+doc.on("update", (update, origin) => {
+  if (origin === area) baton.send("all", update, { kind: "edit" }).catch(catchUp);
+});
+baton.on("message", ({ kind, bytes }) => {
+  if (kind === "edit") Y.applyUpdate(doc, bytes);
+  if (kind === "stored" && lacksPartOf(bytes)) catchUp();
+});
+baton.on("gap", catchUp);
+baton.on("status", ({ state }) => (state === "online" ? catchUp() : say("Offline")));
+
+function lacksPartOf(vector) {
+  const mine = Y.decodeStateVector(Y.encodeStateVector(doc));
+  return [...Y.decodeStateVector(vector)].some(([id, n]) => (mine.get(id) ?? 0) < n);
+}
+
+/** Merges the backend's document, and returns it. */
+async function load(signal) {
+  const answer = await fetch("/api/doc", { signal });
+  if (!answer.ok) throw new Error(`/api/doc: ${answer.status}`);
+  const stored = new Uint8Array(await answer.arrayBuffer());
+  Y.applyUpdate(doc, stored);
+  return stored;
+}
+
+// Yjs ignores what it has already, so it's harmless to send too much.
+async function catchUp() {
+  try {
+    const vector = Y.encodeStateVectorFromUpdate(await load());
+    area.disabled = false;
+    say("Online");
+    await baton.send("all", Y.encodeStateAsUpdate(doc, vector), { kind: "edit" });
+  } catch (error) {
+    say(`${error.message}. Trying again…`);
+    setTimeout(catchUp, 2000);
+  }
+}
+
+// If this throws, Baton runs it again after a pause.
+baton.lead("user", async ({ epoch, signal }) => {
+  await load(signal);
+  while (!signal.aborted) {
+    const changed = new Promise((done) => {
+      doc.once("update", done);
+      signal.onabort = done;
+    });
+    const vector = Y.encodeStateVector(doc);
+    const body = Y.encodeStateAsUpdate(doc);
+    const answer = await fetch(`/api/doc?epoch=${epoch}`, { method: "PUT", body, signal });
+    if (!answer.ok) throw new Error(`/api/doc: ${answer.status}`);
+    await baton.send("all", vector, { kind: "stored", keep: false });
+    await changed;
+  }
+});
+
+// The rest binds a textarea. Real editors have y-codemirror, y-monaco and others.
+area.oninput = () => {
+  const [old, now] = [text.toString(), area.value];
+  let [from, rest] = [0, 0];
+  const most = Math.min(old.length, now.length);
+  while (from < most && old[from] === now[from]) from++;
+  while (from + rest < most && old.at(-1 - rest) === now.at(-1 - rest)) rest++;
+  doc.transact(() => {
+    text.delete(from, old.length - from - rest);
+    text.insert(from, now.slice(from, now.length - rest));
+  }, area);
+};
+text.observe(({ delta }, { origin }) => {
+  if (origin === area) return;
+  let at = 0;
+  for (const { retain = 0, insert = "", delete: n = 0 } of delta) {
+    at += retain;
+    area.setRangeText(insert, at, at + n); // keeps the caret in its place
+    at += insert.length;
+  }
+});

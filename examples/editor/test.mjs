@@ -1,0 +1,40 @@
+import * as Y from "yjs";
+
+import { eventually } from "../kit/site.mjs";
+
+const shows = (page, text) => page.until(`area.value == ${JSON.stringify(text)}`);
+const type = (page, at, text) =>
+  page.evaluate(`{
+    area.setRangeText(${JSON.stringify(text)}, ${at}, ${at});
+    area.dispatchEvent(new Event("input"));
+  }`);
+
+async function stored(device) {
+  const doc = new Y.Doc();
+  const answer = await fetch(`${device.url}api/doc`);
+  Y.applyUpdate(doc, new Uint8Array(await answer.arrayBuffer()));
+  return doc.getText().toString();
+}
+
+export default {
+  "two devices edit offline and merge": async (site) => {
+    const devices = [site.laptop, site.phone];
+    const pages = await Promise.all(devices.map((device) => device.open()));
+    await Promise.all(pages.map((page) => page.until("!area.disabled")));
+    await type(pages[0], 0, "Milk\n");
+    await shows(pages[1], "Milk\n");
+
+    devices.forEach((device) => device.offline());
+    await Promise.all(pages.map((page) => page.until('saving.textContent != "Online"')));
+    await type(pages[0], 0, "Bread\n");
+    await type(pages[1], 5, "Apples\n");
+    devices.forEach((device) => device.online());
+
+    const merged = "Bread\nMilk\nApples\n";
+    await Promise.all(pages.map((page) => shows(page, merged)));
+    await eventually("the backend's copy", async () => (await stored(site.laptop)) === merged);
+    await site.shot(pages[1], "page");
+    await Promise.all(pages.map((page) => page.close()));
+    await shows(await (await site.device()).open(), merged);
+  },
+};
