@@ -3,7 +3,7 @@
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 import { text } from "node:stream/consumers";
 
-import push from "web-push";
+import * as push from "web-push";
 
 const { BATON_HTTP, BATON_BACKEND_TOKEN, BATON_USER, WEBHOOK_SECRET } = process.env;
 // Keep these three in your database.

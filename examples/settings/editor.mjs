@@ -13,7 +13,7 @@ const profiles = baton.state("profiles");
 // edits that its predecessor never sent.
 const [FILE, SYNCED] = [`${folder}/profiles.json`, `${folder}/.synced.json`];
 
-const read = (file) => (fs.existsSync(file) ? fs.readFileSync(file, "utf8") : "");
+const read = (file) => fs.existsSync(file) && fs.readFileSync(file, "utf8");
 function write(file, text) {
   fs.writeFileSync(`${file}.${process.pid}`, text);
   fs.renameSync(`${file}.${process.pid}`, file);
@@ -21,7 +21,8 @@ function write(file, text) {
 
 async function sync(term) {
   const text = read(FILE);
-  // A missing or empty file deletes nothing. A half-typed one throws.
+  if (text === "") return; // it's being saved
+  // A missing file deletes nothing. A half-typed one throws.
   const synced = JSON.parse(read(SYNCED) || "{}");
   const edited = text ? JSON.parse(text) : synced;
   for (const name in { ...synced, ...edited }) {

@@ -11,16 +11,17 @@ const save = (site, changes) => writeFileSync(fileOf(site), JSON.stringify({ ...
 const form = (name) => `list.querySelector("[data-name=${name}]")`;
 const profile = (fontSize) => ({ theme: "dark", fontSize });
 
-/** Starts a window of the editor. `leads` resolves with it when it leads. */
+/** Starts a window of the editor. `leads()` waits until it leads. */
 function editor(site) {
   const child = site.spawn("editor.mjs", [folderOf(site)], { stdio: ["ignore", "pipe", "inherit"] });
-  return { leads: once(child.stdout, "data").then(() => child) };
+  child.stdout.on("readable", () => {});
+  return { leads: () => eventually("a leader", () => child.stdout.readableLength && child) };
 }
 
 export default {
   "changes pass both ways": async (site) => {
     const page = await site.laptop.open();
-    await editor(site).leads;
+    await editor(site).leads();
     await eventually("the file", () => existsSync(fileOf(site)));
     save(site, { work: profile(12), talks: profile(24) });
     await page.until(`${form("work")}?.fontSize.value == 12`);
@@ -35,14 +36,12 @@ export default {
     await eventually("the removal", () => !read(site).talks);
 
     const profiles = (await site.connect()).state("profiles");
-    const times = [];
-    for (let n = 0; n < (site.full ? 200 : 10); n++) {
+    const [times, seen] = [[], []];
+    profiles.subscribe("work", (now) => (seen[now.fontSize] = performance.now()));
+    for (let n = 100; n < (site.full ? 300 : 110); n++) {
       const start = performance.now();
       save(site, { work: profile(n) });
-      await new Promise((done) => {
-        const end = profiles.subscribe("work", (now) => now?.fontSize === n && done(setImmediate(() => end())));
-      });
-      times.push(performance.now() - start);
+      times.push((await eventually(`font size ${n}`, () => seen[n])) - start);
     }
     return `median ${quantile(times, 0.5).toFixed(1)} ms from the file to another device`;
   },
@@ -50,7 +49,7 @@ export default {
   "nothing is lost when the leader is killed": async (site) => {
     const profiles = (await site.connect()).state("profiles");
     await profiles.set("old", profile(10));
-    const leader = await editor(site).leads;
+    const leader = await editor(site).leads();
     await eventually("the file", () => read(site).old);
     editor(site);
     leader.kill("SIGKILL");
