@@ -190,8 +190,8 @@ static void settle_backup(struct apply *a, struct scope_ref ref,
     (void)emit_scope(a, EVENT_BACKUP_CHANGED, ref);
 }
 
-/* True if the holder can't continue. Nor can a device that is left with an idle
- * delegate, if another device has work. */
+/* True if the holder can't continue. Nor can a device whose new delegate may
+ * not lead (S9), or is idle while another device has work. */
 static bool holder_is_over(struct apply *a, struct scope_ref ref)
 {
     const struct registry *r = a->r;
@@ -199,8 +199,13 @@ static bool holder_is_over(struct apply *a, struct scope_ref ref)
     if (!contender_may_stay(r, ref, scope->holder)) {
         return true;
     }
-    if (scope->holder_session == scope_session(r, ref, scope->holder) ||
-        !contender_is_idle(r, ref, scope->holder)) {
+    if (scope->holder_session == scope_session(r, ref, scope->holder)) {
+        return false;
+    }
+    if (!contender_may_lead(r, ref, scope->holder)) {
+        return true;
+    }
+    if (!contender_is_idle(r, ref, scope->holder)) {
         return false;
     }
     const slot best = find_backup(a, ref, scope->holder);

@@ -120,6 +120,23 @@ static void test_the_state_skips_an_idle_tab_of_the_device(void **state)
     rig_free(g);
 }
 
+static void test_the_state_skips_a_detached_leader_tab(void **state)
+{
+    (void)state;
+    struct rig *g = rig_new();
+    const uint64_t a = open_for(g, LAPTOP "/a", FOR_GROUP, 0);
+    const uint64_t p = open_for(g, PHONE "/p", FOR_BOTH, 0);
+    const uint64_t lease = g->lease;
+    (void)rig_lease(g);
+    (void)open_for(g, LAPTOP "/b", FOR_BOTH, 0);
+    rig_close_lease(g, true);
+    g->lease = lease;
+    (void)rig_close(g, a, "cursor");
+    assert_int_equal(rig_holder(g, ALICE), p);
+    assert_int_equal(rig_session(g, p).group_state_bytes, 6);
+    rig_free(g);
+}
+
 /* A tab that yields its device stops all work, so it needs a new grant. */
 static void test_a_tab_that_yields_its_device_leads_the_group_anew(void **state)
 {
@@ -194,6 +211,7 @@ int main(void)
         cmocka_unit_test(test_an_idle_device_gives_way_at_once),
         cmocka_unit_test(test_losing_the_device_for_idleness_keeps_the_group),
         cmocka_unit_test(test_work_begins_under_a_new_epoch_with_the_state),
+        cmocka_unit_test(test_the_state_skips_a_detached_leader_tab),
         cmocka_unit_test(test_the_state_skips_an_idle_tab_of_the_device),
         cmocka_unit_test(
             test_a_tab_that_yields_its_device_leads_the_group_anew),
