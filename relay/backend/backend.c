@@ -239,8 +239,10 @@ bool job_refused(struct backend_job *job, const struct baton_reply *reply)
 
 bool backend_next_answer(struct backend *b, struct backend_answer *out)
 {
+    struct list_node *next = NULL;
     for (struct list_node *node = list_first(&b->answered); node != NULL;
-         node = list_first(&b->answered)) {
+         node = next) {
+        next = list_after(&b->answered, node);
         struct backend_job *job = LIST_OWNER(node, struct backend_job, node);
         const struct backend_answer answer = {job->caller, job->status,
                                               job->json};

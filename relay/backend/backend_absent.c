@@ -369,11 +369,15 @@ uint64_t absent_tick(struct backend *b, uint64_t now_ms)
         list_remove(n);
         list_append(&b->lookups.ready, n);
     }
-    for (struct list_node *n = list_first(&b->lookups.ready);
-         n != NULL && b->lookups.running < RUNNING_MAX;
-         n = list_first(&b->lookups.ready)) {
-        list_remove(n);
-        start(LIST_OWNER(n, struct lookup, node));
+    struct list_node *next = list_first(&b->lookups.ready);
+    while (next != NULL && b->lookups.running < RUNNING_MAX) {
+        struct lookup *l = LIST_OWNER(next, struct lookup, node);
+        next = list_after(&b->lookups.ready, next);
+        list_remove(&l->node);
+        start(l);
     }
-    return next_ms;
+    /* A lookup that couldn't start is in the list again. */
+    const bool more = b->lookups.running < RUNNING_MAX &&
+                      list_first(&b->lookups.ready) != NULL;
+    return more ? now_ms : next_ms;
 }

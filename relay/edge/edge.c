@@ -147,6 +147,7 @@ static const struct lws_protocols protocols[] = {
 /* libwebsockets' own extension keeps zlib's state for each connection, and
  * inflates without a limit. This one does nothing, but makes libwebsockets
  * accept compressed frames. */
+/* NOLINTNEXTLINE(readability-function-size): libwebsockets' parameters */
 static int pass_through(struct lws_context *context,
                         const struct lws_extension *extension, struct lws *wsi,
                         enum lws_extension_callback_reasons reason, void *user,

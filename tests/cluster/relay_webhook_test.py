@@ -6,11 +6,13 @@ import hmac
 import http.server
 import json
 import os
+import ssl
 import threading
 import time
 
 from gateway import Gateway
 from lab import Relay, equal, path_of, run, until
+from tls_test import Authority
 
 SECRET = b'the secret of the webhook, for tests only'
 
@@ -19,11 +21,16 @@ class Receiver(http.server.ThreadingHTTPServer):
     """`calls` has the bodies that it accepted, `times` the time of each
     attempt."""
 
-    def __init__(self, lab):
+    def __init__(self, lab, pem=None):
         super().__init__(('127.0.0.1', 0), Handler)
         self.calls, self.times, self.status, self.secret = [], [], 204, SECRET
+        if pem:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(pem)
+            self.socket = context.wrap_socket(self.socket, server_side=True)
         self.settings = {
-            'webhook_url': 'http://127.0.0.1:%d/push' % self.server_port,
+            'webhook_url': '%s://127.0.0.1:%d/push' % (
+                'https' if pem else 'http', self.server_port),
             'webhook_secret_file': os.path.join(lab.folder, 'webhook-secret')}
         self.write_secret()
         threading.Thread(target=self.serve_forever, daemon=True).start()
@@ -140,5 +147,16 @@ def retries(lab):
     equal('queued', relay.metric('webhook_queued'), 0)
 
 
+def over_tls(lab):
+    authority = Authority(lab.folder, 'app')
+    cluster, receiver = lab.cluster(size=1), Receiver(lab, authority.issue('a'))
+    for ca, metric in (('', 'failed'), (authority.certificate, 'delivered')):
+        relay = Gateway(lab, cluster, webhook_ca=ca, **receiver.settings).start()
+        relay.ok('/v1/send', user='alice', device=metric, kind='k', data=1)
+        until(metric, lambda relay=relay, metric=metric:
+              relay.metric('webhook_%s_total' % metric))
+    equal('only with its authority', receiver.named('k'), ['delivered'])
+
+
 if __name__ == '__main__':
-    run([absent_devices, many_and_late_devices, retries])
+    run([absent_devices, many_and_late_devices, retries, over_tls])
