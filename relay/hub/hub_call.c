@@ -76,19 +76,21 @@ static struct pending_call *copy_call(struct hub *h,
     return made;
 }
 
-/* NULL: such calls don't wait. */
+static bool is_shared(const struct pending_call *c)
+{
+    return c->type == HUB_READ || c->type == HUB_WRITE;
+}
+
 static struct lane *lane_of(struct hub *h, const struct pending_call *c)
 {
-    if (c->type == HUB_READ) {
-        return &h->reads;
-    }
-    return c->type == HUB_WRITE ? &h->writes : NULL;
+    ASSERT(is_shared(c));
+    return c->type == HUB_READ ? &h->reads : &h->writes;
 }
 
 static void append(struct hub *h, struct pending_call *c)
 {
-    struct lane *lane = lane_of(h, c);
-    if (lane != NULL) {
+    if (is_shared(c)) {
+        struct lane *lane = lane_of(h, c);
         *(lane->first == NULL ? &lane->first : &lane->last->next) = c;
         lane->last = c;
         return;
@@ -389,7 +391,7 @@ void hub_done(struct hub *h, const struct baton_event *e,
         hub_call_free(h, c);
         return;
     }
-    if (lane_of(h, c) != NULL) {
+    if (is_shared(c)) {
         shared_done(h, c, e->reply, raw);
         hub_call_free(h, c);
         return;

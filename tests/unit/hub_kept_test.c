@@ -121,8 +121,8 @@ static void a_slow_client_loses_nothing(void **state)
 {
     struct kit *k = *state;
     k->stuck = 2;
-    for (char c = 'a'; c <= 'c'; c++) {
-        keep(k, shelf_filler(c, 20000));
+    for (int c = 'a'; c <= 'c'; c++) {
+        keep(k, shelf_filler((char)c, 20000));
     }
     say_forget(k);
     kit_read(k, 2);

@@ -105,9 +105,9 @@ static void a_slow_client_gets_a_large_map_and_delays_nobody(void **state)
 {
     struct kit *k = *state;
     subscribe(k, 2, 0, 0);
-    for (char c = 'a'; c <= 'e'; c++) {
-        const char key[] = {c, '\0'};
-        shelf_add(k, key, shelf_filler(c, 20000));
+    for (int c = 'a'; c <= 'e'; c++) {
+        const char key[] = {(char)c, '\0'};
+        shelf_add(k, key, shelf_filler((char)c, 20000));
     }
     kit_wait(k, 50);
     say_forget(k);
@@ -159,8 +159,8 @@ static void writes_stay_in_order_and_outlive_their_connection(void **state)
 static void a_long_history_comes_newest_first(void **state)
 {
     struct kit *k = *state;
-    for (char c = 'x'; c <= 'z'; c++) {
-        shelf_add(k, "a", shelf_filler(c, 20000));
+    for (int c = 'x'; c <= 'z'; c++) {
+        shelf_add(k, "a", shelf_filler((char)c, 20000));
     }
     k->stuck = 1;
     history(k, 1, "a");

@@ -386,7 +386,13 @@ void hub_write_done(struct hub *h, struct writer *w,
     static const struct baton_reply unsure = {
         .status = BATON_UNKNOWN,
         .message = "the relay lost the cluster's answer: try again"};
+    static const struct baton_reply older = {
+        .status = BATON_UNSUPPORTED,
+        .message = "the cluster keeps no shared state: upgrade its nodes"};
     ASSERT(w->calling);
+    if (r->status == BATON_INVALID && r->reason == REASON_OP) {
+        r = &older;
+    }
     if (r->status == BATON_EXPIRED || r->status == BATON_WINDOW) {
         r = &unsure; /* these are about the relay's lease */
     }
