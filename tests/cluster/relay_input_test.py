@@ -247,10 +247,12 @@ def examples(as_json=False):
     """Returns a valid frame of each type, the hello first."""
     secret = bytes(16)
     tab = {'tab': 1, 'name': 'one', 'secret': secret, 'capabilities': [
-        {'key': 'BATTERY', 'value': 50}]}
+        {'key': 'BATTERY', 'value': 50}], 'idle_group': True,
+        'features': ['print']}
     ops = {
         'hello': {'version': 1, 'token': ws.token(SECRET, user='mutant'),
-                  'device': 'd', 'tabs': [tab], 'stream': 7, 'revision': 9},
+                  'device': 'd', 'tabs': [tab], 'stream': 7, 'revision': 9,
+                  'kept': {'stream': 7, 'revision': 9}},
         'echo': {'seq': 1, 'tabs': [1, 2]}, 'open': tab,
         'update': {'tab': 1, 'capabilities': [{'key': 'VISIBLE', 'value': 1}],
                    'set_activity': True, 'activity': 'typing'},
@@ -262,8 +264,13 @@ def examples(as_json=False):
         'resign': {'tab': 1, 'level': 'LEVEL_GROUP', 'epoch': 5,
                    'to_device': 'x', 'reason': 'battery'},
         'send': {'tab': 1, 'target': 'TARGET_ALL', 'data': b'hello',
-                 'level': 'LEVEL_DEVICE', 'epoch': 3},
+                 'level': 'LEVEL_DEVICE', 'epoch': 3, 'keep': True,
+                 'kind': 'chat', 'had': ['two']},
         'claim': {'tab': 1, 'key': 'k', 'ttl_ms': 1000},
+        'subscribe': {'stream': 7, 'revision': 9},
+        'put': {'tab': 1, 'key': 'prefs/theme', 'value': b'1', 'id': 4,
+                'based_on': 3, 'conditional': True, 'ttl_ms': 1000},
+        'history': {'key': 'prefs/theme'},
         'token': {'token': ws.token(SECRET, user='mutant')},
     }
     assert set(ops) | {'id', 'correlation_id'} == set(wire.MESSAGES['TabFrame'])
