@@ -8,6 +8,7 @@
  *   hub_frame.c    one frame from a browser
  *   hub_lead.c     grants, hand-offs, the right to lead
  *   hub_offer.c    offers to lead
+ *   hub_resign.c   yields and resignations
  *   hub_ping.c     pings, echoes, silence
  *   hub_queue.c    send queues, by class
  *   hub_room.c     namespaces, groups, devices

@@ -52,19 +52,11 @@ void hub_level_again(struct hub *h, struct tab *t, Pb__Level level);
 /* Grants the group to a tab that has it without its device, once that is
  * certain. */
 void hub_group_alone(struct hub *h, struct tab *t);
-/* Frees what the tab keeps, without telling its client. */
-void hub_lead_forget(struct tab *t);
 /* Ends all leadership of the tab and tells its client why. */
 void hub_lead_drop(struct hub *h, struct tab *t, const char *why);
 bool hub_leads(const struct tab *t);
-void hub_yielded(struct hub *h, struct browser_conn *c,
-                 const Pb__TabFrame *frame);
-void hub_resign(struct hub *h, struct browser_conn *c,
-                const Pb__TabFrame *frame);
-/* Takes what a client gave up while it was disconnected. Ignored if the epoch
- * is outdated. */
-void hub_resign_later(struct hub *h, struct browser_conn *c,
-                      const Pb__TabResign *r);
+/* The client has stopped leading; the cluster is still to confirm. */
+void hub_give_up(struct hub *h, struct tab *t, Pb__Level level);
 
 /* NULL: `level` is invalid. */
 struct lead *hub_lead_of(struct tab *t, Pb__Level level);
@@ -78,6 +70,18 @@ struct tab *hub_lead_tab(struct hub *h, struct browser_conn *c, uint32_t re,
 /* Makes `call` for a frame and answers the frame with its result. */
 void hub_lead_ask(struct hub *h, const struct browser_conn *c,
                   const Pb__TabFrame *frame, struct pending_call *call);
+
+/* --- hub_resign.c --------------------------------------------------------- */
+void hub_yielded(struct hub *h, struct browser_conn *c,
+                 const Pb__TabFrame *frame);
+void hub_resign(struct hub *h, struct browser_conn *c,
+                const Pb__TabFrame *frame);
+/* Takes what a client gave up while it was disconnected. Ignored if the epoch
+ * is outdated. */
+void hub_resign_later(struct hub *h, struct browser_conn *c,
+                      const Pb__TabResign *r);
+/* Frees what the tab keeps, without telling its client. */
+void hub_lead_forget(struct tab *t);
 
 /* --- hub_offer.c ---------------------------------------------------------- */
 void hub_offered(struct hub *h, struct tab *t, Pb__Level level,

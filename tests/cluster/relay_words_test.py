@@ -49,6 +49,16 @@ CONVERSATION = (
     ('phone', {'send': dict(GROUP, target='TARGET_ALL', data=b'x',
                             epoch=heard('laptop', 'grant', 'epoch'))},
      (('phone', 'answer', {'status': 'STALE_EPOCH'}),)),
+    ('laptop', {'send': dict(TAB, target='TARGET_DEVICE', device='phone',
+                             data=b'later', keep=True, kind='chat')},
+     (('laptop', 'sent', {}), ('laptop', 'kept', {'current': False}),
+      ('phone', 'delivery', {'data': b'later', 'kind': 'chat'}))),
+    ('laptop', {'put': {'key': 'prefs/größe', 'value': b'\x00\xff', 'id': 1}},
+     (('laptop', 'written', {}),)),
+    ('phone', {'subscribe': {'stream': 0}},
+     (('phone', 'shared', {'whole': True}),)),
+    ('phone', {'history': {'key': 'prefs/größe'}},
+     (('phone', 'versions', {'more': False}),)),
     ('phone', {'claim': dict(TAB, key='mail:1', ttl_ms=60000)},
      (('phone', 'claimed', {'won': True}),)),
     ('laptop', {'claim': dict(TAB, key='mail:1', ttl_ms=60000)},
@@ -92,7 +102,7 @@ class Talk:
     def __init__(self, relay, protocol):
         self.user = protocol.replace('.', '-')
         self.devices = {name: relay.device(
-            user=self.user, device=name, protocol=protocol)
+            user=self.user, device=name, protocol=protocol, more={'kept': {}})
             for name in ('laptop', 'phone')}
         self.last = {}
         self.said = []

@@ -1,4 +1,4 @@
-/* hub_lead_test.c - tests relay/hub/hub_lead.c: hand-offs, resignations,
+/* hub_lead_test.c - tests a tab's lead: hand-offs, resignations,
  * refusals and new grants, as frames to the browsers. */
 #include <setjmp.h>
 #include <stdarg.h>
