@@ -1,5 +1,5 @@
 // Starts the example's programs, and gives them work.
-const BATCH_MS = 30_000;
+const LOOK_MS = 5000;
 
 /** Starts `n` processes of a program. Returns them by their devices' names. */
 export function spawn(site, program, n) {
@@ -30,7 +30,12 @@ export async function start(site) {
   }
   console.log(`Kill some, and watch ${site.env.APP_URL}api/metrics`);
   const takes = () => 10 + 100 * Math.random() ** 3;
+  let submitted = 0;
   const more = async () => {
+    if (site.backend.results.length < submitted) {
+      return;
+    }
+    submitted += 1200;
     await submit(site, batch(1200, takes));
     console.log("1,200 jobs are submitted");
   };
@@ -39,7 +44,7 @@ export async function start(site) {
     const done = site.backend.results.length;
     console.log(`${done} jobs are done; slots: ${slots}`);
   });
-  const timer = setInterval(more, BATCH_MS);
+  const timer = setInterval(more, LOOK_MS);
   site.atEnd(() => clearInterval(timer));
   await more();
 }
