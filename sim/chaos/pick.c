@@ -22,6 +22,14 @@ size_t pick_capabilities(struct sim_client *c,
         out[n++] = (struct baton_capability){
             BATON_PRIORITY, (int32_t)sim_between(&c->random, 0, 200) - 100};
     }
+    /* Some calls go without, for a cluster that isn't upgraded yet. */
+    for (int key = BATON_IDLE_DEVICE;
+         c->world->options.idle && key <= BATON_IDLE_GROUP; key++) {
+        if (sim_chance(&c->idleness, 500)) {
+            out[n++] = (struct baton_capability){(enum baton_capability_key)key,
+                                                 sim_chance(&c->idleness, 600)};
+        }
+    }
     return n;
 }
 

@@ -54,6 +54,7 @@ void model_free(struct model *m)
     free(m->handed);
     map_fini(&m->done);
     map_fini(&m->again);
+    map_fini(&m->idle_grants);
     map_fini(&m->offers);
     free(m);
 }
@@ -220,7 +221,10 @@ static void update(struct model *m, const struct model_entry *e, bool its_turn)
 {
     const Pb__UpdateSession *c = e->command->update_session;
     struct model_session *s =
-        its_turn ? its_session(m, e->command, c->session, c->attachment) : NULL;
+        its_turn && model_idle_is_known(e->command, c->capabilities,
+                                        c->n_capabilities)
+            ? its_session(m, e->command, c->session, c->attachment)
+            : NULL;
     bool changes = false;
     if (s != NULL) {
         const struct model_session_then before = s->now;
@@ -409,6 +413,10 @@ static void drop_empty(struct model *m, uint32_t group, uint32_t device)
 /* Checks the scopes of all sessions that this entry changed. */
 static void settle(struct model *m)
 {
+    for (uint32_t i = 0; i < m->touched_n; i++) {
+        const struct model_session *s = &m->sessions[m->touched[i]];
+        model_note_delegate(m, &m->scopes[s->group][s->device]);
+    }
     for (uint32_t i = 0; i < m->touched_n; i++) {
         struct model_session *s = &m->sessions[m->touched[i]];
         struct model_scope *device = &m->scopes[s->group][s->device];

@@ -33,6 +33,8 @@ struct model_caps {
     int32_t battery;
     int32_t rtt_ms;
     int32_t priority;
+    int32_t idle_device;
+    int32_t idle_group;
 };
 extern const struct model_caps model_caps_unknown;
 /* `key` has the same values in types.proto and baton.h. */
@@ -124,6 +126,9 @@ bool model_offered_at(const struct model *m, uint32_t group, uint32_t device,
 /* Returns a live session whose cooldown ended more than `ms` before the last
  * entry, without an entry that confirms it; 0: none. */
 uint64_t model_overdue(const struct model *m, uint64_t ms);
+/* True if the session got that grant while it had no work for the scope. */
+bool model_granted_idle(const struct model *m, uint64_t session, uint64_t epoch,
+                        bool of_group);
 /* True if the command of that entry was logged again later. */
 bool model_came_again(const struct model *m, uint64_t revision);
 

@@ -1,6 +1,6 @@
 /* model_inner.h - the model's state, shared by model.c (effects of commands),
  * model_told.c (events of the nodes), model_rules.c (checks of the cluster's
- * choices) and model_look.c (queries). */
+ * choices), model_idle.c (idle sessions) and model_look.c (queries). */
 #ifndef SIM_MODEL_MODEL_INNER_H
 #define SIM_MODEL_MODEL_INNER_H
 
@@ -43,7 +43,13 @@ struct model_scope {
     /* in this entry, the cluster chose the best candidate by itself */
     bool chosen;
     uint64_t demoted; /* the holder that was demoted in this entry; 0: none */
-    struct model_state vacant; /* state that waits for the next holder */
+    /* state that waits for the next holder with work */
+    struct model_state vacant;
+    uint64_t gave_way; /* the idle session that the holder replaced; or 0 */
+    bool idle;         /* the holder has been idle under its epoch */
+    /* it should have given way in an entry that had granted already */
+    bool idle_deferred;
+    bool apart; /* a device: its delegate may be another tab than its holder */
 };
 
 struct model_handed {
@@ -76,9 +82,10 @@ struct model {
     uint32_t *touched; /* indexes of sessions */
     uint32_t touched_n;
     uint32_t touched_capacity;
-    struct map done;   /* (lease, sequence) -> revision */
-    struct map offers; /* (scope, revision) -> session */
-    struct map again;  /* revision -> revision of the repetition */
+    struct map done;        /* (lease, sequence) -> revision */
+    struct map offers;      /* (scope, revision) -> session */
+    struct map idle_grants; /* (session, epoch, level) -> revision */
+    struct map again;       /* revision -> revision of the repetition */
     /* the session that gives up its batons in this command; 0: none */
     uint64_t giver;
     struct model_state given; /* the state that it leaves */
@@ -120,9 +127,28 @@ void model_told(struct model *m, const struct model_entry *entry,
                 const Pb__Event *e);
 
 /* --- model_rules.c: checks of the cluster's choices ----------------------- */
+/* True if the session is attached, no observer, and an entry has ended its
+ * cooldown. */
+bool model_surely_may_lead(const struct model_session *s);
 /* Checks an event after it was applied. */
 void model_check_event(struct model *m, const Pb__Event *e);
 /* Checks a scope after an entry. */
 void model_check_scope(struct model *m, struct model_scope *scope);
+
+/* --- model_idle.c: sessions without work for a scope ---------------------- */
+bool model_is_idle(const struct model_session *s, bool of_group);
+/* False: the command's version is too old for these capabilities. */
+bool model_idle_is_known(const Pb__Command *c, Pb__Capability *const *named,
+                         size_t n);
+/* Updates `apart` after the device's holder or sessions changed. */
+void model_note_delegate(struct model *m, struct model_scope *device);
+bool model_may_be_delegate(const struct model_scope *device,
+                           const struct model_session *s);
+/* Takes and checks a grant. */
+void model_idle_granted(struct model *m, const Pb__Event *e,
+                        struct model_scope *scope);
+/* Checks a scope after an entry. */
+void model_check_idle(struct model *m, struct model_scope *scope,
+                      bool of_group);
 
 #endif

@@ -11,7 +11,8 @@ static int32_t rounded_rtt(int32_t ms)
     return rounded;
 }
 
-const struct model_caps model_caps_unknown = {-1, -1, -1, MODEL_NO_PRIORITY};
+const struct model_caps model_caps_unknown = {-1, -1, -1, MODEL_NO_PRIORITY,
+                                              -1, -1};
 
 void model_caps_set(struct model_caps *caps, int key, int32_t value)
 {
@@ -27,6 +28,12 @@ void model_caps_set(struct model_caps *caps, int key, int32_t value)
         break;
     case PB__CAPABILITY_KEY__PRIORITY:
         caps->priority = value;
+        break;
+    case PB__CAPABILITY_KEY__IDLE_DEVICE:
+        caps->idle_device = value;
+        break;
+    case PB__CAPABILITY_KEY__IDLE_GROUP:
+        caps->idle_group = value;
         break;
     default:
         ASSERT(!"a capability that the load reports");
@@ -129,7 +136,10 @@ static bool has(const struct model_caps *is, const struct model_caps *caps)
     return (caps->visible == none->visible || caps->visible == is->visible) &&
            (caps->battery == none->battery || caps->battery == is->battery) &&
            (caps->rtt_ms == none->rtt_ms || caps->rtt_ms == is->rtt_ms) &&
-           (caps->priority == none->priority || caps->priority == is->priority);
+           (caps->priority == none->priority ||
+            caps->priority == is->priority) &&
+           (caps->idle_device < 0 || caps->idle_device == is->idle_device) &&
+           (caps->idle_group < 0 || caps->idle_group == is->idle_group);
 }
 
 bool model_session_had(const struct model *m, uint64_t session,

@@ -285,6 +285,20 @@ void oracle_model_answer(struct sim_client *c, const struct sim_op *op,
         (unsigned long long)reply->epoch, (long long)reply->detail);
 }
 
+/* S30: the program must not begin its work under such an epoch. */
+void oracle_model_granted(struct sim_client *c, const struct baton_event *e)
+{
+    if (model_granted_idle(c->world->sessions->model->model, e->session,
+                           e->epoch, e->group_scope) &&
+        strcmp(e->kind, "IDLE") != 0) {
+        sim_world_fail(c->world, SIM_UNSAFE, "S30",
+                       "session %llu gets epoch %llu for work, but it was "
+                       "granted while the session was idle",
+                       (unsigned long long)e->session,
+                       (unsigned long long)e->epoch);
+    }
+}
+
 uint64_t oracle_holder_grace_ms(const struct session_oracle *o)
 {
     return model_policy_at(o->model->model, UINT64_MAX)->holder_grace_ms;

@@ -1,10 +1,10 @@
 /* Checks the cluster's choices against docs/guarantees.md: "Eligibility",
  * "Ranking", 27, 28, 31, 34 and 37. */
+#include <string.h>
+
 #include "sim/model/model_inner.h"
 
-/* True if the session is attached, no observer, and an entry has ended its
- * cooldown. */
-static bool surely_may_lead(const struct model_session *s)
+bool model_surely_may_lead(const struct model_session *s)
 {
     return s->live && !s->now.detached && !s->now.observer &&
            s->cooldown_ms == 0;
@@ -19,8 +19,11 @@ static bool perhaps_may_lead(const struct model *m,
 }
 
 static bool surely_before(const struct model *m, const struct model_session *x,
-                          const struct model_session *y)
+                          const struct model_session *y, bool of_group)
 {
+    if (model_is_idle(x, of_group) != model_is_idle(y, of_group)) {
+        return model_is_idle(y, of_group);
+    }
     bool y_surely_demoted = y->demoted_ms > m->time_ms;
     if (x->demoted_ms == 0 && y_surely_demoted) {
         return true;
@@ -32,24 +35,6 @@ static bool surely_before(const struct model *m, const struct model_session *x,
            (x->now.score.low == y->now.score.high && x->id < y->id);
 }
 
-/* S12: the chosen session must not be worse than another candidate, nor missing
- * while there's one. `chosen` may be NULL. */
-static void check_chosen(struct model *m, const struct model_session *chosen,
-                         const struct model_session *other, const char *as)
-{
-    if (!surely_may_lead(other) ||
-        (chosen != NULL && !surely_before(m, other, chosen))) {
-        return;
-    }
-    model_wrong(m, "S12",
-                "at revision %llu session %llu, with %d points, is %s, but "
-                "session %llu may lead as well, and has %d",
-                (unsigned long long)m->revision,
-                (unsigned long long)(chosen == NULL ? 0 : chosen->id),
-                chosen == NULL ? 0 : chosen->now.score.high, as,
-                (unsigned long long)other->id, other->now.score.low);
-}
-
 /* A scope with its holder and backup; NULL: none. */
 struct chosen {
     const struct model_scope *scope;
@@ -59,23 +44,73 @@ struct chosen {
     bool of_group;
 };
 
-static void check_member(struct model *m, const struct chosen *c,
-                         const struct model_session *s)
+/* `chosen` may be NULL. */
+static bool outranks(const struct model *m, const struct chosen *c,
+                     const struct model_session *s,
+                     const struct model_session *chosen)
+{
+    return model_surely_may_lead(s) &&
+           (chosen == NULL || surely_before(m, s, chosen, c->of_group));
+}
+
+/* S12: a chosen session must not be worse than another candidate, nor missing
+ * while there's one. Returns the role that `s` should have; NULL: none. */
+static const char *passed_over(const struct model *m, const struct chosen *c,
+                               const struct model_session *s)
 {
     /* A demoted tab costs its device the group's baton, because its next tab
      * may be as slow. */
     bool stands_aside =
         c->demoted != NULL &&
         (s == c->demoted || (c->of_group && s->device == c->demoted->device));
-    if (c->holder == NULL || (c->scope->chosen && !stands_aside)) {
-        check_chosen(m, c->holder, s, "chosen");
+    if ((c->holder == NULL || (c->scope->chosen && !stands_aside)) &&
+        outranks(m, c, s, c->holder)) {
+        return "chosen";
     }
-    if (c->holder != NULL && s != c->backup) {
-        check_chosen(m, c->backup, s, "next");
-    }
+    return c->holder != NULL && s != c->backup && outranks(m, c, s, c->backup)
+               ? "next"
+               : NULL;
 }
 
-/* In a group's scope, each device is represented by its holder. */
+static void check_member(struct model *m, const struct chosen *c,
+                         const struct model_session *s)
+{
+    const char *as = passed_over(m, c, s);
+    if (as == NULL) {
+        return;
+    }
+    const struct model_session *chosen =
+        strcmp(as, "next") == 0 ? c->backup : c->holder;
+    model_wrong(m, "S12",
+                "at revision %llu session %llu, with %d points, is %s, but "
+                "session %llu may lead as well, and has %d",
+                (unsigned long long)m->revision,
+                (unsigned long long)(chosen == NULL ? 0 : chosen->id),
+                chosen == NULL ? 0 : chosen->now.score.high, as,
+                (unsigned long long)s->id, s->now.score.low);
+}
+
+/* In a group's scope, a device is represented by its delegate. It was passed
+ * over if that is true of each session that can be the delegate. An idle holder
+ * isn't the delegate beside a session with work. */
+static void check_device(struct model *m, const struct chosen *c,
+                         const struct model_scope *device)
+{
+    const struct model_session *holder = model_session_of(m, device->holder);
+    const struct model_session *stands = holder;
+    for (uint32_t i = 0; device->apart && i < device->members_n; i++) {
+        const struct model_session *s = &m->sessions[device->members[i]];
+        if (s == holder || !model_may_be_delegate(device, s)) {
+            continue;
+        }
+        if (passed_over(m, c, s) == NULL) {
+            return;
+        }
+        stands = s;
+    }
+    check_member(m, c, model_is_idle(holder, true) ? stands : holder);
+}
+
 static void check_devices(struct model *m, const struct chosen *c)
 {
     /* the group's scope follows them in the array */
@@ -83,7 +118,7 @@ static void check_devices(struct model *m, const struct chosen *c)
     for (uint32_t d = 0; d < MODEL_DEVICES_MAX; d++) {
         if (devices[d].holder != 0 &&
             (c->holder == NULL || c->holder->device != d)) {
-            check_member(m, c, model_session_of(m, devices[d].holder));
+            check_device(m, c, &devices[d]);
         }
     }
 }
@@ -112,6 +147,7 @@ void model_check_scope(struct model *m, struct model_scope *scope)
             check_member(m, &c, s);
         }
     }
+    model_check_idle(m, scope, c.of_group);
     scope->chosen = false;
 }
 
@@ -130,6 +166,9 @@ static void check_offer(struct model *m, const Pb__Event *e)
     uint64_t held_ms =
         m->time_ms - (rotates ? scope->held_since_ms : scope->granted_ms);
     bool right = holder != NULL && to != NULL && perhaps_may_lead(m, to);
+    /* It would have to return the baton at once. */
+    right = right && (model_is_idle(holder, e->group_scope) ||
+                      !model_is_idle(to, e->group_scope));
     if (right && better) {
         right =
             held_ms >= p->min_tenure_ms && p->max_tenure_ms == 0 &&
@@ -179,9 +218,7 @@ static void check_session(struct model *m, const Pb__Event *e)
         return;
     }
     model_caps_named(&caps, e->capabilities, e->n_capabilities);
-    const struct model_caps *is = &s->now.caps;
-    bool same = caps.visible == is->visible && caps.battery == is->battery &&
-                caps.rtt_ms == is->rtt_ms && caps.priority == is->priority;
+    bool same = memcmp(&caps, &s->now.caps, sizeof caps) == 0;
     if (!same || e->score < s->now.score.low || e->score > s->now.score.high ||
         e->attachment != s->now.attachment || e->lease != s->now.lease) {
         model_wrong(m, "S13",

@@ -37,12 +37,26 @@ void model_given(struct model *m, const Pb__Command *c)
 }
 
 /* S11: the state arrives together with the baton. Without a successor it waits
- * up to a minute for the next holder. */
+ * up to a minute for the next holder. S30: it also waits while the holder is
+ * idle. */
 static void hand_over(struct model *m, const Pb__Event *e,
                       struct model_scope *scope, uint64_t from)
 {
     struct model_state s = m->given;
-    if (from == 0 || from != m->giver) {
+    const bool given = from != 0 && from == m->giver;
+    if (e->idle) {
+        if (e->state_bytes != 0) {
+            model_wrong(m, "S30", "the idle session %llu gets state",
+                        (unsigned long long)e->session);
+        }
+        scope->vacant = given ? s : scope->vacant;
+        /* Its minute begins again, if it was still there. */
+        if (m->time_ms < scope->vacant.time_ms + MODEL_STATE_KEEP_MS) {
+            scope->vacant.time_ms = m->time_ms;
+        }
+        return;
+    }
+    if (!given) {
         s = scope->vacant;
         /* An entry tells whether the old state was dropped already. */
         bool late = m->time_ms >= s.time_ms + MODEL_STATE_KEEP_MS;
@@ -164,6 +178,9 @@ static void on_moved(struct model *m, const struct model_entry *entry,
     scope->backup_revision = m->revision;
     scope->offered = 0;
     hand_over(m, e, scope, before);
+    if (!vacated) {
+        model_idle_granted(m, e, scope);
+    }
 }
 
 static void on_scope(struct model *m, const struct model_entry *entry,

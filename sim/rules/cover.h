@@ -68,6 +68,9 @@
  * mixed_version_apply, new_version_apply: a node applied a command while
  *     one of another version ran; a command was written in the newer
  *     version
+ * idle_grants, idle_gave_way, idle_delegates: a session without work got a
+ *     baton; lost one to a session with work; a tab got its group's baton
+ *     without its device's
  * shared_counted, shared_cas_refused: a compare-and-set raised a counter; a
  *     conditional write met another revision
  * shared_repeats, shared_repeats_other_lease: a write id prevented a second

@@ -108,6 +108,8 @@ uint32_t oracle_holder(const struct sim_world *w, uint32_t group,
 void oracle_proposed(struct sim_world *w, const struct store_entry *e);
 /* A node has applied all entries up to `index` and reported their events. */
 void oracle_model_until(struct sim_node *n, raft_index index);
+/* The client's program gets BATON_GRANTED. */
+void oracle_model_granted(struct sim_client *c, const struct baton_event *e);
 
 /* --- answer_oracle.c: answers to calls ------------------------------------ */
 

@@ -274,6 +274,12 @@ static void on_granted(struct session_oracle *o, const Pb__Event *e,
     struct session_seen *s = session_seen_of(o, e->session);
     w->coverage.grants++;
     w->coverage.handoffs += e->reason == PB__GRANT_REASON__GRANT_HANDOFF;
+    w->coverage.idle_grants += e->idle != 0;
+    w->coverage.idle_gave_way += e->reason == PB__GRANT_REASON__GRANT_IDLE &&
+                                 e->session != e->previous_session;
+    w->coverage.idle_delegates +=
+        e->group_scope && s != NULL &&
+        session_seen_led(o, s, false, e->revision) == 0;
     check_epoch(w, e, scope);
     /* S2: each epoch is higher than all before. */
     if (e->epoch <= scope->epoch) {

@@ -1,7 +1,8 @@
 /* session_seen.h - state shared by the files of the session oracle:
  *
  *   session_oracle.c   history of events: S1, S2, S5, S7, S9, S13, S16, S19
- *   model_oracle.c     effects of commands, by a model: S5, S11, S12, S13, S16
+ *   model_oracle.c     effects of commands, by a model: S5, S11, S12, S13, S16,
+ *                      S30
  *   election_oracle.c  successors and false claims: S11, S12, S18
  *   lease_oracle.c     leases end in time, but not early: S5, S6, L6, L7
  *   answer_oracle.c    answers to calls: S16, S18, S19

@@ -120,6 +120,7 @@ enum scenario_setting {
     SET_COMMANDS,
     SET_SHARED,
     SET_TIGHT,
+    SET_IDLE,
     SETTINGS_N,
 };
 
@@ -210,6 +211,8 @@ static bool parse_setting(struct sentence *p, enum scenario_setting which)
         return words_u32(p, 0, 1000, &o->shared_rate);
     case SET_TIGHT:
         return words_switch(p, &o->shared_tight);
+    case SET_IDLE:
+        return words_switch(p, &o->idle);
     case SETTINGS_N:
         break;
     }
@@ -223,7 +226,7 @@ static bool parse_set(struct sentence *p)
         "drift",    "delay",       "disk",   "checkpoint", "keep",
         "chunk",    "lease-reads", "queue",  "events",     "sessions",
         "changes",  "inflight",    "jitter", "crowd",      "choosy",
-        "commands", "shared",      "tight"};
+        "commands", "shared",      "tight",  "idle"};
     uint32_t which = 0;
     do {
         if (!words_word(p, "a setting", words, countof(words), &which) ||

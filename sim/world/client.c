@@ -69,6 +69,7 @@ struct sim_client *sim_client_new(struct sim_world *w, uint32_t number)
     c->random = sim_random_of(o->seed, SIM_FOR_WORKLOAD, number);
     c->system = sim_random_of(o->seed, SIM_FOR_CLIENT, number);
     c->offers = sim_random_of(o->seed, SIM_FOR_EXTRAS, 1000 + number);
+    c->idleness = sim_random_of(o->seed, SIM_FOR_IDLENESS, number);
     c->sharer = sharer_new(o, number);
     c->tabs_n = o->tabs_n < SIM_TABS_MAX ? o->tabs_n : SIM_TABS_MAX;
     c->places_n = SIM_TABS_MAX;
@@ -241,6 +242,9 @@ static void take_events(struct sim_client *c)
 {
     struct baton_event e;
     while (c->up && baton_poll(c->baton, 0, &e)) {
+        if (e.type == BATON_GRANTED) {
+            oracle_model_granted(c, &e);
+        }
         if (!sharer_event(c, &e)) {
             program_event(c, &e);
         }

@@ -9,7 +9,7 @@
 #define SIM_TABS_MAX  8u
 #define SIM_CROWD_MAX 96u /* tabs of a client with many */
 #define SIM_OPS_MAX   256u
-#define SIM_CAPS_MAX  4u
+#define SIM_CAPS_MAX  6u
 #define SIM_CALL_MS   4000u /* deadline of its calls */
 
 /* A tab's belief about one of its two scopes. */
@@ -82,10 +82,11 @@ struct sim_client {
     /* it's stopping in an orderly way, and ends when its lease is closed */
     bool leaves;
     struct sim_clock clock;
-    struct sim_random random; /* for its program */
-    struct sim_random system; /* for libbaton */
-    struct sim_random offers; /* for the choice of offers to decline */
-    struct sharer *sharer;    /* NULL: it uses no shared data */
+    struct sim_random random;   /* for its program */
+    struct sim_random system;   /* for libbaton */
+    struct sim_random offers;   /* for the choice of offers to decline */
+    struct sim_random idleness; /* for the scopes that its tabs have work for */
+    struct sharer *sharer;      /* NULL: it uses no shared data */
     struct baton *baton;
     struct link_loop *loop;
     char endpoints[256];

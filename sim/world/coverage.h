@@ -54,6 +54,9 @@
     X(leases_closed)                                                           \
     X(leases_swept)                                                            \
     X(offers_declined)                                                         \
+    X(idle_grants)                                                             \
+    X(idle_gave_way)                                                           \
+    X(idle_delegates)                                                          \
     X(handoffs)                                                                \
     X(beliefs)                                                                 \
     X(overlaps_fenced)                                                         \

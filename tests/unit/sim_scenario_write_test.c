@@ -47,6 +47,7 @@ static const struct {
     {"commands", "set commands 3"},
     {"shared", "set shared 7"},
     {"tight", "set tight on"},
+    {"idle", "set idle on"},
 };
 
 static void write_again(const char *text, char out[TEXT_BYTES])
