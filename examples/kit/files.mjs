@@ -12,7 +12,10 @@ export const LIBRARY = path.join(EXAMPLES, "../build/web");
 export function linkLibrary() {
   const folder = path.join(EXAMPLES, "node_modules/@baton/client");
   mkdirSync(folder, { recursive: true });
-  writeFileSync(path.join(folder, "package.json"), '{"type": "module", "exports": "./index.js"}\n');
+  writeFileSync(
+    path.join(folder, "package.json"),
+    '{"type": "module", "exports": "./index.js"}\n',
+  );
   writeFileSync(
     path.join(folder, "index.js"),
     'export * from "../../../../build/web/node.js";\n',

@@ -10,9 +10,8 @@ const { baton, notes, add } = await open();
 
 function save(write) {
   write.catch(complain);
-  // Finishes the work if this page is closed by then. The tag tells the worker
-  // which device it belongs to.
-  if (worker) worker.ready.then(({ sync }) => sync?.register(baton.device));
+  // Finishes the work if this page is closed by then.
+  if (worker) worker.ready.then(({ sync }) => sync?.register("notes"));
 }
 
 const shown = (card) => [...card.children].map((row) => row.children[0].value);

@@ -22,10 +22,10 @@ function merge(base = [], mine = [], theirs = []) {
   return texts.length ? texts : undefined;
 }
 
-export async function open(device) {
+export async function open() {
   const token = () => ask("token");
   // With the user's name as `scope`, even the first start may be offline.
-  const baton = await connect(APP, { token, device, scope: "me" });
+  const baton = await connect(APP, { token, scope: "me" });
   const notes = baton.state("notes", { merge });
   const json = () => JSON.stringify(Object.entries(notes.all()).sort());
   let settled, wake;

@@ -13,8 +13,8 @@ self.onfetch = (event) =>
 
 // Connecting is enough: Baton sends the edits that closed pages have left, and
 // this worker leads if no tab does. The browser repeats a sync that fails.
-async function sync(device) {
-  const { baton, isStored } = await open(device);
+async function sync() {
+  const { baton, isStored } = await open();
   for (let tries = 0; tries < 60; tries++) {
     await new Promise((done) => setTimeout(done, 500));
     if (await isStored().catch(() => false)) return baton.close();
@@ -22,4 +22,4 @@ async function sync(device) {
   await baton.close();
   throw new Error("the notes haven't reached the backend");
 }
-self.onsync = (event) => event.waitUntil(sync(event.tag));
+self.onsync = (event) => event.waitUntil(sync());
