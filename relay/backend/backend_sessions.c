@@ -85,9 +85,16 @@ static void hold(struct backend_client *c, uint64_t id, uint64_t ttl_ms)
     c->sessions_look_ms = min_u64(c->sessions_look_ms, s->ends_ms);
 }
 
+/* Jobs may wait for such a session, so only on_expired() releases it. */
+static bool awaits_close(const struct held_session *s)
+{
+    return s->closing || s->doomed;
+}
+
 static void release(struct held_session *s)
 {
     ASSERT(!s->closing);
+    ASSERT(list_first(&s->waiting) == NULL);
     (void)map_take(&s->client->sessions_by_id, s->id, s);
     list_remove(&s->node);
     s->client->backend->counts.sessions--;
@@ -168,8 +175,8 @@ void sessions_event(struct backend_client *c, const struct baton_event *e)
     if (s == NULL && (e->type == BATON_ROLE || e->type == BATON_GRANTED)) {
         /* A call without an answer has opened or attached it. */
         hold(c, e->session, ttl_of(e->tab));
-    } else if (s != NULL && !s->closing && e->type == BATON_SESSION_CLOSED &&
-               e->revision != 0) {
+    } else if (s != NULL && !awaits_close(s) &&
+               e->type == BATON_SESSION_CLOSED && e->revision != 0) {
         release(s);
     }
 }
@@ -301,7 +308,7 @@ static void on_session(struct waiter *w, const struct baton_reply *reply)
         answer_ended(job);
     } else if (job->session.closes != *closes_of(c, r->session)) {
         sessions_resume(job);
-    } else if (s != NULL && (s->closing || s->doomed)) {
+    } else if (s != NULL && awaits_close(s)) {
         list_append(&s->waiting, &job->node);
     } else if (row->lease == c->lease && !row->detached) {
         hold(c, r->session, r->ttl_ms);
