@@ -153,13 +153,17 @@ static int pass_through(struct lws_context *context,
                         enum lws_extension_callback_reasons reason, void *user,
                         void *in, size_t in_n)
 {
+    static const struct lws_ext_options none[] = {{.name = NULL}};
     (void)context;
     (void)extension;
     (void)wsi;
-    (void)reason;
     (void)user;
-    (void)in;
     (void)in_n;
+    /* libwebsockets leaves this pointer uninitialised, and follows it if an
+     * offer has parameters. */
+    if (reason == LWS_EXT_CB_CONSTRUCT && in != NULL) {
+        *(const struct lws_ext_options **)in = none;
+    }
     return 0;
 }
 static const struct lws_extension extensions[] = {
