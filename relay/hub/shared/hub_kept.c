@@ -7,6 +7,8 @@
 #include "relay/hub/hub_room.h"
 
 #define MARK_AGAIN_MS 1000
+/* in a full cluster, where each refusal takes an entry of the log */
+#define MARK_FULL_MS 30000
 /* how much the wall clocks of two relays may differ */
 #define CLOCKS_MS 1000
 /* the time of a mark that counts for all connections */
@@ -221,11 +223,14 @@ void hub_mark_done(struct hub *h, const struct pending_call *call,
                    const struct baton_reply *r)
 {
     struct hub_room *room = call->room;
-    if (hub_is_away(r->status) || r->status == BATON_EXPIRED) {
+    /* The cluster may stay full, so these retries end with the group's last
+     * connection. */
+    const bool full = r->status == BATON_LIMIT && room->conns != NULL;
+    if (full || hub_is_away(r->status) || r->status == BATON_EXPIRED) {
         note_unkept(room, call->epoch);
     }
     room->marking = room->unkept_ms != 0;
     if (room->marking) {
-        (void)hub_call_later(h, call, MARK_AGAIN_MS);
+        (void)hub_call_later(h, call, full ? MARK_FULL_MS : MARK_AGAIN_MS);
     }
 }
