@@ -19,10 +19,18 @@ let key, unsubscribe;
 
 async function keyOf(phrase) {
   // Compare-and-set: if two devices start at once, they get the same salt.
-  const salt = await clipboard.update("salt", (old) => old ?? toText(random(16)));
+  const salt = await clipboard.update(
+    "salt",
+    (old) => old ?? toText(random(16)),
+  );
   const bytes = new TextEncoder().encode(phrase.normalize());
   return crypto.subtle.deriveKey(
-    { name: "PBKDF2", hash: "SHA-256", iterations: 600_000, salt: toBytes(salt) },
+    {
+      name: "PBKDF2",
+      hash: "SHA-256",
+      iterations: 600_000,
+      salt: toBytes(salt),
+    },
     await crypto.subtle.importKey("raw", bytes, "PBKDF2", false, ["deriveKey"]),
     { name: "AES-GCM", length: 256 },
     false,
@@ -60,6 +68,9 @@ $("#share").onsubmit = async (event) => {
   const data = await crypto.subtle.encrypt({ name: "AES-GCM", iv }, key, bytes);
   await clipboard
     .set("text", { iv: toText(iv), data: toText(data) }, { ttl: 600_000 })
-    .then(() => say("Shared"), (error) => say(error.message));
+    .then(
+      () => say("Shared"),
+      (error) => say(error.message),
+    );
 };
 $("#copy").onclick = () => navigator.clipboard.writeText($("#text").value);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 
-const SECRET = "The door's code is 4711 🔑";
+const SECRET = "The door's code is 4711 — schön";
 
 async function unlock(page, passphrase) {
   await page.until("unlock.onsubmit");
@@ -14,8 +14,13 @@ async function unlock(page, passphrase) {
 export default {
   "other devices read the text, and the relay can't": async (site) => {
     const [laptop, phone] = [await site.laptop.open(), await site.phone.open()];
-    await Promise.all([unlock(laptop, "correct horse"), unlock(phone, "wrong horse")]);
-    await laptop.evaluate(`text.value = ${JSON.stringify(SECRET)}, send.click()`);
+    await Promise.all([
+      unlock(laptop, "correct horse"),
+      unlock(phone, "wrong horse"),
+    ]);
+    await laptop.evaluate(
+      `text.value = ${JSON.stringify(SECRET)}, send.click()`,
+    );
     await phone.until('note.textContent.includes("another passphrase")');
     assert.equal(await phone.evaluate("text.value"), "");
     await unlock(phone, "correct horse");
@@ -29,7 +34,10 @@ export default {
       body: JSON.stringify({ op: "list", user: site.user }),
     });
     const { keys } = await answer.json();
-    assert.deepEqual(keys.map(({ key }) => key).sort(), ["clipboard/salt", "clipboard/text"]);
+    assert.deepEqual(keys.map(({ key }) => key).sort(), [
+      "clipboard/salt",
+      "clipboard/text",
+    ]);
     const { value } = keys.find(({ key }) => key === "clipboard/text");
     const seen = JSON.stringify(keys) + Buffer.from(value.data, "base64");
     assert.doesNotMatch(seen, /door|horse/);

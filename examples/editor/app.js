@@ -17,18 +17,23 @@ const baton = await connect("/", { token });
 
 // Offline, messages wait. If one fails, catchUp() sends the edit again.
 doc.on("update", (update, origin) => {
-  if (origin === area) baton.send("all", update, { kind: "edit" }).catch(catchUp);
+  if (origin === area)
+    baton.send("all", update, { kind: "edit" }).catch(catchUp);
 });
 baton.on("message", ({ kind, bytes }) => {
   if (kind === "edit") Y.applyUpdate(doc, bytes);
   if (kind === "stored" && lacksPartOf(bytes)) catchUp();
 });
 baton.on("gap", catchUp);
-baton.on("status", ({ state }) => (state === "online" ? catchUp() : say("Offline")));
+baton.on("status", ({ state }) =>
+  state === "online" ? catchUp() : say("Offline"),
+);
 
 function lacksPartOf(vector) {
   const mine = Y.decodeStateVector(Y.encodeStateVector(doc));
-  return [...Y.decodeStateVector(vector)].some(([id, n]) => (mine.get(id) ?? 0) < n);
+  return [...Y.decodeStateVector(vector)].some(
+    ([id, n]) => (mine.get(id) ?? 0) < n,
+  );
 }
 
 /** Merges the backend's document, and returns it. */
@@ -46,7 +51,9 @@ async function catchUp() {
     const vector = Y.encodeStateVectorFromUpdate(await load());
     area.disabled = false;
     say("Online");
-    await baton.send("all", Y.encodeStateAsUpdate(doc, vector), { kind: "edit" });
+    await baton.send("all", Y.encodeStateAsUpdate(doc, vector), {
+      kind: "edit",
+    });
   } catch (error) {
     say(`${error.message}. Trying again…`);
     setTimeout(catchUp, 2000);
@@ -63,7 +70,11 @@ baton.lead("user", async ({ epoch, signal }) => {
     });
     const vector = Y.encodeStateVector(doc);
     const body = Y.encodeStateAsUpdate(doc);
-    const answer = await fetch(`/api/doc?epoch=${epoch}`, { method: "PUT", body, signal });
+    const answer = await fetch(`/api/doc?epoch=${epoch}`, {
+      method: "PUT",
+      body,
+      signal,
+    });
     if (!answer.ok) throw new Error(`/api/doc: ${answer.status}`);
     await baton.send("all", vector, { kind: "stored", keep: false });
     await changed;

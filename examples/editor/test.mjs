@@ -2,7 +2,8 @@ import * as Y from "yjs";
 
 import { eventually } from "../kit/site.mjs";
 
-const shows = (page, text) => page.until(`area.value == ${JSON.stringify(text)}`);
+const shows = (page, text) =>
+  page.until(`area.value == ${JSON.stringify(text)}`);
 const type = (page, at, text) =>
   page.evaluate(`{
     area.setRangeText(${JSON.stringify(text)}, ${at}, ${at});
@@ -25,14 +26,19 @@ export default {
     await shows(pages[1], "Milk\n");
 
     devices.forEach((device) => device.offline());
-    await Promise.all(pages.map((page) => page.until('saving.textContent != "Online"')));
+    await Promise.all(
+      pages.map((page) => page.until('saving.textContent != "Online"')),
+    );
     await type(pages[0], 0, "Bread\n");
     await type(pages[1], 5, "Apples\n");
     devices.forEach((device) => device.online());
 
     const merged = "Bread\nMilk\nApples\n";
     await Promise.all(pages.map((page) => shows(page, merged)));
-    await eventually("the backend's copy", async () => (await stored(site.laptop)) === merged);
+    await eventually(
+      "the backend's copy",
+      async () => (await stored(site.laptop)) === merged,
+    );
     await site.shot(pages[1], "page");
     await Promise.all(pages.map((page) => page.close()));
     await shows(await (await site.device()).open(), merged);

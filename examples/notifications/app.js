@@ -2,7 +2,8 @@
 import { connect } from "/baton/client.js";
 
 const $ = (selector) => document.querySelector(selector);
-const post = (path, body) => fetch(path, { method: "POST", body: JSON.stringify(body) });
+const post = (path, body) =>
+  fetch(path, { method: "POST", body: JSON.stringify(body) });
 
 async function token() {
   const answer = await fetch("/token");
@@ -13,7 +14,7 @@ const baton = await connect("/", { token });
 document.body.dataset.device = baton.device;
 
 function ring(card) {
-  card.firstElementChild.prepend("🔔 ");
+  card.firstElementChild.prepend("Ringing: ");
   const tone = new OscillatorNode(new AudioContext(), { frequency: 880 });
   tone.connect(tone.context.destination);
   tone.onended = () => tone.context.close();
@@ -44,11 +45,15 @@ baton.on("message", async ({ kind, data, recovered }) => {
   card.dataset.rings = rings;
 });
 
-$("#call").onclick = () => post("/api/notify", { text: "Your order is on its way" });
+$("#call").onclick = () =>
+  post("/api/notify", { text: "Your order is on its way" });
 $("#push").onclick = async () => {
   await navigator.serviceWorker.register("worker.js");
   const { pushManager } = await navigator.serviceWorker.ready;
   const applicationServerKey = await (await fetch("/api/key")).text();
-  const subscription = await pushManager.subscribe({ userVisibleOnly: true, applicationServerKey });
+  const subscription = await pushManager.subscribe({
+    userVisibleOnly: true,
+    applicationServerKey,
+  });
   await post("/api/subscribe", { device: baton.device, subscription });
 };

@@ -5,9 +5,13 @@ import { text } from "node:stream/consumers";
 
 import * as push from "web-push";
 
-const { BATON_HTTP, BATON_BACKEND_TOKEN, BATON_USER, WEBHOOK_SECRET } = process.env;
+const { BATON_HTTP, BATON_BACKEND_TOKEN, BATON_USER, WEBHOOK_SECRET } =
+  process.env;
 // Keep these three in your database.
-const vapidDetails = { subject: "mailto:you@example.com", ...push.generateVAPIDKeys() };
+const vapidDetails = {
+  subject: "mailto:you@example.com",
+  ...push.generateVAPIDKeys(),
+};
 const subscriptions = new Map(); // by device; accept only push services' URLs
 const notifications = new Map(); // by id
 
@@ -17,7 +21,12 @@ function notify({ text }) {
   return fetch(`${BATON_HTTP}/v1/send`, {
     method: "POST",
     headers: { Authorization: `Bearer ${BATON_BACKEND_TOKEN}` },
-    body: JSON.stringify({ user: BATON_USER, kind: "notify", id, data: { id, text } }),
+    body: JSON.stringify({
+      user: BATON_USER,
+      kind: "notify",
+      id,
+      data: { id, text },
+    }),
   });
 }
 
@@ -31,7 +40,10 @@ function isFromRelay(header = "", body) {
 function pushTo({ device, id }) {
   const [to, what] = [subscriptions.get(device), notifications.get(id)];
   if (!to || !what) return;
-  const request = push.generateRequestDetails(to, JSON.stringify(what), { vapidDetails, TTL: 600 });
+  const request = push.generateRequestDetails(to, JSON.stringify(what), {
+    vapidDetails,
+    TTL: 600,
+  });
   return fetch(request.endpoint, request);
 }
 
@@ -40,9 +52,11 @@ export default async function ({ url, headers }, response) {
   const body = await text(response.req);
   const said = JSON.parse(body);
   let result;
-  if (url === "/api/subscribe") subscriptions.set(said.device, said.subscription);
+  if (url === "/api/subscribe")
+    subscriptions.set(said.device, said.subscription);
   else if (url === "/api/notify") result = await notify(said);
-  else if (isFromRelay(headers["baton-signature"], body)) result = await pushTo(said);
+  else if (isFromRelay(headers["baton-signature"], body))
+    result = await pushTo(said);
   else result = { status: 403 };
   response.writeHead(result?.status ?? 204).end(); // the relay retries failures
 }

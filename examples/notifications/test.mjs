@@ -18,8 +18,15 @@ async function open(device) {
 
 /** A push service on loopback. Its `got` has the decrypted pushes. */
 async function pushService(site) {
-  const [privateKey, authSecret, got] = [createECDH("prime256v1"), randomBytes(16), []];
-  const keys = { p256dh: privateKey.generateKeys("base64url"), auth: authSecret.toString("base64url") };
+  const [privateKey, authSecret, got] = [
+    createECDH("prime256v1"),
+    randomBytes(16),
+    [],
+  ];
+  const keys = {
+    p256dh: privateKey.generateKeys("base64url"),
+    auth: authSecret.toString("base64url"),
+  };
   const server = http.createServer(async (request, response) => {
     const how = { version: "aes128gcm", privateKey, authSecret };
     got.push(JSON.parse(ece.decrypt(await buffer(request), how)));
@@ -33,16 +40,28 @@ async function pushService(site) {
 
 export default {
   "one device rings, and all dismiss": async (site) => {
-    const pages = [await open(site.laptop), await open(site.laptop), await open(site.phone)];
+    const pages = [
+      await open(site.laptop),
+      await open(site.laptop),
+      await open(site.phone),
+    ];
     for (let n = 1; n <= 3; n++) {
       await pages[0].evaluate("void call.click()");
-      await Promise.all(pages.map((page) => page.until(`${RINGS}.filter(Boolean).length == ${n}`)));
-      const rings = await Promise.all(pages.map((page) => page.evaluate(`${RINGS}[0]`)));
+      await Promise.all(
+        pages.map((page) =>
+          page.until(`${RINGS}.filter(Boolean).length == ${n}`),
+        ),
+      );
+      const rings = await Promise.all(
+        pages.map((page) => page.evaluate(`${RINGS}[0]`)),
+      );
       assert.deepEqual(rings.sort(), ["false", "false", "true"]);
     }
     await site.shot(pages[0], "page");
     await pages[2].evaluate('list.querySelector("button").click()');
-    await Promise.all(pages.map((page) => page.until("list.children.length == 2")));
+    await Promise.all(
+      pages.map((page) => page.until("list.children.length == 2")),
+    );
   },
 
   "a device that is away gets a push": async (site) => {
@@ -50,11 +69,17 @@ export default {
     const [laptop, phone] = [await open(site.laptop), await open(site.phone)];
     const device = await phone.evaluate("document.body.dataset.device");
     const post = (path, body) =>
-      fetch(site.laptop.url + path, { method: "POST", body: JSON.stringify(body) });
+      fetch(site.laptop.url + path, {
+        method: "POST",
+        body: JSON.stringify(body),
+      });
     await post("api/subscribe", { device, subscription });
     let devices = [];
     (await site.connect()).on("presence", (event) => (devices = event.devices));
-    const isThere = () => devices.some((one) => one.device === device && one.presence !== "offline");
+    const isThere = () =>
+      devices.some(
+        (one) => one.device === device && one.presence !== "offline",
+      );
     await eventually("the phone's presence", isThere);
     await phone.close();
     await eventually("the phone's absence", () => !isThere());
@@ -62,7 +87,10 @@ export default {
     await laptop.evaluate("void call.click()");
     await eventually("a push", () => got.length > 0);
     assert.equal(got[0].text, "Your order is on its way");
-    assert.equal((await post("api/webhook", { device, id: got[0].id })).status, 403);
+    assert.equal(
+      (await post("api/webhook", { device, id: got[0].id })).status,
+      403,
+    );
     await (await open(site.phone)).until(`${RINGS}[0] == "false"`);
   },
 };

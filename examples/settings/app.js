@@ -21,15 +21,21 @@ function row([name, profile]) {
   form.onsubmit = (event) => event.preventDefault();
   form.onchange = ({ target }) => {
     const value = target.type === "number" ? +target.value : target.value;
-    profiles.update(name, (old) => ({ ...old, [target.name]: value })).catch(say);
+    profiles
+      .update(name, (old) => ({ ...old, [target.name]: value }))
+      .catch(say);
   };
   form.lastElementChild.onclick = () => profiles.delete(name).catch(say);
   return form;
 }
-profiles.subscribe((all) => $("#list").replaceChildren(...Object.entries(all).sort().map(row)));
+profiles.subscribe((all) =>
+  $("#list").replaceChildren(...Object.entries(all).sort().map(row)),
+);
 
 $("#add").onsubmit = (event) => {
   event.preventDefault();
-  profiles.update($("#named").value, (old) => old ?? { theme: "light", fontSize: 14 }).catch(say);
+  profiles
+    .update($("#named").value, (old) => old ?? { theme: "light", fontSize: 14 })
+    .catch(say);
   $("#add").reset();
 };

@@ -7,7 +7,10 @@ import { isDeepStrictEqual as same } from "node:util";
 import { connect } from "@baton/client";
 
 const [folder, { BATON_URL, BATON_TOKEN }] = [process.argv[2], process.env];
-const baton = await connect(BATON_URL, { token: BATON_TOKEN, device: hostname() });
+const baton = await connect(BATON_URL, {
+  token: BATON_TOKEN,
+  device: hostname(),
+});
 const profiles = baton.state("profiles");
 // SYNCED is the file as it last matched the cluster. So a new leader finds the
 // edits that its predecessor never sent.
@@ -27,12 +30,15 @@ async function sync(term) {
   const edited = text ? JSON.parse(text) : synced;
   for (const name in { ...synced, ...edited }) {
     if (same(synced[name], edited[name])) continue;
-    await (name in edited ? profiles.set(name, edited[name]) : profiles.delete(name));
+    await (name in edited
+      ? profiles.set(name, edited[name])
+      : profiles.delete(name));
   }
   if (!term.right()) return;
   // If the user has saved again meanwhile, the next round sends that.
   const next = read(FILE) === text ? profiles.all() : edited;
-  if (next !== edited && !(text && same(next, edited))) write(FILE, `${JSON.stringify(next, null, 2)}\n`);
+  if (next !== edited && !(text && same(next, edited)))
+    write(FILE, `${JSON.stringify(next, null, 2)}\n`);
   if (!same(next, synced)) write(SYNCED, JSON.stringify(next));
 }
 
@@ -40,7 +46,14 @@ baton.lead("device", async (term) => {
   await profiles.ready;
   console.log(`${process.pid} keeps ${FILE} in step`);
   let last = Promise.resolve();
-  const again = () => (last = last.then(() => sync(term)).catch((error) => console.error(error.message)));
-  fs.watch(folder, { signal: term.signal }, (_, name) => name === "profiles.json" && again());
+  const again = () =>
+    (last = last
+      .then(() => sync(term))
+      .catch((error) => console.error(error.message)));
+  fs.watch(
+    folder,
+    { signal: term.signal },
+    (_, name) => name === "profiles.json" && again(),
+  );
   term.signal.onabort = profiles.subscribe(again);
 });

@@ -4,13 +4,17 @@
 // at each change, and posts { name, profile } to change one.
 import { connect } from "@baton/client";
 
-const baton = await connect(process.env.BATON_URL, { token: process.env.BATON_TOKEN });
+const baton = await connect(process.env.BATON_URL, {
+  token: process.env.BATON_TOKEN,
+});
 const profiles = baton.state("profiles");
 
 // Each message is JSON, after its length in four bytes.
 function post(message) {
   const body = Buffer.from(JSON.stringify(message));
-  process.stdout.write(Buffer.concat([Buffer.from(Uint32Array.of(body.length).buffer), body]));
+  process.stdout.write(
+    Buffer.concat([Buffer.from(Uint32Array.of(body.length).buffer), body]),
+  );
 }
 profiles.subscribe((all) => post({ profiles: all }));
 
@@ -21,7 +25,9 @@ for await (const chunk of process.stdin) {
     const end = 4 + rest.readUInt32LE();
     const { name, profile } = JSON.parse(rest.subarray(4, end));
     rest = rest.subarray(end);
-    await profiles.set(name, profile).catch(({ message }) => post({ error: message }));
+    await profiles
+      .set(name, profile)
+      .catch(({ message }) => post({ error: message }));
   }
 }
 await baton.close();

@@ -6,16 +6,23 @@ import { eventually, quantile } from "../kit/site.mjs";
 import { folderOf } from "./setup.mjs";
 
 const fileOf = (site) => `${folderOf(site)}/profiles.json`;
-const read = (site) => (existsSync(fileOf(site)) ? JSON.parse(readFileSync(fileOf(site))) : {});
-const save = (site, changes) => writeFileSync(fileOf(site), JSON.stringify({ ...read(site), ...changes }));
+const read = (site) =>
+  existsSync(fileOf(site)) ? JSON.parse(readFileSync(fileOf(site))) : {};
+const save = (site, changes) =>
+  writeFileSync(fileOf(site), JSON.stringify({ ...read(site), ...changes }));
 const form = (name) => `list.querySelector("[data-name=${name}]")`;
 const profile = (fontSize) => ({ theme: "dark", fontSize });
 
 /** Starts a window of the editor. `leads()` waits until it leads. */
 function editor(site) {
-  const child = site.spawn("editor.mjs", [folderOf(site)], { stdio: ["ignore", "pipe", "inherit"] });
+  const child = site.spawn("editor.mjs", [folderOf(site)], {
+    stdio: ["ignore", "pipe", "inherit"],
+  });
   child.stdout.on("readable", () => {});
-  return { leads: () => eventually("a leader", () => child.stdout.readableLength && child) };
+  return {
+    leads: () =>
+      eventually("a leader", () => child.stdout.readableLength && child),
+  };
 }
 
 export default {
@@ -30,14 +37,20 @@ export default {
       theme.value = "light";
       theme.dispatchEvent(new Event("change", { bubbles: true }));
     }`);
-    await eventually("the page's change", () => read(site).work.theme === "light");
+    await eventually(
+      "the page's change",
+      () => read(site).work.theme === "light",
+    );
     await site.shot(page, "page");
     await page.evaluate(`${form("talks")}.lastElementChild.click()`);
     await eventually("the removal", () => !read(site).talks);
 
     const profiles = (await site.connect()).state("profiles");
     const [times, seen] = [[], []];
-    profiles.subscribe("work", (now) => (seen[now.fontSize] = performance.now()));
+    profiles.subscribe(
+      "work",
+      (now) => (seen[now.fontSize] = performance.now()),
+    );
     for (let n = 100; n < (site.full ? 300 : 110); n++) {
       const start = performance.now();
       save(site, { work: profile(n) });
@@ -57,15 +70,22 @@ export default {
     save(site, { inFile: profile(11) });
     await profiles.set("inPage", profile(12));
     const all = { old: profile(10), inFile: profile(11), inPage: profile(12) };
-    await eventually("both changes", () => read(site).inPage && profiles.get("inFile"));
+    await eventually(
+      "both changes",
+      () => read(site).inPage && profiles.get("inFile"),
+    );
     assert.deepEqual([read(site), profiles.all()], [all, all]);
   },
 
   "the native-messaging host reads and writes": async (site) => {
-    const host = site.spawn("host.mjs", [], { stdio: ["pipe", "pipe", "inherit"] });
+    const host = site.spawn("host.mjs", [], {
+      stdio: ["pipe", "pipe", "inherit"],
+    });
     let said = Buffer.alloc(0);
     host.stdout.on("data", (chunk) => (said = Buffer.concat([said, chunk])));
-    const body = Buffer.from(JSON.stringify({ name: "work", profile: profile(9) }));
+    const body = Buffer.from(
+      JSON.stringify({ name: "work", profile: profile(9) }),
+    );
     host.stdin.write(Buffer.concat([Buffer.of(body.length, 0, 0, 0), body]));
     const profiles = (await site.connect()).state("profiles");
     await eventually("the host's write", () => profiles.get("work"));
