@@ -131,7 +131,7 @@ test("a later refusal is reported once; a new tab tries again", async () => {
   assert.ok(states(first).includes("online"));
   good = false;
   relay.line.end(1006, "");
-  await pass(60_000, 500);
+  await pass(90_000, 500); // the longest random pauses add up to 79 s
   assert.equal(states(first).filter((state) => state == "closed").length, 1);
   good = true;
   frozen.frozen = true;
