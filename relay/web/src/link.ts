@@ -13,6 +13,8 @@ import type { Transport, WebSocketClass } from "./types.js";
 
 /* a busy machine may take this long to start a worker */
 const WORKER_MS = 10_000;
+/* Firefox connects new ports to a worker that has crashed, and never answers. */
+const RESTARTS = !/Firefox/.test(globalThis.navigator?.userAgent);
 
 export interface LinkOptions {
   /**
@@ -89,7 +91,7 @@ function worker(
   const look = (how: LockOptions) =>
     lock &&
     navigator.locks
-      .request(lock, how, (free) => free && fail(true))
+      .request(lock, how, (free) => free && fail(RESTARTS))
       .catch(() => undefined);
   const watch = () => {
     gone?.abort();
