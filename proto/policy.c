@@ -37,10 +37,12 @@ static const struct policy_field fields[] = {
     [27] = {"messages_kept", 1, 4096, false, "messages"},
     [28] = {"message_bytes_kept", 1024, 8u << 20, false, "bytes"},
     [29] = {"message_keep_ms", SECOND, 7 * DAY, false, "ms"},
+    [60] = {"feature_weights", .unit = NULL},
 };
 
 const struct policy_field *policy_field(int64_t number)
 {
-    return number < 1 || number >= (int64_t)countof(fields) ? NULL
-                                                            : &fields[number];
+    const bool known = number >= 1 && number < (int64_t)countof(fields) &&
+                       fields[number].name != NULL;
+    return known ? &fields[number] : NULL;
 }

@@ -163,7 +163,7 @@ static void knows_every_field(void **state)
         char json[128];
         char error[BATON_MESSAGE_BYTES];
         void *memory = NULL;
-        bool weights = strcmp(name, "weights") == 0;
+        bool weights = strstr(name, "weights") != NULL;
         (void)snprintf(json, sizeof json, "{\"%s\": %s}", name,
                        weights ? "{}" : "0");
         assert_non_null(policy_parse(json, &memory, error, sizeof error));

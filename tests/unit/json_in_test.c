@@ -36,6 +36,10 @@ static void check_round(const ProtobufCMessageDescriptor *type,
     struct arena a;
     arena_init(&a, memory[0], sizeof memory[0]);
     const ProtobufCMessage *m = fill_message(type, variant, &a);
+    const Pb__TabFrame *frame = (const Pb__TabFrame *)m;
+    if (frame->op_case == PB__TAB_FRAME__OP_PUT) {
+        frame->put->ttl_ms &= INT64_MAX; /* times are JSON numbers */
+    }
     size_t n = codec_encode(m, before, sizeof before);
     assert_true(n > 0);
     assert_true(json_write(m, flags, text, sizeof text) > 0);

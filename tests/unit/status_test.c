@@ -205,8 +205,11 @@ static bool takes(const ProtobufCFieldDescriptor *f, uint64_t value)
 static void test_policy_ranges_are_those_of_the_registry(void **state)
 {
     (void)state;
-    for (unsigned i = 1; i < pb__policy__descriptor.n_fields; i++) {
+    for (unsigned i = 0; i < pb__policy__descriptor.n_fields; i++) {
         const ProtobufCFieldDescriptor *f = &pb__policy__descriptor.fields[i];
+        if (f->type == PROTOBUF_C_TYPE_MESSAGE) {
+            continue; /* weights */
+        }
         char out[512];
         (void)status_text(BATON_INVALID, REASON_POLICY_FIELD, f->id, out,
                           sizeof out);
