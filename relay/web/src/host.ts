@@ -286,6 +286,8 @@ export class Host implements Carried {
     const { status, greeted, welcome } = this.#connection;
     const device = this.#device;
     const mine = send && (send.device || device) == device;
+    tab.flows ||= send?.first;
+    const inOrder = tab.flows || send?.first != false;
     if (this.#outbox.refuses(tab, ask)) {
       return;
     }
@@ -302,7 +304,7 @@ export class Host implements Carried {
     const around = { device, tabs: this.#pages, group, all };
     if (near && deliverNearby(around, tab, send)) {
       answer(tab, id, 0);
-    } else if (greeted && tab.open && status.state == "online") {
+    } else if (inOrder && greeted && tab.open && status.state == "online") {
       const kind = Object.keys(ask).find((key) => key != "id") as "send";
       const op = { ...ask[kind]!, tab: tab.number };
       // Without another tab, a message to the device isn't an error.
@@ -310,6 +312,7 @@ export class Host implements Carried {
       this.#outbox.add(tab, { id, [kind]: op }, lenient);
     } else {
       const closed = status.state == "closed";
+      tab.flows = false;
       answer(tab, id, closed ? NOT_ALLOWED : AWAY, status.reason);
     }
   }
@@ -354,7 +357,10 @@ export class Host implements Carried {
   dropped(): void {
     this.#outbox.lose();
     this.#echoes.reset();
-    this.#tabs.forEach((tab) => (tab.counted = 0));
+    this.#tabs.forEach((tab) => {
+      tab.counted = 0;
+      tab.flows = false;
+    });
   }
 
   receive(frame: RelayFrame, raw: Uint8Array): void {

@@ -4,6 +4,7 @@
  * The stored cursor moves only past messages that a listener got. So kept
  * messages wait here for the page's first listener, and the next page gets them
  * if there's none. */
+import { Line } from "./line.js";
 import { hex, letter, messageOf } from "./mail.js";
 import type { Core } from "./part.js";
 import type { Queue } from "./queue.js";
@@ -23,6 +24,7 @@ const WAITING_MAX = 256;
 
 export class Messages {
   readonly #core: Core;
+  readonly #line: Line;
   readonly #seen = new Set<number>();
   #waiting: Delivery[] = [];
   /** A gap waits for its first listener. */
@@ -32,7 +34,13 @@ export class Messages {
 
   constructor(core: Core) {
     this.#core = core;
+    this.#line = new Line(core);
     core.on("status", (status) => this.#follow(status));
+  }
+
+  /** How many messages wait for a session. */
+  get waiting(): number {
+    return this.#line.waiting.length;
   }
 
   #follow({ user, code }: Status): void {
@@ -66,7 +74,7 @@ export class Messages {
       // A term ends with its page.
       const waits = !options.term && core.status.state != "online";
       if (!(waits && this.#queue && (await (await this.#queue)?.put(send)))) {
-        await core.ask({ send });
+        await this.#line.send(send);
       }
       core.counts.sent++;
     } catch (error) {

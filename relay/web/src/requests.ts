@@ -9,7 +9,6 @@ import {
   STALE_EPOCH,
   UNAVAILABLE,
   UNKNOWN,
-  KEPT,
   type RelayFrame,
   type TabFrame,
 } from "./wire.js";
@@ -19,7 +18,8 @@ const STATUS =
   "OK NOT_LEADER NO_QUORUM UNKNOWN NOT_FOUND EXPIRED STALE_EPOCH CONFLICT NOT_ALLOWED INVALID LIMIT COMPACTED WINDOW BUSY UNSUPPORTED UNAVAILABLE".split(
     " ",
   );
-const QUEUE_MAX = 1000;
+export const WAITING_MAX = 1000;
+export const CLOSED = "the client is closed: call connect() again";
 const TIMES_MAX = 100;
 
 export function failure(status: number, message: string): BatonError {
@@ -100,13 +100,10 @@ export class Requests {
    * Waits for a session if there's none. Repeats the request if its answer was
    * lost, unless it could take effect twice.
    */
-  async ask(frame: TabFrame, relay: { features: number }): Promise<RelayFrame> {
+  async ask(frame: TabFrame): Promise<RelayFrame> {
     for (;;) {
       if (this.#closed) {
-        throw failure(
-          UNAVAILABLE,
-          "the client is closed: call connect() again",
-        );
+        throw failure(UNAVAILABLE, CLOSED);
       }
       const answer = await this.once(frame);
       const { status = 0, message = "" } = answer;
@@ -117,16 +114,13 @@ export class Requests {
       if (status > 0) {
         throw failure(status, message);
       }
-      // The cluster keeps a message once, however often it's sent.
-      const { send, resign } = frame;
-      const once = send?.keep && relay.features & KEPT;
-      if (status == LOST && !once && (send ?? resign?.to_device)) {
+      if (status == LOST && (frame.send ?? frame.resign?.to_device)) {
         const text =
           "the connection was lost: the request may have taken effect";
         throw failure(UNKNOWN, text);
       }
-      if (this.#waiting.length >= QUEUE_MAX) {
-        const text = `${QUEUE_MAX} requests wait for a connection already`;
+      if (this.#waiting.length >= WAITING_MAX) {
+        const text = `${WAITING_MAX} requests wait for a connection already`;
         throw failure(LIMIT, text);
       }
       if (!this.#closed) {

@@ -553,7 +553,7 @@ export abstract class Session implements Owner {
   // --- requests ---
 
   ask(frame: TabFrame): Promise<RelayFrame> {
-    return this.requests.ask(frame, this);
+    return this.requests.ask(frame);
   }
 
   once(frame: TabFrame): Promise<RelayFrame> {

@@ -334,7 +334,7 @@ export class Tab extends Session implements Core {
         leads ? "leader" : ROLES[this.roles[at]],
       ),
       right: both(({ leads, until }) => (leads ? until - clock() : 0)),
-      queue: this.requests.size,
+      queue: this.requests.size + (this.#messages?.waiting ?? 0),
       messages: { ...this.counts },
       rtt: this.requests.rtt,
       pings: this.pings,

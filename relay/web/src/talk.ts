@@ -139,6 +139,8 @@ export interface HostTab {
   /** Its contenders, by their numbers. */
   guests: Record<number, HostTab>;
   deposit?: TabLeave;
+  /** None of its messages waits for a repeat (line.ts). */
+  flows?: boolean;
   /** It has had a grant, so others should be able to mourn it. */
   led?: boolean;
   /** It's a ghost, which only says this goodbye. */

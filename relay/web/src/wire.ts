@@ -53,6 +53,8 @@ export interface TabResign {
   state?: Uint8Array;
 }
 export interface TabSend extends Envelope {
+  /** Only for the host: no earlier message of the tab is open (line.ts). */
+  first?: boolean;
   tab?: number;
   target: number;
   device?: string;

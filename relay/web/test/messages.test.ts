@@ -1,6 +1,6 @@
 /* Kept messages and their cursor, messages between tabs, and requests. */
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { mock, test } from "node:test";
 
 import type { Baton } from "../src/types.js";
 import type { Delivery, RelayFrame } from "../src/wire.js";
@@ -226,4 +226,25 @@ test("an older relay gets no request and no slot, and the errors say so", async 
   await settle();
   assert.deepEqual(errors, ["slots need a newer relay"]);
   assert.equal(relay.line.last("open") ?? relay.line.last("send"), undefined);
+});
+
+test("no message overtakes one that waits for the next connection", async () => {
+  const tab = await openTab();
+  const sent: Promise<void>[] = [];
+  const send = () => sent.push(tab.send("all", Uint8Array.of(sent.length)));
+  relay.on = (_, { send }) => !!send && relay.lines.length == 1;
+  send();
+  await settle();
+  relay.line.end(1006, "");
+  // One in each turn: also between the welcome and the session, and while the
+  // host's answers are on their way.
+  while (sent.length < 60) {
+    send();
+    mock.timers.tick(20);
+    await new Promise((done) => setImmediate(done));
+  }
+  await settle();
+  const order = relay.line.got.flatMap(({ send }) => send?.data[0] ?? []);
+  assert.deepEqual(order, [...sent.keys()]);
+  await Promise.all(sent);
 });
