@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include <openssl/evp.h>
+#include <xxhash.h>
 
 #include "client/system.h"
 #include "relay/backend/backend_inner.h"
@@ -104,6 +105,16 @@ static void on_written(struct waiter *w, const struct baton_reply *reply)
     }
 }
 
+/* The cluster recognizes a repeat by key and id alone. So a delete gets another
+ * id than a set that the app has given the same one. */
+static uint64_t write_id_of(const struct api_request *r)
+{
+    static const char op[] = "delete";
+    return r->op == OP_SET || r->id == 0
+               ? r->id
+               : XXH3_64bits_withSeed(op, sizeof op - 1, r->id) | 1;
+}
+
 void shared_write(struct backend_job *job)
 {
     const struct api_request *r = &job->request;
@@ -119,7 +130,7 @@ void shared_write(struct backend_job *job)
         .leader_only = r->leader_only,
         .writer = job->writer,
         .base = r->if_revision,
-        .write_id = r->id,
+        .write_id = write_id_of(r),
     };
     if (r->data.n > BATON_VALUE_BYTES_MAX) {
         job_too_long(job, "a value has at most 65536 bytes");

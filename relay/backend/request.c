@@ -320,11 +320,14 @@ static bool read_number(const struct request_reading *g, enum field f,
            wrong(g, "%s: expected a whole number, 0 or more", fields[f].name);
 }
 
-/* Other text than a number is hashed, so that an app can use its own ids. */
+/* Other text than a number in its shortest form is hashed, so that an app can
+ * use its own ids. */
 static bool read_id(const struct request_reading *g, uint64_t *out)
 {
     const struct bytes text = string_of(g->values[F_ID]);
-    if (!has(g, F_ID) || (is_number(g->values[F_ID], out) && *out != 0)) {
+    const bool padded = text.n > 0 && text.data[0] == '0';
+    if (!has(g, F_ID) ||
+        (!padded && is_number(g->values[F_ID], out) && *out != 0)) {
         return true;
     }
     if (text.n == 0 || text.n > ID_BYTES_MAX) {

@@ -110,6 +110,8 @@ def messages(lab):
         assert [one.data for one in got] == [b'[0.1, 1e3]', *more, b'null']
         equal('sender', (got[0].backend, got[0].kind, str(got[0].id)),
               (True, 'order', sent['id']))
+    equal('ids', [first.ok('/v1/send', user='bob', data=1, id=one)['repeated']
+                  for one in ('7', '007', 7, '007')], [False, False, True, True])
 
 
 def state(lab):
@@ -129,7 +131,9 @@ def state(lab):
              'if_revision': first['revision']}
     second = ask('set', **write)[1]
     equal('repeat', ask('set', **write)[1], dict(second, repeated=True))
-    ask('delete', key='a/1')
+    equal('other key', ask('set', key='c', value=0, id='once')[1]['repeated'], False)
+    equal('delete', [ask('delete', key='a/1', id='once')[1]['repeated']
+                     for _ in range(2)], [False, True])
     equal('deleted', ask('get', key='a/1'), (200, {'revision': 0}))
     versions = ask('versions', key='a/1')[1]['versions']
     equal('versions', (versions[0]['deleted'], versions[1]['value_base64'],
