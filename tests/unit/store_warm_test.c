@@ -12,8 +12,7 @@
 #define ENTRIES     1500u
 #define ENTRY_BYTES 1000u
 
-/* NOLINTNEXTLINE(bugprone-reserved-identifier,cert-*): the sanitizer's name */
-size_t __sanitizer_get_current_allocated_bytes(void);
+size_t heap_bytes(void) __asm__("__sanitizer_get_current_allocated_bytes");
 
 static int64_t growth_with(uint64_t warm_bytes)
 {
@@ -27,7 +26,7 @@ static int64_t growth_with(uint64_t warm_bytes)
     lab_must_open(&lab);
     assert_int_equal(lab_fingerprint(&lab), empty);
 
-    const size_t before = __sanitizer_get_current_allocated_bytes();
+    const size_t before = heap_bytes();
     for (uint32_t i = 0; i < ENTRIES; i++) {
         lab_append(&lab, ENTRY_BYTES);
     }
@@ -37,7 +36,7 @@ static int64_t growth_with(uint64_t warm_bytes)
     struct store_event read;
     store_read_log(lab.s, 1, lab.last, lab.last, 100); /* waits for LMDB */
     lab_event(&lab, &read);
-    const size_t after = __sanitizer_get_current_allocated_bytes();
+    const size_t after = heap_bytes();
     lab_end(&lab);
     return (int64_t)after - (int64_t)before;
 }
