@@ -1,5 +1,8 @@
 /* Says in the console why there's no connection, and what to do; loaded when an
- * attempt has failed. */
+ * attempt has failed. It also clears an erased user's stored state, because this
+ * page may not have loaded that part. */
+import type { Core } from "./part.js";
+import { openStore } from "./state-store.js";
 import type { HostStatus } from "./talk.js";
 import {
   CLOSE_BUSY,
@@ -33,12 +36,20 @@ function adviceFor(urls: string[], { code, reason }: HostStatus): string {
     : "Check the address, that the relay runs, and that its --origin allows this page; Baton keeps trying";
 }
 
+async function erase({ home, closed }: Core, user: string): Promise<void> {
+  await (await openStore(`${home}/state`, closed))?.erase(user);
+}
+
 /** Each advice appears once for an `outage`. */
 export function advise(
   outage: object,
   urls: string[],
   status: HostStatus,
+  core: Core,
 ): void {
+  if (status.code == CLOSE_FORGOTTEN) {
+    erase(core, status.user).catch((error) => core.failed(error));
+  }
   const advice = adviceFor(urls, status);
   if (advice != given.get(outage)) {
     given.set(outage, advice);

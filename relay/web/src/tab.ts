@@ -133,7 +133,7 @@ export class Tab extends Session implements Core {
         linkOptions: { urls, slot },
       } = this;
       import("./advice.js").then(
-        ({ advise }) => slot ?? advise(this.#outage, urls, status),
+        ({ advise }) => slot ?? advise(this.#outage, urls, status, this),
         () => undefined, // the relay that serves it is gone; the browser says so
       );
     }

@@ -74,6 +74,27 @@ test("an older relay gets no request, and the page a clear error", async () => {
   assert.equal(relay.line.raw.length, 1);
 });
 
+test("an erased user's storage is cleared, also without a call of state()", async (t) => {
+  const cleared: string[] = [];
+  const succeed = (result: unknown) => {
+    const request = { result, onsuccess: () => undefined };
+    setImmediate(() => request.onsuccess());
+    return request;
+  };
+  const objectStore = (name: string) => ({
+    put: () => undefined,
+    getAll: () => succeed([]),
+    clear: () => cleared.push(name),
+  });
+  const base = { transaction: () => ({ objectStore }), close: () => undefined };
+  Object.assign(globalThis, { indexedDB: { open: () => succeed(base) } });
+  t.after(() => Reflect.deleteProperty(globalThis, "indexedDB"));
+  await open();
+  relay.line.end(4205, "the user was erased");
+  await pass(100);
+  assert.deepEqual(cleared, ["entries", "mine"]);
+});
+
 /** Returns the text of a message in relay.proto, without comments. */
 function declared(message: string): string {
   const text = readFileSync("proto/baton/v1/relay.proto", "utf8");
