@@ -15,6 +15,8 @@
  * duration. The registry rounds it down to a power of two, so a reservation
  * that nobody closed may block others for up to twice its time. The other
  * capabilities hold the owner. */
+#include "relay/hub/hub_reserve.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -44,6 +46,7 @@ struct reservation {
     uint32_t re;
     bool ending;
     bool attached;
+    bool forgotten; /* its group was erased, so it has no time left */
     uint8_t secret[BATON_SECRET_BYTES];
     char group[NAME_BYTES_MAX + 1];
     char device[NAME_BYTES_MAX + 1];
@@ -164,15 +167,21 @@ static uint64_t tab_hash(const struct hub_device *d, const struct tab *t)
     return XXH3_64bits(path, (size_t)n);
 }
 
-static void name_reservation(struct reservation *reservation,
-                             const struct hub_room *r, const char *key)
+static void name_group(const char *namespace_name, const char *group,
+                       char out[NAME_BYTES_MAX + 1])
 {
     /* Names have no '/', so different groups have different paths. The path
      * isn't a valid name, so it's hashed. */
+    char path[2 * NAME_BYTES_MAX + 2];
+    (void)snprintf(path, sizeof path, "%s/%s", namespace_name, group);
+    name_of(path, out);
+}
+
+static void name_reservation(struct reservation *reservation,
+                             const struct hub_room *r, const char *key)
+{
     char path[2 * NAME_BYTES_MAX + HUB_KEY_BYTES_MAX + 3];
-    (void)snprintf(path, sizeof path, "%s/%s", r->ns->name,
-                   group_name(r->group));
-    name_of(path, reservation->group);
+    name_group(r->ns->name, group_name(r->group), reservation->group);
     name_of(key, reservation->device);
     int n = snprintf(path, sizeof path, "%s/%s/%s", r->ns->name,
                      group_name(r->group), key);
@@ -195,7 +204,7 @@ static uint64_t left_ms(const struct hub *h,
                         const struct reservation *reservation)
 {
     const uint64_t end_ms = reservation->asked_ms + reservation->ttl_ms;
-    return end_ms - min_u64(end_ms, h->now_ms);
+    return reservation->forgotten ? 0 : end_ms - min_u64(end_ms, h->now_ms);
 }
 
 /* Answers with the key's owner, or with NULL if this relay doesn't know it. A
@@ -233,6 +242,13 @@ static void lose(struct hub *h, struct reservation *reservation)
     end(h, reservation);
 }
 
+static void set_timer(struct hub *h, struct reservation *reservation)
+{
+    heap_put(&h->timers,
+             (struct heap_item){h->now_ms + left_ms(h, reservation),
+                                HUB_TIMER_RESERVATION, &reservation->timer});
+}
+
 static void win(struct hub *h, struct reservation *reservation,
                 uint64_t session)
 {
@@ -240,9 +256,7 @@ static void win(struct hub *h, struct reservation *reservation,
     const uint64_t key = reservation->key;
     (void)map_take(&h->reservations, key, map_get(&h->reservations, key));
     map_put(&h->reservations, key, reservation);
-    heap_put(&h->timers,
-             (struct heap_item){reservation->asked_ms + reservation->ttl_ms,
-                                HUB_TIMER_RESERVATION, &reservation->timer});
+    set_timer(h, reservation);
     tell(h, reservation, reservation);
 }
 
@@ -384,6 +398,24 @@ void hub_reservation_due(struct hub *h, uint32_t *timer)
     struct reservation *reservation = (struct reservation *)(void *)timer;
     reservation->ending = true;
     step(h, reservation, HUB_CLOSE);
+}
+
+void hub_reservations_forget(struct hub *h, const char *namespace_name,
+                             const char *group)
+{
+    char name[NAME_BYTES_MAX + 1];
+    name_group(namespace_name, group, name);
+    for (struct reservation *r = h->reservations_first; r != NULL;
+         r = r->next) {
+        if (strcmp(r->group, name) != 0) {
+            continue;
+        }
+        r->forgotten = true;
+        if (!r->ending && map_get(&h->reservations, r->key) == r) {
+            heap_drop(&h->timers, &r->timer);
+            set_timer(h, r);
+        }
+    }
 }
 
 /* --- requests ------------------------------------------------------------- */

@@ -6,6 +6,7 @@
 
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/hub_queue.h"
+#include "relay/hub/hub_reserve.h"
 
 #define WATCH_RETRY_MS 1000
 /* how long an empty namespace stays watched; the number of watches is limited
@@ -150,6 +151,9 @@ static void take_event(struct hub *h, const struct hub_namespace *s,
                         e->kind == PB__EVENT_KIND__MESSAGE_KEPT;
     struct hub_room *r =
         erased || shared ? hub_room_find(h, s->name, e->group) : NULL;
+    if (e->kind == PB__EVENT_KIND__GROUP_FORGOTTEN) {
+        hub_reservations_forget(h, s->name, e->group);
+    }
     if (r != NULL && erased) {
         erase(h, r);
     } else if (r != NULL) {

@@ -4,12 +4,14 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include <cmocka.h>
 
 #include "tests/unit/assert_stub.h"
+#include "tests/unit/hub_news.h"
 #include "tests/unit/hub_say.h"
 
 static void claim_for(struct kit *k, hub_conn c, uint32_t tab, const char *key,
@@ -53,6 +55,29 @@ static void one_device_gets_a_key(void **state)
     say_forget(k);
     claim(k, 2, "notify:42", 1000);
     say_expect(k, "2: claimed won for 1000 re 5\n");
+}
+
+static void forgetting_a_user_ends_only_their_reservations(void **state)
+{
+    struct kit *k = *state;
+    static const struct kit_hello other = {"bob", "tv", "app", 0};
+    static const struct kit_hello next = {"alice", "tv", "app", 0};
+    const hub_conn bob = kit_hello(k, &other);
+    kit_wait(k, 100);
+    claim(k, bob, "a", 60000);
+    const uint64_t bobs = k->sessions[k->sessions_n - 1].id;
+    claim(k, 1, "a", 60000);
+    k->revision++;
+    struct kit_news *n =
+        kit_news_show(k, PB__EVENT_KIND__GROUP_FORGOTTEN, NULL);
+    (void)snprintf(n->group, sizeof n->group, "alice");
+    kit_wait(k, 100);
+    const hub_conn c = kit_hello(k, &next);
+    kit_wait(k, 100);
+    say_forget(k);
+    claim(k, c, "a", 1000);
+    assert_non_null(strstr(((struct say *)k->arg)->text, "claimed won"));
+    assert_true(kit_session(k, bobs)->open);
 }
 
 static void one_tab_of_the_device_gets_it(void **state)
@@ -215,6 +240,7 @@ int main(void)
     cmocka_unit_test_setup_teardown(f, say_set_up_two, say_tear_down)
     const struct CMUnitTest tests[] = {
         FLOW(one_device_gets_a_key),
+        FLOW(forgetting_a_user_ends_only_their_reservations),
         FLOW(one_tab_of_the_device_gets_it),
         FLOW(without_a_tab_the_device_gets_it),
         FLOW(a_tab_asks_again_elsewhere),
