@@ -31,6 +31,8 @@ export class Messages {
   #missed = false;
   /** Messages that outlive the page, once a relay has identified the user. */
   #queue?: Promise<Queue | undefined>;
+  /** The same, once it has loaded. */
+  #stored?: Queue;
 
   constructor(core: Core) {
     this.#core = core;
@@ -47,7 +49,7 @@ export class Messages {
     const core = this.#core;
     if (user && core.options.queue == "indexeddb") {
       this.#queue ??= import("./queue.js").then(
-        ({ Queue }) => new Queue(core),
+        ({ Queue }) => (this.#stored = new Queue(core)),
         () => undefined,
       );
     }
@@ -71,7 +73,10 @@ export class Messages {
     }
     core.counts.last = hex(send.correlation_id);
     try {
-      // A term ends with its page.
+      // A term ends with its page, so its messages are never stored.
+      if (!options.term && this.#stored?.turn) {
+        await this.#stored.turn;
+      }
       const waits = !options.term && core.status.state != "online";
       if (!(waits && this.#queue && (await (await this.#queue)?.put(send)))) {
         await this.#line.send(send);

@@ -53,12 +53,13 @@ async function inStore<T>(
 
 /**
  * Sends the messages in order, by one tab at a time. Each is kept until `send`
- * returns true. If it returns false, the rest waits for the next call.
+ * returns true. If it returns false, the rest waits for the next call, and the
+ * result is false.
  */
 async function empty(
   name: string,
   send: (kept: TabSend) => Promise<boolean>,
-): Promise<void> {
+): Promise<boolean> {
   const all = async () => {
     for (const key of await inStore(name, (store) => store.getAllKeys())) {
       const kept = await inStore<TabSend | undefined>(name, (store) =>
@@ -67,13 +68,14 @@ async function empty(
       // Without locks (no HTTPS), another tab may have sent it.
       if (kept) {
         if (!(await send(kept))) {
-          return;
+          return false;
         }
         await inStore(name, (store) => store.delete(key));
       }
     }
+    return true;
   };
-  await (navigator.locks?.request(`${name}/queue`, all) ?? all());
+  return await (navigator.locks?.request(`${name}/queue`, all) ?? all());
 }
 
 export class Queue {
@@ -82,6 +84,15 @@ export class Queue {
   #name = "";
   #again?: ReturnType<typeof setTimeout>;
   #again_ms = FIRST_MS;
+  /** Calls of put() that are under way, and the number of the last #empty(). */
+  #puts = 0;
+  #runs = 0;
+  #release?: () => void;
+  /**
+   * Set while messages of this page may be stored. A new one waits for it: until
+   * they are sent, or until it has to be stored, too.
+   */
+  turn?: Promise<void>;
 
   constructor(core: Core) {
     this.#core = core;
@@ -93,9 +104,27 @@ export class Queue {
     };
     follow(core.status);
     core.on("status", (status) => status.user && follow(status));
+    core.on("status", () => this.turn && this.#hold());
     core.on("session", () => this.#empty());
-    core.on("leave", () => clearTimeout(this.#again));
+    core.on("leave", () => {
+      clearTimeout(this.#again);
+      this.#free();
+    });
     this.#empty();
+  }
+
+  #hold(): void {
+    if (this.#core.status.state != "online") {
+      this.#free();
+      this.turn = Promise.resolve();
+    } else if (!this.#release) {
+      this.turn = new Promise((release) => (this.#release = release));
+    }
+  }
+
+  #free(): void {
+    this.#release?.();
+    this.turn = this.#release = undefined;
   }
 
   /**
@@ -103,6 +132,17 @@ export class Queue {
    * False: the browser refuses to store it.
    */
   async put(send: TabSend): Promise<boolean> {
+    this.#hold();
+    this.#puts++;
+    try {
+      return await this.#put(send);
+    } finally {
+      this.#puts--;
+      this.#empty(); // it may be online again
+    }
+  }
+
+  async #put(send: TabSend): Promise<boolean> {
     const { tools } = this.#core;
     const { status = 0, message = "" } = await this.#core.once({ send });
     if (isSettled(status)) {
@@ -130,14 +170,18 @@ export class Queue {
       const text = `${MOST} messages wait for a connection already`;
       throw tools.failure(LIMIT, text);
     }
-    this.#empty(); // it may be online again
     return true;
   }
 
   #empty(): void {
     const core = this.#core;
     if (core.session && core.status.state == "online") {
-      empty(this.#name, (send) => this.#send(send)).catch(() => undefined);
+      const run = ++this.#runs;
+      void empty(this.#name, (send) => this.#send(send))
+        .catch(() => true) // new messages must not wait for broken storage
+        .then(
+          (done) => done && run == this.#runs && !this.#puts && this.#free(),
+        );
     }
   }
 

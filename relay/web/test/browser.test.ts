@@ -344,6 +344,18 @@ test(
   },
 );
 
+test("a new message doesn't overtake stored ones", options, async () => {
+  const author = await openOffline("turn", "turn-a");
+  await author.run(`(async () => {
+    for (const n of [1, 2, 3]) await baton.send("all", n);
+    baton.on("status", ({ state }) => state == "online" && baton.send("all", 4));
+  })()`);
+  relay.comeBack();
+  await author.until("baton.debug.snapshot().messages.sent == 4");
+  assert.deepEqual(relay.relayed.slice(-4), ["1", "2", "3", "4"]);
+  await author.close();
+});
+
 test(
   "one user's offline messages aren't sent as the next user's",
   options,

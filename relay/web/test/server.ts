@@ -57,6 +57,8 @@ export class FakeRelay {
   readonly seats: Seat[] = [];
   /** Events with their times. */
   readonly log: { text: string; time: number }[] = [];
+  /** The data of all messages that it has passed on. */
+  readonly relayed: string[] = [];
   /** More pages and scripts, by path. */
   readonly files: Record<string, string> = {};
   /** The relay is unreachable. */
@@ -235,6 +237,7 @@ export class FakeRelay {
     }
     if (send) {
       this.#note("relayed");
+      this.relayed.push(new TextDecoder().decode(send.data));
       const from = this.#seat(line, send.tab)!;
       for (const seat of this.seats) {
         if (seat != from && seat.line.group == line.group) {
