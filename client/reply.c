@@ -6,7 +6,7 @@
 #include "client/client.h"
 #include "proto/text/json.h"
 
-/* What baton_reply.memory points to. Programs allocate that struct, so it can't
+/* The target of baton_reply.memory. Programs allocate the reply, so it can't
  * get more fields. */
 struct reply_memory {
     void *decoded;

@@ -1,4 +1,4 @@
-/* What a tab can work on: the scopes that it has work for, and its features.
+/* A tab's work: the scopes that it has work for, and its features.
  *
  * A cluster that isn't upgraded refuses both. The hub then leaves them out for
  * a while, and each tab that may lead is chosen for both scopes. */

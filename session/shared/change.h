@@ -1,5 +1,5 @@
-/* change.h - steps that several commands about shared data take. What gives
- * way depends only on revisions and costs, so all replicas drop the same. */
+/* change.h - steps that several commands about shared data take. They evict
+ * only by revisions and costs, so all replicas drop the same items. */
 #ifndef SESSION_SHARED_CHANGE_H
 #define SESSION_SHARED_CHANGE_H
 

@@ -1,4 +1,4 @@
-/* What a tab knows of one user's state. Pure: no clock, storage or network.
+/* A tab's copy of one user's state. Pure: no clock, storage or network.
  *
  *    map      the cluster's map, complete at some revision
  *    writes   the device's unconfirmed writes, in one queue for each key
