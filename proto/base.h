@@ -49,7 +49,7 @@ struct bytes {
 /* Versions of the wire protocol and of the commands in the log. They change
  * independently. */
 #define PROTOCOL_VERSION 1
-#define COMMAND_VERSION  4
+#define COMMAND_VERSION  5
 /* The first command version with: */
 /* EndGrace.wanted. Without it, a detached session keeps its name for its whole
  * grace. */
@@ -66,6 +66,8 @@ struct bytes {
 #define COMMAND_VERSION_SHARED 4
 /* The capabilities IDLE_DEVICE and IDLE_GROUP, and features. */
 #define COMMAND_VERSION_IDLE 4
+/* Identities and roles, and the actor of a command. */
+#define COMMAND_VERSION_ACCESS 5
 /* An upgraded node in the simulator: a new version number with the same
  * commands. */
 #define COMMAND_VERSION_NEXT (COMMAND_VERSION + 1)

@@ -350,6 +350,53 @@ static const struct status_message by_reason[] = {
      "shortly. If that node doesn't take over, the old leader continues."},
     {BATON_BUSY, REASON_DISK_BEHIND,
      "The leader's disk is behind, and nothing was done: try again shortly."},
+    {BATON_NOT_ALLOWED, REASON_UNIDENTIFIED,
+     "The cluster doesn't know this client: give it the token or the "
+     "certificate of an identity (docs/security.md)."},
+    {BATON_NOT_ALLOWED, REASON_VERB,
+     "No role of this client's identity allows that: `baton auth whoami` "
+     "shows its roles."},
+    {BATON_NOT_ALLOWED, REASON_LEASE_OWNER,
+     "The lease was opened by another identity, or without one: open a new "
+     "lease."},
+    {BATON_BUSY, REASON_RULES_CHANGED,
+     "Identities or roles changed while the request was under way, and nothing "
+     "was done: try again."},
+    {BATON_INVALID, REASON_ACCESS_NAME,
+     "The name of the identity or role is malformed: give 1 to 64 letters, "
+     "digits, '_', '.', '@' or '-'. The role admin is built in, and can't be "
+     "changed."},
+    {BATON_INVALID, REASON_GRANTS,
+     "The role's grants are invalid: give 1 to 16, each with verbs and a "
+     "namespace that may end with '*'. The verb admin needs '*' alone."},
+    {BATON_INVALID, REASON_ROLES,
+     "The identity's roles are invalid: give at most 8 different ones."},
+    {BATON_INVALID, REASON_CREDENTIAL,
+     "The credential is malformed: give a token's SHA-256, or a certificate's "
+     "name of at most 128 " A_TEXT},
+    {BATON_NOT_FOUND, REASON_NO_IDENTITY,
+     "There is no such identity: `baton auth list` shows them."},
+    {BATON_NOT_FOUND, REASON_NO_ROLE,
+     "There is no such role: `baton auth list` shows them, and `baton auth "
+     "role` creates one."},
+    {BATON_CONFLICT, REASON_IDENTITY_EXISTS,
+     "The identity exists already: `baton auth set` changes it, and `baton "
+     "auth rotate` gives it a new token."},
+    {BATON_CONFLICT, REASON_CREDENTIAL_TAKEN,
+     "An identity has that token or certificate already: give each identity "
+     "its own."},
+    {BATON_CONFLICT, REASON_ROLE_IN_USE,
+     "The role is in use: first take it from its {} identities, which `baton "
+     "auth list` shows."},
+    {BATON_CONFLICT, REASON_TOKENS,
+     "The number of the identity's tokens is {}: `baton auth rotate` needs "
+     "fewer than two, `baton auth retire` two, and with --newest one."},
+    {BATON_CONFLICT, REASON_LOCKOUT,
+     "That would lock you out, so nothing was changed: use the token or "
+     "certificate of an identity that has the verb admin afterwards."},
+    {BATON_LIMIT, REASON_ACCESS_CLUSTER,
+     "The cluster has all the {} identities and roles that it can keep: remove "
+     "some."},
     {BATON_UNSUPPORTED, REASON_UPGRADE,
      "The request needs command version {}, which not all nodes know yet: "
      "finish upgrading the cluster (`baton status` shows the nodes' "

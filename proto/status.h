@@ -147,6 +147,26 @@ enum baton_reason {
     REASON_IDLE,
     REASON_FEATURES,
     REASON_POLICY_FEATURES,
+    /* Access control. NOT_ALLOWED: the node's message has the names. */
+    REASON_UNIDENTIFIED,  /* no token or certificate, or an unknown one */
+    REASON_VERB,          /* no role of the identity allows it */
+    REASON_LEASE_OWNER,   /* the lease is another identity's */
+    REASON_RULES_CHANGED, /* BUSY */
+    /* INVALID */
+    REASON_ACCESS_NAME,
+    REASON_GRANTS,
+    REASON_ROLES,
+    REASON_CREDENTIAL,
+    /* NOT_FOUND */
+    REASON_NO_IDENTITY,
+    REASON_NO_ROLE,
+    /* CONFLICT */
+    REASON_IDENTITY_EXISTS,
+    REASON_CREDENTIAL_TAKEN,
+    REASON_ROLE_IN_USE,
+    REASON_TOKENS, /* detail: how many the identity has */
+    REASON_LOCKOUT,
+    REASON_ACCESS_CLUSTER, /* LIMIT */
     REASON_END,
 };
 

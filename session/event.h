@@ -56,6 +56,10 @@ enum event_kind {
     EVENT_MESSAGE_KEPT = 20,
     /* Has the names, for watches. The history must not keep them. */
     EVENT_GROUP_FORGOTTEN = 21,
+    /* The node writes their text from the command. */
+    EVENT_ACCESS_CHANGED = 22,
+    EVENT_LIMITS_SET = 23,
+    EVENT_CLUSTER_CHANGED = 24,
 };
 
 enum cause {
