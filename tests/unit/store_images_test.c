@@ -220,11 +220,25 @@ static void learn(struct work *w)
 static void note_stored(void *arg)
 {
     struct lab *lab = arg;
+    (void)pthread_mutex_lock(&lab->lock);
     uint64_t batch = told->stored + 1;
     if (batch <= BATCHES_MAX && told->ops_at[batch] == 0) {
         told->ops_at[batch] = told->journal.ops_n;
     }
+    (void)pthread_mutex_unlock(&lab->lock);
     told->lab_wake(lab);
+}
+
+/* The lab can see the result before the store calls note_stored(). That call
+ * must not count for the next batch. */
+static void count_stored(struct lab *lab, uint32_t batch)
+{
+    (void)pthread_mutex_lock(&lab->lock);
+    while (told->ops_at[batch] == 0) {
+        (void)pthread_cond_wait(&lab->woken, &lab->lock);
+    }
+    told->stored = batch;
+    (void)pthread_mutex_unlock(&lab->lock);
 }
 
 static void open_again(struct lab *lab)
@@ -257,7 +271,9 @@ static void child(struct lab *lab, const struct work *w,
     for (uint32_t i = 1; ok && i <= w->n; i++) {
         w->batch(lab, i);
         ok = lab_try_commit(lab);
-        told->stored = ok ? i : told->stored;
+        if (ok) {
+            count_stored(lab, i);
+        }
     }
     /* A deletion after the last batch may have failed as well. */
     if (!lab_close(lab)) {
