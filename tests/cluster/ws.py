@@ -326,9 +326,19 @@ class Device:
                     what, patience)) from error
 
     def answer(self, patience=15.0, **op):
-        """Sends a request and returns the answer."""
-        number = self.send(want_answer=True, **op)
-        return self.wait('an answer', lambda got: got.re == number, patience)
+        """Sends a request and returns the answer. A grant can arrive before
+        the first view, and a relay refuses messages until then: as a page
+        does, this repeats such a message."""
+        def ask():
+            number = self.send(want_answer=True, **op)
+            return self.wait('an answer', lambda got: got.re == number,
+                             patience)
+        got = ask()
+        if got.status == 'UNAVAILABLE' and 'know the group yet' in got.message:
+            self.knows('a view', lambda: any(
+                one.view is not None for one in self.heard), patience)
+            got = ask()
+        return got
 
     def grant(self, level='LEVEL_DEVICE', patience=15.0):
         return self.wait('a grant of %s' % level, lambda got:
