@@ -59,8 +59,10 @@ export class Conflicts {
     } else if (replica == sync.replica) {
       const versions = history.versions.map((one) => entryOf(one, Date.now()));
       this.#settle(mine);
-      if (wasOverwritten(mine, versions)) {
-        sync.viewerOf(mine.key)!.conflict(mine.key, mine.text, versions[0]);
+      const lost = wasOverwritten(mine, versions, Date.now());
+      if (lost != "no") {
+        const { key, text } = mine;
+        sync.viewerOf(key)!.conflict(key, text, versions[0], lost == "yes");
       }
     }
     sync.wake();

@@ -57,6 +57,7 @@ export interface Mine {
   key: string;
   text: Text;
   revision: number;
+  expires: number;
   /** The version after it is known, and a conflict was reported. */
   settled: boolean;
 }
@@ -71,18 +72,26 @@ export const isLaterMine = (a: Mine, b?: Mine): boolean =>
   (a.revision == b.revision && a.settled && !b.settled);
 
 /**
- * True if the version after `mine` was written without knowing it. `versions`
- * are the key's, newest first.
+ * Says whether the version after `mine` was written without knowing it.
+ * `versions` are the key's, newest first. "perhaps": they no longer reach back.
  */
-export function wasOverwritten(mine: Mine, versions: Entry[]): boolean {
+export function wasOverwritten(
+  mine: Mine,
+  versions: Entry[],
+  now: number,
+): "yes" | "no" | "perhaps" {
+  if (versions[0]?.text == mine.text) {
+    return "no";
+  }
   const next = versions.findLast(({ revision }) => revision > mine.revision);
-  return (
-    !!next &&
-    next.base < mine.revision &&
-    // 0: the writer required an absent key, or names no base, as backends do.
-    next.base > 0 &&
-    versions[0].text != mine.text
+  // 0: the writer required an absent key, or names no base, as backends do.
+  if (next?.base && next.base < mine.revision) {
+    return "yes";
+  }
+  const known = versions.some(
+    ({ revision, base }) => revision <= mine.revision || base == mine.revision,
   );
+  return known || (mine.expires && mine.expires <= now) ? "no" : "perhaps";
 }
 
 /**
@@ -210,7 +219,8 @@ export class Replica {
       this.end(write);
       const { revision } = write.outcome!;
       if (revision) {
-        this.learnMine({ key, text: write.text, revision, settled: false });
+        const { text, expires } = write;
+        this.learnMine({ key, text, revision, expires, settled: false });
       }
       return true;
     });

@@ -55,7 +55,7 @@ function randomId(): number {
 export interface Viewer {
   readonly merges: boolean;
   merge(write: Write, theirs: Text): Text;
-  conflict(key: string, mine: Text, theirs?: Entry): void;
+  conflict(key: string, mine: Text, theirs?: Entry, certain?: boolean): void;
   /** Something may have changed. */
   show(now: number): void;
 }

@@ -49,6 +49,11 @@ export interface Conflict<T = Record<string, unknown>> {
   theirs: T[StateKey<T>] | undefined;
   /** The writer of `theirs`. */
   writer: string;
+  /**
+   * False: the key has changed so often since that the cluster can't tell
+   * whether the next writer had seen `mine`.
+   */
+  certain: boolean;
 }
 
 export interface StateStatus {

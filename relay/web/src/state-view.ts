@@ -363,18 +363,19 @@ export class View implements Viewer {
     );
   }
 
-  conflict(key: string, mine: Text, theirs?: Entry): void {
+  conflict(key: string, mine: Text, theirs?: Entry, certain = true): void {
     const conflict = {
       name: this.#prefix.slice(0, -1),
       key: this.#short(key),
       mine: parse(mine),
       theirs: parse(textAt(Date.now(), theirs)),
       writer: theirs?.writer ?? "",
+      certain,
     };
     const heard = this.#events.emit("conflict", () => conflict);
     if (!this.#core.emit("conflict", () => conflict) && !heard) {
       console.warn(
-        `Baton: another write of "${key}" has won against this device's. Listen with on("conflict"), or give merge().`,
+        `Baton: another write of "${key}" ${certain ? "has" : "may have"} won against this device's. Listen with on("conflict"), or give merge().`,
         conflict,
       );
     }

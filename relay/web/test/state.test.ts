@@ -125,9 +125,29 @@ test("the device whose write lost hears both values, even in a later page", asyn
       mine: "dark",
       theirs: "green",
       writer: "laptop",
+      certain: true,
     },
   ]);
   assert.deepEqual(laptop.conflicts, []);
+});
+
+test("a conflict that is older than the kept versions is still reported", async () => {
+  const [here, there] = [await prefs(phone), await prefs(laptop)];
+  laptop.cut();
+  void there.set("n", 0);
+  await world.until(here.set("n", "mine"));
+  phone.cut();
+  laptop.connect();
+  for (let n = 1; n <= world.cluster().kept + 1; n++) {
+    await world.run();
+    await world.until(there.set("n", n));
+  }
+  phone.connect();
+  await world.run();
+  assert.deepEqual(
+    phone.conflicts.map(({ mine, theirs, certain }) => [mine, theirs, certain]),
+    [["mine", 11, false]],
+  );
 });
 
 test("writes that knew the last one are no conflicts", async () => {
