@@ -12,9 +12,10 @@
 # CC, CFLAGS and LDFLAGS of the environment apply, for distributions.
 import os
 
-from baton_build import VERSION, compile_commands, hold_build_lock
-from baton_build import install_rules, purity_rule
+from baton_build import compile_commands, hold_build_lock, install_rules
+from baton_build import program_rules, purity_rule
 from catalog import USES
+from version import VERSION
 
 WARNINGS = '''-Wall -Wextra -Wconversion -Wshadow -Wstrict-prototypes
     -Wmissing-prototypes -Wvla -Wformat-security -Werror'''
@@ -116,12 +117,11 @@ for variant, flags in VARIANTS.items():
 release = environments['release']
 pure = purity_rule(release)
 database = compile_commands(environments['debug'])
-programs = release.Install('#build/bin', list(release['PROGRAMS'].values()))
+programs = program_rules(release, '#build/bin')
 Depends(programs, pure)
 Alias('bin', programs)
 # The same for debug, for cluster tests with sanitizers.
-Alias('bin-debug', environments['debug'].Install(
-    '#build/debug/bin', list(environments['debug']['PROGRAMS'].values())))
+Alias('bin-debug', program_rules(environments['debug'], '#build/debug/bin'))
 
 install_rules(release, 'install', base.subst('$DESTDIR$PREFIX'),
               base['PREFIX'])

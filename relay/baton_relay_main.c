@@ -17,7 +17,9 @@
 #include "relay/edge/edge.h"
 #include "relay/relay_config.h"
 #include "relay/uplinks.h"
+#include "transport/notify.h"
 #include "transport/tls/tls.h"
+#include "transport/version.h"
 
 extern char **environ;
 
@@ -44,6 +46,7 @@ struct relay {
     struct metrics_from metrics;
     struct token_source *source;
     struct tls_identity *cluster_tls; /* to log changes of its files */
+    struct notify notify;
     uint64_t files; /* a hash of the key and certificate files' state */
     uint64_t look_ms;
     uint64_t wall_ms;
@@ -383,12 +386,12 @@ static void tell_start(const struct relay *r)
     check_folder("demo", c->demo);
     log_write(LOG_INFO,
               "started version=%s address=%s://%s port=%u loop=%s "
-              "backplane=%s mesh_address=%s connections_max=%u",
+              "backplane=%s mesh_address=%s connections_max=%u build=%s",
               BATON_VERSION, c->tls_cert[0] != 0 ? "wss" : "ws", c->listen,
               edge_port(r->edge), edge_loop_name(r->edge),
               c->backplane[0] == 'r' ? "redis" : c->backplane,
               b == NULL ? "" : backplane_address(b),
-              edge_connections_max(r->edge));
+              edge_connections_max(r->edge), version_build());
     uplinks_tell_start(&r->uplinks);
     if (strcmp(edge_loop_name(r->edge), "poll") == 0) {
         log_write(LOG_WARN,
@@ -405,6 +408,8 @@ static void begin_drain(struct relay *r, uint64_t now_ms)
     log_write(LOG_INFO, "draining connections=%u window_ms=%llu",
               uplinks_connections(&r->uplinks),
               (unsigned long long)r->config.drain_ms);
+    notify_stopping(&r->notify, now_ms + r->config.drain_ms + LINGER_MS +
+                                    2 * (uint64_t)CLOSE_MS);
     edge_drain(r->edge);
     uplinks_drain(&r->uplinks, now_ms);
     r->drain_until_ms = now_ms + r->config.drain_ms + 1;
@@ -437,9 +442,27 @@ static bool drained(struct relay *r, uint64_t now_ms)
     return false;
 }
 
+static void notify_if_due(struct relay *r, uint64_t now_ms)
+{
+    char status[NOTIFY_STATUS_BYTES];
+    uint32_t reached_n = 0;
+    if (!notify_is_due(&r->notify, now_ms)) {
+        return;
+    }
+    for (uint32_t i = 0; i < r->uplinks.n; i++) {
+        const struct uplink *up = &r->uplinks.all[i];
+        reached_n += cluster_ready(up->cluster) && !hub_is_stale(up->hub);
+    }
+    (void)snprintf(status, sizeof status,
+                   "connections: %u; clusters reached: %u of %u",
+                   uplinks_connections(&r->uplinks), reached_n, r->uplinks.n);
+    notify_send(&r->notify, now_ms, status);
+}
+
 static void loop(struct relay *r)
 {
     uint64_t next_ms = 0;
+    notify_open(&r->notify);
     for (;;) {
         uint64_t now = client_now_ms();
         edge_wait(r->edge, next_ms > now ? min_u64(next_ms - now, LOOK_MS) : 0);
@@ -451,9 +474,12 @@ static void loop(struct relay *r)
         next_ms = min_u64(next_ms, backend_turn(r->backend, now));
         edge_flush(r->edge);
         look(r, now);
-        if (drained(r, now)) {
+        const bool done = drained(r, now);
+        notify_if_due(r, now);
+        if (done) {
             return;
         }
+        next_ms = min_u64(next_ms, notify_deadline_ms(&r->notify));
     }
 }
 

@@ -7,6 +7,7 @@
 
 #include "proto/text/value.h"
 #include "relay/token/token_tool.h"
+#include "transport/version.h"
 
 static const struct tool_verb verbs[] = {
     {"new-key", "[--alg ES256] [--kid NAME] [--add] -o FILE", "akAo", 0,
@@ -224,7 +225,7 @@ int main(int argc, char **argv)
         .alg = TOKEN_ES256, .ttl_s = 3600, .leeway_s = -1};
     const char *name = argc > 1 ? argv[1] : "--help";
     if (strcmp(name, "--version") == 0) {
-        (void)printf("baton-token %s\n", BATON_VERSION);
+        version_print("baton-token");
         return TOOL_DONE;
     }
     if (strcmp(name, "--help") == 0 || strcmp(name, "-h") == 0 ||

@@ -14,6 +14,7 @@
 #include "sim/report/report.h"
 #include "sim/scenario/scenario_find.h"
 #include "sim/scenario/shrink.h"
+#include "transport/version.h"
 
 enum {
     EXIT_PASS = 0,
@@ -512,7 +513,8 @@ int main(int argc, char **argv)
         return EXIT_PASS;
     }
     if (strcmp(argv[1], "--version") == 0) {
-        (void)printf("baton-sim %s (%s)\n", BATON_VERSION, sim_build);
+        (void)printf("baton-sim %s (%s) build %s\n", BATON_VERSION, sim_build,
+                     version_build());
         return EXIT_PASS;
     }
     if (v == NULL) {

@@ -2,17 +2,15 @@
 library and programs, the installed library and header, and
 compile_commands.json. Only one build runs in a tree at a time."""
 import fcntl
-import glob
-import hashlib
 import json
 import os
 import re
 import sys
 
-from catalog import ROOT, USES
+import version
+from catalog import USES
 from SCons.Script import Action, Alias, Depends, File, Glob
-
-VERSION = '0.1.0'
+from version import VERSION
 
 # Warnings for our code, not for protoc-c's.
 STRICT = ('-Wextra', '-Wconversion', '-Wshadow', '-Wstrict-prototypes',
@@ -131,27 +129,18 @@ def text_rule(env, name, path):
 
 
 def source_hash(target, source, env):
-    """Hashes the sources' text alone, so that all machines agree."""
-    sums = hashlib.sha256()
-    for node in source:
-        with open(str(node), 'rb') as file:
-            sums.update(hashlib.sha256(file.read()).digest())
     with open(str(target[0]), 'w', encoding='utf-8') as out:
         out.write('/* Made by the build. */\nextern const char %s[];\n'
                   'const char %s[] = "%s";\n'
                   % (env['HASH_NAME'], env['HASH_NAME'],
-                     sums.hexdigest()[:12]))
+                     version.hash_of([str(node) for node in source])))
 
 
 def hash_rule(env, name, folders):
     """Embeds a build's identity as `const char name[]`. It depends only on the
     sources of these folders."""
-    paths = sorted(os.path.relpath(path, ROOT) for folder in folders
-                   for kind in ('c', 'h', 'proto')
-                   for path in glob.glob('%s/%s/**/*.%s' % (ROOT, folder, kind),
-                                         recursive=True))
     return env.Command(
-        name + '.c', ['#' + path for path in paths],
+        name + '.c', ['#' + path for path in version.sources_of(folders)],
         Action(source_hash, '  HASH    $TARGET', varlist=['HASH_NAME']),
         HASH_NAME=name)
 
@@ -226,9 +215,21 @@ def link_name(target, source, env):
     os.symlink(source[0].name, str(target[0]))
 
 
+def stamped_program(target, source, env):
+    version.stamp(str(source[0]), str(target[0]), source[1].read())
+
+
+def program_rules(env, folder):
+    """Copies the programs to a folder, and writes the commit into the copies."""
+    return [env.Command(folder + '/' + name,
+                        [program, env.Value(version.build())],
+                        Action(stamped_program, '$INSTALLSTR'))[0]
+            for name, program in env['PROGRAMS'].items()]
+
+
 def install_rules(env, alias, root, prefix):
     """Installs everything under `root`, which users will see as `prefix`."""
-    made = [env.Install(root + '/bin', list(env['PROGRAMS'].values()))]
+    made = [program_rules(env, root + '/bin')]
     docs = ['README.md', 'CHANGELOG.md', 'LICENSE', 'docs']
     made.append(env.Install(root + '/share/doc/baton', [
         '#' + path for path in docs if os.path.exists(path)]))

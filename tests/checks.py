@@ -13,6 +13,8 @@ import time
 import tidy
 from tidy import catalog
 
+import version  # of site_scons/, which tidy puts into the path
+
 ROOT = catalog.ROOT
 # Has a file for each result without findings. It is outside the tree, so that
 # all clones share it.
@@ -198,6 +200,31 @@ def settings():
                       'the output of build/bin/%s --settings\n'
                       % (path, program))
     return wrong
+
+
+def release():
+    """npm and the list of changes repeat the version of site_scons/version.py.
+    Every program prints it, with the build."""
+    wrong = []
+    for path in ('package.json', 'relay/web/package.json',
+                 'relay/web/package-lock.json'):
+        with open(os.path.join(ROOT, path), encoding='utf-8') as file:
+            if json.load(file)['version'] != version.VERSION:
+                wrong.append('%s lacks version %s' % (path, version.VERSION))
+    with open(os.path.join(ROOT, 'CHANGELOG.md'), encoding='utf-8') as file:
+        released = re.findall(r'^## (\d\S*)', file.read(), re.MULTILINE)
+    numbers = [tuple(map(int, text.split('.'))) for text in released]
+    if released[0] != version.VERSION or numbers != sorted(set(numbers))[::-1]:
+        wrong.append('the versions in CHANGELOG.md must fall from %s'
+                     % version.VERSION)
+    for name in sorted(os.listdir(os.path.join(STAGE, 'usr/bin'))):
+        said = subprocess.run(
+            [os.path.join(STAGE, 'usr/bin', name), '--version'],
+            stdout=subprocess.PIPE, text=True, check=True).stdout
+        if not re.fullmatch(r'%s %s .*build (source-)?[0-9a-f]{12}(-dirty)?\n'
+                            % (name, re.escape(version.VERSION)), said):
+            wrong.append('%s --version says %r' % (name, said))
+    return ''.join(line + '\n' for line in wrong)
 
 
 def exports():

@@ -404,6 +404,7 @@ def all_tests():
         check('mutants', mutants.check)]
     if os.path.exists(os.path.join(ROOT, 'client/baton.h')):
         beside.append(check('exports', checks.exports, ['stage']))
+        beside.append(check('version', checks.release, ['stage']))
         beside.append(check('settings', checks.settings, ['bin']))
         for name in catalog.examples():
             beside.append(Test('install', name, example(name), ['stage']))

@@ -8,6 +8,7 @@
 #include "client/cli/cli_signals.h"
 #include "transport/log/log.h"
 #include "transport/settings/settings.h"
+#include "transport/version.h"
 
 /* Returns the file that a flag names, or else an environment variable. NULL:
  * neither does. Opening it will show whether it's usable. */
@@ -42,7 +43,7 @@ int main(int argc, char **argv)
     c.tls_ca = file_of(c.tls_ca, "BATON_TLS_CA", ca);
     c.tls_cert_key = file_of(c.tls_cert_key, "BATON_TLS_CERT_KEY", cert_key);
     if (version) {
-        (void)printf("baton %s\n", BATON_VERSION);
+        version_print("baton");
         return CLI_DONE;
     }
     if (argc < 2) {

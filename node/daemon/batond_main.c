@@ -19,13 +19,16 @@
 #include "transport/hello.h"
 #include "transport/http/http.h"
 #include "transport/net.h"
+#include "transport/notify.h"
 #include "transport/pulse.h"
+#include "transport/version.h"
 
 extern char **environ;
 
 #define WAIT_MS_MAX 100u
 #define SHRINK_MS   10000u
 #define CLOSE_MS    300u
+#define STOP_MS     10000u
 #define ERROR_BYTES 2048u
 
 static volatile sig_atomic_t stop_asked;
@@ -80,6 +83,7 @@ struct batond {
     struct transport *transport;
     struct http *http;
     struct node *node;
+    struct notify notify;
     struct hello_secret secret;
     struct hello_secret secret_0_1;
     struct hello_secret other_secret;
@@ -458,8 +462,30 @@ static void shrink_if_due(struct batond *b)
     }
 }
 
+static void notify_if_due(struct batond *b)
+{
+    const uint64_t now_ms = clock_ms(CLOCK_MONOTONIC_COARSE);
+    if (stop_asked) {
+        notify_stopping(&b->notify, now_ms + STOP_MS);
+    }
+    if (!notify_is_due(&b->notify, now_ms)) {
+        return;
+    }
+    const struct raft *r = node_raft(b->node);
+    char status[NOTIFY_STATUS_BYTES] =
+        "no Raft leader is known; see baton status";
+    if (raft_leader(r) != 0) {
+        (void)snprintf(status, sizeof status,
+                       "node %u leads term %llu; this is node %u",
+                       raft_leader(r), (unsigned long long)raft_term_now(r),
+                       (uint32_t)b->config.id);
+    }
+    notify_send(&b->notify, now_ms, status);
+}
+
 static int loop(struct batond *b)
 {
+    notify_open(&b->notify);
     for (;;) {
         transport_wait(b->transport,
                        wait_or_look_ms(b, clock_us(CLOCK_MONOTONIC)));
@@ -477,6 +503,7 @@ static int loop(struct batond *b)
         }
         tls_look(transport_tls(b->transport));
         shrink_if_due(b);
+        notify_if_due(b);
         if (node_stopped(b->node)) {
             return 0;
         }
@@ -547,15 +574,16 @@ int main(int argc, char **argv)
     raise_descriptors();
     int code = open_all(&batond);
     if (code == 0) {
-        log_write(LOG_INFO,
-                  "started version=%s cluster=%s data=%s incarnation=%016llx "
-                  "start=%llu log_first=%llu log_last=%llu checkpoint=%llu",
-                  BATON_VERSION, batond.config.cluster, batond.config.data,
-                  (unsigned long long)batond.boot.incarnation,
-                  (unsigned long long)batond.boot.boot,
-                  (unsigned long long)batond.boot.first,
-                  (unsigned long long)batond.boot.last.index,
-                  (unsigned long long)batond.boot.checkpoint.index);
+        log_write(
+            LOG_INFO,
+            "started version=%s cluster=%s data=%s incarnation=%016llx "
+            "start=%llu log_first=%llu log_last=%llu checkpoint=%llu build=%s",
+            BATON_VERSION, batond.config.cluster, batond.config.data,
+            (unsigned long long)batond.boot.incarnation,
+            (unsigned long long)batond.boot.boot,
+            (unsigned long long)batond.boot.first,
+            (unsigned long long)batond.boot.last.index,
+            (unsigned long long)batond.boot.checkpoint.index, version_build());
         log_start();
         code = loop(&batond);
     }

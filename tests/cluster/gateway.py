@@ -37,13 +37,13 @@ class Gateway:
         self.program = os.path.join(BIN, 'baton-relay')
         self.process = None
 
-    def start(self, limits=None):
+    def start(self, limits=None, env=None):
         """`limits` runs in the new process before the program."""
         command = (self.host.prefix if self.host else []) + [self.program]
         for key, value in self.settings.items():
             command += ['--' + key, str(value)]
         self.process = self.lab.spawn('baton-relay', command, self.log,
-                                      limits=limits)
+                                      env, limits)
         until('the relay starts', lambda: self.said(' started ')
               or not self.process.running())
         assert self.process.running(), self.process.said()

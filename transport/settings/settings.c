@@ -1,4 +1,5 @@
 #include "transport/settings/settings_inner.h"
+#include "transport/version.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -319,7 +320,7 @@ static bool answered(const struct settings *s,
         return true;
     }
     if (asked(source, "--version")) {
-        (void)printf("%s %s\n", s->program, BATON_VERSION);
+        version_print(s->program);
         return true;
     }
     if (asked(source, "--settings")) {

@@ -1,0 +1,70 @@
+"""The release's number, and the commit that a build is made of."""
+import functools
+import glob
+import hashlib
+import os
+import subprocess
+import tempfile
+
+from catalog import ROOT, USES
+
+# Raise it with each release. The test check/version names the files that must
+# repeat it.
+VERSION = '0.2.0'
+
+# As in transport/version.c.
+SECTION = '.baton_build'
+SECTION_BYTES = 64
+
+
+def git(*arguments: str) -> str | None:
+    """Returns None if these sources aren't a repository of their own."""
+    if not os.path.exists(os.path.join(ROOT, '.git')):
+        return None
+    try:
+        # The options are for `sudo scons install` in a user's clone.
+        return subprocess.run(
+            ['git', '-c', 'safe.directory=' + ROOT, '--no-optional-locks',
+             *arguments], cwd=ROOT, capture_output=True, text=True,
+            check=True).stdout.strip()
+    except (OSError, subprocess.CalledProcessError):
+        return None
+
+
+def sources_of(folders: list[str]) -> list[str]:
+    """Returns the C and protobuf files, relative to the root."""
+    return sorted(os.path.relpath(path, ROOT) for folder in folders
+                  for kind in ('c', 'h', 'proto')
+                  for path in glob.glob('%s/%s/**/*.%s' % (ROOT, folder, kind),
+                                        recursive=True))
+
+
+def hash_of(paths: list[str]) -> str:
+    """Hashes the files' text alone, so that all machines agree."""
+    sums = hashlib.sha256()
+    for path in paths:
+        with open(os.path.join(ROOT, path), 'rb') as file:
+            sums.update(hashlib.sha256(file.read()).digest())
+    return sums.hexdigest()[:12]
+
+
+@functools.cache
+def build() -> str:
+    """The word that --version prints (transport/version.h)."""
+    commit = git('rev-parse', 'HEAD')
+    if commit is None:
+        return 'source-' + hash_of(sources_of(
+            [folder for folder in USES if folder != 'tests']))
+    changed = git('status', '--porcelain', '--untracked-files=no')
+    return commit[:12] + ('-dirty' if changed else '')
+
+
+def stamp(program: str, copy: str, word: str) -> None:
+    """Copies a program, with `word` as its build."""
+    assert len(word) < SECTION_BYTES
+    with tempfile.NamedTemporaryFile() as section:
+        section.write(word.encode().ljust(SECTION_BYTES, b'\0'))
+        section.flush()
+        subprocess.run(['objcopy', '--update-section',
+                        SECTION + '=' + section.name, program, copy],
+                       check=True)
