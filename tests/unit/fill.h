@@ -7,7 +7,7 @@
 
 #include "proto/arena.h"
 
-#define FILL_TYPES_MAX 128
+#define FILL_TYPES_MAX 256
 
 struct fill_types {
     const ProtobufCMessageDescriptor *types[FILL_TYPES_MAX];
