@@ -23,6 +23,7 @@
 #include "session/registry.h"
 #include "transport/transport.h"
 
+struct exposition;
 struct node;
 
 #define NODE_ADDRESS_BYTES 128
@@ -75,6 +76,9 @@ struct node_options {
     void (*log)(void *arg, int level,
                 const char *line); /* see transport_options.log */
     void *log_arg;
+    /* Adds the metrics of process and disk, without blocking. May be NULL. */
+    void (*host_metrics)(void *arg, struct exposition *x);
+    void *host_metrics_arg;
 };
 
 /* Sets defaults for all but id, cluster, members, seed and log. */

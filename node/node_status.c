@@ -1,7 +1,7 @@
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "node/node_metrics.h"
 #include "node/node_state.h"
 #include "session/shared/read.h"
 
@@ -212,244 +212,24 @@ void status_fill(struct node *n, struct arena *a, Pb__StatusResult *out)
     }
 }
 
-/* --- metrics -------------------------------------------------------------- */
-
-struct text {
-    char *out;
-    size_t bytes;
-    size_t n;
-};
-
-static void put(struct text *x, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-static void put(struct text *x, const char *format, ...)
-{
-    va_list args;
-    if (x->n >= x->bytes) {
-        return;
-    }
-    va_start(args, format);
-    int n = vsnprintf(x->out + x->n, x->bytes - x->n, format, args);
-    va_end(args);
-    x->n += n > 0 ? (size_t)n : 0;
-}
-
-struct metric {
-    const char *name;
-    const char *type;
-    const char *help;
-    uint64_t value;
-};
-
-static void put_metrics(struct text *x, const struct metric *metrics, size_t n)
-{
-    for (size_t i = 0; i < n; i++) {
-        const struct metric *m = &metrics[i];
-        put(x, "# HELP baton_%s %s\n# TYPE baton_%s %s\nbaton_%s %llu\n",
-            m->name, m->help, m->name, m->type, m->name,
-            (unsigned long long)m->value);
-    }
-}
-
-static void put_raft(struct node *n, struct text *x)
-{
-    const struct metric metrics[] = {
-        {"raft_is_leader", "gauge", "1 if this node leads.",
-         raft_role_now(n->raft) == RAFT_LEADER},
-        {"raft_has_leader", "gauge", "1 if this node knows a leader.",
-         raft_leader(n->raft) != 0},
-        {"raft_term", "gauge", "Current term.", raft_term_now(n->raft)},
-        {"raft_commit_index", "gauge", "Last committed entry.",
-         raft_commit(n->raft)},
-        {"raft_applied_index", "gauge", "Last applied entry.", n->applied},
-        {"raft_last_index", "gauge", "Last entry in the log.",
-         raft_last(n->raft)},
-        {"raft_stored_index", "gauge", "Last entry on disk.",
-         node_stored_index(n)},
-        {"raft_elections_won_total", "counter",
-         "Times this node became leader.", n->counters.elections},
-        {"raft_quarantined", "gauge",
-         "1 if this node keeps out of the cluster because its data is wrong.",
-         n->quarantined},
-        {"checkpoints_total", "counter", "Checkpoints written.",
-         n->counters.checkpoints},
-        {"snapshots_sent_total", "counter", "Snapshots sent to peers.",
-         n->counters.snapshots_sent},
-        {"snapshots_installed_total", "counter",
-         "Snapshots received and installed.", n->counters.snapshots_installed},
-        {"alarms", "gauge", "Alarms that aren't over.", node_alarms_n(n)},
-        {"loop_stalls_total", "counter",
-         "Times that the node's loop was blocked for half an election timeout.",
-         n->counters.stalls},
-    };
-    put_metrics(x, metrics, countof(metrics));
-}
-
-static void put_registry(struct node *n, struct text *x)
-{
-    struct registry_counts counts;
-    registry_counts(n->registry, &counts);
-    const struct metric metrics[] = {
-        {"sessions", "gauge", "Open sessions.", counts.sessions},
-        {"sessions_detached", "gauge", "Sessions whose lease ended.",
-         counts.detached},
-        {"leases", "gauge", "Live leases.", counts.leases},
-        {"groups", "gauge", "Groups.", counts.groups},
-        {"devices", "gauge", "Devices.", counts.devices},
-        {"namespaces", "gauge", "Namespaces.", counts.namespaces},
-        {"batons_held", "gauge", "Scopes that have a leader.", counts.batons},
-        {"watches", "gauge", "Open watches on this node.",
-         watches_count(n->watches)},
-        {"entries_applied_total", "counter", "Log entries applied.",
-         n->counters.entries_applied},
-        {"events_total", "counter", "Events of applied entries.",
-         n->counters.events},
-        {"grants_total", "counter", "Batons granted.", n->counters.grants},
-        {"claims_rejected_total", "counter",
-         "False claims to lead that history records.",
-         n->counters.claims_rejected},
-        {"leases_expired_total", "counter",
-         "Leases that this node, as leader, saw expire.", n->counters.expired},
-        {"duplicates_total", "counter",
-         "Retries answered from the client window.", n->counters.duplicates},
-    };
-    put_metrics(x, metrics, countof(metrics));
-}
-
-static void put_shared(struct node *n, struct text *x)
-{
-    struct shared_counts counts;
-    registry_shared_counts(n->registry, &counts);
-    const struct metric metrics[] = {
-        {"shared_groups", "gauge", "Groups that have shared data.",
-         counts.groups},
-        {"shared_keys", "gauge", "Keys of shared state.", counts.keys},
-        {"shared_messages", "gauge", "Kept messages.", counts.messages},
-        {"shared_bytes", "gauge",
-         "Size of all keys' versions and kept messages.", counts.bytes},
-        {"shared_bytes_max", "gauge", "The cluster's limit for that size.",
-         counts.bytes_max},
-        {"erasures_pending", "gauge",
-         "Forgotten groups whose names this node's stored events may still "
-         "have.",
-         node_erasures(n)->n},
-    };
-    put_metrics(x, metrics, countof(metrics));
-}
-
-static void put_requests(struct node *n, struct text *x)
-{
-    struct transport_stats s;
-    transport_stats(n->transport, &s);
-    const struct metric metrics[] = {
-        {"requests_total", "counter", "Requests received.",
-         n->counters.requests},
-        {"requests_bad_total", "counter",
-         "Requests of an unknown version or without a correlation id.",
-         n->counters.requests_bad},
-        {"frames_undecodable_total", "counter",
-         "Frames that could not be decoded; each closed its stream.",
-         n->counters.undecodable + s.refused_undecodable},
-        {"tls_refused_total", "counter",
-         "TLS handshakes that this node or the other side refused.",
-         s.refused_tls},
-        {"commands_total", "counter", "Commands proposed for clients.",
-         n->counters.commands},
-        {"commands_refused_total", "counter", "Commands refused.",
-         n->counters.commands_refused},
-        {"passed_on_total", "counter",
-         "Requests passed on to the leader, for clients that don't reach it.",
-         n->counters.passed_on},
-        {"commands_pending", "gauge", "Commands waiting for their entry.",
-         node_pending_n(n)},
-        {"unknown_total", "counter",
-         "Commands answered UNKNOWN at their deadline.", n->counters.unknown},
-        {"reads_total", "counter", "Reads served.", n->counters.reads},
-        {"reads_stale_total", "counter", "Reads served from this node's view.",
-         n->counters.reads_stale},
-        {"reads_failed_total", "counter", "Reads refused.",
-         n->counters.reads_failed},
-        {"renewals_total", "counter", "Heartbeats acknowledged.",
-         n->counters.renewals},
-        {"renewals_refused_total", "counter", "Heartbeats refused.",
-         n->counters.renewals_refused},
-        {"connections", "gauge", "Client connections.", s.clients},
-        {"peers_connected", "gauge", "Peers connected.", s.peers_connected},
-        {"bytes_received_total", "counter", "Bytes received.", s.bytes_in},
-        {"bytes_sent_total", "counter", "Bytes sent.", s.bytes_out},
-        {"streams_refused_version_total", "counter",
-         "Streams refused for their protocol version.", s.refused_version},
-        {"streams_refused_cluster_total", "counter",
-         "Streams refused because they are of another cluster.",
-         s.refused_cluster},
-        {"streams_refused_proof_total", "counter",
-         "Streams refused because they didn't know the cluster's secret.",
-         s.refused_proof},
-        {"streams_refused_size_total", "counter",
-         "Streams closed because a frame was too long.", s.refused_size},
-        {"streams_refused_limit_total", "counter",
-         "Streams refused because there were too many.", s.refused_limit},
-        {"peers_silent_total", "counter",
-         "Streams to peers closed because the peer didn't answer.",
-         s.peers_silent},
-        {"output_queue_bytes", "gauge", "Bytes waiting to be sent.",
-         s.queued_bytes},
-        {"tls_certificate_ends_seconds", "gauge",
-         "When this node's certificate ends, in seconds since 1970; 0: no TLS.",
-         s.tls_ends_s},
-    };
-    put_metrics(x, metrics, countof(metrics));
-}
-
-static void put_store(struct node *n, struct text *x)
-{
-    struct store_stats s;
-    uint64_t bound_us = 100;
-    uint64_t sum = 0;
-    store_stats(n->store, &s);
-    put(x, "# HELP baton_store_commit_seconds Time of one durable "
-           "transaction.\n# TYPE baton_store_commit_seconds histogram\n");
-    for (size_t i = 0; i + 1 < countof(s.commit_us_buckets); i++) {
-        sum += s.commit_us_buckets[i];
-        put(x, "baton_store_commit_seconds_bucket{le=\"%.4f\"} %llu\n",
-            (double)bound_us / 1e6, (unsigned long long)sum);
-        bound_us *= 2;
-    }
-    put(x,
-        "baton_store_commit_seconds_bucket{le=\"+Inf\"} %llu\n"
-        "baton_store_commit_seconds_sum %.6f\n"
-        "baton_store_commit_seconds_count %llu\n",
-        (unsigned long long)s.commits, (double)s.commit_us_total / 1e6,
-        (unsigned long long)s.commits);
-    const struct metric metrics[] = {
-        {"store_batches_waiting", "gauge", "Batches not yet on disk.",
-         s.batches_waiting},
-        {"store_queue_bytes", "gauge", "Bytes not yet on disk.", s.queue_bytes},
-        {"store_oldest_wait_microseconds", "gauge",
-         "Age of the oldest batch not yet on disk.", s.oldest_wait_us},
-        {"store_map_bytes", "gauge", "Size of the database's map.",
-         s.map_bytes},
-        {"store_used_bytes", "gauge", "Bytes of the map in use.", s.used_bytes},
-    };
-    put_metrics(x, metrics, countof(metrics));
-}
-
-size_t status_metrics(struct node *n, char *out, size_t out_bytes)
-{
-    struct text x = {.out = out, .bytes = out_bytes};
-    put(&x,
-        "# HELP baton_info Version of this node.\n# TYPE baton_info "
-        "gauge\nbaton_info{version=\"%s\",node=\"%u\"} 1\n",
-        n->options.version, n->options.id);
-    put_raft(n, &x);
-    put_registry(n, &x);
-    put_shared(n, &x);
-    put_requests(n, &x);
-    put_store(n, &x);
-    return x.n < out_bytes ? x.n : out_bytes - 1;
-}
-
 /* --- the admin socket ----------------------------------------------------- */
+
+/* `set` NULL: only tells the level. See also node_log_level(). */
+static void answer_log_level(struct node *n, const Pb__SetLogLevel *set,
+                             Pb__AdminReply *reply)
+{
+    static const char *const names[] = {"error", "warn", "info", "debug"};
+    const char *before = names[n->options.log_level];
+    if (set != NULL) {
+        n->options.log_level = (int)set->level;
+        n->log_level_set = true;
+        reply->message = (char *)(uintptr_t) "log level set";
+        node_log(n, 1, "log_level_set level=%s before=%s", names[set->level],
+                 before);
+    }
+    reply->log_level = (char *)(uintptr_t)names[n->options.log_level];
+    reply->log_level_before = (char *)(uintptr_t)before;
+}
 
 void status_admin(struct node *n, uint64_t conn, struct bytes body)
 {
@@ -471,15 +251,18 @@ void status_admin(struct node *n, uint64_t conn, struct bytes body)
         status_fill(n, &n->answer, &status);
         reply.status_result = &status;
     } else if (request->op_case == PB__ADMIN_REQUEST__OP_METRICS) {
-        size_t bytes_n = 128u << 10;
-        reply.metrics = arena_alloc(&n->answer, bytes_n);
+        reply.metrics = arena_alloc(&n->answer, NODE_METRICS_BYTES);
         ASSERT(reply.metrics != NULL);
-        (void)status_metrics(n, reply.metrics, bytes_n);
+        (void)node_metrics(n,
+                           request->metrics->without_deprecated
+                               ? METRICS_WITHOUT_DEPRECATED
+                               : METRICS_ALL,
+                           reply.metrics);
+    } else if (request->op_case == PB__ADMIN_REQUEST__OP_GET_LOG_LEVEL) {
+        answer_log_level(n, NULL, &reply);
     } else if (request->op_case == PB__ADMIN_REQUEST__OP_SET_LOG_LEVEL &&
                request->set_log_level->level <= 3) {
-        n->options.log_level = (int)request->set_log_level->level;
-        n->log_level_set = true;
-        reply.message = (char *)(uintptr_t) "log level set";
+        answer_log_level(n, request->set_log_level, &reply);
     } else {
         reply.status = PB__STATUS__UNSUPPORTED;
         reply.message =

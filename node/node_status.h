@@ -1,10 +1,11 @@
-/* node_status.h - what a node says about itself: status, metrics, and requests
- * of the admin socket. */
+/* node_status.h - what a node says about itself: its status, and answers
+ * on the admin socket. */
 #ifndef NODE_NODE_STATUS_H
 #define NODE_NODE_STATUS_H
 
 #include "node/node.h"
 #include "proto/codec.h"
+#include "proto/text/exposition.h"
 
 /* Each file counts what it does. */
 struct counters {
@@ -32,11 +33,11 @@ struct counters {
     uint64_t turns;
     uint64_t stalls; /* times our loop was stopped */
     uint64_t entries_applied;
+    struct durations command_times; /* from request to answer */
 };
 
 void status_fill(struct node *n, struct arena *a, Pb__StatusResult *out);
 void status_admin(struct node *n, uint64_t conn, struct bytes body);
-size_t status_metrics(struct node *n, char *out, size_t out_bytes);
 const char *status_role(const struct node *n);
 
 #endif

@@ -17,6 +17,7 @@
 #include "relay/edge/edge.h"
 #include "relay/relay_config.h"
 #include "relay/uplinks.h"
+#include "transport/host/process_use.h"
 #include "transport/notify.h"
 #include "transport/tls/tls.h"
 #include "transport/version.h"
@@ -500,6 +501,7 @@ int main(int argc, char **argv)
     static struct relay r;
     const struct settings_source source = {argc, argv, environ};
     char error[ERROR_BYTES] = "";
+    process_use_start();
     enum settings_result read =
         relay_config_read(&r.config, &source, error, sizeof error);
     if (read == SETTINGS_DONE) {

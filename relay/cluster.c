@@ -27,6 +27,15 @@
 #define TAG_GET_POLICY  (CLUSTER_TAG_OWN + 16)
 #define TAG_SET_POLICY  (CLUSTER_TAG_OWN + 17)
 
+/* A command that waits for its answer, at its tag modulo TIMED_MAX. A command
+ * whose place is taken isn't timed: replacing the older one would hide the slow
+ * answers. */
+#define TIMED_MAX 4096u
+struct timed_command {
+    uint64_t tag; /* 0: free */
+    uint64_t sent_ms;
+};
+
 struct cluster {
     struct cluster_options o;
     struct relays *relays; /* NULL: no backplane */
@@ -35,6 +44,8 @@ struct cluster {
     uint64_t claims_ms; /* when to check it again */
     uint8_t *arena_memory;
     struct arena arena;
+    struct timed_command timed[TIMED_MAX];
+    struct durations command_times;
     uint8_t mail[BACKPLANE_MAIL_MAX]; /* scratch: an encoded one */
 };
 
@@ -76,6 +87,58 @@ bool cluster_ready(const struct cluster *c)
 uint64_t cluster_lease(const struct cluster *c)
 {
     return c->lease;
+}
+
+/* --- the time of commands ------------------------------------------------- */
+
+const struct durations *cluster_command_times(const struct cluster *c)
+{
+    return &c->command_times;
+}
+
+static bool is_command(enum hub_call_type type)
+{
+    switch (type) {
+    case HUB_OPEN:
+    case HUB_ATTACH:
+    case HUB_UPDATE:
+    case HUB_FEATURES:
+    case HUB_CLOSE:
+    case HUB_ANSWER:
+    case HUB_YIELD:
+    case HUB_RESIGN:
+    case HUB_HANDOFF:
+    case HUB_WRITE:
+        return true;
+    case HUB_ACCUSE:
+    case HUB_STATE:
+    case HUB_SESSION:
+    case HUB_CLUSTER:
+    case HUB_READ:
+    case HUB_WATCH:
+    case HUB_UNWATCH:
+        break;
+    }
+    return false;
+}
+
+static void time_call(struct cluster *c, const struct hub_call *h,
+                      uint64_t now_ms)
+{
+    struct timed_command *t = &c->timed[h->tag % TIMED_MAX];
+    if (t->tag == 0 && is_command(h->type)) {
+        *t = (struct timed_command){h->tag, now_ms};
+    }
+}
+
+static void time_answer(struct cluster *c, const struct baton_event *e,
+                        uint64_t now_ms)
+{
+    struct timed_command *t = &c->timed[e->tag % TIMED_MAX];
+    if (e->type == BATON_DONE && t->tag != 0 && t->tag == e->tag) {
+        durations_add(&c->command_times, now_ms - min_u64(now_ms, t->sent_ms));
+        t->tag = 0;
+    }
 }
 
 /* --- the hub's calls ------------------------------------------------------ */
@@ -216,7 +279,7 @@ static void refuse(const struct cluster *c, const struct hub_call *h,
     hub_event(c->o.hub, &e, NULL, now_ms);
 }
 
-static bool give_calls(const struct cluster *c, uint64_t now_ms)
+static bool give_calls(struct cluster *c, uint64_t now_ms)
 {
     struct hub_call call;
     bool any = false;
@@ -225,6 +288,8 @@ static bool give_calls(const struct cluster *c, uint64_t now_ms)
         enum baton_status status = carry_out(c->o.baton, &call);
         if (status != BATON_OK) {
             refuse(c, &call, status, now_ms);
+        } else {
+            time_call(c, &call, now_ms);
         }
         any = true;
     }
@@ -309,6 +374,7 @@ static bool take_events(struct cluster *c, uint64_t now_ms)
             take_policy(c, &e);
         } else {
             ASSERT(e.tag < CLUSTER_TAG_OWN);
+            time_answer(c, &e, now_ms);
             arena_reset(&c->arena);
             /* the message is ours alone, so it may be changed */
             forms_event(&e, (ProtobufCMessage *)(uintptr_t)m, &c->arena);

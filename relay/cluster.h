@@ -10,6 +10,7 @@
 #ifndef RELAY_CLUSTER_H
 #define RELAY_CLUSTER_H
 
+#include "proto/text/exposition.h"
 #include "relay/backplane/backplane.h"
 #include "relay/hub/hub.h"
 
@@ -43,5 +44,7 @@ bool cluster_is_last(const struct cluster *c);
 bool cluster_ready(const struct cluster *c);
 /* Returns the relay's lease; 0: none. */
 uint64_t cluster_lease(const struct cluster *c);
+/* How long the hub's commands waited for their answers. */
+const struct durations *cluster_command_times(const struct cluster *c);
 
 #endif

@@ -1,77 +1,27 @@
 #include "relay/metrics.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "relay/edge/edge.h"
 #include "relay/token/token_source.h"
 #include "relay/uplinks.h"
+#include "transport/host/process_use.h"
 #include "transport/tls/tls.h"
-
-struct metrics_text {
-    char *out;
-    size_t bytes;
-    size_t n;
-    bool full;
-};
-
-static void put(struct metrics_text *t, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-static void put(struct metrics_text *t, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    int n = vsnprintf(t->out + t->n, t->bytes - t->n, format, args);
-    va_end(args);
-    if (n < 0 || (size_t)n >= t->bytes - t->n) {
-        t->full = true;
-        return;
-    }
-    t->n += (size_t)n;
-}
-
-/* A counter if its name ends with _total, else a gauge. */
-struct relay_metric {
-    const char *name;
-    const char *help;
-    uint64_t value;
-};
-
-static void put_head(struct metrics_text *t, const struct relay_metric *m)
-{
-    const size_t n = strlen(m->name);
-    const bool counts = n > 6 && strcmp(m->name + n - 6, "_total") == 0;
-    put(t, "# HELP baton_relay_%s %s\n# TYPE baton_relay_%s %s\n", m->name,
-        m->help, m->name, counts ? "counter" : "gauge");
-}
-
-static void put_all(struct metrics_text *t, const struct relay_metric *all,
-                    size_t n)
-{
-    for (size_t i = 0; i < n; i++) {
-        put_head(t, &all[i]);
-        put(t, "baton_relay_%s %llu\n", all[i].name,
-            (unsigned long long)all[i].value);
-    }
-}
 
 /* --- metrics of each cluster ---------------------------------------------- */
 
 #define CLUSTER_METRICS_MAX 40
 
 struct cluster_metrics {
-    /* {cluster="NAME"} and cluster="NAME", with its comma; both are empty if
-     * there's one cluster */
-    char labels[NAME_BYTES_MAX + 16];
-    char first_label[NAME_BYTES_MAX + 16];
+    char labels[NAME_BYTES_MAX + 16]; /* empty if there's one cluster */
     struct hub_counts hub;
-    struct relay_metric all[CLUSTER_METRICS_MAX];
+    struct metric all[CLUSTER_METRICS_MAX];
     size_t n;
+    struct metric_histogram histograms[2];
 };
 
-static void add(struct cluster_metrics *m, const struct relay_metric *more,
-                size_t n)
+static void add(struct cluster_metrics *m, const struct metric *more, size_t n)
 {
     ASSERT(m->n + n <= CLUSTER_METRICS_MAX);
     memcpy(&m->all[m->n], more, n * sizeof *more);
@@ -81,7 +31,7 @@ static void add(struct cluster_metrics *m, const struct relay_metric *more,
 static void add_hub(struct cluster_metrics *m, const struct uplink *up)
 {
     const struct hub_counts c = hub_count(up->hub);
-    const struct relay_metric all[] = {
+    const struct metric all[] = {
         {"connections", "Devices connected.", c.connections},
         {"tabs", "Their tabs.", c.tabs},
         {"sessions", "Tabs with a session in the cluster.", c.sessions},
@@ -136,7 +86,7 @@ static void add_hub(struct cluster_metrics *m, const struct uplink *up)
 static void add_backplane(struct cluster_metrics *m, const struct backplane *b)
 {
     const struct backplane_counts c = backplane_count(b);
-    const struct relay_metric all[] = {
+    const struct metric all[] = {
         {"peers", "Other relays that the registry knows.", c.peers},
         {"peers_connected", "Other relays with a connection to this one.",
          c.connected},
@@ -150,64 +100,69 @@ static void add_backplane(struct cluster_metrics *m, const struct backplane *b)
     add(m, all, countof(all));
 }
 
-static void put_echoes(struct metrics_text *t, const struct cluster_metrics *m)
+static struct metric_histogram echoes_of(const struct hub_counts *c)
 {
-    const struct hub_counts *c = &m->hub;
-    uint64_t total = 0;
-    for (size_t i = 0; i < countof(c->echo_ms_le); i++) {
-        total += c->echo_ms_le[i];
-        put(t, "baton_relay_echo_seconds_bucket{%sle=\"%.3f\"} %llu\n",
-            m->first_label, (double)(1u << i) / 1000,
-            (unsigned long long)total);
+    struct metric_histogram h = {
+        .name = "echo_seconds",
+        .help = "From a ping to the echo of a tab's own JavaScript.",
+        .first_bound_us = 1000,
+        .decimals = 3,
+        .buckets = c->echo_ms_le,
+        .buckets_n = countof(c->echo_ms_le),
+        .sum_us = c->echo_ms * 1000,
+    };
+    for (size_t i = 0; i < h.buckets_n; i++) {
+        h.count += h.buckets[i];
     }
-    put(t, "baton_relay_echo_seconds_bucket{%sle=\"+Inf\"} %llu\n",
-        m->first_label, (unsigned long long)total);
-    put(t,
-        "baton_relay_echo_seconds_sum%s %.3f\n"
-        "baton_relay_echo_seconds_count%s %llu\n",
-        m->labels, (double)c->echo_ms / 1000, m->labels,
-        (unsigned long long)total);
+    return h;
+}
+
+static void add_histograms(struct cluster_metrics *m, const struct uplink *up)
+{
+    m->histograms[0] = echoes_of(&m->hub);
+    m->histograms[1] = durations_histogram(
+        cluster_command_times(up->cluster), "command_duration_seconds",
+        "From a command for a tab to the cluster's answer, with network and "
+        "retries, in whole milliseconds.");
 }
 
 /* The format requires all samples of one metric in a row. */
-static void put_uplinks(struct metrics_text *t, const struct uplinks *u)
+static void put_uplinks(struct exposition *x, const struct uplinks *u)
 {
     struct cluster_metrics each[CLUSTER_MAP_CLUSTERS_MAX] = {0};
     for (uint32_t i = 0; i < u->n; i++) {
         struct cluster_metrics *m = &each[i];
         if (u->n > 1) {
-            (void)snprintf(m->labels, sizeof m->labels, "{cluster=\"%s\"}",
+            (void)snprintf(m->labels, sizeof m->labels, "cluster=\"%s\"",
                            u->all[i].name);
-            (void)snprintf(m->first_label, sizeof m->first_label,
-                           "cluster=\"%s\",", u->all[i].name);
         }
         add_hub(m, &u->all[i]);
+        add_histograms(m, &u->all[i]);
         if (u->all[i].backplane != NULL) {
             add_backplane(m, u->all[i].backplane);
         }
         ASSERT(m->n == each[0].n);
     }
     for (size_t at = 0; at < each[0].n; at++) {
-        put_head(t, &each[0].all[at]);
+        exposition_head(x, &each[0].all[at]);
         for (uint32_t i = 0; i < u->n; i++) {
-            put(t, "baton_relay_%s%s %llu\n", each[i].all[at].name,
-                each[i].labels, (unsigned long long)each[i].all[at].value);
+            exposition_sample(x, &each[i].all[at], each[i].labels);
         }
     }
-    put(t, "# HELP baton_relay_echo_seconds From a ping to the echo of a "
-           "tab's own JavaScript.\n"
-           "# TYPE baton_relay_echo_seconds histogram\n");
-    for (uint32_t i = 0; i < u->n; i++) {
-        put_echoes(t, &each[i]);
+    for (size_t at = 0; at < countof(each[0].histograms); at++) {
+        exposition_histogram_head(x, &each[0].histograms[at]);
+        for (uint32_t i = 0; i < u->n; i++) {
+            exposition_histogram(x, &each[i].histograms[at], each[i].labels);
+        }
     }
 }
 
 /* --- metrics of the whole relay ------------------------------------------- */
 
-static void put_edge(struct metrics_text *t, const struct edge *edge)
+static void put_edge(struct exposition *x, const struct edge *edge)
 {
     const struct edge_counts c = edge_count(edge);
-    const struct relay_metric ever[] = {
+    const struct metric ever[] = {
         {"accepted_total", "WebSockets accepted.", c.accepted},
         {"refused_origin_total",
          "Connections refused because of their page's origin.",
@@ -220,6 +175,10 @@ static void put_edge(struct metrics_text *t, const struct edge *edge)
          c.refused_busy},
         {"refused_token_total", "Connections closed because of their token.",
          c.refused_token},
+        {"tls_refused_total",
+         "TLS handshakes with browsers that one side refused.", c.refused_tls},
+        {"connections_max", "The most connections that this relay accepts.",
+         edge_connections_max(edge)},
         {"malformed_total", "Messages that break the protocol.", c.malformed},
         {"pages_total", "HTTP requests.", c.pages},
         {"received_bytes_total", "Bytes of messages from browsers.",
@@ -232,13 +191,13 @@ static void put_edge(struct metrics_text *t, const struct edge *edge)
         {"backend_requests_total", "POSTs to /v1/.", c.requests},
         {"backend_failed_total", "Those that got an error.", c.requests_failed},
     };
-    put_all(t, ever, countof(ever));
+    exposition_put_all(x, ever, countof(ever));
 }
 
-static void put_backend(struct metrics_text *t, const struct backend *b)
+static void put_backend(struct exposition *x, const struct backend *b)
 {
     const struct backend_counts c = backend_count(b);
-    const struct relay_metric api[] = {
+    const struct metric api[] = {
         {"backend_messages_total", "Messages kept for /v1/send.", c.sent},
         {"backend_state_writes_total", "Writes by /v1/state.", c.writes},
         {"backend_state_reads_total", "Reads by /v1/state.", c.reads},
@@ -248,12 +207,12 @@ static void put_backend(struct metrics_text *t, const struct backend *b)
         {"backend_sessions_expired_total",
          "Those closed because they weren't renewed.", c.sessions_expired},
     };
-    put_all(t, api, countof(api));
+    exposition_put_all(x, api, countof(api));
     if (backend_webhook(b) == NULL) {
         return;
     }
     const struct webhook_counts w = webhook_count(backend_webhook(b));
-    const struct relay_metric hook[] = {
+    const struct metric hook[] = {
         {"webhook_queued", "POSTs that wait or are under way.", w.queued},
         {"webhook_delivered_total", "POSTs answered with 2xx.", w.delivered},
         {"webhook_failed_total", "Attempts that failed.", w.failed},
@@ -263,33 +222,32 @@ static void put_backend(struct metrics_text *t, const struct backend *b)
          "Times that a user's devices couldn't be read or written.",
          c.lookups_dropped},
     };
-    put_all(t, hook, countof(hook));
+    exposition_put_all(x, hook, countof(hook));
 }
 
-static void put_source(struct metrics_text *t,
-                       const struct token_source *source)
+static void put_source(struct exposition *x, const struct token_source *source)
 {
     const struct token_source_counts c = token_source_count(source);
-    const struct relay_metric now[] = {
+    const struct metric now[] = {
         {"keys", "Keys that check tokens.", c.keys},
         {"keys_age_seconds",
          "Seconds since keys-url last returned keys; 0: never, or no keys-url.",
          c.age_ms / 1000},
     };
-    const struct relay_metric ever[] = {
+    const struct metric ever[] = {
         {"keys_fetched_total", "Times that keys-url returned keys.", c.fetched},
         {"keys_fetch_failed_total", "Times that keys-url returned no keys.",
          c.failed},
     };
-    put_all(t, now, countof(now));
-    put_all(t, ever, countof(ever));
+    exposition_put_all(x, now, countof(now));
+    exposition_put_all(x, ever, countof(ever));
 }
 
-/* Certificates of both sides, for alarms before they expire. */
-static void put_certificates(struct metrics_text *t,
+/* TLS on both sides, for alarms before a certificate expires. */
+static void put_certificates(struct exposition *x,
                              const struct metrics_from *from)
 {
-    const struct relay_metric all[] = {
+    const struct metric all[] = {
         {"certificate_ends_seconds",
          "When the certificate for browsers expires, in seconds since 1970; 0: "
          "none.",
@@ -298,28 +256,32 @@ static void put_certificates(struct metrics_text *t,
          "When the certificate for nodes and other relays expires, in seconds "
          "since 1970; 0: none.",
          from->cluster_tls == NULL ? 0 : tls_ends_s(from->cluster_tls)},
+        {"cluster_tls_refused_total",
+         "TLS handshakes with nodes and other relays that one side refused.",
+         tls_refusals()},
     };
-    put_all(t, all, countof(all));
+    exposition_put_all(x, all, countof(all));
 }
 
 size_t metrics_write(const struct metrics_from *from, char *out,
                      size_t out_bytes)
 {
-    struct metrics_text t = {.out = out, .bytes = out_bytes};
-    put(&t,
-        "# HELP baton_relay_info Always 1.\n# TYPE baton_relay_info gauge\n"
-        "baton_relay_info{version=\"%s\"} 1\n",
-        BATON_VERSION);
-    put_uplinks(&t, from->uplinks);
+    struct exposition x = {
+        .out = out, .bytes = out_bytes, .prefix = "baton_relay_"};
+    const struct metric info = {"info", "Always 1.", 1};
+    exposition_head(&x, &info);
+    exposition_sample(&x, &info, "version=\"" BATON_VERSION "\"");
+    put_uplinks(&x, from->uplinks);
     if (from->edge != NULL) {
-        put_edge(&t, from->edge);
+        put_edge(&x, from->edge);
     }
     if (from->source != NULL) {
-        put_source(&t, from->source);
+        put_source(&x, from->source);
     }
     if (from->backend != NULL) {
-        put_backend(&t, from->backend);
+        put_backend(&x, from->backend);
     }
-    put_certificates(&t, from);
-    return t.full ? 0 : t.n;
+    put_certificates(&x, from);
+    process_use_metrics(&x);
+    return exposition_finish(&x);
 }

@@ -81,6 +81,7 @@ static const struct setting table[] = {
     {"cluster-tls-ca", PATH(cluster_tls_ca), "", "PEM file of the cluster's authority. Turns on TLS to nodes and relays."},
     {"cluster-tls-cert-key", PATH(cluster_tls_cert_key), "", "PEM file with this relay's certificate and key of that authority."},
     {"log-level", TEXT(log_level), "info", "error, warn, info or debug."},
+    {"log-format", TEXT(log_format), "text", "text, or json: one object a line."},
 };
 /* clang-format on */
 
@@ -391,6 +392,9 @@ static bool check(const struct relay_check *k)
     }
     if (!log_level_from(c->log_level, &k->c->level)) {
         return complain(k, "log-level", "expected error, warn, info or debug");
+    }
+    if (!log_format_from(c->log_format, &k->c->format)) {
+        return complain(k, "log-format", "expected text or json");
     }
     return check_profile(k);
 }

@@ -61,9 +61,11 @@ struct relay_config {
     uint64_t webhook_queue;
     uint64_t webhook_recheck_ms;
     char log_level[SETTINGS_PATH_BYTES];
+    char log_format[SETTINGS_PATH_BYTES];
 
     /* Derived from the settings above. */
     enum log_level level;
+    enum log_format format;
     bool fast;
     struct cluster_map map;
 

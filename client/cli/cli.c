@@ -100,6 +100,8 @@ static struct cli_age age_of(const Pb__ClientMessage *m)
         return cli_age(m->leader_result->age_ms, m->leader_result->age_unknown);
     case PB__CLIENT_MESSAGE__RESULT_SESSIONS:
         return cli_age(m->sessions->age_ms, m->sessions->age_unknown);
+    case PB__CLIENT_MESSAGE__RESULT_POLICIES:
+        return cli_age(m->policies->age_ms, m->policies->age_unknown);
     case PB__CLIENT_MESSAGE__RESULT_EVENTS:
         return cli_age(m->events->age_ms, m->events->age_unknown);
     default:

@@ -75,6 +75,7 @@ int cli_slots(struct cli *c);
 int cli_limits(struct cli *c);
 int cli_transfer(struct cli *c);
 int cli_member(struct cli *c);
+int cli_admin(struct cli *c);
 int cli_bench(struct cli *c);
 
 /* --- arguments (cli_args.c) ----------------------------------------------- */
@@ -226,6 +227,9 @@ int cli_fail_one_view(const struct cli *c, enum baton_status status,
  * `extra` has options besides endpoints and timeout, or is NULL. On failure,
  * prints the error and returns an exit code. */
 MUST_USE int cli_connect(struct cli *c, const struct baton_options *extra);
+/* cli_act.c: the same for commands. They need a lease, whose id and sequence
+ * number identify the request. The lease is closed at exit. */
+MUST_USE int cli_connect_acting(struct cli *c);
 /* Sends a request and waits for a result of type `want`. Reports if that's one
  * node's view. The result lies in *out_memory, which the caller frees. NULL:
  * failed and reported; *out_exit is the exit code. */

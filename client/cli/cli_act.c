@@ -6,14 +6,11 @@
 #include "client/names.h"
 #include "client/system.h"
 #include "proto/text/utf8.h"
-#include "transport/settings/file.h"
 
 #define WATCH_TAG        1
 #define REASON_BYTES_MAX 256 /* the registry's limit for texts */
 
-/* Commands need a lease, whose id and sequence number identify the request. The
- * lease is closed at exit. */
-static int connect_acting(struct cli *c)
+int cli_connect_acting(struct cli *c)
 {
     struct baton_options options = {.label = "baton command line"};
     return cli_connect(c, &options);
@@ -144,7 +141,7 @@ int cli_handoff(struct cli *c)
         return cli_usage(c, "--to SESSION is missing (baton sessions lists "
                             "them)");
     }
-    rc = connect_acting(c);
+    rc = cli_connect_acting(c);
     if (rc != CLI_DONE) {
         return rc;
     }
@@ -186,7 +183,7 @@ int cli_resign(struct cli *c)
     if (rc != CLI_DONE) {
         return rc;
     }
-    rc = connect_acting(c);
+    rc = cli_connect_acting(c);
     if (rc != CLI_DONE) {
         return rc;
     }
@@ -218,7 +215,7 @@ int cli_demote(struct cli *c)
                          "control characters, not \"%.300s\"",
                          REASON_BYTES_MAX, reason);
     }
-    rc = connect_acting(c);
+    rc = cli_connect_acting(c);
     if (rc != CLI_DONE) {
         return rc;
     }
@@ -226,153 +223,4 @@ int cli_demote(struct cli *c)
     struct baton_reply r = {0};
     enum baton_status status = baton_demote(c->b, NULL, &scope, reason, &r);
     return moved(c, &target.scope, status, &r);
-}
-
-#define POLICY_BYTES_MAX ((size_t)1 << 20)
-
-/* --- policy --------------------------------------------------------------- */
-
-static void policy_weights(struct json_writer *w, const Pb__Policy *p)
-{
-    json_key(w, "weights");
-    json_object_begin(w);
-    for (size_t i = 0; i < p->n_weights; i++) {
-        json_key(w, cli_enum(&pb__capability_key__descriptor,
-                             (int)p->weights[i]->key));
-        json_i64(w, p->weights[i]->weight);
-    }
-    json_object_end(w);
-    json_key(w, "feature_weights");
-    json_object_begin(w);
-    for (size_t i = 0; i < p->n_feature_weights; i++) {
-        json_key(w, p->feature_weights[i]->name);
-        json_i64(w, p->feature_weights[i]->weight);
-    }
-    json_object_end(w);
-}
-
-static uint64_t policy_value(const Pb__Policy *p,
-                             const ProtobufCFieldDescriptor *d)
-{
-    const uint8_t *at = (const uint8_t *)p + d->offset;
-    uint64_t wide = 0;
-    uint32_t narrow = 0;
-    if (d->type == PROTOBUF_C_TYPE_UINT32) {
-        memcpy(&narrow, at, sizeof narrow);
-        return narrow;
-    }
-    memcpy(&wide, at, sizeof wide);
-    return wide;
-}
-
-/* Prints the policy in the format of `policy set`: several lines for people,
- * one for scripts. */
-static void policy_print(const struct cli *c, const Pb__Policy *p)
-{
-    struct json_writer *w = NULL;
-    if (c->json) {
-        w = cli_json_begin();
-        policy_weights(w, p);
-    } else {
-        (void)printf("{\n  \"weights\": {");
-        for (size_t i = 0; i < p->n_weights; i++) {
-            (void)printf("%s\n    \"%s\": %d", i == 0 ? "" : ",",
-                         cli_enum(&pb__capability_key__descriptor,
-                                  (int)p->weights[i]->key),
-                         p->weights[i]->weight);
-        }
-        (void)printf("%s}", p->n_weights == 0 ? "" : "\n  ");
-        (void)printf(",\n  \"feature_weights\": {");
-        for (size_t i = 0; i < p->n_feature_weights; i++) {
-            (void)printf("%s\"%s\": %d", i == 0 ? "" : ", ",
-                         p->feature_weights[i]->name,
-                         p->feature_weights[i]->weight);
-        }
-        (void)printf("}");
-    }
-    for (unsigned i = 0; i < pb__policy__descriptor.n_fields; i++) {
-        const ProtobufCFieldDescriptor *d = &pb__policy__descriptor.fields[i];
-        if (d->type == PROTOBUF_C_TYPE_MESSAGE) {
-            continue;
-        }
-        uint64_t value = policy_value(p, d);
-        if (c->json) {
-            cli_json_number(w, d->name, value);
-        } else {
-            (void)printf(",\n  \"%s\": %llu", d->name,
-                         (unsigned long long)value);
-        }
-    }
-    if (c->json) {
-        cli_json_end();
-    } else {
-        (void)printf("\n}\n");
-    }
-}
-
-static int policy_get(struct cli *c, const char *namespace_name)
-{
-    Pb__GetPolicy op = PB__GET_POLICY__INIT;
-    op.namespace_ = (char *)namespace_name;
-    void *memory = NULL;
-    int rc = CLI_DONE;
-    const Pb__ClientMessage *m =
-        cli_ask(c, &op.base, PB__CLIENT_MESSAGE__RESULT_POLICY, &memory, &rc);
-    if (m != NULL && m->policy->policy != NULL) {
-        policy_print(c, m->policy->policy);
-    }
-    free(memory);
-    return rc;
-}
-
-static int policy_set(struct cli *c, const char *namespace_name,
-                      const char *path)
-{
-    static const struct file_limit limit = {"a policy", POLICY_BYTES_MAX};
-    char error[1024];
-    struct file_text file;
-    if (!file_read(strcmp(path, "-") == 0 ? NULL : path, limit, &file,
-                   (struct file_error){error, sizeof error})) {
-        return cli_usage(c, "%s", error);
-    }
-    struct baton_reply r = {0};
-    enum baton_status status =
-        baton_policy_set(c->b, NULL, namespace_name, file.text, &r);
-    file_free(&file);
-    if (status == BATON_INVALID && !c->json) {
-        (void)fprintf(stderr, "baton: %s is refused, nothing was changed:\n",
-                      path);
-    }
-    int rc = finish(c, status, &r);
-    return rc == CLI_DONE ? policy_get(c, namespace_name) : rc;
-}
-
-int cli_policy(struct cli *c)
-{
-    const struct cli_option options[] = {{NULL, CLI_FLAG, NULL}};
-    const char *args[CLI_POSITIONAL_MAX];
-    int n = 0;
-    int rc = cli_parse(c, options, args, &n);
-    if (rc != CLI_DONE) {
-        return rc;
-    }
-    bool get = n == 2 && strcmp(args[0], "get") == 0;
-    bool set = n == 3 && strcmp(args[0], "set") == 0;
-    if (!get && !set) {
-        return cli_usage(c, "expected `get NAMESPACE` or `set NAMESPACE FILE`");
-    }
-    struct cli_scope scope;
-    rc = cli_parse_scope(c, args[1], NULL, 1, &scope);
-    if (rc == CLI_DONE && scope.group[0] != '\0') {
-        return cli_usage(c, "expected a NAMESPACE without a group, not \"%s\"",
-                         args[1]);
-    }
-    if (rc == CLI_DONE) {
-        rc = get ? cli_connect(c, NULL) : connect_acting(c);
-    }
-    if (rc != CLI_DONE) {
-        return rc;
-    }
-    return get ? policy_get(c, scope.namespace_name)
-               : policy_set(c, scope.namespace_name, args[2]);
 }

@@ -121,7 +121,7 @@ const struct verb cli_verbs[] = {
      "\n"
      "  baton demote acme/alice laptop --reason 'does not answer'\n",
      cli_demote},
-    {"policy", "get NS | set NS FILE",
+    {"policy", "get NS | set NS FILE | list [--stale]",
      "reads or sets weights, margins, times and limits",
      "The policy is JSON. FILE - is standard input. An unknown field, a wrong "
      "type or a\n"
@@ -135,6 +135,14 @@ const struct verb cli_verbs[] = {
      "write. For its kept messages: messages_kept, message_bytes_kept,\n"
      "message_keep_ms.\n"
      "\n"
+     "list shows the namespaces whose policy was set, oldest first, with the "
+     "revision\n"
+     "of that change and what differs from the defaults; with --json, each "
+     "whole policy.\n"
+     "\n"
+     "  --stale   list: from any node, also without a majority\n"
+     "\n"
+     "  baton policy list\n"
      "  baton policy get acme > acme.json\n"
      "  baton policy set acme acme.json\n"
      "  echo '{\"weights\": {\"battery\": 2}, \"margin\": 50}' | baton policy "
@@ -278,6 +286,28 @@ const struct verb cli_verbs[] = {
      "  baton member add 4 --peer 10.0.0.4:7101 --client 10.0.0.4:7201\n"
      "  baton member promote 4\n",
      cli_member},
+    {"admin",
+     "status | metrics [--deprecated] | log-level [LEVEL] [--socket PATH]",
+     "asks the node on this machine, by its admin socket",
+     "  status             this node's part of baton status\n"
+     "  metrics            its metrics for Prometheus\n"
+     "  log-level [LEVEL]  prints the level, or sets it until the node "
+     "restarts:\n"
+     "                     error, warn, info or debug\n"
+     "\n"
+     "Needs no network, certificate, token or majority, and works while the "
+     "disk hangs.\n"
+     "Run it as the node's user, or as root. Exit code 3: the node doesn't "
+     "answer.\n"
+     "\n"
+     "  --socket      the socket, or the node's data directory; default: "
+     "BATON_ADMIN,\n"
+     "                BATON_DATA, or /var/lib/baton\n"
+     "  --deprecated  metrics: also the names that have a successor\n"
+     "\n"
+     "  baton admin status\n"
+     "  baton admin log-level debug --socket /srv/baton\n",
+     cli_admin},
     {"bench",
      "open|renew|leader|watch|churn [--clients N] [--total N] [--pipeline N]",
      "measures the cluster under load",

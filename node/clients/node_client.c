@@ -40,6 +40,7 @@ static void propose_for_client(struct node *n, uint64_t conn,
         .conn = conn,
         .id = request->id,
         .deadline_ms = node_deadline_of(n, request),
+        .received_ms = n->now_ms,
     };
     enum baton_status status = BATON_BUSY;
     if (node_pending_has_room(n)) {
@@ -269,6 +270,12 @@ static const Pb__Path *read_of(const Pb__ClientRequest *request,
         read->kind = READ_POLICY;
         read->consistency = (uint8_t)request->get_policy->consistency;
         scratch->namespace_ = request->get_policy->namespace_;
+        return scratch;
+    case PB__CLIENT_REQUEST__OP_GET_POLICIES:
+        read->kind = READ_POLICIES;
+        read->consistency = (uint8_t)request->get_policies->consistency;
+        read->cursor = request->get_policies->cursor;
+        read->limit = request->get_policies->limit;
         return scratch;
     case PB__CLIENT_REQUEST__OP_GET_STATE:
         read->kind = READ_STATE;

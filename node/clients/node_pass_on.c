@@ -48,6 +48,9 @@ static bool is_for_leader(const Pb__ClientRequest *request)
     case PB__CLIENT_REQUEST__OP_GET_POLICY:
         how = request->get_policy->consistency;
         break;
+    case PB__CLIENT_REQUEST__OP_GET_POLICIES:
+        how = request->get_policies->consistency;
+        break;
     case PB__CLIENT_REQUEST__OP_GET_SHARED:
         how = request->get_shared->consistency;
         break;

@@ -32,8 +32,16 @@ bool node_pending_has_room(const struct node *n)
     return raft_last(n->raft) + 1 - n->applied < n->options.pending_max;
 }
 
+static void count_time(struct node *n, const struct pending *p)
+{
+    if (p->renew == 0) {
+        durations_add(&n->counters.command_times, n->now_ms - p->received_ms);
+    }
+}
+
 static void pending_is_unknown(struct node *n, struct pending *p)
 {
+    count_time(n, p);
     answer_refuse(n, p->conn, p->id,
                   (struct refusal){BATON_UNKNOWN, REASON_NONE, 0});
     n->counters.unknown++;
@@ -89,6 +97,7 @@ void node_pending_applied(struct node *n, raft_index index, raft_term term,
     struct pending p = *at;
     at->index = 0;
     n->pending.n--;
+    count_time(n, &p);
     if (p.term == term && reply != NULL) {
         pending_answer(n, &p, reply);
     } else {

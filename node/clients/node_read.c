@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "node/clients/node_policies.h"
 #include "node/node_state.h"
 
 #define SESSIONS_PAGE_DEFAULT 1000u
@@ -230,6 +231,7 @@ struct building {
         Pb__ExplainResult explain;
         Pb__VerifyResult verify;
         Pb__PolicyRow policy;
+        Pb__PoliciesResult policies;
         Pb__StateResult state;
         Pb__SharedResult shared;
     } result;
@@ -419,6 +421,11 @@ static enum baton_status build(struct node *n, const struct named_read *named,
         return build_claim(n, read, b);
     case READ_POLICY:
         return build_policy(n, b);
+    case READ_POLICIES:
+        node_policies_page(n, read, &b->result.policies);
+        b->message.result_case = PB__CLIENT_MESSAGE__RESULT_POLICIES;
+        b->message.policies = &b->result.policies;
+        return BATON_OK;
     case READ_STATE:
         return build_state(n, read, b);
     case READ_SHARED:

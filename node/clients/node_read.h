@@ -23,6 +23,7 @@ enum read_kind {
     READ_VERIFY,
     READ_CLAIM,
     READ_POLICY,
+    READ_POLICIES,
     READ_STATE,
     READ_SHARED,
     READ_RENEW,

@@ -17,6 +17,8 @@
 #include "proto/text/utf8.h"
 #include "raft/store/store_identity.h"
 #include "transport/hello.h"
+#include "transport/host/disk_space.h"
+#include "transport/host/process_use.h"
 #include "transport/http/http.h"
 #include "transport/net.h"
 #include "transport/notify.h"
@@ -83,6 +85,7 @@ struct batond {
     struct transport *transport;
     struct http *http;
     struct node *node;
+    struct disk_space disk_space;
     struct notify notify;
     struct hello_secret secret;
     struct hello_secret secret_0_1;
@@ -219,6 +222,13 @@ static uint64_t random_seed(void)
     return seed;
 }
 
+static void host_metrics(void *arg, struct exposition *x)
+{
+    struct batond *b = arg;
+    process_use_metrics(x);
+    disk_space_metrics(&b->disk_space, x);
+}
+
 static bool open_node(struct batond *b, char *error, size_t error_bytes)
 {
     const struct config *c = &b->config;
@@ -246,6 +256,8 @@ static bool open_node(struct batond *b, char *error, size_t error_bytes)
     o.watches_max = (uint32_t)c->watches_max;
     o.watches_per_connection_max = (uint32_t)c->watches_per_connection_max;
     o.log = log_line;
+    o.host_metrics = host_metrics;
+    o.host_metrics_arg = b;
     o.log_level = (int)c->level;
     struct node_start start = {b->store, &b->boot, clock_ms(CLOCK_BOOTTIME)};
     b->node = node_open(&o, &start, error, error_bytes);
@@ -376,6 +388,11 @@ static int open_all(struct batond *b)
     char error[ERROR_BYTES] = "";
     if (open_data(b) != 0) {
         return 1;
+    }
+    if (!disk_space_start(&b->disk_space, b->config.data)) {
+        return fail(b, "data",
+                    "no thread can be started: raise the limit for tasks or "
+                    "address space");
     }
     if (!open_transport(b, error, sizeof error)) {
         return fail(b, "listen", error);
@@ -554,6 +571,7 @@ int main(int argc, char **argv)
     /* malloc_trim() leaves the end of other threads' heaps. They rarely
      * allocate, so all can share one. */
     (void)mallopt(M_ARENA_MAX, 1);
+    process_use_start();
     enum settings_result read =
         config_read(&batond.config, &source, error, sizeof error);
     if (read == SETTINGS_DONE) {

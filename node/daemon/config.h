@@ -32,6 +32,7 @@ struct config {
     char tls_ca[CONFIG_PATH_BYTES];
     char tls_cert_key[CONFIG_PATH_BYTES];
     char log_level[CONFIG_PATH_BYTES];
+    char log_format[CONFIG_PATH_BYTES];
     uint64_t join;
     uint64_t election_ms;
     uint64_t heartbeat_ms;
@@ -57,6 +58,7 @@ struct config {
 
     /* Derived from the others. */
     enum log_level level;
+    enum log_format format;
     uint64_t cluster_id;
     struct node_member members[RAFT_NODES_MAX];
     uint32_t members_n;

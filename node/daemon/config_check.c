@@ -306,6 +306,9 @@ static bool check_pairs(const struct checking *k)
     if (!log_level_from(c->log_level, &c->level)) {
         return complain(k, "log-level", "expected error, warn, info or debug");
     }
+    if (!log_format_from(c->log_format, &c->format)) {
+        return complain(k, "log-format", "expected text or json");
+    }
     return true;
 }
 

@@ -28,6 +28,7 @@ static const struct setting table[] = {
     {"tls-cert-key", PATH(tls_cert_key), "", "PEM file with this node's certificate and key. Required with tls-ca."},
     {"join", SWITCH(join), "0", "Start empty, and wait for baton member add."},
     {"log-level", TEXT(log_level), "info", "error, warn, info or debug."},
+    {"log-format", TEXT(log_format), "text", "text, or json: one object a line."},
     {"election-ms", NUMBER(election_ms, RAFT_ELECTION_MIN_MS, RAFT_ELECTION_MAX_MS), "1000", "Election timeout: after this time without a Raft leader, the others elect a new one. Equal on all nodes."},
     {"heartbeat-ms", NUMBER(heartbeat_ms, RAFT_HEARTBEAT_MIN_MS, RAFT_ELECTION_MAX_MS / RAFT_HEARTBEATS_MIN), "100", "Time between the Raft leader's heartbeats, at most a third of election-ms. Equal on all nodes."},
     {"clock-drift-ppm", NUMBER(clock_drift_ppm, 0, 100000), "10000", "Largest difference between the rates of two nodes' clocks, in millionths. Equal on all nodes."},

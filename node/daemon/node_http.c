@@ -1,6 +1,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/node_metrics.h"
 #include "node/node_state.h"
 #include "proto/text/json.h"
 
@@ -458,11 +459,28 @@ static void api(struct node *n, uint64_t ticket, enum read_kind kind,
     }
 }
 
-static void http_metrics(struct node *n, uint64_t ticket)
+static enum metrics_names names_asked(struct bytes query)
 {
-    char *out = arena_alloc(&n->answer, JSON_BYTES);
+    static const char want[] = "deprecated=0";
+    size_t begin = 0;
+    for (size_t i = 0; i <= query.n; i++) {
+        if (i < query.n && query.data[i] != '&') {
+            continue;
+        }
+        if (i > begin &&
+            same((struct bytes){query.data + begin, i - begin}, want)) {
+            return METRICS_WITHOUT_DEPRECATED;
+        }
+        begin = i + 1;
+    }
+    return METRICS_ALL;
+}
+
+static void http_metrics(struct node *n, uint64_t ticket, struct bytes query)
+{
+    char *out = arena_alloc(&n->answer, NODE_METRICS_BYTES);
     ASSERT(out != NULL);
-    size_t len = status_metrics(n, out, JSON_BYTES);
+    size_t len = node_metrics(n, names_asked(query), out);
     const struct http_page page = {ticket, 200,
                                    "text/plain; version=0.0.4; charset=utf-8"};
     reply(n, &page, (struct bytes){(const uint8_t *)out, len});
@@ -517,7 +535,7 @@ void node_http(struct node *n, uint64_t ticket, struct bytes path)
         }
     }
     if (same(path, "/metrics")) {
-        http_metrics(n, ticket);
+        http_metrics(n, ticket, query);
     } else if (same(path, "/healthz")) {
         reply_text(n, ticket, 200, "ok\n");
     } else if (same(path, "/readyz")) {

@@ -91,6 +91,17 @@ static int on_upgrade(struct edge *e, struct lws *wsi)
     return r.status == 0 ? 0 : http_refuse(wsi, r.status, r.text);
 }
 
+/* Counts the handshakes that an alert ends. OpenSSL answers a connection that
+ * just closes, like a load balancer's probe, with "decode error". */
+static void on_tls(const SSL *ssl, int where, int alert)
+{
+    if ((where & SSL_CB_ALERT) != 0 && alert >> 8 == SSL3_AL_FATAL &&
+        (alert & 0xff) != SSL_AD_DECODE_ERROR && !SSL_is_init_finished(ssl)) {
+        struct edge *e = SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl));
+        e->counts.refused_tls++;
+    }
+}
+
 static int callback(struct lws *wsi, enum lws_callback_reasons reason,
                     void *user, void *in, size_t in_n)
 {
@@ -101,6 +112,10 @@ static int callback(struct lws *wsi, enum lws_callback_reasons reason,
         return 0;
     }
     switch ((int)reason) {
+    case LWS_CALLBACK_OPENSSL_LOAD_EXTRA_SERVER_VERIFY_CERTS:
+        (void)SSL_CTX_set_app_data(user, e);
+        SSL_CTX_set_info_callback(user, on_tls);
+        return 0;
     case LWS_CALLBACK_HTTP_CONFIRM_UPGRADE:
         return on_upgrade(e, wsi);
     case LWS_CALLBACK_ADD_HEADERS:

@@ -105,6 +105,7 @@ bool edge_is_empty(const struct edge *e);
 
 struct edge_counts {
     uint64_t accepted, refused_origin, refused_rate, refused_busy;
+    uint64_t refused_tls; /* handshakes, by either side */
     uint64_t refused_token, malformed, pages, bytes_in, bytes_out;
     uint64_t deflated, deflate_saved_bytes, inflated;
     uint64_t requests, requests_failed; /* of the backend's API */

@@ -7,7 +7,8 @@
  *        LD_PRELOAD=./disk_preload.so batond ...
  *
  * Before each pwrite(), pwritev(), writev(), fdatasync() and fsync() of a
- * regular file, the library reads the file named by DISK_FAULT:
+ * regular file, and each statvfs(), the library reads the file named by
+ * DISK_FAULT:
  *
  *     absent or empty   no fault
  *     stall             the call waits while another process holds an exclusive
@@ -29,18 +30,18 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
 /* Waits while the disk stalls. Returns true, with errno set, if the call must
  * fail. */
-static int fault(int fd)
+static int disk_fault(void)
 {
     const char *path = getenv("DISK_FAULT");
-    struct stat st;
     char word[32] = "";
-    if (path == NULL || fstat(fd, &st) != 0 || !S_ISREG(st.st_mode)) {
+    if (path == NULL) {
         return 0;
     }
     int control = open(path, O_RDONLY | O_CLOEXEC);
@@ -59,6 +60,12 @@ static int fault(int fd)
         errno = failed;
     }
     return failed;
+}
+
+static int fault(int fd)
+{
+    struct stat st;
+    return fstat(fd, &st) == 0 && S_ISREG(st.st_mode) ? disk_fault() : 0;
 }
 
 /* --- undo records for a power loss ---------------------------------------- */
@@ -220,6 +227,17 @@ static int sync_by(long call, int fd)
 int fdatasync(int fd)
 {
     return sync_by(SYS_fdatasync, fd);
+}
+
+int statvfs(const char *path, struct statvfs *out)
+{
+    const int fd = disk_fault() != 0 ? -1 : open(path, O_PATH | O_CLOEXEC);
+    if (fd < 0) {
+        return -1;
+    }
+    const int result = fstatvfs(fd, out);
+    (void)close(fd);
+    return result;
 }
 
 int fsync(int fd)

@@ -11,10 +11,12 @@
 #include <unistd.h>
 
 #include "proto/text/utf8.h"
+#include "transport/log/log_json.h"
 
 static const char *const names[] = {"error", "warn", "info", "debug"};
 
-#define LINE_BYTES    2304u
+/* JSON can double an event's 2,048 bytes, and take six for one of `who`. */
+#define LINE_BYTES    5632u
 #define WAITING_BYTES ((size_t)256 << 10)
 
 /* The loop fills one buffer while the thread writes the other. */
@@ -31,6 +33,7 @@ static struct {
 
 static char log_who[160] = "starting";
 static enum log_level log_level_now = LOG_INFO;
+static enum log_format log_format_now = LOG_TEXT;
 
 void log_set(const char *who, enum log_level level)
 {
@@ -41,6 +44,21 @@ void log_set(const char *who, enum log_level level)
 void log_set_level(enum log_level level)
 {
     log_level_now = level;
+}
+
+void log_set_format(enum log_format format)
+{
+    log_format_now = format;
+}
+
+bool log_format_from(const char *name, enum log_format *out)
+{
+    const bool json = strcasecmp(name, "json") == 0;
+    if (!json && strcasecmp(name, "text") != 0) {
+        return false;
+    }
+    *out = json ? LOG_JSON : LOG_TEXT;
+    return true;
 }
 
 const char *log_level_name(enum log_level level)
@@ -68,10 +86,17 @@ static size_t format_line(char out[LINE_BYTES], int level, const char *shown)
     (void)clock_gettime(CLOCK_REALTIME, &now);
     (void)gmtime_r(&now.tv_sec, &utc);
     size_t n = strftime(stamp, sizeof stamp, "%Y-%m-%dT%H:%M:%S", &utc);
-    stamp[n] = 0;
-    int used = snprintf(out, LINE_BYTES, "%s.%03dZ %s %s %s\n", stamp,
-                        (int)(now.tv_nsec / 1000000),
-                        log_level_name((enum log_level)level), log_who, shown);
+    (void)snprintf(stamp + n, sizeof stamp - n, ".%03dZ",
+                   (int)(now.tv_nsec / 1000000));
+    const char *name = log_level_name((enum log_level)level);
+    if (log_format_now == LOG_JSON) {
+        const struct log_parts parts = {stamp, name, log_who, shown};
+        n = log_json(&parts, out, LINE_BYTES - 1);
+        out[n] = '\n';
+        return n + 1;
+    }
+    int used =
+        snprintf(out, LINE_BYTES, "%s %s %s %s\n", stamp, name, log_who, shown);
     return used < 0 ? 0 : min_u64((uint64_t)used, LINE_BYTES - 1);
 }
 

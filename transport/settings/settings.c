@@ -8,6 +8,8 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "transport/log/log.h"
+
 bool settings_number(const char *text, uint64_t *out)
 {
     char *end = NULL;
@@ -330,6 +332,17 @@ static bool answered(const struct settings *s,
     return false;
 }
 
+/* The program checks this setting later, but our own warnings need it now. */
+static void use_log_format(const struct settings_reading *r)
+{
+    const struct setting *s = settings_find(r->s, "log-format");
+    enum log_format format = LOG_TEXT;
+    if (s != NULL &&
+        log_format_from((const char *)r->values + s->offset, &format)) {
+        log_set_format(format);
+    }
+}
+
 enum settings_result settings_read(const struct settings *s,
                                    const struct settings_source *source,
                                    const struct settings_target *target)
@@ -353,14 +366,14 @@ enum settings_result settings_read(const struct settings *s,
         }
     }
     if (!find_file(&r, source, path) ||
-        (path[0] != 0 && !settings_read_file(&r, path)) ||
-        !settings_read_environment(&r)) {
+        (path[0] != 0 && !settings_read_file(&r, path))) {
         return SETTINGS_WRONG;
     }
-    for (int i = 1; i < source->argc && source->argv[i] != NULL; i++) {
-        if (!read_flag(&r, source->argv, &i)) {
-            return SETTINGS_WRONG;
-        }
+    bool valid = settings_read_environment(&r);
+    for (int i = 1; valid && i < source->argc && source->argv[i] != NULL; i++) {
+        valid = read_flag(&r, source->argv, &i);
     }
-    return SETTINGS_RUN;
+    use_log_format(&r);
+    settings_warn_of_environment(&r);
+    return valid ? SETTINGS_RUN : SETTINGS_WRONG;
 }

@@ -77,6 +77,7 @@ enum settings_result {
     SETTINGS_DONE,  /* printed --help, --version or --settings */
     SETTINGS_WRONG, /* `error` has a message */
 };
+/* Also sets the log's format, if the table has `log-format`. */
 enum settings_result settings_read(const struct settings *s,
                                    const struct settings_source *source,
                                    const struct settings_target *target);

@@ -31,9 +31,10 @@ MUST_USE bool settings_set(const struct settings_reading *r, const char *name,
 
 MUST_USE bool settings_read_file(const struct settings_reading *r,
                                  const char *path);
+MUST_USE bool settings_read_environment(const struct settings_reading *r);
 /* Unknown names only cause a warning, since other programs may use the
  * prefix. */
-MUST_USE bool settings_read_environment(const struct settings_reading *r);
+void settings_warn_of_environment(const struct settings_reading *r);
 
 /* Converts "Map_MB" or "BATON_MAP_MB" to map-mb. Returns false for another
  * program's variable with our prefix. */

@@ -158,25 +158,42 @@ static void warn_of(const struct settings *s, const char *name, size_t n)
               shown, s->prefix, meant);
 }
 
+/* Sets `name` to the setting that NAME=VALUE asks for. Returns the length of
+ * NAME; 0: the variable isn't meant as a setting. */
+static size_t variable_name(const struct settings *s, const char *variable,
+                            char name[SETTINGS_NAME_BYTES])
+{
+    const char *equals = strchr(variable, '=');
+    const size_t n = equals == NULL ? 0 : (size_t)(equals - variable);
+    const bool ours = has_prefix(s, variable, n) &&
+                      settings_name_from(s, variable, n, name) &&
+                      strcmp(name, "config") != 0; /* already read */
+    return ours ? n : 0;
+}
+
+void settings_warn_of_environment(const struct settings_reading *r)
+{
+    for (char **e = r->environment; *e != NULL; e++) {
+        char name[SETTINGS_NAME_BYTES];
+        const size_t n = variable_name(r->s, *e, name);
+        if (n > 0 && settings_find(r->s, name) == NULL &&
+            !settings_is_orchestrated(name)) {
+            warn_of(r->s, *e, n);
+        }
+    }
+}
+
 bool settings_read_environment(const struct settings_reading *r)
 {
     for (char **e = r->environment; *e != NULL; e++) {
         char name[SETTINGS_NAME_BYTES];
         char where[80];
-        const char *equals = strchr(*e, '=');
-        const size_t n = equals == NULL ? 0 : (size_t)(equals - *e);
-        if (!has_prefix(r->s, *e, n) ||
-            !settings_name_from(r->s, *e, n, name) ||
-            strcmp(name, "config") == 0 /* already read */) {
-            continue;
-        }
-        const struct setting *s = settings_find(r->s, name);
+        const size_t n = variable_name(r->s, *e, name);
+        const struct setting *s = n == 0 ? NULL : settings_find(r->s, name);
         if (s == NULL) {
-            if (!settings_is_orchestrated(name)) {
-                warn_of(r->s, *e, n);
-            }
             continue;
         }
+        const char *equals = *e + n;
         /* Compose passes unset variables as empty texts. */
         const bool is_number =
             s->kind == SETTING_NUMBER || s->kind == SETTING_SWITCH;

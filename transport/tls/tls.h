@@ -79,5 +79,7 @@ MUST_USE bool tls_check_public(const char *cert_file, const char *key_file,
  * dates; false: it didn't fail, or there is no TLS. Call it before freeing the
  * stream. */
 bool tls_refused(nng_stream *s, char why[TLS_WHY_BYTES]);
+/* Returns how many connections of this process failed in that way. */
+uint64_t tls_refusals(void);
 
 #endif

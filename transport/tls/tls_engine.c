@@ -164,6 +164,21 @@ static void explain(nng_tls_engine_conn *c, unsigned long error)
     }
 }
 
+static uint64_t refusals;
+
+uint64_t tls_refusals(void)
+{
+    return __atomic_load_n(&refusals, __ATOMIC_RELAXED);
+}
+
+static void count_refusal(const nng_tls_engine_conn *c, unsigned long error)
+{
+    if (c->why[0] == '\0' &&
+        ERR_GET_REASON(error) != SSL_R_UNEXPECTED_EOF_WHILE_READING) {
+        (void)__atomic_fetch_add(&refusals, 1, __ATOMIC_RELAXED);
+    }
+}
+
 /* Converts the result of an OpenSSL call to NNG's. */
 static int result_of(nng_tls_engine_conn *c, int returned)
 {
@@ -174,6 +189,7 @@ static int result_of(nng_tls_engine_conn *c, int returned)
     case SSL_ERROR_WANT_WRITE:
         return NNG_EAGAIN;
     case SSL_ERROR_SSL:
+        count_refusal(c, ERR_peek_error());
         explain(c, ERR_peek_error());
         ERR_clear_error();
         return NNG_EPEERAUTH;

@@ -1,0 +1,27 @@
+#include "session/namespaces.h"
+
+#include "session/table/state.h"
+
+uint32_t registry_namespace_slots(const struct registry *r)
+{
+    return r->pools[OBJECT_NAMESPACE].high;
+}
+
+bool registry_namespace_at(const struct registry *r, uint32_t at,
+                           struct namespace_view *out)
+{
+    ASSERT(at > 0);
+    ASSERT(at <= registry_namespace_slots(r));
+    const struct namespace_ *ns = namespace_at(r, at);
+    if (ns->name == 0 || (ns->object.flags & FLAG_DELETED) != 0) {
+        return false;
+    }
+    *out = (struct namespace_view){
+        .name = name_get(&r->names, ns->name),
+        .born = ns->born,
+        .policy_revision = ns->policy_version,
+        .sessions_n = ns->sessions_n,
+        .groups_n = ns->groups_n,
+    };
+    return true;
+}

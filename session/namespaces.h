@@ -1,0 +1,21 @@
+/* namespaces.h - a walk over the registry's namespaces, like those of views.h.
+ */
+#ifndef SESSION_NAMESPACES_H
+#define SESSION_NAMESPACES_H
+
+#include "session/registry.h"
+
+struct namespace_view {
+    struct bytes name; /* valid until the next apply */
+    uint64_t born; /* index of the entry that created it; equal on all nodes */
+    uint64_t policy_revision; /* 0: its policy was never set */
+    uint32_t sessions_n;
+    uint32_t groups_n;
+};
+
+/* Slots go from 1 to this number. False: the slot is empty. */
+uint32_t registry_namespace_slots(const struct registry *r);
+bool registry_namespace_at(const struct registry *r, uint32_t at,
+                           struct namespace_view *out);
+
+#endif

@@ -1,0 +1,151 @@
+"""`baton admin`, `baton policy list`, and logs as JSON."""
+import json
+import os
+import signal
+import subprocess
+
+from gateway import Gateway
+from lab import BIN, Relay, clean_environment, equal, run, until
+
+
+def admin(place, *arguments, code=0, variable=None):
+    """Returns the output. `variable` names the place instead of --socket."""
+    made = subprocess.run(
+        [os.path.join(BIN, 'baton'), 'admin', *arguments]
+        + ([] if variable else ['--socket', place]),
+        env=clean_environment({variable: place} if variable else None),
+        stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60,
+        check=False)
+    equal('exit code after ' + made.stdout + made.stderr, made.returncode, code)
+    return made.stdout if code == 0 else made.stderr
+
+
+def a_node_answers_without_a_majority(lab):
+    cluster = lab.cluster()
+    Relay(cluster).open('acme/alice/laptop', 'tab')
+    cluster.level()
+    node, *others = cluster
+    for other in others:
+        other.kill()
+    until('it has no leader', lambda: node.status().leader == 0)
+    for place, variable in ((node.data, None), (node.admin, None),
+                            (node.data, 'BATON_DATA'),
+                            (node.admin, 'BATON_ADMIN')):
+        said = admin(place, 'status', variable=variable)
+        assert node.client in said and 'no leader   sessions 1' in said, said
+    status = json.loads(admin(node.data, 'status', '--json'))
+    equal('status', (status['nodes'][0]['id'], status['sessions']), ('1', 1))
+    metrics = admin(node.data, 'metrics')
+    assert '\nbaton_sessions 1\n' in metrics and 'microseconds' not in metrics
+    assert 'microseconds' in admin(node.data, 'metrics', '--deprecated')
+
+
+def the_log_level_changes_until_a_restart(lab):
+    cluster = lab.cluster(1)
+    node = cluster.leader()
+    equal('level', admin(node.data, 'log-level'), 'info\n')
+    equal('answer', admin(node.data, 'log-level', 'DEBUG'),
+          'debug until the node restarts; it was info\n')
+    lab.baton(cluster, 'status')
+    until('a line for debugging', lambda: ' debug node=1 request ' in node.said())
+    assert 'log_level_set level=debug before=info' in node.said()
+    equal('JSON', json.loads(admin(node.data, '--json', 'log-level', 'warn')),
+          {'level': 'warn', 'before': 'debug'})
+    node.kill()
+    node.start().status()
+    equal('level', admin(node.data, 'log-level'), 'info\n')
+
+
+def each_failure_says_what_to_do(lab):
+    node = lab.cluster(1).leader()
+    for arguments, words in (
+            ((), 'expected status, metrics or log-level'),
+            (('log-level', 'loud'), 'must be error, warn, info or debug'),
+            (('status', 'now'), 'too many arguments'),
+            (('status', '--deprecated'), 'only for metrics'),
+            (('status', '--endpoints', node.client), 'use --socket')):
+        assert words in admin(node.data, *arguments, code=1), arguments
+    assert 'neither a socket' in admin(node.log, 'status', code=1)
+    assert 'start the node, or name' in admin(lab.folder, 'status', code=3)
+    node.signal(signal.SIGSTOP)
+    os.waitpid(node.process.pid, os.WUNTRACED)
+    assert node.admin in admin(node.data, 'status', '--timeout', '300ms', code=3)
+    node.kill()
+    assert 'is the node running?' in admin(node.data, 'status', code=3)
+
+
+def policies_are_listed(lab):
+    cluster = lab.cluster()
+    equal('none', lab.plain(cluster, 'policy', 'list')[0],
+          'no namespace has a policy of its own\n')
+    client = Relay(cluster)
+    client.open('without/alice/laptop', 'tab')
+    client.open('shop/alice/laptop', 'tab')
+    lab.baton(cluster, 'policy', 'set', 'shop', '-', stdin=json.dumps(
+        {'margin': 77, 'feature_weights': {'gpu': 5}}))
+    head, row = lab.plain(cluster, 'policy', 'list')[0].splitlines()
+    assert head.startswith('NAMESPACE'), head
+    equal('row', row.split()[:1] + row.split()[2:],
+          ['shop', '1', '1', 'feature_weights.gpu=5', 'margin=77'])
+    equal('the whole policy', lab.baton(cluster, 'policy', 'list')['policy'],
+          lab.baton(cluster, 'policy', 'get', 'shop'))
+    assert 'too many' in lab.baton(cluster, 'policy', 'list', 'shop', code=1)
+    cluster.level()
+    node, *others = cluster
+    for other in others:
+        other.kill()
+    lab.baton(cluster, 'policy', 'list', code=3, timeout='300ms')
+    stale = lab.baton(cluster, 'policy', 'list', '--stale', nodes=[node])
+    equal('stale', (stale['namespace'], stale['consistency']),
+          ('shop', 'stale'))
+
+
+def a_long_list_has_each_policy_once(lab):
+    """A late namespace takes a free slot before those of the others."""
+    cluster = lab.cluster(1, checkpoint_entries=16)
+    client = Relay(cluster)
+    early = client.open('early/alice/laptop', 'tab')
+    names = ['team-%d' % at for at in range(300)]
+    for name in names:
+        if name == names[260]:
+            client.command('close_session', {
+                'session': early.id, 'attachment': 1})
+        equal(name, client.command('set_policy', {
+            'namespace': name, 'policy': {'margin': 77}}).status, 'OK')
+    equal('list', [one['namespace']
+                   for one in lab.baton(cluster, 'policy', 'list')], names)
+    page = client.ask(get_policies={'limit': 2}).policies
+    page = client.ask(get_policies={'limit': 1, 'cursor': page.next}).policies
+    equal('page', [one.namespace for one in page.policies], [names[2]])
+
+
+def events_of(process):
+    """All lines must be JSON. The last one may be incomplete."""
+    lines = [json.loads(line) for line in process.said().split('\n')[:-1]]
+    return {line['event']: line for line in lines}
+
+
+def logs_are_json_from_the_first_line(lab):
+    cluster = lab.cluster(1, start=False, log_format='json', log_level='debug')
+    node = cluster.nodes[1].start(env={'BATON_ELECTOIN_MS': '1'})
+    relay = Gateway(lab, cluster, 'the "far" west', log_format='json')
+    relay.said = lambda _: 'started' in events_of(relay.process)
+    relay.start().device().grant()
+    for process in (relay.process, node.process):
+        process.signal(signal.SIGTERM)
+        equal('exit code', process.ended(), 0)
+    events = events_of(node.process)
+    equal('warning', events['unknown_variable']['fields']['did_you_mean'],
+          'BATON_ELECTION_MS')
+    started = events['started']
+    equal('start', (started['level'], started['node'], started['fields']['data']),
+          ('info', '1', node.data))
+    equal('relay', events_of(relay.process)['stopped']['relay'], 'the "far" west')
+    node.start(log_format='xml')
+    equal('exit code', node.process.ended(), 2)
+    assert 'log-format: expected text or json' in node.said()
+
+
+run([a_node_answers_without_a_majority, the_log_level_changes_until_a_restart,
+     each_failure_says_what_to_do, policies_are_listed,
+     a_long_list_has_each_policy_once, logs_are_json_from_the_first_line])
