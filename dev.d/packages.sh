@@ -56,6 +56,26 @@ need_packages() {
     fi
 }
 
+# unpack_package PACKAGE FOLDER: for a server whose package would start it and
+# enable it. Only its files are taken, which needs no root.
+unpack_package() {
+    local folder
+    folder=$(mktemp -d)
+    if ! (cd "$folder" && apt-get download "$1"); then
+        say "dev: fetching Debian's lists of packages"
+        { apt update && (cd "$folder" && apt-get download "$1"); } ||
+            fail "apt-get could not download $1, as it says above"
+    fi
+    mkdir -p "$2"
+    dpkg-deb -x "$folder/$1"_*.deb "$2"
+    rm -r "$folder"
+}
+
+need_prometheus() {
+    [[ -x build/prometheus/usr/bin/promtool ]] ||
+        unpack_package prometheus build/prometheus
+}
+
 # True if `node` in PATH is recent enough and there is an npm.
 node_is_recent() {
     local version

@@ -4,18 +4,10 @@
 
 readonly PEERS=build/peers
 
-# Debian's package would start a server and enable it, so only its program is
-# taken. Debian has etcd's client library in Go.
+# Debian has etcd's client library in Go.
 need_etcd() {
     need_packages golang-go golang-etcd-server-dev
-    if [[ ! -x $PEERS/usr/bin/etcd ]]; then
-        local folder
-        folder=$(mktemp -d)
-        (cd "$folder" && apt-get download etcd-server) ||
-            fail "apt-get could not download etcd-server"
-        dpkg-deb -x "$folder"/etcd-server_*.deb "$PEERS"
-        rm -r "$folder"
-    fi
+    [[ -x $PEERS/usr/bin/etcd ]] || unpack_package etcd-server "$PEERS"
     if [[ ! $PEERS/etcd_load -nt tests/bench/peers/etcd_load.go ]]; then
         GO111MODULE=off GOPATH=/usr/share/gocode GOCACHE=$PWD/$PEERS/go \
             go build -o "$PEERS/etcd_load" tests/bench/peers/etcd_load.go

@@ -1,0 +1,404 @@
+# Alerts for Baton's nodes and relays, as scraped by prometheus.yml.
+#
+# critical: wake someone. warning: can wait for the morning.
+# Each alert has an entry in runbook.md. If you publish that page, replace the
+# beginning of each runbook_url.
+groups:
+  - name: baton-cluster
+    rules:
+      - alert: BatonClusterDown
+        expr: |
+          max by (baton_cluster) (up{job="baton"}) == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'No node of {{ $labels.baton_cluster }} answers Prometheus.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonclusterdown
+
+      - alert: BatonNoLeader
+        expr: |
+          max by (baton_cluster) (baton_raft_has_leader) == 0
+        for: 15s
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.baton_cluster }} has no Raft leader, so it takes no writes.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonnoleader
+
+      - alert: BatonAlarm
+        expr: |
+          baton_alarms > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} has an alarm; baton status shows it.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonalarm
+
+      - alert: BatonQuarantined
+        expr: |
+          baton_raft_quarantined > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} keeps out of the cluster, because its data is wrong.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonquarantined
+
+      - alert: BatonFrequentElections
+        expr: |
+          sum by (baton_cluster) (increase(baton_raft_elections_won_total[1h])) > 6
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.baton_cluster }} had {{ $value | printf "%.0f" }} elections in an hour.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonfrequentelections
+
+      - alert: BatonCommandsSlow
+        expr: |
+          histogram_quantile(0.99, sum by (baton_cluster, le) (rate(baton_command_duration_seconds_bucket[5m]))) > 0.256
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'One in a hundred commands in {{ $labels.baton_cluster }} takes over {{ $value | humanizeDuration }}.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batoncommandsslow
+
+      - alert: BatonCommandsTimeOut
+        expr: |
+          sum by (baton_cluster) (rate(baton_unknown_total[2m])) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Commands in {{ $labels.baton_cluster }} reach their deadline without a result.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batoncommandstimeout
+
+      - alert: BatonLimitNear
+        expr: |
+          (
+            label_replace(max by (baton_cluster) (baton_sessions / baton_sessions_max), "limit", "sessions_max", "", "")
+            or label_replace(max by (baton_cluster) (baton_leases / baton_leases_max), "limit", "leases_max", "", "")
+            or label_replace(max by (baton_cluster) (baton_namespaces / baton_namespaces_max), "limit", "namespaces_max", "", "")
+            or label_replace(max by (baton_cluster) (baton_shared_bytes / baton_shared_bytes_max), "limit", "shared_bytes_max", "", "")
+          ) > 0.8
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.baton_cluster }} uses {{ $value | humanizePercentage }} of {{ $labels.limit }}.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonlimitnear
+
+      - alert: BatonFalseClaims
+        expr: |
+          max by (baton_cluster) (increase(baton_claims_rejected_total[10m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A client of {{ $labels.baton_cluster }} acted as a leader without the baton.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonfalseclaims
+
+  - name: baton-nodes
+    rules:
+      - alert: BatonNodeDown
+        expr: |
+          up{job="baton"} == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} does not answer Prometheus.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonnodedown
+
+      - alert: BatonNodeRestarts
+        expr: |
+          changes(baton_process_start_time_seconds[30m]) > 3
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} restarted {{ $value }} times in 30 minutes.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonnoderestarts
+
+      - alert: BatonNodeCutOff
+        expr: |
+          baton_raft_has_leader == 0
+          and on (baton_cluster) max by (baton_cluster) (baton_raft_has_leader) == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} knows no Raft leader, but other nodes do.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonnodecutoff
+
+      - alert: BatonPeerMissing
+        expr: |
+          baton_peers_connected < baton_raft_voters + baton_raft_learners - 1
+          and on (baton_cluster) min by (baton_cluster) (up{job="baton"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} does not reach all other members.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonpeermissing
+
+      - alert: BatonFollowerLags
+        expr: |
+          max by (baton_cluster, follower) (baton_follower_lag_entries) > 10000
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Node {{ $labels.follower }} of {{ $labels.baton_cluster }} lacks {{ $value }} entries.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonfollowerlags
+
+      - alert: BatonApplyLags
+        expr: |
+          baton_raft_commit_index - baton_raft_applied_index > 10000
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has not applied {{ $value }} committed entries.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonapplylags
+
+      - alert: BatonLoopStalls
+        expr: |
+          increase(baton_loop_stalls_total[15m]) > 2
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} was paused {{ $value | printf "%.0f" }} times in 15 minutes.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonloopstalls
+
+      - alert: BatonDiskHangs
+        expr: |
+          baton_store_oldest_wait_seconds > 1
+          or baton_disk_answer_age_seconds > 30
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The disk of {{ $labels.instance }} does not answer.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batondiskhangs
+
+      - alert: BatonDiskSlow
+        expr: |
+          histogram_quantile(0.99, sum by (baton_cluster, instance, le) (rate(baton_store_commit_seconds_bucket[5m]))) > 0.0512
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'One in a hundred writes of {{ $labels.instance }} takes over {{ $value | humanizeDuration }}.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batondiskslow
+
+      - alert: BatonDiskAlmostFull
+        expr: |
+          baton_disk_free_bytes < 2^30
+          or baton_disk_free_bytes < 2 * baton_store_used_bytes
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} has only {{ $value | humanize1024 }}B of disk left.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batondiskalmostfull
+
+      - alert: BatonDiskFillsUp
+        expr: |
+          predict_linear(baton_disk_free_bytes[6h], 86400) < 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The disk of {{ $labels.instance }} will be full within a day.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batondiskfillsup
+
+      - alert: BatonMemoryHigh
+        expr: |
+          baton_process_anonymous_memory_bytes / baton_process_memory_limit_bytes > 0.8
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonmemoryhigh
+
+      - alert: BatonErasurePending
+        expr: |
+          baton_erasures_pending > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The stored events of {{ $labels.instance }} still name forgotten groups.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonerasurepending
+
+      - alert: BatonCertificateEnds
+        expr: |
+          (baton_tls_certificate_ends_seconds > 0) - time() < 14 * 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batoncertificateends
+
+      - alert: BatonTlsRefused
+        expr: |
+          rate(baton_tls_refused_total[5m]) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'TLS handshakes keep failing at {{ $labels.instance }}.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batontlsrefused
+
+      - alert: BatonStrangerRefused
+        expr: |
+          rate(baton_streams_refused_proof_total[5m]) + rate(baton_streams_refused_cluster_total[5m]) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} keeps refusing a wrong secret, or another cluster.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonstrangerrefused
+
+  - name: baton-relays
+    rules:
+      - alert: BatonRelayDown
+        expr: |
+          up{job="baton-relay"} == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The relay {{ $labels.instance }} does not answer Prometheus.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonrelaydown
+
+      - alert: BatonRelayStale
+        expr: |
+          baton_relay_stale == 1
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The relay {{ $labels.instance }} reaches no majority of the cluster.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonrelaystale
+
+      - alert: BatonRelayCallsFail
+        expr: |
+          rate(baton_relay_calls_failed_total[5m]) / rate(baton_relay_calls_total[5m]) > 0.05
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the requests of {{ $labels.instance }} to the cluster fail.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonrelaycallsfail
+
+      - alert: BatonRelayNoMail
+        expr: |
+          baton_relay_receives_mail == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Messages from other relays do not reach {{ $labels.instance }}.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonrelaynomail
+
+      - alert: BatonRelayLosesMessages
+        expr: |
+          rate(baton_relay_messages_lost_total[5m]) + rate(baton_relay_messages_unkept_total[5m]) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Devices at {{ $labels.instance }} keep missing messages.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonrelaylosesmessages
+
+      - alert: BatonRelayWebhookDrops
+        expr: |
+          increase(baton_relay_webhook_dropped_total[10m]) + increase(baton_relay_webhook_lookups_dropped_total[10m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} gave up calls of the webhook.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonrelaywebhookdrops
+
+      - alert: BatonRelayTokensRefused
+        expr: |
+          rate(baton_relay_refused_token_total[5m]) / rate(baton_relay_accepted_total[5m]) > 0.25
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} refuses the tokens of {{ $value | humanizePercentage }} of its connections.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonrelaytokensrefused
+
+      - alert: BatonRelayKeysOld
+        expr: |
+          baton_relay_keys_age_seconds > 7200
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has had no keys from keys-url for {{ $value | humanizeDuration }}.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonrelaykeysold
+
+      - alert: BatonRelayPagesSlow
+        expr: |
+          histogram_quantile(0.99, sum by (baton_cluster, instance, le) (rate(baton_relay_echo_seconds_bucket[5m]))) > 1.024
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'One in a hundred pings of {{ $labels.instance }} waits over {{ $value | humanizeDuration }}.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonrelaypagesslow
+
+      - alert: BatonRelayAlmostFull
+        expr: |
+          sum without (cluster) (baton_relay_connections) / baton_relay_connections_max > 0.8
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has {{ $value | humanizePercentage }} of the connections that it accepts.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonrelayalmostfull
+
+      - alert: BatonRelayMemoryHigh
+        expr: |
+          baton_relay_process_anonymous_memory_bytes / baton_relay_process_memory_limit_bytes > 0.8
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The relay {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonrelaymemoryhigh
+
+      - alert: BatonRelayCertificateEnds
+        expr: |
+          (baton_relay_certificate_ends_seconds > 0) - time() < 14 * 86400
+          or (baton_relay_cluster_certificate_ends_seconds > 0) - time() < 14 * 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A certificate of the relay {{ $labels.instance }} ends in {{ $value | humanizeDuration }}.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonrelaycertificateends
+
+      - alert: BatonRelayTlsRefused
+        expr: |
+          rate(baton_relay_cluster_tls_refused_total[5m]) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'TLS handshakes of {{ $labels.instance }} with nodes or relays keep failing.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonrelaytlsrefused
+
+  - name: baton-monitoring
+    rules:
+      - alert: BatonNotScraped
+        expr: |
+          absent(up{job="baton"})
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Prometheus has no target in the job baton.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonnotscraped

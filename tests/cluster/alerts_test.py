@@ -1,0 +1,203 @@
+"""Each alert fires for its trouble and for no other, by `promtool test rules`,
+and has its entry in the runbook."""
+import json
+import os
+import re
+
+import wire
+from lab import equal, run
+from prometheus import MONITORING, promtool, shipped
+
+MINUTES = 70  # a series has one sample a minute, and the longest `for` is 1 h
+DAY = 86400
+GIB = 2 ** 30
+
+
+def rising(step, start=0):
+    return '%d%+dx%d' % (start, step, MINUTES)
+
+
+def histogram(name, bound):
+    """All values are just below `bound`."""
+    return {'%s_bucket{le="%s"}' % (name, le): rising(step) for le, step in (
+        (bound / 2, 0), (bound, 60), ('+Inf', 60))}
+
+
+# What Prometheus gets from a node or a relay, by default on a good day.
+NODE = {
+    'up': 1, 'raft_has_leader': 1, 'alarms': 0, 'raft_quarantined': 0,
+    'raft_elections_won_total': 3, 'unknown_total': 2, 'loop_stalls_total': 5,
+    'claims_rejected_total': 4, 'process_start_time_seconds': 1,
+    'sessions': 70, 'sessions_max': 100, 'leases': 70, 'leases_max': 100,
+    'namespaces': 70, 'namespaces_max': 100,
+    'shared_bytes': 70, 'shared_bytes_max': 100,
+    'peers_connected': 2, 'raft_voters': 3, 'raft_learners': 0,
+    'follower_lag_entries{follower="3"}': 900,
+    'raft_commit_index': 50000, 'raft_applied_index': 49000,
+    'store_oldest_wait_seconds': 0.2, 'disk_answer_age_seconds': 2,
+    'disk_free_bytes': 9 * GIB, 'store_used_bytes': GIB // 10,
+    'process_anonymous_memory_bytes': 70, 'process_memory_limit_bytes': 100,
+    'erasures_pending': 0, 'tls_certificate_ends_seconds': 0,
+    'tls_refused_total': 7, 'streams_refused_proof_total': 1,
+    'streams_refused_cluster_total': 1,
+    **histogram('command_duration_seconds', 0.256),
+    **histogram('store_commit_seconds', 0.0512)}
+RELAY = {
+    'up': 1, 'stale': 0, 'receives_mail': 1, 'keys_age_seconds': 3600,
+    'calls_total': rising(100), 'calls_failed_total': rising(1),
+    'accepted_total': rising(100), 'refused_token_total': rising(10),
+    'messages_lost_total': 3, 'messages_unkept_total': 3,
+    'webhook_dropped_total': 1, 'webhook_lookups_dropped_total': 1,
+    'connections{cluster="*"}': 40, 'connections{cluster="shop"}': 30,
+    'connections_max': 100, 'cluster_tls_refused_total': 2,
+    'process_anonymous_memory_bytes': 70, 'process_memory_limit_bytes': 100,
+    'certificate_ends_seconds': 20 * DAY, 'cluster_certificate_ends_seconds': 0,
+    **histogram('echo_seconds', 1.024)}
+
+
+def one_node(**changes):
+    return [('baton', {**NODE, **changes})]
+
+
+def one_relay(**changes):
+    return [('baton-relay', {**RELAY, **changes})]
+
+
+def slower(job, healthy, name, bound):
+    others = {key: value for key, value in healthy.items()
+              if not key.startswith(name)}
+    return [(job, {**others, **histogram(name, bound)})]
+
+
+GONE = [('baton', {'up': 0})]
+# (the alerts that fire in the end, the targets of one cluster)
+CASES = [
+    ('', one_node() + one_node() + one_relay()),
+    ('', one_node(tls_certificate_ends_seconds=15 * DAY)),
+    # Trouble that has only just begun.
+    ('', one_node() + one_node(up='1x%d 0' % (MINUTES - 1))),
+    ('BatonClusterDown BatonNodeDown', GONE + GONE),
+    ('BatonNodeDown', one_node(peers_connected=1) + GONE),
+    ('BatonNoLeader', one_node(raft_has_leader=0) * 2),
+    ('BatonNodeCutOff', one_node(raft_has_leader=0) + one_node()),
+    ('BatonAlarm', one_node(alarms=1)),
+    ('BatonQuarantined', one_node(raft_quarantined=1)),
+    ('BatonFrequentElections', one_node(raft_elections_won_total=rising(1))),
+    ('BatonCommandsSlow',
+     slower('baton', NODE, 'command_duration_seconds', 0.512)),
+    ('BatonCommandsTimeOut', one_node(unknown_total=rising(1))),
+    ('BatonLimitNear', one_node(sessions=81)),
+    ('BatonLimitNear', one_node(leases=81)),
+    ('BatonLimitNear', one_node(namespaces=81)),
+    ('BatonLimitNear', one_node(shared_bytes=81)),
+    ('BatonFalseClaims', one_node(claims_rejected_total='0x65 1x4')),
+    ('BatonNodeRestarts', one_node(process_start_time_seconds=rising(60))),
+    ('BatonPeerMissing', one_node(raft_learners=1)),
+    ('BatonFollowerLags',
+     one_node(**{'follower_lag_entries{follower="3"}': 10001})),
+    ('BatonApplyLags', one_node(raft_applied_index=39999)),
+    ('BatonLoopStalls', one_node(loop_stalls_total=rising(1))),
+    ('BatonDiskHangs', one_node(store_oldest_wait_seconds=2)),
+    ('BatonDiskHangs', one_node(disk_answer_age_seconds=31)),
+    ('BatonDiskSlow', slower('baton', NODE, 'store_commit_seconds', 0.1024)),
+    ('BatonDiskAlmostFull', one_node(disk_free_bytes=GIB - 1)),
+    ('BatonDiskAlmostFull', one_node(store_used_bytes=5 * GIB)),
+    ('BatonDiskFillsUp', one_node(disk_free_bytes=rising(-10 ** 7, 9 * GIB))),
+    ('BatonMemoryHigh', one_node(process_anonymous_memory_bytes=81)),
+    ('BatonErasurePending', one_node(erasures_pending=1)),
+    ('BatonCertificateEnds', one_node(tls_certificate_ends_seconds=13 * DAY)),
+    ('BatonTlsRefused', one_node(tls_refused_total=rising(1))),
+    ('BatonStrangerRefused', one_node(streams_refused_proof_total=rising(1))),
+    ('BatonStrangerRefused', one_node(streams_refused_cluster_total=rising(1))),
+    ('BatonRelayDown', [('baton-relay', {'up': 0})]),
+    ('BatonRelayStale', one_relay(stale=1)),
+    ('BatonRelayCallsFail', one_relay(calls_failed_total=rising(6))),
+    ('BatonRelayNoMail', one_relay(receives_mail=0)),
+    ('BatonRelayLosesMessages', one_relay(messages_lost_total=rising(1))),
+    ('BatonRelayLosesMessages', one_relay(messages_unkept_total=rising(1))),
+    ('BatonRelayWebhookDrops', one_relay(webhook_dropped_total=rising(1))),
+    ('BatonRelayWebhookDrops',
+     one_relay(webhook_lookups_dropped_total=rising(1))),
+    ('BatonRelayTokensRefused', one_relay(refused_token_total=rising(26))),
+    ('BatonRelayKeysOld', one_relay(keys_age_seconds=7201)),
+    ('BatonRelayPagesSlow',
+     slower('baton-relay', RELAY, 'echo_seconds', 2.048)),
+    ('BatonRelayAlmostFull', one_relay(connections_max=80)),
+    ('BatonRelayMemoryHigh', one_relay(process_anonymous_memory_bytes=81)),
+    ('BatonRelayCertificateEnds', one_relay(certificate_ends_seconds=13 * DAY)),
+    ('BatonRelayCertificateEnds',
+     one_relay(cluster_certificate_ends_seconds=13 * DAY)),
+    ('BatonRelayTlsRefused', one_relay(cluster_tls_refused_total=rising(1))),
+]
+WITHOUT_TARGETS = 'BatonNotScraped'
+
+
+def series_of(cluster, targets):
+    for at, (job, metrics) in enumerate(targets):
+        for metric, values in metrics.items():
+            name, _, labels = metric.rstrip('}').partition('{')
+            prefix = '' if name == 'up' else job.replace('-', '_') + '_'
+            yield {
+                'series': '%s%s{job="%s",baton_cluster="%s",instance="%s-%d",%s}'
+                % (prefix, name, job, cluster, cluster, at, labels),
+                'values': values if isinstance(values, str)
+                else '%s+0x%d' % (values, MINUTES)}
+
+
+def firing(series, minutes, labels):
+    """A test for promtool: exactly the alerts with these labels fire."""
+    return {'interval': '1m', 'input_series': series, 'promql_expr_test': [{
+        'expr': 'group by (alertname, baton_cluster) '
+                '(ALERTS{alertstate="firing"})',
+        'eval_time': '%dm' % minutes,
+        'exp_samples': [{'labels': '{%s}' % one, 'value': 1}
+                        for one in labels]}]}
+
+
+def alert_names():
+    return re.findall(r'- alert: (\w+)', shipped('alerts.yml'))
+
+
+def each_alert_fires(lab):
+    """All cases run at once, each as a cluster of its own."""
+    series, labels = [], []
+    for at, (alerts, targets) in enumerate(CASES):
+        series += series_of('case%d' % at, targets)
+        labels += ['alertname="%s",baton_cluster="case%d"' % (name, at)
+                   for name in alerts.split()]
+    equal('alerts without a case', set(alert_names()) - {
+        name for alerts, _ in CASES for name in alerts.split()},
+        {WITHOUT_TARGETS})
+    with open(os.path.join(lab.folder, 'cases.yml'), 'w',
+              encoding='utf-8') as file:
+        json.dump({
+            'rule_files': [os.path.join(MONITORING, 'alerts.yml')],
+            'evaluation_interval': '1m',
+            'tests': [firing(series, MINUTES, labels),
+                      firing([], 6, ['alertname="%s"' % WITHOUT_TARGETS])]},
+            file)
+    code, said = promtool('test', 'rules', file.name)
+    assert code == 0, said
+
+
+def alerts_and_runbook_agree(_lab):
+    with open(os.path.join(wire.ROOT, 'docs', 'runbook.md'),
+              encoding='utf-8') as file:
+        entries = dict(re.findall(r'^### (Baton\w+)\n(.*?)(?=^#)', file.read(),
+                                  re.M | re.S))
+    equal('entries', list(entries), alert_names())
+    for rule in shipped('alerts.yml').split('- alert: ')[1:]:
+        name = rule.split()[0]
+        assert '/runbook.md#%s\n' % name.lower() in rule, rule
+        equal(name + ' is critical', '**Critical.**' in entries[name],
+              'severity: critical' in rule)
+        assert '\n- Then: ' in entries[name], name + ' lacks what to do'
+
+
+def the_sample_is_valid(_lab):
+    code, said = promtool('check', 'config', '--lint=all', '--lint-fatal',
+                          os.path.join(MONITORING, 'prometheus.yml'))
+    assert code == 0, said
+
+
+run([each_alert_fires, alerts_and_runbook_agree, the_sample_is_valid])
