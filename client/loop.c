@@ -9,6 +9,7 @@
 #include "client/loop.h"
 #include "client/system.h"
 #include "client/watches.h"
+#include "proto/generation.h"
 
 /* Even a healthy node may need this long when it's busy. */
 #define PATIENCE_MIN_MS 250
@@ -159,16 +160,33 @@ static void take_frame(struct baton *b, uint32_t from, struct bytes body,
     }
 }
 
-/* Every cluster counts from 1, so in another cluster the ids of this client's
- * lease and sessions, and the revisions of its watches, mean something else. If
- * another cluster answers when no link to the old one is left, it has replaced
- * the old one (docs/operations.md, "Backup"). While the old one answers,
+static void drop_all_up(struct baton *b, const char *why, uint64_t now_ms)
+{
+    for (uint32_t i = 0; i < b->route.endpoints_n; i++) {
+        if (b->links[i].up) {
+            drop_link(b, i, why, now_ms);
+        }
+    }
+}
+
+/* In another cluster, the ids of this client's lease and sessions, and the
+ * revisions of its watches, mean something else. A later generation replaces
+ * ours at once, and an earlier one never does, because its epochs are lower.
+ * Any other cluster has replaced ours if no link to ours is left; otherwise
  * the endpoints are misconfigured. Returns false if the link was dropped. */
 static bool is_of_our_cluster(struct baton *b, uint32_t at, uint64_t cluster,
                               uint64_t now_ms)
 {
     static const char why[] = "another cluster has replaced ours";
     if (b->cluster != 0 && b->cluster != cluster) {
+        if (generation_follows(b->cluster, cluster)) {
+            drop_link(b, at, "it's of the cluster before a recovery: stop it",
+                      now_ms);
+            return false;
+        }
+        if (generation_follows(cluster, b->cluster)) {
+            drop_all_up(b, why, now_ms);
+        }
         if (loop_any_up(b)) {
             drop_link(b, at, "it's of another cluster than the others", now_ms);
             return false;

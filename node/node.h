@@ -39,6 +39,9 @@ struct node_member {
 struct node_options {
     raft_id id;
     uint64_t cluster;
+    /* Revisions up to this one are from before a recovery (generation_floor());
+     * 0: there was none. */
+    raft_index floor;
     char version[64];
     /* The newest command version that this node knows; a newer one in the log
      * stops it. COMMAND_VERSION, except in a simulated upgrade. */

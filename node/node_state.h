@@ -14,6 +14,7 @@
 #include "node/clients/node_past.h"
 #include "node/clients/node_pending.h"
 #include "node/clients/node_read.h"
+#include "node/clients/node_save.h"
 #include "node/clients/node_sessions.h"
 #include "node/clients/node_shared.h"
 #include "node/clients/watches.h"
@@ -53,6 +54,7 @@ enum read_tag {
     TAG_WATCH,
     TAG_AGE,
     TAG_ERASE,
+    TAG_SAVE,
 };
 #define TAG(kind, id) (((uint64_t)(kind) << 56) | (uint64_t)(id))
 #define TAG_KIND(tag) ((enum read_tag)((tag) >> 56))
@@ -140,6 +142,7 @@ struct node {
     struct reads reads;                  /* node_read.c */
     struct past_reads past;              /* node_past.c */
     struct passed_on_requests passed_on; /* node_pass_on.c */
+    struct saving saving;                /* node_save.c */
     struct duties duties;                /* node_duty.c */
     struct member_changes changes;       /* node_member.c */
     struct alarms alarms;                /* node_alarms.c */

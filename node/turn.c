@@ -221,6 +221,7 @@ void turn_input(struct node *n, const struct transport_input *input)
         break;
     case TRANSPORT_CLIENT_CLOSED:
         watches_close_conn(n->watches, input->conn);
+        node_save_closed(n, input->conn);
         break;
     case TRANSPORT_ADMIN_FRAME:
         status_admin(n, input->conn, input->body);
@@ -274,6 +275,9 @@ static void store_read_back(struct node *n, const struct store_event *event)
         break;
     case TAG_ERASE:
         node_erase_read(n, event);
+        break;
+    case TAG_SAVE:
+        node_save_rows(n, event);
         break;
     }
 }

@@ -335,8 +335,8 @@ static const struct status_message by_reason[] = {
      "This node has applied nothing after revision {} yet: ask another one, or "
      "try again shortly."},
     {BATON_INVALID, REASON_BEHIND,
-     "The revision is beyond this cluster's last one, {}: it is from another "
-     "cluster; read again from 0."},
+     "The revision is from another cluster, or from before a recovery: read "
+     "again from 0. This cluster is at revision {}."},
     {BATON_INVALID, REASON_NODE,
      "The new node's number is out of range: give 1 to 1000000."},
     {BATON_INVALID, REASON_PEER_ADDRESS,

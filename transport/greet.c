@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/frame.h"
+#include "proto/generation.h"
 #include "transport/internal.h"
 
 /* --- refusing ------------------------------------------------------------- */
@@ -51,9 +52,13 @@ static void refuse_cluster(struct conn *c, struct hello_frame *f,
 {
     c->t->stats.refused_cluster++;
     f->status = BATON_NOT_ALLOWED;
-    (void)snprintf(f->why, sizeof f->why,
-                   "this node is of cluster %016" PRIx64 ", not of %016" PRIx64,
-                   c->t->o.cluster, cluster);
+    (void)snprintf(
+        f->why, sizeof f->why,
+        "this node is of cluster %016" PRIx64 ", not of %016" PRIx64 "%s",
+        c->t->o.cluster, cluster,
+        generation_follows(c->t->o.cluster, cluster)
+            ? ": it was recovered; join it empty, with its `generation`"
+            : "");
     char reason[64];
     (void)snprintf(reason, sizeof reason, "cluster theirs=%016" PRIx64,
                    cluster);

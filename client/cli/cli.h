@@ -76,6 +76,7 @@ int cli_limits(struct cli *c);
 int cli_transfer(struct cli *c);
 int cli_member(struct cli *c);
 int cli_admin(struct cli *c);
+int cli_snapshot(struct cli *c);
 int cli_bench(struct cli *c);
 
 /* --- arguments (cli_args.c) ----------------------------------------------- */

@@ -308,6 +308,29 @@ const struct verb cli_verbs[] = {
      "  baton admin status\n"
      "  baton admin log-level debug --socket /srv/baton\n",
      cli_admin},
+    {"snapshot",
+     "save FILE [--stale] | verify FILE | restore FILE --config CONF [--yes]",
+     "saves, checks or restores a backup",
+     "save writes the cluster's state and history to FILE, with mode 0600. It "
+     "has all\n"
+     "that was acknowledged before the command began. An earlier FILE stays "
+     "until the\n"
+     "new one is complete. verify checks a file's hashes; exit code 4: it's "
+     "damaged.\n"
+     "\n"
+     "restore runs batond restore on this machine, with that program's exit "
+     "codes. It\n"
+     "makes a new cluster of one node, with epochs above all earlier ones. "
+     "The manual\n"
+     "(recovery.md) has the steps.\n"
+     "\n"
+     "  --stale   save: the state of any node, also without a majority\n"
+     "  --config  restore: the settings of the node, whose data is empty\n"
+     "  --yes     restore: doesn't ask\n"
+     "\n"
+     "  baton snapshot save /var/backups/baton.snap\n"
+     "  baton snapshot restore baton.snap --config /etc/baton/batond.conf\n",
+     cli_snapshot},
     {"bench",
      "open|renew|leader|watch|churn [--clients N] [--total N] [--pipeline N]",
      "measures the cluster under load",

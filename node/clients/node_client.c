@@ -356,6 +356,9 @@ static void dispatch(struct node *n, uint64_t conn,
     case PB__CLIENT_REQUEST__OP_GET_EVENTS:
         node_history_request(n, conn, request);
         break;
+    case PB__CLIENT_REQUEST__OP_GET_SNAPSHOT:
+        node_save_request(n, conn, request);
+        break;
     case PB__CLIENT_REQUEST__OP_WATCH:
         request_watch(n, conn, request);
         break;

@@ -54,6 +54,8 @@ static bool is_for_leader(const Pb__ClientRequest *request)
     case PB__CLIENT_REQUEST__OP_GET_SHARED:
         how = request->get_shared->consistency;
         break;
+    case PB__CLIENT_REQUEST__OP_GET_SNAPSHOT:
+        return request->get_snapshot->confirm;
     default:
         return false;
     }

@@ -430,6 +430,8 @@ static enum baton_status build(struct node *n, const struct named_read *named,
         return build_state(n, read, b);
     case READ_SHARED:
         return build_shared(n, named, b);
+    case READ_REVISION:
+        return BATON_OK;
     case READ_RENEW:
     case READ_UPDATED:
         break;

@@ -26,6 +26,7 @@ enum read_kind {
     READ_POLICIES,
     READ_STATE,
     READ_SHARED,
+    READ_REVISION, /* answered with nothing else */
     READ_RENEW,
     READ_UPDATED, /* an update that changes nothing; epoch: the attachment */
 };

@@ -46,6 +46,20 @@ bool node_shared_keep(struct read_names *names, const char *key,
     return true;
 }
 
+/* A reader with such a revision may have data that a recovery lost. */
+static bool is_before_recovery(const struct node *n, uint64_t revision)
+{
+    return revision != 0 && revision < n->options.floor;
+}
+
+/* True if changes can't bring the reader's keys up to date. */
+static bool must_start_over(const struct node *n, const struct read *read)
+{
+    const bool keys = read->keys || read->versions || !read->messages;
+    return (keys && is_before_recovery(n, read->since)) ||
+           (read->cursor != 0 && is_before_recovery(n, read->seen));
+}
+
 struct refusal node_shared_build(struct node *n, const struct named_read *named,
                                  Pb__Path *group, Pb__SharedResult *out)
 {
@@ -55,6 +69,10 @@ struct refusal node_shared_build(struct node *n, const struct named_read *named,
         /* A confirmed leader has every revision that a client can know. */
         return (struct refusal){stale ? BATON_UNAVAILABLE : BATON_INVALID,
                                 REASON_BEHIND, (int64_t)n->applied};
+    }
+    if (must_start_over(n, read)) {
+        return (struct refusal){BATON_INVALID, REASON_BEHIND,
+                                (int64_t)n->applied};
     }
     Pb__GetShared get = PB__GET_SHARED__INIT;
     get.group = group;
@@ -77,6 +95,7 @@ struct refusal node_shared_build(struct node *n, const struct named_read *named,
     result.status = registry_shared(n->registry, &get, arrived_ms, &n->answer,
                                     out, &result.reason);
     if (result.status == BATON_OK) {
+        out->gap |= read->messages && is_before_recovery(n, read->since);
         out->age_ms = answer_age_ms(n);
         out->age_unknown = answer_age_unknown(n);
     }

@@ -1,6 +1,5 @@
 /* batond_main.c - the process of a node: settings, signals, and the loop around
  * node.h. */
-#include <fcntl.h>
 #include <malloc.h>
 #include <sched.h>
 #include <signal.h>
@@ -13,9 +12,10 @@
 #include <unistd.h>
 
 #include "node/daemon/config.h"
+#include "node/recovery/recovery.h"
 #include "proto/codec.h"
+#include "proto/generation.h"
 #include "proto/text/utf8.h"
-#include "raft/store/store_identity.h"
 #include "transport/hello.h"
 #include "transport/host/disk_space.h"
 #include "transport/host/process_use.h"
@@ -154,46 +154,10 @@ static bool check_tls(const struct batond *b, char error[ERROR_BYTES])
     return true;
 }
 
-/* The store knows clusters only by number. Checks the directory here, so that
- * the message has the name. */
-static bool is_our_cluster(struct batond *b, char *error, size_t error_bytes)
-{
-    struct config *c = &b->config;
-    struct store_identity id;
-    char name[256];
-    int failed = 0;
-    int fd = open(c->data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool known =
-        fd >= 0 && store_identity_find(fd, &id, name, sizeof name, &failed) ==
-                       STORE_FOUND_IDENTITY;
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    if (!known || id.cluster == c->cluster_id) {
-        return true; /* or the store reports the problem */
-    }
-    if (config_take_older_cluster(c, id.cluster)) {
-        log_write(
-            LOG_WARN,
-            "cluster_respelled cluster=%s cluster_id=%llu reason=\"it was "
-            "founded under another spelling of its name, and keeps that "
-            "number\"",
-            c->cluster, (unsigned long long)c->cluster_id);
-        return true;
-    }
-    (void)snprintf(error, error_bytes,
-                   "%s: belongs to another cluster than \"%s\" (numbers made "
-                   "from the names: %llu there, %llu for this name); give this "
-                   "node its own directory, or the name that it had",
-                   c->data, c->cluster, (unsigned long long)id.cluster,
-                   (unsigned long long)c->cluster_id);
-    return false;
-}
-
 static bool open_store(struct batond *b, char *error, size_t error_bytes)
 {
     const struct config *c = &b->config;
-    if (!is_our_cluster(b, error, error_bytes)) {
+    if (!recovery_check_start(&b->config, error, error_bytes)) {
         return false;
     }
     struct store_options options = {
@@ -236,6 +200,7 @@ static bool open_node(struct batond *b, char *error, size_t error_bytes)
     node_options_default(&o);
     o.id = (raft_id)c->id;
     o.cluster = c->cluster_id;
+    o.floor = generation_floor(c->generation);
     (void)snprintf(o.version, sizeof o.version, "%s", BATON_VERSION);
     o.election_ms = c->election_ms;
     o.heartbeat_ms = c->heartbeat_ms;
@@ -572,6 +537,9 @@ int main(int argc, char **argv)
      * allocate, so all can share one. */
     (void)mallopt(M_ARENA_MAX, 1);
     process_use_start();
+    if (argc > 1 && recovery_is_verb(argv[1])) {
+        return recovery_run(&source);
+    }
     enum settings_result read =
         config_read(&batond.config, &source, error, sizeof error);
     if (read == SETTINGS_DONE) {

@@ -34,6 +34,7 @@ struct config {
     char log_level[CONFIG_PATH_BYTES];
     char log_format[CONFIG_PATH_BYTES];
     uint64_t join;
+    uint64_t generation;
     uint64_t election_ms;
     uint64_t heartbeat_ms;
     uint64_t clock_drift_ppm;
@@ -71,6 +72,12 @@ enum settings_result config_read(struct config *out,
                                  char *error, size_t error_bytes);
 /* Returns this node's entry in `members`. */
 const struct node_member *config_self(const struct config *c);
+
+/* Gives `cluster` its canonical form, and sets the cluster's id. */
+void config_name_cluster(struct config *c);
+/* Returns the id of the name's generation 0 (proto/generation.h). */
+uint64_t config_name_id(const struct config *c);
+void config_set_generation(struct config *c, uint64_t generation);
 
 /* Older versions derived the cluster's number from the name as spelled, with
  * quotes and accents. If existing data has such a number, the node continues to

@@ -224,8 +224,21 @@ static uint64_t cluster_id_of(const char *name)
     return XXH3_64bits(name, strlen(name));
 }
 
+uint64_t config_name_id(const struct config *c)
+{
+    return cluster_id_of(c->cluster);
+}
+
+void config_set_generation(struct config *c, uint64_t generation)
+{
+    c->generation = generation;
+    c->cluster_id = config_name_id(c) + generation;
+    /* Empty nodes would found it again, with epochs from 1. */
+    c->join = c->join != 0 || generation != 0;
+}
+
 /* A cluster's name may contain characters that other names can't. */
-static void canonical_cluster(struct config *c)
+void config_name_cluster(struct config *c)
 {
     uint8_t room[CONFIG_PATH_BYTES];
     struct canon_fault fault;
@@ -236,7 +249,7 @@ static void canonical_cluster(struct config *c)
         memmove(c->cluster, form.data, form.n);
         c->cluster[form.n] = '\0';
     }
-    c->cluster_id = cluster_id_of(c->cluster);
+    config_set_generation(c, c->generation);
 }
 
 /* Version 0.1.0 kept quotes, separators, spaces and invisible characters as
@@ -366,7 +379,7 @@ static bool check(struct config *c, char *error, size_t error_bytes)
     if (!check_different(&k) || !check_listening(&k) || !default_admin(&k)) {
         return false;
     }
-    canonical_cluster(c);
+    config_name_cluster(c);
     c->pending_max = round_up_to_power(c->pending_max);
     return true;
 }

@@ -1,5 +1,7 @@
 #include "node/daemon/config_inner.h"
 
+#include "proto/generation.h"
+
 #define CHARS(kind, field)                                                     \
     kind, offsetof(struct config, field),                                      \
         sizeof(((struct config *)NULL)->field), 0, 0
@@ -27,6 +29,7 @@ static const struct setting table[] = {
     {"tls-ca", PATH(tls_ca), "", "PEM file of the authority that signs only this cluster's certificates. Turns on mutual TLS."},
     {"tls-cert-key", PATH(tls_cert_key), "", "PEM file with this node's certificate and key. Required with tls-ca."},
     {"join", SWITCH(join), "0", "Start empty, and wait for baton member add."},
+    {"generation", NUMBER(generation, 0, GENERATION_MAX), "0", "The number that batond recover or restore printed. Implies join. A node with data of a later one uses that."},
     {"log-level", TEXT(log_level), "info", "error, warn, info or debug."},
     {"log-format", TEXT(log_format), "text", "text, or json: one object a line."},
     {"election-ms", NUMBER(election_ms, RAFT_ELECTION_MIN_MS, RAFT_ELECTION_MAX_MS), "1000", "Election timeout: after this time without a Raft leader, the others elect a new one. Equal on all nodes."},
@@ -63,7 +66,9 @@ const struct settings config_settings = {
     .program = "batond",
     .about = "a node of a Baton cluster",
     .prefix = "BATON_",
-    .ending = "SIGTERM, SIGINT: hand over leadership, finish writing, exit 0.\n"
+    .ending = "For a stopped node, each with --help: batond doctor, batond "
+              "recover, batond restore.\n"
+              "SIGTERM, SIGINT: hand over leadership, finish writing, exit 0.\n"
               "SIGHUP: read the TLS files again.",
     .foreign = foreign,
     .table = table,

@@ -287,7 +287,7 @@ void node_snapshots_stop(struct node *n)
 
 bool node_snapshots_sent(const struct node *n)
 {
-    return n->snapshots.sending;
+    return n->snapshots.sending || node_saves(n);
 }
 
 /* Gives up on peers that don't answer. Allows new checkpoints once no snapshot

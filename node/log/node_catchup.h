@@ -20,7 +20,7 @@ struct snapshots {
     uint64_t until_ms;
 };
 
-/* True while one is sent to any peer. */
+/* True while one is sent to any peer, or saved by a client. */
 bool node_snapshots_sent(const struct node *n);
 void node_snapshots_stop(struct node *n);
 void node_send_append(struct node *n, const struct raft_message *m);

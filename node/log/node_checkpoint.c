@@ -151,7 +151,8 @@ void node_checkpoint_stored(struct node *n)
         store_trim_log(n->store, first);
         node_batch_changed(n);
     }
-    if (n->applied > n->options.events_keep_n) {
+    /* The indexes that a recovery skipped are no entries. */
+    if (n->applied > n->options.floor + n->options.events_keep_n) {
         node_events_trim(n, n->applied - n->options.events_keep_n);
     }
     if (!n->kept.age_reading) {

@@ -30,6 +30,10 @@ struct opening {
     bool journal;  /* it has what the database lacks */
     uint64_t salt; /* of the new journal */
     int rc;        /* of what failed */
+    uint64_t format;
+    /* for mdb_env_open() */
+    const char *path;
+    unsigned flags;
     char *error;
     size_t error_bytes;
 };
@@ -89,7 +93,7 @@ static bool open_env(struct opening *o)
     if ((rc = mdb_env_set_maxdbs(s->env, TABLES_MAX)) != 0 ||
         (rc = mdb_env_set_maxreaders(s->env, READERS_MAX)) != 0 ||
         (rc = mdb_env_set_mapsize(s->env, s->map_bytes)) != 0 ||
-        (rc = mdb_env_open(s->env, s->dir, MDB_NOTLS, 0600)) != 0) {
+        (rc = mdb_env_open(s->env, o->path, o->flags, 0600)) != 0) {
         return say_rc(o, "opening the database", rc);
     }
     int dead = 0;
@@ -161,6 +165,7 @@ static bool check_identity(struct opening *o)
                       rc == 0 || rc == MDB_NOTFOUND ? STORE_DAMAGED : rc);
     }
     uint64_t format = store_unpack_u64(payload.data);
+    o->format = format;
     if (format < STORE_FORMAT_WHOLE || format > STORE_FORMAT_COMPACT) {
         return say(o,
                    "%s: the database is of format %" PRIu64
@@ -515,6 +520,8 @@ bool store_boot_open(struct store *s, struct store_boot *out, char *error,
         .s = s,
         .boot = s->identity.boot + 1,
         .fresh = !s->identity.initialised,
+        .path = s->dir,
+        .flags = MDB_NOTLS,
         .error = error,
         .error_bytes = error_bytes,
     };
@@ -538,62 +545,32 @@ bool store_boot_open(struct store *s, struct store_boot *out, char *error,
     return rc == 0 || say_rc(&o, "making the reserve file", rc);
 }
 
-/* --- walks on the loop's thread ------------------------------------------- */
-
-int store_walk_begin(struct store *s, struct store_walk *walk, MDB_dbi db)
+static bool look_in_txn(struct opening *o, struct store_boot *out)
 {
-    ASSERT(walk->txn == NULL);
-    (void)pthread_mutex_lock(s->lock);
-    while (s->growing) {
-        (void)pthread_cond_wait(&s->done, s->lock);
-    }
-    s->walks++;
-    (void)pthread_mutex_unlock(s->lock);
-    walk->at = 0;
-    int rc = mdb_txn_begin(s->env, NULL, MDB_RDONLY, &walk->txn);
+    int rc = mdb_txn_begin(o->s->env, NULL, 0, &o->txn);
     if (rc == 0) {
-        rc = store_cursor_open(&walk->cursor, store_table_of(s, walk->txn, db));
+        o->s->boot_walk.txn = o->txn;
+        rc = open_tables(o);
     }
-    return rc;
+    if (rc != 0) {
+        return say_rc(o, "opening the tables", rc);
+    }
+    return check_identity(o) && (!o->journal || replay(o)) && load(o, out);
 }
 
-void store_walk_end(struct store *s, struct store_walk *walk)
+bool store_boot_look(struct store *s, const char *copy, struct store_look *out)
 {
-    if (walk->txn == NULL) {
-        return;
-    }
-    store_cursor_close(&walk->cursor);
-    mdb_txn_abort(walk->txn);
-    walk->txn = NULL;
-    (void)pthread_mutex_lock(s->lock);
-    ASSERT(s->walks > 0);
-    s->walks--;
-    (void)pthread_cond_broadcast(&s->done);
-    (void)pthread_mutex_unlock(s->lock);
-}
-
-bool store_boot_entry(struct store *s, raft_index from, struct store_entry *out)
-{
-    struct store_walk *walk = &s->boot_walk;
-    MDB_cursor_op op = MDB_NEXT;
-    *out = (struct store_entry){.index = max_u64(from, s->boot_first)};
-    if (walk->txn == NULL) {
-        int rc = store_walk_begin(s, walk, s->db.log);
-        ASSERT(rc == 0);
-    }
-    if (walk->at == 0 || walk->at != out->index) {
-        op = MDB_SET_RANGE;
-    }
-    raft_index want = out->index;
-    int rc = store_log_get(&walk->cursor, op, &walk->buffer, out);
-    if (rc == MDB_NOTFOUND) {
-        store_walk_end(s, walk);
-        return false;
-    }
-    /* Verified at open. We can't continue with an entry that was damaged
-     * since. */
-    ASSERT(rc == 0);
-    ASSERT(out->index == want);
-    walk->at = want + 1;
-    return true;
+    struct opening o = {
+        .s = s,
+        .path = copy != NULL ? copy : s->dir,
+        .flags = MDB_NOTLS | MDB_NOLOCK | (copy != NULL ? MDB_NOSUBDIR : 0),
+        .error = out->error,
+        .error_bytes = sizeof out->error,
+    };
+    const bool good = open_env(&o) && look_in_txn(&o, &out->boot);
+    out->format = o.format;
+    /* LMDB's codes and STORE_DAMAGED are negative. */
+    out->damaged = !good && o.format <= STORE_FORMAT_COMPACT &&
+                   o.rc != MDB_MAP_FULL && (o.rc <= 0 || o.rc == EIO);
+    return good;
 }

@@ -29,6 +29,7 @@
 #include "raft/store/store_bundle.h"
 #include "raft/store/store_identity.h"
 #include "raft/store/store_journal.h"
+#include "raft/store/store_look.h"
 #include "raft/store/store_record.h"
 #include "raft/store/store_tape.h"
 
@@ -360,6 +361,11 @@ static inline struct store_read *store_reads_pop(struct store_reads *reads)
  * returns false and writes the reason to `error`. */
 bool store_boot_open(struct store *s, struct store_boot *out, char *error,
                      size_t error_bytes);
+/* Only verifies it, or the database in the file `copy` instead. Leaves its
+ * transaction in s->boot_walk, for the caller to abort. */
+bool store_boot_look(struct store *s, const char *copy, struct store_look *out);
+
+/* --- store_walk.c */
 void store_walk_end(struct store *s, struct store_walk *walk);
 int store_walk_begin(struct store *s, struct store_walk *walk, MDB_dbi db);
 

@@ -2,9 +2,8 @@
 
 #include <string.h>
 
-#include <xxhash.h>
-
 #include "proto/codec.h"
+#include "proto/row_hash.h"
 #include "session/commands.h"
 #include "session/election/election.h"
 #include "session/shared/shared.h"
@@ -56,9 +55,7 @@ static struct row_key key_of(const struct registry *r, enum object_kind kind,
 
 uint64_t registry_row_hash(struct bytes key, struct bytes value)
 {
-    uint64_t seed = XXH3_64bits(key.data, key.n);
-    uint64_t hash = XXH3_64bits_withSeed(value.data, value.n, seed);
-    return hash == 0 ? 1 : hash; /* 0 means that there is no row */
+    return row_hash_of(key, value);
 }
 
 /* --- values: one message for each kind ------------------------------------ */

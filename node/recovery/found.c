@@ -1,0 +1,403 @@
+/* found.c - `batond recover` and `batond restore`: found a cluster of one from
+ * an older state. They differ only in where that state comes from. */
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "node/recovery/jump.h"
+#include "node/recovery/recovery.h"
+#include "node/recovery/report.h"
+#include "node/recovery/request.h"
+#include "node/recovery/swap.h"
+#include "proto/text/utf8.h"
+#include "transport/snapshot/snapshot_file.h"
+
+/* A generation is ahead of the clock by its span: about a second at most. */
+#define WAIT_MS_MAX 5000u
+
+struct founding {
+    struct recovery_request request;
+    const char *dir;
+    int dir_fd;
+    struct store_identity id;
+    struct store_look look;
+    struct snapshot_summary snapshot;
+    struct replica_source source;
+    struct replica replica;
+    uint64_t generation;
+    char old[SWAP_OLD_BYTES];
+};
+
+__attribute__((format(printf, 1, 2))) static bool refuse(const char *format,
+                                                         ...)
+{
+    char raw[2048];
+    char shown[2048];
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(raw, sizeof raw, format, args);
+    va_end(args);
+    utf8_show(codec_text(raw), shown, sizeof shown);
+    (void)fprintf(stderr, "batond: %s\n", shown);
+    return false;
+}
+
+static bool refuse_data(bool damaged, const char *error)
+{
+    /* The store's own remedy assumes a running majority. */
+    const char *remedy = damaged ? strstr(error, "; ") : NULL;
+    return refuse(
+        "%.*s%s",
+        (int)(remedy != NULL ? (size_t)(remedy - error) : strlen(error)), error,
+        damaged ? "; use another node or another snapshot" : "");
+}
+
+/* --- the source ----------------------------------------------------------- */
+
+static bool open_snapshot(struct founding *f)
+{
+    const char *path = f->request.file;
+    char error[SNAPSHOT_ERROR_BYTES];
+    f->source.file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (f->source.file < 0) {
+        return refuse("%s can't be opened: %s", path, strerror(errno));
+    }
+    if (!snapshot_walk(f->source.file, NULL, NULL, &f->snapshot, error)) {
+        return refuse("%s %s", path, error);
+    }
+    f->source.file_revision = f->snapshot.revision;
+    return true;
+}
+
+/* Root's files would be unreadable for the service. */
+static bool become_owner(const struct founding *f)
+{
+    struct stat st;
+    if (geteuid() != 0 || fstat(f->dir_fd, &st) != 0 || st.st_uid == 0) {
+        return true;
+    }
+    /* A user namespace may forbid setgroups(). */
+    return ((setgroups(0, NULL) == 0 || errno == EPERM) &&
+            setgid(st.st_gid) == 0 && setuid(st.st_uid) == 0) ||
+           refuse("%s belongs to user %u: run this as that user (%s)", f->dir,
+                  st.st_uid, strerror(errno));
+}
+
+/* Sets f->id; it stays zeroed if the directory is empty. */
+static bool find_owner(struct founding *f)
+{
+    char name[256] = "";
+    int code = 0;
+    f->id = (struct store_identity){0};
+    switch (store_identity_find(f->dir_fd, &f->id, name, sizeof name, &code)) {
+    case STORE_FOUND_IDENTITY:
+    case STORE_FOUND_NOTHING:
+        return true;
+    case STORE_FOUND_FOREIGN:
+        return refuse("%s has no identity file, but other files (%s): check "
+                      "`data`%s",
+                      f->dir, name,
+                      f->request.restores ? ", or move them away" : "");
+    case STORE_FOUND_DAMAGED:
+        return refuse("%s: the identity file is damaged; %s", f->dir,
+                      f->request.restores ? "move the directory's files away"
+                                          : "use another node or a snapshot");
+    case STORE_FOUND_ERROR:
+        break;
+    }
+    return refuse("%s can't be read: %s", f->dir, strerror(code));
+}
+
+/* The lock lasts until the process ends. */
+static bool lock_dir(struct founding *f)
+{
+    uint64_t pid = 0;
+    int rc = 0;
+    if (store_lock(f->dir_fd, &pid, &rc) < 0) {
+        return rc != 0 ? refuse("%s can't be locked: %s", f->dir, strerror(rc))
+                       : refuse("%s is in use by process %" PRIu64
+                                ": stop the node first",
+                                f->dir, pid);
+    }
+    if (swap_is_pending(f->dir_fd)) {
+        return refuse("%s has a recovery that was interrupted at its end: "
+                      "start the node, which finishes it",
+                      f->dir);
+    }
+    rc = swap_abandon(f->dir_fd);
+    return rc == 0 || refuse("%s/" SWAP_UNFINISHED " can't be removed: %s",
+                             f->dir, strerror(rc));
+}
+
+static bool open_dir(struct founding *f)
+{
+    if (f->request.restores && mkdir(f->dir, 0700) != 0 && errno != EEXIST) {
+        return refuse("%s can't be made: %s", f->dir, strerror(errno));
+    }
+    f->dir_fd = open(f->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (f->dir_fd < 0) {
+        return refuse("%s can't be opened: %s", f->dir, strerror(errno));
+    }
+    /* A foreign directory doesn't even get a lock file. */
+    const bool ours = swap_is_pending(f->dir_fd) ||
+                      faccessat(f->dir_fd, SWAP_UNFINISHED, F_OK, 0) == 0;
+    return (ours || find_owner(f)) && become_owner(f) && lock_dir(f) &&
+           find_owner(f);
+}
+
+static bool is_of_our_name(struct founding *f, uint64_t cluster)
+{
+    struct config *c = &f->request.config;
+    return cluster - config_name_id(c) <= GENERATION_MAX ||
+           config_take_older_cluster(c, cluster);
+}
+
+/* A node that only waited to found or join a cluster has nothing to lose. */
+static bool check_empty(struct founding *f)
+{
+    if (f->id.initialised && (!store_look_open(&f->look, f->dir, &f->id) ||
+                              f->look.boot.last.index > 1)) {
+        return refuse("%s has a node's data: move its files away, or use that "
+                      "data with batond recover; batond doctor shows it",
+                      f->dir);
+    }
+    return true;
+}
+
+static bool open_survivor(struct founding *f)
+{
+    const struct config *c = &f->request.config;
+    if (f->id.initialised &&
+        (!is_of_our_name(f, f->id.cluster) || f->id.node != c->id)) {
+        return refuse("%s belongs to node %u of %s, not to node %" PRIu64
+                      " of \"%s\": use the settings of its own node",
+                      f->dir, f->id.node,
+                      is_of_our_name(f, f->id.cluster) ? "this cluster"
+                                                       : "another cluster",
+                      c->id, c->cluster);
+    }
+    if (f->id.initialised && !store_look_open(&f->look, f->dir, &f->id)) {
+        return refuse_data(f->look.damaged, f->look.error);
+    }
+    if (f->look.boot.last.index <= 1) {
+        return refuse("%s has no data: use another node, a snapshot (batond "
+                      "restore FILE), or begin without data (batond restore "
+                      "--empty)",
+                      f->dir);
+    }
+    f->source.look = &f->look;
+    return true;
+}
+
+static bool load(struct founding *f)
+{
+    if ((f->request.file != NULL && !open_snapshot(f)) || !open_dir(f)) {
+        return false;
+    }
+    report_crash_as("batond: the data is damaged, and can't be read; use "
+                    "another node or another snapshot\n");
+    const bool good =
+        (f->request.restores ? check_empty(f) : open_survivor(f)) &&
+        (replica_load(&f->replica, &f->source, NULL) ||
+         refuse_data(f->replica.damaged, f->replica.error));
+    report_crash_as(NULL);
+    return good;
+}
+
+/* --- the question --------------------------------------------------------- */
+
+static bool choose(struct founding *f)
+{
+    const struct registry *r = f->replica.registry;
+    const struct jump_from from = {.index = registry_applied(r),
+                                   .wall_ms = registry_wall_ms(r),
+                                   .span = registry_recovery_span(r),
+                                   .now_ms = report_now_ms(),
+                                   .above = f->request.above};
+    switch (jump_choose(&from, &f->generation)) {
+    case JUMP_OK:
+        return true;
+    case JUMP_CLOCK_BEHIND:
+        return refuse("this machine's clock is behind the data's, and new "
+                      "epochs follow from it: set the clock. If it is right, "
+                      "give --above with the highest epoch that was ever "
+                      "granted, or more");
+    case JUMP_STATE_AHEAD:
+        return refuse("an earlier recovery went beyond the clock, so the clock "
+                      "doesn't tell how high epochs were: give --above with "
+                      "the highest epoch that was ever granted, or more. The "
+                      "data ends at %" PRIu64,
+                      from.index);
+    case JUMP_TOO_HIGH:
+        break;
+    }
+    return refuse("new epochs would come too close to 2^53: check this "
+                  "machine's clock, and --above");
+}
+
+static void describe_source(struct founding *f)
+{
+    const struct snapshot_summary *s = &f->snapshot;
+    char time[REPORT_TIME_BYTES];
+    if (f->source.look != NULL) {
+        report_line("source", "%s, the data of node %u", f->dir, f->id.node);
+        report_log(&f->look, &f->replica);
+    } else if (f->source.file >= 0) {
+        report_line("source", "%s, saved %s%s", f->request.file,
+                    report_time(s->saved_ms, time),
+                    s->stale ? "; STALE: saved without a majority" : "");
+        if (!is_of_our_name(f, s->cluster)) {
+            report_line("",
+                        "It is from a cluster with another name than \"%s\".",
+                        f->request.config.cluster);
+        }
+    } else {
+        report_line("source", "none: the new cluster is empty");
+        report_line("lost",
+                    "All sessions, policies, limits, identities, shared "
+                    "state and history.");
+        return;
+    }
+    report_state(&f->replica);
+    report_line("lost",
+                "Every change after revision %" PRIu64 ", even if it was "
+                "acknowledged. Repeat later erasures (baton forget) and "
+                "revocations (baton auth).%s",
+                registry_applied(f->replica.registry),
+                f->source.look == NULL
+                    ? ""
+                    : " Another survivor with a higher last term, then last "
+                      "index, loses less (batond doctor). The last entries "
+                      "here take effect even if they were never acknowledged.");
+}
+
+static bool confirm(struct founding *f)
+{
+    char line[64] = "";
+    char time[REPORT_TIME_BYTES];
+    describe_source(f);
+    (void)report_time(report_now_ms(), time);
+    report_line("clock", "%.*s. It must be right: new epochs follow from it.",
+                (int)strcspn(time, ","), time);
+    if (!choose(f)) {
+        return false;
+    }
+    report_line("result",
+                "A new cluster \"%s\" with only node %" PRIu64 ". All leases "
+                "end, and each baton gets a new epoch. The old cluster's nodes "
+                "can never rejoin with their data: stop them all first.",
+                f->request.config.cluster, f->request.config.id);
+    if (f->request.yes) {
+        return true;
+    }
+    if (!isatty(STDIN_FILENO)) {
+        return refuse("nothing was changed: give --yes to do this");
+    }
+    (void)fputs("\nType yes to do this: ", stderr);
+    return (fgets(line, sizeof line, stdin) != NULL &&
+            strcmp(line, "yes\n") == 0) ||
+           refuse("nothing was changed");
+}
+
+/* --- the new cluster ------------------------------------------------------ */
+
+static bool write_seed(struct founding *f)
+{
+    static struct seed seed;
+    char dir[CONFIG_PATH_BYTES + sizeof SWAP_NEW + 1];
+    const struct config *c = &f->request.config;
+    const raft_index floor = generation_floor(f->generation);
+    const struct seed_options options = {
+        .dir = dir,
+        .cluster = config_name_id(c) + f->generation,
+        .self = config_self(c),
+        .floor = floor,
+        .events_from =
+            f->replica.events_from != 0 ? f->replica.events_from : floor + 1};
+    (void)snprintf(dir, sizeof dir, "%s/" SWAP_NEW, c->data);
+    if (!seed_open(&seed, &options)) {
+        return refuse("%s; nothing was changed", seed.error);
+    }
+    const bool loaded = replica_load(&f->replica, &f->source, &seed);
+    if (loaded) {
+        replica_recover(&f->replica,
+                        (struct registry_jump){floor, report_now_ms()});
+    }
+    return seed_close(&seed, loaded ? f->replica.registry : NULL) ||
+           refuse("%s; nothing was changed",
+                  loaded ? seed.error : f->replica.error);
+}
+
+/* Any later recovery must get a higher generation. */
+static void wait_for_clock(const struct founding *f)
+{
+    const uint64_t due_ms = GENERATION_ZERO_MS + f->generation;
+    for (uint64_t now_ms = report_now_ms();
+         now_ms <= due_ms && due_ms - now_ms < WAIT_MS_MAX;
+         now_ms = report_now_ms()) {
+        (void)poll(NULL, 0, (int)(due_ms - now_ms) + 1);
+    }
+}
+
+static bool replace(struct founding *f)
+{
+    int rc = swap_begin(f->dir_fd);
+    if (rc != 0) {
+        return refuse("%s can't be written: %s", f->dir, strerror(rc));
+    }
+    if (!write_seed(f)) {
+        rc = swap_abandon(f->dir_fd);
+        return rc != 0 && refuse("delete %s/" SWAP_UNFINISHED, f->dir);
+    }
+    store_look_close(&f->look);
+    wait_for_clock(f);
+    rc = swap_commit(f->dir_fd);
+    rc = rc != 0 ? rc : swap_finish(f->dir_fd, f->old);
+    return rc == 0 || refuse("%s can't be written: %s; batond doctor says how "
+                             "to continue",
+                             f->dir, strerror(rc));
+}
+
+static void say_next(const struct founding *f)
+{
+    (void)printf(
+        "\nDone. New epochs and revisions are above %" PRIu64 ".\n\n"
+        "1. Add this line to the settings of all nodes, in place of an older "
+        "one:\n\n"
+        "generation = %" PRIu64 "\n\n"
+        "2. Start this node now. Clients that have its address find it by "
+        "themselves.\n"
+        "3. Start each other node with an empty data directory, and run:\n"
+        "     baton member add NODE --peer HOST:PORT --client HOST:PORT\n"
+        "     baton member promote NODE\n",
+        generation_floor(f->generation), f->generation);
+    if (f->old[0] != '\0') {
+        (void)printf("4. Delete %s/%s, which has the old files.\n", f->dir,
+                     f->old);
+    }
+}
+
+int recovery_found(const struct settings_source *source)
+{
+    static struct founding f;
+    const enum settings_result read = recovery_request_read(&f.request, source);
+    if (read != SETTINGS_RUN) {
+        return read == SETTINGS_DONE ? 0 : RECOVERY_USAGE;
+    }
+    f.dir = f.request.config.data;
+    f.source.file = -1;
+    /* The clock is read again after the question, which may take long. */
+    const bool done = load(&f) && confirm(&f) && choose(&f) && replace(&f);
+    if (done) {
+        say_next(&f);
+    }
+    replica_fini(&f.replica);
+    store_look_close(&f.look);
+    return done ? 0 : 1;
+}

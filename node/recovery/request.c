@@ -1,0 +1,104 @@
+#include "node/recovery/request.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "proto/codec.h"
+#include "proto/text/utf8.h"
+
+#define HELP                                                                   \
+    "usage: batond recover --force-new-cluster --config CONF [--yes] "         \
+    "[--above EPOCH]\n"                                                        \
+    "       batond restore FILE|--empty --config CONF [--yes] "                \
+    "[--above EPOCH]\n\n"                                                      \
+    "Both make a new cluster with this node as its only member, and with "     \
+    "epochs above\nall earlier ones. recover takes the node's own data, "      \
+    "after a majority was lost for\ngood. restore takes a snapshot, or "       \
+    "nothing, and needs an empty data directory.\nStop all nodes first, and "  \
+    "run it on only one. The manual (recovery.md) has the steps.\n\n"          \
+    "  --config  the node's settings; flags and variables work as in a "       \
+    "start\n"                                                                  \
+    "  --yes     doesn't ask. Without it and without a terminal, nothing "     \
+    "changes\n"                                                                \
+    "  --above   the highest epoch that was ever granted, or more; needed "    \
+    "only if a\n            clock is or was wrong\n\n"                         \
+    "exit codes: 0 done; 1 refused, not confirmed or failed; 2 wrong usage\n"
+
+struct own_flags {
+    bool force;
+    bool empty;
+    bool help;
+    const char *above;
+    int kept_n; /* arguments that are left for the settings */
+};
+
+static struct own_flags take_flags(struct recovery_request *out,
+                                   const struct settings_source *source)
+{
+    struct own_flags flags = {.kept_n = 1};
+    char **argv = source->argv;
+    bool is_value = false; /* of the setting before it */
+    for (int i = 1; i < source->argc; i++) {
+        const char *arg = argv[i];
+        const bool was_value = is_value;
+        is_value = false;
+        if (strcmp(arg, "--yes") == 0) {
+            out->yes = true;
+        } else if (strcmp(arg, "--help") == 0 || strcmp(arg, "-h") == 0) {
+            flags.help = true;
+        } else if (strcmp(arg, "--above") == 0) {
+            flags.above = i + 1 < source->argc ? argv[++i] : "";
+        } else if (strncmp(arg, "--above=", strlen("--above=")) == 0) {
+            flags.above = strchr(arg, '=') + 1;
+        } else if (!out->restores && strcmp(arg, "--force-new-cluster") == 0) {
+            flags.force = true;
+        } else if (out->restores && strcmp(arg, "--empty") == 0) {
+            flags.empty = true;
+        } else if (out->restores && out->file == NULL && !was_value &&
+                   arg[0] != '-') {
+            out->file = arg;
+        } else {
+            is_value = arg[0] == '-' && strchr(arg, '=') == NULL;
+            argv[flags.kept_n++] = argv[i];
+        }
+    }
+    argv[flags.kept_n] = NULL;
+    return flags;
+}
+
+static enum settings_result wrong(const char *error)
+{
+    char shown[2048];
+    utf8_show(codec_text(error), shown, sizeof shown);
+    (void)fprintf(stderr, "batond: %s\n", shown);
+    return SETTINGS_WRONG;
+}
+
+enum settings_result recovery_request_read(struct recovery_request *out,
+                                           const struct settings_source *source)
+{
+    char error[2048] = "";
+    out->restores = strcmp(source->argv[0], "restore") == 0;
+    const struct own_flags flags = take_flags(out, source);
+    const struct settings_source rest = {flags.kept_n, source->argv,
+                                         source->environment};
+    if (flags.help) {
+        (void)fputs(HELP, stdout);
+        return SETTINGS_DONE;
+    }
+    if (!out->restores && !flags.force) {
+        return wrong("recover needs --force-new-cluster: see batond recover "
+                     "--help");
+    }
+    if (out->restores && flags.empty == (out->file != NULL)) {
+        return wrong("restore needs either a snapshot's file or --empty: see "
+                     "batond restore --help");
+    }
+    if (flags.above != NULL &&
+        (!settings_number(flags.above, &out->above) || out->above == 0)) {
+        return wrong("--above needs an epoch: a whole number from 1");
+    }
+    const enum settings_result read =
+        config_read(&out->config, &rest, error, sizeof error);
+    return read == SETTINGS_WRONG ? wrong(error) : read;
+}

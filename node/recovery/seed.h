@@ -1,0 +1,38 @@
+/* seed.h - writes the data directory of a new cluster's first node: a
+ * checkpoint at the generation's floor, the history, and no log.
+ *
+ * The directory is incomplete until seed_close() has returned true. Calls wait
+ * for the disk, and do nothing after a failure. */
+#ifndef NODE_RECOVERY_SEED_H
+#define NODE_RECOVERY_SEED_H
+
+#include <semaphore.h>
+
+#include "node/log/node_wire.h"
+
+struct seed {
+    struct store *store;
+    sem_t woken;
+    uint64_t stored_batch;
+    struct store_checkpoint checkpoint;
+    uint8_t config[1024];
+    char error[1024]; /* empty: nothing failed */
+};
+
+struct seed_options {
+    const char *dir;
+    uint64_t cluster;
+    const struct node_member *self; /* the only voter */
+    raft_index floor;
+    raft_index events_from;
+};
+
+MUST_USE bool seed_open(struct seed *s, const struct seed_options *options);
+/* An empty value deletes the row. */
+void seed_row(struct seed *s, struct bytes key, struct bytes value);
+void seed_events(struct seed *s, raft_index revision, struct bytes batch);
+/* Completes the checkpoint with the registry whose rows were written. NULL:
+ * only closes the store. */
+MUST_USE bool seed_close(struct seed *s, const struct registry *registry);
+
+#endif

@@ -1,0 +1,100 @@
+"""batond doctor tells sound, damaged, empty and foreign directories apart, and
+changes none. Every released format can be recovered."""
+import os
+import shutil
+import tarfile
+
+import wire
+from format_test import RELEASED
+from lab import Relay, equal, no_larger_files, run
+from offline import batond, content, recover, says
+
+
+def doctor(folder, code, *words):
+    before = content(folder)
+    says(batond('doctor', folder, code=code), *words)
+    equal('its files', content(folder), before)
+
+
+def released_formats(lab):
+    for name in RELEASED:
+        cluster = lab.cluster(size=1, start=False)
+        node = cluster.nodes[1]
+        with tarfile.open(os.path.join(wire.ROOT, 'tests/cluster/data',
+                                       name + '.tar.xz')) as archive:
+            archive.extractall(os.path.dirname(node.data))
+        doctor(node.data, 0, name.replace('-', ' '), 'node 1 of cluster',
+               'voters 1', 'verdict sound')
+        recover(node, '--yes')
+        cluster.start()
+        equal('sessions of ' + name, len(lab.sessions(cluster, 'acme')), 10)
+
+
+def change(path, how):
+    with open(path, 'rb') as file:
+        data = file.read()
+    os.unlink(path)
+    if how is not None:
+        with open(path, 'wb') as file:
+            file.write(how(data))
+
+
+def damage_is_named(lab):
+    cluster = lab.cluster(size=1, start=False, reserve_mb=0)
+    node = cluster.nodes[1].start(limits=no_larger_files(1 << 20))
+    client = Relay(cluster, ttl_ms=600000)
+    client.open('acme/alice/laptop', 'one')
+    client.close()
+    says(batond('doctor', node.data, code=4), 'in use',
+         'process %d' % node.process.pid)
+    node.kill()
+    doctor(node.data, 0, '1 sessions', 'voters 1')
+    says(batond('doctor', node.data, '--cluster', 'lab'), 'generation 0')
+    says(batond('doctor', node.data, '--cluster', 'shop', code=1),
+         'another cluster')
+    image = node.data + '.image'
+    os.rename(node.data, image)
+    for name, how, words in (
+            ('identity', None, 'identity file is missing'),
+            ('identity', lambda data: data.replace(b'node 1', b'node 2'),
+             'identity file is damaged'),
+            ('data.mdb', None, 'missing or empty'),
+            ('data.mdb', lambda data: bytes(len(data)), 'damaged'),
+            ('data.mdb', lambda data: data[:8192], 'damaged'),
+            ('data.mdb', lambda data: data[:8192] + b'\xa5' * len(data),
+             'damaged'),
+            ('journal', None, 'journal is missing'),
+            ('journal', lambda data: bytes(1 << 16), 'older copy')):
+        shutil.copytree(image, node.data,
+                        ignore=shutil.ignore_patterns('*.sock', 'reserve'))
+        change(os.path.join(node.data, name), how)
+        doctor(node.data, 1, words, 'verdict damaged', 'recovery.md')
+        before = content(node.data, without=['lock'])
+        recover(node, '--yes', code=1)
+        equal('its files', content(node.data, without=['lock']), before)
+        shutil.rmtree(node.data)
+
+
+def directories_without_data(lab):
+    cluster = lab.cluster(size=1, start=False, join=1)
+    node = cluster.nodes[1]
+    batond('doctor', code=2)
+    says(batond('doctor', node.data, code=3), 'no such directory')
+    os.mkdir(node.data)
+    doctor(node.data, 3, 'empty')
+    says(recover(node, '--yes', code=1), 'has no data')
+    node.start().status()
+    node.kill()
+    doctor(node.data, 3, 'waited to found or join')
+    foreign = os.path.join(lab.folder, 'foreign')
+    os.mkdir(foreign)
+    with open(os.path.join(foreign, 'PG_VERSION'), 'w', encoding='utf-8'):
+        pass
+    doctor(foreign, 3, "not a node's directory", 'PG_VERSION')
+    node.settings['data'] = foreign
+    recover(node, '--yes', code=1)
+    equal('its files', os.listdir(foreign), ['PG_VERSION'])
+
+
+if __name__ == '__main__':
+    run([released_formats, damage_is_named, directories_without_data])
