@@ -8,7 +8,7 @@ uint32_t registry_namespace_slots(const struct registry *r)
 }
 
 bool registry_namespace_at(const struct registry *r, uint32_t at,
-                           struct namespace_view *out)
+                           struct namespace_summary *out)
 {
     ASSERT(at > 0);
     ASSERT(at <= registry_namespace_slots(r));
@@ -16,7 +16,7 @@ bool registry_namespace_at(const struct registry *r, uint32_t at,
     if (ns->name == 0 || (ns->object.flags & FLAG_DELETED) != 0) {
         return false;
     }
-    *out = (struct namespace_view){
+    *out = (struct namespace_summary){
         .name = name_get(&r->names, ns->name),
         .born = ns->born,
         .policy_revision = ns->policy_version,

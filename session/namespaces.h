@@ -5,7 +5,7 @@
 
 #include "session/registry.h"
 
-struct namespace_view {
+struct namespace_summary {
     struct bytes name; /* valid until the next apply */
     uint64_t born; /* index of the entry that created it; equal on all nodes */
     uint64_t policy_revision; /* 0: its policy was never set */
@@ -16,6 +16,6 @@ struct namespace_view {
 /* Slots go from 1 to this number. False: the slot is empty. */
 uint32_t registry_namespace_slots(const struct registry *r);
 bool registry_namespace_at(const struct registry *r, uint32_t at,
-                           struct namespace_view *out);
+                           struct namespace_summary *out);
 
 #endif

@@ -9,19 +9,20 @@
 /* The oldest namespaces after the cursor, in order. Slots differ between nodes,
  * so the cursor is the index that created the last namespace of a page. */
 struct oldest_namespaces {
-    struct namespace_view all[POLICIES_A_PAGE];
+    struct namespace_summary all[POLICIES_A_PAGE];
     uint32_t n;
     uint32_t limit;
     bool more;
 };
 
-static bool is_listed(const struct read *read, const struct namespace_view *ns)
+static bool is_listed(const struct read *read,
+                      const struct namespace_summary *ns)
 {
     return ns->policy_revision != 0 && ns->born > read->cursor;
 }
 
 static void keep_if_old(struct oldest_namespaces *o,
-                        const struct namespace_view *ns)
+                        const struct namespace_summary *ns)
 {
     if (o->n == o->limit) {
         o->more = true;
@@ -47,7 +48,8 @@ static Pb__Policy *policy_of(struct node *n, struct bytes namespace_name)
     return policy;
 }
 
-static Pb__PolicyInfo *info_of(struct node *n, const struct namespace_view *ns)
+static Pb__PolicyInfo *info_of(struct node *n,
+                               const struct namespace_summary *ns)
 {
     Pb__PolicyInfo *info = arena_alloc(&n->answer, sizeof *info);
     char *name = arena_alloc(&n->answer, NAME_BYTES_MAX + 1);
@@ -71,7 +73,7 @@ void node_policies_page(struct node *n, const struct read *read,
     }
     const uint32_t end = registry_namespace_slots(n->registry);
     for (uint32_t at = 1; at <= end; at++) {
-        struct namespace_view ns;
+        struct namespace_summary ns;
         if (registry_namespace_at(n->registry, at, &ns) &&
             is_listed(read, &ns)) {
             keep_if_old(&oldest, &ns);
