@@ -212,6 +212,16 @@ static bool load(struct founding *f)
 
 /* --- the question --------------------------------------------------------- */
 
+/* A snapshot can't know of recoveries after it, but the settings and an empty
+ * node's directory may. */
+static uint64_t earlier_generation(const struct founding *f)
+{
+    const struct config *c = &f->request.config;
+    const uint64_t of_dir = f->id.cluster - config_name_id(c);
+    const bool counts = f->id.node != 0 && of_dir <= GENERATION_MAX;
+    return max_u64(c->generation, counts ? of_dir : 0);
+}
+
 static bool choose(struct founding *f)
 {
     const struct registry *r = f->replica.registry;
@@ -219,7 +229,8 @@ static bool choose(struct founding *f)
                                    .wall_ms = registry_wall_ms(r),
                                    .span = registry_recovery_span(r),
                                    .now_ms = report_now_ms(),
-                                   .above = f->request.above};
+                                   .above = f->request.above,
+                                   .earlier = earlier_generation(f)};
     switch (jump_choose(&from, &f->generation)) {
     case JUMP_OK:
         return true;
@@ -230,10 +241,10 @@ static bool choose(struct founding *f)
                       "granted, or more");
     case JUMP_STATE_AHEAD:
         return refuse("an earlier recovery went beyond the clock, so the clock "
-                      "doesn't tell how high epochs were: give --above with "
-                      "the highest epoch that was ever granted, or more. The "
-                      "data ends at %" PRIu64,
-                      from.index);
+                      "doesn't tell how high epochs were: check it. If it is "
+                      "right, give --above with the highest epoch that was "
+                      "ever granted, or more. They reached at least %" PRIu64,
+                      max_u64(from.index, generation_floor(from.earlier)));
     case JUMP_TOO_HIGH:
         break;
     }

@@ -17,7 +17,7 @@ static enum jump_result check_clock(const struct jump_from *from)
     }
     /* A cluster that was ahead of its own time may have passed any floor that
      * the clock gives. */
-    if (reached > generation_at(from->now_ms) ||
+    if (max_u64(reached, from->earlier) > generation_at(from->now_ms) ||
         (from->wall_ms != 0 &&
          reached > generation_at(from->wall_ms) + JUMP_SKEW_MS)) {
         return JUMP_STATE_AHEAD;
@@ -32,7 +32,8 @@ enum jump_result jump_choose(const struct jump_from *from,
     if (clock != JUMP_OK && from->above == 0) {
         return clock;
     }
-    const uint64_t known = max_u64(from->index, from->above);
+    const uint64_t known = max_u64(max_u64(from->index, from->above),
+                                   generation_floor(from->earlier));
     const uint64_t reached =
         max_u64(generation_at(from->now_ms), known / GENERATION_INDEXES);
     /* One for each division's remainder. */

@@ -17,12 +17,13 @@ struct jump_from {
     uint64_t span;    /* registry_recovery_span() */
     uint64_t now_ms;  /* wall clock */
     uint64_t above;   /* no epoch was higher, says the operator; 0: not given */
+    uint64_t earlier; /* generation of an earlier recovery; 0: none is known */
 };
 
 enum jump_result {
     JUMP_OK,
     JUMP_CLOCK_BEHIND, /* it's before the old state's time */
-    JUMP_STATE_AHEAD,  /* an earlier recovery went beyond the clock */
+    JUMP_STATE_AHEAD,  /* an earlier recovery is ahead of the clock */
     JUMP_TOO_HIGH,     /* epochs would reach 2^53 */
 };
 

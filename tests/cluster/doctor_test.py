@@ -1,12 +1,13 @@
 """batond doctor tells sound, damaged, empty and foreign directories apart, and
 changes none. Every released format can be recovered."""
+import ctypes
 import os
 import shutil
 import tarfile
 
 import wire
 from format_test import RELEASED
-from lab import Relay, equal, no_larger_files, run
+from lab import Relay, Skip, equal, no_larger_files, run
 from offline import batond, content, recover, says
 
 
@@ -16,13 +17,17 @@ def doctor(folder, code, *words):
     equal('its files', content(folder), before)
 
 
+def unpack(name, node):
+    with tarfile.open(os.path.join(wire.ROOT, 'tests/cluster/data',
+                                   name + '.tar.xz')) as archive:
+        archive.extractall(node.folder)
+
+
 def released_formats(lab):
     for name in RELEASED:
         cluster = lab.cluster(size=1, start=False)
         node = cluster.nodes[1]
-        with tarfile.open(os.path.join(wire.ROOT, 'tests/cluster/data',
-                                       name + '.tar.xz')) as archive:
-            archive.extractall(os.path.dirname(node.data))
+        unpack(name, node)
         doctor(node.data, 0, name.replace('-', ' '), 'node 1 of cluster',
                'voters 1', 'verdict sound')
         recover(node, '--yes')
@@ -96,5 +101,36 @@ def directories_without_data(lab):
     equal('its files', os.listdir(foreign), ['PG_VERSION'])
 
 
+def without_privilege():
+    """Makes root obey the modes of files, from the next program on."""
+    pr_capbset_drop, cap_dac_override = 24, 1
+    ctypes.CDLL(None).prctl(pr_capbset_drop, cap_dac_override, 0, 0, 0)
+
+
+def files_of_others(lab):
+    cluster = lab.cluster(size=1, start=False)
+    node = cluster.nodes[1]
+    unpack('format-3', node)
+    os.chmod(os.path.join(node.data, 'data.mdb'), 0o400)
+    says(batond('doctor', node.data, preexec_fn=without_privilege),
+         '50 sessions')
+
+    service = 65534
+    try:
+        os.chown(node.data, service, service)
+    except OSError as error:
+        raise Skip('only root can give files away') from error
+    doctor(node.data, 1, 'chown -R %d' % service)
+    for name in os.listdir(node.data):
+        os.chown(os.path.join(node.data, name), service, service)
+    os.chmod(lab.folder, 0o755)
+    os.chmod(node.folder, 0o755)
+    # The check for leaks can't inspect a process that changed its user.
+    recover(node, '--yes', env={'ASAN_OPTIONS': 'detect_leaks=0'})
+    equal('owners', {entry.stat().st_uid for entry in os.scandir(node.data)},
+          {service})
+
+
 if __name__ == '__main__':
-    run([released_formats, damage_is_named, directories_without_data])
+    run([released_formats, damage_is_named, directories_without_data,
+         files_of_others])

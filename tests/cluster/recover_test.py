@@ -6,6 +6,7 @@ import os
 import pty
 import shutil
 import signal
+from concurrent.futures import ThreadPoolExecutor
 
 import members
 from disk import preload
@@ -13,6 +14,7 @@ from gateway import Gateway
 from lab import Relay, equal, no_larger_files, run, until
 from offline import batond, content, flags, generation_in, recover, says
 
+LONG_GRACE = '{"session_grace_ms": 600000}'
 SMALL_JOURNAL = no_larger_files(1 << 20)
 
 
@@ -22,8 +24,7 @@ def tabs(lab, cluster, **options):
 
 def fill(lab, cluster):
     """Returns a client whose sessions outlast the test."""
-    lab.baton(cluster, 'policy', 'set', 'acme', '-',
-              stdin='{"session_grace_ms": 600000}')
+    lab.baton(cluster, 'policy', 'set', 'acme', '-', stdin=LONG_GRACE)
     client = Relay(cluster, ttl_ms=600000)
     client.open('acme/alice/laptop', 'kept')
     return client
@@ -105,30 +106,43 @@ def a_survivor_founds_a_cluster(lab):
 def running_clients_move_and_never_return(lab):
     cluster = lab.cluster(size=2)
     survivor, old = cluster
+    lab.baton(cluster, 'policy', 'set', 'acme', '-', stdin=LONG_GRACE)
     relay = Gateway(lab, cluster).start()
-    device = relay.device()
-    epoch = device.grant().epoch
     watch = lab.background(cluster, 'watch', 'acme', nodes=[old, survivor])
     keys = lab.background(cluster, 'state', 'watch', 'acme/bob')
     lab.baton(cluster, 'state', 'set', 'acme/bob', 'before', '1')
     keys.wait(key='before')
     watch.wait(event='synced')
-    cluster.level()
-    survivor.kill()
-    floor = generation_in(recover(survivor, '--yes')) * 4096
-    survivor.start()
-    cluster.leader([survivor])
+    device = relay.device()
+    epoch = device.grant().epoch
+    with ThreadPoolExecutor() as pool:
+        # The tab answers pings meanwhile.
+        regrant = pool.submit(device.wait, 'a new epoch', lambda got:
+                              got.grant and got.grant.epoch > 2 ** 40, 60)
+        cluster.level()
+        survivor.kill()
+        floor = generation_in(recover(survivor, '--yes')) * 4096
+        survivor.start()
+        assert epoch < floor < regrant.result().grant.epoch
 
     # The old node still runs, and is the first one in the list.
     watch.wait(event='reset')
     lab.baton(cluster, 'state', 'set', 'acme/bob', 'after', '2',
               nodes=[old, survivor])
     keys.wait(key='after')
-    device.close()
-    until('the relay serves again', lambda: relay.post('/v1/state', {
-        'op': 'get', 'user': 'bob', 'key': 'after'})[0] == 200)
-    assert epoch < floor < relay.device(user='carol').grant().epoch
-    lab.alarms_expected = ('',)  # of the old node, which is alone
+
+    # The old cluster works again, and the new one is away.
+    survivor.kill()
+    for name in ('identity', 'data.mdb', 'journal'):
+        os.replace(os.path.join(survivor.data, 'before-recovery.1', name),
+                   os.path.join(survivor.data, name))
+    survivor.start()
+    cluster.leader()
+    lab.baton(cluster, 'state', 'set', 'acme/bob', 'old', '3')
+    status, answer = relay.post('/v1/state', {'op': 'get', 'user': 'bob',
+                                              'key': 'old'})
+    equal('the relay asks no old node: %r' % answer, status, 503)
+    assert not keys.find(key='old')
 
 
 def a_crash_leaves_the_old_data_or_the_new(lab):

@@ -214,12 +214,17 @@ def nothing_to_restore_still_jumps(lab):
     wipe(cluster)
 
     above = lease + 10 ** 13
-    batond('restore', '--empty', '--yes', '--above', above, *flags(node))
+    second = generation_in(batond('restore', '--empty', '--yes', '--above',
+                                  above, *flags(node)))
     cluster.start()
     assert Relay(cluster).lease > above
     node.kill()
     says(batond('recover', '--force-new-cluster', '--yes', *flags(node),
                 code=1), 'beyond the clock', '--above')
+    wipe(cluster)
+    node.settings['generation'] = second
+    says(batond('restore', '--empty', '--yes', *flags(node), code=1),
+         'beyond the clock')
 
 
 if __name__ == '__main__':

@@ -24,21 +24,26 @@ static void test_clocks(void **state)
         enum jump_result result;
     } cases[] = {
         {{.now_ms = NOW_MS}, JUMP_OK},
-        {{900, NOW_MS - DAY_MS, 6000000, NOW_MS, 0}, JUMP_OK},
-        {{900, NOW_MS + JUMP_SKEW_MS, 0, NOW_MS, 0}, JUMP_OK},
-        {{900, NOW_MS + JUMP_SKEW_MS + 1, 0, NOW_MS, 0}, JUMP_CLOCK_BEHIND},
-        {{900, 0, 0, DAY_MS, 0}, JUMP_CLOCK_BEHIND},
-        {{900, DAY_MS, 0, NOW_MS, 0}, JUMP_OK},
-        {{900, NOW_MS + DAY_MS, 0, NOW_MS, 5000}, JUMP_OK},
-        {{LINE(NOW_MS - DAY_MS), NOW_MS - DAY_MS, 0, NOW_MS, 0}, JUMP_OK},
-        {{LINE(NOW_MS + 1), NOW_MS, 0, NOW_MS, 0}, JUMP_STATE_AHEAD},
+        {{900, NOW_MS - DAY_MS, 6000000, NOW_MS, 0, 0}, JUMP_OK},
+        {{900, NOW_MS + JUMP_SKEW_MS, 0, NOW_MS, 0, 0}, JUMP_OK},
+        {{900, NOW_MS + JUMP_SKEW_MS + 1, 0, NOW_MS, 0, 0}, JUMP_CLOCK_BEHIND},
+        {{900, 0, 0, DAY_MS, 0, 0}, JUMP_CLOCK_BEHIND},
+        {{900, DAY_MS, 0, NOW_MS, 0, 0}, JUMP_OK},
+        {{900, NOW_MS + DAY_MS, 0, NOW_MS, 5000, 0}, JUMP_OK},
+        {{LINE(NOW_MS - DAY_MS), NOW_MS - DAY_MS, 0, NOW_MS, 0, 0}, JUMP_OK},
+        {{LINE(NOW_MS + 1), NOW_MS, 0, NOW_MS, 0, 0}, JUMP_STATE_AHEAD},
         /* The clock has passed the data, but perhaps not the lost entries. */
-        {{LINE(NOW_MS - 1), NOW_MS - DAY_MS, 0, NOW_MS, 0}, JUMP_STATE_AHEAD},
-        {{LINE(NOW_MS + DAY_MS), NOW_MS, 9, NOW_MS, 1}, JUMP_OK},
-        {{900, NOW_MS, 4095, NOW_MS, LINE(NOW_MS + DAY_MS) + 4095}, JUMP_OK},
-        {{900, NOW_MS, 0, NOW_MS + 60 * YEAR_MS, 0}, JUMP_OK},
-        {{900, NOW_MS, 0, NOW_MS + 70 * YEAR_MS, 0}, JUMP_TOO_HIGH},
-        {{900, NOW_MS, 0, NOW_MS, UINT64_MAX}, JUMP_TOO_HIGH},
+        {{LINE(NOW_MS - 1), NOW_MS - DAY_MS, 0, NOW_MS, 0, 0},
+         JUMP_STATE_AHEAD},
+        {{LINE(NOW_MS + DAY_MS), NOW_MS, 9, NOW_MS, 1, 0}, JUMP_OK},
+        {{900, NOW_MS, 4095, NOW_MS, LINE(NOW_MS + DAY_MS) + 4095, 0}, JUMP_OK},
+        /* An old snapshot, after a recovery on a machine with a later clock. */
+        {{900, NOW_MS - DAY_MS, 0, NOW_MS, 0, 2 * YEAR_MS + 1},
+         JUMP_STATE_AHEAD},
+        {{900, NOW_MS - DAY_MS, 0, NOW_MS, 1, 3 * YEAR_MS}, JUMP_OK},
+        {{900, NOW_MS, 0, NOW_MS + 60 * YEAR_MS, 0, 0}, JUMP_OK},
+        {{900, NOW_MS, 0, NOW_MS + 70 * YEAR_MS, 0, 0}, JUMP_TOO_HIGH},
+        {{900, NOW_MS, 0, NOW_MS, UINT64_MAX, 0}, JUMP_TOO_HIGH},
     };
     (void)state;
     for (size_t i = 0; i < countof(cases); i++) {
@@ -48,6 +53,7 @@ static void test_clocks(void **state)
         if (cases[i].result == JUMP_OK) {
             const uint64_t lowest = generation_floor(generation) - from->span;
             assert_true(lowest > max_u64(from->index, from->above));
+            assert_true(lowest > generation_floor(from->earlier));
             assert_true(lowest > LINE(from->now_ms));
             assert_true(generation_floor(generation) < 1ull << 53);
         }

@@ -255,7 +255,9 @@ static bool take_events(struct snapshot_reader *r, const Pb__SnapshotPart *part)
         r->summary.events_from = part->end->events_from;
         r->stage = AFTER_END;
     }
-    return true;
+    return part->end == NULL ||
+           part->end->events_from - 1 <= r->summary.revision ||
+           damaged(r, "its history begins after its end");
 }
 
 static bool take_part(struct snapshot_reader *r, const Pb__SnapshotPart *part)
