@@ -6,7 +6,6 @@ import os
 import pty
 import shutil
 import signal
-from concurrent.futures import ThreadPoolExecutor
 
 import members
 from disk import preload
@@ -104,44 +103,43 @@ def a_survivor_founds_a_cluster(lab):
 
 
 def running_clients_move_and_never_return(lab):
-    cluster = lab.cluster(size=2)
-    survivor, old = cluster
+    cluster = lab.cluster()
+    old, lost, survivor = cluster
     lab.baton(cluster, 'policy', 'set', 'acme', '-', stdin=LONG_GRACE)
     relay = Gateway(lab, cluster).start()
-    watch = lab.background(cluster, 'watch', 'acme', nodes=[old, survivor])
+
+    def get(key):
+        return relay.post('/v1/state', {'op': 'get', 'user': 'bob',
+                                        'key': key})[0]
+    watch = lab.background(cluster, 'watch', 'acme')
     keys = lab.background(cluster, 'state', 'watch', 'acme/bob')
     lab.baton(cluster, 'state', 'set', 'acme/bob', 'before', '1')
     keys.wait(key='before')
     watch.wait(event='synced')
+    cluster.level()
+    survivor.kill()
+    cluster.leader()
+    floor = generation_in(recover(survivor, '--yes')) * 4096
     device = relay.device()
-    epoch = device.grant().epoch
-    with ThreadPoolExecutor() as pool:
-        # The tab answers pings meanwhile.
-        regrant = pool.submit(device.wait, 'a new epoch', lambda got:
-                              got.grant and got.grant.epoch > 2 ** 40, 60)
-        cluster.level()
-        survivor.kill()
-        floor = generation_in(recover(survivor, '--yes')) * 4096
-        survivor.start()
-        assert epoch < floor < regrant.result().grant.epoch
+    assert device.grant().epoch < floor
+    survivor.start()
+    lost.kill()
 
-    # The old node still runs, and is the first one in the list.
+    # One old node still runs, and is the first one in the list.
+    device.wait('a new epoch', lambda got: got.grant
+                and got.grant.epoch > floor, 30)
+    device.close()
     watch.wait(event='reset')
-    lab.baton(cluster, 'state', 'set', 'acme/bob', 'after', '2',
-              nodes=[old, survivor])
+    lab.baton(cluster, 'state', 'set', 'acme/bob', 'after', '2')
     keys.wait(key='after')
+    until('the relay reads the new state', lambda: get('after') == 200)
 
     # The old cluster works again, and the new one is away.
     survivor.kill()
-    for name in ('identity', 'data.mdb', 'journal'):
-        os.replace(os.path.join(survivor.data, 'before-recovery.1', name),
-                   os.path.join(survivor.data, name))
-    survivor.start()
-    cluster.leader()
+    lost.start()
+    cluster.leader([old, lost])
     lab.baton(cluster, 'state', 'set', 'acme/bob', 'old', '3')
-    status, answer = relay.post('/v1/state', {'op': 'get', 'user': 'bob',
-                                              'key': 'old'})
-    equal('the relay asks no old node: %r' % answer, status, 503)
+    equal('the relay asks no old node', get('old'), 503)
     assert not keys.find(key='old')
 
 

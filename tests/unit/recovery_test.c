@@ -101,7 +101,6 @@ static void test_any_state(void **state)
     uint64_t floor = 0;
     uint64_t batons_n = 0;
     (void)state;
-    kit_init(&k);
     kit_fill(&k);
     for (int round = 0; round < 40; round++) {
         struct registry_counts before;
