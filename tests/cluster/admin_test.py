@@ -108,8 +108,8 @@ def a_long_list_has_each_policy_once(lab):
     names = ['team-%d' % at for at in range(300)]
     for name in names:
         if name == names[260]:
-            client.command('close_session', {
-                'session': early.id, 'attachment': 1})
+            equal('close', client.command('close_session', {
+                'session': early.id, 'attachment': 1}).status, 'OK')
         equal(name, client.command('set_policy', {
             'namespace': name, 'policy': {'margin': 77}}).status, 'OK')
     equal('list', [one['namespace']
@@ -130,7 +130,9 @@ def logs_are_json_from_the_first_line(lab):
     node = cluster.nodes[1].start(env={'BATON_ELECTOIN_MS': '1'})
     relay = Gateway(lab, cluster, 'the "far" west', log_format='json')
     relay.said = lambda _: 'started' in events_of(relay.process)
-    relay.start().device().grant()
+    device = relay.start().device()
+    device.grant()
+    device.close()
     for process in (relay.process, node.process):
         process.signal(signal.SIGTERM)
         equal('exit code', process.ended(), 0)

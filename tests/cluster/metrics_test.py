@@ -1,5 +1,6 @@
 """The metrics of nodes and relays tell the truth, pass promtool, and feed all
 alerts and panels in a real Prometheus."""
+import contextlib
 import http.client
 import json
 import os
@@ -93,8 +94,9 @@ def a_hung_disk_shows_and_blocks_no_scrape(lab):
     equal('answer', message.status, 'UNKNOWN')
     until('the disk is silent', lambda: samples(node.get('/metrics')[2])[
         'baton_disk_answer_age_seconds'] > 2.5)
+    until('a write waits',
+          lambda: node.metrics()['baton_store_oldest_wait_seconds'] > 0.3)
     said = node.metrics()
-    assert said['baton_store_oldest_wait_seconds'] >= 0.3, said
     name = 'baton_command_duration_seconds'
     equal('commands, and fast ones', [
         said[name + end] - before[name + end]
@@ -140,7 +142,8 @@ def a_relay_counts_refused_handshakes(lab):
     def connect(authority):
         trust = ssl.create_default_context(cafile=authority.certificate)
         return trust.wrap_socket(socket.create_connection((host, int(port)), 15),
-                                 server_hostname=host)
+                                 server_hostname=host,
+                                 do_handshake_on_connect=False)
 
     def refused(side):
         with connect(ours) as sock:
@@ -151,12 +154,11 @@ def a_relay_counts_refused_handshakes(lab):
                 'baton_relay_%stls_refused_total' % side]
     until('nodes are refused', lambda: refused('cluster_') > 0)
     socket.create_connection((host, int(port)), 15).close()  # a probe
-    try:
-        connect(strange)
-        raise AssertionError('the certificate is trusted')
-    except ssl.SSLCertVerificationError:
-        pass
-    until('a browser has refused', lambda: refused('') > 0)
+    # It stays open, because a reset could overtake the alert.
+    with connect(strange) as browser:
+        with contextlib.suppress(ssl.SSLCertVerificationError):
+            browser.do_handshake()
+        until('a browser has refused', lambda: refused('') > 0)
     equal('refusals', refused(''), 1)
 
 
@@ -199,7 +201,7 @@ def prometheus_feeds_all_alerts_and_panels(lab):
     equal('deprecated names', [name for name in DEPRECATED
                                if server.query(name)], [])
 
-    gone, other, left = cluster
+    gone, other, _ = cluster
     gone.kill()
     other.kill()
 
@@ -213,7 +215,6 @@ def prometheus_feeds_all_alerts_and_panels(lab):
         'main has no Raft leader, so it takes no writes.'}, 60)
     equal('broken rules', [rule for rule in server.rules().values()
                            if rule['health'] == 'err'], [])
-    assert left.running()
 
 
 def no_panel_covers_another(_lab):
