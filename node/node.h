@@ -42,6 +42,8 @@ struct node_options {
     /* Revisions up to this one are from before a recovery (generation_floor());
      * 0: there was none. */
     raft_index floor;
+    char cluster_name[NAME_BYTES_MAX + 1]; /* for display */
+    bool http_guarded; /* HTTP requests have shown a token */
     char version[64];
     /* The newest command version that this node knows; a newer one in the log
      * stops it. COMMAND_VERSION, except in a simulated upgrade. */

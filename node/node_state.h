@@ -34,6 +34,7 @@
 #include "node/node_duty.h"
 #include "node/node_member.h"
 #include "node/node_status.h"
+#include "node/overview/node_overview.h"
 #include "node/turn.h"
 #include "proto/frame.h"
 #include "session/deadlines.h"
@@ -146,6 +147,9 @@ struct node {
     struct duties duties;                /* node_duty.c */
     struct member_changes changes;       /* node_member.c */
     struct alarms alarms;                /* node_alarms.c */
+    struct trend trend;                  /* node_trend.c */
+    struct event_feed feed;              /* node_feed.c */
+    struct outlooks outlooks;            /* node_outlook.c */
 };
 
 /* PeerFrame types besides the core's. */

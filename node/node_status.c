@@ -6,6 +6,8 @@
 #include "session/shared/read.h"
 
 #define BATONS_MAX 20u
+/* The search for them ends here, however many devices have no holder. */
+#define DEVICES_MAX 4096u
 
 const char *status_role(const struct node *n)
 {
@@ -132,6 +134,7 @@ static void fill_batons(struct node *n, struct arena *a, Pb__StatusResult *out)
     out->batons = arena_alloc(a, BATONS_MAX * sizeof(void *));
     uint32_t end = registry_group_slots(n->registry);
     uint64_t time_ms = node_cluster_ms(n);
+    uint32_t devices_n = 0;
     ASSERT(all != NULL && out->batons != NULL);
     end = end > 4096 ? 4096 : end;
     for (uint32_t g = 1; g <= end && out->n_batons < BATONS_MAX; g++) {
@@ -146,7 +149,7 @@ static void fill_batons(struct node *n, struct arena *a, Pb__StatusResult *out)
             out->batons[out->n_batons] = &all[out->n_batons];
             out->n_batons++;
         }
-        while (out->n_batons < BATONS_MAX &&
+        while (out->n_batons < BATONS_MAX && devices_n++ < DEVICES_MAX &&
                registry_group_device(n->registry, g, &cursor, &scope)) {
             if (scope.session != 0 &&
                 add_baton(&scope, time_ms, a, &all[out->n_batons])) {

@@ -372,6 +372,7 @@ static void tick(struct node *n)
     node_reads_tick(n);
     node_snapshot_tick(n);
     tell_alone(n);
+    node_trend_tick(n);
 }
 
 static void flush_raft(struct node *n)

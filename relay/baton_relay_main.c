@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
-#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -18,7 +17,9 @@
 #include "relay/relay_config.h"
 #include "relay/uplinks.h"
 #include "transport/host/process_use.h"
+#include "transport/http/http_guard.h"
 #include "transport/notify.h"
+#include "transport/settings/file.h"
 #include "transport/tls/tls.h"
 #include "transport/version.h"
 
@@ -44,6 +45,7 @@ struct relay {
     struct uplinks uplinks;
     struct backend *backend;
     struct edge *edge;
+    struct http_guard *guard;
     struct metrics_from metrics;
     struct token_source *source;
     struct tls_identity *cluster_tls; /* to log changes of its files */
@@ -99,13 +101,7 @@ static uint64_t look_at_files(const struct relay_config *c)
                                  c->tls_key, c->webhook_secret_file};
     uint64_t sum = 1;
     for (size_t i = 0; i < countof(paths); i++) {
-        struct stat s;
-        if (paths[i][0] != 0 && stat(paths[i], &s) == 0) {
-            sum = sum * 31 + (uint64_t)s.st_mtim.tv_sec;
-            sum = sum * 31 + (uint64_t)s.st_mtim.tv_nsec;
-            sum = sum * 31 + (uint64_t)s.st_ino;
-            sum = sum * 31 + (uint64_t)s.st_size;
-        }
+        sum = sum * 31 + file_stamp(paths[i]);
     }
     return sum;
 }
@@ -205,6 +201,7 @@ static void look(struct relay *r, uint64_t now_ms)
         reload_asked = 0;
         r->files = look_at_files(&r->config);
         reload(r);
+        (void)http_guard_look(r->guard, true);
         if (r->cluster_tls != NULL) {
             tls_reload(r->cluster_tls);
         }
@@ -214,6 +211,7 @@ static void look(struct relay *r, uint64_t now_ms)
     }
     r->look_ms = now_ms + LOOK_MS;
     tls_look(r->cluster_tls);
+    (void)http_guard_look(r->guard, false);
     tell_wall(r, now_ms);
     uint64_t files = look_at_files(&r->config);
     if (files != r->files) {
@@ -280,6 +278,19 @@ static bool open_cluster_tls(struct relay *r, char *error)
             wrong == files.ca ? "cluster-tls-ca" : "cluster-tls-cert-key", why);
     }
     return r->cluster_tls != NULL;
+}
+
+static bool open_guard(struct relay *r, char *error)
+{
+    const struct http_guard_files files = {.tokens = r->config.http_token_file,
+                                           .cert_key = ""};
+    struct http_guard_fault fault;
+    r->guard = http_guard_open(files, &fault);
+    if (r->guard == NULL) {
+        (void)snprintf(error, ERROR_BYTES, "%.32s: %.900s", fault.setting,
+                       fault.why);
+    }
+    return r->guard != NULL;
 }
 
 static uint64_t random_seed(void)
@@ -353,6 +364,8 @@ static bool open_edge(struct relay *r, char *error)
         .uplinks = &r->uplinks,
         .backend = r->backend,
         .metrics = &r->metrics,
+        .guard = r->guard,
+        .open_metrics = c->http_open_metrics != 0,
     };
     r->edge = edge_open(&o, error, ERROR_BYTES);
     if (r->edge == NULL) {
@@ -370,7 +383,8 @@ static bool open_edge(struct relay *r, char *error)
 static bool open_all(struct relay *r, char *error)
 {
     if (!open_keys(r, error) || !open_cluster_tls(r, error) ||
-        !open_uplinks(r, error) || !open_edge(r, error)) {
+        !open_guard(r, error) || !open_uplinks(r, error) ||
+        !open_edge(r, error)) {
         return false;
     }
     r->files = look_at_files(&r->config);

@@ -49,6 +49,8 @@ static const struct setting table[] = {
     {"origin", LIST(origin), "", "Pages and extensions that may connect: https://app.example,https://*.example,chrome-extension://ID,... or * for all. Empty: pages from this address."},
     {"tls-cert", PATH(tls_cert), "", "PEM file with the certificate chain for browsers. Turns on TLS."},
     {"tls-key", PATH(tls_key), "", "PEM file with the key of tls-cert."},
+    {"http-token-file", PATH(http_token_file), "", "File with bearer tokens, one on each line. /metrics and the details of /readyz then need one."},
+    {"http-open-metrics", SWITCH_OR_NUMBER(http_open_metrics, 1), "0", "Serve /metrics without a token."},
     {"forwarded", SWITCH_OR_NUMBER(forwarded, 16), "0", "Number of your proxies in front of the relay. It takes the client's address from X-Forwarded-For or Forwarded, at this place from the right. Without a number: 1."},
     {"web", PATH(web), "", "Directory with the browser library for /baton/. Empty: ../web or ../share/baton/web beside the program."},
     {"demo", PATH(demo), "", "Directory with pages for / and /demo/. Empty: none."},

@@ -19,6 +19,8 @@ struct relay_config {
     char listen[SETTINGS_PATH_BYTES];
     char tls_cert[SETTINGS_PATH_BYTES];
     char tls_key[SETTINGS_PATH_BYTES];
+    char http_token_file[SETTINGS_PATH_BYTES];
+    uint64_t http_open_metrics;
     char origin[SETTINGS_LIST_BYTES];
     uint64_t forwarded;
     char keys[SETTINGS_PATH_BYTES];

@@ -16,6 +16,19 @@ const struct verb cli_verbs[] = {
      "  baton status\n"
      "  baton --json status | jq '.nodes[] | select(.role == \"leader\").id'\n",
      cli_status},
+    {"top", "", "shows the cluster live, like the page of a node",
+     "Shows the nodes with their lag, alarms, charts of the last hour, Raft\n"
+     "elections, false claims, leaders and the latest events. A red bar marks "
+     "a\n"
+     "time without a leader. It works without a majority, too. q ends it.\n"
+     "\n"
+     "If the output isn't a terminal, it prints one plain frame, or with "
+     "--json\n"
+     "the overview. Exit code 3: there is no leader then.\n"
+     "\n"
+     "  baton top\n"
+     "  baton top > incident.txt\n",
+     cli_top},
     {"session",
      "open --group NS/G --device D --tab T [--cap K=V,...] [--feature NAME]... "
      "[--observer] [--ttl "

@@ -68,6 +68,13 @@ void cli_signals_of_job(void)
     take(stops, countof(stops));
 }
 
+void cli_signals_of_screen(void)
+{
+    const int more[] = {SIGTSTP, SIGWINCH};
+    cli_signals_quit();
+    take(more, countof(more));
+}
+
 /* True if our parent ended before we could check, and a process like init, with
  * another session, adopted us. Children of a guard of `baton elect` also have a
  * parent in another session; BATON_EPOCH identifies them. */

@@ -16,6 +16,8 @@ void cli_signals_quit(void);
 /* Adds SIGQUIT, SIGTSTP, SIGTTIN and SIGTTOU. A terminal sends them to the
  * whole job, and COMMAND decides about the job. */
 void cli_signals_of_job(void);
+/* Adds SIGQUIT, SIGTSTP and SIGWINCH, for a verb that has taken the screen. */
+void cli_signals_of_screen(void);
 /* Treats the end of our parent process as SIGHUP. Not if this process is meant
  * to outlive it: SIGHUP is ignored (nohup), or we lead our own session (setsid,
  * systemd, a container). */

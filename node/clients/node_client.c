@@ -335,6 +335,11 @@ static void request_status(struct node *n, uint64_t conn,
     Pb__StatusResult result;
     arena_reset(&n->answer);
     status_fill(n, &n->answer, &result);
+    if (request->get_status->overview) {
+        const struct overview_question question = {
+            .samples_max = request->get_status->samples, .names = true};
+        node_overview(n, question, &n->answer, &result);
+    }
     answer_init(n, &m, request->id);
     m.result_case = PB__CLIENT_MESSAGE__RESULT_STATUS_RESULT;
     m.status_result = &result;

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "node/daemon/config.h"
+#include "node/daemon/http_server.h"
 #include "node/recovery/recovery.h"
 #include "proto/codec.h"
 #include "proto/generation.h"
@@ -19,7 +20,6 @@
 #include "transport/hello.h"
 #include "transport/host/disk_space.h"
 #include "transport/host/process_use.h"
-#include "transport/http/http.h"
 #include "transport/net.h"
 #include "transport/notify.h"
 #include "transport/pulse.h"
@@ -83,7 +83,7 @@ struct batond {
     struct store *store;
     struct store_boot boot;
     struct transport *transport;
-    struct http *http;
+    struct http_server http;
     struct node *node;
     struct disk_space disk_space;
     struct notify notify;
@@ -202,6 +202,9 @@ static bool open_node(struct batond *b, char *error, size_t error_bytes)
     o.cluster = c->cluster_id;
     o.floor = generation_floor(c->generation);
     (void)snprintf(o.version, sizeof o.version, "%s", BATON_VERSION);
+    (void)snprintf(o.cluster_name, sizeof o.cluster_name, "%.*s",
+                   NAME_BYTES_MAX, c->cluster);
+    o.http_guarded = c->http_token_file[0] != 0;
     o.election_ms = c->election_ms;
     o.heartbeat_ms = c->heartbeat_ms;
     o.clock_drift_ppm = (uint32_t)c->clock_drift_ppm;
@@ -227,24 +230,6 @@ static bool open_node(struct batond *b, char *error, size_t error_bytes)
     struct node_start start = {b->store, &b->boot, clock_ms(CLOCK_BOOTTIME)};
     b->node = node_open(&o, &start, error, error_bytes);
     return b->node != NULL;
-}
-
-static bool open_http(struct batond *b, char *error, size_t error_bytes)
-{
-    struct config_listen l = config_listen(&b->config, CONFIG_HTTP);
-    char named[SETTINGS_NAMED_BYTES];
-    char why[512] = "";
-    if (l.address[0] == 0) {
-        return true;
-    }
-    struct http_options h = {
-        .listen = l.address, .connections_max = 256, .timeout_ms = 5000};
-    b->http = http_open(b->transport, &h, why, sizeof why);
-    if (b->http == NULL) {
-        config_where(&b->config, l.setting, named);
-        (void)snprintf(error, error_bytes, "%s: %s", named, why);
-    }
-    return b->http != NULL;
 }
 
 static bool open_transport(struct batond *b, char *error, size_t error_bytes)
@@ -297,7 +282,7 @@ static bool open_transport(struct batond *b, char *error, size_t error_bytes)
         return false;
     }
     node_set_transport(b->node, t, clock_ms(CLOCK_BOOTTIME));
-    return open_http(b, error, error_bytes);
+    return http_server_open(&b->http, c, t, error, error_bytes);
 }
 
 /* Each connection needs a descriptor. Running out is worse than refusing
@@ -422,12 +407,14 @@ static int wait_or_look_ms(struct batond *b, uint64_t now_us)
 static void reload(struct batond *b)
 {
     struct tls_identity *tls = transport_tls(b->transport);
-    if (tls == NULL) {
+    http_server_look(&b->http, true);
+    if (tls != NULL) {
+        tls_reload(tls);
+    } else if (b->config.http_token_file[0] == 0 &&
+               b->config.http_tls_cert_key[0] == 0) {
         log_write(LOG_WARN, "not_reloaded why=\"a reload reads only TLS files, "
                             "and this node has none\" action=\"for any other "
                             "setting, restart it\"");
-    } else {
-        tls_reload(tls);
     }
 }
 
@@ -484,6 +471,7 @@ static int loop(struct batond *b)
             reload(b);
         }
         tls_look(transport_tls(b->transport));
+        http_server_look(&b->http, false);
         shrink_if_due(b);
         notify_if_due(b);
         if (node_stopped(b->node)) {
@@ -510,9 +498,7 @@ static void set_signals(void)
 static void end(struct batond *b, int code)
 {
     wake_transport = NULL;
-    if (b->http != NULL) {
-        http_close(b->http);
-    }
+    http_server_close(&b->http);
     /* The store first, because its thread wakes the transport. */
     bool flushed =
         b->store == NULL || store_close(b->store, code == 0 ? CLOSE_MS : 50);
@@ -546,7 +532,8 @@ int main(int argc, char **argv)
         return 0;
     }
     if (read == SETTINGS_WRONG || !read_secrets(&batond, error) ||
-        !check_tls(&batond, error)) {
+        !check_tls(&batond, error) ||
+        !http_server_read(&batond.http, &batond.config, error, sizeof error)) {
         char shown[ERROR_BYTES];
         utf8_show(codec_text(error), shown, sizeof shown);
         (void)fprintf(stderr, "batond: %s\n", shown);

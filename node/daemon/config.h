@@ -31,6 +31,9 @@ struct config {
     char other_secret_file[CONFIG_PATH_BYTES];
     char tls_ca[CONFIG_PATH_BYTES];
     char tls_cert_key[CONFIG_PATH_BYTES];
+    char http_tls_cert_key[CONFIG_PATH_BYTES];
+    char http_token_file[CONFIG_PATH_BYTES];
+    uint64_t http_open_metrics;
     char log_level[CONFIG_PATH_BYTES];
     char log_format[CONFIG_PATH_BYTES];
     uint64_t join;

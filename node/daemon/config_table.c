@@ -28,6 +28,9 @@ static const struct setting table[] = {
     {"other-secret-file", PATH(other_secret_file), "", "File with a second accepted secret, while you replace the secret."},
     {"tls-ca", PATH(tls_ca), "", "PEM file of the authority that signs only this cluster's certificates. Turns on mutual TLS."},
     {"tls-cert-key", PATH(tls_cert_key), "", "PEM file with this node's certificate and key. Required with tls-ca."},
+    {"http-tls-cert-key", PATH(http_tls_cert_key), "", "PEM file with a certificate chain and its key. Turns HTTP into HTTPS."},
+    {"http-token-file", PATH(http_token_file), "", "File with bearer tokens, one on each line. All HTTP but /healthz and /readyz then needs one."},
+    {"http-open-metrics", SWITCH(http_open_metrics), "0", "Serve /metrics without a token."},
     {"join", SWITCH(join), "0", "Start empty, and wait for baton member add."},
     {"generation", NUMBER(generation, 0, GENERATION_MAX), "0", "The number that batond recover or restore printed. Implies join. A node with data of a later one uses that."},
     {"log-level", TEXT(log_level), "info", "error, warn, info or debug."},
@@ -69,7 +72,7 @@ const struct settings config_settings = {
     .ending = "For a stopped node, each with --help: batond doctor, batond "
               "recover, batond restore.\n"
               "SIGTERM, SIGINT: hand over leadership, finish writing, exit 0.\n"
-              "SIGHUP: read the TLS files again.",
+              "SIGHUP: read the TLS files and the HTTP tokens again.",
     .foreign = foreign,
     .table = table,
     .table_n = countof(table),

@@ -9,6 +9,7 @@
  * client's.
  *
  *   /metrics   /healthz   /readyz   /status
+ *   /overview                        ?samples=N; the data of the page at /
  *   /v1/leader/NAMESPACE/GROUP[/DEVICE]      ?consistency=stale | lease
  *   /v1/sessions/NAMESPACE[/GROUP]   ?consistency=stale, ?cursor=N, ?limit=N
  *   /v1/state/NAMESPACE/GROUP[/KEY]  ?consistency=stale, ?cursor=N, ?since=N,
@@ -521,6 +522,29 @@ static bool has_prefix(struct bytes path, const char *prefix,
     return true;
 }
 
+static void http_overview(struct node *n, uint64_t ticket, struct bytes query)
+{
+    Pb__StatusResult result;
+    struct bytes text;
+    uint64_t samples_n = 0;
+    if (!has_prefix(query, "samples=", &text) || !number(text, &samples_n)) {
+        samples_n = TREND_SAMPLES;
+    }
+    const struct overview_question question = {
+        .samples_max = (uint32_t)min_u64(samples_n, TREND_SAMPLES),
+        .names = true};
+    status_fill(n, &n->answer, &result);
+    node_overview(n, question, &n->answer, &result);
+    struct json_writer w = json_begin(n);
+    json_object_begin(&w);
+    json_key(&w, "names");
+    json_bool(&w, question.names);
+    json_key(&w, "status");
+    json_message(&w, &result.base, 0);
+    json_object_end(&w);
+    reply_json(n, ticket, 200, &w);
+}
+
 void node_http(struct node *n, uint64_t ticket, struct bytes path)
 {
     struct bytes query = {NULL, 0};
@@ -542,6 +566,8 @@ void node_http(struct node *n, uint64_t ticket, struct bytes path)
         http_ready(n, ticket);
     } else if (same(path, "/status")) {
         http_status_page(n, ticket);
+    } else if (same(path, "/overview")) {
+        http_overview(n, ticket, query);
     } else if (has_prefix(path, "/v1/leader/", &rest)) {
         api(n, ticket, READ_LEADER, rest, query);
     } else if (has_prefix(path, "/v1/sessions/", &rest)) {

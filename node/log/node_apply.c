@@ -130,6 +130,7 @@ static void publish(struct node *n, uint64_t time_ms)
     struct bytes encoded = {n->frame, len};
     history_put(n->history, n->applied, encoded);
     node_events_put(n, encoded);
+    node_feed_put(n, batch);
     struct watch_env env = node_watch_env(n);
     watches_publish(n->watches, &env, n->result.events, batch);
     for (size_t i = 0; i < batch->n_events; i++) {
@@ -356,6 +357,7 @@ bool node_load_rows(struct node *n)
     load_deadlines(n);
     history_reset(n->history, applied + 1);
     watches_reset(n->watches);
+    node_feed_reset(n);
     node_reads_after(n, applied);
     return good;
 }

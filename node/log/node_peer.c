@@ -546,6 +546,7 @@ void node_peer_frame(struct node *n, raft_id from, struct bytes body)
         node_quarantine(n, frame->verdict);
         return;
     }
+    node_outlook_heard(n, from, frame);
     if (frame->type == PEER_SNAPSHOT_ACK) {
         node_snapshot_ack(n, from, frame);
     } else if (frame->type == PEER_PLACE) {

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <ev.h>
 #include <fcntl.h>
-#include <openssl/ssl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +14,7 @@
 #include "relay/edge/edge_inner.h"
 #include "relay/token/token_keys.h"
 #include "transport/http/http_edge.h"
+#include "transport/http/http_tls.h"
 #include "transport/http/http_wire.h"
 #include "transport/log/log.h"
 #include "transport/tls/tls.h"
@@ -27,12 +27,9 @@
 /* how much of a message libwebsockets takes at once, and buffers for each
  * connection */
 #define RECEIVE_BYTES 256
-/* A buffer shared by all connections. A whole TLS record fits, so SSL_read()
- * leaves nothing behind. */
-#define READ_BYTES  20480
-#define SEND_BYTES  65536
-#define ARENA_BYTES (1u << 20)
-#define SERVE_MS    1000
+#define SEND_BYTES    65536
+#define ARENA_BYTES   (1u << 20)
+#define SERVE_MS      1000
 /* longer frames to browsers stay uncompressed */
 #define DEFLATE_BYTES_MAX (2 * EDGE_JSON_FRAME_MAX)
 
@@ -258,14 +255,9 @@ static bool create_context(struct edge *e,
     return e->context != NULL;
 }
 
-static void set_tls(const struct edge *e, struct lws_context_creation_info *i)
+static struct http_tls_files tls_files(const struct edge *e)
 {
-    if (e->tls_cert != NULL) {
-        i->options |= LWS_SERVER_OPTION_DO_SSL_GLOBAL_INIT;
-        i->ssl_cert_filepath = e->tls_cert;
-        i->ssl_private_key_filepath = e->tls_key;
-        i->alpn = "http/1.1";
-    }
+    return (struct http_tls_files){e->tls_cert, e->tls_key};
 }
 
 static bool watch(struct edge *e, int fd, const char *protocol)
@@ -292,7 +284,7 @@ static bool open_context(struct edge *e, char *error, size_t error_bytes)
     info.options = LWS_SERVER_OPTION_DISABLE_OS_CA_CERTS;
     info.max_http_header_data = HTTP_HEAD_MEMORY;
     info.max_http_header_pool = HEADER_POOL;
-    info.pt_serv_buf_size = READ_BYTES;
+    info.pt_serv_buf_size = HTTP_TLS_READ_BYTES;
     info.fd_limit_per_thread = limit_descriptors(e->o.connections_max);
     limit_connections(e, info.fd_limit_per_thread);
     info.keepalive_timeout = IDLE_SECONDS;
@@ -300,7 +292,7 @@ static bool open_context(struct edge *e, char *error, size_t error_bytes)
     info.timeout_secs_ah_idle = IDLE_SECONDS;
     info.vhost_name = "baton";
     info.retry_and_idle_policy = &no_pings;
-    set_tls(e, &info);
+    http_tls_set(tls_files(e), &info);
     lws_set_log_level(0, NULL);
     http_wire_open();
     bool made = create_context(e, &info);
@@ -351,47 +343,14 @@ static bool take_memory(struct edge *e)
     return e->wake_fd >= 0;
 }
 
-/* Replaces OpenSSL's function, which libwebsockets uses to read TLS
- * connections; http_wire.h has the reason. It must be in a file that the linker
- * takes from the library anyway. */
-int SSL_read(SSL *ssl, void *out, int bytes)
-{
-    uint8_t *at = out;
-    const int fd = SSL_get_fd(ssl);
-    const size_t room = http_wire_room(fd, (size_t)bytes);
-    ssize_t passed = 0;
-    while (passed == 0) {
-        size_t n = 0;
-        size_t used = 0;
-        if (SSL_read_ex(ssl, at + room, (size_t)bytes - room, &n) != 1) {
-            return -1;
-        }
-        passed = http_wire_take(fd, at, room, n, &used);
-        if (used < n) {
-            http_wire_lose(fd);
-        }
-    }
-    return (int)passed;
-}
-
-/* An expired certificate doesn't stop the relay: a proxy in front of it may
- * accept it. */
 static bool check_files(struct edge *e, char *error, size_t error_bytes)
 {
     char why[TLS_WHY_BYTES];
-    if (e->tls_cert == NULL ||
-        tls_check_public(e->tls_cert, e->tls_key, &e->tls_ends_s, why)) {
-        return true;
-    }
-    if (e->tls_ends_s == 0) {
+    const bool good = http_tls_check(tls_files(e), &e->tls_ends_s, why);
+    if (!good) {
         (void)snprintf(error, error_bytes, "%s", why);
-        return false;
     }
-    log_write(LOG_WARN,
-              "certificate_not_valid why=\"%s\" action=\"browsers refuse it; "
-              "renew it, the file is read again then\"",
-              why);
-    return true;
+    return good;
 }
 
 struct edge *edge_open(const struct edge_options *options, char *error,
@@ -553,8 +512,7 @@ bool edge_reload_tls(struct edge *e, char *error, size_t error_bytes)
         return false;
     }
     e->tls_ends_s = ends_s;
-    return lws_tls_cert_updated(e->context, e->tls_cert, e->tls_key, NULL, 0,
-                                NULL, 0) == 0;
+    return http_tls_renew(tls_files(e), e->context);
 }
 
 uint64_t edge_certificate_ends_s(const struct edge *e)

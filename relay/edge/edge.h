@@ -29,9 +29,10 @@
 #define EDGE_JSON_FRAME_MAX (2 * (size_t)HUB_FRAME_BYTES_MAX)
 
 struct edge;
+struct http_guard;
 
-/* Strings are copied and files opened. `uplinks`, `backend`, `source` and
- * `metrics` must outlive the edge. */
+/* Strings are copied and files opened. `uplinks`, `backend`, `source`,
+ * `metrics` and `guard` must outlive the edge. */
 struct edge_options {
     const char *listen;
     const char *tls_cert; /* PEM files; both or NULL */
@@ -58,6 +59,8 @@ struct edge_options {
     const struct uplinks *uplinks;
     struct backend *backend;
     const struct metrics_from *metrics;
+    struct http_guard *guard; /* of the status pages */
+    bool open_metrics;        /* /metrics needs no token */
 };
 
 /* NULL on failure, with a sentence in `error`. */

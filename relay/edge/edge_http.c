@@ -11,6 +11,7 @@
 #include "relay/edge/edge_inner.h"
 #include "relay/readiness.h"
 #include "transport/http/http_edge.h"
+#include "transport/http/http_guard.h"
 
 #define PATH_BYTES    512
 #define FILE_BYTES    (16u << 20)
@@ -173,7 +174,8 @@ static struct edge_page *page_metrics(const struct edge *e)
     return p;
 }
 
-static struct edge_page *page_ready(const struct edge *e,
+/* A probe needs no token, but then it doesn't learn the clusters' names. */
+static struct edge_page *page_ready(const struct edge *e, struct lws *wsi,
                                     const char *namespace_name)
 {
     char text[READINESS_BYTES];
@@ -184,6 +186,9 @@ static struct edge_page *page_ready(const struct edge *e,
         .has_keys = token_source_keys(e->o.source)->n > 0,
     };
     const uint32_t status = readiness_write(&q, text);
+    if (!http_guard_admits(e->o.guard, wsi)) {
+        text[strcspn(text, "\n") + 1] = 0;
+    }
     return page_text(status, text);
 }
 
@@ -196,6 +201,15 @@ static struct edge_page *page_at_root(const struct edge *e)
                                       "baton.v1 or baton.v1.json\n"
                                       "/baton/client.js /metrics /healthz "
                                       "/readyz\n");
+}
+
+static bool takes_gzip(struct lws *wsi)
+{
+    char encodings[128];
+    return lws_hdr_copy(wsi, encodings, sizeof encodings,
+                        WSI_TOKEN_HTTP_ACCEPT_ENCODING) > 0 &&
+           strstr(encodings, "gzip") != NULL &&
+           strstr(encodings, "gzip;q=0") == NULL;
 }
 
 /* Returns a file of the browser library, compressed if the build made a .gz
@@ -219,21 +233,25 @@ static struct edge_page *page_library(const struct edge *e, const char *path,
 }
 
 /* NULL: not found, or no memory. */
-static struct edge_page *page_for(const struct edge *e, const char *path,
-                                  bool packs)
+static struct edge_page *page_for(const struct edge *e, struct lws *wsi,
+                                  const char *path)
 {
     if (strcmp(path, "/healthz") == 0) {
         return page_text(200, "ok\n");
     }
     if (strcmp(path, "/readyz") == 0) {
-        return page_ready(e, NULL);
+        return page_ready(e, wsi, NULL);
     }
     if (strncmp(path, "/readyz/", 8) == 0 && path[8] != 0 &&
         strchr(path + 8, '/') == NULL) {
-        return page_ready(e, path + 8);
+        return page_ready(e, wsi, path + 8);
     }
     if (request_path(path) != PATH_NONE) {
         return page_text(405, "405 expected POST\n");
+    }
+    if (strcmp(path, "/metrics") == 0 && !e->o.open_metrics &&
+        !http_guard_admits(e->o.guard, wsi)) {
+        return page_text(401, "401 " HTTP_GUARD_REFUSAL "\n");
     }
     if (strcmp(path, "/metrics") == 0) {
         return page_metrics(e);
@@ -242,22 +260,13 @@ static struct edge_page *page_for(const struct edge *e, const char *path,
         return page_at_root(e);
     }
     if (strncmp(path, "/baton/", 7) == 0) {
-        return page_library(e, path + 7, packs);
+        return page_library(e, path + 7, takes_gzip(wsi));
     }
     return strncmp(path, "/demo/", 6) == 0 ? page_file(e->demo, path + 6)
                                            : NULL;
 }
 
 /* --- requests ------------------------------------------------------------- */
-
-static bool takes_gzip(struct lws *wsi)
-{
-    char encodings[128];
-    return lws_hdr_copy(wsi, encodings, sizeof encodings,
-                        WSI_TOKEN_HTTP_ACCEPT_ENCODING) > 0 &&
-           strstr(encodings, "gzip") != NULL &&
-           strstr(encodings, "gzip;q=0") == NULL;
-}
 
 int edge_http_request(struct edge *e, struct lws *wsi, struct socket *s)
 {
@@ -291,7 +300,7 @@ int edge_http_request(struct edge *e, struct lws *wsi, struct socket *s)
     }
     e->counts.pages++;
     edge_http_closed(s);
-    struct edge_page *p = page_for(e, path, takes_gzip(wsi));
+    struct edge_page *p = page_for(e, wsi, path);
     if (p == NULL) {
         p = page_text(404, "404 no such page\n");
     }

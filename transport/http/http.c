@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "transport/http/http_edge.h"
+#include "transport/http/http_guard.h"
 #include "transport/internal.h"
 
 #define IDLE_SECONDS 10
@@ -53,6 +54,10 @@ struct http {
     pthread_t thread;
     pthread_mutex_t lock;
     atomic_bool stop;
+    atomic_bool renew; /* the certificate */
+    struct http_guard *guard;
+    const char *const *open_paths;
+    const struct http_file *files;
     uint32_t timeout_ms;
     struct http_places places; /* libwebsockets doesn't copy the names */
     struct request *requests;
@@ -210,6 +215,29 @@ static bool ask(struct http *h, struct lws *wsi, struct http_session *s,
     return true;
 }
 
+/* Returns false like ask(). */
+static bool serve_file(struct http *h, struct lws *wsi, struct http_session *s,
+                       const struct http_file *file)
+{
+    const struct bytes body = {(const uint8_t *)file->text, strlen(file->text)};
+    lock(h);
+    struct request *r = take_request(h, wsi);
+    s->request = r != NULL && set_reply(r, 200, file->type, body) ? r : NULL;
+    unlock(h);
+    (void)lws_callback_on_writable(wsi);
+    return s->request != NULL;
+}
+
+static bool is_admitted(struct http *h, struct lws *wsi, struct bytes target)
+{
+    for (const char *const *p = h->open_paths; p != NULL && *p != NULL; p++) {
+        if (http_is_at(target, *p)) {
+            return true;
+        }
+    }
+    return h->guard == NULL || http_guard_admits(h->guard, wsi);
+}
+
 /* --- the HTTP thread: responses ------------------------------------------- */
 
 static void end_request(struct http *h, struct http_session *s)
@@ -237,8 +265,9 @@ static int write_reply(struct http *h, struct lws *wsi, struct http_session *s)
     if (!replied) {
         return 0;
     }
+    const bool last = http_wire_is_lost(lws_get_socket_fd(wsi));
     if (!s->headers_sent) {
-        struct http_answer a = {r->status, r->content_type, r->body_n, false};
+        struct http_answer a = {r->status, r->content_type, r->body_n, last};
         if (!http_write_headers(wsi, &a)) {
             return -1;
         }
@@ -258,7 +287,7 @@ static int write_reply(struct http *h, struct lws *wsi, struct http_session *s)
     }
     lws_set_timer_usecs(wsi, LWS_SET_TIMER_USEC_CANCEL);
     end_request(h, s);
-    return lws_http_transaction_completed(wsi) != 0 ? -1 : 0;
+    return last || lws_http_transaction_completed(wsi) != 0 ? -1 : 0;
 }
 
 /* --- libwebsockets' callback ---------------------------------------------- */
@@ -287,7 +316,11 @@ static int on_request(struct http *h, struct lws *wsi, struct http_session *s)
     if (http_has_body(wsi)) {
         return http_refuse(wsi, 413, "requests have no body here");
     }
-    if (!ask(h, wsi, s, target)) {
+    const struct http_file *file = http_file_for(h->files, wsi, target);
+    if (file == NULL && !is_admitted(h, wsi, target)) {
+        return http_refuse(wsi, 401, HTTP_GUARD_REFUSAL);
+    }
+    if (file != NULL ? !serve_file(h, wsi, s, file) : !ask(h, wsi, s, target)) {
         return http_refuse(wsi, 503, "too many requests at once");
     }
     http_wire_drop(fd);
@@ -380,6 +413,9 @@ static void *serve(void *arg)
         if (lws_service(h->context, 0) < 0) {
             break;
         }
+        if (atomic_exchange(&h->renew, false)) {
+            (void)http_tls_renew(http_guard_tls(h->guard), h->context);
+        }
     }
     http_wire_close();
     return NULL;
@@ -433,6 +469,9 @@ static bool open_context(struct http *h, const struct http_options *o,
     info.keepalive_timeout = IDLE_SECONDS;
     info.timeout_secs = IDLE_SECONDS;
     info.timeout_secs_ah_idle = IDLE_SECONDS;
+    if (h->guard != NULL) {
+        http_tls_set(http_guard_tls(h->guard), &info);
+    }
     lws_set_log_level(0, NULL);
     h->context = lws_create_context(&info);
     bool listens = h->context != NULL;
@@ -484,6 +523,9 @@ struct http *http_open(struct transport *t, const struct http_options *options,
         return NULL;
     }
     h->t = t;
+    h->guard = options->guard;
+    h->open_paths = options->open_paths;
+    h->files = options->files;
     h->timeout_ms = options->timeout_ms == 0 ? 5000 : options->timeout_ms;
     h->requests_n =
         options->connections_max == 0 ? 256 : options->connections_max;
@@ -511,6 +553,12 @@ struct http *http_open(struct transport *t, const struct http_options *options,
     t->http_reply = reply;
     t->http = h;
     return h;
+}
+
+void http_renew(struct http *h)
+{
+    atomic_store(&h->renew, true);
+    lws_cancel_service(h->context);
 }
 
 void http_close(struct http *h)

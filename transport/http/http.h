@@ -14,23 +14,43 @@
  * 414; headers over 40 KiB 431. The number of connections is limited below
  * RLIMIT_NOFILE, because libwebsockets loops on EMFILE. A client that is idle,
  * or too slow with its request or with reading, is disconnected after some
- * seconds. Responses forbid caching. */
+ * seconds. Responses forbid caching.
+ *
+ * The thread itself refuses requests without a token (401), and serves fixed
+ * files, so neither costs the loop anything. */
 #ifndef TRANSPORT_HTTP_HTTP_H
 #define TRANSPORT_HTTP_HTTP_H
 
 #include "transport/transport.h"
 
 struct http;
+struct http_guard;
 
+#define HTTP_HTML "text/html; charset=utf-8"
+
+/* Needs no token. Only a request that accepts text/html by name gets an HTML
+ * file; a program's request for that path goes to the loop. */
+struct http_file {
+    const char *path;
+    const char *type;
+    const char *text;
+};
+
+/* The last three may be NULL, and must outlive the server. */
 struct http_options {
-    const char *listen;       /* HOST:PORT */
-    uint32_t connections_max; /* 0: 256 */
-    uint32_t timeout_ms;      /* 0: 5,000 */
+    const char *listen;            /* HOST:PORT */
+    uint32_t connections_max;      /* 0: 256 */
+    uint32_t timeout_ms;           /* 0: 5,000 */
+    struct http_guard *guard;      /* tokens and TLS (http_guard.h) */
+    const char *const *open_paths; /* need no token; the last one is NULL */
+    const struct http_file *files; /* the last path is NULL */
 };
 
 /* Returns NULL and a message on failure. At most one for each transport. */
 struct http *http_open(struct transport *t, const struct http_options *options,
                        char *error, size_t error_bytes);
+/* New connections get the guard's new certificate. */
+void http_renew(struct http *h);
 /* Call it before transport_close(). Cuts off unfinished requests. */
 void http_close(struct http *h);
 

@@ -136,7 +136,39 @@ bool http_has_body(struct lws *wsi)
            lws_hdr_total_length(wsi, WSI_TOKEN_HTTP_TRANSFER_ENCODING) > 0;
 }
 
+bool http_is_at(struct bytes target, const char *path)
+{
+    const uint8_t *query = memchr(target.data, '?', target.n);
+    if (query != NULL) {
+        target.n = (size_t)(query - target.data);
+    }
+    return same(target, path);
+}
+
+const struct http_file *http_file_for(const struct http_file *files,
+                                      struct lws *wsi, struct bytes target)
+{
+    char accept[HTTP_SHORT_MAX + 1];
+    const bool takes_html =
+        lws_hdr_copy(wsi, accept, sizeof accept, WSI_TOKEN_HTTP_ACCEPT) > 0 &&
+        strstr(accept, "text/html") != NULL;
+    for (; files != NULL && files->path != NULL; files++) {
+        if (http_is_at(target, files->path) &&
+            (takes_html || strcmp(files->type, HTTP_HTML) != 0)) {
+            return files;
+        }
+    }
+    return NULL;
+}
+
 /* --- responses ------------------------------------------------------------ */
+
+/* A page loads only from its own address, runs no inline code, and can't turn
+ * a text into HTML. */
+static const char page_policy[] =
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
+    "connect-src 'self'; base-uri 'none'; form-action 'none'; "
+    "frame-ancestors 'none'; require-trusted-types-for 'script'";
 
 bool http_write_headers(struct lws *wsi, const struct http_answer *a)
 {
@@ -144,24 +176,26 @@ bool http_write_headers(struct lws *wsi, const struct http_answer *a)
     uint8_t *start = memory + LWS_PRE;
     uint8_t *at = start;
     uint8_t *end = memory + sizeof memory - 1;
-    static const char no_store[] = "no-store";
-    static const char methods[] = "GET, HEAD";
-    static const char hang_up[] = "close";
-    bool failed =
-        lws_add_http_common_headers(wsi, a->status, a->content_type, a->body_n,
-                                    &at, end) != 0 ||
-        lws_add_http_header_by_token(wsi, WSI_TOKEN_HTTP_CACHE_CONTROL,
-                                     (const uint8_t *)no_store,
-                                     (int)strlen(no_store), &at, end) != 0;
-    if (!failed && a->status == 405) {
-        failed = lws_add_http_header_by_token(
-                     wsi, WSI_TOKEN_HTTP_ALLOW, (const uint8_t *)methods,
-                     (int)strlen(methods), &at, end) != 0;
-    }
-    if (!failed && a->last) {
-        failed = lws_add_http_header_by_token(
-                     wsi, WSI_TOKEN_CONNECTION, (const uint8_t *)hang_up,
-                     (int)strlen(hang_up), &at, end) != 0;
+    const struct {
+        const char *name;
+        const char *value; /* NULL: no such header */
+    } headers[] = {
+        {"cache-control:", "no-store"},
+        {"x-content-type-options:", "nosniff"},
+        {"content-security-policy:",
+         strcmp(a->content_type, HTTP_HTML) == 0 ? page_policy : NULL},
+        {"www-authenticate:", a->status == 401 ? "Bearer" : NULL},
+        {"allow:", a->status == 405 ? "GET, HEAD" : NULL},
+        {"connection:", a->last ? "close" : NULL},
+    };
+    bool failed = lws_add_http_common_headers(wsi, a->status, a->content_type,
+                                              a->body_n, &at, end) != 0;
+    for (size_t i = 0; i < countof(headers) && !failed; i++) {
+        const char *value = headers[i].value;
+        failed = value != NULL &&
+                 lws_add_http_header_by_name(
+                     wsi, (const uint8_t *)headers[i].name,
+                     (const uint8_t *)value, (int)strlen(value), &at, end) != 0;
     }
     return !failed && lws_finalize_write_http_header(wsi, start, &at, end) == 0;
 }

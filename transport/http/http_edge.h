@@ -6,6 +6,7 @@
 #include <libwebsockets.h>
 
 #include "proto/base.h"
+#include "transport/http/http.h"
 #include "transport/http/http_wire.h"
 #include "transport/names.h"
 
@@ -28,6 +29,11 @@ struct http_fault http_target(struct http_line line, struct bytes *out);
 extern const struct lws_token_limits http_limits;
 
 bool http_has_body(struct lws *wsi);
+/* True if the target is this path, with any query. */
+bool http_is_at(struct bytes target, const char *path);
+/* Returns the file that a request asks for, or NULL. */
+const struct http_file *http_file_for(const struct http_file *files,
+                                      struct lws *wsi, struct bytes target);
 /* The text of a 431: see http_wire_is_large(). */
 extern const char http_too_large[];
 

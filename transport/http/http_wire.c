@@ -31,6 +31,7 @@ enum fate {
     HELD_UPGRADE,  /* the value of a header Upgrade */
     HELD_OFFERS,   /* that of Sec-WebSocket-Extensions */
     PASSED_LENGTH, /* that of a POST's Content-Length */
+    PASSED_SHORT,  /* a value that is cut at HTTP_SHORT_MAX */
     DROPPED,
 };
 
@@ -54,6 +55,8 @@ struct http_wire {
     bool post;    /* the current request's method */
     bool deflate; /* it offers permessage-deflate on terms that we meet */
     enum offer offer;
+    uint8_t shorts;    /* a bit for each short header that it had */
+    uint16_t short_n;  /* bytes of the current one's value */
     uint8_t lengths_n; /* its headers Content-Length */
     uint8_t digits_n;
     uint64_t length;
@@ -111,6 +114,7 @@ static void head_end(struct http_wire *w)
     w->passed_n = 0;
     w->raw = w->upgrade;
     w->deflate = false;
+    w->shorts = 0;
     w->body_left = w->length;
     w->length = 0;
     w->lengths_n = 0;
@@ -208,11 +212,24 @@ static const char *passed_name(const struct http_wire *w)
             return names[i].as;
         }
     }
-    /* Other requests may have long credentials that are meant for a proxy. */
     if (w->post && holds(w, "authorization")) {
         return "authorization";
     }
     return w->post && holds(w, "expect") ? "expect" : NULL;
+}
+
+/* Like passed_name(), for a header whose value is cut. */
+static const char *take_short_name(struct http_wire *w)
+{
+    static const char *const names[] = {"accept", "authorization"};
+    for (size_t i = 0; i < countof(names); i++) {
+        if (holds(w, names[i]) && (w->shorts >> i & 1) == 0) {
+            w->shorts |= (uint8_t)(1u << i);
+            w->short_n = 0;
+            return names[i];
+        }
+    }
+    return NULL;
 }
 
 /* Handles a byte of a header's name, or the colon after it. Returns the size of
@@ -233,14 +250,15 @@ static size_t hold(struct http_wire *w, uint8_t c, uint8_t *out)
         w->name_n = 0;
         return 0;
     }
-    const char *name = passed_name(w);
+    const char *whole = passed_name(w);
+    const char *name = whole != NULL ? whole : take_short_name(w);
     if (name == NULL || strcmp(name, "upgrade") == 0) {
         w->fate = name == NULL ? DROPPED : HELD_UPGRADE;
         w->websocket = false;
         w->name_n = 0;
         return 0;
     }
-    w->fate = PASSED;
+    w->fate = whole != NULL ? PASSED : PASSED_SHORT;
     if (w->post && holds(w, "content-length")) {
         w->fate = PASSED_LENGTH;
         w->odd = w->odd || w->lengths_n > 0;
@@ -364,7 +382,8 @@ static size_t pass(struct http_wire *w, uint8_t c, uint8_t *out)
     }
     if (c == '\r' || c == '\n') {
         out[0] = c;
-        return !in_line || w->fate == PASSED || w->fate == PASSED_LENGTH;
+        return !in_line || w->fate == PASSED || w->fate == PASSED_LENGTH ||
+               w->fate == PASSED_SHORT;
     }
     if (!in_line) {
         w->fate = w->place == BETWEEN ? PASSED : w->large ? DROPPED : HELD;
@@ -375,6 +394,12 @@ static size_t pass(struct http_wire *w, uint8_t c, uint8_t *out)
     }
     if (w->fate == PASSED_LENGTH) {
         count_length(w, c);
+    }
+    if (w->fate == PASSED_SHORT && w->short_n == HTTP_SHORT_MAX) {
+        return 0;
+    }
+    if (w->fate == PASSED_SHORT) {
+        w->short_n++;
     }
     out[0] = c;
     return w->fate != DROPPED && !w->large;

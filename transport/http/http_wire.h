@@ -39,6 +39,10 @@ struct http_line {
 #define HTTP_PASSED_MAX  10240
 #define HTTP_HEAD_MEMORY (HTTP_PASSED_MAX + 2048)
 
+/* Accept, and Authorization outside a POST, are cut after this many bytes, and
+ * only the first of each is passed. Credentials for a proxy can be long. */
+#define HTTP_SHORT_MAX 320
+
 void http_wire_open(void);
 void http_wire_close(void);
 /* Starts a new connection on this descriptor. */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "proto/text/text.h"
@@ -202,4 +203,21 @@ void file_free(struct file_text *t)
         free(t->text);
     }
     *t = (struct file_text){0};
+}
+
+uint64_t file_stamp(const char *path)
+{
+    struct stat s;
+    if (path[0] == 0 || stat(path, &s) != 0) {
+        return 0;
+    }
+    /* The time of the last change also covers the file's permissions. */
+    const uint64_t parts[] = {(uint64_t)s.st_ctim.tv_sec,
+                              (uint64_t)s.st_ctim.tv_nsec, (uint64_t)s.st_ino,
+                              (uint64_t)s.st_size};
+    uint64_t sum = 1;
+    for (size_t i = 0; i < countof(parts); i++) {
+        sum = sum * 1000003 + parts[i];
+    }
+    return sum;
 }

@@ -52,6 +52,10 @@ MUST_USE bool file_read_secret_0_1(const char *path, struct file_limit limit,
  * there are none. A view of `t`. */
 struct bytes file_within_quotes(const struct file_text *t);
 
+/* Returns a value that changes when the file is rewritten or replaced; 0: it
+ * doesn't exist. */
+uint64_t file_stamp(const char *path);
+
 /* Wipes and frees the text, which may be secret. Accepts zeroed memory. */
 void file_free(struct file_text *t);
 

@@ -1,0 +1,34 @@
+/* cli_top.h - what the files of `baton top` share.
+ *
+ *    cli_top.c        asks the nodes, and handles keys and signals
+ *    cli_top_nodes.c  the verdict, the alarms and the nodes
+ *    cli_top_lists.c  charts, batons, events, elections and false claims */
+#ifndef CLIENT_CLI_CLI_TOP_H
+#define CLIENT_CLI_CLI_TOP_H
+
+#include "client/cli/cli_screen.h"
+#include "client/cli/cli_view.h"
+
+struct top {
+    struct view view;
+    /* From the node of view.best. NULL: it didn't answer, or is too old. */
+    const Pb__Overview *overview;
+    /* For charts, elections and claims: the same, unless that node has
+     * restarted and `past_node` remembers more. */
+    const Pb__Overview *past;
+    uint32_t past_node;
+    void *memory[2];
+};
+
+void top_draw_nodes(struct screen *s, const struct top *t);
+/* Fills the rest of the screen. Needs view.best. */
+void top_draw_lists(struct screen *s, const struct top *t);
+
+struct top_text {
+    char text[32];
+};
+/* Return "1,204,000", and the local time of day. */
+struct top_text top_count(uint64_t n);
+struct top_text top_clock(uint64_t wall_ms);
+
+#endif

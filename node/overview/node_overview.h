@@ -1,0 +1,24 @@
+/* node_overview.h - the data of the node's page and of `baton top`. No state.
+ *
+ *    node_outlook.h  members, their lag, the leader's alarms
+ *    node_trend.h    samples of the last hour, Raft elections
+ *    node_feed.h     recent events, false claims
+ *
+ * Each part has a fixed size, so the cost doesn't grow with the registry. */
+#ifndef NODE_OVERVIEW_NODE_OVERVIEW_H
+#define NODE_OVERVIEW_NODE_OVERVIEW_H
+
+#include "node/overview/node_feed.h"
+#include "node/overview/node_outlook.h"
+#include "node/overview/node_trend.h"
+
+struct overview_question {
+    uint32_t samples_max;
+    bool names; /* the caller may see the names of all namespaces' users */
+};
+
+/* Adds the overview to a result of status_fill(), in the same arena. */
+void node_overview(struct node *n, struct overview_question question,
+                   struct arena *a, Pb__StatusResult *out);
+
+#endif

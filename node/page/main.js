@@ -1,0 +1,280 @@
+// Asks the node for its overview each second, and shows it. Addresses are
+// relative, so that the page also works under a proxy's prefix.
+import { charts } from "./charts.js";
+import { $, show } from "./dom.js";
+import { judge, judgeGone } from "./health.js";
+import * as panels from "./panels.js";
+
+const POLL_MS = 1000;
+// A follower gets the leader's view of the members only after a first request.
+const FIRST_POLL_MS = 300;
+// Longer than the node's own limit, after which it reports that its loop hangs.
+const PATIENCE_MS = 6000;
+const GONE_MS = 3500;
+const SAMPLES_MAX = 720;
+const TOKEN_KEY = "baton-token";
+
+const state = {
+  token: stored()?.getItem(TOKEN_KEY) ?? "",
+  answer: null, // the last one: { names, status }
+  answeredMs: 0,
+  answeredWallMs: 0, // unlike the other clock, it runs while a laptop sleeps
+  askedMs: null, // of the request that waits
+  fault: null, // why the last request failed
+  samples: [],
+  rangeMs: 0, // 0: the shortest that has all samples
+  pointer: null,
+  paused: false,
+};
+
+/** Returns null if the browser refuses storage. */
+function stored() {
+  try {
+    return sessionStorage;
+  } catch {
+    return null;
+  }
+}
+
+function get(path) {
+  return fetch(path, {
+    headers: state.token ? { authorization: `Bearer ${state.token}` } : {},
+    signal: AbortSignal.timeout(PATIENCE_MS),
+  });
+}
+
+// --- drawing -----------------------------------------------------------------
+
+function drawCharts() {
+  const { status } = state.answer;
+  const buttons = [...$("ranges").children];
+  const ranges = buttons.map((button) => Number(button.value));
+  const rangeMs =
+    state.rangeMs ||
+    (ranges.find((ms) => ms >= status.self.uptime_ms) ?? ranges.at(-1));
+  buttons.forEach((button, i) =>
+    button.setAttribute("aria-pressed", ranges[i] === rangeMs),
+  );
+  const { moment, figures } = charts(status, state.samples, {
+    rangeMs,
+    pointer: state.pointer,
+    pixels: $("charts").clientWidth,
+  });
+  show($("moment"), moment);
+  show($("charts"), figures);
+}
+
+function drawVerdict() {
+  const status = state.answer?.status;
+  const now = performance.now();
+  const waits = state.askedMs !== null && now - state.askedMs > GONE_MS;
+  const fault = state.fault ?? (waits ? "silent" : null);
+  if (document.body.dataset.state === "locked" || (!fault && !status)) {
+    return;
+  }
+  const verdict = fault
+    ? judgeGone(status?.node, fault, now - state.answeredMs)
+    : judge(status);
+  const others =
+    status && (fault || !status.leader)
+      ? status.overview.members.filter((m) => m.node !== status.node && m.http)
+      : [];
+  document.body.dataset.state = !status ? "blank" : fault ? "gone" : "live";
+  document.title = [verdict.title, status?.overview.cluster_name, "Baton"]
+    .filter(Boolean)
+    .join(" · ");
+  show($("pulse"), fault ? "no answer" : "live");
+  show($("verdict"), panels.verdict(verdict, others));
+}
+
+function draw() {
+  const { answer } = state;
+  document.body.dataset.state = "live";
+  $("sign-out").hidden = !state.token;
+  show($("about"), panels.about(answer.status));
+  show($("members"), panels.members(answer.status));
+  show($("batons"), panels.batons(answer));
+  show($("claims"), panels.claims(answer));
+  show($("elections"), panels.elections(answer.status));
+  show($("totals"), panels.totals(answer.status));
+  if (!state.paused) {
+    show($("events"), panels.events(answer));
+  }
+  drawCharts();
+}
+
+// --- the token ---------------------------------------------------------------
+
+/** Hides all data, and resolves when the user has entered a token. */
+function askForToken(note) {
+  const plain = location.protocol === "http:" && !isSecureContext;
+  Object.assign(state, { token: "", answer: null, fault: null, samples: [] });
+  stored()?.removeItem(TOKEN_KEY);
+  document.body.dataset.state = "locked";
+  document.title = "Token needed · Baton";
+  $("sign-out").hidden = true;
+  for (const id of ["about", "pulse", "found"]) {
+    show($(id));
+  }
+  show(
+    $("token-note"),
+    note ||
+      (plain &&
+        "This connection isn't encrypted, so others on the network can read the token."),
+  );
+  $("token").focus();
+  return new Promise((resolve) => {
+    $("sign-in").onsubmit = (event) => {
+      event.preventDefault();
+      const token = $("token").value.trim();
+      if (!/^[!-~]+$/.test(token)) {
+        show(
+          $("token-note"),
+          "A token has only ASCII characters, and no blanks.",
+        );
+        return;
+      }
+      $("token").value = "";
+      state.token = token;
+      stored()?.setItem(TOKEN_KEY, token);
+      document.body.dataset.state = "loading";
+      resolve();
+    };
+  });
+}
+
+// --- asking ------------------------------------------------------------------
+
+const startOf = ({ self, overview }) => overview.wall_ms - self.uptime_ms;
+
+/** Asks only for the samples that are new, and a few more. */
+function samplesWanted() {
+  if (state.samples.length === 0 || state.fault) {
+    return SAMPLES_MAX;
+  }
+  const missedMs = Date.now() - state.answeredWallMs;
+  return (
+    3 + Math.ceil(Math.abs(missedMs) / state.answer.status.overview.sample_ms)
+  );
+}
+
+function take(answer, wanted) {
+  const { samples } = answer.status.overview;
+  const same =
+    state.answer?.status.node === answer.status.node &&
+    Math.abs(startOf(answer.status) - startOf(state.answer.status)) < 2000;
+  if (wanted >= SAMPLES_MAX) {
+    state.samples = samples;
+  } else if (same) {
+    const older = state.samples.filter((s) => s.number < samples[0]?.number);
+    state.samples = [...older, ...samples].slice(-SAMPLES_MAX);
+  } else {
+    // The node restarted, or its clock was set: the next request gets all.
+    state.samples = [];
+  }
+  state.answer = answer;
+  state.answeredMs = performance.now();
+  state.answeredWallMs = Date.now();
+}
+
+/** Returns the answer, or the fault for judgeGone(), or "locked". */
+async function ask(wanted) {
+  state.askedMs = performance.now();
+  try {
+    const response = await get(`overview?samples=${wanted}`);
+    if (response.ok) {
+      return await response.json();
+    }
+    if (response.status === 401) {
+      return "locked";
+    }
+    const hangs = (await response.text()).includes("didn't answer in time");
+    return hangs ? "hangs" : `HTTP ${response.status}`;
+  } catch {
+    return "silent";
+  } finally {
+    state.askedMs = null;
+  }
+}
+
+async function poll() {
+  for (;;) {
+    const first = !state.answer || state.fault;
+    const wanted = samplesWanted();
+    const result = await ask(wanted);
+    if (result === "locked") {
+      await askForToken(state.token && "The node refused this token.");
+      continue;
+    }
+    state.fault = typeof result === "string" ? result : null;
+    if (!state.fault) {
+      take(result, wanted);
+      draw();
+    }
+    drawVerdict();
+    await new Promise((done) =>
+      setTimeout(done, first && !state.fault ? FIRST_POLL_MS : POLL_MS),
+    );
+  }
+}
+
+async function lookUp(group) {
+  const parts = group.split("/");
+  if (parts.length !== 2 || parts.includes("")) {
+    return (
+      group &&
+      panels.found(
+        group,
+        {},
+        {
+          error: true,
+          message: "Enter a namespace and a group, such as acme/alice.",
+        },
+      )
+    );
+  }
+  const path = parts.map(encodeURIComponent).join("/");
+  const read = (what, more = "") =>
+    get(`v1/${what}/${path}?consistency=stale${more}`)
+      .then((response) => response.json())
+      .catch(() => ({ error: true, message: "The node didn't answer." }));
+  return panels.found(
+    group,
+    ...(await Promise.all([read("leader"), read("sessions", "&limit=50")])),
+  );
+}
+
+// --- input -------------------------------------------------------------------
+
+$("find").onsubmit = async (event) => {
+  event.preventDefault();
+  show($("found"), await lookUp($("scope").value.trim()));
+};
+$("scope").oninput = () => show($("found"));
+$("pause").onclick = () => {
+  state.paused = !state.paused;
+  $("pause").setAttribute("aria-pressed", state.paused);
+};
+$("sign-out").onclick = () => {
+  stored()?.removeItem(TOKEN_KEY);
+  location.reload();
+};
+$("ranges").onclick = ({ target }) => {
+  state.rangeMs = Number(target.value ?? state.rangeMs);
+  drawCharts();
+};
+$("charts").onpointermove = $("charts").onpointerdown = (event) => {
+  const box = event.target.closest("figure")?.getBoundingClientRect();
+  state.pointer = box ? (event.clientX - box.left) / box.width : null;
+  drawCharts();
+};
+$("charts").onpointerleave = () => {
+  state.pointer = null;
+  if (state.answer) {
+    drawCharts();
+  }
+};
+
+// While a request waits, only this timer notices that the node is gone.
+setInterval(drawVerdict, POLL_MS);
+poll();

@@ -1,0 +1,172 @@
+"""A node's page and `baton top` show the cluster, also when it's broken."""
+import fcntl
+import json
+import os
+import re
+import struct
+import termios
+
+from chromium import Page
+from lab import Relay, equal, path_of, run, until
+from terminal_test import CTRL_C, CTRL_Z, PROMPT, Terminal
+
+TOKEN = 'a-token-for-the-page'
+MARKUP = '<img src=x onerror=alert(1)>'
+ENTERS, LEAVES = '\x1b[?1049h', '\x1b[?1049l'
+
+
+def overview(node):
+    status, _, text = node.get('/overview?samples=5')
+    equal('status', status, 200)
+    return json.loads(text)['status']['overview']
+
+
+def claim_falsely(cluster, scope, tab):
+    """Opens a session that leads, and claims an epoch that it never had."""
+    relay = Relay(cluster, ttl_ms=600000, label='west')
+    session = relay.open(scope, tab).id
+    relay.ask(claim={'scope': path_of(scope), 'session': session,
+                     'epoch': 987654, 'lease': relay.lease})
+
+
+def a_follower_knows_what_the_leader_does(lab):
+    cluster = lab.cluster(election_ms=1000)
+    ours, other = cluster.followers()
+
+    def view_of_leader():
+        found = overview(ours)
+        return found['seen_by'] != ours.id and all(
+            one['measured'] and one['lag'] == 0 for one in found['members'])
+    until('the lag of all members', view_of_leader)
+
+    other.kill()
+    Relay(cluster).open('acme/alice/laptop', 'tab')
+
+    def is_lost():
+        found = overview(ours)
+        lost = found['members'][other.id - 1]
+        return found['seen_by'] != ours.id and not lost['connected'] \
+            and lost['silent_ms'] > 0
+    until('the lost node', is_lost)
+
+
+def forgotten_names_go(lab):
+    cluster = lab.cluster(size=1)
+    node = cluster.leader()
+    claim_falsely(cluster, 'acme/alice/laptop', 'tab')
+    claim_falsely(cluster, 'acme/bob/phone', 'tab')
+    until('both claims', lambda: len(overview(node)['claims']) == 2)
+    refused, holder = overview(node)['claims'][0]['claims']
+    equal('evidence', (refused['epoch'], refused['relay'], holder['relay']),
+          ('987654', 'west', 'west'))
+    lab.baton(cluster, 'forget', 'acme/alice')
+    for _ in range(2):
+        text = node.get('/overview')[2]
+        assert 'bob' in text and not re.search('alice|laptop', text), text
+        until('the pass', lambda: 'history_erased' in node.said())
+
+
+def the_page(lab):
+    tokens = os.path.join(lab.folder, 'tokens')
+    with open(tokens, 'w', encoding='utf-8') as file:
+        file.write(TOKEN + '\n')
+    page = Page(lab)
+    cluster = lab.cluster(http_token_file=tokens, election_ms=1000)
+    claim_falsely(cluster, 'acme/alice/laptop', MARKUP)
+    ours, other = cluster.followers()
+    page.open('http://%s/' % ours.http)
+    page.wait('[data-state=locked] #sign-in', 'needs a token')
+    page.enter('#token', 'not-the-right-token')
+    page.wait('#sign-in', 'refused this token')
+    page.enter('#token', TOKEN)
+    page.wait('#verdict', '3 of 3 voters')
+    page.wait('#members', 'leader')
+    page.wait('#claims', '987654')
+    page.enter('#scope', 'acme/alice')
+    for part in ('#batons', '#events', '#claims', '#found'):
+        page.wait(part, 'laptop/' + MARKUP)
+    equal('elements from names', page.run(
+        'document.querySelectorAll("main img").length'), 0)
+    until('a chart', lambda: page.run('!!document.querySelector("path.line")'))
+    page.resize(360, 700)
+    equal('wider than a phone', page.run(
+        'document.documentElement.scrollWidth > innerWidth'), False)
+
+    other.kill()
+    page.wait('#verdict', 'one more failure stops the cluster')
+    next(node for node in cluster.running() if node is not ours).kill()
+    page.wait('#verdict', 'reaches 1 of 3 voters')
+    page.wait('#verdict h2', 'No leader')
+    ours.kill()
+    page.wait('#verdict h2', "Node %d doesn't answer" % ours.id)
+    ours.start()
+    other.start()
+    page.wait('#verdict', '2 of 3 voters are up')
+
+
+def top_without_a_terminal(lab):
+    cluster = lab.cluster(election_ms=1000)
+    claim_falsely(cluster, 'acme/alice/laptop', 'tab-1')
+    wanted = ('Voters up: 3 of 3', 'acme/alice/laptop', 'laptop/tab-1',
+              'refused epoch 987654 via west', 'leads in term', 'granted')
+
+    def has_all():
+        said = lab.plain(cluster, 'top')[0]
+        assert '\x1b' not in said, said
+        return all(words in said for words in wanted)
+    until('the whole frame', has_all)
+    equal('members in JSON',
+          len(lab.baton(cluster, 'top')['overview']['members']), 3)
+
+    last, *others = cluster
+    for node in others:
+        node.kill()
+    until('no leader', lambda: last.status().leader == 0)
+    said, _ = lab.plain(cluster, 'top', code=3, timeout='2s')
+    assert 'NO LEADER' in said and 'reaches 1 of 3 voters' in said \
+        and said.count('unreachable') == 2 and 'acme/alice' in said, said
+
+
+def top_on_a_terminal(lab):
+    cluster = lab.cluster(size=1)
+    Relay(cluster, ttl_ms=600000).open('acme/%s/laptop' % ('界' * 40), 'tab')
+    tty = Terminal(lab, cluster, ('sh', '-i'))
+
+    def resize(rows, columns):
+        fcntl.ioctl(tty.master, termios.TIOCSWINSZ,
+                    struct.pack('HHHH', rows, columns, 0, 0))
+
+    def fits(rows, columns):
+        """Reads a frame. True if it fills the width and isn't too large."""
+        frame = re.sub(r'\x1b\[[\d;?]*[a-zA-Z]|\r', '', tty.wait('\x1b[H'))
+        lines = frame.replace('界', '..').split('\n')
+        return len(lines) <= rows and \
+            columns - 1 <= max(map(len, lines)) <= columns
+
+    tty.wait(PROMPT)
+    before = termios.tcgetattr(tty.master)
+    for end in ('q', CTRL_C):
+        resize(30, 100)
+        tty.type('TERM=xterm baton top\n')
+        tty.wait(ENTERS)
+        until('a frame', lambda: fits(30, 100))
+        resize(9, 31)
+        until('a smaller frame', lambda: fits(9, 31))
+        tty.type(CTRL_Z)
+        tty.wait(LEAVES)
+        tty.wait(PROMPT)
+        equal('modes while stopped', termios.tcgetattr(tty.master), before)
+        tty.type('fg\n')
+        tty.wait(ENTERS)
+        tty.type(end)
+        tty.wait(LEAVES)
+        tty.wait(PROMPT)
+        equal('modes', termios.tcgetattr(tty.master), before)
+        tty.type('echo "code=$?."\n')
+        tty.wait('code=0.')
+        tty.wait(PROMPT)
+
+
+if __name__ == '__main__':
+    run([a_follower_knows_what_the_leader_does, forgotten_names_go, the_page,
+         top_without_a_terminal, top_on_a_terminal])
