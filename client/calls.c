@@ -280,6 +280,12 @@ void calls_no_lease(struct baton *b, const struct answer *why)
     for (struct call *c = b->calls.first; c != NULL; c = c->after) {
         if (c->wants_lease && c->lease == 0 && !c->done) {
             answer_set(&c->answer, why->status, why->message);
+            if (why->status == BATON_NOT_ALLOWED && why->body_n > 0) {
+                /* with the reason */
+                c->answer.body = client_alloc(why->body_n);
+                c->answer.body_n = why->body_n;
+                memcpy(c->answer.body, why->body, why->body_n);
+            }
             finish(b, c);
         }
     }
@@ -532,6 +538,13 @@ void calls_answer(struct baton *b, uint32_t from, const Pb__ClientMessage *m,
     if (status == BATON_UNAVAILABLE) {
         route_no_leader(&b->route, from);
     }
+    if (c->place != PLACE_NODE &&
+        token_asks_again(b, m, c->state.sent_ms, c->place == PLACE_LEADER)) {
+        c->place = PLACE_LEADER;
+        c->state.in_flight = false;
+        b->calls.changed = true;
+        return;
+    }
     if (status == BATON_COMPACTED && c->place == PLACE_ANY) {
         if (!ask_another(b, c, from, m, body)) {
             finish(b, c);
@@ -559,8 +572,11 @@ void calls_answer(struct baton *b, uint32_t from, const Pb__ClientMessage *m,
         (m->reason == REASON_LEASE_ENDED || m->reason == REASON_NO_LEASE)) {
         lease_gone(b, m->message);
     }
-    /* When a lease ends, the cluster forgets the answers to its calls. */
-    const bool forgotten = m->reason == REASON_NO_LEASE && c->state.maybe_done;
+    /* When a lease ends, the cluster forgets the answers to its calls. Access
+     * control refuses a retry without looking for the first answer. */
+    const bool forgotten =
+        c->state.maybe_done &&
+        (m->reason == REASON_NO_LEASE || token_is_refusal(m->reason));
     if (forgotten || call_undecided(&c->state, status) ||
         (status == BATON_NOT_LEADER && c->place != PLACE_NODE)) {
         c->state.maybe_done |= status == BATON_UNKNOWN;
@@ -653,34 +669,6 @@ enum baton_status client_call(struct baton *b, const struct ask *ask,
     }
     answer_free(&answer);
     return status;
-}
-
-Pb__ClientMessage *answer_decode(const struct answer *a, void **out_memory)
-{
-    ASSERT(out_memory != NULL);
-    *out_memory = NULL;
-    if (a->body_n == 0) {
-        return NULL;
-    }
-    /* The decoded size depends on the message: retry with more memory until it
-     * fits. */
-    for (size_t n = 2048 + a->body_n * 8; n <= 256u << 20; n *= 4) {
-        void *memory = malloc(n);
-        ASSERT(memory != NULL);
-        struct arena arena;
-        arena_init(&arena, memory, n);
-        Pb__ClientMessage *m =
-            codec_decode_message((struct bytes){a->body, a->body_n}, &arena);
-        if (m != NULL) {
-            *out_memory = memory;
-            return m;
-        }
-        free(memory);
-        if (!arena.full) {
-            return NULL;
-        }
-    }
-    return NULL;
 }
 
 bool client_send(struct baton *b, uint32_t at, Pb__ClientRequest *op,

@@ -127,9 +127,6 @@ enum baton_status client_call(struct baton *b, const struct ask *ask,
 void answer_free(struct answer *a);
 void answer_set(struct answer *a, enum baton_status status,
                 const char *message);
-/* The message, in memory that the caller frees (*out_memory); NULL if there's
- * none. */
-Pb__ClientMessage *answer_decode(const struct answer *a, void **out_memory);
 /* Sends one of the client's own requests to an endpoint that is up; `op` has
  * everything but version and id. */
 bool client_send(struct baton *b, uint32_t at, Pb__ClientRequest *op,
@@ -150,6 +147,9 @@ enum baton_status ops_refuse(struct baton_reply *out, enum baton_status status,
                              const char *message);
 
 /* --- reply.c -------------------------------------------------------------- */
+/* The message, in memory that the caller frees (*out_memory); NULL if there's
+ * none. */
+Pb__ClientMessage *answer_decode(const struct answer *a, void **out_memory);
 void reply_fill(struct baton_reply *out, const struct answer *a);
 Pb__Path path_of(const struct baton_scope *s);
 

@@ -18,6 +18,7 @@
  *    system.c   clock, random, threads      names.c    canonical names
  *    own_sessions.c  the lease's sessions   roles.c    their two roles each
  *    cluster_map.c   which cluster has a namespace
+ *    token.c    the token, and refusals by access control
  *    shared.c   functions of baton.h for keys and kept messages
  */
 #ifndef CLIENT_CLIENT_H
@@ -34,6 +35,7 @@
 #include "client/logic/logic_route.h"
 #include "client/losses.h"
 #include "client/own_sessions.h"
+#include "client/token.h"
 #include "proto/codec.h"
 
 struct cluster_map;
@@ -61,6 +63,7 @@ struct baton {
     struct link_loop *loop;
     struct baton_options options;
     char label[NAME_BYTES_MAX + 1];
+    struct cluster_token token;
     uint8_t nonce[16];
     uint64_t random_state;
     /* Both are constant, so they need no lock. NULL: there's one cluster. */
@@ -84,6 +87,8 @@ struct baton {
     bool renew_now; /* the roles' watch was requested: see watches_hear() */
     uint32_t renew_unanswered;
     uint32_t renew_refused; /* in a row */
+    /* why access control refuses the renewals; "": it doesn't */
+    char renew_forbidden[BATON_MESSAGE_BYTES];
     struct watcher *watchers;
     uint32_t watchers_n;
     struct map streams;      /* the watchers that have a stream, by its id */

@@ -99,6 +99,7 @@ void lease_open_answered(struct baton *b, const struct answer *a)
     b->renew_now = false;
     b->renew_unanswered = 0;
     b->renew_refused = 0;
+    b->renew_forbidden[0] = '\0';
     struct event_node *n = event_make(BATON_LEASE_OPENED);
     n->event.session = b->lease.id;
     event_push(b, n);
@@ -119,7 +120,8 @@ void lease_gone(struct baton *b, const char *why)
     (void)watch_remove(b, 0, true);
     roles_drop_all(b);
     struct event_node *n = event_make(BATON_LEASE_ENDED);
-    n->event.status = BATON_EXPIRED;
+    n->event.status =
+        why == b->renew_forbidden ? BATON_NOT_ALLOWED : BATON_EXPIRED;
     event_set_message(n, why);
     event_push(b, n);
 }
@@ -185,7 +187,8 @@ static void warn(struct baton *b, uint64_t now_ms)
                        "no renewal of the lease was acknowledged for %llu ms",
                        (unsigned long long)(now_ms - b->lease.proven_ms));
     }
-    event_set_message(n, why);
+    event_set_message(n,
+                      b->renew_forbidden[0] != '\0' ? b->renew_forbidden : why);
     event_push(b, n);
 }
 
@@ -260,6 +263,7 @@ void lease_renew_answered(struct baton *b, uint32_t from,
     if (m->status == PB__STATUS__OK &&
         m->result_case == PB__CLIENT_MESSAGE__RESULT_RENEW) {
         b->renew_refused = 0;
+        b->renew_forbidden[0] = '\0';
         const struct client_ack ack = {
             .number = m->renew->number,
             .ttl_ms = m->renew->ttl_ms,
@@ -291,6 +295,15 @@ void lease_renew_answered(struct baton *b, uint32_t from,
                           ? m->message
                           : "the cluster doesn't know the lease any more");
         return;
+    case BATON_NOT_ALLOWED:
+        /* Until the lease is over anyway, a new token or role can save it. */
+        (void)snprintf(b->renew_forbidden, sizeof b->renew_forbidden, "%s",
+                       m->message);
+        if (now_ms >= b->lease.proven_ms + b->lease.ttl_ms) {
+            lease_gone(b, b->renew_forbidden);
+            return;
+        }
+        break;
     case BATON_NOT_LEADER:
         if (m->leader != 0 || m->leader_endpoint[0] != '\0') {
             route_hint(&b->route, from, m->leader, m->leader_endpoint);

@@ -237,6 +237,7 @@ static int next_wait_ms(const struct baton *b, uint64_t now_ms)
     uint64_t wake = b->calls.changed ? now_ms : b->calls.wake_ms;
     wake = min_u64(wake, lease_next_ms(b));
     wake = min_u64(wake, watches_next_ms(b));
+    wake = min_u64(wake, token_next_ms(b));
     if (wake == UINT64_MAX) {
         return -1;
     }
@@ -251,6 +252,7 @@ static int next_wait_ms(const struct baton *b, uint64_t now_ms)
 int loop_work(struct baton *b)
 {
     uint64_t now_ms = client_now_ms();
+    token_step(b, now_ms);
     calls_step(b, now_ms);
     lease_step(b, now_ms);
     calls_sweep(b);

@@ -238,3 +238,31 @@ void reply_fill(struct baton_reply *out, const struct answer *a)
     out->revision = m->revision;
     fill_result(out, m);
 }
+
+Pb__ClientMessage *answer_decode(const struct answer *a, void **out_memory)
+{
+    ASSERT(out_memory != NULL);
+    *out_memory = NULL;
+    if (a->body_n == 0) {
+        return NULL;
+    }
+    /* The decoded size depends on the message: retry with more memory until it
+     * fits. */
+    for (size_t n = 2048 + a->body_n * 8; n <= 256u << 20; n *= 4) {
+        void *memory = malloc(n);
+        ASSERT(memory != NULL);
+        struct arena arena;
+        arena_init(&arena, memory, n);
+        Pb__ClientMessage *m =
+            codec_decode_message((struct bytes){a->body, a->body_n}, &arena);
+        if (m != NULL) {
+            *out_memory = memory;
+            return m;
+        }
+        free(memory);
+        if (!arena.full) {
+            return NULL;
+        }
+    }
+    return NULL;
+}

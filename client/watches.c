@@ -426,7 +426,12 @@ static void refused(struct baton *b, struct watcher *w,
                     const Pb__ClientMessage *m, uint64_t now_ms)
 {
     static const struct backoff again = {20, 640};
+    const bool at_leader = w->of_lease || w->failures > 0;
     uint64_t wait_ms = max_u64(m->retry_ms, backoff_ms(again, ++w->failures));
+    if (token_asks_again(b, m, w->opened_ms, at_leader)) {
+        begin_again(b, w, now_ms, 0);
+        return;
+    }
     switch ((enum baton_status)m->status) {
     case BATON_COMPACTED:
         w->without |= 1u << w->endpoint;

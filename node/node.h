@@ -60,6 +60,7 @@ struct node_options {
     bool join; /* start without a configuration, and wait to be added */
     /* answer reads with consistency `lease` without a round */
     bool lease_reads;
+    bool has_secret; /* peers must prove the cluster's secret */
     struct registry_limits registry_limits;
     /* A checkpoint is taken at each multiple of this. Equal on all nodes. */
     uint32_t checkpoint_entries;

@@ -7,6 +7,8 @@
 #define NODE_NODE_STATE_H
 
 #include "node/clients/history.h"
+#include "node/clients/node_access.h"
+#include "node/clients/node_actions.h"
 #include "node/clients/node_answer.h"
 #include "node/clients/node_client.h"
 #include "node/clients/node_names.h"
@@ -144,6 +146,7 @@ struct node {
     struct past_reads past;              /* node_past.c */
     struct passed_on_requests passed_on; /* node_pass_on.c */
     struct saving saving;                /* node_save.c */
+    struct gate gate;                    /* node_access.c */
     struct duties duties;                /* node_duty.c */
     struct member_changes changes;       /* node_member.c */
     struct alarms alarms;                /* node_alarms.c */

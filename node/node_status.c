@@ -261,6 +261,8 @@ void status_admin(struct node *n, uint64_t conn, struct bytes body)
                                ? METRICS_WITHOUT_DEPRECATED
                                : METRICS_ALL,
                            reply.metrics);
+    } else if (request->op_case == PB__ADMIN_REQUEST__OP_RECOVER_ACCESS) {
+        node_access_recover(n, request->recover_access, &reply);
     } else if (request->op_case == PB__ADMIN_REQUEST__OP_GET_LOG_LEVEL) {
         answer_log_level(n, NULL, &reply);
     } else if (request->op_case == PB__ADMIN_REQUEST__OP_SET_LOG_LEVEL &&

@@ -216,12 +216,16 @@ void turn_input(struct node *n, const struct transport_input *input)
     case TRANSPORT_PEER_FRAME:
         node_peer_frame(n, input->node, input->body);
         break;
+    case TRANSPORT_CLIENT_OPEN:
+        node_access_opened(n, input->conn, input->body);
+        break;
     case TRANSPORT_CLIENT_FRAME:
         node_client_frame(n, input->conn, input->body);
         break;
     case TRANSPORT_CLIENT_CLOSED:
         watches_close_conn(n->watches, input->conn);
         node_save_closed(n, input->conn);
+        node_access_closed(n, input->conn);
         break;
     case TRANSPORT_ADMIN_FRAME:
         status_admin(n, input->conn, input->body);
@@ -229,7 +233,6 @@ void turn_input(struct node *n, const struct transport_input *input)
     case TRANSPORT_HTTP:
         node_http(n, input->conn, input->body);
         break;
-    case TRANSPORT_CLIENT_OPEN:
     case TRANSPORT_CLIENT_ROOM: /* turn_end() continues lagging watches */
     case TRANSPORT_WAKE:
         break;

@@ -357,8 +357,8 @@ static const struct status_message by_reason[] = {
      "No role of this client's identity allows that: `baton auth whoami` "
      "shows its roles."},
     {BATON_NOT_ALLOWED, REASON_LEASE_OWNER,
-     "The lease was opened by another identity, or without one: open a new "
-     "lease."},
+     "The lease isn't this identity's, or has a session that its roles no "
+     "longer allow: open a new lease."},
     {BATON_BUSY, REASON_RULES_CHANGED,
      "Identities or roles changed while the request was under way, and nothing "
      "was done: try again."},

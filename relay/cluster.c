@@ -7,6 +7,7 @@
 #include "client/baton.h"
 #include "client/calls.h"
 #include "client/events.h"
+#include "client/token.h"
 #include "relay/forms.h"
 #include "relay/relays.h"
 #include "transport/log/log.h"
@@ -15,6 +16,7 @@
 /* limits for one turn, so that browsers get theirs */
 #define EVENTS_A_TURN 4096
 #define MAILS_A_TURN  1024
+#define REFUSAL_MS    5000 /* between log lines about access control */
 #define MAIL_ARENA    (256u << 10)
 
 /* Reserved keys are sessions (hub_reserve.c). They must outlive a dead relay
@@ -40,8 +42,9 @@ struct cluster {
     struct cluster_options o;
     struct relays *relays; /* NULL: no backplane */
     uint64_t lease;
-    bool claims_ready;  /* the namespace has its policy */
-    uint64_t claims_ms; /* when to check it again */
+    bool claims_ready;   /* the namespace has its policy */
+    uint64_t claims_ms;  /* when to check it again */
+    uint64_t refusal_ms; /* no refusal is logged before */
     uint8_t *arena_memory;
     struct arena arena;
     struct timed_command timed[TIMED_MAX];
@@ -359,9 +362,37 @@ static const ProtobufCMessage *message_of(const struct cluster *c,
     return tells ? client_polled(c->o.baton) : NULL;
 }
 
+/* Logs a refusal by access control. One that is about the relay's own token or
+ * lease isn't the page's fault, and may pass: the hub gets it as an outage, in
+ * `scratch`, so that its pages wait instead of giving up. */
+static void take_refusal(struct cluster *c, struct baton_event *e,
+                         struct baton_reply *scratch, uint64_t now_ms)
+{
+    const bool of_call = e->reply != NULL && token_is_refusal(e->reply->reason);
+    if (!of_call && e->type != BATON_WATCH_FAILED) {
+        return;
+    }
+    if (now_ms >= c->refusal_ms) {
+        char why[BATON_MESSAGE_BYTES];
+        (void)snprintf(why, sizeof why, "%s", e->message);
+        for (char *at = strchr(why, '"'); at != NULL; at = strchr(at, '"')) {
+            *at = '\'';
+        }
+        c->refusal_ms = now_ms + REFUSAL_MS;
+        log_write(LOG_WARN, "cluster_refused why=\"%s\"", why);
+    }
+    if (of_call && e->reply->reason != REASON_VERB) {
+        *scratch = *e->reply;
+        scratch->status = BATON_UNAVAILABLE;
+        e->status = BATON_UNAVAILABLE;
+        e->reply = scratch;
+    }
+}
+
 static bool take_events(struct cluster *c, uint64_t now_ms)
 {
     struct baton_event e;
+    struct baton_reply scratch;
     uint32_t n = 0;
     while (n < EVENTS_A_TURN && baton_poll(c->o.baton, 0, &e)) {
         n++;
@@ -375,6 +406,9 @@ static bool take_events(struct cluster *c, uint64_t now_ms)
         } else {
             ASSERT(e.tag < CLUSTER_TAG_OWN);
             time_answer(c, &e, now_ms);
+            if (e.status == BATON_NOT_ALLOWED) {
+                take_refusal(c, &e, &scratch, now_ms);
+            }
             arena_reset(&c->arena);
             /* the message is ours alone, so it may be changed */
             forms_event(&e, (ProtobufCMessage *)(uintptr_t)m, &c->arena);

@@ -82,6 +82,7 @@ static const struct setting table[] = {
     {"mesh-secret-file", PATH(mesh_secret_file), "", "File with the secret that relays prove to each other. Without it or cluster-tls-*, keep mesh-listen private."},
     {"cluster-tls-ca", PATH(cluster_tls_ca), "", "PEM file of the cluster's authority. Turns on TLS to nodes and relays."},
     {"cluster-tls-cert-key", PATH(cluster_tls_cert_key), "", "PEM file with this relay's certificate and key of that authority."},
+    {"cluster-token-file", PATH(cluster_token_file), "", "File with the token of this relay's identity, for a cluster with access control. Read again every second."},
     {"log-level", TEXT(log_level), "info", "error, warn, info or debug."},
     {"log-format", TEXT(log_format), "text", "text, or json: one object a line."},
 };

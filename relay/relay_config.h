@@ -16,6 +16,7 @@ struct relay_config {
     char cluster_map[VALUE_BYTES_MAX + 1];
     char cluster_tls_ca[SETTINGS_PATH_BYTES];
     char cluster_tls_cert_key[SETTINGS_PATH_BYTES];
+    char cluster_token_file[SETTINGS_PATH_BYTES];
     char listen[SETTINGS_PATH_BYTES];
     char tls_cert[SETTINGS_PATH_BYTES];
     char tls_key[SETTINGS_PATH_BYTES];

@@ -118,6 +118,14 @@ static void apply_client(struct apply *a, const Pb__Command *c)
     }
 }
 
+/* True if the Raft leader allowed a client's command by other rules than
+ * today's. The reply isn't kept, so the leader judges the retry again. */
+static bool rules_have_changed(const struct registry *r, const Pb__Command *c)
+{
+    const uint64_t rules = c->version >= COMMAND_VERSION_ACCESS ? c->rules : 0;
+    return rules != r->access_rules && (op_of(c)->sender & OP_CLIENT) != 0;
+}
+
 static void apply_command(struct apply *a, const Pb__Command *c)
 {
     /* node/log/node_apply.c stops a node that doesn't know the version:
@@ -129,6 +137,8 @@ static void apply_command(struct apply *a, const Pb__Command *c)
     /* All fields of the union are pointers to messages. */
     if (op_of(c)->sender == OP_NOBODY || c->open_lease == NULL) {
         apply_refuse(a, BATON_UNSUPPORTED, REASON_OP, (int64_t)c->op_case);
+    } else if (rules_have_changed(a->r, c)) {
+        apply_refuse(a, BATON_BUSY, REASON_RULES_CHANGED, 0);
     } else if ((op_of(c)->sender & OP_CLIENT) != 0 &&
                (c->lease != 0 || c->proposer_term == 0)) {
         apply_client(a, c);

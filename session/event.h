@@ -56,7 +56,7 @@ enum event_kind {
     EVENT_MESSAGE_KEPT = 20,
     /* Has the names, for watches. The history must not keep them. */
     EVENT_GROUP_FORGOTTEN = 21,
-    /* The node writes their text from the command. */
+    /* The node writes the text of the next two from the command. */
     EVENT_ACCESS_CHANGED = 22,
     EVENT_LIMITS_SET = 23,
     EVENT_CLUSTER_CHANGED = 24,

@@ -1,10 +1,12 @@
 #include <string.h>
 
+#include "session/access/access.h"
 #include "session/apply.h"
 #include "session/check.h"
 #include "session/commands.h"
 #include "session/due.h"
 #include "session/emit.h"
+#include "session/ops.h"
 #include "session/table/find.h"
 
 void lease_open(struct apply *a, const Pb__Command *command)
@@ -32,6 +34,7 @@ void lease_open(struct apply *a, const Pb__Command *command)
     s = make_lease(r, a->index, c->nonce.data, check_bytes(c->label));
     struct lease *l = lease_at(r, s);
     l->ttl_ms = c->ttl_ms;
+    l->owner = access_owner_of(op_actor(command));
     l->opened_ms = a->time_ms;
     l->touched_ms = a->time_ms;
     r->leases_live++;

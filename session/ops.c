@@ -1,6 +1,7 @@
 #include "session/ops.h"
 
 #include "proto/text/utf8.h"
+#include "session/access/records.h"
 #include "session/check.h"
 #include "session/commands.h"
 #include "session/election/election.h"
@@ -328,6 +329,9 @@ static const struct op ops[] = {
                   4},
     OP(EXPIRE_SHARED) = {OP_LEADER, NULL, NULL, shared_expire, 4},
     OP(SWEEP_GROUP) = {OP_LEADER, NULL, NULL, shared_sweep, 4},
+    OP(CHANGE_ACCESS) = {OP_EITHER, NULL, access_check_change, access_change,
+                         5},
+    OP(RECORD_ACTION) = {OP_LEADER, NULL, NULL, access_record_action, 5},
 };
 
 const struct op *op_of(const Pb__Command *c)
@@ -344,6 +348,11 @@ enum baton_status op_check(const Pb__Command *c, uint32_t *out_reason,
 {
     const struct op *op = op_of(c);
     return op->check == NULL ? BATON_OK : op->check(c, out_reason, out_detail);
+}
+
+const char *op_actor(const Pb__Command *c)
+{
+    return c->version >= COMMAND_VERSION_ACCESS ? c->actor : "";
 }
 
 Pb__Path *asked_of_command(const Pb__Command *c, struct asked *out)
@@ -381,6 +390,12 @@ enum baton_status registry_check_command(const Pb__Command *command,
 {
     if (command->version == 0 || command->version > COMMAND_VERSION_NEXT) {
         *out_reason = REASON_NONE;
+        return BATON_UNSUPPORTED;
+    }
+    if (command->version < COMMAND_VERSION_ACCESS &&
+        command->op_case == PB__COMMAND__OP_CHANGE_ACCESS) {
+        *out_reason = REASON_UPGRADE;
+        *out_detail = COMMAND_VERSION_ACCESS;
         return BATON_UNSUPPORTED;
     }
     if (command->version < COMMAND_VERSION_SHARED && needs_version_4(command)) {

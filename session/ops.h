@@ -42,6 +42,10 @@ const struct op *op_of(const Pb__Command *c);
 MUST_USE enum baton_status op_check(const Pb__Command *c, uint32_t *out_reason,
                                     int64_t *out_detail);
 
+/* The command's actor. An older leader passes on whatever its client put into
+ * that field, so in older commands it is "". */
+const char *op_actor(const Pb__Command *c);
+
 /* True for an UpdateSession with features, in a version that has them. */
 bool op_sets_features(const Pb__Command *c);
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "session/access/records.h"
 #include "session/shared/blob.h"
 #include "session/table/extras.h"
 #include "session/table/state.h"
@@ -113,6 +114,9 @@ static void carve_all(struct carve *c, struct registry *r)
     carve_pool(c, &pools[OBJECT_LEASE], sizeof(struct lease), l->leases_n);
     carve_pool(c, &pools[OBJECT_WINDOW], sizeof(struct window),
                l->window_blocks_n);
+    carve_pool(c, &pools[OBJECT_ACCESS], sizeof(struct access_record),
+               l->namespaces_n >= ACCESS_SLOTS ? ACCESS_SLOTS
+                                               : ACCESS_SLOTS_SMALL);
     carve_pool(c, &r->scope_extras, sizeof(struct scope_extra),
                l->scope_extras_n);
     carve_pool(c, &r->session_extras, sizeof(struct session_extra),

@@ -153,4 +153,7 @@ void settings_limits(struct apply *a, const Pb__Command *command)
     r->namespaces_max =
         c->namespaces_max != 0 ? c->namespaces_max : r->namespaces_max;
     r->cluster_dirty = true;
+    if (a->version >= COMMAND_VERSION_ACCESS) {
+        (void)emit_session(a, EVENT_LIMITS_SET, 0);
+    }
 }

@@ -146,6 +146,7 @@ static void view_lease(const struct registry *r, slot s, struct lease_view *out)
         .sessions_n = l->sessions_n,
         .renewals = l->renewals,
         .touched_ms = l->touched_ms,
+        .owner = l->owner,
         .ended = (l->object.flags & FLAG_ENDED) != 0,
         .label = name_get(&r->names, l->label),
     };

@@ -71,6 +71,7 @@ struct lease_view {
     /* number of logged proofs of life; ExpireLease names it */
     uint64_t renewals;
     uint64_t touched_ms; /* stamp of the last one */
+    uint64_t owner;      /* see session/access/access.h */
     bool ended;
     struct bytes label;
 };

@@ -378,6 +378,7 @@ static bool tell(struct conn *c, struct transport_input *out)
             return true;
         case CONN_CLIENT:
             out->type = TRANSPORT_CLIENT_OPEN;
+            out->body = tls_their_name(c->stream.nng, c->t->their_name);
             return true;
         case CONN_ADMIN:
             break;

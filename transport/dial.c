@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/access.h"
+#include "proto/codec.h"
 #include "proto/frame.h"
 #include "transport/hello.h"
 #include "transport/list.h"
@@ -62,6 +64,9 @@ struct link_loop {
     uint32_t turn_n; /* events in a row of the first link in `ready` */
     uint32_t dials_n;
     uint64_t sweep_ms;
+    /* the request Authenticate; 0 bytes: there is no token */
+    uint8_t authenticate[BEARER_BYTES_MAX + 64];
+    size_t authenticate_n;
     struct arena arena;
     uint8_t arena_memory[HELLO_ARENA_BYTES];
 };
@@ -236,6 +241,40 @@ static int shown_status(enum baton_status status)
     return (int)(shown ? status : BATON_UNAVAILABLE);
 }
 
+/* A link that has no room for it would go on under the old token. */
+static void send_token(struct link *l)
+{
+    const struct bytes body = {l->loop->authenticate, l->loop->authenticate_n};
+    if (body.n > 0 && !stream_send(&l->stream, body)) {
+        end(l, BATON_UNAVAILABLE, "%s reads too slowly to get the new token",
+            l->address);
+    }
+}
+
+void link_loop_set_token(struct link_loop *loop, struct bytes token)
+{
+    static const uint8_t correlation[16] = {0};
+    ASSERT(token.n > 0 && token.n <= BEARER_BYTES_MAX);
+    Pb__Authenticate op = PB__AUTHENTICATE__INIT;
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    op.token = codec_binary(token);
+    request.version = PROTOCOL_VERSION;
+    request.correlation_id =
+        codec_binary((struct bytes){correlation, sizeof correlation});
+    request.op_case = PB__CLIENT_REQUEST__OP_AUTHENTICATE;
+    request.authenticate = &op;
+    loop->authenticate_n = codec_encode(&request.base, loop->authenticate,
+                                        sizeof loop->authenticate);
+    ASSERT(loop->authenticate_n > 0);
+    for (struct list_node *n = list_first(&loop->all); n != NULL;
+         n = list_after(&loop->all, n)) {
+        struct link *l = LIST_OWNER(n, struct link, in_all);
+        if (l->state == LINK_OPEN && !l->admin) {
+            send_token(l);
+        }
+    }
+}
+
 static void greet(struct link *l, struct bytes body)
 {
     struct hello h;
@@ -270,6 +309,7 @@ static void greet(struct link *l, struct bytes body)
     memcpy(l->peer.endpoint, h.endpoint, sizeof l->peer.endpoint);
     memcpy(l->peer.http, h.http, sizeof l->peer.http);
     set_state(l, LINK_OPEN);
+    send_token(l);
 }
 
 /* --- the loop ------------------------------------------------------------- */

@@ -87,6 +87,9 @@ void link_loop_wait(struct link_loop *loop, int timeout_ms);
 /* link_loop_wait() also returns while `fd` is readable (-1: none). The caller
  * owns it. Useful for a timer that runs while the machine sleeps. */
 void link_loop_set_alarm(struct link_loop *loop, int fd);
+/* Sets the token that each link to a client port shows before all later
+ * requests, also on open links. 1 to BEARER_BYTES_MAX bytes. */
+void link_loop_set_token(struct link_loop *loop, struct bytes token);
 /* For any thread and for signal handlers. */
 void link_loop_wake(struct link_loop *loop);
 

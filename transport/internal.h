@@ -119,7 +119,8 @@ struct transport {
     struct transport_options o; /* with copies of its strings */
     struct stream_env env;
     struct net_tls tls;
-    struct hello self; /* without nonce and proof */
+    char their_name[TLS_NAME_BYTES]; /* of the last TRANSPORT_CLIENT_OPEN */
+    struct hello self;               /* without nonce and proof */
     struct bytes secret;
     struct bytes secret_0_1;
     struct bytes other_secret;

@@ -94,8 +94,10 @@ enum transport_input_type {
     /* a peer opened its stream to us; has its incarnation and boot. To refuse
      * it, call transport_peer_refuse() */
     TRANSPORT_PEER_HELLO,
-    TRANSPORT_PEER_FRAME,   /* body: one PeerFrame from `node` */
-    TRANSPORT_CLIENT_OPEN,  /* conn; after we answered its Hello */
+    TRANSPORT_PEER_FRAME, /* body: one PeerFrame from `node` */
+    /* conn, after we answered its Hello; body: its certificate's name, if any
+     */
+    TRANSPORT_CLIENT_OPEN,
     TRANSPORT_CLIENT_FRAME, /* conn, body: one ClientRequest */
     /* conn's queue was full and is now below half of its limit */
     TRANSPORT_CLIENT_ROOM,

@@ -29,6 +29,7 @@ int main(int argc, char **argv)
 {
     char ca[VALUE_BYTES_MAX + 1];
     char cert_key[VALUE_BYTES_MAX + 1];
+    char token[VALUE_BYTES_MAX + 1];
     struct cli c = {.timeout_ms = 5000};
     bool help = false;
     bool version = false;
@@ -42,6 +43,7 @@ int main(int argc, char **argv)
     }
     c.tls_ca = file_of(c.tls_ca, "BATON_TLS_CA", ca);
     c.tls_cert_key = file_of(c.tls_cert_key, "BATON_TLS_CERT_KEY", cert_key);
+    c.token_file = file_of(c.token_file, "BATON_TOKEN_FILE", token);
     if (version) {
         version_print("baton");
         return CLI_DONE;

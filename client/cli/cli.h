@@ -26,6 +26,7 @@ struct cli {
     char namespace_name[NAME_BYTES_MAX + 1];
     const char *tls_ca;
     const char *tls_cert_key;
+    const char *token_file; /* NULL: none */
     bool json;
     uint32_t timeout_ms;
     struct baton *b;
@@ -78,6 +79,7 @@ int cli_transfer(struct cli *c);
 int cli_member(struct cli *c);
 int cli_admin(struct cli *c);
 int cli_snapshot(struct cli *c);
+int cli_auth(struct cli *c);
 int cli_bench(struct cli *c);
 
 /* --- arguments (cli_args.c) ----------------------------------------------- */
@@ -184,6 +186,8 @@ void cli_json_id(struct json_writer *w, const char *key, uint64_t id);
 void cli_json_number(struct json_writer *w, const char *key, uint64_t n);
 void cli_json_text(struct json_writer *w, const char *key, const char *text);
 void cli_json_flag(struct json_writer *w, const char *key, bool value);
+/* cli_policy.c: writes the policy's fields as `policy set` reads them. */
+void cli_json_policy(struct json_writer *w, const Pb__Policy *p);
 /* Returns "acme/alice/laptop"; static. */
 const char *cli_path(const Pb__Path *path);
 /* Returns a rounded duration such as "12 s", in one of four static buffers. */
@@ -238,6 +242,10 @@ MUST_USE int cli_connect_acting(struct cli *c);
 Pb__ClientMessage *cli_ask(struct cli *c, ProtobufCMessage *op,
                            Pb__ClientMessage__ResultCase want,
                            void **out_memory, int *out_exit);
+/* cli_admin.c: sends the request to the admin socket at `place` (NULL: the
+ * default), and repeats it while the node is busy. Returns an exit code. */
+MUST_USE int cli_admin_request(const struct cli *c, const char *place,
+                               const Pb__AdminRequest *request);
 /* Gets the next event without waiting, through c->slots if there is one. */
 bool cli_next_event(const struct cli *c, struct baton_event *out);
 Pb__Consistency cli_consistency(bool stale);

@@ -1,6 +1,7 @@
 /* `baton admin`: asks one node on this machine through its admin socket. */
 #include <errno.h>
 #include <limits.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -14,6 +15,7 @@
 
 #define DEFAULT_DATA "/var/lib/baton"
 #define SOCKET_NAME  "/admin.sock"
+#define BUSY_MS      20
 #define REPLY_BYTES  (4 * (size_t)FRAME_CLIENT_BYTES_MAX)
 
 struct admin_call {
@@ -77,7 +79,8 @@ static int take_reply(struct admin_call *a, struct bytes body)
     if (a->reply == NULL) {
         return unreachable(a, "this isn't the admin socket of a node");
     }
-    if (a->reply->status != PB__STATUS__OK) {
+    if (a->reply->status != PB__STATUS__OK &&
+        a->reply->status != PB__STATUS__BUSY) {
         return cli_fail(a->c, (enum baton_status)a->reply->status,
                         a->reply->message);
     }
@@ -134,6 +137,32 @@ static int ask(struct admin_call *a)
     const int rc = exchange(a, loop);
     link_loop_close(loop);
     return rc;
+}
+
+int cli_admin_request(const struct cli *c, const char *place,
+                      const Pb__AdminRequest *request)
+{
+    uint8_t memory[8192];
+    struct admin_call a = {.c = c, .request = *request};
+    const uint64_t end_ms = net_now_ms() + c->timeout_ms;
+    int rc = find_socket(&a, place_of(place));
+    while (rc == CLI_DONE) {
+        arena_init(&a.arena, memory, sizeof memory);
+        rc = ask(&a);
+        if (a.reply == NULL || a.reply->status != PB__STATUS__BUSY) {
+            break;
+        }
+        if (net_now_ms() >= end_ms) {
+            return cli_fail(c, BATON_UNKNOWN,
+                            "no majority of the nodes answered in time; the "
+                            "request may still take effect");
+        }
+        (void)poll(NULL, 0, BUSY_MS);
+    }
+    /* Unlike at the client port, only the user can go to the leader. */
+    return a.reply != NULL && a.reply->status == PB__STATUS__NOT_LEADER
+               ? CLI_REFUSED
+               : rc;
 }
 
 /* --- the verbs ------------------------------------------------------------ */

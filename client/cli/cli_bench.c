@@ -7,6 +7,7 @@
 #include "client/cli/cli_view.h"
 #include "client/client.h"
 #include "client/logic/logic_route.h"
+#include "client/token.h"
 #include "transport/dial.h"
 
 static int check_most(const struct cli *c, const char *name, uint64_t value,
@@ -151,6 +152,11 @@ static int drive(struct bench *b)
     b->loop = link_loop_open(&options, b->error, sizeof b->error);
     if (b->loop == NULL) {
         return cli_fail(b->c, BATON_UNAVAILABLE, b->error);
+    }
+    /* cli_connect() has read it, and a pipe can't be read twice. */
+    char token[BEARER_BYTES_MAX + 1];
+    if (client_token(b->c->b, token)) {
+        link_loop_set_token(b->loop, codec_text(token));
     }
     bench_templates(b);
     bool ok = bench_run(b);

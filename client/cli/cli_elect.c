@@ -27,6 +27,7 @@
 #include "client/cli/cli_signals.h"
 #include "client/names.h"
 #include "client/system.h"
+#include "client/token.h"
 
 #define SLOTS_POLL_MS 500
 #define FEATURES_TAG  1
@@ -168,7 +169,10 @@ static void look_at_guard(struct election *e)
     e->code = end.error == 0
                   ? end.code
                   : cli_fail(e->c, BATON_UNAVAILABLE, strerror(end.error));
-    if (e->yielding) {
+    char why[BATON_MESSAGE_BYTES];
+    if (client_forbidden(e->c->b, why)) {
+        e->code = cli_fail(e->c, BATON_NOT_ALLOWED, why);
+    } else if (e->yielding) {
         hand_over(e);
     }
 }

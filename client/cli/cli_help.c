@@ -344,6 +344,42 @@ const struct verb cli_verbs[] = {
      "  baton snapshot save /var/backups/baton.snap\n"
      "  baton snapshot restore baton.snap --config /etc/baton/batond.conf\n",
      cli_snapshot},
+    {"auth", "ACTION [NAME] [OPTION]...",
+     "manages who may do what: identities, roles and tokens",
+     "An identity has a token or a certificate's name, and roles. A role "
+     "allows\n"
+     "verbs on namespaces. Nothing is enforced until `enable`. The actions:\n"
+     "\n"
+     "  list, whoami       show all identities and roles, or your own\n"
+     "  role NAME          creates or replaces a role; remove-role NAME\n"
+     "  add NAME           adds an identity, and prints its token; remove "
+     "NAME\n"
+     "  set NAME           replaces its roles, or its certificate\n"
+     "  rotate NAME        gives it a second token; both work until `retire`\n"
+     "  retire NAME        drops its older token\n"
+     "  enable, disable    turn access control on, or off\n"
+     "  recover            makes a new admin, on the Raft leader's machine\n"
+     "\n"
+     "  --allow        role: NS=VERB,... with read, register, lead, write, "
+     "pass,\n"
+     "                 policy or admin. NS may end with *. May be repeated\n"
+     "  --role         add, set: a role; admin is built in. May be repeated\n"
+     "  --certificate  add, set: its certificate's name; then add makes no "
+     "token\n"
+     "                 unless --out or --from is given\n"
+     "  --out          add, rotate, recover: writes the new token to this "
+     "file\n"
+     "  --from         add, rotate, recover: takes the token from this file\n"
+     "  --newest       retire: drops the newest token instead\n"
+     "  --force        enable: even if that ends leases of running programs\n"
+     "  --socket       recover: the node's data directory, or its admin "
+     "socket\n"
+     "\n"
+     "  baton auth add root --role admin --out root.token\n"
+     "  baton auth role jobs --allow jobs=read,register,lead\n"
+     "  baton auth add worker --role jobs --out worker.token\n"
+     "  baton --token-file root.token auth enable\n",
+     cli_auth},
     {"bench",
      "open|renew|leader|watch|churn [--clients N] [--total N] [--pipeline N]",
      "measures the cluster under load",
@@ -402,6 +438,8 @@ static void help_all(void)
         "  --tls-ca, --tls-cert-key  PEM files for a cluster with TLS; "
         "default: "
         "BATON_TLS_CA, BATON_TLS_CERT_KEY\n"
+        "  --token-file  file with the token, for a cluster with access "
+        "control; default: BATON_TOKEN_FILE\n"
         "  --json       one object a line; ids are strings, times end in _ms\n"
         "  --timeout    longest time for a request, 5s\n\n"
         "NS/G is a group in a namespace, such as acme/alice. D is one of its "

@@ -43,7 +43,7 @@ static uint64_t policy_value(const Pb__Policy *p,
     return wide;
 }
 
-static void policy_json(struct json_writer *w, const Pb__Policy *p)
+void cli_json_policy(struct json_writer *w, const Pb__Policy *p)
 {
     policy_weights(w, p);
     for (unsigned i = 0; i < pb__policy__descriptor.n_fields; i++) {
@@ -59,7 +59,7 @@ static void policy_json(struct json_writer *w, const Pb__Policy *p)
 static void policy_print(const struct cli *c, const Pb__Policy *p)
 {
     if (c->json) {
-        policy_json(cli_json_begin(), p);
+        cli_json_policy(cli_json_begin(), p);
         cli_json_end();
         return;
     }
@@ -183,7 +183,7 @@ static void list_json(const Pb__PolicyInfo *info,
     cli_json_number(w, "groups", info->groups);
     json_key(w, "policy");
     json_object_begin(w);
-    policy_json(w, info->policy);
+    cli_json_policy(w, info->policy);
     json_object_end(w);
     if (stale) {
         cli_json_one_view(w, cli_age(page->age_ms, page->age_unknown));

@@ -158,7 +158,7 @@ static bool take_event(struct cli *c, const struct session_opening *o,
         l.epoch = 0;
         break;
     case BATON_LEASE_ENDED:
-        *out_code = cli_fail(c, BATON_EXPIRED, e->message);
+        *out_code = cli_fail(c, e->status, e->message);
         return false;
     case BATON_DONE:
         if (e->status != BATON_OK) {

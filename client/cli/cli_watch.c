@@ -45,6 +45,13 @@ static void claims_json(struct json_writer *w, const Pb__Event *e)
     json_array_end(w);
 }
 
+static void policy_object(struct json_writer *w, const Pb__Policy *policy)
+{
+    json_object_begin(w);
+    cli_json_policy(w, policy);
+    json_object_end(w);
+}
+
 static void event_json(const Pb__Event *e, uint64_t revision)
 {
     struct json_writer *w = cli_json_begin();
@@ -66,6 +73,13 @@ static void event_json(const Pb__Event *e, uint64_t revision)
     cli_json_text(w, "text", e->text);
     cli_json_number(w, "time_ms", e->time_ms);
     cli_json_number(w, "wall_ms", e->wall_ms);
+    if (e->actor[0] != '\0') {
+        cli_json_text(w, "actor", e->actor);
+    }
+    if (e->policy != NULL) {
+        json_key(w, "policy");
+        policy_object(w, e->policy);
+    }
     if (e->deadline_ms != 0) {
         cli_json_number(w, "deadline_ms", e->deadline_ms);
     }
@@ -109,6 +123,16 @@ static void event_text(const Pb__Event *e, uint64_t revision)
     }
     if (e->text[0] != '\0') {
         (void)printf("  %s", e->text);
+    }
+    if (e->actor[0] != '\0') {
+        (void)printf("  by %s", e->actor);
+    }
+    if (e->policy != NULL) {
+        char text[4096];
+        struct json_writer w;
+        json_init(&w, text, sizeof text);
+        policy_object(&w, e->policy);
+        (void)printf("  %s", json_finish(&w) > 0 ? text : "");
     }
     (void)printf("\n");
 }

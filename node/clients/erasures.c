@@ -101,6 +101,7 @@ static void erase(Pb__Event *event)
 {
     static const Pb__Event empty = PB__EVENT__INIT;
     char *const text = event->text;
+    char *const actor = event->actor;
     for (unsigned i = 0; i < pb__event__descriptor.n_fields; i++) {
         const ProtobufCFieldDescriptor *f = &pb__event__descriptor.fields[i];
         if (f->type != PROTOBUF_C_TYPE_STRING ||
@@ -117,6 +118,7 @@ static void erase(Pb__Event *event)
     event->n_capabilities = 0;
     if (event->kind == PB__EVENT_KIND__GROUP_FORGOTTEN) {
         event->text = text;
+        event->actor = actor;
     }
 }
 

@@ -108,6 +108,7 @@ static void request_command(struct node *n, uint64_t conn,
                             const Pb__ClientRequest *request)
 {
     Pb__Command *command = request->command;
+    char actor[ACTOR_BYTES];
     struct refusal refusal = {BATON_OK, REASON_NONE, 0};
     if (raft_role_now(n->raft) != RAFT_LEADER) {
         answer_not_leader(n, conn, request->id);
@@ -115,6 +116,7 @@ static void request_command(struct node *n, uint64_t conn,
     }
     command->version = node_command_version(n);
     command->proposer_term = 0;
+    node_access_sign(n, command, actor);
     if (node_names_command(n, command, &refusal)) {
         refusal.status = check_command(n, command, &refusal);
     }
@@ -337,9 +339,12 @@ static void request_status(struct node *n, uint64_t conn,
     status_fill(n, &n->answer, &result);
     if (request->get_status->overview) {
         const struct overview_question question = {
-            .samples_max = request->get_status->samples, .names = true};
+            .samples_max = request->get_status->samples,
+            .names =
+                node_access_shows(n, node_access_viewer(n), codec_text(""))};
         node_overview(n, question, &n->answer, &result);
     }
+    node_access_hide(n, &result);
     answer_init(n, &m, request->id);
     m.result_case = PB__CLIENT_MESSAGE__RESULT_STATUS_RESULT;
     m.status_result = &result;
@@ -374,10 +379,13 @@ static void dispatch(struct node *n, uint64_t conn,
         request_status(n, conn, request);
         break;
     case PB__CLIENT_REQUEST__OP_TRANSFER:
-        node_request_transfer(n, conn, request);
+        node_actions_transfer(n, conn, request);
         break;
     case PB__CLIENT_REQUEST__OP_CHANGE_MEMBERS:
-        node_request_members(n, conn, request);
+        node_actions_members(n, conn, request);
+        break;
+    case PB__CLIENT_REQUEST__OP_GET_ACCESS:
+        node_access_describe(n, conn, request);
         break;
     default:
         request_read(n, conn, request);
@@ -416,12 +424,16 @@ void node_client_request(struct node *n, uint64_t conn,
         answer_refuse(n, conn, request->id,
                       (struct refusal){BATON_INVALID, REASON_CORRELATION,
                                        (int64_t)request->correlation_id.len});
+    } else if (request->op_case == PB__CLIENT_REQUEST__OP_AUTHENTICATE) {
+        node_access_authenticate(n, conn,
+                                 codec_bytes(request->authenticate->token));
     } else if (n->quarantined || n->stopping) {
         answer_refuse(n, conn, request->id,
                       (struct refusal){BATON_UNAVAILABLE, REASON_NONE, 0});
     } else {
         log_request(n, conn, request);
-        if (!node_pass_on(n, conn, request, body)) {
+        if (!node_pass_on(n, conn, request, body) &&
+            node_access_admits(n, conn, request)) {
             dispatch(n, conn, request);
         }
     }

@@ -21,8 +21,7 @@ raft_id node_of_conn(uint64_t conn)
                : 0;
 }
 
-/* True if only the leader can answer it. */
-static bool is_for_leader(const Pb__ClientRequest *request)
+bool node_is_for_leader(const Pb__ClientRequest *request)
 {
     Pb__Consistency how = PB__CONSISTENCY__LINEARIZABLE;
     switch (request->op_case) {
@@ -30,6 +29,7 @@ static bool is_for_leader(const Pb__ClientRequest *request)
     case PB__CLIENT_REQUEST__OP_RENEW:
     case PB__CLIENT_REQUEST__OP_CLAIM:
     case PB__CLIENT_REQUEST__OP_GET_STATE:
+    case PB__CLIENT_REQUEST__OP_GET_ACCESS:
     case PB__CLIENT_REQUEST__OP_TRANSFER:
     case PB__CLIENT_REQUEST__OP_CHANGE_MEMBERS:
         break;
@@ -123,7 +123,7 @@ bool node_pass_on(struct node *n, uint64_t conn,
     /* A request is passed on once, so that it can't circle between nodes that
      * each take another for the leader. */
     if (!request->pass_on || node_of_conn(conn) != 0 ||
-        !is_for_leader(request)) {
+        !node_is_for_leader(request)) {
         return false;
     }
     const raft_id leader = leader_to_ask(n);
@@ -133,6 +133,7 @@ bool node_pass_on(struct node *n, uint64_t conn,
     Pb__PassedOn passed = PB__PASSED_ON__INIT;
     passed.ticket = n->passed_on.ticket + 1;
     passed.request = codec_binary(body);
+    node_access_pass_on(n, conn, &passed);
     if (!send_frame(n, leader, &passed)) {
         return false;
     }
@@ -215,11 +216,12 @@ static void take_passed_on(struct node *n, raft_id from,
 {
     const struct bytes body = codec_bytes(passed->request);
     Pb__ClientRequest *request = codec_decode_request(body, &n->input);
-    if (request == NULL || !is_for_leader(request)) {
+    if (request == NULL || !node_is_for_leader(request)) {
         n->counters.undecodable++;
         return;
     }
     request->id = passed->ticket;
+    node_access_passed_on(n, passed);
     node_client_request(n, (uint64_t)CONN_OF_PEERS + from, request, body);
 }
 

@@ -49,6 +49,8 @@ struct passed_on_requests {
 
 /* `own`: our start's lineage number. */
 void node_passed_on_init(struct node *n, uint64_t own);
+/* True if only the leader can answer it. */
+bool node_is_for_leader(const Pb__ClientRequest *request);
 /* True: the request went to the leader, whose answer will go to the client. */
 bool node_pass_on(struct node *n, uint64_t conn,
                   const Pb__ClientRequest *request, struct bytes body);

@@ -15,10 +15,11 @@ struct oldest_namespaces {
     bool more;
 };
 
-static bool is_listed(const struct read *read,
+static bool is_listed(const struct node *n, const struct read *read,
                       const struct namespace_summary *ns)
 {
-    return ns->policy_revision != 0 && ns->born > read->cursor;
+    return ns->policy_revision != 0 && ns->born > read->cursor &&
+           (read->http || node_access_shows(n, read->viewer, ns->name));
 }
 
 static void keep_if_old(struct oldest_namespaces *o,
@@ -75,7 +76,7 @@ void node_policies_page(struct node *n, const struct read *read,
     for (uint32_t at = 1; at <= end; at++) {
         struct namespace_summary ns;
         if (registry_namespace_at(n->registry, at, &ns) &&
-            is_listed(read, &ns)) {
+            is_listed(n, read, &ns)) {
             keep_if_old(&oldest, &ns);
         }
     }

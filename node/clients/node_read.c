@@ -90,6 +90,9 @@ static void request(struct node *n, const struct read *want,
     struct named_read named;
     struct refusal refusal = {BATON_OK, REASON_NONE, 0};
     named.read = *want;
+    if (!want->http) {
+        named.read.viewer = node_access_viewer(n);
+    }
     if (!node_names_keep(n, &named.names, path, &refusal) ||
         (key != NULL && !node_shared_keep(&named.names, key, &refusal))) {
         refuse(n, want, refusal.status, refusal.reason, refusal.detail);
@@ -462,6 +465,10 @@ static void serve(struct node *n, struct named_read *named)
     const struct read *read = &named->read;
     struct building b;
     n->counters.reads++;
+    if (!read->http && !node_access_still(n, read->viewer)) {
+        refuse(n, read, BATON_BUSY, REASON_RULES_CHANGED, 0);
+        return;
+    }
     if (read->kind == READ_RENEW) {
         serve_renew(n, read);
         return;

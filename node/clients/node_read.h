@@ -7,6 +7,7 @@
 #ifndef NODE_CLIENTS_NODE_READ_H
 #define NODE_CLIENTS_NODE_READ_H
 
+#include "node/clients/node_access.h"
 #include "node/node.h"
 #include "proto/codec.h"
 #include "session/table/alike.h"
@@ -44,6 +45,7 @@ struct read {
     uint64_t cursor; /* RENEW: its number */
     uint64_t since;  /* SHARED, like the last four: see GetShared */
     uint64_t seen;
+    struct viewer viewer; /* unless `http` */
     uint32_t limit;
     uint8_t kind;
     uint8_t consistency;

@@ -372,3 +372,20 @@ void watches_read(struct watches *ws, const struct watch_env *env, uint64_t id,
         w->next_revision = max_u64(w->next_revision, w->asked_to + 1);
     }
 }
+
+bool watches_next(struct watches *ws, uint32_t *cursor,
+                  struct watch_asker *out_asker, Pb__Watch *out_filter)
+{
+    while (*cursor < ws->high) {
+        struct watch *w = &ws->slots[++*cursor];
+        if (w->phase != WATCH_FREE) {
+            *out_asker = (struct watch_asker){w->conn, w->id};
+            pb__watch__init(out_filter);
+            out_filter->namespace_ = w->namespace_name;
+            out_filter->group = w->group;
+            out_filter->lease = w->lease;
+            return true;
+        }
+    }
+    return false;
+}

@@ -117,6 +117,10 @@ void watches_reset(struct watches *ws);
 void watches_send_away(const struct watches *ws, struct transport *transport,
                        const char *why);
 
+/* Walks over all watches, which may be closed meanwhile. *cursor is first 0;
+ * false at the end. The filter's names are valid until its watch is closed. */
+bool watches_next(struct watches *ws, uint32_t *cursor,
+                  struct watch_asker *out_asker, Pb__Watch *out_filter);
 uint32_t watches_count(const struct watches *ws);
 
 /* True if the event matches the filter, whose names are keys

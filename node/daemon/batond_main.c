@@ -198,6 +198,7 @@ static bool open_node(struct batond *b, char *error, size_t error_bytes)
     const struct config *c = &b->config;
     struct node_options o;
     node_options_default(&o);
+    o.has_secret = b->secret.n > 0;
     o.id = (raft_id)c->id;
     o.cluster = c->cluster_id;
     o.floor = generation_floor(c->generation);

@@ -113,7 +113,8 @@ static void count_events(struct node *n)
     }
 }
 
-static void publish(struct node *n, uint64_t time_ms)
+static void publish(struct node *n, const Pb__Command *command,
+                    uint64_t time_ms)
 {
     if (n->result.events_n == 0) {
         return;
@@ -125,6 +126,7 @@ static void publish(struct node *n, uint64_t time_ms)
     Pb__EventBatch *batch =
         events_to_batch(n->result.events, n->result.events_n, stamp, &n->apply);
     ASSERT(batch != NULL); /* ARENA_APPLY_BYTES suffices for EVENTS_MAX */
+    node_actions_annotate(n, command, batch);
     size_t len = codec_encode(&batch->base, n->frame, FRAME_SCRATCH_BYTES);
     ASSERT(len > 0);
     struct bytes encoded = {n->frame, len};
@@ -161,7 +163,10 @@ static void apply_command(struct node *n, const struct store_entry *entry,
     if (command != NULL && command->op_case == PB__COMMAND__OP_NODE_SEEN) {
         node_check_peers(n);
     }
-    publish(n, entry->time_ms);
+    if (access_rules(n->registry) == entry->index) {
+        node_access_changed(n);
+    }
+    publish(n, command, entry->time_ms);
     node_pending_applied(n, entry->index, entry->term,
                          n->result.has_reply ? &n->result.reply : NULL);
     if (command != NULL && command->lease == 0) {
@@ -356,6 +361,7 @@ bool node_load_rows(struct node *n)
     node_pending_unknown(n, applied);
     load_deadlines(n);
     history_reset(n->history, applied + 1);
+    node_access_changed(n);
     watches_reset(n->watches);
     node_feed_reset(n);
     node_reads_after(n, applied);

@@ -422,10 +422,11 @@ enum baton_status node_propose_command(struct node *n,
 {
     size_t len =
         codec_encode(&command->base, n->command, FRAME_CLIENT_BYTES_MAX);
-    ASSERT(len > 0);
+    /* A client's command may fill a frame before it gets its actor. */
     struct bytes data = {n->command, len};
-    return fits_apply(n, data) ? node_propose(n, RAFT_NORMAL, data, out_index)
-                               : BATON_INVALID;
+    return len > 0 && fits_apply(n, data)
+               ? node_propose(n, RAFT_NORMAL, data, out_index)
+               : BATON_INVALID;
 }
 
 void node_put_config(struct node *n, const struct raft_config *config,

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #define BLOCK_BYTES 64
-/* Two names, the '/', the end mark and the length, in whole blocks. */
+/* The longest input, the end mark and the length, in whole blocks. */
 #define PADDED_BYTES_MAX (5 * BLOCK_BYTES)
-_Static_assert(2 * NAME_BYTES_MAX + 1 + 1 + 8 <= PADDED_BYTES_MAX, "names fit");
+_Static_assert(DIGEST_INPUT_MAX + 1 + 8 <= PADDED_BYTES_MAX, "it fits");
 
 static const uint32_t rounds[64] = {
     0x428a2f98, 0x71374491, 0xb5c0fbcf, 0xe9b5dba5, 0x3956c25b, 0x59f111f1,
@@ -65,23 +65,16 @@ static void compress(uint32_t state[8], const uint8_t *block)
     }
 }
 
-void digest_group(struct bytes namespace_name, struct bytes group,
-                  uint8_t out[DIGEST_BYTES])
+void digest_bytes(struct bytes in, uint8_t out[DIGEST_BYTES])
 {
-    ASSERT(namespace_name.n <= NAME_BYTES_MAX);
-    ASSERT(group.n <= NAME_BYTES_MAX);
+    ASSERT(in.n > 0);
+    ASSERT(in.n <= DIGEST_INPUT_MAX);
     uint32_t state[8] = {0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a,
                          0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19};
     uint8_t text[PADDED_BYTES_MAX] = {0};
-    const size_t n = namespace_name.n + 1 + group.n;
+    const size_t n = in.n;
     const size_t padded = (n + 8) / BLOCK_BYTES * BLOCK_BYTES + BLOCK_BYTES;
-    if (namespace_name.n > 0) {
-        memcpy(text, namespace_name.data, namespace_name.n);
-    }
-    text[namespace_name.n] = '/';
-    if (group.n > 0) {
-        memcpy(text + namespace_name.n + 1, group.data, group.n);
-    }
+    memcpy(text, in.data, n);
     text[n] = 0x80;
     text[padded - 2] = (uint8_t)(n * 8 >> 8);
     text[padded - 1] = (uint8_t)(n * 8);
@@ -91,6 +84,22 @@ void digest_group(struct bytes namespace_name, struct bytes group,
     for (size_t i = 0; i < DIGEST_BYTES; i++) {
         out[i] = (uint8_t)(state[i / 4] >> (24 - i % 4 * 8));
     }
+}
+
+void digest_group(struct bytes namespace_name, struct bytes group,
+                  uint8_t out[DIGEST_BYTES])
+{
+    ASSERT(namespace_name.n <= NAME_BYTES_MAX);
+    ASSERT(group.n <= NAME_BYTES_MAX);
+    uint8_t text[DIGEST_INPUT_MAX];
+    if (namespace_name.n > 0) {
+        memcpy(text, namespace_name.data, namespace_name.n);
+    }
+    text[namespace_name.n] = '/';
+    if (group.n > 0) {
+        memcpy(text + namespace_name.n + 1, group.data, group.n);
+    }
+    digest_bytes((struct bytes){text, namespace_name.n + 1 + group.n}, out);
 }
 
 void digest_group_text(struct bytes namespace_name, struct bytes group,

@@ -8,7 +8,10 @@
 
 #define DIGEST_BYTES      32
 #define DIGEST_TEXT_BYTES (2 * DIGEST_BYTES + 1)
+#define DIGEST_INPUT_MAX  (2 * NAME_BYTES_MAX + 1)
 
+/* The SHA-256 of 1 to DIGEST_INPUT_MAX bytes. Tokens are hashed by it, too. */
+void digest_bytes(struct bytes in, uint8_t out[DIGEST_BYTES]);
 /* Both names have at most NAME_BYTES_MAX. */
 void digest_group(struct bytes namespace_name, struct bytes group,
                   uint8_t out[DIGEST_BYTES]);

@@ -1,5 +1,6 @@
 /* registry_check(): every invariant that holds between two entries. Slow and
  * simple on purpose; tests and the simulator call it after each step. */
+#include "session/access/records.h"
 #include "session/due.h"
 #include "session/election/election.h"
 #include "session/shared/shared.h"
@@ -240,6 +241,9 @@ static bool live_object(const struct registry *r, enum object_kind kind, slot s)
     case OBJECT_RECORD:
         return is_live(&record_at(r, s)->object,
                        record_at(r, s)->kind != RECORD_NONE);
+    case OBJECT_ACCESS:
+        return is_live(&access_at(r, s)->object,
+                       access_at(r, s)->kind != ACCESS_FREE);
     case OBJECT_KINDS:
         break;
     }
@@ -264,6 +268,9 @@ static void check_object(const struct registry *r, enum object_kind kind,
         break;
     case OBJECT_LEASE:
         check_lease(r, s);
+        break;
+    case OBJECT_ACCESS:
+        access_check_record(r, s);
         break;
     case OBJECT_WINDOW: /* checked with its lease: check_windows() */
     case OBJECT_RECORD: /* see shared_check() */
@@ -340,6 +347,7 @@ static void sum_object(const struct registry *r, enum object_kind kind, slot s,
         break;
     case OBJECT_WINDOW:
     case OBJECT_RECORD:
+    case OBJECT_ACCESS:
     case OBJECT_KINDS:
         break;
     }

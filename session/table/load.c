@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/codec.h"
+#include "session/access/records.h"
 #include "session/check.h"
 #include "session/commands.h"
 #include "session/due.h"
@@ -46,6 +47,8 @@ static bool load_cluster(struct registry *r, const Pb__ClusterRow *row,
     r->namespaces_max = row->namespaces_max;
     r->shared.bytes_max = row->shared_bytes_max;
     r->shared.horizon = row->shared_horizon;
+    r->access_on = row->access_on;
+    r->access_rules = row->access_rules;
     for (size_t i = 0; i < row->n_nodes; i++) {
         r->nodes[r->nodes_n++] = (struct seen_node){
             .node = row->nodes[i]->node,
@@ -102,6 +105,7 @@ static bool load_lease(struct registry *r, const Pb__LeaseRow *row,
     l->ended_ms = row->ended_ms;
     l->end_cause = (uint8_t)row->cause;
     l->sequence_min = row->sequence_min;
+    l->owner = row->owner;
     l->object.flags |= row->ended ? FLAG_ENDED : 0;
     l->object.flags |= row->closing ? FLAG_CLOSING : 0;
     r->leases_live += !row->ended;
@@ -306,10 +310,11 @@ static bool load_scope(struct registry *r, const Pb__ScopeRow *row,
            load_scope_extra(r, ref, row);
 }
 
-static bool load_record(struct registry *r, slot s, uint64_t hash)
+static bool load_record(struct registry *r, enum object_kind kind, slot s,
+                        uint64_t hash)
 {
     if (s != 0) {
-        loaded(r, OBJECT_RECORD, s, hash);
+        loaded(r, kind, s, hash);
     }
     return s != 0;
 }
@@ -344,7 +349,13 @@ enum baton_status registry_load_row(struct registry *r, struct bytes key,
             load_scope(r, codec_decode_scope_row(value, scratch), kind, hash);
         break;
     case ROW_SHARED:
-        good = load_record(r, shared_load_row(r, key, value, scratch), hash);
+        good = load_record(r, OBJECT_RECORD,
+                           shared_load_row(r, key, value, scratch), hash);
+        break;
+    case ROW_ROLE:
+    case ROW_IDENTITY:
+        good = load_record(r, OBJECT_ACCESS,
+                           access_load_row(r, kind, value, scratch), hash);
         break;
     }
     return good ? BATON_OK : BATON_INVALID;

@@ -213,6 +213,7 @@ struct lease {
     uint64_t opened_ms;
     uint64_t ended_ms;
     uint64_t sequence_min; /* replies to earlier sequences are dropped */
+    uint64_t owner;        /* access_owner_of() the actor that opened it */
     uint8_t nonce[16];
     uint32_t ttl_ms;
     uint32_t sessions_n;

@@ -4,6 +4,7 @@
 
 #include "proto/codec.h"
 #include "proto/row_hash.h"
+#include "session/access/records.h"
 #include "session/commands.h"
 #include "session/election/election.h"
 #include "session/shared/shared.h"
@@ -46,6 +47,9 @@ static struct row_key key_of(const struct registry *r, enum object_kind kind,
         break;
     case OBJECT_RECORD:
         key = shared_row_key(r, s);
+        break;
+    case OBJECT_ACCESS:
+        key = access_row_key(r, s);
         break;
     case OBJECT_KINDS: /* the cluster's row */
         break;
@@ -113,6 +117,8 @@ static struct bytes encode_cluster(const struct registry *r,
     row.namespaces_max = r->namespaces_max;
     row.shared_bytes_max = r->shared.bytes_max;
     row.shared_horizon = r->shared.horizon;
+    row.access_on = r->access_on;
+    row.access_rules = r->access_rules;
     row.n_nodes = r->nodes_n;
     row.nodes = pointers;
     return encode(arena, &row.base);
@@ -153,6 +159,7 @@ static struct bytes encode_lease(const struct registry *r, slot s,
     row.ended_ms = l->ended_ms;
     row.cause = (Pb__Cause)l->end_cause;
     row.sequence_min = l->sequence_min;
+    row.owner = l->owner;
     return encode(arena, &row.base);
 }
 
@@ -313,6 +320,8 @@ static struct bytes encode_object(const struct registry *r,
     }
     case OBJECT_RECORD:
         return encode(arena, shared_row(r, s, arena));
+    case OBJECT_ACCESS:
+        return encode(arena, access_row(r, s, arena));
     case OBJECT_KINDS:
         break;
     }
@@ -341,6 +350,7 @@ static void give_back(struct registry *r, enum object_kind kind, slot s)
         break;
     case OBJECT_WINDOW:
     case OBJECT_RECORD:
+    case OBJECT_ACCESS:
     case OBJECT_KINDS:
         break;
     }

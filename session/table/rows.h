@@ -27,6 +27,8 @@ enum row_kind {
     ROW_GROUP = 6,     /* born */
     ROW_DEVICE = 7,    /* born */
     ROW_SHARED = 8, /* born of the shelf or trace; of an item, its revision */
+    ROW_ROLE = 9,   /* born */
+    ROW_IDENTITY = 10, /* born */
 };
 
 #define ROW_KEY_MAX 17

@@ -33,6 +33,7 @@ enum object_kind {
     OBJECT_LEASE,
     OBJECT_WINDOW,
     OBJECT_RECORD, /* of shared data */
+    OBJECT_ACCESS, /* an identity or a role */
     OBJECT_KINDS,
 };
 
@@ -60,6 +61,8 @@ struct registry {
     uint64_t sessions_max; /* replicated: SetLimits */
     uint64_t leases_max;
     uint64_t namespaces_max;
+    uint64_t access_rules; /* see session/access/access.h */
+    bool access_on;
 
     struct pool pools[OBJECT_KINDS];
     /* without deleted objects that wait for a checkpoint; limits count these */

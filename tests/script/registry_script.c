@@ -31,12 +31,14 @@
  *                  continues with the second
  *
  * Commands of clients take seq=N and first=N. By default, sequence numbers
- * count up. registry_shared.h has the verbs about shared data. */
+ * count up. registry_shared.h has the verbs about shared data, and
+ * registry_access.h those about access control. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "tests/script/datadriven.h"
+#include "tests/script/registry_access.h"
 #include "tests/script/registry_shared.h"
 #include "tests/script/registry_text.h"
 #include "tests/unit/assert_stub.h"
@@ -656,15 +658,18 @@ static void run(void *state, const struct datadriven_command *command,
     ASSERT(b != NULL);
     b->text = command;
     pb__command__init(&b->command);
+    script_access_sign(&w->kit, command, &b->command);
     size_t i = 0;
     while (i < countof(verbs) && strcmp(verbs[i].verb, command->verb) != 0) {
         i++;
     }
     if (i < countof(verbs)) {
         verbs[i].run(w, b, output);
-    } else if (script_shared_command(command, &b->command)) {
+    } else if (script_shared_command(command, &b->command) ||
+               script_access_command(command, &b->command)) {
         (num(b, "lease") != 0 ? from_client : from_leader)(w, b, output);
-    } else if (!script_shared_show(&w->kit, command, output)) {
+    } else if (!script_shared_show(&w->kit, command, output) &&
+               !script_access_show(&w->kit, command, output)) {
         datadriven_fail(command, "no such command");
     }
     free(b);

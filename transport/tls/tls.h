@@ -82,4 +82,11 @@ bool tls_refused(nng_stream *s, char why[TLS_WHY_BYTES]);
 /* Returns how many connections of this process failed in that way. */
 uint64_t tls_refusals(void);
 
+/* Returns the name in the remote end's verified certificate, as a view of
+ * `room`: its only common name or, without one, its first alternative name that
+ * is a URI or a DNS name. Empty: there is no TLS, no such name, or it is too
+ * long. The name may contain any bytes. */
+#define TLS_NAME_BYTES 128
+struct bytes tls_their_name(nng_stream *s, char room[TLS_NAME_BYTES]);
+
 #endif

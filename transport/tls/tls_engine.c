@@ -4,6 +4,7 @@
 
 #include <nng/supplemental/tls/engine.h>
 #include <openssl/err.h>
+#include <openssl/x509v3.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,10 +28,16 @@ struct nng_tls_engine_conn {
     char why[TLS_WHY_BYTES]; /* "": no failure */
 };
 
-/* The only way for tls_config() and tls_refused() to reach a configuration or a
- * connection. */
+struct their_name {
+    char *text; /* TLS_NAME_BYTES */
+    size_t n;
+};
+
+/* The only way for tls_config(), tls_refused() and tls_their_name() to reach a
+ * configuration or a connection. */
 static _Thread_local struct tls_identity *next_identity;
 static _Thread_local char *asked;
+static _Thread_local struct their_name *asked_name;
 
 /* --- bytes ---------------------------------------------------------------- */
 
@@ -218,15 +225,66 @@ static int conn_send(nng_tls_engine_conn *c, const uint8_t *data, size_t *n)
     return result_of(c, SSL_write_ex(c->ssl, data, *n, n));
 }
 
-/* NNG calls this for NNG_OPT_TLS_VERIFIED. tls_refused() uses that to get the
- * reason. */
+static void copy_name(const ASN1_STRING *name, struct their_name *out)
+{
+    unsigned char *text = NULL;
+    const int n = ASN1_STRING_to_UTF8(&text, name);
+    if (n > 0 && n <= TLS_NAME_BYTES) {
+        memcpy(out->text, text, (size_t)n);
+        out->n = (size_t)n;
+    }
+    OPENSSL_free(text);
+}
+
+static void find_name(const X509 *certificate, struct their_name *out)
+{
+    const X509_NAME *subject = X509_get_subject_name(certificate);
+    const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+    if (at >= 0) {
+        /* With two, an authority may have checked the other one. */
+        if (X509_NAME_get_index_by_NID(subject, NID_commonName, at) < 0) {
+            copy_name(
+                X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)),
+                out);
+        }
+        return;
+    }
+    GENERAL_NAMES *names =
+        X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
+        if (name->type == GEN_URI || name->type == GEN_DNS) {
+            copy_name(name->d.ia5, out);
+            break;
+        }
+    }
+    GENERAL_NAMES_free(names);
+}
+
+/* NNG calls this for NNG_OPT_TLS_VERIFIED. tls_refused() and tls_their_name()
+ * use that to get their answers. */
 static bool conn_verified(nng_tls_engine_conn *c)
 {
     if (asked != NULL) {
         memcpy(asked, c->why, sizeof c->why);
     }
-    return SSL_is_init_finished(c->ssl) &&
-           SSL_get_verify_result(c->ssl) == X509_V_OK;
+    const bool verified = SSL_is_init_finished(c->ssl) &&
+                          SSL_get_verify_result(c->ssl) == X509_V_OK;
+    const X509 *theirs = verified ? SSL_get0_peer_certificate(c->ssl) : NULL;
+    if (asked_name != NULL && theirs != NULL) {
+        find_name(theirs, asked_name);
+    }
+    return verified;
+}
+
+struct bytes tls_their_name(nng_stream *s, char room[TLS_NAME_BYTES])
+{
+    bool verified = false;
+    struct their_name name = {room, 0};
+    asked_name = &name;
+    (void)nng_stream_get_bool(s, NNG_OPT_TLS_VERIFIED, &verified);
+    asked_name = NULL;
+    return (struct bytes){(const uint8_t *)room, name.n};
 }
 
 bool tls_refused(nng_stream *s, char why[TLS_WHY_BYTES])

@@ -1,0 +1,465 @@
+#include "node/clients/node_access.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/node_state.h"
+#include "proto/text/utf8.h"
+
+#define REFUSAL_BYTES  480u
+#define LOG_REFUSAL_MS 1000u
+
+/* --- callers -------------------------------------------------------------- */
+
+void node_access_fini(struct node *n)
+{
+    const struct map *callers = &n->gate.callers;
+    for (uint32_t i = 0; i < callers->size; i++) {
+        free(callers->entries[i].value);
+    }
+    map_fini(&n->gate.callers);
+}
+
+static void identify(const struct node *n, struct caller *caller)
+{
+    caller->viewer = (struct viewer){
+        n->gate.generation, access_identify(n->registry, &caller->credential)};
+}
+
+/* Never NULL, and identified by today's rules. */
+static struct caller *caller_of(struct node *n, uint64_t conn)
+{
+    struct caller *caller = node_of_conn(conn) != 0 ? &n->gate.hop
+                            : n->gate.callers.n > 0
+                                ? map_get(&n->gate.callers, conn)
+                                : NULL;
+    caller = caller != NULL ? caller : &n->gate.nobody;
+    if (caller->viewer.generation != n->gate.generation) {
+        identify(n, caller);
+    }
+    return caller;
+}
+
+/* NULL: memory is short, and the connection is closed. */
+static struct caller *caller_make(struct node *n, uint64_t conn)
+{
+    struct caller *caller = calloc(1, sizeof *caller);
+    if (caller == NULL) {
+        transport_conn_close(n->transport, conn, "out of memory");
+    } else {
+        map_put(&n->gate.callers, conn, caller);
+    }
+    return caller;
+}
+
+void node_access_opened(struct node *n, uint64_t conn, struct bytes certificate)
+{
+    const bool named =
+        certificate.n > 0 && utf8_is_text(certificate, CERTIFICATE_BYTES_MAX);
+    struct caller *caller = named ? caller_make(n, conn) : NULL;
+    if (caller != NULL) {
+        memcpy(caller->credential.certificate, certificate.data, certificate.n);
+        identify(n, caller);
+    }
+}
+
+void node_access_closed(struct node *n, uint64_t conn)
+{
+    struct caller *caller = map_get(&n->gate.callers, conn);
+    if (caller != NULL) {
+        (void)map_take(&n->gate.callers, conn, caller);
+        n->gate.now = NULL;
+        free(caller);
+    }
+}
+
+void node_access_pass_on(struct node *n, uint64_t conn, Pb__PassedOn *out)
+{
+    struct credential *credential = &caller_of(n, conn)->credential;
+    out->token_hash.data = credential->token_hash;
+    out->token_hash.len = credential->has_token ? TOKEN_HASH_BYTES : 0;
+    out->certificate = credential->certificate;
+}
+
+void node_access_passed_on(struct node *n, const Pb__PassedOn *passed)
+{
+    credential_of(passed->token_hash, passed->certificate,
+                  &n->gate.hop.credential);
+    identify(n, &n->gate.hop);
+}
+
+/* --- refusals ------------------------------------------------------------- */
+
+static void write_unknown(const struct credential *shown,
+                          char out[REFUSAL_BYTES])
+{
+    if (shown->has_token) {
+        (void)snprintf(out, REFUSAL_BYTES,
+                       "No identity has this client's token: it is wrong, or "
+                       "was retired. Put a valid one into the token file.");
+    } else if (shown->certificate[0] != '\0') {
+        (void)snprintf(out, REFUSAL_BYTES,
+                       "No identity has the certificate \"%s\", and this "
+                       "client has no token: an admin can add one with `baton "
+                       "auth add`.",
+                       shown->certificate);
+    } else {
+        (void)snprintf(out, REFUSAL_BYTES,
+                       "Access control is on, and this client has no token: "
+                       "name its file in BATON_TOKEN_FILE or --token-file (a "
+                       "relay: cluster-token-file).");
+    }
+}
+
+static void write_lack(const char *name, const struct access_verdict *verdict,
+                       char out[REFUSAL_BYTES])
+{
+    char verbs[VERBS_TEXT_BYTES];
+    char shown[NAME_BYTES_MAX + 1];
+    char where[sizeof shown + 16] = "all namespaces (*)";
+    access_verbs_text(verdict->lacks, verbs);
+    if (verdict->namespace_name.n > 0) {
+        utf8_show(verdict->namespace_name, shown, sizeof shown);
+        (void)snprintf(where, sizeof where, "namespace \"%s\"", shown);
+    }
+    const bool too_wide =
+        verdict->lacks == VERB_READ && verdict->namespace_name.n == 0;
+    (void)snprintf(out, REFUSAL_BYTES,
+                   "Identity \"%s\" lacks the %s %s on %s%s: %s.", name,
+                   strchr(verbs, ',') != NULL ? "verbs" : "verb", verbs, where,
+                   verdict->lease != 0 ? ", where its lease has a session" : "",
+                   too_wide ? "name a namespace that it may read"
+                            : "`baton auth whoami` shows its roles");
+}
+
+static void write_refusal(const struct node *n, const struct caller *caller,
+                          const struct access_verdict *verdict,
+                          char out[REFUSAL_BYTES])
+{
+    const char *name = access_name(n->registry, caller->viewer.identity);
+    if (verdict->reason == REASON_UNIDENTIFIED) {
+        write_unknown(&caller->credential, out);
+    } else if (verdict->reason == REASON_LEASE_OWNER && verdict->lacks == 0) {
+        (void)snprintf(out, REFUSAL_BYTES,
+                       "Identity \"%s\" may not use lease %llu, which was "
+                       "opened by another identity, or without one.",
+                       name, (unsigned long long)verdict->lease);
+    } else if (verdict->anywhere) {
+        (void)snprintf(out, REFUSAL_BYTES,
+                       "Identity \"%s\" has no verb but read on any namespace, "
+                       "so it can change nothing: `baton auth whoami` shows "
+                       "its roles.",
+                       name);
+    } else {
+        write_lack(name, verdict, out);
+    }
+}
+
+/* True if newer rules may be committed, for all that this node knows. */
+static bool lags(const struct node *n)
+{
+    return raft_role_now(n->raft) == RAFT_LEADER
+               ? !node_leads(n)
+               : !raft_contacted(n->raft) || n->applied < raft_commit(n->raft);
+}
+
+static void refuse(struct node *n, struct watch_asker asker,
+                   const struct caller *caller,
+                   const struct access_verdict *verdict)
+{
+    struct refusal plain = {verdict->status, verdict->reason,
+                            (int64_t)n->applied};
+    if (lags(n)) {
+        plain.status = BATON_UNAVAILABLE;
+        plain.reason = REASON_BEHIND;
+    }
+    if (plain.status != BATON_NOT_ALLOWED) {
+        answer_refuse(n, asker.conn, asker.id, plain);
+        return;
+    }
+    char text[REFUSAL_BYTES];
+    write_refusal(n, caller, verdict, text);
+    n->counters.access_refused++;
+    if (n->gate.logged_ms == 0 ||
+        n->now_ms >= n->gate.logged_ms + LOG_REFUSAL_MS) {
+        char line[REFUSAL_BYTES];
+        for (size_t i = 0; i <= strlen(text); i++) {
+            line[i] = text[i] == '"' ? '\'' : text[i];
+        }
+        n->gate.logged_ms = n->now_ms;
+        node_log(n, 1, "access_refused conn=%llu why=\"%s\"",
+                 (unsigned long long)asker.conn, line);
+    }
+    Pb__ClientMessage m;
+    answer_init(n, &m, asker.id);
+    m.status = PB__STATUS__NOT_ALLOWED;
+    m.reason = verdict->reason;
+    m.message = text;
+    answer_name_leader(n, &m);
+    (void)answer_send(n, asker.conn, &m);
+}
+
+/* False: it was refused and answered. */
+static bool judge(struct node *n, uint64_t conn, const struct caller *caller,
+                  const Pb__ClientRequest *request)
+{
+    const struct judging j = {n->registry, caller->viewer.identity,
+                              &n->gate.memos};
+    const struct access_verdict verdict = access_judge(&j, request);
+    if (verdict.status != BATON_OK) {
+        refuse(n, (struct watch_asker){conn, request->id}, caller, &verdict);
+    }
+    return verdict.status == BATON_OK;
+}
+
+/* --- watches -------------------------------------------------------------- */
+
+/* Judges the watches of a connection again; 0: those of all. */
+static void review_watches(struct node *n, uint64_t conn)
+{
+    Pb__Watch watch;
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    struct watch_asker asker;
+    uint32_t cursor = 0;
+    request.op_case = PB__CLIENT_REQUEST__OP_WATCH;
+    request.watch = &watch;
+    while (access_is_on(n->registry) &&
+           watches_next(n->watches, &cursor, &asker, &watch)) {
+        request.id = asker.id;
+        if ((conn == 0 || asker.conn == conn) &&
+            !judge(n, asker.conn, caller_of(n, asker.conn), &request)) {
+            watches_close(n->watches, asker.conn, asker.id);
+        }
+    }
+}
+
+void node_access_changed(struct node *n)
+{
+    const uint64_t rules = access_rules(n->registry);
+    if (rules == 0 && n->gate.rules == 0) {
+        return;
+    }
+    n->gate.rules = rules;
+    n->gate.generation++;
+    memset(&n->gate.memos, 0, sizeof n->gate.memos);
+    review_watches(n, 0);
+}
+
+void node_access_authenticate(struct node *n, uint64_t conn, struct bytes token)
+{
+    struct caller *caller = caller_of(n, conn);
+    ASSERT(caller != &n->gate.hop); /* it isn't passed on */
+    caller = caller != &n->gate.nobody ? caller : caller_make(n, conn);
+    if (caller == NULL) {
+        return;
+    }
+    const uint32_t before = caller->viewer.identity;
+    credential_set_token(&caller->credential, token);
+    identify(n, caller);
+    /* Without an identity, it had no watches. */
+    if (before != 0 && caller->viewer.identity != before) {
+        review_watches(n, conn);
+    }
+}
+
+/* --- one request ---------------------------------------------------------- */
+
+bool node_access_is_on(const struct node *n)
+{
+    return access_is_on(n->registry);
+}
+
+bool node_access_admits(struct node *n, uint64_t conn,
+                        const Pb__ClientRequest *request)
+{
+    n->gate.now = caller_of(n, conn);
+    const bool on = access_is_on(n->registry);
+    /* A new leader may not have applied the entry that turned access control
+     * on. Commands and reads notice that later, but these act at once. */
+    const bool at_once =
+        request->op_case == PB__CLIENT_REQUEST__OP_TRANSFER ||
+        request->op_case == PB__CLIENT_REQUEST__OP_CHANGE_MEMBERS ||
+        request->op_case == PB__CLIENT_REQUEST__OP_GET_ACCESS;
+    if ((at_once || (on && node_is_for_leader(request))) && !node_leads(n)) {
+        answer_not_leader(n, conn, request->id);
+        return false;
+    }
+    return !on || judge(n, conn, n->gate.now, request);
+}
+
+void node_access_actor(const struct node *n, char out[ACTOR_BYTES])
+{
+    const struct caller *caller = n->gate.now;
+    out[0] = '\0';
+    if (caller->viewer.identity != 0) {
+        const char *name = access_name(n->registry, caller->viewer.identity);
+        memcpy(out, name, strlen(name) + 1);
+    } else if (caller->credential.certificate[0] != '\0') {
+        (void)snprintf(out, ACTOR_BYTES, ACTOR_CERTIFICATE "%s",
+                       caller->credential.certificate);
+    }
+}
+
+/* True for the frequent commands. For a client without an identity, they don't
+ * repeat the certificate's name: their lease has it. */
+static bool is_routine(const Pb__Command *command)
+{
+    switch (command->op_case) {
+    case PB__COMMAND__OP_OPEN_SESSION:
+    case PB__COMMAND__OP_UPDATE_SESSION:
+    case PB__COMMAND__OP_CLOSE_SESSION:
+    case PB__COMMAND__OP_ATTACH_SESSION:
+    case PB__COMMAND__OP_ANSWER_OFFER:
+    case PB__COMMAND__OP_YIELD:
+        return true;
+    default:
+        return false;
+    }
+}
+
+void node_access_sign(const struct node *n, Pb__Command *command,
+                      char actor[ACTOR_BYTES])
+{
+    struct caller *caller = n->gate.now;
+    const bool signs = command->version >= COMMAND_VERSION_ACCESS;
+    actor[0] = '\0';
+    if (signs && (caller->viewer.identity != 0 || !is_routine(command))) {
+        node_access_actor(n, actor);
+    }
+    command->actor = actor;
+    command->rules = signs ? n->gate.rules : 0;
+    if (command->op_case == PB__COMMAND__OP_CHANGE_ACCESS) {
+        Pb__ChangeAccess *change = command->change_access;
+        change->caller_token_hash.data = caller->credential.token_hash;
+        change->caller_token_hash.len =
+            caller->credential.has_token ? TOKEN_HASH_BYTES : 0;
+        change->caller_certificate = caller->credential.certificate;
+    }
+}
+
+struct viewer node_access_viewer(const struct node *n)
+{
+    return n->gate.now->viewer;
+}
+
+bool node_access_still(const struct node *n, struct viewer viewer)
+{
+    return viewer.generation == n->gate.generation;
+}
+
+bool node_access_shows(const struct node *n, struct viewer viewer,
+                       struct bytes namespace_name)
+{
+    ASSERT(node_access_still(n, viewer));
+    return !access_is_on(n->registry) ||
+           access_reads(n->registry, viewer.identity, namespace_name);
+}
+
+bool node_access_token_reads(const struct node *n, struct bytes token,
+                             const char *namespace_name)
+{
+    struct caller caller = {.viewer = {0, 0}};
+    credential_set_token(&caller.credential, token);
+    identify(n, &caller);
+    return node_access_shows(n, caller.viewer, codec_text(namespace_name));
+}
+
+void node_access_hide(const struct node *n, Pb__StatusResult *status)
+{
+    size_t kept_n = 0;
+    for (size_t i = 0; i < status->n_batons; i++) {
+        const char *scope = status->batons[i]->scope;
+        const struct bytes name = {(const uint8_t *)scope, strcspn(scope, "/")};
+        if (node_access_shows(n, n->gate.now->viewer, name)) {
+            status->batons[kept_n++] = status->batons[i];
+        }
+    }
+    status->batons_more += status->n_batons - kept_n;
+    status->n_batons = kept_n;
+}
+
+void node_access_describe(struct node *n, uint64_t conn,
+                          const Pb__ClientRequest *request)
+{
+    _Static_assert(ARENA_ANSWER_BYTES >= ACCESS_PAGE_BYTES, "a page fits");
+    Pb__ClientMessage m;
+    Pb__AccessResult result;
+    arena_reset(&n->answer);
+    access_describe(n->registry, &n->gate.now->credential, request->get_access,
+                    &n->answer, &result);
+    result.without_secret = request->get_access->all && !n->options.has_secret;
+    answer_init(n, &m, request->id);
+    m.result_case = PB__CLIENT_MESSAGE__RESULT_ACCESS;
+    m.access = &result;
+    (void)answer_send(n, conn, &m);
+}
+
+/* --- the way back --------------------------------------------------------- */
+
+static enum baton_status propose_recovery(struct node *n,
+                                          ProtobufCBinaryData token_hash)
+{
+    /* One entry at a time, however often the operator's program repeats. */
+    if (n->gate.recovery.term == raft_term_now(n->raft) &&
+        n->gate.recovery.index > n->applied) {
+        return BATON_BUSY;
+    }
+    Pb__ChangeAccess change = PB__CHANGE_ACCESS__INIT;
+    change.change = PB__ACCESS_CHANGE__ACCESS_RECOVER;
+    change.name = answer_text(codec_text(ACCESS_RECOVERY));
+    change.token_hash = token_hash;
+    Pb__Command command = PB__COMMAND__INIT;
+    command.version = node_command_version(n);
+    command.proposer_term = raft_term_now(n->raft);
+    command.actor = answer_text(codec_text("socket:admin"));
+    command.rules = n->gate.rules;
+    command.op_case = PB__COMMAND__OP_CHANGE_ACCESS;
+    command.change_access = &change;
+    if (command.version < COMMAND_VERSION_ACCESS) {
+        return BATON_UNSUPPORTED;
+    }
+    if (node_pending_has_room(n) &&
+        node_propose_command(n, &command, &n->gate.recovery.index) ==
+            BATON_OK) {
+        n->gate.recovery.term = command.proposer_term;
+    }
+    return BATON_BUSY;
+}
+
+void node_access_recover(struct node *n, const Pb__RecoverAccess *request,
+                         Pb__AdminReply *out)
+{
+    struct credential credential;
+    credential_of(request->token_hash, "", &credential);
+    const uint32_t identity = access_identify(n->registry, &credential);
+    const raft_id leader = raft_leader(n->raft);
+    enum baton_status status = BATON_OK;
+    uint32_t reason = REASON_NONE;
+    if (!credential.has_token) {
+        status = BATON_INVALID;
+        reason = REASON_CREDENTIAL;
+    } else if (identity != 0) {
+        const char *name = access_name(n->registry, identity);
+        status = strcmp(name, ACCESS_RECOVERY) == 0 ? BATON_OK : BATON_CONFLICT;
+        reason = REASON_CREDENTIAL_TAKEN;
+    } else if (node_leads(n) && !n->quarantined && !n->stopping) {
+        status = propose_recovery(n, request->token_hash);
+        reason = status == BATON_UNSUPPORTED ? REASON_UPGRADE : REASON_NONE;
+    } else {
+        const bool elsewhere = leader != 0 && leader != n->options.id;
+        status = elsewhere ? BATON_NOT_LEADER : BATON_NO_QUORUM;
+    }
+    arena_reset(&n->answer);
+    out->status = (Pb__Status)status;
+    out->message = arena_alloc(&n->answer, REFUSAL_BYTES);
+    ASSERT(out->message != NULL);
+    (void)status_text(status, reason, COMMAND_VERSION_ACCESS, out->message,
+                      REFUSAL_BYTES);
+    if (status == BATON_NOT_LEADER) {
+        (void)snprintf(out->message, REFUSAL_BYTES,
+                       "node %u isn't the Raft leader: run this on the machine "
+                       "of node %u",
+                       n->options.id, leader);
+    }
+}

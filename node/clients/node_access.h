@@ -1,0 +1,95 @@
+/* node_access.h - knows who is behind each connection, and lets only allowed
+ * requests through (docs/security.md).
+ *
+ *    certificate, Authenticate --> caller --rules--> identity
+ *    request --> node_access_admits() --> its handler, or a refusal
+ *    the rules change --> callers are identified, and watches judged, again
+ *
+ * A node judges by the rules that it has applied, so a lagging one shows only
+ * what the caller was allowed to see at that revision. Its refusal may be out
+ * of date, though: it names the leader, whom the client then asks. A request
+ * that is passed on takes its credential along, and the leader judges it.
+ *
+ * Owner of `struct gate`. A connection with a token or a certificate has a
+ * caller on the heap; its requests allocate nothing. */
+#ifndef NODE_CLIENTS_NODE_ACCESS_H
+#define NODE_CLIENTS_NODE_ACCESS_H
+
+#include "node/node.h"
+#include "proto/codec.h"
+#include "proto/map.h"
+#include "session/access/judge.h"
+
+/* Who asked, under which rules; for a request that is answered later. */
+struct viewer {
+    uint32_t generation;
+    uint32_t identity;
+};
+
+struct caller {
+    struct credential credential;
+    struct viewer viewer; /* the last result of identifying it */
+};
+
+struct gate {
+    struct map callers; /* by connection */
+    struct caller hop;  /* of the passed-on request being handled */
+    struct caller nobody;
+    struct caller *now;  /* of the request being handled */
+    uint64_t rules;      /* access_rules() when `generation` last rose */
+    uint32_t generation; /* rises whenever identities may have moved */
+    uint64_t logged_ms;  /* when a refusal was last logged */
+    /* the last entry that the admin socket proposed, and its term */
+    struct raft_pos recovery;
+    struct lease_memos memos;
+};
+
+void node_access_fini(struct node *n);
+
+/* --- connections ---------------------------------------------------------- */
+/* `certificate`: its name; empty: none. */
+void node_access_opened(struct node *n, uint64_t conn,
+                        struct bytes certificate);
+void node_access_closed(struct node *n, uint64_t conn);
+void node_access_authenticate(struct node *n, uint64_t conn,
+                              struct bytes token);
+/* Puts the connection's credential into a request for the leader. */
+void node_access_pass_on(struct node *n, uint64_t conn, Pb__PassedOn *out);
+/* Takes it from there, for the request that is handled next. */
+void node_access_passed_on(struct node *n, const Pb__PassedOn *passed);
+
+/* --- one request ---------------------------------------------------------- */
+/* False: it was refused and answered. May replace ids: see judge.h. The other
+ * functions here are about the last request that this one admitted. */
+bool node_access_admits(struct node *n, uint64_t conn,
+                        const Pb__ClientRequest *request);
+/* Writes the caller's name for the history; empty: it has none. */
+void node_access_actor(const struct node *n, char out[ACTOR_BYTES]);
+/* Sets the actor and the rules, by the command's version. `actor` must live as
+ * long as the command. */
+void node_access_sign(const struct node *n, Pb__Command *command,
+                      char actor[ACTOR_BYTES]);
+struct viewer node_access_viewer(const struct node *n);
+/* Removes the names that the caller may not read. */
+void node_access_hide(const struct node *n, Pb__StatusResult *status);
+void node_access_describe(struct node *n, uint64_t conn,
+                          const Pb__ClientRequest *request);
+
+/* --- later ---------------------------------------------------------------- */
+bool node_access_is_on(const struct node *n);
+/* False: the rules have changed since, and the client must ask again. */
+bool node_access_still(const struct node *n, struct viewer viewer);
+/* True if access control is off, or the viewer may read the namespace. */
+bool node_access_shows(const struct node *n, struct viewer viewer,
+                       struct bytes namespace_name);
+/* The same for a token. "": all namespaces. */
+bool node_access_token_reads(const struct node *n, struct bytes token,
+                             const char *namespace_name);
+/* Call it after a ChangeAccess was applied, and after loading rows. Ends the
+ * watches that are no longer allowed. */
+void node_access_changed(struct node *n);
+/* Answers RecoverAccess on the admin socket. The message is in n->answer. */
+void node_access_recover(struct node *n, const Pb__RecoverAccess *request,
+                         Pb__AdminReply *out);
+
+#endif

@@ -1,0 +1,126 @@
+#include "node/clients/node_actions.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "node/node_state.h"
+#include "session/ops.h"
+
+/* Appends "WORD" and a number, unless that is 0. What doesn't fit is cut. */
+static void add(char text[TEXT_BYTES_MAX], const char *word, uint64_t number)
+{
+    const size_t n = strlen(text);
+    if (number != 0) {
+        (void)snprintf(text + n, TEXT_BYTES_MAX - n, "%s%s%llu",
+                       n > 0 ? ", " : "", word, (unsigned long long)number);
+    }
+}
+
+/* --- events --------------------------------------------------------------- */
+
+static void *take(struct node *n, size_t bytes_n)
+{
+    void *at = arena_alloc(&n->apply, bytes_n);
+    ASSERT(at != NULL); /* ARENA_APPLY_BYTES suffices for EVENTS_MAX */
+    return at;
+}
+
+static void add_content(struct node *n, const Pb__Command *command,
+                        Pb__Event *event)
+{
+    if (event->kind == PB__EVENT_KIND__POLICY_SET) {
+        event->policy = take(n, sizeof *event->policy);
+        const enum baton_status status =
+            registry_policy(n->registry, codec_text(event->namespace_),
+                            &n->apply, event->policy);
+        ASSERT(status == BATON_OK);
+    } else if (event->kind == PB__EVENT_KIND__LIMITS_SET) {
+        const Pb__SetLimits *limits = command->set_limits;
+        event->text = take(n, TEXT_BYTES_MAX);
+        event->text[0] = '\0';
+        add(event->text, "sessions_max=", limits->sessions_max);
+        add(event->text, "leases_max=", limits->leases_max);
+        add(event->text, "namespaces_max=", limits->namespaces_max);
+        add(event->text, "shared_bytes_max=", limits->shared_bytes_max);
+    } else if (event->kind == PB__EVENT_KIND__ACCESS_CHANGED) {
+        event->text = take(n, ACCESS_TEXT_BYTES);
+        access_change_text(command->change_access, event->text);
+        node_log(n, 2, "access_changed index=%llu actor=\"%s\" change=\"%s\"",
+                 (unsigned long long)event->revision, event->actor,
+                 event->text);
+    }
+}
+
+void node_actions_annotate(struct node *n, const Pb__Command *command,
+                           Pb__EventBatch *batch)
+{
+    /* Encoding only reads it. */
+    char *actor = (char *)(uintptr_t)op_actor(command);
+    for (size_t i = 0; actor[0] != '\0' && i < batch->n_events; i++) {
+        batch->events[i]->actor = actor;
+    }
+    /* Each of those with a content is the first of its entry. */
+    add_content(n, command, batch->events[0]);
+}
+
+/* --- requests that aren't commands ---------------------------------------- */
+
+static void record(struct node *n, char text[TEXT_BYTES_MAX])
+{
+    char actor[ACTOR_BYTES];
+    node_access_actor(n, actor);
+    if (actor[0] == '\0') {
+        return;
+    }
+    node_log(n, 2, "cluster_changed actor=\"%s\" change=\"%s\"", actor, text);
+    Pb__RecordAction action = PB__RECORD_ACTION__INIT;
+    action.text = text;
+    Pb__Command command = PB__COMMAND__INIT;
+    command.version = node_command_version(n);
+    command.proposer_term = raft_term_now(n->raft);
+    command.actor = actor;
+    command.op_case = PB__COMMAND__OP_RECORD_ACTION;
+    command.record_action = &action;
+    raft_index index = 0;
+    if (command.version >= COMMAND_VERSION_ACCESS && node_pending_has_room(n) &&
+        node_propose_command(n, &command, &index) != BATON_OK) {
+        node_log(n, 1, "cluster_change_not_in_history change=\"%s\"", text);
+    }
+}
+
+void node_actions_transfer(struct node *n, uint64_t conn,
+                           const Pb__ClientRequest *request)
+{
+    char text[TEXT_BYTES_MAX] = "";
+    add(text, "transfer requested to node ", request->transfer->node);
+    if (text[0] == '\0') {
+        (void)snprintf(text, sizeof text, "transfer requested");
+    }
+    /* First, because a leader that hands over appends nothing. */
+    if (raft_transfer_to(n->raft) == 0) {
+        record(n, text);
+    }
+    node_request_transfer(n, conn, request);
+}
+
+void node_actions_members(struct node *n, uint64_t conn,
+                          const Pb__ClientRequest *request)
+{
+    const Pb__ChangeMembers *change = request->change_members;
+    const raft_index before = raft_config_now(n->raft)->index;
+    char text[TEXT_BYTES_MAX] = "";
+    node_request_members(n, conn, request);
+    if (raft_config_now(n->raft)->index == before) {
+        return;
+    }
+    for (size_t i = 0; i < change->n_add_learners; i++) {
+        add(text, "add node ", change->add_learners[i]->node);
+    }
+    for (size_t i = 0; i < change->n_promote; i++) {
+        add(text, "promote node ", change->promote[i]);
+    }
+    for (size_t i = 0; i < change->n_remove; i++) {
+        add(text, "remove node ", change->remove[i]);
+    }
+    record(n, text);
+}

@@ -1,0 +1,19 @@
+/* node_actions.h - records who did what: actors and details in the history, and
+ * lines in the node's log. Owns no state. */
+#ifndef NODE_CLIENTS_NODE_ACTIONS_H
+#define NODE_CLIENTS_NODE_ACTIONS_H
+
+#include "node/node.h"
+#include "proto/codec.h"
+
+/* Adds the actor to the events of the command that was just applied, and to
+ * some their content, in n->apply. */
+void node_actions_annotate(struct node *n, const Pb__Command *command,
+                           Pb__EventBatch *batch);
+/* Handle these two requests, and record them if their caller has a name. */
+void node_actions_transfer(struct node *n, uint64_t conn,
+                           const Pb__ClientRequest *request);
+void node_actions_members(struct node *n, uint64_t conn,
+                          const Pb__ClientRequest *request);
+
+#endif

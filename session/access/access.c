@@ -1,0 +1,248 @@
+#include "session/access/access.h"
+
+#include <string.h>
+
+#include <xxhash.h>
+
+#include "session/access/records.h"
+#include "session/check.h"
+#include "session/shared/digest.h"
+#include "session/table/alike.h"
+#include "session/table/find.h"
+
+_Static_assert(DIGEST_BYTES == TOKEN_HASH_BYTES, "tokens are hashed by it");
+_Static_assert(DIGEST_INPUT_MAX >= BEARER_BYTES_MAX, "each token fits");
+
+/* --- credentials ---------------------------------------------------------- */
+
+void credential_of(ProtobufCBinaryData token_hash, const char *certificate,
+                   struct credential *out)
+{
+    *out = (struct credential){.has_token = token_hash.len == TOKEN_HASH_BYTES};
+    if (out->has_token) {
+        memcpy(out->token_hash, token_hash.data, TOKEN_HASH_BYTES);
+    }
+    if (access_certificate_is_valid(certificate)) {
+        memcpy(out->certificate, certificate, strlen(certificate));
+    }
+}
+
+void credential_set_token(struct credential *c, struct bytes token)
+{
+    c->has_token = token.n > 0;
+    memset(c->token_hash, 0, sizeof c->token_hash);
+    /* A longer one stays a token, with a hash that no identity may have. */
+    if (token.n > 0 && token.n <= BEARER_BYTES_MAX) {
+        digest_bytes(token, c->token_hash);
+    }
+}
+
+/* --- records -------------------------------------------------------------- */
+
+bool access_is_on(const struct registry *r)
+{
+    return r->access_on;
+}
+
+uint64_t access_rules(const struct registry *r)
+{
+    return r->access_rules;
+}
+
+slot access_next(const struct registry *r, enum access_kind kind, slot after)
+{
+    ASSERT(kind != ACCESS_FREE);
+    for (slot s = after + 1; s <= r->pools[OBJECT_ACCESS].high; s++) {
+        const struct access_record *record = access_at(r, s);
+        if (record->kind == kind &&
+            (record->object.flags & FLAG_DELETED) == 0) {
+            return s;
+        }
+    }
+    return 0;
+}
+
+static bool is_same(const char *a, const char *b)
+{
+    const size_t n = strlen(a);
+    return n == strlen(b) && memcmp(a, b, n) == 0;
+}
+
+slot access_find(const struct registry *r, enum access_kind kind,
+                 const char *name)
+{
+    if (kind == ACCESS_ROLE && is_same(name, ACCESS_ADMIN_ROLE)) {
+        return ADMIN_ROLE_SLOT;
+    }
+    slot s = access_next(r, kind, 0);
+    while (s != 0 && !is_same(access_at(r, s)->name, name)) {
+        s = access_next(r, kind, s);
+    }
+    return s;
+}
+
+uint32_t access_token_at(const struct access_identity *identity,
+                         const uint8_t hash[TOKEN_HASH_BYTES])
+{
+    uint32_t at = 0;
+    for (uint32_t i = 0; i < identity->tokens_n; i++) {
+        const bool front = check_secret(identity->tokens[i], hash);
+        const bool back = check_secret(identity->tokens[i] + 16, hash + 16);
+        at |= (i + 1) * (uint32_t)(front & back);
+    }
+    return at;
+}
+
+uint32_t access_identify(const struct registry *r, const struct credential *c)
+{
+    slot found = 0;
+    if (!c->has_token && c->certificate[0] == '\0') {
+        return 0;
+    }
+    for (slot s = access_next(r, ACCESS_IDENTITY, 0); s != 0;
+         s = access_next(r, ACCESS_IDENTITY, s)) {
+        const struct access_identity *identity = &access_at(r, s)->identity;
+        const bool is = c->has_token
+                            ? access_token_at(identity, c->token_hash) != 0
+                            : is_same(identity->certificate, c->certificate);
+        found = is ? s : found;
+    }
+    return found;
+}
+
+static const struct access_identity *identity_at(const struct registry *r,
+                                                 slot s)
+{
+    const struct access_record *record = access_at(r, s);
+    ASSERT(record->kind == ACCESS_IDENTITY);
+    ASSERT((record->object.flags & FLAG_DELETED) == 0);
+    return &record->identity;
+}
+
+const char *access_name(const struct registry *r, uint32_t identity)
+{
+    return identity == 0 ? "" : access_at(r, identity)->name;
+}
+
+/* --- verbs ---------------------------------------------------------------- */
+
+/* `name` NULL: on any namespace. */
+static uint32_t role_verbs(const struct registry *r, slot s,
+                           const struct bytes *name)
+{
+    if (s == ADMIN_ROLE_SLOT) {
+        return VERBS_ALL;
+    }
+    const struct access_role *role = &access_at(r, s)->role;
+    uint32_t verbs = 0;
+    for (uint32_t i = 0; i < role->grants_n; i++) {
+        const struct access_grant *grant = &role->grants[i];
+        const struct bytes pattern = {(const uint8_t *)grant->pattern,
+                                      grant->pattern_n};
+        if (name == NULL || access_matches(pattern, *name)) {
+            verbs |= grant->verbs;
+        }
+    }
+    return (verbs & VERB_ADMIN) != 0 ? VERBS_ALL : verbs;
+}
+
+uint32_t access_role_verbs(const struct registry *r, slot role)
+{
+    const struct bytes all = {NULL, 0};
+    return role_verbs(r, role, &all);
+}
+
+static uint32_t identity_verbs(const struct registry *r, slot s,
+                               const struct bytes *name)
+{
+    if (s == 0) {
+        return 0;
+    }
+    const struct access_identity *identity = identity_at(r, s);
+    uint32_t verbs = 0;
+    for (uint32_t i = 0; i < identity->roles_n; i++) {
+        verbs |= role_verbs(r, identity->roles[i], name);
+    }
+    return verbs;
+}
+
+uint32_t access_verbs(const struct registry *r, uint32_t identity,
+                      struct bytes namespace_key)
+{
+    return identity_verbs(r, identity, &namespace_key);
+}
+
+uint32_t access_verbs_anywhere(const struct registry *r, uint32_t identity)
+{
+    return identity_verbs(r, identity, NULL);
+}
+
+/* --- leases --------------------------------------------------------------- */
+
+uint64_t access_owner_of(const char *actor)
+{
+    /* Only admins and the certificates' authority choose these names. */
+    const size_t n = strlen(actor);
+    return n == 0 ? 0 : max_u64(XXH3_64bits(actor, n), 1);
+}
+
+bool access_owns(const struct registry *r, uint32_t identity, uint64_t owner)
+{
+    if (identity == 0 || owner == 0) {
+        return false;
+    }
+    const struct access_identity *own = identity_at(r, identity);
+    return owner == own->owner || owner == own->certificate_owner;
+}
+
+uint64_t access_lease_offender(const struct registry *r, uint32_t identity,
+                               uint32_t lease)
+{
+    const uint32_t both = VERB_REGISTER | VERB_LEAD;
+    const struct lease *l = lease_at(r, lease);
+    if ((access_verbs(r, identity, (struct bytes){NULL, 0}) & both) == both) {
+        return 0;
+    }
+    const struct namespace_ *last = NULL;
+    uint32_t verbs = 0;
+    slot s = l->sessions;
+    for (uint32_t i = 0; i < l->sessions_n; i++) {
+        const struct session *session = session_at(r, s);
+        const struct namespace_ *ns =
+            group_namespace(r, device_at(r, session->device)->group);
+        if (ns != last) {
+            uint8_t room[NAME_BYTES_MAX + 1];
+            verbs = access_verbs(
+                r, identity, alike_key(name_get(&r->names, ns->name), room));
+            last = ns;
+        }
+        const bool observer = (session->object.flags & FLAG_OBSERVER) != 0;
+        if (((observer ? VERB_REGISTER : both) & ~verbs) != 0) {
+            return session->id;
+        }
+        s = session->lease_next;
+    }
+    return 0;
+}
+
+/* --- invariants ----------------------------------------------------------- */
+
+void access_check_record(const struct registry *r, slot s)
+{
+    const struct access_record *record = access_at(r, s);
+    ASSERT(access_is_name(record->name));
+    ASSERT(access_find(r, record->kind, record->name) == s);
+    ASSERT(record->born <= r->access_rules);
+    if (record->kind == ACCESS_ROLE) {
+        ASSERT(record->role.grants_n > 0);
+        return;
+    }
+    const struct access_identity *identity = identity_at(r, s);
+    ASSERT(identity->tokens_n <= ACCESS_TOKENS_MAX);
+    ASSERT(!access_is_taken(r, identity, s));
+    for (uint32_t i = 0; i < identity->roles_n; i++) {
+        const slot role = identity->roles[i];
+        ASSERT(role == ADMIN_ROLE_SLOT ||
+               access_next(r, ACCESS_ROLE, role - 1) == role);
+    }
+}

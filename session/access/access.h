@@ -1,0 +1,68 @@
+/* access.h - who a client is, and what its roles allow (docs/security.md).
+ *
+ *    token's hash --.
+ *                    +--> identity --< role --< grant: namespaces, verbs
+ *    certificate ---'
+ *
+ * Identities and roles are replicated like the rest of the registry; together
+ * with the switch that enforces them they are the *rules*. A node judges each
+ * request by the rules that it has applied (node/clients/node_access.h). A
+ * command names the rules that allowed it, and is void if they have changed
+ * before its entry. So applying a command needs no other check.
+ *
+ * These functions change nothing. An identity is a slot, valid until
+ * access_rules() changes or the registry is loaded again; 0: none. */
+#ifndef SESSION_ACCESS_ACCESS_H
+#define SESSION_ACCESS_ACCESS_H
+
+#include "proto/access.h"
+#include "session/registry.h"
+
+/* What a client has shown. All zero: nothing. */
+struct credential {
+    bool has_token;
+    uint8_t token_hash[TOKEN_HASH_BYTES];
+    char certificate[CERTIFICATE_BYTES_MAX + 1];
+};
+
+/* Fills it from the fields of a message. A field of a wrong size counts as
+ * absent. */
+void credential_of(ProtobufCBinaryData token_hash, const char *certificate,
+                   struct credential *out);
+/* Sets the token; an empty one removes it. */
+void credential_set_token(struct credential *c, struct bytes token);
+
+bool access_is_on(const struct registry *r);
+/* The index of the last ChangeAccess that took effect; 0: there was none. */
+uint64_t access_rules(const struct registry *r);
+
+/* Returns the identity with the token or, only if there is no token, with the
+ * certificate. The time doesn't depend on the bytes of any hash. */
+uint32_t access_identify(const struct registry *r, const struct credential *c);
+const char *access_name(const struct registry *r, uint32_t identity);
+/* Returns the identity's verbs on the namespace with this canonical name; for
+ * the empty name, those that it has on all. */
+uint32_t access_verbs(const struct registry *r, uint32_t identity,
+                      struct bytes namespace_key);
+/* Returns the verbs that it has on any namespace. */
+uint32_t access_verbs_anywhere(const struct registry *r, uint32_t identity);
+
+/* A lease belongs to the actor that opened it. Returns the number by which the
+ * lease remembers that actor; 0 for none. */
+uint64_t access_owner_of(const char *actor);
+/* True if the identity opened it, or its certificate did before that had an
+ * identity. */
+bool access_owns(const struct registry *r, uint32_t identity, uint64_t owner);
+/* Returns a session on the lease in that slot for which the identity lacks a
+ * verb; 0: there is none. O(sessions). */
+uint64_t access_lease_offender(const struct registry *r, uint32_t identity,
+                               uint32_t lease);
+
+/* Answers GetAccess. Arrays are in `arena`, which must have ACCESS_PAGE_BYTES
+ * free. Names are valid until the next apply. */
+#define ACCESS_PAGE_BYTES (2u << 20)
+void access_describe(const struct registry *r, const struct credential *caller,
+                     const Pb__GetAccess *get, struct arena *arena,
+                     Pb__AccessResult *out);
+
+#endif
