@@ -217,7 +217,7 @@ static int check_owned(struct doctor *d)
 {
     report_line("owner",
                 "node %u of cluster %" PRIu64 ", incarnation %016" PRIx64
-                ", started %" PRIu64 " times",
+                ", start %" PRIu64,
                 d->id.node, d->id.cluster, d->id.incarnation, d->id.boot);
     if (d->cluster != NULL) {
         check_cluster(d);

@@ -143,7 +143,9 @@ static bool on_events(void *arg, const struct store_record *record)
         return fail(r, true, "the events of revision %llu can't be decoded",
                     (unsigned long long)record->index);
     }
-    return take_batch(r, batch);
+    /* The log brings back those after the checkpoint. */
+    return record->index > registry_applied(r->registry) ||
+           take_batch(r, batch);
 }
 
 static bool on_entry(void *arg, const struct store_record *record)

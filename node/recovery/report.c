@@ -116,7 +116,7 @@ void report_state(const struct replica *r)
                 counts.batons, shared.keys, shared.messages);
     report_line("history", "%" PRIu64 " events, from revision %" PRIu64 " on%s",
                 r->events_n, r->events_from,
-                r->history_damaged ? "; older ones are damaged" : "");
+                r->history_damaged ? "; stored ones are damaged" : "");
 }
 
 static const char *volatile crash_text;

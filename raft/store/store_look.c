@@ -112,7 +112,6 @@ static int get(struct store_look *look, enum store_look_table table,
     case STORE_LOOK_EVENTS:
         record->index = max_u64(record->index, look->boot.events_from);
         rc = store_event_get(cursor, op, &s->gather, record);
-        rc = rc == 0 && record->index > checkpoint ? MDB_NOTFOUND : rc;
         break;
     case STORE_LOOK_LOG:
         record->entry.index = max_u64(record->index, checkpoint) + 1;

@@ -24,7 +24,7 @@ struct store_look {
 
 enum store_look_table {
     STORE_LOOK_ROWS,   /* of the checkpoint */
-    STORE_LOOK_EVENTS, /* up to the checkpoint */
+    STORE_LOOK_EVENTS, /* all that are kept */
     STORE_LOOK_LOG,    /* after the checkpoint */
 };
 

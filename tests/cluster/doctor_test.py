@@ -80,6 +80,24 @@ def damage_is_named(lab):
         shutil.rmtree(node.data)
 
 
+def a_damaged_history_allows_recovery(lab):
+    cluster = lab.cluster(size=1)
+    node = cluster.nodes[1]
+    client = Relay(cluster, ttl_ms=600000)
+    client.open('acme/alice/laptop', 'needle')
+    client.close()
+    lab.baton(cluster, 'limits', 'set', 'sessions_max=5000')
+    node.kill()
+    cluster.start()  # moves the journal's events to the database
+    node.kill()
+    tab_of_event = b'\x3a\x06needle'
+    change(os.path.join(node.data, 'data.mdb'),
+           lambda data: data.replace(tab_of_event, b'\x3a\x06noodle'))
+    doctor(node.data, 1, "history can't be read", 'recover works without')
+    says(recover(node, '--yes'), '1 sessions', 'stored ones are damaged')
+    doctor(node.data, 0, '1 sessions', '0 held batons')
+
+
 def directories_without_data(lab):
     cluster = lab.cluster(size=1, start=False, join=1)
     node = cluster.nodes[1]
@@ -132,5 +150,5 @@ def files_of_others(lab):
 
 
 if __name__ == '__main__':
-    run([released_formats, damage_is_named, directories_without_data,
-         files_of_others])
+    run([released_formats, damage_is_named, a_damaged_history_allows_recovery,
+         directories_without_data, files_of_others])

@@ -97,6 +97,9 @@ def a_survivor_founds_a_cluster(lab):
               node.status().self.applied > generation * 4096)
         lab.baton(cluster, 'member', 'promote', node.id, nodes=[survivor])
     cluster.level()
+    saved = lab.baton(cluster, 'snapshot', 'save',
+                      os.path.join(lab.folder, 'baton.snap'), nodes=lost)
+    equal("the founder's history", saved['events_from'], '1')
     survivor.kill()
     cluster.leader()
     equal('without the founder', tabs(lab, cluster), {'kept', 'last', 'new'})

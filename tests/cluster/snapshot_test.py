@@ -92,6 +92,8 @@ def a_restore_has_everything_and_higher_epochs(lab):
             assert first_part(node, **{'from': revision}).reset, revision
         equal('changes since a lost revision', client.ask(get_shared={
             'group': GROUP, 'keys': True, 'since': highest}).status, 'INVALID')
+        assert client.ask(get_shared={'group': GROUP, 'messages': True,
+                                      'since': highest}).shared.gap
         equal('a key', lab.plain(cluster, 'state', 'get', 'acme/alice',
                                  'theme')[0].strip(), 'dark')
         equal('all keys', len(lab.baton(cluster, 'state', 'get', 'acme/alice')),
