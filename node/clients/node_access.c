@@ -356,15 +356,6 @@ bool node_access_shows(const struct node *n, struct viewer viewer,
            access_reads(n->registry, viewer.identity, namespace_name);
 }
 
-bool node_access_token_reads(const struct node *n, struct bytes token,
-                             const char *namespace_name)
-{
-    struct caller caller = {.viewer = {0, 0}};
-    credential_set_token(&caller.credential, token);
-    identify(n, &caller);
-    return node_access_shows(n, caller.viewer, codec_text(namespace_name));
-}
-
 void node_access_hide(const struct node *n, Pb__StatusResult *status)
 {
     size_t kept_n = 0;

@@ -82,9 +82,6 @@ bool node_access_still(const struct node *n, struct viewer viewer);
 /* True if access control is off, or the viewer may read the namespace. */
 bool node_access_shows(const struct node *n, struct viewer viewer,
                        struct bytes namespace_name);
-/* The same for a token. "": all namespaces. */
-bool node_access_token_reads(const struct node *n, struct bytes token,
-                             const char *namespace_name);
 /* Call it after a ChangeAccess was applied, and after loading rows. Ends the
  * watches that are no longer allowed. */
 void node_access_changed(struct node *n);
