@@ -163,6 +163,26 @@ def a_save_is_of_one_revision(lab):
     client.close()
 
 
+def identities_guard_and_survive(lab):
+    cluster = lab.cluster(size=1)
+    path, root, reader = (os.path.join(lab.folder, name)
+                          for name in ('baton.snap', 'root', 'reader'))
+    lab.baton(cluster, 'auth', 'add', 'root', '--role', 'admin', '--out', root)
+    lab.baton(cluster, 'auth', 'role', 'reads', '--allow', '*=read')
+    lab.baton(cluster, 'auth', 'add', 'reader', '--role', 'reads', '--out',
+              reader)
+    lab.baton(cluster, '--token-file', root, 'auth', 'enable')
+    for stale in ([], ['--stale']):
+        says(lab.baton(cluster, '--token-file', reader, 'snapshot', 'save',
+                       path, *stale, code=4)['message'], 'admin')
+    lab.baton(cluster, '--token-file', root, 'snapshot', 'save', path)
+    wipe(cluster)
+    restore(cluster.nodes[1], path, '--yes')
+    cluster.start()
+    lab.baton(cluster, 'policy', 'get', 'acme', code=4)
+    lab.baton(cluster, '--token-file', reader, 'policy', 'get', 'acme')
+
+
 def damaged_files_are_refused(lab):
     cluster = lab.cluster(size=1)
     node = cluster.nodes[1]
@@ -232,4 +252,5 @@ def nothing_to_restore_still_jumps(lab):
 if __name__ == '__main__':
     run([a_restore_has_everything_and_higher_epochs,
          without_a_majority_only_stale, a_save_is_of_one_revision,
-         damaged_files_are_refused, nothing_to_restore_still_jumps])
+         identities_guard_and_survive, damaged_files_are_refused,
+         nothing_to_restore_still_jumps])
