@@ -113,6 +113,13 @@ void link_loop_wait(struct link_loop *loop, int timeout_ms)
     (void)timeout_ms;
 }
 
+/* Simulated clients have no token file. */
+void link_loop_set_token(struct link_loop *loop, struct bytes token)
+{
+    (void)loop;
+    ASSERT(token.n == 0);
+}
+
 void link_loop_wake(struct link_loop *loop)
 {
     sim_client_wake(loop->client, loop->client->world->now_us);
