@@ -260,6 +260,16 @@ groups:
           summary: '{{ $labels.instance }} keeps refusing a wrong secret, or another cluster.'
           runbook_url: file:///usr/share/doc/baton/runbook.md#batonstrangerrefused
 
+      - alert: BatonAccessRefused
+        expr: |
+          rate(baton_access_refused_total[5m]) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} keeps refusing a client for its identity or role.'
+          runbook_url: file:///usr/share/doc/baton/runbook.md#batonaccessrefused
+
   - name: baton-relays
     rules:
       - alert: BatonRelayDown

@@ -27,6 +27,7 @@ scrape_configs:
           baton_cluster: main
 
   - job_name: baton-relay
+    # The same for relays with tls-cert or http-token-file.
     static_configs:
       # Each relay's `listen`, not that of a load balancer.
       - targets: ['relay-1.example:7401', 'relay-2.example:7401']

@@ -39,7 +39,7 @@ NODE = {
     'process_anonymous_memory_bytes': 70, 'process_memory_limit_bytes': 100,
     'erasures_pending': 0, 'tls_certificate_ends_seconds': 0,
     'tls_refused_total': 7, 'streams_refused_proof_total': 1,
-    'streams_refused_cluster_total': 1,
+    'streams_refused_cluster_total': 1, 'access_refused_total': 1,
     **histogram('command_duration_seconds', 0.256),
     **histogram('store_commit_seconds', 0.0512)}
 RELAY = {
@@ -109,6 +109,7 @@ CASES = [
     ('BatonTlsRefused', one_node(tls_refused_total=rising(1))),
     ('BatonStrangerRefused', one_node(streams_refused_proof_total=rising(1))),
     ('BatonStrangerRefused', one_node(streams_refused_cluster_total=rising(1))),
+    ('BatonAccessRefused', one_node(access_refused_total=rising(1))),
     ('BatonRelayDown', [('baton-relay', {'up': 0})]),
     ('BatonRelayStale', one_relay(stale=1)),
     ('BatonRelayCallsFail', one_relay(calls_failed_total=rising(6))),
