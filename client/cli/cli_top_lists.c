@@ -238,8 +238,8 @@ static void draw_election(struct screen *s, const Pb__RaftElection *e)
     screen_put(s, STYLE_PLAIN, "node %u leads in term %llu", e->leader,
                (unsigned long long)e->term);
     if (e->previous != 0) {
-        screen_put(s, STYLE_DIM, "  %s after node %u", cli_span(e->gap_ms),
-                   e->previous);
+        screen_put(s, STYLE_DIM, "  after node %u and a gap of %s", e->previous,
+                   cli_span(e->gap_ms));
     }
     screen_line(s);
 }

@@ -136,15 +136,29 @@ static void draw_verdict(struct screen *s, const struct top *t)
     screen_line(s);
 }
 
+/* True if one of the first `nodes_n` nodes has this alarm. */
+static bool is_raised(const struct view *v, size_t nodes_n, const char *text)
+{
+    for (size_t i = 0; i < nodes_n; i++) {
+        const Pb__StatusResult *status = v->nodes[i].status;
+        for (size_t j = 0; status != NULL && j < status->n_alarms; j++) {
+            if (strcmp(status->alarms[j], text) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 static void draw_alarms(struct screen *s, const struct view *v)
 {
     for (size_t i = 0; i < v->nodes_n; i++) {
         const Pb__StatusResult *status = v->nodes[i].status;
-        for (size_t j = 0;
-             status != NULL && !v->nodes[i].hidden && j < status->n_alarms;
-             j++) {
-            screen_put(s, STYLE_BAD, "ALARM on node %u: ", status->node);
-            screen_wrap(s, STYLE_PLAIN, status->alarms[j]);
+        for (size_t j = 0; status != NULL && j < status->n_alarms; j++) {
+            if (!is_raised(v, i, status->alarms[j])) {
+                screen_put(s, STYLE_BAD, "ALARM on node %u: ", status->node);
+                screen_wrap(s, STYLE_PLAIN, status->alarms[j]);
+            }
         }
     }
 }

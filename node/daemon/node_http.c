@@ -425,6 +425,12 @@ static void api(struct node *n, uint64_t ticket, enum read_kind kind,
         node_http_refuse(n, ticket, BATON_UNAVAILABLE, REASON_NONE, 0);
         return;
     }
+    if (!node_http_shows_names(n)) {
+        refuse(n, ticket, BATON_NOT_ALLOWED,
+               "Access control is on, so names need a token: set "
+               "http-token-file on this node.");
+        return;
+    }
     Pb__Path path = PB__PATH__INIT;
     struct read read = {
         .kind = (uint8_t)kind,
@@ -504,10 +510,8 @@ static void http_ready(struct node *n, uint64_t ticket)
 
 static void http_status_page(struct node *n, uint64_t ticket)
 {
-    Pb__StatusResult result;
-    status_fill(n, &n->answer, &result);
     struct json_writer w = json_begin(n);
-    json_message(&w, &result.base, 0);
+    node_http_put_status(n, &w);
     reply_json(n, ticket, 200, &w);
 }
 
@@ -524,24 +528,13 @@ static bool has_prefix(struct bytes path, const char *prefix,
 
 static void http_overview(struct node *n, uint64_t ticket, struct bytes query)
 {
-    Pb__StatusResult result;
     struct bytes text;
     uint64_t samples_n = 0;
     if (!has_prefix(query, "samples=", &text) || !number(text, &samples_n)) {
         samples_n = TREND_SAMPLES;
     }
-    const struct overview_question question = {
-        .samples_max = (uint32_t)min_u64(samples_n, TREND_SAMPLES),
-        .names = true};
-    status_fill(n, &n->answer, &result);
-    node_overview(n, question, &n->answer, &result);
     struct json_writer w = json_begin(n);
-    json_object_begin(&w);
-    json_key(&w, "names");
-    json_bool(&w, question.names);
-    json_key(&w, "status");
-    json_message(&w, &result.base, 0);
-    json_object_end(&w);
+    node_http_put_overview(n, (uint32_t)min_u64(samples_n, TREND_SAMPLES), &w);
     reply_json(n, ticket, 200, &w);
 }
 

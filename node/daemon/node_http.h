@@ -10,7 +10,15 @@ void node_http_answer(struct node *n, const struct named_read *asked,
                       const Pb__ClientMessage *m);
 void node_http_refuse(struct node *n, uint64_t ticket, enum baton_status status,
                       uint32_t reason, int64_t detail);
-/* node_http_json.c: adds an answer's result to the open object. */
+
+/* --- node_http_json.c ----------------------------------------------------- */
+/* False while HTTP would be a way round access control. */
+bool node_http_shows_names(const struct node *n);
+/* Adds an answer's result to the open object. */
 void node_http_put_result(struct json_writer *w, const Pb__ClientMessage *m);
+/* Write the whole answers of /status and /overview. They use n->answer. */
+void node_http_put_status(struct node *n, struct json_writer *w);
+void node_http_put_overview(struct node *n, uint32_t samples_max,
+                            struct json_writer *w);
 
 #endif

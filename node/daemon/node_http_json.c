@@ -1,8 +1,9 @@
-/* node_http_json.c - the answers of the routes under /v1/, as JSON. */
+/* node_http_json.c - the answers of the routes, as JSON. */
 #include "node/daemon/node_http.h"
 
 #include <stdio.h>
 
+#include "node/node_state.h"
 #include "proto/text/utf8.h"
 
 static void put_text(struct json_writer *w, const char *key, const char *text)
@@ -178,4 +179,43 @@ void node_http_put_result(struct json_writer *w, const Pb__ClientMessage *m)
     } else if (m->result_case == PB__CLIENT_MESSAGE__RESULT_SHARED) {
         put_state(w, m->shared);
     }
+}
+
+/* --- the status ----------------------------------------------------------- */
+
+bool node_http_shows_names(const struct node *n)
+{
+    return n->options.http_guarded || !node_access_is_on(n);
+}
+
+static void fill_status(struct node *n, Pb__StatusResult *out)
+{
+    status_fill(n, &n->answer, out);
+    if (!node_http_shows_names(n)) {
+        out->batons_more += out->n_batons;
+        out->n_batons = 0;
+    }
+}
+
+void node_http_put_status(struct node *n, struct json_writer *w)
+{
+    Pb__StatusResult result;
+    fill_status(n, &result);
+    json_message(w, &result.base, 0);
+}
+
+void node_http_put_overview(struct node *n, uint32_t samples_max,
+                            struct json_writer *w)
+{
+    const struct overview_question question = {
+        .samples_max = samples_max, .names = node_http_shows_names(n)};
+    Pb__StatusResult result;
+    fill_status(n, &result);
+    node_overview(n, question, &n->answer, &result);
+    json_object_begin(w);
+    json_key(w, "names");
+    json_bool(w, question.names);
+    json_key(w, "status");
+    json_message(w, &result.base, 0);
+    json_object_end(w);
 }

@@ -103,14 +103,18 @@ static void leases_applied(struct node *n, const Pb__Command *command,
 
 /* --- events --------------------------------------------------------------- */
 
-static void count_events(struct node *n)
+/* Returns a bit for each kind of event that the entry has. */
+static uint64_t count_events(struct node *n)
 {
+    uint64_t kinds = 0;
     n->counters.events += n->result.events_n;
     for (uint32_t i = 0; i < n->result.events_n; i++) {
-        n->counters.grants += n->result.events[i].kind == EVENT_GRANTED;
-        n->counters.claims_rejected +=
-            n->result.events[i].kind == EVENT_CLAIM_REJECTED;
+        const enum event_kind kind = n->result.events[i].kind;
+        kinds |= FEED_KIND(kind);
+        n->counters.grants += kind == EVENT_GRANTED;
+        n->counters.claims_rejected += kind == EVENT_CLAIM_REJECTED;
     }
+    return kinds;
 }
 
 static void publish(struct node *n, const Pb__Command *command,
@@ -120,7 +124,7 @@ static void publish(struct node *n, const Pb__Command *command,
         return;
     }
     ASSERT(n->result.events_n <= EVENTS_MAX);
-    count_events(n);
+    const uint64_t kinds = count_events(n);
     struct event_stamp stamp = {n->applied, time_ms,
                                 registry_wall_ms(n->registry)};
     Pb__EventBatch *batch =
@@ -132,9 +136,12 @@ static void publish(struct node *n, const Pb__Command *command,
     struct bytes encoded = {n->frame, len};
     history_put(n->history, n->applied, encoded);
     node_events_put(n, encoded);
-    node_feed_put(n, batch);
+    node_feed_put(n, batch, kinds);
     struct watch_env env = node_watch_env(n);
     watches_publish(n->watches, &env, n->result.events, batch);
+    if ((kinds & FEED_KIND(EVENT_GROUP_FORGOTTEN)) == 0) {
+        return;
+    }
     for (size_t i = 0; i < batch->n_events; i++) {
         if (batch->events[i]->kind == PB__EVENT_KIND__GROUP_FORGOTTEN) {
             node_erase_group(n, batch->events[i]);

@@ -5,21 +5,14 @@
 /* One answer decodes no further batch after this many bytes. */
 #define LOOK_BYTES (64u << 10)
 
-static bool is_shown(const Pb__Event *e)
-{
-    static const uint64_t shown =
-        1u << PB__EVENT_KIND__SESSION_OPENED |
-        1u << PB__EVENT_KIND__SESSION_DETACHED |
-        1u << PB__EVENT_KIND__SESSION_ATTACHED |
-        1u << PB__EVENT_KIND__SESSION_CLOSED | 1u << PB__EVENT_KIND__GRANTED |
-        1u << PB__EVENT_KIND__VACATED | 1u << PB__EVENT_KIND__HANDOFF_FAILED |
-        1u << PB__EVENT_KIND__DEMOTED | 1u << PB__EVENT_KIND__CLAIM_REJECTED |
-        1u << PB__EVENT_KIND__POLICY_SET |
-        1u << PB__EVENT_KIND__ACCESS_CHANGED |
-        1u << PB__EVENT_KIND__LIMITS_SET |
-        1u << PB__EVENT_KIND__CLUSTER_CHANGED;
-    return (uint32_t)e->kind < 64 && (shown >> e->kind & 1) != 0;
-}
+static const uint64_t shown =
+    FEED_KIND(EVENT_SESSION_OPENED) | FEED_KIND(EVENT_SESSION_DETACHED) |
+    FEED_KIND(EVENT_SESSION_ATTACHED) | FEED_KIND(EVENT_SESSION_CLOSED) |
+    FEED_KIND(EVENT_GRANTED) | FEED_KIND(EVENT_VACATED) |
+    FEED_KIND(EVENT_HANDOFF_FAILED) | FEED_KIND(EVENT_DEMOTED) |
+    FEED_KIND(EVENT_CLAIM_REJECTED) | FEED_KIND(EVENT_POLICY_SET) |
+    FEED_KIND(EVENT_ACCESS_CHANGED) | FEED_KIND(EVENT_LIMITS_SET) |
+    FEED_KIND(EVENT_CLUSTER_CHANGED);
 
 static void keep_claim(struct event_feed *f, const Pb__Event *e)
 {
@@ -38,21 +31,27 @@ static void forget_claims(struct event_feed *f, const Pb__Event *e)
     }
 }
 
-void node_feed_put(struct node *n, const Pb__EventBatch *batch)
+static void follow_claims(struct event_feed *f, const Pb__EventBatch *batch)
 {
-    struct event_feed *f = &n->feed;
-    bool shown = false;
     for (size_t i = 0; i < batch->n_events; i++) {
         const Pb__Event *e = batch->events[i];
-        shown = shown || is_shown(e);
         if (e->kind == PB__EVENT_KIND__CLAIM_REJECTED) {
             keep_claim(f, e);
         } else if (e->kind == PB__EVENT_KIND__GROUP_FORGOTTEN) {
             forget_claims(f, e);
         }
     }
-    if (shown) {
+}
+
+void node_feed_put(struct node *n, const Pb__EventBatch *batch, uint64_t kinds)
+{
+    struct event_feed *f = &n->feed;
+    if ((kinds & shown) != 0) {
         f->revisions[f->revisions_n++ % FEED_EVENTS] = batch->revision;
+    }
+    if ((kinds & (FEED_KIND(EVENT_CLAIM_REJECTED) |
+                  FEED_KIND(EVENT_GROUP_FORGOTTEN))) != 0) {
+        follow_claims(f, batch);
     }
 }
 
@@ -73,7 +72,7 @@ static void add_batch(const struct node *n, struct bytes encoded,
     for (size_t i = batch->n_events; i > 0 && out->n_events < FEED_EVENTS;
          i--) {
         Pb__Event *e = batch->events[i - 1];
-        if (is_shown(e) && !erasures_is_erased(e)) {
+        if ((shown & FEED_KIND(e->kind)) != 0 && !erasures_is_erased(e)) {
             out->events[out->n_events++] = e;
         }
     }

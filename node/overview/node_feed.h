@@ -15,6 +15,8 @@
 #define FEED_EVENTS 40u
 #define FEED_CLAIMS 12u
 
+#define FEED_KIND(kind) (UINT64_C(1) << ((uint32_t)(kind)&63))
+
 struct feed_claim {
     uint64_t group; /* erasures_hash() */
     size_t n;       /* 0: none */
@@ -29,8 +31,9 @@ struct event_feed {
     uint64_t claims_n;
 };
 
-/* Takes the events of the entry that was just applied. */
-void node_feed_put(struct node *n, const Pb__EventBatch *batch);
+/* Takes the events of the entry that was just applied. `kinds` has the
+ * FEED_KIND() of each, so that most entries need no second pass. */
+void node_feed_put(struct node *n, const Pb__EventBatch *batch, uint64_t kinds);
 /* Empties it after a snapshot, which may have skipped a Forget. */
 void node_feed_reset(struct node *n);
 /* Adds the events and the claims. */

@@ -7,10 +7,9 @@ const CERTIFICATE_MS = 14 * 86_400_000;
 const HOUR_MS = 3_600_000;
 const CLAIM_MS = 600_000;
 
-const REPLACE =
-  "Keep its data for a report. While a majority is up, stop it, run `baton member remove` for it, and add it again with a new number and an empty directory.";
+const KEEP = "Keep its data for a report.";
 
-// By a part of the alarm's text. The text of any other alarm has its remedy.
+// What the alarms don't say themselves, by a part of their text.
 const ADVICE = [
   [
     "two leaders in one term",
@@ -22,7 +21,7 @@ const ADVICE = [
   ],
   [
     "settings differ",
-    "Correct that node's file, and restart it. Meanwhile, `lease-reads` is off.",
+    "Restart the node that you correct. Meanwhile, `lease-reads` is off.",
   ],
   [
     "no majority can tell",
@@ -32,8 +31,8 @@ const ADVICE = [
     "no cluster was founded",
     "Start all nodes, compare their `peers`, and check that their disks are mounted.",
   ],
-  ["state differs", REPLACE],
-  ["keeps out of the cluster", REPLACE],
+  ["state differs", KEEP],
+  ["keeps out of the cluster", KEEP],
 ];
 
 const problem = (level, what, action) => ({ level, what, action });
@@ -54,18 +53,23 @@ function quorum({ overview }) {
   return { all: voters.length, up, needed, missing };
 }
 
+/** An alarm's text is "what happened; what to do". */
 function alarms({ alarms, node, overview }) {
-  const raised = (by) => (text) =>
-    problem(
+  return [...new Set([...alarms, ...overview.leader_alarms])].map((text) => {
+    const [what, ...rest] = text.split("; ");
+    const remedy = rest.join("; ").replace(/^./, (c) => c.toUpperCase());
+    const advice = ADVICE.find(([part]) => text.includes(part))?.[1];
+    const actions = [
+      remedy && `${remedy}.`,
+      advice ?? "See `runbook.md` in the manual.",
+    ];
+    const by = alarms.includes(text) ? node : overview.seen_by;
+    return problem(
       "bad",
-      `Alarm on node ${by}: ${text}`,
-      ADVICE.find(([part]) => text.includes(part))?.[1] ??
-        "The manual's page `runbook.md` has more.",
+      `Alarm on node ${by}: ${what}`,
+      actions.join(" ").trim(),
     );
-  return [
-    ...alarms.map(raised(node)),
-    ...overview.leader_alarms.map(raised(overview.seen_by)),
-  ];
+  });
 }
 
 function withoutLeader(status) {

@@ -7,7 +7,8 @@ import socket
 import ssl
 
 from gateway import Gateway
-from lab import PATIENCE, equal, run, until
+from lab import PATIENCE, Relay, equal, run, until
+from tenants import Tenants
 from tls_test import Authority
 
 OLD, NEW = 'the-old-token-0123456789', 'the-new-token-0123456789'
@@ -81,6 +82,27 @@ def only_probes_are_open(lab):
     cluster.leader()
     equal('open metrics', [get(node.http, path).status for path in (
         '/metrics', '/metrics?a=1', '/status')], [200, 200, 401])
+
+
+def roles_have_no_way_round(lab):
+    cluster = lab.cluster(size=1)
+    node = cluster.leader()
+    Relay(cluster, ttl_ms=600000).open('acme/alice/laptop', 'tab')
+    named = ('/v1/leader/acme/alice?consistency=stale',
+             '/v1/sessions/acme?consistency=stale', '/status', '/overview')
+    for path in named:
+        assert 'laptop' in get(node.http, path).text, path
+    Tenants(lab, cluster)
+    for path in named + ('/v1/state/acme/alice', '/metrics'):
+        answer = get(node.http, path, OLD)
+        equal(path, answer.status, 403 if '/v1/' in path else 200)
+        assert 'alice' not in answer.text and 'laptop' not in answer.text, path
+
+    node.kill()
+    node.start(http_token_file=put(lab, 'tokens', OLD))
+    cluster.leader()
+    for path in named:
+        until(path, lambda path=path: 'laptop' in get(node.http, path, OLD).text)
 
 
 def rotate(lab, address, process):
@@ -176,5 +198,5 @@ def tls_is_renewed(lab):
 
 if __name__ == '__main__':
     run([the_root_serves_people_and_programs, only_probes_are_open,
-         tokens_rotate, a_relay_guards_its_metrics, wrong_files_stop_the_start,
-         tls_is_renewed])
+         roles_have_no_way_round, tokens_rotate, a_relay_guards_its_metrics,
+         wrong_files_stop_the_start, tls_is_renewed])
