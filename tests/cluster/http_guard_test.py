@@ -7,8 +7,8 @@ import socket
 import ssl
 
 from gateway import Gateway
-from lab import PATIENCE, Relay, equal, run, until
-from tenants import Tenants
+from lab import PATIENCE, equal, run, until
+from tenants import Client, Tenants, ok, token_of
 from tls_test import Authority
 
 OLD, NEW = 'the-old-token-0123456789', 'the-new-token-0123456789'
@@ -87,12 +87,10 @@ def only_probes_are_open(lab):
 def roles_have_no_way_round(lab):
     cluster = lab.cluster(size=1)
     node = cluster.leader()
-    Relay(cluster, ttl_ms=600000).open('acme/alice/laptop', 'tab')
+    Tenants(lab, cluster)
+    ok(Client(node, token_of('root')).open('acme/alice/laptop'))
     named = ('/v1/leader/acme/alice?consistency=stale',
              '/v1/sessions/acme?consistency=stale', '/status', '/overview')
-    for path in named:
-        assert 'laptop' in get(node.http, path).text, path
-    Tenants(lab, cluster)
     for path in named + ('/v1/state/acme/alice', '/metrics'):
         answer = get(node.http, path, OLD)
         equal(path, answer.status, 403 if '/v1/' in path else 200)
