@@ -8,12 +8,13 @@
 #   scons check               build and run all tests; tests="NAME ..." runs
 #                             some; rewrite=1 accepts the script tests' output
 #   scons install PREFIX=/usr/local DESTDIR=/stage
+#   scons deb                 Debian's packages in build/deb/, after ./dev web
 #
 # CC, CFLAGS and LDFLAGS of the environment apply, for distributions.
 import os
 
 from baton_build import compile_commands, hold_build_lock, install_rules
-from baton_build import program_rules, purity_rule
+from baton_build import deb_rule, program_rules, purity_rule
 from catalog import USES
 from version import VERSION
 
@@ -125,13 +126,15 @@ Alias('bin-debug', program_rules(environments['debug'], '#build/debug/bin'))
 
 install_rules(release, 'install', base.subst('$DESTDIR$PREFIX'),
               base['PREFIX'])
-# The same for the test that builds the examples as a user would.
-install_rules(release, 'stage', '#build/stage/usr', '/usr')
+# The same for the packages, and for the test that builds the examples as a user
+# would.
+staged = install_rules(release, 'stage', '#build/stage/usr', '/usr')
+Alias('deb', deb_rule(release, staged))
 
 check = base.Command('build/check', [], '@tests/run.py --no-build %s %s' % (
     '--rewrite' if base['rewrite'] else '', base['tests']))
 Depends(check, [Alias(name) for name in (
-    'debug', 'release', 'tsan', 'bin', 'stage')] + [database])
+    'debug', 'release', 'tsan', 'bin', 'stage', 'deb')] + [database])
 Alias('check', check)
 AlwaysBuild(check)
 Default(programs, pure, database)

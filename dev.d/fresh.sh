@@ -42,6 +42,14 @@ make_debian() {
     say 'user ALL=(ALL) NOPASSWD: ALL' >"$root/etc/sudoers.d/user"
 }
 
+# in_debian ROOT COMMAND...: the Debian is killed with all its processes whenever
+# this script ends.
+in_debian() {
+    setpriv --pdeathsig KILL \
+        unshare --mount --pid --uts --ipc --fork --kill-child \
+        bash dev.d/fresh_start.sh "$@"
+}
+
 # fresh [SUITE [COMMAND]]: a COMMAND runs in the Debian that a failed run left.
 fresh() {
     local suite=${1:-bookworm} root code=0
@@ -68,11 +76,7 @@ fresh() {
         cp "$NODE_EXTRA_CA_CERTS" "$root/srv/authorities.pem"
         export NODE_EXTRA_CA_CERTS=/srv/authorities.pem
     fi
-    # Kills the Debian with all its processes whenever this script ends.
-    setpriv --pdeathsig KILL \
-        unshare --mount --pid --uts --ipc --fork --kill-child \
-        bash dev.d/fresh_start.sh "$root" \
-        su --whitelist-environment="$FRESH_ENVIRONMENT" - user \
+    in_debian "$root" su --whitelist-environment="$FRESH_ENVIRONMENT" - user \
         --command "$command" || code=$?
     if ((code != 0)); then
         fail "failed on a plain Debian $suite, which stays in ${root#"$PWD/"}/;" \

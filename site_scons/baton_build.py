@@ -2,14 +2,20 @@
 library and programs, the installed library and header, and
 compile_commands.json. Only one build runs in a tree at a time."""
 import fcntl
+import glob
 import json
 import os
 import re
+import subprocess
 import sys
 
+import completion
+import debian
+import help_text
+import man_page
 import version
 from catalog import USES
-from SCons.Script import Action, Alias, Depends, File, Glob
+from SCons.Script import Action, Alias, Depends, File, Flatten, Glob
 from version import VERSION
 
 # Warnings for our code, not for protoc-c's.
@@ -227,12 +233,51 @@ def program_rules(env, folder):
             for name, program in env['PROGRAMS'].items()]
 
 
+def files_under(*folders):
+    return sorted(path for folder in folders
+                  for path in glob.glob(folder + '/**', recursive=True)
+                  if os.path.isfile(path))
+
+
+def help_files(target, source, env):
+    program = help_text.read(source[0].abspath, source[0].name)
+    texts = (man_page.page(program, source[1].read(), list(env['PROGRAMS'])),
+             completion.bash(program), completion.zsh(program),
+             completion.fish(program))
+    for node, text in zip(target, texts):
+        with open(str(node), 'w', encoding='utf-8') as out:
+            out.write(text)
+
+
+def help_rules(env, share):
+    """Each program's man page and completion, from its --help."""
+    writers = [File(module.__file__)
+               for module in (help_text, man_page, completion)]
+    return [env.Command(
+        ['%s/man/man%d/%s.%d' % (share, man_page.section(name), name,
+                                 man_page.section(name)),
+         '%s/bash-completion/completions/%s' % (share, name),
+         '%s/zsh/site-functions/_%s' % (share, name),
+         '%s/fish/vendor_completions.d/%s.fish' % (share, name)],
+        [program, env.Value(version.time_text('%Y-%m-%d'))] + writers,
+        Action(help_files, '  HELP    $TARGET'))
+        for name, program in env['PROGRAMS'].items()]
+
+
+def manual_rules(env, folder):
+    """The pages, and the files of deploy/ that they link to."""
+    paths = ['README.md', 'CHANGELOG.md', 'LICENSE'] + glob.glob('SECURITY.md')
+    paths += [path for path in files_under('docs', 'deploy')
+              if not path.startswith(debian.RULES)]
+    return [env.InstallAs(folder + '/' + path, '#' + path) for path in paths]
+
+
 def install_rules(env, alias, root, prefix):
-    """Installs everything under `root`, which users will see as `prefix`."""
+    """Installs everything under `root`, which users will see as `prefix`.
+    Returns the files."""
     made = [program_rules(env, root + '/bin')]
-    docs = ['README.md', 'CHANGELOG.md', 'LICENSE', 'docs']
-    made.append(env.Install(root + '/share/doc/baton', [
-        '#' + path for path in docs if os.path.exists(path)]))
+    made += help_rules(env, root + '/share')
+    made += manual_rules(env, root + '/share/doc/baton')
     scenarios = Glob('#sim/scenarios/*.scn')
     if scenarios:
         made.append(env.Install(root + '/share/baton/scenarios', scenarios))
@@ -259,6 +304,32 @@ def install_rules(env, alias, root, prefix):
             env.Command(root + '/lib/libbaton.so', shared,
                         Action(link_name, '  LINK    $TARGET'))]
     Alias(alias, made)
+    return Flatten(made)
+
+
+def packages(target, source, env):
+    stage = env.Dir('#build/stage').abspath
+    files = [node.abspath for node in source[1:]
+             if node.abspath.startswith(stage + '/')]
+    if stage + '/usr/share/baton/web/client.js' not in files:
+        print('scons: baton-relay needs the browser\'s library: run ./dev web '
+              'first, or ./dev deb', file=sys.stderr)
+        return 1
+    debian.make(files, stage, target[0].dir.abspath, source[0].read())
+    with open(str(target[0]), 'w', encoding='utf-8') as out:
+        subprocess.run(['sha256sum'] + sorted(glob.glob(
+            '*.deb', root_dir=target[0].dir.abspath)), cwd=target[0].dir.abspath,
+            stdout=out, check=True)
+    return 0
+
+
+def deb_rule(env, staged):
+    """Debian's packages in build/deb/, of the files in build/stage/."""
+    return env.Command(
+        '#build/deb/SHA256SUMS',
+        [env.Value(debian.package_version()), File(debian.__file__)] + staged
+        + ['#' + path for path in files_under(debian.RULES)],
+        Action(packages, '  DEB     ${TARGET.dir}/'))
 
 
 def purity_rule(env):

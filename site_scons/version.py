@@ -5,6 +5,7 @@ import hashlib
 import os
 import subprocess
 import tempfile
+import time
 
 from catalog import ROOT, USES
 
@@ -57,6 +58,23 @@ def build() -> str:
             [folder for folder in USES if folder != 'tests']))
     changed = git('status', '--porcelain', '--untracked-files=no')
     return commit[:12] + ('-dirty' if changed else '')
+
+
+@functools.cache
+def commit_time() -> int | None:
+    seconds = git('log', '-1', '--no-show-signature', '--format=%ct')
+    return int(seconds) if seconds else None
+
+
+def source_time() -> int:
+    """The date in man pages and packages. It doesn't depend on the day of the
+    build."""
+    return commit_time() or int(os.path.getmtime(
+        os.path.join(ROOT, 'CHANGELOG.md')))
+
+
+def time_text(form: str) -> str:
+    return time.strftime(form, time.gmtime(source_time()))
 
 
 def stamp(program: str, copy: str, word: str) -> None:

@@ -57,7 +57,7 @@ def clang_format():
 def shell_files():
     found = []
     for path in tidy.tree():
-        if path.endswith('.sh'):
+        if path.endswith(('.sh', '.postinst', '.prerm', '.postrm')):
             found.append(path)
         elif '.' not in os.path.basename(path):
             with open(os.path.join(ROOT, path), 'rb') as file:
@@ -203,14 +203,21 @@ def settings():
 
 
 def release():
-    """npm and the list of changes repeat the version of site_scons/version.py.
-    Every program prints it, with the build."""
+    """npm, the image's tag and the list of changes repeat the version of
+    site_scons/version.py. Every program prints it, with the build."""
     wrong = []
     for path in ('package.json', 'relay/web/package.json',
                  'relay/web/package-lock.json'):
         with open(os.path.join(ROOT, path), encoding='utf-8') as file:
             if json.load(file)['version'] != version.VERSION:
                 wrong.append('%s lacks version %s' % (path, version.VERSION))
+    for path in tidy.tree():
+        if path.startswith(('deploy/', 'docs/install.md')):
+            with open(os.path.join(ROOT, path), 'rb') as file:
+                tags = set(re.findall(rb'\bbaton:(\d+\.[\d.]*\d)', file.read()))
+            if tags - {version.VERSION.encode()}:
+                wrong.append('%s names another image than baton:%s'
+                             % (path, version.VERSION))
     with open(os.path.join(ROOT, 'CHANGELOG.md'), encoding='utf-8') as file:
         released = re.findall(r'^## (\d\S*)', file.read(), re.MULTILINE)
     numbers = [tuple(map(int, text.split('.'))) for text in released]

@@ -406,6 +406,9 @@ def all_tests():
         beside.append(check('exports', checks.exports, ['stage']))
         beside.append(check('version', checks.release, ['stage']))
         beside.append(check('settings', checks.settings, ['bin']))
+        beside.append(lines_test(
+            'install', 'packages_test',
+            [sys.executable, 'tests/deploy/packages_test.py'], 600, ['deb']))
         for name in catalog.examples():
             beside.append(Test('install', name, example(name), ['stage']))
     wide = [check('clang-tidy', lambda: checks.clang_tidy(WORKERS),

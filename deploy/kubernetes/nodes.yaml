@@ -1,0 +1,197 @@
+# Three nodes in the namespace `baton`. docs/install.md has the first start, and
+# how to replace a node.
+#
+# Not run in a Kubernetes cluster: that page says what the tests cover.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: baton
+  namespace: baton
+data:
+  # A pod's `id` is the number in front of its name in `peers`.
+  batond.conf: |
+    cluster = baton
+    peers =
+      1=baton-0.nodes.baton.svc:7101
+      2=baton-1.nodes.baton.svc:7101
+      3=baton-2.nodes.baton.svc:7101
+    clients =
+      1=baton-0.nodes.baton.svc:7201
+      2=baton-1.nodes.baton.svc:7201
+      3=baton-2.nodes.baton.svc:7201
+    http =
+      1=baton-0.nodes.baton.svc:7301
+      2=baton-1.nodes.baton.svc:7301
+      3=baton-2.nodes.baton.svc:7301
+    listen-peer = :7101
+    listen-client = :7201
+    listen-http = :7301
+    data = /var/lib/baton/data
+    admin = /var/lib/baton/admin.sock
+    secret-file = /etc/baton-secrets/secret
+    # Pods with empty volumes must not found a new cluster. For the first start,
+    # the ConfigMap baton-first-start overrides this.
+    join = 1
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: nodes
+  namespace: baton
+spec:
+  clusterIP: None
+  # Nodes become ready only after they have found each other.
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: baton
+  ports:
+    - { name: peer, port: 7101 }
+    - { name: client, port: 7201 }
+    - { name: http, port: 7301 }
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: baton
+  namespace: baton
+spec:
+  serviceName: nodes
+  replicas: 3
+  # The first start needs all nodes, and later ones a majority. With
+  # OrderedReady, the first pod would wait forever.
+  podManagementPolicy: Parallel
+  # Time for a restarted node to catch up before the next one stops.
+  minReadySeconds: 30
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: baton
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: baton
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 15
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: baton
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: baton
+      containers:
+        - name: batond
+          image: baton:0.2.0
+          command:
+            - sh
+            - -ec
+            - |
+              id=`grep -om1 "[0-9]*=$POD_NAME\." "$BATON_CONFIG" | cut -d= -f1`
+              exec batond --id "${id:?add this pod to peers in the ConfigMap baton}"
+          envFrom:
+            - configMapRef: { name: baton-first-start, optional: true }
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: { fieldPath: metadata.name }
+            - { name: BATON_CONFIG, value: /etc/baton/batond.conf }
+            # For kubectl exec.
+            - name: BATON_ENDPOINTS
+              value: baton-0.nodes.baton.svc:7201,baton-1.nodes.baton.svc:7201,baton-2.nodes.baton.svc:7201
+          ports:
+            - { name: peer, containerPort: 7101 }
+            - { name: client, containerPort: 7201 }
+            - { name: http, containerPort: 7301 }
+          # The port opens after the data are loaded. That may take an hour.
+          startupProbe:
+            httpGet: { path: /healthz, port: http }
+            periodSeconds: 2
+            failureThreshold: 1800
+          # Not /readyz: a restart doesn't bring a majority back.
+          livenessProbe:
+            httpGet: { path: /healthz, port: http }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { path: /readyz, port: http }
+            periodSeconds: 2
+            timeoutSeconds: 2
+          # No limit of CPU: a throttled leader misses its heartbeats.
+          resources:
+            requests: { cpu: 500m, memory: 1Gi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/baton }
+            - { name: settings, mountPath: /etc/baton, readOnly: true }
+            - { name: secrets, mountPath: /etc/baton-secrets, readOnly: true }
+      volumes:
+        - name: settings
+          configMap: { name: baton }
+        - name: secrets
+          secret: { secretName: baton, defaultMode: 288 } # 0440
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: { storage: 10Gi }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: baton
+  namespace: baton
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: baton
+---
+# Without TLS or identities, this is all that protects the ports for clients
+# and HTTP. Label the namespaces of your programs and of Prometheus with
+# baton-client=true.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: baton
+  namespace: baton
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: baton
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: baton
+      ports:
+        - port: peer
+    - from:
+        - podSelector: {}
+        - namespaceSelector:
+            matchLabels:
+              baton-client: "true"
+      ports:
+        - port: client
+        - port: http

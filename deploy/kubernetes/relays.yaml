@@ -1,0 +1,125 @@
+# Two relays for the nodes of nodes.yaml. Set `origin` below. Let your ingress
+# pass only /ws and /baton/ to the Service, so that /metrics and /v1/ stay
+# private (docs/relay.md).
+#
+# Not run in a Kubernetes cluster: docs/install.md says what the tests cover.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: baton-relay
+  namespace: baton
+data:
+  baton-relay.conf: |
+    endpoints =
+      baton-0.nodes.baton.svc:7201
+      baton-1.nodes.baton.svc:7201
+      baton-2.nodes.baton.svc:7201
+    origin = https://app.example
+    keys = /etc/baton-secrets/keys.json
+    listen = :7401
+    # The number of proxies in front: the ingress.
+    forwarded = 1
+    mesh-listen = :7501
+    mesh-secret-file = /etc/baton-secrets/mesh-secret
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: relay
+  namespace: baton
+spec:
+  selector:
+    app.kubernetes.io/name: baton-relay
+  ports:
+    - { name: http, port: 7401, targetPort: http }
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: baton-relay
+  namespace: baton
+spec:
+  replicas: 2
+  # A relay that stops sends its clients to the others, so start the new one
+  # first.
+  strategy:
+    rollingUpdate: { maxUnavailable: 0, maxSurge: 1 }
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: baton-relay
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: baton-relay
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      # Covers preStop, drain-ms and the hand-over of the sessions.
+      terminationGracePeriodSeconds: 30
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        seccompProfile: { type: RuntimeDefault }
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: baton-relay
+      containers:
+        - name: baton-relay
+          image: baton:0.2.0
+          command: [baton-relay, --config, /etc/baton/baton-relay.conf]
+          env:
+            - name: POD_IP
+              valueFrom:
+                fieldRef: { fieldPath: status.podIP }
+            # With IPv6: "[$(POD_IP)]:7501".
+            - { name: BATON_RELAY_ADVERTISE, value: "$(POD_IP):7501" }
+            - name: BATON_RELAY_LABEL
+              valueFrom:
+                fieldRef: { fieldPath: metadata.name }
+          ports:
+            - { name: http, containerPort: 7401 }
+            - { name: mesh, containerPort: 7501 }
+          livenessProbe:
+            httpGet: { path: /healthz, port: http }
+            periodSeconds: 10
+            timeoutSeconds: 5
+          readinessProbe:
+            httpGet: { path: /readyz, port: http }
+            periodSeconds: 2
+            timeoutSeconds: 2
+          # The ingress must drop this pod before its clients reconnect.
+          lifecycle:
+            preStop:
+              exec:
+                command: [sleep, "5"]
+          resources:
+            requests: { cpu: 250m, memory: 256Mi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: settings, mountPath: /etc/baton, readOnly: true }
+            - { name: secrets, mountPath: /etc/baton-secrets, readOnly: true }
+      volumes:
+        - name: settings
+          configMap: { name: baton-relay }
+        - name: secrets
+          secret: { secretName: baton-relay, defaultMode: 288 } # 0440
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: baton-relay
+  namespace: baton
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: baton-relay
