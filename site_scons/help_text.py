@@ -10,14 +10,17 @@ The help must have this shape:
       NAME verb ...                   an example
 
 Other lines are prose. A verb's usage may begin with actions: `get|set NS`, or
-`list | add NODE`."""
+`list | add NODE`. If it begins with ACTION, the rows name them."""
 import dataclasses
 import re
 import subprocess
 
 WORD = r'[a-z][a-z-]*'
 FLAG = r'(?<![\w-])(--%s|-[a-z])(?![\w-])' % r'[a-z][a-z0-9-]*'
-FILE = re.compile(r'\b(FILE|DIR|PATH|SCENARIO)\b')
+FILE = re.compile(r'\b(FILE|CONF|DIR|PATH|SCENARIO)\b')
+ABOUT_A_FILE = re.compile(
+    r'^(\w+ )?(files?|directory|path)\b|\bthis file$|\bdata directory\b',
+    re.IGNORECASE)
 
 
 @dataclasses.dataclass
@@ -109,8 +112,8 @@ def flags_of(usage: list[str], blocks: list[Block]) -> dict[str, Flag]:
         for name, value in re.findall(FLAG + r'(?= (\w[^\s\]]*)|)', text):
             flag = flags.setdefault(name, Flag())
             flag.about = flag.about or (about if text[0] == '-' else '')
-            flag.takes_file |= bool(FILE.fullmatch(value.split('|')[0]) or re.match(
-                r'(\w+ )?(files?|directory|path)\b', flag.about, re.IGNORECASE))
+            flag.takes_file |= bool(FILE.fullmatch(value.split('|')[0])
+                                    or ABOUT_A_FILE.search(flag.about))
             listed = re.match(r'((?:\w+, )*\w+ or \w+)(\.|$)', flag.about)
             if listed:
                 flag.choices = re.split(r', | or ', listed[1])
@@ -120,8 +123,15 @@ def flags_of(usage: list[str], blocks: list[Block]) -> dict[str, Flag]:
 
 
 def actions_of(verb: Help, command: str) -> dict[str, str]:
-    about = {block.term.split()[0]: block.text for block in verb.blocks
-             if block.kind == 'row'}
+    about = {}
+    for block in verb.blocks:
+        about.update({word: block.text for word in block.term.replace(
+            ',', '').split() if re.fullmatch(WORD, word)})
+        # A row may end with its opposite: "adds one; remove NAME".
+        about.update({word: '' for word in re.findall(
+            r'; (%s) [A-Z]+$' % WORD, block.text) if block.term})
+    if any(form.startswith(command + ' ACTION') for form in verb.usage):
+        return about
     actions = {}
     for form in verb.usage:
         for choice in form.removeprefix(command).split(' | '):
