@@ -9,8 +9,9 @@ The help must have this shape:
       --flag  description             deeper lines continue a row
       NAME verb ...                   an example
 
-Other lines are prose. A verb's usage may begin with actions: `get|set NS`, or
-`list | add NODE`. If it begins with ACTION, the rows name them."""
+Other lines are prose, which may name verbs, too: `NAME verb`. A verb's usage may
+begin with actions: `get|set NS`, or `list | add NODE`. If it begins with ACTION,
+the rows name them."""
 import dataclasses
 import re
 import subprocess
@@ -154,8 +155,9 @@ def verb_of(program: Help, name: str, text: str) -> Help:
     """Without a `text` of its own, the verb has only the program's lines."""
     command = '%s %s' % (program.name, name)
     summary, usage, lines = split(program.name, text)
-    usage = usage or [form for form in program.usage
-                      if (form + ' ').startswith(command + ' ')]
+    # Two verbs may share a text.
+    usage = [form for form in usage or program.usage
+             if (form + ' ').startswith(command + ' ')]
     listed = [block.text for block in program.blocks if block.term == name]
     verb = Help(name, (listed + [summary])[0], usage, blocks_of(lines))
     verb.blocks = [block for block in verb.blocks if block.text != verb.summary]
@@ -178,8 +180,11 @@ def read(path: str, name: str) -> Help:
     program = Help(name, summary, usage, blocks_of(lines))
     words = [form.split()[1] for form in usage if ' ' in form]
     words += [block.term for block in program.blocks]
-    for word in dict.fromkeys(words):
-        if re.fullmatch(WORD, word) and (said := ask(path, word)):
+    # A server prints its help after any word, so these need a text of their own.
+    mentioned = re.findall(r'\b%s (%s)' % (name, WORD), text)
+    for word in dict.fromkeys(words + mentioned):
+        said = ask(path, word) if re.fullmatch(WORD, word) else ''
+        if said and (said != text or word in words):
             program.verbs.append(
                 verb_of(program, word, '' if said == text else said))
     names = [verb.name for verb in program.verbs]

@@ -42,7 +42,9 @@ def body(blocks: list[Block]) -> list[str]:
         if block.kind == 'row':
             lines += row(block.term, block.text)
         elif block.kind == 'prose':
-            lines += ['.PP', escaped(block.text)]
+            # A line such as "SIGHUP: ..." stays a line.
+            lines += ['.PP', re.sub(r'\n(?=[A-Z, ]+: )', '\n.br\n',
+                                    escaped(block.text))]
         else:
             lines += ['.PP', '.EX', escaped(block.text), '.EE']
     return lines

@@ -197,6 +197,12 @@ class Kubernetes:
 
     def found(self):
         first = ('ConfigMap', 'baton-first-start')
+        for pod in self.nodes:
+            pod.create(self.objects).wait('startup')
+        for pod in self.nodes:
+            assert ' log_last=0 ' in until('started', lambda pod=pod: re.search(
+                ' started .*', pod.process.said()))[0], 'it founds a cluster'
+            pod.stop()
         self.objects[first] = {'BATON_JOIN': '0'}
         self.nodes[0].create(self.objects).wait('startup')
         assert self.nodes[0].passes('liveness')

@@ -8,14 +8,14 @@ export BATON_TLS_CERT_KEY=/etc/baton/node.pem
 
 failed() {
     echo "not ok line $1: $2"
-    tail -n 20 /srv/apt.log
+    tail -n 20 /srv/last.log
     journalctl --no-pager --lines 30 --unit batond --unit baton-relay
 }
 trap 'failed "$LINENO" "$BASH_COMMAND"' ERR
 
 packages() {
     apt-get --yes --no-install-recommends -o Dpkg::Options::=--force-confold \
-        "$@" >/srv/apt.log 2>&1
+        "$@" >/srv/last.log 2>&1
 }
 
 # soon COMMAND...: repeats it until it succeeds.
@@ -90,7 +90,7 @@ failing_start_is_never_given_up() {
     if systemctl enable --now batond 2>/dev/null; then false; fi
     # systemd's default gives up after 5.
     soon shows batond NRestarts '[1-9][0-9]+'
-    configure >/srv/apt.log 2>&1
+    configure >/srv/last.log 2>&1
     soon shows batond SubState running
 }
 
@@ -132,12 +132,24 @@ upgrade_restarts_only_the_relay() {
     local node relay
     node=$(pid_of batond) relay=$(pid_of baton-relay)
     packages install /srv/new/*.deb
-    grep -q 'systemctl restart batond' /srv/apt.log
+    grep -q 'systemctl restart batond' /srv/last.log
     [[ $(pid_of batond) == "$node" ]]
     runs_but_not_as baton-relay "$relay"
     grep -q '^cluster = shop' /etc/baton/batond.conf
     shows batond UnitFileState enabled
     systemctl restart batond
+    soon baton state get acme/alice key
+}
+
+# As docs/recovery.md has it.
+service_starts_after_a_recovery_by_root() {
+    baton admin status >/dev/null
+    soon baton state get acme/alice key --stale
+    systemctl stop node2 node3 batond
+    batond doctor /var/lib/baton >/srv/last.log 2>&1
+    batond recover --force-new-cluster --yes \
+        --config /etc/baton/batond.conf >/srv/last.log 2>&1
+    systemctl start batond
     soon baton state get acme/alice key
 }
 
@@ -154,7 +166,7 @@ removal_stops_the_services_and_keeps_the_settings() {
 
 purge_keeps_data_and_keys() {
     packages purge baton baton-relay libbaton1 libbaton-dev
-    grep -q 'the data in /var/lib/baton stay' /srv/apt.log
+    grep -q 'the data in /var/lib/baton stay' /srv/last.log
     [[ -s /var/lib/baton/data.mdb && -s /etc/baton/node.pem ]]
     [[ ! -e /etc/baton/batond.conf && ! -e /etc/baton/baton-relay.conf ]]
     [[ -z $(find /usr /etc/systemd /var/lib/systemd -name '*baton*') ]]
@@ -171,6 +183,7 @@ purge_of_an_unused_installation_leaves_no_folder() {
 for step in installation_starts_nothing failing_start_is_never_given_up \
     services_start_without_a_majority cluster_works_in_the_sandbox \
     watchdog_restarts_a_hung_node upgrade_restarts_only_the_relay \
+    service_starts_after_a_recovery_by_root \
     removal_stops_the_services_and_keeps_the_settings \
     purge_keeps_data_and_keys purge_of_an_unused_installation_leaves_no_folder; do
     "$step"
