@@ -213,22 +213,29 @@ class Kubernetes:
             pod.wait('readiness')
         del self.objects[first]
 
+    def change(self, arguments, listed):
+        """A command that timed out may have had its effect, and then its repeat
+        is refused. So a list of members that matches counts, too."""
+        pod = self.nodes[0]
+        until('member ' + arguments[0], lambda: (
+            pod.exec('baton', 'member', *arguments) or re.search(
+                listed, pod.succeeds('baton', 'member', 'list'), re.MULTILINE)),
+            SLOW)
+
     def replace_second_node(self):
-        first, second = self.nodes[:2]
+        second = self.nodes[1]
         second.stop()
         os.rename(second.mounts['/var/lib/baton'], second.lab.folder + '/lost')
         os.mkdir(second.mounts['/var/lib/baton'])
-        until('node 2 is removed', lambda: (
-            first.exec('baton', 'member', 'remove', '2'),
-            'baton-1.' not in first.succeeds('baton', 'member', 'list'))[1], SLOW)
+        self.change(['remove', '2'], r'\A(?![\s\S]*^2 )')
         settings = self.objects['ConfigMap', 'baton']
         settings['batond.conf'] = settings['batond.conf'].replace(' 2=', ' 4=')
         second.create(self.objects).wait('startup')
         name = 'baton-1.nodes.baton.svc'
-        first.succeeds('baton', 'member', 'add', '4', '--peer', name + ':7101',
-                       '--client', name + ':7201', '--http', name + ':7301')
+        self.change(['add', '4', '--peer', name + ':7101', '--client',
+                     name + ':7201', '--http', name + ':7301'], '^4 ')
         second.wait('readiness')
-        first.succeeds('baton', 'member', 'promote', '4')
+        self.change(['promote', '4'], '^4 .*voter')
 
 
 def validators_find_mistakes(_lab):
@@ -260,7 +267,7 @@ def kubernetes_runs(lab):
     cluster.replace_second_node()
     for pod in cluster.nodes:
         pod.stop()
-    for pod in cluster.nodes[1:]:
+    for pod in cluster.nodes:
         pod.create(cluster.objects)
     cluster.nodes[1].wait('readiness')
     assert 'kept' in cluster.nodes[1].succeeds('baton', 'state', 'get',
