@@ -60,6 +60,7 @@ struct tab {
     /* when the oldest unanswered ping was sent; 0: none */
     uint64_t unanswered_ms;
     uint64_t right_until_ms; /* the latest end of its right that it knows */
+    uint64_t deposited_ms;   /* when TabUpdate set `state` */
     /* until then, an event about its device may follow one about its group */
     uint64_t settling_ms;
     char *features; /* each with a blank after it; owned; NULL: none */
@@ -72,7 +73,7 @@ struct tab {
     uint32_t re;      /* the request that opened it, until it's answered */
     uint32_t rtt_ms;  /* smoothed */
     struct correlation correlation; /* for its next call */
-    struct bytes state; /* for its successor, once it has left; owned */
+    struct bytes state;             /* for its successor; owned */
     bool observer;
     bool idle[HUB_LEVELS];   /* it has no work for that scope */
     bool paused[HUB_LEVELS]; /* it was idle, and the cluster may not know */

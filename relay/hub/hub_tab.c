@@ -11,6 +11,8 @@
 #include "relay/hub/hub_room.h"
 
 #define SLOTS_PER_CONNECTION 256
+/* A page that stays this long after its deposit didn't close after all. */
+#define DEPOSIT_MS 15000
 
 const char hub_name_in_use[] =
     "another tab of this device has that name: open it under another one";
@@ -73,6 +75,14 @@ void hub_tab_free_if_idle(struct hub *h, struct tab *t)
     hub_device_trim(h, d);
 }
 
+/* `state` may be the tab's own. */
+static void set_state(struct tab *t, struct bytes state)
+{
+    const struct bytes old = t->state;
+    t->state = hub_copy(state);
+    free((void *)(uintptr_t)old.data);
+}
+
 void hub_tab_leave(struct hub *h, struct tab *t, struct bytes state)
 {
     ASSERT(t->wanted);
@@ -81,7 +91,7 @@ void hub_tab_leave(struct hub *h, struct tab *t, struct bytes state)
     heap_drop(&h->timers, &t->timer);
     hub_lead_forget(t);
     t->wanted = false;
-    t->state = hub_copy(state);
+    set_state(t, state);
     hub_tab_free_if_idle(h, t);
 }
 
@@ -139,7 +149,8 @@ void hub_tab_park(struct hub *h, struct tab *t)
 void hub_tab_due(struct hub *h, struct tab *t)
 {
     ASSERT(t->conn == NULL);
-    hub_tab_leave(h, t, (struct bytes){0});
+    const bool fresh = t->parked_ms <= t->deposited_ms + DEPOSIT_MS;
+    hub_tab_leave(h, t, fresh ? t->state : (struct bytes){0});
 }
 
 /* --- opening -------------------------------------------------------------- */
@@ -399,6 +410,11 @@ const char *hub_tab_update(struct hub *h, struct tab *t,
     }
     if (update->set_observer) {
         set_observer(t, update->observer);
+    }
+    if (update->state.len > 0 &&
+        (t->lead[HUB_DEVICE].epoch != 0 || t->lead[HUB_GROUP].epoch != 0)) {
+        set_state(t, codec_bytes(update->state));
+        t->deposited_ms = h->now_ms;
     }
     t->late = update->set_late ? update->late : t->late;
     hub_job(h, t);

@@ -478,6 +478,9 @@ static void carry_out(struct kit *k, const struct hub_call *c,
         if (s != NULL && c->state.n > KIT_STATE_BYTES) {
             refuse(r, BATON_INVALID);
             s = NULL;
+        } else if (s != NULL && c->state.n > 0) {
+            memset(k->left, 0, sizeof k->left);
+            memcpy(k->left, c->state.data, c->state.n);
         }
         break;
     case HUB_ANSWER:

@@ -101,6 +101,7 @@ struct kit {
     bool answers;  /* clients answer pings */
     uint32_t ping; /* number of the last ping */
     uint32_t calls[HUB_WATCH + 1];
+    char left[KIT_STATE_BYTES + 1]; /* the last state in a HUB_CLOSE */
     /* first byte of the last call's correlation id; 0: none */
     uint8_t correlated[HUB_WATCH + 1];
 };

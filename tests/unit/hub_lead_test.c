@@ -434,6 +434,42 @@ static void a_tab_leaves_before_the_grant(void **state)
                      kit_scope(k, "alice", "phone")->holder);
 }
 
+/* The laptop leads, deposits a state, and loses its connection after `ms`.
+ * Returns the state that it left. */
+static const char *deposit_and_vanish(struct kit *k, uint64_t ms)
+{
+    const struct kit_hello phone = {"alice", "phone", "app", 0};
+    const hub_conn c = kit_hello(k, &laptop);
+    kit_wait(k, 100);
+    (void)kit_hello(k, &phone);
+    kit_wait(k, 100);
+    Pb__TabUpdate update = PB__TAB_UPDATE__INIT;
+    update.tab = 1;
+    update.state = codec_binary(codec_text("work"));
+    Pb__TabFrame f = PB__TAB_FRAME__INIT;
+    f.op_case = PB__TAB_FRAME__OP_UPDATE;
+    f.update = &update;
+    kit_send(k, c, &f);
+    kit_wait(k, ms);
+    assert_int_equal(kit_scope(k, "alice", "")->holder,
+                     kit_scope(k, "alice", "laptop")->holder);
+    hub_disconnect(k->hub, c, k->now_ms);
+    kit_wait(k, 5000);
+    assert_int_equal(kit_scope(k, "alice", "")->holder,
+                     kit_scope(k, "alice", "phone")->holder);
+    return k->left;
+}
+
+static void a_deposit_replaces_a_lost_goodbye(void **state)
+{
+    assert_string_equal(deposit_and_vanish(*state, 100), "work");
+}
+
+static void an_old_deposit_is_void(void **state)
+{
+    assert_string_equal(deposit_and_vanish(*state, 16000), "");
+}
+
 /* The connection ended, perhaps before the first grant arrived. */
 static void the_state_is_repeated_after_a_reconnect(void **state)
 {
@@ -630,6 +666,8 @@ int main(void)
         FLOW(an_offer_is_repeated_after_a_reconnect),
         FLOW(an_offer_waits_for_the_connection),
         FLOW(a_tab_leaves_before_the_grant),
+        FLOW(a_deposit_replaces_a_lost_goodbye),
+        FLOW(an_old_deposit_is_void),
         FLOW(the_state_is_repeated_after_a_reconnect),
         FLOW(a_resignation_of_another_group),
         FLOW(more_than_the_policy_allows_is_handed_over),

@@ -139,6 +139,8 @@ export class Host implements Carried {
     }
     if (deposit) {
       tab.deposit = deposit;
+      // With the device's last page, this host may end before the goodbye.
+      this.#connection.send({ update: { ...deposit, tab: tab.number } });
       setTimeout(() => (tab.deposit = undefined), limits.WILL_MS);
       this.tell({ kin: this.#kin() });
     }

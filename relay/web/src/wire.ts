@@ -93,6 +93,7 @@ export interface TabFrame {
     idle_group?: boolean;
     set_features?: boolean;
     features?: string[];
+    state?: Uint8Array;
   };
   leave?: TabLeave;
   ready?: { tab?: number; level: number; offer: number; accept: boolean };
@@ -223,7 +224,7 @@ export const schema = tables(`
 capability key value:i
 open tab name:s capabilities*capability observer:o session secret:b idle:o late:o idle_device:o idle_group:o features*s slot:s
 echo seq tabs*
-update tab capabilities*capability set_activity:o activity:s set_observer:o observer:o set_late:o late:o set_idle:o idle_device:o idle_group:o set_features:o features*s
+update tab capabilities*capability set_activity:o activity:s set_observer:o observer:o set_late:o late:o set_idle:o idle_device:o idle_group:o set_features:o features*s state:b
 leave tab frozen:o state:b
 ready tab level offer:u accept:o
 yielded tab level epoch state:b

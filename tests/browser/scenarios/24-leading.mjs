@@ -55,7 +55,7 @@ async function failuresPassOn({ client, same }) {
 }
 
 async function slotsAreShared({ open, client, same }) {
-  const page = await open({ device: "laptop", features: ["print"] });
+  const page = await open({ device: "desk", features: ["print"] });
   await page.evaluate(lead("scans", { slots: 2 }));
   await page.until(TERM);
   const terms = [];
@@ -73,10 +73,10 @@ async function slotsAreShared({ open, client, same }) {
       ),
     );
     await eventually("the second slot", () => running().length === 1);
-    const laptop = () =>
-      workers[0].debug.snapshot().devices.find((it) => it.device === "laptop");
-    await eventually("its features", () => laptop()?.features[0] === "print");
-    same("its tabs", laptop().tabs, 1);
+    const desk = () =>
+      workers[0].debug.snapshot().devices.find((it) => it.device === "desk");
+    await eventually("its features", () => desk()?.features[0] === "print");
+    same("its tabs", desk().tabs, 1);
     const slot = await page.evaluate(`${TERM}.slot`);
     same("the slots", [slot, running()[0].slot].sort(), [0, 1]);
 
