@@ -25,6 +25,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import threading
 import tempfile
 import time
 
@@ -302,11 +303,20 @@ def lines_test(kind, name, arguments, seconds, targets, env=None):
     return Test(kind, name, run, targets)
 
 
+# Tests with real processes mostly wait, so two run at once, each with its own
+# ports (tests/cluster/lab.py). These need the cores, or measure waits.
+ALONE = ('faults_run_test', 'growth_test', 'heal_test', 'overview_test',
+         'peers_test', 'drill_test', 'upgrade_test', 'dev_test', 'tour_test')
+LANES = 2
+LANE = threading.local()
+
+
 def cluster(path, kind='cluster'):
     """A test with real processes."""
     def env(options):
         folder = 'build/debug/bin' if options.debug else 'build/bin'
-        return {'BATON_BIN': os.path.join(ROOT, folder)}
+        return {'BATON_BIN': os.path.join(ROOT, folder),
+                'TEST_LANE': str(getattr(LANE, 'number', 0))}
     return lines_test(kind, os.path.basename(path)[:-len('.py')],
                       [sys.executable, path], 900,
                       ['bin-debug' if '--debug' in sys.argv else 'bin']
@@ -531,6 +541,20 @@ def run_one(test, options):
     return result
 
 
+def run_real(tests, options):
+    shared = [test for test in tests
+              if test.kind == 'cluster' and test.name not in ALONE]
+    numbers = iter(range(LANES))
+    pool = concurrent.futures.ThreadPoolExecutor(
+        LANES, initializer=lambda: setattr(LANE, 'number', next(numbers)))
+    try:
+        results = list(pool.map(lambda test: run_one(test, options), shared))
+    finally:
+        pool.shutdown(wait=False, cancel_futures=True)
+    return results + [run_one(test, options)
+                      for test in tests if test not in shared]
+
+
 def run_all(parts, options):
     """Tests without deadlines get the lowest priority, so that they only
     use idle cores."""
@@ -547,7 +571,7 @@ def run_all(parts, options):
         running += first
         if options.full:
             concurrent.futures.wait(running)  # load would distort figures
-        results = [run_one(test, options) for test in real]
+        results = run_real(real, options)
         return results + [done.result() for done in running]
     except KeyboardInterrupt:
         for pool in pools:

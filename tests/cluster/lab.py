@@ -58,9 +58,11 @@ TAKEN = set()
 
 def free_port():
     """Returns a port below the range for outgoing connections, because it
-    must still be free when the node restarts."""
+    must still be free when the node restarts. Of two tests that run at once,
+    one takes the even ports."""
     while True:
-        port = random.randrange(10000, 30000)
+        port = random.randrange(
+            10000 + int(os.environ.get('TEST_LANE', 0)), 30000, 2)
         if port in TAKEN:
             continue
         with socket.socket() as probe:
