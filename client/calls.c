@@ -251,7 +251,7 @@ void calls_sweep(struct baton *b)
 static void give_up(struct baton *b, struct call *c)
 {
     if (c->without != 0) {
-        finish(b, c); /* with the best COMPACTED answer */
+        finish(b, c); /* with the best answer so far */
         return;
     }
     enum baton_status status = call_outcome(&c->state);
@@ -478,15 +478,14 @@ static void keep_answer(struct call *c, const Pb__ClientMessage *m,
     c->answer.body_n = body.n;
 }
 
-/* Handles the answer of a node that no longer keeps the revision. Returns true
- * if another node may keep it and is asked. Otherwise the call ends with the
- * answer of the node that keeps the most. */
+/* Handles the answer of a node that lacks the data. Returns true if another
+ * node is asked. Otherwise the answer of the node that keeps most counts. */
 static bool ask_another(struct baton *b, struct call *c, uint32_t from,
                         const Pb__ClientMessage *m, struct bytes body)
 {
-    const uint64_t kept_from =
-        m->result_case == PB__CLIENT_MESSAGE__RESULT_EVENTS ? m->events->horizon
-                                                            : UINT64_MAX;
+    const bool keeps = m->status == PB__STATUS__COMPACTED &&
+                       m->result_case == PB__CLIENT_MESSAGE__RESULT_EVENTS;
+    const uint64_t kept_from = keeps ? m->events->horizon : UINT64_MAX;
     if (c->without == 0 || kept_from < c->kept_from) {
         keep_answer(c, m, body);
         c->kept_from = kept_from;
@@ -545,7 +544,8 @@ void calls_answer(struct baton *b, uint32_t from, const Pb__ClientMessage *m,
         b->calls.changed = true;
         return;
     }
-    if (status == BATON_COMPACTED && c->place == PLACE_ANY) {
+    if (c->place == PLACE_ANY && call_asks_another(status, m->revision) &&
+        m->result_case != PB__CLIENT_MESSAGE__RESULT_STATUS_RESULT) {
         if (!ask_another(b, c, from, m, body)) {
             finish(b, c);
         }

@@ -69,7 +69,7 @@ struct call {
     uint64_t behind; /* id of the call that must finish first; 0: none */
     uint64_t tag;    /* FOR_SESSION: the session */
     uint32_t node;   /* PLACE_NODE: endpoint */
-    /* PLACE_ANY: the nodes that no longer keep the revision, and the oldest
+    /* PLACE_ANY: the nodes that lack the revision or all data, and the oldest
      * revision that any of them keeps; `answer` is from that node. */
     route_set without;
     uint64_t kept_from;

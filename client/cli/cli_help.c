@@ -11,6 +11,8 @@ const struct verb cli_verbs[] = {
      "counts\n"
      "the others (in JSON batons_more); baton sessions NS lists all.\n"
      "\n"
+     "A node that still runs after baton member remove has the role removed.\n"
+     "\n"
      "  --live    refreshes the table twice a second until Ctrl-C\n"
      "\n"
      "  baton status\n"

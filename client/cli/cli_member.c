@@ -18,7 +18,35 @@ static int take_node(struct cli *c, const char *text, uint64_t min,
     return CLI_DONE;
 }
 
-static int print_change(struct cli *c, ProtobufCMessage *op)
+/* Names the node that has changed, and the next step. */
+static void print_member(const struct cli *c, struct json_writer *w,
+                         const Pb__ChangeMembers *op)
+{
+    const bool added = op->n_add_learners > 0;
+    const bool promoted = op->n_promote > 0;
+    const uint32_t node = added      ? op->add_learners[0]->node
+                          : promoted ? op->promote[0]
+                                     : op->remove[0];
+    if (c->json) {
+        cli_json_id(w,
+                    added      ? "added"
+                    : promoted ? "promoted"
+                               : "removed",
+                    node);
+    } else if (added) {
+        (void)printf("added node %u as a learner: when it has caught up, run "
+                     "baton member promote %u\n",
+                     node, node);
+    } else if (promoted) {
+        (void)printf("promoted node %u: it votes now\n", node);
+    } else {
+        (void)printf("removed node %u: stop it if it still runs\n", node);
+    }
+}
+
+/* `members` is `op`, or NULL for a transfer. */
+static int print_change(struct cli *c, ProtobufCMessage *op,
+                        const Pb__ChangeMembers *members)
 {
     void *memory = NULL;
     int rc = CLI_DONE;
@@ -28,8 +56,11 @@ static int print_change(struct cli *c, ProtobufCMessage *op)
         return rc;
     }
     const Pb__ChangeResult *r = m->change;
+    struct json_writer *w = c->json ? cli_json_begin() : NULL;
+    if (members != NULL) {
+        print_member(c, w, members);
+    }
     if (c->json) {
-        struct json_writer *w = cli_json_begin();
         cli_json_id(w, "leader", r->leader);
         cli_json_id(w, "term", r->term);
         cli_json_id(w, "config", r->config);
@@ -67,7 +98,7 @@ int cli_transfer(struct cli *c)
     if (rc != CLI_DONE) {
         return rc;
     }
-    return print_change(c, &op.base);
+    return print_change(c, &op.base, NULL);
 }
 
 /* --- members -------------------------------------------------------------- */
@@ -147,7 +178,7 @@ static int change(struct cli *c, Pb__ChangeMembers *op)
     }
     op->expected = m->status_result->config;
     free(memory);
-    return print_change(c, &op->base);
+    return print_change(c, &op->base, op);
 }
 
 static int act(struct cli *c, const char *what, uint32_t node,

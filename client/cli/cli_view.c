@@ -154,6 +154,26 @@ static void judge(struct view *v)
     }
 }
 
+/* A removed node may never get the entry that removes it, so the Raft leader's
+ * list decides. */
+static void mark_removed(struct view *v)
+{
+    const struct view_node *leader = view_leader(v);
+    if (leader == NULL || strcmp(leader->status->self->role, "leader") != 0) {
+        return;
+    }
+    const Pb__StatusResult *l = leader->status;
+    for (size_t i = 0; i < v->nodes_n; i++) {
+        struct view_node *n = &v->nodes[i];
+        bool member = n->id == l->node;
+        for (size_t j = 0; j < l->n_nodes; j++) {
+            member |= l->nodes[j]->id == n->id;
+        }
+        n->removed = !member && n->status != NULL && n->status->config != 0 &&
+                     n->status->config <= l->config;
+    }
+}
+
 /* Only the Raft leader knows all members. If it isn't an endpoint, a request
  * that only it answers reveals its address. */
 static void find_leader(struct cli *c, const struct view *v,
@@ -195,6 +215,7 @@ void view_take(struct cli *c, uint32_t timeout_ms, struct view *out)
     }
     name_unreached(c, out);
     judge(out);
+    mark_removed(out);
 }
 
 const struct view_node *view_leader(const struct view *v)
@@ -226,7 +247,17 @@ void view_free(struct view *v)
 
 static const char *role_of(const struct view_node *n)
 {
-    return n->status != NULL ? n->status->self->role : "unreachable";
+    if (n->status == NULL) {
+        return "unreachable";
+    }
+    return n->removed ? "removed" : n->status->self->role;
+}
+
+static const char *note_of(const struct view_node *n)
+{
+    const Pb__NodeStatus *s = n->status->self;
+    return n->removed && !s->quarantined ? "no longer a member: stop it"
+                                         : s->note;
 }
 
 static const char *http_of(const struct view_node *n)
@@ -268,7 +299,7 @@ static void print_nodes(const struct view *v, FILE *to)
         cli_table_add(t, "%llu", (unsigned long long)s->applied);
         cli_table_add(t, "%s", s->http);
         cli_table_add(t, "%s%s", s->quarantined ? "quarantined: " : "",
-                      s->note);
+                      note_of(n));
     }
     cli_table_print(t, to);
     cli_table_free(t);
@@ -294,6 +325,31 @@ static void print_batons(const Pb__StatusResult *s, FILE *to)
     }
 }
 
+static bool has_alarm(const Pb__StatusResult *s, const char *text)
+{
+    for (size_t i = 0; s != NULL && i < s->n_alarms; i++) {
+        if (strcmp(s->alarms[i], text) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Prints the alarms of a node that neither `best` nor an earlier one has. */
+static void print_own_alarms(const struct view *v, size_t at, FILE *to)
+{
+    const Pb__StatusResult *s = v->nodes[at].status;
+    for (size_t i = 0; s != NULL && i < s->n_alarms; i++) {
+        bool told = has_alarm(v->best, s->alarms[i]);
+        for (size_t j = 0; j < at; j++) {
+            told |= has_alarm(v->nodes[j].status, s->alarms[i]);
+        }
+        if (!told) {
+            (void)fprintf(to, "ALARM on node %u: %s\n", s->node, s->alarms[i]);
+        }
+    }
+}
+
 void view_print(const struct view *v, FILE *to)
 {
     print_nodes(v, to);
@@ -313,9 +369,22 @@ void view_print(const struct view *v, FILE *to)
     for (size_t i = 0; i < s->n_alarms; i++) {
         (void)fprintf(to, "ALARM: %s\n", s->alarms[i]);
     }
+    for (size_t i = 0; i < v->nodes_n; i++) {
+        print_own_alarms(v, i, to);
+    }
     if (s->n_batons > 0 || s->batons_more > 0) {
         print_batons(s, to);
     }
+}
+
+static void json_alarms(struct json_writer *w, const Pb__StatusResult *s)
+{
+    json_key(w, "alarms");
+    json_array_begin(w);
+    for (size_t i = 0; i < s->n_alarms; i++) {
+        json_cstring(w, s->alarms[i]);
+    }
+    json_array_end(w);
 }
 
 static void json_node(struct json_writer *w, const struct view_node *n)
@@ -346,8 +415,9 @@ static void json_node(struct json_writer *w, const struct view_node *n)
     cli_json_number(w, "disk_ms", s->disk_ms);
     cli_json_number(w, "uptime_ms", s->uptime_ms);
     cli_json_flag(w, "quarantined", s->quarantined);
-    cli_json_text(w, "note", s->note);
+    cli_json_text(w, "note", note_of(n));
     cli_json_text(w, "version", s->version);
+    json_alarms(w, n->status);
     json_object_end(w);
 }
 
@@ -364,12 +434,7 @@ static void json_summary(struct json_writer *w, const Pb__StatusResult *s)
     cli_json_id(w, "config", s->config);
     cli_json_id(w, "state_hash", s->state_hash);
     cli_json_id(w, "state_hash_index", s->state_hash_index);
-    json_key(w, "alarms");
-    json_array_begin(w);
-    for (size_t i = 0; i < s->n_alarms; i++) {
-        json_cstring(w, s->alarms[i]);
-    }
-    json_array_end(w);
+    json_alarms(w, s);
     json_key(w, "batons");
     json_array_begin(w);
     for (size_t i = 0; i < s->n_batons; i++) {

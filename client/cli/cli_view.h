@@ -15,7 +15,8 @@ struct view_node {
     char why[192];
     uint32_t id; /* 0: unknown */
     const char *http;
-    bool hidden; /* duplicate of a node with another address */
+    bool removed; /* it has the cluster's data, but isn't a member */
+    bool hidden;  /* duplicate of a node with another address */
 };
 
 struct view {

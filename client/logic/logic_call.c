@@ -37,6 +37,14 @@ static bool is_refusal(enum baton_status status)
            status == BATON_UNAVAILABLE || status == BATON_NO_QUORUM;
 }
 
+bool call_asks_another(enum baton_status status, uint64_t revision)
+{
+    /* The first entry only names the founders. */
+    const bool empty =
+        revision <= 1 && (status == BATON_OK || status == BATON_NOT_FOUND);
+    return empty || status == BATON_COMPACTED;
+}
+
 bool call_undecided(const struct call_state *c, enum baton_status answer)
 {
     return answer == BATON_UNKNOWN || (c->maybe_done && is_refusal(answer));

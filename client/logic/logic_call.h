@@ -55,6 +55,9 @@ bool call_stuck(const struct call_state *c, uint64_t now_ms);
 /* Returns the result of a call without a final answer: UNKNOWN if it may have
  * taken effect, else NO_QUORUM. */
 enum baton_status call_outcome(const struct call_state *c);
+/* For a read that any node may answer: true if the answer shows that the node
+ * lacks the data, so another one is better. */
+bool call_asks_another(enum baton_status status, uint64_t revision);
 /* True if the last answer leaves the result open: it refuses this attempt, but
  * an earlier one may have taken effect. Then call_outcome() has the result. */
 bool call_undecided(const struct call_state *c, enum baton_status answer);
