@@ -48,6 +48,9 @@ struct node_options {
     /* The newest command version that this node knows; a newer one in the log
      * stops it. COMMAND_VERSION, except in a simulated upgrade. */
     uint32_t commands;
+    /* The node tells the others that it knows only this version, so that the
+     * cluster keeps to it, and an older program can return. 0: off. */
+    uint32_t commands_held;
     uint64_t election_ms;
     uint64_t heartbeat_ms;
     uint32_t clock_drift_ppm;
@@ -109,6 +112,8 @@ struct node *node_open(const struct node_options *options,
  * name=value". */
 struct lineage node_lineage(const struct node *n);
 const char *node_settings(const struct node *n);
+/* The command version that the node tells its peers. */
+uint32_t node_commands_offered(const struct node *n);
 void node_set_transport(struct node *n, struct transport *transport,
                         uint64_t now_ms);
 void node_close(struct node *n);

@@ -9,8 +9,8 @@ static struct alarm *alarm_like(struct node *n, const struct alarm *alarm)
 {
     for (uint32_t i = 0; i < n->alarms.n; i++) {
         struct alarm *a = &n->alarms.all[i];
-        bool same_kind =
-            a->about != 0 && a->about == alarm->about && a->kind == alarm->kind;
+        bool same_kind = (a->about != 0 || a->until_ms != 0) &&
+                         a->about == alarm->about && a->kind == alarm->kind;
         if (same_kind || strcmp(a->text, alarm->text) == 0) {
             return a;
         }
@@ -34,6 +34,17 @@ static struct alarm *alarm_place(struct node *n)
     return &n->alarms.all[ALARMS_MAX - 1];
 }
 
+static void put(struct node *n, const struct alarm *alarm)
+{
+    struct alarm *known = alarm_like(n, alarm);
+    if (known != NULL && strcmp(known->text, alarm->text) == 0) {
+        known->until_ms = alarm->until_ms;
+        return; /* already reported */
+    }
+    *(known != NULL ? known : alarm_place(n)) = *alarm;
+    node_log(n, 0, "alarm text=\"%s\"", alarm->text);
+}
+
 void node_alarm(struct node *n, raft_id about, const char *format, ...)
 {
     struct alarm alarm = {.kind = format, .about = about};
@@ -41,12 +52,32 @@ void node_alarm(struct node *n, raft_id about, const char *format, ...)
     va_start(args, format);
     (void)vsnprintf(alarm.text, sizeof alarm.text, format, args);
     va_end(args);
-    struct alarm *known = alarm_like(n, &alarm);
-    if (known != NULL && strcmp(known->text, alarm.text) == 0) {
-        return; /* already reported */
+    put(n, &alarm);
+}
+
+void node_alarm_until(struct node *n, raft_id about, uint64_t until_ms,
+                      const char *format, ...)
+{
+    struct alarm alarm = {.kind = format, .about = about, .until_ms = until_ms};
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(alarm.text, sizeof alarm.text, format, args);
+    va_end(args);
+    put(n, &alarm);
+}
+
+void node_alarms_expire(struct node *n)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < n->alarms.n; i++) {
+        const struct alarm *a = &n->alarms.all[i];
+        if (a->until_ms != 0 && n->now_ms >= a->until_ms) {
+            node_log(n, 1, "alarm_over text=\"%s\"", a->text);
+        } else {
+            n->alarms.all[kept++] = *a;
+        }
     }
-    *(known != NULL ? known : alarm_place(n)) = alarm;
-    node_log(n, 0, "alarm text=\"%s\"", alarm.text);
+    n->alarms.n = kept;
 }
 
 /* Ends the alarms about a node; with 0, about all nodes that aren't members. */

@@ -14,7 +14,8 @@ struct alarm {
     const char *kind; /* the format string */
     /* Ends when this node recovers or leaves; 0: with the process. */
     raft_id about;
-    char text[320];
+    uint64_t until_ms; /* it also ends then; 0: never */
+    char text[400];
 };
 
 struct alarms {
@@ -25,6 +26,11 @@ struct alarms {
 /* Logs an alarm once, and shows it until `about` recovers or leaves. */
 void node_alarm(struct node *n, raft_id about, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* The same for an alarm that ends unless it's raised again by `until_ms`. */
+void node_alarm_until(struct node *n, raft_id about, uint64_t until_ms,
+                      const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+void node_alarms_expire(struct node *n);
 void node_alarms_end(struct node *n, raft_id about);
 /* Ends alarms about nodes that are no longer members. */
 void node_alarms_end_of_strangers(struct node *n);

@@ -40,7 +40,8 @@ static bool take_memory(struct node *n)
     const struct node_options *o = &n->options;
     n->registry_memory_bytes = registry_bytes(&o->registry_limits);
     n->registry_memory = node_reserve(n->registry_memory_bytes);
-    n->deadlines_memory_bytes = deadlines_bytes(o->registry_limits.leases_n);
+    n->deadlines_memory_bytes =
+        deadlines_bytes(registry_room(&o->registry_limits).leases_n);
     n->deadlines_memory = node_reserve(n->deadlines_memory_bytes);
     n->raft_memory = node_reserve(raft_bytes());
     n->entries = entries_new(o->entries_n, o->entries_bytes);
@@ -55,6 +56,19 @@ static bool take_memory(struct node *n)
            node_reserve_arena(&n->apply, ARENA_APPLY_BYTES) &&
            node_reserve_arena(&n->answer, ARENA_ANSWER_BYTES) &&
            node_pending_init(n) && node_reads_init(n) && node_duties_init(n);
+}
+
+static void say_no_memory(const struct node *n, char *error, size_t error_bytes)
+{
+    struct registry_limits small = n->options.registry_limits;
+    small.room_percent = 1;
+    (void)snprintf(error, error_bytes,
+                   "the system refuses to reserve this node's memory, of which "
+                   "the registry takes %zu MiB (%zu MiB with capacity-percent "
+                   "= 1): lower capacity-percent, map-mb and queue-mb, or "
+                   "allow more (ulimit -v and -d, vm.overcommit_memory)",
+                   n->registry_memory_bytes >> 20,
+                   registry_bytes(&small) >> 20);
 }
 
 static void shrink_scratch(uint8_t *memory, size_t bytes_n)
@@ -311,7 +325,7 @@ static bool boot_all(struct node *n, const struct store_boot *found)
 {
     node_passed_on_init(n, found->lineage.own);
     n->me = (struct peer_self){found->incarnation, found->boot, found->lineage,
-                               n->options.commands};
+                               node_commands_offered(n)};
     n->promise_ms = found->promise_ms;
     node_events_reset(n, found->events_from, found->events_last);
     node_erase_init(n, found->erasures);
@@ -368,10 +382,11 @@ static raft_id elder_of(const struct node *n)
 static void say_unfounded(struct node *n)
 {
     const raft_id elder = elder_of(n);
-    char why[256] =
+    char why[320] =
         "all first nodes must run, and each must confirm that it has no data: "
         "start them. If the cluster has run before, this node isn't using the "
-        "data directory that it had: stop it, and check its disk";
+        "data directory that it had: stop it, and check its disk. If the data "
+        "is lost, see docs/recovery.md";
     if (elder != 0) {
         (void)snprintf(why, sizeof why,
                        "node %u runs, but isn't in this node's `peers`. If the "
@@ -437,7 +452,7 @@ struct node *node_open(const struct node_options *options,
     n->last_turn_ms = start->now_ms;
     n->started_ms = start->now_ms;
     if (!take_memory(n)) {
-        (void)snprintf(error, error_bytes, "out of memory");
+        say_no_memory(n, error, error_bytes);
         node_close(n);
         return NULL;
     }
@@ -447,6 +462,12 @@ struct node *node_open(const struct node_options *options,
         return NULL;
     }
     return n;
+}
+
+uint32_t node_commands_offered(const struct node *n)
+{
+    const struct node_options *o = &n->options;
+    return o->commands_held != 0 ? o->commands_held : o->commands;
 }
 
 struct lineage node_lineage(const struct node *n)

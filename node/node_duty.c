@@ -64,7 +64,7 @@ uint32_t node_command_version(const struct node *n)
          * was downgraded. */
         return used;
     }
-    uint32_t version = known_by_all(n, &config->voters, n->options.commands);
+    uint32_t version = known_by_all(n, &config->voters, n->me.commands);
     version = known_by_all(n, &config->voters_old, version);
     version = known_by_all(n, &config->learners, version);
     return version > used ? version : used;

@@ -31,6 +31,7 @@
 #include "node/log/node_raft.h"
 #include "node/log/node_wire.h"
 #include "node/node_address.h"
+#include "node/node_advice.h"
 #include "node/node_alarms.h"
 #include "node/node_boot.h"
 #include "node/node_duty.h"
@@ -149,6 +150,7 @@ struct node {
     struct gate gate;                    /* node_access.c */
     struct duties duties;                /* node_duty.c */
     struct member_changes changes;       /* node_member.c */
+    struct advice advice;                /* node_advice.c */
     struct alarms alarms;                /* node_alarms.c */
     struct trend trend;                  /* node_trend.c */
     struct event_feed feed;              /* node_feed.c */

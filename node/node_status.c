@@ -55,7 +55,7 @@ static void fill_self(struct node *n, Pb__NodeStatus *out)
     out->applied = n->applied;
     out->match = raft_last(n->raft);
     out->quarantined = n->quarantined;
-    out->note = n->quarantined ? n->quarantine_reason : out->note;
+    out->note = n->quarantined ? n->quarantine_reason : node_advice_note(n);
     out->version = n->options.version;
     out->log_first = raft_first(n->raft);
     out->log_last = raft_last(n->raft);

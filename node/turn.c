@@ -213,6 +213,9 @@ void turn_input(struct node *n, const struct transport_input *input)
     case TRANSPORT_PEER_HELLO:
         node_peer_hello(n, input);
         break;
+    case TRANSPORT_PEER_TWIN:
+        node_advise_of_twin(n, input->node, input->body);
+        break;
     case TRANSPORT_PEER_FRAME:
         node_peer_frame(n, input->node, input->body);
         break;
@@ -368,6 +371,7 @@ static void tick(struct node *n)
     node_place_say(n);
     node_places_tell(n);
     node_founding_tick(n);
+    node_advice_tick(n);
     end_promise(n);
     node_duties(n);
     node_members_tick(n);

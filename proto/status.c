@@ -400,7 +400,7 @@ static const struct status_message by_reason[] = {
     {BATON_UNSUPPORTED, REASON_UPGRADE,
      "The request needs command version {}, which not all nodes know yet: "
      "finish upgrading the cluster (`baton status` shows the nodes' "
-     "versions)."},
+     "versions), and remove `compatible-with` from their settings."},
 
     {BATON_INVALID, REASON_KEY, "The key is malformed: give 1 to 255 " A_TEXT},
     {BATON_INVALID, REASON_WRITER,

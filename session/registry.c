@@ -14,7 +14,8 @@
 /* The same for the bytes of new versions and messages. */
 #define UNWRITTEN_BYTES_MAX (8u << 20)
 /* A walk over fewer contenders costs no more than keeping an index. */
-#define LARGE_FROM 16u
+#define LARGE_FROM         16u
+#define WINDOW_PERCENT_MIN 5u
 
 /* Divides the given memory into parts. The same walk measures and assigns
  * them. */
@@ -54,7 +55,7 @@ static void carve_table(struct carve *c, struct table *t, uint32_t objects,
 
 static void carve_tables(struct carve *c, struct registry *r)
 {
-    const struct registry_limits *l = &r->limits;
+    const struct registry_limits *l = &r->room;
     const size_t hash_at = offsetof(struct object, hash);
     const size_t next_at = offsetof(struct object, hash_next);
     carve_table(c, &r->namespaces, l->namespaces_n, hash_at, next_at);
@@ -68,7 +69,7 @@ static void carve_tables(struct carve *c, struct registry *r)
 
 static void carve_indexes(struct carve *c, struct registry *r)
 {
-    const struct registry_limits *l = &r->limits;
+    const struct registry_limits *l = &r->room;
     r->session_ranks =
         carve_take(c, ((size_t)l->sessions_n + 1) * sizeof(struct rank));
     r->device_ranks =
@@ -81,7 +82,10 @@ static void carve_indexes(struct carve *c, struct registry *r)
 
 static void carve_shared(struct carve *c, struct registry *r)
 {
-    const uint32_t bytes = r->limits.shared_bytes + SHARED_SPARE_BYTES;
+    /* The last entry before registry_outgrown() may exceed a smaller room. */
+    const uint32_t spares_n =
+        r->room.shared_bytes < r->limits.shared_bytes ? 2 : 1;
+    const uint32_t bytes = r->room.shared_bytes + spares_n * SHARED_SPARE_BYTES;
     /* A new trace is added before the oldest one gives way. */
     const uint32_t traces_n =
         r->limits.shared_bytes / SHARED_BYTES_PER_TRACE + 1;
@@ -97,14 +101,67 @@ static void carve_shared(struct carve *c, struct registry *r)
     due->items = carve_take(c, due->size * sizeof *due->items);
 }
 
+static uint32_t share(uint32_t n, uint32_t percent)
+{
+    return (uint32_t)((uint64_t)n * percent / 100);
+}
+
+struct registry_limits registry_room(const struct registry_limits *limits)
+{
+    struct registry_limits room = *limits;
+    const uint32_t percent = limits->room_percent;
+    ASSERT(percent <= 100);
+    if (percent == 0) {
+        return room;
+    }
+    /* No limit that an operator can lower covers states and traces, so they
+     * keep their size. Windows keep enough for a few thousand leases with many
+     * requests under way. */
+    uint32_t *const scaled[] = {&room.namespaces_n,     &room.groups_n,
+                                &room.devices_n,        &room.sessions_n,
+                                &room.leases_n,         &room.scope_extras_n,
+                                &room.session_extras_n, &room.shared_bytes};
+    for (size_t i = 0; i < countof(scaled); i++) {
+        *scaled[i] = share(*scaled[i], percent);
+    }
+    /* One entry can take an extra for each of its events. */
+    room.scope_extras_n += percent < 100 ? EVENTS_MAX : 0;
+    room.window_blocks_n = share(
+        room.window_blocks_n, (uint32_t)max_u64(percent, WINDOW_PERCENT_MIN));
+    return room;
+}
+
+const char *registry_outgrown(const struct registry *r)
+{
+    static const char *const names[OBJECT_RECORD] = {
+        [OBJECT_NAMESPACE] = "namespaces", [OBJECT_GROUP] = "groups",
+        [OBJECT_DEVICE] = "devices",       [OBJECT_SESSION] = "sessions",
+        [OBJECT_LEASE] = "leases",         [OBJECT_WINDOW] = "kept replies"};
+    for (int kind = 0; kind < OBJECT_RECORD; kind++) {
+        /* Half of each pool is for deleted objects, as with the limits. */
+        if (r->objects_n[kind] > r->pools[kind].capacity / 2) {
+            return names[kind];
+        }
+    }
+    if (r->room.groups_n < r->limits.groups_n &&
+        r->scope_extras.live + EVENTS_MAX > r->scope_extras.capacity) {
+        return "scopes with a past";
+    }
+    return r->shared.bytes >
+                   (uint64_t)r->room.shared_bytes + SHARED_FORGET_BYTES
+               ? "shared data"
+               : NULL;
+}
+
 static void carve_all(struct carve *c, struct registry *r)
 {
     static const uint32_t name_bytes[] = {16, 32, 64, 136};
-    const struct registry_limits *l = &r->limits;
+    const struct registry_limits *l = &r->room;
     struct pool *pools = r->pools;
-    if (l->shared_bytes == 0) {
+    if (r->limits.shared_bytes == 0) {
         r->limits.shared_bytes = SHARED_BYTES_SMALL;
     }
+    r->room = registry_room(&r->limits);
     carve_pool(c, &pools[OBJECT_NAMESPACE], sizeof(struct namespace_),
                l->namespaces_n);
     carve_pool(c, &pools[OBJECT_GROUP], sizeof(struct group), l->groups_n);

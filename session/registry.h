@@ -54,6 +54,9 @@ struct registry_limits {
     /* Contenders from which a scope gets indexes; 0: the default. No result
      * depends on it, so tests give replicas different ones. */
     uint32_t large_from;
+    /* Share of all this for which there is memory; 0: all. No result depends on
+     * it: the owner stops when registry_outgrown() says so. */
+    uint32_t room_percent;
 };
 #define REGISTRY_LIMITS_DEFAULT                                                \
     {                                                                          \
@@ -200,6 +203,11 @@ uint32_t registry_command_version(const struct registry *r);
 /* Wall-clock time of registry_time_ms(), for display; 0 before the first
  * term. */
 uint64_t registry_wall_ms(const struct registry *r);
+/* Returns the sizes of the pools after `room_percent`. */
+struct registry_limits registry_room(const struct registry_limits *limits);
+/* Names the objects that exceed the room, or returns NULL. Only then the next
+ * entry or row is certain to fit. */
+const char *registry_outgrown(const struct registry *r);
 void registry_counts(const struct registry *r, struct registry_counts *out);
 
 /* True if the update comes from the session's lease and changes nothing after

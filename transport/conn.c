@@ -367,6 +367,10 @@ void conn_took(struct conn *c, enum inbox_kind kind)
 /* Returns inputs about the connection itself: it is open, or has room. */
 static bool tell(struct conn *c, struct transport_input *out)
 {
+    if (c->twin) {
+        peer_tell_twin(c, out);
+        return true;
+    }
     if (c->state == CONN_OPEN && !c->told_open) {
         c->told_open = true;
         switch (c->kind) {

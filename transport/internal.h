@@ -78,6 +78,11 @@ struct conn {
     uint32_t turn_n;              /* frames in this turn */
     struct pulse pulse;           /* for CONN_PEER_OUT */
     struct pulse_answers answers; /* for CONN_PEER_IN */
+    /* CONN_PEER_OUT: the start of the last other process that claimed the
+     * peer's number, and the bytes sent when it first did */
+    struct lineage_record rival;
+    uint64_t rival_sent_n;
+    bool twin; /* CONN_PEER_IN: refused, since the peer is another process */
     bool told_open;
     bool told_end;
     bool refusing;     /* exceeds the limit for clients */
@@ -94,6 +99,10 @@ struct peer {
     /* when to dial, if neither `out` nor `dialing` is set */
     uint64_t redial_ms;
     struct outage outage;
+    /* The start (lineage.own) of a second process with this number, and until
+     * when it stays refused if the peer is away. */
+    uint64_t twin_own;
+    uint64_t twin_until_ms;
 };
 
 /* Kinds of log lines. Each has its own limit. */
@@ -145,6 +154,7 @@ struct transport {
     bool closing;
     struct transport_stats stats;
     struct note notes[NOTE_END];
+    char twin_place[192]; /* the body of TRANSPORT_PEER_TWIN */
     struct arena arena;
     uint8_t *arena_memory;
     /* HTTP, if it is open. */
@@ -203,8 +213,11 @@ void greet_full(struct conn *c);
 /* --- peers.c */
 struct peer *peer_find(struct transport *t, uint32_t node);
 void peer_dialed(struct transport *t, struct net_dialer *d);
-/* The peer's stream to us is open. Closes an older one. */
+/* The peer's stream to us is open. Closes an older one, or refuses the new one
+ * if it's from a second process with the peer's number. */
 void peer_came_in(struct transport *t, struct conn *c);
+/* Fills the input for a stream that was refused so. */
+void peer_tell_twin(struct conn *c, struct transport_input *out);
 void peer_went_up(struct transport *t, struct conn *c);
 /* The peer that we dialled refuses us. */
 void peer_refused_us(struct transport *t, const struct conn *c,

@@ -11,6 +11,10 @@ enum {
     AWAY_REFUSED
 };
 
+/* A refused twin stays refused this long, so that it can't take the place of a
+ * member that restarts. */
+#define TWIN_MS 60000u
+
 struct peer *peer_find(struct transport *t, uint32_t node)
 {
     if (node == 0) {
@@ -90,10 +94,33 @@ void peer_dialed(struct transport *t, struct net_dialer *d)
     greet_begin(p->out);
 }
 
+static bool same_process(const struct hello *a, const struct hello *b)
+{
+    return a->incarnation == b->incarnation && a->boot == b->boot &&
+           a->lineage.own == b->lineage.own;
+}
+
+/* Closes the streams that c's node has opened to us, other than c. If we
+ * dialled c, those of the same process stay. */
+static void close_others(struct transport *t, const struct conn *c)
+{
+    struct list_node *next = NULL;
+    for (struct list_node *n = list_first(&t->all); n != NULL; n = next) {
+        next = list_after(&t->all, n);
+        struct conn *in = LIST_OWNER(n, struct conn, in_all);
+        if (in != c && in->kind == CONN_PEER_IN && in->state == CONN_OPEN &&
+            in->them.node == c->them.node &&
+            (c->kind == CONN_PEER_IN || !same_process(&in->them, &c->them))) {
+            conn_close(in);
+        }
+    }
+}
+
 void peer_went_up(struct transport *t, struct conn *c)
 {
     struct peer *p = find_out(t, c);
     ASSERT(p != NULL);
+    close_others(t, c);
     p->redial.up_ms = net_now_ms();
     uint64_t away_ms = 0;
     if (outage_end(&p->outage, p->redial.up_ms, &away_ms)) {
@@ -139,25 +166,85 @@ static void dial_again(const struct transport *t, struct peer *p)
     p->redial.failures = 0;
 }
 
+/* True if our stream leads to another process than the one that opened `c`, and
+ * pulses can tell whether that one is alive. */
+static bool is_rival(const struct peer *p, const struct conn *c)
+{
+    return p->out != NULL && p->out->state == CONN_OPEN &&
+           p->out->them.answer_ms != 0 &&
+           !same_process(&p->out->them, &c->them);
+}
+
+/* Either the peer has restarted and our stream is dead, or two processes have
+ * its number. Returns true for the latter: bytes have arrived that we sent
+ * after the rival appeared. */
+static bool outlives(struct conn *out, const struct hello *rival)
+{
+    if (out->rival.own != rival->lineage.own ||
+        out->rival.boot != rival->boot) {
+        out->rival = (struct lineage_record){rival->lineage.own, rival->boot};
+        out->rival_sent_n = out->stream.sent_n;
+    }
+    return out->pulse.arrived > out->rival_sent_n;
+}
+
+static bool descends(const struct hello *h, uint64_t own)
+{
+    const struct lineage_record start = {own, UINT64_MAX};
+    return own != 0 && lineage_shows(&h->lineage, &start);
+}
+
+static bool is_twin(struct peer *p, const struct conn *c)
+{
+    const uint64_t now_ms = net_now_ms();
+    if (is_rival(p, c) && outlives(p->out, &c->them)) {
+        /* An old copy may not have drawn a number of its own. */
+        const uint64_t own = c->them.lineage.own;
+        p->twin_own = descends(&p->out->them, own) ? 0 : own;
+        p->twin_until_ms = now_ms + TWIN_MS;
+        return true;
+    }
+    return now_ms < p->twin_until_ms && descends(&c->them, p->twin_own);
+}
+
+/* Returns true if `c` is refused. While our stream has neither broken nor
+ * outlived the rival, the rival must retry. */
+static bool refuse_rival(struct transport *t, struct peer *p, struct conn *c)
+{
+    c->twin = is_twin(p, c);
+    if (c->twin) {
+        greet_send_away(c, "another running node has this id: stop this one");
+        return true;
+    }
+    dial_again(t, p);
+    if (is_rival(p, c)) {
+        greet_send_away(c, "another process with this id is still connected");
+        return true;
+    }
+    return false;
+}
+
+void peer_tell_twin(struct conn *c, struct transport_input *out)
+{
+    char *place = c->t->twin_place;
+    (void)snprintf(place, sizeof c->t->twin_place, "%s (client address %s)",
+                   c->address, c->them.endpoint);
+    c->twin = false;
+    out->type = TRANSPORT_PEER_TWIN;
+    out->body = (struct bytes){(const uint8_t *)place, strlen(place)};
+}
+
 void peer_came_in(struct transport *t, struct conn *c)
 {
-    struct list_node *next = NULL;
-    for (struct list_node *n = list_first(&t->all); n != NULL; n = next) {
-        next = list_after(&t->all, n);
-        struct conn *older = LIST_OWNER(n, struct conn, in_all);
-        if (older != c && older->kind == CONN_PEER_IN &&
-            older->state == CONN_OPEN && older->them.node == c->them.node) {
-            conn_close(older);
-        }
+    struct peer *p = peer_find(t, c->them.node);
+    if (p != NULL && refuse_rival(t, p, c)) {
+        return;
     }
+    close_others(t, c);
     note_line(t, NOTE_PEER_IN, 3,
               "peer_in node=%" PRIu32 " conn=%" PRIu64
               " incarnation=%016" PRIx64 " boot=%" PRIu64,
               c->them.node, c->id, c->them.incarnation, c->them.boot);
-    struct peer *p = peer_find(t, c->them.node);
-    if (p != NULL) {
-        dial_again(t, p);
-    }
 }
 
 void peer_lost(struct transport *t, struct conn *c)

@@ -109,6 +109,9 @@ enum transport_input_type {
     TRANSPORT_HTTP,
     /* transport_wake() was called: for the store, or for a signal */
     TRANSPORT_WAKE,
+    /* a second process claimed to be `node` while the first one still answers,
+     * and was refused; body: where it is, as text */
+    TRANSPORT_PEER_TWIN,
 };
 
 struct transport_input {

@@ -32,6 +32,8 @@ extern char **environ;
 #define CLOSE_MS    300u
 #define STOP_MS     10000u
 #define ERROR_BYTES 2048u
+/* An older release can start only if the journal was emptied. */
+#define CLOSE_HELD_MS 8000u
 
 static volatile sig_atomic_t stop_asked;
 static volatile sig_atomic_t reload_asked;
@@ -166,6 +168,7 @@ static bool open_store(struct batond *b, char *error, size_t error_bytes)
         .node = (raft_id)c->id,
         .map_bytes = c->map_mb << 20,
         .reserve_bytes = c->reserve_mb << 20,
+        .rows_percent = (uint32_t)c->capacity_percent,
         .warm_bytes = STORE_WARM_BYTES,
         .queue_bytes_max = c->queue_mb << 20,
         .promise_ms = c->election_ms,
@@ -206,6 +209,8 @@ static bool open_node(struct batond *b, char *error, size_t error_bytes)
     (void)snprintf(o.cluster_name, sizeof o.cluster_name, "%.*s",
                    NAME_BYTES_MAX, c->cluster);
     o.http_guarded = c->http_token_file[0] != 0;
+    o.commands_held = c->commands_held;
+    o.registry_limits.room_percent = (uint32_t)c->capacity_percent;
     o.election_ms = c->election_ms;
     o.heartbeat_ms = c->heartbeat_ms;
     o.clock_drift_ppm = (uint32_t)c->clock_drift_ppm;
@@ -250,7 +255,7 @@ static bool open_transport(struct batond *b, char *error, size_t error_bytes)
         .incarnation = b->boot.incarnation,
         .boot = b->boot.boot,
         .lineage = node_lineage(b->node),
-        .commands = COMMAND_VERSION,
+        .commands = node_commands_offered(b->node),
         .peer_listen = peer.address,
         .client_listen = client.address,
         .client_advertise = self->client,
@@ -501,8 +506,10 @@ static void end(struct batond *b, int code)
     wake_transport = NULL;
     http_server_close(&b->http);
     /* The store first, because its thread wakes the transport. */
+    const uint32_t close_ms =
+        b->config.commands_held != 0 ? CLOSE_HELD_MS : CLOSE_MS;
     bool flushed =
-        b->store == NULL || store_close(b->store, code == 0 ? CLOSE_MS : 50);
+        b->store == NULL || store_close(b->store, code == 0 ? close_ms : 50);
     if (!flushed && code == 0) {
         log_write(LOG_WARN, "store_not_flushed reason=\"the disk didn't "
                             "answer in time; nothing acknowledged is lost\"");

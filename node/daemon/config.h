@@ -36,12 +36,14 @@ struct config {
     uint64_t http_open_metrics;
     char log_level[CONFIG_PATH_BYTES];
     char log_format[CONFIG_PATH_BYTES];
+    char compatible_with[CONFIG_PATH_BYTES];
     uint64_t join;
     uint64_t generation;
     uint64_t election_ms;
     uint64_t heartbeat_ms;
     uint64_t clock_drift_ppm;
     uint64_t lease_reads;
+    uint64_t capacity_percent;
     uint64_t map_mb;
     uint64_t reserve_mb;
     uint64_t queue_mb;
@@ -63,6 +65,7 @@ struct config {
     /* Derived from the others. */
     enum log_level level;
     enum log_format format;
+    uint32_t commands_held; /* see node_options */
     uint64_t cluster_id;
     struct node_member members[RAFT_NODES_MAX];
     uint32_t members_n;

@@ -325,6 +325,25 @@ static bool check_pairs(const struct checking *k)
     return true;
 }
 
+static bool take_release(const struct checking *k)
+{
+    /* Each earlier release, and the newest commands that it knows. */
+    static const struct {
+        const char *name;
+        uint32_t commands;
+    } releases[] = {{"0.1.0", 1}};
+    struct config *c = k->c;
+    for (size_t i = 0; i < countof(releases); i++) {
+        if (strcmp(c->compatible_with, releases[i].name) == 0) {
+            c->commands_held = releases[i].commands;
+        }
+    }
+    return c->compatible_with[0] == 0 || c->commands_held != 0 ||
+           complain(k, "compatible-with",
+                    "expected an earlier release, such as %s",
+                    releases[countof(releases) - 1].name);
+}
+
 static uint64_t round_up_to_power(uint64_t n)
 {
     uint64_t power = 1;
@@ -357,7 +376,7 @@ static bool default_admin(const struct checking *k)
 static bool check(struct config *c, char *error, size_t error_bytes)
 {
     const struct checking k = {c, error, error_bytes};
-    if (!check_needed(&k) || !check_pairs(&k)) {
+    if (!check_needed(&k) || !check_pairs(&k) || !take_release(&k)) {
         return false;
     }
     if (!take_addresses(&k, &lists[CONFIG_PEER])) {

@@ -185,6 +185,9 @@ static bool apply_entry(struct node *n, const struct store_entry *entry)
 {
     ASSERT(entry->index == n->applied + 1); /* R7: in order, without a gap */
     Pb__Command *command = NULL;
+    if (!node_has_capacity(n)) {
+        return false;
+    }
     arena_reset(&n->apply);
     if (entry->kind == RAFT_NORMAL) {
         command = codec_decode_command(entry->data, &n->apply);
@@ -275,7 +278,8 @@ void node_apply_read(struct node *n, const struct store_event *event)
 static void load_deadlines(struct node *n)
 {
     n->deadlines = deadlines_init(
-        n->deadlines_memory, n->options.registry_limits.leases_n, n->now_ms);
+        n->deadlines_memory,
+        registry_room(&n->options.registry_limits).leases_n, n->now_ms);
     uint32_t slots = registry_lease_slots(n->registry);
     for (uint32_t s = 1; s <= slots; s++) {
         struct lease_view lease;
@@ -327,6 +331,7 @@ static bool load_registry(struct node *n, raft_index applied)
     begin_registry(n);
     while (good && store_rows_next(n->store, &cursor, &key, &value)) {
         good =
+            node_has_capacity(n) &&
             registry_load_row(n->registry, key, value, &n->answer) == BATON_OK;
     }
     store_rows_end(n->store);

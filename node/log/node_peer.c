@@ -172,29 +172,29 @@ static bool refuse_amnesia(struct node *n, raft_id node,
                            const struct peer_self *self)
 {
     struct node_past past;
-    if (!past_of(n, node, &past)) {
-        return false;
+    const bool known = past_of(n, node, &past);
+    const bool other = known && past.incarnation != self->incarnation;
+    const bool older = known && !other && is_older(&past, self);
+    struct catchup *c = node_catchup(n, node);
+    if (c != NULL) {
+        c->refused = other || older;
     }
-    if (past.incarnation != self->incarnation) {
+    if (other) {
         node_alarm(n, node,
-                   "node %u returned with another data directory: refused; "
-                   "remove it from the cluster and add it again",
-                   node);
+                   "node %u returned with another data directory: refused; %s",
+                   node, node_advice_for_lost(n));
         transport_peer_refuse(n->transport, node,
                               "another data directory than this node had");
-        return true;
-    }
-    if (is_older(&past, self)) {
+    } else if (older) {
         node_alarm(n, node,
                    "node %u returned with an older image of its data: "
-                   "refused (it doesn't know of start %llu); remove it from "
-                   "the cluster and add it again",
-                   node, (unsigned long long)past.record.boot);
+                   "refused (it doesn't know of start %llu); %s",
+                   node, (unsigned long long)past.record.boot,
+                   node_advice_for_lost(n));
         transport_peer_refuse(n->transport, node,
                               "an older image of its data directory");
-        return true;
     }
-    return false;
+    return other || older;
 }
 
 bool node_peer_refused(struct node *n, const struct transport_input *input)
@@ -234,6 +234,7 @@ void node_peer_hello(struct node *n, const struct transport_input *input)
                                      input->lineage, input->commands};
         c->outdated = false;
         c->spoke = false;
+        c->empty = false;
         (void)snprintf(c->settings, sizeof c->settings, "%s", input->settings);
         /* The peer was accepted, so alarms about it end, unless its state is
          * wrong. */
@@ -518,6 +519,7 @@ void node_peer_frame(struct node *n, raft_id from, struct bytes body)
         c->applied = frame->applied;
         c->answers = c->answers || c->greeted;
         c->spoke = node_is_member(n, from);
+        c->empty = frame->term == 0;
     }
     if (c != NULL && c->elder && frame->term == 0) {
         node_founding_heard(n, c, false);

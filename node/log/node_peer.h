@@ -39,6 +39,8 @@ struct catchup {
     /* * node_peer.c: what it reported. */
     struct peer_self self; /* from its last Hello */
     bool outdated;         /* the log has a later start of this node */
+    bool refused;          /* its last Hello showed that it lost data */
+    bool empty;            /* its frames show that it has no data at all */
     bool spoke; /* it sent a frame on that stream while it was a member */
     /* Its settings that must be equal on all nodes; "": unknown. */
     char settings[NODE_SETTINGS_BYTES];

@@ -13,6 +13,11 @@ static void add(struct store *s, struct store_op op, struct bytes key,
     ASSERT(data.n <= STORE_DATA_BYTES_MAX);
     op.key_n = (uint32_t)key.n;
     op.data_n = (uint32_t)data.n;
+    if (!store_tape_fits(&s->tapes[s->fill], key.n + data.n)) {
+        store_exit(s,
+                   "a checkpoint is larger than the memory for it: raise "
+                   "capacity-percent or queue-mb, and start this node again");
+    }
     store_tape_add(&s->tapes[s->fill], &op, key, data);
 }
 

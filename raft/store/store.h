@@ -47,6 +47,9 @@ struct store_options {
     uint64_t map_bytes;
     /* size of a file that is deleted to free space on a full disk; 0: none */
     uint64_t reserve_bytes;
+    /* Share of the largest registry whose rows must fit into one batch; 0:
+     * all. */
+    uint32_t rows_percent;
     /* size of the journal; 0: STORE_JOURNAL_BYTES. Never shrinks. */
     uint64_t journal_bytes;
     /* memory that LMDB takes at the start for the pages of its transactions */

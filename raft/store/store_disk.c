@@ -76,8 +76,17 @@ enum store_failure store_failure_of(struct store *s, int rc, uint64_t bytes)
     }
 }
 
+void store_exit(const struct store *s, const char *why)
+{
+    (void)fprintf(stderr, "%s: %s\n", s->dir, why);
+    _exit(1);
+}
+
 const char *store_rc_text(int rc)
 {
+    if (rc == ENOMEM) {
+        return STORE_NO_MEMORY;
+    }
     return rc == STORE_DAMAGED ? "a checksum does not hold" : mdb_strerror(rc);
 }
 
@@ -96,7 +105,8 @@ void store_failure_say(struct store *s, enum store_failure failure, int rc,
     case STORE_FAILURE_MAP_FULL:
         (void)snprintf(out, out_bytes,
                        "%s: the database has reached its map of %zu MiB, which "
-                       "could not grow; allow more address space",
+                       "could not grow; allow more address space (ulimit -v), "
+                       "or lower capacity-percent",
                        dir, s->map_bytes >> 20);
         return;
     case STORE_FAILURE_CORRUPT:
@@ -109,6 +119,10 @@ void store_failure_say(struct store *s, enum store_failure failure, int rc,
     case STORE_FAILURE_IO:
     case STORE_FAILURE_NONE:
         break;
+    }
+    if (rc == ENOMEM) {
+        (void)snprintf(out, out_bytes, "%s: " STORE_NO_MEMORY, dir);
+        return;
     }
     (void)snprintf(out, out_bytes,
                    "%s: writing or syncing failed (%s); check the disk, then "

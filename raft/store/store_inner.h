@@ -39,6 +39,11 @@
 #define STORE_FORMAT_JOURNAL 2
 #define STORE_FORMAT_COMPACT 3
 
+#define STORE_NO_MEMORY                                                        \
+    "not enough memory (lower capacity-percent, map-mb and queue-mb, or "      \
+    "allow more: "                                                             \
+    "ulimit -v and -d, vm.overcommit_memory)"
+
 /* The shares of the journal that one record may take, and that may wait for the
  * writer before it begins a transaction. */
 #define STORE_RECORD_SHARE 4u
@@ -56,8 +61,10 @@
 /* The current batch may exceed queue_bytes_max by this much. It is address
  * space, without memory until it is used. */
 #define STORE_SLACK_BYTES ((uint64_t)2 << 30)
-#define STORE_STORED_MAX  64u
-#define STORE_WHAT_BYTES  96
+/* What remains of it for the smallest registry. */
+#define STORE_SLACK_MIN_BYTES ((uint64_t)128 << 20)
+#define STORE_STORED_MAX      64u
+#define STORE_WHAT_BYTES      96
 /* Thousands of watches can each have a read pending, whose answers take 256 KiB
  * or more. So the writer pauses when this many answers wait for the loop, and
  * keeps only some buffers for reuse. */
@@ -410,6 +417,10 @@ int store_map_grow(struct store *s, uint64_t more);
 uint64_t store_used_bytes(struct store *s);
 
 /* --- store_disk.c: the reserve file and the failure messages. */
+/* Ends the process with a sentence, when not even a failure can be reported.
+ * The journal has all that is acknowledged. */
+void store_exit(const struct store *s, const char *why)
+    __attribute__((noreturn));
 int store_reserve_make(struct store *s);
 void store_reserve_free(struct store *s);
 uint64_t store_free_bytes(const struct store *s);

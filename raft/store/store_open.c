@@ -56,6 +56,15 @@ static void destroy(struct store *s)
     free(s);
 }
 
+static uint64_t slack_bytes(const struct store_options *options)
+{
+    const uint64_t percent = options->rows_percent;
+    return percent == 0 ? STORE_SLACK_BYTES
+                        : min_u64(STORE_SLACK_BYTES,
+                                  STORE_SLACK_MIN_BYTES +
+                                      STORE_SLACK_BYTES / 100 * percent);
+}
+
 static struct store *make(const struct store_options *options)
 {
     struct store *s = calloc(1, sizeof(*s));
@@ -82,7 +91,7 @@ static struct store *make(const struct store_options *options)
     }
     (void)pthread_condattr_destroy(&attr);
     s->dir = strdup(options->dir);
-    uint64_t tape = options->queue_bytes_max * 2 + STORE_SLACK_BYTES;
+    uint64_t tape = options->queue_bytes_max * 2 + slack_bytes(options);
     if (s->dir == NULL || store_tape_init(&s->tapes[0], tape) != 0 ||
         store_tape_init(&s->tapes[1], tape) != 0) {
         destroy(s);
@@ -304,7 +313,7 @@ struct store *store_open(const struct store_options *options,
     ASSERT(error_bytes > 0);
     struct store *s = make(options);
     if (s == NULL) {
-        (void)snprintf(error, error_bytes, "%s: not enough memory",
+        (void)snprintf(error, error_bytes, "%s: " STORE_NO_MEMORY,
                        options->dir);
         return NULL;
     }

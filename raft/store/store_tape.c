@@ -57,6 +57,13 @@ void store_tape_shrink(struct store_tape *tape)
     }
 }
 
+bool store_tape_fits(const struct store_tape *tape, size_t bytes_n)
+{
+    return padded(sizeof(struct store_op) + bytes_n) +
+               sizeof(struct store_batch) <=
+           tape->bytes_max - tape->end;
+}
+
 void store_tape_add(struct store_tape *tape, const struct store_op *op,
                     struct bytes key, struct bytes data)
 {

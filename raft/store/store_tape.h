@@ -73,6 +73,8 @@ struct store_tape {
 
 /* Returns 0 or errno. */
 MUST_USE int store_tape_init(struct store_tape *tape, size_t bytes_max);
+/* True if the open batch can take an operation with so much key and data. */
+bool store_tape_fits(const struct store_tape *tape, size_t bytes_n);
 void store_tape_fini(struct store_tape *tape);
 
 /* Empties the tape, so that the loop writes from its start. */

@@ -10,6 +10,7 @@
 #include "raft/store/store_inner.h"
 
 #include <errno.h>
+#include <sys/mman.h>
 #include <time.h>
 
 #define READS_PER_TURN 16u
@@ -17,6 +18,9 @@
 #define TIDY_KEYS_BUSY 256u
 #define MAP_BYTES_MAX  ((size_t)1 << 46)
 #define MAP_GROWS_MAX  8
+/* Address space that a growing map leaves to the other threads. */
+#define MAP_SPARE_BYTES ((size_t)32 << 20)
+#define MAP_STEP_BYTES  ((size_t)1 << 20)
 
 struct part {
     struct store_tape *tape;
@@ -203,6 +207,28 @@ static void moved(struct store *s, const struct move *m)
 
 /* --- the map -------------------------------------------------------------- */
 
+static bool has_address_space(size_t bytes)
+{
+    void *probe = mmap(NULL, bytes, PROT_NONE,
+                       MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    return probe != MAP_FAILED && munmap(probe, bytes) == 0;
+}
+
+/* Returns `bytes`, or a smaller size to which the map can grow; 0: none. LMDB
+ * gives up its map before it asks for the new one, so a refusal must be known
+ * beforehand. */
+static size_t map_within_limit(const struct store *s, size_t bytes)
+{
+    size_t more = bytes - s->map_bytes;
+    while (!has_address_space(more + MAP_SPARE_BYTES)) {
+        more = more / 2 / MAP_STEP_BYTES * MAP_STEP_BYTES;
+        if (more == 0) {
+            return 0;
+        }
+    }
+    return s->map_bytes + more;
+}
+
 /* LMDB can't resize the map during a transaction of this process. So wait for
  * walks on the loop's thread to end. */
 static int set_map(struct store *s, size_t bytes)
@@ -217,7 +243,12 @@ static int set_map(struct store *s, size_t bytes)
     }
     s->growing = true;
     (void)pthread_mutex_unlock(s->lock);
-    int rc = mdb_env_set_mapsize(s->env, bytes);
+    bytes = map_within_limit(s, bytes);
+    int rc = bytes == 0 ? ENOMEM : mdb_env_set_mapsize(s->env, bytes);
+    if (bytes != 0 && rc != 0 && rc != EINVAL) {
+        /* Any use of LMDB would crash now. */
+        store_exit(s, "the database's map can't grow: " STORE_NO_MEMORY);
+    }
     (void)pthread_mutex_lock(s->lock);
     s->growing = false;
     if (rc == 0) {

@@ -44,8 +44,9 @@ struct seen_node {
 };
 
 struct registry {
-    struct registry_limits limits;
-    uint64_t hash_seed; /* this node's seed for tables of names */
+    struct registry_limits limits; /* decide results */
+    struct registry_limits room;   /* decide the sizes of the pools */
+    uint64_t hash_seed;            /* this node's seed for tables of names */
     /* Number of names from older versions that aren't canonical: see alike.h.
      * While there are any, the tables hash by canonical form. */
     uint32_t odd_n;

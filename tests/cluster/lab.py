@@ -140,6 +140,7 @@ class Node:
             '%s:%d' % (host.address if host else '127.0.0.1', free_port())
             for _ in range(3))
         self.process = None
+        self.programs = BIN  # the folder of its batond
         self.settings = {}
 
     def start(self, env=None, limits=None, **settings):
@@ -149,7 +150,7 @@ class Node:
         flags.update({key.replace('_', '-'): value
                       for key, value in settings.items()})
         command = (self.host.prefix if self.host else []) + [
-            os.path.join(BIN, 'batond')]
+            os.path.join(self.programs, 'batond')]
         for key, value in flags.items():
             command += ['--' + key, str(value)]
         self.process = self.lab.spawn('batond %d' % self.id, command, self.log,

@@ -278,9 +278,9 @@ class Frames:
         self.sock.close()
 
 
-def dial(address, patience=5.0):
+def dial(address, patience=5.0, tls=None):
     """Connects to HOST:PORT or to a Unix socket's path, and returns its
-    Frames."""
+    Frames. `tls`: an SSLContext."""
     try:
         if address.startswith('/'):
             sock = socket.socket(socket.AF_UNIX)
@@ -290,6 +290,7 @@ def dial(address, patience=5.0):
             host, port = address.rsplit(':', 1)
             sock = socket.create_connection((host, int(port)), patience)
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            sock = tls.wrap_socket(sock) if tls else sock
     except OSError as error:
         raise Closed('%s: %s' % (address, error)) from error
     return Frames(sock)
@@ -309,8 +310,8 @@ def ask_admin(path, patience=5.0, **op):
 class Stream:
     """A client's stream to one node, after the Hello."""
 
-    def __init__(self, address, patience=5.0):
-        self.frames = dial(address, patience)
+    def __init__(self, address, patience=5.0, tls=None):
+        self.frames = dial(address, patience, tls)
         self.waiting = []
         self.last_id = 0
         self.hello = self.call(patience, hello={
