@@ -1,0 +1,141 @@
+"""The machines of the manual's examples, each a network namespace and a folder.
+
+A command runs as written, except for these:
+
+    /etc/baton, /var/lib/baton   are in the machine's folder
+    /var/backups                 is one folder for all machines
+    10.0.0.N                     is the machine's address in the drill's network
+    systemctl VERB batond        starts or stops the machine's batond
+    # install the new version    selects today's batond; `old`: the release's"""
+import os
+import re
+import signal
+import subprocess
+
+import hosts
+import manual
+from lab import BIN, clean_environment, equal, until
+
+# These fail for a moment after a node's start, and the manual says to repeat.
+REPEATED = re.compile(r'baton (status|member promote)\b')
+
+
+class Machine:
+    """`node` is None on the operator's own machine."""
+
+    def __init__(self, folder, name, node=None):
+        self.name = name
+        self.node = node
+        self.root = os.path.join(folder, name)
+        self.etc = self.root + '/etc/baton'
+        self.config = self.etc + '/batond.conf'
+        os.makedirs(self.etc)
+        if node:
+            node.peer, node.client, node.http = (
+                '%s:%d' % (node.host.address, port)
+                for port in (7101, 7201, 7301))
+            node.data = self.root + '/var/lib/baton'
+            node.admin = node.data + '/admin.sock'
+            node.settings = {'config': self.config}
+            os.makedirs(node.data, 0o700)
+
+    def local(self, text):
+        text = re.sub(r'(/etc/baton|/var/lib/baton)', self.root + r'\1', text)
+        return text.replace('10.0.0.', hosts.NETWORK + '.')
+
+    def stop(self):
+        if self.node.running():
+            self.node.signal(signal.SIGTERM)
+            equal('exit code on ' + self.name, self.node.process.ended(), 0)
+
+    def start(self):
+        """Returns when the node answers, as systemd does."""
+        with open(self.config, encoding='utf-8') as file:
+            self.node.id = int(re.search(r'^id = (\d+)', file.read(), re.M)[1])
+        self.node.start().status()
+
+
+class Site:
+    """Three machines with nodes, and the operator's."""
+
+    def __init__(self, lab, space, old):
+        self.lab = lab
+        self.versions = {'old': old, 'new': BIN}
+        self.cluster = lab.cluster(
+            start=False, hosts=[space.host() for _ in range(3)])
+        self.machines = {number: Machine(lab.folder, 'node%d' % number, node)
+                         for number, node in self.cluster.nodes.items()}
+        # Clients have the number that ends their address.
+        self.desk = Machine(lab.folder, 'desk')
+        self.desk_number = int(hosts.OUTSIDE.split('.')[-1])
+        self.ca, self.certificate = (
+            self.desk.etc + name for name in ('/ca.pem', '/node.pem'))
+        lab.flags = ['--tls-ca', self.ca, '--tls-cert-key', self.certificate]
+        self.variables = {}  # for the commands
+        self.work = None
+
+    def everyone(self):
+        return {**self.machines, self.desk_number: self.desk}
+
+    def shell(self, machine, text, number):
+        """All commands share a working directory, which stands for copying
+        files between machines."""
+        text = machine.local(text).replace('/var/backups', self.desk.root)
+        outside = [path for path in re.findall(r'(?:^|[\s>])(/\w[^\s;]*)', text)
+                   if not path.startswith(self.lab.folder)]
+        assert not outside and 'systemctl' not in text, \
+            'the drill can\'t confine this command: ' + text
+        return subprocess.run(
+            (machine.node.host.prefix if machine.node else [])
+            + ['bash', '-euo', 'pipefail', '-c', text], cwd=self.desk.root,
+            env=clean_environment(dict(
+                self.variables, N=str(number),
+                PATH=os.path.abspath(BIN) + os.pathsep + os.environ['PATH'],
+                BATON_ENDPOINTS=self.cluster.endpoints(), BATON_TLS_CA=self.ca,
+                BATON_TLS_CERT_KEY=self.certificate)),
+            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT, text=True, timeout=120, check=False)
+
+    def run(self, command, number=0):
+        """Runs a command, which must succeed. Returns its output."""
+        machine = self.desk if not command.where else self.everyone()[
+            int(command.where[len('node'):] or number)]
+        print('    %s$ %s' % (machine.name, command.text), flush=True)
+        service = re.fullmatch(r'systemctl (stop|start|restart) batond',
+                               command.text)
+        install = re.fullmatch(r'# install the (old|new) version', command.text)
+        if install:
+            machine.node.programs = self.versions[install[1]]
+        elif service:
+            if service[1] != 'start':
+                machine.stop()
+            if service[1] != 'stop':
+                machine.start()
+        else:
+            return self.succeed(machine, command.text, number)
+        return ''
+
+    def succeed(self, machine, text, number):
+        tries = []
+
+        def works():
+            tries.append(self.shell(machine, text, number))
+            return tries[-1].returncode == 0 or not REPEATED.match(text)
+        try:
+            until(text, works, 60)
+        finally:
+            if tries and (text.startswith('baton')
+                          or tries[-1].returncode != 0):
+                for line in tries[-1].stdout.splitlines():
+                    print(('        ' + line).rstrip(), flush=True)
+        equal('exit code of ' + text, tries[-1].returncode, 0)
+        return tries[-1].stdout
+
+    def follow(self, link, number=0, block=None):
+        """Runs the commands under a heading of the manual, or one block of
+        them. Returns their output."""
+        found = manual.procedures(link)
+        return ''.join(self.run(command, number)
+                       for commands in (found if block is None
+                                        else [found[block]])
+                       for command in commands)
