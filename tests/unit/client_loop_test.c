@@ -14,6 +14,9 @@
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/client_kit.h"
 
+/* The id of another name. Near ones are generations of the same cluster. */
+#define OTHER_CLUSTER (CLUSTER + (1ull << 60))
+
 #define ROWS 64u
 
 /* Returns the number of events that the program hasn't fetched. */
@@ -482,7 +485,7 @@ static void another_cluster_takes_its_place(void **state)
         fakes[i].seen_n = 0;
         fakes[i].watch_id = 0;
     }
-    fake_start(&fakes[0], CLUSTER + 1);
+    fake_start(&fakes[0], OTHER_CLUSTER);
     (void)fakes_await(BATON_LEASE_ENDED, 0);
     struct baton_event e = fakes_await(BATON_DONE, 2);
     assert_int_equal(e.status, BATON_EXPIRED);
@@ -508,7 +511,7 @@ static void a_session_of_another_cluster_is_known_first(void **state)
     fake_close(&fakes[1]);
     fakes[0].watch_id = 0;
     fakes[0].holds = 1000 + PB__COMMAND__OP_OPEN_SESSION;
-    fake_start(&fakes[0], CLUSTER + 1);
+    fake_start(&fakes[0], OTHER_CLUSTER);
     (void)fakes_await(BATON_LEASE_ENDED, 0);
     fakes_open_session(2, 0);
     AWAIT(fakes[0].held.id != 0 && fakes[0].watch_id != 0);
@@ -535,12 +538,44 @@ static void endpoints_of_two_clusters(void **state)
     fakes_open_session(1, 0);
     (void)fakes_await(BATON_DONE, 1);
     fake_close(&fakes[1]);
-    fake_start(&fakes[1], CLUSTER + 1);
+    fake_start(&fakes[1], OTHER_CLUSTER);
     fakes[0].follower = true;
     fakes[0].leader = &fakes[1];
     fakes_open_session(2, 500);
     struct baton_event e = fakes_await(BATON_DONE, 2);
     assert_int_equal(e.status, BATON_NO_QUORUM);
+    assert_int_equal(fakes[1].seen_n, 0);
+}
+
+/* A later generation wins, although a node of ours still answers. */
+static void a_later_generation_replaces_ours(void **state)
+{
+    (void)state;
+    fakes_open_session(1, 0);
+    (void)fakes_await(BATON_DONE, 1);
+    fake_close(&fakes[1]);
+    fake_start(&fakes[1], CLUSTER + 1);
+    fakes[0].follower = true;
+    fakes[0].leader = &fakes[1];
+    fakes_open_session(2, 0);
+    (void)fakes_await(BATON_DONE, 2); /* it may have had the old lease */
+    fakes_open_session(3, 0);
+    assert_int_equal(fakes_await(BATON_DONE, 3).status, BATON_OK);
+    assert_int_equal(fake_count(&fakes[1], 1000 + PB__COMMAND__OP_OPEN_LEASE),
+                     1);
+}
+
+/* Its epochs are lower, so the client refuses it even if ours is gone. */
+static void an_earlier_generation_never_does(void **state)
+{
+    (void)state;
+    fakes_open_session(1, 0);
+    (void)fakes_await(BATON_DONE, 1);
+    fake_close(&fakes[0]);
+    fake_close(&fakes[1]);
+    fake_start(&fakes[1], (uint64_t)CLUSTER - 1);
+    fakes_open_session(2, 500);
+    assert_int_not_equal(fakes_await(BATON_DONE, 2).status, BATON_OK);
     assert_int_equal(fakes[1].seen_n, 0);
 }
 
@@ -588,6 +623,8 @@ int main(void)
         WITH_NODES(another_cluster_takes_its_place),
         WITH_NODES(a_session_of_another_cluster_is_known_first),
         WITH_NODES(endpoints_of_two_clusters),
+        WITH_NODES(a_later_generation_replaces_ours),
+        WITH_NODES(an_earlier_generation_never_does),
         cmocka_unit_test(options_are_checked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
