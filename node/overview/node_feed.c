@@ -31,7 +31,9 @@ static void forget_claims(struct event_feed *f, const Pb__Event *e)
     }
 }
 
-static void follow_claims(struct event_feed *f, const Pb__EventBatch *batch)
+/* Not inlined, so that other entries don't pay for its registers. */
+__attribute__((noinline)) static void follow_claims(struct event_feed *f,
+                                                    const Pb__EventBatch *batch)
 {
     for (size_t i = 0; i < batch->n_events; i++) {
         const Pb__Event *e = batch->events[i];

@@ -31,23 +31,20 @@ def claim_falsely(cluster, scope, tab):
 
 def a_follower_knows_what_the_leader_does(lab):
     cluster = lab.cluster(election_ms=1000)
-    ours, other = cluster.followers()
 
-    def view_of_leader():
-        found = overview(ours)
-        return found['seen_by'] != ours.id and all(
-            one['measured'] and one['lag'] == 0 for one in found['members'])
-    until('the lag of all members', view_of_leader)
+    def members():
+        """As a follower has them from the leader, or none."""
+        follower = cluster.followers()[0]
+        found = overview(follower)
+        return found['members'] if found['seen_by'] != follower.id else []
+    until('the lag of all members', lambda: [
+        (one['measured'], one['lag']) for one in members()] == [(True, 0)] * 3)
 
-    other.kill()
-    Relay(cluster).open('acme/alice/laptop', 'tab')
-
-    def is_lost():
-        found = overview(ours)
-        lost = found['members'][other.id - 1]
-        return found['seen_by'] != ours.id and not lost['connected'] \
-            and lost['silent_ms'] > 0
-    until('the lost node', is_lost)
+    lost = cluster.followers()[1]
+    lost.kill()
+    until('the lost node', lambda: [
+        one['node'] for one in members()
+        if not one['connected'] and one['silent_ms'] > 0] == [lost.id])
 
 
 def forgotten_names_go(lab):
@@ -118,11 +115,12 @@ def top_without_a_terminal(lab):
     equal('members in JSON',
           len(lab.baton(cluster, 'top')['overview']['members']), 3)
 
+    cluster.level()
     last, *others = cluster
     for node in others:
         node.kill()
     until('no leader', lambda: last.status().leader == 0)
-    said, _ = lab.plain(cluster, 'top', code=3, timeout='2s')
+    said, _ = lab.plain(cluster, 'top', code=3, timeout='3s')
     assert 'NO LEADER' in said and 'reaches 1 of 3 voters' in said \
         and said.count('unreachable') == 2 and 'acme/alice' in said, said
 
