@@ -209,14 +209,13 @@ static bool is_twin(struct peer *p, const struct conn *c)
 
 /* Returns true if `c` is refused. While our stream has neither broken nor
  * outlived the rival, the rival must retry. */
-static bool refuse_rival(struct transport *t, struct peer *p, struct conn *c)
+static bool refuse_rival(struct peer *p, struct conn *c)
 {
     c->twin = is_twin(p, c);
     if (c->twin) {
         greet_send_away(c, "another running node has this id: stop this one");
         return true;
     }
-    dial_again(t, p);
     if (is_rival(p, c)) {
         greet_send_away(c, "another process with this id is still connected");
         return true;
@@ -237,7 +236,7 @@ void peer_tell_twin(struct conn *c, struct transport_input *out)
 void peer_came_in(struct transport *t, struct conn *c)
 {
     struct peer *p = peer_find(t, c->them.node);
-    if (p != NULL && refuse_rival(t, p, c)) {
+    if (p != NULL && refuse_rival(p, c)) {
         return;
     }
     close_others(t, c);
@@ -245,6 +244,9 @@ void peer_came_in(struct transport *t, struct conn *c)
               "peer_in node=%" PRIu32 " conn=%" PRIu64
               " incarnation=%016" PRIx64 " boot=%" PRIu64,
               c->them.node, c->id, c->them.incarnation, c->them.boot);
+    if (p != NULL) {
+        dial_again(t, p);
+    }
 }
 
 void peer_lost(struct transport *t, struct conn *c)

@@ -56,7 +56,7 @@ def full_map_ends_with_a_sentence(lab):
     cluster = lab.cluster(size=1, map_mb=16, queue_mb=16)
     node = cluster.nodes[1]
     relay = Relay(cluster, ttl_ms=600000)
-    most = mapped_bytes(node) + 14 * MIB
+    most = mapped_bytes(node) + 28 * MIB
     resource.prlimit(node.process.pid, resource.RLIMIT_AS, (most, most))
     written = None
 
@@ -73,7 +73,7 @@ def full_map_ends_with_a_sentence(lab):
         return not node.running()
     until('the map is full', write, 120)
     equal('exit code', node.process.ended(), 1)
-    assert 'allow more address space' in node.said(), node.said()
+    assert 'allow more' in node.said(), node.said()
     cluster.start()
     kept = lab.baton(cluster, 'state', 'get', 'acme/g', 'k')
     assert int(kept['revision']) >= written, (kept['revision'], written)

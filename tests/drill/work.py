@@ -19,8 +19,10 @@ CONTENDER = os.path.join(
 POLICIES = {
     # A session that was acknowledged must outlast the drill without a lease.
     'kept': {'session_grace_ms': 86400000},
+    # The batons move every two seconds, so each step sees new epochs.
     'led': {'holder_grace_ms': 500, 'session_grace_ms': 5000,
-            'cooldown_ms': 1000}}
+            'cooldown_ms': 1000, 'min_tenure_ms': 1000, 'max_tenure_ms': 2000,
+            'breaker_moves': 0}}
 # The cluster may have no majority for this long.
 OUTAGE_S = 300
 OPENS_A_SECOND = 50
