@@ -128,9 +128,14 @@ static int list(struct cli *c)
     view_take(c, c->timeout_ms, &v);
     const struct view_node *leader = view_leader(&v);
     if (leader == NULL) {
+        const int rc =
+            view_refusal(&v) != NULL
+                ? cli_fail(c, BATON_NOT_ALLOWED, view_refusal(&v))
+                : cli_fail(
+                      c, BATON_NO_QUORUM,
+                      "the leader, which knows the members, didn't answer");
         view_free(&v);
-        return cli_fail(c, BATON_NO_QUORUM,
-                        "the leader, which knows the members, didn't answer");
+        return rc;
     }
     static const char *const heads[] = {"NODE", "ENDPOINT", "ROLE", "HTTP"};
     struct cli_table *t = cli_table_make(heads, (int)countof(heads));
@@ -156,7 +161,10 @@ static int find_leader(struct cli *c)
     const struct baton_query q = {.limit = 1};
     struct baton_reply r = {0};
     enum baton_status status = baton_sessions(c->b, NULL, &q, &r);
-    int rc = status == BATON_OK ? CLI_DONE : cli_fail(c, status, r.message);
+    /* The refusal of the change itself names the verb that matters. */
+    int rc = status == BATON_OK || r.reason == REASON_VERB
+                 ? CLI_DONE
+                 : cli_fail(c, status, r.message);
     baton_reply_free(&r);
     return rc;
 }

@@ -11,6 +11,9 @@
 
 static int verdict(const struct cli *c, const struct view *v)
 {
+    if (view_refusal(v) != NULL) {
+        return cli_fail(c, BATON_NOT_ALLOWED, view_refusal(v));
+    }
     if (v->reached_n == 0) {
         return cli_fail(c, BATON_NO_QUORUM,
                         "no node answered: is the cluster running, and are "
@@ -28,9 +31,11 @@ static int once(struct cli *c)
 {
     struct view v;
     view_take(c, c->timeout_ms, &v);
-    if (c->json) {
+    /* Nodes that refuse us aren't unreachable, as the table would say. */
+    const bool shown = view_refusal(&v) == NULL;
+    if (shown && c->json) {
         view_print_json(&v);
-    } else {
+    } else if (shown) {
         view_print(&v, stdout);
     }
     int code = verdict(c, &v);

@@ -121,7 +121,9 @@ static int once(struct cli *c, struct screen *s)
         cli_json_end();
     }
     int code = CLI_DONE;
-    if (t.view.leader == 0) {
+    if (view_refusal(&t.view) != NULL) {
+        code = cli_fail(c, BATON_NOT_ALLOWED, view_refusal(&t.view));
+    } else if (t.view.leader == 0) {
         code = cli_fail(c, BATON_NO_QUORUM,
                         t.view.best == NULL ? "no node answered"
                                             : "there is no leader");

@@ -104,6 +104,11 @@ static void draw_without_leader(struct screen *s, const struct top *t,
 static void draw_verdict(struct screen *s, const struct top *t)
 {
     const struct top_health h = judge(t);
+    if (view_refusal(&t->view) != NULL) {
+        screen_put(s, STYLE_BAD, "REFUSED  ");
+        screen_wrap(s, STYLE_PLAIN, view_refusal(&t->view));
+        return;
+    }
     if (t->view.best == NULL) {
         screen_put(s, STYLE_BAD, "NO NODE ANSWERS  ");
         screen_wrap(s, STYLE_PLAIN,

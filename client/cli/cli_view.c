@@ -35,6 +35,17 @@ static void take_answer(struct cli *c, const struct baton_event *e,
         return;
     }
     (void)snprintf(n->why, sizeof n->why, "%.190s", e->message);
+    n->refused = e->status == BATON_NOT_ALLOWED;
+}
+
+const char *view_refusal(const struct view *v)
+{
+    for (size_t i = 0; v->reached_n == 0 && i < v->nodes_n; i++) {
+        if (v->nodes[i].refused) {
+            return v->nodes[i].why;
+        }
+    }
+    return NULL;
 }
 
 static uint32_t endpoints_n(struct cli *c)

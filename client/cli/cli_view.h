@@ -13,7 +13,8 @@ struct view_node {
     Pb__StatusResult *status;          /* NULL: unreachable */
     void *memory;
     char why[192];
-    uint32_t id; /* 0: unknown */
+    bool refused; /* by access control */
+    uint32_t id;  /* 0: unknown */
     const char *http;
     bool removed; /* it has the cluster's data, but isn't a member */
     bool hidden;  /* duplicate of a node with another address */
@@ -36,6 +37,9 @@ void view_take(struct cli *c, uint32_t timeout_ms, struct view *out);
 const struct view_node *view_leader(const struct view *v);
 /* Returns the age of `best`; UNTOLD if that's from the Raft leader or NULL. */
 struct cli_age view_age(const struct view *v);
+/* Returns why access control refused us, if no node gave its status; else
+ * NULL. */
+const char *view_refusal(const struct view *v);
 void view_free(struct view *v);
 void view_print(const struct view *v, FILE *to);
 void view_print_json(const struct view *v);

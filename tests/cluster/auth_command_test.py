@@ -44,8 +44,9 @@ def from_open_to_closed_and_back(lab):
     equal('exit code', nameless.process.ended(), 4)
     assert 'has no token' in nameless.process.said()
     assert named.process.running()
-    refused = lab.baton(cluster, '--token-file', worker, 'transfer', 0, code=4)
-    assert 'Identity "worker" lacks the verb admin' in refused['message']
+    for verb in ('transfer', 0), ('member', 'remove', 3):
+        refused = lab.baton(cluster, '--token-file', worker, *verb, code=4)
+        assert 'Identity "worker" lacks the verb admin' in refused['message']
     equal('whoami', lab.baton(cluster, '--token-file', worker, 'auth',
                               'whoami')[2],
           {'role': 'jobs', 'allows': ['jobs=read,register,lead']})
@@ -131,6 +132,8 @@ def programs_say_why_they_are_refused(lab):
     assert 'verbs register,lead on namespace "games"' in refused['message']
     assert 'name a namespace' in lab.baton(cluster, *as_worker, 'watch',
                                            code=4)['message']
+    for verb in ('status',), ('member', 'list'):
+        assert 'has no token' in lab.baton(cluster, *verb, code=4)['message']
     assert 'expected one token' in lab.baton(
         cluster, '--token-file', cluster.nodes[1].data + '/lock', 'status',
         code=1)
