@@ -34,7 +34,7 @@ bool access_is_grant(const Pb__AccessGrant *grant)
 {
     const struct bytes pattern = codec_text(grant->namespaces);
     const bool all = pattern.n == 1 && is_prefix(pattern);
-    if (grant->verbs == 0 || grant->verbs > VERBS_ALL ||
+    if (pattern.n == 0 || grant->verbs == 0 || grant->verbs > VERBS_ALL ||
         ((grant->verbs & VERB_ADMIN) != 0 && !all)) {
         return false;
     }

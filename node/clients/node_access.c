@@ -30,11 +30,13 @@ static void identify(const struct node *n, struct caller *caller)
 /* Never NULL, and identified by today's rules. */
 static struct caller *caller_of(struct node *n, uint64_t conn)
 {
-    struct caller *caller = node_of_conn(conn) != 0 ? &n->gate.hop
-                            : n->gate.callers.n > 0
-                                ? map_get(&n->gate.callers, conn)
-                                : NULL;
-    caller = caller != NULL ? caller : &n->gate.nobody;
+    struct caller *caller = &n->gate.nobody;
+    if (node_of_conn(conn) != 0) {
+        caller = &n->gate.hop;
+    } else if (n->gate.callers.n > 0) {
+        struct caller *known = map_get(&n->gate.callers, conn);
+        caller = known != NULL ? known : caller;
+    }
     if (caller->viewer.generation != n->gate.generation) {
         identify(n, caller);
     }
