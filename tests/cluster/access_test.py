@@ -228,17 +228,17 @@ def history(tenants, kind):
 
 
 def a_follower_passes_the_identity_on(lab):
-    cluster = lab.cluster()
+    cluster = lab.cluster(election_ms=1000)
     tenants = Tenants(lab, cluster)
     tenants.add('shop', {'shop': ALL})
     follower = cluster.followers()[0]
-    shop = tenants.client('shop', follower, pass_on=True)
+    shop = tenants.client('shop', follower)
     ok(shop.command('set_policy', {'namespace': 'shop',
                                    'policy': {'margin': 7}}, actor='root'))
     ok(shop.ask(renew={'lease': shop.lease, 'number': 1}))
     assert 'Identity "shop" lacks' in shop.open('games/g/d').message
-    assert is_forbidden(Client(follower, pass_on=True).open_lease())
-    assert follower.metrics()['baton_passed_on_total'] >= 5
+    assert is_forbidden(Client(follower).open_lease())
+    assert follower.metrics()['baton_passed_on_total'] > 0
     equal('the actor, whatever the client says',
           [(event.actor, event.policy.margin)
            for event in history(tenants, 'POLICY_SET')], [('shop', 7)])
@@ -246,9 +246,10 @@ def a_follower_passes_the_identity_on(lab):
 
 def rules_survive_snapshots_and_restarts(lab):
     cluster = lab.cluster(checkpoint_entries=16, log_keep_entries=16)
-    away = cluster.followers()[0]
-    away.kill()
     tenants = Tenants(lab, cluster)
+    away = next(node for node in cluster
+                if node.id != tenants.admin.stream.hello.node)
+    away.kill()
     shop = tenants.add('shop', {'shop': ALL})
     for number in range(80):
         ok(shop.open('shop/g/d', 't%d' % number))

@@ -18,7 +18,7 @@ def events(lab, cluster, flags, kind):
 
 
 def from_open_to_closed_and_back(lab):
-    cluster = lab.cluster()
+    cluster = lab.cluster(election_ms=1000)
     root, worker, spare = (os.path.join(lab.folder, name)
                            for name in ('root', 'worker', 'spare'))
     as_root = ('--token-file', root)
@@ -153,7 +153,7 @@ def certificates_are_identities(lab):
     if shutil.which('openssl') is None:
         raise Skip('openssl makes the certificates')
     authority = Authority(lab.folder, 'ca')
-    cluster = lab.cluster(tls_ca=authority.certificate,
+    cluster = lab.cluster(election_ms=1000, tls_ca=authority.certificate,
                           tls_cert_key=authority.issue('node'))
     ops, app = (('--tls-ca', authority.certificate, '--tls-cert-key',
                  authority.issue(name)) for name in ('ops.example', 'app'))

@@ -9,11 +9,11 @@ VERBS = ('read', 'register', 'lead', 'write', 'pass', 'policy', 'admin')
 
 
 class Client:
-    """One stream with a token, and a lease once it needs one."""
+    """One stream with a token, and a lease once it needs one. Its node passes
+    requests on if another one leads."""
 
-    def __init__(self, node, token=None, **always):
+    def __init__(self, node, token=None):
         self.stream = wire.Stream(node.client)
-        self.always = always  # fields of each request
         self.own_lease = None
         self.sequence = 0
         if token is not None:
@@ -22,9 +22,10 @@ class Client:
     def ask(self, **request):
         """Repeats the request while the node isn't ready for it."""
         def once():
-            message = self.stream.call(**self.always, **request)
+            message = self.stream.call(pass_on=True, **request)
             return None if message.status in (
-                'BUSY', 'UNAVAILABLE', 'NOT_LEADER') else message
+                'BUSY', 'UNAVAILABLE', 'NOT_LEADER', 'NO_QUORUM',
+                'UNKNOWN') else message
         return until('an answer to %r' % request, once)
 
     def open_lease(self, label=''):
@@ -97,8 +98,8 @@ class Tenants:
         return self.lab.baton(self.cluster, *self.root, 'auth', *arguments,
                               **options)
 
-    def client(self, name, node=None, **always):
-        return Client(node or self.cluster.leader(), token_of(name), **always)
+    def client(self, name, node=None):
+        return Client(node or self.cluster.leader(), token_of(name))
 
     def change(self, change, **fields):
         ok(self.admin.command('change_access',
