@@ -16,7 +16,7 @@ NAMESPACES_FIT = 327  # 1 % of 32,768
 
 
 def limited(kind, mib):
-    if 'debug' in BIN:
+    if BIN.endswith('debug/bin'):
         raise Skip('the sanitizers need terabytes of address space')
     return lambda: resource.setrlimit(kind, (mib * MIB, mib * MIB))
 
@@ -120,8 +120,9 @@ def outgrown_node_stops_and_returns(lab):
     # Now the checkpoint is too large, not only the log.
     small.signal(signal.SIGTERM)
     small.process.ended()
+    before = len(small.said())
     equal('exit code', small.start().process.ended(), 1)
-    assert sentence in re.findall('start_failed.*', small.said())[-1]
+    assert sentence in small.said()[before:], small.said()
 
 
 if __name__ == '__main__':

@@ -12,10 +12,9 @@ from lab import BIN, Relay, equal, path_of, until
 from stage import now_us
 
 FAULT = os.path.join(wire.ROOT, 'tests', 'fault')
-# The debug programs are in build/debug/bin.
 CONTENDER = os.path.join(
-    wire.ROOT, 'build', 'debug' if 'debug' in BIN else 'release', 'tests',
-    'fault', 'contender')
+    wire.ROOT, 'build', 'debug' if BIN.endswith('debug/bin') else 'release',
+    'tests', 'fault', 'contender')
 POLICIES = {
     # A session that was acknowledged must outlast the drill without a lease.
     'kept': {'session_grace_ms': 86400000},
