@@ -403,6 +403,7 @@ int recovery_found(const struct settings_source *source)
     }
     f.dir = f.request.config.data;
     f.source.file = -1;
+    f.replica.room_percent = (uint32_t)f.request.config.capacity_percent;
     /* The clock is read again after the question, which may take long. */
     const bool done = load(&f) && confirm(&f) && choose(&f) && replace(&f);
     if (done) {

@@ -10,6 +10,7 @@
 
 #define ARENA_BYTES   ((size_t)32 << 20)
 #define ENCODED_BYTES ((size_t)FRAME_PEER_BYTES_MAX)
+#define MORE_MEMORY   "allow more (ulimit -v and -d, vm.overcommit_memory)"
 #define NEWER                                                                  \
     "is of a newer kind than this program knows: use the version of batond "   \
     "that the cluster ran"
@@ -31,6 +32,16 @@ static bool goes_on(struct replica *r)
            fail(r, false, "%s", r->seed->error);
 }
 
+static bool has_capacity(struct replica *r)
+{
+    const char *what = registry_outgrown(r->registry);
+    return what == NULL || fail(r, false,
+                                "the data has more %s than memory for %u %% of "
+                                "the limits holds: "
+                                "raise capacity-percent, or " MORE_MEMORY,
+                                what, r->room_percent);
+}
+
 /* --- rows ----------------------------------------------------------------- */
 
 static bool take_row(struct replica *r, struct bytes key, struct bytes value)
@@ -41,7 +52,7 @@ static bool take_row(struct replica *r, struct bytes key, struct bytes value)
     if (r->seed != NULL) {
         seed_row(r->seed, key, value);
     }
-    return goes_on(r);
+    return has_capacity(r) && goes_on(r);
 }
 
 static bool end_rows(struct replica *r, raft_index index)
@@ -169,7 +180,7 @@ static bool on_entry(void *arg, const struct store_record *record)
         }
     }
     registry_apply(r->registry, &e, &r->result);
-    return take_result(r, entry);
+    return has_capacity(r) && take_result(r, entry);
 }
 
 static bool walk(struct replica *r, struct store_look *look,
@@ -251,14 +262,17 @@ static bool load_file(struct replica *r, const struct replica_source *from)
 
 static bool begin(struct replica *r)
 {
-    const struct registry_limits limits = REGISTRY_LIMITS_DEFAULT;
+    struct registry_limits limits = REGISTRY_LIMITS_DEFAULT;
     replica_fini(r);
-    r->memory_bytes = ARENA_BYTES + ENCODED_BYTES + registry_bytes(&limits);
-    r->memory = node_reserve(r->memory_bytes);
+    for (uint32_t percent = r->room_percent != 0 ? r->room_percent : 100;
+         r->memory == NULL && percent > 0; percent /= 2) {
+        r->room_percent = limits.room_percent = percent;
+        r->memory_bytes = ARENA_BYTES + ENCODED_BYTES + registry_bytes(&limits);
+        r->memory = node_reserve(r->memory_bytes);
+    }
     if (r->memory == NULL) {
         return fail(r, false,
-                    "the system refused %zu MiB of address space: raise the "
-                    "limit (ulimit -v, vm.overcommit_memory)",
+                    "the system refused %zu MiB of address space: " MORE_MEMORY,
                     r->memory_bytes >> 20);
     }
     arena_init(&r->arena, r->memory, ARENA_BYTES);

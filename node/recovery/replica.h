@@ -25,6 +25,9 @@ struct replica_source {
 };
 
 struct replica {
+    /* The caller may set it before the first load, which lowers it if the
+     * system refuses the memory. See registry_limits. */
+    uint32_t room_percent;
     struct registry *registry;
     struct raft_config config; /* a directory's newest; else no voters */
     raft_index events_from;    /* no event is missing from this revision on */

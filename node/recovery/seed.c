@@ -60,7 +60,9 @@ bool seed_open(struct seed *s, const struct seed_options *options)
                                         .cluster = options->cluster,
                                         .node = options->self->id,
                                         .map_bytes = 64 * BATCH_BYTES,
-                                        .queue_bytes_max = 64 * BATCH_BYTES,
+                                        .queue_bytes_max = 16 * BATCH_BYTES,
+                                        .rows_percent =
+                                            1, /* rows come in small batches */
                                         .create = true,
                                         .wake = on_store,
                                         .wake_arg = s};

@@ -13,7 +13,7 @@
 #include "raft/store/store_inner.h"
 
 /* Room in the map for the pages that the journal changes. */
-#define JOURNAL_ROOM_BYTES ((uint64_t)512 << 20)
+#define JOURNAL_ROOM_BYTES (8 * STORE_JOURNAL_BYTES)
 
 static bool fail(struct store_look *look, const char *dir, int code)
 {

@@ -2,6 +2,7 @@
 changes none. Every released format can be recovered."""
 import ctypes
 import os
+import resource
 import shutil
 import tarfile
 
@@ -9,6 +10,10 @@ import wire
 from format_test import RELEASED
 from lab import Relay, Skip, equal, no_larger_files, run
 from offline import batond, content, recover, says
+from small_machine_test import SMALL, SMALL_MIB, limited
+
+# The archives may be from a machine with a later clock.
+ANY_CLOCK = ('--yes', '--above', 1000)
 
 
 def doctor(folder, code, *words):
@@ -30,7 +35,7 @@ def released_formats(lab):
         unpack(name, node)
         doctor(node.data, 0, name.replace('-', ' '), 'node 1 of cluster',
                'voters 1', 'verdict sound')
-        recover(node, '--yes')
+        recover(node, *ANY_CLOCK)
         cluster.start()
         equal('sessions of ' + name, len(lab.sessions(cluster, 'acme')), 10)
 
@@ -119,6 +124,14 @@ def directories_without_data(lab):
     equal('its files', os.listdir(foreign), ['PG_VERSION'])
 
 
+def on_a_small_machine(lab):
+    limit = limited(resource.RLIMIT_AS, SMALL_MIB)
+    node = lab.cluster(size=1, start=False, **SMALL).nodes[1]
+    unpack('format-3', node)
+    says(batond('doctor', node.data, preexec_fn=limit), '50 sessions')
+    recover(node, *ANY_CLOCK, preexec_fn=limit)
+
+
 def without_privilege():
     """Makes root obey the modes of files, from the next program on."""
     pr_capbset_drop, cap_dac_override = 24, 1
@@ -144,11 +157,11 @@ def files_of_others(lab):
     os.chmod(lab.folder, 0o755)
     os.chmod(node.folder, 0o755)
     # The check for leaks can't inspect a process that changed its user.
-    recover(node, '--yes', env={'ASAN_OPTIONS': 'detect_leaks=0'})
+    recover(node, *ANY_CLOCK, env={'ASAN_OPTIONS': 'detect_leaks=0'})
     equal('owners', {entry.stat().st_uid for entry in os.scandir(node.data)},
           {service})
 
 
 if __name__ == '__main__':
     run([released_formats, damage_is_named, a_damaged_history_allows_recovery,
-         directories_without_data, files_of_others])
+         directories_without_data, on_a_small_machine, files_of_others])

@@ -60,6 +60,7 @@ def a_restore_has_everything_and_higher_epochs(lab):
     assert int(saved['revision']) >= last and not saved['stale'], saved
     equal('the mode', stat.S_IMODE(os.stat(path).st_mode), 0o600)
     equal('verify', lab.baton(cluster, 'snapshot', 'verify', path), saved)
+    cluster.level()
     history = [one for one in events(lab, cluster)
                if int(one['revision']) <= int(saved['revision'])]
     equal('events in the file', saved['events'], len(history))
