@@ -40,12 +40,21 @@ static struct claim claim_of_holder(const struct registry *r,
     return claim;
 }
 
+/* A claim may name any session, but must not reveal another tenant's. */
+static slot find_claimant(const struct registry *r, const struct event *e)
+{
+    const slot s = find_session(r, e->session);
+    const struct namespace_ *own =
+        namespace_at(r, find_namespace(r, e->namespace_name));
+    return s != 0 && session_namespace(r, s) == own ? s : 0;
+}
+
 /* Replaces the holder's data in the event by the claimant's, if its session
  * still exists. */
 static void describe_claimant(const struct registry *r, struct event *e)
 {
     const struct bytes none = {NULL, 0};
-    slot s = find_session(r, e->session);
+    slot s = find_claimant(r, e);
     const struct session *session = s == 0 ? NULL : session_at(r, s);
     e->tab = s == 0 ? none : name_get(&r->names, session->tab);
     e->score = s == 0 ? 0 : session->score;

@@ -171,9 +171,10 @@ static void carve_all(struct carve *c, struct registry *r)
     carve_pool(c, &pools[OBJECT_LEASE], sizeof(struct lease), l->leases_n);
     carve_pool(c, &pools[OBJECT_WINDOW], sizeof(struct window),
                l->window_blocks_n);
+    /* Its size is a limit, so it can't follow this node's room. */
     carve_pool(c, &pools[OBJECT_ACCESS], sizeof(struct access_record),
-               l->namespaces_n >= ACCESS_SLOTS ? ACCESS_SLOTS
-                                               : ACCESS_SLOTS_SMALL);
+               r->limits.namespaces_n >= ACCESS_SLOTS ? ACCESS_SLOTS
+                                                      : ACCESS_SLOTS_SMALL);
     carve_pool(c, &r->scope_extras, sizeof(struct scope_extra),
                l->scope_extras_n);
     carve_pool(c, &r->session_extras, sizeof(struct session_extra),

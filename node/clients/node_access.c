@@ -297,7 +297,8 @@ void node_access_actor(const struct node *n, char out[ACTOR_BYTES])
     if (caller->viewer.identity != 0) {
         const char *name = access_name(n->registry, caller->viewer.identity);
         memcpy(out, name, strlen(name) + 1);
-    } else if (caller->credential.certificate[0] != '\0') {
+    } else if (!caller->credential.has_token &&
+               caller->credential.certificate[0] != '\0') {
         (void)snprintf(out, ACTOR_BYTES, ACTOR_CERTIFICATE "%s",
                        caller->credential.certificate);
     }

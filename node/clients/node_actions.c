@@ -18,41 +18,37 @@ static void add(char text[TEXT_BYTES_MAX], const char *word, uint64_t number)
 
 /* --- events --------------------------------------------------------------- */
 
-static void *take(struct node *n, size_t bytes_n)
+static void *take(struct arena *a, size_t bytes_n)
 {
-    void *at = arena_alloc(&n->apply, bytes_n);
+    void *at = arena_alloc(a, bytes_n);
     ASSERT(at != NULL); /* ARENA_APPLY_BYTES suffices for EVENTS_MAX */
     return at;
 }
 
-static void add_content(struct node *n, const Pb__Command *command,
-                        Pb__Event *event)
+static void add_content(const struct registry *r, const Pb__Command *command,
+                        Pb__Event *event, struct arena *a)
 {
     if (event->kind == PB__EVENT_KIND__POLICY_SET) {
-        event->policy = take(n, sizeof *event->policy);
+        event->policy = take(a, sizeof *event->policy);
         const enum baton_status status =
-            registry_policy(n->registry, codec_text(event->namespace_),
-                            &n->apply, event->policy);
+            registry_policy(r, codec_text(event->namespace_), a, event->policy);
         ASSERT(status == BATON_OK);
     } else if (event->kind == PB__EVENT_KIND__LIMITS_SET) {
         const Pb__SetLimits *limits = command->set_limits;
-        event->text = take(n, TEXT_BYTES_MAX);
+        event->text = take(a, TEXT_BYTES_MAX);
         event->text[0] = '\0';
         add(event->text, "sessions_max=", limits->sessions_max);
         add(event->text, "leases_max=", limits->leases_max);
         add(event->text, "namespaces_max=", limits->namespaces_max);
         add(event->text, "shared_bytes_max=", limits->shared_bytes_max);
     } else if (event->kind == PB__EVENT_KIND__ACCESS_CHANGED) {
-        event->text = take(n, ACCESS_TEXT_BYTES);
+        event->text = take(a, ACCESS_TEXT_BYTES);
         access_change_text(command->change_access, event->text);
-        node_log(n, 2, "access_changed index=%llu actor=\"%s\" change=\"%s\"",
-                 (unsigned long long)event->revision, event->actor,
-                 event->text);
     }
 }
 
-void node_actions_annotate(struct node *n, const Pb__Command *command,
-                           Pb__EventBatch *batch)
+void actions_annotate(const struct registry *r, const Pb__Command *command,
+                      Pb__EventBatch *batch, struct arena *a)
 {
     /* Encoding only reads it. */
     char *actor = (char *)(uintptr_t)op_actor(command);
@@ -60,7 +56,19 @@ void node_actions_annotate(struct node *n, const Pb__Command *command,
         batch->events[i]->actor = actor;
     }
     /* Each of those with a content is the first of its entry. */
-    add_content(n, command, batch->events[0]);
+    add_content(r, command, batch->events[0], a);
+}
+
+void node_actions_annotate(struct node *n, const Pb__Command *command,
+                           Pb__EventBatch *batch)
+{
+    const Pb__Event *event = batch->events[0];
+    actions_annotate(n->registry, command, batch, &n->apply);
+    if (event->kind == PB__EVENT_KIND__ACCESS_CHANGED) {
+        node_log(n, 2, "access_changed index=%llu actor=\"%s\" change=\"%s\"",
+                 (unsigned long long)event->revision, event->actor,
+                 event->text);
+    }
 }
 
 /* --- requests that aren't commands ---------------------------------------- */

@@ -5,9 +5,13 @@
 
 #include "node/node.h"
 #include "proto/codec.h"
+#include "session/registry.h"
 
 /* Adds the actor to the events of the command that was just applied, and to
- * some their content, in n->apply. */
+ * some their content, in `a`. */
+void actions_annotate(const struct registry *r, const Pb__Command *command,
+                      Pb__EventBatch *batch, struct arena *a);
+/* The same in a node, which also logs changes of access. */
 void node_actions_annotate(struct node *n, const Pb__Command *command,
                            Pb__EventBatch *batch);
 /* Handle these two requests, and record them if their caller has a name. */

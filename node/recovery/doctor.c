@@ -194,8 +194,8 @@ static int check_store(struct doctor *d)
     return verdict(DOCTOR_SOUND, "sound",
                    "Start the node, unless this is a copy or its cluster was "
                    "recovered since. If a majority is lost for good, recover "
-                   "the survivor with the highest last term, then last index "
-                   "(recovery.md).");
+                   "the survivor with the highest generation, then last term, "
+                   "then last index (recovery.md).");
 }
 
 /* Keeps the lock, so that no node starts while we read. */

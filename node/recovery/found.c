@@ -135,9 +135,21 @@ static bool lock_dir(struct founding *f)
                              f->dir, strerror(rc));
 }
 
+/* Returns true if it exists, and a power cut can't remove it again. */
+static bool make_dir(const char *dir)
+{
+    char parent[CONFIG_PATH_BYTES + sizeof "/.."];
+    if (mkdir(dir, 0700) != 0) {
+        return errno == EEXIST;
+    }
+    (void)snprintf(parent, sizeof parent, "%s/..", dir);
+    const int fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return fd >= 0 && fsync(fd) == 0 && close(fd) == 0;
+}
+
 static bool open_dir(struct founding *f)
 {
-    if (f->request.restores && mkdir(f->dir, 0700) != 0 && errno != EEXIST) {
+    if (f->request.restores && !make_dir(f->dir)) {
         return refuse("%s can't be made: %s", f->dir, strerror(errno));
     }
     f->dir_fd = open(f->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -170,6 +182,14 @@ static bool check_empty(struct founding *f)
     return true;
 }
 
+/* 0: the directory has none, or is from before any recovery. */
+static uint64_t generation_of_dir(const struct founding *f)
+{
+    const uint64_t generation =
+        f->id.cluster - config_name_id(&f->request.config);
+    return f->id.node != 0 && generation <= GENERATION_MAX ? generation : 0;
+}
+
 static bool open_survivor(struct founding *f)
 {
     const struct config *c = &f->request.config;
@@ -181,6 +201,12 @@ static bool open_survivor(struct founding *f)
                       is_of_our_name(f, f->id.cluster) ? "this cluster"
                                                        : "another cluster",
                       c->id, c->cluster);
+    }
+    if (f->id.initialised && generation_of_dir(f) < c->generation) {
+        return refuse("%s has data from before the recovery of generation "
+                      "%" PRIu64 ": use a newer node or snapshot. If none is "
+                      "left, give --generation 0, and lose all since then",
+                      f->dir, c->generation);
     }
     if (f->id.initialised && !store_look_open(&f->look, f->dir, &f->id)) {
         return refuse_data(f->look.damaged, f->look.error);
@@ -216,10 +242,7 @@ static bool load(struct founding *f)
  * node's directory may. */
 static uint64_t earlier_generation(const struct founding *f)
 {
-    const struct config *c = &f->request.config;
-    const uint64_t of_dir = f->id.cluster - config_name_id(c);
-    const bool counts = f->id.node != 0 && of_dir <= GENERATION_MAX;
-    return max_u64(c->generation, counts ? of_dir : 0);
+    return max_u64(f->request.config.generation, generation_of_dir(f));
 }
 
 static bool choose(struct founding *f)
@@ -283,8 +306,9 @@ static void describe_source(struct founding *f)
                 registry_applied(f->replica.registry),
                 f->source.look == NULL
                     ? ""
-                    : " Another survivor with a higher last term, then last "
-                      "index, loses less (batond doctor). The last entries "
+                    : " Another survivor with a higher generation, then last "
+                      "term, then last index, loses less (batond doctor). The "
+                      "last entries "
                       "here take effect even if they were never acknowledged.");
 }
 
@@ -332,6 +356,7 @@ static bool write_seed(struct founding *f)
         .events_from =
             f->replica.events_from != 0 ? f->replica.events_from : floor + 1};
     (void)snprintf(dir, sizeof dir, "%s/" SWAP_NEW, c->data);
+    replica_fini(&f->replica); /* the seed needs address space, too */
     if (!seed_open(&seed, &options)) {
         return refuse("%s; nothing was changed", seed.error);
     }

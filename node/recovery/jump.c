@@ -2,6 +2,9 @@
 
 /* Leaves the new cluster at least 10^14 entries. */
 #define GENERATION_LAST (GENERATION_MAX - (1ull << 35))
+/* An operator knows only the epochs that reached storage, and later ones may
+ * have been granted. This leaves room for 68 billion more entries. */
+#define ABOVE_MARGIN (1ull << 24)
 
 static uint64_t generation_at(uint64_t wall_ms)
 {
@@ -37,7 +40,8 @@ enum jump_result jump_choose(const struct jump_from *from,
     const uint64_t reached =
         max_u64(generation_at(from->now_ms), known / GENERATION_INDEXES);
     /* One for each division's remainder. */
-    const uint64_t generation = reached + from->span / GENERATION_INDEXES + 2;
+    const uint64_t generation = reached + from->span / GENERATION_INDEXES + 2 +
+                                (clock == JUMP_OK ? 0 : ABOVE_MARGIN);
     if (generation > GENERATION_LAST) {
         return JUMP_TOO_HIGH;
     }

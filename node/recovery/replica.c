@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "node/clients/events.h"
+#include "node/clients/node_actions.h"
 #include "node/node_boot.h"
 #include "proto/frame.h"
 #include "transport/snapshot/snapshot_file.h"
@@ -105,7 +106,7 @@ static void note_forgotten(struct replica *r, const Pb__Event *event)
     erasures_add(&r->erasures, (struct erasure){group, event->revision});
 }
 
-static bool take_result(struct replica *r, const struct store_entry *entry)
+static bool take_result(struct replica *r, const struct registry_entry *entry)
 {
     const struct event_stamp stamp = {entry->index, entry->time_ms,
                                       registry_wall_ms(r->registry)};
@@ -115,6 +116,7 @@ static bool take_result(struct replica *r, const struct store_entry *entry)
     Pb__EventBatch *batch =
         events_to_batch(r->result.events, r->result.events_n, stamp, &r->arena);
     ASSERT(batch != NULL);
+    actions_annotate(r->registry, entry->command, batch, &r->arena);
     for (size_t i = 0; r->seed == NULL && i < batch->n_events; i++) {
         if (batch->events[i]->kind == PB__EVENT_KIND__GROUP_FORGOTTEN) {
             note_forgotten(r, batch->events[i]);
@@ -180,7 +182,7 @@ static bool on_entry(void *arg, const struct store_record *record)
         }
     }
     registry_apply(r->registry, &e, &r->result);
-    return has_capacity(r) && take_result(r, entry);
+    return has_capacity(r) && take_result(r, &e);
 }
 
 static bool walk(struct replica *r, struct store_look *look,

@@ -163,6 +163,12 @@ def tenants_stay_apart(lab):
                             for session in (theirs, 1))
         equal(op, (foreign.status, foreign.message),
               ('NOT_FOUND', missing.message))
+    # The evidence of a false claim has the names of the claimed session.
+    hidden = ok(games.open('games/secret/games-device', 'games-tab')).reply.id
+    shop.ask(claim={'scope': path_of('shop-eu/g'), 'session': hidden,
+                    'epoch': 1, 'lease': shop.lease})
+    evidence = until('the evidence', lambda: history(tenants, 'CLAIM_REJECTED'))
+    assert 'games' not in repr(evidence), evidence
     status = ok(shop.ask(get_status={})).status_result
     equal('batons', sorted(baton.scope for baton in status.batons),
           ['shop-eu/g', 'shop-eu/g/d'])

@@ -79,6 +79,7 @@ def a_survivor_founds_a_cluster(lab):
     history = json.dumps(lab.baton(cluster, 'events', '--from', 1,
                                    nodes=[survivor]))
     assert 'bob' in history and 'needle' not in history, history
+    assert '"session_grace_ms": 600000' in history, history
     for node in lost:
         node.kill()
     client = Relay(cluster, ttl_ms=600000)
@@ -90,6 +91,7 @@ def a_survivor_founds_a_cluster(lab):
         node.settings['generation'] = generation
         equal('with old data', node.start().process.ended(), 1)
         says(node.said(), 'from before the recovery')
+        says(recover(node, '--yes', code=1), 'from before the recovery')
         shutil.rmtree(node.data)
         node.start()
         members.add(lab, cluster, node, [survivor])

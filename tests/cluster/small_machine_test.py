@@ -106,6 +106,15 @@ def limits_protect_a_small_node(lab):
     cluster.same_state(list(cluster))
 
 
+def identities_have_one_limit(lab):
+    cluster, _ = unequal_nodes(lab)
+    for at in range(40):
+        lab.baton(cluster, 'auth', 'role', 'r%d' % at, '--allow', 'shop=read')
+    open_namespaces(Relay(cluster), 64)  # past a checkpoint
+    cluster.level(list(cluster))
+    cluster.same_state(list(cluster))
+
+
 def outgrown_node_stops_and_returns(lab):
     """Its setting changes no result: the others go on."""
     cluster, small = unequal_nodes(lab)
@@ -128,4 +137,4 @@ def outgrown_node_stops_and_returns(lab):
 if __name__ == '__main__':
     run([refusal_names_the_setting, small_node_runs,
          full_map_ends_with_a_sentence, limits_protect_a_small_node,
-         outgrown_node_stops_and_returns])
+         identities_have_one_limit, outgrown_node_stops_and_returns])

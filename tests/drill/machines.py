@@ -62,7 +62,8 @@ class Site:
         self.lab = lab
         self.versions = {'old': old, 'new': BIN}
         self.cluster = lab.cluster(
-            start=False, hosts=[space.host() for _ in range(3)])
+            start=False, cluster='shop',
+            hosts=[space.host() for _ in range(3)])
         self.machines = {number: Machine(lab.folder, 'node%d' % number, node)
                          for number, node in self.cluster.nodes.items()}
         # Clients have the number that ends their address.

@@ -60,6 +60,18 @@ static void test_clocks(void **state)
     }
 }
 
+/* The lost cluster went on after the last epoch that storage saw. */
+static void test_above_has_a_margin(void **state)
+{
+    const uint64_t seen = LINE(NOW_MS + YEAR_MS);
+    const struct jump_from from = {
+        .index = seen - 1000, .now_ms = NOW_MS, .above = seen};
+    uint64_t generation = 0;
+    (void)state;
+    assert_int_equal(jump_choose(&from, &generation), JUMP_OK);
+    assert_true(generation_floor(generation) > seen + 10000000000ull);
+}
+
 static void test_ids_of_generations(void **state)
 {
     static const uint64_t names[] = {0, 12345, UINT64_MAX - 5};
@@ -161,6 +173,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_clocks),
+        cmocka_unit_test(test_above_has_a_margin),
         cmocka_unit_test(test_ids_of_generations),
         cmocka_unit_test(test_any_state),
         cmocka_unit_test(test_closing_lease),
