@@ -1,4 +1,4 @@
-import { pause, quantile } from "../kit/site.mjs";
+import { quantile } from "../kit/site.mjs";
 
 const shows = (page, colour) => page.until(`sample.value == "${colour}"`);
 const click = (page, title) =>
@@ -16,6 +16,20 @@ const WATCH = `{
     .observe(sample, { childList: true });
 }`;
 
+/** In a page: chooses n colours, and returns each with its time. */
+const choose = (from, n) => `(async () => {
+  const chosen = [];
+  const rest = () => new Promise((done) => setTimeout(done, 60));
+  for (let n = ${from}; n < ${from + n}; n++) {
+    await rest();
+    picker.value = "#" + (0x108060 + n).toString(16);
+    chosen.push([picker.value, now()]);
+    picker.dispatchEvent(new Event("input"));
+  }
+  await rest();
+  return chosen;
+})()`;
+
 async function open({ laptop, phone }) {
   const pages = [await laptop.open(), await laptop.open(), await phone.open()];
   await Promise.all(pages.map((page) => shows(page, "#4f46e5")));
@@ -28,23 +42,20 @@ export default {
     for (const page of pages) {
       await page.evaluate(WATCH);
     }
-    const chosen = new Map();
-    for (let n = 0; n < (site.full ? 500 : 20); n++) {
-      const colour = `#${(0x108060 + n).toString(16)}`;
-      const at = await pages[0].evaluate(`{
-        picker.value = "${colour}";
-        const at = now();
-        picker.dispatchEvent(new Event("input"));
-        at;
-      }`);
-      chosen.set(colour, at);
-      await pause(20); // so that polling doesn't delay what is measured
-      await Promise.all(pages.map((page) => shows(page, colour)));
+    // The page chooses by itself, because commands to the browser and their
+    // answers would compete with what is measured.
+    const chosen = [];
+    for (let from = 0; from < (site.full ? 200 : 20); from += 20) {
+      chosen.push(...(await pages[0].evaluate(choose(from, 20))));
+      await Promise.all(pages.map((page) => shows(page, chosen.at(-1)[0])));
     }
     await site.shot(pages[2], "page");
     const median = async (page) => {
       const seen = await page.evaluate("seen");
-      const times = [...chosen].map(([colour, at]) => seen[colour] - at);
+      // A slow page may skip a colour.
+      const times = chosen.map(
+        ([colour, at]) => (seen[colour] ?? Infinity) - at,
+      );
       return `${quantile(times, 0.5).toFixed(1)} ms`;
     };
     return `median ${await median(pages[1])} to a tab, ${await median(pages[2])} to a device`;

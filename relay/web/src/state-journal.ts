@@ -11,10 +11,14 @@ export interface Told {
   state_leaves?: boolean;
 }
 
+const copies = (writes: Iterable<Write>): Write[] =>
+  [...writes].map((write) => ({ ...write }));
+
 export class Journal {
   /** Absent: the writes end with this page. */
   store?: Store;
   readonly #core: Core;
+  readonly #untold = new Set<Write>();
   readonly #added = new Set<Write>();
   readonly #changed = new Set<Write>();
   readonly #ended = new Set<Write>();
@@ -32,15 +36,17 @@ export class Journal {
 
   add(write: Write): void {
     this.#added.add(write);
+    this.#untold.add(write);
   }
 
   change(write: Write): void {
     this.#changed.add(write);
+    this.#untold.add(write);
   }
 
   /** Only a write's own page removes it, because it needs the outcome. */
   remove(write: Write): void {
-    this.#changed.add(write);
+    this.change(write);
     this.#removed.add(write);
   }
 
@@ -69,13 +75,17 @@ export class Journal {
     return this.#adding;
   }
 
-  flush({ user, map }: Replica): void {
-    const copies = (writes: Iterable<Write>) =>
-      [...writes].map((write) => ({ ...write }));
-    const writes = copies(new Set([...this.#changed, ...this.#added]));
+  tell({ user }: Replica): void {
+    const writes = copies(this.#untold);
+    this.#untold.clear();
     if (writes.length) {
       this.#core.tell({ state: { user, writes } } satisfies Told);
     }
+  }
+
+  flush(replica: Replica): void {
+    const { user, map } = replica;
+    this.tell(replica);
     const added = [...this.#added].filter(
       (write) => this.keeps(write) && !this.#removed.has(write),
     );

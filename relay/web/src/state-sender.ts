@@ -39,6 +39,8 @@ export interface SenderOwner {
   redoOf(write: Write): Redo | "closed" | undefined;
   /** Changes the record, for all tabs. */
   change(write: Write, fields: Partial<Write>): void;
+  /** Passes the changed records to the other tabs now. */
+  tellTabs(): void;
   /** The write can't be applied to `theirs`; `error`: why not. */
   giveUp(write: Write, theirs?: Entry, error?: unknown): void;
   wake(at?: number): void;
@@ -174,6 +176,8 @@ export class Sender {
     attempt.busy = true;
     attempt.awaits = undefined;
     this.#busy++;
+    // First, so that they don't wait for the work that the request causes.
+    this.#owner.tellTabs();
     let answer: Answer = await this.#wire.ask("put", {
       key,
       value: utf8.encode(text),

@@ -471,6 +471,10 @@ export class Sync implements SenderOwner {
     this.wake();
   }
 
+  tellTabs(): void {
+    this.#journal.tell(this.replica);
+  }
+
   redoOf(write: Write): Redo | "closed" | undefined {
     const viewer = this.viewerOf(write.key);
     const merge: Redo = (theirs) => viewer!.merge(write, theirs);
