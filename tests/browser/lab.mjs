@@ -117,6 +117,8 @@ const KEEPER = `
 const UP = "all of it is up";
 
 export class Lab {
+  /** The times of this run are published. */
+  measures = false;
   #folder = mkdtempSync(path.join(tmpdir(), "baton-browser-"));
   #keeper;
   #browsers = [];

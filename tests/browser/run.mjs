@@ -178,6 +178,7 @@ const all = [];
 for (const engine of engines) {
   // A new cluster, which doesn't know the users of the last browser.
   const lab = new Lab();
+  lab.measures = options.full;
   await lab.start();
   const results = await runAll(lab, engine);
   if (options.docs) {

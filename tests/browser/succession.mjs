@@ -1,9 +1,12 @@
 // Shared by many scenarios: the leading one of a device's tabs ends. Measures
 // the time until the next tab writes under a new epoch.
-import { eventually } from "./lab.mjs";
+import { eventually, pause } from "./lab.mjs";
 import { role, SETTLED } from "./stage.mjs";
 
 const TABS = 3;
+/* When figures count, the test rests around each succession. The last page's
+ * load and the polling of the counter would compete with it for the cores. */
+const REST_MS = 100;
 
 /**
  * The bound if the device loses its connection, too. The next tab must get a
@@ -79,13 +82,16 @@ export async function succession(stage, how) {
     }
   };
   const last = async () => (await stage.count()).terms.at(-1);
+  const rest = () => pause(stage.lab.measures ? REST_MS : 0);
   const samples = [];
   await stage.nextTerm(0, how);
   for (let time = 0; time < times; time++) {
+    await rest();
     const { leader, epoch } = await prepare();
     pages.delete(leader.lane);
     const from = Date.now();
     await how.leave(leader);
+    await rest();
     const term = await stage.nextTerm(epoch, how);
     samples.push(term.since - from);
     await how.arrived?.(pages.get(term.writer) ?? leader, term, epoch);
