@@ -209,7 +209,12 @@ static uint64_t behind(struct node *n, const Pb__ChangeMembers *change)
             uint64_t lacks = views[v].id == change->promote[i]
                                  ? raft_last(n->raft) - views[v].match
                                  : 0;
-            most = max_u64(most, lacks > CLOSE_ENTRIES ? lacks : 0);
+            /* A recovery has skipped the indexes up to the floor. */
+            const uint64_t exist =
+                max_u64(raft_last(n->raft) - n->options.floor, 1);
+            if (lacks > CLOSE_ENTRIES) {
+                most = max_u64(most, min_u64(lacks, exist));
+            }
         }
     }
     return most;

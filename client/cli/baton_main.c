@@ -48,6 +48,13 @@ int main(int argc, char **argv)
         version_print("baton");
         return CLI_DONE;
     }
+    if (argc > 2 && strcmp(argv[1], "--stale") == 0) {
+        /* The verb reads this flag, but people also put it first. */
+        char *flag = argv[1];
+        memmove((void *)&argv[1], (void *)&argv[2],
+                (size_t)(argc - 2) * sizeof *argv);
+        argv[argc - 1] = flag;
+    }
     if (argc < 2) {
         return help ? cli_help(NULL) : cli_usage(&c, "a verb is missing");
     }

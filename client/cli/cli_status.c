@@ -22,7 +22,9 @@ static int verdict(const struct cli *c, const struct view *v)
     if (v->leader == 0) {
         return cli_fail(c, BATON_NO_QUORUM,
                         "there is no leader: an election is under way, or "
-                        "fewer than half of the nodes are up");
+                        "fewer than half of the nodes are up. Start the "
+                        "missing ones; if they are lost for good, see "
+                        "recovery.md");
     }
     return CLI_DONE;
 }

@@ -410,7 +410,8 @@ static void say_next(const struct founding *f)
         "2. Start this node now. Clients that have its address find it by "
         "themselves.\n"
         "3. Start each other node with an empty data directory, and run:\n"
-        "     baton member add NODE --peer HOST:PORT --client HOST:PORT\n"
+        "     baton member add NODE --peer HOST:PORT --client HOST:PORT "
+        "[--http HOST:PORT]\n"
         "     baton member promote NODE\n",
         generation_floor(f->generation), f->generation);
     if (f->old[0] != '\0') {

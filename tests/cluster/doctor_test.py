@@ -2,9 +2,12 @@
 changes none. Every released format can be recovered."""
 import ctypes
 import os
+import pathlib
 import resource
 import shutil
+import stat
 import tarfile
+import tempfile
 
 import wire
 from format_test import RELEASED
@@ -154,8 +157,12 @@ def files_of_others(lab):
     doctor(node.data, 1, 'chown -R %d' % service)
     for name in os.listdir(node.data):
         os.chown(os.path.join(node.data, name), service, service)
-    os.chmod(lab.folder, 0o755)
-    os.chmod(node.folder, 0o755)
+    # The runner gives each test a private folder for temporary files.
+    for folder in (tempfile.gettempdir(), lab.folder, node.folder):
+        os.chmod(folder, os.stat(folder).st_mode | stat.S_IXOTH)
+    if not all(folder.stat().st_mode & stat.S_IXOTH
+               for folder in pathlib.Path(node.data).parents):
+        raise Skip("other users can't enter the folder for temporary files")
     # The check for leaks can't inspect a process that changed its user.
     recover(node, *ANY_CLOCK, env={'ASAN_OPTIONS': 'detect_leaks=0'})
     equal('owners', {entry.stat().st_uid for entry in os.scandir(node.data)},

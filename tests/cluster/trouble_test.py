@@ -102,7 +102,7 @@ def stale_reads_prefer_data(lab):
     first.start(join=1).status()
     second.start(join=0).status()
     equal('sessions', len(lab.sessions(cluster, 'acme', '--stale')), 5)
-    equal('leader', lab.baton(cluster, 'leader', 'acme/g1', '--stale')['tab'],
+    equal('leader', lab.baton(cluster, '--stale', 'leader', 'acme/g1')['tab'],
           'tab')
     # Without a node that has data, the empty answer counts.
     survivor.kill()
