@@ -96,6 +96,28 @@ static void missed_messages_are_recovered(void **state)
     assert_int_equal(hub_count(k->hub).messages_lost, 0);
 }
 
+/* A device has its session before the relay knows the group. */
+static void a_message_before_the_first_view_arrives(void **state)
+{
+    struct kit *k = *state;
+    const struct baton_event gone = {.type = BATON_WATCH_FAILED,
+                                     .tag = k->watch};
+    hub_event(k->hub, &gone, NULL, k->now_ms);
+    (void)kit_hello(k, &(struct kit_hello){"alice", "tablet", "app", 0});
+    kit_wait(k, 100);
+    uint8_t payload[64];
+    Pb__Delivery delivery = PB__DELIVERY__INIT;
+    Pb__KeptMessage m = PB__KEPT_MESSAGE__INIT;
+    delivery.data = codec_binary(codec_text("early"));
+    m.delivery = &delivery;
+    m.target = PB__TARGET__TARGET_DEVICE;
+    m.to_device = (char *)"tablet";
+    const size_t n = codec_encode(&m.base, payload, sizeof payload);
+    shelf_add(k, "", (struct bytes){payload, n});
+    kit_wait(k, 1200);
+    assert_int_equal(hub_count(k->hub).messages_delivered, 1);
+}
+
 static void a_gap_is_reported(void **state)
 {
     struct kit *k = *state;
@@ -318,6 +340,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_repeated_message_arrives_once),
         TEST(missed_messages_are_recovered),
+        TEST(a_message_before_the_first_view_arrives),
         TEST(a_gap_is_reported),
         TEST(a_slow_client_loses_nothing),
         TEST(older_clients_get_kept_messages_but_no_requests),

@@ -32,16 +32,30 @@ static void tell_cursor(struct hub *h, struct browser_conn *c, bool gap,
     (void)hub_send(h, c, HUB_KEPT, &frame);
 }
 
+/* A new client's messages begin with its first view, or with its new session
+ * if that came earlier: others could see it from then on. */
+static uint64_t first_revision(const struct browser_conn *c)
+{
+    uint64_t revision = group_revision(c->room->group);
+    for (const struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
+        if (c->kept.at.stream == 0 && t->held && !t->resumed && !t->slot) {
+            revision = min_u64(revision, t->session);
+        }
+    }
+    return revision;
+}
+
 void hub_kept_start(struct hub *h, struct browser_conn *c)
 {
     struct kept_place *k = &c->kept;
     const bool resumes = k->at.stream == h->cluster;
     const bool gap = !resumes && k->at.stream != 0;
     const bool was_current = k->current;
+    const uint64_t revision = resumes ? k->at.revision : first_revision(c);
     k->at = (struct feed_place){
         .stream = h->cluster,
-        .revision = resumes ? k->at.revision : group_revision(c->room->group),
-        .behind = resumes,
+        .revision = revision,
+        .behind = resumes || revision < group_revision(c->room->group),
     };
     k->started = true;
     k->current = !resumes;
