@@ -162,14 +162,6 @@ enum baton_status baton_open_for(const struct baton_options *options,
                                  struct baton **out, char *error,
                                  size_t error_bytes)
 {
-    return baton_open_as(options, place, NULL, out, error, error_bytes);
-}
-
-enum baton_status baton_open_as(const struct baton_options *options,
-                                const struct baton_place *place,
-                                const char *token_file, struct baton **out,
-                                char *error, size_t error_bytes)
-{
     const struct cluster_settings from = {
         .map = cluster_map_setting(
             (struct cluster_setting){place->cluster_map, "cluster_map"}),
@@ -183,7 +175,7 @@ enum baton_status baton_open_as(const struct baton_options *options,
         free(b);
         return complain(error, error_bytes, BATON_INVALID, wrong);
     }
-    if (!token_file_open(&b->token, token_file, error, error_bytes) ||
+    if (!token_file_open(&b->token, place->token_file, error, error_bytes) ||
         !take_cluster(b, &from, place->namespace_name, error, error_bytes)) {
         free(b);
         return BATON_INVALID;

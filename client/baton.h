@@ -127,13 +127,25 @@ enum baton_status baton_open(const struct baton_options *options,
                              struct baton **out, char *error,
                              size_t error_bytes);
 
-/* Selects one of several clusters (docs/operations.md). */
+/* Selects one of several clusters (docs/operations.md), and the token for it.
+ */
 struct baton_place {
     /* "shop|team-*=HOST:PORT,...,games=HOST:PORT,...". NULL:
      * $BATON_CLUSTER_MAP; "": none. */
     const char *cluster_map;
     /* NULL, or not in the map: the cluster of options->endpoints. */
     const char *namespace_name;
+    /* File with the token, for a cluster with access control
+     * (docs/security.md). NULL: $BATON_TOKEN_FILE; "": no token. The library
+     * reads it again every second, so a new token needs no restart. Opening
+     * fails with BATON_INVALID if the file has no token.
+     *
+     * A call that the roles don't allow ends with BATON_NOT_ALLOWED, and a
+     * watch with BATON_WATCH_FAILED; the message names identity, verb and
+     * namespace. If renewals are refused, the right to lead runs out as if they
+     * were lost. Then BATON_LEASE_ENDED comes, with BATON_NOT_ALLOWED and the
+     * reason. */
+    const char *token_file;
 };
 /* Like baton_open(), but opens a client of the cluster that has the namespace.
  * BATON_INVALID also for a wrong or ambiguous map.
@@ -147,19 +159,6 @@ enum baton_status baton_open_for(const struct baton_options *options,
                                  const struct baton_place *place,
                                  struct baton **out, char *error,
                                  size_t error_bytes);
-/* Like baton_open_for(), with the token in that file, for a cluster with access
- * control (docs/security.md). NULL, as in the other two functions:
- * $BATON_TOKEN_FILE; "": no token. BATON_INVALID also if the file has no token.
- * The library reads it again every second, so a new token needs no restart.
- *
- * A call that the roles don't allow ends with BATON_NOT_ALLOWED, and a watch
- * with BATON_WATCH_FAILED; the message names identity, verb and namespace. If
- * renewals are refused, the right to lead runs out as if they were lost. Then
- * BATON_LEASE_ENDED comes, with BATON_NOT_ALLOWED and the reason. */
-enum baton_status baton_open_as(const struct baton_options *options,
-                                const struct baton_place *place,
-                                const char *token_file, struct baton **out,
-                                char *error, size_t error_bytes);
 /* True if the client's map puts the namespace into the client's cluster; always
  * true without a map. One client is enough for all such namespaces. Asks no
  * node. */

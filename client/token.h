@@ -27,7 +27,7 @@ struct cluster_token {
 /* Reads a token's file. False: `error` names the file and the fault. */
 MUST_USE bool token_file_read(const char *path, char out[BEARER_BYTES_MAX + 1],
                               char *error, size_t error_bytes);
-/* `path` as in baton_open_as(). */
+/* `path` as in struct baton_place. */
 MUST_USE bool token_file_open(struct cluster_token *t, const char *path,
                               char *error, size_t error_bytes);
 

@@ -59,9 +59,10 @@ static bool open_baton(const struct uplink_opening *k)
         .tls_cert_key_file = given(c->cluster_tls_cert_key),
     };
     /* No map, because each cluster has the relays' own namespaces. */
-    const struct baton_place without_map = {.cluster_map = ""};
-    return baton_open_as(&o, &without_map, c->cluster_token_file, &k->up->baton,
-                         k->error, k->error_bytes) == BATON_OK;
+    const struct baton_place without_map = {
+        .cluster_map = "", .token_file = c->cluster_token_file};
+    return baton_open_for(&o, &without_map, &k->up->baton, k->error,
+                          k->error_bytes) == BATON_OK;
 }
 
 static bool open_backplane(const struct uplink_opening *k)

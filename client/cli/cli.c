@@ -72,10 +72,11 @@ int cli_connect(struct cli *c, const struct baton_options *extra)
     options.timeout_ms = c->timeout_ms;
     options.tls_ca_file = c->tls_ca;
     options.tls_cert_key_file = c->tls_cert_key;
-    const struct baton_place without_map = {.cluster_map = ""};
-    enum baton_status status = baton_open_as(
-        &options, &without_map, c->token_file != NULL ? c->token_file : "",
-        &c->b, error, sizeof error);
+    const struct baton_place without_map = {
+        .cluster_map = "",
+        .token_file = c->token_file != NULL ? c->token_file : ""};
+    enum baton_status status =
+        baton_open_for(&options, &without_map, &c->b, error, sizeof error);
     if (status == BATON_INVALID) {
         return cli_usage(c, "%s", error);
     }

@@ -69,11 +69,11 @@ static struct baton *open_baton(const struct backend *b, uint32_t at)
         .tls_ca_file = given(c->cluster_tls_ca),
         .tls_cert_key_file = given(c->cluster_tls_cert_key),
     };
-    const struct baton_place without_map = {.cluster_map = ""};
+    const struct baton_place without_map = {
+        .cluster_map = "", .token_file = c->cluster_token_file};
     struct baton *baton = NULL;
     struct epoll_event readable = {.events = EPOLLIN};
-    if (baton_open_as(&o, &without_map, c->cluster_token_file, &baton, NULL,
-                      0) != BATON_OK) {
+    if (baton_open_for(&o, &without_map, &baton, NULL, 0) != BATON_OK) {
         return NULL;
     }
     if (epoll_ctl(b->epoll_fd, EPOLL_CTL_ADD, baton_fd(baton), &readable) !=

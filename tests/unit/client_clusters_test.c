@@ -37,7 +37,8 @@ static int teardown(void **state)
 static void the_namespace_selects_the_cluster(void **state)
 {
     (void)state;
-    const struct baton_place place = {map, "acme"};
+    const struct baton_place place = {.cluster_map = map,
+                                      .namespace_name = "acme"};
     assert_int_equal(
         baton_open_for(&options, &place, &client, error, sizeof error),
         BATON_OK);
