@@ -34,10 +34,7 @@ function socketUrl(url: string): string {
   try {
     return new URL(url, globalThis.location?.href).href.replace(/^http/, "ws");
   } catch {
-    throw failure(
-      INVALID,
-      `connect() can't use "${url}": give an address such as wss://relay.example`,
-    );
+    throw failure(INVALID, `connect() needs wss://HOST, not "${url}"`);
   }
 }
 

@@ -160,8 +160,12 @@ export class Host implements Carried {
       .request(lock, { signal }, async () => {
         // a round trip: the tab's goodbye may arrive after its lock
         await navigator.locks.query();
-        if (tab.deposit) {
-          await new Promise((done) => setTimeout(done, limits.BYE_MS));
+        // In WebKit, even its deposit may.
+        const ms = /Kit.6/.test(navigator.userAgent)
+          ? limits.WEBKIT_BYE_MS
+          : tab.deposit && limits.BYE_MS;
+        if (ms) {
+          await new Promise((done) => setTimeout(done, ms));
         }
         if (tab.lock == lock) {
           this.#leave(tab, tab.deposit);
