@@ -8,6 +8,12 @@ const LEAD = `void baton.lead("user", (term) => {
   globalThis.leads = true;
 })`;
 
+/* WebKit can end the worker before it has passed on a deposit, and then the
+ * state is lost (docs/browsers.md). So there, this tests a deposit that got out:
+ * the message follows it to the relay. */
+const WARN_EARLY = `dispatchEvent(new Event("beforeunload")),
+  baton.send("all", "after the deposit")`;
+
 async function closeLast(stage, transports) {
   const { open, client, same } = await startApp(stage);
   const page = await open({ device: stage.user, transports });
@@ -18,6 +24,9 @@ async function closeLast(stage, transports) {
     let term;
     phone.lead("user", (got) => void (term = got));
     await page.until("baton.debug.snapshot().devices.length == 2");
+    if (stage.engine === "webkit" && transports[0] === "worker") {
+      await page.evaluate(WARN_EARLY);
+    }
     const from = Date.now();
     await page.close();
     await eventually("the phone leads", () => term);
