@@ -20,7 +20,7 @@
 #include "proto/map.h"
 #include "session/access/judge.h"
 
-/* Who asked, under which rules; for a request that is answered later. */
+/* The caller and its rules, for a request that is answered later. */
 struct viewer {
     uint32_t generation;
     uint32_t identity;

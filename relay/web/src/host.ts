@@ -160,7 +160,7 @@ export class Host implements Carried {
       .request(lock, { signal }, async () => {
         // a round trip: the tab's goodbye may arrive after its lock
         await navigator.locks.query();
-        // In WebKit, even its deposit may.
+        // In WebKit (AppleWebKit/6xx), even the deposit may come after it.
         const ms = /Kit.6/.test(navigator.userAgent)
           ? limits.WEBKIT_BYE_MS
           : tab.deposit && limits.BYE_MS;

@@ -36,7 +36,7 @@ export const FIRST_REFUSALS = 3;
 export const WILL_MS = 15_000;
 /* A closed tab's goodbye may arrive so long after its lock. */
 export const BYE_MS = 20;
-/* The same in WebKit (AppleWebKit/6xx), with or without a deposit. */
+/* The same in WebKit, with or without a deposit. */
 export const WEBKIT_BYE_MS = 40;
 /* The relay closes a connection that sends two tokens within two seconds. */
 export const RENEWAL_MS = 3_000;
