@@ -381,22 +381,20 @@ static void sweep(struct link_loop *loop)
 void link_loop_wait(struct link_loop *loop, int timeout_ms)
 {
     drain_inbox(loop);
-    if (list_first(&loop->ready) == NULL && timeout_ms != 0) {
-        int wait = timeout_ms;
-        bool starts = list_first(&loop->starting) != NULL;
-        if (starts && (wait < 0 || wait > SWEEP_MS)) {
-            wait = SWEEP_MS;
-        }
-        inbox_sleep(&loop->env.inbox, wait);
-        drain_inbox(loop);
+    int wait = list_first(&loop->ready) == NULL ? timeout_ms : 0;
+    bool starts = list_first(&loop->starting) != NULL;
+    if (starts && (wait < 0 || wait > SWEEP_MS)) {
+        wait = SWEEP_MS;
     }
+    inbox_sleep(&loop->env.inbox, wait);
+    drain_inbox(loop);
     (void)inbox_woken(&loop->env.inbox);
     sweep(loop);
 }
 
 void link_loop_set_alarm(struct link_loop *loop, int fd)
 {
-    loop->env.inbox.alarm_fd = fd;
+    inbox_set_alarm(&loop->env.inbox, fd);
 }
 
 void link_loop_wake(struct link_loop *loop)

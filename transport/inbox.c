@@ -1,19 +1,44 @@
 #include "transport/inbox.h"
 
 #include <errno.h>
-#include <poll.h>
+#include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+/* Sockets that one system call reports. */
+#define EVENTS_A_CALL 256
+
+static bool add(const struct inbox *in, int fd, uint32_t events, void *user)
+{
+    struct epoll_event e = {.events = events, .data.ptr = user};
+    return epoll_ctl(in->fd, EPOLL_CTL_ADD, fd, &e) == 0;
+}
+
+static void drop(const struct inbox *in, int fd)
+{
+    int failed = epoll_ctl(in->fd, EPOLL_CTL_DEL, fd, NULL);
+    ASSERT(failed == 0);
+}
+
+static void close_own(const struct inbox *in)
+{
+    if (in->bell_fd >= 0) {
+        (void)close(in->bell_fd);
+    }
+    if (in->fd >= 0) {
+        (void)close(in->fd);
+    }
+}
+
 bool inbox_init(struct inbox *in)
 {
-    *in = (struct inbox){.fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC),
+    *in = (struct inbox){.fd = epoll_create1(EPOLL_CLOEXEC),
+                         .bell_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC),
                          .alarm_fd = -1};
-    if (in->fd < 0) {
-        return false;
-    }
-    if (pthread_mutex_init(&in->lock, NULL) != 0) {
-        (void)close(in->fd);
+    if (in->fd < 0 || in->bell_fd < 0 ||
+        !add(in, in->bell_fd, EPOLLIN, &in->bell_fd) ||
+        pthread_mutex_init(&in->lock, NULL) != 0) {
+        close_own(in);
         return false;
     }
     return true;
@@ -22,8 +47,10 @@ bool inbox_init(struct inbox *in)
 void inbox_fini(struct inbox *in)
 {
     ASSERT(in->head == NULL);
+    ASSERT(in->sockets.n == 0);
     (void)pthread_mutex_destroy(&in->lock);
-    (void)close(in->fd);
+    map_fini(&in->sockets);
+    close_own(in);
 }
 
 void inbox_node_init(struct inbox_node *n, enum inbox_kind kind, void *owner)
@@ -50,7 +77,7 @@ static void ring(struct inbox *in)
 {
     int before = errno;
     uint64_t one = 1;
-    ssize_t n = write(in->fd, &one, sizeof one);
+    ssize_t n = write(in->bell_fd, &one, sizeof one);
     (void)n;
     errno = before;
 }
@@ -93,8 +120,107 @@ void inbox_want(struct inbox *in, struct inbox_node *n)
     }
 }
 
+/* --- sockets -------------------------------------------------------------- */
+
+bool inbox_watch(struct inbox *in, struct inbox_socket *s, int fd,
+                 struct inbox_node *node)
+{
+    ASSERT(s->node == NULL);
+    /* Only new data is reported, so a socket that its owner doesn't read for a
+     * while costs nothing. */
+    if (!add(in, fd, EPOLLIN | EPOLLRDHUP | EPOLLET, s)) {
+        return false;
+    }
+    *s = (struct inbox_socket){.node = node, .fd = fd};
+    map_put(&in->sockets, (uint64_t)fd, s);
+    return true;
+}
+
+bool inbox_watches(const struct inbox *in, int fd)
+{
+    return map_get(&in->sockets, (uint64_t)fd) != NULL;
+}
+
+static void post_if_awaited(struct inbox *in, struct inbox_socket *s)
+{
+    if (s->awaited) {
+        s->awaited = false;
+        inbox_post(in, s->node, false);
+    }
+}
+
+void inbox_await(struct inbox *in, struct inbox_socket *s)
+{
+    ASSERT(s->node != NULL);
+    ASSERT(!s->awaited);
+    s->awaited = true;
+    if (s->readable) {
+        post_if_awaited(in, s);
+        /* A socket that never runs dry must not hide the others. */
+        in->look_due = true;
+    }
+}
+
+void inbox_emptied(struct inbox_socket *s)
+{
+    s->readable = s->ending;
+}
+
+void inbox_unwatch(struct inbox *in, struct inbox_socket *s)
+{
+    if (s->node == NULL) {
+        return;
+    }
+    drop(in, s->fd);
+    const bool known = map_take(&in->sockets, (uint64_t)s->fd, s);
+    ASSERT(known);
+    post_if_awaited(in, s);
+    *s = (struct inbox_socket){0};
+}
+
+static void take_event(struct inbox *in, const struct epoll_event *e)
+{
+    if (e->data.ptr == &in->bell_fd) {
+        eventfd_t count = 0;
+        (void)eventfd_read(in->bell_fd, &count);
+    } else if (e->data.ptr != &in->alarm_fd) {
+        struct inbox_socket *s = e->data.ptr;
+        s->readable = true;
+        s->ending = s->ending || e->events != EPOLLIN;
+        post_if_awaited(in, s);
+    }
+}
+
+/* Takes all events, since a peer's must not wait for those of many clients. */
+static void look(struct inbox *in, int timeout_ms)
+{
+    struct epoll_event events[EVENTS_A_CALL];
+    int n = epoll_wait(in->fd, events, EVENTS_A_CALL, timeout_ms);
+    ASSERT(n >= 0 || errno == EINTR);
+    if (timeout_ms != 0) {
+        lock(in);
+        in->asleep = false;
+        unlock(in);
+    }
+    in->look_due = false;
+    for (uint32_t calls_left = in->sockets.n / EVENTS_A_CALL;; calls_left--) {
+        for (int i = 0; i < n; i++) {
+            take_event(in, &events[i]);
+        }
+        if (n < EVENTS_A_CALL || calls_left == 0) {
+            return;
+        }
+        n = epoll_wait(in->fd, events, EVENTS_A_CALL, 0);
+    }
+}
+
+/* --- the loop ------------------------------------------------------------- */
+
 struct inbox_node *inbox_take(struct inbox *in)
 {
+    if (in->look_due) {
+        look(in, 0);
+    }
     if (!atomic_load_explicit(&in->any, memory_order_acquire)) {
         return NULL;
     }
@@ -114,32 +240,29 @@ struct inbox_node *inbox_take(struct inbox *in)
 
 void inbox_sleep(struct inbox *in, int timeout_ms)
 {
-    lock(in);
-    bool idle = in->head == NULL && !atomic_load(&in->woken);
-    in->asleep = idle;
-    unlock(in);
-    if (!idle) {
-        return;
+    bool idle = false;
+    if (timeout_ms != 0) {
+        lock(in);
+        idle = in->head == NULL && !atomic_load(&in->woken);
+        in->asleep = idle;
+        unlock(in);
     }
-    struct pollfd p[] = {{.fd = in->fd, .events = POLLIN},
-                         {.fd = in->alarm_fd, .events = POLLIN}};
-    int n = poll(p, in->alarm_fd >= 0 ? 2 : 1, timeout_ms);
-    ASSERT(n >= 0 || errno == EINTR);
-    lock(in);
-    in->asleep = false;
-    unlock(in);
-    if (n > 0 && p[0].revents != 0) {
-        uint64_t count = 0;
-        ssize_t got = read(in->fd, &count, sizeof count);
-        (void)got;
+    look(in, idle ? timeout_ms : 0);
+}
+
+void inbox_set_alarm(struct inbox *in, int fd)
+{
+    if (in->alarm_fd >= 0) {
+        drop(in, in->alarm_fd);
     }
+    in->alarm_fd = fd;
+    const bool added = fd < 0 || add(in, fd, EPOLLIN, &in->alarm_fd);
+    ASSERT(added);
 }
 
 bool inbox_doze(struct inbox *in)
 {
-    uint64_t count = 0;
-    ssize_t got = read(in->fd, &count, sizeof count);
-    (void)got;
+    look(in, 0);
     lock(in);
     bool idle = in->head == NULL;
     in->asleep = idle;

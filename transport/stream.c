@@ -2,20 +2,9 @@
 
 #include <string.h>
 
-/* Without the library: libbaton links this file, too. */
-#define XXH_INLINE_ALL
-#include <xxhash.h>
-
 #include "proto/frame.h"
-
-#define CHECK_BYTES sizeof(XXH64_canonical_t)
-
-/* Limit for read buffers, unless a frame is longer. */
-#define READ_BYTES_MAX 65536u
-
-/* After this many reads in a row that fill less than a quarter, the buffer is
- * halved. */
-#define SMALL_READS_MAX 4
+#include "transport/socket_of.h"
+#include "transport/stream_inner.h"
 
 bool stream_env_init(struct stream_env *env)
 {
@@ -62,9 +51,18 @@ static bool is_tls(nng_stream *nng)
 
 static void free_now(struct stream *s)
 {
-    if (s->tx_now != NULL) {
-        nng_aio_free(s->tx_now);
+    if (s->now != NULL) {
+        nng_aio_free(s->now);
     }
+}
+
+/* If this fails, NNG's threads receive. */
+static void watch_socket(struct stream *s)
+{
+    const int fd = s->now == NULL ? -1 : socket_of(s->nng, &s->env->inbox);
+    const bool watched =
+        fd >= 0 && inbox_watch(&s->env->inbox, &s->socket, fd, &s->rx_node);
+    s->reads_itself = watched;
 }
 
 bool stream_init(struct stream *s, struct stream_env *env, nng_stream *nng,
@@ -88,15 +86,16 @@ bool stream_init(struct stream *s, struct stream_env *env, nng_stream *nng,
     if (nng_aio_alloc(&s->tx, on_tx, s) != 0) {
         goto no_tx;
     }
-    if (!is_tls(nng) && nng_aio_alloc(&s->tx_now, NULL, NULL) != 0) {
-        goto no_tx_now;
+    if (!is_tls(nng) && nng_aio_alloc(&s->now, NULL, NULL) != 0) {
+        goto no_now;
     }
     if (buffers_take(&env->pool, BUFFERS_BYTES_MIN, &s->in)) {
         env->inbox.users_n++;
+        watch_socket(s);
         return true;
     }
     free_now(s);
-no_tx_now:
+no_now:
     nng_aio_free(s->tx);
 no_tx:
     nng_aio_free(s->rx);
@@ -107,14 +106,24 @@ no_rx:
     return false;
 }
 
-/* --- receiving ------------------------------------------------------------ */
-
-static struct bytes received(const struct stream *s)
+int stream_end_now(struct stream *s)
 {
-    ASSERT(s->in_from <= s->in_to);
-    ASSERT(s->in_to <= s->in.cap);
-    return (struct bytes){s->in.data + s->in_from, s->in_to - s->in_from};
+    nng_aio_cancel(s->now);
+    nng_aio_wait(s->now);
+    return nng_aio_result(s->now);
 }
+
+void stream_break(struct stream *s, int error)
+{
+    s->broken = true;
+    s->error = error;
+    /* NNG's poller would spin on a reset socket for which it never waited. */
+    if (s->reads_itself) {
+        nng_stream_close(s->nng);
+    }
+}
+
+/* --- sending -------------------------------------------------------------- */
 
 /* Writes the checksum behind a frame of n bytes, including its length. */
 static void add_check(uint8_t *frame, size_t n)
@@ -122,186 +131,6 @@ static void add_check(uint8_t *frame, size_t n)
     const XXH64_hash_t check = XXH3_64bits(frame, n);
     XXH64_canonicalFromHash((XXH64_canonical_t *)(void *)(frame + n), check);
 }
-
-static bool is_whole(const uint8_t *frame, size_t n)
-{
-    return XXH64_hashFromCanonical(
-               (const XXH64_canonical_t *)(const void *)(frame + n)) ==
-           XXH3_64bits(frame, n);
-}
-
-enum stream_result stream_next(struct stream *s, struct bytes *out_body)
-{
-    if (s->closed) {
-        return STREAM_END;
-    }
-    /* During a receive, NNG owns the buffer after in_to, and everything before
-     * it has been processed. */
-    if (s->rx_busy) {
-        return STREAM_MORE;
-    }
-    const struct bytes in = received(s);
-    size_t consumed = 0;
-    switch (frame_next(in, s->body_max, out_body, &consumed)) {
-    case FRAME_OK:
-        if (s->checks_in && in.n - consumed < CHECK_BYTES) {
-            return s->broken ? STREAM_END : STREAM_MORE;
-        }
-        if (s->checks_in && !is_whole(in.data, consumed)) {
-            return STREAM_DAMAGED;
-        }
-        s->in_from += consumed + (s->checks_in ? CHECK_BYTES : 0);
-        s->env->frames_in++;
-        return STREAM_FRAME;
-    case FRAME_MORE:
-        return s->broken ? STREAM_END : STREAM_MORE;
-    case FRAME_TOO_LONG:
-        return STREAM_TOO_LONG;
-    case FRAME_EMPTY:
-        return STREAM_EMPTY;
-    }
-    return STREAM_END;
-}
-
-enum stream_result stream_next_bytes(struct stream *s, struct bytes *out)
-{
-    if (s->closed) {
-        return STREAM_END;
-    }
-    if (s->rx_busy) {
-        return STREAM_MORE;
-    }
-    struct bytes in = received(s);
-    if (in.n == 0) {
-        return s->broken ? STREAM_END : STREAM_MORE;
-    }
-    s->in_from = s->in_to;
-    *out = in;
-    return STREAM_FRAME;
-}
-
-bool stream_has_part(const struct stream *s)
-{
-    return s->in_to > s->in_from;
-}
-
-/* Returns the buffer size for the next read; it already contains `part` of a
- * frame. */
-static size_t wanted_bytes(struct stream *s, struct bytes part)
-{
-    if (part.n >= FRAME_HEAD_BYTES) {
-        size_t frame_n =
-            FRAME_HEAD_BYTES + (s->checks_in ? CHECK_BYTES : 0) +
-            ((size_t)part.data[0] << 24 | (size_t)part.data[1] << 16 |
-             (size_t)part.data[2] << 8 | (size_t)part.data[3]);
-        /* Grow with the data received. The sender could announce a long frame
-         * and send nothing. */
-        size_t room = 2 * part.n > READ_BYTES_MAX ? 2 * part.n : READ_BYTES_MAX;
-        size_t want = frame_n < room ? frame_n : room;
-        if (want > s->in.cap) {
-            return want;
-        }
-    }
-    if (s->read_full && s->in.cap < READ_BYTES_MAX) {
-        return s->in.cap * 2;
-    }
-    if (part.n == 0 && s->in.cap > READ_BYTES_MAX) {
-        return READ_BYTES_MAX;
-    }
-    if (part.n == 0 && s->small_reads >= SMALL_READS_MAX &&
-        s->in.cap > BUFFERS_BYTES_MIN) {
-        return s->in.cap / 2;
-    }
-    return s->in.cap;
-}
-
-/* Makes room after the received data. Returns false if memory is short. */
-static bool make_room(struct stream *s)
-{
-    struct bytes part = received(s);
-    size_t want = wanted_bytes(s, part);
-    if (want < s->in.cap) {
-        ASSERT(part.n == 0);
-        struct buffer smaller;
-        if (buffers_take(&s->env->pool, want, &smaller)) {
-            buffers_give(&s->env->pool, &s->in);
-            s->in = smaller;
-        }
-        s->small_reads = 0;
-    } else if (!buffers_grow(&s->env->pool, &s->in, want, part)) {
-        return false;
-    }
-    s->in_from = 0;
-    s->in_to = part.n;
-    ASSERT(s->in_to < s->in.cap);
-    return true;
-}
-
-/* NNG's TLS loses the end of a connection if no read is pending: the next read
- * would wait for ever. The connection below has no remote address then, so
- * close the stream, which ends the read. */
-static void end_if_gone(struct stream *s)
-{
-    nng_sockaddr peer;
-    const bool tls = s->tx_now == NULL;
-    if (tls && nng_stream_get_addr(s->nng, NNG_OPT_REMADDR, &peer) != 0) {
-        nng_stream_close(s->nng);
-    }
-}
-
-void stream_read(struct stream *s)
-{
-    if (s->rx_busy || s->broken || s->closed) {
-        return;
-    }
-    if (!make_room(s)) {
-        s->broken = true;
-        s->error = NNG_ENOMEM;
-        return;
-    }
-    nng_iov v = {s->in.data + s->in_to, s->in.cap - s->in_to};
-    int failed = nng_aio_set_iov(s->rx, 1, &v);
-    ASSERT(failed == 0);
-    s->rx_busy = true;
-    nng_stream_recv(s->nng, s->rx);
-    end_if_gone(s);
-}
-
-void stream_discard(struct stream *s)
-{
-    if (s->rx_busy) {
-        return;
-    }
-    s->in_from = 0;
-    s->in_to = 0;
-    stream_read(s);
-}
-
-static void took_rx(struct stream *s)
-{
-    ASSERT(s->rx_busy);
-    s->rx_busy = false;
-    int rv = nng_aio_result(s->rx);
-    if (rv != 0) {
-        s->broken = true;
-        s->error = rv;
-        return;
-    }
-    size_t n = nng_aio_count(s->rx);
-    size_t room = s->in.cap - s->in_to;
-    ASSERT(n <= room);
-    s->in_to += n;
-    s->received_n += n;
-    s->env->bytes_in += n;
-    s->read_full = n == room;
-    if (n > s->in.cap / 4) {
-        s->small_reads = 0;
-    } else if (s->small_reads < SMALL_READS_MAX) {
-        s->small_reads++;
-    }
-}
-
-/* --- sending -------------------------------------------------------------- */
 
 uint64_t stream_queued(const struct stream *s)
 {
@@ -357,7 +186,7 @@ bool stream_send(struct stream *s, struct bytes body)
     ASSERT(body.n > 0);
     ASSERT(body.n <= FRAME_PEER_BYTES_MAX);
     const size_t n = FRAME_HEAD_BYTES + body.n;
-    uint8_t *at = queue_bytes(s, n + (s->checks_out ? CHECK_BYTES : 0));
+    uint8_t *at = queue_bytes(s, n + (s->checks_out ? STREAM_CHECK_BYTES : 0));
     if (at != NULL) {
         frame_head(at, body.n);
         memcpy(at + FRAME_HEAD_BYTES, body.data, body.n);
@@ -405,17 +234,12 @@ static void flight_end(struct stream *s)
     buffers_give(&s->env->pool, &s->flight);
 }
 
-/* Writes without involving another thread. NNG first tries to write in the
- * caller's thread; only the rest waits for its poller. So start an operation
- * without a callback, and cancel what would wait. Nearly every write ends here.
- * The next attempt, which has a callback, finds any error. */
+/* Nearly every write ends here. The next attempt, which has a callback, finds
+ * any error. */
 static bool write_now(struct stream *s)
 {
-    flight_on(s, s->tx_now);
-    nng_aio_cancel(s->tx_now);
-    nng_aio_wait(s->tx_now);
-    return nng_aio_result(s->tx_now) == 0 &&
-           flight_left(s, nng_aio_count(s->tx_now));
+    flight_on(s, s->now);
+    return stream_end_now(s) == 0 && flight_left(s, nng_aio_count(s->now));
 }
 
 static void write_flight(struct stream *s)
@@ -444,7 +268,7 @@ void stream_flush(struct stream *s)
     s->fill = (struct buffer){0};
     s->fill_n = 0;
     /* A watched stream reports the end through the inbox. */
-    if (s->tx_now != NULL && !s->watched && write_now(s)) {
+    if (s->now != NULL && !s->watched && write_now(s)) {
         flight_end(s);
         return;
     }
@@ -505,8 +329,7 @@ static void took_tx(struct stream *s)
     s->tx_busy = false;
     int rv = nng_aio_result(s->tx);
     if (rv != 0) {
-        s->broken = true;
-        s->error = rv;
+        stream_break(s, rv);
         return;
     }
     bool whole = flight_left(s, nng_aio_count(s->tx));
@@ -525,7 +348,7 @@ static void took_tx(struct stream *s)
 bool stream_took(struct stream *s, enum inbox_kind kind)
 {
     if (kind == INBOX_STREAM_RX) {
-        took_rx(s);
+        stream_took_rx(s);
         return true;
     }
     took_tx(s);
@@ -550,6 +373,7 @@ void stream_close(struct stream *s)
     if (s->tx_busy) {
         inbox_want(&s->env->inbox, &s->tx_node);
     }
+    inbox_unwatch(&s->env->inbox, &s->socket);
     nng_stream_close(s->nng);
 }
 

@@ -9,9 +9,10 @@
  * without waiting for more. Buffers come from a pool: a quiet stream holds 4
  * KiB.
  *
- * NNG's callbacks only post the stream's nodes to the inbox. All functions are
- * for the loop's thread, which passes each node to stream_took(). NNG needs a
- * fixed order at the end: stream_close(); wait for both operations, as
+ * NNG's callbacks only post the stream's nodes to the inbox. For plain TCP, the
+ * inbox watches the socket and posts the receive's node itself. All functions
+ * are for the loop's thread, which passes each node to stream_took(). NNG needs
+ * a fixed order at the end: stream_close(); wait for both operations, as
  * stream_env_reap() does; stream_fini(). */
 #ifndef TRANSPORT_STREAM_H
 #define TRANSPORT_STREAM_H
@@ -51,7 +52,8 @@ struct stream {
     nng_stream *nng;
     nng_aio *rx;
     nng_aio *tx;
-    nng_aio *tx_now; /* for writes without a callback; NULL with TLS */
+    nng_aio *now; /* for reads and writes without a callback; NULL with TLS */
+    struct inbox_socket socket;
     struct inbox_node rx_node;
     struct inbox_node tx_node;
     struct list_node in_dirty;
@@ -73,7 +75,8 @@ struct stream {
     void *user;
     int error; /* NNG's error if broken */
     uint8_t small_reads;
-    bool read_full; /* the last read filled the buffer */
+    bool read_full;    /* the last read filled the buffer */
+    bool reads_itself; /* `socket` was watched, and `rx` is unused */
     bool rx_busy;
     bool tx_busy;
     bool watched; /* the end of every write wakes the loop */

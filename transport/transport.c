@@ -311,16 +311,17 @@ void transport_wait(struct transport *t, int timeout_ms)
         t->current->turn_n = TURN_FRAMES_MAX;
     }
     drain_inbox(t);
+    uint64_t wait = 0;
     if (!has_ready(t) && timeout_ms != 0) {
         uint64_t now = net_now_ms();
         uint64_t due = due_ms(t);
-        uint64_t wait = due > now ? due - now : 0;
+        wait = due > now ? due - now : 0;
         if (timeout_ms > 0) {
             wait = min_u64(wait, (uint64_t)timeout_ms);
         }
-        inbox_sleep(&t->env.inbox, wait > INT32_MAX ? -1 : (int)wait);
-        drain_inbox(t);
     }
+    inbox_sleep(&t->env.inbox, wait > INT32_MAX ? -1 : (int)wait);
+    drain_inbox(t);
     tick(t);
 }
 

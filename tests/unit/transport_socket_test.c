@@ -1,0 +1,235 @@
+/* Streams whose sockets the loop watches itself, and those that it can't
+ * find. */
+#include "tests/unit/transport_harness.h"
+#include "transport/net.h"
+#include "transport/socket_of.h"
+#include "transport/stream.h"
+
+/* A stream that was dialled, and the socket at its other end. */
+struct pair {
+    nng_stream *nng;
+    int other;
+    struct stream stream;
+    size_t frames_n;
+    bool ended;
+};
+
+static void pair_dial(struct pair *p)
+{
+    struct sockaddr_in at = {.sin_family = AF_INET,
+                             .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t at_n = sizeof at;
+    const int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    assert_int_equal(bind(listener, (void *)&at, at_n), 0);
+    assert_int_equal(listen(listener, 1), 0);
+    assert_int_equal(getsockname(listener, (void *)&at, &at_n), 0);
+    char url[64];
+    (void)snprintf(url, sizeof url, "tcp://%s", local(ntohs(at.sin_port)));
+    nng_stream_dialer *dialer = NULL;
+    nng_aio *aio = NULL;
+    assert_int_equal(nng_stream_dialer_alloc(&dialer, url), 0);
+    assert_int_equal(nng_aio_alloc(&aio, NULL, NULL), 0);
+    nng_stream_dialer_dial(dialer, aio);
+    nng_aio_wait(aio);
+    assert_int_equal(nng_aio_result(aio), 0);
+    *p = (struct pair){.nng = nng_aio_get_output(aio, 0),
+                       .other = accept(listener, NULL, NULL)};
+    assert_true(p->other >= 0);
+    nng_aio_free(aio);
+    nng_stream_dialer_free(dialer);
+    assert_int_equal(close(listener), 0);
+}
+
+static void pair_start(struct pair *p, struct stream_env *env)
+{
+    const struct stream_options o = {
+        .body_max = 64, .queue_max = 4096, .user = p};
+    assert_true(stream_init(&p->stream, env, p->nng, &o));
+    stream_read(&p->stream);
+}
+
+static void pair_write(const struct pair *p, size_t frames_n)
+{
+    static const uint8_t frame[] = {0, 0, 0, 4, 'd', 'a', 't', 'a'};
+    uint8_t *all = malloc(frames_n * sizeof frame);
+    for (size_t i = 0; i < frames_n; i++) {
+        memcpy(all + i * sizeof frame, frame, sizeof frame);
+    }
+    assert_int_equal(write(p->other, all, frames_n * sizeof frame),
+                     frames_n * sizeof frame);
+    free(all);
+}
+
+/* Takes one round of posts, without inbox_sleep(). */
+static void take_posts(struct stream_env *env)
+{
+    struct inbox_node *next = NULL;
+    for (struct inbox_node *n = inbox_take(&env->inbox); n != NULL; n = next) {
+        next = n->next;
+        struct stream *s = n->owner;
+        struct pair *p = s->user;
+        assert_true(stream_took(s, n->kind));
+        struct bytes body;
+        enum stream_result r = STREAM_MORE;
+        while ((r = stream_next(s, &body)) == STREAM_FRAME) {
+            assert_memory_equal(body.data, "data", 4);
+            p->frames_n++;
+        }
+        p->ended = r == STREAM_END;
+        stream_read(s);
+    }
+}
+
+static void run_until_ended(const struct pair *p, struct stream_env *env)
+{
+    const uint64_t until_ms = now_ms() + DEADLINE_MS;
+    while (!p->ended) {
+        assert_true(now_ms() < until_ms);
+        inbox_sleep(&env->inbox, 100);
+        take_posts(env);
+    }
+}
+
+/* Ends the stream from its other end. */
+static void pair_end(struct pair *p, struct stream_env *env)
+{
+    assert_int_equal(close(p->other), 0);
+    run_until_ended(p, env);
+    stream_close(&p->stream);
+    stream_fini(&p->stream);
+}
+
+static void await_data(const struct pair *p)
+{
+    struct pollfd fd = {.fd = p->stream.socket.fd, .events = POLLIN};
+    assert_int_equal(poll(&fd, 1, DEADLINE_MS), 1);
+}
+
+static void env_open(struct stream_env *env)
+{
+    net_start();
+    assert_true(stream_env_init(env));
+}
+
+/* The kernel reports both with one event. */
+static void data_and_its_end_arrive_together(void **state)
+{
+    (void)state;
+    struct stream_env env;
+    struct pair p;
+    env_open(&env);
+    pair_dial(&p);
+    pair_start(&p, &env);
+    assert_true(p.stream.reads_itself);
+    pair_write(&p, 3);
+    pair_end(&p, &env);
+    assert_int_equal(p.frames_n, 3);
+    stream_env_fini(&env);
+}
+
+/* The next read finds nothing, which is no error. */
+static void data_fills_the_buffer_exactly(void **state)
+{
+    (void)state;
+    struct stream_env env;
+    struct pair p;
+    env_open(&env);
+    pair_dial(&p);
+    pair_start(&p, &env);
+    pair_write(&p, BUFFERS_BYTES_MIN / 8);
+    await_data(&p);
+    inbox_sleep(&env.inbox, 0);
+    take_posts(&env);
+    take_posts(&env);
+    assert_false(p.ended);
+    pair_write(&p, 1);
+    pair_end(&p, &env);
+    assert_int_equal(p.frames_n, BUFFERS_BYTES_MIN / 8 + 1);
+    stream_env_fini(&env);
+}
+
+static void a_flood_hides_no_other_socket(void **state)
+{
+    (void)state;
+    struct stream_env env;
+    struct pair flood;
+    struct pair light;
+    env_open(&env);
+    pair_dial(&flood);
+    pair_start(&flood, &env);
+    pair_dial(&light);
+    pair_start(&light, &env);
+    pair_write(&flood, BUFFERS_BYTES_MIN / 2);
+    await_data(&flood);
+    inbox_sleep(&env.inbox, 0);
+    pair_write(&light, 1);
+    await_data(&light);
+    take_posts(&env);
+    take_posts(&env);
+    assert_int_equal(light.frames_n, 1);
+    pair_end(&flood, &env);
+    pair_end(&light, &env);
+    stream_env_fini(&env);
+}
+
+static void open_files(int *fds, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        fds[i] = open("/dev/null", O_RDONLY | O_CLOEXEC);
+        assert_true(fds[i] >= 0);
+    }
+}
+
+static void close_files(const int *fds, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        assert_int_equal(close(fds[i]), 0);
+    }
+}
+
+/* Other threads of a program open and close files meanwhile. */
+static void a_stream_works_wherever_its_descriptor_is(void **state)
+{
+    (void)state;
+    const struct {
+        size_t closed_n; /* opened before the dial, and closed after it */
+        size_t opened_n; /* after the dial */
+        bool found;
+    } all[] = {
+        {0, 0, true},
+        {SOCKET_OF_TRIES_MAX / 2, 0, true},
+        {0, SOCKET_OF_TRIES_MAX / 2, true},
+        {SOCKET_OF_TRIES_MAX + 64, 0, false},
+        {0, SOCKET_OF_TRIES_MAX + 64, false},
+    };
+    for (size_t i = 0; i < countof(all); i++) {
+        int fds[SOCKET_OF_TRIES_MAX + 64];
+        struct stream_env env;
+        struct pair p;
+        env_open(&env);
+        open_files(fds, all[i].closed_n);
+        pair_dial(&p);
+        close_files(fds, all[i].closed_n);
+        open_files(fds, all[i].opened_n);
+        pair_start(&p, &env);
+        close_files(fds, all[i].opened_n);
+        /* NNG closes earlier sockets in the background, which leaves gaps, so a
+         * far one may be found, too. */
+        assert_true(p.stream.reads_itself || !all[i].found);
+        pair_write(&p, 2);
+        pair_end(&p, &env);
+        assert_int_equal(p.frames_n, 2);
+        stream_env_fini(&env);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_stream_works_wherever_its_descriptor_is),
+        cmocka_unit_test(data_and_its_end_arrive_together),
+        cmocka_unit_test(data_fills_the_buffer_exactly),
+        cmocka_unit_test(a_flood_hides_no_other_socket),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
