@@ -489,10 +489,10 @@ enum baton_status baton_policy_set(struct baton *b,
                                    const struct baton_call *call,
                                    const char *namespace_name, const char *json,
                                    struct baton_reply *out);
-/* Erases a group: closes its sessions, and deletes its shared data and its
- * names in the kept history (docs/operations.md). OK, also for an unknown
- * group. detail 1: it has many sessions, and the cluster closes them in parts;
- * the event "GROUP_FORGOTTEN" marks the end. */
+/* Erases a group: its sessions, slots, reservations, shared data and names in
+ * the kept history (docs/operations.md). OK, also for an unknown group.
+ * detail 1: it has many sessions, and the cluster closes them in parts; the
+ * event "GROUP_FORGOTTEN" marks the end. */
 enum baton_status baton_forget(struct baton *b, const struct baton_call *call,
                                const struct baton_scope *group,
                                struct baton_reply *out);

@@ -142,6 +142,15 @@ enum baton_status ops_query(struct baton *b, const struct baton_call *call,
                             ProtobufCMessage *op, struct baton_reply *out);
 enum baton_status ops_command(struct baton *b, const struct baton_call *call,
                               ProtobufCMessage *op, struct baton_reply *out);
+/* What baton_session_options has no room for; see OpenSession. */
+struct ops_opening {
+    bool replace;
+    const char *parent;           /* NULL: none */
+    const char *parent_namespace; /* NULL: the session's */
+};
+enum baton_status ops_open(struct baton *b, const struct baton_call *call,
+                           const struct baton_session_options *o,
+                           struct ops_opening more, struct baton_reply *out);
 /* Refuses a call without asking a node. `out` may be NULL. */
 enum baton_status ops_refuse(struct baton_reply *out, enum baton_status status,
                              const char *message);

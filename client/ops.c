@@ -177,10 +177,9 @@ static bool fill_capabilities(struct capability_list *list,
     return true;
 }
 
-static enum baton_status open_session(struct baton *b,
-                                      const struct baton_call *call,
-                                      const struct baton_session_options *o,
-                                      bool replace, struct baton_reply *out)
+enum baton_status ops_open(struct baton *b, const struct baton_call *call,
+                           const struct baton_session_options *o,
+                           struct ops_opening more, struct baton_reply *out)
 {
     struct capability_list list;
     if (!fill_capabilities(&list, o->capabilities, o->capabilities_n)) {
@@ -201,7 +200,13 @@ static enum baton_status open_session(struct baton *b,
     op.n_capabilities = list.n;
     op.capabilities = list.pointers;
     op.observer = o->observer;
-    op.replace = replace;
+    op.replace = more.replace;
+    if (more.parent != NULL) {
+        op.parent = (char *)more.parent;
+    }
+    if (more.parent_namespace != NULL) {
+        op.parent_namespace = (char *)more.parent_namespace;
+    }
     return ops_command(b, call, &op.base, out);
 }
 
@@ -210,7 +215,7 @@ enum baton_status baton_session_open(struct baton *b,
                                      const struct baton_session_options *o,
                                      struct baton_reply *out)
 {
-    return open_session(b, call, o, false, out);
+    return ops_open(b, call, o, (struct ops_opening){.replace = false}, out);
 }
 
 enum baton_status baton_session_replace(struct baton *b,
@@ -218,7 +223,7 @@ enum baton_status baton_session_replace(struct baton *b,
                                         const struct baton_session_options *o,
                                         struct baton_reply *out)
 {
-    return open_session(b, call, o, true, out);
+    return ops_open(b, call, o, (struct ops_opening){.replace = true}, out);
 }
 
 enum baton_status

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/calls.h"
 #include "client/client.h"
 #include "client/events.h"
 #include "client/names.h"
@@ -52,6 +53,7 @@ struct baton_slots {
     struct baton *b;
     char namespace_name[NAME_BYTES_MAX + 1]; /* canonical, as in events */
     char tab[NAME_BYTES_MAX + 1];            /* canonical */
+    char parent[NAME_BYTES_MAX + 1];         /* the pool's group; canonical */
     struct baton_capability capabilities[CAPABILITIES_MAX];
     size_t capabilities_n;
     char feature_names[FEATURES_BYTES_MAX];
@@ -95,7 +97,8 @@ static enum baton_status make_call(struct baton_slots *s, int slot,
                                             .capabilities_n =
                                                 s->capabilities_n};
     /* The name may belong to our contender on a lease that has ended. */
-    return baton_session_replace(s->b, &call, &o, NULL);
+    const struct ops_opening more = {.replace = true, .parent = s->parent};
+    return ops_open(s->b, &call, &o, more, NULL);
 }
 
 /* Returns the call that the slot needs next. */
@@ -431,6 +434,7 @@ static void copy_options(struct baton_slots *s,
                          const struct baton_slots_options *o)
 {
     names_form(o->pool.namespace_name, s->namespace_name);
+    names_form(o->pool.group, s->parent);
     for (; s->capabilities_n < o->capabilities_n; s->capabilities_n++) {
         s->capabilities[s->capabilities_n] = o->capabilities[s->capabilities_n];
     }

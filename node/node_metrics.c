@@ -86,7 +86,7 @@ static void put_shared(struct node *n, struct exposition *x)
         {"erasures_pending",
          "Forgotten groups whose names this node's stored events may still "
          "have.",
-         node_erasures(n)->n},
+         node_erasures(n)->groups_n},
     };
     exposition_put_all(x, metrics, countof(metrics));
 }

@@ -31,6 +31,8 @@ struct bytes {
 
 /* Longest name (namespace, group, device, tab), in bytes of UTF-8. */
 #define NAME_BYTES_MAX 128
+/* Relays keep the reservations of all namespaces in this one. */
+#define CLAIMS_NAMESPACE "baton-claims"
 
 /* Limits for shared data, whatever the policy. A message has room for a value
  * and an envelope. */
@@ -49,7 +51,7 @@ struct bytes {
 /* Versions of the wire protocol and of the commands in the log. They change
  * independently. */
 #define PROTOCOL_VERSION 1
-#define COMMAND_VERSION  5
+#define COMMAND_VERSION  6
 /* The first command version with: */
 /* EndGrace.wanted. Without it, a detached session keeps its name for its whole
  * grace. */
@@ -68,6 +70,8 @@ struct bytes {
 #define COMMAND_VERSION_IDLE 4
 /* Identities and roles, and the actor of a command. */
 #define COMMAND_VERSION_ACCESS 5
+/* The parent of a session. */
+#define COMMAND_VERSION_PARENT 6
 /* An upgraded node in the simulator: a new version number with the same
  * commands. */
 #define COMMAND_VERSION_NEXT (COMMAND_VERSION + 1)

@@ -158,7 +158,9 @@ static enum baton_status open_session(struct baton *b,
         .capabilities_n = h->capabilities_n,
         .observer = h->observer,
     };
-    return baton_session_open(b, call, &o, NULL);
+    const struct ops_opening more = {.parent = h->parent,
+                                     .parent_namespace = h->parent_namespace};
+    return ops_open(b, call, &o, more, NULL);
 }
 
 static enum baton_status update_session(struct baton *b,
@@ -305,7 +307,7 @@ static void look_at_claims(struct cluster *c, uint64_t now_ms)
 {
     const struct baton_call call = {.tag = TAG_GET_POLICY};
     const struct baton_query q = {
-        .scope = {.namespace_name = HUB_CLAIMS_NAMESPACE}};
+        .scope = {.namespace_name = CLAIMS_NAMESPACE}};
     if (!c->claims_ready && now_ms >= c->claims_ms) {
         c->claims_ms = now_ms + CLAIMS_RETRY_MS;
         (void)baton_policy(c->o.baton, &call, &q, NULL);
@@ -319,14 +321,14 @@ static void take_policy(struct cluster *c, const struct baton_event *e)
         log_write(LOG_WARN,
                   "not_ready status=%s why=\"%s\" action=\"the rules of %s are "
                   "set again in %d s\"",
-                  status_name(e->status), e->reply->message,
-                  HUB_CLAIMS_NAMESPACE, CLAIMS_RETRY_MS / 1000);
+                  status_name(e->status), e->reply->message, CLAIMS_NAMESPACE,
+                  CLAIMS_RETRY_MS / 1000);
         return;
     }
     c->claims_ready = e->tag == TAG_SET_POLICY ||
                       strstr(e->reply->json, CLAIMS_GRACE) != NULL;
     if (!c->claims_ready) {
-        (void)baton_policy_set(c->o.baton, &call, HUB_CLAIMS_NAMESPACE,
+        (void)baton_policy_set(c->o.baton, &call, CLAIMS_NAMESPACE,
                                CLAIMS_POLICY, NULL);
     }
 }

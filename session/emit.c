@@ -27,12 +27,6 @@ static void fill_group(const struct registry *r, struct event *e, slot group)
     e->group = name_get(&r->names, g->name);
 }
 
-static uint64_t lease_of(const struct registry *r, uint64_t session)
-{
-    slot s = session == 0 ? 0 : find_session(r, session);
-    return s == 0 ? 0 : lease_at(r, session_at(r, s)->lease)->id;
-}
-
 struct event *emit_session(struct apply *a, enum event_kind kind, slot session)
 {
     const struct registry *r = a->r;
@@ -47,6 +41,7 @@ struct event *emit_session(struct apply *a, enum event_kind kind, slot session)
     e->tab = name_get(&r->names, s->tab);
     e->session = s->id;
     e->lease = lease_at(r, s->lease)->id;
+    e->parent = parents_of(r, s);
     e->caps = s->caps;
     if (kind == EVENT_SESSION_UPDATED || kind == EVENT_SESSION_ATTACHED) {
         e->features = features_of(r, s);
@@ -85,11 +80,17 @@ struct event *emit_scope(struct apply *a, enum event_kind kind,
     e->reason = (enum grant_reason)scope->reason;
     e->previous_epoch = scope->previous_epoch;
     e->previous_session = scope->previous_session;
-    e->previous_lease = lease_of(r, scope->previous_session);
+    const slot previous =
+        e->previous_session == 0 ? 0 : find_session(r, e->previous_session);
+    if (previous != 0) {
+        e->previous_lease = lease_at(r, session_at(r, previous)->lease)->id;
+    }
     slot backup = scope_session_slot(r, ref, scope->backup);
     if (backup != 0) {
         e->backup = session_at(r, backup)->id;
         e->backup_lease = lease_at(r, session_at(r, backup)->lease)->id;
     }
+    const slot about = holder != 0 ? holder : previous != 0 ? previous : backup;
+    e->parent = about == 0 ? 0 : parents_of(r, session_at(r, about));
     return e;
 }

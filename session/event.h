@@ -147,6 +147,7 @@ struct event {
     uint64_t previous_session;
     uint64_t backup;
     uint64_t deadline_ms;
+    uint64_t parent;
     struct capabilities caps; /* SESSION_OPENED, _UPDATED, _ATTACHED */
     int32_t score;
     uint32_t attachment;

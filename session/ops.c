@@ -1,5 +1,7 @@
 #include "session/ops.h"
 
+#include <string.h>
+
 #include "proto/text/utf8.h"
 #include "session/access/records.h"
 #include "session/check.h"
@@ -155,6 +157,28 @@ static enum baton_status check_command_caps(Pb__Capability **list, size_t n,
     return check_capabilities(list, n, &caps, out_reason, out_detail);
 }
 
+bool op_has_parent(const Pb__Command *c)
+{
+    return c->version >= COMMAND_VERSION_PARENT &&
+           c->open_session->parent[0] != '\0';
+}
+
+/* With a parent in any namespace, a client could erase its traces in one where
+ * it may not forget. */
+static enum baton_status check_parent(const Pb__OpenSession *c,
+                                      uint32_t *out_reason)
+{
+    if (!check_name(c->parent)) {
+        return invalid(REASON_GROUP, out_reason);
+    }
+    if (c->parent_namespace[0] != '\0' &&
+        (!check_name(c->parent_namespace) ||
+         strcmp(c->path->namespace_, CLAIMS_NAMESPACE) != 0)) {
+        return invalid(REASON_NAMESPACE, out_reason);
+    }
+    return BATON_OK;
+}
+
 static enum baton_status check_open_session(const Pb__Command *command,
                                             uint32_t *out_reason,
                                             int64_t *out_detail)
@@ -169,6 +193,9 @@ static enum baton_status check_open_session(const Pb__Command *command,
     }
     if (c->secret.len != 16) {
         return invalid(REASON_SECRET, out_reason);
+    }
+    if (op_has_parent(command) && check_parent(c, out_reason) != BATON_OK) {
+        return BATON_INVALID;
     }
     return check_command_caps(c->capabilities, c->n_capabilities,
                               command->version, out_reason, out_detail);

@@ -48,5 +48,7 @@ const char *op_actor(const Pb__Command *c);
 
 /* True for an UpdateSession with features, in a version that has them. */
 bool op_sets_features(const Pb__Command *c);
+/* The same for an OpenSession with a parent. */
+bool op_has_parent(const Pb__Command *c);
 
 #endif

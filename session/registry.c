@@ -65,6 +65,9 @@ static void carve_tables(struct carve *c, struct registry *r)
     carve_table(c, &r->leases, l->leases_n, hash_at, next_at);
     carve_table(c, &r->nonces, l->leases_n, offsetof(struct lease, nonce_hash),
                 offsetof(struct lease, nonce_next));
+    r->parents.heads_n =
+        table_capacity(l->sessions_n / SESSIONS_PER_PARENT_HEAD);
+    r->parents.heads = carve_take(c, r->parents.heads_n * sizeof(slot));
 }
 
 static void carve_indexes(struct carve *c, struct registry *r)

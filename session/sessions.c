@@ -6,6 +6,7 @@
 #include "session/election/election.h"
 #include "session/emit.h"
 #include "session/ops.h"
+#include "session/shared/digest.h"
 #include "session/table/extras.h"
 #include "session/table/features.h"
 #include "session/table/find.h"
@@ -121,6 +122,14 @@ static void set_observer(struct session *s, bool observer)
     }
 }
 
+static uint64_t parent_asked(const Pb__OpenSession *c)
+{
+    const char *namespace_name = c->parent_namespace[0] != '\0'
+                                     ? c->parent_namespace
+                                     : c->path->namespace_;
+    return digest_parent(check_bytes(namespace_name), check_bytes(c->parent));
+}
+
 void session_open(struct apply *a, const Pb__Command *command)
 {
     const Pb__OpenSession *c = command->open_session;
@@ -154,6 +163,9 @@ void session_open(struct apply *a, const Pb__Command *command)
     session->opened_ms = a->time_ms;
     memcpy(session->secret, c->secret.data, sizeof session->secret);
     set_observer(session, c->observer);
+    if (op_has_parent(command)) {
+        parents_add(r, s, parent_asked(c));
+    }
     set_capabilities(r, s, caps);
     a->out->reply.id = session->id;
     a->out->reply.detail = session->attachment;

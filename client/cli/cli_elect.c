@@ -320,11 +320,14 @@ static int patience_ms(const struct election *e)
     return !e->running && e->session != 0 ? -1 : tick_ms;
 }
 
-/* A worker contends only while it has its name. */
+/* A worker contends only while it has its name. After the loss of its slot it
+ * exits, so it must not open sessions of a group that was just forgotten. */
 static bool next_event(struct election *e, struct baton_event *out)
 {
     if (e->c->slots != NULL && !e->running) {
         baton_slots_contend(e->c->slots, e->session != 0);
+    } else if (e->c->slots != NULL && baton_slots_held(e->c->slots, NULL) < 0) {
+        baton_slots_contend(e->c->slots, false);
     }
     return cli_next_event(e->c, out);
 }

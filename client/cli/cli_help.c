@@ -199,10 +199,9 @@ const struct verb cli_verbs[] = {
      "cursor.json\n",
      cli_state},
     {"forget", "NS/G", "erases a group: sessions, state, messages, names",
-     "Closes the group's sessions, deletes its keys with all versions and its "
-     "kept\n"
-     "messages, and removes its names from the history. You can't undo it. The "
-     "event\n"
+     "Closes the group's sessions, also in slots, and ends its reservations.\n"
+     "Deletes its keys with all versions and its kept messages, and removes\n"
+     "its names from the history. You can't undo it. The event\n"
      "group_forgotten stays, with the SHA-256 of NS/G instead of the name.\n"
      "\n"
      "A client that still runs may open a new session, so sign the user out "

@@ -27,14 +27,14 @@ bool erasures_is_record_of(const Pb__Event *event, const char *namespace_name,
     return strcmp(event->text, digest) == 0;
 }
 
-/* Returns the first place whose group isn't below this one. */
-static uint32_t place_of(const struct erasures *list, uint64_t group)
+/* Returns the first place whose key isn't below this one. */
+static uint32_t place_of(const struct erasures *list, uint64_t key)
 {
     uint32_t low = 0;
     uint32_t high = list->n;
     while (low < high) {
         const uint32_t middle = low + (high - low) / 2;
-        if (list->all[middle].group < group) {
+        if (list->all[middle].key < key) {
             low = middle + 1;
         } else {
             high = middle;
@@ -43,18 +43,47 @@ static uint32_t place_of(const struct erasures *list, uint64_t group)
     return low;
 }
 
-void erasures_add(struct erasures *list, struct erasure erasure)
+bool erasures_is_full(const struct erasures *list)
 {
-    const uint32_t at = place_of(list, erasure.group);
+    return list->groups_n == ERASURES_MAX ||
+           list->n - list->groups_n == ERASURES_MAX;
+}
+
+static void add_key(struct erasures *list, struct erasure erasure)
+{
+    const uint32_t at = place_of(list, erasure.key);
     struct erasure *place = &list->all[at];
-    if (at < list->n && place->group == erasure.group) {
-        place->revision = max_u64(place->revision, erasure.revision);
+    if (at < list->n && place->key == erasure.key) {
+        if (erasure.revision > place->revision) {
+            place->revision = erasure.revision;
+        }
         return;
     }
-    ASSERT(list->n < ERASURES_MAX);
     memmove(place + 1, place, (list->n - at) * sizeof *place);
     *place = erasure;
     list->n++;
+    list->groups_n += !erasure.of_parent;
+}
+
+void erasures_add(struct erasures *list, const Pb__Event *event)
+{
+    const uint64_t hash = erasures_hash(event->namespace_, event->group);
+    const uint64_t revision = event->revision;
+    ASSERT(!erasures_is_full(list));
+    ASSERT(revision <= INT64_MAX);
+    add_key(list, (struct erasure){hash, revision & INT64_MAX, false});
+    if (event->parent != 0) {
+        add_key(list,
+                (struct erasure){event->parent, revision & INT64_MAX, true});
+    }
+}
+
+static void count_groups(struct erasures *list)
+{
+    list->groups_n = 0;
+    for (uint32_t i = 0; i < list->n; i++) {
+        list->groups_n += !list->all[i].of_parent;
+    }
 }
 
 void erasures_remove(struct erasures *list, uint64_t revision)
@@ -66,6 +95,7 @@ void erasures_remove(struct erasures *list, uint64_t revision)
         }
     }
     list->n = kept_n;
+    count_groups(list);
 }
 
 uint64_t erasures_oldest(const struct erasures *list)
@@ -93,6 +123,7 @@ void erasures_load(struct erasures *list, struct bytes note)
     if (note.n > 0) {
         memcpy(list->all, note.data, note.n);
     }
+    count_groups(list);
 }
 
 /* Goes by the descriptor, so that it also erases a text that is added to Event
@@ -116,10 +147,19 @@ static void erase(Pb__Event *event)
         }
     }
     event->n_capabilities = 0;
+    event->parent = 0;
     if (event->kind == PB__EVENT_KIND__GROUP_FORGOTTEN) {
         event->text = text;
         event->actor = actor;
     }
+}
+
+static bool has_key(const struct erasures *list, uint64_t key,
+                    uint64_t revision)
+{
+    const uint32_t at = place_of(list, key);
+    return at < list->n && list->all[at].key == key &&
+           revision <= list->all[at].revision;
 }
 
 static bool is_listed(const struct erasures *list, const Pb__Event *event,
@@ -128,10 +168,9 @@ static bool is_listed(const struct erasures *list, const Pb__Event *event,
     if (event->group[0] == '\0') {
         return false;
     }
-    const uint64_t group = erasures_hash(event->namespace_, event->group);
-    const uint32_t at = place_of(list, group);
-    return at < list->n && list->all[at].group == group &&
-           revision <= list->all[at].revision;
+    const uint64_t hash = erasures_hash(event->namespace_, event->group);
+    return has_key(list, hash, revision) ||
+           (event->parent != 0 && has_key(list, event->parent, revision));
 }
 
 bool erasures_apply(const struct erasures *list, Pb__EventBatch *batch)

@@ -2,35 +2,42 @@
  * and what erasing does to an event.
  *
  * An erased event keeps its kind, numbers, times and namespace. All its other
- * texts and its capabilities are gone, except for the digest in
+ * texts, its capabilities and its parent are gone, except for the digest in
  * GROUP_FORGOTTEN. Every reader of the history calls erasures_apply(), so
  * answers don't wait until the stored events have changed
  * (node/log/node_erase.h).
  *
- * Owns no memory. Invariant: `all` is sorted by group, each group once. */
+ * A group is listed under two keys: the hash of its name for its own events,
+ * and its digest for the events that have it as their parent.
+ *
+ * Owns no memory. Invariant: `all` is sorted by key, each key once. */
 #ifndef NODE_CLIENTS_ERASURES_H
 #define NODE_CLIENTS_ERASURES_H
 
 #include "baton/v1/types.pb-c.h"
 #include "proto/base.h"
 
-#define ERASURES_MAX 4096u
+#define ERASURES_MAX 4096u /* groups */
 
 struct erasure {
-    uint64_t group;    /* erasures_hash() */
-    uint64_t revision; /* its events up to this one are erased */
+    uint64_t key;           /* erasures_hash(), or Event.parent */
+    uint64_t revision : 63; /* its events up to this one are erased */
+    uint64_t of_parent : 1;
 };
 
 struct erasures {
     uint32_t n;
-    struct erasure all[ERASURES_MAX];
+    uint32_t groups_n; /* those that aren't `of_parent` */
+    struct erasure all[2 * ERASURES_MAX];
 };
 
 /* Names that look the same have the same hash. */
 uint64_t erasures_hash(const char *namespace_name, const char *group);
 
-/* Adds a group, or raises its revision. The caller makes sure there's room. */
-void erasures_add(struct erasures *list, struct erasure erasure);
+bool erasures_is_full(const struct erasures *list);
+/* Adds the group of a GROUP_FORGOTTEN, or raises its revision. The list isn't
+ * full. */
+void erasures_add(struct erasures *list, const Pb__Event *event);
 /* Removes those up to this revision. */
 void erasures_remove(struct erasures *list, uint64_t revision);
 /* Returns the lowest revision; UINT64_MAX: the list is empty. */

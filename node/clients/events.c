@@ -56,6 +56,7 @@ static bool event_to_message(const struct event *e, struct arena *a,
     m->previous_session = e->previous_session;
     m->backup = e->backup;
     m->deadline_ms = e->deadline_ms;
+    m->parent = e->parent;
     m->score = e->score;
     m->attachment = e->attachment;
     m->state_bytes = e->state_bytes;

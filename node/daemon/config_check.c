@@ -331,7 +331,7 @@ static bool take_release(const struct checking *k)
     static const struct {
         const char *name;
         uint32_t commands;
-    } releases[] = {{"0.1.0", 1}};
+    } releases[] = {{"0.1.0", 1}, {"0.2.0", 5}};
     struct config *c = k->c;
     for (size_t i = 0; i < countof(releases); i++) {
         if (strcmp(c->compatible_with, releases[i].name) == 0) {
@@ -341,7 +341,7 @@ static bool take_release(const struct checking *k)
     return c->compatible_with[0] == 0 || c->commands_held != 0 ||
            complain(k, "compatible-with",
                     "expected an earlier release, such as %s",
-                    releases[countof(releases) - 1].name);
+                    releases[0].name);
 }
 
 static uint64_t round_up_to_power(uint64_t n)

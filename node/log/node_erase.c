@@ -35,7 +35,7 @@ static uint32_t proposed_n(const struct node *n)
 /* Half of the list is left for followers whose passes are slower. */
 bool node_erase_has_room(const struct node *n)
 {
-    return n->erasing.list.n + proposed_n(n) < ERASURES_MAX / 2;
+    return n->erasing.list.groups_n + proposed_n(n) < ERASURES_MAX / 2;
 }
 
 void node_erase_proposed(struct node *n, raft_index index)
@@ -58,15 +58,13 @@ static void make_room(struct node *n)
 void node_erase_group(struct node *n, const Pb__Event *event)
 {
     struct erasing *e = &n->erasing;
-    if (e->list.n == ERASURES_MAX) {
+    if (erasures_is_full(&e->list)) {
         make_room(n);
     }
     /* If it's still full, it is a note from behind this entry, which has the
      * group or has finished it. */
-    if (e->list.n < ERASURES_MAX) {
-        erasures_add(&e->list, (struct erasure){erasures_hash(event->namespace_,
-                                                              event->group),
-                                                event->revision});
+    if (!erasures_is_full(&e->list)) {
+        erasures_add(&e->list, event);
     }
     e->unsaved = true;
 }
@@ -99,8 +97,8 @@ uint64_t node_erase_deadline_ms(const struct node *n)
     if (e->reading || n->stopping || (e->to == 0 && !has_work(n))) {
         return UINT64_MAX;
     }
-    return e->to != 0 || e->list.n >= ERASURES_MAX / 4 ? e->step_ms
-                                                       : e->rest_ms;
+    return e->to != 0 || e->list.groups_n >= ERASURES_MAX / 4 ? e->step_ms
+                                                              : e->rest_ms;
 }
 
 void node_erase_step(struct node *n)
@@ -145,14 +143,14 @@ static bool erase_batch(struct node *n, const struct store_record *record)
 static void end_pass(struct node *n)
 {
     struct erasing *e = &n->erasing;
-    const uint32_t before_n = e->list.n;
+    const uint32_t before_n = e->list.groups_n;
     const uint64_t took_ms = n->now_ms - e->began_ms;
     /* Memory may reach further back than the disk. */
     history_trim(n->history, node_events_from(n));
     erasures_remove(&e->list, e->to);
     put_note(n);
     node_log(n, 2, "history_erased groups=%u revision=%llu ms=%llu",
-             before_n - e->list.n, (unsigned long long)e->to,
+             before_n - e->list.groups_n, (unsigned long long)e->to,
              (unsigned long long)took_ms);
     e->to = 0;
     e->rest_ms = n->now_ms + min_u64(REST_TIMES * took_ms, REST_MAX_MS);

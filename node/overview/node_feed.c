@@ -18,6 +18,7 @@ static void keep_claim(struct event_feed *f, const Pb__Event *e)
 {
     struct feed_claim *c = &f->claims[f->claims_n++ % FEED_CLAIMS];
     c->group = erasures_hash(e->namespace_, e->group);
+    c->parent = e->parent;
     c->n = codec_encode(&e->base, c->encoded, sizeof c->encoded);
 }
 
@@ -25,7 +26,8 @@ static void forget_claims(struct event_feed *f, const Pb__Event *e)
 {
     const uint64_t group = erasures_hash(e->namespace_, e->group);
     for (size_t i = 0; i < FEED_CLAIMS; i++) {
-        if (f->claims[i].group == group) {
+        if (f->claims[i].group == group ||
+            (e->parent != 0 && f->claims[i].parent == e->parent)) {
             memset(&f->claims[i], 0, sizeof f->claims[i]);
         }
     }

@@ -97,13 +97,12 @@ static bool take_batch(struct replica *r, Pb__EventBatch *batch)
 /* If the list is full, the oldest history goes instead, as in a node. */
 static void note_forgotten(struct replica *r, const Pb__Event *event)
 {
-    if (r->erasures.n == ERASURES_MAX) {
+    if (erasures_is_full(&r->erasures)) {
         const raft_index oldest = erasures_oldest(&r->erasures);
         r->events_from = max_u64(r->events_from, oldest + 1);
         erasures_remove(&r->erasures, oldest);
     }
-    const uint64_t group = erasures_hash(event->namespace_, event->group);
-    erasures_add(&r->erasures, (struct erasure){group, event->revision});
+    erasures_add(&r->erasures, event);
 }
 
 static bool take_result(struct replica *r, const struct registry_entry *entry)

@@ -48,6 +48,7 @@ struct backend *backend_open(const struct uplinks *uplinks, char *error,
     list_init(&b->answered);
     list_init(&b->lookups.ready);
     list_init(&b->lookups.later);
+    list_init(&b->forgotten.watches);
     for (size_t i = 0; i < countof(b->clients); i++) {
         b->clients[i].backend = b;
         list_init(&b->clients[i].sessions);
@@ -121,6 +122,8 @@ static void take_events(struct backend_client *c)
         if (e.type == BATON_DONE) {
             struct waiter *w = (struct waiter *)(uintptr_t)e.tag;
             w->done(w, e.reply);
+        } else if (e.tag != 0) {
+            forgotten_event(c, &e);
         } else {
             sessions_event(c, &e);
         }
@@ -143,6 +146,7 @@ uint64_t backend_turn(struct backend *b, uint64_t now_ms)
     }
     if (b->webhook != NULL) {
         next_ms = min_u64(next_ms, absent_tick(b, now_ms));
+        next_ms = min_u64(next_ms, forgotten_tick(b, now_ms));
         webhook_tell(b->webhook, now_ms);
     }
     return next_ms;
@@ -313,7 +317,7 @@ struct backend_job *backend_start(struct backend *b,
            sizeof job->namespace_name);
     memcpy(job->writer, q->grant->user, sizeof job->writer);
     memcpy(job->body, q->body.data, q->body.n);
-    if (strcmp(job->namespace_name, HUB_CLAIMS_NAMESPACE) == 0 ||
+    if (strcmp(job->namespace_name, CLAIMS_NAMESPACE) == 0 ||
         strcmp(job->namespace_name, RELAYS_NAMESPACE) == 0) {
         job_fail(job, BATON_NOT_ALLOWED, "this namespace is the relays' own");
     } else if (!request_read(q->path, (struct bytes){job->body, q->body.n},

@@ -212,7 +212,7 @@ static void call_webhook(const struct lookup *l, const char *device)
                              (json_int_t)l->revision, "late", l->late);
     if (body != NULL) {
         char *text = backend_dump(body);
-        webhook_post(l->backend->webhook, text);
+        forgotten_post(l->backend, group_of(l), l->revision, text);
         free(text);
     }
 }

@@ -4,6 +4,7 @@
  *   backend_shared.c    /v1/send, /v1/state
  *   backend_sessions.c  /v1/sessions
  *   backend_absent.c    finds the devices that the webhook names
+ *   backend_forgotten.c drops its calls about forgotten users
  */
 #ifndef RELAY_BACKEND_BACKEND_INNER_H
 #define RELAY_BACKEND_BACKEND_INNER_H
@@ -13,6 +14,8 @@
 #include "proto/map.h"
 #include "relay/backend/backend.h"
 #include "transport/list.h"
+
+#define FORGOTTEN_KEPT 256
 
 /* The client of one cluster. */
 struct backend_client {
@@ -71,6 +74,15 @@ struct backend {
         uint32_t n;        /* in both lists, and running */
         uint32_t running;
     } lookups;
+    struct {
+        struct list watches;
+        struct map by_name;
+        uint64_t tags; /* the last watch's */
+        uint64_t look_ms;
+        /* A ring of records, for lookups that end after their user's. */
+        struct webhook_subject latest[FORGOTTEN_KEPT];
+        uint32_t latest_n;
+    } forgotten;
     struct backend_counts counts;
 };
 
@@ -119,7 +131,7 @@ void shared_read(struct backend_job *job);
 void sessions_open(struct backend_job *job);
 /* Renews or closes. */
 void sessions_resume(struct backend_job *job);
-/* Takes each event but the answers to calls. */
+/* Takes each event but those of calls and watches. */
 void sessions_event(struct backend_client *c, const struct baton_event *e);
 /* Closes sessions that weren't renewed. Returns the time of the next call. */
 uint64_t sessions_tick(struct backend_client *c, uint64_t now_ms);
@@ -128,5 +140,15 @@ uint64_t sessions_tick(struct backend_client *c, uint64_t now_ms);
 void absent_posted(struct backend *b, const struct hub_posted *posted);
 /* Returns the time of the next call. */
 uint64_t absent_tick(struct backend *b, uint64_t now_ms);
+
+/* --- backend_forgotten.c -------------------------------------------------- */
+/* Calls the webhook about the user's message with that revision, unless the
+ * user was forgotten since. */
+void forgotten_post(struct backend *b, struct baton_scope user,
+                    uint64_t revision, const char *body);
+/* Takes each event of a watch. */
+void forgotten_event(struct backend_client *c, const struct baton_event *e);
+/* Returns the time of the next call. */
+uint64_t forgotten_tick(struct backend *b, uint64_t now_ms);
 
 #endif

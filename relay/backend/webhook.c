@@ -31,6 +31,9 @@ struct hook_call {
     struct list_node node;
     uint64_t due_ms;
     uint32_t failures;
+    bool forgotten; /* it gets no retry */
+    struct webhook_subject subject;
+    const char *namespace_name; /* stored behind the body */
     struct curl_slist *headers; /* of the current attempt */
     char body[];
 };
@@ -45,7 +48,8 @@ struct webhook {
     struct file_text secret;
     /* by their number of failures, so each list is in the order of time */
     struct list waiting[ATTEMPTS_MAX];
-    uint32_t running;
+    struct list under_way;
+    uint32_t running;  /* their number */
     char failure[128]; /* the latest one; empty: logged */
     struct webhook_counts counts;
 };
@@ -76,6 +80,7 @@ static void end_attempt(struct webhook *w, struct hook_call *call,
 {
     curl_slist_free_all(call->headers);
     call->headers = NULL;
+    list_remove(&call->node);
     w->running--;
     if (why == NULL) {
         w->counts.delivered++;
@@ -84,8 +89,8 @@ static void end_attempt(struct webhook *w, struct hook_call *call,
     }
     w->counts.failed++;
     (void)snprintf(w->failure, sizeof w->failure, "%s", why);
-    if (call->failures + 1 == ATTEMPTS_MAX) {
-        w->counts.dropped++;
+    if (call->forgotten || call->failures + 1 == ATTEMPTS_MAX) {
+        w->counts.dropped += !call->forgotten;
         end_call(w, call);
         return;
     }
@@ -151,6 +156,7 @@ static bool set_up(const struct webhook *w, CURL *curl, struct hook_call *call)
 static void begin_attempt(struct webhook *w, struct hook_call *call)
 {
     CURL *curl = curl_easy_init();
+    list_append(&w->under_way, &call->node);
     w->running++;
     if (curl == NULL || !sign(w, call) || !set_up(w, curl, call) ||
         curl_multi_add_handle(w->multi, curl) != CURLM_OK) {
@@ -255,6 +261,7 @@ struct webhook *webhook_open(const struct webhook_options *options, char *error,
     w->o = *options;
     w->local = token_fetch_is_local(options->url);
     (void)pthread_mutex_init(&w->lock, NULL);
+    list_init(&w->under_way);
     for (size_t i = 0; i < ATTEMPTS_MAX; i++) {
         list_init(&w->waiting[i]);
     }
@@ -285,22 +292,69 @@ static bool drop_one(struct webhook *w)
     return false;
 }
 
-void webhook_post(struct webhook *w, const char *body)
+void webhook_post(struct webhook *w, const char *namespace_name,
+                  struct webhook_subject subject, const char *body)
 {
     const size_t n = strlen(body) + 1;
+    const size_t name_n = strlen(namespace_name) + 1;
     (void)pthread_mutex_lock(&w->lock);
     const bool full = w->counts.queued >= w->o.queue_max;
     struct hook_call *call =
-        !full || drop_one(w) ? calloc(1, sizeof *call + n) : NULL;
+        !full || drop_one(w) ? calloc(1, sizeof *call + n + name_n) : NULL;
     w->counts.dropped += full || call == NULL;
     if (call != NULL) {
         memcpy(call->body, body, n);
+        call->namespace_name = memcpy(call->body + n, namespace_name, name_n);
+        call->subject = subject;
         list_append(&w->waiting[0], &call->node);
         w->counts.queued++;
         w->counts.untried++;
     }
     (void)pthread_mutex_unlock(&w->lock);
     (void)curl_multi_wakeup(w->multi);
+}
+
+/* The lists of all calls, for `i` up to ATTEMPTS_MAX. */
+static struct list *list_at(struct webhook *w, size_t i)
+{
+    return i < ATTEMPTS_MAX ? &w->waiting[i] : &w->under_way;
+}
+
+void webhook_forget(struct webhook *w, struct webhook_subject until)
+{
+    (void)pthread_mutex_lock(&w->lock);
+    for (size_t i = 0; i <= ATTEMPTS_MAX; i++) {
+        struct list *list = list_at(w, i);
+        struct list_node *next = NULL;
+        for (struct list_node *n = list_first(list); n != NULL; n = next) {
+            struct hook_call *call = LIST_OWNER(n, struct hook_call, node);
+            next = list_after(list, n);
+            call->forgotten |= webhook_covers(until, call->subject);
+            if (call->forgotten && list != &w->under_way) {
+                list_remove(n);
+                end_call(w, call);
+            }
+        }
+    }
+    (void)pthread_mutex_unlock(&w->lock);
+}
+
+void webhook_each(struct webhook *w,
+                  void (*visit)(void *arg, const char *namespace_name,
+                                uint64_t revision),
+                  void *arg)
+{
+    (void)pthread_mutex_lock(&w->lock);
+    for (size_t i = 0; i <= ATTEMPTS_MAX; i++) {
+        struct list *list = list_at(w, i);
+        for (struct list_node *n = list_first(list); n != NULL;
+             n = list_after(list, n)) {
+            const struct hook_call *call =
+                LIST_OWNER(n, struct hook_call, node);
+            visit(arg, call->namespace_name, call->subject.revision);
+        }
+    }
+    (void)pthread_mutex_unlock(&w->lock);
 }
 
 void webhook_tell(struct webhook *w, uint64_t now_ms)

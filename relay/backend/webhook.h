@@ -31,8 +31,28 @@ struct webhook *webhook_open(const struct webhook_options *options, char *error,
 MUST_USE bool webhook_read_secret(struct webhook *w, char *error,
                                   size_t error_bytes);
 
-/* Copies the body. */
-void webhook_post(struct webhook *w, const char *body);
+/* The message that a call is about. */
+struct webhook_subject {
+    uint64_t user; /* a digest of the namespace and the name */
+    uint64_t revision;
+};
+/* True for the same user's messages before `until`. */
+static inline bool webhook_covers(struct webhook_subject until,
+                                  struct webhook_subject one)
+{
+    return one.user == until.user && one.revision < until.revision;
+}
+
+/* Copies the texts. */
+void webhook_post(struct webhook *w, const char *namespace_name,
+                  struct webhook_subject subject, const char *body);
+/* Ends the calls that `until` covers. An attempt under way is the last one. */
+void webhook_forget(struct webhook *w, struct webhook_subject until);
+/* Shows each queued call to `visit`, which must not call the webhook. */
+void webhook_each(struct webhook *w,
+                  void (*visit)(void *arg, const char *namespace_name,
+                                uint64_t revision),
+                  void *arg);
 /* Logs the latest failure, now and then. */
 void webhook_tell(struct webhook *w, uint64_t now_ms);
 

@@ -111,11 +111,8 @@ void hub_close_connection(struct hub *h, hub_conn c, Pb__CloseCode code,
                           const char *reason);
 
 /* --- cluster -------------------------------------------------------------- */
-/* Each reserved key is a session in this namespace. */
-#define HUB_CLAIMS_NAMESPACE "baton-claims"
-
 enum hub_call_type {
-    HUB_OPEN = 1, /* tab, secret, capabilities, observer */
+    HUB_OPEN = 1, /* tab, secret, capabilities, observer, parent */
     HUB_ATTACH,   /* session, secret */
     HUB_UPDATE,   /* session, capabilities, observer if set_observer */
     HUB_CLOSE,    /* session, state */
@@ -138,6 +135,8 @@ struct hub_call {
     uint64_t tag; /* returned in BATON_DONE, or names the watch */
     struct baton_scope scope;
     const char *tab;
+    const char *parent; /* both as in OpenSession; NULL: empty */
+    const char *parent_namespace;
     uint64_t session;
     uint64_t epoch;
     bool accept;

@@ -237,6 +237,7 @@ static void fill_job(struct hub *h, struct tab *t, enum hub_call_type type,
                                       group_name(t->device->room->group),
                                       t->device->name};
     out->tab = t->name;
+    out->parent = t->device->parent;
     out->secret = t->secret;
     out->observer = t->observer;
     switch (type) {

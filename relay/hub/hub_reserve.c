@@ -50,6 +50,8 @@ struct reservation {
     uint8_t secret[BATON_SECRET_BYTES];
     char group[NAME_BYTES_MAX + 1];
     char device[NAME_BYTES_MAX + 1];
+    char parent_namespace[NAME_BYTES_MAX + 1];
+    char parent[NAME_BYTES_MAX + 1];
     char owner[]; /* name of the asking device */
 };
 
@@ -98,9 +100,11 @@ static bool is_by(const Pb__SessionInfo *s, uint64_t tab)
 void hub_reservation_fill(struct hub *h, const struct reservation *reservation,
                           struct hub_call *out)
 {
-    out->scope = (struct baton_scope){HUB_CLAIMS_NAMESPACE, reservation->group,
+    out->scope = (struct baton_scope){CLAIMS_NAMESPACE, reservation->group,
                                       reservation->device};
     out->tab = "claim";
+    out->parent = reservation->parent;
+    out->parent_namespace = reservation->parent_namespace;
     out->secret = reservation->secret;
     out->observer = true;
     out->session = reservation->session;
@@ -177,17 +181,28 @@ static void name_group(const char *namespace_name, const char *group,
     name_of(path, out);
 }
 
+static uint64_t key_of(const char *scope)
+{
+    return XXH3_64bits(scope, strlen(scope)) | 1;
+}
+
 static void name_reservation(struct reservation *reservation,
                              const struct hub_room *r, const char *key)
 {
     char path[2 * NAME_BYTES_MAX + HUB_KEY_BYTES_MAX + 3];
     name_group(r->ns->name, group_name(r->group), reservation->group);
     name_of(key, reservation->device);
+    (void)snprintf(reservation->parent_namespace,
+                   sizeof reservation->parent_namespace, "%s", r->ns->name);
+    (void)snprintf(reservation->parent, sizeof reservation->parent, "%s",
+                   group_name(r->group));
     int n = snprintf(path, sizeof path, "%s/%s/%s", r->ns->name,
                      group_name(r->group), key);
     const XXH128_hash_t hash = XXH3_128bits(path, (size_t)n);
     memcpy(reservation->secret, &hash, sizeof reservation->secret);
-    reservation->key = hash.low64 | 1;
+    (void)snprintf(path, sizeof path, CLAIMS_NAMESPACE "/%s/%s",
+                   reservation->group, reservation->device);
+    reservation->key = key_of(path);
 }
 
 /* --- answers -------------------------------------------------------------- */
@@ -415,6 +430,17 @@ void hub_reservations_forget(struct hub *h, const char *namespace_name,
             heap_drop(&h->timers, &r->timer);
             set_timer(h, r);
         }
+    }
+}
+
+void hub_reservation_closed(struct hub *h, const struct baton_event *e)
+{
+    struct reservation *r = map_get(&h->reservations, key_of(e->scope));
+    /* Without a revision the lease has ended, and the session is still there.
+     */
+    if (r != NULL && r->session == e->session && !r->ending &&
+        e->revision != 0) {
+        end(h, r);
     }
 }
 

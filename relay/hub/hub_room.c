@@ -387,5 +387,6 @@ void hub_device_trim(struct hub *h, struct hub_device *d)
     heap_drop(&h->timers, &d->timer);
     hub_room_drop(h, d->room);
     free(d->activity);
+    free(d->parent);
     free(d);
 }

@@ -45,6 +45,7 @@ struct hub_device {
     uint32_t timer;  /* without a connection: until it counts as gone */
     uint64_t number; /* of the last presence sent; 0: none */
     char *activity;  /* NULL: none */
+    char *parent;    /* of a slot: the user's group; owned. Otherwise NULL */
     bool frozen;
     bool gone; /* Views hide it, though it may still have sessions */
     char name[];

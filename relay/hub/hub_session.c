@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
+#include "relay/hub/hub_reserve.h"
 #include "relay/hub/hub_room.h"
 
 /* after a lost answer, events may be for an unknown session for this long */
@@ -302,6 +303,9 @@ void hub_session_event(struct hub *h, const struct baton_event *e)
         t = hold_early(h, e);
     }
     if (t == NULL) {
+        if (e->type == BATON_SESSION_CLOSED) {
+            hub_reservation_closed(h, e);
+        }
         return;
     }
     if (!ends) {

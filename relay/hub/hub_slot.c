@@ -4,8 +4,8 @@
  *   acme/alice, slot "uploads/3"  -->  acme/#slot-HASH/slot
  *   device laptop, tab mail       -->  the tab #HASH
  *
- * So no relay, old or new, shows contenders to the user's group, and the
- * cluster has no name of the user there. The hash is SHA-256: a user chooses
+ * So no relay, old or new, shows contenders to the user's group. That group is
+ * their parent, so its Forget reaches them. The hash is SHA-256: a user chooses
  * the slot's name, and must not find one that leads to another user's slot. */
 #include <openssl/sha.h>
 #include <stdio.h>
@@ -50,5 +50,9 @@ struct hub_device *hub_slot_get(struct hub *h, const struct browser_conn *c,
     struct hub_room *r = hub_room_get(h, c->room->ns->name, group);
     struct hub_device *d = hub_device_get(h, r, "slot");
     hub_room_drop(h, r);
+    if (d->parent == NULL) {
+        const size_t n = strlen(slot[0]) + 1;
+        d->parent = memcpy(hub_alloc(n), slot[0], n);
+    }
     return d;
 }

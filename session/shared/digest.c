@@ -114,3 +114,14 @@ void digest_group_text(struct bytes namespace_name, struct bytes group,
     }
     out[DIGEST_TEXT_BYTES - 1] = '\0';
 }
+
+uint64_t digest_parent(struct bytes namespace_name, struct bytes group)
+{
+    uint8_t digest[DIGEST_BYTES];
+    uint64_t parent = 0;
+    digest_group(namespace_name, group, digest);
+    for (size_t i = 0; i < sizeof parent; i++) {
+        parent = parent << 8 | digest[i];
+    }
+    return max_u64(parent, 1);
+}

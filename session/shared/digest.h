@@ -18,5 +18,7 @@ void digest_group(struct bytes namespace_name, struct bytes group,
 /* The same in hex with a NUL, as in the event GROUP_FORGOTTEN. */
 void digest_group_text(struct bytes namespace_name, struct bytes group,
                        char out[DIGEST_TEXT_BYTES]);
+/* Its first 8 bytes, as sessions and events name their parent. Never 0. */
+uint64_t digest_parent(struct bytes namespace_name, struct bytes group);
 
 #endif

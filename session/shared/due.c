@@ -1,5 +1,6 @@
 /* The commands that the Raft leader proposes for shared data. */
 #include "session/shared/blob.h"
+#include "session/shared/family.h"
 #include "session/shared/shared.h"
 #include "session/shared/shelf.h"
 
@@ -48,17 +49,6 @@ static bool due_expire(const struct registry *r, slot s, Pb__Path *path,
     return true;
 }
 
-/* Returns the group's next session; 0 at the end. */
-static slot session_after(const struct registry *r, slot s)
-{
-    const struct session *session = session_at(r, s);
-    if (session->next != 0) {
-        return session->next;
-    }
-    const slot device = device_at(r, session->device)->next;
-    return device == 0 ? 0 : device_at(r, device)->sessions;
-}
-
 /* Proposes several parts at once, like the sweep of a lease. */
 static uint32_t due_sweeps(const struct registry *r, Pb__Path *path,
                            struct due_room room, uint32_t *out_work)
@@ -66,9 +56,8 @@ static uint32_t due_sweeps(const struct registry *r, Pb__Path *path,
     struct shared_place p;
     place_of_path(r, path, &p);
     const uint64_t index = shelf_at(r, p.shelf)->forgetting;
-    slot at = p.group == 0
-                  ? 0
-                  : device_at(r, group_at(r, p.group)->devices)->sessions;
+    const struct family f = family_of(&p);
+    slot at = family_next(r, f, 0);
     uint32_t n = 0;
     do {
         Pb__SweepGroup *m = arena_alloc(room.arena, sizeof *m);
@@ -80,7 +69,7 @@ static uint32_t due_sweeps(const struct registry *r, Pb__Path *path,
         m->group = path;
         m->sessions = ids;
         for (; at != 0 && m->n_sessions < SWEEP_MAX;
-             at = session_after(r, at)) {
+             at = family_next(r, f, at)) {
             if (session_at(r, at)->id < index) {
                 ids[m->n_sessions++] = session_at(r, at)->id;
             }

@@ -4,6 +4,7 @@
 #include "session/commands.h"
 #include "session/shared/blob.h"
 #include "session/shared/change.h"
+#include "session/shared/family.h"
 #include "session/shared/shared.h"
 #include "session/table/find.h"
 
@@ -152,24 +153,20 @@ void shared_group_left(struct apply *a, slot group)
 
 /* --- Forget --------------------------------------------------------------- */
 
-/* Finds the group's sessions that were opened before that index. Returns their
- * number, or SWEEP_MAX + 1 if there are more than fit. */
-static uint32_t sessions_before(const struct registry *r, slot group,
+/* Finds the family's sessions that were opened before that index. Returns
+ * their number, or SWEEP_MAX + 1 if there are more than fit. */
+static uint32_t sessions_before(const struct registry *r, struct family f,
                                 uint64_t index, slot out[SWEEP_MAX])
 {
     uint32_t n = 0;
-    slot d = group == 0 ? 0 : group_at(r, group)->devices;
-    for (; d != 0; d = device_at(r, d)->next) {
-        slot s = device_at(r, d)->sessions;
-        for (; s != 0; s = session_at(r, s)->next) {
-            if (session_at(r, s)->id >= index) {
-                continue;
-            }
-            if (n == SWEEP_MAX) {
-                return n + 1;
-            }
-            out[n++] = s;
+    for (slot s = family_next(r, f, 0); s != 0; s = family_next(r, f, s)) {
+        if (session_at(r, s)->id >= index) {
+            continue;
         }
+        if (n == SWEEP_MAX) {
+            return n + 1;
+        }
+        out[n++] = s;
     }
     return n;
 }
@@ -185,7 +182,12 @@ static void forget_data(struct apply *a, const Pb__Path *path)
         erase_shelf(a, &p);
     }
     digest_group_text(p.namespace_name, p.group_name, digest);
-    (void)change_emit(a, &p, EVENT_GROUP_FORGOTTEN, check_bytes(digest));
+    struct event *e =
+        change_emit(a, &p, EVENT_GROUP_FORGOTTEN, check_bytes(digest));
+    /* Until then no event has a parent, and older nodes can't erase by one. */
+    if (registry_command_version(a->r) >= COMMAND_VERSION_PARENT) {
+        e->parent = family_of(&p).parent;
+    }
 }
 
 /* The mark needs a shelf. It may exceed the limit: Forget makes room. */
@@ -210,7 +212,7 @@ void shared_forget(struct apply *a, const Pb__Command *command)
     slot sessions[SWEEP_MAX];
     struct shared_place p;
     place_of_path(a->r, path, &p);
-    const uint32_t n = sessions_before(a->r, p.group, a->index, sessions);
+    const uint32_t n = sessions_before(a->r, family_of(&p), a->index, sessions);
     if (n > SWEEP_MAX) {
         forget_in_parts(a, &p);
         return;
@@ -225,12 +227,13 @@ static uint32_t sessions_named(const struct registry *r,
                                const struct shared_place *p,
                                const Pb__SweepGroup *c, slot out[SWEEP_MAX])
 {
+    const struct family f = family_of(p);
     uint32_t n = 0;
     for (size_t i = 0; i < c->n_sessions; i++) {
         const slot s = find_session(r, c->sessions[i]);
         bool meant = s != 0 &&
                      c->sessions[i] < shelf_at(r, p->shelf)->forgetting &&
-                     device_at(r, session_at(r, s)->device)->group == p->group;
+                     family_has(r, f, s);
         for (uint32_t k = 0; k < n; k++) {
             meant = meant && out[k] != s;
         }
@@ -264,7 +267,7 @@ void shared_sweep(struct apply *a, const Pb__Command *command)
     sessions_close(a, sessions, n, CAUSE_FORGOTTEN);
     place_of_path(r, c->group, &p);
     /* Another Forget may have come after the leader's decision. */
-    if (c->done && sessions_before(r, p.group, index, sessions) == 0) {
+    if (c->done && sessions_before(r, family_of(&p), index, sessions) == 0) {
         forget_data(a, c->group);
     }
 }

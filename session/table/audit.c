@@ -147,6 +147,7 @@ static void check_session(const struct registry *r, slot s)
                      &compared_n) == s);
     ASSERT(session->id <= r->applied);
     ASSERT(session->attachment > 0);
+    parents_check(r, s);
     ASSERT(l->id != 0 && (l->object.flags & FLAG_DELETED) == 0);
     ASSERT_IMPLIES(detached, (l->object.flags & FLAG_ENDED) != 0);
     ASSERT_IMPLIES(detached, session_extra(r, session) != NULL);

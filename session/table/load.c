@@ -187,6 +187,9 @@ static void load_session_fields(struct registry *r, slot s,
             .slow_since_ms = row->slow_since_ms,
         };
     }
+    if (row->parent != 0) {
+        parents_add(r, s, row->parent);
+    }
     if (row->n_features > 0) {
         features_set(r, session, row->features, row->n_features);
     }

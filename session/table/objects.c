@@ -262,6 +262,9 @@ void remove_session(struct apply *a, slot session)
     struct device *d = device_at(r, s->device);
     bool detached = (s->object.flags & FLAG_DETACHED) != 0;
     due_set(r, DUE_SESSION, session, UINT64_MAX);
+    if (parents_of(r, s) != 0) {
+        parents_remove(r, session);
+    }
     session_extra_drop(r, s);
     tabs_remove(r, session);
     ring_out(r, lease_at(r, s->lease), session, detached);

@@ -242,6 +242,7 @@ static struct bytes encode_session(const struct registry *r, slot s,
         row.cooldown_until_ms = extra->cooldown_until_ms;
         row.demoted_until_ms = extra->demoted_until_ms;
         row.slow_since_ms = extra->slow_since_ms;
+        row.parent = extra->parent;
         row.n_features = features_split(features_of(r, session), features);
         row.features = features;
     }

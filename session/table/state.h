@@ -4,6 +4,7 @@
  *   extras.h   data that few of them need
  *   find.h     finds them by name or id
  *   tabs.h     finds a device's session by its tab
+ *   parents.h  finds sessions by their parent
  *   names.h    names
  *   pool.h     arrays of objects
  *   table.h    hash tables
@@ -22,6 +23,7 @@
 #include "session/shared/records.h"
 #include "session/table/names.h"
 #include "session/table/objects.h"
+#include "session/table/parents.h"
 #include "session/table/pool.h"
 #include "session/table/table.h"
 
@@ -85,6 +87,7 @@ struct registry {
     struct table sessions;
     struct table leases;
     struct table nonces;
+    struct parents parents;
 
     /* Indexes of scopes with at least this many contenders. Their arrays have
      * the slots of sessions and devices, and are untouched for other scopes. */

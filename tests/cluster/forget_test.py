@@ -1,8 +1,13 @@
 """`baton forget` erases a group on every node, and leaves a record."""
 import hashlib
 import json
+import os
 
+from gateway import Gateway
 from lab import Relay, equal, path_of, run, until
+from relay_shared_test import open_tab, works
+from relay_webhook_test import Receiver
+from tenants import Tenants
 
 GROUP = 'acme/secret-user'
 DIGEST = hashlib.sha256(GROUP.encode()).hexdigest()
@@ -87,4 +92,115 @@ def a_group_can_come_back(lab):
           [('group_forgotten', ''), ('session_opened', 'new')])
 
 
-run([names_leave_every_node, a_group_can_come_back])
+def use_everything(lab, cluster, relay, user):
+    """All names begin with `user`, or are hashes of such names. Returns the
+    user's page, and a worker that holds a slot."""
+    group = 'acme/' + user
+    worker = ('elect', group, '--slots', 1, '--tab', user + '-worker',
+              '--feature', user + '-feature')
+    lab.baton(cluster, *worker, '--pool', 'finished', '--', 'true')
+    started = os.path.join(lab.folder, user)
+    running = lab.background(cluster, *worker, '--', 'sh', '-c',
+                             ': > "$0"; exec sleep 600', started)
+    until('the worker runs', lambda: os.path.exists(started))
+    page = relay.device(user, user + '-device', (user + '-tab',))
+    page.grant()
+    open_tab(page, 2, user + '-tab', slot='uploads/0', features=[user + '-own'])
+    works(page, 2, 'LEVEL_DEVICE')
+    for key, ttl_ms in (('-past', 1), ('-key', 600000)):
+        page.answer(claim={'tab': 1, 'key': user + key, 'ttl_ms': ttl_ms})
+    relay.ok('/v1/state', op='set', user=user, key=user + '-key', value=1)
+    return page, running.process
+
+
+def hashed_groups(events):
+    return {one['scope'].split('/')[1] for one in events
+            if '/#' in one['scope']}
+
+
+def one_command_is_enough(lab):
+    cluster, receiver = lab.cluster(1), Receiver(lab)
+    receiver.status = 500
+    pages, dead = (Gateway(lab, cluster, name).start()
+                   for name in ('pages', 'dead'))
+    # It has no page, so nothing else makes it follow the namespace.
+    pushing = Gateway(lab, cluster, 'pushing', **receiver.settings).start()
+
+    def events():
+        return lab.baton(cluster, 'events', '--from', 1)
+
+    _, other = use_everything(lab, cluster, pages, 'bob')
+    of_bob = hashed_groups(events())
+    equal('three slots, and the reservations', len(of_bob), 4)
+    page, worker = use_everything(lab, cluster, pages, 'secret')
+    gone = dead.device('secret', 'secret-phone')
+    gone.grant()
+    assert gone.answer(claim={'tab': 1, 'key': 'secret-orphan',
+                              'ttl_ms': 600000}).claimed.won
+    dead.process.kill()
+    for user in ('bob', 'secret'):
+        pushing.ok('/v1/send', user=user, device=user + '-away', data=1)
+    until('both calls wait', lambda: pushing.metric('webhook_queued') == 2)
+    equal('with the user', len(hashed_groups(events())), 8)
+
+    lab.baton(cluster, 'forget', 'acme/secret')
+    page.socket.until_closed()
+    worker.ended()
+    until('the call is dropped', lambda: pushing.metric('webhook_queued') == 1)
+    receiver.status = 204
+    has_finished(cluster.nodes[1])
+    history, sessions = events(), lab.sessions(cluster)
+    for shown in (json.dumps(history), json.dumps(sessions),
+                  cluster.nodes[1].get('/v1/sessions/baton-claims')[2]):
+        assert 'secret' not in shown and 'bob-key' in shown, shown
+    equal('hashes in the history', hashed_groups(history), of_bob)
+    assert other.running() and 'bob-feature' in json.dumps(sessions), sessions
+    until('the other call', lambda: pushing.metric('webhook_queued') == 0, 40)
+    equal('called', [call['user'] for call in receiver.calls], ['bob'])
+
+
+def a_large_pool_ends_in_parts(lab):
+    """The user has no session. The parents come from a checkpoint."""
+    cluster = lab.cluster(1)
+    relay = Relay(cluster)
+    for at in range(150):
+        relay.command('open_session', {
+            'path': path_of('acme/#%d/slot' % (at % 50)), 'secret': bytes(16),
+            'tab': 'secret-%d' % at, 'parent': 'secret-user'})
+    lab.baton(cluster, 'forget', 'acme/bob')
+    has_finished(cluster.nodes[1])
+    cluster.nodes[1].kill()
+    cluster.nodes[1].start()
+    cluster.leader()
+    equal('before', len(lab.sessions(cluster, 'acme')), 150)
+    lab.baton(cluster, 'forget', GROUP)
+    equal('after', lab.sessions(cluster, 'acme'), [])
+    events = lab.baton(cluster, 'events', '--from', 1)
+    assert 'secret' not in json.dumps(events) and not hashed_groups(events)
+
+
+def a_tenant_reaches_only_its_own_reservations(lab):
+    cluster = lab.cluster(1)
+    tenants = Tenants(lab, cluster)
+    tenants.add('relay', {'*': ('read', 'register', 'lead', 'policy', 'write')})
+    tenants.add('acme', {'acme': ('read', 'write', 'pass')})
+    relay = Gateway(lab, cluster,
+                    cluster_token_file=tenants.file('relay')).start()
+    for space in ('acme', 'games'):
+        page = relay.device(claims={'ns': space})
+        page.grant()
+        assert page.answer(claim={'tab': 1, 'key': 'key-of-' + space,
+                                  'ttl_ms': 600000}).claimed.won
+    as_acme = ('--token-file', tenants.file('acme'))
+    lab.baton(cluster, *as_acme, 'forget', 'acme/alice')
+    left = lab.baton(cluster, *tenants.root, 'sessions', 'baton-claims')
+    equal('left', left['device'], 'key-of-games')
+    for group in ('games/alice', left['group']):
+        refusal = lab.baton(cluster, *as_acme, 'forget', group, code=4)
+        equal(group, refusal['error'], 'NOT_ALLOWED')
+    events = json.dumps(lab.baton(cluster, *tenants.root, 'events', '--from', 1))
+    assert 'key-of-games' in events and 'key-of-acme' not in events, events
+
+
+run([names_leave_every_node, a_group_can_come_back, one_command_is_enough,
+     a_large_pool_ends_in_parts, a_tenant_reaches_only_its_own_reservations])

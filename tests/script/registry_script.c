@@ -9,6 +9,7 @@
  *   sweep lease=1 sessions=(2,3)
  *   touched leases=(1,4)
  *   open lease=1 path=ns/g/d/t secret=7 priority=5 battery=80 observer=1
+ *        [parent=g [parent_namespace=ns]] [version=5]
  *   update lease=1 session=2 attachment=1 battery=20 observer=0
  *   close lease=1 session=2 attachment=1 state=TEXT
  *   attach lease=4 session=2 secret=7
@@ -162,7 +163,8 @@ static void from_client(struct world *w, struct build *b, FILE *f)
 {
     uint64_t lease = num(b, "lease");
     uint64_t *sequence = &w->sequences[lease % SEQUENCES_MAX];
-    b->command.version = COMMAND_VERSION;
+    b->command.version =
+        (uint32_t)datadriven_number(b->text, "version", COMMAND_VERSION);
     b->command.lease = lease;
     b->command.sequence = datadriven_number(b->text, "seq", *sequence + 1);
     b->command.first_outstanding = num(b, "first");
@@ -248,6 +250,8 @@ static void run_open(struct world *w, struct build *b, FILE *f)
     m.n_capabilities = caps_of(b);
     m.capabilities = b->cap_list;
     m.observer = num(b, "observer") != 0;
+    m.parent = text(b, "parent");
+    m.parent_namespace = text(b, "parent_namespace");
     b->command.op_case = PB__COMMAND__OP_OPEN_SESSION;
     b->command.open_session = &m;
     from_client(w, b, f);

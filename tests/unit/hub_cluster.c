@@ -243,6 +243,11 @@ void kit_close_elsewhere(struct kit *k, uint64_t id)
     }
 }
 
+void kit_close_unasked(struct kit *k, uint64_t id)
+{
+    end_session(k, kit_session(k, id));
+}
+
 void kit_take(struct kit *k, uint64_t id)
 {
     struct kit_session *s = kit_session(k, id);

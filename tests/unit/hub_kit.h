@@ -127,6 +127,8 @@ struct kit_scope *kit_scope(struct kit *k, const char *group,
 uint64_t kit_open_elsewhere(struct kit *k, const char *group,
                             const char *device, const char *tab);
 void kit_close_elsewhere(struct kit *k, uint64_t id);
+/* The cluster closes one of the hub's sessions, as a Forget does. */
+void kit_close_unasked(struct kit *k, uint64_t id);
 /* Ends the hub's lease. The library learns of it when it next reaches the
  * cluster. */
 void kit_end_lease(struct kit *k);

@@ -114,7 +114,9 @@ struct kit_news *kit_news_tell(struct kit *k, uint64_t session,
 
 static void give(struct kit *k, struct kit_news *n)
 {
-    (void)snprintf(n->scope, sizeof n->scope, "acme/%s%s%s", n->group,
+    const bool claim = n->group[0] == '#' && strcmp(n->tab, "claim") == 0;
+    (void)snprintf(n->scope, sizeof n->scope, "%s/%s%s%s",
+                   claim ? CLAIMS_NAMESPACE : "acme", n->group,
                    n->e.group_scope ? "" : "/",
                    n->e.group_scope ? "" : n->device);
     n->e.scope = n->scope;
@@ -198,8 +200,9 @@ static void role_changed(struct kit *k, struct kit_news *n,
     give_change(k, n, role_news(r, n->what, n->e.epoch, k->leads), held);
 }
 
+/* `revision` 0: it ended with the lease. */
 static void session_ended(struct kit *k, struct kit_session *s,
-                          enum baton_event_type how)
+                          enum baton_event_type how, uint64_t revision)
 {
     for (int group = 1; group >= 0; group--) {
         struct kit_news lost = {.what = ROLE_NEWS_CLOSED};
@@ -207,7 +210,7 @@ static void session_ended(struct kit *k, struct kit_session *s,
         lost.e.group_scope = group == 1;
         role_changed(k, &lost, s);
     }
-    struct kit_news end = {.e.type = how};
+    struct kit_news end = {.e.type = how, .e.revision = revision};
     kit_news_name(&end, s);
     s->known = false;
     memset(s->roles, 0, sizeof s->roles);
@@ -228,7 +231,7 @@ void kit_news_deliver(struct kit *k, struct kit_news *n)
         break;
     case OF_END:
         if (s->known) {
-            session_ended(k, s, n->e.type);
+            session_ended(k, s, n->e.type, n->e.revision);
         }
         break;
     case OF_LEASE:
@@ -236,7 +239,7 @@ void kit_news_deliver(struct kit *k, struct kit_news *n)
             struct kit_session *of = &k->sessions[i];
             if (of->known &&
                 (of->lease == n->e.session || of->lease == KIT_OTHER_LEASE)) {
-                session_ended(k, of, BATON_SESSION_CLOSED);
+                session_ended(k, of, BATON_SESSION_CLOSED, 0);
             }
         }
         give(k, n);

@@ -80,6 +80,18 @@ static void forgetting_a_user_ends_only_their_reservations(void **state)
     assert_true(kit_session(k, bobs)->open);
 }
 
+/* The relay doesn't watch the namespace, and only its session's end shows. */
+static void a_key_is_free_once_the_cluster_closed_it(void **state)
+{
+    struct kit *k = *state;
+    claim(k, 1, "a", 60000);
+    kit_close_unasked(k, k->sessions[k->sessions_n - 1].id);
+    kit_wait(k, 100);
+    say_forget(k);
+    claim(k, 2, "a", 1000);
+    say_expect(k, "2: claimed won for 1000 re 5\n");
+}
+
 static void one_tab_of_the_device_gets_it(void **state)
 {
     struct kit *k = *state;
@@ -241,6 +253,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         FLOW(one_device_gets_a_key),
         FLOW(forgetting_a_user_ends_only_their_reservations),
+        FLOW(a_key_is_free_once_the_cluster_closed_it),
         FLOW(one_tab_of_the_device_gets_it),
         FLOW(without_a_tab_the_device_gets_it),
         FLOW(a_tab_asks_again_elsewhere),

@@ -168,6 +168,9 @@ static void make_session_op(struct noise *noise, struct message *m)
         m->open_session.n_capabilities = make_caps(noise, m);
         m->open_session.capabilities = m->cap_list;
         m->open_session.observer = noise_one_in(noise, 8);
+        /* Draws no number, so log_meaning_test shows that older versions
+         * ignore it. */
+        m->open_session.parent = id % 3 == 0 ? "alice" : "";
         set_op(m, PB__COMMAND__OP_OPEN_SESSION, &m->open_session);
         return;
     }

@@ -1,0 +1,49 @@
+#include "session/shared/family.h"
+
+#include "session/table/state.h"
+
+struct family family_of(const struct shared_place *p)
+{
+    return (struct family){p->group,
+                           digest_parent(p->namespace_name, p->group_name)};
+}
+
+static bool is_in_group(const struct registry *r, struct family f, slot s)
+{
+    return device_at(r, session_at(r, s)->device)->group == f.group;
+}
+
+bool family_has(const struct registry *r, struct family f, slot session)
+{
+    ASSERT(f.parent != 0);
+    return is_in_group(r, f, session) ||
+           parents_of(r, session_at(r, session)) == f.parent;
+}
+
+static slot next_in_group(const struct registry *r, slot group, slot after)
+{
+    if (after != 0 && session_at(r, after)->next != 0) {
+        return session_at(r, after)->next;
+    }
+    const slot device = after == 0
+                            ? group_at(r, group)->devices
+                            : device_at(r, session_at(r, after)->device)->next;
+    return device == 0 ? 0 : device_at(r, device)->sessions;
+}
+
+slot family_next(const struct registry *r, struct family f, slot after)
+{
+    ASSERT_IMPLIES(after != 0, family_has(r, f, after));
+    slot s = after;
+    if (f.group != 0 && (after == 0 || is_in_group(r, f, after))) {
+        s = next_in_group(r, f.group, after);
+        if (s != 0) {
+            return s;
+        }
+    }
+    /* A session may have its own group as its parent. */
+    do {
+        s = parents_next(r, f.parent, s);
+    } while (s != 0 && is_in_group(r, f, s));
+    return s;
+}

@@ -1,0 +1,21 @@
+/* family.h - the sessions that a Forget closes: those of the group, and those
+ * that have it as their parent (session/table/parents.h). */
+#ifndef SESSION_SHARED_FAMILY_H
+#define SESSION_SHARED_FAMILY_H
+
+#include "session/shared/shelf.h"
+
+/* Valid until a session ends. */
+struct family {
+    slot group; /* 0: it has no session */
+    uint64_t parent;
+};
+
+struct family family_of(const struct shared_place *p);
+bool family_has(const struct registry *r, struct family f, slot session);
+/* Returns the next session; `after` 0: the first. 0: the end. The group's own
+ * sessions come first: their end makes relays drop the user's pages, which
+ * would otherwise open the other ones again. */
+slot family_next(const struct registry *r, struct family f, slot after);
+
+#endif
