@@ -217,7 +217,8 @@ void hub_echo(struct hub *h, struct browser_conn *c, const Pb__TabEcho *echo)
     c->echoes++;
     c->heard_ms = h->now_ms;
     bool again = false;
-    for (size_t i = 0; i < echo->n_tabs; i++) {
+    /* Without a tab, contenders count as silent: see hub_slot.c. */
+    for (size_t i = 0; c->tabs_n > c->slots_n && i < echo->n_tabs; i++) {
         struct tab *t = hub_tab_of(c, echo->tabs[i]);
         if (t != NULL) {
             echoed(h, c, t, echo->seq);

@@ -81,7 +81,8 @@ bool hub_session_next(const struct hub *h, const struct tab *t,
     }
     *out = t->session != 0 ? HUB_ATTACH : HUB_OPEN;
     /* A disconnected client may be at another relay by now. */
-    return t->conn != NULL && is_here(h, t) && !must_wait(t);
+    return t->conn != NULL && is_here(h, t) && !must_wait(t) &&
+           (!t->slot || hub_slot_is_admitted(t->conn));
 }
 
 /* --- holding -------------------------------------------------------------- */

@@ -6,11 +6,15 @@
  *
  * So no relay, old or new, shows contenders to the user's group. That group is
  * their parent, so its Forget reaches them. The hash is SHA-256: a user chooses
- * the slot's name, and must not find one that leads to another user's slot. */
+ * the slot's name, and must not find one that leads to another user's slot.
+ *
+ * The policy's limits for devices and tabs don't see slots. So a contender gets
+ * a session only beside a tab that has one, and ends without any tab. */
 #include <openssl/sha.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "relay/hub/hub_call.h"
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/hub_room.h"
 
@@ -55,4 +59,23 @@ struct hub_device *hub_slot_get(struct hub *h, const struct browser_conn *c,
         d->parent = memcpy(hub_alloc(n), slot[0], n);
     }
     return d;
+}
+
+bool hub_slot_is_admitted(const struct browser_conn *c)
+{
+    const struct tab *t = c->tabs;
+    while (t != NULL && (t->slot || !t->held)) {
+        t = t->conn_next;
+    }
+    return t != NULL;
+}
+
+void hub_slots_admit(struct hub *h, const struct browser_conn *c)
+{
+    for (struct tab *t = c->tabs; c->slots_n > 0 && t != NULL;
+         t = t->conn_next) {
+        if (t->slot && !t->held) {
+            hub_job(h, t);
+        }
+    }
 }

@@ -438,5 +438,8 @@ void hub_tab_tell(struct hub *h, struct tab *t)
     frame.body_case = PB__RELAY_FRAME__BODY_STATE;
     frame.state = &state;
     t->re = 0;
+    if (!t->slot) {
+        hub_slots_admit(h, t->conn);
+    }
     (void)hub_send(h, t->conn, HUB_CONTROL, &frame);
 }

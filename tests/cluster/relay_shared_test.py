@@ -245,7 +245,22 @@ def a_slot_passes_on_with_its_state(lab):
           {'laptop': 1, 'phone': 1})
 
 
+def a_refused_device_gets_no_slot(lab):
+    cluster, (one, _) = start(lab)
+    lab.baton(cluster, 'policy', 'set', 'acme', '-',
+              stdin='{"devices_per_group_max": 1}')
+    laptop = join(one, 'laptop')
+    phone = one.device(device='phone')
+    phone.wait('a refusal', lambda got: got.status == 'LIMIT')
+    open_tab(phone, 2, 'one', slot='jobs/1')
+    phone.answer(claim={'key': 'the relay has read the open', 'ttl_ms': 1})
+    open_tab(laptop, 2, 'one', slot='jobs/2')
+    works(laptop, 2, 'LEVEL_DEVICE')
+    equal('contenders', sum(one['device'] == 'slot'
+                            for one in lab.sessions(cluster, 'acme')), 1)
+
+
 if __name__ == '__main__':
     run([messages_survive_their_relay, state_is_whole_at_each_relay,
          requests_and_presence_cross_relays, each_scope_goes_to_a_tab_with_work,
-         a_slot_passes_on_with_its_state])
+         a_slot_passes_on_with_its_state, a_refused_device_gets_no_slot])

@@ -254,6 +254,30 @@ static void a_slot_has_one_holder_among_a_users_devices(void **state)
                   "1: state tab 4 without a session INVALID\n");
 }
 
+static void a_contender_needs_a_tab_beside_it(void **state)
+{
+    struct kit *k = *state;
+    contend(k, 1, 2, "jobs/1");
+    contend(k, 2, 2, "jobs/1");
+    Pb__TabLeave leave = PB__TAB_LEAVE__INIT;
+    leave.tab = 1;
+    Pb__TabFrame f = PB__TAB_FRAME__INIT;
+    f.op_case = PB__TAB_FRAME__OP_LEAVE;
+    f.leave = &leave;
+    kit_send(k, 1, &f);
+    contend(k, 1, 3, "jobs/2");
+    assert_false(has_said(k, "1: grant tab 3"));
+
+    kit_open_tab(k, 1, 1, "mail");
+    kit_wait(k, 20);
+    assert_true(has_said(k, "1: grant tab 3 device"));
+
+    say_forget(k);
+    kit_send(k, 1, &f);
+    kit_wait(k, 6000);
+    assert_true(has_said(k, "2: grant tab 2 device"));
+}
+
 /* --- presence ------------------------------------------------------------- */
 
 /* Connects a tablet (3) that leads nothing, and so has the rarest pings. */
@@ -351,6 +375,7 @@ int main(void)
         TEST(an_older_cluster_elects_as_before),
         TEST(features_go_to_the_cluster_and_into_views),
         TEST(a_slot_has_one_holder_among_a_users_devices),
+        TEST(a_contender_needs_a_tab_beside_it),
         TEST(a_closed_device_is_gone_within_3_s),
         TEST(a_reconnect_isnt_visible),
         TEST(a_cut_off_device_is_gone_within_10_s),
