@@ -168,12 +168,14 @@ bool op_has_parent(const Pb__Command *c)
 static enum baton_status check_parent(const Pb__OpenSession *c,
                                       uint32_t *out_reason)
 {
+    const struct bytes own = check_bytes(c->path->namespace_);
+    const bool in_claims = own.n == sizeof CLAIMS_NAMESPACE - 1 &&
+                           memcmp(own.data, CLAIMS_NAMESPACE, own.n) == 0;
     if (!check_name(c->parent)) {
         return invalid(REASON_GROUP, out_reason);
     }
     if (c->parent_namespace[0] != '\0' &&
-        (!check_name(c->parent_namespace) ||
-         strcmp(c->path->namespace_, CLAIMS_NAMESPACE) != 0)) {
+        (!in_claims || !check_name(c->parent_namespace))) {
         return invalid(REASON_NAMESPACE, out_reason);
     }
     return BATON_OK;
