@@ -84,7 +84,7 @@ int edge_refuse_large(struct edge *e, struct lws *wsi)
     return http_refuse(wsi, 431, http_too_large);
 }
 
-bool edge_admit_origin(struct edge *e, struct lws *wsi, struct socket *s)
+bool edge_admit_origin(struct edge *e, struct lws *wsi, char **out_origin)
 {
     char origin[ORIGIN_BYTES] = "";
     if (lws_hdr_total_length(wsi, WSI_TOKEN_ORIGIN) == 0) {
@@ -94,8 +94,8 @@ bool edge_admit_origin(struct edge *e, struct lws *wsi, struct socket *s)
         (void)snprintf(origin, sizeof origin, "null");
     }
     if (origin_may(e, wsi, origin)) {
-        s->origin = strdup(origin);
-        return s->origin != NULL;
+        *out_origin = strdup(origin);
+        return *out_origin != NULL;
     }
     e->counts.refused_origin++;
     tell_refused(e, origin);

@@ -2,6 +2,8 @@
  *
  *   head --> token checked --> body --> backend_start() ... answer --> page
  *
+ * A page's goodbye has its token in the body, and is answered at once.
+ *
  * A refused request's body is read and dropped before the answer. A close with
  * unread input would reset the connection, and the answer could be lost. */
 #include <stdio.h>
@@ -14,6 +16,10 @@
 
 /* requests with a good token, from their head to their answer */
 #define CALLS_MAX 512
+/* Goodbyes whose body is on its way. Their token isn't checked yet, so they
+ * must not take the backend's room, and one address can't take all of theirs.
+ */
+#define GOODBYES_MAX (2 * GUESTS_MAX)
 /* The relay hangs up on a longer body without reading it. */
 #define DROPPED_BYTES_MAX (8u << 20)
 /* for all of a request's calls to the cluster */
@@ -21,7 +27,8 @@
 
 struct edge_call {
     struct lws *wsi;
-    enum request_path path;
+    enum request_path path; /* PATH_NONE: a goodbye */
+    char *origin;           /* of a goodbye's page */
     struct token_grant grant;
     uint32_t refused; /* an HTTP status; 0: it isn't */
     char *refusal;    /* its JSON */
@@ -102,6 +109,28 @@ static bool admit(struct edge *e, struct edge_call *call)
                   "too many requests are under way: try again later");
 }
 
+/* A goodbye counts as a new connection. */
+static bool admit_goodbye(struct edge *e, struct edge_call *call)
+{
+    if (!edge_admit_address(e, edge_address(e, call->wsi))) {
+        e->counts.refused_rate++;
+        return refuse(call, 429, BATON_BUSY,
+                      "too many connections from this address");
+    }
+    if (!edge_admit_origin(e, call->wsi, &call->origin)) {
+        return refuse(call, 403, BATON_NOT_ALLOWED,
+                      "this Origin isn't in the relay's setting origin");
+    }
+    if (call->length > EDGE_FRAME_MAX) {
+        return refuse(call, 413, BATON_LIMIT,
+                      "a goodbye is at most as long as a frame");
+    }
+    call->body = e->goodbyes_n < GOODBYES_MAX ? malloc(call->length + 1) : NULL;
+    e->goodbyes_n += call->body != NULL;
+    return call->body != NULL ||
+           refuse(call, 503, BATON_BUSY, "too many goodbyes are under way");
+}
+
 /* Some clients wait for this before they send the body. */
 static bool say_continue(struct lws *wsi)
 {
@@ -133,8 +162,8 @@ int edge_api_request(struct edge *e, struct lws *wsi, struct socket *s,
         return -1;
     }
     *s->call = (struct edge_call){.wsi = wsi, .path = path, .length = n};
-    e->counts.requests++;
-    (void)admit(e, s->call);
+    e->counts.requests += path != PATH_NONE;
+    (void)(path == PATH_NONE ? admit_goodbye(e, s->call) : admit(e, s->call));
     return say_continue(wsi) ? 0 : -1;
 }
 
@@ -155,7 +184,7 @@ static bool answer(struct edge *e, struct socket *s, uint32_t status,
                    const char *json)
 {
     struct lws *wsi = s->call->wsi;
-    e->counts.requests_failed += status != 200;
+    e->counts.requests_failed += status != 200 && s->call->path != PATH_NONE;
     return edge_http_json(wsi, s, status, json);
 }
 
@@ -174,6 +203,14 @@ int edge_api_complete(struct edge *e, struct lws *wsi, struct socket *s)
     (void)lws_rx_flow_control(wsi, 0);
     call->complete = true;
     lws_set_timeout(wsi, PENDING_TIMEOUT_HTTP_CONTENT, ANSWER_SECONDS);
+    if (call->refused == 0 && call->path == PATH_NONE) {
+        const struct edge_verdict v =
+            edge_goodbye(e, call->origin, (struct bytes){call->body, call->n});
+        if (v.status == BATON_OK) {
+            return answer(e, s, v.code, "{}") ? 0 : -1;
+        }
+        (void)refuse(call, v.code, v.status, v.text);
+    }
     if (call->refused != 0) {
         return answer(e, s, call->refused, call->refusal) ? 0 : -1;
     }
@@ -206,7 +243,9 @@ void edge_api_closed(struct edge *e, struct socket *s)
     if (call->job != NULL) {
         backend_abandon(call->job);
     }
-    e->calls_n -= call->body != NULL;
+    *(call->path == PATH_NONE ? &e->goodbyes_n : &e->calls_n) -=
+        call->body != NULL;
+    free(call->origin);
     free(call->body);
     free(call->refusal);
     free(call);

@@ -278,7 +278,7 @@ int edge_http_request(struct edge *e, struct lws *wsi, struct socket *s)
     const bool odd = http_wire_line(lws_get_socket_fd(wsi)).odd;
     http_wire_drop(lws_get_socket_fd(wsi));
     if (lws_hdr_copy(wsi, path, sizeof path, WSI_TOKEN_POST_URI) > 0 &&
-        request_path(path) != PATH_NONE) {
+        (request_path(path) != PATH_NONE || edge_is_goodbye(wsi))) {
         edge_http_closed(s);
         /* A proxy in front of us could see the end of its body elsewhere. */
         return odd ? http_refuse(wsi, 400, "malformed request line or headers")
@@ -290,7 +290,7 @@ int edge_http_request(struct edge *e, struct lws *wsi, struct socket *s)
     if (lws_hdr_total_length(wsi, token) == 0) {
         return http_refuse(wsi, 405,
                            "only GET and HEAD, and POST for /v1/send, "
-                           "/v1/state and /v1/sessions");
+                           "/v1/state, /v1/sessions and ?leave");
     }
     if (lws_hdr_copy(wsi, path, sizeof path, token) <= 0) {
         return http_refuse(wsi, 414, "the path is too long");

@@ -6,7 +6,8 @@
  *   edge_socket.c   frames in and out
  *   edge_message.c  decoding and admission of messages
  *   edge_http.c     pages
- *   edge_api.c      requests of the app's backend
+ *   edge_api.c      POSTs: requests of the app's backend, and goodbyes
+ *   edge_goodbye.c  a closing page's goodbye
  */
 #ifndef RELAY_EDGE_EDGE_INNER_H
 #define RELAY_EDGE_EDGE_INNER_H
@@ -110,7 +111,8 @@ struct edge {
     /* connections whose messages wait for a key, oldest first */
     struct list held;
     uint64_t held_bytes;
-    uint32_t calls_n; /* POSTs that were admitted and aren't answered yet */
+    uint32_t calls_n;    /* POSTs that were admitted and aren't answered yet */
+    uint32_t goodbyes_n; /* the same for pages' goodbyes */
     struct list slow_pages;    /* pages whose clients have stopped reading */
     uint64_t large_told_ms;    /* earliest time to log too large headers */
     struct deflater *deflater; /* NULL: off */
@@ -154,9 +156,9 @@ struct edge_refusal {
 struct edge_refusal edge_admit(struct edge *e, struct lws *wsi);
 /* Checks the page's Origin. Programs without a browser send none and could send
  * any. This runs after the upgrade, because browsers hide HTTP errors from the
- * page. */
+ * page. The caller frees *out_origin, which a program leaves untouched. */
 MUST_USE bool edge_admit_origin(struct edge *e, struct lws *wsi,
-                                struct socket *s);
+                                char **out_origin);
 /* Refuses a request with too long headers and logs it. Returns the result for
  * libwebsockets. */
 int edge_refuse_large(struct edge *e, struct lws *wsi);
@@ -206,6 +208,7 @@ MUST_USE bool edge_http_json(struct lws *wsi, struct socket *s, uint32_t status,
                              const char *json);
 
 /* --- edge_api.c: int results are for libwebsockets ------------------------ */
+/* PATH_NONE: it's a goodbye. */
 int edge_api_request(struct edge *e, struct lws *wsi, struct socket *s,
                      enum request_path path);
 int edge_api_body(struct socket *s, struct bytes in);
@@ -214,5 +217,17 @@ int edge_api_complete(struct edge *e, struct lws *wsi, struct socket *s);
 void edge_api_flush(struct edge *e);
 /* The answer is written, or the connection is gone. */
 void edge_api_closed(struct edge *e, struct socket *s);
+
+/* --- edge_goodbye.c ------------------------------------------------------- */
+struct edge_verdict {
+    uint32_t code; /* HTTP status */
+    enum baton_status status;
+    const char *text;
+};
+/* True if the query has the word `leave`. */
+bool edge_is_goodbye(struct lws *wsi);
+/* `origin`: of its page, already admitted; NULL: a program. */
+struct edge_verdict edge_goodbye(struct edge *e, const char *origin,
+                                 struct bytes body);
 
 #endif

@@ -58,7 +58,7 @@ int edge_socket_open(struct edge *e, struct lws *wsi, struct socket *s)
         close_later(wsi, s, PB__CLOSE_CODE__CLOSE_RATE);
         return 0;
     }
-    if (!edge_admit_origin(e, wsi, s)) {
+    if (!edge_admit_origin(e, wsi, &s->origin)) {
         close_later(wsi, s, PB__CLOSE_CODE__CLOSE_FORBIDDEN);
         return 0;
     }

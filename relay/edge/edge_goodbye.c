@@ -1,0 +1,122 @@
+/* Takes a closing page's goodbye by POST, because its WebSocket may end before
+ * it. The body is a hello with that one tab, then its leave. To the hub, it's a
+ * connection that sends these two frames and ends. So any relay can take it,
+ * and it can do nothing that a WebSocket with the same token can't. */
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "client/system.h"
+#include "proto/decode.h"
+#include "relay/edge/edge_inner.h"
+#include "relay/forms.h"
+
+struct goodbye {
+    const Pb__TabFrame *hello;
+    const Pb__TabFrame *leave;
+};
+
+bool edge_is_goodbye(struct lws *wsi)
+{
+    const enum lws_token_indexes query = WSI_TOKEN_HTTP_URI_ARGS;
+    char part[sizeof "leave"];
+    for (int i = 0; lws_hdr_fragment_length(wsi, query, i) > 0; i++) {
+        if (lws_hdr_copy_fragment(wsi, part, sizeof part, query, i) > 0 &&
+            strcmp(part, "leave") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Takes a TabFrame that has only its operation. NULL: it isn't that one, and
+ * `r` can't be used any more. */
+static const Pb__TabFrame *next_frame(struct edge *e, struct reader *r,
+                                      Pb__TabFrame__OpCase op)
+{
+    const uint8_t *start = r->at;
+    uint64_t tag = 0;
+    struct bytes field;
+    if (!decode_varint(r, &tag) || !decode_long(r, &field)) {
+        return NULL;
+    }
+    Pb__TabFrame *frame = (Pb__TabFrame *)codec_decode(
+        &pb__tab_frame__descriptor,
+        (struct bytes){start, (size_t)(r->at - start)}, &e->arena);
+    if (frame == NULL || frame->op_case != op) {
+        return NULL;
+    }
+    forms_frame(frame, &e->arena);
+    return frame;
+}
+
+static bool read_goodbye(struct edge *e, struct bytes body, struct goodbye *out)
+{
+    struct reader r = reader_of(body);
+    arena_reset(&e->arena);
+    out->hello = next_frame(e, &r, PB__TAB_FRAME__OP_HELLO);
+    if (out->hello == NULL) {
+        return false;
+    }
+    out->leave = next_frame(e, &r, PB__TAB_FRAME__OP_LEAVE);
+    if (out->leave == NULL || r.at != r.end) {
+        return false;
+    }
+    const Pb__TabHello *hello = out->hello->hello;
+    return hello->n_tabs == 1 && hello->n_sends == 0 && hello->n_resigns == 0 &&
+           hello->tabs[0]->session != 0 &&
+           hello->tabs[0]->tab == out->leave->leave->tab;
+}
+
+static struct edge_verdict tell_hub(struct edge *e, const struct goodbye *g,
+                                    const struct token_grant *grant)
+{
+    const uint64_t now_ms = client_now_ms();
+    struct hub *h =
+        e->o.uplinks->all[uplinks_find(e->o.uplinks, grant->namespace_name)]
+            .hub;
+    const hub_conn c = hub_connect(h, now_ms);
+    if (c == 0) {
+        e->counts.refused_busy++;
+        return (struct edge_verdict){503, BATON_BUSY, "this relay is full"};
+    }
+    hub_frame(h, c, g->hello, grant, now_ms);
+    hub_frame(h, c, g->leave, NULL, now_ms);
+    const char *why = NULL;
+    const bool taken = hub_closing(h, c, &why) == PB__CLOSE_CODE__CLOSE_NONE;
+    hub_disconnect(h, c, now_ms);
+    return taken ? (struct edge_verdict){200, BATON_OK, ""}
+                 : (struct edge_verdict){403, BATON_NOT_ALLOWED,
+                                         "the relay would refuse a connection "
+                                         "with this hello"};
+}
+
+struct edge_verdict edge_goodbye(struct edge *e, const char *origin,
+                                 struct bytes body)
+{
+    struct goodbye g;
+    if (!read_goodbye(e, body, &g)) {
+        e->counts.malformed++;
+        return (struct edge_verdict){400, BATON_INVALID,
+                                     "expected a hello with one tab and its "
+                                     "session, then that tab's leave"};
+    }
+    const struct token_question question = {e->keys, &e->o.rules,
+                                            codec_text(g.hello->hello->token),
+                                            (int64_t)time(NULL), origin};
+    struct token_grant grant;
+    struct token_refusal why;
+    if (token_verify(&question, &grant, &why) != TOKEN_OK) {
+        e->counts.refused_token++;
+        edge_tell_token(e, &why);
+        return (struct edge_verdict){403, BATON_NOT_ALLOWED,
+                                     "the hello's token is refused: "
+                                     "baton-token check says why"};
+    }
+    if (!edge_admit_user(e, &grant)) {
+        e->counts.refused_rate++;
+        return (struct edge_verdict){429, BATON_BUSY,
+                                     "this user connects too often"};
+    }
+    return tell_hub(e, &g, &grant);
+}

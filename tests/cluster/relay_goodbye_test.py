@@ -1,0 +1,92 @@
+"""A closing page's goodbye by POST, for a WebSocket that ends before it."""
+import http.client
+
+import wire
+import ws
+from gateway import SECRET, Gateway
+from lab import PATIENCE, equal, run
+
+GROUP = 'LEVEL_GROUP'
+ORIGIN = 'https://app.example'
+
+
+def body_of(device, leave=None, tab=None, **hello):
+    """The goodbye of a device's first tab. The arguments replace fields."""
+    tabs = [{**device.open_of(1, 'one'), **(tab or {})}]
+    return wire.encode('TabFrame', {'hello': {
+        'version': 1, 'token': ws.token(SECRET), 'device': 'laptop',
+        'tabs': tabs, **hello}}) + wire.encode('TabFrame', {
+            'leave': {'tab': 1, 'state': b'half done', **(leave or {})}})
+
+
+def post(relay, body, path='/ws?leave', origin=ORIGIN):
+    connection = http.client.HTTPConnection(relay.address, timeout=PATIENCE)
+    try:
+        connection.request('POST', path, body, {'Origin': origin})
+        return connection.getresponse().status
+    finally:
+        connection.close()
+
+
+def start(lab, cluster, name='relay'):
+    return Gateway(lab, cluster, name, origin=ORIGIN).start()
+
+
+def two_devices(relay, **options):
+    laptop = relay.device(**options)
+    laptop.grant(GROUP)
+    phone = relay.device(device='phone', **options)
+    phone.grant()
+    return laptop, phone
+
+
+def any_relay_takes_it(lab):
+    cluster = lab.cluster(size=1)
+    own, other = start(lab, cluster), start(lab, cluster, 'other')
+    for user, relay, ended in (('a', own, True), ('b', own, False),
+                               ('c', other, True), ('d', other, False)):
+        laptop, phone = two_devices(own, user=user)
+        if ended:
+            laptop.close()
+        body = body_of(laptop, token=ws.token(SECRET, user))
+        equal('answer', post(relay, body, '/any?tenant=example&leave'), 200)
+        equal('state', phone.grant(GROUP).state, b'half done')
+        equal('a repeat', post(relay, body), 200)
+    equal('backend requests', own.metric('backend_requests_total'), 0)
+
+
+def others_are_refused(lab):
+    relay = start(lab, lab.cluster(size=1))
+    laptop, phone = two_devices(relay)
+    wrong = {'leave': {'state': b'wrong'}}
+    whole = body_of(laptop, **wrong)
+    for what, body, status in (
+            ('empty', b'', 400), ('text', b'goodbye', 400),
+            ('more', whole + whole, 400), ('long', bytes(100000), 413),
+            ('no tab', body_of(laptop, tabs=[]), 400),
+            ('no session', body_of(laptop, tab={'session': 0}), 400),
+            ('expired', body_of(laptop, token=ws.token(SECRET, ttl=-60)), 403),
+            ('version', body_of(laptop, version=9), 403),
+            # The answer doesn't tell whether a session exists.
+            ('secret', body_of(laptop, tab={'secret': bytes(16)}, **wrong), 200),
+            ('name', body_of(laptop, tab={'secret': bytes(16), 'name': 'x'},
+                             **wrong), 200),
+            ('user', body_of(laptop, tab={'secret': bytes(16)},
+                             token=ws.token(SECRET, 'bob'), **wrong), 200)):
+        equal(what, post(relay, body), status)
+        laptop.stay()
+        phone.stay()
+    for n in range(1, len(whole)):
+        equal('cut off at %d' % n, post(relay, whole[:n]), 400)
+        if n % 20 == 0:
+            laptop.stay()
+            phone.stay()
+    equal('origin', post(relay, whole, origin='https://other.example'), 403)
+    equal('no query', post(relay, whole, '/ws?leaves'), 405)
+    equal('the tab stays', laptop.answer(update={'tab': 1}).status, 'OK')
+    equal('its own', post(relay, body_of(laptop)), 200)
+    equal('state', phone.grant(GROUP).state, b'half done')
+
+
+if __name__ == '__main__':
+    run([any_relay_takes_it, others_are_refused])
