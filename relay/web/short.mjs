@@ -19,7 +19,7 @@ isFull tell device_role release guest window_ms tellIdle set_observer stop tools
 to_device will welcome hasWork tired accept alarm drop changed age_ms group_role
 handle hold moved askAgain kin deposit seq askToken to_tab guests unlock
 frame_bytes lose greet counted leeway retry_ms raw failure hear place refuses
-flows restored
+flows restored alone ticket ring seek stay
 `
   .trim()
   .split(/\s+/);

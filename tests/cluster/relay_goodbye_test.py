@@ -22,7 +22,9 @@ def body_of(device, leave=None, tab=None, **hello):
 def post(relay, body, path='/ws?leave', origin=ORIGIN):
     connection = http.client.HTTPConnection(relay.address, timeout=PATIENCE)
     try:
-        connection.request('POST', path, body, {'Origin': origin})
+        # The manual's proxy sets Connection for each request.
+        connection.request('POST', path, body,
+                           {'Origin': origin, 'Connection': 'upgrade'})
         return connection.getresponse().status
     finally:
         connection.close()

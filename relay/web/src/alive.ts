@@ -1,10 +1,20 @@
 /* The Web Lock that a tab holds while it lives. Its host waits for the lock,
  * and so learns of a crash at once. Chrome doesn't freeze a page with a lock,
- * so a hidden follower gives it back after a while. */
+ * so a hidden follower gives it back after a while.
+ *
+ * WebKit passes locks and messages through different processes, so the host can
+ * get a closed tab's lock before its state. There, the host holds a second
+ * lock, the bell, which a leader steals when it's about to close. Locks keep
+ * their order, so a tab that hasn't rung has crashed. */
 import { clock } from "./clock.js";
 import type { ToHost } from "./talk.js";
 
 const DOZE_MS = 20_000;
+
+/** Returns the name of a lock's bell, if this browser needs one. */
+export const bellOf = (lock: string): string | false =>
+  // Chrome says AppleWebKit/537.
+  /Kit.6/.test(globalThis.navigator?.userAgent) && lock && `${lock}!`;
 
 export class Alive {
   /** The name of the lock that the host should watch. */
@@ -41,6 +51,16 @@ export class Alive {
         }
       })
       .catch(() => undefined);
+  }
+
+  /** Announces a state to the host. */
+  ring(): void {
+    const bell = bellOf(this.lock);
+    if (bell) {
+      navigator.locks
+        .request(bell, { steal: true }, () => undefined)
+        .catch(() => undefined);
+    }
   }
 
   release(): void {

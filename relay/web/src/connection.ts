@@ -5,7 +5,7 @@
  *        '-- roll: who is alive? <-- pause (full jitter) <-- lost */
 import * as limits from "./limits.js";
 import type { Scout } from "./scout.js";
-import { CONNECTING, type ToTab } from "./talk.js";
+import { CONNECTING, type Ticket, type ToTab } from "./talk.js";
 import type { Status, WebSocketClass, WebSocketLike } from "./types.js";
 import {
   CLOSE_BUSY,
@@ -37,11 +37,13 @@ export class Connection {
   /** The hello was sent. */
   greeted = false;
   /** The last one; it stays while the device is offline. */
-  welcome?: Welcome;
+  declare welcome?: Welcome;
   /** Counts the relays' addresses, modulo their number. */
-  at: number;
+  declare at: number;
   /** The last id of a request. */
   ids = 0;
+  /** Of the last hello, with the newest token. */
+  declare ticket?: Ticket;
 
   readonly #urls: string[];
   readonly #socketClass: WebSocketClass;
@@ -55,10 +57,8 @@ export class Connection {
   #retry?: ReturnType<typeof setTimeout>;
   #watch?: ReturnType<typeof setTimeout>;
   #renewal?: ReturnType<typeof setTimeout>;
-  #farewell?: ReturnType<typeof setTimeout>;
   #scout?: Scout;
   #token_ms = 0; // lifetime of the last token; 0: none was accepted
-  #last = ""; // token
   #quiet_ms = limits.CONNECT_MS;
   #paid = 0; // when the relay's rate limit has room again
 
@@ -170,8 +170,8 @@ export class Connection {
         this.#renewIn(left - ms);
         this.#takeToken = (token) => {
           // A cached token gains no time: the next try follows as planned.
-          if (token != this.#last) {
-            this.#last = token;
+          if (token != this.ticket!.token) {
+            this.ticket!.token = token;
             this.send({ id: ++this.ids, token: { token } });
             this.#renewIn(this.#token_ms); // older relays don't report it
           }
@@ -204,7 +204,7 @@ export class Connection {
       const greet = () => {
         this.#scout?.stop();
         this.greeted = true;
-        this.#last = token;
+        this.ticket = { url: this.#url, token };
         this.#host.greet(token);
       };
       this.#next = undefined;
@@ -227,38 +227,20 @@ export class Connection {
     this.#host.askToken();
   }
 
-  #connect(): WebSocketLike {
-    const url = this.#urls[this.at % this.#urls.length];
-    return new this.#socketClass(url, ["baton.v1"]);
+  get #url(): string {
+    return this.#urls[this.at % this.#urls.length];
   }
 
-  /** Stays until another relay accepts it: all relays may be restarting. */
-  #move(until: number): void {
-    this.#farewell = setTimeout(
-      () => {
-        this.at++;
-        let next: WebSocketLike;
-        try {
-          next = this.#next = this.#connect();
-        } catch {
-          return; // the next regular dial reports the error
-        }
-        next.onclose = () => {
-          this.#next = undefined;
-          if (until - Date.now() > limits.FIRST_MS) {
-            this.#move(until);
-          }
-        };
-        next.onopen = () => {
-          this.#next = undefined;
-          this.#drop();
-          next.onclose = () => (this.#next = undefined);
-          this.#next = next;
-          this.#roll();
-        };
-      },
-      Math.random() * (until - Date.now()),
-    );
+  #connect(): WebSocketLike {
+    return new this.#socketClass(this.#url, ["baton.v1"]);
+  }
+
+  /** Keeps an open socket to another relay for the next hello. */
+  #move(next: WebSocketLike): void {
+    this.#drop();
+    this.#next = next;
+    next.onclose = () => (this.#next = undefined);
+    this.#roll();
   }
 
   #receive(raw: Uint8Array): void {
@@ -284,7 +266,15 @@ export class Connection {
       }
     }
     if (go_away) {
-      this.#move(Date.now() + go_away.window_ms);
+      // Without that part, the device stays until this relay closes.
+      this.#scout?.seek(
+        go_away.window_ms,
+        () => {
+          this.at++;
+          return this.#connect();
+        },
+        (next) => this.#move(next),
+      );
     }
     if (cluster) {
       this.#say({ stale: cluster.stale });
@@ -318,9 +308,10 @@ export class Connection {
   }
 
   #drop(): void {
-    [this.#watch, this.#retry, this.#renewal, this.#farewell].forEach((timer) =>
-      clearTimeout(timer),
-    );
+    clearTimeout(this.#watch);
+    clearTimeout(this.#retry);
+    clearTimeout(this.#renewal);
+    this.#scout?.stay();
     for (const socket of [this.#socket, this.#next]) {
       if (socket) {
         socket.onopen = socket.onmessage = socket.onclose = null;

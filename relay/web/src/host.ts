@@ -2,6 +2,7 @@
  *
  * A host decides nothing about leading. Only a tab whose own JavaScript
  * responds counts as alive: a frozen tab isn't in the next hello. */
+import { bellOf } from "./alive.js";
 import { Connection, type Carried } from "./connection.js";
 import { Echoes } from "./echoes.js";
 import { merge, type Group } from "./group.js";
@@ -40,6 +41,8 @@ export class Host implements Carried {
   #teller?: HostTab; // was asked for a token
   /** The locks of all tabs so far, and the sessions that it has mourned. */
   readonly #met = new Set<string | number>();
+  /** Goodbyes that wait for the part that says them. */
+  readonly #wills: Kin[] = [];
 
   #group: Group = { devices: {} };
   #view: Cursor = { revision: 0 };
@@ -156,22 +159,28 @@ export class Host implements Carried {
     }
     this.#met.add(lock);
     const { signal } = this.#over;
-    void navigator.locks
+    const bell = bellOf(lock);
+    let waits = 0;
+    const watched = navigator.locks
       .request(lock, { signal }, async () => {
         // a round trip: the tab's goodbye may arrive after its lock
         await navigator.locks.query();
-        // In WebKit (AppleWebKit/6xx), even the deposit may come after it.
-        const ms = /Kit.6/.test(navigator.userAgent)
-          ? limits.WEBKIT_BYE_MS
-          : tab.deposit && limits.BYE_MS;
-        if (ms) {
-          await new Promise((done) => setTimeout(done, ms));
+        while (tab.deposit ?? waits--) {
+          await new Promise((done) => setTimeout(done, limits.BYE_MS));
+          if (tab.deposit) {
+            break;
+          }
         }
         if (tab.lock == lock) {
           this.#leave(tab, tab.deposit);
         }
       })
       .catch(() => undefined);
+    if (bell) {
+      navigator.locks
+        .request(bell, () => watched)
+        .catch(() => (waits = limits.RUNG_WAITS));
+    }
   }
 
   #open(tab: HostTab, open: TabOpen, cursor?: Cursor): void {
@@ -209,7 +218,7 @@ export class Host implements Carried {
       this.#connection.send({ leave: { ...leave, tab: tab.number } })
     );
     if (unsent && will) {
-      this.#haunt({ ...will, bye: leave });
+      this.#mourn({ ...will, bye: leave });
     }
     this.tell({ kin: this.#kin() ?? [] });
     if (tab == this.#teller) {
@@ -222,11 +231,12 @@ export class Host implements Carried {
   }
 
   tell(message: ToTab): void {
+    const alone = !this.#pages[1] && this.#connection.ticket;
     this.#tabs.forEach((tab) => {
       if (message.roll) {
         tab.open = undefined;
       }
-      tab.port.postMessage({ ...message, counted: tab.counted });
+      tab.port.postMessage({ ...message, counted: tab.counted, alone });
     });
   }
 
@@ -239,50 +249,22 @@ export class Host implements Carried {
       const leads = lock && open && tab.led;
       return will ?? (leads ? { lock, bye, open: { ...open, session } } : []);
     });
+    kin.push(...this.#wills);
     return kin.length ? kin : undefined;
   }
 
-  /** Says goodbye for a tab of the last host, if it has left or crashed. */
   #mourn(kin: Kin): void {
-    const { lock } = kin;
-    if (!lock) {
-      this.#haunt(kin);
-    } else if (!this.#met.has(lock)) {
-      // The browser needs a moment to release a crashed page's locks.
-      const signal = AbortSignal.timeout(limits.PROBE_MS);
-      void navigator.locks
-        .request(
-          lock,
-          { signal },
-          () => this.#met.has(lock) || this.#haunt(kin),
-        )
-        .catch(() => undefined);
-    }
-  }
-
-  /** A ghost resumes the session, only to leave. */
-  #haunt({ open, bye, until = Date.now() + limits.WILL_MS }: Kin): void {
-    if (this.#met.has(open.session) || until < Date.now()) {
-      return;
-    }
-    this.#met.add(open.session);
-    const postMessage = ({ roll, frame }: ToTab) => {
-      if (frame?.state) {
-        // A new session must not pass on the state of one that has ended.
-        this.#leave(ghost, frame.state.resumed ? bye : undefined);
-      } else if (roll && until < Date.now()) {
-        this.#tabs.delete(ghost.number);
-      } else if (roll) {
-        ghost.open = again;
-      }
-    };
-    const ghost = this.add({ postMessage, onmessage: null });
-    // Its last open may be older than its work. As idle, it would lose its
-    // batons before it has passed on their state.
-    const busy = { idle: false, idle_device: false, idle_group: false };
-    const again = (ghost.open = { ...open, ...busy, tab: ghost.number });
-    ghost.will = { open, bye, until };
-    this.#connection.send({ open: again });
+    const wills = this.#wills;
+    wills.push(kin);
+    import("./scout.js").then(
+      ({ mourn }) =>
+        wills
+          .splice(0)
+          .forEach((one) =>
+            mourn(one, this, this.#tabs, this.#met, this.#connection),
+          ),
+      () => wills.splice(0), // the relay's timeout ends those sessions
+    );
   }
 
   // --- requests ---

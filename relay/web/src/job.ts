@@ -13,14 +13,14 @@ const LONGEST_MS = 30_000;
 const REST_FROM = 3;
 
 export class Job {
-  readonly warm?: boolean;
+  declare readonly warm?: boolean;
   /** While the function runs or has returned, until its signal aborts. */
-  term?: Term;
+  declare term?: Term;
   /** Warm code hasn't called ready() yet. */
-  prepares?: boolean;
+  declare prepares?: boolean;
   /** It doesn't count as work. */
   rests = false;
-  done?: Promise<unknown>;
+  declare done?: Promise<unknown>;
   readonly #lead: Lead;
   readonly #run: Run;
   #abort?: AbortController;

@@ -102,8 +102,8 @@ export class Lead {
   held = 0;
   /** The functions of a term share this; each term has a new one. */
   shared: { state?: unknown } = {};
-  readonly scope: Scope;
-  readonly owner: Owner;
+  declare readonly scope: Scope;
+  declare readonly owner: Owner;
   readonly #level: number;
   readonly #above?: Lead;
   readonly #jobs = new Set<Job>();

@@ -36,8 +36,9 @@ export const FIRST_REFUSALS = 3;
 export const WILL_MS = 15_000;
 /* A closed tab's goodbye may arrive so long after its lock. */
 export const BYE_MS = 20;
-/* The same in WebKit, with or without a deposit. */
-export const WEBKIT_BYE_MS = 40;
+/* If a tab has rung (alive.ts), the host waits up to so many times as long for
+ * its state. */
+export const RUNG_WAITS = 10;
 /* The relay closes a connection that sends two tokens within two seconds. */
 export const RENEWAL_MS = 3_000;
 export const TIMER_MAX_MS = 2 ** 31 - 1;

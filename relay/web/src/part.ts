@@ -7,7 +7,7 @@
 import type { decode, encode, tables } from "./codec.js";
 import type { LinkOptions } from "./link.js";
 import type { keep } from "./storage.js";
-import type { HostStatus, ToHost, ToTab } from "./talk.js";
+import type { HostStatus, Kin, ToHost, ToTab } from "./talk.js";
 import type {
   Baton,
   BatonError,
@@ -33,6 +33,8 @@ export interface CoreEvents extends Events {
   host: ToTab;
   /** The tab is about to close or freeze; it can still post. */
   leave: undefined;
+  /** The goodbye of a tab that holds a baton; it leaves now, or may soon. */
+  will: Kin;
 }
 
 /** Functions of the core that parts need, too. */

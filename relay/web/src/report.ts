@@ -34,7 +34,7 @@ export class Report {
     owner: Teller,
   ) {
     this.#set = { ...capabilities };
-    this.#features = [...features];
+    this.#features = [features].flat();
     this.#eligible = eligible;
     this.#owner = owner;
   }
@@ -75,7 +75,7 @@ export class Report {
   }
 
   change({ activity, features, ...capabilities }: Changes): Promise<void> {
-    this.#features = features ? [...features] : this.#features;
+    this.#features = features ? [features].flat() : this.#features;
     Object.assign(this.#set, capabilities);
     this.#activity = activity ?? this.#activity;
     this.#next ??= this.#last.then(() => {

@@ -1,7 +1,14 @@
-/* Looks for a relay by HTTP while none is connected; loaded in the background.
- * Frequent WebSocket attempts wouldn't do: each needs a token, browsers delay
- * them more after each failure, and one that hangs blocks the next. */
-import type { WebSocketClass } from "./types.js";
+/* Looks for a relay while none is connected, or the connected one stops; loaded
+ * in the background.
+ *
+ * Without a connection, it asks by HTTP. Frequent WebSocket attempts wouldn't
+ * do: each needs a token, browsers delay them more after each failure, and one
+ * that hangs blocks the next. */
+import { FIRST_MS } from "./limits.js";
+import type { WebSocketClass, WebSocketLike } from "./types.js";
+
+/* Also needed only after a failure, so one download brings both. */
+export { mourn } from "./ghosts.js";
 
 /* Between two rounds pass half of this to all of it, at random. So the devices
  * of a relay that returns arrive spread over this time. */
@@ -44,6 +51,8 @@ export class Scout {
   #begun = 0;
   #ended = 0;
   #stopped = 0;
+  #seeking?: ReturnType<typeof setTimeout>;
+  #tried?: WebSocketLike;
 
   constructor(
     urls: string[],
@@ -71,6 +80,48 @@ export class Scout {
     this.#timer = undefined;
     this.#ended = this.#stopped = this.#begun;
     this.down = false;
+  }
+
+  /**
+   * Dials other relays at random times within `ms`, until one accepts. The
+   * device keeps its connection meanwhile: all relays may be restarting.
+   */
+  seek(
+    ms: number,
+    dial: () => WebSocketLike,
+    found: (open: WebSocketLike) => void,
+  ): void {
+    const until = Date.now() + ms;
+    this.stay();
+    this.#seeking = setTimeout(() => {
+      let socket: WebSocketLike;
+      try {
+        socket = this.#tried = dial();
+      } catch {
+        return; // the next regular dial reports the error
+      }
+      socket.onclose = () => {
+        this.#tried = undefined;
+        if (until - Date.now() > FIRST_MS) {
+          this.seek(until - Date.now(), dial, found);
+        }
+      };
+      socket.onopen = () => {
+        this.#tried = undefined;
+        found(socket);
+      };
+    }, Math.random() * ms);
+  }
+
+  /** Ends seek(). */
+  stay(): void {
+    const socket = this.#tried;
+    clearTimeout(this.#seeking);
+    this.#tried = undefined;
+    if (socket) {
+      socket.onopen = socket.onclose = null;
+      socket.close();
+    }
   }
 
   async #round(): Promise<void> {

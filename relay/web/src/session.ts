@@ -64,21 +64,22 @@ const random = (bytes: number): Uint8Array =>
 export const randomName = (): string =>
   Array.from(random(6), (byte) => byte.toString(36).padStart(2, "0")).join("");
 
+/* `declare` keeps a field's empty definition out of client.js. */
 export abstract class Session implements Owner {
-  readonly device: string;
-  tab: string;
-  readonly options: Options;
-  readonly home: string;
+  declare readonly device: string;
+  declare tab: string;
+  declare readonly options: Options;
+  declare readonly home: string;
   session = 0;
   features = 0;
   status = CONNECTING;
   /** The tab's place in the kept messages. */
-  cursor?: Cursor;
+  declare cursor?: Cursor;
 
-  readonly linkOptions: LinkOptions;
-  readonly leads: [Lead, Lead];
-  protected readonly requests: Requests;
-  protected readonly told: Report;
+  declare readonly linkOptions: LinkOptions;
+  declare readonly leads: [Lead, Lead];
+  declare protected readonly requests: Requests;
+  declare protected readonly told: Report;
   protected readonly events = new Emitter<CoreEvents>();
   protected roles = [0, 0];
   protected pings = 0;
@@ -147,7 +148,7 @@ export abstract class Session implements Owner {
     follow(
       {
         leave: (frozen) => this.#leave(frozen),
-        warn: () => this.holds && this.post({ deposit: this.#bye(false) }),
+        warn: () => this.holds && this.post({ deposit: this.#will(false).bye }),
         // WebKit has released its lock, so another tab leads already.
         restored: () => this.holds && this.#leave(true),
         wake: () => this.#wake(),
@@ -212,11 +213,20 @@ export abstract class Session implements Owner {
     this.#alive.check(needed, () => `${this.home}/${randomName()}`);
   }
 
-  #bye(frozen: boolean, held = this.leads.filter((lead) => lead.held)) {
+  #will(frozen: boolean, held = this.leads.filter((lead) => lead.held)): Kin {
     const [device, user] = this.leads.map((lead) =>
       held.includes(lead) ? lead.state : undefined,
     );
-    return { frozen, state: pack({ device, user }, this) };
+    const will = {
+      open: { ...this.#open!, session: this.session },
+      bye: { frozen, state: pack({ device, user }, this) },
+      until: Date.now() + WILL_MS,
+    };
+    if (held.length) {
+      this.#alive.ring();
+      this.emit("will", () => will);
+    }
+    return will;
   }
 
   /**
@@ -232,11 +242,11 @@ export abstract class Session implements Owner {
     const held = this.leads.filter((lead) => lead.held);
     this.leads.forEach((lead) => lead.drop(frozen ? "frozen" : "closed"));
     // Listeners of the signal may have set a state.
-    const bye = this.#bye(frozen, held);
-    const { session } = this;
-    const until = Date.now() + WILL_MS;
-    const will = { open: { ...this.#open!, session }, bye, until };
-    const unsent = this.#link.post({ bye, will: session ? will : undefined });
+    const will = this.#will(frozen, held);
+    const unsent = this.#link.post({
+      bye: will.bye,
+      will: this.session ? will : undefined,
+    });
     if (held.length && (unsent || this.status.state != "online")) {
       // There may be no other tab to say it; then the next page does.
       keep(this.home, [...(kept<Kin[]>(this.home) ?? []), will]);

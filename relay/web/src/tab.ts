@@ -56,6 +56,7 @@ export class Tab extends Session implements Core {
 
   #messages?: Messages;
   #loading?: Promise<Messages>;
+  #armed = false; // the beacon
   /** The host's news about messages, until that part has loaded. */
   readonly #early: ToTab[] = [];
   #group: Group = { devices: {} };
@@ -79,7 +80,7 @@ export class Tab extends Session implements Core {
   // --- news ---
 
   protected override receive(message: ToTab): boolean {
-    const { group, gap, frame, raw, told } = message;
+    const { group, gap, frame, raw, told, alone } = message;
     if (!super.receive(message)) {
       return false;
     }
@@ -105,6 +106,13 @@ export class Tab extends Session implements Core {
       this.options.queue
     ) {
       void this.#load();
+    }
+    if (alone && this.holds && !this.#armed) {
+      this.#armed = true;
+      import("./beacon.js").then(
+        ({ arm }) => arm(this, alone),
+        () => undefined, // the deposit remains
+      );
     }
     if (raw) {
       this.emit("frame", () => raw);

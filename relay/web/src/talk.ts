@@ -41,6 +41,12 @@ export interface Kin {
   until?: number;
 }
 
+/** What a tab needs to reach the relay without its host. */
+export interface Ticket {
+  url: string;
+  token: string;
+}
+
 export interface ToHost {
   /** Registers the tab: at the start, and as an answer to `roll`. */
   open?: TabOpen;
@@ -110,6 +116,11 @@ export interface ToTab {
    * device's tabs, so the next host tries it first.
    */
   at?: number;
+  /**
+   * The host has no other page, so the browser may end it before it has passed
+   * on the tab's goodbye. False: it has others.
+   */
+  alone?: Ticket | false;
   /** An encoded RelayFrame with an event that only a part may know. */
   raw?: Uint8Array;
   /** From a part in another tab. */

@@ -40,3 +40,18 @@ test("no shortened name is used as a string", () => {
     assert.deepEqual(used, [], file);
   }
 });
+
+/* The build shortens the importer's property, but not the export. */
+test("no shortened name is taken from a part", () => {
+  for (const file of sources) {
+    const taken = read(`src/${file}`).matchAll(
+      /import\("[^"]*"\)\s*\.then\(\s*\(\{([^}]*)\}|\{([^{}]*)\} = await import/g,
+    );
+    const names = [...taken].flatMap(([, a, b]) => (a ?? b).match(/\w+/g)!);
+    assert.deepEqual(
+      names.filter((name) => long.includes(name)),
+      [],
+      file,
+    );
+  }
+});

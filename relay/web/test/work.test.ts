@@ -189,3 +189,8 @@ for (const where of ["another tab's host", "the next page"]) {
     );
   });
 }
+
+test("a single feature needs no list", async () => {
+  await openTab({ features: "print" as never });
+  assert.deepEqual(relay.line.last("hello")!.tabs[0].features, ["print"]);
+});

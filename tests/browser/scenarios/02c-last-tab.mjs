@@ -8,14 +8,12 @@ const LEAD = `void baton.lead("user", (term) => {
   globalThis.leads = true;
 })`;
 
-/* WebKit can end the worker before it has passed on a deposit, and then the
- * state is lost (docs/browsers.md). So there, this tests a deposit that got out:
- * the message follows it to the relay. */
-const WARN_EARLY = `dispatchEvent(new Event("beforeunload")),
-  baton.send("all", "after the deposit")`;
+/* The page has downloaded the part that says its goodbye by HTTP. */
+const ARMED = `performance.getEntriesByType("resource").some(({ name }) => /beacon/.test(name))
+  && import("/baton/beacon.js")`;
 
 async function closeLast(stage, transports) {
-  const { open, client, same } = await startApp(stage);
+  const { relay, open, client, same } = await startApp(stage);
   const page = await open({ device: stage.user, transports });
   await page.evaluate(LEAD);
   await page.until("globalThis.leads");
@@ -24,9 +22,7 @@ async function closeLast(stage, transports) {
     let term;
     phone.lead("user", (got) => void (term = got));
     await page.until("baton.debug.snapshot().devices.length == 2");
-    if (stage.engine === "webkit" && transports[0] === "worker") {
-      await page.evaluate(WARN_EARLY);
-    }
+    await page.until(ARMED);
     const from = Date.now();
     await page.close();
     await eventually("the phone leads", () => term);
@@ -34,17 +30,17 @@ async function closeLast(stage, transports) {
     return Date.now() - from;
   } finally {
     await phone.close();
+    relay.kill("SIGKILL");
   }
 }
 
 export default {
   everywhere: true,
-  waits: true,
   title: "the leading device's last tab is closed: another device leads",
-  bound: 6000,
+  bound: 400,
   run: async (stage, { full }) => {
     const samples = [];
-    for (let time = 0; time < (full ? 5 : 1); time++) {
+    for (let time = 0; time < (full ? 25 : 1); time++) {
       for (const transport of ["worker", "tab"]) {
         const there = stage.as(`${stage.user}-${transport}-${time}`);
         samples.push(await closeLast(there, [transport]));
