@@ -10,11 +10,14 @@ static void extra_options(struct sim_options *out)
         sim_random_of(out->seed, SIM_FOR_EXTRAS, SIM_EXTRA_CHOOSY);
     struct sim_random idle =
         sim_random_of(out->seed, SIM_FOR_EXTRAS, SIM_EXTRA_IDLE);
+    struct sim_random features =
+        sim_random_of(out->seed, SIM_FOR_EXTRAS, SIM_EXTRA_FEATURES);
     if (sim_chance(&crowd, 150) && out->sessions_max > 1000) {
         out->crowd_n = (uint32_t)sim_between(&crowd, 65, SIM_CROWD_MAX);
     }
     out->choosy = sim_chance(&choosy, 200);
     out->idle = sim_chance(&idle, 200);
+    out->features = sim_chance(&features, 200);
 }
 
 static void shared_options(struct sim_options *out)

@@ -2,7 +2,10 @@
 
 #include <stdio.h>
 
+#include "sim/model/model.h"
 #include "sim/shared/sharer.h"
+
+#define WEIGHTS_BYTES 80
 
 size_t pick_capabilities(struct sim_client *c,
                          struct baton_capability out[SIM_CAPS_MAX])
@@ -31,6 +34,48 @@ size_t pick_capabilities(struct sim_client *c,
         }
     }
     return n;
+}
+
+/* Older nodes refuse features, and the model doesn't expect that. */
+static bool has_features(const struct sim_client *c)
+{
+    return c->world->options.features &&
+           c->world->options.commands >= COMMAND_VERSION_IDLE;
+}
+
+enum baton_status pick_update(struct sim_client *c, struct sim_op *op,
+                              const struct baton_call *call)
+{
+    op->sets_features = has_features(c) && sim_chance(&c->random, 400);
+    if (!op->sets_features) {
+        op->caps_n = (uint32_t)pick_capabilities(c, op->caps);
+        const struct baton_session_changes changes = {
+            .capabilities = op->caps, .capabilities_n = op->caps_n};
+        return baton_session_update(c->baton, call, op->session, &changes);
+    }
+    const char *names[MODEL_FEATURES];
+    size_t n = 0;
+    op->features = (uint32_t)sim_below(&c->random, 1u << MODEL_FEATURES);
+    for (uint32_t i = 0; i < MODEL_FEATURES; i++) {
+        if ((op->features & (1u << i)) != 0) {
+            names[n++] = model_features[i];
+        }
+    }
+    return baton_session_features(c->baton, call, op->session, names, n);
+}
+
+/* Writes a field of the policy with a comma, or nothing. The third feature
+ * never has a weight. */
+static void pick_weights(struct sim_client *c, char out[WEIGHTS_BYTES])
+{
+    out[0] = '\0';
+    if (has_features(c) && sim_chance(&c->random, 800)) {
+        const int first = (int)sim_between(&c->random, 1, 600);
+        const int second = (int)sim_below(&c->random, 601) - 300;
+        (void)snprintf(out, WEIGHTS_BYTES,
+                       "\"feature_weights\": {\"%s\": %d, \"%s\": %d}, ",
+                       model_features[0], first, model_features[1], second);
+    }
 }
 
 uint64_t pick_successor(struct sim_client *c, const struct sim_op *op)
@@ -66,14 +111,16 @@ void pick_policy(struct sim_client *c, struct sim_op *op,
     op->margin = (uint32_t)sim_between(&c->random, 1, 200);
     char shared[SHARER_POLICY_BYTES];
     sharer_policy(c, shared);
+    char weights[WEIGHTS_BYTES];
+    pick_weights(c, weights);
     (void)snprintf(
         json, PICK_POLICY_BYTES,
-        "{%s\"weights\": {\"priority\": %d}, \"margin\": %u, "
+        "{%s%s\"weights\": {\"priority\": %d}, \"margin\": %u, "
         "\"min_tenure_ms\": "
         "%u, \"session_grace_ms\": %llu, "
         "\"holder_grace_ms\": %llu, \"offer_ms\": %u, \"yield_ms\": %u, "
         "\"max_tenure_ms\": %u}",
-        shared, (int)(op->margin * 5) - 300, (unsigned)op->margin,
+        shared, weights, (int)(op->margin * 5) - 300, (unsigned)op->margin,
         (unsigned)min_tenure, (unsigned long long)grace * 2,
         (unsigned long long)grace, (unsigned)offer, (unsigned)yield,
         (unsigned)max_tenure);

@@ -4,11 +4,15 @@
 
 #include "sim/world/client.h"
 
-#define PICK_POLICY_BYTES 640
+#define PICK_POLICY_BYTES 720
 
 /* Returns the number of capabilities. */
 size_t pick_capabilities(struct sim_client *c,
                          struct baton_capability out[SIM_CAPS_MAX]);
+/* Draws new capabilities or features of op->session, notes them in `op`, and
+ * makes the call. */
+enum baton_status pick_update(struct sim_client *c, struct sim_op *op,
+                              const struct baton_call *call);
 /* Draws a hand-off's successor: half of the time any session of the scope, else
  * 0 for the backup. */
 uint64_t pick_successor(struct sim_client *c, const struct sim_op *op);

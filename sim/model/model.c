@@ -120,6 +120,9 @@ static int32_t score_of(const struct model_caps *caps,
     if (caps->priority != MODEL_NO_PRIORITY) {
         score += p->weight_of_priority * caps->priority / 100;
     }
+    for (uint32_t i = 0; i < MODEL_FEATURES; i++) {
+        score += (caps->features & (1 << i)) != 0 ? p->feature_weights[i] : 0;
+    }
     return score;
 }
 
@@ -229,6 +232,10 @@ static void update(struct model *m, const struct model_entry *e, bool its_turn)
     if (s != NULL) {
         const struct model_session_then before = s->now;
         model_caps_named(&s->now.caps, c->capabilities, c->n_capabilities);
+        if (c->set_features) {
+            s->now.caps.features =
+                model_features_named(c->features, c->n_features);
+        }
         s->now.observer = c->set_observer ? c->observer != 0 : before.observer;
         changes = memcmp(&before.caps, &s->now.caps, sizeof before.caps) != 0 ||
                   before.observer != s->now.observer;
@@ -271,6 +278,7 @@ static void open_session(struct model *m, const struct model_entry *e)
                 .observer = c->observer != 0}};
     ASSERT(c->secret.len == sizeof s->secret);
     memcpy(s->secret, c->secret.data, sizeof s->secret);
+    s->now.caps.features = 0;
     model_caps_named(&s->now.caps, c->capabilities, c->n_capabilities);
     model_score(m, s);
     struct model_scope *device = &m->scopes[s->group][s->device];
@@ -288,6 +296,11 @@ static void set_policy(struct model *m, const struct model_entry *e)
     for (size_t i = 0; i < c->n_weights; i++) {
         ASSERT(c->weights[i]->key == PB__CAPABILITY_KEY__PRIORITY);
         p.weight_of_priority = c->weights[i]->weight;
+    }
+    for (size_t i = 0; i < c->n_feature_weights; i++) {
+        const uint32_t at = model_feature_of(c->feature_weights[i]->name);
+        ASSERT(at < MODEL_FEATURES);
+        p.feature_weights[at] = c->feature_weights[i]->weight;
     }
     p.margin = c->margin != 0 ? c->margin : p.margin;
     p.min_tenure_ms = c->min_tenure_ms != 0 ? c->min_tenure_ms : 10000;

@@ -27,6 +27,10 @@
 
 #define MODEL_NO_PRIORITY (-1000)
 
+/* Clients name their features in this order. */
+#define MODEL_FEATURES 3u
+extern const char *const model_features[MODEL_FEATURES];
+
 /* Rounded as for scores. -1: unknown; priority: MODEL_NO_PRIORITY. */
 struct model_caps {
     int32_t visible;
@@ -35,6 +39,7 @@ struct model_caps {
     int32_t priority;
     int32_t idle_device;
     int32_t idle_group;
+    int32_t features; /* bit i: model_features[i] */
 };
 extern const struct model_caps model_caps_unknown;
 /* `key` has the same values in types.proto and baton.h. */
@@ -61,6 +66,7 @@ struct model_session_then {
 struct model_policy {
     uint64_t revision; /* of the last change; 0: none */
     int32_t weight_of_priority;
+    int32_t feature_weights[MODEL_FEATURES];
     uint32_t margin;
     uint64_t min_tenure_ms;
     uint64_t max_tenure_ms;

@@ -113,6 +113,10 @@ uint64_t model_offer_key(const struct model *m, const struct model_scope *scope,
 void *model_grown(void *array, uint32_t n, uint32_t *capacity, size_t bytes);
 /* Notes that the session may have changed in this entry. */
 void model_touch(struct model *m, struct model_session *s);
+/* Returns its place in model_features; MODEL_FEATURES: it has none. */
+uint32_t model_feature_of(const char *name);
+/* Returns them as in model_caps. */
+int32_t model_features_named(char *const *names, size_t n);
 /* Computes the session's score by the current policy. */
 void model_score(struct model *m, struct model_session *s);
 /* NULL: not live. */

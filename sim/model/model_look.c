@@ -1,4 +1,6 @@
 /* Queries of the model: rounded capabilities, and the state at a revision. */
+#include <string.h>
+
 #include "sim/model/model_inner.h"
 #include "sim/world/random.h"
 
@@ -12,7 +14,28 @@ static int32_t rounded_rtt(int32_t ms)
 }
 
 const struct model_caps model_caps_unknown = {-1, -1, -1, MODEL_NO_PRIORITY,
-                                              -1, -1};
+                                              -1, -1, -1};
+
+/* One name begins with another. */
+const char *const model_features[MODEL_FEATURES] = {"print", "gpu", "printer"};
+
+uint32_t model_feature_of(const char *name)
+{
+    uint32_t i = 0;
+    while (i < MODEL_FEATURES && strcmp(model_features[i], name) != 0) {
+        i++;
+    }
+    return i;
+}
+
+int32_t model_features_named(char *const *names, size_t n)
+{
+    int32_t bits = 0;
+    for (size_t i = 0; i < n; i++) {
+        bits |= 1 << model_feature_of(names[i]);
+    }
+    return bits;
+}
 
 void model_caps_set(struct model_caps *caps, int key, int32_t value)
 {
@@ -138,6 +161,7 @@ static bool has(const struct model_caps *is, const struct model_caps *caps)
            (caps->rtt_ms == none->rtt_ms || caps->rtt_ms == is->rtt_ms) &&
            (caps->priority == none->priority ||
             caps->priority == is->priority) &&
+           (caps->features < 0 || caps->features == is->features) &&
            (caps->idle_device < 0 || caps->idle_device == is->idle_device) &&
            (caps->idle_group < 0 || caps->idle_group == is->idle_group);
 }

@@ -171,6 +171,7 @@ static bool was_updated(const struct model *m, const struct sim_op *op,
     for (uint32_t i = 0; i < op->caps_n; i++) {
         model_caps_set(&caps, (int)op->caps[i].key, op->caps[i].value);
     }
+    caps.features = op->sets_features ? (int32_t)op->features : -1;
     return s != NULL && reply->id == op->session &&
            model_session_had(m, op->session, &caps, op->floor, reply->revision);
 }

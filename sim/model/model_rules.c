@@ -218,6 +218,10 @@ static void check_session(struct model *m, const Pb__Event *e)
         return;
     }
     model_caps_named(&caps, e->capabilities, e->n_capabilities);
+    const bool lists = e->kind == PB__EVENT_KIND__SESSION_UPDATED ||
+                       e->kind == PB__EVENT_KIND__SESSION_ATTACHED;
+    caps.features = lists ? model_features_named(e->features, e->n_features)
+                          : s->now.caps.features;
     bool same = memcmp(&caps, &s->now.caps, sizeof caps) == 0;
     if (!same || e->score < s->now.score.low || e->score > s->now.score.high ||
         e->attachment != s->now.attachment || e->lease != s->now.lease) {

@@ -121,6 +121,7 @@ enum scenario_setting {
     SET_SHARED,
     SET_TIGHT,
     SET_IDLE,
+    SET_FEATURES,
     SETTINGS_N,
 };
 
@@ -213,6 +214,8 @@ static bool parse_setting(struct sentence *p, enum scenario_setting which)
         return words_switch(p, &o->shared_tight);
     case SET_IDLE:
         return words_switch(p, &o->idle);
+    case SET_FEATURES:
+        return words_switch(p, &o->features);
     case SETTINGS_N:
         break;
     }
@@ -226,7 +229,7 @@ static bool parse_set(struct sentence *p)
         "drift",    "delay",       "disk",   "checkpoint", "keep",
         "chunk",    "lease-reads", "queue",  "events",     "sessions",
         "changes",  "inflight",    "jitter", "crowd",      "choosy",
-        "commands", "shared",      "tight",  "idle"};
+        "commands", "shared",      "tight",  "idle",       "features"};
     uint32_t which = 0;
     do {
         if (!words_word(p, "a setting", words, countof(words), &which) ||

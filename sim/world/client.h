@@ -68,7 +68,9 @@ struct sim_op {
     uint64_t floor;
     struct baton_capability caps[SIM_CAPS_MAX]; /* in an update */
     uint32_t caps_n;
-    uint32_t margin; /* of the policy being set */
+    bool sets_features; /* the update has these instead */
+    uint32_t features;  /* as in model_caps */
+    uint32_t margin;    /* of the policy being set */
 };
 
 struct sharer;

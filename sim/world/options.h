@@ -59,6 +59,7 @@ struct sim_options {
     bool shared_tight; /* clients set small limits for shared data */
     bool choosy;       /* every third client declines some offers */
     bool idle;         /* sessions report that they have no work for a scope */
+    bool features;     /* sessions report features, and policies weigh them */
     bool calm;         /* no faults */
     bool changes;      /* members are added and removed */
     /* all nodes draw the same numbers, so equal waits end in simultaneous

@@ -132,10 +132,7 @@ static void update_tab(struct sim_client *c, struct sim_tab *tab)
     }
     begin(c, op, tab, false);
     const struct baton_call call = {.tag = op->tag};
-    op->caps_n = (uint32_t)pick_capabilities(c, op->caps);
-    const struct baton_session_changes changes = {.capabilities = op->caps,
-                                                  .capabilities_n = op->caps_n};
-    sent(c, op, baton_session_update(c->baton, &call, tab->session, &changes));
+    sent(c, op, pick_update(c, op, &call));
 }
 
 static void ask(struct sim_client *c, enum sim_op_kind kind,

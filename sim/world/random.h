@@ -49,6 +49,7 @@ enum sim_extra {
     SIM_EXTRA_LONG_CUT = 313, /* links that stay cut; 1 in 5 */
     SIM_EXTRA_SHARED = 9631,  /* shared data; 1 in 4, from seed 21 on */
     SIM_EXTRA_IDLE = 2015,    /* sessions without work for a scope; 1 in 5 */
+    SIM_EXTRA_FEATURES = 156, /* an app's features, with weights; 1 in 5 */
 };
 uint64_t sim_random(struct sim_random *r);
 /* 0 .. n - 1; n > 0. */

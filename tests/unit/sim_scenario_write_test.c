@@ -48,6 +48,7 @@ static const struct {
     {"shared", "set shared 7"},
     {"tight", "set tight on"},
     {"idle", "set idle on"},
+    {"features", "set features on"},
 };
 
 static void write_again(const char *text, char out[TEXT_BYTES])
