@@ -12,7 +12,8 @@ VERSION = '0.1.0'
 COMMIT = 'd8ca49f'
 # Where that commit builds each program.
 PROGRAMS = {'batond': 'build/release/node/batond',
-            'baton': 'build/release/client/baton'}
+            'baton': 'build/release/client/baton',
+            'baton-relay': 'build/release/relay/baton-relay'}
 FOLDER = os.path.join(wire.ROOT, 'build', 'released', COMMIT)
 
 
@@ -41,17 +42,19 @@ def build():
          env=dict(os.environ, CFLAGS='-O0 -g0 -w'))
     for name, path in PROGRAMS.items():
         os.rename(os.path.join(source, path), os.path.join(source, 'kept', name))
+    shutil.rmtree(FOLDER, ignore_errors=True)
     os.rename(os.path.join(source, 'kept'), FOLDER)
     shutil.rmtree(source)
 
 
 def programs():
-    """Returns the folder with the release's batond and baton. Skips the test
-    if the history lacks the release."""
+    """Returns the folder with the release's programs. Skips the test if the
+    history lacks the release."""
     os.makedirs(os.path.dirname(FOLDER), exist_ok=True)
     with open(FOLDER + '.lock', 'w', encoding='utf-8') as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not os.path.isdir(FOLDER):
+        if not all(os.path.exists(os.path.join(FOLDER, name))
+                   for name in PROGRAMS):
             if not has_commit():
                 raise Skip('this copy lacks commit %s, release %s: '
                            'git fetch --unshallow' % (COMMIT, VERSION))

@@ -8,6 +8,7 @@ import threading
 import time
 
 import release
+from gateway import Gateway
 from lab import BIN, PATIENCE, Relay, Session, equal, run, until
 from load import Load
 
@@ -165,6 +166,31 @@ def finished_upgrade_is_final(lab):
     up.check()
 
 
+def pass_message(sender, receiver, **more):
+    sender.knows('the other device', lambda: len(sender.group) == 2)
+    # The relays may not have found each other yet.
+    until('a way', lambda: sender.answer(send={
+        'tab': 1, 'target': 'TARGET_ALL', 'data': b'hello',
+        **more}).status == 'OK')
+    got = receiver.wait('the message', lambda got: got.delivery)
+    equal('the message', got.delivery.data, b'hello')
+
+
+def relays_change_between_the_rounds(lab):
+    """An old relay reads no kept messages, and the nodes keep none yet."""
+    program = os.path.join(release.programs(), 'baton-relay')
+    cluster = lab.cluster(size=1, **HOLD)
+    old, new = (Gateway(lab, cluster, name) for name in ('old', 'new'))
+    old.program = program
+    old.start()
+    new.start()
+    laptop, phone = old.device(device='laptop'), new.device(device='phone')
+    laptop.grant()
+    phone.grant()
+    pass_message(laptop, phone)
+    pass_message(phone, laptop, keep=True)
+
+
 def unknown_release_is_refused(lab):
     node = lab.cluster(size=1, start=False).nodes[1]
     equal('exit code', node.start(compatible_with='0.0.9').process.ended(), 2)
@@ -173,4 +199,4 @@ def unknown_release_is_refused(lab):
 
 if __name__ == '__main__':
     run([upgrade_and_back, finished_upgrade_is_final,
-         unknown_release_is_refused])
+         relays_change_between_the_rounds, unknown_release_is_refused])
