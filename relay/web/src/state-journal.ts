@@ -24,6 +24,7 @@ export class Journal {
   readonly #ended = new Set<Write>();
   readonly #removed = new Set<Write>();
   readonly #mine = new Set<Mine>();
+  readonly #waiting: (() => void)[] = [];
   #revision = 0; // of the map, when it was last saved
   #adding: Promise<unknown> = Promise.resolve();
   /** Writes that storage has refused. */
@@ -53,6 +54,11 @@ export class Journal {
   /** Leaves the outcome in storage, for a page that doesn't listen now. */
   end(write: Write): void {
     this.#ended.add(write);
+  }
+
+  /** Calls `then` when storage has answered for the next flush. */
+  afterFlush(then: () => void): void {
+    this.#waiting.push(then);
   }
 
   keep(mine?: Mine): void {
@@ -107,9 +113,10 @@ export class Journal {
     }
     const mine = [...this.#mine];
     const news = changed.length + removed.length + mine.length;
+    let saving: Promise<void> | undefined;
     if (news || map.revision != this.#revision) {
       this.#revision = map.revision;
-      this.store
+      saving = this.store
         ?.save({
           user,
           copy: map.copy,
@@ -118,6 +125,9 @@ export class Journal {
           removed: ids(removed),
         })
         .catch(this.fail);
+    }
+    for (const then of this.#waiting.splice(0)) {
+      void Promise.resolve(saving).then(then);
     }
     for (const set of [
       this.#added,

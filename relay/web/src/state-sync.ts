@@ -489,7 +489,7 @@ export class Sync implements SenderOwner {
     const message = `"${write.key}" has changed, and the page that wrote it didn't answer`;
     this.change(write, { outcome: { status: CONFLICT, revision: 0, message } });
     if (error && call) {
-      call.reject(error);
+      this.#reject(call, error);
     } else if (error) {
       this.#core.failed(error);
     }
@@ -512,12 +512,20 @@ export class Sync implements SenderOwner {
       this.#calls.delete(write.id);
       this.#journal[call ? "remove" : "end"](write);
       this.#journal.keep(this.replica.mine.get(write.key));
-      if (write.outcome!.status) {
-        call?.reject(this.error(write.outcome!));
-      } else {
+      if (!write.outcome!.status) {
         call?.resolve(write.text);
+      } else if (call) {
+        this.#reject(call, this.error(write.outcome!));
       }
     }
+  }
+
+  /**
+   * The page may react by ending, which aborts its transactions. If storage
+   * still had the write then, the next page would send it.
+   */
+  #reject({ reject }: Call, error: unknown): void {
+    this.#journal.afterFlush(() => reject(error));
   }
 
   // --- steps ---

@@ -188,6 +188,12 @@ export class Device {
     this.cut({ user: "" });
   }
 
+  /** The same, and transactions that haven't committed are aborted. */
+  crash(): void {
+    this.#disk.length = 0;
+    this.restart();
+  }
+
   ask({ part }: TabFrame, answer: (frame: RelayFrame) => void): void {
     if (this.status.state != "online") {
       answer({ status: AWAY });

@@ -61,6 +61,30 @@ test("a refused write is rolled back in all tabs, with the limit's name", async 
   assert.deepEqual([one.all(), seen], [{}, [undefined, 1, undefined]]);
 });
 
+test("no later page sends a write that was refused, however soon its page ends", async () => {
+  const state = await prefs(phone);
+  world.cluster().keys_max = 0;
+  await world.until(state.set("a", 1).catch(() => phone.crash()));
+  world.cluster().keys_max = 1;
+  const later = await prefs(phone.connect());
+  await world.run(1_000);
+  assert.deepEqual([later.all(), stored()], [{}, {}]);
+});
+
+test("no later page sends an update whose function threw at its second call", async () => {
+  const [here, there] = [await prefs(phone), await prefs(laptop)];
+  phone.cut();
+  const update = here.update("a", (old) => (old ? assert.fail() : 1));
+  const crashed = update.catch(() => phone.crash());
+  await world.until(there.set("a", 2));
+  phone.connect();
+  await world.until(crashed);
+  await world.until(there.delete("a"));
+  const later = await prefs(phone.connect());
+  await world.run(1_000);
+  assert.deepEqual([later.all(), stored()], [{}, {}]);
+});
+
 test("bad input is refused before it shows", async () => {
   const state = await prefs(phone);
   await refuses(state.set("a", "x".repeat(65_535)), "LIMIT", /65536/);
