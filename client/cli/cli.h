@@ -33,6 +33,7 @@ struct cli {
     struct baton_slots *slots; /* of elect --slots; else NULL */
     bool one_view_told; /* it was reported, so further pages don't repeat it */
     const struct verb *verb;
+    const char *action; /* of the verb, if it has options of its own; or NULL */
     /* raise this signal at exit, because it ended COMMAND; 0: none */
     int end_by;
     /* Arguments from this place on are data: they keep their quotes, and may be

@@ -291,7 +291,9 @@ int cli_parse(struct cli *c, const struct cli_option *options,
         char *value = NULL;
         const struct cli_option *o = match(options, arg, &value);
         if (o == NULL) {
-            return cli_usage(c, "%s has no option %s", c->verb->name, arg);
+            return cli_usage(c, "%s%s%s has no option %s", c->verb->name,
+                             c->action == NULL ? "" : " ",
+                             c->action == NULL ? "" : c->action, arg);
         }
         int rc = take_option(c, o, (size_t)(o - options), value, &w);
         if (rc != CLI_DONE) {

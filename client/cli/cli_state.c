@@ -189,6 +189,7 @@ int cli_state(struct cli *c)
                    {"history", cli_state_history}, {"restore", state_restore}};
     for (size_t i = 0; c->argc > 0 && i < countof(actions); i++) {
         if (strcmp(c->argv[0], actions[i].name) == 0) {
+            c->action = actions[i].name;
             c->argc--;
             c->argv++;
             return actions[i].run(c);

@@ -60,6 +60,8 @@ def versions_and_conditions(lab):
     equal('history', [(one['value'], one['writer'])
                       for one in state('history', 'prefs/theme')],
           [('"dark"', 'baton'), ('-1', 'bob'), (None, 'baton')])
+    assert 'state get has no option --ttl' in state(
+        'get', 'prefs/theme', '--ttl', '1s', code=1)
     state('restore', 'prefs/theme', 1, code=2)
     state('restore', 'prefs/theme', first)
     state.set('other', '--', '--json')
