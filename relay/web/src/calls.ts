@@ -27,6 +27,8 @@ const REASON_MAX = 1000;
 /* enum Failure */
 const THREW = 1;
 const NO_HANDLER = 2;
+const UNDELIVERED =
+  "didn't get the request: it's away or busy, or its library is too old for requests";
 
 interface Calls {
   /** The newest one answers. */
@@ -114,7 +116,7 @@ function errorOf(core: Core, answer: Delivery): RequestError {
   }
   return answer.failed == NO_HANDLER
     ? failure(core, UNSUPPORTED, `${who} takes no requests: call respond()`)
-    : failure(core, UNAVAILABLE, "the request didn't reach its tab: retry");
+    : failure(core, UNAVAILABLE, `${who} ${UNDELIVERED}`);
 }
 
 /** A request has one receiver: for a device, that's its leader tab. */
