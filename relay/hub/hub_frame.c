@@ -22,7 +22,7 @@ static void leave(struct hub *h, struct browser_conn *c,
     struct hub_device *d = c->device;
     t->goodbye = true;
     hub_tab_leave(h, t, codec_bytes(leave->state));
-    if (leave->frozen && c->tabs_n == c->slots_n && d->conns_n == 1) {
+    if (leave->frozen && !hub_device_has_tab_here(d)) {
         /* The last tab that was awake froze: keep showing the device. */
         d->frozen = true;
         hub_presence(h, d);

@@ -252,7 +252,7 @@ void hub_check_silence(struct hub *h, struct browser_conn *c)
                 "open it again");
         }
     }
-    if (had_tabs && c->tabs_n == c->slots_n && c->device->conns_n == 1 &&
+    if (had_tabs && !hub_device_has_tab_here(c->device) &&
         h->now_ms + h->o.close_grace_ms > c->heard_ms + SHOWN_MS) {
         hub_device_gone(h, c->device);
     }

@@ -46,9 +46,18 @@ void hub_presence(struct hub *h, struct hub_device *d)
     hub_post_all(h, d->room, &mail);
 }
 
+bool hub_device_has_tab_here(const struct hub_device *d)
+{
+    const struct tab *t = d->tabs;
+    while (t != NULL && t->conn == NULL) {
+        t = t->device_next;
+    }
+    return t != NULL;
+}
+
 void hub_device_cut(struct hub *h, struct hub_device *d)
 {
-    if (d->conns_n == 0 && d->tabs != NULL) {
+    if (d->tabs != NULL && !hub_device_has_tab_here(d)) {
         heap_put(&h->timers, (struct heap_item){h->now_ms + h->o.close_grace_ms,
                                                 HUB_TIMER_DEVICE, &d->timer});
     }

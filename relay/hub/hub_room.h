@@ -102,8 +102,11 @@ void hub_presence_again(struct hub *h, uint64_t lease);
 void hub_presence_tell(struct hub *h, const struct hub_room *r, uint64_t to);
 void hub_presence_take(struct hub *h, const struct hub_room *r,
                        const Pb__MailPresence *p, uint64_t from);
+/* True if one of its tabs has a connection. A connection alone says nothing:
+ * one over a network that the device has left stays open for a while. */
+bool hub_device_has_tab_here(const struct hub_device *d);
 /* A device's sessions wait longer for its return than Views should show it. So
- * the relay reports it as gone: a while after its last connection has ended
+ * the relay reports it as gone: a while after its tabs lost their connection
  * (hub_device_cut), or at once. It's back when one of its tabs opens. */
 void hub_device_cut(struct hub *h, struct hub_device *d);
 void hub_device_gone(struct hub *h, struct hub_device *d);

@@ -340,6 +340,19 @@ static void a_cut_off_device_is_gone_within_10_s(void **state)
     assert_true(has_said(k, "phone(offline)"));
 }
 
+/* The relay keeps the connection of a network that the device has left. */
+static void a_dead_connection_keeps_no_device_present(void **state)
+{
+    struct kit *k = *state;
+    add_tablet(k);
+    k->stuck = 3;
+    kit_wait(k, 9800);
+    add_tablet(k);
+    hub_disconnect(k->hub, 4, k->now_ms);
+    kit_wait(k, 2900);
+    assert_true(has_said(k, "tablet(offline)"));
+}
+
 /* A report may be late: the device has moved to this relay meanwhile. */
 static void another_relay_speaks_only_for_its_sessions(void **state)
 {
@@ -379,6 +392,7 @@ int main(void)
         TEST(a_closed_device_is_gone_within_3_s),
         TEST(a_reconnect_isnt_visible),
         TEST(a_cut_off_device_is_gone_within_10_s),
+        TEST(a_dead_connection_keeps_no_device_present),
         TEST(another_relay_speaks_only_for_its_sessions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
