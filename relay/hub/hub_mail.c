@@ -149,6 +149,20 @@ bool hub_is_for_tab(const Pb__KeptMessage *m, const char *device,
                : !home || strcmp(tab, m->delivery->tab) != 0;
 }
 
+/* The device's leader tab. Without one, its newest tab, which is the most
+ * likely to be alive. 0: it has none. */
+static uint64_t session_for(const struct hub_room *r, const char *device)
+{
+    const uint64_t leader = group_holder(r->group, device).session;
+    uint64_t newest = 0;
+    struct group_tab tab;
+    uint64_t cursor = 0;
+    while (leader == 0 && group_next_tab(r->group, device, &cursor, &tab)) {
+        newest = tab.attached ? max_u64(newest, tab.session) : newest;
+    }
+    return leader != 0 ? leader : newest;
+}
+
 /* Fills h->receivers. */
 static void find_targets(struct hub *h, const struct hub_room *r,
                          const Pb__KeptMessage *m)
@@ -161,6 +175,9 @@ static void find_targets(struct hub *h, const struct hub_room *r,
         aim_session(h, r, group_holder(r->group, device).session);
     } else if (m->target == PB__TARGET__TARGET_BACKUP) {
         aim_session(h, r, group_holder(r->group, device).backup);
+    } else if (m->target == PB__TARGET__TARGET_TAB && m->to_tab[0] == '\0' &&
+               m->delivery->request != 0) {
+        aim_session(h, r, session_for(r, device));
     } else {
         while (group_next_tab(r->group, device, &cursor, &to)) {
             if (hub_is_for_tab(m, to.device, to.tab)) {

@@ -173,6 +173,29 @@ static void older_clients_get_kept_messages_but_no_requests(void **state)
                   "1: answer re 9 NOT_FOUND\n");
 }
 
+static void a_request_for_a_device_reaches_one_tab(void **state)
+{
+    struct kit *k = *state;
+    static const struct kit_hello tv = {"alice", "tv", "app", 0};
+    k->idle = true;
+    (void)kit_hello(k, &tv);
+    kit_open_tab(k, 2, 2, "docs");
+    kit_wait(k, 100);
+    say_forget(k);
+    static const char *const devices[] = {"tv", "phone", "car"};
+    for (size_t i = 0; i < countof(devices); i++) {
+        Pb__TabSend s = to(PB__TARGET__TARGET_TAB, devices[i], false);
+        s.request = 5;
+        shelf_send(k, 1, &s, codec_text("work"));
+        kit_wait(k, 20);
+    }
+    say_expect(k, "3: delivery from laptop/mail to 1: work request\n"
+                  "1: answer re 9\n"
+                  "2: delivery from laptop/mail to 1: work request\n"
+                  "1: answer re 9\n"
+                  "1: answer re 9 NOT_FOUND\n");
+}
+
 static void tabs_that_have_a_message_dont_get_it(void **state)
 {
     struct kit *k = *state;
@@ -344,6 +367,7 @@ int main(void)
         TEST(a_gap_is_reported),
         TEST(a_slow_client_loses_nothing),
         TEST(older_clients_get_kept_messages_but_no_requests),
+        TEST(a_request_for_a_device_reaches_one_tab),
         TEST(tabs_that_have_a_message_dont_get_it),
         TEST(without_the_cluster_absent_devices_get_a_gap),
         TEST(a_full_cluster_gives_absent_devices_a_gap),

@@ -13,7 +13,9 @@ import {
   AWAY,
   INVALID,
   LOST,
+  NOT_FOUND,
   REQUESTS,
+  TO_TAB,
   UNAVAILABLE,
   UNKNOWN,
   UNSUPPORTED,
@@ -119,13 +121,16 @@ function errorOf(core: Core, answer: Delivery): RequestError {
     : failure(core, UNAVAILABLE, `${who} ${UNDELIVERED}`);
 }
 
-/** A request has one receiver: for a device, that's its leader tab. */
-function letterOf(
+/**
+ * A request has one receiver: for a device, that's its leader tab. If it has
+ * none, `otherwise` lets the relay choose a tab. An older relay refuses that.
+ */
+function lettersOf(
   core: Core,
   to: Target,
   data: unknown,
   options: RequestOptions,
-): TabSend {
+): { send: TabSend; otherwise?: TabSend } {
   if (to == "all") {
     throw core.tools.failure(INVALID, 'a request has one receiver, not "all"');
   }
@@ -138,8 +143,11 @@ function letterOf(
           role: named.role ?? "leader",
         };
   const kind = kindOf(data);
-  const send = letter(one, data, { ...options, keep: false, kind });
-  return { ...send, request: newNumber() };
+  const plain = letter(one, data, { ...options, keep: false, kind });
+  const send = { ...plain, request: newNumber() };
+  return typeof named == "string" || named.tab || named.role
+    ? { send }
+    : { send, otherwise: { ...send, target: TO_TAB, name: "" } };
 }
 
 export function request(
@@ -152,7 +160,7 @@ export function request(
   const { waiting } = callsOf(core);
   const ends: (() => void)[] = [];
   return new Promise((resolve, reject) => {
-    const send = letterOf(core, to, data, options);
+    const { send, otherwise } = lettersOf(core, to, data, options);
     let left = false; // it may have reached the relay
     let over = false;
     const giveUp = (why: string) => {
@@ -172,7 +180,11 @@ export function request(
         return;
       }
       left = true;
-      const { status = 0, message = "" } = await core.once({ send });
+      let answer = await core.once({ send });
+      if (answer.status == NOT_FOUND && otherwise && !over) {
+        answer = await core.once({ send: otherwise });
+      }
+      const { status = 0, message = "" } = answer;
       left = status != AWAY;
       // After LOST, the answer may still come on the next connection.
       if (status && left && status != LOST) {

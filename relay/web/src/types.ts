@@ -357,7 +357,7 @@ export interface Baton {
   send(to: Target, data: unknown, options?: Term | SendOptions): Promise<void>;
   /**
    * Asks one tab, and resolves with the answer of its handler. For a device,
-   * that's its leader tab. Rejects with a RequestError.
+   * that's its leader tab, or else its newest. Rejects with a RequestError.
    */
   request<T = unknown>(
     to: Exclude<Target, "all">,

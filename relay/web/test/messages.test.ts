@@ -3,7 +3,12 @@ import assert from "node:assert/strict";
 import { mock, test } from "node:test";
 
 import type { Baton } from "../src/types.js";
-import type { Delivery, RelayFrame } from "../src/wire.js";
+import {
+  NOT_FOUND,
+  TO_TAB,
+  type Delivery,
+  type RelayFrame,
+} from "../src/wire.js";
 import { openTab, page, relay, say, useDevice } from "./device.js";
 import { pass, settle } from "./kit.js";
 
@@ -214,6 +219,27 @@ test("a request is sent at most once, and its error says whether it was", async 
   const answers = sends[1].request;
   await say({ delivery: { ...from, tabs: [1], answers, data: json("done") } });
   assert.equal(await waits, "done");
+});
+
+test("a request for a device without a leader tab goes to another tab", async () => {
+  const tab = await openTab();
+  relay.on = (line, { id, send }) => {
+    if (send) {
+      line.say({ re: id, status: send.target == TO_TAB ? 0 : NOT_FOUND });
+    }
+    return !!send;
+  };
+  await assert.rejects(tab.request({ device: "tv", role: "leader" }, 1), {
+    status: "NOT_FOUND",
+    maybeDone: false,
+  });
+  const asked = tab.request({ device: "tv" }, 1);
+  await settle();
+  const { target, device, name, request } = relay.line.last("send")!;
+  assert.deepEqual([target, device, name], [TO_TAB, "tv", ""]);
+  const answer = { ...from, tabs: [1], answers: request, data: json("done") };
+  await say({ delivery: answer });
+  assert.equal(await asked, "done");
 });
 
 test("an older relay gets no request and no slot, and the errors say so", async () => {
