@@ -39,6 +39,7 @@ struct lookup {
     char device[NAME_BYTES_MAX + 1];
     uint64_t revision; /* of the message; 0: none */
     uint64_t id;
+    struct correlation_text correlation;
     char kind[HUB_KIND_BYTES_MAX + 1];
     /* its receivers that aren't named yet, as in the key; NULL: not read yet */
     json_t *devices;
@@ -206,10 +207,11 @@ static void call_webhook(const struct lookup *l, const char *device)
 {
     char id[24];
     (void)snprintf(id, sizeof id, "%" PRIu64, l->id);
-    json_t *body = json_pack("{s:s, s:s, s:s, s:s, s:s, s:I, s:b}", "namespace",
-                             l->namespace_name, "user", l->user, "device",
-                             device, "kind", l->kind, "id", id, "revision",
-                             (json_int_t)l->revision, "late", l->late);
+    json_t *body =
+        json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:I, s:b}", "namespace",
+                  l->namespace_name, "user", l->user, "device", device, "kind",
+                  l->kind, "id", id, "correlation", l->correlation.hex,
+                  "revision", (json_int_t)l->revision, "late", l->late);
     if (body != NULL) {
         char *text = backend_dump(body);
         forgotten_post(l->backend, group_of(l), l->revision, text);
@@ -349,6 +351,7 @@ void absent_posted(struct backend *b, const struct hub_posted *posted)
     }
     l->revision = posted->revision;
     l->id = m->delivery->id;
+    l->correlation = backend_correlation(m->delivery);
     (void)snprintf(l->kind, sizeof l->kind, "%s", m->delivery->kind);
     if (m->target != PB__TARGET__TARGET_ALL) {
         l->devices = json_object();

@@ -123,6 +123,11 @@ bool job_refused(struct backend_job *job, const struct baton_reply *reply);
 char *backend_dump(json_t *value);
 
 /* --- backend_shared.c ----------------------------------------------------- */
+/* A correlation id as logs and pages show it; empty if there is none. */
+struct correlation_text {
+    char hex[2 * 16 + 1];
+};
+struct correlation_text backend_correlation(const Pb__Delivery *d);
 void shared_send(struct backend_job *job);
 void shared_write(struct backend_job *job);
 void shared_read(struct backend_job *job);

@@ -16,6 +16,27 @@
 
 /* --- messages ------------------------------------------------------------- */
 
+struct correlation_text backend_correlation(const Pb__Delivery *d)
+{
+    struct correlation_text text = {""};
+    const size_t n = d->correlation_id.len;
+    for (size_t i = 0; 2 * n + 1 == sizeof text.hex && i < n; i++) {
+        (void)snprintf(text.hex + 2 * i, 3, "%02x", d->correlation_id.data[i]);
+    }
+    return text;
+}
+
+/* A repeat gets the correlation id of the message that the cluster has kept. */
+static void correlate(struct backend_job *job)
+{
+    const struct api_request *r = &job->request;
+    const XXH128_hash_t hash =
+        XXH3_128bits_withSeed(r->user, strlen(r->user), r->id);
+    XXH128_canonical_t bytes;
+    XXH128_canonicalFromHash(&bytes, hash);
+    memcpy(job->correlation_id, bytes.digest, sizeof job->correlation_id);
+}
+
 static void fill_message(struct backend_job *job, Pb__KeptMessage *m,
                          Pb__Delivery *delivery)
 {
@@ -47,18 +68,20 @@ static void on_posted(struct waiter *w, const struct baton_reply *reply)
     }
     const bool repeated = reply->detail == 1;
     job->backend->counts.sent += !repeated;
+    fill_message(job, &m, &delivery);
     /* Also for a repeat: the first attempt's relay may have died before it
      * called the webhook. */
     if (job->backend->webhook != NULL) {
         const struct hub_posted posted = {job->namespace_name,
                                           job->request.user, reply->id, &m};
-        fill_message(job, &m, &delivery);
         absent_posted(job->backend, &posted);
     }
     job_answer(job,
-               "{\"id\":\"%" PRIu64 "\",\"revision\":%" PRIu64
+               "{\"id\":\"%" PRIu64
+               "\",\"correlation\":\"%s\",\"revision\":%" PRIu64
                ",\"repeated\":%s}",
-               job->request.id, reply->id, repeated ? "true" : "false");
+               job->request.id, backend_correlation(&delivery).hex, reply->id,
+               repeated ? "true" : "false");
 }
 
 void shared_send(struct backend_job *job)
@@ -80,6 +103,7 @@ void shared_send(struct backend_job *job)
         memcpy(&r->id, job->correlation_id, sizeof r->id);
         r->id |= 1;
     }
+    correlate(job);
     fill_message(job, &m, &delivery);
     const size_t n = codec_size(&m.base);
     uint8_t *payload = malloc(n);

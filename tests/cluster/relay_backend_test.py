@@ -110,6 +110,7 @@ def messages(lab):
         assert [one.data for one in got] == [b'[0.1, 1e3]', *more, b'null']
         equal('sender', (got[0].backend, got[0].kind, str(got[0].id)),
               (True, 'order', sent['id']))
+        equal('correlation', got[0].correlation_id.hex(), sent['correlation'])
     equal('ids', [first.ok('/v1/send', user='bob', data=1, id=one)['repeated']
                   for one in ('7', '007', 7, '007')], [False, False, True, True])
 

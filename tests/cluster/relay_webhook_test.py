@@ -99,7 +99,8 @@ def absent_devices(lab):
     until('the calls', lambda: len(receiver.calls) == 3)
     equal('body', [call for call in receiver.calls if call['kind'] == 'one'], [
         {'namespace': 'acme', 'user': 'alice', 'device': 'new', 'kind': 'one',
-         'id': sent['id'], 'revision': sent['revision'], 'late': False}])
+         'id': sent['id'], 'correlation': sent['correlation'],
+         'revision': sent['revision'], 'late': False}])
     equal('hidden', first.ok('/v1/state', op='list', user='alice'), {'keys': []})
     Relay(cluster).command('forget', {'group': path_of('acme/alice')})
     first.ok('/v1/send', user='alice', kind='forgotten', data=1)
