@@ -55,9 +55,13 @@ class Pool {
     this.#contenders = Array.from({ length: slots });
   }
 
-  /** Contends for every slot, unless it holds one. */
+  /**
+   * Contends for every slot, unless it holds one. A new contender would make
+   * the host connect again after the relay has closed it for good.
+   */
   fill(): void {
-    if (this.#over || this.#holder || !this.#core.session) {
+    const { session, status } = this.#core;
+    if (this.#over || this.#holder || !session || status.state == "closed") {
       return;
     }
     if (!(this.#core.features & SLOTS)) {

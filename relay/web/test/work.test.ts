@@ -127,6 +127,35 @@ test("a term ends at once when its user is erased", async () => {
   assert.deepEqual([user.terms.length, user.living()], [1, []]);
 });
 
+test("a page that led a slot stays closed when its user is erased", async () => {
+  relay.on = (line, { open }) => {
+    if (open?.slot) {
+      const roles = { device_role: 2, group_role: 0, resumed: false };
+      line.say({ state: { ...roles, tab: open.tab, session: 9, slot: true } });
+    }
+    return !!open?.slot;
+  };
+  const tab = await openTab();
+  const terms: Term[] = [];
+  tab.lead("scans", (term) => void terms.push(term), { slots: 2 });
+  await settle();
+  const contender = relay.line.last("open")!.tab;
+  await say({
+    grant: {
+      tab: contender,
+      level: 1,
+      epoch: 6,
+      state,
+      right_ms: 1e6,
+      echoes: 0,
+    },
+  });
+  assert.equal(terms.length, 1);
+  relay.line.end(4205, "the user was erased");
+  await pass(1000);
+  assert.deepEqual([terms[0].signal.aborted, relay.lines.length], [true, 1]);
+});
+
 test("features are reported, and refused ones aren't kept", async () => {
   const tab = await openTab({ features: ["print"] });
   await tab.update({ features: ["print", "scan"] });
