@@ -136,7 +136,7 @@ test("a page that led a slot stays closed when its user is erased", async () => 
     return !!open?.slot;
   };
   const tab = await openTab();
-  const terms: Term[] = [];
+  const terms: Pick<Term, "signal">[] = [];
   tab.lead("scans", (term) => void terms.push(term), { slots: 2 });
   await settle();
   const contender = relay.line.last("open")!.tab;
