@@ -249,7 +249,12 @@ export class Host implements Carried {
       const leads = lock && open && tab.led;
       return will ?? (leads ? { lock, bye, open: { ...open, session } } : []);
     });
-    kin.push(...this.#wills);
+    // Only those that are sure to become ghosts.
+    kin.push(
+      ...this.#wills.filter(
+        ({ lock, open }) => !lock && !this.#met.has(open.session),
+      ),
+    );
     return kin.length ? kin : undefined;
   }
 

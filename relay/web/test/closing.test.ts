@@ -6,7 +6,7 @@ import { afterEach, beforeEach, mock, test } from "node:test";
 import { decode } from "../src/codec.js";
 import { Host } from "../src/host.js";
 import { BYE_MS, RUNG_WAITS } from "../src/limits.js";
-import type { HostPort, ToHost } from "../src/talk.js";
+import type { HostPort, Kin, ToHost } from "../src/talk.js";
 import type { Term } from "../src/types.js";
 import { GROUP, schema, type TabFrame } from "../src/wire.js";
 import { openTab, page, relay, useDevice } from "./device.js";
@@ -93,14 +93,31 @@ async function inWebKit() {
   Object.assign(navigator, { userAgent, locks: { request, query: settle } });
   const port: HostPort = { onmessage: null, postMessage: () => {} };
   const post = (data: ToHost) => port.onmessage!({ data });
-  new Host(["ws://one"], "phone", relay.socket, true).add(port);
+  const host = new Host(["ws://one"], "phone", relay.socket, true);
+  host.add(port);
   const open = { tab: 0, name: "a", capabilities: [], observer: false };
   const secret = new Uint8Array(16);
   post({ lock: "lock", open: { ...open, session: 0, secret } });
   post({ token: "t" });
   await settle();
-  return { tab, post };
+  return { host, tab, post };
 }
+
+test("a goodbye that was sent isn't left to the next host", async () => {
+  const { host, post } = await inWebKit();
+  const told: Kin[][] = [];
+  host.add({
+    onmessage: null,
+    postMessage: ({ kin }) => kin && told.push(kin),
+  });
+  relay.grant(GROUP, 7);
+  await settle();
+  post({ deposit: { frozen: false } });
+  post({ kin: told.at(-1) }); // as each tab returns it
+  post({ bye: { frozen: false } });
+  assert.deepEqual([told.at(-2)!.length, told.at(-1)], [1, []]);
+  host.stop();
+});
 
 async function end(tab: { end(): void }): Promise<void> {
   tab.end();
