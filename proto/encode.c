@@ -36,34 +36,9 @@ static inline struct space encode_raw(struct space s, const void *data,
     return (struct space){s.at + n, s.end};
 }
 
-/* Copies 1 to 16 bytes, as two words that may overlap. */
-static inline void copy_short(uint8_t *to, const char *from, size_t n)
-{
-    if (n >= 8) {
-        memcpy(to, from, 8);
-        memcpy(to + n - 8, from + n - 8, 8);
-    } else if (n >= 4) {
-        memcpy(to, from, 4);
-        memcpy(to + n - 4, from + n - 4, 4);
-    } else {
-        to[0] = (uint8_t)from[0];
-        to[n / 2] = (uint8_t)from[n / 2];
-        to[n - 1] = (uint8_t)from[n - 1];
-    }
-}
-
 struct space encode_string(struct space s, const char *text)
 {
-    const size_t n = text == NULL ? 0 : strlen(text);
-    /* Most names are so short that calling memcpy() costs more than the copy.
-     */
-    if (n > 0 && n <= 16 && (size_t)(s.end - s.at) > n) {
-        s.at[0] = (uint8_t)n;
-        copy_short(s.at + 1, text, n);
-        return (struct space){s.at + 1 + n, s.end};
-    }
-    return encode_bytes(s,
-                        (ProtobufCBinaryData){n, (uint8_t *)(uintptr_t)text});
+    return encode_name(s, codec_text(text));
 }
 
 /* Not inlined, so that encode_string() saves few registers. */

@@ -67,6 +67,38 @@ static ALWAYS_INLINE struct space encode_fixed(struct space s, uint64_t value)
     return (struct space){s.at + sizeof value, s.end};
 }
 
+/* Copies 1 to 32 bytes, as two parts that may overlap. */
+static ALWAYS_INLINE void copy_short(uint8_t *to, const uint8_t *from, size_t n)
+{
+    if (n >= 16) {
+        memcpy(to, from, 16);
+        memcpy(to + n - 16, from + n - 16, 16);
+    } else if (n >= 8) {
+        memcpy(to, from, 8);
+        memcpy(to + n - 8, from + n - 8, 8);
+    } else if (n >= 4) {
+        memcpy(to, from, 4);
+        memcpy(to + n - 4, from + n - 4, 4);
+    } else {
+        to[0] = from[0];
+        to[n / 2] = from[n / 2];
+        to[n - 1] = from[n - 1];
+    }
+}
+
+/* Like encode_bytes(). Most names are so short that calling memcpy() costs more
+ * than the copy. */
+static ALWAYS_INLINE struct space encode_name(struct space s, struct bytes name)
+{
+    if (name.n > 0 && name.n <= 32 && (size_t)(s.end - s.at) > name.n) {
+        s.at[0] = (uint8_t)name.n;
+        copy_short(s.at + 1, name.data, name.n);
+        return (struct space){s.at + 1 + name.n, s.end};
+    }
+    return encode_bytes(
+        s, (ProtobufCBinaryData){name.n, (uint8_t *)(uintptr_t)name.data});
+}
+
 /* Begins a field whose length isn't known yet. */
 static ALWAYS_INLINE struct space encode_begin(struct space s, uint32_t tag)
 {

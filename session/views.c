@@ -72,6 +72,17 @@ enum baton_status registry_scope(const struct registry *r, const Pb__Path *path,
     return BATON_OK;
 }
 
+bool registry_scope_in(const struct registry *r, uint32_t group,
+                       struct bytes device, struct scope_view *out)
+{
+    const struct scope_ref ref = {group, find_device(r, group, device)};
+    if (device.n > 0 && ref.device == 0) {
+        return false;
+    }
+    view_scope(r, ref, out);
+    return out->session != 0;
+}
+
 static uint64_t yield_ms_of(const struct registry *r, const struct scope *scope)
 {
     return scope->phase == PHASE_YIELDING ? scope_extra(r, scope)->deadline_ms

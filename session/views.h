@@ -83,11 +83,17 @@ MUST_USE enum baton_status registry_scope(const struct registry *r,
                                           const Pb__Path *path,
                                           struct scope_view *out,
                                           uint32_t *out_reason);
-/* Brings what registry_scope() reads about these groups into the processor's
- * cache. Changes no result. */
-#define REGISTRY_WARM_MAX 32u
-void registry_warm(const struct registry *r, struct bytes namespace_name,
-                   const struct bytes *groups, uint32_t n);
+/* Finds the slots of groups, and brings their holders into the processor's
+ * cache. 0: there is no such group, or in rare cases only registry_scope() finds
+ * it. */
+#define REGISTRY_FIND_MAX 32u
+void registry_find_groups(const struct registry *r, struct bytes namespace_name,
+                          const struct bytes *groups, uint32_t n,
+                          uint32_t *out_slots);
+/* Like registry_scope(), for such a group or its device. False: it has no such
+ * device, or the scope is vacant. */
+MUST_USE bool registry_scope_in(const struct registry *r, uint32_t group,
+                                struct bytes device, struct scope_view *out);
 MUST_USE enum baton_status registry_session(const struct registry *r,
                                             uint64_t id,
                                             struct session_view *out);

@@ -290,6 +290,12 @@ bool node_access_admits(struct node *n, uint64_t conn,
     return !on || judge(n, conn, n->gate.now, request);
 }
 
+bool node_access_admits_all(struct node *n, uint64_t conn)
+{
+    n->gate.now = caller_of(n, conn);
+    return !access_is_on(n->registry);
+}
+
 void node_access_actor(const struct node *n, char out[ACTOR_BYTES])
 {
     const struct caller *caller = n->gate.now;

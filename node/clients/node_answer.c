@@ -43,6 +43,13 @@ size_t answer_features(struct bytes features, struct arena *a, char ***out)
     return *out == NULL ? 0 : features_split(features, *out);
 }
 
+static uint64_t since_ms_of(const struct scope_view *scope, uint64_t time_ms)
+{
+    return scope->session != 0 && time_ms > scope->granted_ms
+               ? time_ms - scope->granted_ms
+               : 0;
+}
+
 void answer_scope(const struct scope_view *scope, uint64_t time_ms,
                   Pb__LeaderResult *out, Pb__Path *out_path)
 {
@@ -59,9 +66,7 @@ void answer_scope(const struct scope_view *scope, uint64_t time_ms,
     out->tab = answer_text(scope->holder_tab);
     out->epoch = scope->epoch;
     out->backup = scope->backup;
-    out->since_ms = scope->session != 0 && time_ms > scope->granted_ms
-                        ? time_ms - scope->granted_ms
-                        : 0;
+    out->since_ms = since_ms_of(scope, time_ms);
     out->reason = (Pb__GrantReason)scope->reason;
     out->lease = scope->lease;
     out->handing_over = scope->handing_over;
@@ -113,6 +118,18 @@ void answer_init(struct node *n, Pb__ClientMessage *m, uint64_t id)
     m->revision = n->applied;
 }
 
+/* Sends the first `len` bytes of n->frame. */
+static bool send_frame(struct node *n, uint64_t conn, size_t len)
+{
+    if (transport_send(n->transport, conn, (struct bytes){n->frame, len})) {
+        return true;
+    }
+    /* The client sends requests faster than it reads. It loses the connection,
+     * but no request: it reconnects and retries with the same sequences. */
+    transport_conn_close(n->transport, conn, "reads slower than it asks");
+    return false;
+}
+
 bool answer_send(struct node *n, uint64_t conn, const Pb__ClientMessage *m)
 {
     if (node_of_conn(conn) != 0) {
@@ -137,13 +154,22 @@ bool answer_send(struct node *n, uint64_t conn, const Pb__ClientMessage *m)
                       (struct refusal){BATON_BUSY, REASON_NONE, 0});
         return false;
     }
-    if (transport_send(n->transport, conn, (struct bytes){n->frame, len})) {
-        return true;
-    }
-    /* The client sends requests faster than it reads. It loses the connection,
-     * but no request: it reconnects and retries with the same sequences. */
-    transport_conn_close(n->transport, conn, "reads slower than it asks");
-    return false;
+    return send_frame(n, conn, len);
+}
+
+void answer_holder(struct node *n, uint64_t conn, uint64_t id,
+                   const struct scope_view *scope)
+{
+    _Static_assert(FRAME_SCRATCH_BYTES >= LOOKUP_ANSWER_BYTES, "it fits");
+    const struct lookup_answer answer = {
+        .id = id,
+        .revision = n->applied,
+        .since_ms = since_ms_of(scope, node_cluster_ms(n)),
+        .scope = scope,
+    };
+    const size_t len = lookup_encode(&answer, n->frame);
+    turn_worked(n, len);
+    (void)send_frame(n, conn, len);
 }
 
 void answer_refuse(struct node *n, uint64_t conn, uint64_t id,

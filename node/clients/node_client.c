@@ -5,15 +5,17 @@
 
 #define TIMEOUT_DEFAULT_MS 5000u
 #define TIMEOUT_MAX_MS     60000u
-#define CORRELATION_BYTES  16u
+
+static uint64_t deadline_after(const struct node *n, uint32_t timeout_ms)
+{
+    return n->now_ms + (timeout_ms == 0 ? TIMEOUT_DEFAULT_MS
+                                        : min_u64(timeout_ms, TIMEOUT_MAX_MS));
+}
 
 uint64_t node_deadline_of(const struct node *n,
                           const Pb__ClientRequest *request)
 {
-    uint64_t ms = request->timeout_ms == 0
-                      ? TIMEOUT_DEFAULT_MS
-                      : min_u64(request->timeout_ms, TIMEOUT_MAX_MS);
-    return n->now_ms + ms;
+    return deadline_after(n, request->timeout_ms);
 }
 
 /* The reason why no command can be logged now. */
@@ -439,8 +441,25 @@ void node_client_request(struct node *n, uint64_t conn,
     }
 }
 
+/* Returns false if the request needs the general path. */
+static bool request_lookup(struct node *n, uint64_t conn, struct bytes body)
+{
+    struct lookup lookup;
+    if (n->quarantined || n->stopping || n->options.log_level >= 3 ||
+        !lookup_parse(body, &lookup) ||
+        !node_access_admits_all(n, conn)) {
+        return false;
+    }
+    n->counters.requests++;
+    node_read_leader(n, conn, &lookup, deadline_after(n, lookup.timeout_ms));
+    return true;
+}
+
 void node_client_frame(struct node *n, uint64_t conn, struct bytes body)
 {
+    if (request_lookup(n, conn, body)) {
+        return;
+    }
     arena_reset(&n->input);
     const Pb__ClientRequest *request = codec_decode_request(body, &n->input);
     if (request == NULL) {

@@ -83,6 +83,19 @@ bool node_names_command(struct node *n, Pb__Command *c, struct refusal *out)
 
 /* --- reads ---------------------------------------------------------------- */
 
+void node_names_put(struct read_names *names,
+                    const struct bytes parts[ASKED_TAB], bool plain)
+{
+    char *at = names->text;
+    names->plain = plain;
+    names->key_bytes = 0;
+    for (size_t i = 0; i < ASKED_TAB; i++) {
+        alike_copy(parts[i], at);
+        names->n[i] = (uint8_t)parts[i].n;
+        at += parts[i].n + 1;
+    }
+}
+
 bool node_names_keep(const struct node *n, struct read_names *names,
                      const Pb__Path *path, struct refusal *out)
 {
@@ -97,8 +110,6 @@ bool node_names_keep(const struct node *n, struct read_names *names,
     for (size_t i = 0; i < ASKED_TAB; i++) {
         plain = plain && (given[i].n == 0 || canon_is_plain(given[i]));
     }
-    names->plain = plain;
-    names->key_bytes = 0;
     if (!plain) {
         asked_of(&asked, path);
         out->status =
@@ -106,16 +117,12 @@ bool node_names_keep(const struct node *n, struct read_names *names,
         if (out->status != BATON_OK) {
             return false;
         }
+        for (size_t i = 0; i < ASKED_TAB; i++) {
+            /* The registry can't have a longer name. */
+            given[i] = given[i].n > NAME_BYTES_MAX ? asked.keys[i] : given[i];
+        }
     }
-    char *at = names->text;
-    for (size_t i = 0; i < ASKED_TAB; i++) {
-        /* The registry can't have a longer name. */
-        const struct bytes name =
-            !plain && given[i].n > NAME_BYTES_MAX ? asked.keys[i] : given[i];
-        alike_copy(name, at);
-        names->n[i] = (uint8_t)name.n;
-        at += name.n + 1;
-    }
+    node_names_put(names, given, plain);
     return true;
 }
 

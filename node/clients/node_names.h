@@ -17,6 +17,9 @@ void node_names_proposed(struct node *n, const Pb__Command *command,
 /* Copies a path's names for a read, as given. NULL: there are none. */
 MUST_USE bool node_names_keep(const struct node *n, struct read_names *names,
                               const Pb__Path *path, struct refusal *out);
+/* The same for names that fit. `plain`: all are in their canonical form. */
+void node_names_put(struct read_names *names,
+                    const struct bytes parts[ASKED_TAB], bool plain);
 /* Looks up the registry's spelling of a read's names. */
 MUST_USE bool node_names_read(const struct node *n, struct named_read *read,
                               struct asked *asked, struct refusal *out);

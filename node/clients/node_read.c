@@ -63,24 +63,48 @@ static void refuse(struct node *n, const struct read *read,
 
 static void serve(struct node *n, struct named_read *named);
 
-static void wait_for_round(struct node *n, struct named_read *named)
+/* Gives the read its round. Returns false if it was refused instead. */
+static bool join_round(struct node *n, struct read *read)
 {
-    struct read *read = &named->read;
     read->consistency = PB__CONSISTENCY__LINEARIZABLE;
     if (n->reads.tail - n->reads.head == n->options.reads_max) {
         refuse(n, read, BATON_BUSY, REASON_READS_NODE,
                (int64_t)n->options.reads_max);
-        return;
+        return false;
     }
     struct raft_in in = node_raft_in(n);
     if (raft_read(n->raft, &in, &read->ticket) != BATON_OK) {
         refuse(n, read, BATON_NOT_LEADER, REASON_NONE, 0);
-        return;
+        return false;
     }
+    return true;
+}
+
+static void wait_for_round(struct node *n, struct named_read *named)
+{
     const uint8_t *names_n = named->names.n;
-    memcpy(ring_add(n), named,
-           offsetof(struct named_read, names.text) + names_n[0] + names_n[1] +
-               names_n[2] + ASKED_TAB + named->names.key_bytes);
+    if (join_round(n, &named->read)) {
+        memcpy(ring_add(n), named,
+               offsetof(struct named_read, names.text) + names_n[0] +
+                   names_n[1] + names_n[2] + ASKED_TAB +
+                   named->names.key_bytes);
+    }
+}
+
+void node_read_leader(struct node *n, uint64_t conn,
+                      const struct lookup *lookup, uint64_t deadline_ms)
+{
+    struct read read = {.kind = READ_LEADER,
+                        .conn = conn,
+                        .id = lookup->id,
+                        .deadline_ms = deadline_ms,
+                        .received_ms = n->now_ms,
+                        .viewer = node_access_viewer(n)};
+    if (join_round(n, &read)) {
+        struct named_read *named = ring_add(n);
+        named->read = read;
+        node_names_put(&named->names, lookup->names, true);
+    }
 }
 
 /* `key` is NULL unless it's READ_SHARED. */
@@ -150,38 +174,68 @@ static bool may_serve(const struct node *n, const struct read *read)
            n->applied >= n->reads.confirmed_index;
 }
 
-/* Prepares the registry for the next reads, as far as they are about one
- * namespace. Returns the first read behind them. */
-static uint64_t warm(struct node *n)
+/* The groups of the reads from `from` on, as far as they are about one
+ * namespace. Valid until an entry is applied. */
+struct found {
+    uint64_t from;
+    uint32_t n;
+    uint32_t slots[REGISTRY_FIND_MAX];
+};
+
+static struct bytes name_of(const struct read_names *names, size_t part)
 {
-    struct bytes groups[REGISTRY_WARM_MAX];
-    const struct read_names *first = &named_at(n, n->reads.head)->names;
-    const size_t namespace_n = first->n[ASKED_NAMESPACE];
+    const uint8_t *at = (const uint8_t *)names->text;
+    for (size_t i = 0; i < part; i++) {
+        at += names->n[i] + 1;
+    }
+    return (struct bytes){at, names->n[part]};
+}
+
+static void find_ahead(struct node *n, struct found *out)
+{
+    struct bytes groups[REGISTRY_FIND_MAX];
+    const struct bytes namespace_name =
+        name_of(&named_at(n, n->reads.head)->names, ASKED_NAMESPACE);
+    const uint64_t most = min_u64(countof(groups), n->reads.tail - n->reads.head);
     uint32_t count = 0;
-    for (; count < countof(groups) && n->reads.head + count < n->reads.tail;
-         count++) {
+    for (; count < most; count++) {
         const struct read_names *names =
             &named_at(n, n->reads.head + count)->names;
-        if (memcmp(names->text, first->text, namespace_n + 1) != 0) {
+        if (memcmp(names->text, namespace_name.data, namespace_name.n + 1) != 0) {
             break;
         }
-        groups[count] =
-            (struct bytes){(const uint8_t *)names->text + namespace_n + 1,
-                           names->n[ASKED_GROUP]};
+        groups[count] = name_of(names, ASKED_GROUP);
     }
-    if (count > 1) {
-        registry_warm(n->registry,
-                      (struct bytes){(const uint8_t *)first->text, namespace_n},
-                      groups, count);
+    out->from = n->reads.head;
+    out->n = count;
+    registry_find_groups(n->registry, namespace_name, groups, count, out->slots);
+}
+
+/* The shortcut of node_lookup.h. Returns false if the read needs serve(). */
+static bool serve_lookup(struct node *n, const struct named_read *named,
+                         uint32_t group)
+{
+    const struct read *read = &named->read;
+    struct scope_view scope;
+    if (read->kind != READ_LEADER || group == 0 || read->http ||
+        node_of_conn(read->conn) != 0 || !named->names.plain ||
+        registry_has_odd(n->registry) ||
+        answer_age_ms(n) != 0 || answer_age_unknown(n) ||
+        !node_access_still(n, read->viewer) ||
+        !registry_scope_in(n->registry, group,
+                           name_of(&named->names, ASKED_DEVICE), &scope)) {
+        return false;
     }
-    return n->reads.head + count;
+    n->counters.reads++;
+    answer_holder(n, read->conn, read->id, &scope);
+    return true;
 }
 
 void node_reads_serve(struct node *n)
 {
     /* Reads have the same limit as inputs, so that neither delays the other. */
     turn_work_begin(n);
-    uint64_t cold = n->reads.head;
+    struct found found = {.from = n->reads.head};
     n->reads.more = false;
     for (; n->reads.head < n->reads.tail; n->reads.head++) {
         struct read *read = read_at(n, n->reads.head);
@@ -196,10 +250,13 @@ void node_reads_serve(struct node *n)
             return;
         }
         turn_takes(n);
-        if (n->reads.head >= cold) {
-            cold = warm(n);
+        if (n->reads.head >= found.from + found.n) {
+            find_ahead(n, &found);
         }
-        serve(n, named_at(n, n->reads.head));
+        struct named_read *named = named_at(n, n->reads.head);
+        if (!serve_lookup(n, named, found.slots[n->reads.head - found.from])) {
+            serve(n, named);
+        }
     }
 }
 

@@ -8,6 +8,7 @@
 #define NODE_CLIENTS_NODE_READ_H
 
 #include "node/clients/node_access.h"
+#include "node/clients/node_lookup.h"
 #include "node/node.h"
 #include "proto/codec.h"
 #include "session/table/alike.h"
@@ -90,6 +91,9 @@ MUST_USE bool node_reads_init(struct node *n);
 void node_reads_fini(struct node *n);
 void node_read_request(struct node *n, const struct read *want,
                        const Pb__Path *path);
+/* The same for a look-up that access control has admitted. */
+void node_read_leader(struct node *n, uint64_t conn,
+                      const struct lookup *lookup, uint64_t deadline_ms);
 /* The same for READ_SHARED. */
 void node_read_shared(struct node *n, const struct read *want,
                       const Pb__Path *group, const char *key);

@@ -1,6 +1,8 @@
-/* registry_warm(): a look-up follows eight links through memory, and waits for
+/* registry_find_groups(): a look-up follows eight links through memory, and waits for
  * each. Many look-ups can wait together, if all take one step before any takes
  * the next. */
+#include <string.h>
+
 #include "session/table/alike.h"
 #include "session/table/find.h"
 #include "session/views.h"
@@ -9,6 +11,7 @@
 
 struct warming {
     uint32_t hash;
+    slot group;
     slot at; /* group, then device, then session; 0: nothing is left */
     slot backup;
 };
@@ -38,6 +41,7 @@ static void to_device(const struct registry *r, struct warming *w)
     }
     if (w->at != 0) {
         const struct group *g = group_at(r, w->at);
+        w->group = w->at;
         w->at = g->scope.holder;
         w->backup = g->scope.backup;
         fetch_name(r, g->name);
@@ -59,11 +63,23 @@ static void to_session(const struct registry *r, struct warming *w)
     }
 }
 
-void registry_warm(const struct registry *r, struct bytes namespace_name,
-                   const struct bytes *groups, uint32_t n)
+/* Another group may have the same hash. */
+static bool is_group(const struct registry *r, slot s, slot namespace_,
+                     struct bytes name)
 {
-    ASSERT(n <= REGISTRY_WARM_MAX);
-    struct warming all[REGISTRY_WARM_MAX];
+    const struct group *g = group_at(r, s);
+    const struct bytes own = name_get(&r->names, g->name);
+    return g->namespace_ == namespace_ && own.n == name.n &&
+           memcmp(own.data, name.data, name.n) == 0;
+}
+
+void registry_find_groups(const struct registry *r, struct bytes namespace_name,
+                          const struct bytes *groups, uint32_t n,
+                          uint32_t *out_slots)
+{
+    ASSERT(n <= REGISTRY_FIND_MAX);
+    struct warming all[REGISTRY_FIND_MAX];
+    memset(out_slots, 0, n * sizeof *out_slots);
     const slot ns = find_namespace(r, namespace_name);
     if (ns == 0) {
         return;
@@ -83,6 +99,9 @@ void registry_warm(const struct registry *r, struct bytes namespace_name,
     for (uint32_t i = 0; i < n; i++) {
         if (all[i].at != 0) {
             fetch_name(r, session_at(r, all[i].at)->tab);
+        }
+        if (all[i].group != 0 && is_group(r, all[i].group, ns, groups[i])) {
+            out_slots[i] = all[i].group;
         }
     }
 }
