@@ -121,7 +121,8 @@ void node_close(struct node *n);
 void turn_begin(struct node *n, uint64_t now_ms, uint64_t wall_ms);
 /* Updates the clock. Call it after taking an input and before turn_input(): a
  * follower's promise counts from when it received the message, and the process
- * may be stopped between any two lines. */
+ * may be stopped between any two lines. Once suffices for inputs that arrived
+ * together. */
 void turn_clock(struct node *n, uint64_t now_ms);
 /* False: this turn has done enough and must end, so that heartbeats leave in
  * time. Ask before each input. */

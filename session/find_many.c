@@ -1,6 +1,6 @@
-/* registry_find_groups(): a look-up follows eight links through memory, and waits for
- * each. Many look-ups can wait together, if all take one step before any takes
- * the next. */
+/* registry_find_groups(): a look-up follows eight links through memory, and
+ * waits for each. Many look-ups can wait together, if all take one step before
+ * any takes the next. */
 #include <string.h>
 
 #include "session/table/alike.h"

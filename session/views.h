@@ -84,8 +84,8 @@ MUST_USE enum baton_status registry_scope(const struct registry *r,
                                           struct scope_view *out,
                                           uint32_t *out_reason);
 /* Finds the slots of groups, and brings their holders into the processor's
- * cache. 0: there is no such group, or in rare cases only registry_scope() finds
- * it. */
+ * cache. 0: there is no such group, or in rare cases only registry_scope()
+ * finds it. */
 #define REGISTRY_FIND_MAX 32u
 void registry_find_groups(const struct registry *r, struct bytes namespace_name,
                           const struct bytes *groups, uint32_t n,

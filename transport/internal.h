@@ -160,6 +160,7 @@ struct transport {
     /* HTTP, if it is open. */
     struct inbox_node http_node;
     bool http_ready;
+    uint64_t bytes_seen; /* env.bytes_in when a connection last had an input */
     bool http_turn;
     struct http *http;
     bool (*http_next)(struct http *h, struct transport_input *out);

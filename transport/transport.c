@@ -394,6 +394,9 @@ bool transport_next(struct transport *t, struct transport_input *out)
         }
         if (conn_serve(c, out)) {
             c->turn_n++;
+            out->with_last = out->type == TRANSPORT_CLIENT_FRAME &&
+                             t->bytes_seen == t->env.bytes_in;
+            t->bytes_seen = t->env.bytes_in;
             return true;
         }
         t->current = NULL;

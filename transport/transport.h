@@ -125,6 +125,8 @@ struct transport_input {
     /* a peer's settings, never NULL; valid until the next call */
     const char *settings;
     struct bytes body;
+    /* A client's frame that had arrived before the last input was returned. */
+    bool with_last;
 };
 
 /* Returns NULL and a message on failure. */

@@ -81,6 +81,10 @@ struct bench_conn {
     uint64_t renew_ns; /* when the next renewal is due */
     uint64_t renew_sent_ns;
     uint64_t renew_number;
+    /* The clock is read once for the requests that leave together, and once for
+     * the answers that arrived together. */
+    uint64_t now_ns;
+    uint64_t received_n; /* link_received() at the last answer */
 };
 
 /* The fields of an answer that matter here. */

@@ -99,9 +99,11 @@ static void send_some(struct bench *b, struct bench_conn *k)
     if ((!fills && !runs) || !k->up) {
         return;
     }
+    const bool opens = fills || !is_op(b, "leader");
+    k->now_ns = bench_now_ns();
     /* Sessions are spread evenly over the leases. */
     while (k->free_n > 0 && b->sent < b->goal && !b->failed) {
-        if (fills || !is_op(b, "leader")) {
+        if (opens) {
             bench_send(b, k, BENCH_OPEN, b->filled++, 0);
         } else {
             /* Visits all scopes repeatedly, in an order that defeats caches. */
@@ -137,7 +139,10 @@ static void take_operation(struct bench *b, struct bench_conn *k,
     if (at >= b->pipeline) {
         return;
     }
-    uint64_t now_ns = bench_now_ns();
+    if (k->received_n != link_received(k->link)) {
+        k->received_n = link_received(k->link);
+        k->now_ns = bench_now_ns();
+    }
     struct bench_slot *s = &k->slots[at];
     if (s->sequence != 0) {
         window_finish(&k->window, s->sequence);
@@ -149,12 +154,12 @@ static void take_operation(struct bench *b, struct bench_conn *k,
         bench_first_error(b, status_name((enum baton_status)a->status),
                           a->message);
     } else if (s->counts && b->sent_ns == NULL) {
-        count(b, s->sent_ns, now_ns);
+        count(b, s->sent_ns, k->now_ns);
     }
     /* Churn: close the new session on the same slot; that's another
      * operation. */
-    if (b->phase == PHASE_RUN && is_op(b, "churn") && a->status == 0 &&
-        s->session == 0 && b->sent < b->goal) {
+    if (b->phase == PHASE_RUN && a->reply_id != 0 && a->status == 0 &&
+        s->session == 0 && b->sent < b->goal && is_op(b, "churn")) {
         bench_send(b, k, BENCH_CLOSE, s->op, a->reply_id);
     }
 }

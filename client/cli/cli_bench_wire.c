@@ -2,6 +2,7 @@
 #include <time.h>
 
 #include "client/cli/cli_bench.h"
+#include "proto/decode.h"
 #include "transport/dial.h"
 
 /* Marks in a template, which are searched for to find the offsets: fixed64
@@ -214,7 +215,8 @@ void bench_templates(struct bench *b)
 
 static void put_digits(uint8_t *at, uint64_t value)
 {
-    for (int i = DIGITS - 1; i >= 0; i--) {
+    memset(at, '0', DIGITS);
+    for (int i = DIGITS - 1; i >= 0 && value != 0; i--) {
         at[i] = (uint8_t)('0' + value % 10);
         value /= 10;
     }
@@ -289,7 +291,7 @@ void bench_send(struct bench *b, struct bench_conn *k, enum bench_kind kind,
     s->op = op;
     s->session = session;
     s->counts = b->phase == PHASE_RUN && b->sent >= b->warm;
-    s->sent_ns = bench_now_ns();
+    s->sent_ns = k->now_ns;
     if (s->counts && b->begun_ns == 0) {
         b->begun_ns = s->sent_ns;
     }
@@ -333,62 +335,41 @@ void bench_first_error(struct bench *b, const char *what, struct bytes message)
 
 /* --- answers -------------------------------------------------------------- */
 
-static bool take_varint(struct bytes *in, uint64_t *out)
-{
-    uint64_t value = 0;
-    for (size_t i = 0; i < in->n && i < 10; i++) {
-        value |= (uint64_t)(in->data[i] & 0x7F) << (7 * i);
-        if (in->data[i] < 0x80) {
-            in->data += i + 1;
-            in->n -= i + 1;
-            *out = value;
-            return true;
-        }
-    }
-    return false;
-}
-
 struct wire_field {
     uint32_t number;
     uint64_t value; /* if it's a varint or fixed */
     struct bytes bytes;
 };
 
-static bool take_bytes(struct bytes *in, size_t n, struct bytes *out)
+/* False at the end, and for a malformed field, which leaves r->at NULL. */
+static ALWAYS_INLINE bool next_field(struct reader *r, struct wire_field *out)
 {
-    if (n > in->n) {
+    uint32_t tag = 0;
+    if (r->at == r->end) {
         return false;
     }
-    *out = (struct bytes){in->data, n};
-    in->data += n;
-    in->n -= n;
-    return true;
+    *out = (struct wire_field){.value = 0};
+    const bool whole =
+        decode_tag(r, &tag) &&
+        ((tag & 7) == 0   ? decode_varint(r, &out->value)
+         : (tag & 7) == 1 ? decode_fixed(r, &out->value)
+                          : (tag & 7) == 2 && decode_long(r, &out->bytes));
+    out->number = tag >> 3;
+    r->at = whole ? r->at : NULL;
+    return whole;
 }
 
-static bool next_field(struct bytes *in, struct wire_field *out)
+/* Returns the value of a message's field; 0 if it has none. */
+static uint64_t value_in(struct bytes message, uint32_t number)
 {
-    uint64_t tag = 0;
-    uint64_t n = 0;
-    if (in->n == 0 || !take_varint(in, &tag)) {
-        return false;
-    }
-    *out = (struct wire_field){.number = (uint32_t)(tag >> 3)};
-    switch (tag & 7) {
-    case 0:
-        return take_varint(in, &out->value);
-    case 1:
-        if (!take_bytes(in, 8, &out->bytes)) {
-            return false;
+    struct reader r = reader_of(message);
+    struct wire_field f;
+    while (next_field(&r, &f)) {
+        if (f.number == number) {
+            return f.value;
         }
-        memcpy(&out->value, out->bytes.data, 8);
-        return true;
-    case 2:
-        return take_varint(in, &n) && take_bytes(in, (size_t)n, &out->bytes);
-    case 5:
-        return take_bytes(in, 4, &out->bytes);
-    default:
-        return false;
     }
+    return 0;
 }
 
 /* The field numbers are those of client.proto. */
@@ -396,8 +377,8 @@ bool bench_look(struct bytes body, struct bench_answer *out)
 {
     *out = (struct bench_answer){.id = 0};
     struct wire_field f;
-    struct wire_field inner;
-    while (next_field(&body, &f)) {
+    struct reader r = reader_of(body);
+    while (next_field(&r, &f)) {
         switch (f.number) {
         case 2: /* id */
             out->id = f.value;
@@ -409,15 +390,10 @@ bool bench_look(struct bytes body, struct bench_answer *out)
             out->message = f.bytes;
             break;
         case 11: /* reply.id */
-            while (next_field(&f.bytes, &inner)) {
-                out->reply_id = inner.number == 3 ? inner.value : out->reply_id;
-            }
+            out->reply_id = value_in(f.bytes, 3);
             break;
         case 12: /* renew.next_ms */
-            while (next_field(&f.bytes, &inner)) {
-                out->next_ms =
-                    inner.number == 3 ? (uint32_t)inner.value : out->next_ms;
-            }
+            out->next_ms = (uint32_t)value_in(f.bytes, 3);
             break;
         case 30:
             out->watch = true;
@@ -426,5 +402,5 @@ bool bench_look(struct bytes body, struct bench_answer *out)
             break;
         }
     }
-    return body.n == 0;
+    return r.at != NULL;
 }

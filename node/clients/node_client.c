@@ -446,8 +446,7 @@ static bool request_lookup(struct node *n, uint64_t conn, struct bytes body)
 {
     struct lookup lookup;
     if (n->quarantined || n->stopping || n->options.log_level >= 3 ||
-        !lookup_parse(body, &lookup) ||
-        !node_access_admits_all(n, conn)) {
+        !lookup_parse(body, &lookup) || !node_access_admits_all(n, conn)) {
         return false;
     }
     n->counters.requests++;

@@ -70,7 +70,8 @@ bool lookup_parse(struct bytes body, struct lookup *out)
              r.at == r.end));
 }
 
-/* --- the answer. Fields at their default aren't written. ------------------- */
+/* --- the answer. Fields at their default aren't written. -------------------
+ */
 
 static ALWAYS_INLINE struct space put_varint(struct space s, uint32_t tag,
                                              uint64_t value)

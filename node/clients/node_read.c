@@ -196,19 +196,22 @@ static void find_ahead(struct node *n, struct found *out)
     struct bytes groups[REGISTRY_FIND_MAX];
     const struct bytes namespace_name =
         name_of(&named_at(n, n->reads.head)->names, ASKED_NAMESPACE);
-    const uint64_t most = min_u64(countof(groups), n->reads.tail - n->reads.head);
+    const uint64_t most =
+        min_u64(countof(groups), n->reads.tail - n->reads.head);
     uint32_t count = 0;
     for (; count < most; count++) {
         const struct read_names *names =
             &named_at(n, n->reads.head + count)->names;
-        if (memcmp(names->text, namespace_name.data, namespace_name.n + 1) != 0) {
+        if (memcmp(names->text, namespace_name.data, namespace_name.n + 1) !=
+            0) {
             break;
         }
         groups[count] = name_of(names, ASKED_GROUP);
     }
     out->from = n->reads.head;
     out->n = count;
-    registry_find_groups(n->registry, namespace_name, groups, count, out->slots);
+    registry_find_groups(n->registry, namespace_name, groups, count,
+                         out->slots);
 }
 
 /* The shortcut of node_lookup.h. Returns false if the read needs serve(). */
@@ -219,9 +222,8 @@ static bool serve_lookup(struct node *n, const struct named_read *named,
     struct scope_view scope;
     if (read->kind != READ_LEADER || group == 0 || read->http ||
         node_of_conn(read->conn) != 0 || !named->names.plain ||
-        registry_has_odd(n->registry) ||
-        answer_age_ms(n) != 0 || answer_age_unknown(n) ||
-        !node_access_still(n, read->viewer) ||
+        registry_has_odd(n->registry) || answer_age_ms(n) != 0 ||
+        answer_age_unknown(n) || !node_access_still(n, read->viewer) ||
         !registry_scope_in(n->registry, group,
                            name_of(&named->names, ASKED_DEVICE), &scope)) {
         return false;

@@ -379,7 +379,9 @@ static void one_turn(struct batond *b)
     bool room = turn_has_room(b->node);
     transport_clients_pause(b->transport, !room);
     while (turn_takes_more(b->node) && transport_next(b->transport, &input)) {
-        turn_clock(b->node, clock_ms(CLOCK_BOOTTIME));
+        if (!input.with_last) {
+            turn_clock(b->node, clock_ms(CLOCK_BOOTTIME));
+        }
         turn_input(b->node, &input);
     }
     turn_end(b->node);
