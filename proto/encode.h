@@ -70,19 +70,19 @@ static ALWAYS_INLINE struct space encode_fixed(struct space s, uint64_t value)
 /* Copies 1 to 32 bytes, as two parts that may overlap. */
 static ALWAYS_INLINE void copy_short(uint8_t *to, const uint8_t *from, size_t n)
 {
-    if (n >= 16) {
-        memcpy(to, from, 16);
-        memcpy(to + n - 16, from + n - 16, 16);
-    } else if (n >= 8) {
-        memcpy(to, from, 8);
-        memcpy(to + n - 8, from + n - 8, 8);
-    } else if (n >= 4) {
-        memcpy(to, from, 4);
-        memcpy(to + n - 4, from + n - 4, 4);
-    } else {
+    if (n < 4) {
         to[0] = from[0];
         to[n / 2] = from[n / 2];
         to[n - 1] = from[n - 1];
+    } else if (n < 8) {
+        memcpy(to, from, 4);
+        memcpy(to + n - 4, from + n - 4, 4);
+    } else if (n < 16) {
+        memcpy(to, from, 8);
+        memcpy(to + n - 8, from + n - 8, 8);
+    } else {
+        memcpy(to, from, 16);
+        memcpy(to + n - 16, from + n - 16, 16);
     }
 }
 

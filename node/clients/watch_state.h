@@ -29,6 +29,8 @@ enum watch_phase {
 
 /* After this many revisions without events, a watch receives its position. */
 #define WATCH_QUIET_MAX 32768u
+/* So many at a time, since each may be a write to another socket. */
+#define WATCH_QUIET_A_PUMP 128u
 
 struct watch {
     uint64_t conn;
@@ -76,6 +78,7 @@ struct watches {
     uint32_t *active; /* slots that aren't LIVE */
     uint32_t active_n;
     uint32_t pump_at;
+    uint32_t quiet_n; /* slots 1 .. quiet_n may still need their position */
     uint32_t idle_n;  /* watches in a row that couldn't continue */
     uint32_t steps;   /* work left in this pump: rows, groups, batches */
     uint32_t reads_n; /* pending disk reads */

@@ -490,10 +490,10 @@ uint32_t watches_told(const struct watches *ws)
     return ws->hits_n;
 }
 
-void watches_tell_quiet(struct watches *ws, const struct watch_env *env)
+static void tell_some_quiet(struct watches *ws, const struct watch_env *env)
 {
-    for (uint32_t s = 1; s <= ws->high; s++) {
-        struct watch *w = &ws->slots[s];
+    for (uint32_t told_n = 0; ws->quiet_n > 0 && told_n < WATCH_QUIET_A_PUMP;) {
+        struct watch *w = &ws->slots[ws->quiet_n--];
         if (w->phase != WATCH_LIVE ||
             env->applied < w->next_revision + WATCH_QUIET_MAX) {
             continue;
@@ -504,6 +504,7 @@ void watches_tell_quiet(struct watches *ws, const struct watch_env *env)
         nothing_new.revision = env->applied;
         part.batches = batches;
         part.n_batches = 1;
+        told_n++;
         /* If there is no room, it is sent later: nothing is missing. */
         if (watch_send(env, w, &part, env->applied)) {
             w->next_revision = env->applied + 1;
@@ -511,8 +512,15 @@ void watches_tell_quiet(struct watches *ws, const struct watch_env *env)
     }
 }
 
+void watches_tell_quiet(struct watches *ws, const struct watch_env *env)
+{
+    ws->quiet_n = ws->quiet_n != 0 ? ws->quiet_n : ws->high;
+    tell_some_quiet(ws, env);
+}
+
 bool watches_pump(struct watches *ws, const struct watch_env *env)
 {
+    tell_some_quiet(ws, env);
     ws->steps = WATCH_STEPS_A_PUMP;
     for (uint32_t i = 0; i < WATCH_LOOKS_A_PUMP && ws->idle_n < ws->active_n;
          i++) {
@@ -534,7 +542,7 @@ bool watches_pump(struct watches *ws, const struct watch_env *env)
         return true;
     }
     ws->idle_n = 0; /* none can continue until something changes */
-    return false;
+    return ws->quiet_n > 0;
 }
 
 /* Returns 0 if there is none. */

@@ -101,7 +101,7 @@ bool watches_lease_told(const struct watches *ws, uint64_t conn,
                         uint64_t lease);
 /* Sends the current revision to watches without recent events. Otherwise, after
  * a reconnect, another node would search all events since their last one. Call
- * it between entries. */
+ * it between entries. watches_pump() continues if they are many. */
 void watches_tell_quiet(struct watches *ws, const struct watch_env *env);
 /* Tells all watches that we hear no leader, so that they can move to a node
  * that does. */

@@ -327,6 +327,30 @@ static void test_quiet_watch_learns_the_revision(void **state)
     rig_fini(r);
 }
 
+static void test_quiet_watches_are_told_in_parts(void **state)
+{
+    struct rig *r = *state;
+    const uint32_t n = 2 * WATCH_QUIET_A_PUMP + 1;
+    const struct rig_filter f = {.namespace_name = "ns"};
+    uint32_t reason = 0;
+    rig_init(r, NULL, 1u << 20);
+    watches_free(r->ws);
+    r->ws = watches_new(n, n);
+    for (uint32_t i = 0; i < n; i++) {
+        assert_int_equal(rig_try_watch(r, 0, 200 + i, f, &reason), BATON_OK);
+    }
+    rig_settle(r);
+    r->clients[0].others = 0;
+    r->kit.index += WATCH_QUIET_MAX + 1;
+    rig_checkpoint(r);
+    assert_int_equal(r->clients[0].others, WATCH_QUIET_A_PUMP);
+    assert_true(rig_pump(r));
+    assert_int_equal(r->clients[0].others, 2 * WATCH_QUIET_A_PUMP);
+    assert_false(rig_pump(r));
+    assert_int_equal(r->clients[0].others, n);
+    rig_fini(r);
+}
+
 /* Sending fails in the middle of the state. The walk starts over and reports
  * the reset. */
 static void test_walk_starts_over(void **state)
@@ -388,6 +412,7 @@ int main(void)
         cmocka_unit_test(test_pump_reports_waiting_watches),
         cmocka_unit_test(test_few_read_at_once),
         cmocka_unit_test(test_quiet_watch_learns_the_revision),
+        cmocka_unit_test(test_quiet_watches_are_told_in_parts),
         cmocka_unit_test(test_longest_names),
     };
     return cmocka_run_group_tests(tests, rig_make, rig_drop);
