@@ -1,0 +1,75 @@
+"""The system calls of three nodes for a committed batch. Writes go one at a
+time, so each is a batch of its own. Counts don't depend on the machine's load,
+except for heartbeats, which are allowed for by the time that passed."""
+import collections
+import os
+import re
+import signal
+import time
+
+from lab import Relay, Skip, run, until
+
+WRITES = 500
+HEARTBEAT_MS = 200
+# For each batch, on all nodes together. If a change saves some, write the new
+# figure here. If it needs more, say what for.
+BUDGET = {
+    'fdatasync': 3,
+    'pwritev': 3,
+    'sendmsg': 7,   # two appends, their answers, two commits, and the answer
+    'readv': 7,
+    # Waits and wake-ups: usually 24, more if threads meet at a lock.
+    'others': 36,
+}
+TOLERANCE = 0.03
+# A heartbeat and its answer for each follower, and the transport's own pulses.
+A_HEARTBEAT = {'fdatasync': 3, 'pwritev': 3, 'sendmsg': 8, 'readv': 8,
+               'others': 30}
+
+
+def trace(lab, node):
+    """Returns strace, once it has all threads of the node."""
+    path = os.path.join(lab.folder, 'calls-%d' % node.process.pid)
+    tracer = lab.spawn('strace', ['strace', '-f', '-c', '-U', 'calls,name', '-o',
+                                  path, '-p', str(node.process.pid)],
+                       path + '.log')
+    until('strace', lambda: 'attached' in tracer.said() or not tracer.running())
+    if not tracer.running():
+        raise Skip('processes may not be traced here: ' + tracer.said())
+    return tracer, path
+
+
+def counts_of(tracer, path):
+    tracer.signal(signal.SIGINT)
+    tracer.ended()
+    with open(path, encoding='ascii') as file:
+        rows = re.findall(r'^ *(\d+) (\w+)$', file.read(), re.MULTILINE)
+    counts = collections.Counter()
+    for n, name in rows:
+        if name != 'total':
+            counts[name if name in BUDGET else 'others'] += int(n)
+    return counts
+
+
+def calls_for_a_batch(lab):
+    cluster = lab.cluster(spin_us=0, heartbeat_ms=HEARTBEAT_MS,
+                          election_ms=10 * HEARTBEAT_MS)
+    relay = Relay(cluster, ttl_ms=600000)
+    relay.open('acme/first/device', 'tab')
+    cluster.level()
+    began = time.monotonic()
+    tracers = [trace(lab, node) for node in cluster]
+    for number in range(WRITES):
+        relay.open('acme/user-%d/device' % number, 'tab')
+    counts = sum((counts_of(*one) for one in tracers), collections.Counter())
+    heartbeats = 1 + (time.monotonic() - began) * 1000 / HEARTBEAT_MS
+    relay.close()
+    assert counts['fdatasync'] >= WRITES, counts
+    for name, budget in BUDGET.items():
+        most = (budget * WRITES * (1 + TOLERANCE)
+                + A_HEARTBEAT[name] * heartbeats)
+        assert counts[name] <= most, '%s: more than %d: %s' % (name, most, counts)
+
+
+if __name__ == '__main__':
+    run([calls_for_a_batch])
