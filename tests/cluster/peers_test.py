@@ -32,8 +32,9 @@ def compares_with_redis(lab):
     equal('rows', [(one['row'], one['peer']) for one in rows], [
         ('open', 'Redis'), ('bytes', None), ('bytes', 'Redis'),
         ('one', 'Redis'), ('leader', 'Redis'), ('succession', None),
-        ('relay', None), ('memory', None), ('memory', 'Redis'),
-        ('resident', 'Redis'), ('restart', None), ('watchers', None)])
+        ('relay', None), ('revoke', None), ('memory', None),
+        ('memory', 'Redis'), ('resident', 'Redis'), ('restart', None),
+        ('watchers', None)])
     for one in rows:
         assert one.keys() >= {'work', 'peer', 'baton', 'other', 'unit', 'ratio',
                               'target_ratio', 'met'}, one

@@ -50,6 +50,8 @@ ROWS = {
                       'once, p99', 'ms', 2, False, {'etcd': 0.2}),
     'relay': Row('a relay with {relayed:,} sessions dies: successors told',
                  '/s', 0, True, {'etcd': 20}),
+    'revoke': Row('the same, if all keys share one lease in etcd', '/s', 0,
+                  True, {}),
     'kill': Row('kill -9 of the leader: time until the next committed write',
                 's', 2, False, {'etcd': 0.7}),
     'memory': Row('anonymous memory for each of {stored:,} sessions, per node',

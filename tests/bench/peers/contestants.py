@@ -9,7 +9,7 @@ works of Contestant; some have these:
     kill        time without a committed write after kill -9 of the leader
     succession  the leaders of SCOPES scopes close at once: time until a
                 successor knows that it leads
-    relay       a lease with many sessions ends: successors told in a second
+    relay       the leases of many sessions expire: successors told in a second
     watchers    time from a change until one of many watchers has it
     restart     time from the start of a follower after kill -9 until it answers
                 a client from its own data"""
@@ -315,7 +315,8 @@ class Baton(Contestant):
         return {'succession': done['p99_us'] / 1000}
 
     def relay(self) -> Figures:
-        return {'relay': self.notice('relay', self.sizes.relayed)['per_second']}
+        rate = self.notice('relay', self.sizes.relayed)['per_second']
+        return {'relay': rate, 'revoke': rate}
 
     def watchers(self) -> Figures:
         done = self.notice('watchers', *AUDIENCE, self.sizes.changes)
@@ -439,8 +440,11 @@ class Etcd(Peer):
         return {'succession': done['p99_us'] / 1000}
 
     def relay(self) -> Figures:
-        done = self.notice('-clients', 2, '-total', self.sizes.relayed, 'relay')
-        return {'relay': done['per_second']}
+        """etcd revokes expired leases at a fixed rate, so a tenth suffices."""
+        one = self.notice('-clients', 2, '-total', self.sizes.relayed, 'relay')
+        each = self.notice('-clients', 2, '-total',
+                           max(self.sizes.relayed // 10, 3000), 'leases')
+        return {'relay': each['per_second'], 'revoke': one['per_second']}
 
     def watchers(self) -> Figures:
         done = self.notice('-clients', AUDIENCE[0], '-watches', AUDIENCE[1],

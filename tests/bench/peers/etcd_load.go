@@ -5,7 +5,7 @@
 //	etcd_load -endpoints H:P,... -clients N -leases N -seconds N renew
 //	etcd_load -endpoints H:P,... -clients N -total N fill
 //	etcd_load -endpoints H:P,... -clients 2 -scopes N -rounds N succession
-//	etcd_load -endpoints H:P,... -clients 2 -total N relay
+//	etcd_load -endpoints H:P,... -clients 2 -total N relay|leases
 //	etcd_load -endpoints H:P,... -clients N -watches N -rounds N watchers
 //	etcd_load -endpoints H:P,... -clients 1 gap|leads
 //	etcd_load -endpoints H:P -clients 1 -total N serves
@@ -207,6 +207,15 @@ func events(answers clientv3.WatchChan) int64 {
 	return int64(len(answer.Events))
 }
 
+// awaitDeletions reports the time from start until the watch has the last one.
+func awaitDeletions(answers clientv3.WatchChan, start time.Time) {
+	for told := int64(0); told < *total; {
+		told += events(answers)
+	}
+	took := time.Since(start).Seconds()
+	report(map[string]float64{"total": float64(*total), "seconds": took, "per_second": float64(*total) / took})
+}
+
 // relay revokes a lease with all keys, and measures until a watcher on another
 // connection has the last deletion.
 func relay() {
@@ -218,11 +227,27 @@ func relay() {
 		_, err := connections[0].Revoke(background, lease)
 		must(err)
 	}()
-	for told := int64(0); told < *total; {
-		told += events(answers)
-	}
-	took := time.Since(start).Seconds()
-	report(map[string]float64{"total": float64(*total), "seconds": took, "per_second": float64(*total) / took})
+	awaitDeletions(answers, start)
+}
+
+// leasesEnd gives each key a lease of its own, as `renew` does, and lets all
+// expire at once. TTLs are whole seconds, so up to a second lies between the
+// first expiry and the last. The time counts from the last.
+func leasesEnd() {
+	*pipeline = 1000
+	expiry := time.Now().Add(time.Duration(3+*total/3000) * time.Second)
+	measure(connections[:1], func(client *clientv3.Client, at int64) error {
+		ttl := int64(time.Until(expiry).Seconds())
+		if ttl < 2 {
+			log.Fatal("granting the leases took too long")
+		}
+		lease, err := client.Grant(background, ttl)
+		if err == nil {
+			_, err = client.Put(background, keptKey(at), value, clientv3.WithLease(lease.ID))
+		}
+		return err
+	}, 0, *total)
+	awaitDeletions(watch(connections[1], "kept/"), expiry)
 }
 
 // campaign enters all elections. The channel gets the time of each victory.
@@ -414,6 +439,7 @@ func main() {
 		"renew":      renew,
 		"succession": succession,
 		"relay":      relay,
+		"leases":     leasesEnd,
 		"watchers":   watchers,
 		"serves":     serves,
 		"gap":        gap,
@@ -421,7 +447,7 @@ func main() {
 	}
 	work, known := works[flag.Arg(0)]
 	if !known {
-		log.Fatal("which work? open, leader, fill, renew, succession, relay, watchers, serves, gap or leads")
+		log.Fatal("which work? open, leader, fill, renew, succession, relay, leases, watchers, serves, gap or leads")
 	}
 	for i := 0; i < *clients; i++ {
 		connections = append(connections, connect())
