@@ -444,7 +444,7 @@ void node_client_request(struct node *n, uint64_t conn,
 /* Returns false if the request needs the general path. */
 static bool request_lookup(struct node *n, uint64_t conn, struct bytes body)
 {
-    struct lookup lookup;
+    struct lookup_request lookup;
     if (n->quarantined || n->stopping || n->options.log_level >= 3 ||
         !lookup_parse(body, &lookup) || !node_access_admits_all(n, conn)) {
         return false;

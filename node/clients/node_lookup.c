@@ -42,7 +42,8 @@ static ALWAYS_INLINE bool take_name(struct reader *r, uint32_t tag,
     return take_tag(r, tag) && decode_long(r, out) && canon_is_plain(*out);
 }
 
-static ALWAYS_INLINE bool take_head(struct reader *r, struct lookup *out)
+static ALWAYS_INLINE bool take_head(struct reader *r,
+                                    struct lookup_request *out)
 {
     uint64_t version = 0;
     uint64_t timeout_ms = 0;
@@ -57,7 +58,7 @@ static ALWAYS_INLINE bool take_head(struct reader *r, struct lookup *out)
            correlation.n == CORRELATION_BYTES;
 }
 
-bool lookup_parse(struct bytes body, struct lookup *out)
+bool lookup_parse(struct bytes body, struct lookup_request *out)
 {
     struct reader r = reader_of(body);
     out->names[ASKED_DEVICE] = (struct bytes){NULL, 0};

@@ -16,7 +16,7 @@
 #define CORRELATION_BYTES 16u
 
 /* A linearizable GetLeader. The names point into the request. */
-struct lookup {
+struct lookup_request {
     uint64_t id;
     uint32_t timeout_ms;
     struct bytes names[ASKED_TAB]; /* the device may be empty */
@@ -24,7 +24,7 @@ struct lookup {
 
 /* False for any other request, and for one with a fault, a name that isn't in
  * its canonical form, `pass_on`, or fields in an unusual order. */
-MUST_USE bool lookup_parse(struct bytes body, struct lookup *out);
+MUST_USE bool lookup_parse(struct bytes body, struct lookup_request *out);
 
 /* The answer to it, if the scope has a holder. */
 struct lookup_answer {

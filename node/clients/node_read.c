@@ -92,7 +92,7 @@ static void wait_for_round(struct node *n, struct named_read *named)
 }
 
 void node_read_leader(struct node *n, uint64_t conn,
-                      const struct lookup *lookup, uint64_t deadline_ms)
+                      const struct lookup_request *lookup, uint64_t deadline_ms)
 {
     struct read read = {.kind = READ_LEADER,
                         .conn = conn,

@@ -93,7 +93,8 @@ void node_read_request(struct node *n, const struct read *want,
                        const Pb__Path *path);
 /* The same for a look-up that access control has admitted. */
 void node_read_leader(struct node *n, uint64_t conn,
-                      const struct lookup *lookup, uint64_t deadline_ms);
+                      const struct lookup_request *lookup,
+                      uint64_t deadline_ms);
 /* The same for READ_SHARED. */
 void node_read_shared(struct node *n, const struct read *want,
                       const Pb__Path *group, const char *key);

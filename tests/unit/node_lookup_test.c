@@ -69,7 +69,8 @@ static void assert_name(struct bytes ours, const char *theirs)
     }
 }
 
-static void assert_means_the_same(struct bytes body, const struct lookup *l)
+static void assert_means_the_same(struct bytes body,
+                                  const struct lookup_request *l)
 {
     static uint8_t memory[8192];
     struct arena arena;
@@ -94,7 +95,7 @@ static void usual_requests_take_the_shortcut(void **state)
     for (int i = 0; i < 10000; i++) {
         uint8_t bytes[BODY_BYTES];
         const struct bytes body = {bytes, draw_request(bytes)};
-        struct lookup l;
+        struct lookup_request l;
         assert_true(lookup_parse(body, &l));
         assert_means_the_same(body, &l);
     }
@@ -112,7 +113,7 @@ static void damaged_requests_are_left_or_mean_the_same(void **state)
         bytes[draw() % min_u64(n, 64)] = (uint8_t)draw();
         uint8_t *copy = malloc(n);
         const struct bytes body = {memcpy(copy, bytes, n), n};
-        struct lookup l;
+        struct lookup_request l;
         if (lookup_parse(body, &l)) {
             assert_means_the_same(body, &l);
             taken_n++;
