@@ -13,6 +13,8 @@
  * compared with an election timeout. */
 #define WORK_MAX   1024u
 #define WORK_BYTES (1u << 20)
+/* Each client needs system calls, which cost more than its request. */
+#define WORK_CLIENTS 128u
 
 /* --- options and logs ------------------------------------------------------
  */
@@ -157,7 +159,8 @@ bool turn_takes_more(const struct node *n)
     const struct turn_work *work = &n->turn.work;
     /* A turn always takes one input, even if answers of the disk used up its
      * limit. */
-    return work->n == 0 || (work->n < WORK_MAX && work->bytes_n < WORK_BYTES);
+    return work->n == 0 || (work->n < WORK_MAX && work->bytes_n < WORK_BYTES &&
+                            work->clients_n < WORK_CLIENTS);
 }
 
 void turn_begin(struct node *n, uint64_t now_ms, uint64_t wall_ms)
@@ -196,10 +199,23 @@ static void peer_up(struct node *n, raft_id node, bool up)
     }
 }
 
+static void count_client(struct turn_work *work,
+                         const struct transport_input *input)
+{
+    const bool client = input->type == TRANSPORT_CLIENT_OPEN ||
+                        input->type == TRANSPORT_CLIENT_FRAME ||
+                        input->type == TRANSPORT_CLIENT_CLOSED;
+    if (client && input->conn != work->client) {
+        work->client = input->conn;
+        work->clients_n++;
+    }
+}
+
 void turn_input(struct node *n, const struct transport_input *input)
 {
     turn_takes(n);
     turn_worked(n, input->body.n);
+    count_client(&n->turn.work, input);
     switch (input->type) {
     case TRANSPORT_PEER_UP:
         if (!node_peer_refused(n, input)) {

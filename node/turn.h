@@ -10,7 +10,9 @@
 /* The cost of this turn's inputs or reads. */
 struct turn_work {
     uint32_t n;
-    uint64_t bytes_n; /* bytes received, sent or searched */
+    uint64_t bytes_n;   /* bytes received, sent or searched */
+    uint64_t client;    /* the connection of the last client's input */
+    uint32_t clients_n; /* how often that changed */
 };
 
 struct turn {

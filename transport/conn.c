@@ -150,16 +150,6 @@ struct conn *conn_open(struct transport *t, enum conn_kind kind,
     return c;
 }
 
-void conn_ready(struct conn *c)
-{
-    if (list_is_in(&c->in_ready)) {
-        return;
-    }
-    bool client = c->kind == CONN_CLIENT;
-    list_append(client ? &c->t->ready_clients : &c->t->ready_first,
-                &c->in_ready);
-}
-
 void conn_drain(struct conn *c)
 {
     if (c->state >= CONN_DRAIN) {

@@ -3,6 +3,8 @@
  *
  *    transport.c  open, wait, next, close; passes inbox nodes to their owners
  *    conn.c       one stream with a state: its life, frames and deadlines
+ *    accept.c     new streams from the listeners
+ *    ready.c      which connection is read next
  *    greet.c      the Hello of each kind of connection
  *    peers.c      dialling and redialling peers; redial.h decides when
  *    note.c       log lines, at most one a second of each kind
@@ -10,10 +12,9 @@
  *    conn:  HELLO --[PROOF]--> OPEN --> DRAIN --> CLOSED --> freed
  *             '-- refused, after sending the reason --^
  *
- * A conn with work is in the ready list of its rank: peers and admin before
- * clients. A CLOSED one is freed by transport_next() when its operations have
- * ended and its last input was returned, so that this input's data stays valid
- * until the next call. */
+ * A conn with work is in a ready list. A CLOSED one is freed by
+ * transport_next() when its operations have ended and its last input was
+ * returned, so that this input's data stays valid until the next call. */
 #ifndef TRANSPORT_INTERNAL_H
 #define TRANSPORT_INTERNAL_H
 
@@ -72,11 +73,14 @@ struct conn {
     char address[46]; /* the remote address; "": a unix socket */
     struct list_node in_all;
     struct list_node in_ready;
-    uint64_t deadline_ms;         /* of HELLO, PROOF, DRAIN */
-    uint64_t part_ms;             /* when an incomplete frame began; 0: none */
-    uint64_t part_n;              /* bytes received by then */
-    uint32_t turn_n;              /* frames in this turn */
-    struct pulse pulse;           /* for CONN_PEER_OUT */
+    uint64_t deadline_ms; /* of HELLO, PROOF, DRAIN */
+    uint64_t part_ms;     /* when an incomplete frame began; 0: none */
+    uint64_t part_n;      /* bytes received by then */
+    uint32_t turn_n;      /* frames in this visit */
+    uint32_t visits_n;    /* counted until it is established */
+    bool read_waits;      /* its receive is posted, and is taken at its visit */
+    bool in_crowd;        /* it was last put into ready_crowd */
+    struct pulse pulse;   /* for CONN_PEER_OUT */
     struct pulse_answers answers; /* for CONN_PEER_IN */
     /* CONN_PEER_OUT: the start of the last other process that claimed the
      * peer's number, and the bytes sent when it first did */
@@ -136,11 +140,16 @@ struct transport {
     struct net_listener peer_listener;
     struct net_listener client_listener;
     struct net_listener admin_listener;
+    struct net_accept *accepted[TRANSPORT_LISTENERS * NET_ACCEPTS_MAX];
+    uint32_t accepted_n;
     struct peer peers[TRANSPORT_PEERS_MAX];
     struct list all; /* every conn that isn't freed */
     struct list ready_first;
     struct list ready_clients;
-    struct conn *current; /* the conn being read */
+    struct list ready_crowd;
+    int32_t crowd_credit; /* work for ready_clients minus that for the crowd */
+    uint32_t early_reads_n; /* of clients, in this turn */
+    struct conn *current;   /* the conn being read */
     struct conn **slots;
     uint32_t *generations;
     uint32_t slots_n;
@@ -179,8 +188,6 @@ void note_each(struct transport *t, int level, const char *format, ...)
 struct conn *conn_open(struct transport *t, enum conn_kind kind,
                        nng_stream *nng);
 struct conn *conn_find(struct transport *t, uint64_t id);
-/* Puts the connection into its ready list. */
-void conn_ready(struct conn *c);
 /* Returns one input of the connection. False: it has none and left the ready
  * list. */
 bool conn_serve(struct conn *c, struct transport_input *out);
@@ -200,6 +207,28 @@ void conn_sweep(struct conn *c, uint64_t now_ms);
 /* Frees connections that have ended. */
 void conn_reap(struct transport *t);
 const char *conn_kind_name(enum conn_kind kind);
+
+/* --- accept.c */
+/* Keeps a finished accept for accept_all(). */
+void accept_later(struct transport *t, struct net_accept *a);
+void accept_all(struct transport *t);
+
+/* --- ready.c */
+void ready_init(struct transport *t);
+/* Puts the connection into its ready list. */
+void conn_ready(struct conn *c);
+/* A new turn begins. */
+void ready_turn(struct transport *t);
+/* Takes a node of the connection's stream from the inbox. */
+void ready_posted(struct conn *c, enum inbox_kind kind);
+/* True if ready_next() has a connection. */
+bool ready_any(struct transport *t);
+/* Returns the next connection to read, or NULL. After its share of frames a
+ * connection goes to the end. A client also does so when a peer has data,
+ * because a few client requests can fill a turn. */
+struct conn *ready_next(struct transport *t);
+/* Counts an input of the connection that ready_next() returned. */
+void ready_served(struct conn *c);
 
 /* --- greet.c */
 /* Sends the first Hello on a stream that we dialled. */

@@ -51,8 +51,7 @@ struct net_accept {
     bool busy;
 };
 
-/* Several accepts wait at once, because connections arrive in bursts and the
- * kernel's queue holds 128. */
+/* Several accepts wait at once, because connections arrive in bursts. */
 struct net_listener {
     struct inbox *inbox;
     /* One for each address of the host; none: not open. */

@@ -114,9 +114,8 @@ static uint16_t listens_on(int fd)
 
 /* By default the kernel keeps a connection to a vanished client for two hours,
  * or for 15 minutes if data was sent. Accepted connections inherit these
- * options from the listening socket. NNG hides that socket, so we find it by
- * its port. */
-static void notice_vanished(uint16_t port)
+ * options from the listening socket. */
+static void notice_vanished(int fd)
 {
     static const struct {
         int name;
@@ -125,6 +124,15 @@ static void notice_vanished(uint16_t port)
                    {TCP_KEEPINTVL, VANISHED_MS / 6000},
                    {TCP_KEEPCNT, 4},
                    {TCP_USER_TIMEOUT, VANISHED_MS}};
+    for (size_t i = 0; i < countof(options); i++) {
+        (void)setsockopt(fd, IPPROTO_TCP, options[i].name, &options[i].value,
+                         sizeof options[i].value);
+    }
+}
+
+/* NNG hides the listening socket, so we find it by its port. */
+static void tune_sockets(uint16_t port)
+{
     DIR *all = opendir("/proc/self/fd");
     const struct dirent *one = NULL;
     while (all != NULL && (one = readdir(all)) != NULL) {
@@ -132,10 +140,10 @@ static void notice_vanished(uint16_t port)
         if (one->d_name[0] == '.' || listens_on(fd) != port) {
             continue;
         }
-        for (size_t i = 0; i < countof(options); i++) {
-            (void)setsockopt(fd, IPPROTO_TCP, options[i].name,
-                             &options[i].value, sizeof options[i].value);
-        }
+        notice_vanished(fd);
+        /* NNG's queue holds 128 connections. Each further client of a crowd
+         * would wait a second before its kernel tries again. */
+        (void)listen(fd, SOMAXCONN);
     }
     if (all != NULL) {
         (void)closedir(all);
@@ -161,7 +169,7 @@ static int bind_port(struct net_listener *l, nng_stream_listener *nng,
     if (rv == 0 &&
         nng_stream_listener_get_int(nng, NNG_OPT_TCP_BOUND_PORT, &port) == 0) {
         l->port = (uint16_t)port;
-        notice_vanished(l->port);
+        tune_sockets(l->port);
     }
     return rv;
 }

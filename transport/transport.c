@@ -141,13 +141,6 @@ static bool open_listeners(struct transport *t, const char *const *names,
     return true;
 }
 
-static void init_lists(struct transport *t)
-{
-    list_init(&t->all);
-    list_init(&t->ready_first);
-    list_init(&t->ready_clients);
-}
-
 struct transport *transport_open(const struct transport_options *options,
                                  char *error, size_t error_bytes)
 {
@@ -159,7 +152,8 @@ struct transport *transport_open(const struct transport_options *options,
         free(t);
         return NULL;
     }
-    init_lists(t);
+    list_init(&t->all);
+    ready_init(t);
     const struct tls_files tls = {.ca = options->tls_ca_file,
                                   .cert_key = options->tls_cert_key_file};
     if (!copy_options(t, options)) {
@@ -180,59 +174,6 @@ struct tls_identity *transport_tls(struct transport *t)
 
 /* --- results from the inbox ----------------------------------------------- */
 
-static enum conn_kind kind_of(const struct transport *t,
-                              const struct net_listener *l)
-{
-    if (l == &t->peer_listener) {
-        return CONN_PEER_IN;
-    }
-    return l == &t->client_listener ? CONN_CLIENT : CONN_ADMIN;
-}
-
-static void accept_stream(struct transport *t, enum conn_kind kind,
-                          nng_stream *nng)
-{
-    uint32_t n = t->kinds_n[kind];
-    bool full = false;
-    bool tell = false;
-    if (kind == CONN_CLIENT) {
-        tell = n - t->refusing_n >= t->o.connections_max;
-        full = tell && t->refusing_n >= REFUSING_MAX;
-    } else {
-        full = n >= (kind == CONN_ADMIN ? ADMIN_MAX : PEER_CONNS_MAX);
-    }
-    struct conn *c = full || t->closing ? NULL : conn_open(t, kind, nng);
-    if (c == NULL) {
-        t->stats.refused_limit += !t->closing;
-        note_line(t, NOTE_REFUSED, 1,
-                  "transport_refused kind=%s reason=connections connections=%u",
-                  conn_kind_name(kind), n);
-        if (full || t->closing) {
-            nng_stream_close(nng);
-            nng_stream_free(nng);
-        }
-        return;
-    }
-    if (tell) {
-        c->refusing = true;
-        t->refusing_n++;
-        greet_full(c);
-    }
-}
-
-static void take_accept(struct transport *t, struct net_accept *a)
-{
-    struct net_listener *l = a->listener;
-    nng_stream *nng = NULL;
-    int rv = net_accepted(a, &nng);
-    if (rv == 0) {
-        accept_stream(t, kind_of(t, l), nng);
-    } else if (!l->closed) {
-        note_line(t, NOTE_ACCEPT, 0, "accept_failed kind=%s why=\"%s\"",
-                  conn_kind_name(kind_of(t, l)), nng_strerror(rv));
-    }
-}
-
 static void drain_inbox(struct transport *t)
 {
     struct inbox_node *next = NULL;
@@ -242,10 +183,10 @@ static void drain_inbox(struct transport *t)
         switch (n->kind) {
         case INBOX_STREAM_RX:
         case INBOX_STREAM_TX:
-            conn_took(((struct stream *)n->owner)->user, n->kind);
+            ready_posted(((struct stream *)n->owner)->user, n->kind);
             break;
         case INBOX_ACCEPT:
-            take_accept(t, n->owner);
+            accept_later(t, n->owner);
             break;
         case INBOX_DIAL:
             peer_dialed(t, n->owner);
@@ -298,18 +239,12 @@ static uint64_t due_ms(struct transport *t)
 
 static bool has_ready(struct transport *t)
 {
-    return list_first(&t->ready_first) != NULL ||
-           (list_first(&t->ready_clients) != NULL && !t->paused) ||
-           t->http_ready;
+    return ready_any(t) || t->http_ready || t->accepted_n > 0;
 }
 
 void transport_wait(struct transport *t, int timeout_ms)
 {
-    if (t->current != NULL && t->current->kind == CONN_CLIENT) {
-        /* Start the next turn with another client, even if this one's frames
-         * weren't all taken. */
-        t->current->turn_n = TURN_FRAMES_MAX;
-    }
+    ready_turn(t);
     drain_inbox(t);
     uint64_t wait = 0;
     if (!has_ready(t) && timeout_ms != 0) {
@@ -322,6 +257,7 @@ void transport_wait(struct transport *t, int timeout_ms)
     }
     inbox_sleep(&t->env.inbox, wait > INT32_MAX ? -1 : (int)wait);
     drain_inbox(t);
+    accept_all(t);
     tick(t);
 }
 
@@ -342,35 +278,6 @@ static bool next_http(struct transport *t, struct transport_input *out)
     return t->http_ready;
 }
 
-/* Returns the next connection to read, or NULL. After its share of frames a
- * connection goes to the end. A client also does so when a peer has data,
- * because a few client requests can fill a turn. */
-static struct conn *next_conn(struct transport *t)
-{
-    struct conn *c = t->current;
-    if (c != NULL && list_is_in(&c->in_ready)) {
-        bool yields = c->kind == CONN_CLIENT &&
-                      (t->paused || list_first(&t->ready_first) != NULL);
-        if (c->turn_n < TURN_FRAMES_MAX && !yields) {
-            return c;
-        }
-        list_remove(&c->in_ready);
-        conn_ready(c);
-    }
-    t->current = NULL;
-    struct list_node *n = list_first(&t->ready_first);
-    if (n == NULL && !t->paused) {
-        n = list_first(&t->ready_clients);
-    }
-    if (n == NULL) {
-        return NULL;
-    }
-    c = LIST_OWNER(n, struct conn, in_ready);
-    c->turn_n = 0;
-    t->current = c;
-    return c;
-}
-
 bool transport_next(struct transport *t, struct transport_input *out)
 {
     drain_inbox(t);
@@ -380,7 +287,7 @@ bool transport_next(struct transport *t, struct transport_input *out)
         return true;
     }
     for (;;) {
-        struct conn *c = next_conn(t);
+        struct conn *c = ready_next(t);
         bool client = c == NULL || c->kind == CONN_CLIENT;
         /* HTTP requests share the clients' turns: one after each client. */
         if (client && (c == NULL || c->turn_n == 0) && !t->http_turn &&
@@ -393,7 +300,7 @@ bool transport_next(struct transport *t, struct transport_input *out)
             return next_http(t, out);
         }
         if (conn_serve(c, out)) {
-            c->turn_n++;
+            ready_served(c);
             out->with_last = out->type == TRANSPORT_CLIENT_FRAME &&
                              t->bytes_seen == t->env.bytes_in;
             t->bytes_seen = t->env.bytes_in;
@@ -525,9 +432,10 @@ void transport_stats(const struct transport *t, struct transport_stats *out)
 static void serve_nobody(struct transport *t)
 {
     drain_inbox(t);
+    accept_all(t);
     struct conn *c = NULL;
     t->paused = false;
-    while ((c = next_conn(t)) != NULL) {
+    while ((c = ready_next(t)) != NULL) {
         struct transport_input ignored;
         while (conn_serve(c, &ignored)) {
         }

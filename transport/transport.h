@@ -144,10 +144,12 @@ struct tls_identity *transport_tls(struct transport *t);
 void transport_set_peers(struct transport *t,
                          const struct transport_peer *peers, size_t peers_n);
 
-/* Waits for an input, at most timeout_ms (-1: no limit). May return early. */
+/* Waits for an input, at most timeout_ms (-1: no limit). May return early. Call
+ * it before each turn: it also takes some of the new connections. */
 void transport_wait(struct transport *t, int timeout_ms);
 /* Returns the next input; false: none now. Frames of a stream stay in order.
- * Peers come first; clients take turns. */
+ * Peers come first; clients take turns. Those that start or end get only half
+ * of the work while established ones wait. */
 bool transport_next(struct transport *t, struct transport_input *out);
 /* For any thread and for signal handlers. */
 void transport_wake(struct transport *t);

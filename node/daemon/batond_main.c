@@ -1,5 +1,6 @@
 /* batond_main.c - the process of a node: settings, signals, and the loop around
  * node.h. */
+#include <fcntl.h>
 #include <malloc.h>
 #include <sched.h>
 #include <signal.h>
@@ -34,6 +35,8 @@ extern char **environ;
 #define ERROR_BYTES 2048u
 /* An older release can start only if the journal was emptied. */
 #define CLOSE_HELD_MS 8000u
+/* For peers, the admin socket, HTTP and files. */
+#define OTHER_DESCRIPTORS 512u
 
 static volatile sig_atomic_t stop_asked;
 static volatile sig_atomic_t reload_asked;
@@ -303,6 +306,23 @@ static void raise_descriptors(void)
     }
 }
 
+/* Linux doubles a full table of descriptors. In a process with threads, the
+ * accept that needs this waits for all processors, often longer than 10 ms. So
+ * use a high number before the threads start. */
+static void grow_descriptors(uint64_t connections_max)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
+        return;
+    }
+    const uint64_t highest =
+        min_u64(connections_max + OTHER_DESCRIPTORS, limit.rlim_cur - 1);
+    const int fd = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, (int)highest);
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+}
+
 /* LMDB trusts its pages and may crash on a damaged one before the store can
  * report it. While the data is being opened and no other code runs, a crash has
  * no other explanation. */
@@ -555,6 +575,7 @@ int main(int argc, char **argv)
     log_set(who, batond.config.level);
     set_signals();
     raise_descriptors();
+    grow_descriptors(batond.config.connections_max);
     int code = open_all(&batond);
     if (code == 0) {
         log_write(

@@ -1,0 +1,132 @@
+/* ready.c - the order in which connections with input are read.
+ *
+ *    ready_first    peers and admin: before all clients
+ *    ready_clients  established clients        -.  each list gets half of the
+ *    ready_crowd    clients that start or end  -'  work while both wait
+ *
+ * Within a list, connections take turns. Clients start and end in crowds, for
+ * example after a deployment. In one list with them, an established client
+ * would wait for each of thousands. */
+#include "transport/internal.h"
+
+/* A client is established after so many visits. Its Hello, token, lease,
+ * session and watch need one each. */
+#define STARTING_VISITS 8u
+/* The system calls of a visit cost as much as this many frames. */
+#define VISIT_COST 8
+/* So many clients are read as soon as they have data. In the same turn, further
+ * ones are read at their visit: each read is a system call, or several if it
+ * finds the end. */
+#define EARLY_READS_MAX 64u
+
+void ready_init(struct transport *t)
+{
+    list_init(&t->ready_first);
+    list_init(&t->ready_clients);
+    list_init(&t->ready_crowd);
+}
+
+void conn_ready(struct conn *c)
+{
+    struct transport *t = c->t;
+    if (list_is_in(&c->in_ready)) {
+        return;
+    }
+    if (c->kind != CONN_CLIENT) {
+        list_append(&t->ready_first, &c->in_ready);
+        return;
+    }
+    c->in_crowd = c->visits_n < STARTING_VISITS || c->state != CONN_OPEN ||
+                  c->stream.broken || c->stream.socket.ending;
+    list_append(c->in_crowd ? &t->ready_crowd : &t->ready_clients,
+                &c->in_ready);
+}
+
+void ready_turn(struct transport *t)
+{
+    t->early_reads_n = 0;
+    if (t->current != NULL && t->current->kind == CONN_CLIENT) {
+        /* Start with another client, even if this one's frames weren't all
+         * taken. */
+        t->current->turn_n = TURN_FRAMES_MAX;
+    }
+}
+
+void ready_posted(struct conn *c, enum inbox_kind kind)
+{
+    const bool reads = kind == INBOX_STREAM_RX && c->kind == CONN_CLIENT &&
+                       c->state != CONN_CLOSED;
+    if (reads && c->t->early_reads_n == EARLY_READS_MAX) {
+        ASSERT(!c->read_waits);
+        c->read_waits = true;
+        conn_ready(c);
+        return;
+    }
+    c->t->early_reads_n += reads;
+    conn_took(c, kind);
+}
+
+bool ready_any(struct transport *t)
+{
+    return list_first(&t->ready_first) != NULL ||
+           (!t->paused && (list_first(&t->ready_clients) != NULL ||
+                           list_first(&t->ready_crowd) != NULL));
+}
+
+static struct list_node *next_client(struct transport *t)
+{
+    struct list_node *established = list_first(&t->ready_clients);
+    struct list_node *crowd = list_first(&t->ready_crowd);
+    if (established == NULL || crowd == NULL) {
+        t->crowd_credit = 0; /* neither list saves up while it is empty */
+        return established != NULL ? established : crowd;
+    }
+    return t->crowd_credit > 0 ? crowd : established;
+}
+
+static struct conn *choose(struct transport *t)
+{
+    struct conn *c = t->current;
+    if (c != NULL && list_is_in(&c->in_ready)) {
+        bool yields = c->kind == CONN_CLIENT &&
+                      (t->paused || list_first(&t->ready_first) != NULL);
+        if (c->turn_n < TURN_FRAMES_MAX && !yields) {
+            return c;
+        }
+        list_remove(&c->in_ready);
+        conn_ready(c);
+    }
+    t->current = NULL;
+    struct list_node *n = list_first(&t->ready_first);
+    if (n == NULL && !t->paused) {
+        n = next_client(t);
+    }
+    if (n == NULL) {
+        return NULL;
+    }
+    c = LIST_OWNER(n, struct conn, in_ready);
+    c->turn_n = 0;
+    t->current = c;
+    return c;
+}
+
+struct conn *ready_next(struct transport *t)
+{
+    struct conn *c = choose(t);
+    if (c != NULL && c->read_waits) {
+        c->read_waits = false;
+        conn_took(c, INBOX_STREAM_RX);
+    }
+    return c;
+}
+
+void ready_served(struct conn *c)
+{
+    const bool begins = c->turn_n++ == 0;
+    if (c->kind != CONN_CLIENT) {
+        return;
+    }
+    const int32_t cost = begins ? 1 + VISIT_COST : 1;
+    c->t->crowd_credit += c->in_crowd ? -cost : cost;
+    c->visits_n += begins && c->visits_n < STARTING_VISITS;
+}
