@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/ring.h"
+
 struct event_record {
     uint64_t revision;
     uint64_t at; /* counted without wrapping */
@@ -11,13 +13,12 @@ struct event_record {
 
 struct history {
     size_t bytes_n;
-    uint32_t records_n; /* a power of two */
-    uint64_t head;      /* position in `bytes`, counted without wrapping */
-    uint64_t first;     /* first and end count records without wrapping */
+    uint64_t head;  /* position in `bytes`, counted without wrapping */
+    uint64_t first; /* first and end count records without wrapping */
     uint64_t end;
     uint64_t from;
     uint8_t *bytes;
-    struct event_record *records;
+    struct ring records;
 };
 
 struct history *history_new(size_t bytes_n)
@@ -27,14 +28,14 @@ struct history *history_new(size_t bytes_n)
         return NULL;
     }
     h->bytes_n = bytes_n;
-    h->records_n = 1024;
+    uint32_t records_n = 1024;
     /* Batches rarely have less than 64 bytes, so this many records suffice. */
-    while (h->records_n < bytes_n / 64 && h->records_n < (1u << 24)) {
-        h->records_n *= 2;
+    while (records_n < bytes_n / 64 && records_n < (1u << 24)) {
+        records_n *= 2;
     }
     h->bytes = malloc(bytes_n);
-    h->records = calloc(h->records_n, sizeof *h->records);
-    if (h->bytes == NULL || h->records == NULL) {
+    if (h->bytes == NULL ||
+        !ring_init(&h->records, sizeof(struct event_record), records_n)) {
         history_free(h);
         return NULL;
     }
@@ -48,7 +49,7 @@ void history_free(struct history *h)
         return;
     }
     free(h->bytes);
-    free(h->records);
+    ring_fini(&h->records);
     free(h);
 }
 
@@ -61,7 +62,7 @@ void history_reset(struct history *h, uint64_t from)
 
 static struct event_record *record_at(const struct history *h, uint64_t i)
 {
-    return &h->records[i & (h->records_n - 1)];
+    return ring_at(&h->records, i);
 }
 
 static void forget_first(struct history *h)
@@ -84,8 +85,11 @@ void history_put(struct history *h, uint64_t revision, struct bytes batch)
         at += h->bytes_n - offset;
     }
     while (h->first < h->end &&
-           (h->end - h->first == h->records_n ||
-            at + batch.n - record_at(h, h->first)->at > h->bytes_n)) {
+           at + batch.n - record_at(h, h->first)->at > h->bytes_n) {
+        forget_first(h);
+    }
+    if (h->end - h->first == h->records.n &&
+        !ring_grow(&h->records, h->first, h->end)) {
         forget_first(h);
     }
     memcpy(h->bytes + at % h->bytes_n, batch.data, batch.n);

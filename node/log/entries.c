@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/ring.h"
+
 struct entry_record {
     raft_term term;
     uint64_t time_ms;
@@ -20,10 +22,8 @@ struct entries {
     uint64_t time_ms;
     /* position in `bytes` for the next entry, counted without wrapping */
     uint64_t head;
-    uint32_t entries_n;
-    size_t bytes_n;
-    struct entry_record *records;
-    uint8_t *bytes;
+    struct ring records; /* by index */
+    struct ring bytes;
 };
 
 struct entries *entries_new(uint32_t entries_n, size_t bytes_n)
@@ -34,11 +34,8 @@ struct entries *entries_new(uint32_t entries_n, size_t bytes_n)
     if (e == NULL) {
         return NULL;
     }
-    e->entries_n = entries_n;
-    e->bytes_n = bytes_n;
-    e->records = calloc(entries_n, sizeof *e->records);
-    e->bytes = malloc(bytes_n);
-    if (e->records == NULL || e->bytes == NULL) {
+    if (!ring_init(&e->records, sizeof(struct entry_record), entries_n) ||
+        !ring_init(&e->bytes, 1, bytes_n)) {
         entries_free(e);
         return NULL;
     }
@@ -51,8 +48,8 @@ void entries_free(struct entries *e)
     if (e == NULL) {
         return;
     }
-    free(e->records);
-    free(e->bytes);
+    ring_fini(&e->records);
+    ring_fini(&e->bytes);
     free(e);
 }
 
@@ -69,15 +66,15 @@ static struct entry_record *record_at(const struct entries *e, raft_index index)
 {
     ASSERT(index >= e->first);
     ASSERT(index <= e->last);
-    return &e->records[index & (e->entries_n - 1)];
+    return ring_at(&e->records, index);
 }
 
 /* Returns where an entry's bytes go. They are never split: an entry that would
  * wrap starts at the beginning of the ring. */
-static uint64_t place(const struct entries *e, uint64_t head, size_t n)
+static uint64_t place(const struct entries *e, size_t n)
 {
-    size_t at = (size_t)(head % e->bytes_n);
-    return at + n > e->bytes_n ? head + (e->bytes_n - at) : head;
+    const uint64_t at = e->head % e->bytes.n;
+    return at + n > e->bytes.n ? e->head + (e->bytes.n - at) : e->head;
 }
 
 static uint64_t tail(const struct entries *e)
@@ -90,13 +87,13 @@ bool entries_fits(const struct entries *e, uint32_t n, size_t bytes_n,
 {
     raft_index keep = max_u64(applied + 1, e->first);
     uint64_t held = e->last >= keep ? e->last + 1 - keep : 0;
-    if (held + n > e->entries_n) {
+    if (held + n > e->records.n_max) {
         return false;
     }
     uint64_t kept_from = held == 0 ? e->head : record_at(e, keep)->at;
     /* An entry can waste up to its own size where the ring wraps: count it
      * twice. */
-    return e->head - kept_from + 2 * (uint64_t)bytes_n <= e->bytes_n;
+    return e->head - kept_from + 2 * (uint64_t)bytes_n <= e->bytes.n_max;
 }
 
 static void forget_first(struct entries *e)
@@ -106,17 +103,39 @@ static void forget_first(struct entries *e)
     e->first++;
 }
 
+void entries_trim(struct entries *e, raft_index first)
+{
+    ASSERT(first <= e->last + 1);
+    if (first > e->first) {
+        e->first = first - 1;
+        forget_first(e);
+    }
+}
+
+/* Makes room for one more entry, and returns the place of its n bytes. */
+static uint64_t make_room(struct entries *e, size_t n)
+{
+    if (e->last + 1 - e->first == e->records.n &&
+        !ring_grow(&e->records, e->first, e->last + 1)) {
+        forget_first(e);
+    }
+    for (;;) {
+        const uint64_t at = place(e, n);
+        const uint64_t from = e->first > e->last ? at : tail(e);
+        if (at + n - from <= e->bytes.n) {
+            return at;
+        }
+        if (!ring_grow(&e->bytes, tail(e), e->head)) {
+            forget_first(e);
+        }
+    }
+}
+
 void entries_append(struct entries *e, const struct store_entry *entry)
 {
     ASSERT(entry->index == e->last + 1);
-    ASSERT(entry->data.n <= e->bytes_n / 2);
-    while (e->last + 1 - e->first >= e->entries_n) {
-        forget_first(e);
-    }
-    uint64_t at = place(e, e->head, entry->data.n);
-    while (e->first <= e->last && at + entry->data.n - tail(e) > e->bytes_n) {
-        forget_first(e);
-    }
+    ASSERT(entry->data.n <= e->bytes.n_max / 2);
+    const uint64_t at = make_room(e, entry->data.n);
     e->last++;
     *record_at(e, e->last) = (struct entry_record){
         .term = entry->term,
@@ -127,7 +146,7 @@ void entries_append(struct entries *e, const struct store_entry *entry)
         .kind = (uint32_t)entry->kind,
     };
     if (entry->data.n > 0) {
-        memcpy(e->bytes + at % e->bytes_n, entry->data.data, entry->data.n);
+        memcpy(ring_at(&e->bytes, at), entry->data.data, entry->data.n);
     }
     e->head = at + entry->data.n;
     e->time_ms = max_u64(e->time_ms, entry->time_ms);
@@ -163,7 +182,7 @@ bool entries_get(const struct entries *e, raft_index index,
         .kind = (enum raft_kind)r->kind,
         .time_ms = r->time_ms,
         .chain = r->chain,
-        .data = {e->bytes + r->at % e->bytes_n, r->n},
+        .data = {ring_at(&e->bytes, r->at), r->n},
     };
     return true;
 }

@@ -4,7 +4,7 @@
  *     first ......................................... last
  *     [ applied, kept for slow peers ][ not applied yet ]
  *
- * A ring of records and a ring of bytes, both of fixed size. Appending drops
+ * A ring of records and a ring of bytes. At their full size, appending drops
  * the oldest entries. Check entries_fits() before accepting new ones, so that
  * none is dropped before it is applied. After a restart the log can be longer
  * than the ring; then the node reads the rest from the store.
@@ -33,6 +33,8 @@ bool entries_fits(const struct entries *e, uint32_t n, size_t bytes_n,
 /* Copies the entry, whose index must be last + 1. Drops the oldest ones as
  * needed. */
 void entries_append(struct entries *e, const struct store_entry *entry);
+/* Drops the entries before `first`, which must be applied. */
+void entries_trim(struct entries *e, raft_index first);
 /* Drops `from` and all later entries. */
 void entries_truncate(struct entries *e, raft_index from);
 

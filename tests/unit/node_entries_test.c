@@ -208,6 +208,69 @@ static void test_fits(void **state)
     entries_free(e);
 }
 
+static void test_trim(void **state)
+{
+    (void)state;
+    struct entries *e = entries_new(16, 4096);
+    uint64_t chain = 0;
+    for (raft_index i = 1; i <= 8; i++) {
+        append(e, i, 50);
+    }
+    entries_trim(e, 5);
+    entries_trim(e, 3);
+    assert_int_equal(entries_first(e), 5);
+    assert_entry(e, 5, 0, 50);
+    /* A peer that gets the first entry needs the hash before it. */
+    assert_true(entries_chain(e, 4, &chain));
+    assert_int_equal(chain, 4 * 1000003u);
+    entries_trim(e, 9);
+    assert_true(entries_chain(e, 8, &chain));
+    assert_int_equal(chain, 8 * 1000003u);
+    append(e, 9, 2000);
+    assert_entry(e, 9, 0, 2000);
+    entries_free(e);
+}
+
+/* The log is trimmed for a while, so the rings have wrapped when they grow. */
+static void test_memory_follows_what_is_kept(void **state)
+{
+    (void)state;
+    const raft_index trimmed_until = 50000;
+    const raft_index last = 130000;
+    struct entries *e = entries_new(1u << 18, 24u << 20);
+    uintptr_t low = UINTPTR_MAX;
+    uintptr_t high = 0;
+    for (raft_index i = 1; i <= trimmed_until; i++) {
+        struct store_entry got;
+        append(e, i, i % 300);
+        entries_trim(e, i > 1000 ? i - 1000 : 1);
+        assert_true(entries_get(e, i, &got));
+        low = min_u64(low, (uintptr_t)got.data.data);
+        high = max_u64(high, (uintptr_t)got.data.data);
+    }
+    assert_true(high - low < 1u << 20);
+    for (raft_index i = trimmed_until + 1; i <= last; i++) {
+        append(e, i, i % 300);
+    }
+    for (raft_index i = trimmed_until - 1000; i <= last; i++) {
+        assert_entry(e, i, 0, i % 300);
+    }
+    entries_free(e);
+}
+
+static void test_a_long_entry_comes_first(void **state)
+{
+    (void)state;
+    static uint8_t bytes[3u << 20];
+    struct entries *e = entries_new(16, 8u << 20);
+    const struct store_entry entry = made(1, 0, sizeof bytes, bytes);
+    struct store_entry got;
+    entries_append(e, &entry);
+    assert_true(entries_get(e, 1, &got));
+    assert_memory_equal(got.data.data, bytes, sizeof bytes);
+    entries_free(e);
+}
+
 /* --- comparison with a list ----------------------------------------------- */
 
 #define LIST_MAX 4096
@@ -304,6 +367,9 @@ int main(void)
         cmocka_unit_test(test_truncate_below_the_first_entry),
         cmocka_unit_test(test_time_never_falls),
         cmocka_unit_test(test_fits),
+        cmocka_unit_test(test_trim),
+        cmocka_unit_test(test_memory_follows_what_is_kept),
+        cmocka_unit_test(test_a_long_entry_comes_first),
         cmocka_unit_test(test_same_as_a_list),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

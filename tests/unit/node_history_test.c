@@ -186,6 +186,28 @@ static void test_same_as_a_list(void **state)
     free(sizes);
 }
 
+/* Long batches go first, so the index has wrapped when short ones make it
+ * grow. */
+static void test_the_index_grows(void **state)
+{
+    (void)state;
+    const uint64_t long_until = 50000;
+    const uint64_t last = 140000;
+    struct history *h = history_new(8u << 20);
+    for (uint64_t i = 1; i <= last; i++) {
+        put(h, i, i <= long_until ? 300 : 10);
+    }
+    assert_in_range(history_from(h), 2, long_until);
+    for (uint64_t i = history_from(h); i <= last; i++) {
+        uint64_t revision = 0;
+        struct bytes batch;
+        assert_true(history_get(h, i, &revision, &batch));
+        assert_int_equal(revision, i);
+        assert_batch(batch, i, i <= long_until ? 300 : 10);
+    }
+    history_free(h);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -195,6 +217,7 @@ int main(void)
         cmocka_unit_test(test_one_too_large_clears),
         cmocka_unit_test(test_many_small_ones),
         cmocka_unit_test(test_same_as_a_list),
+        cmocka_unit_test(test_the_index_grows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
