@@ -202,6 +202,21 @@ int store_cursor_get(struct store_cursor *c, MDB_cursor_op op,
     return 0;
 }
 
+int store_cursor_single(struct store_cursor *c, struct bytes *out_key,
+                        struct bytes *out_value)
+{
+    struct table_item item;
+    do {
+        int rc = item_get(c, MDB_NEXT, (struct bytes){NULL, 0}, &item);
+        if (rc != 0 || item.first.n == 0) {
+            return rc != 0 ? rc : MDB_NOTFOUND;
+        }
+    } while (item.records_n > 0);
+    *out_key = item.key;
+    *out_value = item.value;
+    return 0;
+}
+
 /* --- writing a bundle ----------------------------------------------------- */
 
 static struct bytes bytes_of(const struct store_key *key)

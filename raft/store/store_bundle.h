@@ -47,6 +47,10 @@ void store_cursor_close(struct store_cursor *c);
  * until the next call. */
 MUST_USE int store_cursor_get(struct store_cursor *c, MDB_cursor_op op,
                               struct bytes *key, struct bytes *out_value);
+/* Gets the next single record. Checks the checksums of the bundles before it,
+ * without expanding them. Don't mix it with store_cursor_get(). */
+MUST_USE int store_cursor_single(struct store_cursor *c, struct bytes *out_key,
+                                 struct bytes *out_value);
 
 struct store_key {
     size_t n;

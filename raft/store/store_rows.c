@@ -113,14 +113,37 @@ int store_row_get(struct store_cursor *cursor, MDB_cursor_op op,
     return 0;
 }
 
+/* A bundle's checksum covers its rows, so they needn't be expanded. */
+static bool checksums_hold(struct store_table rows)
+{
+    struct store_cursor cursor;
+    struct bytes key;
+    struct bytes stored;
+    struct bytes value;
+    int rc = store_cursor_open(&cursor, rows);
+    while (rc == 0) {
+        rc = store_cursor_single(&cursor, &key, &stored);
+        if (rc == 0 && !store_row_decode(key, stored, &value)) {
+            rc = STORE_DAMAGED;
+        }
+    }
+    store_cursor_close(&cursor);
+    return rc == MDB_NOTFOUND;
+}
+
 int store_rows_verify(struct store *s, MDB_txn *txn)
 {
     struct store_cursor cursor;
     struct bytes key = {NULL, 0};
     struct bytes value;
     uint64_t n = 0;
-    int rc = store_cursor_open(
-        &cursor, store_table_of(s, txn, s->db.rows[s->state.active]));
+    const struct store_table rows =
+        store_table_of(s, txn, s->db.rows[s->state.active]);
+    if (checksums_hold(rows)) {
+        return 0;
+    }
+    /* Only a walk over all rows can name the damaged one. */
+    int rc = store_cursor_open(&cursor, rows);
     for (; rc == 0; n++) {
         rc = store_row_get(&cursor, MDB_NEXT, &key, &value);
     }
