@@ -7,12 +7,6 @@
 #include "session/table/hash.h"
 #include "session/table/table.h"
 
-static bool same_name(const struct registry *r, name_ref ref, struct bytes name)
-{
-    struct bytes own = name_get(&r->names, ref);
-    return own.n == name.n && memcmp(own.data, name.data, name.n) == 0;
-}
-
 slot find_namespace(const struct registry *r, struct bytes name)
 {
     if (name.n == 0) {
@@ -23,7 +17,7 @@ slot find_namespace(const struct registry *r, struct bytes name)
     slot s = table_first(&r->namespaces, hash);
     for (; s != 0; s = table_next(&r->namespaces, p, s)) {
         const struct namespace_ *ns = namespace_at(r, s);
-        if (ns->object.hash == hash && same_name(r, ns->name, name)) {
+        if (ns->object.hash == hash && name_is(&r->names, ns->name, name)) {
             break;
         }
     }
@@ -41,7 +35,7 @@ slot find_group(const struct registry *r, slot namespace_, struct bytes name)
     for (; s != 0; s = table_next(&r->groups, p, s)) {
         const struct group *g = group_at(r, s);
         if (g->object.hash == hash && g->namespace_ == namespace_ &&
-            same_name(r, g->name, name)) {
+            name_is(&r->names, g->name, name)) {
             break;
         }
     }
@@ -59,7 +53,7 @@ slot find_device(const struct registry *r, slot group, struct bytes name)
     for (; s != 0; s = table_next(&r->devices, p, s)) {
         const struct device *d = device_at(r, s);
         if (d->object.hash == hash && d->group == group &&
-            same_name(r, d->name, name)) {
+            name_is(&r->names, d->name, name)) {
             break;
         }
     }

@@ -19,7 +19,22 @@ static bool has_slot(const struct registry *r, enum object_kind kind)
     return r->pools[kind].live < r->pools[kind].capacity;
 }
 
-/* The object has its row: counts the hash. */
+/* Takes the first object off its dirty list, if it has its row. */
+static bool clean_first(struct registry *r, enum object_kind kind)
+{
+    struct object *o = pool_at(&r->pools[kind], r->dirty[kind]);
+    if (o->row_hash == 0) {
+        return false;
+    }
+    r->dirty[kind] = o->dirty_next;
+    r->dirty_n--;
+    o->dirty_next = 0;
+    o->flags &= (uint16_t)~FLAG_DIRTY;
+    return true;
+}
+
+/* The object has its row: counts the hash. Most objects are cleaned and
+ * scheduled now, while they are in the processor's cache. */
 static void loaded(struct registry *r, enum object_kind kind, slot s,
                    uint64_t hash)
 {
@@ -27,6 +42,8 @@ static void loaded(struct registry *r, enum object_kind kind, slot s,
     ASSERT(o->row_hash == 0);
     o->row_hash = hash;
     r->hash += hash;
+    while (r->dirty[kind] != 0 && clean_first(r, kind)) {
+    }
 }
 
 static bool load_cluster(struct registry *r, const Pb__ClusterRow *row,
@@ -147,23 +164,50 @@ static bool load_window(struct registry *r, const Pb__WindowRow *row,
     return true;
 }
 
-/* Returns the device of a session's path. Creates it and its group if needed,
- * until their own rows follow (born: 0). */
-static slot load_place(struct registry *r, const Pb__Path *path)
+/* Returns how many parts of the path, from the namespace on, are those of the
+ * device: 0 to 3. */
+static uint32_t parts_shared(const struct registry *r, slot device,
+                             const Pb__Path *path)
 {
-    slot ns = find_namespace(r, check_bytes(path->namespace_));
-    if (ns == 0 || !has_slot(r, OBJECT_GROUP) || !has_slot(r, OBJECT_DEVICE)) {
+    const struct device *d = device_at(r, device);
+    if (!name_is(&r->names, group_namespace(r, d->group)->name,
+                 check_bytes(path->namespace_))) {
         return 0;
     }
-    slot group = find_group(r, ns, check_bytes(path->group));
+    if (!name_is(&r->names, group_at(r, d->group)->name,
+                 check_bytes(path->group))) {
+        return 1;
+    }
+    return name_is(&r->names, d->name, check_bytes(path->device)) ? 3 : 2;
+}
+
+/* Returns the device of a session's path; 0: it is invalid. Creates it and its
+ * group if needed, until their own rows follow (born: 0). Names that the last
+ * session had need no check and no search. */
+static slot load_place(struct registry *r, const Pb__Path *path)
+{
+    const slot last = r->pools[OBJECT_SESSION].high;
+    const slot near = last == 0 ? 0 : session_at(r, last)->device;
+    const uint32_t shared = near == 0 ? 0 : parts_shared(r, near, path);
+    if (shared == 3) {
+        return near;
+    }
+    const slot near_group = shared == 0 ? 0 : device_at(r, near)->group;
+    const slot ns = shared > 0
+                        ? group_at(r, near_group)->namespace_
+                        : find_namespace(r, check_bytes(path->namespace_));
+    if (ns == 0 || !check_name(path->group) || !check_name(path->device) ||
+        !has_slot(r, OBJECT_GROUP) || !has_slot(r, OBJECT_DEVICE)) {
+        return 0;
+    }
+    slot group =
+        shared > 1 ? near_group : find_group(r, ns, check_bytes(path->group));
+    const slot device = find_device(r, group, check_bytes(path->device));
     if (group == 0) {
         group = make_group(r, 0, ns, check_bytes(path->group));
     }
-    slot device = find_device(r, group, check_bytes(path->device));
-    if (device == 0) {
-        device = make_device(r, 0, group, check_bytes(path->device));
-    }
-    return device;
+    return device != 0 ? device
+                       : make_device(r, 0, group, check_bytes(path->device));
 }
 
 static void load_session_fields(struct registry *r, slot s,
@@ -205,7 +249,7 @@ static bool load_session(struct registry *r, const Pb__SessionRow *row,
         !check_name(row->tab) || !has_slot(r, OBJECT_SESSION) ||
         find_session(r, row->id) != 0 ||
         !features_are_valid(row->features, row->n_features) ||
-        check_path(row->path, CHECK_DEVICE, &reason) != BATON_OK ||
+        row->path == NULL ||
         check_capabilities(row->capabilities, row->n_capabilities, &caps,
                            &reason, &detail) != BATON_OK) {
         return false;
@@ -225,6 +269,7 @@ static bool load_session(struct registry *r, const Pb__SessionRow *row,
     session_at(r, s)->caps = caps;
     load_session_fields(r, s, row);
     loaded(r, OBJECT_SESSION, s, hash);
+    election_session_schedule(r, s);
     return true;
 }
 
@@ -279,13 +324,31 @@ static bool load_scope_extra(struct registry *r, struct scope_ref ref,
     return good;
 }
 
+/* Finds the scope of a row. The holder is the shorter way: scopes and their
+ * holders have nearly the same order in memory, while a hash of the names leads
+ * anywhere. */
+static bool find_row_scope(const struct registry *r, const Pb__ScopeRow *row,
+                           struct scope_ref *out)
+{
+    uint32_t reason = REASON_NONE;
+    const Pb__Path *path = row->path;
+    const slot holder = row->holder == 0 ? 0 : find_session(r, row->holder);
+    if (holder == 0 || path == NULL) {
+        return find_scope(r, path, out, &reason) == BATON_OK;
+    }
+    const slot device = session_at(r, holder)->device;
+    const bool of_device = path->device[0] != 0;
+    *out =
+        (struct scope_ref){device_at(r, device)->group, of_device ? device : 0};
+    return parts_shared(r, device, path) >= (of_device ? 3u : 2u);
+}
+
 static bool load_scope(struct registry *r, const Pb__ScopeRow *row,
                        enum row_kind kind, uint64_t hash)
 {
     struct scope_ref ref = {0, 0};
-    uint32_t reason = REASON_NONE;
     if (row == NULL || row->born == 0 || row->phase > PHASE_YIELDING ||
-        find_scope(r, row->path, &ref, &reason) != BATON_OK ||
+        !find_row_scope(r, row, &ref) ||
         (ref.device != 0) != (kind == ROW_DEVICE)) {
         return false;
     }
@@ -308,9 +371,13 @@ static bool load_scope(struct registry *r, const Pb__ScopeRow *row,
     r->batons_n += row->holder != 0;
     loaded(r, ref.device != 0 ? OBJECT_DEVICE : OBJECT_GROUP,
            ref.device != 0 ? ref.device : ref.group, hash);
-    return load_contender(r, ref, row->holder, &scope->holder) &&
-           load_contender(r, ref, row->backup, &scope->backup) &&
-           load_scope_extra(r, ref, row);
+    const bool good = load_contender(r, ref, row->holder, &scope->holder) &&
+                      load_contender(r, ref, row->backup, &scope->backup) &&
+                      load_scope_extra(r, ref, row);
+    if (good && ref.device != 0) {
+        election_scope_loaded(r, ref); /* a group needs its devices first */
+    }
+    return good;
 }
 
 static bool load_record(struct registry *r, enum object_kind kind, slot s,
@@ -370,12 +437,7 @@ static bool make_clean(struct registry *r)
 {
     for (int kind = 0; kind < OBJECT_KINDS; kind++) {
         while (r->dirty[kind] != 0) {
-            struct object *o = pool_at(&r->pools[kind], r->dirty[kind]);
-            r->dirty[kind] = o->dirty_next;
-            r->dirty_n--;
-            o->dirty_next = 0;
-            o->flags &= (uint16_t)~FLAG_DIRTY;
-            if (o->row_hash == 0) {
+            if (!clean_first(r, (enum object_kind)kind)) {
                 return false;
             }
         }
@@ -384,9 +446,9 @@ static bool make_clean(struct registry *r)
     return true;
 }
 
-/* Schedules all deadlines. In a fresh registry every slot up to `high` is in
- * use. */
-static void schedule_all(struct registry *r)
+/* Schedules the remaining deadlines. In a fresh registry every slot up to
+ * `high` is in use. */
+static void schedule_rest(struct registry *r)
 {
     for (slot s = 1; s <= r->pools[OBJECT_NAMESPACE].high; s++) {
         if (namespace_at(r, s)->rescoring) {
@@ -401,16 +463,8 @@ static void schedule_all(struct registry *r)
             due_set(r, DUE_LEASE, s, l->ended_ms);
         }
     }
-    for (slot s = 1; s <= r->pools[OBJECT_SESSION].high; s++) {
-        election_session_schedule(r, s);
-    }
     for (slot s = 1; s <= r->pools[OBJECT_GROUP].high; s++) {
         election_scope_loaded(r, (struct scope_ref){.group = s});
-    }
-    for (slot s = 1; s <= r->pools[OBJECT_DEVICE].high; s++) {
-        slot group = device_at(r, s)->group;
-        election_scope_loaded(r,
-                              (struct scope_ref){.group = group, .device = s});
     }
 }
 
@@ -419,7 +473,7 @@ enum baton_status registry_load_end(struct registry *r, uint64_t applied)
     if (r->cluster_row_hash == 0 || r->applied != applied || !make_clean(r)) {
         return BATON_INVALID;
     }
-    schedule_all(r);
+    schedule_rest(r);
     shared_load_end(r);
     return BATON_OK;
 }

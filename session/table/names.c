@@ -30,6 +30,12 @@ name_ref name_put(struct name_pools *n, struct bytes name)
     return c << NAME_CLASS_SHIFT | s;
 }
 
+bool name_is(const struct name_pools *n, name_ref ref, struct bytes name)
+{
+    const struct bytes own = name_get(n, ref);
+    return own.n == name.n && memcmp(own.data, name.data, name.n) == 0;
+}
+
 void name_drop(struct name_pools *n, name_ref ref)
 {
     if (ref != 0) {

@@ -37,6 +37,8 @@ static inline struct bytes name_get(const struct name_pools *n, name_ref ref)
     return (struct bytes){item + 1, item[0]};
 }
 
+bool name_is(const struct name_pools *n, name_ref ref, struct bytes name);
+
 void name_drop(struct name_pools *n, name_ref ref);
 
 #endif

@@ -51,6 +51,18 @@ void table_init(struct table *t, slot *heads, uint32_t capacity, size_t hash_at,
     ASSERT(buckets(t) == TABLE_BUCKETS_MIN);
 }
 
+void table_expect(struct table *t, uint64_t objects)
+{
+    ASSERT(t->n == 0);
+    const uint32_t wanted =
+        (uint32_t)min_u64(max_u64(objects, buckets(t)), t->capacity);
+    while (2u << t->level <= wanted) {
+        t->level++;
+    }
+    t->split = wanted - (1u << t->level);
+    ASSERT(buckets(t) == wanted);
+}
+
 slot table_first(const struct table *t, uint32_t hash)
 {
     return t->heads[bucket_of(t, hash)];

@@ -35,6 +35,10 @@ uint32_t table_capacity(uint32_t objects);
 void table_init(struct table *t, slot *heads, uint32_t capacity, size_t hash_at,
                 size_t next_at);
 
+/* Gives an empty table the buckets for so many objects, so that adding them
+ * splits none. */
+void table_expect(struct table *t, uint64_t objects);
+
 /* Returns the first object of the bucket for this hash; continue with
  * table_next() until 0. Compare hash and key. */
 slot table_first(const struct table *t, uint32_t hash);

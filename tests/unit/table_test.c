@@ -114,6 +114,28 @@ static void test_stops_growing_at_its_capacity(void **state)
     assert_int_equal(find(&t, &p, hash_of(0, 500), 500), 500);
 }
 
+/* The expected number may be wrong in both directions. */
+static void test_expected_objects(void **state)
+{
+    (void)state;
+    static const uint64_t expected[] = {0, 17, 512, 700, ITEMS, 1ull << 40};
+    for (size_t i = 0; i < countof(expected); i++) {
+        struct table t;
+        struct pool p;
+        begin(&t, &p, 1024);
+        table_expect(&t, expected[i]);
+        for (slot s = 1; s <= ITEMS; s++) {
+            items[s] = (struct item){.hash = hash_of(0, s), .key = s};
+            table_add(&t, &p, s);
+        }
+        table_check(&t, &p);
+        for (slot s = 1; s <= ITEMS; s++) {
+            assert_int_equal(find(&t, &p, hash_of(0, s), s), s);
+            assert_true(chain(&t, &p, hash_of(0, s)) <= 2);
+        }
+    }
+}
+
 static void test_capacity(void **state)
 {
     (void)state;
@@ -128,6 +150,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_finds_all_while_it_grows_and_shrinks),
         cmocka_unit_test(test_stops_growing_at_its_capacity),
+        cmocka_unit_test(test_expected_objects),
         cmocka_unit_test(test_capacity),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

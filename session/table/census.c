@@ -1,0 +1,31 @@
+#include "session/table/census.h"
+
+#include "session/table/rows.h"
+
+void census_add(struct census *c, struct bytes row_key)
+{
+    const uint8_t kind = row_key.n == 0 ? 0 : row_key.data[0];
+    c->n[CENSUS_SESSIONS] += kind == ROW_SESSION;
+    c->n[CENSUS_DEVICES] += kind == ROW_DEVICE;
+    c->n[CENSUS_GROUPS] += kind == ROW_GROUP;
+}
+
+static struct census_memory expect(struct table *t, const struct pool *p,
+                                   uint64_t n)
+{
+    ASSERT(p->high == 0);
+    table_expect(t, n);
+    return (struct census_memory){p->base,
+                                  min_u64(n, p->capacity) * p->item_bytes};
+}
+
+void census_expect(const struct census *c, struct registry *r,
+                   struct census_memory out[CENSUS_PARTS])
+{
+    out[CENSUS_SESSIONS] =
+        expect(&r->sessions, &r->pools[OBJECT_SESSION], c->n[CENSUS_SESSIONS]);
+    out[CENSUS_DEVICES] =
+        expect(&r->devices, &r->pools[OBJECT_DEVICE], c->n[CENSUS_DEVICES]);
+    out[CENSUS_GROUPS] =
+        expect(&r->groups, &r->pools[OBJECT_GROUP], c->n[CENSUS_GROUPS]);
+}
