@@ -341,7 +341,8 @@ static bool boot_all(struct node *n, const struct store_boot *found)
     node_clock_observe(
         n, max_u64(entries_time_ms(n->entries), found->checkpoint_time_ms));
     node_batches_init(n, found->last);
-    if (!node_rows_hold(n)) {
+    struct census census;
+    if (!node_rows_hold(n, &census)) {
         node_die(n,
                  "the rows of the checkpoint at index %llu don't have its "
                  "state hash: the data directory is damaged; remove this node "
@@ -349,7 +350,7 @@ static bool boot_all(struct node *n, const struct store_boot *found)
                  (unsigned long long)found->checkpoint.index);
         return false;
     }
-    if (!node_load_rows(n)) {
+    if (!node_load_rows(n, &census)) {
         return false;
     }
     if (!node_draw(n)) {

@@ -8,9 +8,9 @@
 #include "session/table/state.h"
 #include "session/table/table.h"
 
-/* A checkpoint writes all changed rows in one turn and one transaction. With so
- * many, the others wait long enough. */
-#define DIRTY_MAX 32768u
+/* A checkpoint writes all changed rows in one turn and one transaction. So many
+ * take 2 to 5 ms. */
+#define DIRTY_MAX 8192u
 /* The same for the bytes of new versions and messages. */
 #define UNWRITTEN_BYTES_MAX (8u << 20)
 /* A walk over fewer contenders costs no more than keeping an index. */

@@ -1,14 +1,16 @@
 #include <string.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include "node/clients/events.h"
 #include "node/node_state.h"
 
 /* Limit for one turn, so that the loop can do other work: so many entries, or
  * fewer that cost more. */
-#define APPLY_MAX        4096u
-#define APPLY_COST_BYTES 512u /* of data cost as much as a small entry */
-#define APPLY_READ_BYTES (1u << 20)
+#define APPLY_MAX         4096u
+#define APPLY_COST_BYTES  512u /* of data cost as much as a small entry */
+#define APPLY_COST_CLIENT 16u  /* of the write to one more client */
+#define APPLY_READ_BYTES  (1u << 20)
 
 struct watch_env node_watch_env(struct node *n)
 {
@@ -216,11 +218,14 @@ static bool apply_entry(struct node *n, const struct store_entry *entry)
 }
 
 /* The cost of the last entry, beside that of a small one. One entry can end 64
- * sessions, and each of its events can go to thousands of watches. */
+ * sessions, each of its events can go to thousands of watches, and a checkpoint
+ * can follow it. */
 static uint32_t last_cost(const struct node *n)
 {
     const uint32_t events_n = n->result.events_n;
-    return 1 + events_n / 2 + events_n * watches_told(n->watches) / 16;
+    return 1 + events_n / 2 + events_n * watches_told(n->watches) / 16 +
+           node_checkpoint_rows(n) / 2 +
+           (node_pending_changed_client(n, n->applied) ? APPLY_COST_CLIENT : 0);
 }
 
 bool node_may_apply(const struct node *n)
@@ -301,13 +306,15 @@ static void *fresh(void *memory, size_t bytes_n)
     return again;
 }
 
-bool node_rows_hold(struct node *n)
+bool node_rows_hold(struct node *n, struct census *out)
 {
     uint64_t cursor = 0;
     uint64_t hash = 0;
     struct bytes key;
     struct bytes value;
+    *out = (struct census){{0}};
     while (store_rows_next(n->store, &cursor, &key, &value)) {
+        census_add(out, key);
         hash += registry_row_hash(key, value);
     }
     store_rows_end(n->store);
@@ -322,13 +329,31 @@ static void begin_registry(struct node *n)
     registry_seed(n->registry, n->options.seed);
 }
 
-static bool load_registry(struct node *n, raft_index applied)
+/* Takes the pages that the rows will fill in one call instead of a fault for
+ * each. Linux before 5.14 refuses that, which only costs time. */
+static void expect_rows(struct node *n, const struct census *census)
+{
+    const size_t page_bytes = (size_t)sysconf(_SC_PAGESIZE);
+    struct census_memory parts[CENSUS_PARTS];
+    census_expect(census, n->registry, parts);
+    for (size_t i = 0; i < countof(parts); i++) {
+        const size_t skip = -(uintptr_t)parts[i].at % page_bytes;
+        if (parts[i].bytes_n > skip) {
+            (void)madvise((uint8_t *)parts[i].at + skip,
+                          parts[i].bytes_n - skip, MADV_POPULATE_WRITE);
+        }
+    }
+}
+
+static bool load_registry(struct node *n, const struct census *census,
+                          raft_index applied)
 {
     uint64_t cursor = 0;
     struct bytes key;
     struct bytes value;
     bool good = true;
     begin_registry(n);
+    expect_rows(n, census);
     while (good && store_rows_next(n->store, &cursor, &key, &value)) {
         good =
             node_has_capacity(n) &&
@@ -341,10 +366,10 @@ static bool load_registry(struct node *n, raft_index applied)
                     registry_load_end(n->registry, applied) == BATON_OK);
 }
 
-bool node_load_rows(struct node *n)
+bool node_load_rows(struct node *n, const struct census *census)
 {
     raft_index applied = node_checkpoint_last(n)->pos.index;
-    bool good = load_registry(n, applied);
+    bool good = load_registry(n, census, applied);
     if (registry_command_version(n->registry) > n->options.commands) {
         node_die(n,
                  "the checkpoint at index %llu is of a newer kind than this "

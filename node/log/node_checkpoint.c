@@ -60,6 +60,7 @@ void node_checkpoint(struct node *n, const struct store_entry *entry)
                  (unsigned long long)entry->index);
         return;
     }
+    n->checkpoints.rows_n = rows_n;
     node_erase_save(n);
     c.hash = registry_hash(n->registry);
     c.compact =
@@ -76,6 +77,12 @@ void node_checkpoint(struct node *n, const struct store_entry *entry)
     node_log(n, 3, "checkpoint index=%llu rows=%u hash=%016llx",
              (unsigned long long)c.pos.index, rows_n,
              (unsigned long long)c.hash);
+}
+
+uint32_t node_checkpoint_rows(const struct node *n)
+{
+    const struct checkpoints *k = &n->checkpoints;
+    return k->last.pos.index == n->applied ? k->rows_n : 0;
 }
 
 void node_checkpoint_early(struct node *n)
@@ -150,6 +157,7 @@ void node_checkpoint_stored(struct node *n)
         raft_compacted(n->raft, first);
         store_trim_log(n->store, first);
         node_batch_changed(n);
+        entries_trim(n->entries, first);
     }
     /* The indexes that a recovery skipped are no entries. */
     if (n->applied > n->options.floor + n->options.events_keep_n) {

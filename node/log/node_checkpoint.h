@@ -14,7 +14,7 @@
 #include "node/log/node_wire.h"
 #include "node/node.h"
 
-#define HASHES_MAX 16
+#define HASHES_MAX 64
 
 struct state_hash {
     raft_index index;
@@ -28,6 +28,7 @@ struct checkpoints {
     raft_index stored;                /* index of the last one on disk */
     struct state_hash hashes[HASHES_MAX]; /* oldest first */
     uint32_t hashes_n;
+    uint32_t rows_n; /* that the last one wrote */
 };
 
 struct kept_events {
@@ -40,6 +41,8 @@ struct kept_events {
  * index. */
 bool node_checkpoint_wanted(const struct node *n);
 void node_checkpoint(struct node *n, const struct store_entry *entry);
+/* Returns how many rows a checkpoint at the applied index has written. */
+uint32_t node_checkpoint_rows(const struct node *n);
 /* Takes one at the applied index, unless something is in the way, such as
  * another one that isn't stored yet. */
 void node_checkpoint_early(struct node *n);

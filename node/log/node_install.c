@@ -175,14 +175,15 @@ static void finish(struct node *n)
     }
     entries_set_time(n->entries, c->time_ms);
     node_clock_observe(n, c->time_ms);
-    if (!node_rows_hold(n)) {
+    struct census census;
+    if (!node_rows_hold(n, &census)) {
         /* The registry keeps its old state. A quarantined node applies nothing
          * after it. */
         node_quarantine(n, "the rows of a snapshot don't have the state hash "
                            "that came with them");
         return;
     }
-    if (!node_load_rows(n)) {
+    if (!node_load_rows(n, &census)) {
         return;
     }
     /* Events between our last one and the checkpoint are missing: the history

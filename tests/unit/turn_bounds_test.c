@@ -237,6 +237,49 @@ static void test_contenders_count_as_work_of_an_explanation(void **state)
     assert_int_equal(explained_n, 20);
 }
 
+static void test_clients_count_as_work_of_a_turn(void **state)
+{
+    (void)state;
+    const struct lab_node *node = lab_node(&lab, 1);
+    uint64_t conn = 0;
+    turn_begin(node->real, node->now_ms, LAB_WALL_MS);
+    while (turn_takes_more(node->real)) {
+        turn_input(node->real,
+                   &(struct transport_input){.type = TRANSPORT_CLIENT_CLOSED,
+                                             .conn = ++conn});
+    }
+    turn_end(node->real);
+    assert_in_range(conn, 1, 128);
+}
+
+/* The commands of a crowd pile up while the disk stalls. Here, two clients take
+ * turns. */
+static void test_clients_count_as_work_of_an_entry(void **state)
+{
+    (void)state;
+    gather();
+    for (uint32_t i = 0; i < 1000; i++) {
+        const uint8_t nonce[16] = {2, (uint8_t)i, (uint8_t)(i >> 8)};
+        Pb__OpenLease open = PB__OPEN_LEASE__INIT;
+        Pb__Command c = PB__COMMAND__INIT;
+        Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+        open.nonce = codec_binary((struct bytes){nonce, sizeof nonce});
+        open.ttl_ms = TTL_MS;
+        c.op_case = PB__COMMAND__OP_OPEN_LEASE;
+        c.open_lease = &open;
+        request.op_case = PB__CLIENT_REQUEST__OP_COMMAND;
+        request.command = &c;
+        ask(1 + i % 2, &request);
+    }
+    lab_gather(&lab, 1, false);
+    while (ids_n == 0) {
+        assert_true(lab_write(&lab, 1));
+    }
+    assert_in_range(ids_n, 1, 128);
+    lab_settle(&lab);
+    assert_int_equal(ids_n, 500);
+}
+
 #define ON_A_NODE(test) cmocka_unit_test_setup_teardown(test, start, end)
 
 int main(void)
@@ -246,6 +289,8 @@ int main(void)
         ON_A_NODE(test_small_leases_expire_in_batches),
         ON_A_NODE(test_watches_count_as_work_of_an_entry),
         ON_A_NODE(test_contenders_count_as_work_of_an_explanation),
+        ON_A_NODE(test_clients_count_as_work_of_a_turn),
+        ON_A_NODE(test_clients_count_as_work_of_an_entry),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
