@@ -18,7 +18,7 @@ TOGGLES = ('turn_begin', 'turn_input', 'turn_store', 'turn_end', 'answered')
 # change saves some, write the new figure here. If it needs more, say what for.
 COMPILER = 'gcc 12'
 OPEN = 57600
-LOOK_UP = 4150
+LOOK_UP = 2120
 TOLERANCE = 0.03
 ALLOCATORS = ('malloc', 'calloc', 'realloc', 'aligned_alloc')
 
