@@ -181,8 +181,7 @@ void inbox_unwatch(struct inbox *in, struct inbox_socket *s)
 static void take_event(struct inbox *in, const struct epoll_event *e)
 {
     if (e->data.ptr == &in->bell_fd) {
-        eventfd_t count = 0;
-        (void)eventfd_read(in->bell_fd, &count);
+        in->rung = true;
     } else if (e->data.ptr != &in->alarm_fd) {
         struct inbox_socket *s = e->data.ptr;
         s->readable = true;
@@ -238,6 +237,16 @@ struct inbox_node *inbox_take(struct inbox *in)
     return all;
 }
 
+/* inbox_take() doesn't do this, because inbox_rouse() may have rung. */
+static void silence(struct inbox *in)
+{
+    eventfd_t count = 0;
+    if (in->rung) {
+        in->rung = false;
+        (void)eventfd_read(in->bell_fd, &count);
+    }
+}
+
 void inbox_sleep(struct inbox *in, int timeout_ms)
 {
     bool idle = false;
@@ -248,6 +257,7 @@ void inbox_sleep(struct inbox *in, int timeout_ms)
         unlock(in);
     }
     look(in, idle ? timeout_ms : 0);
+    silence(in);
 }
 
 void inbox_set_alarm(struct inbox *in, int fd)
@@ -263,6 +273,7 @@ void inbox_set_alarm(struct inbox *in, int fd)
 bool inbox_doze(struct inbox *in)
 {
     look(in, 0);
+    silence(in);
     lock(in);
     bool idle = in->head == NULL;
     in->asleep = idle;

@@ -60,6 +60,7 @@ struct inbox {
     /* Streams, dials and accepts that may still post. For the loop's thread. */
     uint32_t users_n;
     struct map sockets; /* by descriptor; for the loop's thread */
+    bool rung;          /* bell_fd was seen readable */
     bool look_due;      /* inbox_take() looks at the sockets first */
     int fd;             /* an epoll of the sockets and the next two */
     int bell_fd;        /* the eventfd */

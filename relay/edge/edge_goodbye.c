@@ -80,6 +80,7 @@ static struct edge_verdict tell_hub(struct edge *e, const struct goodbye *g,
         e->counts.refused_busy++;
         return (struct edge_verdict){503, BATON_BUSY, "this relay is full"};
     }
+    hub_only_leaves(h, c);
     hub_frame(h, c, g->hello, grant, now_ms);
     hub_frame(h, c, g->leave, NULL, now_ms);
     const char *why = NULL;

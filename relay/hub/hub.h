@@ -81,6 +81,8 @@ void hub_close(struct hub *h);
 /* --- browsers ------------------------------------------------------------- */
 /* Returns 0 if the hub is full; close the connection with CLOSE_BUSY. */
 hub_conn hub_connect(struct hub *h, uint64_t now_ms);
+/* The connection only brings a tab's goodbye, so it replaces no other. */
+void hub_only_leaves(struct hub *h, hub_conn c);
 /* All names but a hello's device must have their canonical form
  * (relay/forms.h). `grant` is the verified token of a hello or TabToken; NULL
  * with other frames. */

@@ -39,6 +39,11 @@ hub_conn hub_connect(struct hub *h, uint64_t now_ms)
     return c->id;
 }
 
+void hub_only_leaves(struct hub *h, hub_conn c)
+{
+    hub_conn_of(h, c)->only_leaves = true;
+}
+
 void hub_disconnect(struct hub *h, hub_conn id, uint64_t now_ms)
 {
     h->now_ms = now_ms;

@@ -138,7 +138,8 @@ struct browser_conn {
     uint16_t slots_n; /* the contenders among its tabs */
     uint16_t closing; /* Pb__CloseCode */
     bool ready;
-    bool viewed; /* it has had a full View, so changes may follow */
+    bool only_leaves; /* see hub_only_leaves() */
+    bool viewed;      /* it has had a full View, so changes may follow */
 };
 
 /* Reads or writes of shared data. They wait for their turn here, so that they

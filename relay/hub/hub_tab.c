@@ -256,7 +256,7 @@ static void take_over(struct hub *h, struct browser_conn *c, struct tab *t,
                                       "the tab moved to another connection"};
         tell_ended(h, old, t->number, &r);
         detach(h, t);
-        if (old->tabs == NULL) {
+        if (old->tabs == NULL && !c->only_leaves) {
             hub_conn_close(h, old, PB__CLOSE_CODE__CLOSE_REPLACED,
                            "the device connected again");
         }

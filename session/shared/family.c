@@ -1,11 +1,14 @@
 #include "session/shared/family.h"
 
+#include <string.h>
+
 #include "session/table/state.h"
 
 struct family family_of(const struct shared_place *p)
 {
     return (struct family){p->group,
-                           digest_parent(p->namespace_name, p->group_name)};
+                           digest_parent(p->namespace_name, p->group_name),
+                           p->namespace_name};
 }
 
 static bool is_in_group(const struct registry *r, struct family f, slot s)
@@ -13,11 +16,30 @@ static bool is_in_group(const struct registry *r, struct family f, slot s)
     return device_at(r, session_at(r, s)->device)->group == f.group;
 }
 
+static bool is_same(struct bytes a, struct bytes b)
+{
+    return a.n == b.n && memcmp(a.data, b.data, a.n) == 0;
+}
+
+/* 64 bits of a digest can be matched by search, so they alone must not reach
+ * into another tenant's namespace. */
+static bool is_child(const struct registry *r, struct family f, slot s)
+{
+    static const char claims[] = CLAIMS_NAMESPACE;
+    const struct group *g =
+        group_at(r, device_at(r, session_at(r, s)->device)->group);
+    const struct bytes name =
+        name_get(&r->names, namespace_at(r, g->namespace_)->name);
+    return parents_of(r, session_at(r, s)) == f.parent &&
+           (is_same(name, f.namespace_name) ||
+            is_same(name, (struct bytes){(const uint8_t *)claims,
+                                         sizeof claims - 1}));
+}
+
 bool family_has(const struct registry *r, struct family f, slot session)
 {
     ASSERT(f.parent != 0);
-    return is_in_group(r, f, session) ||
-           parents_of(r, session_at(r, session)) == f.parent;
+    return is_in_group(r, f, session) || is_child(r, f, session);
 }
 
 static slot next_in_group(const struct registry *r, slot group, slot after)
@@ -44,6 +66,6 @@ slot family_next(const struct registry *r, struct family f, slot after)
     /* A session may have its own group as its parent. */
     do {
         s = parents_next(r, f.parent, s);
-    } while (s != 0 && is_in_group(r, f, s));
+    } while (s != 0 && (is_in_group(r, f, s) || !is_child(r, f, s)));
     return s;
 }

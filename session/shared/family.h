@@ -9,6 +9,7 @@
 struct family {
     slot group; /* 0: it has no session */
     uint64_t parent;
+    struct bytes namespace_name;
 };
 
 struct family family_of(const struct shared_place *p);

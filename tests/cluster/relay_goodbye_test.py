@@ -53,6 +53,10 @@ def any_relay_takes_it(lab):
         body = body_of(laptop, token=ws.token(SECRET, user))
         equal('answer', post(relay, body, '/any?tenant=example&leave'), 200)
         equal('state', phone.grant(GROUP).state, b'half done')
+        if relay is own and not ended:
+            # Its worker may live on, and would wait long after a close.
+            equal('the WebSocket stays', laptop.answer(leave={'tab': 1}).status,
+                  'NOT_FOUND')
         equal('a repeat', post(relay, body), 200)
     equal('backend requests', own.metric('backend_requests_total'), 0)
 

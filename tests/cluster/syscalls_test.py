@@ -18,8 +18,8 @@ BUDGET = {
     'pwritev': 3,
     'sendmsg': 7,   # two appends, their answers, two commits, and the answer
     'readv': 7,
-    # Waits and wake-ups: usually 24, more if threads meet at a lock.
-    'others': 36,
+    # The loops' waits, and the journals' wake-ups of them: usually 16.
+    'others': 21,
 }
 TOLERANCE = 0.03
 # A heartbeat and its answer for each follower, and the transport's own pulses.
@@ -46,7 +46,8 @@ def counts_of(tracer, path):
         rows = re.findall(r'^ *(\d+) (\w+)$', file.read(), re.MULTILINE)
     counts = collections.Counter()
     for n, name in rows:
-        if name != 'total':
+        # How often threads meet at a lock depends on the scheduler.
+        if name not in ('total', 'futex'):
             counts[name if name in BUDGET else 'others'] += int(n)
     return counts
 

@@ -172,6 +172,28 @@ static void a_flood_hides_no_other_socket(void **state)
     stream_env_fini(&env);
 }
 
+/* A caller with its own event loop stops while frames are left. */
+static void a_roused_inbox_stays_readable(void **state)
+{
+    (void)state;
+    struct stream_env env;
+    struct pair p;
+    env_open(&env);
+    pair_dial(&p);
+    pair_start(&p, &env);
+    assert_true(inbox_doze(&env.inbox));
+    pair_write(&p, BUFFERS_BYTES_MIN / 2);
+    await_data(&p);
+    inbox_sleep(&env.inbox, 0);
+    inbox_rouse(&env.inbox);
+    take_posts(&env);
+    take_posts(&env);
+    struct pollfd fd = {.fd = env.inbox.fd, .events = POLLIN};
+    assert_int_equal(poll(&fd, 1, 0), 1);
+    pair_end(&p, &env);
+    stream_env_fini(&env);
+}
+
 static void open_files(int *fds, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
@@ -230,6 +252,7 @@ int main(void)
         cmocka_unit_test(data_and_its_end_arrive_together),
         cmocka_unit_test(data_fills_the_buffer_exactly),
         cmocka_unit_test(a_flood_hides_no_other_socket),
+        cmocka_unit_test(a_roused_inbox_stays_readable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
