@@ -205,8 +205,10 @@ static void count_client(struct turn_work *work,
     const bool client = input->type == TRANSPORT_CLIENT_OPEN ||
                         input->type == TRANSPORT_CLIENT_FRAME ||
                         input->type == TRANSPORT_CLIENT_CLOSED;
-    if (client && input->conn != work->client) {
-        work->client = input->conn;
+    uint64_t *word = &work->clients[input->conn / 64 % countof(work->clients)];
+    const uint64_t bit = 1ull << input->conn % 64;
+    if (client && (*word & bit) == 0) {
+        *word |= bit;
         work->clients_n++;
     }
 }

@@ -10,9 +10,10 @@
 /* The cost of this turn's inputs or reads. */
 struct turn_work {
     uint32_t n;
-    uint64_t bytes_n;   /* bytes received, sent or searched */
-    uint64_t client;    /* the connection of the last client's input */
-    uint32_t clients_n; /* how often that changed */
+    uint64_t bytes_n; /* bytes received, sent or searched */
+    /* A bit for each client with an input. Some connections share one. */
+    uint64_t clients[16];
+    uint32_t clients_n; /* bits that are set */
 };
 
 struct turn {
