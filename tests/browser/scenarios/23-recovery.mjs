@@ -28,6 +28,17 @@ async function requests({ same }, page, phone) {
   same("bytes", await page.evaluate(back), LARGE);
 }
 
+/* A browser may report a page as closed while it still gets messages. */
+async function closeAll(pages, phone) {
+  await Promise.all(pages.map((page) => page.close()));
+  await eventually("the end of the laptop's sessions", () =>
+    phone.request({ device: "laptop" }, 1, { timeout: 200 }).then(
+      () => false,
+      ({ status }) => status == "NOT_FOUND",
+    ),
+  );
+}
+
 export default {
   title: "a device has the messages that it missed after its relay's return",
   bound: 2000,
@@ -44,7 +55,7 @@ export default {
     try {
       const first = await open();
       await requests(app, first, phone);
-      await first.close();
+      await closeAll([first], phone);
       await sendAll(upTo(12));
       const one = await open();
       await one.until("heard.length >= 12");
@@ -82,7 +93,7 @@ export default {
       }
 
       // More bytes than the cluster keeps.
-      await Promise.all([one.close(), two.close()]);
+      await closeAll([one, two], phone);
       await sendAll(upTo(6).map(() => "x".repeat(LARGE - 2)));
       await phone.send("all", "end");
       const late = await open();
