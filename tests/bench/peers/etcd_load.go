@@ -235,7 +235,7 @@ func relay() {
 // first expiry and the last. The time counts from the last.
 func leasesEnd() {
 	*pipeline = 1000
-	expiry := time.Now().Add(time.Duration(3+*total/3000) * time.Second)
+	expiry := time.Now().Add(time.Duration(4+*total/1000) * time.Second)
 	measure(connections[:1], func(client *clientv3.Client, at int64) error {
 		ttl := int64(time.Until(expiry).Seconds())
 		if ttl < 2 {
