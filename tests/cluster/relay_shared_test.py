@@ -241,6 +241,7 @@ def a_slot_passes_on_with_its_state(lab):
     second = works(phone, 2, 'LEVEL_DEVICE')
     equal('the successor', (second.state, second.epoch > first.epoch),
           (b'half done', True))
+    phone.knows('both', lambda: len(phone.group) == 2)
     equal('tabs', {name: known['tabs'] for name, known in phone.group.items()},
           {'laptop': 1, 'phone': 1})
 

@@ -134,14 +134,11 @@ class Talk:
             number = self.says(who, frame) if frame else 0
             for answer in answers:
                 self.hears(*answer, number=number)
-        until('a view with the activity', self.activity)
-        equal('activity', self.activity(), 'tippt "Grüße" \\ \U0001f600')
-
-    def activity(self):
-        """Views are paced, so one may come after the whole conversation."""
-        for device in self.devices.values():
-            device.stay()
-        return self.devices['phone'].group['laptop']['activity']
+        # A view isn't ordered with answers.
+        phone = self.devices['phone']
+        phone.knows('the activity', lambda: phone.group['laptop']['activity'])
+        seen = phone.group['laptop']
+        equal('activity', seen['activity'], 'tippt "Grüße" \\ \U0001f600')
 
 
 def same_conversation(lab):
