@@ -142,7 +142,7 @@ enum baton_status ops_query(struct baton *b, const struct baton_call *call,
                             ProtobufCMessage *op, struct baton_reply *out);
 enum baton_status ops_command(struct baton *b, const struct baton_call *call,
                               ProtobufCMessage *op, struct baton_reply *out);
-/* What baton_session_options has no room for; see OpenSession. */
+/* Fields of OpenSession that baton_session_options lacks. */
 struct ops_opening {
     bool replace;
     const char *parent;           /* NULL: none */
