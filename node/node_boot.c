@@ -144,6 +144,9 @@ static struct raft_options raft_options_of(const struct node_options *o)
         .id = o->id,
         .election_ms = o->election_ms,
         .heartbeat_ms = o->heartbeat_ms,
+        /* A quorum lease of two heartbeats is renewed in time. Only lease reads
+         * need more: they must bear a slow network without a round. */
+        .binds_ms = o->lease_reads ? 0 : (uint32_t)(2 * o->heartbeat_ms),
         .clock_drift_ppm = o->clock_drift_ppm,
         .inflight_max = o->inflight_max,
         .append_entries_max = o->append_entries_max,

@@ -87,8 +87,12 @@ struct raft {
     uint32_t campaigns_n; /* since we last heard a leader */
     uint64_t contact_ms;  /* last contact with the leader, or with a quorum */
     bool contacted; /* since the start; if false, contact_ms is the start */
-    /* We grant no vote before this time: a leader's lease may rely on it. */
+    /* A leader's quorum lease may rely on us until this time. */
+    uint64_t bound_ms;
+    /* We grant no vote before this time, which is never before bound_ms. */
     uint64_t promised_ms;
+    raft_id cut_from;  /* our stream to this leader is broken; 0: to none */
+    uint64_t early_ms; /* when we ask for pre-votes because of that; 0: never */
     uint64_t campaign; /* number of our latest campaign, echoed in pre-votes */
     /* highest index that the leader expects on our disk and we lack, as last
      * logged */
@@ -134,8 +138,15 @@ void raft_set_term(struct raft *r, const struct raft_in *in,
 
 /* --- election.c */
 void raft_election_reset(struct raft *r, uint64_t now_ms);
-void raft_election_timeout(struct raft *r, const struct raft_in *in,
-                           struct raft_out *out);
+/* Our leader's message `m` has arrived. */
+void raft_election_heard(struct raft *r, const struct raft_message *m,
+                         uint64_t now_ms);
+/* Our stream to the leader broke. */
+void raft_election_cut(struct raft *r);
+/* Returns when a node that doesn't lead needs raft_election_tick(). */
+uint64_t raft_election_due_ms(const struct raft *r);
+void raft_election_tick(struct raft *r, const struct raft_in *in,
+                        struct raft_out *out);
 /* Starts a campaign that voters accept although they hear a leader. */
 void raft_campaign_forced(struct raft *r, const struct raft_in *in,
                           struct raft_out *out);

@@ -51,6 +51,49 @@ void raft_election_reset(struct raft *r, uint64_t now_ms)
     campaign_later(r, now_ms, base, min_u64(spread, base));
 }
 
+/* A broken stream proves nothing: a firewall can reset it while the leader
+ * lives. So we stay bound as the leader's quorum lease needs it (R15), and give
+ * up only the rest of our promise. Half a heartbeat later, the others' bonds
+ * have ended, too. */
+void raft_election_cut(struct raft *r)
+{
+    ASSERT(r->leader != 0);
+    if (!r->options.check_quorum || !r->options.prevote) {
+        return;
+    }
+    r->cut_from = r->leader;
+    r->promised_ms = r->bound_ms;
+    r->early_ms = r->bound_ms + r->options.heartbeat_ms / 2 +
+                  rank(r) * (r->options.election_ms / RANK_SHARE);
+}
+
+void raft_election_heard(struct raft *r, const struct raft_message *m,
+                         uint64_t now_ms)
+{
+    const uint64_t timeout_ms = r->options.election_ms;
+    r->campaigns_n = 0;
+    r->early_ms = 0;
+    if (r->options.check_quorum) {
+        /* Only a heartbeat's answer prolongs the quorum lease. */
+        const uint64_t binds_ms = m->type != RAFT_HEARTBEAT ? 0
+                                  : m->binds_ms == 0
+                                      ? timeout_ms
+                                      : min_u64(m->binds_ms, timeout_ms);
+        r->bound_ms = max_u64(r->bound_ms, now_ms + binds_ms);
+        r->promised_ms = max_u64(r->promised_ms, now_ms + timeout_ms);
+    }
+    raft_election_reset(r, now_ms);
+    if (r->cut_from == r->leader) {
+        raft_election_cut(r);
+    }
+}
+
+uint64_t raft_election_due_ms(const struct raft *r)
+{
+    const bool early = r->early_ms != 0 && r->leader != 0;
+    return early ? min_u64(r->early_ms, r->election_ms) : r->election_ms;
+}
+
 bool raft_disk_stalled(const struct raft *r, uint64_t now_ms)
 {
     uint64_t since_ms = 0;
@@ -182,17 +225,22 @@ static void campaign_pre(struct raft *r, const struct raft_in *in,
                   r->options.id, missing);
     }
     r->campaign++;
-    r->campaigns_n++;
     r->role = RAFT_PRECANDIDATE;
     r->leader = 0;
     out->role_changed = true;
-    raft_election_reset(r, in->now_ms);
+    /* An early attempt is an extra one: if it fails, it has delayed nothing. */
+    const bool early = in->now_ms < r->election_ms;
+    if (!early) {
+        r->campaigns_n++;
+        raft_election_reset(r, in->now_ms);
+    }
     votes_clear(r);
     raft_note(out,
               "%u asks for pre-votes for term %llu: heard no leader for "
-              "%llu ms",
+              "%llu ms%s",
               r->options.id, (unsigned long long)r->term + 1,
-              (unsigned long long)(in->now_ms - r->contact_ms));
+              (unsigned long long)(in->now_ms - r->contact_ms),
+              early ? ", and the stream to it broke" : "");
     if (raft_quorum(r, RAFT_MEASURE_GRANTED, 1) != 0) {
         campaign(r, in, out, false);
         return;
@@ -200,10 +248,9 @@ static void campaign_pre(struct raft *r, const struct raft_in *in,
     votes_ask(r, out, true, false);
 }
 
-void raft_election_timeout(struct raft *r, const struct raft_in *in,
-                           struct raft_out *out)
+static void timed_out(struct raft *r, const struct raft_in *in,
+                      struct raft_out *out)
 {
-    ASSERT(r->role != RAFT_LEADER);
     if (!raft_may_campaign(r)) {
         raft_election_reset(r, in->now_ms);
         if (r->role != RAFT_FOLLOWER) {
@@ -226,6 +273,22 @@ void raft_election_timeout(struct raft *r, const struct raft_in *in,
         campaign_pre(r, in, out);
     } else {
         campaign(r, in, out, false);
+    }
+}
+
+void raft_election_tick(struct raft *r, const struct raft_in *in,
+                        struct raft_out *out)
+{
+    ASSERT(r->role != RAFT_LEADER);
+    if (in->now_ms < raft_election_due_ms(r)) {
+        return;
+    }
+    r->early_ms = 0;
+    if (in->now_ms >= r->election_ms) {
+        timed_out(r, in, out);
+    } else if (raft_may_campaign(r) &&
+               campaign_obstacle(r, in->now_ms) == NULL) {
+        campaign_pre(r, in, out);
     }
 }
 

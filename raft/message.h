@@ -19,7 +19,9 @@
  *                    hint_index/hint_term = where to continue
  *   HEARTBEAT        round: rises within a term; a quorum's answers confirm
  *                    it (reads, quorum lease). commit: at most the entry
- *                    up to which the receiver's log is known to match
+ *                    up to which the receiver's log is known to match.
+ *                    binds_ms: how long the quorum lease relies on the
+ *                    answer; 0: for an election timeout
  *   HEARTBEAT_REPLY  round, echoed. index = the receiver's last stored
  *                    entry: shows lost entries, says nothing of matching
  *   TIMEOUT_NOW      leadership transfer: campaign at once, with force.
@@ -57,6 +59,7 @@ struct raft_message {
     uint64_t round;
     raft_index hint_index;
     raft_term hint_term;
+    uint32_t binds_ms;
     uint32_t entries_n;
     /* of a received APPEND; borrowed for the call */
     const struct raft_entry *entries;

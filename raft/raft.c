@@ -14,6 +14,8 @@ static void check_options(const struct raft_options *o)
     ASSERT(o->election_ms <= RAFT_ELECTION_MAX_MS);
     ASSERT(o->heartbeat_ms >= RAFT_HEARTBEAT_MIN_MS);
     ASSERT(o->heartbeat_ms <= o->election_ms / RAFT_HEARTBEATS_MIN);
+    ASSERT_IMPLIES(o->binds_ms != 0, o->binds_ms >= o->heartbeat_ms);
+    ASSERT(o->binds_ms <= o->election_ms);
     ASSERT(o->clock_drift_ppm < 500000);
     ASSERT(o->inflight_max >= 1);
     ASSERT(o->inflight_max <= PROGRESS_INFLIGHT_MAX);
@@ -92,6 +94,7 @@ void raft_booted(struct raft *r, uint64_t now_ms)
         r->promised_ms = 0;
         r->election_ms = now_ms;
     }
+    r->bound_ms = r->promised_ms;
     raft_check(r);
 }
 
@@ -154,8 +157,8 @@ void raft_tick(struct raft *r, const struct raft_in *in, struct raft_out *out)
     raft_transfer_tick(r, in, out);
     if (r->role == RAFT_LEADER) {
         raft_lead_tick(r, in, out);
-    } else if (in->now_ms >= r->election_ms) {
-        raft_election_timeout(r, in, out);
+    } else {
+        raft_election_tick(r, in, out);
     }
 }
 
@@ -165,7 +168,7 @@ uint64_t raft_deadline_ms(const struct raft *r)
         return 0;
     }
     uint64_t deadline =
-        r->role == RAFT_LEADER ? r->heartbeat_ms : r->election_ms;
+        r->role == RAFT_LEADER ? r->heartbeat_ms : raft_election_due_ms(r);
     if (r->transfer.to != 0) {
         deadline = min_u64(deadline, r->transfer.deadline_ms);
     }
@@ -247,12 +250,7 @@ static void on_leader_message(struct raft *r, const struct raft_in *in,
     }
     r->contact_ms = in->now_ms;
     r->contacted = true;
-    r->campaigns_n = 0;
-    if (r->options.check_quorum) {
-        r->promised_ms =
-            max_u64(r->promised_ms, in->now_ms + r->options.election_ms);
-    }
-    raft_election_reset(r, in->now_ms);
+    raft_election_heard(r, m, in->now_ms);
     if (m->type == RAFT_APPEND) {
         raft_on_append(r, in, m, out);
     } else if (m->type == RAFT_HEARTBEAT) {
@@ -482,6 +480,7 @@ void raft_check(const struct raft *r)
     ASSERT(terms_last(&r->terms).term <= r->term);
     ASSERT(configs_latest(&r->configs)->index <= r->terms.last);
     ASSERT(r->reads_n <= RAFT_READS_MAX);
+    ASSERT(r->bound_ms <= r->promised_ms);
     for (uint32_t i = 0; i < r->peers_n; i++) {
         ASSERT(r->peers[i].id != r->options.id);
         progress_check(&r->peers[i]);

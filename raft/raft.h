@@ -53,6 +53,10 @@ struct raft_options {
      * eighth of it at first, and up to twice it later. */
     uint64_t election_ms;
     uint64_t heartbeat_ms;
+    /* How long our quorum lease relies on a voter's answer: from heartbeat_ms
+     * to election_ms. 0: election_ms. If our process dies, the voters wait only
+     * this long for us. */
+    uint32_t binds_ms;
     /* Largest difference between the rates of two nodes' clocks. Shortens the
      * quorum lease. */
     uint32_t clock_drift_ppm;
@@ -249,7 +253,9 @@ void raft_stored(struct raft *r, const struct raft_in *in, uint64_t batch,
 /* The shell applied entries up to this one, <= commit. */
 void raft_applied(struct raft *r, raft_index applied);
 
-/* A peer's stream was opened, and messages may have been lost; or it broke. */
+/* Our stream to a peer was opened, and messages may have been lost; or it
+ * broke. If it led to the leader, that has probably died: we then wait for it
+ * only while its quorum lease may last (ADR 29). */
 void raft_peer_up(struct raft *r, const struct raft_in *in, raft_id node,
                   struct raft_out *out);
 void raft_peer_down(struct raft *r, raft_id node);

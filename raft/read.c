@@ -53,7 +53,8 @@ void raft_round_start(struct raft *r, const struct raft_in *in,
                 .type = RAFT_HEARTBEAT,
                 .to = p->id,
                 .commit = p->quarantined ? 0 : min_u64(p->match, r->commit),
-                .round = r->round},
+                .round = r->round,
+                .binds_ms = r->options.binds_ms},
             0);
     }
     reads_confirm(r, out);
@@ -109,14 +110,15 @@ bool raft_lease_valid(const struct raft *r, uint64_t now_ms, uint64_t margin_ms)
         r->transfer.to != 0 || r->transfer.void_target != 0) {
         return false;
     }
-    /* A voter that answered grants no vote for election_ms on its clock,
+    /* A voter that answered grants no vote for binds_ms on its clock,
      * counted from when it received our round, so after we sent it. Its clock
      * may be fast and ours slow, and both are rounded down to milliseconds
      * (R15). */
     const uint64_t million = 1000000;
     const uint64_t ppm = r->options.clock_drift_ppm;
-    const uint64_t lease_ms =
-        r->options.election_ms * (million - ppm) / (million + ppm) - 2;
+    const uint64_t binds_ms =
+        r->options.binds_ms != 0 ? r->options.binds_ms : r->options.election_ms;
+    const uint64_t lease_ms = binds_ms * (million - ppm) / (million + ppm) - 2;
     const uint64_t sent_ms = raft_quorum(r, RAFT_MEASURE_SENT_MS, now_ms);
     return now_ms + margin_ms < sent_ms + lease_ms;
 }

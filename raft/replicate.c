@@ -292,6 +292,7 @@ void raft_peer_up(struct raft *r, const struct raft_in *in, raft_id node,
 {
     struct progress *p = raft_peer(r, node);
     (void)in;
+    r->cut_from = r->cut_from == node ? 0 : r->cut_from;
     if (p == NULL) {
         return;
     }
@@ -314,5 +315,8 @@ void raft_peer_down(struct raft *r, raft_id node)
     struct progress *p = raft_peer(r, node);
     if (p != NULL) {
         p->down = true;
+    }
+    if (r->role == RAFT_FOLLOWER && node == r->leader) {
+        raft_election_cut(r);
     }
 }

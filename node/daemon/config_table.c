@@ -39,7 +39,7 @@ static const struct setting table[] = {
     {"election-ms", NUMBER(election_ms, RAFT_ELECTION_MIN_MS, RAFT_ELECTION_MAX_MS), "1000", "Election timeout: after this time without a Raft leader, the others elect a new one. Equal on all nodes."},
     {"heartbeat-ms", NUMBER(heartbeat_ms, RAFT_HEARTBEAT_MIN_MS, RAFT_ELECTION_MAX_MS / RAFT_HEARTBEATS_MIN), "100", "Time between the Raft leader's heartbeats, at most a third of election-ms. Equal on all nodes."},
     {"clock-drift-ppm", NUMBER(clock_drift_ppm, 0, 100000), "10000", "Largest difference between the rates of two nodes' clocks, in millionths. Equal on all nodes."},
-    {"lease-reads", SWITCH(lease_reads), "0", "Answer reads with consistency `lease` without asking other nodes. Relies on clock-drift-ppm."},
+    {"lease-reads", SWITCH(lease_reads), "0", "Answer reads with consistency `lease` without asking other nodes. Relies on clock-drift-ppm. A crashed leader is then replaced only after election-ms."},
     {"capacity-percent", NUMBER(capacity_percent, 1, 100), "100", "Share of the cluster's highest limits for which this node reserves memory."},
     {"map-mb", NUMBER(map_mb, 16, 1048576), "1024", "Address space for the database at the start, MiB. Grows by itself."},
     {"reserve-mb", NUMBER(reserve_mb, 0, 65536), "16", "Disk space reserved for an orderly stop when the disk is full, MiB."},

@@ -13,6 +13,7 @@ void wire_from_message(const struct raft_message *m, Pb__PeerFrame *out)
     out->log_term = m->log_term;
     out->commit = m->commit;
     out->round = m->round;
+    out->binds_ms = m->binds_ms;
     out->success = m->success;
     out->pre = m->pre;
     out->force = m->force;
@@ -36,6 +37,7 @@ bool wire_to_message(const Pb__PeerFrame *frame, raft_id from, raft_id to,
         .log_term = frame->log_term,
         .commit = frame->commit,
         .round = frame->round,
+        .binds_ms = frame->binds_ms,
         .hint_index = frame->hint_index,
         .hint_term = frame->hint_term,
         .success = frame->success,

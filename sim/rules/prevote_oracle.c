@@ -5,15 +5,6 @@
 #include "sim/rules/raft_seen.h"
 #include "sim/world/peek.h"
 
-/* Fields in peer.proto for which the generated C code has no names. */
-enum {
-    FIELD_TYPE = 2,
-    FIELD_TERM = 3,
-    FIELD_ROUND = 8,
-    FIELD_SUCCESS = 9,
-    FIELD_PRE = 10,
-};
-
 static struct prevote_now look(const struct raft *raft)
 {
     return (struct prevote_now){.term = raft_term_now(raft),

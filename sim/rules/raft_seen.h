@@ -17,6 +17,16 @@
 #include "sim/rules/members.h"
 #include "sim/rules/read_oracle.h"
 
+/* Fields of PeerFrame, for which the generated C code has no names. */
+enum {
+    FIELD_TYPE = 2,
+    FIELD_TERM = 3,
+    FIELD_ROUND = 8,
+    FIELD_SUCCESS = 9,
+    FIELD_PRE = 10,
+    FIELD_BINDS_MS = 27,
+};
+
 struct entry_id {
     raft_term term;
     uint64_t chain;
@@ -59,6 +69,13 @@ struct prevote_seen {
     struct prevote_now before;
 };
 
+/* What a follower owes its leader, if its stream to that breaks. */
+struct bond_seen {
+    uint32_t broken; /* set of peers to which its stream is broken */
+    bool released; /* that to its leader was, since it last heard the leader */
+    uint64_t until_ms; /* the end of what heartbeats asked for, by its clock */
+};
+
 struct node_seen {
     struct shadow log;
     raft_term term;
@@ -84,6 +101,7 @@ struct node_seen {
     uint64_t stalled_us;     /* since when it waits for its disk as a leader */
     uint64_t turn_us;        /* time of its last turn */
     struct prevote_seen prevote;
+    struct bond_seen bond;
     raft_index checkpoint; /* made or installed in this turn; 0: none */
     struct sim_members checkpoint_config;
 };

@@ -9,6 +9,8 @@
 #include "sim/rules/cover.h"
 #include "sim/rules/oracle.h"
 #include "sim/rules/raft_seen.h"
+#include "sim/world/peek.h"
+#include "transport/transport.h"
 
 /* a node that was repaired last may still be catching up */
 #define QUIET_ELECTIONS_MAX 2u
@@ -243,10 +245,39 @@ static void check_vote(struct sim_node *n, raft_term term, raft_id candidate)
     }
 }
 
+static void note_heard(struct sim_node *n, raft_id from, struct bytes frame)
+{
+    struct bond_seen *bond = &raft_seen_of(n)->bond;
+    const uint64_t now_ms = sim_clock_ms(&n->clock, n->world->now_us);
+    if (raft_last_contact_ms(node_raft(n->real)) != now_ms) {
+        return;
+    }
+    bond->released = (bond->broken >> from & 1) != 0;
+    if (peek_value(frame, FIELD_TYPE) == RAFT_HEARTBEAT) {
+        const uint64_t binds_ms = peek_value(frame, FIELD_BINDS_MS);
+        bond->until_ms = now_ms + (binds_ms != 0 ? binds_ms : n->election_ms);
+    }
+}
+
+void oracle_bond(struct sim_node *n, const struct transport_input *input)
+{
+    struct bond_seen *bond = &raft_seen_of(n)->bond;
+    const bool of_leader = input->node == raft_leader(node_raft(n->real));
+    if (input->type == TRANSPORT_PEER_UP) {
+        bond->broken &= ~(1u << input->node);
+    } else if (input->type == TRANSPORT_PEER_DOWN) {
+        bond->broken |= 1u << input->node;
+        bond->released = bond->released || of_leader;
+    } else if (input->type == TRANSPORT_PEER_FRAME && of_leader) {
+        note_heard(n, input->node, input->body);
+    }
+}
+
 /* A node that has just heard its leader supports no other one. R15: quorum
  * leases depend on that for votes. L2: otherwise a node that can't hear the
- * leader could depose it. Checked only for immediate answers; one that waited
- * for the disk may be older than the last heartbeat. */
+ * leader could depose it. If its stream to the leader broke, that holds for as
+ * long as the last heartbeat asked. Checked only for immediate answers; one
+ * that waited for the disk may be older than the last heartbeat. */
 static void check_loyal(struct sim_node *n, const Pb__PeerFrame *f, raft_id to)
 {
     const struct node_seen *seen = raft_seen_of(n);
@@ -262,7 +293,8 @@ static void check_loyal(struct sim_node *n, const Pb__PeerFrame *f, raft_id to)
     bool told = !f->pre && facts_get(&n->world->raft->forced,
                                      raft_seen_key(f->term, to), &forced);
     if (!seen->prompt || led || told || !raft_contacted(raft) ||
-        now_ms >= heard_ms + election_ms) {
+        now_ms >= heard_ms + election_ms ||
+        (seen->bond.released && now_ms >= seen->bond.until_ms)) {
         return;
     }
     sim_world_fail(n->world, SIM_UNSAFE, f->pre ? "L2" : "R15",

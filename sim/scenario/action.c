@@ -3,6 +3,7 @@
 #include "sim/rules/oracle.h"
 #include "sim/world/client.h"
 #include "sim/world/operator.h"
+#include "sim/world/transport.h"
 
 static bool is_node(const struct sim_world *w, uint32_t host)
 {
@@ -153,6 +154,11 @@ static void act_on_net(struct sim_world *w, const struct sim_action *x)
     case SIM_CUT:
     case SIM_MEND:
         sim_net_cut(w->net, x->a, x->b, x->verb == SIM_CUT);
+        break;
+    case SIM_RESET:
+        if (is_node(w, x->a) && is_node(w, x->b)) {
+            sim_transport_reset(&w->nodes[x->a], x->b);
+        }
         break;
     case SIM_CLOG:
         w->coverage.clogs += x->v > 0;
@@ -452,6 +458,7 @@ void sim_act(struct sim_world *w, const struct sim_action *x)
     case SIM_HOSTILE:
     case SIM_FLAKY:
     case SIM_NARROW:
+    case SIM_RESET:
         act_on_net(w, x);
         break;
     case SIM_STALL:

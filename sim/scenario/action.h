@@ -59,6 +59,7 @@ enum sim_verb {
     /* a runs the next version of batond from its next start on; v 0: the old
      * one */
     SIM_UPGRADE,
+    SIM_RESET, /* breaks the stream that node a dialled to node b */
     SIM_VERBS_N,
 };
 

@@ -78,6 +78,11 @@ static const char *of_link(const struct sim_world *w,
         return is_cut ? "it's cut already" : NULL;
     case SIM_MEND:
         return !is_cut ? "it isn't cut" : NULL;
+    case SIM_RESET:
+        return x->a >= SIM_HOST_OF_CLIENT(0) || x->b >= SIM_HOST_OF_CLIENT(0)
+                   ? "only streams between nodes can be reset"
+               : w->nodes[x->a].peers[x->b].out == NULL ? "there is no stream"
+                                                        : NULL;
     case SIM_FLAKY:
         return x->v == 0 && !sim_net_is_flaky(w->net, x->a, x->b)
                    ? "it isn't flaky"
@@ -118,7 +123,7 @@ const char *sim_action_idle(const struct sim_world *w,
                             const struct sim_action *x)
 {
     if (x->verb == SIM_CUT || x->verb == SIM_MEND || x->verb == SIM_CLOG ||
-        x->verb == SIM_FLAKY || x->verb == SIM_NARROW) {
+        x->verb == SIM_FLAKY || x->verb == SIM_NARROW || x->verb == SIM_RESET) {
         return of_link(w, x);
     }
     if (x->a >= SIM_HOST_OF_CLIENT(0)) {

@@ -69,6 +69,9 @@ static void link_text(const struct sim_action *x, char *out, size_t out_bytes)
     case SIM_MEND:
         (void)snprintf(out, out_bytes, "mend %s -> %s", a.text, b.text);
         break;
+    case SIM_RESET:
+        (void)snprintf(out, out_bytes, "reset %s -> %s", a.text, b.text);
+        break;
     case SIM_CLOG:
         (void)snprintf(out, out_bytes, "clog %s -> %s by %lldus", a.text,
                        b.text, (long long)x->v);
@@ -154,6 +157,7 @@ void sim_action_text(const struct sim_action *x, char *out, size_t out_bytes)
     case SIM_CLOG:
     case SIM_FLAKY:
     case SIM_NARROW:
+    case SIM_RESET:
         link_text(x, out, out_bytes);
         break;
     case SIM_HOSTILE:

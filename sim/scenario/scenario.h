@@ -75,6 +75,7 @@ enum step_verb {
     STEP_ELECTION,
     STEP_UPGRADE,
     STEP_DOWNGRADE,
+    STEP_RESET,
     STEP_NAME, /* only names the host */
     STEP_EXPECT,
     STEP_VERBS_N,

@@ -213,6 +213,8 @@ static void on_links(struct telling *t, const struct step *s, uint32_t a,
             cut(t, from, to);
         } else if (s->verb == STEP_MEND) {
             end(t, SIM_MEND, from, to);
+        } else if (s->verb == STEP_RESET) {
+            act(t, SIM_RESET, from, to, 0);
         } else {
             begin(t,
                   s->verb == STEP_FLAKY    ? SIM_FLAKY
@@ -366,6 +368,7 @@ static bool on_world(struct telling *t, const struct step *s)
     switch (s->verb) {
     case STEP_CUT:
     case STEP_MEND:
+    case STEP_RESET:
     case STEP_CLOG:
     case STEP_NARROW:
     case STEP_FLAKY:

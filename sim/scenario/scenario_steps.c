@@ -12,7 +12,7 @@ static const char *const step_words[STEP_VERBS_N] = {
     "ring",    "chain",     "star",     "swizzle", "hostile", "disk",
     "clock",   "throttle",  "transfer", "add",     "promote", "remove",
     "call",    "load",      "narrow",   "slow",    "heal",    "election",
-    "upgrade", "downgrade", "name",     "expect",
+    "upgrade", "downgrade", "reset",    "name",    "expect",
 };
 
 /* Names that other tools or shells use. */
@@ -344,14 +344,11 @@ static bool parse_verb(struct sentence *p, struct step *s)
         return parse_stop(p, s);
     case STEP_CUT:
     case STEP_MEND:
+    case STEP_RESET:
         return parse_link(p, s);
     case STEP_CLOG:
-        if (!parse_link(p, s) || !words_want(p, "by") ||
-            !words_time(p, 0, &us)) {
-            return false;
-        }
-        s->v = us;
-        return true;
+        return parse_link(p, s) && words_want(p, "by") &&
+               words_time(p, 0, &s->v);
     case STEP_NARROW:
         return parse_link(p, s) && words_want(p, "to") &&
                parse_times(p, UINT32_MAX, &s->v);

@@ -539,6 +539,7 @@ static void one_turn(struct sim_node *n)
         if (input.type == TRANSPORT_PEER_FRAME) {
             oracle_peer_taken(n);
         }
+        oracle_bond(n, &input);
         inputs++;
     }
     turn_end(n->real);

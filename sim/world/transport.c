@@ -233,6 +233,13 @@ static void lose(struct sim_node *n, raft_id peer, const char *why)
     redial_later(n, peer);
 }
 
+void sim_transport_reset(struct sim_node *n, raft_id peer)
+{
+    if (n->up && n->peers[peer].out != NULL) {
+        lose(n, peer, "reset");
+    }
+}
+
 static void feel_pulse(struct sim_node *n, raft_id peer)
 {
     struct sim_peer *p = &n->peers[peer];

@@ -19,6 +19,9 @@ bool sim_transport_next(struct transport *t, bool clients,
 /* True if transport_flush() has nothing to send. */
 bool sim_transport_flushed(const struct transport *t);
 
+/* Breaks the stream that the node dialled to `peer`, as a firewall may. */
+void sim_transport_reset(struct sim_node *n, raft_id peer);
+
 /* Writes "10.0.0.N:PORT". */
 void sim_address(uint32_t node, uint32_t port, char out[SIM_ADDRESS_BYTES]);
 /* Returns the node of an address; 0: none. */

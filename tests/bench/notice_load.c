@@ -5,9 +5,11 @@
  *    notice_load HOST:PORT,... succession SCOPES ROUNDS
  *    notice_load HOST:PORT,... relay SESSIONS
  *    notice_load HOST:PORT,... watchers CLIENTS WATCHES_EACH CHANGES
+ *    notice_load HOST:PORT,... gap
  *
  * A scope is a group with two devices, each on a client of its own. */
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -312,6 +314,18 @@ static void audience_hear(const struct audience *a, double began_us,
     }
 }
 
+/* The n-th change differs from the one before it. */
+static void send_change(const struct side *s, size_t n)
+{
+    const struct baton_capability battery = {BATON_BATTERY,
+                                             n % 2 == 0 ? 10 : 90};
+    const struct baton_session_changes change = {.capabilities = &battery,
+                                                 .capabilities_n = 1};
+    const struct baton_call call = {.tag = 1};
+    must(baton_session_update(s->client, &call, s->sessions[0], &change),
+         "update");
+}
+
 /* A session changes a capability, again and again. A sample lasts from the
  * request until one watch has the event. The next change waits for all. */
 static void watchers(struct audience a, size_t changes)
@@ -324,20 +338,45 @@ static void watchers(struct audience a, size_t changes)
     join(&writer, 1);
     audience_open(&a);
     for (size_t i = 0; i < warm + changes; i++) {
-        const struct baton_capability battery = {BATON_BATTERY,
-                                                 i % 2 == 0 ? 10 : 90};
-        const struct baton_session_changes change = {.capabilities = &battery,
-                                                     .capabilities_n = 1};
-        const struct baton_call call = {.tag = 1};
         const double began_us = now_us(CLOCK_MONOTONIC);
-        must(baton_session_update(writer.client, &call, writer.sessions[0],
-                                  &change),
-             "update");
+        send_change(&writer, i);
         audience_hear(&a, began_us, &took);
         (void)await(writer.client, BATON_DONE);
     }
     report(&took, warm * watches);
     audience_close(&a);
+    side_close(&writer, BATON_LEAVE_CLOSE);
+}
+
+static volatile sig_atomic_t stopping;
+
+static void on_stop(int signal_number)
+{
+    (void)signal_number;
+    stopping = 1;
+}
+
+/* Writes one change after the other, and reports the longest time without a
+ * committed one. Ends with the first change that it began after SIGTERM. */
+static void gap(void)
+{
+    struct side writer = side_open("a", 1, TTL_MS);
+    join(&writer, 1);
+    need(signal(SIGTERM, on_stop) != SIG_ERR, "can't catch SIGTERM");
+    (void)printf("ready\n");
+    (void)fflush(stdout);
+    double last_us = now_us(CLOCK_MONOTONIC);
+    double longest_us = 0;
+    bool done = false;
+    for (size_t i = 0; !done; i++) {
+        done = stopping != 0;
+        send_change(&writer, i);
+        (void)await(writer.client, BATON_DONE);
+        const double took_us = now_us(CLOCK_MONOTONIC) - last_us;
+        longest_us = took_us > longest_us ? took_us : longest_us;
+        last_us += took_us;
+    }
+    (void)printf("{\"gap_ms\":%.0f}\n", longest_us / 1e3);
     side_close(&writer, BATON_LEAVE_CLOSE);
 }
 
@@ -363,10 +402,12 @@ int main(int argc, char **argv)
         watchers((struct audience){.clients_n = number(argv[3]),
                                    .watches_each = number(argv[4])},
                  number(argv[5]));
+    } else if (argc == 3 && strcmp(argv[2], "gap") == 0) {
+        gap();
     } else {
         (void)fprintf(stderr, "usage: notice_load HOST:PORT,... succession "
                               "SCOPES ROUNDS | relay SESSIONS | watchers "
-                              "CLIENTS WATCHES_EACH CHANGES\n");
+                              "CLIENTS WATCHES_EACH CHANGES | gap\n");
         return 2;
     }
     return 0;

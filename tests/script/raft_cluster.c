@@ -345,6 +345,11 @@ void cluster_peer_up(struct cluster *c, raft_id id, raft_id peer)
     turn_end(c, node);
 }
 
+void cluster_peer_down(struct cluster *c, raft_id id, raft_id peer)
+{
+    raft_peer_down(cluster_node(c, id)->raft, peer);
+}
+
 void cluster_step_down(struct cluster *c, raft_id id)
 {
     struct cluster_node *node = cluster_node(c, id);

@@ -124,6 +124,7 @@ struct cluster {
     raft_id term_leader[CLUSTER_TERMS_MAX];
     raft_id votes[CLUSTER_NODES_MAX + 1][CLUSTER_TERMS_MAX];
     struct cluster_entry committed[CLUSTER_LOG_MAX];
+    raft_term committed_in[CLUSTER_LOG_MAX]; /* by the leader of this term */
     raft_index committed_n; /* entries 1 to committed_n are set */
     struct cluster_seen seen[CLUSTER_LOG_MAX][CLUSTER_SEEN_MAX];
     uint32_t alarms[4]; /* by enum raft_alarm */
@@ -157,6 +158,7 @@ enum baton_status cluster_config(struct cluster *c, raft_id id,
                                  raft_index expected,
                                  const struct raft_config *target);
 void cluster_peer_up(struct cluster *c, raft_id id, raft_id peer);
+void cluster_peer_down(struct cluster *c, raft_id id, raft_id peer);
 void cluster_step_down(struct cluster *c, raft_id id);
 
 /* Writes the node's oldest batch to its disk. Returns false if there is

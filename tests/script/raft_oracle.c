@@ -71,7 +71,10 @@ void oracle_leader(struct cluster *c, const struct cluster_node *node)
     }
     ASSERT(c->term_leader[term] == 0);
     c->term_leader[term] = node->id;
-    for (raft_index i = node->log.base.index + 1; i <= c->committed_n; i++) {
+    /* Late votes can elect a leader after that of a later term has committed
+     * more. It needs only what earlier terms committed (Raft paper 5.4.3). */
+    for (raft_index i = node->log.base.index + 1;
+         i <= c->committed_n && c->committed_in[i] <= term; i++) {
         const struct cluster_entry *e = entry_at(&node->log, i);
         ASSERT(e != NULL);
         ASSERT(e->term == c->committed[i].term);
@@ -111,6 +114,7 @@ void oracle_apply(struct cluster *c, const struct cluster_node *node,
     ASSERT(index == c->committed_n + 1);
     c->committed_n = index;
     c->committed[index] = *e;
+    c->committed_in[index] = raft_term_now(node->raft);
     const struct raft_config *config = raft_config_now(node->raft);
     ASSERT(disks_with(c, &config->voters, index, e->term) >
            config->voters.n / 2);

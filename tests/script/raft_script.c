@@ -2,7 +2,7 @@
  * of messages. Nothing happens without a command.
  *
  *   nodes N [voters=(..)] [learners=(..)] [noprevote] [noquorum] [entries=N]
- *           [inflight=N] [drift=PPM] [stall=MS]
+ *           [inflight=N] [drift=PPM] [stall=MS] [binds=MS]
  *   advance MS      advances all clocks, by a tenth of a heartbeat at a time;
  *                   delivers nothing
  *   tick N MS       advances one node's clock
@@ -20,7 +20,7 @@
  *                   except for these nodes
  *   cut A B [oneway] / heal
  *   crash N / restart N / forget N last=INDEX / compact N index=I
- *   up N peer=N / mute N / quarantine N peer=N
+ *   up N peer=N / broken N peer=N / mute N / quarantine N peer=N
  *   forge type=T from=A to=B term=T [...]    adds a forged message
  *   pool / state / log [N] / lease N [margin=MS] / alarms
  *
@@ -102,6 +102,7 @@ static void verb_nodes(struct cluster *c, const struct datadriven_command *d,
     const struct raft_options options = {
         .election_ms = 1000,
         .heartbeat_ms = 100,
+        .binds_ms = (uint32_t)datadriven_number(d, "binds", 0),
         .clock_drift_ppm = (uint32_t)datadriven_number(d, "drift", 1000),
         .inflight_max = (uint32_t)datadriven_number(d, "inflight", 8),
         .append_entries_max = (uint32_t)datadriven_number(d, "entries", 16),
@@ -350,6 +351,14 @@ static void verb_up(struct cluster *c, const struct datadriven_command *d,
                     (raft_id)datadriven_number(d, "peer", 0));
 }
 
+static void verb_broken(struct cluster *c, const struct datadriven_command *d,
+                        FILE *output)
+{
+    (void)output;
+    cluster_peer_down(c, node_named(c, d, 0),
+                      (raft_id)datadriven_number(d, "peer", 0));
+}
+
 static void verb_mute(struct cluster *c, const struct datadriven_command *d,
                       FILE *output)
 {
@@ -489,6 +498,7 @@ static const struct script_verb verbs[] = {
     {"forget", verb_forget},
     {"compact", verb_compact},
     {"up", verb_up},
+    {"broken", verb_broken},
     {"mute", verb_mute},
     {"quarantine", verb_quarantine},
     {"forge", verb_forge},

@@ -58,6 +58,7 @@ struct weather {
     /* percent of the steps without deliveries: then messages outlive elections
      * and leases */
     uint32_t lag;
+    uint32_t reset; /* percent of the steps in which a stream breaks */
 };
 
 static struct weather weather_draw(void)
@@ -74,7 +75,8 @@ static struct weather weather_draw(void)
                         .transfer = chance(40) ? 1 + random_below(20) : 0,
                         .idle = chance(50) ? 80 + random_below(20) : 0,
                         .pause = chance(30) ? 1 + random_below(10) : 0,
-                        .lag = chance(30) ? random_below(98) : 0};
+                        .lag = chance(30) ? random_below(98) : 0,
+                        .reset = chance(50) ? random_below(30) : 0};
     return w;
 }
 
@@ -192,6 +194,9 @@ static void fault(struct cluster *c, const struct weather *w)
     if (node->up && chance(2)) {
         cluster_peer_up(c, id, random_node(c));
     }
+    if (node->up && chance(w->reset)) {
+        cluster_peer_down(c, id, random_node(c));
+    }
 }
 
 static void network(struct cluster *c, const struct weather *w)
@@ -308,15 +313,17 @@ static void run(uint64_t seed, struct cluster *sum)
             config.voters.n++;
         }
     }
-    const struct raft_options options = {.election_ms = 100,
-                                         .heartbeat_ms = 10 + random_below(23),
-                                         .clock_drift_ppm = 1000,
-                                         .inflight_max = 1 + random_below(8),
-                                         .append_entries_max =
-                                             1 + random_below(8),
-                                         .seed = seed,
-                                         .prevote = true,
-                                         .check_quorum = true};
+    const uint32_t heartbeat_ms = 10 + random_below(23);
+    const struct raft_options options = {
+        .election_ms = 100,
+        .heartbeat_ms = heartbeat_ms,
+        .binds_ms = chance(70) ? 2 * heartbeat_ms : 0,
+        .clock_drift_ppm = 1000,
+        .inflight_max = 1 + random_below(8),
+        .append_entries_max = 1 + random_below(8),
+        .seed = seed,
+        .prevote = true,
+        .check_quorum = true};
     if (seeds_n == 1) {
         c->trace = stdout;
     }

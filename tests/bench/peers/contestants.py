@@ -44,6 +44,7 @@ RENEWALS = 18       # of each in a minute, with a TTL of 10 s
 SCOPES = 100        # whose leaders go at once
 AUDIENCE = (10, 100)  # connections, and watches of each
 QUIET_S = 0.3       # three times etcd's interval between commits
+SETTLE_S = 1.5      # before a kill: a node gives no vote for 1 s after its start
 PATIENCE_S = 300
 STORING = ('memory', 'restart')  # the works that share their sessions
 
@@ -239,7 +240,7 @@ class Contestant:
             self.filled = True
 
 
-class Peer(Contestant):
+class Replicated(Contestant):
     """A cluster whose load generator has the work `gap`."""
     clients: list[str]  # the servers' addresses
 
@@ -250,21 +251,25 @@ class Peer(Contestant):
     def gap_command(self) -> list[str]:
         raise NotImplementedError
 
+    def revive(self, at: int) -> Process:
+        return self.lab.spawn(*self.started[at])
+
     def kill(self) -> Figures:
         gaps = []
         for _ in range(self.sizes.kills):
             at = self.leads()
             load = self.background('gap', self.gap_command())
             await_line(load, 'ready')
+            time.sleep(SETTLE_S)
             self.servers[at].kill()
             load.signal(signal.SIGTERM)
             assert load.ended(60) == 0, load.said()
             gaps.append(json.loads(load.said().splitlines()[-1])['gap_ms'])
-            self.servers[at] = self.lab.spawn(*self.started[at])
+            self.servers[at] = self.revive(at)
         return {'kill': statistics.median(gaps) / 1000}
 
 
-class Baton(Contestant):
+class Baton(Replicated):
     name = 'Baton'
     many = 500000
     last_path = 'bench/last/device'
@@ -330,19 +335,17 @@ class Baton(Contestant):
               self.cluster.leader().status().sessions >= LIVE, 120)
         return {'alive': self.cpu_of_a_minute(process)}
 
-    def kill(self):
-        gaps = []
-        for number in range(self.sizes.kills):
-            relay = Relay(self.cluster)
-            leader = self.cluster.leader()
-            relay.renew()
-            leader.kill()
-            start = time.monotonic()
-            relay.open('acme/kill/device', 'tab-%d' % number)
-            gaps.append(time.monotonic() - start)
-            relay.close()
-            leader.start()
-        return {'kill': statistics.median(gaps)}
+    def leads(self) -> int:
+        self.cluster.level()
+        return list(self.cluster).index(self.cluster.leader())
+
+    def gap_command(self) -> list[str]:
+        return [NOTICE_LOAD, self.cluster.endpoints(), 'gap']
+
+    def revive(self, at: int) -> Process:
+        node = list(self.cluster)[at]
+        node.start()
+        return node.process
 
     def fill(self) -> None:
         # The warm-up opens a tenth more, and the last session has a known name.
@@ -375,7 +378,7 @@ class Baton(Contestant):
             return False
 
 
-class Etcd(Peer):
+class Etcd(Replicated):
     name = 'etcd'
     many = 100000
     leases = LIVE // 10   # more would need more than two cores
@@ -464,13 +467,13 @@ class Etcd(Peer):
         at = (self.leads() + 1) % len(self.servers)
         self.servers[at].kill()
         start = time.monotonic()
-        self.servers[at] = self.lab.spawn(*self.started[at])
+        self.servers[at] = self.revive(at)
         output_of(self.command('-clients', 1, '-total', self.sizes.stored,
                                'serves', at=at))
         return time.monotonic() - start
 
 
-class ZooKeeper(Peer):
+class ZooKeeper(Replicated):
     name = 'ZooKeeper'
     many = 40000
 
