@@ -1,3 +1,4 @@
+#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,7 +16,12 @@
 
 struct event_node *event_make(enum baton_event_type type)
 {
-    struct event_node *n = client_alloc(sizeof *n);
+    struct event_node *n = malloc(sizeof *n);
+    ASSERT(n != NULL);
+    memset(n, 0, offsetof(struct event_node, small_raw));
+    n->scope[0] = '\0';
+    n->names[0][0] = '\0';
+    n->names[1][0] = '\0';
     n->event.type = type;
     return n;
 }
@@ -64,11 +70,15 @@ void event_set_raw(struct event_node *n, enum raw_type type,
                    const ProtobufCMessage *m)
 {
     ASSERT(n->raw == NULL);
-    size_t bytes = codec_size(m);
-    n->raw = client_alloc(bytes + 1);
-    n->raw_n = codec_encode(m, n->raw, bytes + 1);
-    ASSERT(n->raw_n == bytes);
     n->raw_type = type;
+    n->raw = n->small_raw;
+    n->raw_n = codec_encode(m, n->raw, sizeof n->small_raw);
+    if (n->raw_n == 0) {
+        const size_t bytes = codec_size(m);
+        n->raw = client_alloc(bytes + 1);
+        n->raw_n = codec_encode(m, n->raw, bytes + 1);
+        ASSERT(n->raw_n == bytes);
+    }
 }
 
 void event_push(struct baton *b, struct event_node *n)
@@ -133,7 +143,7 @@ void event_free(struct event_node *n)
 {
     if (n != NULL) {
         free(n->message);
-        free(n->raw);
+        free(n->raw != n->small_raw ? n->raw : NULL);
         free(n);
     }
 }
@@ -283,7 +293,7 @@ bool baton_poll(struct baton *b, int timeout_ms, struct baton_event *out)
                  : pthread_cond_timedwait(&b->arrived, &b->lock, &until);
     }
     q->waiting = false;
-    q->polled_ms = client_now_ms();
+    q->polled_ms = b->options.stall_ms != 0 ? client_now_ms() : 0;
     if (q->nudged_ms != 0 && q->first == NULL) {
         eventfd_t nudge = 0;
         (void)eventfd_read(q->fd, &nudge);

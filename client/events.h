@@ -8,6 +8,7 @@
 /* Events that wait for baton_poll(); at this limit, watches pause. */
 #define EVENTS_HELD_MAX 65536
 #define SCOPE_BYTES     (3 * NAME_BYTES_MAX + 3)
+#define SMALL_RAW_BYTES 256 /* enough for an event with usual names */
 
 enum raw_type {
     RAW_NONE,
@@ -20,15 +21,17 @@ enum raw_type {
 struct event_node {
     struct event_node *after;
     struct baton_event event;
-    char scope[SCOPE_BYTES];
-    char names[2][NAME_BYTES_MAX + 1]; /* device, tab */
-    char *message;                     /* NULL: empty, which is usual */
+    char *message; /* NULL: empty, which is usual */
     enum raw_type raw_type;
     /* By the client's clock; event.deadline_ms is computed when the event is
      * fetched. */
     uint64_t wall_deadline_ms;
-    uint8_t *raw;
+    uint8_t *raw; /* `small_raw`, or allocated */
     size_t raw_n;
+    /* event_make() doesn't clear the rest, most of which stays unused. */
+    uint8_t small_raw[SMALL_RAW_BYTES];
+    char scope[SCOPE_BYTES];
+    char names[2][NAME_BYTES_MAX + 1]; /* device, tab */
 };
 
 /* Memory that grows and is reused. All zero: none. */

@@ -43,8 +43,8 @@ Figures = dict[str, Any]
 class Load:
     """A fresh cluster, and the program that loads it (growth_load.c)."""
 
-    def __init__(self, lab: Lab, nodes: int, **settings: int) -> None:
-        self.cluster = lab.cluster(nodes, **DEFAULTS, **settings)
+    def __init__(self, lab: Lab, nodes: int) -> None:
+        self.cluster = lab.cluster(nodes, **DEFAULTS)
         self.leader = self.cluster.leader()
         self.term = self.leader.status().self.term
         pids = [str(node.process.pid)
@@ -66,10 +66,10 @@ class Load:
 
 
 @contextlib.contextmanager
-def loaded(nodes: int = 3, **settings: int) -> Iterator[Load]:
+def loaded(nodes: int = 3) -> Iterator[Load]:
     lab = Lab()
     try:
-        yield Load(lab, nodes, **settings)
+        yield Load(lab, nodes)
     except Exception:
         lab.print_logs(15)
         raise
@@ -180,8 +180,7 @@ def costs(name: str, shrink: int) -> list[Figures]:
             else:
                 clusters.close()
                 nodes = point.nodes
-                # Polling for answers would count as work.
-                load = clusters.enter_context(loaded(nodes, spin_us=0))
+                load = clusters.enter_context(loaded(nodes))
             rows.append(dict(cost(load, point, shrink), size=size))
             print('%s %s: a new leader %.1f us, who leads %.2f us' % (
                 name, format(size, ','), rows[-1]['write_us'],
