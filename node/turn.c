@@ -415,6 +415,11 @@ void turn_end(struct node *n)
     flush_raft(n);
     transport_flush(n->transport);
     node_commit_batch(n);
+    /* Confirmed reads needn't wait until newer entries are applied. */
+    if (n->applied < raft_commit(n->raft) && node_reads_wait(n)) {
+        node_reads_serve(n);
+        transport_flush(n->transport);
+    }
     node_apply(n);
     node_erase_step(n);
     node_passed_on_serve(n);

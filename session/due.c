@@ -36,6 +36,9 @@ void due_set(struct registry *r, enum due_kind kind, slot object,
 {
     uint32_t *place = heap_at_of(r, kind, object);
     struct heap *heap = kind == DUE_RECORD ? &r->shared.due : &r->due;
+    if (kind == DUE_LEASE) {
+        r->sweeps_n += (uint32_t)((at_ms != UINT64_MAX) - (*place != 0));
+    }
     if (at_ms == UINT64_MAX) {
         heap_drop(heap, place);
     } else {
@@ -209,13 +212,18 @@ static bool due_sweep(const struct registry *r, slot s, slot *at,
 }
 
 /* Proposes several parts at once: a relay with 100,000 sessions is swept in
- * fifty rounds instead of 1,500. */
+ * fifty rounds instead of 1,500. Leases share a round evenly. Their sessions
+ * are mixed in the rows, so one lease after the other would make the store
+ * write each page again for each of them. */
 static uint32_t due_sweeps(const struct registry *r, slot s, Pb__Command *out,
                            uint32_t max, struct arena *arena)
 {
     uint32_t n = 0;
     slot at = lease_at(r, s)->sessions;
-    while (n < max && at != 0 && due_sweep(r, s, &at, &out[n], arena)) {
+    ASSERT(r->sweeps_n > 0);
+    const uint32_t share = (DUE_SESSIONS_MAX / SWEEP_MAX - 1) / r->sweeps_n + 1;
+    while (n < min_u64(max, share) && at != 0 &&
+           due_sweep(r, s, &at, &out[n], arena)) {
         n++;
     }
     return n;

@@ -147,6 +147,8 @@ struct transport {
     struct list ready_first;
     struct list ready_clients;
     struct list ready_crowd;
+    struct list dirty_clients; /* their streams with output to write */
+    struct list dirty_crowd;
     int32_t crowd_credit; /* work for ready_clients minus that for the crowd */
     uint32_t early_reads_n; /* of clients, in this turn */
     struct conn *current;   /* the conn being read */
@@ -221,7 +223,7 @@ void conn_ready(struct conn *c);
 void ready_turn(struct transport *t);
 /* Takes a node of the connection's stream from the inbox. */
 void ready_posted(struct conn *c, enum inbox_kind kind);
-/* True if ready_next() has a connection. */
+/* True if ready_next() has a connection, or ready_flush() has left some. */
 bool ready_any(struct transport *t);
 /* Returns the next connection to read, or NULL. After its share of frames a
  * connection goes to the end. A client also does so when a peer has data,
@@ -229,6 +231,8 @@ bool ready_any(struct transport *t);
 struct conn *ready_next(struct transport *t);
 /* Counts an input of the connection that ready_next() returned. */
 void ready_served(struct conn *c);
+/* Writes to peers and admin, and to a limited number of clients, or to all. */
+void ready_flush(struct transport *t, bool all);
 
 /* --- greet.c */
 /* Sends the first Hello on a stream that we dialled. */

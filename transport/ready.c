@@ -1,4 +1,4 @@
-/* ready.c - the order in which connections with input are read.
+/* ready.c - the order in which connections are read and written.
  *
  *    ready_first    peers and admin: before all clients
  *    ready_clients  established clients        -.  each list gets half of the
@@ -6,7 +6,7 @@
  *
  * Within a list, connections take turns. Clients start and end in crowds, for
  * example after a deployment. In one list with them, an established client
- * would wait for each of thousands. */
+ * would wait for each of thousands. Output has two such lists, too. */
 #include "transport/internal.h"
 
 /* A client is established after so many visits. Its Hello, token, lease,
@@ -18,12 +18,18 @@
  * ones are read at their visit: each read is a system call, or several if it
  * finds the end. */
 #define EARLY_READS_MAX 64u
+/* Writes in one flush, of which a turn has two. A write costs five times as
+ * much as applying its entry, so the log must not wait for them. */
+#define WRITES_MAX       128u
+#define CROWD_WRITES_MAX 64u
 
 void ready_init(struct transport *t)
 {
     list_init(&t->ready_first);
     list_init(&t->ready_clients);
     list_init(&t->ready_crowd);
+    list_init(&t->dirty_clients);
+    list_init(&t->dirty_crowd);
 }
 
 void conn_ready(struct conn *c)
@@ -40,6 +46,7 @@ void conn_ready(struct conn *c)
                   c->stream.broken || c->stream.socket.ending;
     list_append(c->in_crowd ? &t->ready_crowd : &t->ready_clients,
                 &c->in_ready);
+    c->stream.dirty = c->in_crowd ? &t->dirty_crowd : &t->dirty_clients;
 }
 
 void ready_turn(struct transport *t)
@@ -69,6 +76,8 @@ void ready_posted(struct conn *c, enum inbox_kind kind)
 bool ready_any(struct transport *t)
 {
     return list_first(&t->ready_first) != NULL ||
+           list_first(&t->dirty_clients) != NULL ||
+           list_first(&t->dirty_crowd) != NULL ||
            (!t->paused && (list_first(&t->ready_clients) != NULL ||
                            list_first(&t->ready_crowd) != NULL));
 }
@@ -129,4 +138,11 @@ void ready_served(struct conn *c)
     const int32_t cost = begins ? 1 + VISIT_COST : 1;
     c->t->crowd_credit += c->in_crowd ? -cost : cost;
     c->visits_n += begins && c->visits_n < STARTING_VISITS;
+}
+
+void ready_flush(struct transport *t, bool all)
+{
+    stream_env_flush(&t->env);
+    stream_list_flush(&t->dirty_clients, all ? UINT32_MAX : WRITES_MAX);
+    stream_list_flush(&t->dirty_crowd, all ? UINT32_MAX : CROWD_WRITES_MAX);
 }

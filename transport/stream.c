@@ -73,6 +73,7 @@ bool stream_init(struct stream *s, struct stream_env *env, nng_stream *nng,
     *s = (struct stream){
         .env = env,
         .nng = nng,
+        .dirty = &env->dirty,
         .body_max = o->body_max,
         .queue_max = o->queue_max,
         .queued_with = o->queued_with,
@@ -176,7 +177,7 @@ static uint8_t *queue_bytes(struct stream *s, size_t n)
     count_queued(s, n, 0);
     s->env->frames_out++;
     if (!list_is_in(&s->in_dirty)) {
-        list_append(&s->env->dirty, &s->in_dirty);
+        list_append(s->dirty, &s->in_dirty);
     }
     return at;
 }
@@ -282,12 +283,17 @@ void stream_say(struct stream *s, struct bytes body)
     }
 }
 
-void stream_env_flush(struct stream_env *env)
+void stream_list_flush(struct list *dirty, uint32_t streams_max)
 {
     struct list_node *n = NULL;
-    while ((n = list_first(&env->dirty)) != NULL) {
+    while (streams_max-- > 0 && (n = list_first(dirty)) != NULL) {
         stream_flush(LIST_OWNER(n, struct stream, in_dirty));
     }
+}
+
+void stream_env_flush(struct stream_env *env)
+{
+    stream_list_flush(&env->dirty, UINT32_MAX);
 }
 
 void stream_watch(struct stream *s, bool on)

@@ -43,6 +43,8 @@ void stream_env_fini(struct stream_env *env);
 /* Starts to write everything sent since the last call, with one write for each
  * stream. */
 void stream_env_flush(struct stream_env *env);
+/* The same for the first streams of another such list. */
+void stream_list_flush(struct list *dirty, uint32_t streams_max);
 /* Calls `ended` with the user of each closed stream that is idle, so that it
  * may call stream_fini(). */
 void stream_env_reap(struct stream_env *env, void (*ended)(void *user));
@@ -56,6 +58,7 @@ struct stream {
     struct inbox_socket socket;
     struct inbox_node rx_node;
     struct inbox_node tx_node;
+    struct list *dirty; /* its list while it has output; first the env's */
     struct list_node in_dirty;
     struct list_node in_closed;
     struct buffer in;

@@ -378,7 +378,8 @@ void transport_clients_pause(struct transport *t, bool pause)
 
 void transport_flush(struct transport *t)
 {
-    stream_env_flush(&t->env);
+    /* No client is closed for output that we haven't tried to write. */
+    ready_flush(t, t->clients_queued > t->o.clients_queue_bytes);
     while (t->clients_queued > t->o.clients_queue_bytes) {
         conn_close_fullest(t);
     }

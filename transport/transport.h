@@ -177,8 +177,9 @@ void transport_conn_close(struct transport *t, uint64_t conn,
  * always read. */
 void transport_clients_pause(struct transport *t, bool pause);
 
-/* Starts to write everything queued since the last call, with one write for
- * each stream. */
+/* Starts to write what is queued, with one write for each stream. If many
+ * clients have output, some wait for the next call, those that start or end
+ * longest. transport_wait() then returns at once. */
 void transport_flush(struct transport *t);
 /* Frees the buffers that are kept for reuse. */
 void transport_shrink(struct transport *t);

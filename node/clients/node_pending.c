@@ -98,10 +98,6 @@ void node_pending_applied(struct node *n, raft_index index, raft_term term,
     at->index = 0;
     n->pending.n--;
     count_time(n, &p);
-    if (p.conn != n->pending.answered) {
-        n->pending.answered = p.conn;
-        n->pending.answered_from = index;
-    }
     if (p.term == term && reply != NULL) {
         pending_answer(n, &p, reply);
     } else {
@@ -109,11 +105,6 @@ void node_pending_applied(struct node *n, raft_index index, raft_term term,
          * will be. */
         answer_not_leader(n, p.conn, p.id);
     }
-}
-
-bool node_pending_changed_client(const struct node *n, raft_index index)
-{
-    return n->pending.answered_from == index;
 }
 
 void node_pending_unknown(struct node *n, raft_index applied)

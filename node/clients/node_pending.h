@@ -27,8 +27,6 @@ struct pending_commands {
     uint64_t n;
     raft_index high; /* highest index that a command waits for */
     uint64_t scan_ms;
-    uint64_t answered;        /* the connection that got the last result */
-    raft_index answered_from; /* the first of its results in a row */
 };
 
 /* False: no memory. */
@@ -39,8 +37,6 @@ uint64_t node_pending_n(const struct node *n);
 void node_pending_put(struct node *n, const struct pending *p);
 void node_pending_applied(struct node *n, raft_index index, raft_term term,
                           const struct reply *reply);
-/* True if this entry's result went to another client than the one before. */
-bool node_pending_changed_client(const struct node *n, raft_index index);
 void node_pending_tick(struct node *n);
 /* A snapshot replaced these entries: their results are unknown. */
 void node_pending_unknown(struct node *n, raft_index applied);

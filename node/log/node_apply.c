@@ -7,10 +7,9 @@
 
 /* Limit for one turn, so that the loop can do other work: so many entries, or
  * fewer that cost more. */
-#define APPLY_MAX         4096u
-#define APPLY_COST_BYTES  512u /* of data cost as much as a small entry */
-#define APPLY_COST_CLIENT 16u  /* of the write to one more client */
-#define APPLY_READ_BYTES  (1u << 20)
+#define APPLY_MAX        4096u
+#define APPLY_COST_BYTES 512u /* of data cost as much as a small entry */
+#define APPLY_READ_BYTES (1u << 20)
 
 struct watch_env node_watch_env(struct node *n)
 {
@@ -224,8 +223,7 @@ static uint32_t last_cost(const struct node *n)
 {
     const uint32_t events_n = n->result.events_n;
     return 1 + events_n / 2 + events_n * watches_told(n->watches) / 16 +
-           node_checkpoint_rows(n) / 2 +
-           (node_pending_changed_client(n, n->applied) ? APPLY_COST_CLIENT : 0);
+           node_checkpoint_rows(n) / 2;
 }
 
 bool node_may_apply(const struct node *n)

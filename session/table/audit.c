@@ -284,6 +284,7 @@ static void check_object(const struct registry *r, enum object_kind kind,
 struct sums {
     uint64_t hash;
     uint32_t due_n;
+    uint32_t sweeps_n;
     uint32_t blocks;
     uint32_t scope_extras;
     uint32_t session_extras;
@@ -341,7 +342,7 @@ static void sum_object(const struct registry *r, enum object_kind kind, slot s,
         sums->detached += (session_at(r, s)->object.flags & FLAG_DETACHED) != 0;
         break;
     case OBJECT_LEASE:
-        sums->due_n += lease_at(r, s)->heap_at != 0;
+        sums->sweeps_n += lease_at(r, s)->heap_at != 0;
         sums->blocks += check_windows(r, s);
         sums->sessions_on_leases += lease_at(r, s)->sessions_n;
         sums->leases_live += (lease_at(r, s)->object.flags & FLAG_ENDED) == 0;
@@ -358,7 +359,8 @@ static void check_sums(const struct registry *r, const struct sums *sums)
 {
     const uint32_t *n = r->objects_n;
     ASSERT(sums->hash + r->cluster_row_hash == r->hash);
-    ASSERT(sums->due_n == r->due.n);
+    ASSERT(sums->due_n + sums->sweeps_n == r->due.n);
+    ASSERT(sums->sweeps_n == r->sweeps_n);
     ASSERT(sums->odd == r->odd_n);
     ASSERT(sums->tabs_listed == r->tabs.n);
     ASSERT(sums->blocks == n[OBJECT_WINDOW]);

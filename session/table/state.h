@@ -98,6 +98,7 @@ struct registry {
     struct table tabs;
 
     struct heap due;
+    uint32_t sweeps_n; /* leases in `due` */
 
     struct seen_node nodes[REGISTRY_NODES_MAX];
     uint32_t nodes_n;

@@ -110,6 +110,44 @@ static void a_crowd_is_read_in_parts(void **state)
     node_close(&n);
 }
 
+/* The answers to a crowd pile up while the disk stalls. One flush writes only
+ * some, and the later answer to an established client. */
+static void a_crowd_is_answered_in_parts(void **state)
+{
+    (void)state;
+    static const uint8_t body[OF_ESTABLISHED];
+    struct node n;
+    int crowd[CROWD];
+    uint64_t conns[CROWD];
+    node_options(&n, 3);
+    node_open(&n);
+    const int fd = established(&n);
+    const uint64_t conn = n.conn;
+    for (uint32_t i = 0; i < CROWD; i++) {
+        crowd[i] = greeted(&n);
+        WAIT_FOR(&n, n.n[TRANSPORT_CLIENT_OPEN] == i + 2);
+        conns[i] = n.conn;
+    }
+    for (uint32_t i = 0; i < CROWD; i++) {
+        assert_true(
+            transport_send(n.t, conns[i], (struct bytes){body, OF_CROWD}));
+    }
+    assert_true(transport_send(n.t, conn, (struct bytes){body, sizeof body}));
+    for (uint32_t left = CROWD; left > 0;) {
+        struct transport_stats s;
+        transport_wait(n.t, 0);
+        transport_flush(n.t);
+        transport_stats(n.t, &s);
+        left -= (uint32_t)min_u64(left, 64);
+        assert_int_equal(s.queued_bytes, left * (FRAME_HEAD_BYTES + OF_CROWD));
+    }
+    for (uint32_t i = 0; i < CROWD; i++) {
+        (void)close(crowd[i]);
+    }
+    (void)close(fd);
+    node_close(&n);
+}
+
 static bool kernel_queues(uint32_t connections_n)
 {
     char text[32] = "";
@@ -156,6 +194,7 @@ int main(void)
         cmocka_unit_test(an_established_client_passes_a_crowd),
         cmocka_unit_test(a_crowd_gets_half_of_the_work),
         cmocka_unit_test(a_crowd_is_read_in_parts),
+        cmocka_unit_test(a_crowd_is_answered_in_parts),
         cmocka_unit_test(a_crowd_waits_in_the_kernel),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

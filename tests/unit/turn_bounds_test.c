@@ -252,32 +252,25 @@ static void test_clients_count_as_work_of_a_turn(void **state)
     assert_in_range(conn, 1, 128);
 }
 
-/* The commands of a crowd pile up while the disk stalls. Here, two clients take
- * turns. */
-static void test_clients_count_as_work_of_an_entry(void **state)
+/* One after the other, each lease would make the store write all pages of rows
+ * again. */
+static void test_leases_are_swept_side_by_side(void **state)
 {
     (void)state;
-    gather();
-    for (uint32_t i = 0; i < 1000; i++) {
-        const uint8_t nonce[16] = {2, (uint8_t)i, (uint8_t)(i >> 8)};
-        Pb__OpenLease open = PB__OPEN_LEASE__INIT;
-        Pb__Command c = PB__COMMAND__INIT;
-        Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
-        open.nonce = codec_binary((struct bytes){nonce, sizeof nonce});
-        open.ttl_ms = TTL_MS;
-        c.op_case = PB__COMMAND__OP_OPEN_LEASE;
-        c.open_lease = &open;
-        request.op_case = PB__CLIENT_REQUEST__OP_COMMAND;
-        request.command = &c;
-        ask(1 + i % 2, &request);
+    ask_sessions(open_leases(2), 2, SESSIONS);
+    settle();
+    while (detached() == 0) {
+        if (!lab_write(&lab, 1)) {
+            lab_stall(&lab, 1, 400);
+        }
     }
-    lab_gather(&lab, 1, false);
-    while (ids_n == 0) {
-        assert_true(lab_write(&lab, 1));
+    for (uint64_t id = ids[0]; id < ids[0] + 2; id++) {
+        struct session_view session;
+        assert_int_equal(registry_session(node_registry(node()), id, &session),
+                         BATON_OK);
+        assert_true(session.detached);
     }
-    assert_in_range(ids_n, 1, 128);
-    lab_settle(&lab);
-    assert_int_equal(ids_n, 500);
+    assert_true(detached() < SESSIONS / 2);
 }
 
 #define ON_A_NODE(test) cmocka_unit_test_setup_teardown(test, start, end)
@@ -286,11 +279,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         ON_A_NODE(test_a_large_lease_is_swept_in_batches),
+        ON_A_NODE(test_leases_are_swept_side_by_side),
         ON_A_NODE(test_small_leases_expire_in_batches),
         ON_A_NODE(test_watches_count_as_work_of_an_entry),
         ON_A_NODE(test_contenders_count_as_work_of_an_explanation),
         ON_A_NODE(test_clients_count_as_work_of_a_turn),
-        ON_A_NODE(test_clients_count_as_work_of_an_entry),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
