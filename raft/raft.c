@@ -79,8 +79,8 @@ void raft_booted(struct raft *r, uint64_t now_ms)
     r->booted = true;
     r->contact_ms = now_ms;
     /* Before the crash we may have answered a leader's round. The leader relies
-     * on that answer for election_ms from the time when it sent the round,
-     * which is before now. So one election timeout is enough: the old
+     * on that answer for up to election_ms from the time when it sent the
+     * round, which is before now. So one election timeout is enough: the old
      * setting's, if that was longer. */
     r->promised_ms = withhold ? now_ms + r->promised_ms : 0;
     raft_peers_sync(r, now_ms);

@@ -18,8 +18,8 @@
  * ones are read at their visit: each read is a system call, or several if it
  * finds the end. */
 #define EARLY_READS_MAX 64u
-/* Writes in one flush, of which a turn has two. A write costs five times as
- * much as applying its entry, so the log must not wait for them. */
+/* Writes in one flush, of which a turn has two or three. A write costs five
+ * times as much as applying its entry, so the log must not wait for them. */
 #define WRITES_MAX       128u
 #define CROWD_WRITES_MAX 64u
 

@@ -6,6 +6,10 @@
 #include "transport/socket_of.h"
 #include "transport/stream_inner.h"
 
+/* With this much output, a stream doesn't wait in a list of its owner. Its
+ * queue would fill up, however fast the other side reads. */
+#define WAITING_BYTES_MAX ((size_t)16 << 10)
+
 bool stream_env_init(struct stream_env *env)
 {
     *env = (struct stream_env){0};
@@ -176,7 +180,10 @@ static uint8_t *queue_bytes(struct stream *s, size_t n)
     s->sent_n += n;
     count_queued(s, n, 0);
     s->env->frames_out++;
-    if (!list_is_in(&s->in_dirty)) {
+    if (s->fill_n >= WAITING_BYTES_MAX) {
+        list_remove(&s->in_dirty);
+        list_append(&s->env->dirty, &s->in_dirty);
+    } else if (!list_is_in(&s->in_dirty)) {
         list_append(s->dirty, &s->in_dirty);
     }
     return at;

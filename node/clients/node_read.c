@@ -503,11 +503,15 @@ static enum baton_status build(struct node *n, const struct named_read *named,
 
 /* Serves a heartbeat after a round confirmed that we lead. It counts from its
  * arrival (S5). */
+/* We may have proposed the lease's expiry during the round. After our term we
+ * no longer know that, and the next leader may commit it. */
 static void serve_renew(struct node *n, const struct read *read)
 {
     struct lease_view lease;
-    if (registry_lease(n->registry, read->lease, &lease) != BATON_OK ||
-        lease.ended) {
+    if (!node_was_leading(n) || raft_term_now(n->raft) != read->epoch) {
+        refuse(n, read, BATON_NOT_LEADER, REASON_NONE, 0);
+    } else if (registry_lease(n->registry, read->lease, &lease) != BATON_OK ||
+               lease.ended) {
         refuse(n, read, BATON_EXPIRED, REASON_LEASE_ENDED,
                (int64_t)read->lease);
     } else if (!deadlines_heard(n->deadlines, lease.slot, read->received_ms)) {

@@ -111,11 +111,11 @@ static void a_crowd_is_read_in_parts(void **state)
 }
 
 /* The answers to a crowd pile up while the disk stalls. One flush writes only
- * some, and the later answer to an established client. */
+ * some, but also later ones: to an established client, and a long one. */
 static void a_crowd_is_answered_in_parts(void **state)
 {
     (void)state;
-    static const uint8_t body[OF_ESTABLISHED];
+    static const uint8_t body[16 << 10];
     struct node n;
     int crowd[CROWD];
     uint64_t conns[CROWD];
@@ -132,8 +132,11 @@ static void a_crowd_is_answered_in_parts(void **state)
         assert_true(
             transport_send(n.t, conns[i], (struct bytes){body, OF_CROWD}));
     }
-    assert_true(transport_send(n.t, conn, (struct bytes){body, sizeof body}));
-    for (uint32_t left = CROWD; left > 0;) {
+    assert_true(
+        transport_send(n.t, conn, (struct bytes){body, OF_ESTABLISHED}));
+    assert_true(transport_send(n.t, conns[CROWD - 1],
+                               (struct bytes){body, sizeof body}));
+    for (uint32_t left = CROWD - 1; left > 0;) {
         struct transport_stats s;
         transport_wait(n.t, 0);
         transport_flush(n.t);

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "proto/codec.h"
+#include "session/views.h"
 #include "tests/lab/lab.h"
 #include "tests/unit/assert_stub.h"
 
@@ -264,13 +265,16 @@ static void test_leases_are_swept_side_by_side(void **state)
             lab_stall(&lab, 1, 400);
         }
     }
-    for (uint64_t id = ids[0]; id < ids[0] + 2; id++) {
+    uint32_t swept_n[2] = {0};
+    for (uint32_t i = 0; i < SESSIONS; i++) {
         struct session_view session;
-        assert_int_equal(registry_session(node_registry(node()), id, &session),
-                         BATON_OK);
-        assert_true(session.detached);
+        assert_int_equal(
+            registry_session(node_registry(node()), ids[i], &session),
+            BATON_OK);
+        swept_n[i % 2] += session.detached;
     }
-    assert_true(detached() < SESSIONS / 2);
+    assert_in_range(swept_n[0], 1, DUE_SESSIONS_MAX / 2);
+    assert_int_equal(swept_n[1], swept_n[0]);
 }
 
 #define ON_A_NODE(test) cmocka_unit_test_setup_teardown(test, start, end)
