@@ -44,6 +44,17 @@ def kill_leader_under_load(lab):
     cluster.level()
 
 
+def killed_leader_is_missed_early(lab):
+    """The followers notice that the streams have closed (ADR 29)."""
+    cluster = lab.cluster(election_ms=3000, heartbeat_ms=50)
+    old = cluster.leader()
+    cluster.level()
+    followers = cluster.followers()
+    old.kill()
+    cluster.leader()
+    assert any('the stream to it broke' in node.said() for node in followers)
+
+
 def kill_all_and_restart(lab):
     cluster = lab.cluster()
     relay = Relay(cluster)
@@ -329,7 +340,8 @@ def paused_leader_gives_no_old_answer(lab):
 
 
 if __name__ == '__main__':
-    run([first_election, kill_leader_under_load, kill_all_and_restart,
+    run([first_election, kill_leader_under_load,
+         killed_leader_is_missed_early, kill_all_and_restart,
          minority_refuses, unreachable_but_known, one_nodes_view_is_marked,
          restarted_alone, transfer, transfer_after_a_restart,
          sigterm_hands_over, sigterm_of_all, paused_leader,
