@@ -2,7 +2,7 @@
 this machine, one after the other, in several rounds.
 
     ./dev bench peers               three rounds
-    ./dev bench peers --percent 20  the same with shorter runs, under ten minutes
+    ./dev bench peers --percent 20  the same with shorter runs
     ./dev bench peers quick         one round with fewer sessions, under two minutes
     ./dev bench peers --only open,leader --beside etcd
     ./dev bench peers --out FILE    writes the figures there, as JSON
