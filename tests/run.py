@@ -431,6 +431,10 @@ def all_tests():
             swarm('sim', 'bin', 'build/bin/baton-sim', 'bin', 1, 200),
             # Two opens are answered out of order, with a grant between them.
             swarm('sim', 'kept', 'build/bin/baton-sim', 'bin', 1539, 1539),
+            # A watch is at a node without data when the others get a leader.
+            swarm('sim', 'alone', 'build/bin/baton-sim', 'bin', 700134, 700134),
+            # A node is added again, and votes in a term of its former life.
+            swarm('sim', 'again', 'build/bin/baton-sim', 'bin', 700384, 700384),
             swarm('sim', 'debug', 'build/debug/sim/baton-sim', 'debug',
                   201, 220),
             swarm('lmdb', 'release', lmdb % 'release', lmdb % 'release', 1, 50),

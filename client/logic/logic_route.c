@@ -301,6 +301,7 @@ void route_is_leader(struct route *r, uint32_t from)
     ASSERT(from < r->endpoints_n);
     r->leader = from;
     r->turn = from;
+    r->endpoints[from].alone_until_ms = 0;
 }
 
 void route_up(struct route *r, uint32_t at, uint32_t node)

@@ -29,3 +29,11 @@ bool facts_get(const struct map *facts, uint64_t key, uint64_t *out_value)
     }
     return known != NULL;
 }
+
+void facts_drop(struct map *facts, uint64_t key)
+{
+    const void *known = map_get(facts, key);
+    if (known != NULL) {
+        (void)map_take(facts, key, known);
+    }
+}

@@ -9,5 +9,6 @@
 uint64_t facts_first(struct map *facts, uint64_t key, uint64_t value);
 /* False: no value. */
 bool facts_get(const struct map *facts, uint64_t key, uint64_t *out_value);
+void facts_drop(struct map *facts, uint64_t key);
 
 #endif

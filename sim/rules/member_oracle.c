@@ -211,6 +211,10 @@ static void count_change(struct sim_world *w, const struct sim_members *before,
             w->nodes[id].anew = w->nodes[id].forgot;
             w->nodes[id].member_us = w->now_us;
         }
+        if ((came & 1u << id) != 0 && w->nodes[id].anew) {
+            raft_seen_added_again(w->raft, id,
+                                  raft_term_now(node_raft(w->nodes[by].real)));
+        }
     }
 }
 

@@ -123,6 +123,7 @@ struct raft_oracle {
     struct map chains;   /* (index, term) -> chain */
     struct map payloads; /* the same -> hash of the payload */
     struct map votes;    /* (term, node) -> candidate */
+    raft_term voted_max; /* the highest term in `votes` */
     /* the same, for nodes that had lost their data */
     struct map hollow_votes;
     /* (term, node) that campaigned at the leader's request */
@@ -183,6 +184,8 @@ void raft_seen_step(struct sim_node *n, struct node_seen *seen);
 /* Returns when the first leader of a later term was elected; UINT64_MAX: none
  * was. */
 uint64_t raft_seen_deposed_us(const struct raft_oracle *o, raft_term term);
+/* A node without data was added again under its number, in this term. */
+void raft_seen_added_again(struct raft_oracle *o, raft_id id, raft_term term);
 /* The node leads this term. */
 void raft_seen_leader(struct sim_node *n, struct node_seen *seen,
                       raft_term term);

@@ -222,6 +222,15 @@ void raft_seen_step(struct sim_node *n, struct node_seen *seen)
 
 /* --- messages ------------------------------------------------------------- */
 
+/* Its votes for later terms were those of another member. They can't elect
+ * anybody: their candidates lack the committed removal of that member. */
+void raft_seen_added_again(struct raft_oracle *o, raft_id id, raft_term term)
+{
+    for (raft_term later = term + 1; later <= o->voted_max; later++) {
+        facts_drop(&o->votes, raft_seen_key(later, id));
+    }
+}
+
 /* R2: a node votes once per term, and stores the vote before it sends it. */
 static void check_vote(struct sim_node *n, raft_term term, raft_id candidate)
 {
@@ -229,6 +238,7 @@ static void check_vote(struct sim_node *n, raft_term term, raft_id candidate)
     raft_term durable = sim_disk_term(n->disk, &vote);
     uint64_t first = facts_first(&n->world->raft->votes,
                                  raft_seen_key(term, n->id), candidate);
+    n->world->raft->voted_max = max_u64(n->world->raft->voted_max, term);
     if (first != candidate) {
         sim_world_fail(n->world, SIM_UNSAFE, "R2",
                        "node %u votes for %u in term %llu, after %llu", n->id,

@@ -193,6 +193,9 @@ static void route_finds_a_node_with_the_answer(void **state)
     assert_false(route_has_other(&r, 0, 1000));
     assert_int_equal(route_any(&r, 0, 1000), 0);
     assert_true(route_has_other(&r, 0, 1000 + ROUTE_ALONE_MS));
+    /* A node that answers as the leader is no longer alone. */
+    route_is_leader(&r, 2);
+    assert_int_equal(route_any(&r, 0, 1000), 2);
 }
 
 int main(void)
