@@ -234,11 +234,11 @@ void raft_seen_added_again(struct raft_oracle *o, raft_id id, raft_term term)
 /* R2: a node votes once per term, and stores the vote before it sends it. */
 static void check_vote(struct sim_node *n, raft_term term, raft_id candidate)
 {
+    n->world->raft->voted_max = max_u64(n->world->raft->voted_max, term);
     raft_id vote = 0;
     raft_term durable = sim_disk_term(n->disk, &vote);
     uint64_t first = facts_first(&n->world->raft->votes,
                                  raft_seen_key(term, n->id), candidate);
-    n->world->raft->voted_max = max_u64(n->world->raft->voted_max, term);
     if (first != candidate) {
         sim_world_fail(n->world, SIM_UNSAFE, "R2",
                        "node %u votes for %u in term %llu, after %llu", n->id,
