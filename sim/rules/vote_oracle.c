@@ -259,11 +259,16 @@ static void note_heard(struct sim_node *n, raft_id from, struct bytes frame)
 {
     struct bond_seen *bond = &raft_seen_of(n)->bond;
     const uint64_t now_ms = sim_clock_ms(&n->clock, n->world->now_us);
-    if (raft_last_contact_ms(node_raft(n->real)) != now_ms) {
+    const struct raft *raft = node_raft(n->real);
+    const uint64_t type = peek_value(frame, FIELD_TYPE);
+    const bool leads =
+        type == RAFT_APPEND || type == RAFT_HEARTBEAT || type == RAFT_SNAPSHOT;
+    if (!leads || peek_value(frame, FIELD_TERM) != raft_term_now(raft) ||
+        raft_last_contact_ms(raft) != now_ms) {
         return;
     }
     bond->released = (bond->broken >> from & 1) != 0;
-    if (peek_value(frame, FIELD_TYPE) == RAFT_HEARTBEAT) {
+    if (type == RAFT_HEARTBEAT) {
         const uint64_t binds_ms = peek_value(frame, FIELD_BINDS_MS);
         bond->until_ms = now_ms + (binds_ms != 0 ? binds_ms : n->election_ms);
     }
