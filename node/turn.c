@@ -9,9 +9,8 @@
 #define STOP_TRANSFER_MS 800u
 #define FAIL_HANDOVER_MS 300u
 /* Limits for the inputs of a turn, and again for its reads before and after it
- * applies entries. The last one may
- * exceed them. Heartbeats leave at the end of a turn, so it must be short
- * compared with an election timeout. */
+ * applies entries. The last input or read may exceed them. Heartbeats leave at
+ * the end of a turn, so it must be short compared with an election timeout. */
 #define WORK_MAX   1024u
 #define WORK_BYTES (1u << 20)
 /* Each client needs system calls, which cost more than its request. */

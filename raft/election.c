@@ -52,9 +52,8 @@ void raft_election_reset(struct raft *r, uint64_t now_ms)
 }
 
 /* A broken stream proves nothing: a firewall can reset it while the leader
- * lives. So we stay bound as the leader's quorum lease needs it (R15), and give
- * up only the rest of our promise. Half a heartbeat later, the others' bonds
- * have ended, too. */
+ * lives. So we still refuse votes while its quorum lease may last (R15). We ask
+ * for pre-votes half a heartbeat after that, when the others may vote, too. */
 void raft_election_cut(struct raft *r)
 {
     ASSERT(r->leader != 0);
@@ -75,10 +74,9 @@ void raft_election_heard(struct raft *r, const struct raft_message *m,
     r->early_ms = 0;
     if (r->options.check_quorum) {
         /* Only a heartbeat's answer prolongs the quorum lease. */
-        const uint64_t binds_ms = m->type != RAFT_HEARTBEAT ? 0
-                                  : m->binds_ms == 0
-                                      ? timeout_ms
-                                      : min_u64(m->binds_ms, timeout_ms);
+        const uint64_t stated_ms =
+            m->binds_ms != 0 ? min_u64(m->binds_ms, timeout_ms) : timeout_ms;
+        const uint64_t binds_ms = m->type == RAFT_HEARTBEAT ? stated_ms : 0;
         r->bound_ms = max_u64(r->bound_ms, now_ms + binds_ms);
         r->promised_ms = max_u64(r->promised_ms, now_ms + timeout_ms);
     }

@@ -229,7 +229,7 @@ static void request_renew(struct node *n, uint64_t conn,
         .id = request->id,
         .deadline_ms = node_deadline_of(n, request),
         .received_ms = n->now_ms,
-        .epoch = raft_term_now(n->raft),
+        .term = raft_term_now(n->raft),
         .lease = request->renew->lease,
         .cursor = request->renew->number,
     };

@@ -502,13 +502,12 @@ static enum baton_status build(struct node *n, const struct named_read *named,
 }
 
 /* Serves a heartbeat after a round confirmed that we lead. It counts from its
- * arrival (S5). */
-/* We may have proposed the lease's expiry during the round. After our term we
- * no longer know that, and the next leader may commit it. */
+ * arrival (S5). If our term has ended, we refuse: we may have proposed the
+ * lease's expiry during the round, and the next leader may commit that. */
 static void serve_renew(struct node *n, const struct read *read)
 {
     struct lease_view lease;
-    if (!node_was_leading(n) || raft_term_now(n->raft) != read->epoch) {
+    if (!node_was_leading(n) || raft_term_now(n->raft) != read->term) {
         refuse(n, read, BATON_NOT_LEADER, REASON_NONE, 0);
     } else if (registry_lease(n->registry, read->lease, &lease) != BATON_OK ||
                lease.ended) {

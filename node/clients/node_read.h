@@ -41,7 +41,10 @@ struct read {
     uint64_t deadline_ms;
     uint64_t received_ms;
     uint64_t session;
-    uint64_t epoch; /* RENEW: the term in which it arrived */
+    union {
+        uint64_t epoch;
+        uint64_t term; /* RENEW: the term in which it arrived */
+    };
     uint64_t lease;
     uint64_t cursor; /* RENEW: its number */
     uint64_t since;  /* SHARED, like the last four: see GetShared */

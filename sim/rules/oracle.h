@@ -53,11 +53,11 @@ void oracle_states_end(struct sim_world *w);
 
 /* A node sends a message to a peer, or to a client. */
 void oracle_peer_send(struct sim_node *n, raft_id to, struct bytes body);
+void oracle_client_send(struct sim_node *n, const struct sim_stream *s,
+                        struct bytes body);
 /* A node has handled this input, which may bind it to its leader. */
 struct transport_input;
 void oracle_bond(struct sim_node *n, const struct transport_input *input);
-void oracle_client_send(struct sim_node *n, const struct sim_stream *s,
-                        struct bytes body);
 
 /* --- frame_oracle.c: encoding of messages --------------------------------- */
 

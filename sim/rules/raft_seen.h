@@ -69,11 +69,11 @@ struct prevote_seen {
     struct prevote_now before;
 };
 
-/* What a follower owes its leader, if its stream to that breaks. */
+/* Decides when a follower may vote after its stream to the leader broke. */
 struct bond_seen {
     uint32_t broken; /* set of peers to which its stream is broken */
-    bool released; /* that to its leader was, since it last heard the leader */
-    uint64_t until_ms; /* the end of what heartbeats asked for, by its clock */
+    bool released;   /* the leader's was broken at or after its last message */
+    uint64_t until_ms; /* the last heartbeat binds it until then */
 };
 
 struct node_seen {
