@@ -14,7 +14,7 @@
 import os
 
 from baton_build import compile_commands, hold_build_lock, install_rules
-from baton_build import deb_rule, program_rules, purity_rule
+from baton_build import deb_rule, program_rules, purity_rule, small_struct_flags
 from catalog import USES
 from version import VERSION
 
@@ -103,7 +103,7 @@ for variant, flags in VARIANTS.items():
     # also have plain code, so that the other programs link quickly.
     env['WHOLE'] = variant == 'release' and 'clang' not in env['CC']
     if env['WHOLE']:
-        env.Append(LINKFLAGS=['-fno-lto'])
+        env.Append(LINKFLAGS=['-fno-lto'], CCFLAGS=small_struct_flags(env))
     environments[variant] = env
     for folder in USES:
         if os.path.exists(os.path.join(folder, 'SConscript')):

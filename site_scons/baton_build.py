@@ -65,6 +65,17 @@ def whole_env(env):
     return made
 
 
+def small_struct_flags(env):
+    """Baton passes and clears many small structs, which gcc does slowly. It
+    joins two registers to a vector by way of the stack, where the load waits
+    for both stores. On x86 it clears with `rep stos`, which starts slowly. A
+    node's loop takes a tenth less time without the two."""
+    machine = subprocess.check_output(
+        env.subst('$CC').split() + ['-dumpmachine'], text=True)
+    return ['-fno-tree-slp-vectorize'] + (
+        ['-mstringop-strategy=libcall'] if machine.startswith('x86_64') else [])
+
+
 def generated_env(env):
     """For protoc-c's code, which shifts into the sign bit and has warnings."""
     made = env.Clone()
