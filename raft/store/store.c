@@ -9,10 +9,6 @@
 static void add(struct store *s, struct store_op op, struct bytes key,
                 struct bytes data)
 {
-    ASSERT(key.n <= STORE_ROW_KEY_BYTES_MAX);
-    ASSERT(data.n <= STORE_DATA_BYTES_MAX);
-    op.key_n = (uint32_t)key.n;
-    op.data_n = (uint32_t)data.n;
     if (!store_tape_fits(&s->tapes[s->fill], key.n + data.n)) {
         store_exit(s,
                    "a checkpoint is larger than the memory for it: raise "

@@ -45,6 +45,7 @@ void store_tape_rewind(struct store_tape *tape)
     tape->committed = 0;
     tape->open = 0;
     tape->end = sizeof(struct store_batch);
+    tape->derived = NULL;
 }
 
 void store_tape_shrink(struct store_tape *tape)
@@ -67,18 +68,31 @@ bool store_tape_fits(const struct store_tape *tape, size_t bytes_n)
 void store_tape_add(struct store_tape *tape, const struct store_op *op,
                     struct bytes key, struct bytes data)
 {
-    ASSERT(op->key_n == key.n);
-    ASSERT(op->data_n == data.n);
-    size_t bytes = padded(sizeof(*op) + key.n + data.n);
+    ASSERT(key.n <= STORE_ROW_KEY_BYTES_MAX);
+    ASSERT(data.n <= STORE_DATA_BYTES_MAX);
+    const size_t bytes = padded(sizeof(*op) + key.n + data.n);
     ASSERT(bytes <= tape->bytes_max - tape->end);
     uint8_t *at = tape->memory + tape->end;
-    __builtin_memcpy(at, op, sizeof(*op));
+    struct store_op *own = (struct store_op *)(void *)at;
+    __builtin_memset(at + bytes - 8, 0, 8); /* the padding */
+    *own = (struct store_op){.type = op->type,
+                             .kind = op->kind,
+                             .index = op->index,
+                             .term = op->term,
+                             .time_ms = op->time_ms,
+                             .chain = op->chain,
+                             .key_n = (uint32_t)key.n,
+                             .data_n = (uint32_t)data.n};
     store_copy(at + sizeof(*op), key.data, key.n);
     store_copy(at + sizeof(*op) + key.n, data.data, data.n);
-    for (size_t i = sizeof(*op) + key.n + data.n; i < bytes; i++) {
-        at[i] = 0;
-    }
     tape->end += bytes;
+    if ((op->kind & STORE_KIND_DERIVED) == 0) {
+        tape->derived = NULL;
+        return;
+    }
+    ASSERT(op->chain == 0);
+    tape->derived = tape->derived != NULL ? tape->derived : own;
+    tape->derived->chain += bytes;
 }
 
 void store_tape_close(struct store_tape *tape, uint64_t number, uint64_t now_us,
@@ -96,6 +110,7 @@ void store_tape_close(struct store_tape *tape, uint64_t number, uint64_t now_us,
     tape->committed = tape->end;
     tape->open = tape->end;
     tape->end += sizeof(struct store_batch);
+    tape->derived = NULL;
 }
 
 static bool ops_sound(struct bytes ops)
@@ -186,6 +201,9 @@ size_t store_tape_lasting(struct bytes batches, uint8_t *out)
                 __builtin_memcpy(out + n + head.bytes, op, bytes);
                 head.bytes += bytes;
                 any = true;
+            } else {
+                ASSERT(op->chain >= bytes);
+                walk.at += op->chain - bytes;
             }
         }
         __builtin_memcpy(out + n, &head, sizeof head);

@@ -48,6 +48,8 @@ struct store_op {
     uint64_t index;
     uint64_t term;
     uint64_t time_ms; /* time of the entry, or the promise */
+    /* The entry's. The first of derived operations in a row has their bytes
+     * here, so that the journal skips them without reading each. */
     uint64_t chain;
     uint32_t key_n;
     uint32_t data_n;
@@ -69,6 +71,8 @@ struct store_tape {
     size_t committed;
     size_t open;
     size_t end;
+    /* The open batch ends with derived operations, from this one on. */
+    struct store_op *derived;
 };
 
 /* Returns 0 or errno. */
@@ -83,8 +87,8 @@ void store_tape_rewind(struct store_tape *tape);
 /* Returns the memory of an empty tape that grew large. Its content is lost. */
 void store_tape_shrink(struct store_tape *tape);
 
-/* Adds an operation to the open batch, and copies key and data after it. A full
- * tape is a bug in the caller, which ignored store_room(). */
+/* Adds an operation to the open batch, with key and data and their lengths. A
+ * full tape is a bug in the caller, which ignored store_room(). */
 void store_tape_add(struct store_tape *tape, const struct store_op *op,
                     struct bytes key, struct bytes data);
 

@@ -191,7 +191,7 @@ static void add_batch(struct store_tape *tape, uint64_t number)
 {
     const struct bytes key = {(const uint8_t *)"key", 3};
     const struct bytes none = {NULL, 0};
-    struct store_op put = {.type = STORE_OP_PUT_ROW, .key_n = 3, .data_n = 70};
+    struct store_op put = {.type = STORE_OP_PUT_ROW};
     struct store_op end = {.type = STORE_OP_PROMISE};
     store_tape_add(tape, &put, key, text(number, 70));
     store_tape_add(tape, &end, none, none);
@@ -218,6 +218,45 @@ static void only_whole_batches_are_sound(void **state)
     store_tape_fini(&tape);
 }
 
+/* Adds two batches of four operations. A set bit of `derived` makes one
+ * derived, or leaves it out. */
+static void add_mixed(struct store_tape *tape, uint32_t derived, bool left_out)
+{
+    for (uint32_t i = 0; i < 8; i++) {
+        const bool is_derived = (derived >> i & 1) != 0;
+        const struct store_op op = {.type = STORE_OP_EVENT,
+                                    .kind = is_derived ? STORE_KIND_DERIVED : 0,
+                                    .index = i};
+        if (!is_derived || !left_out) {
+            store_tape_add(tape, &op, (struct bytes){NULL, 0}, text(i, 5 * i));
+        }
+        if (i % 4 == 3) {
+            store_tape_close(tape, 1 + i / 4, 0, false);
+        }
+    }
+}
+
+static void derived_operations_skip_the_journal(void **state)
+{
+    (void)state;
+    for (uint32_t derived = 0; derived < 256; derived++) {
+        struct store_tape all = {.memory = NULL};
+        struct store_tape lasting = {.memory = NULL};
+        uint8_t out[1024];
+        assert_int_equal(store_tape_init(&all, sizeof out), 0);
+        assert_int_equal(store_tape_init(&lasting, sizeof out), 0);
+        memset(all.memory, 0xff, sizeof out); /* the padding must be cleared */
+        add_mixed(&all, derived, false);
+        add_mixed(&lasting, derived, true);
+        const size_t n =
+            store_tape_lasting((struct bytes){all.memory, all.committed}, out);
+        assert_int_equal(n, derived == 255 ? 0 : lasting.committed);
+        assert_memory_equal(out, lasting.memory, n);
+        store_tape_fini(&all);
+        store_tape_fini(&lasting);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -227,6 +266,7 @@ int main(void)
         cmocka_unit_test(damage_is_no_end),
         cmocka_unit_test(earlier_starts_dont_count),
         cmocka_unit_test(only_whole_batches_are_sound),
+        cmocka_unit_test(derived_operations_skip_the_journal),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
