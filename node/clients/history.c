@@ -72,7 +72,8 @@ static void forget_first(struct history *h)
     h->first++;
 }
 
-void history_put(struct history *h, uint64_t revision, struct bytes batch)
+void history_put(struct history *h, uint64_t revision, struct bytes batch,
+                 bool lagging)
 {
     ASSERT(h->first == h->end || revision > record_at(h, h->end - 1)->revision);
     if (batch.n > h->bytes_n / 2) {
@@ -81,7 +82,8 @@ void history_put(struct history *h, uint64_t revision, struct bytes batch)
     }
     uint64_t at = h->head;
     size_t offset = (size_t)(at % h->bytes_n);
-    if (offset + batch.n > h->bytes_n) {
+    if (offset + batch.n > h->bytes_n ||
+        (!lagging && offset >= HISTORY_USUAL_BYTES)) {
         at += h->bytes_n - offset;
     }
     while (h->first < h->end &&

@@ -2,12 +2,17 @@
  * them here, and older ones from the disk.
  *
  * A ring of bytes with an index by revision. The oldest batches make room for
- * new ones. Revisions without events aren't stored. Owns its memory. Views are
- * valid until the next put. */
+ * new ones. Revisions without events aren't stored. While no watch lags, the
+ * ring wraps after HISTORY_USUAL_BYTES: that part stays in the processor's
+ * cache, and the rest takes no memory until it is needed.
+ *
+ * Owns its memory. Views are valid until the next put. */
 #ifndef NODE_CLIENTS_HISTORY_H
 #define NODE_CLIENTS_HISTORY_H
 
 #include "proto/base.h"
+
+#define HISTORY_USUAL_BYTES (4u << 20)
 
 struct history;
 
@@ -18,8 +23,9 @@ void history_free(struct history *h);
  * install. */
 void history_reset(struct history *h, uint64_t from);
 /* Adds a batch. Revisions must rise. A batch larger than the ring empties
- * it. */
-void history_put(struct history *h, uint64_t revision, struct bytes batch);
+ * it. `lagging`: a watch is behind, so use the whole ring. */
+void history_put(struct history *h, uint64_t revision, struct bytes batch,
+                 bool lagging);
 /* Replaces that revision's batch, if the history has a longer one. */
 void history_shorten(struct history *h, uint64_t revision, struct bytes batch);
 /* Drops the batches before `first`. */

@@ -44,6 +44,11 @@ uint32_t watches_count(const struct watches *ws)
     return ws->n;
 }
 
+bool watches_lag(const struct watches *ws)
+{
+    return ws->active_n > 0;
+}
+
 /* Returns the hash chain of watches with the same filter. */
 static uint32_t chain_of(enum watch_kind kind, struct bytes namespace_name,
                          struct bytes group, uint64_t lease)

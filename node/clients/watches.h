@@ -122,6 +122,8 @@ void watches_send_away(const struct watches *ws, struct transport *transport,
 bool watches_next(struct watches *ws, uint32_t *cursor,
                   struct watch_asker *out_asker, Pb__Watch *out_filter);
 uint32_t watches_count(const struct watches *ws);
+/* True if a watch isn't LIVE. */
+bool watches_lag(const struct watches *ws);
 
 /* True if the event matches the filter, whose names are keys
  * (session/table/alike.h). GetEvents uses it, too. */

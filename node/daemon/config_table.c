@@ -45,7 +45,7 @@ static const struct setting table[] = {
     {"reserve-mb", NUMBER(reserve_mb, 0, 65536), "16", "Disk space reserved for an orderly stop when the disk is full, MiB."},
     {"queue-mb", NUMBER(queue_mb, 16, 65536), "128", "Data that may wait for the disk, MiB."},
     {"entries-mb", NUMBER(entries_mb, 8, 65536), "64", "Log entries in memory for slow peers, MiB."},
-    {"events-mb", NUMBER(events_mb, 1, 65536), "32", "History in memory for slow watches, MiB."},
+    {"events-mb", NUMBER(events_mb, 1, 65536), "32", "History in memory for slow watches, MiB. 4 are used while none lags."},
     {"events-keep", NUMBER(events_keep, 1, 1000000000000), "1000000", "History on disk, in log entries. The lower of the two limits applies."},
     {"events-keep-hours", NUMBER(events_keep_hours, 1, 1000000), "168", "History on disk, in hours."},
     {"checkpoint-entries", NUMBER(checkpoint_entries, 16, 131072), "8192", "Log entries from one checkpoint to the next. Equal on all nodes."},

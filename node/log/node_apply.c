@@ -135,7 +135,7 @@ static void publish(struct node *n, const Pb__Command *command,
     size_t len = codec_encode(&batch->base, n->frame, FRAME_SCRATCH_BYTES);
     ASSERT(len > 0);
     struct bytes encoded = {n->frame, len};
-    history_put(n->history, n->applied, encoded);
+    history_put(n->history, n->applied, encoded, watches_lag(n->watches));
     node_events_put(n, encoded);
     node_feed_put(n, batch, kinds);
     struct watch_env env = node_watch_env(n);

@@ -16,13 +16,19 @@ static uint32_t next_random(uint32_t *x)
     return *x >> 8;
 }
 
-static void put(struct history *h, uint64_t revision, size_t n)
+static void put_while(struct history *h, uint64_t revision, size_t n,
+                      bool lagging)
 {
     uint8_t bytes[8192];
     for (size_t i = 0; i < n; i++) {
         bytes[i] = (uint8_t)(revision * 13 + i);
     }
-    history_put(h, revision, (struct bytes){bytes, n});
+    history_put(h, revision, (struct bytes){bytes, n}, lagging);
+}
+
+static void put(struct history *h, uint64_t revision, size_t n)
+{
+    put_while(h, revision, n, true);
 }
 
 static void assert_batch(struct bytes batch, uint64_t revision, size_t n)
@@ -208,6 +214,39 @@ static void test_the_index_grows(void **state)
     history_free(h);
 }
 
+/* Each lap keeps at least the usual bytes, and all of them are intact. */
+static void test_only_a_lagging_watch_takes_the_whole_ring(void **state)
+{
+    (void)state;
+    const size_t n = 4096;
+    const uint64_t usual_n = HISTORY_USUAL_BYTES / n;
+    const struct {
+        bool lagging;
+        uint64_t puts_n;
+        uint64_t kept_n;
+    } steps[] = {
+        {false, 5 * usual_n + 7, usual_n},
+        {true, 9 * usual_n, 4 * usual_n},
+        {false, 2 * usual_n, usual_n},
+    };
+    struct history *h = history_new(4 * HISTORY_USUAL_BYTES);
+    uint64_t last = 0;
+    for (size_t s = 0; s < countof(steps); s++) {
+        for (uint64_t i = 0; i < steps[s].puts_n; i++) {
+            put_while(h, ++last, n, steps[s].lagging);
+            assert_true(last + 1 - history_from(h) >= min_u64(last, usual_n));
+        }
+        assert_int_equal(last + 1 - history_from(h), steps[s].kept_n);
+        for (uint64_t i = history_from(h); i <= last; i++) {
+            uint64_t revision = 0;
+            struct bytes batch;
+            assert_true(history_get(h, i, &revision, &batch));
+            assert_batch(batch, i, n);
+        }
+    }
+    history_free(h);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -218,6 +257,7 @@ int main(void)
         cmocka_unit_test(test_many_small_ones),
         cmocka_unit_test(test_same_as_a_list),
         cmocka_unit_test(test_the_index_grows),
+        cmocka_unit_test(test_only_a_lagging_watch_takes_the_whole_ring),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

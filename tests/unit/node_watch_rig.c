@@ -214,7 +214,7 @@ void rig_publish(struct rig *r)
     assert_non_null(batch);
     size_t n = codec_encode(&batch->base, r->frame, 2u << 20);
     assert_true(n > 0);
-    history_put(r->history, r->kit.index, (struct bytes){r->frame, n});
+    history_put(r->history, r->kit.index, (struct bytes){r->frame, n}, true);
     store_put_event(r->store, r->kit.index, (struct bytes){r->frame, n});
     struct watch_env env = env_of(r);
     watches_publish(r->ws, &env, out->events, batch);
