@@ -212,7 +212,7 @@ static bool due_sweep(const struct registry *r, slot s, slot *at,
 }
 
 /* Proposes several parts at once: a relay with 100,000 sessions is swept in
- * fifty rounds instead of 1,500. Leases share a round evenly. Their sessions
+ * 200 rounds instead of 1,500. Leases share a round evenly. Their sessions
  * are mixed in the rows, so one lease after the other would make the store
  * write each page again for each of them. */
 static uint32_t due_sweeps(const struct registry *r, slot s, Pb__Command *out,

@@ -1,7 +1,7 @@
 /* due.h - deadlines of objects, and the sessions to rescore.
  *
- * The leader proposes up to 256 due entries a turn. One entry detaches 64
- * sessions, or ends the grace of one. The formula of promise 30 in
+ * The leader proposes due entries for up to 512 sessions a turn. One entry
+ * detaches 64 sessions, or ends the grace of one. The formula of promise 30 in
  * docs/guarantees.md follows from these numbers. */
 #ifndef SESSION_DUE_H
 #define SESSION_DUE_H

@@ -71,13 +71,13 @@ struct registry_limits {
 #define EVENTS_MAX         512
 #define SWEEP_MAX          64   /* sessions in one SweepLease */
 #define TOUCHED_MAX        4096 /* leases in one Touched */
-#define DUE_MAX            256
+#define DUE_MAX            512
 #define WINDOW_REPLIES_MAX 8192 /* of one client, not yet acknowledged */
 #define STATE_BYTES_MAX    65536
 #define TEXT_BYTES_MAX     256
 /* The leader's own commands in flight change about so many sessions at most. A
  * client's command waits behind them in the log. */
-#define DUE_SESSIONS_MAX 2048
+#define DUE_SESSIONS_MAX 512
 
 struct registry_entry {
     uint64_t index;

@@ -12,7 +12,7 @@
 #include "tests/lab/lab.h"
 #include "tests/unit/assert_stub.h"
 
-#define SESSIONS (5 * DUE_SESSIONS_MAX / 2)
+#define SESSIONS (10 * DUE_SESSIONS_MAX)
 #define TTL_MS   2000u
 
 static struct lab lab;
