@@ -81,6 +81,9 @@ static void carve_indexes(struct carve *c, struct registry *r)
     r->tab_links.high = l->sessions_n; /* the sessions' pool hands out slots */
     carve_table(c, &r->tabs, l->sessions_n, offsetof(struct tab_link, hash),
                 offsetof(struct tab_link, next));
+    carve_pool(c, &r->stakes, sizeof(struct stake), l->sessions_n);
+    carve_table(c, &r->stake_table, l->sessions_n, offsetof(struct stake, hash),
+                offsetof(struct stake, hash_next));
 }
 
 static void carve_shared(struct carve *c, struct registry *r)

@@ -113,13 +113,16 @@ static void set_capabilities(struct registry *r, slot session,
     dirty_mark(r, OBJECT_SESSION, session);
 }
 
-static void set_observer(struct session *s, bool observer)
+static void set_observer(struct registry *r, slot session, bool observer)
 {
+    struct session *s = session_at(r, session);
+    stakes_remove(r, session);
     if (observer) {
         s->object.flags |= FLAG_OBSERVER;
     } else {
         s->object.flags &= (uint16_t)~FLAG_OBSERVER;
     }
+    stakes_add(r, session);
 }
 
 static uint64_t parent_asked(const Pb__OpenSession *c)
@@ -158,11 +161,11 @@ void session_open(struct apply *a, const Pb__Command *command)
                                  .device = place.device,
                                  .lease = a->lease,
                                  .tab = check_bytes(c->tab),
+                                 .observer = c->observer,
                              });
     struct session *session = session_at(r, s);
     session->opened_ms = a->time_ms;
     memcpy(session->secret, c->secret.data, sizeof session->secret);
-    set_observer(session, c->observer);
     if (op_has_parent(command)) {
         parents_add(r, s, parent_asked(c));
     }
@@ -249,7 +252,7 @@ void session_update(struct apply *a, const Pb__Command *command)
         return;
     }
     if (c->set_observer) {
-        set_observer(session, c->observer);
+        set_observer(r, s, c->observer);
     }
     if (op_sets_features(command)) {
         features_set(r, session, c->features, c->n_features);

@@ -195,34 +195,31 @@ bool access_owns(const struct registry *r, uint32_t identity, uint64_t owner)
     return owner == own->owner || owner == own->certificate_owner;
 }
 
-uint64_t access_lease_offender(const struct registry *r, uint32_t identity,
+uint32_t access_stake_lacks(const struct registry *r, uint32_t identity,
+                            uint32_t stake, struct bytes *out_namespace)
+{
+    const struct stake *own = stake_at(r, stake);
+    const uint32_t needs =
+        own->candidates_n > 0 ? VERB_REGISTER | VERB_LEAD : VERB_REGISTER;
+    uint8_t room[NAME_BYTES_MAX + 1];
+    *out_namespace =
+        name_get(&r->names, namespace_at(r, own->namespace_)->name);
+    return needs & ~access_verbs(r, identity, alike_key(*out_namespace, room));
+}
+
+uint32_t access_lease_offender(const struct registry *r, uint32_t identity,
                                uint32_t lease)
 {
     const uint32_t both = VERB_REGISTER | VERB_LEAD;
-    const struct lease *l = lease_at(r, lease);
-    if ((access_verbs(r, identity, (struct bytes){NULL, 0}) & both) == both) {
+    struct bytes name = {NULL, 0};
+    if ((access_verbs(r, identity, name) & both) == both) {
         return 0;
     }
-    const struct namespace_ *last = NULL;
-    uint32_t verbs = 0;
-    slot s = l->sessions;
-    for (uint32_t i = 0; i < l->sessions_n; i++) {
-        const struct session *session = session_at(r, s);
-        const struct namespace_ *ns =
-            group_namespace(r, device_at(r, session->device)->group);
-        if (ns != last) {
-            uint8_t room[NAME_BYTES_MAX + 1];
-            verbs = access_verbs(
-                r, identity, alike_key(name_get(&r->names, ns->name), room));
-            last = ns;
-        }
-        const bool observer = (session->object.flags & FLAG_OBSERVER) != 0;
-        if (((observer ? VERB_REGISTER : both) & ~verbs) != 0) {
-            return session->id;
-        }
-        s = session->lease_next;
+    slot s = lease_at(r, lease)->stakes;
+    while (s != 0 && access_stake_lacks(r, identity, s, &name) == 0) {
+        s = stake_at(r, s)->next;
     }
-    return 0;
+    return s;
 }
 
 /* --- invariants ----------------------------------------------------------- */

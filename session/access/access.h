@@ -53,9 +53,13 @@ uint64_t access_owner_of(const char *actor);
 /* True if the identity opened it, or its certificate did before that had an
  * identity. */
 bool access_owns(const struct registry *r, uint32_t identity, uint64_t owner);
-/* Returns a session on the lease in that slot for which the identity lacks a
- * verb; 0: there is none. O(sessions). */
-uint64_t access_lease_offender(const struct registry *r, uint32_t identity,
+/* Returns the verbs that the identity lacks for the sessions of a stake
+ * (session/table/stakes.h), and their namespace. */
+uint32_t access_stake_lacks(const struct registry *r, uint32_t identity,
+                            uint32_t stake, struct bytes *out_namespace);
+/* Returns a stake of the lease in that slot for which it lacks a verb; 0: there
+ * is none. O(the lease's namespaces). */
+uint32_t access_lease_offender(const struct registry *r, uint32_t identity,
                                uint32_t lease);
 
 /* Answers GetAccess. Arrays are in `arena`, which must have ACCESS_PAGE_BYTES

@@ -2,11 +2,12 @@
 
 #include "proto/codec.h"
 #include "session/table/alike.h"
+#include "session/table/state.h"
 #include "session/views.h"
 
 #define NO_SUCH_ID UINT64_MAX
-/* A walk over fewer sessions costs less than a lost memo of a larger lease. */
-#define MEMO_SESSIONS_MIN 64u
+/* A walk over fewer stakes costs less than a lost memo of a larger lease. */
+#define MEMO_STAKES_MIN 8u
 
 static const struct access_verdict allowed = {.status = BATON_OK};
 
@@ -85,22 +86,21 @@ static bool see_session(const struct judging *j, uint64_t *id,
     return false;
 }
 
-/* Judges whether the session, if it is on that lease, may stay there. */
-static struct access_verdict may_carry(const struct judging *j, uint64_t lease,
-                                       uint64_t id)
+/* Judges whether the sessions of a stake, if it still is that lease's, may stay
+ * there. */
+static struct access_verdict may_carry(const struct judging *j,
+                                       const struct lease_view *lease,
+                                       uint32_t stake)
 {
-    struct session_view session;
-    if (id == 0 || registry_session(j->r, id, &session) != BATON_OK ||
-        session.lease != lease) {
-        return allowed;
+    struct access_verdict verdict = {.status = BATON_NOT_ALLOWED,
+                                     .reason = REASON_LEASE_OWNER,
+                                     .lease = lease->id};
+    if (stake != 0 && stake <= j->r->stakes.high &&
+        stake_at(j->r, stake)->lease == lease->slot) {
+        verdict.lacks = access_stake_lacks(j->r, j->identity, stake,
+                                           &verdict.namespace_name);
     }
-    struct access_verdict verdict =
-        need(j, session_verbs(session.observer), session.namespace_name);
-    if (verdict.status != BATON_OK) {
-        verdict.reason = REASON_LEASE_OWNER;
-        verdict.lease = lease;
-    }
-    return verdict;
+    return verdict.lacks != 0 ? verdict : allowed;
 }
 
 /* Heartbeats and commands keep a lease alive, and so the batons of all its
@@ -109,19 +109,19 @@ static struct access_verdict may_keep_alive(const struct judging *j,
                                             const struct lease_view *lease)
 {
     struct lease_memo *memo = &j->memos->all[lease->id % LEASE_MEMOS_N];
-    if (memo->lease == lease->id) {
-        const struct access_verdict verdict =
-            may_carry(j, lease->id, memo->session);
-        if (memo->session == 0 || verdict.status != BATON_OK) {
+    const struct lease *own = lease_at(j->r, lease->slot);
+    if (memo->lease == lease->id && memo->stakes_raised == own->stakes_raised) {
+        const struct access_verdict verdict = may_carry(j, lease, memo->stake);
+        if (memo->stake == 0 || verdict.status != BATON_OK) {
             return verdict;
         }
     }
-    const uint64_t offender =
+    const uint32_t offender =
         access_lease_offender(j->r, j->identity, lease->slot);
-    if (lease->sessions_n >= MEMO_SESSIONS_MIN) {
-        *memo = (struct lease_memo){lease->id, offender};
+    if (own->stakes_n >= MEMO_STAKES_MIN) {
+        *memo = (struct lease_memo){lease->id, own->stakes_raised, offender};
     }
-    return may_carry(j, lease->id, offender);
+    return may_carry(j, lease, offender);
 }
 
 /* `leaves`: the request only gives something up. */

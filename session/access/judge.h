@@ -11,12 +11,13 @@
 
 #include "session/access/access.h"
 
-/* Results for leases with many sessions. Zero it when the rules change. */
+/* Results for leases in many namespaces. Zero it when the rules change. */
 #define LEASE_MEMOS_N 1024u
 struct lease_memos {
     struct lease_memo {
         uint64_t lease;
-        uint64_t session; /* access_lease_offender() */
+        uint32_t stakes_raised; /* of the lease, at that time */
+        uint32_t stake;         /* access_lease_offender() */
     } all[LEASE_MEMOS_N];
 };
 

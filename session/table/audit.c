@@ -220,6 +220,7 @@ static void check_lease(const struct registry *r, slot s)
     ASSERT((l->heap_at != 0) == (ended && l->detached_n < l->sessions_n));
     check_due(r, l->heap_at, DUE_LEASE, s);
     check_ring(r, s);
+    stakes_check(r, s);
 }
 
 static bool live_object(const struct registry *r, enum object_kind kind, slot s)
@@ -387,6 +388,7 @@ static void check_tables(const struct registry *r)
     table_check(&r->leases, &r->pools[OBJECT_LEASE]);
     table_check(&r->nonces, &r->pools[OBJECT_LEASE]);
     table_check(&r->tabs, &r->tab_links);
+    table_check(&r->stake_table, &r->stakes);
     ASSERT(r->namespaces.n == n[OBJECT_NAMESPACE]);
     ASSERT(r->groups.n == n[OBJECT_GROUP]);
     ASSERT(r->devices.n == n[OBJECT_DEVICE]);

@@ -219,7 +219,6 @@ static void load_session_fields(struct registry *r, slot s,
     session->score = row->score;
     session->policy_version = row->policy_version;
     memcpy(session->secret, row->secret.data, sizeof session->secret);
-    session->object.flags |= row->observer ? FLAG_OBSERVER : 0;
     session->object.flags |=
         row->holder_grace_over ? FLAG_HOLDER_GRACE_OVER : 0;
     if ((row->detached_ms | row->cooldown_until_ms | row->demoted_until_ms |
@@ -265,6 +264,7 @@ static bool load_session(struct registry *r, const Pb__SessionRow *row,
                                  .lease = lease,
                                  .tab = check_bytes(row->tab),
                                  .detached = row->detached,
+                                 .observer = row->observer,
                              });
     session_at(r, s)->caps = caps;
     load_session_fields(r, s, row);

@@ -114,6 +114,7 @@ static void ring_in(struct registry *r, struct lease *l, slot s)
     }
     l->sessions_n++;
     l->detached_n += detached;
+    stakes_add(r, s);
 }
 
 /* `detached`: as it was when the session was added. */
@@ -134,6 +135,7 @@ static void ring_out(struct registry *r, struct lease *l, slot s, bool detached)
     l->sessions_n--;
     ASSERT_IMPLIES(detached, l->detached_n > 0);
     l->detached_n -= detached;
+    stakes_remove(r, s);
 }
 
 slot make_session(struct registry *r, const struct session_seed *seed)
@@ -148,6 +150,7 @@ slot make_session(struct registry *r, const struct session_seed *seed)
     session->lease = seed->lease;
     session->tab = put_name(r, seed->tab);
     session->attachment = 1;
+    session->object.flags |= seed->observer ? FLAG_OBSERVER : 0;
     if (seed->detached) {
         session->object.flags |= FLAG_DETACHED;
         r->detached_n++;

@@ -219,8 +219,12 @@ struct lease {
     uint32_t sessions_n;
     uint32_t detached_n; /* of them */
     slot sessions;       /* a ring; detached sessions come last */
-    slot window;         /* newest block; 0: none */
-    slot nonce_next;     /* chain of the nonce table */
+    slot stakes;         /* head of the list: see stakes.h */
+    uint32_t stakes_n;
+    /* How often a stake was made, or got its first candidate. */
+    uint32_t stakes_raised;
+    slot window;     /* newest block; 0: none */
+    slot nonce_next; /* chain of the nonce table */
     uint32_t nonce_hash;
     name_ref label;
     uint32_t window_n; /* replies kept */
@@ -252,6 +256,7 @@ struct session_seed {
     slot lease;
     struct bytes tab;
     bool detached;
+    bool observer;
 };
 slot make_session(struct registry *r, const struct session_seed *seed);
 slot make_lease(struct registry *r, uint64_t id, const uint8_t nonce[16],

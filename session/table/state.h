@@ -5,6 +5,7 @@
  *   find.h     finds them by name or id
  *   tabs.h     finds a device's session by its tab
  *   parents.h  finds sessions by their parent
+ *   stakes.h   finds the namespaces of a lease
  *   names.h    names
  *   pool.h     arrays of objects
  *   table.h    hash tables
@@ -25,6 +26,7 @@
 #include "session/table/objects.h"
 #include "session/table/parents.h"
 #include "session/table/pool.h"
+#include "session/table/stakes.h"
 #include "session/table/table.h"
 
 enum object_kind {
@@ -88,6 +90,8 @@ struct registry {
     struct table leases;
     struct table nonces;
     struct parents parents;
+    struct pool stakes;
+    struct table stake_table;
 
     /* Indexes of scopes with at least this many contenders. Their arrays have
      * the slots of sessions and devices, and are untouched for other scopes. */
@@ -133,6 +137,10 @@ static inline struct lease *lease_at(const struct registry *r, slot s)
 static inline struct window *window_at(const struct registry *r, slot s)
 {
     return pool_at(&r->pools[OBJECT_WINDOW], s);
+}
+static inline struct stake *stake_at(const struct registry *r, slot s)
+{
+    return pool_at(&r->stakes, s);
 }
 
 /* --- dirty.c ----------------------------------------------------------------

@@ -7,7 +7,9 @@
 
 #include <cmocka.h>
 
-#include "session/access/access.h"
+#include "session/access/judge.h"
+#include "session/table/state.h"
+#include "session/views.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/registry_kit.h"
 #include "tests/unit/registry_noise.h"
@@ -204,11 +206,136 @@ static void test_the_limit_leaves_a_way_back(void **state)
     kit_fini(&k);
 }
 
+/* Returns the identity "relay". It may lead in the namespaces "ok*", and
+ * observe in "see*". */
+static uint32_t add_relay(struct kit *k, uint64_t lease)
+{
+    Pb__AccessGrant grants[] = {PB__ACCESS_GRANT__INIT, PB__ACCESS_GRANT__INIT};
+    Pb__ChangeAccess change = PB__CHANGE_ACCESS__INIT;
+    Pb__Command command = PB__COMMAND__INIT;
+    struct credential token = token_number(1);
+    grants[0].namespaces = "ok*";
+    grants[0].verbs = VERB_REGISTER | VERB_LEAD;
+    grants[1].namespaces = "see*";
+    grants[1].verbs = VERB_REGISTER;
+    command.op_case = PB__COMMAND__OP_CHANGE_ACCESS;
+    command.change_access = &change;
+    change.change = PB__ACCESS_CHANGE__ACCESS_SET_ROLE;
+    change.name = "relay";
+    change.grants = (Pb__AccessGrant *[]){&grants[0], &grants[1]};
+    change.n_grants = 2;
+    assert_int_equal(kit_client(k, lease, &command)->status, BATON_OK);
+    change.change = PB__ACCESS_CHANGE__ACCESS_ADD_IDENTITY;
+    change.n_grants = 0;
+    change.roles = &change.name;
+    change.n_roles = 1;
+    change.token_hash =
+        (ProtobufCBinaryData){TOKEN_HASH_BYTES, token.token_hash};
+    command.rules = access_rules(k->r);
+    assert_int_equal(kit_client(k, lease, &command)->status, BATON_OK);
+    k->r->access_on = true; /* the command for that needs an admin */
+    return access_identify(k->r, &token);
+}
+
+/* The plain way: true if a session of the lease is one too many for "relay". */
+static bool has_offender(const struct kit *k, uint64_t lease)
+{
+    struct session_view s;
+    for (uint32_t at = 1; at <= registry_session_slots(k->r); at++) {
+        if (registry_session_at(k->r, at, &s) && s.lease == lease &&
+            s.namespace_name.data[0] != 'o' &&
+            (s.namespace_name.data[0] != 's' || !s.observer)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Opens a session in one of eleven namespaces, or closes it, or turns it into
+ * an observer or back. */
+static void change_session(struct kit *k, struct noise *noise, uint64_t lease,
+                           uint64_t ids[12])
+{
+    const uint32_t i = noise_below(noise, 12);
+    Pb__UpdateSession update = PB__UPDATE_SESSION__INIT;
+    Pb__OpenSession open = PB__OPEN_SESSION__INIT;
+    Pb__CloseSession close = PB__CLOSE_SESSION__INIT;
+    Pb__Command c = PB__COMMAND__INIT;
+    struct kit_path path;
+    char text[32] = "";
+    (void)snprintf(text, sizeof text, "%s%u/g/d/t%u",
+                   i < 9    ? "ok"
+                   : i < 11 ? "see"
+                            : "no",
+                   i < 9 ? i : 0, i);
+    kit_path(&path, text);
+    open.path = &path.path;
+    open.tab = path.tab;
+    open.secret = codec_binary((struct bytes){(const uint8_t *)text, 16});
+    open.observer = update.observer = noise_one_in(noise, 2);
+    update.set_observer = true;
+    update.session = close.session = ids[i];
+    c.rules = access_rules(k->r);
+    if (ids[i] == 0) {
+        c.op_case = PB__COMMAND__OP_OPEN_SESSION;
+        c.open_session = &open;
+    } else if (noise_one_in(noise, i < 9 ? 5 : 2)) {
+        c.op_case = PB__COMMAND__OP_CLOSE_SESSION;
+        c.close_session = &close;
+    } else {
+        c.op_case = PB__COMMAND__OP_UPDATE_SESSION;
+        c.update_session = &update;
+    }
+    const struct reply *reply = kit_client(k, lease, &c);
+    assert_int_equal(reply->status, BATON_OK);
+    ids[i] = c.op_case == PB__COMMAND__OP_CLOSE_SESSION ? 0 : reply->id;
+}
+
+static void test_a_lease_is_judged_by_all_its_sessions(void **state)
+{
+    (void)state;
+    static struct lease_memos memos;
+    struct kit_rows rows = {.rows = NULL};
+    struct noise noise = {.seed = 1};
+    uint64_t ids[12] = {0};
+    uint32_t refused_n = 0;
+    struct kit k;
+    struct registry_limits limits = KIT_LIMITS;
+    limits.namespaces_n = 32;
+    kit_init_limits(&k, &limits);
+    const struct judging j = {k.r, add_relay(&k, kit_lease(&k, 1, "")), &memos};
+    Pb__OpenLease open = PB__OPEN_LEASE__INIT;
+    Pb__Command c = PB__COMMAND__INIT;
+    open.nonce = codec_binary(codec_text("sixteen letters."));
+    open.ttl_ms = 10000;
+    c.version = k.version;
+    c.rules = access_rules(k.r);
+    c.actor = "relay";
+    c.op_case = PB__COMMAND__OP_OPEN_LEASE;
+    c.open_lease = &open;
+    Pb__Renew renew = PB__RENEW__INIT;
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    renew.lease = kit_apply(&k, &c)->id;
+    request.op_case = PB__CLIENT_REQUEST__OP_RENEW;
+    request.renew = &renew;
+    for (int i = 0; i < STEPS; i++) {
+        change_session(&k, &noise, renew.lease, ids);
+        kit_checkpoint(&k, &rows);
+        const bool refused = access_judge(&j, &request).status != BATON_OK;
+        assert_int_equal(refused, has_offender(&k, renew.lease));
+        refused_n += refused;
+    }
+    assert_in_range(refused_n, STEPS / 10, STEPS - STEPS / 10);
+    kit_rows_fini(&rows);
+    kit_fini(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_replicas_agree_and_an_admin_remains),
         cmocka_unit_test(test_the_limit_leaves_a_way_back),
+        cmocka_unit_test(test_a_lease_is_judged_by_all_its_sessions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

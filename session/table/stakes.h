@@ -1,0 +1,34 @@
+/* stakes.h - the namespaces in which a lease has sessions.
+ *
+ *     lease --> stake <-> stake <-> stake     one for each namespace
+ *
+ * Access control judges a lease by its stakes, so that its cost doesn't grow
+ * with the sessions. Stakes follow from the sessions, and have no rows. Results
+ * must not depend on their order. */
+#ifndef SESSION_TABLE_STAKES_H
+#define SESSION_TABLE_STAKES_H
+
+#include "session/table/pool.h"
+
+struct registry;
+
+struct stake {
+    slot hash_next;
+    uint32_t hash;
+    slot lease; /* 0: this stake is free */
+    slot namespace_;
+    slot next; /* of the lease */
+    slot prev;
+    uint32_t sessions_n;
+    uint32_t candidates_n; /* those that aren't observers */
+};
+
+/* Count a session for its lease, or no longer. Call both around a change of its
+ * lease or of FLAG_OBSERVER. */
+void stakes_add(struct registry *r, slot session);
+void stakes_remove(struct registry *r, slot session);
+
+/* Asserts that the lease's stakes count its sessions. */
+void stakes_check(const struct registry *r, slot lease);
+
+#endif
