@@ -8,10 +8,11 @@
  * Applying one checks its condition again. So a decision has no effect if the
  * leader was paused or deposed meanwhile. */
 
-#define DUTY_MS          20u
-#define ARENA_DUTY_BYTES (1u << 20)
-#define FIRST_TOUCH_MS   2000u
-#define CLAIM_AT_ONCE_MS 10000u
+#define DUTY_MS           20u
+#define ARENA_DUTY_BYTES  (1u << 20)
+#define FIRST_TOUCH_MS    2000u
+#define TOUCH_ENTRIES_MAX 2u /* every DUTY_MS */
+#define CLAIM_AT_ONCE_MS  10000u
 /* False claims of one scope that are recorded at once, and the time until one
  * more is allowed. The others get the same answer, but no record. */
 #define CLAIMS_MAX  16u
@@ -169,6 +170,7 @@ static void begin_term(struct node *n)
     n->duties.leading = true;
     n->duties.leading_term = raft_term_now(n->raft);
     n->duties.touch_ms = n->now_ms + FIRST_TOUCH_MS;
+    n->duties.touch_cursor = 0;
     n->duties.last_index = 0;
     n->odd_index = 0;
     n->duties.expiring_n = 0;
@@ -326,22 +328,27 @@ static void touch_some(struct node *n, const uint32_t *slots, uint32_t count)
     }
 }
 
+/* Begins a pass over all leases, or continues it. */
 static void touch_leases(struct node *n)
 {
-    uint32_t cursor = 0;
-    uint32_t *slots;
-    uint32_t count;
-    n->duties.touch_ms = n->now_ms + DEADLINES_TOUCH_MS;
-    do {
-        arena_reset(&n->duties.arena);
-        slots = arena_alloc(&n->duties.arena, TOUCHED_MAX * sizeof *slots);
+    struct duties *d = &n->duties;
+    if (d->touch_cursor == 0) {
+        d->touch_ms = n->now_ms + DEADLINES_TOUCH_MS;
+    }
+    for (uint32_t i = 0; i < TOUCH_ENTRIES_MAX; i++) {
+        arena_reset(&d->arena);
+        uint32_t *slots = arena_alloc(&d->arena, TOUCHED_MAX * sizeof *slots);
         ASSERT(slots != NULL);
-        count = deadlines_touched(n->deadlines, n->now_ms, &cursor, slots,
-                                  TOUCHED_MAX);
+        const uint32_t count = deadlines_touched(
+            n->deadlines, n->now_ms, &d->touch_cursor, slots, TOUCHED_MAX);
         if (count > 0) {
             touch_some(n, slots, count);
         }
-    } while (count == TOUCHED_MAX);
+        if (count < TOUCHED_MAX) {
+            d->touch_cursor = 0;
+            return;
+        }
+    }
 }
 
 /* --- deadlines in the registry -------------------------------------------- */
@@ -440,7 +447,7 @@ void node_duties(struct node *n)
     }
     n->duties.scan_ms = n->now_ms + DUTY_MS;
     expire_leases(n);
-    if (n->now_ms >= n->duties.touch_ms) {
+    if (n->now_ms >= n->duties.touch_ms || n->duties.touch_cursor != 0) {
         touch_leases(n);
     }
     see_nodes(n);

@@ -40,6 +40,7 @@ struct duties {
     raft_term leading_term;
     raft_index term_index; /* index of its TermStart */
     uint64_t touch_ms;     /* when the next Touched is due */
+    uint32_t touch_cursor; /* of a pass over the leases; 0: none runs */
     /* Our last own command; the next ones wait for it. */
     raft_index last_index;
     uint64_t scan_ms;

@@ -8,7 +8,8 @@
 #include "session/table/extras.h"
 #include "session/table/find.h"
 
-/* Devices that one call of due_rescore() looks at. */
+/* After so many sessions, due_rescore() begins no further device. That counts
+ * as a whole round of the leader's work. */
 #define RESCORE_LOOK_MAX 16384
 
 static uint32_t *heap_at_of(struct registry *r, enum due_kind kind, slot s)
@@ -75,30 +76,29 @@ static slot next_device(const struct registry *r, slot device)
                         : first_device(r, group_at(r, d->group)->next);
 }
 
-uint32_t due_rescore(const struct registry *r, slot namespace_, uint64_t *out,
-                     uint32_t max, slot *out_next)
+struct rescore_part due_rescore(const struct registry *r, slot namespace_,
+                                uint64_t *out, uint32_t max)
 {
     const struct namespace_ *ns = namespace_at(r, namespace_);
-    uint32_t n = 0;
-    slot at =
-        ns->rescore_from == 0 ? first_device(r, ns->groups) : ns->rescore_from;
-    for (uint32_t looked = 0; at != SLOT_END && looked < RESCORE_LOOK_MAX;
-         looked++) {
-        slot s = device_at(r, at)->sessions;
-        for (; s != 0 && n < max; s = session_at(r, s)->next) {
+    struct rescore_part part = {.next = ns->rescore_from == 0
+                                            ? first_device(r, ns->groups)
+                                            : ns->rescore_from};
+    while (part.next != SLOT_END && part.looked_n < RESCORE_LOOK_MAX) {
+        slot s = device_at(r, part.next)->sessions;
+        for (; s != 0 && part.n < max; s = session_at(r, s)->next) {
             const struct session *session = session_at(r, s);
             if (session->policy_version != ns->policy_version &&
                 (ns->rescore_backups || !is_backup(r, s))) {
-                out[n++] = session->id;
+                out[part.n++] = session->id;
             }
+            part.looked_n++;
         }
         if (s != 0) {
             break; /* this device may have more */
         }
-        at = next_device(r, at);
+        part.next = next_device(r, part.next);
     }
-    *out_next = at;
-    return n;
+    return part;
 }
 
 void due_rescore_begin(struct registry *r, slot namespace_, uint64_t at_ms)
@@ -111,19 +111,20 @@ void due_rescore_begin(struct registry *r, slot namespace_, uint64_t at_ms)
     due_set(r, DUE_NAMESPACE, namespace_, at_ms);
 }
 
-void due_rescored(struct registry *r, slot namespace_)
+uint32_t due_rescored(struct registry *r, slot namespace_)
 {
     struct namespace_ *ns = namespace_at(r, namespace_);
     uint64_t found = 0;
-    slot next = 0;
-    uint32_t n = due_rescore(r, namespace_, &found, 1, &next);
-    if (n == 0 && next == SLOT_END && !ns->rescore_backups) {
+    const struct rescore_part part = due_rescore(r, namespace_, &found, 1);
+    if (part.n > 0) {
+        ns->rescore_from = session_at(r, find_session(r, found))->device;
+    } else if (part.next == SLOT_END && !ns->rescore_backups) {
         ns->rescore_backups = true;
         ns->rescore_from = 0;
-        return;
+    } else {
+        ns->rescore_from = part.next;
     }
-    ns->rescore_from =
-        n == 0 ? next : session_at(r, find_session(r, found))->device;
+    return part.looked_n;
 }
 
 void due_rescore_leave(struct registry *r, slot device)
@@ -256,22 +257,28 @@ static bool due_scope(const struct registry *r, struct scope_ref ref,
     return true;
 }
 
-static bool due_namespace(const struct registry *r, slot s, Pb__Command *out,
-                          struct arena *arena)
+/* `out_work`: its cost in sessions, with that of the search. */
+static bool due_namespace(const struct registry *r, slot s,
+                          struct due_room room, uint32_t *out_work)
 {
+    struct arena *arena = room.arena;
+    Pb__Command *out = room.commands;
     const struct namespace_ *ns = namespace_at(r, s);
     Pb__Rescore *m = arena_alloc(arena, sizeof *m);
     uint64_t *ids = arena_alloc(arena, SWEEP_MAX * sizeof *ids);
     if (m == NULL || ids == NULL) {
         return false;
     }
-    slot next = 0;
+    const struct rescore_part part = due_rescore(r, s, ids, SWEEP_MAX);
+    *out_work = part.n + part.looked_n / (RESCORE_LOOK_MAX / DUE_SESSIONS_MAX);
     pb__rescore__init(m);
     m->namespace_ = text_of(name_get(&r->names, ns->name));
     m->policy_version = ns->policy_version;
     m->sessions = ids;
-    m->n_sessions = due_rescore(r, s, ids, SWEEP_MAX, &next);
-    m->done = next == SLOT_END && namespace_at(r, s)->rescore_backups;
+    m->n_sessions = part.n;
+    m->done = part.next == SLOT_END && ns->rescore_backups;
+    pb__command__init(out);
+    out->version = COMMAND_VERSION;
     out->op_case = PB__COMMAND__OP_RESCORE;
     out->rescore = m;
     return true;
@@ -286,15 +293,14 @@ static bool due_command(const struct registry *r, enum due_kind kind, slot s,
     case DUE_SESSION:
         return due_grace(r, s, out, arena);
     case DUE_LEASE:
+    case DUE_NAMESPACE:
     case DUE_RECORD:
-        break; /* these may need several commands */
+        break; /* these name many sessions or records */
     case DUE_DEVICE:
         return due_scope(r, (struct scope_ref){device_at(r, s)->group, s}, out,
                          arena);
     case DUE_GROUP:
         return due_scope(r, (struct scope_ref){s, 0}, out, arena);
-    case DUE_NAMESPACE:
-        return due_namespace(r, s, out, arena);
     }
     ASSERT(kind == DUE_SESSION); /* no other kinds */
     return false;
@@ -304,11 +310,7 @@ static uint32_t sessions_named(const Pb__Command *commands, uint32_t n)
 {
     size_t named = 0;
     for (const Pb__Command *c = commands; c < commands + n; c++) {
-        if (c->op_case == PB__COMMAND__OP_SWEEP_LEASE) {
-            named += c->sweep_lease->n_sessions;
-        } else if (c->op_case == PB__COMMAND__OP_RESCORE) {
-            named += c->rescore->n_sessions;
-        }
+        named += c->sweep_lease->n_sessions;
     }
     return (uint32_t)named;
 }
@@ -337,11 +339,13 @@ static bool batch_add(struct due_batch *b, const struct registry *r,
     uint32_t work = 0;
     if (kind == DUE_RECORD) {
         more = shared_due(r, s, room, &work);
-    } else {
-        more = kind == DUE_LEASE
-                   ? due_sweeps(r, s, room.commands, room.max, room.arena)
-                   : due_command(r, kind, s, room.commands, room.arena);
+    } else if (kind == DUE_NAMESPACE) {
+        more = due_namespace(r, s, room, &work);
+    } else if (kind == DUE_LEASE) {
+        more = due_sweeps(r, s, room.commands, room.max, room.arena);
         work = sessions_named(room.commands, more);
+    } else {
+        more = due_command(r, kind, s, room.commands, room.arena);
     }
     b->named += work;
     b->n += more;

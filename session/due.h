@@ -26,22 +26,26 @@ enum due_kind {
 void due_set(struct registry *r, enum due_kind kind, slot object,
              uint64_t at_ms);
 /* Returns the ids of up to `max` sessions whose score is from an older policy,
- * from rescore_from on. *out_next: where to continue, SLOT_END at the end. A
- * call looks at a limited number of devices, so it may find none before the
- * end.
+ * from rescore_from on. A call looks at a limited number of sessions, so it may
+ * find none before the end.
  *
  * Backups come last (rescore_backups). If a rescored backup ranks lower, the
  * scope gets a new one, with an event. If that one still had its old score,
  * this could repeat for each contender. */
 #define SLOT_END UINT32_MAX
-uint32_t due_rescore(const struct registry *r, slot namespace_, uint64_t *out,
-                     uint32_t max, slot *out_next);
+struct rescore_part {
+    uint32_t n;
+    uint32_t looked_n;
+    slot next; /* the device at which to continue; SLOT_END at the end */
+};
+struct rescore_part due_rescore(const struct registry *r, slot namespace_,
+                                uint64_t *out, uint32_t max);
 /* Starts rescoring all sessions of the namespace at that time: after a new
  * policy, and after loading rows. */
 void due_rescore_begin(struct registry *r, slot namespace_, uint64_t at_ms);
 /* Some sessions were rescored: moves rescore_from to the next one that isn't.
- * Replicas may differ in this hint. */
-void due_rescored(struct registry *r, slot namespace_);
+ * Replicas may differ in this hint. Returns how many it looked at. */
+uint32_t due_rescored(struct registry *r, slot namespace_);
 /* Moves rescore_from on if it is this device, which is about to be removed. */
 void due_rescore_leave(struct registry *r, slot device);
 

@@ -101,7 +101,7 @@ struct registry_out {
     bool has_reply; /* the entry had a command */
     bool duplicate; /* the reply was found in the client's window */
     struct reply reply;
-    uint32_t compared_n; /* contenders looked at, for a backup or a name */
+    uint32_t compared_n; /* contenders or sessions that a search looked at */
     uint32_t events_n;
     struct event events[EVENTS_MAX];
 };

@@ -369,6 +369,24 @@ bool registry_group_session(const struct registry *r, uint32_t group,
     return true;
 }
 
+uint32_t registry_group_skip(const struct registry *r, uint32_t group,
+                             uint32_t n, uint64_t *cursor)
+{
+    ASSERT(*cursor == 0);
+    uint32_t skipped_n = 0;
+    slot last = 0;
+    slot d = group_is_there(r, group) ? group_at(r, group)->devices : 0;
+    while (d != 0 && device_at(r, d)->sessions_n <= n - skipped_n) {
+        skipped_n += device_at(r, d)->sessions_n;
+        last = device_at(r, d)->sessions;
+        d = device_at(r, d)->next;
+    }
+    for (; last != 0; last = session_at(r, last)->next) {
+        *cursor = last;
+    }
+    return skipped_n;
+}
+
 bool registry_group_row(const struct registry *r, uint32_t group,
                         uint64_t *cursor, struct group_row *out)
 {

@@ -145,6 +145,10 @@ bool registry_group_device(const struct registry *r, uint32_t group,
                            uint32_t *cursor, struct scope_view *out);
 bool registry_group_session(const struct registry *r, uint32_t group,
                             uint64_t *cursor, struct session_view *out);
+/* Moves a cursor of 0 past up to `n` sessions, by whole devices. Returns how
+ * many that are. */
+uint32_t registry_group_skip(const struct registry *r, uint32_t group,
+                             uint32_t n, uint64_t *cursor);
 /* A session, and with the first session of a device that device's scope. */
 struct group_row {
     struct session_view session;

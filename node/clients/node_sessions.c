@@ -13,7 +13,8 @@ static uint32_t page_group(struct node *n, uint32_t group, uint32_t skip,
 {
     struct session_view view;
     uint64_t cursor = 0;
-    uint32_t looked = 0;
+    uint32_t looked = registry_group_skip(n->registry, group, skip, &cursor);
+    turn_worked(n, (uint64_t)looked * GROUP_LOOK_BYTES);
     while (registry_group_session(n->registry, group, &cursor, &view)) {
         turn_worked(n, SESSION_LOOK_BYTES);
         if (looked >= skip) {

@@ -169,6 +169,32 @@ static void test_rescoring_gets_to_the_end(void **state)
     kit_fini(&k);
 }
 
+/* The last parts search a whole namespace, and find few sessions. Many
+ * namespaces may get there together. */
+static void test_a_search_counts_as_work(void **state)
+{
+    (void)state;
+    const uint32_t sessions = 40000;
+    struct registry_limits limits = KIT_LIMITS;
+    struct kit k;
+    limits.sessions_n = limits.session_extras_n = 2 * sessions;
+    kit_init_limits(&k, &limits);
+    k.unchecked = true;
+    const uint64_t lease = kit_lease(&k, 1, "relay");
+    for (uint32_t i = 0; i < sessions; i++) {
+        char path[64];
+        (void)snprintf(path, sizeof path, "ns%u/g/d%u/t%u", i % 2, i % 50, i);
+        (void)kit_session(&k, lease, path, 0);
+    }
+    for (slot s = 1; s <= 2; s++) {
+        namespace_at(k.r, s)->rescoring = true;
+        due_rescore_begin(k.r, s, k.time_ms);
+    }
+    assert_int_equal(kit_due(&k), 1);
+    assert_in_range(k.out->compared_n, 1000, sessions / 2 - 1);
+    kit_fini(&k);
+}
+
 /* If the backup's score falls, all contenders of the scope are searched for a
  * better one. That must happen once, not once for each session that is
  * rescored. */
@@ -281,6 +307,7 @@ int main(void)
         cmocka_unit_test(test_commands_in_order),
         cmocka_unit_test(test_arena_full),
         cmocka_unit_test(test_rescoring_gets_to_the_end),
+        cmocka_unit_test(test_a_search_counts_as_work),
         cmocka_unit_test(test_rescoring_looks_for_a_backup_once),
         cmocka_unit_test(test_rescoring_outlives_a_device),
         cmocka_unit_test(test_rescoring_is_of_one_namespace),

@@ -2,6 +2,7 @@
  * nodes. */
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -306,12 +307,44 @@ static void test_nodes_are_remembered_until_removed(void **state)
     kit_fini(&k);
 }
 
+static void test_a_skip_is_a_part_of_the_walk(void **state)
+{
+    (void)state;
+    uint64_t ids[12];
+    struct session_view view;
+    struct kit k;
+    kit_init(&k);
+    const uint64_t lease = kit_lease(&k, 1, "relay");
+    for (uint32_t i = 0; i < countof(ids); i++) {
+        char path[32];
+        (void)snprintf(path, sizeof path, "ns/g/d%u/t%u", i * i / 40, i);
+        (void)kit_session(&k, lease, path, 0);
+    }
+    uint64_t cursor = 0;
+    for (uint32_t i = 0; registry_group_session(k.r, 1, &cursor, &view); i++) {
+        ids[i] = view.id;
+    }
+    /* The devices have 7, 2, 2 and 1 sessions; the last one comes first. */
+    const uint32_t skipped[] = {0, 1, 1, 3, 3, 5, 5, 5, 5, 5, 5, 5, 12, 12};
+    for (uint32_t n = 0; n < countof(skipped); n++) {
+        cursor = 0;
+        uint32_t at = registry_group_skip(k.r, 1, n, &cursor);
+        assert_int_equal(at, skipped[n]);
+        while (registry_group_session(k.r, 1, &cursor, &view)) {
+            assert_int_equal(view.id, ids[at++]);
+        }
+        assert_int_equal(at, countof(ids));
+    }
+    kit_fini(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_scopes),
         cmocka_unit_test(test_a_session_sees_its_roles),
         cmocka_unit_test(test_walks_see_everything_once),
+        cmocka_unit_test(test_a_skip_is_a_part_of_the_walk),
         cmocka_unit_test(test_empty_slots),
         cmocka_unit_test(test_policies),
         cmocka_unit_test(test_events_name_removed_objects),
