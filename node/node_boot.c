@@ -506,6 +506,7 @@ void node_close(struct node *n)
     }
     node_passed_on_fini(n);
     node_access_fini(n);
+    node_checkpoint_fini(n);
     node_release(n->registry_memory, n->registry_memory_bytes);
     node_release(n->deadlines_memory, n->deadlines_memory_bytes);
     node_release(n->raft_memory, raft_bytes());

@@ -36,6 +36,7 @@ void node_options_default(struct node_options *out)
     out->entries_bytes = 64u << 20;
     out->entries_n = 1u << 18;
     out->events_bytes = 64u << 20;
+    out->backlog_bytes = 256u << 20;
     out->pending_max = 1u << 16;
     out->reads_max = 1u << 16;
     out->watches_max = 1u << 16;
@@ -421,6 +422,7 @@ void turn_end(struct node *n)
         transport_flush(n->transport);
     }
     node_apply(n);
+    node_checkpoint_step(n);
     node_erase_step(n);
     node_passed_on_serve(n);
     node_reads_serve(n);

@@ -75,14 +75,15 @@ static bool changes_nothing(const struct node *n, const Pb__Command *command)
 }
 
 /* True while a new session, lease, version or message has to wait. A snapshot
- * being sent delays the next checkpoint, which would free the slots of deleted
- * ones. A Forget waits while the history has many groups left to erase. */
+ * being sent can delay the next checkpoint, which would free the slots of
+ * deleted ones. A Forget waits while the history has many groups left to erase.
+ */
 static bool has_no_room_yet(const struct node *n, const Pb__Command *command)
 {
     if (command->op_case == PB__COMMAND__OP_FORGET) {
         return !node_erase_has_room(n);
     }
-    return node_snapshots_sent(n) && registry_is_crowded(n->registry) &&
+    return node_checkpoint_delayed(n) && registry_is_crowded(n->registry) &&
            (command->op_case == PB__COMMAND__OP_OPEN_SESSION ||
             command->op_case == PB__COMMAND__OP_OPEN_LEASE ||
             command->op_case == PB__COMMAND__OP_PUT_KEY ||

@@ -29,7 +29,8 @@ static struct refusal begin(struct node *n, uint64_t seen)
     if (node_checkpoint_last(n)->pos.index < seen) {
         node_checkpoint_early(n);
     }
-    const bool has = node_checkpoint_last(n)->pos.index >= seen;
+    const bool has = node_checkpoint_last(n)->pos.index >= seen &&
+                     node_checkpoint_may_pin(n);
     return (struct refusal){has ? BATON_OK : BATON_BUSY, REASON_NONE, 0};
 }
 

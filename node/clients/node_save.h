@@ -3,7 +3,7 @@
  *   first request --> a checkpoint, if the last one is older --> its rows,
  *   one page for each request, read by the store's thread
  *
- * Like a snapshot for a peer, a save delays the next checkpoint
+ * Like a snapshot for a peer, a save pins the store's rows
  * (docs/adr/0004-pinned-checkpoint.md). It ends with its last page, with its
  * connection, or after 10 s without a request. A node serves one at a time.
  *

@@ -9,6 +9,7 @@
  * fewer that cost more. */
 #define APPLY_MAX        4096u
 #define APPLY_COST_BYTES 512u /* of data cost as much as a small entry */
+#define APPLY_COST_LOOKS 16u  /* and so do these steps of a search */
 #define APPLY_READ_BYTES (1u << 20)
 
 struct watch_env node_watch_env(struct node *n)
@@ -208,9 +209,7 @@ static bool apply_entry(struct node *n, const struct store_entry *entry)
     /* The core keeps a few dozen configurations. If a long log has more, its
      * first entries are applied without a checkpoint. */
     bool known = raft_config_at(n->raft, entry->index) != NULL;
-    /* A snapshot being sent delays checkpoints, for a limited time. */
-    if (((at_mark && !node_snapshots_sent(n)) || node_checkpoint_wanted(n)) &&
-        known) {
+    if (known && node_checkpoint_wanted(n, at_mark)) {
         node_checkpoint(n, entry);
     }
     return n->fatal[0] == 0;
@@ -219,11 +218,13 @@ static bool apply_entry(struct node *n, const struct store_entry *entry)
 /* The cost of the last entry, beside that of a small one. One entry can end 64
  * sessions, each of its events can go to thousands of watches, and a checkpoint
  * can follow it. */
-static uint32_t last_cost(const struct node *n)
+static uint32_t last_cost(const struct node *n, const struct store_entry *entry)
 {
     const uint32_t events_n = n->result.events_n;
     return 1 + events_n / 2 + events_n * watches_told(n->watches) / 16 +
-           node_checkpoint_rows(n) / 2;
+           node_checkpoint_rows(n) / 2 +
+           n->result.compared_n / APPLY_COST_LOOKS +
+           (uint32_t)(entry->data.n / APPLY_COST_BYTES);
 }
 
 bool node_may_apply(const struct node *n)
@@ -247,7 +248,7 @@ void node_apply(struct node *n)
         if (!apply_entry(n, &entry)) {
             break;
         }
-        cost += last_cost(n) + (uint32_t)(entry.data.n / APPLY_COST_BYTES);
+        cost += last_cost(n, &entry);
     }
     if (cost > 0) {
         raft_applied(n->raft, n->applied);
@@ -263,7 +264,9 @@ void node_apply_read(struct node *n, const struct store_event *event)
         return;
     }
     raft_index commit = raft_commit(n->raft);
-    for (uint32_t i = 0; i < event->records_n && node_may_apply(n); i++) {
+    uint32_t cost = 0;
+    for (uint32_t i = 0;
+         i < event->records_n && cost < APPLY_MAX && node_may_apply(n); i++) {
         const struct store_entry *entry = &event->records[i].entry;
         if (entry->index != n->applied + 1 || entry->index > commit ||
             entry->term != raft_term_at(n->raft, entry->index)) {
@@ -272,6 +275,7 @@ void node_apply_read(struct node *n, const struct store_event *event)
         if (!apply_entry(n, entry)) {
             return;
         }
+        cost += last_cost(n, entry);
     }
     raft_applied(n->raft, n->applied);
 }

@@ -242,7 +242,7 @@ void node_snapshot_start(struct node *n, raft_id node)
 {
     struct catchup *c = node_catchup(n, node);
     if (c == NULL || c->snapshot || !c->up || is_silent(n, node) ||
-        node_checkpoint_index(n) == 0 ||
+        !node_checkpoint_may_pin(n) || node_checkpoint_index(n) == 0 ||
         node_checkpoint_index(n) != node_checkpoint_last(n)->pos.index) {
         return; /* the core asks again */
     }

@@ -7,8 +7,9 @@
  * new leader continues from there only if its checkpoint has the same index
  * and term.
  *
- * The sender makes no checkpoint meanwhile (`pinned`). It gives up after
- * 60 s without progress, or when it loses leadership or the connection. */
+ * The sender stores no checkpoint meanwhile (node_checkpoint.h). It gives up
+ * after 60 s without progress, or when it loses leadership or the connection.
+ */
 #ifndef NODE_LOG_NODE_CATCHUP_H
 #define NODE_LOG_NODE_CATCHUP_H
 
@@ -16,7 +17,7 @@
 #include "proto/codec.h"
 
 struct snapshots {
-    bool sending; /* delays the next checkpoint */
+    bool sending; /* pins the store's rows */
     uint64_t until_ms;
 };
 

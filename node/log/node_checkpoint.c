@@ -6,6 +6,9 @@
 
 /* Old events are read and dropped in parts of this size. */
 #define AGE_READ_BYTES (1u << 20)
+/* So much of the backlog goes to the store at a time. A transaction takes about
+ * as much, and new checkpoints come more slowly. */
+#define BACKLOG_STEP_BYTES (2u << 20)
 
 static void remember_hash(struct node *n, raft_index index, uint64_t hash)
 {
@@ -18,83 +21,180 @@ static void remember_hash(struct node *n, raft_index index, uint64_t hash)
         (struct state_hash){index, hash};
 }
 
-static bool put_checkpoint_config(struct node *n, struct store_checkpoint *c)
+/* --- to the store --------------------------------------------------------- */
+
+static void put_row(struct node *n, const struct row_change *row)
 {
-    const struct raft_config *config = raft_config_at(n->raft, c->pos.index);
-    if (config == NULL) {
-        return false;
+    if (row->value.n == 0) {
+        store_delete_row(n->store, row->key);
+    } else {
+        store_put_row(n->store, row->key, row->value);
     }
+}
+
+static void set_last(struct checkpoints *k, const struct store_checkpoint *c)
+{
+    ASSERT(c->config.n <= sizeof k->config);
+    memcpy(k->config, c->config.data, c->config.n);
+    k->last = *c;
+    k->last.config.data = k->config;
+}
+
+/* Puts state hash and applied index into the open batch, which has the rows:
+ * one transaction, so that they always match. */
+static void put_checkpoint(struct node *n, struct store_checkpoint c)
+{
+    /* The core holds a limited number of terms, and must hold all that follow
+     * the checkpoint which a start finds. With this one it may drop some. */
+    c.lasts = raft_term_at(n->raft, raft_first(n->raft) - 1) != c.pos.term;
+    store_put_checkpoint(n->store, &c);
+    set_last(&n->checkpoints, &c);
+    n->checkpoints.batch = store_batch(n->store);
+    node_batch_changed(n);
+}
+
+/* --- the backlog ---------------------------------------------------------- */
+
+static bool has_backlog(const struct node *n)
+{
+    return backlog_first(&n->checkpoints.backlog) != NULL;
+}
+
+/* True if a new checkpoint can't go to the store yet. */
+static bool would_wait(const struct node *n)
+{
+    return node_snapshots_sent(n) || has_backlog(n);
+}
+
+bool node_checkpoint_delayed(const struct node *n)
+{
+    return would_wait(n) &&
+           (n->checkpoints.backlog_full || n->options.backlog_bytes == 0);
+}
+
+bool node_checkpoint_may_pin(const struct node *n)
+{
+    return !has_backlog(n) ||
+           (node_snapshots_sent(n) && !n->checkpoints.backlog_urgent);
+}
+
+void node_checkpoint_step(struct node *n)
+{
+    struct checkpoints *k = &n->checkpoints;
+    /* The read of the oldest events follows each checkpoint, and is answered
+     * once LMDB has that. A faster pace would make the journal wait for room,
+     * and all clients with it. */
+    if (node_checkpoint_may_pin(n) || k->batch != 0 || n->kept.age_reading ||
+        !node_may_apply(n)) {
+        return;
+    }
+    const size_t before = k->backlog.bytes_n;
+    while (has_backlog(n) && before - k->backlog.bytes_n < BACKLOG_STEP_BYTES) {
+        struct row_change row;
+        for (size_t at = 0; backlog_first_row(&k->backlog, &at, &row);) {
+            put_row(n, &row);
+        }
+        put_checkpoint(n, *backlog_first(&k->backlog));
+        backlog_drop_first(&k->backlog);
+    }
+    k->backlog_full = k->backlog_full && has_backlog(n);
+    k->backlog_urgent = k->backlog_urgent && has_backlog(n);
+    node_batch_urgent(n);
+}
+
+/* --- making one ----------------------------------------------------------- */
+
+/* Takes the changed rows from the registry. False: memory is short. */
+static bool take_rows(struct node *n, bool waits)
+{
+    struct checkpoints *k = &n->checkpoints;
+    struct row_change row;
+    k->rows_n = 0;
     arena_reset(&n->answer);
-    size_t len = wire_config(config, node_wire_members(n, config->index),
-                             n->checkpoints.config,
-                             sizeof n->checkpoints.config, &n->answer);
-    ASSERT(len > 0);
-    c->config = (struct bytes){n->checkpoints.config, len};
-    c->config_index = config->index;
+    while (registry_rows_next(n->registry, &n->answer, &row)) {
+        if (!waits) {
+            put_row(n, &row);
+        } else if (!backlog_add_row(&k->backlog, &row)) {
+            return false;
+        }
+        arena_reset(&n->answer);
+        k->rows_n++;
+    }
     return true;
 }
 
-/* Writes changed rows, state hash and applied index in the open batch: one
- * transaction, so that they always match. */
+/* The checkpoint at this entry, once the rows are taken. */
+static struct store_checkpoint describe(struct node *n,
+                                        const struct store_entry *entry,
+                                        uint8_t room[CONFIG_BYTES_MAX])
+{
+    const struct raft_config *config = raft_config_at(n->raft, entry->index);
+    ASSERT(config != NULL);
+    arena_reset(&n->answer);
+    const size_t len = wire_config(config, node_wire_members(n, config->index),
+                                   room, CONFIG_BYTES_MAX, &n->answer);
+    ASSERT(len > 0);
+    return (struct store_checkpoint){
+        .pos = {entry->index, entry->term},
+        .chain = entry->chain,
+        .hash = registry_hash(n->registry),
+        .time_ms = registry_time_ms(n->registry),
+        .config = {room, len},
+        .config_index = config->index,
+        .compact =
+            registry_command_version(n->registry) >= COMMAND_VERSION_COMPACT};
+}
+
 void node_checkpoint(struct node *n, const struct store_entry *entry)
 {
-    struct row_change row;
-    struct store_checkpoint c = {.pos = {entry->index, entry->term},
-                                 .chain = entry->chain,
-                                 .time_ms = registry_time_ms(n->registry)};
-    uint32_t rows_n = 0;
-    /* The rows of snapshots being sent are about to change. */
-    node_snapshots_stop(n);
-    arena_reset(&n->answer);
-    while (registry_rows_next(n->registry, &n->answer, &row)) {
-        if (row.value.n == 0) {
-            store_delete_row(n->store, row.key);
-        } else {
-            store_put_row(n->store, row.key, row.value);
-        }
-        arena_reset(&n->answer);
-        rows_n++;
+    struct checkpoints *k = &n->checkpoints;
+    uint8_t config[CONFIG_BYTES_MAX];
+    bool waits = would_wait(n);
+    if (node_checkpoint_delayed(n)) {
+        /* The registry needs it, so the rows of snapshots must change. */
+        node_snapshots_stop(n);
+        waits = has_backlog(n);
+        k->backlog_urgent = waits;
     }
-    if (!put_checkpoint_config(n, &c)) {
-        node_die(n, "no configuration is known at index %llu",
-                 (unsigned long long)entry->index);
-        return;
-    }
-    n->checkpoints.rows_n = rows_n;
+    const bool has_rows = take_rows(n, waits);
+    const struct store_checkpoint c = describe(n, entry, config);
     node_erase_save(n);
-    c.hash = registry_hash(n->registry);
-    c.compact =
-        registry_command_version(n->registry) >= COMMAND_VERSION_COMPACT;
-    /* The core holds a limited number of terms, and must hold all that follow
-     * the checkpoint which a start finds. With this one it may drop some. */
-    c.lasts = raft_term_at(n->raft, raft_first(n->raft) - 1) != entry->term;
-    store_put_checkpoint(n->store, &c);
-    n->checkpoints.last = c;
-    n->checkpoints.batch = store_batch(n->store);
-    node_batch_changed(n);
+    if (!waits) {
+        put_checkpoint(n, c);
+    } else if (!has_rows || !backlog_add(&k->backlog, &c)) {
+        node_die(n, "no memory is left for the rows that changed while a "
+                    "snapshot was sent: start this node again, with more "
+                    "memory or a lower capacity-percent");
+        return;
+    } else if (k->backlog.bytes_n >= n->options.backlog_bytes) {
+        k->backlog_full = true;
+    }
     n->counters.checkpoints++;
     remember_hash(n, c.pos.index, c.hash);
     node_log(n, 3, "checkpoint index=%llu rows=%u hash=%016llx",
-             (unsigned long long)c.pos.index, rows_n,
+             (unsigned long long)c.pos.index, k->rows_n,
              (unsigned long long)c.hash);
 }
 
 uint32_t node_checkpoint_rows(const struct node *n)
 {
-    const struct checkpoints *k = &n->checkpoints;
-    return k->last.pos.index == n->applied ? k->rows_n : 0;
+    const struct state_hash *made = node_hash_last(n);
+    return made != NULL && made->index == n->applied ? n->checkpoints.rows_n
+                                                     : 0;
 }
 
 void node_checkpoint_early(struct node *n)
 {
     struct store_entry entry;
-    if (n->checkpoints.batch == 0 && node_may_apply(n) &&
-        !node_snapshots_sent(n) && n->applied > n->checkpoints.last.pos.index &&
+    if (n->checkpoints.batch == 0 && node_may_apply(n) && !would_wait(n) &&
+        n->applied > n->checkpoints.last.pos.index &&
         raft_config_at(n->raft, n->applied) != NULL &&
         entries_get(n->entries, n->applied, &entry)) {
         node_checkpoint(n, &entry);
     }
 }
+
+/* --- what the disk keeps from before -------------------------------------- */
 
 void node_events_trim(struct node *n, raft_index first)
 {
@@ -170,16 +270,17 @@ void node_checkpoint_stored(struct node *n)
     watches_tell_quiet(n->watches, &env);
 }
 
-/* True if deleted objects or a log with too many terms need a checkpoint; for
- * the log one at a time, since it may suffice. While a snapshot is being sent,
- * new objects wait instead (node_client.c): otherwise a joining node might
- * never receive a complete one. */
-bool node_checkpoint_wanted(const struct node *n)
+/* For a log with too many terms, one checkpoint at a time may suffice. While
+ * checkpoints are delayed, new objects wait instead (node_client.c): otherwise
+ * a joining node might never receive a complete snapshot. */
+bool node_checkpoint_wanted(const struct node *n, bool at_mark)
 {
-    return (node_snapshots_sent(n) ? registry_needs_checkpoint(n->registry)
-                                   : registry_wants_checkpoint(n->registry)) ||
+    if (node_checkpoint_delayed(n)) {
+        return registry_needs_checkpoint(n->registry);
+    }
+    return at_mark || registry_wants_checkpoint(n->registry) ||
            (raft_terms_crowded(n->raft) && n->checkpoints.batch == 0 &&
-            !node_snapshots_sent(n));
+            !would_wait(n));
 }
 
 /* --- for others ----------------------------------------------------------- */
@@ -187,12 +288,17 @@ bool node_checkpoint_wanted(const struct node *n)
 void node_checkpoint_set(struct node *n, const struct store_checkpoint *c)
 {
     struct checkpoints *k = &n->checkpoints;
-    ASSERT(c->config.n <= sizeof k->config);
-    memcpy(k->config, c->config.data, c->config.n);
-    k->last = *c;
-    k->last.config.data = k->config;
+    set_last(k, c);
     k->batch = 0;
     k->stored = c->pos.index;
+    node_checkpoint_fini(n);
+}
+
+void node_checkpoint_fini(struct node *n)
+{
+    backlog_fini(&n->checkpoints.backlog);
+    n->checkpoints.backlog_full = false;
+    n->checkpoints.backlog_urgent = false;
 }
 
 const struct store_checkpoint *node_checkpoint_last(const struct node *n)

@@ -2,15 +2,20 @@
  * the disk keeps from before: log for slow peers, and past events.
  *
  *   node_checkpoint --> open batch --> node_checkpoint_stored --> old log goes
+ *       '--> backlog ------' node_checkpoint_step
  *
  * Owner of `struct checkpoints` and `struct kept_events`.
  *
  * A checkpoint stores the rows that changed since the last one. Then the older
  * log goes, except for the last log-keep-entries. If a log holds thousands of
- * terms, the checkpoint comes early, and nothing before it is kept. */
+ * terms, the checkpoint comes early, and nothing before it is kept.
+ *
+ * A snapshot being sent pins the store's rows, so checkpoints wait in the
+ * backlog. If that is full, they are delayed until it's empty again. */
 #ifndef NODE_LOG_NODE_CHECKPOINT_H
 #define NODE_LOG_NODE_CHECKPOINT_H
 
+#include "node/log/backlog.h"
 #include "node/log/node_wire.h"
 #include "node/node.h"
 
@@ -28,7 +33,10 @@ struct checkpoints {
     raft_index stored;                /* index of the last one on disk */
     struct state_hash hashes[HASHES_MAX]; /* oldest first */
     uint32_t hashes_n;
-    uint32_t rows_n; /* that the last one wrote */
+    uint32_t rows_n; /* of the last one that was made */
+    struct backlog backlog;
+    bool backlog_full;   /* it was, since it was last empty */
+    bool backlog_urgent; /* it goes to the store although that ends snapshots */
 };
 
 struct kept_events {
@@ -37,10 +45,19 @@ struct kept_events {
     raft_index from;  /* oldest revision on disk; 0: none */
 };
 
-/* True if it is time for a checkpoint after this entry, regardless of its
- * index. */
-bool node_checkpoint_wanted(const struct node *n);
+/* True if it is time for a checkpoint after this entry. `at_mark`: its index is
+ * a multiple of checkpoint-entries. */
+bool node_checkpoint_wanted(const struct node *n, bool at_mark);
+/* The core must know the configuration at this entry. */
 void node_checkpoint(struct node *n, const struct store_entry *entry);
+/* True while changed rows and deleted objects pile up in the registry. */
+bool node_checkpoint_delayed(const struct node *n);
+/* True if a snapshot may begin. Otherwise the backlog goes first. */
+bool node_checkpoint_may_pin(const struct node *n);
+/* Gives the store a part of the backlog, if it is time for that. */
+void node_checkpoint_step(struct node *n);
+/* Drops the backlog. */
+void node_checkpoint_fini(struct node *n);
 /* Returns how many rows a checkpoint at the applied index has written. */
 uint32_t node_checkpoint_rows(const struct node *n);
 /* Takes one at the applied index, unless something is in the way, such as
@@ -49,6 +66,7 @@ void node_checkpoint_early(struct node *n);
 void node_checkpoint_stored(struct node *n);
 /* The disk has this one, from before our start or from a snapshot. */
 void node_checkpoint_set(struct node *n, const struct store_checkpoint *c);
+/* The last one that the store was given. */
 const struct store_checkpoint *node_checkpoint_last(const struct node *n);
 /* Returns the index of the last one on disk. */
 raft_index node_checkpoint_index(const struct node *n);

@@ -4,6 +4,8 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -20,6 +22,9 @@ static uint64_t ids[SESSIONS]; /* of the replies since the last gather() */
 static uint32_t ids_n;
 static uint32_t explained_n;
 static uint64_t sequence; /* all leases share one count */
+static uint32_t devices_n;
+static uint64_t saved_index;  /* of the last page of a snapshot */
+static uint64_t largest_rows; /* of a checkpoint */
 
 static void answered(void *arg, raft_id node, uint64_t conn, struct bytes body)
 {
@@ -36,15 +41,30 @@ static void answered(void *arg, raft_id node, uint64_t conn, struct bytes body)
     assert_int_equal(m->status, PB__STATUS__OK);
     if (m->result_case == PB__CLIENT_MESSAGE__RESULT_EXPLAIN) {
         explained_n++;
+    } else if (m->result_case == PB__CLIENT_MESSAGE__RESULT_SNAPSHOT) {
+        assert_false(m->snapshot->last);
+        saved_index = m->snapshot->index;
     } else {
         ids[ids_n++] = m->reply->id;
+    }
+}
+
+static void logged(void *arg, raft_id node, int level, const char *line)
+{
+    (void)arg;
+    (void)node;
+    (void)level;
+    const char *rows = strstr(line, " rows=");
+    if (strstr(line, "checkpoint index=") == line && rows != NULL) {
+        largest_rows = max_u64(largest_rows, strtoull(rows + 6, NULL, 10));
     }
 }
 
 static int start(void **state)
 {
     (void)state;
-    lab_init(&lab, 1, &(struct lab_listener){.client = answered});
+    lab_init(&lab, 1,
+             &(struct lab_listener){.client = answered, .log = logged});
     struct registry_limits *limits = &lab.options.registry_limits;
     limits->groups_n = limits->devices_n = limits->sessions_n = 4 * SESSIONS;
     limits->scope_extras_n = limits->session_extras_n = 4 * SESSIONS;
@@ -53,6 +73,7 @@ static int start(void **state)
     lab.options.entries_n = 16384;
     lab.options.watches_max = lab.options.watches_per_connection_max = 256;
     sequence = 0;
+    devices_n = 0;
     assert_true(lab_start(&lab, 1));
     lab_run(&lab, 3000);
     return 0;
@@ -102,15 +123,16 @@ static void command(uint64_t lease, Pb__Command *c)
 }
 
 /* Returns the first lease. The others have the next ids. */
-static uint64_t open_leases(uint32_t n)
+static uint64_t open_leases_for(uint32_t n, uint32_t ttl_ms)
 {
     gather();
     for (uint32_t i = 0; i < n; i++) {
-        const uint8_t nonce[16] = {1, (uint8_t)i};
+        const uint64_t nonce[2] = {1, ++sequence};
         Pb__OpenLease open = PB__OPEN_LEASE__INIT;
         Pb__Command c = PB__COMMAND__INIT;
-        open.nonce = codec_binary((struct bytes){nonce, sizeof nonce});
-        open.ttl_ms = TTL_MS;
+        open.nonce =
+            codec_binary((struct bytes){(const uint8_t *)nonce, sizeof nonce});
+        open.ttl_ms = ttl_ms;
         c.op_case = PB__COMMAND__OP_OPEN_LEASE;
         c.open_lease = &open;
         command(0, &c);
@@ -120,6 +142,11 @@ static uint64_t open_leases(uint32_t n)
     return ids[0];
 }
 
+static uint64_t open_leases(uint32_t n)
+{
+    return open_leases_for(n, TTL_MS);
+}
+
 /* Asks for `n` sessions, as devices of the group ns/g. */
 static void ask_sessions(uint64_t first_lease, uint32_t leases_n, uint32_t n)
 {
@@ -127,7 +154,7 @@ static void ask_sessions(uint64_t first_lease, uint32_t leases_n, uint32_t n)
     gather();
     for (uint32_t i = 0; i < n; i++) {
         char device[32];
-        (void)snprintf(device, sizeof device, "d%u", i);
+        (void)snprintf(device, sizeof device, "d%u", devices_n++);
         Pb__Path path = PB__PATH__INIT;
         Pb__OpenSession open = PB__OPEN_SESSION__INIT;
         Pb__Command c = PB__COMMAND__INIT;
@@ -277,6 +304,112 @@ static void test_leases_are_swept_side_by_side(void **state)
     assert_int_equal(swept_n[1], swept_n[0]);
 }
 
+/* With the settings of `lab.options`. */
+static void restart(void)
+{
+    lab_crash(&lab, 1);
+    assert_true(lab_start(&lab, 1));
+    while (raft_role_now(node_raft(node())) != RAFT_LEADER) {
+        lab_stall(&lab, 1, 100);
+        lab_settle(&lab);
+    }
+}
+
+static void test_heartbeats_are_logged_in_parts(void **state)
+{
+    (void)state;
+    const uint32_t entries_n = 5;
+    uint64_t firsts[5];
+    lab.options.registry_limits.leases_n = 2 * entries_n * TOUCHED_MAX;
+    restart();
+    for (uint32_t i = 0; i < entries_n; i++) {
+        firsts[i] = open_leases_for(TOUCHED_MAX, 60000);
+    }
+    for (uint32_t i = 0; i < entries_n; i++) {
+        gather();
+        for (uint32_t k = 0; k < TOUCHED_MAX; k++) {
+            Pb__Renew renew = PB__RENEW__INIT;
+            Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+            renew.lease = firsts[i] + k;
+            request.op_case = PB__CLIENT_REQUEST__OP_RENEW;
+            request.renew = &renew;
+            ask(2, &request);
+        }
+        settle();
+    }
+    const struct raft *raft = node_raft(node());
+    const raft_index end = raft_last(raft) + entries_n;
+    for (uint32_t ms = 0; raft_last(raft) < end; ms += 200) {
+        const raft_index before = raft_last(raft);
+        assert_true(ms < 5000);
+        lab_stall(&lab, 1, 200);
+        assert_in_range(raft_last(raft) - before, 0, 2);
+        lab_settle(&lab);
+    }
+}
+
+#define CHECKPOINT_ENTRIES 256u
+/* A session's and its device's, and a few of group, lease and replies. */
+#define CHECKPOINT_ROWS_MAX (2 * CHECKPOINT_ENTRIES + 16)
+
+/* Always gets the first page, which isn't the last. */
+static uint64_t save_page(uint64_t checkpoint)
+{
+    Pb__GetSnapshot get = PB__GET_SNAPSHOT__INIT;
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    get.checkpoint = checkpoint;
+    request.op_case = PB__CLIENT_REQUEST__OP_GET_SNAPSHOT;
+    request.get_snapshot = &get;
+    saved_index = 0;
+    ask(1, &request);
+    lab_settle(&lab);
+    return saved_index;
+}
+
+/* Opens sessions while a snapshot is saved, and some more after that. */
+static void open_beside_a_save(size_t backlog_bytes)
+{
+    struct registry_counts counts;
+    lab.options.backlog_bytes = backlog_bytes;
+    lab.options.checkpoint_entries = CHECKPOINT_ENTRIES;
+    lab.options.log_keep_entries = 0;
+    lab.options.log_level = 3;
+    restart();
+    const uint64_t lease = open_leases_for(1, 60000);
+    ask_sessions(lease, 1, SESSIONS / 2);
+    settle();
+    const uint64_t pinned = save_page(0);
+    largest_rows = 0;
+    ask_sessions(lease, 1, SESSIONS);
+    settle();
+    assert_int_equal(save_page(pinned), pinned);
+    assert_int_equal(raft_first(node_raft(node())), pinned + 1);
+    lab_client_close(&lab, 1, 1);
+    lab_settle(&lab);
+    ask_sessions(lease, 1, CHECKPOINT_ENTRIES);
+    settle();
+    lab_run(&lab, 300);
+    assert_true(raft_first(node_raft(node())) + CHECKPOINT_ENTRIES >
+                node_applied(node()));
+    restart(); /* compares the stored rows with their hash */
+    registry_counts(node_registry(node()), &counts);
+    assert_int_equal(counts.sessions, devices_n);
+}
+
+static void test_a_snapshot_makes_no_checkpoint_larger(void **state)
+{
+    (void)state;
+    open_beside_a_save(lab.options.backlog_bytes);
+    assert_in_range(largest_rows, 1, CHECKPOINT_ROWS_MAX);
+}
+
+static void test_a_full_backlog_delays_checkpoints(void **state)
+{
+    (void)state;
+    open_beside_a_save(100000);
+    assert_true(largest_rows > SESSIONS);
+}
+
 #define ON_A_NODE(test) cmocka_unit_test_setup_teardown(test, start, end)
 
 int main(void)
@@ -288,6 +421,9 @@ int main(void)
         ON_A_NODE(test_watches_count_as_work_of_an_entry),
         ON_A_NODE(test_contenders_count_as_work_of_an_explanation),
         ON_A_NODE(test_clients_count_as_work_of_a_turn),
+        ON_A_NODE(test_heartbeats_are_logged_in_parts),
+        ON_A_NODE(test_a_snapshot_makes_no_checkpoint_larger),
+        ON_A_NODE(test_a_full_backlog_delays_checkpoints),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,37 @@
+/* backlog.h - checkpoints that are made, but wait in memory until the store may
+ * change its rows again.
+ *
+ *     first --> [ rows, checkpoint ] --> [ rows, checkpoint ] <-- last
+ *
+ * Each has the rows that changed since the one before it, so the store must get
+ * all of them, in order. Owns its memory; zeroed, it is empty. */
+#ifndef NODE_LOG_BACKLOG_H
+#define NODE_LOG_BACKLOG_H
+
+#include "raft/store/store.h"
+#include "session/registry.h"
+
+struct backlog_part;
+
+struct backlog {
+    struct backlog_part *first;
+    struct backlog_part *last;
+    struct backlog_part *open; /* has rows, but no checkpoint yet */
+    size_t bytes_n;            /* from first to last */
+};
+
+/* Add a checkpoint: its rows, then itself. They copy their arguments. False:
+ * memory is short. */
+MUST_USE bool backlog_add_row(struct backlog *b, const struct row_change *row);
+MUST_USE bool backlog_add(struct backlog *b, const struct store_checkpoint *c);
+
+/* Returns the oldest checkpoint; NULL: none. */
+const struct store_checkpoint *backlog_first(const struct backlog *b);
+/* Walks over its rows. *cursor is first 0; false at the end. */
+bool backlog_first_row(const struct backlog *b, size_t *cursor,
+                       struct row_change *out);
+void backlog_drop_first(struct backlog *b);
+/* Drops everything. */
+void backlog_fini(struct backlog *b);
+
+#endif
