@@ -79,7 +79,8 @@ struct node_options {
     size_t backlog_bytes;
     /* limit for client commands in flight; a power of two */
     uint32_t pending_max;
-    uint32_t reads_max; /* limit for waiting reads; a power of two */
+    uint32_t bulk_entries; /* see node/clients/node_queue.h */
+    uint32_t reads_max;    /* limit for waiting reads; a power of two */
     uint32_t watches_max;
     uint32_t watches_per_connection_max;
     uint64_t watch_room_bytes; /* see watch_env.room_bytes */

@@ -514,6 +514,7 @@ void node_close(struct node *n)
     node_release(n->command, FRAME_CLIENT_BYTES_MAX);
     node_reads_fini(n);
     node_pending_fini(n);
+    node_queue_fini(n);
     node_duties_fini(n);
     node_release(n->input.base, ARENA_INPUT_BYTES);
     node_release(n->apply.base, ARENA_APPLY_BYTES);

@@ -15,6 +15,7 @@
 #include "node/clients/node_pass_on.h"
 #include "node/clients/node_past.h"
 #include "node/clients/node_pending.h"
+#include "node/clients/node_queue.h"
 #include "node/clients/node_read.h"
 #include "node/clients/node_save.h"
 #include "node/clients/node_sessions.h"
@@ -143,6 +144,7 @@ struct node {
     struct held_messages held;           /* node_raft.c */
     struct installing install;           /* node_install.c */
     struct pending_commands pending;     /* node_pending.c */
+    struct command_queues queues;        /* node_queue.c */
     struct reads reads;                  /* node_read.c */
     struct past_reads past;              /* node_past.c */
     struct passed_on_requests passed_on; /* node_pass_on.c */

@@ -37,6 +37,7 @@ void node_options_default(struct node_options *out)
     out->entries_n = 1u << 18;
     out->events_bytes = 64u << 20;
     out->backlog_bytes = 256u << 20;
+    out->bulk_entries = 1024;
     out->pending_max = 1u << 16;
     out->reads_max = 1u << 16;
     out->watches_max = 1u << 16;
@@ -247,6 +248,7 @@ void turn_input(struct node *n, const struct transport_input *input)
     case TRANSPORT_CLIENT_CLOSED:
         watches_close_conn(n->watches, input->conn);
         node_save_closed(n, input->conn);
+        node_queue_closed(n, input->conn);
         node_access_closed(n, input->conn);
         break;
     case TRANSPORT_ADMIN_FRAME:
@@ -410,6 +412,7 @@ static void flush_raft(struct node *n)
 
 void turn_end(struct node *n)
 {
+    node_queue_serve(n);
     tick(n);
     /* A leader sends appends before its own batch is on disk (Raft thesis
      * 10.2.1). */
@@ -442,6 +445,7 @@ void turn_end(struct node *n)
 uint64_t turn_deadline_ms(const struct node *n)
 {
     if (n->turn.watches_more || node_reads_more(n) || node_duties_more(n) ||
+        node_queue_is_due(n) ||
         (n->applied < raft_commit(n->raft) && node_may_apply(n))) {
         return n->now_ms;
     }

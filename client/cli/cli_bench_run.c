@@ -89,6 +89,13 @@ static bool phase_is_over(const struct bench *b)
     return true;
 }
 
+/* Refusals overtake older commands, so the window can be full although slots
+ * are free. */
+static bool has_sequence(const struct bench_conn *k)
+{
+    return k->window.next - k->window.first < WINDOW_MAX;
+}
+
 /* --- connections ---------------------------------------------------------- */
 
 static void send_some(struct bench *b, struct bench_conn *k)
@@ -102,7 +109,8 @@ static void send_some(struct bench *b, struct bench_conn *k)
     const bool opens = fills || !is_op(b, "leader");
     k->now_ns = bench_now_ns();
     /* Sessions are spread evenly over the leases. */
-    while (k->free_n > 0 && b->sent < b->goal && !b->failed) {
+    while (k->free_n > 0 && has_sequence(k) && b->sent < b->goal &&
+           !b->failed) {
         if (opens) {
             bench_send(b, k, BENCH_OPEN, b->filled++, 0);
         } else {
@@ -159,7 +167,8 @@ static void take_operation(struct bench *b, struct bench_conn *k,
     /* Churn: close the new session on the same slot; that's another
      * operation. */
     if (b->phase == PHASE_RUN && a->reply_id != 0 && a->status == 0 &&
-        s->session == 0 && b->sent < b->goal && is_op(b, "churn")) {
+        s->session == 0 && b->sent < b->goal && has_sequence(k) &&
+        is_op(b, "churn")) {
         bench_send(b, k, BENCH_CLOSE, s->op, a->reply_id);
     }
 }

@@ -54,6 +54,7 @@ static void propose_for_client(struct node *n, uint64_t conn,
         if (request->command->op_case == PB__COMMAND__OP_FORGET) {
             node_erase_proposed(n, p.index);
         }
+        p.share = node_queue_logged(n, conn);
         node_pending_put(n, &p);
     } else if (status == BATON_NOT_LEADER) {
         answer_not_leader(n, conn, request->id);
@@ -469,5 +470,15 @@ void node_client_frame(struct node *n, uint64_t conn, struct bytes body)
         transport_conn_close(n->transport, conn, "undecodable frame");
         return;
     }
-    node_client_request(n, conn, request, body);
+    if (request->op_case == PB__CLIENT_REQUEST__OP_AUTHENTICATE) {
+        /* Earlier commands are judged by the earlier token. */
+        node_queue_flush(n, conn);
+        arena_reset(&n->input);
+        request = codec_decode_request(body, &n->input);
+        ASSERT(request != NULL);
+    }
+    if (request->op_case != PB__CLIENT_REQUEST__OP_COMMAND ||
+        !node_queue_takes(n, conn, request, body)) {
+        node_client_request(n, conn, request, body);
+    }
 }

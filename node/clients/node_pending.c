@@ -47,6 +47,7 @@ static void pending_is_unknown(struct node *n, struct pending *p)
     n->counters.unknown++;
     p->index = 0;
     n->pending.n--;
+    node_queue_answered(n, p->conn, p->share);
 }
 
 void node_pending_put(struct node *n, const struct pending *p)
@@ -97,6 +98,7 @@ void node_pending_applied(struct node *n, raft_index index, raft_term term,
     struct pending p = *at;
     at->index = 0;
     n->pending.n--;
+    node_queue_answered(n, p.conn, p.share);
     count_time(n, &p);
     if (p.term == term && reply != NULL) {
         pending_answer(n, &p, reply);

@@ -7,6 +7,7 @@
 #ifndef NODE_CLIENTS_NODE_PENDING_H
 #define NODE_CLIENTS_NODE_PENDING_H
 
+#include "node/clients/node_queue.h"
 #include "node/node.h"
 #include "session/registry.h"
 
@@ -20,6 +21,7 @@ struct pending {
     uint64_t received_ms;
     uint64_t renew; /* not 0: answer as Renew with this number */
     uint64_t lease;
+    struct queue_share share;
 };
 
 struct pending_commands {

@@ -58,6 +58,7 @@ struct config {
     uint64_t output_queue_mb;
     uint64_t peer_queue_mb;
     uint64_t pending_max;
+    uint64_t bulk_entries;
     uint64_t watches_max;
     uint64_t watches_per_connection_max;
     uint64_t spin_us;

@@ -85,7 +85,7 @@ void node_checkpoint_step(struct node *n)
      * once LMDB has that. A faster pace would make the journal wait for room,
      * and all clients with it. */
     if (node_checkpoint_may_pin(n) || k->batch != 0 || n->kept.age_reading ||
-        !node_may_apply(n)) {
+        node_installs(n) || n->fatal[0] != 0) {
         return;
     }
     const size_t before = k->backlog.bytes_n;

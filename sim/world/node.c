@@ -128,6 +128,7 @@ static void set_options(const struct sim_node *n, struct node_options *out)
     out->backlog_bytes = (size_t)(n->id % 3) * 4096;
     out->events_keep_n = o->events_keep;
     out->pending_max = 1024;
+    out->bulk_entries = n->id;
     out->reads_max = 1024;
     out->watches_max = 256;
     /* half of a stream's queue; generated names are short */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #define IN_FLIGHT       1000u
+#define IN_FLIGHT_MAX   8000u
 #define IN_FLIGHT_BYTES (4u << 20)
 #define STATE_BYTES     65536u
 #define NOISE_BYTES     (1u << 20)
@@ -30,14 +31,14 @@ struct crowd {
     uint64_t replaced_n;
     uint64_t sent;
     uint64_t answered;
-    struct flight flights[IN_FLIGHT];
+    struct flight flights[IN_FLIGHT_MAX];
     uint8_t noise[NOISE_BYTES]; /* for states, so that they don't compress */
 };
 
 static void land(struct crowd *c)
 {
     ASSERT(c->answered < c->sent);
-    const struct flight *f = &c->flights[c->answered++ % IN_FLIGHT];
+    const struct flight *f = &c->flights[c->answered++ % IN_FLIGHT_MAX];
     const uint64_t id = stream_reply(c->stream, f->lease);
     if (f->out_id != NULL) {
         *f->out_id = id;
@@ -56,8 +57,8 @@ static void land_until(struct crowd *c, uint32_t n)
 static void take_off(struct crowd *c, struct stream_lease *lease,
                      uint64_t *out_id)
 {
-    land_until(c, IN_FLIGHT - 1);
-    c->flights[c->sent++ % IN_FLIGHT] = (struct flight){lease, out_id};
+    land_until(c, (c->shape.rushes ? IN_FLIGHT_MAX : IN_FLIGHT) - 1);
+    c->flights[c->sent++ % IN_FLIGHT_MAX] = (struct flight){lease, out_id};
 }
 
 static void command(struct crowd *c, struct stream_lease *lease,

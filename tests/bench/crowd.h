@@ -13,6 +13,7 @@ struct crowd_shape {
     uint32_t devices_n; /* of a group */
     uint32_t tabs_n;    /* of a device */
     uint32_t leases_n;
+    bool rushes; /* with 8,000 commands in flight */
 };
 
 struct crowd;

@@ -90,8 +90,9 @@ def cells(row: Figures) -> list[str]:
 def waits(shrink: int) -> list[Figures]:
     """Each session has a group and a device of its own: that makes the most
     rows and events."""
-    sessions, policies, clients, leaders, devices = (
-        max(n // shrink, 1) for n in (MILLION, 10000, 4000, 1000, 60000))
+    sessions, policies, clients, more, leaders, devices = (
+        max(n // shrink, 1)
+        for n in (MILLION, 10000, 4000, 200000, 1000, 60000))
     rows = []
 
     def situation(short: str, what: str, *order: object) -> None:
@@ -107,6 +108,12 @@ def waits(shrink: int) -> list[Figures]:
                   'policy', 'policies', 0, policies)
         situation('clients start', f'{clients:,} clients connect and start '
                   'their lease watch', 'clients', 0, clients)
+        situation('8,000 in flight', f'{more:,} more open, 8,000 in flight',
+                  'rush', 1, more, 1, 1, 10)
+        load.order('end', 1, 0)
+        situation('a snapshot', f'{more:,} more open while the leader sends a '
+                  'snapshot', 'save', 1, more, 1, 1, 10)
+        load.order('end', 1, 0)
         load.order('open', 1, 1, devices, 1, 1)
         situation('leaders close', f'{leaders:,} leaders of a group of '
                   f'{devices:,} devices close at once', 'close', 1, leaders)

@@ -15,6 +15,10 @@
  *     clients C N      N clients connect, open a lease and a session, watch
  *                      the lease, and disconnect when all have its state
  *     idle C MS
+ *     save C GROUPS DEVICES TABS LEASES
+ *                      like open, while the leader sends a snapshot
+ *     rush C GROUPS DEVICES TABS LEASES
+ *                      like open, with 8,000 commands in flight
  *
  * The answer has the time until then, and the processor time of all nodes.
  * With "probe" before the order, it also has the waits of two probes. */
@@ -148,19 +152,64 @@ static void start_clients(uint32_t n)
     free(all);
 }
 
+/* A snapshot that is being read. Its first page pins the leader's rows. */
+struct saving {
+    uint64_t checkpoint;
+    uint8_t key[512];
+    size_t key_n;
+    bool done;
+};
+
+static void save_page(struct saving *s)
+{
+    Pb__GetSnapshot get = PB__GET_SNAPSHOT__INIT;
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    get.checkpoint = s->checkpoint;
+    get.after = codec_binary((struct bytes){s->key, s->key_n});
+    request.op_case = PB__CLIENT_REQUEST__OP_GET_SNAPSHOT;
+    request.get_snapshot = &get;
+    stream_ask(control, &request);
+    const Pb__SnapshotChunk *page = stream_next(control)->snapshot;
+    s->checkpoint = page->index;
+    s->done = page->last;
+    if (!s->done) {
+        const struct bytes key = codec_bytes(page->rows[page->n_rows - 1]->key);
+        s->key_n = min_u64(key.n, sizeof s->key);
+        memcpy(s->key, key.data, s->key_n);
+    }
+}
+
+/* Also waits until the leader has stored what changed meanwhile. */
+static void save_rest(struct saving *s)
+{
+    while (!s->done) {
+        save_page(s);
+    }
+    const uint64_t made = status()->state_hash_index;
+    while (status()->self->checkpoint < made) {
+        probe_pause(LOOK_MS);
+    }
+}
+
 static void carry_out(const char *verb, const uint32_t numbers[NUMBERS_MAX])
 {
     static const char *const names[] = {"app", "other"};
     const uint32_t c = numbers[0];
     const uint32_t n = numbers[1];
-    const bool opens = strcmp(verb, "open") == 0;
+    const bool saves = strcmp(verb, "save") == 0;
+    const bool rushes = strcmp(verb, "rush") == 0;
+    const bool opens = saves || rushes || strcmp(verb, "open") == 0;
+    struct saving saving = {.checkpoint = 0};
     if (c >= countof(crowds) || (crowds[c] == NULL) != opens) {
         stream_fail(verb, "the crowd isn't there, or is open already");
     }
+    if (saves) {
+        save_page(&saving);
+    }
     if (opens) {
-        crowds[c] = crowd_open(
-            port, names[c],
-            (struct crowd_shape){n, numbers[2], numbers[3], numbers[4]});
+        crowds[c] = crowd_open(port, names[c],
+                               (struct crowd_shape){n, numbers[2], numbers[3],
+                                                    numbers[4], rushes});
         crowd_sessions[c] = (uint64_t)n * numbers[2] * numbers[3];
     } else if (strcmp(verb, "end") == 0) {
         end_crowd(c, n != 0);
@@ -179,6 +228,9 @@ static void carry_out(const char *verb, const uint32_t numbers[NUMBERS_MAX])
         probe_pause((int)n);
     } else {
         stream_fail(verb, "unknown order");
+    }
+    if (saves) {
+        save_rest(&saving);
     }
     wait_for_rest();
 }

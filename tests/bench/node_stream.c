@@ -12,7 +12,7 @@
 
 #include "proto/frame.h"
 
-#define BUFFER_BYTES (128u << 10) /* has room for the largest state */
+#define BUFFER_BYTES (512u << 10) /* has room for a page of a snapshot */
 #define PATIENCE_S   60
 #define LEASE_MS     600000u
 
@@ -24,7 +24,7 @@ struct node_stream {
     size_t in_n;
     uint8_t out[BUFFER_BYTES];
     uint8_t in[BUFFER_BYTES];
-    uint8_t decoded[BUFFER_BYTES];
+    uint8_t decoded[2 * BUFFER_BYTES];
 };
 
 void stream_fail(const char *what, const char *why)

@@ -69,7 +69,7 @@ static int start(void **state)
     limits->groups_n = limits->devices_n = limits->sessions_n = 4 * SESSIONS;
     limits->scope_extras_n = limits->session_extras_n = 4 * SESSIONS;
     limits->window_blocks_n = limits->leases_n = 4096;
-    lab.options.pending_max = 8192;
+    lab.options.pending_max = lab.options.bulk_entries = 8192;
     lab.options.entries_n = 16384;
     lab.options.watches_max = lab.options.watches_per_connection_max = 256;
     sequence = 0;

@@ -1,0 +1,74 @@
+/* node_queue.h - keeps the log short while clients send commands in bulk.
+ *
+ *     a connection's first few commands --------------------------> the log
+ *     its further ones --> its queue --> in turns, while there is room --^
+ *
+ * A command or read waits behind all entries that aren't applied yet. So at
+ * most bulk-entries of them are *bulk*: from connections that had several
+ * commands in the log already. Other commands, reads and heartbeats never enter
+ * a queue, even on the same connection. While a *calm* connection writes, one
+ * that never sent bulk, the limit is half as high. That costs the bulk a tenth
+ * of its speed.
+ *
+ * A connection's commands keep their order. A queued one is judged when it
+ * leaves the queue, like one that was slow on the network. It gets BUSY after
+ * 800 ms, and is dropped if its connection closes.
+ *
+ * Owner of `struct command_queues`. */
+#ifndef NODE_CLIENTS_NODE_QUEUE_H
+#define NODE_CLIENTS_NODE_QUEUE_H
+
+#include "node/node.h"
+#include "proto/codec.h"
+
+#define QUEUES_N 4096u
+
+struct queued_command;
+
+/* Serves one connection at a time. Meanwhile, other connections with the same
+ * place have no queue. */
+struct command_queue {
+    uint64_t conn;
+    uint32_t logged_n; /* its commands that aren't answered yet */
+    bool sent_bulk;
+    struct queued_command *first;
+    struct queued_command *last;
+    struct command_queue *next; /* that has commands */
+};
+
+struct command_queues {
+    struct command_queue all[QUEUES_N];
+    struct command_queue *first; /* of those with commands */
+    struct command_queue *last;
+    uint64_t bulk_n;          /* in the log; a large entry counts as several */
+    uint64_t shared_until_ms; /* a calm connection writes beside the bulk */
+    uint64_t scan_ms;         /* of the next search for late commands */
+    uint32_t queued_n;
+    size_t queued_bytes;
+};
+
+/* What a command in the log counts for. All zero: nothing. */
+struct queue_share {
+    bool counted;
+    uint32_t bulk_n;
+};
+
+/* Call it for each command of a client's own connection. True: it was queued
+ * or refused. */
+MUST_USE bool node_queue_takes(struct node *n, uint64_t conn,
+                               const Pb__ClientRequest *request,
+                               struct bytes body);
+/* The connection's command is the log's last entry now. Give the result to
+ * node_queue_answered(). */
+MUST_USE struct queue_share node_queue_logged(struct node *n, uint64_t conn);
+void node_queue_answered(struct node *n, uint64_t conn,
+                         struct queue_share share);
+/* True if node_queue_serve() has something to do. */
+bool node_queue_is_due(const struct node *n);
+void node_queue_serve(struct node *n);
+/* Handles all of the connection's commands now. This resets `n->input`. */
+void node_queue_flush(struct node *n, uint64_t conn);
+void node_queue_closed(struct node *n, uint64_t conn);
+void node_queue_fini(struct node *n);
+
+#endif

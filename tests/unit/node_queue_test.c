@@ -1,0 +1,252 @@
+/* node_queue_test.c - commands in bulk wait outside the log, and other requests
+ * pass them. On a single node, whose disk writes when the test says so. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "proto/codec.h"
+#include "tests/lab/lab.h"
+#include "tests/unit/assert_stub.h"
+
+#define CONNS_N 4u
+#define BULK_N  100u
+#define FEW_N   8u /* of a connection, which aren't bulk */
+
+static struct lab lab;
+static struct client {
+    uint64_t lease;
+    uint64_t asked_n;
+    uint64_t last_id; /* of the last command that was answered */
+    uint32_t done_n;
+    uint32_t refused_n;
+    uint32_t renewed_n;
+} clients[CONNS_N];
+
+static void answered(void *arg, raft_id node, uint64_t conn, struct bytes body)
+{
+    static uint8_t memory[4096];
+    struct client *c = &clients[conn];
+    struct arena arena;
+    (void)arg;
+    (void)node;
+    arena_init(&arena, memory, sizeof memory);
+    const Pb__ClientMessage *m = codec_decode_message(body, &arena);
+    assert_non_null(m);
+    if (m->status != PB__STATUS__OK) {
+        c->refused_n++;
+    } else if (m->result_case == PB__CLIENT_MESSAGE__RESULT_RENEW) {
+        c->renewed_n++;
+    } else if (c->lease == 0) {
+        c->lease = m->reply->id;
+    } else {
+        assert_true(m->id > c->last_id);
+        c->last_id = m->id;
+        c->done_n++;
+    }
+}
+
+static void ask(uint64_t conn, Pb__ClientRequest *request)
+{
+    static const uint8_t correlation[16];
+    uint8_t body[512];
+    request->version = PROTOCOL_VERSION;
+    request->id = ++clients[conn].asked_n;
+    request->correlation_id =
+        codec_binary((struct bytes){correlation, sizeof correlation});
+    const size_t n = codec_encode(&request->base, body, sizeof body);
+    lab_client(&lab, 1, conn, (struct bytes){body, n});
+}
+
+static void command(uint64_t conn, Pb__Command *c)
+{
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    c->lease = clients[conn].lease;
+    c->sequence = c->lease == 0 ? 0 : clients[conn].asked_n;
+    c->first_outstanding = c->lease != 0;
+    request.op_case = PB__CLIENT_REQUEST__OP_COMMAND;
+    request.command = c;
+    ask(conn, &request);
+}
+
+static void open_sessions(uint64_t conn, uint32_t n)
+{
+    static const uint8_t secret[16] = {7};
+    lab_gather(&lab, 1, true);
+    for (uint32_t i = 0; i < n; i++) {
+        char tab[32];
+        (void)snprintf(tab, sizeof tab, "t%u-%u", (unsigned)conn,
+                       (unsigned)clients[conn].asked_n);
+        Pb__Path path = PB__PATH__INIT;
+        Pb__OpenSession open = PB__OPEN_SESSION__INIT;
+        Pb__Command c = PB__COMMAND__INIT;
+        path.namespace_ = path.group = path.device = (char *)"a";
+        open.path = &path;
+        open.tab = tab;
+        open.secret = codec_binary((struct bytes){secret, sizeof secret});
+        c.op_case = PB__COMMAND__OP_OPEN_SESSION;
+        c.open_session = &open;
+        command(conn, &c);
+    }
+    lab_gather(&lab, 1, false);
+}
+
+static int start(void **state)
+{
+    (void)state;
+    lab_init(&lab, 1, &(struct lab_listener){.client = answered});
+    lab.options.registry_limits.sessions_n = 4096;
+    lab.options.registry_limits.session_extras_n = 4096;
+    lab.options.pending_max = 1024;
+    lab.options.bulk_entries = BULK_N;
+    assert_true(lab_start(&lab, 1));
+    lab_run(&lab, 1500);
+    for (uint64_t conn = 1; conn < CONNS_N; conn++) {
+        const uint8_t nonce[16] = {(uint8_t)conn};
+        Pb__OpenLease open = PB__OPEN_LEASE__INIT;
+        Pb__Command c = PB__COMMAND__INIT;
+        open.nonce = codec_binary((struct bytes){nonce, sizeof nonce});
+        open.ttl_ms = 10000;
+        c.op_case = PB__COMMAND__OP_OPEN_LEASE;
+        c.open_lease = &open;
+        clients[conn] = (struct client){.lease = 0};
+        command(conn, &c);
+    }
+    lab_settle(&lab);
+    return 0;
+}
+
+static int end(void **state)
+{
+    (void)state;
+    lab_fini(&lab);
+    return 0;
+}
+
+static uint64_t unapplied_n(void)
+{
+    const struct node *node = lab_node(&lab, 1)->real;
+    return raft_last(node_raft(node)) - node_applied(node);
+}
+
+/* Lets the disk write until the connection has so many answers. */
+static void until_done(uint64_t conn, uint32_t n)
+{
+    while (clients[conn].done_n < n) {
+        assert_in_range(unapplied_n(), 0, BULK_N + 2 * FEW_N);
+        lab_stall(&lab, 1, 0);
+        assert_true(lab_write(&lab, 1));
+    }
+}
+
+static void test_others_pass_the_bulk(void **state)
+{
+    (void)state;
+    Pb__Renew renew = PB__RENEW__INIT;
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    open_sessions(1, 800);
+    assert_int_equal(unapplied_n(), BULK_N + FEW_N);
+    renew.lease = clients[1].lease;
+    request.op_case = PB__CLIENT_REQUEST__OP_RENEW;
+    request.renew = &renew;
+    ask(1, &request);
+    open_sessions(2, 1);
+    until_done(2, 1);
+    assert_int_equal(clients[1].renewed_n, 1);
+    assert_in_range(clients[1].done_n, 1, BULK_N + FEW_N);
+    until_done(1, 400);
+    lab_stall(&lab, 1, 0);
+    assert_int_equal(unapplied_n(), BULK_N / 2);
+    lab_settle(&lab);
+    assert_int_equal(clients[1].done_n, 800);
+}
+
+static void test_queues_take_turns(void **state)
+{
+    (void)state;
+    open_sessions(1, 700);
+    open_sessions(2, 200);
+    until_done(2, 200);
+    assert_in_range(clients[1].done_n, 200, 500);
+    lab_settle(&lab);
+    assert_int_equal(clients[1].done_n, 700);
+}
+
+static void test_queued_commands_count_as_pending(void **state)
+{
+    (void)state;
+    open_sessions(1, 1024);
+    open_sessions(1, 5);
+    assert_int_equal(clients[1].refused_n, 5);
+    open_sessions(2, 1);
+    lab_settle(&lab);
+    assert_int_equal(clients[2].done_n, 1);
+}
+
+static void test_a_closed_connection_loses_its_queue(void **state)
+{
+    (void)state;
+    for (uint64_t conn = 1; conn < CONNS_N; conn++) {
+        open_sessions(conn, 200);
+    }
+    lab_client_close(&lab, 1, 3);
+    lab_client_close(&lab, 1, 1);
+    open_sessions(3, 100);
+    lab_settle(&lab);
+    assert_int_equal(clients[1].done_n, BULK_N + FEW_N);
+    assert_int_equal(clients[2].done_n, 200);
+    assert_int_equal(clients[3].done_n, FEW_N + 100);
+}
+
+static void test_late_commands_are_refused(void **state)
+{
+    (void)state;
+    open_sessions(1, 300);
+    lab_stall(&lab, 1, 400);
+    open_sessions(2, 50);
+    open_sessions(1, 10);
+    lab_stall(&lab, 1, 400);
+    assert_int_equal(clients[1].refused_n, 300 - BULK_N - FEW_N);
+    lab_settle(&lab);
+    assert_int_equal(clients[1].done_n, BULK_N + FEW_N + 10);
+    assert_int_equal(clients[2].done_n, 50);
+}
+
+static void test_a_new_token_comes_after_the_queue(void **state)
+{
+    (void)state;
+    Pb__Authenticate token = PB__AUTHENTICATE__INIT;
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    request.op_case = PB__CLIENT_REQUEST__OP_AUTHENTICATE;
+    request.authenticate = &token;
+    open_sessions(1, 300);
+    ask(1, &request);
+    assert_int_equal(unapplied_n(), 300);
+}
+
+static void test_a_stopping_node_answers_its_queues(void **state)
+{
+    (void)state;
+    open_sessions(1, 500);
+    lab_stop(&lab, 1);
+    lab_settle(&lab);
+    assert_int_equal(clients[1].done_n, BULK_N + FEW_N);
+    assert_int_equal(clients[1].refused_n, 500 - BULK_N - FEW_N);
+}
+
+#define ON_A_NODE(test) cmocka_unit_test_setup_teardown(test, start, end)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        ON_A_NODE(test_others_pass_the_bulk),
+        ON_A_NODE(test_queues_take_turns),
+        ON_A_NODE(test_queued_commands_count_as_pending),
+        ON_A_NODE(test_a_closed_connection_loses_its_queue),
+        ON_A_NODE(test_late_commands_are_refused),
+        ON_A_NODE(test_a_new_token_comes_after_the_queue),
+        ON_A_NODE(test_a_stopping_node_answers_its_queues),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
