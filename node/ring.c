@@ -36,9 +36,12 @@ bool ring_grow(struct ring *r, uint64_t first, uint64_t end)
     const struct ring old = *r;
     r->n = 2 * r->n * r->item_bytes <= DOUBLED_BYTES_MAX ? 2 * r->n : r->n_max;
     ASSERT(r->n_max % r->n == 0);
-    /* An item stays where it is, or goes to memory that wasn't in use. */
+    /* The items lie in up to two runs. The longer one stays where it is, and
+     * the other goes to memory that wasn't in use. */
+    const uint64_t middle = first + (end - first) / 2;
+    r->shift = (ring_offset(&old, middle) + r->n - middle % r->n) % r->n;
     for (uint64_t at = first; at < end;) {
-        const uint64_t n = min_u64(end - at, old.n - at % old.n);
+        const uint64_t n = min_u64(end - at, old.n - ring_offset(&old, at));
         if (ring_at(r, at) != ring_at(&old, at)) {
             memcpy(ring_at(r, at), ring_at(&old, at), n * r->item_bytes);
         }

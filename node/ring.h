@@ -1,6 +1,6 @@
 /* ring.h - a ring that uses only as much of its memory as its content needs.
  *
- *     [ c d . . a b ]                  n items, at position % n
+ *     [ c d . . a b ]                  n items, at (position + shift) % n
  *     [ . . . . a b c d . . . . ]      after ring_grow()
  *
  * A ring of fixed size touches all of its pages in time, however little it
@@ -19,15 +19,22 @@ struct ring {
     size_t item_bytes;
     uint64_t n;
     uint64_t n_max;
+    uint64_t shift;
 };
 
 /* Returns false if memory is short. */
 MUST_USE bool ring_init(struct ring *r, size_t item_bytes, uint64_t n_max);
 void ring_fini(struct ring *r);
 
+/* Returns how many items lie before that position in memory. */
+static inline uint64_t ring_offset(const struct ring *r, uint64_t position)
+{
+    return (position + r->shift) % r->n;
+}
+
 static inline void *ring_at(const struct ring *r, uint64_t position)
 {
-    return r->items + position % r->n * r->item_bytes;
+    return r->items + ring_offset(r, position) * r->item_bytes;
 }
 
 /* Makes room for more items, and keeps those from `first` to before `end`.

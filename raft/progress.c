@@ -49,7 +49,8 @@ bool progress_ready(const struct progress *p, uint32_t inflight_max)
     case PROGRESS_PROBE:
         return !p->probing;
     case PROGRESS_STREAM:
-        return p->inflight_n < inflight_max;
+        return p->inflight_n < inflight_max &&
+               p->next - p->match <= PROGRESS_ENTRIES_MAX;
     case PROGRESS_SNAPSHOT:
         return false;
     }

@@ -20,6 +20,9 @@
 #include "raft/types.h"
 
 #define PROGRESS_INFLIGHT_MAX 1024
+/* No append follows while so many entries are in flight. Otherwise a peer that
+ * returns gets all that it missed in one turn, while clients wait. */
+#define PROGRESS_ENTRIES_MAX 8192
 
 enum progress_mode {
     PROGRESS_PROBE = 0,

@@ -73,7 +73,7 @@ static struct entry_record *record_at(const struct entries *e, raft_index index)
  * wrap starts at the beginning of the ring. */
 static uint64_t place(const struct entries *e, size_t n)
 {
-    const uint64_t at = e->head % e->bytes.n;
+    const uint64_t at = ring_offset(&e->bytes, e->head);
     return at + n > e->bytes.n ? e->head + (e->bytes.n - at) : e->head;
 }
 
