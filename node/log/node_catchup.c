@@ -5,6 +5,9 @@
 /* Limit for log entries or rows in one frame. */
 #define PART_BYTES (1u << 20)
 #define PIN_MS     60000u
+/* A receiver is silent while it loads the rows, so its stream may be closed.
+ * Until it's back, the rows stay: then the next attempt finds it done. */
+#define LOAD_MS 10000u
 /* A peer that sends nothing for this many election timeouts is considered gone,
  * even if its stream is open: a machine that loses power closes none. */
 #define SILENT_ELECTIONS 4u
@@ -264,6 +267,10 @@ static void end_snapshot(struct node *n, struct catchup *c, bool ok)
              ok ? "sent" : "given_up", c->node, (unsigned long long)index);
     c->snapshot = false;
     c->snapshot_reading = false;
+    if (ok) {
+        c->loads_until_ms = 0;
+        c->log_until_ms = n->now_ms + PIN_MS;
+    }
     n->counters.snapshots_sent += ok;
     raft_snapshot_sent(n->raft, &in, c->node, index, ok, &n->out);
     node_act(n);
@@ -282,12 +289,32 @@ void node_snapshots_stop(struct node *n)
     for (uint32_t i = 0; n->snapshots.sending && i < countof(n->catchups);
          i++) {
         node_snapshot_stop(n, n->catchups[i].node);
+        n->catchups[i].loads_until_ms = 0;
     }
 }
 
 bool node_snapshots_sent(const struct node *n)
 {
     return n->snapshots.sending || node_saves(n);
+}
+
+bool node_snapshots_need_log(const struct node *n, raft_index first)
+{
+    struct raft_peer_view peers[RAFT_NODES_MAX * 2];
+    const uint32_t count = raft_peers(n->raft, peers);
+    for (uint32_t i = 0; i < countof(n->catchups); i++) {
+        const struct catchup *c = &n->catchups[i];
+        if (!c->up || n->now_ms >= c->log_until_ms) {
+            continue;
+        }
+        for (uint32_t p = 0; p < count; p++) {
+            if (peers[p].id == c->node &&
+                max_u64(peers[p].match, c->checkpoint.pos.index) + 1 < first) {
+                return true;
+            }
+        }
+    }
+    return false;
 }
 
 /* Gives up on peers that don't answer. Allows new checkpoints once no snapshot
@@ -298,6 +325,7 @@ void node_snapshot_tick(struct node *n)
     for (uint32_t i = 0; n->snapshots.sending && i < countof(n->catchups);
          i++) {
         struct catchup *c = &n->catchups[i];
+        sending = sending || n->now_ms < c->loads_until_ms;
         if (c->node == 0 || !c->snapshot) {
             continue;
         }
@@ -375,5 +403,6 @@ void node_snapshot_rows(struct node *n, const struct store_event *event)
     }
     chunk.n_rows = event->records_n;
     chunk.last = event->end;
+    c->loads_until_ms = chunk.last ? n->now_ms + LOAD_MS : 0;
     send_chunk(n, c, &chunk);
 }

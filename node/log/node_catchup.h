@@ -23,6 +23,9 @@ struct snapshots {
 
 /* True while one is sent to any peer, or saved by a client. */
 bool node_snapshots_sent(const struct node *n);
+/* True if a peer that just got a snapshot still lacks entries before `first`.
+ * Without them it would need the next snapshot, and under load another. */
+bool node_snapshots_need_log(const struct node *n, raft_index first);
 void node_snapshots_stop(struct node *n);
 void node_send_append(struct node *n, const struct raft_message *m);
 void node_catchup_read(struct node *n, const struct store_event *event);

@@ -53,6 +53,29 @@ static void put_checkpoint(struct node *n, struct store_checkpoint c)
     node_batch_changed(n);
 }
 
+/* Drops the log before the stored checkpoint, except for what slow peers may
+ * need. If a crash takes the checkpoint, the disk still has that log. */
+static void trim_log(struct node *n)
+{
+    raft_index first = n->checkpoints.stored + 1;
+    /* A log with too many terms prevents elections. Then peers that were away
+     * get a snapshot instead. */
+    raft_index keep_n =
+        raft_terms_crowded(n->raft) ? 0 : n->options.log_keep_entries;
+    first = first > keep_n ? first - keep_n : 1;
+    n->checkpoints.log_kept =
+        !raft_terms_crowded(n->raft) && node_snapshots_need_log(n, first);
+    if (n->checkpoints.log_kept) {
+        return;
+    }
+    if (first > raft_first(n->raft)) {
+        raft_compacted(n->raft, first);
+        store_trim_log(n->store, first);
+        node_batch_changed(n);
+        entries_trim(n->entries, first);
+    }
+}
+
 /* --- the backlog ---------------------------------------------------------- */
 
 static bool has_backlog(const struct node *n)
@@ -81,6 +104,9 @@ bool node_checkpoint_may_pin(const struct node *n)
 void node_checkpoint_step(struct node *n)
 {
     struct checkpoints *k = &n->checkpoints;
+    if (k->log_kept && !node_installs(n)) {
+        trim_log(n);
+    }
     /* The read of the oldest events follows each checkpoint, and is answered
      * once LMDB has that. A faster pace would make the journal wait for room,
      * and all clients with it. */
@@ -237,8 +263,6 @@ void node_events_aged(struct node *n, const struct store_event *event)
     }
 }
 
-/* The checkpoint is stored. Drops the log before it, except for what slow peers
- * may need. If a crash takes the checkpoint, the disk still has that log. */
 void node_checkpoint_stored(struct node *n)
 {
     if (n->checkpoints.batch == 0 ||
@@ -247,18 +271,7 @@ void node_checkpoint_stored(struct node *n)
     }
     n->checkpoints.batch = 0;
     n->checkpoints.stored = n->checkpoints.last.pos.index;
-    raft_index first = n->checkpoints.stored + 1;
-    /* A log with too many terms prevents elections. Then peers that were away
-     * get a snapshot instead. */
-    raft_index keep_n =
-        raft_terms_crowded(n->raft) ? 0 : n->options.log_keep_entries;
-    first = first > keep_n ? first - keep_n : 1;
-    if (first > raft_first(n->raft)) {
-        raft_compacted(n->raft, first);
-        store_trim_log(n->store, first);
-        node_batch_changed(n);
-        entries_trim(n->entries, first);
-    }
+    trim_log(n);
     /* The indexes that a recovery skipped are no entries. */
     if (n->applied > n->options.floor + n->options.events_keep_n) {
         node_events_trim(n, n->applied - n->options.events_keep_n);
@@ -291,6 +304,7 @@ void node_checkpoint_set(struct node *n, const struct store_checkpoint *c)
     set_last(k, c);
     k->batch = 0;
     k->stored = c->pos.index;
+    k->log_kept = false;
     node_checkpoint_fini(n);
 }
 

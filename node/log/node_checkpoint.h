@@ -34,6 +34,7 @@ struct checkpoints {
     struct state_hash hashes[HASHES_MAX]; /* oldest first */
     uint32_t hashes_n;
     uint32_t rows_n; /* of the last one that was made */
+    bool log_kept;   /* a peer has delayed the log's trim */
     struct backlog backlog;
     bool backlog_full;   /* it was, since it was last empty */
     bool backlog_urgent; /* it goes to the store although that ends snapshots */
@@ -54,7 +55,7 @@ void node_checkpoint(struct node *n, const struct store_entry *entry);
 bool node_checkpoint_delayed(const struct node *n);
 /* True if a snapshot may begin. Otherwise the backlog goes first. */
 bool node_checkpoint_may_pin(const struct node *n);
-/* Gives the store a part of the backlog, if it is time for that. */
+/* Gives the store a part of the backlog or a delayed trim, when it's time. */
 void node_checkpoint_step(struct node *n);
 /* Drops the backlog. */
 void node_checkpoint_fini(struct node *n);
