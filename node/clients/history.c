@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "node/ring.h"
 
@@ -17,6 +19,7 @@ struct history {
     uint64_t first; /* first and end count records without wrapping */
     uint64_t end;
     uint64_t from;
+    size_t touched_n; /* bytes from the start that may have memory */
     uint8_t *bytes;
     struct ring records;
 };
@@ -72,6 +75,21 @@ static void forget_first(struct history *h)
     h->first++;
 }
 
+/* A lap has ended at `offset`, so nothing behind that is in use. Returns the
+ * memory that a lagging watch took, with the names in it. */
+static void give_back(struct history *h, size_t offset)
+{
+    const size_t page_bytes = (size_t)sysconf(_SC_PAGESIZE);
+    const size_t from = offset + -(uintptr_t)(h->bytes + offset) % page_bytes;
+    if (h->touched_n >= from + page_bytes) {
+        /* If that fails, the memory stays in use. */
+        (void)madvise(h->bytes + from,
+                      (h->touched_n - from) / page_bytes * page_bytes,
+                      MADV_DONTNEED);
+        h->touched_n = from;
+    }
+}
+
 void history_put(struct history *h, uint64_t revision, struct bytes batch,
                  bool lagging)
 {
@@ -94,7 +112,12 @@ void history_put(struct history *h, uint64_t revision, struct bytes batch,
         !ring_grow(&h->records, h->first, h->end)) {
         forget_first(h);
     }
-    memcpy(h->bytes + at % h->bytes_n, batch.data, batch.n);
+    if (at != h->head && !lagging) {
+        give_back(h, offset);
+    }
+    offset = (size_t)(at % h->bytes_n);
+    h->touched_n = max_u64(h->touched_n, offset + batch.n);
+    memcpy(h->bytes + offset, batch.data, batch.n);
     *record_at(h, h->end) =
         (struct event_record){.revision = revision, .at = at, .n = batch.n};
     h->end++;

@@ -4,7 +4,7 @@
  * A ring of bytes with an index by revision. The oldest batches make room for
  * new ones. Revisions without events aren't stored. While no watch lags, the
  * ring wraps after HISTORY_USUAL_BYTES: that part stays in the processor's
- * cache, and the rest takes no memory until it is needed.
+ * cache, and the rest takes memory only while it is needed.
  *
  * Owns its memory. Views are valid until the next put. */
 #ifndef NODE_CLIENTS_HISTORY_H
