@@ -2,6 +2,7 @@
 in the message; limits; HTTP."""
 import json
 import os
+import subprocess
 import urllib.parse
 
 import wire
@@ -335,6 +336,16 @@ def bench_without_a_result(lab):
     assert found['total'] > 0, found
 
 
+def bench_beyond_the_limit(lab):
+    """Refusals overtake the commands in the log, and fill the window."""
+    cluster = lab.cluster(size=1, pending_max=64)
+    done = subprocess.run(
+        lab.command(cluster, ['bench', 'open', '--clients', 1, '--pipeline',
+                              8000, '--total', 50000]),
+        capture_output=True, text=True, timeout=60, check=False)
+    assert done.returncode >= 0 and 'the first: BUSY' in done.stderr, done
+
+
 def long_status(lab):
     """The table of batons is cut off, and its last line counts the rest."""
     cluster = lab.cluster(size=1)
@@ -399,5 +410,5 @@ def http_pages(lab):
 if __name__ == '__main__':
     run([bad_names, bad_leases, bad_capabilities, bad_commands,
          limits_are_named, watch_limits_are_named, wrong_usage,
-         bench_without_a_result, long_status,
+         bench_without_a_result, bench_beyond_the_limit, long_status,
          http_metrics, http_health, http_reads, http_names, http_pages])
