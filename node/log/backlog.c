@@ -1,9 +1,8 @@
 #include "node/log/backlog.h"
 
+#include <lz4.h>
 #include <stdlib.h>
 #include <string.h>
-
-#define FIRST_BYTES 4096u
 
 /* Followed by the row's key and value. */
 struct row_head {
@@ -14,39 +13,32 @@ struct row_head {
 struct backlog_part {
     struct backlog_part *next;
     struct store_checkpoint checkpoint;
-    size_t rows_end;
-    size_t n;
-    size_t n_max;
-    uint8_t bytes[]; /* the rows, then the checkpoint's configuration */
+    int rows_n;
+    int packed_n;
+    uint8_t bytes[]; /* the checkpoint's configuration, then the packed rows */
 };
 
-static bool resize(struct backlog *b, size_t n_max)
+static size_t part_bytes(size_t config_n, int packed_n)
 {
-    struct backlog_part *part = realloc(b->open, sizeof *part + n_max);
-    if (part == NULL) {
-        return false;
-    }
-    if (b->open == NULL) {
-        *part = (struct backlog_part){.next = NULL};
-    }
-    part->n_max = n_max;
-    b->open = part;
-    return true;
+    return sizeof(struct backlog_part) + config_n + (size_t)packed_n;
 }
 
 static bool append(struct backlog *b, struct bytes data)
 {
-    if (b->open == NULL && !resize(b, FIRST_BYTES)) {
-        return false;
-    }
-    const size_t n = b->open->n + data.n;
-    if (n > b->open->n_max && !resize(b, 2 * n)) {
-        return false;
+    const size_t n = b->rows_n + data.n;
+    if (n > b->rows_max) {
+        uint8_t *more =
+            n > LZ4_MAX_INPUT_SIZE / 2 ? NULL : realloc(b->rows, 2 * n);
+        if (more == NULL) {
+            return false;
+        }
+        b->rows = more;
+        b->rows_max = 2 * n;
     }
     if (data.n > 0) {
-        memcpy(b->open->bytes + b->open->n, data.data, data.n);
+        memcpy(b->rows + b->rows_n, data.data, data.n);
     }
-    b->open->n = n;
+    b->rows_n = n;
     return true;
 }
 
@@ -59,19 +51,28 @@ bool backlog_add_row(struct backlog *b, const struct row_change *row)
 
 bool backlog_add(struct backlog *b, const struct store_checkpoint *c)
 {
+    ASSERT(b->rows_n > 0); /* each entry changes the cluster's row */
     ASSERT_IMPLIES(b->last != NULL,
                    c->pos.index > b->last->checkpoint.pos.index);
-    if (!append(b, c->config) || !resize(b, b->open->n)) {
+    const int room = LZ4_compressBound((int)b->rows_n);
+    struct backlog_part *part = malloc(part_bytes(c->config.n, room));
+    if (part == NULL) {
         return false;
     }
-    struct backlog_part *part = b->open;
-    part->rows_end = part->n - c->config.n;
-    part->checkpoint = *c;
-    part->checkpoint.config.data = part->bytes + part->rows_end;
+    *part = (struct backlog_part){.checkpoint = *c, .rows_n = (int)b->rows_n};
+    memcpy(part->bytes, c->config.data, c->config.n);
+    part->packed_n = LZ4_compress_default((const char *)b->rows,
+                                          (char *)part->bytes + c->config.n,
+                                          part->rows_n, room);
+    ASSERT(part->packed_n > 0);
+    const size_t bytes_n = part_bytes(c->config.n, part->packed_n);
+    struct backlog_part *shorter = realloc(part, bytes_n);
+    part = shorter != NULL ? shorter : part;
+    part->checkpoint.config.data = part->bytes;
     *(b->last == NULL ? &b->first : &b->last->next) = part;
     b->last = part;
-    b->open = NULL;
-    b->bytes_n += part->n;
+    b->bytes_n += bytes_n;
+    b->rows_n = 0;
     return true;
 }
 
@@ -80,15 +81,23 @@ const struct store_checkpoint *backlog_first(const struct backlog *b)
     return b->first == NULL ? NULL : &b->first->checkpoint;
 }
 
-bool backlog_first_row(const struct backlog *b, size_t *cursor,
+bool backlog_first_row(struct backlog *b, size_t *cursor,
                        struct row_change *out)
 {
+    const struct backlog_part *part = b->first;
     struct row_head head;
-    ASSERT(*cursor <= b->first->rows_end);
-    if (*cursor == b->first->rows_end) {
+    ASSERT(b->rows_n == 0); /* none is being added */
+    ASSERT(*cursor <= (size_t)part->rows_n);
+    if (*cursor == 0) {
+        /* They were in this buffer before, so they fit. */
+        const int n = LZ4_decompress_safe(
+            (const char *)part->bytes + part->checkpoint.config.n,
+            (char *)b->rows, part->packed_n, (int)b->rows_max);
+        ASSERT(n == part->rows_n);
+    } else if (*cursor == (size_t)part->rows_n) {
         return false;
     }
-    const uint8_t *at = b->first->bytes + *cursor;
+    const uint8_t *at = b->rows + *cursor;
     memcpy(&head, at, sizeof head);
     out->key = (struct bytes){at + sizeof head, head.key_n};
     out->value = (struct bytes){out->key.data + head.key_n, head.value_n};
@@ -100,9 +109,12 @@ void backlog_drop_first(struct backlog *b)
 {
     struct backlog_part *part = b->first;
     b->first = part->next;
-    b->last = b->first == NULL ? NULL : b->last;
-    b->bytes_n -= part->n;
+    b->bytes_n -= part_bytes(part->checkpoint.config.n, part->packed_n);
     free(part);
+    if (b->first == NULL) {
+        free(b->rows);
+        *b = (struct backlog){.first = NULL};
+    }
 }
 
 void backlog_fini(struct backlog *b)
@@ -110,6 +122,6 @@ void backlog_fini(struct backlog *b)
     while (b->first != NULL) {
         backlog_drop_first(b);
     }
-    free(b->open);
-    b->open = NULL;
+    free(b->rows);
+    *b = (struct backlog){.first = NULL};
 }

@@ -1,7 +1,7 @@
 /* backlog.h - checkpoints that are made, but wait in memory until the store may
  * change its rows again.
  *
- *     first --> [ rows, checkpoint ] --> [ rows, checkpoint ] <-- last
+ *     first --> [ checkpoint, LZ4 of rows ] --> [ checkpoint, ... ] <-- last
  *
  * Each has the rows that changed since the one before it, so the store must get
  * all of them, in order. Owns its memory; zeroed, it is empty. */
@@ -16,8 +16,11 @@ struct backlog_part;
 struct backlog {
     struct backlog_part *first;
     struct backlog_part *last;
-    struct backlog_part *open; /* has rows, but no checkpoint yet */
-    size_t bytes_n;            /* from first to last */
+    size_t bytes_n; /* from first to last */
+    /* The rows of the checkpoint that is being added or taken. */
+    uint8_t *rows;
+    size_t rows_n;
+    size_t rows_max;
 };
 
 /* Add a checkpoint: its rows, then itself. They copy their arguments. False:
@@ -27,8 +30,9 @@ MUST_USE bool backlog_add(struct backlog *b, const struct store_checkpoint *c);
 
 /* Returns the oldest checkpoint; NULL: none. */
 const struct store_checkpoint *backlog_first(const struct backlog *b);
-/* Walks over its rows. *cursor is first 0; false at the end. */
-bool backlog_first_row(const struct backlog *b, size_t *cursor,
+/* Walks over its rows. *cursor is first 0; false at the end. Then *cursor is
+ * their size. */
+bool backlog_first_row(struct backlog *b, size_t *cursor,
                        struct row_change *out);
 void backlog_drop_first(struct backlog *b);
 /* Drops everything. */

@@ -114,12 +114,13 @@ void node_checkpoint_step(struct node *n)
         node_installs(n) || n->fatal[0] != 0) {
         return;
     }
-    const size_t before = k->backlog.bytes_n;
-    while (has_backlog(n) && before - k->backlog.bytes_n < BACKLOG_STEP_BYTES) {
+    for (size_t bytes_n = 0; has_backlog(n) && bytes_n < BACKLOG_STEP_BYTES;) {
         struct row_change row;
-        for (size_t at = 0; backlog_first_row(&k->backlog, &at, &row);) {
+        size_t at = 0;
+        while (backlog_first_row(&k->backlog, &at, &row)) {
             put_row(n, &row);
         }
+        bytes_n += at;
         put_checkpoint(n, *backlog_first(&k->backlog));
         backlog_drop_first(&k->backlog);
     }

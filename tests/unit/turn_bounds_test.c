@@ -406,7 +406,7 @@ static void test_a_snapshot_makes_no_checkpoint_larger(void **state)
 static void test_a_full_backlog_delays_checkpoints(void **state)
 {
     (void)state;
-    open_beside_a_save(100000);
+    open_beside_a_save(20000);
     assert_true(largest_rows > SESSIONS);
 }
 
