@@ -304,7 +304,7 @@ bool node_snapshots_need_log(const struct node *n, raft_index first)
     const uint32_t count = raft_peers(n->raft, peers);
     for (uint32_t i = 0; i < countof(n->catchups); i++) {
         const struct catchup *c = &n->catchups[i];
-        if (!c->up || n->now_ms >= c->log_until_ms) {
+        if (!c->up || c->quarantined || n->now_ms >= c->log_until_ms) {
             continue;
         }
         for (uint32_t p = 0; p < count; p++) {
