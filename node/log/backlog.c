@@ -112,15 +112,16 @@ void backlog_drop_first(struct backlog *b)
     b->bytes_n -= part_bytes(part->checkpoint.config.n, part->packed_n);
     free(part);
     if (b->first == NULL) {
-        free(b->rows);
-        *b = (struct backlog){.first = NULL};
+        backlog_fini(b);
     }
 }
 
 void backlog_fini(struct backlog *b)
 {
     while (b->first != NULL) {
-        backlog_drop_first(b);
+        struct backlog_part *part = b->first;
+        b->first = part->next;
+        free(part);
     }
     free(b->rows);
     *b = (struct backlog){.first = NULL};
