@@ -8,6 +8,7 @@
  *     chunk=N            bytes that one read of the disk returns
  *     memory=N           entries in memory
  *     pending=N          commands in flight
+ *     bulk=N             of them, those in bulk
  *     leases=N           limit of leases
  *     commands=N         command version that nodes announce to each other
  *     lease-reads        allows reads under a quorum lease
@@ -249,6 +250,7 @@ static void run_nodes(struct script *s, const struct datadriven_command *d)
     o->lease_reads = datadriven_has(d, "lease-reads");
     o->entries_n = (uint32_t)datadriven_number(d, "memory", o->entries_n);
     o->pending_max = (uint32_t)datadriven_number(d, "pending", o->pending_max);
+    o->bulk_entries = (uint32_t)datadriven_number(d, "bulk", o->bulk_entries);
     raft_id apart = (raft_id)datadriven_number(d, "apart", 0);
     if (apart != 0) {
         lab_node(&s->lab, apart)->apart = true;
