@@ -11,7 +11,7 @@
 /* A checkpoint writes all changed rows in one turn and one transaction. So many
  * take 2 to 5 ms. */
 #define DIRTY_MAX 8192u
-/* The same for the bytes of new versions and messages. */
+/* The same for the bytes of new versions and messages, and of states. */
 #define UNWRITTEN_BYTES_MAX (8u << 20)
 /* A walk over fewer contenders costs no more than keeping an index. */
 #define LARGE_FROM         16u
@@ -296,6 +296,7 @@ bool registry_wants_checkpoint(const struct registry *r)
 {
     return r->dirty_n >= DIRTY_MAX ||
            r->shared.unwritten_bytes >= UNWRITTEN_BYTES_MAX ||
+           r->unwritten_state_bytes >= UNWRITTEN_BYTES_MAX ||
            registry_is_crowded(r);
 }
 

@@ -112,6 +112,7 @@ uint32_t handoff_keep_state(struct apply *a, struct scope_ref ref,
         struct state_blob *blob = pool_at(&r->states, e->state);
         memcpy(blob->data, state.data, state.n);
         blob->n = (uint32_t)state.n;
+        r->unwritten_state_bytes += state.n;
     } else if (e->state != 0 && e->state_epoch != 0) {
         /* The state was for a former holder. One that was left for a vacant or
          * idle scope stays for the next holder. */

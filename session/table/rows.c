@@ -427,6 +427,7 @@ bool registry_rows_next(struct registry *r, struct arena *arena,
         }
     }
     r->shared.unwritten_bytes = 0;
+    r->unwritten_state_bytes = 0;
     if (!r->cluster_dirty) {
         ASSERT(r->deleted_n == 0);
         return false;
