@@ -2,6 +2,7 @@
  * and loading the rows gives the same registry. */
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -360,6 +361,35 @@ static void test_many_changes_want_a_checkpoint(void **state)
     kit_fini(&k);
 }
 
+static void test_large_states_want_a_checkpoint(void **state)
+{
+    (void)state;
+    static const uint8_t large[STATE_BYTES_MAX];
+    struct kit_rows rows = {.rows = NULL};
+    struct kit k;
+    kit_init(&k);
+    const uint64_t lease = kit_lease(&k, 1, "relay");
+    uint64_t holder = kit_session(&k, lease, "ns/g/d/first", 0);
+    uint32_t n = 0;
+    while (!registry_wants_checkpoint(k.r)) {
+        char path[32];
+        Pb__CloseSession close = PB__CLOSE_SESSION__INIT;
+        Pb__Command c = PB__COMMAND__INIT;
+        (void)snprintf(path, sizeof path, "ns/g/d/t%u", n++);
+        close.session = holder;
+        close.state = codec_binary((struct bytes){large, sizeof large});
+        c.op_case = PB__COMMAND__OP_CLOSE_SESSION;
+        c.close_session = &close;
+        holder = kit_session(&k, lease, path, 0);
+        assert_int_equal(kit_client(&k, lease, &c)->status, BATON_OK);
+    }
+    assert_in_range(n, 32, (8u << 20) / sizeof large);
+    kit_checkpoint(&k, &rows);
+    assert_false(registry_wants_checkpoint(k.r));
+    kit_rows_fini(&rows);
+    kit_fini(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -372,6 +402,7 @@ int main(void)
         cmocka_unit_test(test_reset_wall_clock),
         cmocka_unit_test(test_damaged_rows_are_refused),
         cmocka_unit_test(test_wants_a_checkpoint),
+        cmocka_unit_test(test_large_states_want_a_checkpoint),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
