@@ -10,17 +10,18 @@
 /* Commands of one queue in a row. Their answers then share a write. */
 #define VISIT_N   64u
 #define SHARED_MS 1000u /* after the last command of a calm connection */
-/* libbaton repeats a command that has no answer after a second. The copies
- * would make the queues longer still. */
+/* libbaton repeats a command that has no answer after a second. So one that has
+ * waited this long enters the log, even if that is full. */
 #define WAIT_MAX_MS      800u
-#define SCAN_MS          20u
-#define REFUSED_MAX      1024u /* of a queue in one scan */
 #define ENTRY_BYTES      2048u /* of data count as one more entry */
 #define QUEUED_BYTES_MAX (64u << 20)
+/* The memory of small commands is used again, so that a steady load allocates
+ * nothing. */
+#define SMALL_BYTES 256u
+#define SPARES_MAX  2048u
 
 struct queued_command {
     struct queued_command *next;
-    uint64_t id;
     uint64_t until_ms;
     size_t n;
     uint8_t body[];
@@ -51,23 +52,31 @@ static void line_up(struct command_queues *all, struct command_queue *q)
     all->last = q;
 }
 
+static struct queued_command *take_memory(struct command_queues *all, size_t n)
+{
+    struct queued_command *spare = all->spare;
+    if (n > SMALL_BYTES || spare == NULL) {
+        return malloc(sizeof *spare + max_u64(n, SMALL_BYTES));
+    }
+    all->spare = spare->next;
+    all->spares_n--;
+    return spare;
+}
+
 /* Returns false if there is no room. */
-static bool push(struct node *n, struct command_queue *q,
-                 const Pb__ClientRequest *request, struct bytes body)
+static bool push(struct node *n, struct command_queue *q, struct bytes body)
 {
     struct command_queues *all = &n->queues;
     if (all->queued_n + node_pending_n(n) >= n->options.pending_max ||
         all->queued_bytes + body.n > QUEUED_BYTES_MAX) {
         return false;
     }
-    struct queued_command *command = malloc(sizeof *command + body.n);
+    struct queued_command *command = take_memory(all, body.n);
     if (command == NULL) {
         return false;
     }
     command->next = NULL;
-    command->id = request->id;
-    command->until_ms =
-        min_u64(n->now_ms + WAIT_MAX_MS, node_deadline_of(n, request));
+    command->until_ms = n->now_ms + WAIT_MAX_MS;
     command->n = body.n;
     memcpy(command->body, body.data, body.n);
     if (q->first == NULL) {
@@ -88,14 +97,13 @@ static void drop_first(struct command_queues *all, struct command_queue *q)
     q->first = command->next;
     all->queued_n--;
     all->queued_bytes -= command->n;
-    free(command);
-}
-
-static void refuse(struct node *n, uint64_t conn, uint64_t id,
-                   struct refusal why)
-{
-    n->counters.requests++;
-    answer_refuse(n, conn, id, why);
+    if (command->n > SMALL_BYTES || all->spares_n == SPARES_MAX) {
+        free(command);
+        return;
+    }
+    command->next = all->spare;
+    all->spare = command;
+    all->spares_n++;
 }
 
 bool node_queue_takes(struct node *n, uint64_t conn,
@@ -107,10 +115,11 @@ bool node_queue_takes(struct node *n, uint64_t conn,
                               (n->queues.first == NULL && !log_is_full(n))))) {
         return false;
     }
-    if (!push(n, q, request, body)) {
-        refuse(n, conn, request->id,
-               (struct refusal){BATON_BUSY, REASON_PENDING_NODE,
-                                (int64_t)n->options.pending_max});
+    if (!push(n, q, body)) {
+        n->counters.requests++;
+        answer_refuse(n, conn, request->id,
+                      (struct refusal){BATON_BUSY, REASON_PENDING_NODE,
+                                       (int64_t)n->options.pending_max});
     }
     return true;
 }
@@ -159,7 +168,7 @@ static void serve_first(struct node *n, struct command_queue *q)
     drop_first(&n->queues, q);
 }
 
-static void refuse_late(struct node *n)
+static void serve_late(struct node *n)
 {
     struct command_queues *all = &n->queues;
     struct command_queue *next = all->first;
@@ -167,12 +176,9 @@ static void refuse_late(struct node *n)
     while (next != NULL) {
         struct command_queue *q = next;
         next = q->next;
-        for (uint32_t i = 0; i < REFUSED_MAX && q->first != NULL &&
-                             q->first->until_ms <= n->now_ms;
-             i++) {
-            refuse(n, q->conn, q->first->id,
-                   (struct refusal){BATON_BUSY, REASON_NONE, 0});
-            drop_first(all, q);
+        while (q->first != NULL && q->first->until_ms <= n->now_ms &&
+               turn_takes_more(n)) {
+            serve_first(n, q);
         }
         if (q->first != NULL) {
             line_up(all, q);
@@ -183,12 +189,9 @@ static void refuse_late(struct node *n)
 void node_queue_serve(struct node *n)
 {
     struct command_queues *all = &n->queues;
-    if (all->first != NULL && n->now_ms >= all->scan_ms) {
-        all->scan_ms = n->now_ms + SCAN_MS;
-        refuse_late(n);
-    }
     /* With the same limit as inputs, so that neither delays the other. */
     turn_work_begin(n);
+    serve_late(n);
     while (node_queue_is_due(n) && turn_takes_more(n)) {
         struct command_queue *q = all->first;
         all->first = q->next;
@@ -240,5 +243,8 @@ void node_queue_fini(struct node *n)
 {
     while (n->queues.first != NULL) {
         node_queue_closed(n, n->queues.first->conn);
+    }
+    while (n->queues.spare != NULL) {
+        free(take_memory(&n->queues, 0));
     }
 }

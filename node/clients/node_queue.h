@@ -3,16 +3,15 @@
  *     a connection's first few commands --------------------------> the log
  *     its further ones --> its queue --> in turns, while there is room --^
  *
- * A command or read waits behind all entries that aren't applied yet. So at
- * most bulk-entries of them are *bulk*: from connections that had several
- * commands in the log already. Other commands, reads and heartbeats never enter
- * a queue, even on the same connection. While a *calm* connection writes, one
- * that never sent bulk, the limit is half as high. That costs the bulk a tenth
- * of its speed.
+ * A command or read waits behind all entries that aren't applied yet. So the
+ * log takes at most bulk-entries *bulk* commands: those of connections that
+ * have several there already. Reads and heartbeats never enter a queue. A
+ * *calm* connection is one that never sent bulk. While one writes, the limit is
+ * half as high.
  *
- * A connection's commands keep their order. A queued one is judged when it
- * leaves the queue, like one that was slow on the network. It gets BUSY after
- * 800 ms, and is dropped if its connection closes.
+ * A connection's commands keep their order. The node judges a command when it
+ * leaves the queue, after 800 ms at the latest. It drops the queue of a
+ * connection that closes. See docs/adr/0030-bulk-waits-outside-the-log.md.
  *
  * Owner of `struct command_queues`. */
 #ifndef NODE_CLIENTS_NODE_QUEUE_H
@@ -42,12 +41,13 @@ struct command_queues {
     struct command_queue *last;
     uint64_t bulk_n;          /* in the log; a large entry counts as several */
     uint64_t shared_until_ms; /* a calm connection writes beside the bulk */
-    uint64_t scan_ms;         /* of the next search for late commands */
     uint32_t queued_n;
     size_t queued_bytes;
+    struct queued_command *spare;
+    uint32_t spares_n;
 };
 
-/* What a command in the log counts for. All zero: nothing. */
+/* A logged command's part of `logged_n` and `bulk_n`. All zero: none. */
 struct queue_share {
     bool counted;
     uint32_t bulk_n;

@@ -199,7 +199,7 @@ static void test_a_closed_connection_loses_its_queue(void **state)
     assert_int_equal(clients[3].done_n, FEW_N + 100);
 }
 
-static void test_late_commands_are_refused(void **state)
+static void test_late_commands_enter_a_full_log(void **state)
 {
     (void)state;
     open_sessions(1, 300);
@@ -207,9 +207,9 @@ static void test_late_commands_are_refused(void **state)
     open_sessions(2, 50);
     open_sessions(1, 10);
     lab_stall(&lab, 1, 400);
-    assert_int_equal(clients[1].refused_n, 300 - BULK_N - FEW_N);
+    assert_int_equal(unapplied_n(), 300 + FEW_N);
     lab_settle(&lab);
-    assert_int_equal(clients[1].done_n, BULK_N + FEW_N + 10);
+    assert_int_equal(clients[1].done_n, 310);
     assert_int_equal(clients[2].done_n, 50);
 }
 
@@ -244,7 +244,7 @@ int main(void)
         ON_A_NODE(test_queues_take_turns),
         ON_A_NODE(test_queued_commands_count_as_pending),
         ON_A_NODE(test_a_closed_connection_loses_its_queue),
-        ON_A_NODE(test_late_commands_are_refused),
+        ON_A_NODE(test_late_commands_enter_a_full_log),
         ON_A_NODE(test_a_new_token_comes_after_the_queue),
         ON_A_NODE(test_a_stopping_node_answers_its_queues),
     };
