@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
+#include "node/node_boot.h"
 #include "node/ring.h"
 
 struct event_record {
@@ -82,10 +82,8 @@ static void give_back(struct history *h, size_t offset)
     const size_t page_bytes = (size_t)sysconf(_SC_PAGESIZE);
     const size_t from = offset + -(uintptr_t)(h->bytes + offset) % page_bytes;
     if (h->touched_n >= from + page_bytes) {
-        /* If that fails, the memory stays in use. */
-        (void)madvise(h->bytes + from,
-                      (h->touched_n - from) / page_bytes * page_bytes,
-                      MADV_DONTNEED);
+        node_give_back(h->bytes + from,
+                       (h->touched_n - from) / page_bytes * page_bytes);
         h->touched_n = from;
     }
 }

@@ -77,8 +77,7 @@ static bool changes_nothing(const struct node *n, const Pb__Command *command)
 
 /* True while a new session, lease, version or message has to wait. A snapshot
  * being sent can delay the next checkpoint, which would free the slots of
- * deleted ones. A Forget waits while the history has many groups left to erase.
- */
+ * deleted ones. A Forget waits while many groups are left to erase. */
 static bool has_no_room_yet(const struct node *n, const Pb__Command *command)
 {
     if (command->op_case == PB__COMMAND__OP_FORGET) {

@@ -8,8 +8,7 @@
  * and term.
  *
  * The sender stores no checkpoint meanwhile (node_checkpoint.h). It gives up
- * after 60 s without progress, or when it loses leadership or the connection.
- */
+ * after 60 s without progress, or when it loses leadership or the stream. */
 #ifndef NODE_LOG_NODE_CATCHUP_H
 #define NODE_LOG_NODE_CATCHUP_H
 

@@ -36,8 +36,8 @@ struct checkpoints {
     uint32_t rows_n; /* of the last one that was made */
     bool log_kept;   /* a peer has delayed the log's trim */
     struct backlog backlog;
-    bool backlog_full;   /* it was, since it was last empty */
-    bool backlog_urgent; /* it goes to the store although that ends snapshots */
+    bool backlog_full;   /* stays true until it is empty */
+    bool backlog_urgent; /* the store gets it even if the rows are pinned */
 };
 
 struct kept_events {

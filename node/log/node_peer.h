@@ -36,7 +36,7 @@ struct catchup {
     uint32_t last_key_n;
     uint64_t acked_ms;
     uint64_t loads_until_ms; /* it got the last part, and may be loading */
-    uint64_t log_until_ms;   /* so long we keep the log after that snapshot */
+    uint64_t log_until_ms;   /* until then, we keep the log that it lacks */
 
     /* * node_peer.c: what it reported. */
     struct peer_self self; /* from its last Hello */

@@ -48,8 +48,8 @@ struct store_op {
     uint64_t index;
     uint64_t term;
     uint64_t time_ms; /* time of the entry, or the promise */
-    /* The entry's. The first of derived operations in a row has their bytes
-     * here, so that the journal skips them without reading each. */
+    /* The entry's chain hash. A run of derived operations has its size here, in
+     * the first one, so that the journal can skip the run at once. */
     uint64_t chain;
     uint32_t key_n;
     uint32_t data_n;

@@ -86,8 +86,8 @@ static bool see_session(const struct judging *j, uint64_t *id,
     return false;
 }
 
-/* Judges whether the sessions of a stake, if it still is that lease's, may stay
- * there. */
+/* Judges whether a stake's sessions may stay on the lease. A memo's stake may
+ * have left it. */
 static struct access_verdict may_carry(const struct judging *j,
                                        const struct lease_view *lease,
                                        uint32_t stake)
@@ -95,8 +95,7 @@ static struct access_verdict may_carry(const struct judging *j,
     struct access_verdict verdict = {.status = BATON_NOT_ALLOWED,
                                      .reason = REASON_LEASE_OWNER,
                                      .lease = lease->id};
-    if (stake != 0 && stake <= j->r->stakes.high &&
-        stake_at(j->r, stake)->lease == lease->slot) {
+    if (stake != 0 && stake_at(j->r, stake)->lease == lease->slot) {
         verdict.lacks = access_stake_lacks(j->r, j->identity, stake,
                                            &verdict.namespace_name);
     }
