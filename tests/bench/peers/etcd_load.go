@@ -342,31 +342,39 @@ func watchers() {
 	report(percentiles(took[warm*n:]))
 }
 
+// keptAlive gets a lease of 10 s, and returns the answers to its renewals.
+func keptAlive(client *clientv3.Client) <-chan *clientv3.LeaseKeepAliveResponse {
+	lease, err := client.Grant(background, 10)
+	must(err)
+	answers, err := client.KeepAlive(background, lease.ID)
+	must(err)
+	return answers
+}
+
 // renew keeps leases alive. It says when all are granted, so that the caller
 // can measure the servers from then on.
 func renew() {
 	var granted sync.WaitGroup
-	var renewed int64
+	var renewed, lost int64
 	limit := make(chan struct{}, 200)
 	for _, client := range connections {
 		for i := 0; i < *leases; i++ {
 			granted.Add(1)
 			limit <- struct{}{}
 			go func(client *clientv3.Client) {
-				lease, err := client.Grant(background, 10)
-				if err != nil {
-					log.Fatal(err)
-				}
-				answers, err := client.KeepAlive(background, lease.ID)
-				if err != nil {
-					log.Fatal(err)
-				}
+				answers := keptAlive(client)
 				<-limit
 				granted.Done()
-				for range answers {
-					atomic.AddInt64(&renewed, 1)
+				for {
+					for range answers {
+						atomic.AddInt64(&renewed, 1)
+					}
+					// A busy etcd can let a lease expire. Its owner gets another.
+					if atomic.AddInt64(&lost, 1) > int64(len(connections)**leases/100) {
+						log.Fatal("more than one lease in a hundred has ended")
+					}
+					answers = keptAlive(client)
 				}
-				log.Fatal("a lease has ended")
 			}(client)
 		}
 	}
