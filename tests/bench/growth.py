@@ -93,6 +93,8 @@ def waits(shrink: int) -> list[Figures]:
     sessions, policies, clients, more, leaders, devices = (
         max(n // shrink, 1)
         for n in (MILLION, 10000, 4000, 200000, 1000, 60000))
+    revisions, watched, states, questions = (
+        max(n // shrink, 1) for n in (200000, 5000, 4000, 1000))
     rows = []
 
     def situation(short: str, what: str, *order: object) -> None:
@@ -104,6 +106,13 @@ def waits(shrink: int) -> list[Figures]:
         situation('sessions open', f'{sessions:,} sessions open, 1,000 in '
                   'flight', 'open', 0, sessions, 1, 1, 10)
         situation('no load', 'nothing', 'idle', 0, max(3000 // shrink, 100))
+        # The watches end with this event of the first group.
+        load.order('replace', 0, 1, 0)
+        situation('history', f'20 clients search {revisions:,} revisions, by '
+                  'pages or a watch', 'search', 0, 20, revisions)
+        situation('lists', '10 clients list all sessions', 'list', 0, 10)
+        situation('watches begin', '4 watches get the state of all sessions',
+                  'sync', 0, 4)
         situation('policies are set', f'{policies:,} empty namespaces get a '
                   'policy', 'policies', 0, policies)
         situation('clients start', f'{clients:,} clients connect and start '
@@ -114,7 +123,16 @@ def waits(shrink: int) -> list[Figures]:
         situation('a snapshot', f'{more:,} more open while the leader sends a '
                   'snapshot', 'save', 1, more, 1, 1, 10)
         load.order('end', 1, 0)
+        situation('1,000 watches', f'{watched:,} more open, and 1,000 watches '
+                  'get each event', 'show', 1, watched, 1, 1, 10)
+        load.order('end', 1, 0)
+        load.order('open', 1, 1000, 1, 5, 10)
+        situation('large states', f'{states:,} leaders close with a state of '
+                  '64 KB', 'replace', 1, states, 65536)
+        load.order('end', 1, 0)
         load.order('open', 1, 1, devices, 1, 1)
+        situation('explanations', f'a group of {devices:,} devices is explained'
+                  f' {questions:,} times at once', 'explain', 1, questions)
         situation('leaders close', f'{leaders:,} leaders of a group of '
                   f'{devices:,} devices close at once', 'close', 1, leaders)
         situation('all leases end', f'the leases of {sessions:,} sessions end',

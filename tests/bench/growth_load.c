@@ -19,6 +19,13 @@
  *                      like open, while the leader sends a snapshot
  *     rush C GROUPS DEVICES TABS LEASES
  *                      like open, with 8,000 commands in flight
+ *     show C GROUPS DEVICES TABS LEASES
+ *                      like open, while 1,000 watches get each event
+ *     explain C N      this and the next ones: see readers.h
+ *     list C N
+ *     sync C N
+ *     search C N REVISIONS
+ *                      the last so many must have an event of the first group
  *
  * The answer has the time until then, and the processor time of all nodes.
  * With "probe" before the order, it also has the waits of two probes. */
@@ -30,6 +37,7 @@
 
 #include "tests/bench/crowd.h"
 #include "tests/bench/probe.h"
+#include "tests/bench/readers.h"
 #include "tests/unit/assert_stub.h"
 
 #define NODES_MAX   16
@@ -191,26 +199,42 @@ static void save_rest(struct saving *s)
     }
 }
 
+static const char *const names[] = {"app", "other"};
+
+static void open_crowd(const char *verb, const uint32_t numbers[NUMBERS_MAX])
+{
+    const uint32_t c = numbers[0];
+    const struct crowd_shape shape = {numbers[1], numbers[2], numbers[3],
+                                      numbers[4], strcmp(verb, "rush") == 0};
+    const bool saves = strcmp(verb, "save") == 0;
+    struct saving saving = {.checkpoint = 0};
+    struct audience *audience = NULL;
+    crowd_sessions[c] =
+        (uint64_t)shape.groups_n * shape.devices_n * shape.tabs_n;
+    if (saves) {
+        save_page(&saving);
+    } else if (strcmp(verb, "show") == 0) {
+        audience = audience_start(port, names[c], crowd_sessions[c]);
+    }
+    crowds[c] = crowd_open(port, names[c], shape);
+    if (saves) {
+        save_rest(&saving);
+    } else if (audience != NULL) {
+        audience_end(audience);
+    }
+}
+
 static void carry_out(const char *verb, const uint32_t numbers[NUMBERS_MAX])
 {
-    static const char *const names[] = {"app", "other"};
     const uint32_t c = numbers[0];
     const uint32_t n = numbers[1];
-    const bool saves = strcmp(verb, "save") == 0;
-    const bool rushes = strcmp(verb, "rush") == 0;
-    const bool opens = saves || rushes || strcmp(verb, "open") == 0;
-    struct saving saving = {.checkpoint = 0};
+    const bool opens = strcmp(verb, "open") == 0 || strcmp(verb, "save") == 0 ||
+                       strcmp(verb, "rush") == 0 || strcmp(verb, "show") == 0;
     if (c >= countof(crowds) || (crowds[c] == NULL) != opens) {
         stream_fail(verb, "the crowd isn't there, or is open already");
     }
-    if (saves) {
-        save_page(&saving);
-    }
     if (opens) {
-        crowds[c] = crowd_open(port, names[c],
-                               (struct crowd_shape){n, numbers[2], numbers[3],
-                                                    numbers[4], rushes});
-        crowd_sessions[c] = (uint64_t)n * numbers[2] * numbers[3];
+        open_crowd(verb, numbers);
     } else if (strcmp(verb, "end") == 0) {
         end_crowd(c, n != 0);
     } else if (strcmp(verb, "replace") == 0) {
@@ -224,13 +248,19 @@ static void carry_out(const char *verb, const uint32_t numbers[NUMBERS_MAX])
         crowd_set_policies(crowds[c], n);
     } else if (strcmp(verb, "clients") == 0) {
         start_clients(n);
+    } else if (strcmp(verb, "explain") == 0) {
+        readers_explain(port, names[c], n);
+    } else if (strcmp(verb, "list") == 0) {
+        readers_list(port, names[c], n);
+    } else if (strcmp(verb, "sync") == 0) {
+        readers_sync(port, names[c], n);
+    } else if (strcmp(verb, "search") == 0) {
+        readers_search(port, names[c], n,
+                       status()->self->log_last - numbers[2]);
     } else if (strcmp(verb, "idle") == 0) {
         probe_pause((int)n);
     } else {
         stream_fail(verb, "unknown order");
-    }
-    if (saves) {
-        save_rest(&saving);
     }
     wait_for_rest();
 }

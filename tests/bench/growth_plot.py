@@ -8,10 +8,11 @@ from xml.sax.saxutils import escape
 
 Rows = list[dict[str, Any]]
 
-WIDTH, HEIGHT = 960, 900
+WIDTH, HEIGHT = 960, 1050
 MARGIN, TOP, GAP = 20, 104, 12
 CARD_W = (WIDTH - 2 * MARGIN - 2 * GAP) / 3
-CARD_H = (HEIGHT - TOP - MARGIN - 2 * GAP) / 3
+CARD_H = 250
+WAITS_H = HEIGHT - TOP - MARGIN - 2 * (CARD_H + GAP)
 # All panels share one logarithmic axis, so that their slopes compare.
 LOW_US, HIGH_US = 0.1, 1000
 BOUND_MS = 50
@@ -103,7 +104,8 @@ def figure(value: float) -> str:
 def card(column: int, row: int, columns: int, parts: list[str]) -> str:
     return '<g transform="translate(%.1f %.1f)">\n%s\n%s\n</g>' % (
         MARGIN + column * (CARD_W + GAP), TOP + row * (CARD_H + GAP),
-        box(0, 0, (columns * (CARD_W + GAP) - GAP, CARD_H), 'card', 10),
+        box(0, 0, (columns * (CARD_W + GAP) - GAP,
+                   WAITS_H if columns > 1 else CARD_H), 'card', 10),
         '\n'.join(parts))
 
 
@@ -162,7 +164,7 @@ def cost_panel(name: str, rows: Rows) -> list[str]:
 
 def waits_panel(rows: Rows) -> list[str]:
     width = 2 * CARD_W + GAP
-    left, right, top, bottom = 132, width - 64, 58, CARD_H - 32
+    left, right, top, bottom = 132, width - 64, 58, WAITS_H - 32
     longest_ms = max(row[kind]['longest_us'] / 1e3 for row in rows
                      for kind in ('read', 'write'))
     step_ms = BOUND_MS // 2 * math.ceil(longest_ms / (4 * BOUND_MS))
