@@ -3,7 +3,7 @@
 #define NODE_CLIENTS_NODE_NAMES_H
 
 #include "node/clients/node_answer.h"
-#include "node/clients/node_read.h"
+#include "node/reads/node_read.h"
 
 /* The functions that return false fill *out with the reason: a name is refused,
  * or there is no room. */

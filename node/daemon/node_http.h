@@ -2,7 +2,7 @@
 #ifndef NODE_DAEMON_NODE_HTTP_H
 #define NODE_DAEMON_NODE_HTTP_H
 
-#include "node/clients/node_read.h"
+#include "node/reads/node_read.h"
 #include "proto/text/json.h"
 
 void node_http(struct node *n, uint64_t ticket, struct bytes path);

@@ -2,7 +2,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "node/clients/events.h"
+#include "node/events/events.h"
 #include "node/node_state.h"
 
 /* Limit for one turn, so that the loop can do other work: so many entries, or

@@ -3,7 +3,7 @@
 #ifndef NODE_LOG_NODE_APPLY_H
 #define NODE_LOG_NODE_APPLY_H
 
-#include "node/clients/watches.h"
+#include "node/events/watches.h"
 #include "node/node.h"
 #include "session/table/census.h"
 

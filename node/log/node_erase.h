@@ -4,7 +4,7 @@
  *   GROUP_FORGOTTEN --> the list --> checkpoint, with --> a pass over --> off
  *                                    the list as a note   the events      the
  *                                                                         list
- * Readers of the history apply the list meanwhile (node/clients/erasures.h).
+ * Readers of the history apply the list meanwhile (node/events/erasures.h).
  * After a restart, the note brings back the groups before the checkpoint, and
  * the log those behind it. The checkpoint comes early, which also takes the
  * group's rows off the disk. One pass serves all groups that waited for it.
@@ -13,7 +13,7 @@
 #ifndef NODE_LOG_NODE_ERASE_H
 #define NODE_LOG_NODE_ERASE_H
 
-#include "node/clients/erasures.h"
+#include "node/events/erasures.h"
 #include "node/node.h"
 
 struct erasing {

@@ -3,7 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "node/clients/events.h"
+#include "node/events/events.h"
 #include "node/clients/node_actions.h"
 #include "node/node_boot.h"
 #include "proto/frame.h"

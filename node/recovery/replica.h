@@ -12,7 +12,7 @@
 #ifndef NODE_RECOVERY_REPLICA_H
 #define NODE_RECOVERY_REPLICA_H
 
-#include "node/clients/erasures.h"
+#include "node/events/erasures.h"
 #include "node/recovery/seed.h"
 #include "raft/store/store_look.h"
 #include "session/recovery.h"

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "node/clients/erasures.h"
+#include "node/events/erasures.h"
 #include "proto/codec.h"
 #include "sim/disk/disk.h"
 #include "tests/lab/lab.h"

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "node/clients/events.h"
+#include "node/events/events.h"
 #include "proto/codec.h"
 #include "tests/unit/assert_stub.h"
 

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "node/clients/history.h"
+#include "node/events/history.h"
 #include "tests/unit/assert_stub.h"
 
 static uint32_t next_random(uint32_t *x)

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "node/clients/node_answer.h"
-#include "node/clients/node_lookup.h"
+#include "node/reads/node_lookup.h"
 #include "proto/text/canon.h"
 #include "tests/unit/assert_stub.h"
 

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "node/clients/events.h"
+#include "node/events/events.h"
 #include "proto/codec.h"
 #include "proto/frame.h"
 #include "session/views.h"

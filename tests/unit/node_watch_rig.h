@@ -4,7 +4,7 @@
 #ifndef TESTS_UNIT_NODE_WATCH_RIG_H
 #define TESTS_UNIT_NODE_WATCH_RIG_H
 
-#include "node/clients/watches.h"
+#include "node/events/watches.h"
 #include "sim/disk/store.h"
 #include "tests/lab/lab_transport.h"
 #include "tests/unit/registry_kit.h"

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "node/clients/watch_state.h"
+#include "node/events/watch_state.h"
 #include "session/views.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/node_watch_rig.h"

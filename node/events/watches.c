@@ -1,10 +1,10 @@
-#include "node/clients/watches.h"
+#include "node/events/watches.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
 
-#include "node/clients/watch_state.h"
+#include "node/events/watch_state.h"
 #include "proto/codec.h"
 #include "proto/frame.h"
 #include "session/table/alike.h"

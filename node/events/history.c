@@ -1,4 +1,4 @@
-#include "node/clients/history.h"
+#include "node/events/history.h"
 
 #include <stdlib.h>
 #include <string.h>

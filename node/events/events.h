@@ -1,7 +1,7 @@
 /* events.h - converts the registry's events to messages, for the history and
  * for watches. */
-#ifndef NODE_CLIENTS_EVENTS_H
-#define NODE_CLIENTS_EVENTS_H
+#ifndef NODE_EVENTS_EVENTS_H
+#define NODE_EVENTS_EVENTS_H
 
 #include "baton/v1/types.pb-c.h"
 #include "proto/arena.h"

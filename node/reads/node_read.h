@@ -4,11 +4,11 @@
  *                     '-> the ring --> round confirmed and applied --> answer
  *
  * Owner of `struct reads`. */
-#ifndef NODE_CLIENTS_NODE_READ_H
-#define NODE_CLIENTS_NODE_READ_H
+#ifndef NODE_READS_NODE_READ_H
+#define NODE_READS_NODE_READ_H
 
 #include "node/clients/node_access.h"
-#include "node/clients/node_lookup.h"
+#include "node/reads/node_lookup.h"
 #include "node/node.h"
 #include "proto/codec.h"
 #include "session/table/alike.h"

@@ -1,9 +1,9 @@
 /* watch_state.h - the internal state of watches.h, for watches.c (live events)
  * and watch_walk.c (state and catching up). */
-#ifndef NODE_CLIENTS_WATCH_STATE_H
-#define NODE_CLIENTS_WATCH_STATE_H
+#ifndef NODE_EVENTS_WATCH_STATE_H
+#define NODE_EVENTS_WATCH_STATE_H
 
-#include "node/clients/watches.h"
+#include "node/events/watches.h"
 
 enum watch_kind {
     WATCH_ALL = 0,

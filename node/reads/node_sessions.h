@@ -1,6 +1,6 @@
 /* node_sessions.h - lists sessions in pages, for GetSessions. Owns no state. */
-#ifndef NODE_CLIENTS_NODE_SESSIONS_H
-#define NODE_CLIENTS_NODE_SESSIONS_H
+#ifndef NODE_READS_NODE_SESSIONS_H
+#define NODE_READS_NODE_SESSIONS_H
 
 #include "node/node.h"
 #include "session/table/alike.h"

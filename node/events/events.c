@@ -1,4 +1,4 @@
-#include "node/clients/events.h"
+#include "node/events/events.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "node/clients/erasures.h"
+#include "node/events/erasures.h"
 
 #include <string.h>
 #include <xxhash.h>

@@ -21,12 +21,12 @@
  *
  * A connection's output is full at client-queue-mb. history.h has the events
  * in memory. */
-#ifndef NODE_CLIENTS_WATCHES_H
-#define NODE_CLIENTS_WATCHES_H
+#ifndef NODE_EVENTS_WATCHES_H
+#define NODE_EVENTS_WATCHES_H
 
 #include "baton/v1/client.pb-c.h"
-#include "node/clients/erasures.h"
-#include "node/clients/history.h"
+#include "node/events/erasures.h"
+#include "node/events/history.h"
 #include "proto/arena.h"
 #include "raft/store/store.h"
 #include "session/registry.h"

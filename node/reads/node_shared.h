@@ -1,10 +1,10 @@
 /* node_shared.h - reads of a group's shared data (GetShared). They wait for
  * their round like all others (node_read.h). Owns no state. */
-#ifndef NODE_CLIENTS_NODE_SHARED_H
-#define NODE_CLIENTS_NODE_SHARED_H
+#ifndef NODE_READS_NODE_SHARED_H
+#define NODE_READS_NODE_SHARED_H
 
 #include "node/clients/node_answer.h"
-#include "node/clients/node_read.h"
+#include "node/reads/node_read.h"
 
 /* Copies a request's fields, except for its path and key. */
 void node_shared_of(const Pb__GetShared *get, struct read *out);

@@ -1,4 +1,4 @@
-#include "node/clients/node_past.h"
+#include "node/events/node_past.h"
 
 #include "node/node_state.h"
 

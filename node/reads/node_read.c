@@ -1,6 +1,6 @@
 #include <string.h>
 
-#include "node/clients/node_policies.h"
+#include "node/reads/node_policies.h"
 #include "node/node_state.h"
 
 #define SESSIONS_PAGE_DEFAULT 1000u

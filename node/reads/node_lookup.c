@@ -1,4 +1,4 @@
-#include "node/clients/node_lookup.h"
+#include "node/reads/node_lookup.h"
 
 #include "proto/codec.h"
 #include "proto/decode.h"

@@ -8,8 +8,8 @@
  * connection, or after 10 s without a request. A node serves one at a time.
  *
  * Owner of `struct saving`. */
-#ifndef NODE_CLIENTS_NODE_SAVE_H
-#define NODE_CLIENTS_NODE_SAVE_H
+#ifndef NODE_READS_NODE_SAVE_H
+#define NODE_READS_NODE_SAVE_H
 
 #include "node/node.h"
 #include "proto/codec.h"

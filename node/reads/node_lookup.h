@@ -7,8 +7,8 @@
  * They cover only the usual case, and leave all else to the general path. Their
  * results equal the general path's (tests/unit/node_lookup_test.c). Owns no
  * state. */
-#ifndef NODE_CLIENTS_NODE_LOOKUP_H
-#define NODE_CLIENTS_NODE_LOOKUP_H
+#ifndef NODE_READS_NODE_LOOKUP_H
+#define NODE_READS_NODE_LOOKUP_H
 
 #include "session/table/alike.h"
 #include "session/views.h"

@@ -1,4 +1,4 @@
-#include "node/clients/node_shared.h"
+#include "node/reads/node_shared.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "node/clients/node_policies.h"
+#include "node/reads/node_policies.h"
 
 #include "node/node_state.h"
 #include "session/namespaces.h"

@@ -1,4 +1,4 @@
-#include "node/clients/node_save.h"
+#include "node/reads/node_save.h"
 
 #include "node/node_state.h"
 

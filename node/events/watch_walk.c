@@ -1,6 +1,6 @@
 #include <string.h>
 
-#include "node/clients/watch_state.h"
+#include "node/events/watch_state.h"
 #include "node/node_state.h"
 
 #define PART_ROWS_MAX 128u

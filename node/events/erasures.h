@@ -11,8 +11,8 @@
  * and its digest for the events that have it as their parent.
  *
  * Owns no memory. Invariant: `all` is sorted by key, each key once. */
-#ifndef NODE_CLIENTS_ERASURES_H
-#define NODE_CLIENTS_ERASURES_H
+#ifndef NODE_EVENTS_ERASURES_H
+#define NODE_EVENTS_ERASURES_H
 
 #include "baton/v1/types.pb-c.h"
 #include "proto/base.h"

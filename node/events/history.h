@@ -7,8 +7,8 @@
  * cache, and the rest takes memory only while it is needed.
  *
  * Owns its memory. Views are valid until the next put. */
-#ifndef NODE_CLIENTS_HISTORY_H
-#define NODE_CLIENTS_HISTORY_H
+#ifndef NODE_EVENTS_HISTORY_H
+#define NODE_EVENTS_HISTORY_H
 
 #include "proto/base.h"
 

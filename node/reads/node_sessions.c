@@ -1,4 +1,4 @@
-#include "node/clients/node_sessions.h"
+#include "node/reads/node_sessions.h"
 
 #include "node/node_state.h"
 

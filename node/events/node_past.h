@@ -2,8 +2,8 @@
  * memory (history.h) or from the disk.
  *
  * Owner of `struct past_reads`. */
-#ifndef NODE_CLIENTS_NODE_PAST_H
-#define NODE_CLIENTS_NODE_PAST_H
+#ifndef NODE_EVENTS_NODE_PAST_H
+#define NODE_EVENTS_NODE_PAST_H
 
 #include "node/node.h"
 #include "proto/codec.h"
