@@ -49,6 +49,8 @@ static bool take_memory(struct node *n)
     n->watches = watches_new(o->watches_max, o->watches_per_connection_max);
     n->frame = node_reserve(FRAME_SCRATCH_BYTES);
     n->command = node_reserve(FRAME_CLIENT_BYTES_MAX);
+    node_queue_init(n);
+    node_pages_init(n);
     return n->registry_memory != NULL && n->deadlines_memory != NULL &&
            n->raft_memory != NULL && n->entries != NULL && n->history != NULL &&
            n->watches != NULL && n->frame != NULL && n->command != NULL &&
@@ -515,6 +517,7 @@ void node_close(struct node *n)
     node_reads_fini(n);
     node_pending_fini(n);
     node_queue_fini(n);
+    node_pages_fini(n);
     node_duties_fini(n);
     node_release(n->input.base, ARENA_INPUT_BYTES);
     node_release(n->apply.base, ARENA_APPLY_BYTES);

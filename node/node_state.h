@@ -6,22 +6,18 @@
 #ifndef NODE_NODE_STATE_H
 #define NODE_NODE_STATE_H
 
-#include "node/events/history.h"
 #include "node/clients/node_access.h"
 #include "node/clients/node_actions.h"
 #include "node/clients/node_answer.h"
 #include "node/clients/node_client.h"
 #include "node/clients/node_names.h"
 #include "node/clients/node_pass_on.h"
-#include "node/events/node_past.h"
 #include "node/clients/node_pending.h"
 #include "node/clients/node_queue.h"
-#include "node/reads/node_read.h"
-#include "node/reads/node_save.h"
-#include "node/reads/node_sessions.h"
-#include "node/reads/node_shared.h"
-#include "node/events/watches.h"
 #include "node/daemon/node_http.h"
+#include "node/events/history.h"
+#include "node/events/node_past.h"
+#include "node/events/watches.h"
 #include "node/log/entries.h"
 #include "node/log/node_apply.h"
 #include "node/log/node_catchup.h"
@@ -39,6 +35,11 @@
 #include "node/node_member.h"
 #include "node/node_status.h"
 #include "node/overview/node_overview.h"
+#include "node/reads/node_pages.h"
+#include "node/reads/node_read.h"
+#include "node/reads/node_save.h"
+#include "node/reads/node_sessions.h"
+#include "node/reads/node_shared.h"
 #include "node/turn.h"
 #include "proto/frame.h"
 #include "session/deadlines.h"
@@ -146,6 +147,7 @@ struct node {
     struct pending_commands pending;     /* node_pending.c */
     struct command_queues queues;        /* node_queue.c */
     struct reads reads;                  /* node_read.c */
+    struct pages pages;                  /* node_pages.c */
     struct past_reads past;              /* node_past.c */
     struct passed_on_requests passed_on; /* node_pass_on.c */
     struct saving saving;                /* node_save.c */

@@ -9,8 +9,9 @@
 #define STOP_TRANSFER_MS 800u
 #define FAIL_HANDOVER_MS 300u
 /* Limits for the inputs of a turn, and again for its reads before and after it
- * applies entries. The last input or read may exceed them. Heartbeats leave at
- * the end of a turn, so it must be short compared with an election timeout. */
+ * applies entries, and for its pages. The last input or read may exceed them.
+ * Heartbeats leave at the end of a turn, so it must be short compared with an
+ * election timeout. */
 #define WORK_MAX   1024u
 #define WORK_BYTES (1u << 20)
 /* Each client needs system calls, which cost more than its request. */
@@ -156,6 +157,11 @@ void turn_worked(struct node *n, uint64_t bytes_n)
     n->turn.work.bytes_n += bytes_n;
 }
 
+uint64_t turn_work_bytes(const struct node *n)
+{
+    return n->turn.work.bytes_n;
+}
+
 bool turn_takes_more(const struct node *n)
 {
     const struct turn_work *work = &n->turn.work;
@@ -249,6 +255,7 @@ void turn_input(struct node *n, const struct transport_input *input)
         watches_close_conn(n->watches, input->conn);
         node_save_closed(n, input->conn);
         node_queue_closed(n, input->conn);
+        node_pages_closed(n, input->conn);
         node_access_closed(n, input->conn);
         break;
     case TRANSPORT_ADMIN_FRAME:
@@ -429,6 +436,7 @@ void turn_end(struct node *n)
     node_erase_step(n);
     node_passed_on_serve(n);
     node_reads_serve(n);
+    node_pages_serve(n);
     struct watch_env env = node_watch_env(n);
     n->turn.watches_more = watches_pump(n->watches, &env);
     if (n->quarantined) {
@@ -445,12 +453,13 @@ void turn_end(struct node *n)
 uint64_t turn_deadline_ms(const struct node *n)
 {
     if (n->turn.watches_more || node_reads_more(n) || node_duties_more(n) ||
-        node_queue_is_due(n) ||
+        node_pages_wait(n) ||
         (n->applied < raft_commit(n->raft) && node_may_apply(n))) {
         return n->now_ms;
     }
     uint64_t at = min_u64(raft_deadline_ms(n->raft),
                           max_u64(node_erase_deadline_ms(n), n->now_ms));
+    at = min_u64(at, node_queue_deadline_ms(n));
     if (node_was_leading(n)) {
         at = min_u64(at, n->now_ms + 50);
     }

@@ -45,5 +45,6 @@ void turn_takes(struct node *n);
 /* Adds to the turn's cost. Costs are counted, not timed, so that the same
  * inputs give the same turns. */
 void turn_worked(struct node *n, uint64_t bytes_n);
+uint64_t turn_work_bytes(const struct node *n);
 
 #endif

@@ -12,7 +12,7 @@
  * take 2 to 5 ms. */
 #define DIRTY_MAX 8192u
 /* The same for the bytes of new versions and messages, and of states. */
-#define UNWRITTEN_BYTES_MAX (8u << 20)
+#define UNWRITTEN_BYTES_MAX (1u << 20)
 /* A walk over fewer contenders costs no more than keeping an index. */
 #define LARGE_FROM         16u
 #define WINDOW_PERCENT_MIN 5u

@@ -100,7 +100,9 @@ MUST_USE enum baton_status registry_session(const struct registry *r,
 MUST_USE enum baton_status registry_lease(const struct registry *r, uint64_t id,
                                           struct lease_view *out);
 /* Explains the scores of up to `max` candidates, best first; left_out counts
- * the others. The result's strings and arrays are in `arena`. */
+ * the others. The result's strings and arrays are in `arena`. Contenders that
+ * can't lead follow, of the first EXPLAIN_LOOKS_MAX in a large scope. */
+#define EXPLAIN_LOOKS_MAX 4096u
 MUST_USE enum baton_status registry_explain(const struct registry *r,
                                             const Pb__Path *path, uint32_t max,
                                             struct arena *arena,

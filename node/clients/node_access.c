@@ -7,8 +7,9 @@
 #include "node/node_state.h"
 #include "proto/text/utf8.h"
 
-#define REFUSAL_BYTES  480u
-#define LOG_REFUSAL_MS 1000u
+#define REFUSAL_BYTES     480u
+#define LOG_REFUSAL_MS    1000u
+#define RECORD_LOOK_BYTES 16u /* or a watch; see SESSION_LOOK_BYTES */
 
 /* --- callers -------------------------------------------------------------- */
 
@@ -21,10 +22,16 @@ void node_access_fini(struct node *n)
     map_fini(&n->gate.callers);
 }
 
-static void identify(const struct node *n, struct caller *caller)
+/* After a change of the rules, thousands of callers come here in one turn. Most
+ * keep their identity. */
+static void identify(struct node *n, struct caller *caller)
 {
-    caller->viewer = (struct viewer){
-        n->gate.generation, access_identify(n->registry, &caller->credential)};
+    caller->viewer.generation = n->gate.generation;
+    if (!access_is(n->registry, caller->viewer.identity, &caller->credential)) {
+        caller->viewer.identity =
+            access_identify(n->registry, &caller->credential);
+        turn_worked(n, (uint64_t)access_slots(n->registry) * RECORD_LOOK_BYTES);
+    }
 }
 
 /* Never NULL, and identified by today's rules. */
@@ -228,6 +235,7 @@ static void review_watches(struct node *n, uint64_t conn)
     request.watch = &watch;
     while (access_is_on(n->registry) &&
            watches_next(n->watches, &cursor, &asker, &watch)) {
+        turn_worked(n, RECORD_LOOK_BYTES);
         request.id = asker.id;
         if ((conn == 0 || asker.conn == conn) &&
             !judge(n, asker.conn, caller_of(n, asker.conn), &request)) {
@@ -388,6 +396,12 @@ void node_access_describe(struct node *n, uint64_t conn,
     arena_reset(&n->answer);
     access_describe(n->registry, &n->gate.now->credential, request->get_access,
                     &n->answer, &result);
+    if (request->get_access->all && request->get_access->cursor == 0) {
+        /* It looked for strangers among all leases. */
+        turn_worked(n, (uint64_t)registry_lease_slots(n->registry) *
+                           SESSION_LOOK_BYTES);
+    }
+    turn_worked(n, (uint64_t)access_slots(n->registry) * RECORD_LOOK_BYTES);
     result.without_secret = request->get_access->all && !n->options.has_secret;
     answer_init(n, &m, request->id);
     m.result_case = PB__CLIENT_MESSAGE__RESULT_ACCESS;

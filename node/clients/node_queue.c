@@ -1,37 +1,25 @@
 #include "node/clients/node_queue.h"
 
-#include <stdlib.h>
-#include <string.h>
+#include <xxhash.h>
 
 #include "node/node_state.h"
 
 /* So many commands of a connection in the log aren't bulk. */
 #define FEW_N 8u
 /* Commands of one queue in a row. Their answers then share a write. */
-#define VISIT_N   64u
-#define SHARED_MS 1000u /* after the last command of a calm connection */
-/* libbaton repeats a command that has no answer after a second. So one that has
- * waited this long enters the log, even if that is full. */
-#define WAIT_MAX_MS      800u
-#define ENTRY_BYTES      2048u /* of data count as one more entry */
+#define VISIT_N          64u
+#define SHARED_MS        1000u /* after the last command of a calm connection */
+#define ENTRY_BYTES      512u  /* of data count as one more entry */
+#define ENTRY_WATCHES    16u   /* and so do these receivers of its events */
+#define LAG_LOOK_MS      2u
+#define LATE_LOOK_MS     20u
 #define QUEUED_BYTES_MAX (64u << 20)
-/* The memory of small commands is used again, so that a steady load allocates
- * nothing. */
-#define SMALL_BYTES 256u
-#define SPARES_MAX  2048u
-
-struct queued_command {
-    struct queued_command *next;
-    uint64_t until_ms;
-    size_t n;
-    uint8_t body[];
-};
 
 /* Returns NULL if another connection uses the place. */
 static struct command_queue *queue_of(struct node *n, uint64_t conn)
 {
     struct command_queue *q = &n->queues.all[conn % QUEUES_N];
-    if (q->conn != conn && q->logged_n == 0 && q->first == NULL) {
+    if (q->conn != conn && q->logged_n == 0 && q->lane.first == NULL) {
         *q = (struct command_queue){.conn = conn};
     }
     return q->conn == conn ? q : NULL;
@@ -41,98 +29,118 @@ static struct command_queue *queue_of(struct node *n, uint64_t conn)
 static bool log_is_full(const struct node *n)
 {
     const uint64_t parts = n->now_ms < n->queues.shared_until_ms ? 2 : 1;
-    return n->queues.bulk_n * parts >= n->options.bulk_entries &&
+    return (n->queues.store_lags ||
+            n->queues.bulk_n * parts >= n->options.bulk_entries) &&
            raft_role_now(n->raft) == RAFT_LEADER && !n->stopping;
 }
 
-static void line_up(struct command_queues *all, struct command_queue *q)
+static uint64_t key_of(const struct node *n, uint64_t conn,
+                       const Pb__ClientRequest *request)
 {
-    q->next = NULL;
-    *(all->first == NULL ? &all->first : &all->last->next) = q;
-    all->last = q;
-}
-
-static struct queued_command *take_memory(struct command_queues *all, size_t n)
-{
-    struct queued_command *spare = all->spare;
-    if (n > SMALL_BYTES || spare == NULL) {
-        return malloc(sizeof *spare + max_u64(n, SMALL_BYTES));
-    }
-    all->spare = spare->next;
-    all->spares_n--;
-    return spare;
+    const uint64_t parts[] = {conn, request->id, request->command->lease,
+                              request->command->sequence};
+    return XXH3_64bits_withSeed(parts, sizeof parts, n->options.seed);
 }
 
 /* Returns false if there is no room. */
-static bool push(struct node *n, struct command_queue *q, struct bytes body)
+static bool push(struct node *n, struct command_queue *q,
+                 const Pb__ClientRequest *request, struct bytes body)
 {
-    struct command_queues *all = &n->queues;
-    if (all->queued_n + node_pending_n(n) >= n->options.pending_max ||
-        all->queued_bytes + body.n > QUEUED_BYTES_MAX) {
+    struct lanes *lanes = &n->queues.lanes;
+    const uint64_t key = key_of(n, q->conn, request);
+    /* libbaton repeats a command that has no answer after a second. The copies
+     * would make the wait longer, and cause more of them. */
+    if (map_get(&n->queues.items, key) != NULL) {
+        return true;
+    }
+    if (lanes->items_n + node_pending_n(n) >= n->options.pending_max ||
+        lanes->bytes_n + body.n > QUEUED_BYTES_MAX) {
         return false;
     }
-    struct queued_command *command = take_memory(all, body.n);
-    if (command == NULL) {
-        return false;
+    struct lane_item *item =
+        lanes_add(lanes, &q->lane, body, node_deadline_of(n, request));
+    if (item != NULL) {
+        item->key = key;
+        map_put(&n->queues.items, key, item);
     }
-    command->next = NULL;
-    command->until_ms = n->now_ms + WAIT_MAX_MS;
-    command->n = body.n;
-    memcpy(command->body, body.data, body.n);
-    if (q->first == NULL) {
-        q->first = command;
-        line_up(all, q);
-    } else {
-        q->last->next = command;
-    }
-    q->last = command;
-    all->queued_n++;
-    all->queued_bytes += body.n;
-    return true;
+    return item != NULL;
 }
 
-static void drop_first(struct command_queues *all, struct command_queue *q)
+static void drop_first(struct node *n, struct request_lane *lane)
 {
-    struct queued_command *command = q->first;
-    q->first = command->next;
-    all->queued_n--;
-    all->queued_bytes -= command->n;
-    if (command->n > SMALL_BYTES || all->spares_n == SPARES_MAX) {
-        free(command);
-        return;
-    }
-    command->next = all->spare;
-    all->spare = command;
-    all->spares_n++;
+    const bool was_there =
+        map_take(&n->queues.items, lane->first->key, lane->first);
+    ASSERT(was_there);
+    lanes_drop_first(&n->queues.lanes, lane);
+}
+
+static void refuse(struct node *n, uint64_t conn, uint64_t id)
+{
+    n->counters.requests++;
+    answer_refuse(n, conn, id,
+                  (struct refusal){BATON_BUSY, REASON_PENDING_NODE,
+                                   (int64_t)n->options.pending_max});
 }
 
 bool node_queue_takes(struct node *n, uint64_t conn,
                       const Pb__ClientRequest *request, struct bytes body)
 {
     struct command_queue *q = queue_of(n, conn);
-    if (q == NULL ||
-        (q->first == NULL && (q->logged_n < FEW_N ||
-                              (n->queues.first == NULL && !log_is_full(n))))) {
+    if (q == NULL || (q->lane.first == NULL &&
+                      (q->logged_n < FEW_N ||
+                       (n->queues.lanes.items_n == 0 && !log_is_full(n))))) {
         return false;
     }
-    if (!push(n, q, body)) {
-        n->counters.requests++;
-        answer_refuse(n, conn, request->id,
-                      (struct refusal){BATON_BUSY, REASON_PENDING_NODE,
-                                       (int64_t)n->options.pending_max});
+    if (!push(n, q, request, body)) {
+        refuse(n, conn, request->id);
     }
     return true;
 }
 
-struct queue_share node_queue_logged(struct node *n, uint64_t conn)
+/* Returns 0 for a command without a session. */
+static uint64_t session_of(const Pb__Command *c)
+{
+    switch (c->op_case) {
+    case PB__COMMAND__OP_UPDATE_SESSION:
+        return c->update_session->session;
+    case PB__COMMAND__OP_CLOSE_SESSION:
+        return c->close_session->session;
+    case PB__COMMAND__OP_ATTACH_SESSION:
+        return c->attach_session->session;
+    default:
+        return 0;
+    }
+}
+
+/* Estimates how many watches get the command's events. */
+static uint32_t audience_of(const struct node *n, const Pb__Command *c)
+{
+    struct session_view session;
+    struct asked asked;
+    if (!watches_are_crowded(n->watches)) {
+        return 0;
+    }
+    if (registry_session(n->registry, session_of(c), &session) == BATON_OK) {
+        return watches_audience(n->watches, session.namespace_name,
+                                session.group);
+    }
+    (void)asked_of_command(c, &asked);
+    return watches_audience(n->watches,
+                            codec_text(asked.parts[ASKED_NAMESPACE]),
+                            codec_text(asked.parts[ASKED_GROUP]));
+}
+
+struct queue_share node_queue_logged(struct node *n, uint64_t conn,
+                                     const Pb__Command *command)
 {
     struct command_queue *q =
         node_of_conn(conn) != 0 ? NULL : queue_of(n, conn);
     struct queue_share share = {.counted = q != NULL};
     struct store_entry entry;
-    if (q != NULL && (++q->logged_n > FEW_N || q->first != NULL) &&
+    if (q != NULL && (++q->logged_n > FEW_N || q->lane.first != NULL) &&
         entries_get(n->entries, raft_last(n->raft), &entry)) {
-        share.bulk_n = 1 + (uint32_t)(entry.data.n / ENTRY_BYTES);
+        share.bulk_n = 1 + (uint32_t)(entry.data.n / ENTRY_BYTES) +
+                       audience_of(n, command) / ENTRY_WATCHES;
         n->queues.bulk_n += share.bulk_n;
         q->sent_bulk = true;
     } else if (q != NULL && !q->sent_bulk && n->queues.bulk_n > 0) {
@@ -151,100 +159,93 @@ void node_queue_answered(struct node *n, uint64_t conn,
     n->queues.bulk_n -= share.bulk_n;
 }
 
-bool node_queue_is_due(const struct node *n)
+static bool is_due(const struct node *n)
 {
-    return n->queues.first != NULL && !log_is_full(n);
+    return n->queues.lanes.items_n > 0 && !log_is_full(n);
 }
 
-static void serve_first(struct node *n, struct command_queue *q)
+uint64_t node_queue_deadline_ms(const struct node *n)
 {
-    const struct bytes body = {q->first->body, q->first->n};
+    if (n->queues.lanes.items_n == 0) {
+        return UINT64_MAX;
+    }
+    return n->now_ms + (is_due(n)              ? 0
+                        : n->queues.store_lags ? LAG_LOOK_MS
+                                               : LATE_LOOK_MS);
+}
+
+static void serve_first(struct node *n, struct request_lane *lane)
+{
+    const struct command_queue *q =
+        LIST_OWNER(lane, struct command_queue, lane);
+    const struct bytes body = {lane->first->body, lane->first->n};
     turn_takes(n);
     turn_worked(n, body.n);
     arena_reset(&n->input);
-    const Pb__ClientRequest *request = codec_decode_request(body, &n->input);
+    Pb__ClientRequest *request = codec_decode_request(body, &n->input);
     ASSERT(request != NULL); /* it was decoded when it came */
-    node_client_request(n, q->conn, request, body);
-    drop_first(&n->queues, q);
+    if (lane->first->mark <= n->now_ms) {
+        refuse(n, q->conn, request->id);
+    } else {
+        /* The timeout counts from its arrival. */
+        request->timeout_ms = (uint32_t)(lane->first->mark - n->now_ms);
+        node_client_request(n, q->conn, request, body);
+    }
+    drop_first(n, lane);
 }
 
-static void serve_late(struct node *n)
+static void refuse_late(struct node *n)
 {
-    struct command_queues *all = &n->queues;
-    struct command_queue *next = all->first;
-    all->first = NULL;
+    struct request_lane *next = lanes_after(&n->queues.lanes, NULL);
     while (next != NULL) {
-        struct command_queue *q = next;
-        next = q->next;
-        while (q->first != NULL && q->first->until_ms <= n->now_ms &&
+        struct request_lane *lane = next;
+        next = lanes_after(&n->queues.lanes, lane);
+        while (lane->first != NULL && lane->first->mark <= n->now_ms &&
                turn_takes_more(n)) {
-            serve_first(n, q);
-        }
-        if (q->first != NULL) {
-            line_up(all, q);
+            serve_first(n, lane);
         }
     }
 }
 
 void node_queue_serve(struct node *n)
 {
-    struct command_queues *all = &n->queues;
     /* With the same limit as inputs, so that neither delays the other. */
     turn_work_begin(n);
-    serve_late(n);
-    while (node_queue_is_due(n) && turn_takes_more(n)) {
-        struct command_queue *q = all->first;
-        all->first = q->next;
-        for (uint32_t i = 0; i < VISIT_N && q->first != NULL &&
+    n->queues.store_lags = store_lags(n->store);
+    refuse_late(n);
+    while (is_due(n) && turn_takes_more(n)) {
+        struct request_lane *lane = lanes_turn(&n->queues.lanes);
+        for (uint32_t i = 0; i < VISIT_N && lane->first != NULL &&
                              !log_is_full(n) && turn_takes_more(n);
              i++) {
-            serve_first(n, q);
-        }
-        if (q->first != NULL) {
-            line_up(all, q);
+            serve_first(n, lane);
         }
     }
-}
-
-/* Returns the connection's queue if it has commands. The caller empties it. */
-static struct command_queue *take_out(struct command_queues *all, uint64_t conn)
-{
-    struct command_queue *q = &all->all[conn % QUEUES_N];
-    if (q->conn != conn || q->first == NULL) {
-        return NULL;
-    }
-    struct command_queue *before = NULL;
-    struct command_queue **link = &all->first;
-    for (; *link != q; link = &before->next) {
-        before = *link;
-    }
-    *link = q->next;
-    all->last = all->last == q ? before : all->last;
-    return q;
 }
 
 void node_queue_flush(struct node *n, uint64_t conn)
 {
-    struct command_queue *q = take_out(&n->queues, conn);
-    while (q != NULL && q->first != NULL) {
-        serve_first(n, q);
+    struct command_queue *q = &n->queues.all[conn % QUEUES_N];
+    while (q->conn == conn && q->lane.first != NULL) {
+        serve_first(n, &q->lane);
     }
 }
 
 void node_queue_closed(struct node *n, uint64_t conn)
 {
-    struct command_queue *q = take_out(&n->queues, conn);
-    while (q != NULL && q->first != NULL) {
-        drop_first(&n->queues, q);
+    struct command_queue *q = &n->queues.all[conn % QUEUES_N];
+    while (q->conn == conn && q->lane.first != NULL) {
+        drop_first(n, &q->lane);
     }
+}
+
+void node_queue_init(struct node *n)
+{
+    lanes_init(&n->queues.lanes);
 }
 
 void node_queue_fini(struct node *n)
 {
-    while (n->queues.first != NULL) {
-        node_queue_closed(n, n->queues.first->conn);
-    }
-    while (n->queues.spare != NULL) {
-        free(take_memory(&n->queues, 0));
-    }
+    lanes_fini(&n->queues.lanes);
+    map_fini(&n->queues.items);
 }

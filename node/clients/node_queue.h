@@ -7,44 +7,41 @@
  * log takes at most bulk-entries *bulk* commands: those of connections that
  * have several there already. Reads and heartbeats never enter a queue. A
  * *calm* connection is one that never sent bulk. While one writes, the limit is
- * half as high.
+ * half as high. While the store lags, the log takes no bulk.
  *
  * A connection's commands keep their order. The node judges a command when it
- * leaves the queue, after 800 ms at the latest. It drops the queue of a
- * connection that closes. See docs/adr/0030-bulk-waits-outside-the-log.md.
+ * leaves the queue, and refuses it once its timeout has passed. It drops the
+ * repeat of a queued command, and the queue of a connection that closes. See
+ * docs/adr/0030-bulk-waits-outside-the-log.md.
  *
  * Owner of `struct command_queues`. */
 #ifndef NODE_CLIENTS_NODE_QUEUE_H
 #define NODE_CLIENTS_NODE_QUEUE_H
 
+#include "node/clients/lanes.h"
 #include "node/node.h"
 #include "proto/codec.h"
+#include "proto/map.h"
 
 #define QUEUES_N 4096u
-
-struct queued_command;
 
 /* Serves one connection at a time. Meanwhile, other connections with the same
  * place have no queue. */
 struct command_queue {
+    struct request_lane lane; /* an item's mark is its deadline */
     uint64_t conn;
     uint32_t logged_n; /* its commands that aren't answered yet */
     bool sent_bulk;
-    struct queued_command *first;
-    struct queued_command *last;
-    struct command_queue *next; /* that has commands */
 };
 
 struct command_queues {
     struct command_queue all[QUEUES_N];
-    struct command_queue *first; /* of those with commands */
-    struct command_queue *last;
-    uint64_t bulk_n;          /* in the log; a large entry counts as several */
+    struct lanes lanes;
+    struct map items; /* of all lanes, by their keys */
+    /* in the log; an entry that is large or much watched counts as several */
+    uint64_t bulk_n;
     uint64_t shared_until_ms; /* a calm connection writes beside the bulk */
-    uint32_t queued_n;
-    size_t queued_bytes;
-    struct queued_command *spare;
-    uint32_t spares_n;
+    bool store_lags;          /* as of the last turn */
 };
 
 /* A logged command's part of `logged_n` and `bulk_n`. All zero: none. */
@@ -60,15 +57,17 @@ MUST_USE bool node_queue_takes(struct node *n, uint64_t conn,
                                struct bytes body);
 /* The connection's command is the log's last entry now. Give the result to
  * node_queue_answered(). */
-MUST_USE struct queue_share node_queue_logged(struct node *n, uint64_t conn);
+MUST_USE struct queue_share node_queue_logged(struct node *n, uint64_t conn,
+                                              const Pb__Command *command);
 void node_queue_answered(struct node *n, uint64_t conn,
                          struct queue_share share);
-/* True if node_queue_serve() has something to do. */
-bool node_queue_is_due(const struct node *n);
+/* Returns when node_queue_serve() should run; UINT64_MAX: no command waits. */
+uint64_t node_queue_deadline_ms(const struct node *n);
 void node_queue_serve(struct node *n);
 /* Handles all of the connection's commands now. This resets `n->input`. */
 void node_queue_flush(struct node *n, uint64_t conn);
 void node_queue_closed(struct node *n, uint64_t conn);
+void node_queue_init(struct node *n);
 void node_queue_fini(struct node *n);
 
 #endif

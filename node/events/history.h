@@ -36,4 +36,11 @@ uint64_t history_from(const struct history *h);
 bool history_get(const struct history *h, uint64_t from, uint64_t *out_revision,
                  struct bytes *out_batch);
 
+/* The size of a read of older events from the disk, beside so many others. One
+ * turn may have to decode all their answers. */
+static inline uint32_t history_read_bytes(uint32_t others_n)
+{
+    return (512u << 10) / (others_n + 2);
+}
+
 #endif

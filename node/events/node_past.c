@@ -108,8 +108,9 @@ void node_history_request(struct node *n, uint64_t conn,
         .conn = conn,
         .id = request->id,
         .deadline_ms = node_deadline_of(n, request),
+        .viewer = node_access_viewer(n),
         .from = max_u64(get->from, 1),
-        .to = get->to == 0 ? n->applied : min_u64(get->to, n->applied),
+        .to = get->to == 0 ? UINT64_MAX : get->to,
         .limit = get->limit == 0 ? EVENTS_PAGE_DEFAULT
                                  : (uint32_t)min_u64(get->limit, 10000),
     };
@@ -138,23 +139,50 @@ void node_history_request(struct node *n, uint64_t conn,
                                        (int64_t)n->applied});
         return;
     }
-    arena_reset(&n->answer);
-    if (h.from >= history_from(n->history)) {
-        events_from_memory(n, &h);
-        return;
+    if (!node_pages_add_events(n, &h)) {
+        answer_refuse(n, conn, request->id,
+                      (struct refusal){BATON_BUSY, REASON_READS_NODE,
+                                       (int64_t)n->options.reads_max});
+    }
+}
+
+static void events_from_disk(struct node *n, struct history_read *h)
+{
+    uint32_t others_n = 0;
+    for (uint32_t i = 0; i < HISTORY_READS_MAX; i++) {
+        others_n += n->past.all[i].used;
     }
     for (uint32_t i = 0; i < HISTORY_READS_MAX; i++) {
         if (!n->past.all[i].used) {
-            h.serial = ++n->past.serial & 0xffffffffu;
-            n->past.all[i] = h;
-            store_read_events(n->store, TAG(TAG_HISTORY, (h.serial << 8) | i),
-                              h.from, h.to, HISTORY_READ_BYTES);
+            h->serial = ++n->past.serial & 0xffffffffu;
+            n->past.all[i] = *h;
+            store_read_events(n->store, TAG(TAG_HISTORY, (h->serial << 8) | i),
+                              h->from, h->to, history_read_bytes(others_n));
             return;
         }
     }
     answer_refuse(
-        n, conn, request->id,
+        n, h->conn, h->id,
         (struct refusal){BATON_BUSY, REASON_READS_NODE, HISTORY_READS_MAX});
+}
+
+void node_history_page(struct node *n, struct history_read *h)
+{
+    h->to = min_u64(h->to, n->applied);
+    arena_reset(&n->answer);
+    if (n->quarantined || h->deadline_ms < n->now_ms) {
+        answer_refuse(n, h->conn, h->id,
+                      (struct refusal){BATON_UNAVAILABLE, REASON_NONE, 0});
+    } else if (!node_access_still(n, h->viewer)) {
+        answer_refuse(n, h->conn, h->id,
+                      (struct refusal){BATON_BUSY, REASON_RULES_CHANGED, 0});
+    } else if (h->from < node_events_from(n)) {
+        refuse_compacted(n, h->conn, h->id);
+    } else if (h->from >= history_from(n->history)) {
+        events_from_memory(n, h);
+    } else {
+        events_from_disk(n, h);
+    }
 }
 
 void node_history_read(struct node *n, const struct store_event *event)

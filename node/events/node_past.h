@@ -5,10 +5,11 @@
 #ifndef NODE_EVENTS_NODE_PAST_H
 #define NODE_EVENTS_NODE_PAST_H
 
+#include "node/clients/node_access.h"
 #include "node/node.h"
 #include "proto/codec.h"
 
-/* A read of old events that waits for the disk. */
+/* A read of old events that waits for its turn, or for the disk. */
 #define HISTORY_READS_MAX 64
 struct history_read {
     bool used;
@@ -19,6 +20,7 @@ struct history_read {
     uint64_t deadline_ms;
     raft_index from;
     raft_index to;
+    struct viewer viewer;
     uint32_t limit;
     char namespace_name[NAME_BYTES_MAX + 1];
     char group[NAME_BYTES_MAX + 1];
@@ -31,6 +33,8 @@ struct past_reads {
 
 void node_history_request(struct node *n, uint64_t conn,
                           const Pb__ClientRequest *request);
+/* Continues a read whose turn has come in node/reads/node_pages.h. */
+void node_history_page(struct node *n, struct history_read *h);
 void node_history_read(struct node *n, const struct store_event *event);
 /* Answers those past their deadline. */
 void node_history_tick(struct node *n);

@@ -1,9 +1,10 @@
-/* watch_state.h - the internal state of watches.h, for watches.c (live events)
- * and watch_walk.c (state and catching up). */
+/* watch_state.h - the internal state of watches.h, for watches.c (live events),
+ * watch_walk.c (state and catching up) and watch_pump.c (whose turn it is). */
 #ifndef NODE_EVENTS_WATCH_STATE_H
 #define NODE_EVENTS_WATCH_STATE_H
 
 #include "node/events/watches.h"
+#include "transport/list.h"
 
 enum watch_kind {
     WATCH_ALL = 0,
@@ -23,6 +24,9 @@ enum watch_phase {
 #define WATCH_CHAINS       4096u
 #define WATCH_STEPS_A_PUMP 4096u
 #define WATCH_LOOKS_A_PUMP 1024u
+#define WATCH_FIRST_STEPS  256u /* of a new watch, before the others' turns */
+#define WATCH_STEP_BYTES   512u /* of a batch count as one more step */
+#define WATCH_CROWD_N      64u  /* so many in one chain are a crowd */
 /* Disk reads that may be pending. All answers are handled in one turn, and the
  * store keeps their memory. */
 #define WATCH_READS_MAX 16u
@@ -54,6 +58,7 @@ struct watch {
     uint32_t prev;
     uint32_t conn_next; /* in its connection's hash chain */
     uint32_t active_at; /* position in `active` + 1; 0: LIVE */
+    struct list_node in_fresh;
     uint8_t kind;
     uint8_t phase;
     bool tell_reset;
@@ -73,10 +78,13 @@ struct watches {
     uint32_t n;
     uint64_t serials;
     uint32_t heads[WATCH_CHAINS];
+    uint32_t lengths[WATCH_CHAINS];
+    uint32_t crowds_n;
     uint32_t conns[WATCH_CHAINS]; /* chains by connection */
     struct watch *slots;
     uint32_t *active; /* slots that aren't LIVE */
     uint32_t active_n;
+    struct list fresh; /* those of them that had no step yet */
     uint32_t pump_at;
     uint32_t quiet_n; /* slots 1 .. quiet_n may still need their position */
     uint32_t idle_n;  /* watches in a row that couldn't continue */
@@ -84,6 +92,7 @@ struct watches {
     uint32_t reads_n; /* pending disk reads */
     uint32_t *hits;   /* during publish: slots with events */
     uint32_t hits_n;
+    uint64_t looked_n; /* see watches_looked() */
 };
 
 /* Changes the phase and updates `active`. */

@@ -4,7 +4,6 @@
 #include "node/node_state.h"
 
 #define PART_ROWS_MAX 128u
-#define READ_BYTES    (256u << 10)
 
 void watch_begin_state(struct watches *ws, uint32_t slot, bool reset)
 {
@@ -160,6 +159,10 @@ static enum walk walk_groups(struct watches *ws, const struct watch_env *env,
                              struct watch *w, struct rows *rows)
 {
     uint32_t end = registry_group_slots(env->registry);
+    if (w->kind == WATCH_NAMESPACE &&
+        !registry_has_alike(env->registry, codec_text(w->namespace_name))) {
+        return WALK_DONE;
+    }
     while (w->walked < end) {
         bool one = w->kind == WATCH_GROUP;
         uint32_t group = one ? registry_next_alike(
@@ -297,7 +300,8 @@ static bool catch_up(struct watches *ws, const struct watch_env *env,
         w->serial = ++ws->serials & 0xffffffu;
         watch_phase_set(ws, slot, WATCH_READING);
         store_read_events(env->store, env->read_tag | (w->serial << 24) | slot,
-                          w->next_revision, w->asked_to, READ_BYTES);
+                          w->next_revision, w->asked_to,
+                          history_read_bytes(ws->reads_n - 1));
         return false;
     }
     while (ws->steps > 0) {
@@ -313,6 +317,7 @@ static bool catch_up(struct watches *ws, const struct watch_env *env,
             }
             return false;
         }
+        ws->steps -= (uint32_t)min_u64(ws->steps, encoded.n / WATCH_STEP_BYTES);
         if (!pass_on(ws, env, slot, encoded)) {
             return w->phase == WATCH_STATE;
         }

@@ -16,6 +16,7 @@ struct watches *watches_new(uint32_t watches_max, uint32_t per_connection_max)
     if (ws == NULL) {
         return NULL;
     }
+    list_init(&ws->fresh);
     ws->watches_max = watches_max;
     ws->per_connection_max = per_connection_max;
     ws->slots = calloc((size_t)watches_max + 1, sizeof *ws->slots);
@@ -176,6 +177,7 @@ static void link_slot(struct watches *ws, uint32_t slot)
     w->prev = 0;
     w->next = ws->heads[w->chain];
     ws->heads[w->chain] = slot;
+    ws->crowds_n += ++ws->lengths[w->chain] == WATCH_CROWD_N;
     if (w->next != 0) {
         ws->slots[w->next].prev = slot;
     }
@@ -192,6 +194,7 @@ static void unlink_slot(struct watches *ws, uint32_t slot)
         at = &ws->slots[*at].conn_next;
     }
     *at = w->conn_next;
+    ws->crowds_n -= ws->lengths[w->chain]-- == WATCH_CROWD_N;
     if (w->prev != 0) {
         ws->slots[w->prev].next = w->next;
     } else {
@@ -239,6 +242,7 @@ enum baton_status watches_open(struct watches *ws, const struct watch_env *env,
          * it. */
         watch_phase_set(ws, slot, WATCH_LAGGING);
     }
+    list_append(&ws->fresh, &w->in_fresh);
     if (env->alone) {
         tell_alone(env, w);
     }
@@ -286,6 +290,7 @@ void watch_phase_set(struct watches *ws, uint32_t slot, enum watch_phase phase)
         ws->active[w->active_at - 1] = last;
         ws->slots[last].active_at = w->active_at;
         w->active_at = 0;
+        list_remove(&w->in_fresh);
     } else if (phase != WATCH_LIVE && w->active_at == 0) {
         ws->active[ws->active_n++] = slot;
         w->active_at = ws->active_n;
@@ -348,6 +353,7 @@ static void hit_chain(struct watches *ws, uint32_t chain, uint32_t i,
 {
     for (uint32_t s = ws->heads[chain]; s != 0; s = ws->slots[s].next) {
         struct watch *w = &ws->slots[s];
+        ws->looked_n++;
         if (!watch_takes(w, e, batch, i)) {
             continue;
         }
@@ -360,17 +366,38 @@ static void hit_chain(struct watches *ws, uint32_t chain, uint32_t i,
     }
 }
 
+/* The chains of the watches that get all events of a group. */
+#define GROUP_CHAINS_N 3u
+static void chains_of_group(struct bytes namespace_name, struct bytes group,
+                            uint32_t out[GROUP_CHAINS_N])
+{
+    uint8_t rooms[2][NAME_BYTES_MAX + 1];
+    const struct bytes key = alike_key(namespace_name, rooms[0]);
+    out[0] = chain_of(WATCH_ALL, nothing, nothing, 0);
+    out[1] = chain_of(WATCH_NAMESPACE, key, nothing, 0);
+    out[2] = chain_of(WATCH_GROUP, key, alike_key(group, rooms[1]), 0);
+}
+
+bool watches_are_crowded(const struct watches *ws)
+{
+    return ws->crowds_n > 0;
+}
+
+uint32_t watches_audience(const struct watches *ws, struct bytes namespace_name,
+                          struct bytes group)
+{
+    uint32_t chains[GROUP_CHAINS_N];
+    chains_of_group(namespace_name, group, chains);
+    return ws->lengths[chains[0]] + ws->lengths[chains[1]] +
+           ws->lengths[chains[2]];
+}
+
 static void hit_event(struct watches *ws, uint32_t i, const struct event *e,
                       const Pb__EventBatch *batch)
 {
-    uint32_t chains[6];
-    uint32_t n = 0;
-    chains[n++] = chain_of(WATCH_ALL, nothing, nothing, 0);
-    uint8_t rooms[2][NAME_BYTES_MAX + 1];
-    const struct bytes namespace_name = alike_key(e->namespace_name, rooms[0]);
-    chains[n++] = chain_of(WATCH_NAMESPACE, namespace_name, nothing, 0);
-    chains[n++] =
-        chain_of(WATCH_GROUP, namespace_name, alike_key(e->group, rooms[1]), 0);
+    uint32_t chains[GROUP_CHAINS_N + 3];
+    uint32_t n = GROUP_CHAINS_N;
+    chains_of_group(e->namespace_name, e->group, chains);
     const uint64_t leases[] = {e->lease, e->previous_lease, e->backup_lease};
     for (uint32_t l = 0; l < countof(leases); l++) {
         if (leases[l] != 0) {
@@ -476,6 +503,7 @@ void watches_publish(struct watches *ws, const struct watch_env *env,
                      const struct event *events, const Pb__EventBatch *batch)
 {
     ws->hits_n = 0;
+    ws->looked_n = 0;
     if (ws->n == 0) {
         return;
     }
@@ -490,64 +518,9 @@ void watches_publish(struct watches *ws, const struct watch_env *env,
     }
 }
 
-uint32_t watches_told(const struct watches *ws)
+uint64_t watches_looked(const struct watches *ws)
 {
-    return ws->hits_n;
-}
-
-static void tell_some_quiet(struct watches *ws, const struct watch_env *env)
-{
-    for (uint32_t told_n = 0; ws->quiet_n > 0 && told_n < WATCH_QUIET_A_PUMP;) {
-        struct watch *w = &ws->slots[ws->quiet_n--];
-        if (w->phase != WATCH_LIVE ||
-            env->applied < w->next_revision + WATCH_QUIET_MAX) {
-            continue;
-        }
-        Pb__EventBatch nothing_new = PB__EVENT_BATCH__INIT;
-        Pb__EventBatch *batches[] = {&nothing_new};
-        Pb__WatchPart part = PB__WATCH_PART__INIT;
-        nothing_new.revision = env->applied;
-        part.batches = batches;
-        part.n_batches = 1;
-        told_n++;
-        /* If there is no room, it is sent later: nothing is missing. */
-        if (watch_send(env, w, &part, env->applied)) {
-            w->next_revision = env->applied + 1;
-        }
-    }
-}
-
-void watches_tell_quiet(struct watches *ws, const struct watch_env *env)
-{
-    ws->quiet_n = ws->quiet_n != 0 ? ws->quiet_n : ws->high;
-    tell_some_quiet(ws, env);
-}
-
-bool watches_pump(struct watches *ws, const struct watch_env *env)
-{
-    tell_some_quiet(ws, env);
-    ws->steps = WATCH_STEPS_A_PUMP;
-    for (uint32_t i = 0; i < WATCH_LOOKS_A_PUMP && ws->idle_n < ws->active_n;
-         i++) {
-        if (ws->steps == 0) {
-            return true;
-        }
-        ws->pump_at %= ws->active_n;
-        uint32_t slot = ws->active[ws->pump_at];
-        bool more = watch_advance(ws, env, slot);
-        if (ws->slots[slot].active_at == 0) {
-            /* it is LIVE now, and another watch has its place */
-            ws->idle_n = 0;
-            continue;
-        }
-        ws->idle_n = more ? 0 : ws->idle_n + 1;
-        ws->pump_at++;
-    }
-    if (ws->idle_n < ws->active_n) {
-        return true;
-    }
-    ws->idle_n = 0; /* none can continue until something changes */
-    return ws->quiet_n > 0;
+    return ws->looked_n;
 }
 
 /* Returns 0 if there is none. */

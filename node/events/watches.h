@@ -85,11 +85,17 @@ void watches_close_conn(struct watches *ws, uint64_t conn);
  * as messages, in the same order. */
 void watches_publish(struct watches *ws, const struct watch_env *env,
                      const struct event *events, const Pb__EventBatch *batch);
-/* Returns the number of watches that the last batch went to. */
-uint32_t watches_told(const struct watches *ws);
+/* Returns how often a watch was compared with an event of the last batch. */
+uint64_t watches_looked(const struct watches *ws);
+/* True if dozens of watches may have the same filter. */
+bool watches_are_crowded(const struct watches *ws);
+/* Returns a little more than the number of watches that get a group's events,
+ * without those of leases. */
+uint32_t watches_audience(const struct watches *ws, struct bytes namespace_name,
+                          struct bytes group);
 
-/* Continues watches that aren't LIVE, for a limited time. Returns true if some
- * could continue at once. */
+/* Continues watches that aren't LIVE, for a limited time, new ones first.
+ * Returns true if some could continue at once. */
 bool watches_pump(struct watches *ws, const struct watch_env *env);
 /* Continues a lease's own watch on that connection, for a limited time. Returns
  * how many rows, groups and batches it looked at. Don't call it while an entry

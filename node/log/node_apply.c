@@ -221,9 +221,10 @@ static bool apply_entry(struct node *n, const struct store_entry *entry)
 static uint32_t last_cost(const struct node *n, const struct store_entry *entry)
 {
     const uint32_t events_n = n->result.events_n;
-    return 1 + events_n / 2 + events_n * watches_told(n->watches) / 16 +
-           node_checkpoint_rows(n) / 2 +
-           n->result.compared_n / APPLY_COST_LOOKS +
+    const uint64_t looked_n =
+        n->result.compared_n + (events_n == 0 ? 0 : watches_looked(n->watches));
+    return 1 + events_n / 2 + node_checkpoint_rows(n) / 2 +
+           (uint32_t)(looked_n / APPLY_COST_LOOKS) +
            (uint32_t)(entry->data.n / APPLY_COST_BYTES);
 }
 

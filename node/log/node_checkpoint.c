@@ -45,8 +45,9 @@ static void set_last(struct checkpoints *k, const struct store_checkpoint *c)
 static void put_checkpoint(struct node *n, struct store_checkpoint c)
 {
     /* The core holds a limited number of terms, and must hold all that follow
-     * the checkpoint which a start finds. With this one it may drop some. */
-    c.lasts = raft_term_at(n->raft, raft_first(n->raft) - 1) != c.pos.term;
+     * the checkpoint which a start finds. With the first one of a term it may
+     * drop some. */
+    c.lasts = n->checkpoints.last.pos.term != c.pos.term;
     store_put_checkpoint(n->store, &c);
     set_last(&n->checkpoints, &c);
     n->checkpoints.batch = store_batch(n->store);

@@ -1,7 +1,7 @@
 #include <string.h>
 
-#include "node/reads/node_policies.h"
 #include "node/node_state.h"
+#include "node/reads/node_policies.h"
 
 #define SESSIONS_PAGE_DEFAULT 1000u
 #define SESSIONS_PAGE_MAX     5000u
@@ -63,6 +63,35 @@ static void refuse(struct node *n, const struct read *read,
 
 static void serve(struct node *n, struct named_read *named);
 
+static bool is_page(const struct read *read)
+{
+    return (read->kind == READ_SESSIONS && read->session == 0) ||
+           read->kind == READ_EXPLAIN || read->kind == READ_POLICIES ||
+           read->kind == READ_STATE || read->kind == READ_SHARED;
+}
+
+/* The read needs no round, or has had it. */
+static void proceed(struct node *n, struct named_read *named)
+{
+    if (!is_page(&named->read)) {
+        serve(n, named);
+    } else if (!node_pages_add(n, named)) {
+        refuse(n, &named->read, BATON_BUSY, REASON_READS_NODE,
+               (int64_t)n->options.reads_max);
+    }
+}
+
+void node_read_page(struct node *n, struct named_read *named)
+{
+    if (n->quarantined) {
+        refuse(n, &named->read, BATON_UNAVAILABLE, REASON_NONE, 0);
+    } else if (named->read.deadline_ms < n->now_ms) {
+        refuse(n, &named->read, BATON_BUSY, REASON_NONE, 0);
+    } else {
+        serve(n, named);
+    }
+}
+
 /* Gives the read its round. Returns false if it was refused instead. */
 static bool join_round(struct node *n, struct read *read)
 {
@@ -80,14 +109,17 @@ static bool join_round(struct node *n, struct read *read)
     return true;
 }
 
-static void wait_for_round(struct node *n, struct named_read *named)
+size_t node_read_bytes(const struct named_read *named)
 {
     const uint8_t *names_n = named->names.n;
+    return offsetof(struct named_read, names.text) + names_n[0] + names_n[1] +
+           names_n[2] + ASKED_TAB + named->names.key_bytes;
+}
+
+static void wait_for_round(struct node *n, struct named_read *named)
+{
     if (join_round(n, &named->read)) {
-        memcpy(ring_add(n), named,
-               offsetof(struct named_read, names.text) + names_n[0] +
-                   names_n[1] + names_n[2] + ASKED_TAB +
-                   named->names.key_bytes);
+        memcpy(ring_add(n), named, node_read_bytes(named));
     }
 }
 
@@ -131,7 +163,7 @@ static void request(struct node *n, const struct read *want,
                   n->applied == raft_commit(n->raft);
     if (want->consistency == PB__CONSISTENCY__STALE || leased) {
         n->counters.reads_stale += !leased;
-        serve(n, &named);
+        proceed(n, &named);
     } else {
         wait_for_round(n, &named);
     }
@@ -257,7 +289,7 @@ void node_reads_serve(struct node *n)
         }
         struct named_read *named = named_at(n, n->reads.head);
         if (!serve_lookup(n, named, found.slots[n->reads.head - found.from])) {
-            serve(n, named);
+            proceed(n, named);
         }
     }
 }
@@ -448,8 +480,9 @@ static enum baton_status build_explain(struct node *n, struct building *b)
     const enum baton_status status = registry_explain(
         n->registry, &b->path, EXPLAIN_MAX, &n->answer, out, &b->reason);
     if (status == BATON_OK) {
-        /* It looked at all contenders, also those that the answer lacks. */
-        turn_worked(n, (uint64_t)out->left_out * SESSION_LOOK_BYTES);
+        /* It may have looked at contenders that the answer lacks. */
+        turn_worked(n, min_u64(out->left_out, EXPLAIN_LOOKS_MAX) *
+                           SESSION_LOOK_BYTES);
     }
     return status;
 }
@@ -557,9 +590,7 @@ static void serve(struct node *n, struct named_read *named)
     answer_init(n, &b.message, read->id);
     enum baton_status status = build(n, named, &b);
     if (status == BATON_BUSY && b.reason == REASON_EXPIRING) {
-        /* We log that expiry in a moment. A copy, because the ring may grow. */
-        struct named_read again = *named;
-        wait_for_round(n, &again);
+        wait_for_round(n, named); /* we log that expiry in a moment */
         return;
     }
     b.message.status = (Pb__Status)status;

@@ -3,13 +3,15 @@
  *   node_read_request --> at once: stale reads, or by the quorum lease
  *                     '-> the ring --> round confirmed and applied --> answer
  *
+ * Reads that can cost much then wait for their turn (node_pages.h).
+ *
  * Owner of `struct reads`. */
 #ifndef NODE_READS_NODE_READ_H
 #define NODE_READS_NODE_READ_H
 
 #include "node/clients/node_access.h"
-#include "node/reads/node_lookup.h"
 #include "node/node.h"
+#include "node/reads/node_lookup.h"
 #include "proto/codec.h"
 #include "session/table/alike.h"
 
@@ -101,6 +103,10 @@ void node_read_leader(struct node *n, uint64_t conn,
 /* The same for READ_SHARED. */
 void node_read_shared(struct node *n, const struct read *want,
                       const Pb__Path *group, const char *key);
+/* The size of its used part. */
+size_t node_read_bytes(const struct named_read *named);
+/* Answers a read whose turn has come in node_pages.h. */
+void node_read_page(struct node *n, struct named_read *named);
 /* A majority answered the round of these reads, which must see `index`. */
 void node_reads_confirmed(struct node *n, uint64_t ticket, raft_index index);
 /* No read is answered from a state before `index`. */

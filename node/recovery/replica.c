@@ -3,8 +3,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "node/events/events.h"
 #include "node/clients/node_actions.h"
+#include "node/events/events.h"
 #include "node/node_boot.h"
 #include "proto/frame.h"
 #include "transport/snapshot/snapshot_file.h"

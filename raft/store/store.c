@@ -187,6 +187,14 @@ uint64_t store_room(const struct store *s)
                                              : 0;
 }
 
+bool store_lags(const struct store *s)
+{
+    (void)pthread_mutex_lock(s->lock);
+    const bool lags = s->unmoved_bytes > s->journal_bytes / 2;
+    (void)pthread_mutex_unlock(s->lock);
+    return lags;
+}
+
 /* --- reads ---------------------------------------------------------------- */
 
 static struct store_read *new_read(struct store *s, enum store_read_type type,

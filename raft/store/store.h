@@ -200,6 +200,9 @@ uint64_t store_open_bytes(const struct store *s);
  * Acks, votes and the current batch still fit: the queue has room for 2 GiB
  * more, and exceeding that fails an assertion. */
 uint64_t store_room(const struct store *s);
+/* True while LMDB is half a journal behind. At that rate, all batches would
+ * soon wait for it. Nothing wakes the loop when this changes. */
+bool store_lags(const struct store *s);
 
 /* --- asynchronous reads, answered by store_next() ------------------------- */
 /* A read sees all earlier operations, so it waits for their batch, and for

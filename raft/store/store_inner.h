@@ -16,8 +16,8 @@
  *
  * Derived operations skip the journal. That is safe because LMDB gets all
  * operations in their order, and a trim never passes the checkpoint in LMDB.
- * baton-sim-lmdb checks the result at each start. Only the first checkpoints
- * of a term make their batch wait for LMDB: the core then forgets older
+ * baton-sim-lmdb checks the result at each start. Only the first checkpoint
+ * of a term makes its batch wait for LMDB: the core then forgets older
  * terms, of which it holds a limited number. */
 #ifndef RAFT_STORE_STORE_INNER_H
 #define RAFT_STORE_STORE_INNER_H

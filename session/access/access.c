@@ -93,21 +93,38 @@ uint32_t access_token_at(const struct access_identity *identity,
     return at;
 }
 
+bool access_is(const struct registry *r, uint32_t identity,
+               const struct credential *c)
+{
+    if (identity == 0 || identity > access_slots(r)) {
+        return false;
+    }
+    const struct access_record *record = access_at(r, identity);
+    if (record->kind != ACCESS_IDENTITY ||
+        (record->object.flags & FLAG_DELETED) != 0) {
+        return false;
+    }
+    return c->has_token
+               ? access_token_at(&record->identity, c->token_hash) != 0
+               : c->certificate[0] != '\0' &&
+                     is_same(record->identity.certificate, c->certificate);
+}
+
 uint32_t access_identify(const struct registry *r, const struct credential *c)
 {
     slot found = 0;
     if (!c->has_token && c->certificate[0] == '\0') {
         return 0;
     }
-    for (slot s = access_next(r, ACCESS_IDENTITY, 0); s != 0;
-         s = access_next(r, ACCESS_IDENTITY, s)) {
-        const struct access_identity *identity = &access_at(r, s)->identity;
-        const bool is = c->has_token
-                            ? access_token_at(identity, c->token_hash) != 0
-                            : is_same(identity->certificate, c->certificate);
-        found = is ? s : found;
+    for (slot s = 1; s <= access_slots(r); s++) {
+        found = access_is(r, s, c) ? s : found;
     }
     return found;
+}
+
+uint32_t access_slots(const struct registry *r)
+{
+    return r->pools[OBJECT_ACCESS].high;
 }
 
 static const struct access_identity *identity_at(const struct registry *r,

@@ -39,6 +39,11 @@ uint64_t access_rules(const struct registry *r);
 /* Returns the identity with the token or, only if there is no token, with the
  * certificate. The time doesn't depend on the bytes of any hash. */
 uint32_t access_identify(const struct registry *r, const struct credential *c);
+/* The number of records that it looks at. */
+uint32_t access_slots(const struct registry *r);
+/* True if it would return this identity. Accepts any number. */
+bool access_is(const struct registry *r, uint32_t identity,
+               const struct credential *c);
 const char *access_name(const struct registry *r, uint32_t identity);
 /* Returns the identity's verbs on the namespace with this canonical name; for
  * the empty name, those that it has on all. */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "session/election/ranking.h"
 #include "session/election/settle.h"
 #include "session/table/extras.h"
 #include "session/table/features.h"
@@ -17,7 +18,6 @@ struct shown {
     slot *contenders;
     uint32_t n;
     uint32_t max;
-    uint32_t left_out;
 };
 
 static char *text_of(struct arena *arena, struct bytes b)
@@ -68,21 +68,49 @@ static bool shown_before(const struct registry *r, struct scope_ref ref, slot x,
 static void show(const struct registry *r, struct scope_ref ref,
                  struct shown *shown, slot m)
 {
-    uint32_t i = shown->n;
-    while (i > 0 && shown_before(r, ref, m, shown->contenders[i - 1])) {
-        i--;
-    }
-    if (shown->n == shown->max) {
-        shown->left_out++;
-        if (i == shown->n) {
-            return;
+    uint32_t at = 0;
+    for (uint32_t end = shown->n; at < end;) {
+        const uint32_t middle = (at + end) / 2;
+        if (shown_before(r, ref, m, shown->contenders[middle])) {
+            end = middle;
+        } else {
+            at = middle + 1;
         }
-        shown->n--; /* drop the last one */
     }
-    memmove(&shown->contenders[i + 1], &shown->contenders[i],
-            (shown->n - i) * sizeof *shown->contenders);
-    shown->contenders[i] = m;
-    shown->n++;
+    if (at < shown->max) {
+        shown->n += shown->n < shown->max;
+        memmove(&shown->contenders[at + 1], &shown->contenders[at],
+                (shown->n - 1 - at) * sizeof *shown->contenders);
+        shown->contenders[at] = m;
+    }
+}
+
+static void show_all(const struct registry *r, struct scope_ref ref,
+                     struct shown *shown)
+{
+    for (slot m = contender_first(r, ref); m != 0;
+         m = contender_next(r, ref, m)) {
+        show(r, ref, shown, m);
+    }
+}
+
+/* The tree has the candidates. Only the others need a walk. */
+static void show_ranked(const struct registry *r, struct scope_ref ref,
+                        struct shown *shown)
+{
+    const slot holder = scope_at(r, ref)->holder;
+    shown->n = ranking_top(r, ref, shown->contenders, shown->max);
+    const uint32_t looks_max = shown->n < shown->max ? EXPLAIN_LOOKS_MAX : 0;
+    if (holder != 0 && !contender_may_lead(r, ref, holder)) {
+        show(r, ref, shown, holder);
+    }
+    slot m = contender_first(r, ref);
+    for (uint32_t i = 0; m != 0 && i < looks_max; i++) {
+        if (m != holder && !contender_may_lead(r, ref, m)) {
+            show(r, ref, shown, m);
+        }
+        m = contender_next(r, ref, m);
+    }
 }
 
 static const char *const key_names[CAP_SCORED_END] = {
@@ -338,15 +366,14 @@ static void fill_candidates(const struct registry *r, struct scope_ref ref,
                             struct shown *shown, struct arena *arena,
                             Pb__ExplainResult *out)
 {
-    for (slot m = contender_first(r, ref); m != 0;
-         m = contender_next(r, ref, m)) {
-        show(r, ref, shown, m);
+    if (scope_at(r, ref)->ranked) {
+        show_ranked(r, ref, shown);
+    } else {
+        show_all(r, ref, shown);
     }
-    out->left_out = shown->left_out;
     Pb__Candidate *items = arena_alloc(arena, shown->n * sizeof *items);
     Pb__Candidate **list = arena_alloc(arena, shown->n * sizeof(void *));
     if (items == NULL || list == NULL) {
-        out->left_out += shown->n;
         return;
     }
     for (uint32_t i = 0; i < shown->n; i++) {
@@ -369,12 +396,8 @@ enum baton_status registry_explain(const struct registry *r,
         return status;
     }
     const struct scope *scope = scope_at(r, ref);
-    uint32_t contenders_n = ref.device != 0
-                                ? device_at(r, ref.device)->sessions_n
-                                : group_at(r, ref.group)->devices_n;
-    struct shown shown = {.max = max < contenders_n ? max : contenders_n};
-    /* One more: a contender is inserted before the last one is dropped. */
-    shown.contenders = arena_alloc(arena, (shown.max + 1) * sizeof(slot));
+    struct shown shown = {.max = (uint32_t)min_u64(max, contenders_n(r, ref))};
+    shown.contenders = arena_alloc(arena, shown.max * sizeof(slot));
     pb__explain_result__init(out);
     fill_path(r, ref, arena, out);
     out->epoch = scope->epoch;
@@ -383,8 +406,7 @@ enum baton_status registry_explain(const struct registry *r,
     out->why = why_of(r, ref, arena);
     if (shown.contenders != NULL) {
         fill_candidates(r, ref, &shown, arena, out);
-    } else {
-        out->left_out = contenders_n;
     }
+    out->left_out = contenders_n(r, ref) - (uint32_t)out->n_candidates;
     return BATON_OK;
 }

@@ -1,5 +1,6 @@
 #include "session/election/ranking.h"
 
+#include <string.h>
 #include <xxhash.h>
 
 #include "session/election/settle.h"
@@ -199,6 +200,65 @@ slot ranking_best(const struct registry *r, struct scope_ref ref, slot not_this,
         *compared_n += 2;
     }
     return best;
+}
+
+/* Items and whole subtrees, in the order of their best candidates. Each has at
+ * least one, so the first `max` candidates are in the first `max` parts. */
+#define SUBTREE (1u << 31)
+struct top_parts {
+    slot *all;
+    uint32_t n;
+    uint32_t max;
+};
+
+static struct standing best_of_part(const struct tree *t, slot part)
+{
+    const slot s =
+        (part & SUBTREE) != 0 ? t->items[part & ~SUBTREE].best : part;
+    return t->items[s].standing;
+}
+
+static void add_part(const struct tree *t, struct top_parts *parts, slot part)
+{
+    if (part == SUBTREE) {
+        return; /* it's empty */
+    }
+    uint32_t at = 0;
+    for (uint32_t end = parts->n; at < end;) {
+        const uint32_t middle = (at + end) / 2;
+        if (standing_before(best_of_part(t, part),
+                            best_of_part(t, parts->all[middle]))) {
+            end = middle;
+        } else {
+            at = middle + 1;
+        }
+    }
+    if (at < parts->max) {
+        parts->n += parts->n < parts->max;
+        memmove(&parts->all[at + 1], &parts->all[at],
+                (parts->n - 1 - at) * sizeof(slot));
+        parts->all[at] = part;
+    }
+}
+
+uint32_t ranking_top(const struct registry *r, struct scope_ref ref, slot *out,
+                     uint32_t max)
+{
+    const struct tree t = tree_of(r, ref);
+    struct top_parts parts = {out, 0, max};
+    ASSERT(scope_at(r, ref)->ranked);
+    add_part(&t, &parts, *t.root | SUBTREE);
+    for (uint32_t i = 0; i < parts.n; i++) {
+        while ((out[i] & SUBTREE) != 0) {
+            const slot s = out[i] & ~SUBTREE;
+            parts.n--;
+            memmove(&out[i], &out[i + 1], (parts.n - i) * sizeof(slot));
+            add_part(&t, &parts, s);
+            add_part(&t, &parts, t.items[s].below[LOWER] | SUBTREE);
+            add_part(&t, &parts, t.items[s].below[HIGHER] | SUBTREE);
+        }
+    }
+    return parts.n;
 }
 
 static bool fits(const struct tree *t, slot s, uint8_t tier_max)

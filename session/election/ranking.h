@@ -27,6 +27,9 @@ slot ranking_best(const struct registry *r, struct scope_ref ref, slot not_this,
                   uint32_t *compared_n);
 /* See contender_after_holder(). */
 slot ranking_after_holder(const struct registry *r, struct scope_ref ref);
+/* Puts up to `max` candidates into `out`, the best first. Returns how many. */
+uint32_t ranking_top(const struct registry *r, struct scope_ref ref, slot *out,
+                     uint32_t max);
 
 /* Asserts that the tree has exactly the scope's candidates, in order. */
 void ranking_check(const struct registry *r, struct scope_ref ref);

@@ -31,6 +31,7 @@ struct store {
     uint64_t commits;
     uint64_t queue_bytes;
     bool walking;
+    bool lags;
     uint64_t read_bytes_max;    /* 0: unlimited */
     enum store_failure failure; /* of the next write */
     char error[256];
@@ -232,6 +233,16 @@ uint64_t store_room(const struct store *s)
 {
     uint64_t used = s->queue_bytes + s->open->bytes;
     return used < QUEUE_BYTES_MAX ? QUEUE_BYTES_MAX - used : 0;
+}
+
+bool store_lags(const struct store *s)
+{
+    return s->lags;
+}
+
+void sim_store_set_lags(struct store *s, bool lags)
+{
+    s->lags = lags;
 }
 
 /* --- reads ---------------------------------------------------------------- */

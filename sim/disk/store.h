@@ -79,6 +79,8 @@ bool sim_store_write(struct store *s);
 /* Limits the size of each read, so that even a small checkpoint takes several
  * parts. 0: no limit. */
 void sim_store_set_read_bytes(struct store *s, uint64_t bytes_max);
+/* Sets the answer of store_lags(): the model has no second file. */
+void sim_store_set_lags(struct store *s, bool lags);
 /* Ends the process during a transaction of `n` batches, as sim_store_begin()
  * returned. True: all of it is on disk. */
 enum sim_cut {

@@ -39,6 +39,7 @@
 #define store_batch              model_batch
 #define store_open_bytes         model_open_bytes
 #define store_room               model_room
+#define store_lags               model_lags
 #define store_read_waits         model_read_waits
 #define store_read_log           model_read_log
 #define store_read_events        model_read_events

@@ -117,14 +117,14 @@ def waits(shrink: int) -> list[Figures]:
                   'policy', 'policies', 0, policies)
         situation('clients start', f'{clients:,} clients connect and start '
                   'their lease watch', 'clients', 0, clients)
+        situation('1,000 watches', f'{watched:,} more open, and 1,000 watches '
+                  'get each event', 'show', 1, watched, 1, 1, 10)
+        load.order('end', 1, 0)
         situation('8,000 in flight', f'{more:,} more open, 8,000 in flight',
                   'rush', 1, more, 1, 1, 10)
         load.order('end', 1, 0)
         situation('a snapshot', f'{more:,} more open while the leader sends a '
                   'snapshot', 'save', 1, more, 1, 1, 10)
-        load.order('end', 1, 0)
-        situation('1,000 watches', f'{watched:,} more open, and 1,000 watches '
-                  'get each event', 'show', 1, watched, 1, 1, 10)
         load.order('end', 1, 0)
         load.order('open', 1, 1000, 1, 5, 10)
         situation('large states', f'{states:,} leaders close with a state of '

@@ -289,6 +289,17 @@ static uint64_t open_many(void)
     return lease;
 }
 
+/* Continues after the first turn until `n` requests are answered. */
+static void answer_in_turns(uint32_t n, uint64_t bytes_max)
+{
+    for (uint32_t answered = rig->answers; answered < n;
+         answered += rig->answers) {
+        assert_true(turn_deadline_ms(rig->node) <= rig->now_ms);
+        turn(NULL);
+        assert_in_range(rig->answers_bytes, 1, bytes_max);
+    }
+}
+
 /* Heartbeats are sent at the end of a turn, so a turn must end in time whatever
  * clients request. */
 static void test_a_turn_limits_its_cost(void **state)
@@ -300,23 +311,17 @@ static void test_a_turn_limits_its_cost(void **state)
     const uint64_t bound = (1 << 20) + list_bytes;
     assert_true(60 * list_bytes > bound);
 
-    uint32_t taken = ask_for_lists("/v1/sessions/a?consistency=stale", 1000);
-    assert_int_equal(rig->answers, taken);
+    assert_int_equal(ask_for_lists("/v1/sessions/a?consistency=stale", 1000),
+                     1000);
     assert_in_range(rig->answers_bytes, bound / 2, bound);
+    answer_in_turns(1000, bound);
 
     /* The limit for cheap requests doesn't change. */
     assert_int_equal(ask_for_lists("/healthz", 2000), 1024);
 
     /* Requests that wait for a round are all due at the same time. */
-    uint32_t answered = 0;
-    uint32_t turns = 0;
     assert_int_equal(ask_for_lists("/v1/sessions/a", 60), 60);
-    for (answered = rig->answers; answered < 60; answered += rig->answers) {
-        assert_true(turn_deadline_ms(rig->node) <= rig->now_ms);
-        assert_true(++turns < 60);
-        turn(NULL);
-        assert_in_range(rig->answers_bytes, 1, bound);
-    }
+    answer_in_turns(60, bound);
 }
 
 /* The client reconnects after a change of leader. It resumes its lease's watch

@@ -10,9 +10,10 @@
 #include "tests/lab/lab.h"
 #include "tests/unit/assert_stub.h"
 
-#define CONNS_N 4u
-#define BULK_N  100u
-#define FEW_N   8u /* of a connection, which aren't bulk */
+#define CONNS_N    4u
+#define BULK_N     100u
+#define FEW_N      8u /* of a connection, which aren't bulk */
+#define TIMEOUT_MS 800u
 
 static struct lab lab;
 static struct client {
@@ -21,12 +22,13 @@ static struct client {
     uint64_t last_id; /* of the last command that was answered */
     uint32_t done_n;
     uint32_t refused_n;
+    uint32_t busy_n;
     uint32_t renewed_n;
 } clients[CONNS_N];
 
 static void answered(void *arg, raft_id node, uint64_t conn, struct bytes body)
 {
-    static uint8_t memory[4096];
+    static uint8_t memory[1 << 20];
     struct client *c = &clients[conn];
     struct arena arena;
     (void)arg;
@@ -36,8 +38,11 @@ static void answered(void *arg, raft_id node, uint64_t conn, struct bytes body)
     assert_non_null(m);
     if (m->status != PB__STATUS__OK) {
         c->refused_n++;
+        c->busy_n += m->status == PB__STATUS__BUSY;
     } else if (m->result_case == PB__CLIENT_MESSAGE__RESULT_RENEW) {
         c->renewed_n++;
+    } else if (m->result_case == PB__CLIENT_MESSAGE__RESULT_WATCH) {
+        return;
     } else if (c->lease == 0) {
         c->lease = m->reply->id;
     } else {
@@ -53,6 +58,7 @@ static void ask(uint64_t conn, Pb__ClientRequest *request)
     uint8_t body[512];
     request->version = PROTOCOL_VERSION;
     request->id = ++clients[conn].asked_n;
+    request->timeout_ms = TIMEOUT_MS;
     request->correlation_id =
         codec_binary((struct bytes){correlation, sizeof correlation});
     const size_t n = codec_encode(&request->base, body, sizeof body);
@@ -100,6 +106,7 @@ static int start(void **state)
     lab.options.registry_limits.session_extras_n = 4096;
     lab.options.pending_max = 1024;
     lab.options.bulk_entries = BULK_N;
+    lab.options.watches_max = lab.options.watches_per_connection_max = 256;
     assert_true(lab_start(&lab, 1));
     lab_run(&lab, 1500);
     for (uint64_t conn = 1; conn < CONNS_N; conn++) {
@@ -162,6 +169,51 @@ static void test_others_pass_the_bulk(void **state)
     assert_int_equal(clients[1].done_n, 800);
 }
 
+static void watch_often(const char *namespace_name)
+{
+    Pb__Watch watch = PB__WATCH__INIT;
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    watch.namespace_ = (char *)(uintptr_t)namespace_name;
+    request.op_case = PB__CLIENT_REQUEST__OP_WATCH;
+    request.watch = &watch;
+    for (uint32_t i = 0; i < 7 * 16; i++) {
+        ask(2, &request);
+    }
+}
+
+static void test_watched_commands_count_as_several(void **state)
+{
+    (void)state;
+    watch_often("elsewhere");
+    open_sessions(1, 200);
+    assert_int_equal(unapplied_n(), BULK_N + FEW_N);
+    lab_settle(&lab);
+    watch_often("a");
+    open_sessions(1, 200);
+    assert_int_equal(unapplied_n(), (BULK_N + 7) / 8 + FEW_N);
+    lab_settle(&lab);
+    lab_client_close(&lab, 1, 2);
+    open_sessions(1, 200);
+    assert_int_equal(unapplied_n(), BULK_N + FEW_N);
+}
+
+static void test_bulk_waits_while_the_store_lags(void **state)
+{
+    (void)state;
+    const struct lab_node *n = lab_node(&lab, 1);
+    sim_store_set_lags(n->store, true);
+    lab_stall(&lab, 1, 0);
+    open_sessions(1, 100);
+    open_sessions(2, 1);
+    lab_settle(&lab);
+    assert_int_equal(clients[1].done_n, FEW_N);
+    assert_int_equal(clients[2].done_n, 1);
+    assert_in_range(turn_deadline_ms(n->real) - n->now_ms, 1, 2);
+    sim_store_set_lags(n->store, false);
+    lab_run(&lab, LAB_STEP_MS);
+    assert_int_equal(clients[1].done_n, 100);
+}
+
 static void test_queues_take_turns(void **state)
 {
     (void)state;
@@ -199,18 +251,30 @@ static void test_a_closed_connection_loses_its_queue(void **state)
     assert_int_equal(clients[3].done_n, FEW_N + 100);
 }
 
-static void test_late_commands_enter_a_full_log(void **state)
+static void test_late_commands_are_refused(void **state)
 {
     (void)state;
     open_sessions(1, 300);
     lab_stall(&lab, 1, 400);
-    open_sessions(2, 50);
     open_sessions(1, 10);
-    lab_stall(&lab, 1, 400);
-    assert_int_equal(unapplied_n(), 300 + FEW_N);
+    lab_stall(&lab, 1, TIMEOUT_MS - 400);
+    assert_int_equal(unapplied_n(), BULK_N + FEW_N);
+    assert_int_equal(clients[1].busy_n, 300 - BULK_N - FEW_N);
+    lab_settle(&lab);
+    assert_int_equal(clients[1].last_id, clients[1].asked_n);
+}
+
+static void test_repeats_of_queued_commands_are_dropped(void **state)
+{
+    (void)state;
+    const raft_index before = node_applied(lab_node(&lab, 1)->real);
+    open_sessions(1, 300);
+    clients[1].asked_n -= 100;
+    open_sessions(1, 110);
     lab_settle(&lab);
     assert_int_equal(clients[1].done_n, 310);
-    assert_int_equal(clients[2].done_n, 50);
+    assert_int_equal(clients[1].refused_n, 0);
+    assert_int_equal(node_applied(lab_node(&lab, 1)->real), before + 310);
 }
 
 static void test_a_new_token_comes_after_the_queue(void **state)
@@ -242,9 +306,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         ON_A_NODE(test_others_pass_the_bulk),
         ON_A_NODE(test_queues_take_turns),
+        ON_A_NODE(test_bulk_waits_while_the_store_lags),
+        ON_A_NODE(test_watched_commands_count_as_several),
         ON_A_NODE(test_queued_commands_count_as_pending),
         ON_A_NODE(test_a_closed_connection_loses_its_queue),
-        ON_A_NODE(test_late_commands_enter_a_full_log),
+        ON_A_NODE(test_late_commands_are_refused),
+        ON_A_NODE(test_repeats_of_queued_commands_are_dropped),
         ON_A_NODE(test_a_new_token_comes_after_the_queue),
         ON_A_NODE(test_a_stopping_node_answers_its_queues),
     };

@@ -397,6 +397,47 @@ static void test_longest_names(void **state)
     rig_fini(r);
 }
 
+static void test_a_new_watch_passes_long_walks(void **state)
+{
+    struct rig *r = *state;
+    char path[64];
+    rig_init(r, &rig_many, 1u << 20);
+    uint64_t l = rig_lease(r, 1);
+    for (uint32_t i = 0; i < 4100; i++) {
+        (void)snprintf(path, sizeof path, "ns/g%u/d/t", i);
+        (void)rig_quick_session(r, l, path);
+    }
+    for (uint32_t i = 0; i < 4; i++) {
+        rig_watch(r, i, (struct rig_filter){.from = 0})->room = 64u << 20;
+    }
+    assert_true(rig_pump(r));
+    const struct rig_client *c = rig_watch(
+        r, 4, (struct rig_filter){.namespace_name = "ns", .group = "g7"});
+    assert_true(rig_pump(r));
+    assert_true(c->synced);
+    assert_int_equal(c->sessions_n, 1);
+    rig_fini(r);
+}
+
+static void test_large_batches_count_as_several_steps(void **state)
+{
+    struct rig *r = *state;
+    char path[600];
+    rig_init(r, &rig_many, 16u << 20);
+    uint64_t l = rig_lease(r, 1);
+    for (uint32_t i = 0; i < WATCH_STEPS_A_PUMP / 2; i++) {
+        (void)snprintf(path, sizeof path, "%0128u/%0128u/%0128u/t", 0u, i, 0u);
+        (void)rig_quick_session(r, l, path);
+    }
+    struct rig_client *c = rig_watch(r, 0, (struct rig_filter){.from = l + 1});
+    c->room = 64u << 20;
+    assert_true(rig_pump(r));
+    assert_in_range(c->batches, 1, WATCH_STEPS_A_PUMP / 3 + 2);
+    rig_settle(r);
+    assert_int_equal(c->batches, WATCH_STEPS_A_PUMP / 2);
+    rig_fini(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -414,6 +455,8 @@ int main(void)
         cmocka_unit_test(test_quiet_watch_learns_the_revision),
         cmocka_unit_test(test_quiet_watches_are_told_in_parts),
         cmocka_unit_test(test_longest_names),
+        cmocka_unit_test(test_a_new_watch_passes_long_walks),
+        cmocka_unit_test(test_large_batches_count_as_several_steps),
     };
     return cmocka_run_group_tests(tests, rig_make, rig_drop);
 }

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "proto/codec.h"
 #include "session/views.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/registry_kit.h"
@@ -13,9 +14,10 @@
 
 #define LARGE 8192u
 /* Two for each level of a tree that is four times as deep as a perfect one. */
-#define COMPARED_MAX (2 * 4 * 13)
-#define PLACES       96u
-#define STEPS        4000u
+#define COMPARED_MAX      (2 * 4 * 13)
+#define PLACES            96u
+#define STEPS             4000u
+#define EXPLANATION_BYTES (64u << 10)
 
 static void init_large(struct kit *k)
 {
@@ -150,6 +152,36 @@ static void step(struct replica *x)
     }
 }
 
+/* Returns the encoded explanation, in `out`. */
+static size_t explain(struct replica *x, const char *scope, uint32_t max,
+                      uint8_t *out)
+{
+    static uint8_t memory[EXPLANATION_BYTES * 8];
+    struct arena arena;
+    struct kit_path path;
+    Pb__ExplainResult result;
+    uint32_t reason = 0;
+    arena_init(&arena, memory, sizeof memory);
+    kit_path(&path, scope);
+    if (registry_explain(x->k.r, &path.path, max, &arena, &result, &reason) !=
+        BATON_OK) {
+        return 0;
+    }
+    assert_true(result.n_candidates == max || result.left_out == 0);
+    return codec_encode(&result.base, out, EXPLANATION_BYTES);
+}
+
+static void assert_same_explanation(struct replica *x, struct replica *y,
+                                    uint32_t i)
+{
+    static uint8_t texts[2][EXPLANATION_BYTES];
+    const char *scope = i % 2 == 0 ? "ns/g" : "ns/g/d";
+    const uint32_t max = 1 + i / 2 % 61;
+    const size_t n = explain(x, scope, max, texts[0]);
+    assert_int_equal(explain(y, scope, max, texts[1]), n);
+    assert_memory_equal(texts[0], texts[1], n);
+}
+
 static void test_trees_elect_as_walks_do(void **state)
 {
     (void)state;
@@ -162,6 +194,7 @@ static void test_trees_elect_as_walks_do(void **state)
             step(&walks);
             step(&trees);
             assert_true(kit_same_out(walks.k.out, trees.k.out));
+            assert_same_explanation(&walks, &trees, i);
         }
         kit_fini(&walks.k);
         kit_fini(&trees.k);

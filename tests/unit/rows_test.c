@@ -383,7 +383,7 @@ static void test_large_states_want_a_checkpoint(void **state)
         holder = kit_session(&k, lease, path, 0);
         assert_int_equal(kit_client(&k, lease, &c)->status, BATON_OK);
     }
-    assert_in_range(n, 32, (8u << 20) / sizeof large);
+    assert_in_range(n, 4, (1u << 20) / sizeof large);
     kit_checkpoint(&k, &rows);
     assert_false(registry_wants_checkpoint(k.r));
     kit_rows_fini(&rows);

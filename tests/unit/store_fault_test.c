@@ -252,6 +252,35 @@ static void hung_disk(void **state)
     lab_fini(&lab);
 }
 
+static void lags_while_the_database_hangs(void **state)
+{
+    (void)state;
+    const struct disk_fault_plan plan = {
+        .kind = DISK_FAULT_STALL, .at = 3, .syncs = true, .lazy = true};
+    struct lab lab;
+    lab_init(&lab);
+    lab.options.journal_bytes = 1 << 20;
+    disk_fault_set(lab.dir, &lazy_plan);
+    lab_must_open(&lab);
+    disk_fault_set(lab.dir, &plan);
+    for (uint32_t i = 0; i < 2; i++) {
+        lab_append(&lab, 200000);
+        lab_commit(&lab);
+    }
+    disk_fault_wait_stalled(); /* the third sync is the writer's */
+    assert_false(store_lags(lab.s));
+    lab_append(&lab, 200000);
+    lab_commit(&lab);
+    assert_true(store_lags(lab.s));
+    disk_fault_release();
+    struct store_event event;
+    store_read_log(lab.s, 1, 1, 3, 1000); /* waits for the writer */
+    lab_event(&lab, &event);
+    assert_false(store_lags(lab.s));
+    lab_must_close(&lab);
+    lab_fini(&lab);
+}
+
 /* A thread that waits for a hanging disk can't be stopped. So close() reports
  * it and leaves the thread behind. */
 static struct lab abandoned;
@@ -304,6 +333,7 @@ int main(void)
         cmocka_unit_test(fail_while_opening),
         cmocka_unit_test(a_batch_takes_two_calls),
         cmocka_unit_test(hung_disk),
+        cmocka_unit_test(lags_while_the_database_hangs),
         cmocka_unit_test(close_gives_up),
     };
     return cmocka_run_group_tests(tests, learn, NULL);

@@ -20,9 +20,12 @@
 static struct lab lab;
 static uint64_t ids[SESSIONS]; /* of the replies since the last gather() */
 static uint32_t ids_n;
-static uint32_t explained_n;
+/* OK answers by connection. Connection 1 expects no refusal. */
+static uint32_t answers_n[LAB_CONNS_MAX];
+static uint32_t busy_n;
 static uint64_t sequence; /* all leases share one count */
 static uint32_t devices_n;
+static uint64_t group_lease;
 static uint64_t saved_index;  /* of the last page of a snapshot */
 static uint64_t largest_rows; /* of a checkpoint */
 
@@ -32,16 +35,16 @@ static void answered(void *arg, raft_id node, uint64_t conn, struct bytes body)
     struct arena arena;
     (void)arg;
     (void)node;
-    if (conn != 1) {
-        return;
-    }
     arena_init(&arena, memory, sizeof memory);
     const Pb__ClientMessage *m = codec_decode_message(body, &arena);
     assert_non_null(m);
+    answers_n[conn] += m->status == PB__STATUS__OK;
+    busy_n += m->status == PB__STATUS__BUSY;
+    if (conn != 1) {
+        return;
+    }
     assert_int_equal(m->status, PB__STATUS__OK);
-    if (m->result_case == PB__CLIENT_MESSAGE__RESULT_EXPLAIN) {
-        explained_n++;
-    } else if (m->result_case == PB__CLIENT_MESSAGE__RESULT_SNAPSHOT) {
+    if (m->result_case == PB__CLIENT_MESSAGE__RESULT_SNAPSHOT) {
         assert_false(m->snapshot->last);
         saved_index = m->snapshot->index;
     } else {
@@ -89,6 +92,8 @@ static int end(void **state)
 static void gather(void)
 {
     ids_n = 0;
+    busy_n = 0;
+    memset(answers_n, 0, sizeof answers_n);
     lab_gather(&lab, 1, true);
 }
 
@@ -242,27 +247,124 @@ static void test_watches_count_as_work_of_an_entry(void **state)
     assert_int_equal(ids_n, 500);
 }
 
+/* Asks about the group ns/g, which has SESSIONS devices. */
+static void ask_about_group(uint64_t conn, Pb__ClientRequest__OpCase op,
+                            uint32_t n)
+{
+    Pb__Path path = PB__PATH__INIT;
+    Pb__GetLeader leader = PB__GET_LEADER__INIT;
+    Pb__GetExplain explain = PB__GET_EXPLAIN__INIT;
+    Pb__GetSessions sessions = PB__GET_SESSIONS__INIT;
+    Pb__GetEvents events = PB__GET_EVENTS__INIT;
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    path.namespace_ = sessions.namespace_ = (char *)"ns";
+    path.group = (char *)"g";
+    leader.scope = explain.scope = &path;
+    sessions.consistency = PB__CONSISTENCY__STALE;
+    events.from = node_applied(node()) - 1000;
+    request.op_case = op;
+    if (op == PB__CLIENT_REQUEST__OP_GET_LEADER) {
+        request.get_leader = &leader;
+    } else if (op == PB__CLIENT_REQUEST__OP_GET_EXPLAIN) {
+        request.get_explain = &explain;
+    } else if (op == PB__CLIENT_REQUEST__OP_GET_SESSIONS) {
+        request.get_sessions = &sessions;
+    } else {
+        request.get_events = &events;
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        ask(conn, &request);
+    }
+}
+
+static int start_with_group(void **state)
+{
+    (void)start(state);
+    group_lease = open_leases_for(1, 60000);
+    ask_sessions(group_lease, 1, SESSIONS);
+    settle();
+    gather();
+    return 0;
+}
+
 static void test_contenders_count_as_work_of_an_explanation(void **state)
 {
     (void)state;
-    ask_sessions(open_leases(1), 1, SESSIONS);
-    settle();
-    gather();
-    for (uint32_t i = 0; i < 20; i++) {
-        Pb__Path path = PB__PATH__INIT;
-        Pb__GetExplain get = PB__GET_EXPLAIN__INIT;
-        Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
-        path.namespace_ = (char *)"ns";
-        path.group = (char *)"g";
-        get.scope = &path;
-        request.op_case = PB__CLIENT_REQUEST__OP_GET_EXPLAIN;
-        request.get_explain = &get;
-        ask(1, &request);
-    }
+    ask_about_group(2, PB__CLIENT_REQUEST__OP_GET_EXPLAIN, 20);
     lab_gather(&lab, 1, false);
-    assert_in_range(explained_n, 1, 4);
+    assert_in_range(answers_n[2], 1, 4);
     lab_settle(&lab);
-    assert_int_equal(explained_n, 20);
+    assert_int_equal(answers_n[2], 20);
+}
+
+static void test_others_pass_the_pages_of_a_client(void **state)
+{
+    (void)state;
+    const Pb__ClientRequest__OpCase ops[] = {
+        PB__CLIENT_REQUEST__OP_GET_EXPLAIN, PB__CLIENT_REQUEST__OP_GET_SESSIONS,
+        PB__CLIENT_REQUEST__OP_GET_EVENTS};
+    for (size_t i = 0; i < countof(ops); i++) {
+        ask_about_group(2, ops[i], 50);
+        ask_about_group(3, ops[i], 1);
+        ask_about_group(4, PB__CLIENT_REQUEST__OP_GET_LEADER, 1);
+        lab_gather(&lab, 1, false);
+        assert_in_range(answers_n[2], 1, 10);
+        assert_int_equal(answers_n[3], 1);
+        assert_int_equal(answers_n[4], 1);
+        lab_settle(&lab);
+        assert_int_equal(answers_n[2], 50);
+        gather();
+    }
+}
+
+static void test_one_client_cannot_take_all_room_for_pages(void **state)
+{
+    (void)state;
+    const uint32_t room = lab.options.reads_max;
+    ask_about_group(2, PB__CLIENT_REQUEST__OP_GET_SESSIONS, room + 7);
+    ask_about_group(3, PB__CLIENT_REQUEST__OP_GET_SESSIONS, 100);
+    settle();
+    assert_int_equal(answers_n[2], room);
+    assert_int_equal(busy_n, 7);
+    assert_int_equal(answers_n[3], 100);
+}
+
+static void test_pages_end_with_their_connection_or_time(void **state)
+{
+    (void)state;
+    ask_about_group(2, PB__CLIENT_REQUEST__OP_GET_EXPLAIN, 50);
+    ask_about_group(3, PB__CLIENT_REQUEST__OP_GET_EXPLAIN, 50);
+    lab_gather(&lab, 1, false);
+    const uint32_t before_n = answers_n[2];
+    lab_client_close(&lab, 1, 2);
+    const uint32_t in_time_n = answers_n[3];
+    lab_stall(&lab, 1, 5001);
+    lab_settle(&lab);
+    assert_int_equal(answers_n[2], before_n);
+    assert_int_equal(answers_n[3], in_time_n);
+    assert_int_equal(busy_n, 50 - in_time_n);
+}
+
+static void test_pages_end_when_the_rules_change(void **state)
+{
+    (void)state;
+    Pb__ChangeAccess change = PB__CHANGE_ACCESS__INIT;
+    Pb__Command c = PB__COMMAND__INIT;
+    change.change = PB__ACCESS_CHANGE__ACCESS_ADD_IDENTITY;
+    change.name = change.certificate = (char *)"new";
+    c.op_case = PB__COMMAND__OP_CHANGE_ACCESS;
+    c.change_access = &change;
+    ask_about_group(2, PB__CLIENT_REQUEST__OP_GET_EVENTS, 50);
+    ask_about_group(3, PB__CLIENT_REQUEST__OP_GET_EXPLAIN, 50);
+    command(group_lease, &c);
+    lab_gather(&lab, 1, false);
+    while (ids_n == 0) {
+        assert_true(lab_write(&lab, 1));
+    }
+    const uint32_t before_n = answers_n[2] + answers_n[3];
+    lab_settle(&lab);
+    assert_in_range(before_n, 1, 40);
+    assert_int_equal(busy_n, 100 - before_n);
 }
 
 static void test_clients_count_as_work_of_a_turn(void **state)
@@ -411,6 +513,8 @@ static void test_a_full_backlog_delays_checkpoints(void **state)
 }
 
 #define ON_A_NODE(test) cmocka_unit_test_setup_teardown(test, start, end)
+#define ON_A_GROUP(test)                                                       \
+    cmocka_unit_test_setup_teardown(test, start_with_group, end)
 
 int main(void)
 {
@@ -419,7 +523,11 @@ int main(void)
         ON_A_NODE(test_leases_are_swept_side_by_side),
         ON_A_NODE(test_small_leases_expire_in_batches),
         ON_A_NODE(test_watches_count_as_work_of_an_entry),
-        ON_A_NODE(test_contenders_count_as_work_of_an_explanation),
+        ON_A_GROUP(test_contenders_count_as_work_of_an_explanation),
+        ON_A_GROUP(test_others_pass_the_pages_of_a_client),
+        ON_A_GROUP(test_one_client_cannot_take_all_room_for_pages),
+        ON_A_GROUP(test_pages_end_with_their_connection_or_time),
+        ON_A_GROUP(test_pages_end_when_the_rules_change),
         ON_A_NODE(test_clients_count_as_work_of_a_turn),
         ON_A_NODE(test_heartbeats_are_logged_in_parts),
         ON_A_NODE(test_a_snapshot_makes_no_checkpoint_larger),
