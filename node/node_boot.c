@@ -346,15 +346,7 @@ static bool boot_all(struct node *n, const struct store_boot *found)
     node_clock_observe(
         n, max_u64(entries_time_ms(n->entries), found->checkpoint_time_ms));
     node_batches_init(n, found->last);
-    struct census census;
-    if (!node_rows_hold(n, &census)) {
-        node_die(n,
-                 "the rows of the checkpoint at index %llu don't have its "
-                 "state hash: the data directory is damaged; remove this node "
-                 "from the cluster and add it again",
-                 (unsigned long long)found->checkpoint.index);
-        return false;
-    }
+    const struct census census = census_of(found->rows_n);
     if (!node_load_rows(n, &census)) {
         return false;
     }

@@ -7,8 +7,6 @@
 #include "session/table/find.h"
 #include "session/views.h"
 
-#define CACHE_LINE_BYTES 64u
-
 struct warming {
     uint32_t hash;
     slot group;
@@ -16,22 +14,16 @@ struct warming {
     slot backup;
 };
 
-static void fetch(const struct pool *p, slot s)
-{
-    for (size_t at = 0; s != 0 && at < p->item_bytes; at += CACHE_LINE_BYTES) {
-        __builtin_prefetch((const uint8_t *)pool_at(p, s) + at);
-    }
-}
-
 static void fetch_name(const struct registry *r, name_ref name)
 {
-    fetch(&r->names.classes[name >> NAME_CLASS_SHIFT], name & NAME_SLOT_MASK);
+    pool_fetch(&r->names.classes[name >> NAME_CLASS_SHIFT],
+               name & NAME_SLOT_MASK);
 }
 
 static void to_group(const struct registry *r, struct warming *w)
 {
     w->at = table_first(&r->groups, w->hash);
-    fetch(&r->pools[OBJECT_GROUP], w->at);
+    pool_fetch(&r->pools[OBJECT_GROUP], w->at);
 }
 
 static void to_device(const struct registry *r, struct warming *w)
@@ -45,8 +37,8 @@ static void to_device(const struct registry *r, struct warming *w)
         w->at = g->scope.holder;
         w->backup = g->scope.backup;
         fetch_name(r, g->name);
-        fetch(&r->pools[OBJECT_DEVICE], w->at);
-        fetch(&r->pools[OBJECT_DEVICE], w->backup);
+        pool_fetch(&r->pools[OBJECT_DEVICE], w->at);
+        pool_fetch(&r->pools[OBJECT_DEVICE], w->backup);
     }
 }
 
@@ -56,10 +48,11 @@ static void to_session(const struct registry *r, struct warming *w)
         const struct device *d = device_at(r, w->at);
         w->at = d->scope.holder;
         fetch_name(r, d->name);
-        fetch(&r->pools[OBJECT_SESSION], w->at);
+        pool_fetch(&r->pools[OBJECT_SESSION], w->at);
     }
     if (w->backup != 0) {
-        fetch(&r->pools[OBJECT_SESSION], device_at(r, w->backup)->scope.holder);
+        pool_fetch(&r->pools[OBJECT_SESSION],
+                   device_at(r, w->backup)->scope.holder);
     }
 }
 

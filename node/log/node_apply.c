@@ -1,8 +1,8 @@
 #include <string.h>
 #include <sys/mman.h>
-#include <unistd.h>
 
 #include "node/events/events.h"
+#include "node/log/prefault.h"
 #include "node/node_state.h"
 
 /* Limit for one turn, so that the loop can do other work: so many entries, or
@@ -315,12 +315,13 @@ bool node_rows_hold(struct node *n, struct census *out)
     uint64_t hash = 0;
     struct bytes key;
     struct bytes value;
-    *out = (struct census){{0}};
+    uint32_t rows_n[UINT8_MAX + 1] = {0};
     while (store_rows_next(n->store, &cursor, &key, &value)) {
-        census_add(out, key);
+        rows_n[key.n == 0 ? 0 : key.data[0]]++;
         hash += registry_row_hash(key, value);
     }
     store_rows_end(n->store);
+    *out = census_of(rows_n);
     return hash == node_checkpoint_last(n)->hash;
 }
 
@@ -332,37 +333,25 @@ static void begin_registry(struct node *n)
     registry_seed(n->registry, n->options.seed);
 }
 
-/* Takes the pages that the rows will fill in one call instead of a fault for
- * each. Linux before 5.14 refuses that, which only costs time. */
-static void expect_rows(struct node *n, const struct census *census)
-{
-    const size_t page_bytes = (size_t)sysconf(_SC_PAGESIZE);
-    struct census_memory parts[CENSUS_PARTS];
-    census_expect(census, n->registry, parts);
-    for (size_t i = 0; i < countof(parts); i++) {
-        const size_t skip = -(uintptr_t)parts[i].at % page_bytes;
-        if (parts[i].bytes_n > skip) {
-            (void)madvise((uint8_t *)parts[i].at + skip,
-                          parts[i].bytes_n - skip, MADV_POPULATE_WRITE);
-        }
-    }
-}
-
 static bool load_registry(struct node *n, const struct census *census,
                           raft_index applied)
 {
     uint64_t cursor = 0;
     struct bytes key;
     struct bytes value;
+    struct prefault prefault;
     bool good = true;
     begin_registry(n);
-    expect_rows(n, census);
+    census_expect(census, n->registry, prefault.parts);
+    prefault_begin(&prefault);
     while (good && store_rows_next(n->store, &cursor, &key, &value)) {
         good =
             node_has_capacity(n) &&
             registry_load_row(n->registry, key, value, &n->answer) == BATON_OK;
     }
     store_rows_end(n->store);
+    prefault_end(&prefault);
+    good = good && registry_hash(n->registry) == node_checkpoint_last(n)->hash;
     /* Without a checkpoint there are no rows, and the log starts at its first
      * entry. */
     return good && (applied == 0 ||
@@ -373,7 +362,13 @@ bool node_load_rows(struct node *n, const struct census *census)
 {
     raft_index applied = node_checkpoint_last(n)->pos.index;
     bool good = load_registry(n, census, applied);
-    if (registry_command_version(n->registry) > n->options.commands) {
+    if (!good && !node_rows_hold(n, &(struct census){{0}})) {
+        node_die(n,
+                 "the rows of the checkpoint at index %llu don't have its "
+                 "state hash: the data directory is damaged; remove this node "
+                 "from the cluster and add it again",
+                 (unsigned long long)applied);
+    } else if (registry_command_version(n->registry) > n->options.commands) {
         node_die(n,
                  "the checkpoint at index %llu is of a newer kind than this "
                  "node knows: install the version of batond that the other "
@@ -394,8 +389,6 @@ bool node_load_rows(struct node *n, const struct census *census)
         begin_registry(n);
         applied = 0;
     }
-    ASSERT_IMPLIES(good,
-                   registry_hash(n->registry) == node_checkpoint_last(n)->hash);
     (void)fresh(n->deadlines_memory, n->deadlines_memory_bytes);
     n->applied = applied;
     node_pending_unknown(n, applied);

@@ -14,7 +14,8 @@ void node_apply_read(struct node *n, const struct store_event *event);
 /* True if the stored rows have the last checkpoint's state hash. Counts them
  * for node_load_rows(). */
 bool node_rows_hold(struct node *n, struct census *out);
-/* Loads the registry from the rows. False: the node must stop. */
+/* Loads the registry from the rows, and checks their hash. False: the node must
+ * stop. */
 bool node_load_rows(struct node *n, const struct census *census);
 
 #endif

@@ -91,6 +91,8 @@ struct store_boot {
     /* ConfigData in force at it; valid until store_next() */
     struct bytes checkpoint_config;
     raft_index checkpoint_config_index;
+    /* About so many of its rows have a key that begins with that byte. */
+    uint32_t rows_n[UINT8_MAX + 1];
     /* No event is missing from this revision on; at least 1. */
     raft_index events_from;
     raft_index events_last; /* revision of the newest event; 0: none stored */

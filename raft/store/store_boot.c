@@ -395,7 +395,7 @@ static bool load(struct opening *o, struct store_boot *out)
     if (!verify_log(o) || !find_checkpoint(o, out) || !find_erasures(o, out)) {
         return false;
     }
-    rc = store_rows_verify(s, o->txn);
+    rc = store_rows_verify(s, o->txn, out);
     if (rc != 0) {
         return say_rc(o, "verifying rows", rc);
     }

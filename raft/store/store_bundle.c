@@ -13,6 +13,7 @@ enum value_offset {
 };
 
 #define RECORD_HEAD_BYTES 6u
+#define SAMPLE_EVERY      31u /* bundles */
 
 /* --- records -------------------------------------------------------------- */
 
@@ -202,16 +203,36 @@ int store_cursor_get(struct store_cursor *c, MDB_cursor_op op,
     return 0;
 }
 
-int store_cursor_single(struct store_cursor *c, struct bytes *out_key,
-                        struct bytes *out_value)
+static int sample(struct store_cursor *c, const struct table_item *item,
+                  uint32_t *tally)
+{
+    size_t last = 0;
+    if (++c->passed_n % SAMPLE_EVERY != 0) {
+        return 0;
+    }
+    const int rc = expand(item, &c->records, &last);
+    for (size_t at = 0; rc == 0 && at < item->records_n;) {
+        const struct bundled r = record_at(&c->records, at);
+        tally[r.key.n == 0 ? 0 : r.key.data[0]] += SAMPLE_EVERY;
+        at += r.bytes;
+    }
+    return rc;
+}
+
+int store_cursor_single(struct store_cursor *c, uint32_t tally[UINT8_MAX + 1],
+                        struct bytes *out_key, struct bytes *out_value)
 {
     struct table_item item;
     do {
         int rc = item_get(c, MDB_NEXT, (struct bytes){NULL, 0}, &item);
+        if (rc == 0 && item.records_n > 0) {
+            rc = sample(c, &item, tally);
+        }
         if (rc != 0 || item.first.n == 0) {
             return rc != 0 ? rc : MDB_NOTFOUND;
         }
     } while (item.records_n > 0);
+    tally[item.key.data[0]]++;
     *out_key = item.key;
     *out_value = item.value;
     return 0;

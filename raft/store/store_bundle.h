@@ -38,6 +38,7 @@ struct store_cursor {
     struct store_buffer records;
     size_t records_n;
     size_t next;
+    uint32_t passed_n; /* bundles that store_cursor_single() has passed */
 };
 
 MUST_USE int store_cursor_open(struct store_cursor *c,
@@ -47,9 +48,12 @@ void store_cursor_close(struct store_cursor *c);
  * until the next call. */
 MUST_USE int store_cursor_get(struct store_cursor *c, MDB_cursor_op op,
                               struct bytes *key, struct bytes *out_value);
-/* Gets the next single record. Checks the checksums of the bundles before it,
- * without expanding them. Don't mix it with store_cursor_get(). */
-MUST_USE int store_cursor_single(struct store_cursor *c, struct bytes *out_key,
+/* Gets the next single record. Checks the checksums of the bundles before it.
+ * Adds all records to `tally` by their key's first byte, estimated from a few
+ * of the bundles. Don't mix it with store_cursor_get(). */
+MUST_USE int store_cursor_single(struct store_cursor *c,
+                                 uint32_t tally[UINT8_MAX + 1],
+                                 struct bytes *out_key,
                                  struct bytes *out_value);
 
 struct store_key {

@@ -327,7 +327,8 @@ int store_apply_install(struct store_txn *t, const struct store_checkpoint *c);
 /* Moves the cursor to a row, reads and checks it. */
 int store_row_get(struct store_cursor *cursor, MDB_cursor_op op,
                   struct bytes *key, struct bytes *out_value);
-int store_rows_verify(struct store *s, MDB_txn *txn);
+/* Also sets out->rows_n. */
+int store_rows_verify(struct store *s, MDB_txn *txn, struct store_boot *out);
 
 /* --- store_read.c: fills in the answer; the writer calls it between
  * transactions. */

@@ -114,7 +114,7 @@ int store_row_get(struct store_cursor *cursor, MDB_cursor_op op,
 }
 
 /* A bundle's checksum covers its rows, so they needn't be expanded. */
-static bool checksums_hold(struct store_table rows)
+static bool checksums_hold(struct store_table rows, uint32_t *tally)
 {
     struct store_cursor cursor;
     struct bytes key;
@@ -122,7 +122,7 @@ static bool checksums_hold(struct store_table rows)
     struct bytes value;
     int rc = store_cursor_open(&cursor, rows);
     while (rc == 0) {
-        rc = store_cursor_single(&cursor, &key, &stored);
+        rc = store_cursor_single(&cursor, tally, &key, &stored);
         if (rc == 0 && !store_row_decode(key, stored, &value)) {
             rc = STORE_DAMAGED;
         }
@@ -131,7 +131,7 @@ static bool checksums_hold(struct store_table rows)
     return rc == MDB_NOTFOUND;
 }
 
-int store_rows_verify(struct store *s, MDB_txn *txn)
+int store_rows_verify(struct store *s, MDB_txn *txn, struct store_boot *out)
 {
     struct store_cursor cursor;
     struct bytes key = {NULL, 0};
@@ -139,7 +139,7 @@ int store_rows_verify(struct store *s, MDB_txn *txn)
     uint64_t n = 0;
     const struct store_table rows =
         store_table_of(s, txn, s->db.rows[s->state.active]);
-    if (checksums_hold(rows)) {
+    if (checksums_hold(rows, out->rows_n)) {
         return 0;
     }
     /* Only a walk over all rows can name the damaged one. */

@@ -2,12 +2,11 @@
 
 #include "session/table/rows.h"
 
-void census_add(struct census *c, struct bytes row_key)
+struct census census_of(const uint32_t rows_n[UINT8_MAX + 1])
 {
-    const uint8_t kind = row_key.n == 0 ? 0 : row_key.data[0];
-    c->n[CENSUS_SESSIONS] += kind == ROW_SESSION;
-    c->n[CENSUS_DEVICES] += kind == ROW_DEVICE;
-    c->n[CENSUS_GROUPS] += kind == ROW_GROUP;
+    return (struct census){{[CENSUS_SESSIONS] = rows_n[ROW_SESSION],
+                            [CENSUS_DEVICES] = rows_n[ROW_DEVICE],
+                            [CENSUS_GROUPS] = rows_n[ROW_GROUP]}};
 }
 
 static struct census_memory expect(struct table *t, const struct pool *p,

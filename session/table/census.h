@@ -1,4 +1,4 @@
-/* census.h - how many objects a checkpoint has, counted before it is loaded.
+/* census.h - about how many objects a checkpoint has, before it is loaded.
  * With that, the registry and its caller prepare the memory once, instead of
  * growing it row by row. Results don't depend on it. */
 #ifndef SESSION_TABLE_CENSUS_H
@@ -17,7 +17,8 @@ struct census {
     uint64_t n[CENSUS_PARTS];
 };
 
-void census_add(struct census *c, struct bytes row_key);
+/* `rows_n`: the number of rows, by the first byte of their keys. */
+struct census census_of(const uint32_t rows_n[UINT8_MAX + 1]);
 
 struct census_memory {
     void *at;

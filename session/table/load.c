@@ -1,5 +1,5 @@
-/* Creates objects from rows. The caller has verified the rows' hash, so a row
- * that is refused was written by another version. */
+/* Creates objects from rows. The caller compares the registry's hash with the
+ * checkpoint's before registry_load_end(). */
 #include <string.h>
 
 #include "proto/codec.h"
@@ -446,6 +446,28 @@ static bool make_clean(struct registry *r)
     return true;
 }
 
+/* A group's deadline depends on its holder and backup, which lie anywhere in
+ * memory. Asks for the devices of later groups, and the sessions of nearer
+ * ones. */
+static void fetch_ahead(const struct registry *r, slot group)
+{
+    const slot high = r->pools[OBJECT_GROUP].high;
+    const struct scope *far =
+        &group_at(r, (slot)min_u64(group + 16, high))->scope;
+    const struct scope *near =
+        &group_at(r, (slot)min_u64(group + 8, high))->scope;
+    if (far->holder != 0 && far->backup != 0) {
+        pool_fetch(&r->pools[OBJECT_DEVICE], far->holder);
+        pool_fetch(&r->pools[OBJECT_DEVICE], far->backup);
+    }
+    if (near->holder != 0 && near->backup != 0) {
+        pool_fetch(&r->pools[OBJECT_SESSION],
+                   device_at(r, near->holder)->scope.holder);
+        pool_fetch(&r->pools[OBJECT_SESSION],
+                   device_at(r, near->backup)->scope.holder);
+    }
+}
+
 /* Schedules the remaining deadlines. In a fresh registry every slot up to
  * `high` is in use. */
 static void schedule_rest(struct registry *r)
@@ -464,6 +486,7 @@ static void schedule_rest(struct registry *r)
         }
     }
     for (slot s = 1; s <= r->pools[OBJECT_GROUP].high; s++) {
+        fetch_ahead(r, s);
         election_scope_loaded(r, (struct scope_ref){.group = s});
     }
 }

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#define AHEAD_N 4u
+
 slot pool_take(struct pool *p)
 {
     slot s = p->free_head;
@@ -13,6 +15,12 @@ slot pool_take(struct pool *p)
     } else {
         ASSERT(p->high < p->capacity);
         s = ++p->high; /* never used: still zero */
+        /* The processor doesn't look ahead across the end of a page. */
+        const uint8_t *soon =
+            (uint8_t *)pool_at(p, s) +
+            (size_t)min_u64(AHEAD_N, p->capacity - s) * p->item_bytes;
+        __builtin_prefetch(soon, 1);
+        __builtin_prefetch(soon + p->item_bytes - 1, 1);
     }
     p->live++;
     ASSERT(p->live <= p->high);

@@ -4,6 +4,8 @@
 
 #include "proto/base.h"
 
+#define CACHE_LINE_BYTES 64u
+
 /* The place of an object in its pool, from 1; 0: none. */
 typedef uint32_t slot;
 
@@ -24,6 +26,14 @@ static inline void *pool_at(const struct pool *p, slot s)
 {
     ASSERT(s != 0 && s <= p->high);
     return p->base + (size_t)s * p->item_bytes;
+}
+
+/* Asks the processor for the object, without waiting. Accepts slot 0. */
+static inline void pool_fetch(const struct pool *p, slot s)
+{
+    for (size_t at = 0; s != 0 && at < p->item_bytes; at += CACHE_LINE_BYTES) {
+        __builtin_prefetch((const uint8_t *)pool_at(p, s) + at);
+    }
 }
 
 #endif
