@@ -76,9 +76,21 @@ struct bytes {
  * commands. */
 #define COMMAND_VERSION_NEXT (COMMAND_VERSION + 1)
 
+#define CACHE_LINE_BYTES 64u
+
 static inline uint64_t min_u64(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
+}
+
+/* For a buffer that is filled from front to back, and too large for the cache.
+ * The caller writes `n` bytes at `at`. Asks the processor for as many further
+ * on, which may lie behind the buffer's end. */
+static inline void fetch_further(const void *at, size_t n)
+{
+    for (size_t i = 0; i < min_u64(n, 1024); i += CACHE_LINE_BYTES) {
+        __builtin_prefetch((const char *)at + 1024 + i, 1);
+    }
 }
 
 static inline uint64_t max_u64(uint64_t a, uint64_t b)

@@ -115,6 +115,9 @@ void history_put(struct history *h, uint64_t revision, struct bytes batch,
     }
     offset = (size_t)(at % h->bytes_n);
     h->touched_n = max_u64(h->touched_n, offset + batch.n);
+    fetch_further(h->bytes + offset, batch.n);
+    fetch_further(record_at(h, h->end), 1);
+    fetch_further(record_at(h, h->first), 1);
     memcpy(h->bytes + offset, batch.data, batch.n);
     *record_at(h, h->end) =
         (struct event_record){.revision = revision, .at = at, .n = batch.n};

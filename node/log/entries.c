@@ -146,6 +146,8 @@ void entries_append(struct entries *e, const struct store_entry *entry)
         .kind = (uint32_t)entry->kind,
     };
     if (entry->data.n > 0) {
+        fetch_further(ring_at(&e->bytes, at), entry->data.n);
+        fetch_further(record_at(e, e->last), 1);
         memcpy(ring_at(&e->bytes, at), entry->data.data, entry->data.n);
     }
     e->head = at + entry->data.n;

@@ -74,6 +74,7 @@ void store_tape_add(struct store_tape *tape, const struct store_op *op,
     ASSERT(bytes <= tape->bytes_max - tape->end);
     uint8_t *at = tape->memory + tape->end;
     struct store_op *own = (struct store_op *)(void *)at;
+    fetch_further(at, bytes);
     __builtin_memset(at + bytes - 8, 0, 8); /* the padding */
     *own = (struct store_op){.type = op->type,
                              .kind = op->kind,

@@ -4,8 +4,6 @@
 
 #include "proto/base.h"
 
-#define CACHE_LINE_BYTES 64u
-
 /* The place of an object in its pool, from 1; 0: none. */
 typedef uint32_t slot;
 

@@ -43,8 +43,10 @@
 #define NODES_MAX   16
 #define NUMBERS_MAX 5
 #define LOOK_MS     20
-/* Nodes that use less processor time in LOOK_MS have nothing left to do. */
+/* Nodes that use less processor time in LOOK_MS, so often in a row, have nothing
+ * left to do. For a few looks, all their stores may just wait for the disk. */
 #define QUIET_US 1500u
+#define QUIET_LOOKS 10u
 
 static uint16_t port;
 static pid_t pids[NODES_MAX];
@@ -90,13 +92,14 @@ static uint64_t entries_of_others(void)
  * of the probe's entries may be off by the one in flight. */
 static void wait_for_rest(void)
 {
-    uint64_t now = writer != NULL ? entries_of_others() : nodes_used_us();
-    uint64_t before = 0;
-    do {
-        before = now;
+    const bool probed = writer != NULL;
+    uint64_t now = probed ? entries_of_others() : nodes_used_us();
+    for (uint32_t quiet_n = 0; quiet_n < (probed ? 1 : QUIET_LOOKS);) {
+        const uint64_t before = now;
         probe_pause(LOOK_MS);
-        now = writer != NULL ? entries_of_others() : nodes_used_us();
-    } while (now > before + (writer != NULL ? 1 : QUIET_US));
+        now = probed ? entries_of_others() : nodes_used_us();
+        quiet_n = now > before + (probed ? 1 : QUIET_US) ? 0 : quiet_n + 1;
+    }
 }
 
 static void end_crowd(uint32_t c, bool detach)
