@@ -83,8 +83,8 @@ static inline uint64_t min_u64(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-/* For a buffer that is filled from front to back, and too large for the cache.
- * The caller writes `n` bytes at `at`. Asks the processor for as many further
+/* For a buffer that is used from front to back, and too large for the cache.
+ * The caller uses `n` bytes at `at`. Asks the processor for as many further
  * on, which may lie behind the buffer's end. */
 static inline void fetch_further(const void *at, size_t n)
 {

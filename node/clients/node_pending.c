@@ -92,6 +92,10 @@ void node_pending_applied(struct node *n, raft_index index, raft_term term,
                           const struct reply *reply)
 {
     struct pending *at = pending_at(n, index);
+    if (n->pending.n == 0) {
+        return;
+    }
+    fetch_further(at, sizeof *at);
     if (at->index != index) {
         return;
     }

@@ -178,6 +178,8 @@ bool entries_get(const struct entries *e, raft_index index,
         return false;
     }
     const struct entry_record *r = record_at(e, index);
+    fetch_further(r, sizeof *r);
+    fetch_further(ring_at(&e->bytes, r->at), r->n);
     *out = (struct store_entry){
         .index = index,
         .term = r->term,

@@ -4,6 +4,7 @@
 
 #include "proto/text/canon.h"
 #include "session/check.h"
+#include "session/table/devices.h"
 #include "session/table/find.h"
 #include "session/table/hash.h"
 #include "session/table/table.h"
@@ -116,18 +117,27 @@ static bool has_key(const struct registry *r, name_ref ref, struct bytes key)
            (r->odd_n > 0 && same(alike_key(name, room), key));
 }
 
+static slot next_with_hash(const struct likes *l, uint32_t hash, slot after)
+{
+    const struct registry *r = l->r;
+    if (l->kind == OBJECT_DEVICE) {
+        return l->parent == 0 ? 0 : devices_next(r, l->parent, hash, after);
+    }
+    const struct table *t =
+        l->kind == OBJECT_NAMESPACE ? &r->namespaces : &r->groups;
+    return after == 0 ? table_first(t, hash)
+                      : table_next(t, &r->pools[l->kind], after);
+}
+
 /* Returns the next object after `after` (0: the first), in no particular order;
  * 0: none. */
 static slot next_like(const struct likes *l, slot after)
 {
     const struct registry *r = l->r;
-    const struct table *t = l->kind == OBJECT_NAMESPACE ? &r->namespaces
-                            : l->kind == OBJECT_GROUP   ? &r->groups
-                                                        : &r->devices;
     const struct pool *p = &r->pools[l->kind];
     const uint32_t hash = hash_name(r->hash_seed, l->key, l->parent);
-    slot s = after == 0 ? table_first(t, hash) : table_next(t, p, after);
-    for (; s != 0; s = table_next(t, p, s)) {
+    slot s = next_with_hash(l, hash, after);
+    for (; s != 0; s = next_with_hash(l, hash, s)) {
         const struct object *o = pool_at(p, s);
         const struct named named = named_at(r, l->kind, s);
         if (o->hash == hash && named.parent == l->parent &&

@@ -6,6 +6,7 @@
 #include "session/shared/shared.h"
 #include "session/shared/shelf.h"
 #include "session/table/alike.h"
+#include "session/table/devices.h"
 #include "session/table/extras.h"
 #include "session/table/features.h"
 #include "session/table/find.h"
@@ -298,6 +299,7 @@ struct sums {
     uint32_t devices_in_groups;
     uint32_t sessions_on_leases;
     uint32_t tabs_listed;
+    uint32_t devices_listed;
     uint32_t odd;
 };
 
@@ -331,7 +333,8 @@ static void sum_object(const struct registry *r, enum object_kind kind, slot s,
     case OBJECT_DEVICE:
         sums->odd += odd(r, device_at(r, s)->name);
         sum_scope(&device_at(r, s)->scope, sums);
-        if ((device_at(r, s)->object.flags & FLAG_TABS_LISTED) != 0) {
+        sums->devices_listed += devices_are_listed(r, device_at(r, s)->group);
+        if ((device_at(r, s)->object.flags & FLAG_LISTED) != 0) {
             sums->tabs_listed += device_at(r, s)->sessions_n;
         }
         break;
@@ -364,6 +367,7 @@ static void check_sums(const struct registry *r, const struct sums *sums)
     ASSERT(sums->sweeps_n == r->sweeps_n);
     ASSERT(sums->odd == r->odd_n);
     ASSERT(sums->tabs_listed == r->tabs.n);
+    ASSERT(sums->devices_listed == r->devices.n);
     ASSERT(sums->blocks == n[OBJECT_WINDOW]);
     ASSERT(sums->scope_extras == r->scope_extras.live);
     ASSERT(sums->session_extras == r->session_extras.live);
@@ -391,7 +395,6 @@ static void check_tables(const struct registry *r)
     table_check(&r->stake_table, &r->stakes);
     ASSERT(r->namespaces.n == n[OBJECT_NAMESPACE]);
     ASSERT(r->groups.n == n[OBJECT_GROUP]);
-    ASSERT(r->devices.n == n[OBJECT_DEVICE]);
     ASSERT(r->sessions.n == n[OBJECT_SESSION]);
     ASSERT(r->leases.n == n[OBJECT_LEASE]);
     ASSERT(r->nonces.n == n[OBJECT_LEASE]);

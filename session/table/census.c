@@ -1,5 +1,6 @@
 #include "session/table/census.h"
 
+#include "session/table/devices.h"
 #include "session/table/rows.h"
 
 struct census census_of(const uint32_t rows_n[UINT8_MAX + 1])
@@ -9,11 +10,9 @@ struct census census_of(const uint32_t rows_n[UINT8_MAX + 1])
                             [CENSUS_GROUPS] = rows_n[ROW_GROUP]}};
 }
 
-static struct census_memory expect(struct table *t, const struct pool *p,
-                                   uint64_t n)
+static struct census_memory memory_of(const struct pool *p, uint64_t n)
 {
     ASSERT(p->high == 0);
-    table_expect(t, n);
     return (struct census_memory){p->base,
                                   min_u64(n, p->capacity) * p->item_bytes};
 }
@@ -21,10 +20,15 @@ static struct census_memory expect(struct table *t, const struct pool *p,
 void census_expect(const struct census *c, struct registry *r,
                    struct census_memory out[CENSUS_PARTS])
 {
+    table_expect(&r->sessions, c->n[CENSUS_SESSIONS]);
+    table_expect(&r->groups, c->n[CENSUS_GROUPS]);
+    if (c->n[CENSUS_DEVICES] > DEVICES_WALKED_MAX * c->n[CENSUS_GROUPS]) {
+        table_expect(&r->devices, c->n[CENSUS_DEVICES]);
+    }
     out[CENSUS_SESSIONS] =
-        expect(&r->sessions, &r->pools[OBJECT_SESSION], c->n[CENSUS_SESSIONS]);
+        memory_of(&r->pools[OBJECT_SESSION], c->n[CENSUS_SESSIONS]);
     out[CENSUS_DEVICES] =
-        expect(&r->devices, &r->pools[OBJECT_DEVICE], c->n[CENSUS_DEVICES]);
+        memory_of(&r->pools[OBJECT_DEVICE], c->n[CENSUS_DEVICES]);
     out[CENSUS_GROUPS] =
-        expect(&r->groups, &r->pools[OBJECT_GROUP], c->n[CENSUS_GROUPS]);
+        memory_of(&r->pools[OBJECT_GROUP], c->n[CENSUS_GROUPS]);
 }

@@ -4,6 +4,7 @@
 
 #include "session/check.h"
 #include "session/table/alike.h"
+#include "session/table/devices.h"
 #include "session/table/hash.h"
 #include "session/table/table.h"
 
@@ -47,10 +48,9 @@ slot find_device(const struct registry *r, slot group, struct bytes name)
     if (group == 0 || name.n == 0) {
         return 0;
     }
-    const struct pool *p = &r->pools[OBJECT_DEVICE];
     uint32_t hash = alike_hash(r, name, group);
-    slot s = table_first(&r->devices, hash);
-    for (; s != 0; s = table_next(&r->devices, p, s)) {
+    slot s = devices_next(r, group, hash, 0);
+    for (; s != 0; s = devices_next(r, group, hash, s)) {
         const struct device *d = device_at(r, s);
         if (d->object.hash == hash && d->group == group &&
             name_is(&r->names, d->name, name)) {

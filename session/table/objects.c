@@ -7,6 +7,7 @@
 #include "session/election/election.h"
 #include "session/shared/shared.h"
 #include "session/table/alike.h"
+#include "session/table/devices.h"
 #include "session/table/extras.h"
 #include "session/table/find.h"
 #include "session/table/hash.h"
@@ -82,13 +83,13 @@ slot make_device(struct registry *r, uint64_t born, slot group,
     d->group = group;
     d->name = put_name(r, name);
     d->object.hash = alike_hash(r, name, group);
-    table_add(&r->devices, &r->pools[OBJECT_DEVICE], s);
     d->next = g->devices;
     if (d->next != 0) {
         device_at(r, d->next)->prev = s;
     }
     g->devices = s;
     g->devices_n++;
+    devices_add(r, s);
     return s;
 }
 
@@ -252,7 +253,7 @@ static void remove_device_if_empty(struct apply *a, slot device)
         g->devices = d->next;
     }
     g->devices_n--;
-    table_remove(&r->devices, &r->pools[OBJECT_DEVICE], device);
+    devices_remove(r, device);
     leave_name(r, d->name);
     dirty_delete(r, OBJECT_DEVICE, device);
     remove_group_if_empty(a, d->group);

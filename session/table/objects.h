@@ -35,8 +35,9 @@ struct object {
 #define FLAG_HOLDER_GRACE_OVER 32u
 /* lease: closed by its client, so its sessions close instead of detaching */
 #define FLAG_CLOSING 64u
-/* device: its sessions are in the table of tabs.h */
-#define FLAG_TABS_LISTED 128u
+/* a device's sessions are in the table of tabs.h; a group's devices in that of
+ * devices.h */
+#define FLAG_LISTED 128u
 
 enum scope_phase {
     PHASE_IDLE = 0,     /* vacant or held */

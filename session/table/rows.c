@@ -379,6 +379,7 @@ static bool walk_object(struct registry *r, enum object_kind kind,
     struct object *o = pool_at(&r->pools[kind], s);
     ASSERT((o->flags & FLAG_DIRTY) != 0);
     r->dirty[kind] = o->dirty_next;
+    pool_fetch(&r->pools[kind], o->dirty_next);
     r->dirty_n--;
     o->dirty_next = 0;
     o->flags &= (uint16_t)~FLAG_DIRTY;

@@ -6,7 +6,7 @@
 
 static bool is_listed(const struct registry *r, slot device)
 {
-    return (device_at(r, device)->object.flags & FLAG_TABS_LISTED) != 0;
+    return (device_at(r, device)->object.flags & FLAG_LISTED) != 0;
 }
 
 static void list(struct registry *r, slot s)
@@ -25,7 +25,7 @@ void tabs_add(struct registry *r, slot session)
     if (is_listed(r, device)) {
         list(r, session);
     } else if (d->sessions_n >= r->large_from) {
-        d->object.flags |= FLAG_TABS_LISTED;
+        d->object.flags |= FLAG_LISTED;
         for (slot s = d->sessions; s != 0; s = session_at(r, s)->next) {
             list(r, s);
         }

@@ -43,9 +43,10 @@
 #define NODES_MAX   16
 #define NUMBERS_MAX 5
 #define LOOK_MS     20
-/* Nodes that use less processor time in LOOK_MS, so often in a row, have nothing
- * left to do. For a few looks, all their stores may just wait for the disk. */
-#define QUIET_US 1500u
+/* Nodes that use less processor time in LOOK_MS, so often in a row, have
+ * nothing left to do. For a few looks, all their stores may just wait for the
+ * disk. */
+#define QUIET_US    1500u
 #define QUIET_LOOKS 10u
 
 static uint16_t port;

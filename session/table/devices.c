@@ -1,0 +1,40 @@
+#include "session/table/devices.h"
+
+bool devices_are_listed(const struct registry *r, slot group)
+{
+    return (group_at(r, group)->object.flags & FLAG_LISTED) != 0;
+}
+
+void devices_add(struct registry *r, slot device)
+{
+    const struct pool *p = &r->pools[OBJECT_DEVICE];
+    const slot group = device_at(r, device)->group;
+    struct group *g = group_at(r, group);
+    if (devices_are_listed(r, group)) {
+        table_add(&r->devices, p, device);
+    } else if (g->devices_n > DEVICES_WALKED_MAX) {
+        g->object.flags |= FLAG_LISTED;
+        for (slot d = g->devices; d != 0; d = device_at(r, d)->next) {
+            table_add(&r->devices, p, d);
+        }
+    }
+}
+
+void devices_remove(struct registry *r, slot device)
+{
+    if (devices_are_listed(r, device_at(r, device)->group)) {
+        table_remove(&r->devices, &r->pools[OBJECT_DEVICE], device);
+    }
+}
+
+slot devices_next(const struct registry *r, slot group, uint32_t hash,
+                  slot after)
+{
+    if (!devices_are_listed(r, group)) {
+        return after == 0 ? group_at(r, group)->devices
+                          : device_at(r, after)->next;
+    }
+    return after == 0
+               ? table_first(&r->devices, hash)
+               : table_next(&r->devices, &r->pools[OBJECT_DEVICE], after);
+}
