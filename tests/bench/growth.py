@@ -93,8 +93,8 @@ def waits(shrink: int) -> list[Figures]:
     sessions, policies, clients, more, leaders, devices = (
         max(n // shrink, 1)
         for n in (MILLION, 10000, 4000, 200000, 1000, 60000))
-    revisions, watched, states, questions = (
-        max(n // shrink, 1) for n in (200000, 5000, 4000, 1000))
+    revisions, watched, states, questions, replaced = (
+        max(n // shrink, 1) for n in (200000, 5000, 4000, 1000, 30000))
     rows = []
 
     def situation(short: str, what: str, *order: object) -> None:
@@ -135,6 +135,9 @@ def waits(shrink: int) -> list[Figures]:
                   f' {questions:,} times at once', 'explain', 1, questions)
         situation('leaders close', f'{leaders:,} leaders of a group of '
                   f'{devices:,} devices close at once', 'close', 1, leaders)
+        situation('scattered writes', f'{replaced:,} leaders of scattered '
+                  'groups are replaced', 'replace', 0, replaced, 0)
+        load.order('idle', 0, 0)
         situation('all leases end', f'the leases of {sessions:,} sessions end',
                   'end', 0, 1)
     return rows
