@@ -153,8 +153,9 @@ bool registry_wants_checkpoint(const struct registry *r);
 bool registry_needs_checkpoint(const struct registry *r);
 
 /* Load a checkpoint into a fresh registry: every row in key order, then
- * registry_load_end() with its index. The caller has verified the rows' hash.
- * INVALID: another version wrote the row. `scratch` is reset on each call. */
+ * registry_load_end() with its index. Call that only if registry_hash() is the
+ * checkpoint's. INVALID: the row is damaged, or another version wrote it.
+ * `scratch` is reset on each call. */
 MUST_USE enum baton_status registry_load_row(struct registry *r,
                                              struct bytes key,
                                              struct bytes value,

@@ -11,6 +11,7 @@
 #define SHARED_MS        1000u /* after the last command of a calm connection */
 #define ENTRY_BYTES      512u  /* of data count as one more entry */
 #define ENTRY_WATCHES    16u   /* and so do these receivers of its events */
+#define STILL_MAX_MS     250u
 #define LAG_LOOK_MS      2u
 #define LATE_LOOK_MS     20u
 #define QUEUED_BYTES_MAX (64u << 20)
@@ -32,6 +33,13 @@ static bool log_is_full(const struct node *n)
     return (n->queues.store_lags ||
             n->queues.bulk_n * parts >= n->options.bulk_entries) &&
            raft_role_now(n->raft) == RAFT_LEADER && !n->stopping;
+}
+
+/* The part of its timeout that a command needs in the log. */
+static uint64_t reserve_ms(const struct node *n,
+                           const Pb__ClientRequest *request)
+{
+    return (node_deadline_of(n, request) - n->now_ms) / 4;
 }
 
 static uint64_t key_of(const struct node *n, uint64_t conn,
@@ -57,8 +65,12 @@ static bool push(struct node *n, struct command_queue *q,
         lanes->bytes_n + body.n > QUEUED_BYTES_MAX) {
         return false;
     }
+    if (q->lane.first == NULL) {
+        q->moved_ms = n->now_ms;
+    }
     struct lane_item *item =
-        lanes_add(lanes, &q->lane, body, node_deadline_of(n, request));
+        lanes_add(lanes, &q->lane, body,
+                  node_deadline_of(n, request) - reserve_ms(n, request));
     if (item != NULL) {
         item->key = key;
         map_put(&n->queues.items, key, item);
@@ -74,14 +86,6 @@ static void drop_first(struct node *n, struct request_lane *lane)
     lanes_drop_first(&n->queues.lanes, lane);
 }
 
-static void refuse(struct node *n, uint64_t conn, uint64_t id)
-{
-    n->counters.requests++;
-    answer_refuse(n, conn, id,
-                  (struct refusal){BATON_BUSY, REASON_PENDING_NODE,
-                                   (int64_t)n->options.pending_max});
-}
-
 bool node_queue_takes(struct node *n, uint64_t conn,
                       const Pb__ClientRequest *request, struct bytes body)
 {
@@ -92,7 +96,10 @@ bool node_queue_takes(struct node *n, uint64_t conn,
         return false;
     }
     if (!push(n, q, request, body)) {
-        refuse(n, conn, request->id);
+        n->counters.requests++;
+        answer_refuse(n, conn, request->id,
+                      (struct refusal){BATON_BUSY, REASON_PENDING_NODE,
+                                       (int64_t)n->options.pending_max});
     }
     return true;
 }
@@ -174,10 +181,14 @@ uint64_t node_queue_deadline_ms(const struct node *n)
                                                : LATE_LOOK_MS);
 }
 
+static struct command_queue *owner_of(struct request_lane *lane)
+{
+    return LIST_OWNER(lane, struct command_queue, lane);
+}
+
 static void serve_first(struct node *n, struct request_lane *lane)
 {
-    const struct command_queue *q =
-        LIST_OWNER(lane, struct command_queue, lane);
+    struct command_queue *q = owner_of(lane);
     const struct bytes body = {lane->first->body, lane->first->n};
     turn_takes(n);
     turn_worked(n, body.n);
@@ -185,23 +196,32 @@ static void serve_first(struct node *n, struct request_lane *lane)
     Pb__ClientRequest *request = codec_decode_request(body, &n->input);
     ASSERT(request != NULL); /* it was decoded when it came */
     if (lane->first->mark <= n->now_ms) {
-        refuse(n, q->conn, request->id);
+        n->counters.requests++;
+        answer_refuse(n, q->conn, request->id,
+                      (struct refusal){BATON_BUSY, REASON_NONE, 0});
     } else {
         /* The timeout counts from its arrival. */
-        request->timeout_ms = (uint32_t)(lane->first->mark - n->now_ms);
+        request->timeout_ms =
+            (uint32_t)(lane->first->mark - n->now_ms + reserve_ms(n, request));
         node_client_request(n, q->conn, request, body);
     }
+    q->moved_ms = n->now_ms;
     drop_first(n, lane);
 }
 
-static void refuse_late(struct node *n)
+static bool is_late(const struct node *n, struct request_lane *lane)
+{
+    return lane->first->mark <= n->now_ms ||
+           owner_of(lane)->moved_ms + STILL_MAX_MS <= n->now_ms;
+}
+
+static void serve_late(struct node *n)
 {
     struct request_lane *next = lanes_after(&n->queues.lanes, NULL);
     while (next != NULL) {
         struct request_lane *lane = next;
         next = lanes_after(&n->queues.lanes, lane);
-        while (lane->first != NULL && lane->first->mark <= n->now_ms &&
-               turn_takes_more(n)) {
+        while (lane->first != NULL && is_late(n, lane) && turn_takes_more(n)) {
             serve_first(n, lane);
         }
     }
@@ -212,7 +232,7 @@ void node_queue_serve(struct node *n)
     /* With the same limit as inputs, so that neither delays the other. */
     turn_work_begin(n);
     n->queues.store_lags = store_lags(n->store);
-    refuse_late(n);
+    serve_late(n);
     while (is_due(n) && turn_takes_more(n)) {
         struct request_lane *lane = lanes_turn(&n->queues.lanes);
         for (uint32_t i = 0; i < VISIT_N && lane->first != NULL &&

@@ -7,12 +7,13 @@
  * log takes at most bulk-entries *bulk* commands: those of connections that
  * have several there already. Reads and heartbeats never enter a queue. A
  * *calm* connection is one that never sent bulk. While one writes, the limit is
- * half as high. While the store lags, the log takes no bulk.
+ * half as high. While the store lags, the log takes no bulk. But each queue
+ * moves four times a second, or libbaton would take the node for dead.
  *
  * A connection's commands keep their order. The node judges a command when it
- * leaves the queue, and refuses it once its timeout has passed. It drops the
- * repeat of a queued command, and the queue of a connection that closes. See
- * docs/adr/0030-bulk-waits-outside-the-log.md.
+ * leaves the queue, and refuses it if little of its timeout is left. It drops
+ * the repeat of a queued command, and the queue of a connection that closes.
+ * See docs/adr/0030-bulk-waits-outside-the-log.md.
  *
  * Owner of `struct command_queues`. */
 #ifndef NODE_CLIENTS_NODE_QUEUE_H
@@ -28,8 +29,9 @@
 /* Serves one connection at a time. Meanwhile, other connections with the same
  * place have no queue. */
 struct command_queue {
-    struct request_lane lane; /* an item's mark is its deadline */
+    struct request_lane lane; /* an item's mark: when it is too late */
     uint64_t conn;
+    uint64_t moved_ms; /* when a command last left it, or it began */
     uint32_t logged_n; /* its commands that aren't answered yet */
     bool sent_bulk;
 };

@@ -68,7 +68,7 @@ bool election_session_due(struct apply *a, slot session);
  * it is removed. Emits no event: election_session_leaving() did. */
 void election_scope_drop(struct apply *a, struct scope_ref ref);
 
-/* Ranks and schedules the scope, after all rows are loaded. */
+/* Ranks and schedules the scope, after its contenders are loaded. */
 void election_scope_loaded(struct registry *r, struct scope_ref ref);
 
 /* The namespace has a new policy. The Raft leader proposes to rescore its

@@ -348,6 +348,8 @@ static bool load_scope(struct registry *r, const Pb__ScopeRow *row,
 {
     struct scope_ref ref = {0, 0};
     if (row == NULL || row->born == 0 || row->phase > PHASE_YIELDING ||
+        (row->phase != PHASE_IDLE && row->deadline_ms == 0) ||
+        (row->backup != 0 && row->backup == row->holder) ||
         !find_row_scope(r, row, &ref) ||
         (ref.device != 0) != (kind == ROW_DEVICE)) {
         return false;

@@ -1,6 +1,7 @@
 /* damaged_rows_test.c - installs snapshots with damaged rows. Whichever byte is
- * wrong, the state hash must reveal it before the node uses the rows. The node
- * keeps out of the cluster, and doesn't start from these rows either. */
+ * wrong, the state hash must reveal it before the node serves from the rows.
+ * The node keeps out of the cluster, and doesn't start from these rows either.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

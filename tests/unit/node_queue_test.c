@@ -209,6 +209,8 @@ static void test_bulk_waits_while_the_store_lags(void **state)
     assert_int_equal(clients[1].done_n, FEW_N);
     assert_int_equal(clients[2].done_n, 1);
     assert_in_range(turn_deadline_ms(n->real) - n->now_ms, 1, 2);
+    lab_run(&lab, 510);
+    assert_int_equal(clients[1].done_n, FEW_N + 2);
     sim_store_set_lags(n->store, false);
     lab_run(&lab, LAB_STEP_MS);
     assert_int_equal(clients[1].done_n, 100);
@@ -257,9 +259,9 @@ static void test_late_commands_are_refused(void **state)
     open_sessions(1, 300);
     lab_stall(&lab, 1, 400);
     open_sessions(1, 10);
-    lab_stall(&lab, 1, TIMEOUT_MS - 400);
-    assert_int_equal(unapplied_n(), BULK_N + FEW_N);
-    assert_int_equal(clients[1].busy_n, 300 - BULK_N - FEW_N);
+    lab_stall(&lab, 1, TIMEOUT_MS / 4 * 3 - 400);
+    assert_int_equal(unapplied_n(), BULK_N + FEW_N + 1);
+    assert_int_equal(clients[1].busy_n, 300 - unapplied_n());
     lab_settle(&lab);
     assert_int_equal(clients[1].last_id, clients[1].asked_n);
 }

@@ -286,6 +286,42 @@ static enum baton_status load_damaged(const struct kit *from,
     return status;
 }
 
+/* A start schedules each device before it knows the rows' hash. */
+static void test_impossible_scopes_are_refused(void **state)
+{
+    (void)state;
+    static uint8_t memory[1 << 16];
+    struct arena arena;
+    struct kit k;
+    struct kit sorted;
+    struct kit_rows rows = {.rows = NULL};
+    kit_init(&k);
+    const uint64_t lease = kit_lease(&k, 1, "relay");
+    (void)kit_session(&k, lease, "ns/g/d/first", 0);
+    (void)kit_session(&k, lease, "ns/g/d/second", 0);
+    kit_checkpoint(&k, &rows);
+    kit_restore(&k, &rows, &sorted);
+    struct kit_row *device = &rows.rows[rows.n - 1];
+    const struct kit_row good = *device;
+    assert_int_equal(device->key[0], ROW_DEVICE);
+    for (uint32_t i = 0; i < 2; i++) {
+        uint8_t value[512];
+        arena_init(&arena, memory, sizeof memory);
+        Pb__ScopeRow *row = codec_decode_scope_row(
+            (struct bytes){good.value, good.value_n}, &arena);
+        row->backup = i == 0 ? row->holder : row->backup;
+        row->phase = i;
+        device->value = value;
+        device->value_n =
+            (uint32_t)codec_encode(&row->base, value, sizeof value);
+        assert_int_equal(load_damaged(&k, &rows, NONE, 0), BATON_INVALID);
+        *device = good;
+    }
+    kit_rows_fini(&rows);
+    kit_fini(&sorted);
+    kit_fini(&k);
+}
+
 static void test_damaged_rows_are_refused(void **state)
 {
     (void)state;
@@ -401,6 +437,7 @@ int main(void)
         cmocka_unit_test(test_loads_unfinished_work),
         cmocka_unit_test(test_reset_wall_clock),
         cmocka_unit_test(test_damaged_rows_are_refused),
+        cmocka_unit_test(test_impossible_scopes_are_refused),
         cmocka_unit_test(test_wants_a_checkpoint),
         cmocka_unit_test(test_large_states_want_a_checkpoint),
     };
