@@ -238,7 +238,7 @@ static void test_large_values_ask_for_checkpoints(void **state)
         (void)snprintf(group, sizeof group, "ns/%d", n++);
         assert_int_equal(put(&k, group, "k", 65536)->status, BATON_OK);
     } while (!checkpoint_if_wanted(&k));
-    assert_in_range(n, 120, 128);
+    assert_in_range(n, 12, 16);
     assert_false(registry_wants_checkpoint(k.r));
     kit_fini(&k);
 }
