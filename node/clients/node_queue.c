@@ -7,11 +7,15 @@
 /* So many commands of a connection in the log aren't bulk. */
 #define FEW_N 8u
 /* Commands of one queue in a row. Their answers then share a write. */
-#define VISIT_N          64u
-#define SHARED_MS        1000u /* after the last command of a calm connection */
-#define ENTRY_BYTES      512u  /* of data count as one more entry */
-#define ENTRY_WATCHES    16u   /* and so do these receivers of its events */
-#define STILL_MAX_MS     250u
+#define VISIT_N       64u
+#define SHARED_MS     1000u /* after the last command of a calm connection */
+#define ENTRY_BYTES   512u  /* of data count as one more entry */
+#define ENTRY_WATCHES 16u   /* and so do these receivers of its events */
+#define STILL_MAX_MS  250u
+/* The least rate is far below what a node can apply, so the log stays short. */
+#define LASTING_MS       250u
+#define CREDIT_A_MS      10
+#define CREDIT_MAX       256
 #define LAG_LOOK_MS      2u
 #define LATE_LOOK_MS     20u
 #define QUEUED_BYTES_MAX (64u << 20)
@@ -66,6 +70,7 @@ static bool push(struct node *n, struct command_queue *q,
         return false;
     }
     if (q->lane.first == NULL) {
+        q->began_ms = n->now_ms;
         q->moved_ms = n->now_ms;
     }
     struct lane_item *item =
@@ -211,18 +216,34 @@ static void serve_first(struct node *n, struct request_lane *lane)
 
 static bool is_late(const struct node *n, struct request_lane *lane)
 {
+    const struct command_queue *q = owner_of(lane);
     return lane->first->mark <= n->now_ms ||
-           owner_of(lane)->moved_ms + STILL_MAX_MS <= n->now_ms;
+           q->moved_ms + STILL_MAX_MS <= n->now_ms ||
+           (q->began_ms + LASTING_MS <= n->now_ms && n->queues.credit > 0 &&
+            !n->queues.store_lags);
+}
+
+static void add_credit(struct node *n)
+{
+    struct command_queues *all = &n->queues;
+    const uint64_t passed_ms = n->now_ms - all->credit_ms;
+    const uint64_t room = (uint64_t)(CREDIT_MAX - all->credit);
+    all->credit += (int64_t)min_u64(passed_ms * CREDIT_A_MS, room);
+    all->credit_ms = n->now_ms;
 }
 
 static void serve_late(struct node *n)
 {
-    struct request_lane *next = lanes_after(&n->queues.lanes, NULL);
+    struct command_queues *all = &n->queues;
+    struct request_lane *next = lanes_after(&all->lanes, NULL);
+    add_credit(n);
     while (next != NULL) {
         struct request_lane *lane = next;
-        next = lanes_after(&n->queues.lanes, lane);
+        next = lanes_after(&all->lanes, lane);
         while (lane->first != NULL && is_late(n, lane) && turn_takes_more(n)) {
+            const uint64_t before_n = all->bulk_n;
             serve_first(n, lane);
+            all->credit -= (int64_t)(max_u64(all->bulk_n, before_n) - before_n);
         }
     }
 }

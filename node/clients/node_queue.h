@@ -7,7 +7,8 @@
  * log takes at most bulk-entries *bulk* commands: those of connections that
  * have several there already. Reads and heartbeats never enter a queue. A
  * *calm* connection is one that never sent bulk. While one writes, the limit is
- * half as high. While the store lags, the log takes no bulk. But each queue
+ * half as high. Where commits are slow, queues that last get a least rate
+ * beyond the limit. While the store lags, the log takes no bulk. But each queue
  * moves four times a second, or libbaton would take the node for dead.
  *
  * A connection's commands keep their order. The node judges a command when it
@@ -31,6 +32,7 @@
 struct command_queue {
     struct request_lane lane; /* an item's mark: when it is too late */
     uint64_t conn;
+    uint64_t began_ms; /* when it was last empty */
     uint64_t moved_ms; /* when a command last left it, or it began */
     uint32_t logged_n; /* its commands that aren't answered yet */
     bool sent_bulk;
@@ -43,7 +45,9 @@ struct command_queues {
     /* in the log; an entry that is large or much watched counts as several */
     uint64_t bulk_n;
     uint64_t shared_until_ms; /* a calm connection writes beside the bulk */
-    bool store_lags;          /* as of the last turn */
+    int64_t credit;           /* for bulk beyond the limit, as of credit_ms */
+    uint64_t credit_ms;
+    bool store_lags; /* as of the last turn */
 };
 
 /* A logged command's part of `logged_n` and `bulk_n`. All zero: none. */

@@ -257,13 +257,28 @@ static void test_late_commands_are_refused(void **state)
 {
     (void)state;
     open_sessions(1, 300);
+    sim_store_set_lags(lab_node(&lab, 1)->store, true);
     lab_stall(&lab, 1, 400);
     open_sessions(1, 10);
     lab_stall(&lab, 1, TIMEOUT_MS / 4 * 3 - 400);
     assert_int_equal(unapplied_n(), BULK_N + FEW_N + 1);
     assert_int_equal(clients[1].busy_n, 300 - unapplied_n());
+    sim_store_set_lags(lab_node(&lab, 1)->store, false);
+    lab_stall(&lab, 1, 0);
     lab_settle(&lab);
     assert_int_equal(clients[1].last_id, clients[1].asked_n);
+}
+
+static void test_slow_commits_leave_a_least_rate(void **state)
+{
+    (void)state;
+    open_sessions(1, 900);
+    lab_stall(&lab, 1, 249);
+    assert_int_equal(unapplied_n(), BULK_N + FEW_N);
+    lab_stall(&lab, 1, 1);
+    assert_int_equal(unapplied_n(), BULK_N + FEW_N + 256);
+    lab_stall(&lab, 1, 20);
+    assert_int_equal(unapplied_n(), BULK_N + FEW_N + 256 + 20 * 10);
 }
 
 static void test_repeats_of_queued_commands_are_dropped(void **state)
@@ -313,6 +328,7 @@ int main(void)
         ON_A_NODE(test_queued_commands_count_as_pending),
         ON_A_NODE(test_a_closed_connection_loses_its_queue),
         ON_A_NODE(test_late_commands_are_refused),
+        ON_A_NODE(test_slow_commits_leave_a_least_rate),
         ON_A_NODE(test_repeats_of_queued_commands_are_dropped),
         ON_A_NODE(test_a_new_token_comes_after_the_queue),
         ON_A_NODE(test_a_stopping_node_answers_its_queues),
