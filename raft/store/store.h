@@ -54,8 +54,6 @@ struct store_options {
     uint64_t journal_bytes;
     /* memory that LMDB takes at the start for the pages of its transactions */
     uint64_t warm_bytes;
-    /* The writer gets a lower priority, since clients don't wait for it. */
-    bool writer_yields;
     /* limit for queued batches: see store_room() */
     uint64_t queue_bytes_max;
     /* How long this start may promise its vote to a leader: its election

@@ -11,7 +11,6 @@
 
 #include <errno.h>
 #include <sys/mman.h>
-#include <sys/resource.h>
 #include <time.h>
 
 #define READS_PER_TURN 16u
@@ -19,7 +18,6 @@
 #define TIDY_KEYS_BUSY 256u
 #define MAP_BYTES_MAX  ((size_t)1 << 46)
 #define MAP_GROWS_MAX  8
-#define YIELD_NICE     6 /* a quarter of another thread's share */
 /* Address space that a growing map leaves to the other threads. */
 #define MAP_SPARE_BYTES ((size_t)32 << 20)
 #define MAP_STEP_BYTES  ((size_t)1 << 20)
@@ -442,11 +440,6 @@ static void work(struct store *s, const struct move *m, bool closes)
 void *store_writer_main(void *arg)
 {
     struct store *s = arg;
-    if (s->options.writer_yields) {
-        /* On Linux, this concerns only the calling thread. */
-        (void)setpriority(PRIO_PROCESS, 0,
-                          getpriority(PRIO_PROCESS, 0) + YIELD_NICE);
-    }
     (void)pthread_mutex_lock(s->lock);
     for (;;) {
         struct move m = {0};
