@@ -431,6 +431,8 @@ def all_tests():
             swarm('sim', 'bin', 'build/bin/baton-sim', 'bin', 1, 200),
             # Two opens are answered out of order, with a grant between them.
             swarm('sim', 'kept', 'build/bin/baton-sim', 'bin', 1539, 1539),
+            swarm('sim', 'queued', 'build/bin/baton-sim', 'bin', 912008,
+                  912008),
             # A watch is at a node without data when the others get a leader.
             swarm('sim', 'alone', 'build/bin/baton-sim', 'bin', 700134, 700134),
             # A node is added again, and votes in a term of its former life.
