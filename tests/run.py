@@ -431,6 +431,7 @@ def all_tests():
             swarm('sim', 'bin', 'build/bin/baton-sim', 'bin', 1, 200),
             # Two opens are answered out of order, with a grant between them.
             swarm('sim', 'kept', 'build/bin/baton-sim', 'bin', 1539, 1539),
+            # A command waits in a queue while commits are slow.
             swarm('sim', 'queued', 'build/bin/baton-sim', 'bin', 912008,
                   912008),
             # A watch is at a node without data when the others get a leader.
