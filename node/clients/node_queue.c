@@ -12,7 +12,7 @@
 #define ENTRY_BYTES   512u  /* of data count as one more entry */
 #define ENTRY_WATCHES 16u   /* and so do these receivers of its events */
 #define STILL_MAX_MS  250u
-/* The least rate is far below what a node can apply, so the log stays short. */
+/* The minimum rate is far below a node's speed, so the log stays short. */
 #define LASTING_MS       250u
 #define CREDIT_A_MS      10
 #define CREDIT_MAX       256

@@ -7,9 +7,11 @@
  * log takes at most bulk-entries *bulk* commands: those of connections that
  * have several there already. Reads and heartbeats never enter a queue. A
  * *calm* connection is one that never sent bulk. While one writes, the limit is
- * half as high. Where commits are slow, queues that last get a least rate
- * beyond the limit. While the store lags, the log takes no bulk. But each queue
- * moves four times a second, or libbaton would take the node for dead.
+ * half as high. While the store lags, the log takes no bulk.
+ *
+ * Two rules let commands pass the limit. If commits are slow, queues that
+ * weren't empty for 250 ms share a minimum rate (`credit`). And each queue
+ * sends a command every 250 ms, or libbaton would take the node for dead.
  *
  * A connection's commands keep their order. The node judges a command when it
  * leaves the queue, and refuses it if little of its timeout is left. It drops

@@ -35,8 +35,8 @@ struct object {
 #define FLAG_HOLDER_GRACE_OVER 32u
 /* lease: closed by its client, so its sessions close instead of detaching */
 #define FLAG_CLOSING 64u
-/* a device's sessions are in the table of tabs.h; a group's devices in that of
- * devices.h */
+/* device: its sessions are in the table of tabs.h. group: its devices are in
+ * the table of devices.h */
 #define FLAG_LISTED 128u
 
 enum scope_phase {
