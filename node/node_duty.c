@@ -354,10 +354,12 @@ static void touch_leases(struct node *n)
 /* --- deadlines in the registry -------------------------------------------- */
 
 /* Only one batch is in flight: until it is applied, the registry returns the
- * same commands. */
+ * same commands. While LMDB lags, batches come slowly, because a full journal
+ * would stop everybody. */
 static bool has_due(const struct node *n)
 {
     return n->applied >= n->duties.last_index &&
+           (!n->queues.store_lags || n->now_ms >= n->duties.due_ms + DUTY_MS) &&
            registry_due_ms(n->registry) <= node_cluster_ms(n);
 }
 
@@ -375,6 +377,7 @@ static void propose_due(struct node *n)
     const uint64_t now = node_cluster_ms(n);
     /* If the log has no room, the next try waits for the next regular turn. */
     n->duties.due_blocked = true;
+    n->duties.due_ms = n->now_ms;
     Pb__Command *due = n->duties.due;
     arena_reset(&n->duties.arena);
     const uint32_t version = node_command_version(n);

@@ -72,6 +72,8 @@ struct bytes {
 #define COMMAND_VERSION_ACCESS 5
 /* The parent of a session. */
 #define COMMAND_VERSION_PARENT 6
+/* Like COMMAND_VERSION_COMPACT, for data format 4. */
+#define COMMAND_VERSION_LAYERED 6
 /* An upgraded node in the simulator: a new version number with the same
  * commands. */
 #define COMMAND_VERSION_NEXT (COMMAND_VERSION + 1)

@@ -9,8 +9,8 @@
 #include "session/table/table.h"
 
 /* A checkpoint writes all changed rows in one turn and one transaction. So many
- * take 2 to 5 ms. */
-#define DIRTY_MAX 8192u
+ * take up to 3 ms if they are scattered over a million sessions. */
+#define DIRTY_MAX 2048u
 /* The same for the bytes of new versions and messages, and of states. */
 #define UNWRITTEN_BYTES_MAX (1u << 20)
 /* A walk over fewer contenders costs no more than keeping an index. */

@@ -173,6 +173,7 @@ static bool open_store(struct batond *b, char *error, size_t error_bytes)
         .reserve_bytes = c->reserve_mb << 20,
         .rows_percent = (uint32_t)c->capacity_percent,
         .warm_bytes = STORE_WARM_BYTES,
+        .writer_yields = true,
         .queue_bytes_max = c->queue_mb << 20,
         .promise_ms = c->election_ms,
         .create = true,

@@ -6,6 +6,8 @@
 
 /* Old events are read and dropped in parts of this size. */
 #define AGE_READ_BYTES (1u << 20)
+/* Such a read costs a transaction, so not each checkpoint of a peak has one. */
+#define AGE_EVERY_MS 250u
 /* So much of the backlog goes to the store at a time. A transaction takes about
  * as much, and new checkpoints come more slowly. */
 #define BACKLOG_STEP_BYTES (2u << 20)
@@ -108,7 +110,7 @@ void node_checkpoint_step(struct node *n)
     if (k->log_kept && !node_installs(n)) {
         trim_log(n);
     }
-    /* The read of the oldest events follows each checkpoint, and is answered
+    /* The read of the oldest events follows each part, and is answered
      * once LMDB has that. A faster pace would make the journal wait for room,
      * and all clients with it. */
     if (node_checkpoint_may_pin(n) || k->batch != 0 || n->kept.age_reading ||
@@ -157,6 +159,7 @@ static struct store_checkpoint describe(struct node *n,
                                         uint8_t room[CONFIG_BYTES_MAX])
 {
     const struct raft_config *config = raft_config_at(n->raft, entry->index);
+    const uint32_t version = registry_command_version(n->registry);
     ASSERT(config != NULL);
     arena_reset(&n->answer);
     const size_t len = wire_config(config, node_wire_members(n, config->index),
@@ -169,8 +172,8 @@ static struct store_checkpoint describe(struct node *n,
         .time_ms = registry_time_ms(n->registry),
         .config = {room, len},
         .config_index = config->index,
-        .compact =
-            registry_command_version(n->registry) >= COMMAND_VERSION_COMPACT};
+        .compact = version >= COMMAND_VERSION_COMPACT,
+        .layered = version >= COMMAND_VERSION_LAYERED};
 }
 
 void node_checkpoint(struct node *n, const struct store_entry *entry)
@@ -278,7 +281,9 @@ void node_checkpoint_stored(struct node *n)
     if (n->applied > n->options.floor + n->options.events_keep_n) {
         node_events_trim(n, n->applied - n->options.events_keep_n);
     }
-    if (!n->kept.age_reading) {
+    if (!n->kept.age_reading &&
+        (n->now_ms >= n->kept.age_ms || has_backlog(n))) {
+        n->kept.age_ms = n->now_ms + AGE_EVERY_MS;
         ask_age(n, 1); /* only the oldest event, which usually isn't too old */
     }
     struct watch_env env = node_watch_env(n);

@@ -42,6 +42,7 @@ struct checkpoints {
 
 struct kept_events {
     bool age_reading; /* the disk is reading the oldest ones */
+    uint64_t age_ms;  /* they aren't read again before this time */
     raft_index last;  /* last revision given to the store */
     raft_index from;  /* oldest revision on disk; 0: none */
 };

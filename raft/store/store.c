@@ -92,6 +92,7 @@ void store_put_checkpoint(struct store *s, const struct store_checkpoint *c)
 {
     struct store_op op = derived(s, STORE_OP_CHECKPOINT, 0);
     op.kind |= c->compact ? STORE_KIND_COMPACT : 0;
+    op.kind |= c->layered ? STORE_KIND_LAYERED : 0;
     add_checkpoint(s, op, c);
     s->direct = s->direct || (s->compact && c->lasts);
     s->compact = s->compact || c->compact;

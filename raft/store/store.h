@@ -54,6 +54,8 @@ struct store_options {
     uint64_t journal_bytes;
     /* memory that LMDB takes at the start for the pages of its transactions */
     uint64_t warm_bytes;
+    /* The writer gets a lower priority, since clients don't wait for it. */
+    bool writer_yields;
     /* limit for queued batches: see store_room() */
     uint64_t queue_bytes_max;
     /* How long this start may promise its vote to a leader: its election
@@ -125,6 +127,9 @@ struct store_checkpoint {
      * out of the journal. A crash loses those of the last batches, from some
      * batch on. */
     bool compact;
+    /* Likewise for versions without format 4: scattered changes of rows may go
+     * into layers. Only with `compact`. */
+    bool layered;
     /* For store_put_checkpoint(): no crash loses it once its batch is stored.
      * The batch waits for LMDB. */
     bool lasts;

@@ -226,9 +226,11 @@ static int apply_checkpoint(struct store_txn *t,
     ASSERT(chain == c->chain);
     st->checkpoint = c->pos;
     st->checkpoint_chain = c->chain;
-    if (c->compact && !st->compact) {
-        st->compact = true;
-        rc = store_owner_put(t->s, t->txn, STORE_FORMAT_COMPACT,
+    const uint64_t format = store_format(st);
+    st->compact = st->compact || c->compact;
+    st->layered = st->layered || (st->compact && c->layered);
+    if (store_format(st) != format) {
+        rc = store_owner_put(t->s, t->txn, store_format(st),
                              t->s->identity.boot);
     }
     return rc != 0 ? rc : store_checkpoint_put(t, "checkpoint", c);
@@ -242,6 +244,7 @@ static int apply_checkpoint_op(struct store_txn *t, const struct store_op *op,
     ASSERT(whole);
     c.config = config;
     c.compact = (op->kind & STORE_KIND_COMPACT) != 0;
+    c.layered = (op->kind & STORE_KIND_LAYERED) != 0;
     int rc = flush(t);
     if (rc != 0) {
         return rc;
@@ -286,6 +289,8 @@ static int apply(struct store_txn *t, const struct store_op *op,
                  struct bytes key, struct bytes data)
 {
     struct store_state *st = &t->state;
+    const struct store_change row = {
+        .key = key, .value = data, .deletes = op->type == STORE_OP_DELETE_ROW};
     switch ((enum store_op_type)op->type) {
     case STORE_OP_HARD_STATE:
         ASSERT(op->term >= st->term);
@@ -297,9 +302,8 @@ static int apply(struct store_txn *t, const struct store_op *op,
     case STORE_OP_APPEND:
         return apply_append(t, op, data);
     case STORE_OP_PUT_ROW:
-        return store_apply_row(t, key, data, st->active);
     case STORE_OP_DELETE_ROW:
-        return store_apply_row_delete(t, key);
+        return store_apply_row(t, &row);
     case STORE_OP_EVENT:
         return apply_event(t, op->index, data);
     case STORE_OP_TRIM_LOG:
@@ -316,12 +320,13 @@ static int apply(struct store_txn *t, const struct store_op *op,
         return apply_checkpoint_op(t, op, key, data);
     case STORE_OP_INCOMING_ROW:
         ASSERT(st->incoming);
-        return store_apply_row(t, key, data, st->active ^ 1U);
+        return store_row_change(t, &row, st->active ^ 1U);
     case STORE_OP_PROMISE:
         return store_promise_put(t->s, t->txn, op->time_ms);
     case STORE_OP_REPLACE_EVENT:
         return apply_replace_event(t, op->index, data);
     case STORE_OP_ERASURES:
+        st->layers.urgent = true;
         return store_meta_put(t->txn, t->s->db.meta, "erasures", data);
     }
     ASSERT(false);
@@ -351,6 +356,9 @@ int store_apply_batches(struct store_txn *t, struct bytes batches)
 {
     t->s->what[0] = '\0';
     int rc = apply_all(t, batches);
+    if (rc == 0) {
+        rc = store_layer_end(t);
+    }
     if (rc == STORE_DAMAGED && t->s->what[0] == '\0') {
         (void)snprintf(t->s->what, sizeof(t->s->what), "a bundle of records");
     }
@@ -358,6 +366,7 @@ int store_apply_batches(struct store_txn *t, struct bytes batches)
     store_bundle_fini(&t->log);
     store_bundle_fini(&t->events);
     store_bundle_fini(&t->rows);
+    store_changes_fini(&t->changes);
     return rc;
 }
 
@@ -378,5 +387,5 @@ int store_tidy(struct store_txn *t, uint32_t keys_max)
         rc = store_delete_below(t->txn, t->s->db.events, st->events_base,
                                 keys_max, &st->events_waste);
     }
-    return rc;
+    return rc != 0 ? rc : store_layers_tidy(t, keys_max);
 }

@@ -150,7 +150,8 @@ static int open_tables(struct opening *o)
         (rc = mdb_dbi_open(o->txn, "events", flags, &s->db.events)) != 0) {
         return rc == MDB_NOTFOUND ? STORE_DAMAGED : rc;
     }
-    return 0;
+    /* It stays empty before format 4, and older versions ignore it. */
+    return mdb_dbi_open(o->txn, "layers", MDB_CREATE, &s->db.layers);
 }
 
 static bool check_identity(struct opening *o)
@@ -166,12 +167,12 @@ static bool check_identity(struct opening *o)
     }
     uint64_t format = store_unpack_u64(payload.data);
     o->format = format;
-    if (format < STORE_FORMAT_WHOLE || format > STORE_FORMAT_COMPACT) {
+    if (format < STORE_FORMAT_WHOLE || format > STORE_FORMAT_LAYERED) {
         return say(o,
                    "%s: the database is of format %" PRIu64
                    ", and this program reads formats up to %d; use the program "
                    "that wrote it",
-                   s->dir, format, STORE_FORMAT_COMPACT);
+                   s->dir, format, STORE_FORMAT_LAYERED);
     }
     uint64_t cluster = store_unpack_u64(payload.data + 8);
     uint64_t node = store_unpack_u64(payload.data + 16);
@@ -452,10 +453,7 @@ static bool open_in_txn(struct opening *o, struct store_boot *out)
     const struct store_mark first = store_journal_first(o->salt, head);
     rc = store_mark_put(o->s, o->txn, &first);
     if (rc == 0) {
-        rc = store_owner_put(o->s, o->txn,
-                             o->s->state.compact ? STORE_FORMAT_COMPACT
-                                                 : STORE_FORMAT_JOURNAL,
-                             o->boot);
+        rc = store_owner_put(o->s, o->txn, store_format(&o->s->state), o->boot);
     }
     return rc == 0 || say_rc(o, "writing the boot generation", rc);
 }
@@ -570,7 +568,7 @@ bool store_boot_look(struct store *s, const char *copy, struct store_look *out)
     const bool good = open_env(&o) && look_in_txn(&o, &out->boot);
     out->format = o.format;
     /* LMDB's codes and STORE_DAMAGED are negative. */
-    out->damaged = !good && o.format <= STORE_FORMAT_COMPACT &&
+    out->damaged = !good && o.format <= STORE_FORMAT_LAYERED &&
                    o.rc != MDB_MAP_FULL && (o.rc <= 0 || o.rc == EIO);
     return good;
 }

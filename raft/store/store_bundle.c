@@ -44,13 +44,6 @@ static struct bundled record_at(const struct store_buffer *records, size_t at)
     return (struct bundled){key, value, RECORD_HEAD_BYTES + key.n + value.n};
 }
 
-/* The order of LMDB's keys. */
-static int compare(struct bytes a, struct bytes b)
-{
-    const int order = memcmp(a.data, b.data, min_u64(a.n, b.n));
-    return order != 0 ? order : (a.n > b.n) - (a.n < b.n);
-}
-
 /* Returns where the first record begins whose key isn't below `key`. */
 static size_t find(const struct store_buffer *records, size_t records_n,
                    struct bytes key)
@@ -58,7 +51,7 @@ static size_t find(const struct store_buffer *records, size_t records_n,
     size_t at = 0;
     while (at < records_n) {
         const struct bundled r = record_at(records, at);
-        if (compare(r.key, key) >= 0) {
+        if (store_key_compare(r.key, key) >= 0) {
             break;
         }
         at += r.bytes;
@@ -245,7 +238,7 @@ static struct bytes bytes_of(const struct store_key *key)
     return (struct bytes){key->data, key->n};
 }
 
-static void keep_key(struct store_key *out, struct bytes key)
+void store_key_set(struct store_key *out, struct bytes key)
 {
     ASSERT(key.n <= sizeof out->data);
     store_copy(out->data, key.data, key.n);
@@ -312,8 +305,9 @@ int store_bundle_flush(struct store_bundle *b)
 {
     int rc = 0;
     if (b->changed && b->stored.n > 0 &&
-        (b->records_n == 0 || compare(record_at(&b->records, b->last).key,
-                                      bytes_of(&b->stored)) != 0)) {
+        (b->records_n == 0 ||
+         store_key_compare(record_at(&b->records, b->last).key,
+                           bytes_of(&b->stored)) != 0)) {
         MDB_val key = val_of(bytes_of(&b->stored));
         rc = mdb_del(b->table.txn, b->table.db, &key, NULL);
         b->stored.n = 0;
@@ -350,7 +344,7 @@ static int seek(const struct store_cursor *c, struct bytes key,
 {
     int rc = item_get(c, MDB_SET_RANGE, key, out);
     if (rc != 0 || out->first.n == 0 || out->records_n > 0 ||
-        compare(out->key, key) != 0) {
+        store_key_compare(out->key, key) != 0) {
         return rc;
     }
     rc = mdb_cursor_del(c->items, 0);
@@ -364,7 +358,8 @@ static int choose(const struct store_cursor *c, struct bytes key, size_t bytes,
 {
     struct table_item at;
     int rc = seek(c, key, &at);
-    if (rc == 0 && (at.records_n == 0 || compare(key, at.first) < 0)) {
+    if (rc == 0 &&
+        (at.records_n == 0 || store_key_compare(key, at.first) < 0)) {
         *out_behind = at;
         rc = item_get(c, at.first.n > 0 ? MDB_PREV : MDB_LAST, no_key, out);
         if (rc != 0 || has_room(out, bytes)) {
@@ -394,19 +389,20 @@ static int open_at(struct store_bundle *b, struct store_table table,
     store_cursor_close(&c);
     if (rc == 0 && item.records_n > 0) {
         rc = expand(&item, &b->records, &b->last);
+        b->expanded_n++;
     }
     if (rc == 0) {
         b->table = table;
         b->records_n = item.records_n;
-        keep_key(&b->stored, item.key);
-        keep_key(&b->limit, behind.first);
+        store_key_set(&b->stored, item.key);
+        store_key_set(&b->limit, behind.first);
     }
     return rc;
 }
 
 static bool is_behind(const struct store_bundle *b, struct bytes key)
 {
-    return compare(key, record_at(&b->records, b->last).key) > 0;
+    return store_key_compare(key, record_at(&b->records, b->last).key) > 0;
 }
 
 /* Opens the bundle for a record of `bytes`, and finds the key's place in it. */
@@ -415,7 +411,7 @@ static int place(struct store_bundle *b, struct store_table table,
 {
     const bool near =
         b->records_n > 0 && b->table.db == table.db &&
-        (b->limit.n == 0 || compare(key, bytes_of(&b->limit)) < 0);
+        (b->limit.n == 0 || store_key_compare(key, bytes_of(&b->limit)) < 0);
     ASSERT_IMPLIES(near, b->table.txn == table.txn);
     if (near && is_behind(b, key)) {
         /* If it is full, the next one begins here, below the same limit. */
@@ -425,7 +421,7 @@ static int place(struct store_bundle *b, struct store_table table,
         *out_at = b->records_n;
         return rc;
     }
-    if (!near || compare(key, record_at(&b->records, 0).key) < 0) {
+    if (!near || store_key_compare(key, record_at(&b->records, 0).key) < 0) {
         int rc = open_at(b, table, key, bytes);
         if (rc != 0) {
             return rc;
@@ -445,7 +441,7 @@ static size_t bytes_if_key(const struct store_bundle *b, size_t at,
         return 0;
     }
     const struct bundled r = record_at(&b->records, at);
-    return compare(r.key, key) == 0 ? r.bytes : 0;
+    return store_key_compare(r.key, key) == 0 ? r.bytes : 0;
 }
 
 /* Removes whole records. */

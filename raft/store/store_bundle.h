@@ -61,6 +61,23 @@ struct store_key {
     uint8_t data[STORE_ROW_KEY_BYTES_MAX];
 };
 
+void store_key_set(struct store_key *out, struct bytes key);
+
+/* The order of LMDB's keys, like memcmp(). Keys are too short to pay for a call
+ * of that. */
+static inline int store_key_compare(struct bytes a, struct bytes b)
+{
+    const size_t n = min_u64(a.n, b.n);
+    size_t at = 0;
+    while (at + 8 <= n && __builtin_memcmp(a.data + at, b.data + at, 8) == 0) {
+        at += 8;
+    }
+    while (at < n && a.data[at] == b.data[at]) {
+        at++;
+    }
+    return at < n ? a.data[at] - b.data[at] : (a.n > b.n) - (a.n < b.n);
+}
+
 /* The bundle that is being changed. It is written when a change lies outside
  * it, and by store_bundle_flush(). Owns its memory; zeroed, it is closed. */
 struct store_bundle {
@@ -72,7 +89,8 @@ struct store_bundle {
     struct store_key stored; /* its key in LMDB; empty: it is new */
     struct store_key limit;  /* the first key behind it; empty: none */
     bool changed;
-    uint32_t written_n; /* bundles so far */
+    uint32_t expanded_n; /* bundles so far */
+    uint32_t written_n;
 };
 
 /* A record's value is its head and its data. */

@@ -29,15 +29,18 @@
 #include "raft/store/store_bundle.h"
 #include "raft/store/store_identity.h"
 #include "raft/store/store_journal.h"
+#include "raft/store/store_layers.h"
 #include "raft/store/store_look.h"
 #include "raft/store/store_record.h"
 #include "raft/store/store_tape.h"
 
 /* The formats that the database's `identity` record names. 1: it has
- * everything. 2: the journal may have more. 3: like 2, and it has bundles. */
+ * everything. 2: the journal may have more. 3: like 2, and it has bundles.
+ * 4: like 3, and it has layers. */
 #define STORE_FORMAT_WHOLE   1
 #define STORE_FORMAT_JOURNAL 2
 #define STORE_FORMAT_COMPACT 3
+#define STORE_FORMAT_LAYERED 4
 
 #define STORE_NO_MEMORY                                                        \
     "not enough memory (lower capacity-percent, map-mb and queue-mb, or "      \
@@ -55,6 +58,9 @@
 /* Batches in the journal stay in memory until LMDB has them. Compressed, they
  * could take many times the journal's size; this limits it. */
 #define STORE_KEPT_TIMES 2u
+/* So many layers are merged however small they are: each costs a reader one
+ * cursor. */
+#define STORE_LAYERS_MAX 256u
 /* A cut ends when it has this share of the journal's size in memory. */
 #define STORE_CUT_SHARE 32u
 #define STORE_CUTS_MAX  (4 * STORE_KEPT_TIMES * STORE_CUT_SHARE)
@@ -70,6 +76,16 @@
  * keeps only some buffers for reuse. */
 #define STORE_ANSWERS_MAX 32u
 #define STORE_SPARES_MAX  16u
+
+/* The layers, by their numbers. None of this is stored. */
+struct store_merging {
+    uint64_t last;         /* 0: their table is empty */
+    uint64_t merged;       /* the rows have all up to this one */
+    uint64_t merges_to;    /* 0: no merge is under way */
+    struct store_key next; /* the row at which it continues */
+    bool urgent;           /* they may have forgotten names */
+    bool waste;            /* merged ones wait for deletion */
+};
 
 /* Summary of the database's content. Each transaction that changes it rewrites
  * its meta record. */
@@ -91,6 +107,8 @@ struct store_state {
     uint64_t incoming_chain;
     uint64_t incoming_hash;
     bool compact; /* by the format in the `identity` record */
+    bool layered; /* likewise */
+    struct store_merging layers;
     /* Not stored: tables with dropped keys that wait for deletion. */
     bool log_waste;
     bool events_waste;
@@ -101,6 +119,7 @@ struct store_tables {
     MDB_dbi meta;
     MDB_dbi log;
     MDB_dbi rows[2];
+    MDB_dbi layers;
     MDB_dbi events;
 };
 
@@ -109,10 +128,11 @@ struct store_txn {
     struct store *s;
     MDB_txn *txn;
     uint32_t put_n; /* keys added to log and events */
-    /* In format 3, and only within store_apply_batches(): */
+    /* From format 3 on, and only while batches or a merge are carried out: */
     struct store_bundle log;
     struct store_bundle events;
     struct store_bundle rows;
+    struct store_changes changes; /* for a new layer */
     struct store_state state;
 };
 
@@ -167,10 +187,21 @@ struct store_cut {
     struct store_mark newest; /* the journal's last record then */
 };
 
+/* Reads the checkpoint's rows by rising key, as the layers have changed them.
+ * Owns its memory. */
+struct store_rows {
+    struct store_cursor table;
+    struct store_layers layers;
+    struct store_change row; /* the table's; without a key at its end */
+    bool row_used;
+    bool change_used;
+};
+
 /* A synchronous read on the loop's thread: entries at boot, or rows. */
 struct store_walk {
     MDB_txn *txn;
     struct store_cursor cursor;
+    struct store_rows rows;
     uint64_t at;
     struct store_buffer buffer;
 };
@@ -267,6 +298,14 @@ static inline uint64_t store_move_bytes(const struct store *s)
     return min_u64(s->journal_bytes / STORE_MOVE_SHARE, STORE_MOVE_BYTES_MAX);
 }
 
+static inline uint64_t store_format(const struct store_state *st)
+{
+    if (!st->compact) {
+        return STORE_FORMAT_JOURNAL;
+    }
+    return st->layered ? STORE_FORMAT_LAYERED : STORE_FORMAT_COMPACT;
+}
+
 /* --- store_table.c: records in tables. Functions return 0, errno, an LMDB code
  * or STORE_DAMAGED. */
 static inline struct store_table store_table_of(const struct store *s,
@@ -318,17 +357,36 @@ int store_checkpoint_put(struct store_txn *t, const char *name,
                          const struct store_checkpoint *c);
 
 /* --- store_rows.c */
-int store_apply_row(struct store_txn *t, struct bytes key, struct bytes value,
-                    uint32_t table);
-int store_apply_row_delete(struct store_txn *t, struct bytes key);
+/* Changes one of the two tables of rows. */
+int store_row_change(struct store_txn *t, const struct store_change *change,
+                     uint32_t table);
+/* Changes a row of the checkpoint, in its table or in a layer. */
+int store_apply_row(struct store_txn *t, const struct store_change *change);
 int store_apply_incoming_begin(struct store_txn *t,
                                const struct store_checkpoint *c);
 int store_apply_install(struct store_txn *t, const struct store_checkpoint *c);
-/* Moves the cursor to a row, reads and checks it. */
-int store_row_get(struct store_cursor *cursor, MDB_cursor_op op,
-                  struct bytes *key, struct bytes *out_value);
+/* Begins at the key `from`, or behind it. Close it after an error, too. */
+int store_rows_open(struct store_rows *r, const struct store *s,
+                    struct store_table rows, struct bytes from);
+/* Reads and checks the next row, which is valid until the next call. */
+int store_rows_get(struct store_rows *r, struct bytes *out_key,
+                   struct bytes *out_value);
+void store_rows_close(struct store_rows *r);
 /* Also sets out->rows_n. */
 int store_rows_verify(struct store *s, MDB_txn *txn, struct store_boot *out);
+
+/* --- store_merge.c */
+/* True if a change of this row belongs in t->changes. */
+bool store_layer_takes(const struct store_txn *t, struct bytes key);
+/* Writes t->changes as a new layer. */
+int store_layer_end(struct store_txn *t);
+/* Drops all layers, with t->changes. */
+int store_layers_drop(struct store_txn *t);
+/* Begins a merge if it's time. */
+int store_merge_begin(struct store_txn *t);
+int store_merge_step(struct store_txn *t);
+/* Deletes up to keys_max keys of merged layers. */
+int store_layers_tidy(struct store_txn *t, uint32_t keys_max);
 
 /* --- store_read.c: fills in the answer; the writer calls it between
  * transactions. */
@@ -375,7 +433,7 @@ bool store_boot_look(struct store *s, const char *copy, struct store_look *out);
 
 /* --- store_walk.c */
 void store_walk_end(struct store *s, struct store_walk *walk);
-int store_walk_begin(struct store *s, struct store_walk *walk, MDB_dbi db);
+int store_walk_begin(struct store *s, struct store_walk *walk);
 
 /* --- store_replay.c: the journal at a start. All return 0, errno, an LMDB code
  * or STORE_DAMAGED. */

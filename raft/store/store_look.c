@@ -98,7 +98,7 @@ bool store_look_open(struct store_look *out, const char *dir,
 
 /* Returns MDB_NOTFOUND at the end. */
 static int get(struct store_look *look, enum store_look_table table,
-               struct store_cursor *cursor, struct store_record *record)
+               struct store_walk *walk, struct store_record *record)
 {
     struct store *s = look->store;
     const raft_index checkpoint = look->boot.checkpoint.index;
@@ -106,17 +106,16 @@ static int get(struct store_look *look, enum store_look_table table,
     int rc = MDB_NOTFOUND;
     switch (table) {
     case STORE_LOOK_ROWS:
-        record->key = (struct bytes){NULL, 0};
-        rc = store_row_get(cursor, MDB_NEXT, &record->key, &record->value);
+        rc = store_rows_get(&walk->rows, &record->key, &record->value);
         break;
     case STORE_LOOK_EVENTS:
         record->index = max_u64(record->index, look->boot.events_from);
-        rc = store_event_get(cursor, op, &s->gather, record);
+        rc = store_event_get(&walk->cursor, op, &s->gather, record);
         break;
     case STORE_LOOK_LOG:
         record->entry.index = max_u64(record->index, checkpoint) + 1;
         record->index = record->entry.index;
-        rc = store_log_get(cursor, op, &s->gather, &record->entry);
+        rc = store_log_get(&walk->cursor, op, &s->gather, &record->entry);
         break;
     }
     return rc;
@@ -129,18 +128,21 @@ bool store_look_walk(struct store_look *look, enum store_look_table table,
     struct store *s = look->store;
     const MDB_dbi dbs[] = {s->db.rows[s->state.active], s->db.events,
                            s->db.log};
+    struct store_walk *walk = &s->boot_walk;
+    const struct store_table in = store_table_of(s, walk->txn, dbs[table]);
     struct store_record record = {0};
-    struct store_cursor cursor;
     look->error[0] = '\0';
-    int rc = store_cursor_open(&cursor,
-                               store_table_of(s, s->boot_walk.txn, dbs[table]));
+    int rc = table == STORE_LOOK_ROWS
+                 ? store_rows_open(&walk->rows, s, in, record.key)
+                 : store_cursor_open(&walk->cursor, in);
     while (rc == 0) {
-        rc = get(look, table, &cursor, &record);
+        rc = get(look, table, walk, &record);
         if (rc == 0 && !visit(arg, &record)) {
             break;
         }
     }
-    store_cursor_close(&cursor);
+    store_cursor_close(&walk->cursor);
+    store_rows_close(&walk->rows);
     if (rc != 0 && rc != MDB_NOTFOUND) {
         (void)snprintf(look->error, sizeof look->error,
                        "%s: the %s can't be read (%s)", s->dir, names[table],

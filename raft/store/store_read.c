@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 /* Cost of a record besides its data, so that empty records use up the limit
  * too. */
@@ -194,8 +193,24 @@ static int add_row(struct store_read *read, struct bytes k, struct bytes v,
     return 0;
 }
 
-static int read_rows(struct store *s, MDB_txn *txn, struct store_cursor *cursor,
-                     struct store_read *read)
+static int add_rows(struct store_read *read, struct store_rows *rows)
+{
+    const struct bytes after = {read->key, read->key_n};
+    struct bytes key;
+    struct bytes value;
+    bool full = false;
+    int rc = 0;
+    while (rc == 0 && !full) {
+        rc = store_rows_get(rows, &key, &value);
+        if (rc == 0 &&
+            (read->records_n > 0 || store_key_compare(key, after) != 0)) {
+            rc = add_row(read, key, value, &full);
+        }
+    }
+    return rc;
+}
+
+static int read_rows(struct store *s, MDB_txn *txn, struct store_read *read)
 {
     if (s->state.checkpoint.index != read->from) {
         read->gone = true;
@@ -209,22 +224,14 @@ static int read_rows(struct store *s, MDB_txn *txn, struct store_cursor *cursor,
     if (rc != 0) {
         return rc;
     }
-    struct bytes key = {read->key, read->key_n};
-    struct bytes value;
-    rc = store_row_get(cursor, read->key_n > 0 ? MDB_SET_RANGE : MDB_NEXT, &key,
-                       &value);
-    if (rc == 0 && key.n == read->key_n &&
-        memcmp(key.data, read->key, read->key_n) == 0) {
-        rc = store_row_get(cursor, MDB_NEXT, &key, &value);
+    struct store_rows rows;
+    rc = store_rows_open(&rows, s,
+                         store_table_of(s, txn, s->db.rows[s->state.active]),
+                         (struct bytes){read->key, read->key_n});
+    if (rc == 0) {
+        rc = add_rows(read, &rows);
     }
-    while (rc == 0) {
-        bool full = false;
-        rc = add_row(read, key, value, &full);
-        if (rc != 0 || full) {
-            return rc;
-        }
-        rc = store_row_get(cursor, MDB_NEXT, &key, &value);
-    }
+    store_rows_close(&rows);
     if (rc == STORE_DAMAGED) {
         (void)snprintf(s->what, sizeof(s->what), "a row of checkpoint %llu",
                        (unsigned long long)s->state.checkpoint.index);
@@ -233,9 +240,10 @@ static int read_rows(struct store *s, MDB_txn *txn, struct store_cursor *cursor,
     return rc == MDB_NOTFOUND ? 0 : rc;
 }
 
-static int read_incoming(struct store *s, MDB_txn *txn,
-                         struct store_cursor *cursor, struct store_read *read)
+static int read_incoming(struct store *s, struct store_cursor *cursor,
+                         struct store_read *read)
 {
+    MDB_txn *txn = mdb_cursor_txn(cursor->items);
     read->end = true;
     if (!s->state.incoming) {
         return 0;
@@ -260,44 +268,37 @@ static int read_incoming(struct store *s, MDB_txn *txn,
     return 0;
 }
 
+typedef int table_reader(struct store *s, struct store_cursor *cursor,
+                         struct store_read *read);
+
+static int read_table(struct store *s, struct store_table table,
+                      table_reader *reader, struct store_read *read)
+{
+    struct store_cursor cursor;
+    int rc = store_cursor_open(&cursor, table);
+    if (rc == 0) {
+        rc = reader(s, &cursor, read);
+        store_cursor_close(&cursor);
+    }
+    return rc;
+}
+
 int store_read_serve(struct store *s, MDB_txn *txn, struct store_read *read)
 {
-    MDB_dbi db = s->db.log;
-    uint32_t active = s->state.active;
+    const MDB_dbi incoming = s->db.rows[s->state.active ^ 1U];
     switch (read->type) {
     case STORE_READ_LOG:
-        break;
+        return read_table(s, store_table_of(s, txn, s->db.log), read_log, read);
     case STORE_READ_EVENTS:
-        db = s->db.events;
-        break;
+        return read_table(s, store_table_of(s, txn, s->db.events), read_events,
+                          read);
     case STORE_READ_ROWS:
-        db = s->db.rows[active];
-        break;
+        return read_rows(s, txn, read);
     case STORE_READ_INCOMING:
-        db = s->db.rows[active ^ 1U];
-        break;
+        return read_table(s, store_table_of(s, txn, incoming), read_incoming,
+                          read);
     }
-    struct store_cursor cursor;
-    int rc = store_cursor_open(&cursor, store_table_of(s, txn, db));
-    if (rc != 0) {
-        return rc;
-    }
-    switch (read->type) {
-    case STORE_READ_LOG:
-        rc = read_log(s, &cursor, read);
-        break;
-    case STORE_READ_EVENTS:
-        rc = read_events(s, &cursor, read);
-        break;
-    case STORE_READ_ROWS:
-        rc = read_rows(s, txn, &cursor, read);
-        break;
-    case STORE_READ_INCOMING:
-        rc = read_incoming(s, txn, &cursor, read);
-        break;
-    }
-    store_cursor_close(&cursor);
-    return rc;
+    ASSERT(false);
 }
 
 void store_read_free(struct store_read *read)

@@ -181,6 +181,7 @@ bool store_checkpoint_decode(struct bytes payload, struct store_checkpoint *out)
     out->time_ms = store_unpack_u64(payload.data + 32);
     out->config_index = store_unpack_u64(payload.data + 40);
     out->compact = false;
+    out->layered = false;
     out->lasts = false;
     out->config.data = payload.data + STORE_CHECKPOINT_BYTES;
     out->config.n = payload.n - STORE_CHECKPOINT_BYTES;

@@ -1,5 +1,5 @@
 /* store_record.h - the format of each kind of record in the database, and its
- * checksum. In format 3, records lie in bundles (store_bundle.h).
+ * checksum. From format 3 on, records lie in bundles (store_bundle.h).
  *
  *   log     key    index:8
  *           value  checksum:8 term:8 time_ms:8 chain:8 data_n:4 kind:1

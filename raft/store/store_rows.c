@@ -7,42 +7,55 @@
 
 #include <stdio.h>
 
-int store_apply_row(struct store_txn *t, struct bytes key, struct bytes value,
-                    uint32_t table)
+/* Before format 3, a row has a key of LMDB to itself. */
+static int change_single(struct store_table rows,
+                         const struct store_change *change)
 {
-    ASSERT(key.n > 0);
-    ASSERT(key.n <= STORE_ROW_KEY_BYTES_MAX);
-    if (t->state.compact) {
-        static const uint8_t head[STORE_ROW_HEAD_BYTES];
-        return store_bundle_put(
-            &t->rows, store_table_of(t->s, t->txn, t->s->db.rows[table]),
-            &(struct store_put){key, {head, sizeof head}, value});
-    }
-    MDB_val k = {key.n, (void *)(uintptr_t)key.data};
+    const struct bytes value = change->value;
+    MDB_val k = {change->key.n, (void *)(uintptr_t)change->key.data};
     MDB_val v = {STORE_ROW_HEAD_BYTES + value.n, NULL};
-    int rc = mdb_put(t->txn, t->s->db.rows[table], &k, &v, MDB_RESERVE);
+    if (change->deletes) {
+        const int rc = mdb_del(rows.txn, rows.db, &k, NULL);
+        /* added and deleted between two checkpoints */
+        return rc == MDB_NOTFOUND ? 0 : rc;
+    }
+    const int rc = mdb_put(rows.txn, rows.db, &k, &v, MDB_RESERVE);
     if (rc != 0) {
         return rc;
     }
-    store_pack_u64(v.mv_data, store_row_checksum(key, value));
+    store_pack_u64(v.mv_data, store_row_checksum(change->key, value));
     store_copy((uint8_t *)v.mv_data + STORE_ROW_HEAD_BYTES, value.data,
                value.n);
     return 0;
 }
 
-int store_apply_row_delete(struct store_txn *t, struct bytes key)
+int store_row_change(struct store_txn *t, const struct store_change *change,
+                     uint32_t table)
 {
-    ASSERT(key.n > 0);
-    const MDB_dbi db = t->s->db.rows[t->state.active];
-    if (t->state.compact) {
-        return store_bundle_delete(&t->rows, store_table_of(t->s, t->txn, db),
-                                   key);
+    static const uint8_t head[STORE_ROW_HEAD_BYTES];
+    const struct store_table rows =
+        store_table_of(t->s, t->txn, t->s->db.rows[table]);
+    ASSERT(change->key.n > 0);
+    ASSERT(change->key.n <= STORE_ROW_KEY_BYTES_MAX);
+    if (!t->state.compact) {
+        return change_single(rows, change);
     }
-    MDB_val k = {key.n, (void *)(uintptr_t)key.data};
-    int rc = mdb_del(t->txn, db, &k, NULL);
-    /* added and deleted between two checkpoints */
-    return rc == MDB_NOTFOUND ? 0 : rc;
+    if (change->deletes) {
+        return store_bundle_delete(&t->rows, rows, change->key);
+    }
+    return store_bundle_put(
+        &t->rows, rows,
+        &(struct store_put){change->key, {head, sizeof head}, change->value});
 }
+
+int store_apply_row(struct store_txn *t, const struct store_change *change)
+{
+    return store_layer_takes(t, change->key)
+               ? store_changes_add(&t->changes, change)
+               : store_row_change(t, change, t->state.active);
+}
+
+/* --- receiving a snapshot ------------------------------------------------- */
 
 static bool same_incoming(const struct store_state *st,
                           const struct store_checkpoint *c)
@@ -80,7 +93,7 @@ int store_apply_install(struct store_txn *t, const struct store_checkpoint *c)
     char name[] = "incoming";
     MDB_val key = {sizeof(name) - 1, name};
     int rc = mdb_del(t->txn, t->s->db.meta, &key, NULL);
-    if (rc != 0) {
+    if (rc != 0 || (rc = store_layers_drop(t)) != 0) {
         return rc;
     }
     st->active ^= 1U;
@@ -97,8 +110,11 @@ int store_apply_install(struct store_txn *t, const struct store_checkpoint *c)
     return store_checkpoint_put(t, "checkpoint", c);
 }
 
-int store_row_get(struct store_cursor *cursor, MDB_cursor_op op,
-                  struct bytes *key, struct bytes *out_value)
+/* --- reading -------------------------------------------------------------- */
+
+/* Moves the cursor to a row of its table, reads and checks it. */
+static int row_get(struct store_cursor *cursor, MDB_cursor_op op,
+                   struct bytes *key, struct bytes *out_value)
 {
     struct bytes stored;
     int rc = store_cursor_get(cursor, op, key, &stored);
@@ -112,6 +128,62 @@ int store_row_get(struct store_cursor *cursor, MDB_cursor_op op,
                                 stored.n - STORE_ROW_HEAD_BYTES};
     return 0;
 }
+
+static int table_get(struct store_rows *r, MDB_cursor_op op)
+{
+    const int rc = row_get(&r->table, op, &r->row.key, &r->row.value);
+    r->row.key.n = rc == 0 ? r->row.key.n : 0;
+    return rc == MDB_NOTFOUND ? 0 : rc;
+}
+
+int store_rows_open(struct store_rows *r, const struct store *s,
+                    struct store_table rows, struct bytes from)
+{
+    *r = (struct store_rows){.row.key = from};
+    int rc = store_cursor_open(&r->table, rows);
+    if (rc == 0) {
+        rc = table_get(r, from.n > 0 ? MDB_SET_RANGE : MDB_NEXT);
+    }
+    return rc != 0
+               ? rc
+               : store_layers_open(&r->layers,
+                                   store_table_of(s, rows.txn, s->db.layers),
+                                   UINT64_MAX, from);
+}
+
+int store_rows_get(struct store_rows *r, struct bytes *out_key,
+                   struct bytes *out_value)
+{
+    const struct store_change *next;
+    do {
+        int rc = r->row_used ? table_get(r, MDB_NEXT) : 0;
+        if (rc == 0 && r->change_used) {
+            rc = store_layers_pass(&r->layers);
+        }
+        const struct store_change *change = store_layers_first(&r->layers);
+        if (rc != 0 || (change == NULL && r->row.key.n == 0)) {
+            return rc != 0 ? rc : MDB_NOTFOUND;
+        }
+        int order = change == NULL ? -1 : 1;
+        if (change != NULL && r->row.key.n > 0) {
+            order = store_key_compare(r->row.key, change->key);
+        }
+        r->row_used = order <= 0;
+        r->change_used = order >= 0;
+        next = order < 0 ? &r->row : change;
+    } while (next->deletes);
+    *out_key = next->key;
+    *out_value = next->value;
+    return 0;
+}
+
+void store_rows_close(struct store_rows *r)
+{
+    store_cursor_close(&r->table);
+    store_layers_close(&r->layers);
+}
+
+/* --- at a start ----------------------------------------------------------- */
 
 /* A bundle's checksum covers its rows, so they needn't be expanded. */
 static bool checksums_hold(struct store_table rows, uint32_t *tally)
@@ -139,13 +211,18 @@ int store_rows_verify(struct store *s, MDB_txn *txn, struct store_boot *out)
     uint64_t n = 0;
     const struct store_table rows =
         store_table_of(s, txn, s->db.rows[s->state.active]);
+    uint32_t unused[UINT8_MAX + 1] = {0};
+    if (!checksums_hold(store_table_of(s, txn, s->db.layers), unused)) {
+        (void)snprintf(s->what, sizeof(s->what), "a layer of changed rows");
+        return STORE_DAMAGED;
+    }
     if (checksums_hold(rows, out->rows_n)) {
         return 0;
     }
     /* Only a walk over all rows can name the damaged one. */
     int rc = store_cursor_open(&cursor, rows);
     for (; rc == 0; n++) {
-        rc = store_row_get(&cursor, MDB_NEXT, &key, &value);
+        rc = row_get(&cursor, MDB_NEXT, &key, &value);
     }
     store_cursor_close(&cursor);
     if (rc != MDB_NOTFOUND) {
@@ -167,13 +244,16 @@ bool store_rows_next(struct store *s, uint64_t *cursor, struct bytes *out_key,
         (void)pthread_mutex_lock(s->lock);
         uint32_t active = s->active;
         (void)pthread_mutex_unlock(s->lock);
-        int rc = store_walk_begin(s, walk, s->db.rows[active]);
+        int rc = store_walk_begin(s, walk);
+        ASSERT(rc == 0);
+        rc = store_rows_open(&walk->rows, s,
+                             store_table_of(s, walk->txn, s->db.rows[active]),
+                             (struct bytes){NULL, 0});
         ASSERT(rc == 0);
     }
     ASSERT(walk->txn != NULL);
     ASSERT(walk->at == *cursor);
-    *out_key = (struct bytes){NULL, 0};
-    int rc = store_row_get(&walk->cursor, MDB_NEXT, out_key, out_value);
+    int rc = store_rows_get(&walk->rows, out_key, out_value);
     if (rc == MDB_NOTFOUND) {
         store_walk_end(s, walk);
         return false;

@@ -319,9 +319,14 @@ int store_state_get(struct store *s, MDB_txn *txn, struct store_state *out)
     if (rc != 0 && rc != MDB_NOTFOUND) { /* a new database has none yet */
         return rc;
     }
-    out->compact = rc == 0 && payload.n >= 8 &&
-                   store_unpack_u64(payload.data) == STORE_FORMAT_COMPACT;
-    return incoming_get(s, txn, out);
+    const uint64_t format =
+        rc == 0 && payload.n >= 8 ? store_unpack_u64(payload.data) : 0;
+    out->compact = format >= STORE_FORMAT_COMPACT;
+    out->layered = format >= STORE_FORMAT_LAYERED;
+    /* An earlier start may have been about to merge them. */
+    out->layers.urgent = true;
+    rc = store_last_id(txn, s->db.layers, &out->layers.last);
+    return rc != 0 ? rc : incoming_get(s, txn, out);
 }
 
 #define MARK_WORDS 5

@@ -39,6 +39,7 @@ enum store_op_type {
 /* Flags in `kind`, above an entry's. The journal has no derived operation. */
 #define STORE_KIND_DERIVED 0x100u
 #define STORE_KIND_COMPACT 0x200u /* see struct store_checkpoint */
+#define STORE_KIND_LAYERED 0x400u /* likewise */
 
 /* One operation, followed by its key and its data. */
 struct store_op {

@@ -1,7 +1,7 @@
 /* store_walk.c - synchronous reads on the loop's thread. */
 #include "raft/store/store_inner.h"
 
-int store_walk_begin(struct store *s, struct store_walk *walk, MDB_dbi db)
+int store_walk_begin(struct store *s, struct store_walk *walk)
 {
     ASSERT(walk->txn == NULL);
     (void)pthread_mutex_lock(s->lock);
@@ -11,11 +11,7 @@ int store_walk_begin(struct store *s, struct store_walk *walk, MDB_dbi db)
     s->walks++;
     (void)pthread_mutex_unlock(s->lock);
     walk->at = 0;
-    int rc = mdb_txn_begin(s->env, NULL, MDB_RDONLY, &walk->txn);
-    if (rc == 0) {
-        rc = store_cursor_open(&walk->cursor, store_table_of(s, walk->txn, db));
-    }
-    return rc;
+    return mdb_txn_begin(s->env, NULL, MDB_RDONLY, &walk->txn);
 }
 
 void store_walk_end(struct store *s, struct store_walk *walk)
@@ -24,6 +20,7 @@ void store_walk_end(struct store *s, struct store_walk *walk)
         return;
     }
     store_cursor_close(&walk->cursor);
+    store_rows_close(&walk->rows);
     mdb_txn_abort(walk->txn);
     walk->txn = NULL;
     (void)pthread_mutex_lock(s->lock);
@@ -39,7 +36,10 @@ bool store_boot_entry(struct store *s, raft_index from, struct store_entry *out)
     MDB_cursor_op op = MDB_NEXT;
     *out = (struct store_entry){.index = max_u64(from, s->boot_first)};
     if (walk->txn == NULL) {
-        int rc = store_walk_begin(s, walk, s->db.log);
+        int rc = store_walk_begin(s, walk);
+        ASSERT(rc == 0);
+        rc = store_cursor_open(&walk->cursor,
+                               store_table_of(s, walk->txn, s->db.log));
         ASSERT(rc == 0);
     }
     if (walk->at == 0 || walk->at != out->index) {

@@ -4,6 +4,9 @@
  *          --> answer reads whose batch is there
  *          --> if idle: delete some of the trimmed records
  *
+ * While layers are merged, each transaction takes a step of that
+ * (store_merge.c).
+ *
  * Nobody waits for a transaction but reads, so it waits itself until it's
  * worth its price. Then the journal's space is free again. Only one failure is
  * retried: a full map, which grows first. */
@@ -11,6 +14,7 @@
 
 #include <errno.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <time.h>
 
 #define READS_PER_TURN 16u
@@ -18,6 +22,7 @@
 #define TIDY_KEYS_BUSY 256u
 #define MAP_BYTES_MAX  ((size_t)1 << 46)
 #define MAP_GROWS_MAX  8
+#define YIELD_NICE     6 /* a quarter of another thread's share */
 /* Address space that a growing map leaves to the other threads. */
 #define MAP_SPARE_BYTES ((size_t)32 << 20)
 #define MAP_STEP_BYTES  ((size_t)1 << 20)
@@ -84,11 +89,13 @@ static bool close_due(const struct store *s)
     return s->closing && !s->closed && s->cuts_n == 0;
 }
 
-/* While batches arrive, the transactions for them delete enough. */
+/* While batches arrive, their transactions delete enough of log and events. */
 static bool tidy_due(const struct store *s)
 {
-    return s->cuts_n == 0 &&
-           (s->state.log_waste || s->state.events_waste || s->state.rows_waste);
+    const struct store_state *st = &s->state;
+    return st->layers.merges_to != 0 || st->layers.waste ||
+           (s->cuts_n == 0 &&
+            (st->log_waste || st->events_waste || st->rows_waste));
 }
 
 static void take_tape(struct store_tape *tape, struct move *m)
@@ -298,8 +305,14 @@ static int transact(struct store *s, const struct move *m, uint32_t tidy_keys)
         return rc;
     }
     rc = m != NULL ? apply_move(&t, m) : 0;
+    if (rc == 0 && t.state.layers.merges_to != 0) {
+        rc = store_merge_step(&t);
+    }
     if (rc == 0) {
         rc = store_tidy(&t, (uint32_t)max_u64(tidy_keys, 2ull * t.put_n));
+    }
+    if (rc == 0 && m != NULL) {
+        rc = store_merge_begin(&t);
     }
     if (rc != 0) {
         mdb_txn_abort(t.txn);
@@ -440,6 +453,11 @@ static void work(struct store *s, const struct move *m, bool closes)
 void *store_writer_main(void *arg)
 {
     struct store *s = arg;
+    if (s->options.writer_yields) {
+        /* On Linux, this concerns only the calling thread. */
+        (void)setpriority(PRIO_PROCESS, 0,
+                          getpriority(PRIO_PROCESS, 0) + YIELD_NICE);
+    }
     (void)pthread_mutex_lock(s->lock);
     for (;;) {
         struct move m = {0};

@@ -12,6 +12,7 @@ slot pool_take(struct pool *p)
         /* A free object starts with the link to the next one. */
         memcpy(&p->free_head, item, sizeof(slot));
         memset(item, 0, sizeof(slot));
+        pool_fetch(p, p->free_head);
     } else {
         ASSERT(p->high < p->capacity);
         s = ++p->high; /* never used: still zero */

@@ -1,8 +1,8 @@
 /* derived.h - takes from the model what a crash took from the real store.
  *
- * In format 3, operations that are derived from the log aren't in the journal.
- * A start has those of the batches that LMDB had, and of no later one. The
- * model's disk has them all. So a second disk follows LMDB, and the batches
+ * From format 3 on, operations that are derived from the log aren't in the
+ * journal. A start has those of the batches that LMDB had, and of no later one.
+ * The model's disk has them all. So a second disk follows LMDB, and the batches
  * behind it are kept:
  *
  *   moved --- batch --- batch --- batch = the model's disk

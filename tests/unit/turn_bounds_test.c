@@ -187,19 +187,26 @@ static uint64_t detached(void)
     return counts.detached;
 }
 
-/* Lets the leases expire. Then no more time passes, and the node gets only the
- * turns that it asks for. Each batch may add `entries_max` entries. */
-static void expire_in_batches(uint32_t leases_n, uint64_t entries_max)
+/* Opens sessions, and lets time pass until the first expiry is proposed. */
+static void begin_expiry(uint32_t leases_n)
 {
     ask_sessions(open_leases(leases_n), leases_n, SESSIONS);
     settle();
-    struct lab_node *n = lab_node(&lab, 1);
     const struct raft *raft = node_raft(node());
     const raft_index before = raft_last(raft);
     for (uint32_t ms = 0; raft_last(raft) == before; ms += 400) {
         assert_true(ms < 2 * TTL_MS);
         lab_stall(&lab, 1, 400);
     }
+}
+
+/* No more time passes, and the node gets only the turns that it asks for. Each
+ * batch may add `entries_max` entries. */
+static void expire_in_batches(uint32_t leases_n, uint64_t entries_max)
+{
+    const struct lab_node *n = lab_node(&lab, 1);
+    const struct raft *raft = node_raft(node());
+    begin_expiry(leases_n);
     while (detached() < SESSIONS) {
         assert_in_range(raft_last(raft) - node_applied(node()), 0, entries_max);
         if (turn_deadline_ms(node()) <= n->now_ms) {
@@ -216,6 +223,18 @@ static void test_a_large_lease_is_swept_in_batches(void **state)
 {
     (void)state;
     expire_in_batches(1, DUE_SESSIONS_MAX / SWEEP_MAX);
+}
+
+static void test_sweeps_are_slow_while_the_store_lags(void **state)
+{
+    (void)state;
+    begin_expiry(1);
+    sim_store_set_lags(lab_node(&lab, 1)->store, true);
+    lab_settle(&lab);
+    const uint64_t first_n = detached();
+    assert_in_range(first_n, 1, 2 * DUE_SESSIONS_MAX);
+    lab_run(&lab, 60);
+    assert_int_equal(detached() - first_n, 3 * DUE_SESSIONS_MAX);
 }
 
 static void test_small_leases_expire_in_batches(void **state)
@@ -521,6 +540,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         ON_A_NODE(test_a_large_lease_is_swept_in_batches),
         ON_A_NODE(test_leases_are_swept_side_by_side),
+        ON_A_NODE(test_sweeps_are_slow_while_the_store_lags),
         ON_A_NODE(test_small_leases_expire_in_batches),
         ON_A_NODE(test_watches_count_as_work_of_an_entry),
         ON_A_GROUP(test_contenders_count_as_work_of_an_explanation),

@@ -1,0 +1,67 @@
+/* store_layers.h - changes of rows that the table of rows doesn't have yet.
+ *
+ *   layer 3     b'        e-        Each layer is sorted by key. A row's
+ *   layer 2  a'    c'     e'        newest change counts: readers see
+ *   rows     a  b  c   d  e         a' b' c' d.
+ *
+ * Scattered changes would rewrite a page each. As a layer they are appended,
+ * and a merge (store_merge.c) later takes many layers to each page at once.
+ * Layers are records in the bundles of their own table:
+ *
+ *   key      layer's number:8, row's key
+ *   value    1 and the row's value; 0 if the row is deleted
+ *
+ * Invariants: rows change directly only while that table is empty, and records
+ * leave it in the order of their keys. So a row's newest change leaves last,
+ * and neither a reader nor a start has to know how far a merge has come.
+ * Functions return 0, errno, an LMDB code or STORE_DAMAGED. */
+#ifndef RAFT_STORE_STORE_LAYERS_H
+#define RAFT_STORE_STORE_LAYERS_H
+
+#include "raft/store/store_bundle.h"
+
+/* Rows with longer keys always change directly. */
+#define STORE_LAYER_KEY_BYTES_MAX (STORE_ROW_KEY_BYTES_MAX - STORE_KEY_BYTES)
+
+struct store_change {
+    struct bytes key;
+    struct bytes value;
+    bool deletes;
+    uint64_t age; /* of two changes of a row, the one with the lower counts */
+};
+
+/* The changes for a new layer. It points to their keys and values. Owns its
+ * memory; zeroed, it is empty. */
+struct store_changes {
+    struct store_change *all;
+    size_t n;
+    size_t max;
+};
+
+MUST_USE int store_changes_add(struct store_changes *c,
+                               const struct store_change *change);
+/* Sorts the changes, and appends them as the layer with that number. */
+MUST_USE int store_changes_write(struct store_changes *c,
+                                 struct store_bundle *b,
+                                 struct store_table table, uint64_t number);
+void store_changes_fini(struct store_changes *c);
+
+/* Reads the newest change of each row, by rising key. Owns its memory; zeroed,
+ * it has no changes. */
+struct store_layers {
+    struct layer_cursor **cursors; /* sorted: the last has the first change */
+    size_t n;
+    size_t max;
+};
+
+/* Reads the layers up to the one numbered `last`, from the key `from` on.
+ * Close it after an error, too. */
+MUST_USE int store_layers_open(struct store_layers *l, struct store_table table,
+                               uint64_t last, struct bytes from);
+/* Returns the first change, valid until store_layers_pass(); NULL: none. */
+const struct store_change *store_layers_first(const struct store_layers *l);
+/* Goes on to the next row. */
+MUST_USE int store_layers_pass(struct store_layers *l);
+void store_layers_close(struct store_layers *l);
+
+#endif
