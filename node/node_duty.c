@@ -265,10 +265,11 @@ static void expire_leases(struct node *n)
 }
 
 /* When a network fails, many leases expire together. Proposes the next ones as
- * soon as the last are applied, to end them in time. */
+ * soon as the last are applied, to end them in time, unless LMDB lags. */
 static bool expires_more(const struct node *n)
 {
-    return n->duties.expire_more && n->duties.expiring_n == 0;
+    return n->duties.expire_more && n->duties.expiring_n == 0 &&
+           !node_queue_store_lags(n);
 }
 
 static void expire_applied(struct node *n, raft_index index)
@@ -359,7 +360,8 @@ static void touch_leases(struct node *n)
 static bool has_due(const struct node *n)
 {
     return n->applied >= n->duties.last_index &&
-           (!n->queues.store_lags || n->now_ms >= n->duties.due_ms + DUTY_MS) &&
+           (!node_queue_store_lags(n) ||
+            n->now_ms >= n->duties.due_ms + DUTY_MS) &&
            registry_due_ms(n->registry) <= node_cluster_ms(n);
 }
 

@@ -256,6 +256,16 @@ void node_access_changed(struct node *n)
     review_watches(n, 0);
 }
 
+bool node_access_keeps_identity(struct node *n, uint64_t conn,
+                                struct bytes token)
+{
+    const struct caller *caller = caller_of(n, conn);
+    struct credential next = caller->credential;
+    credential_set_token(&next, token);
+    return caller->viewer.identity != 0 &&
+           access_is(n->registry, caller->viewer.identity, &next);
+}
+
 void node_access_authenticate(struct node *n, uint64_t conn, struct bytes token)
 {
     struct caller *caller = caller_of(n, conn);

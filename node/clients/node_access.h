@@ -51,6 +51,9 @@ void node_access_fini(struct node *n);
 void node_access_opened(struct node *n, uint64_t conn,
                         struct bytes certificate);
 void node_access_closed(struct node *n, uint64_t conn);
+/* True if the token is another one of the connection's identity. */
+bool node_access_keeps_identity(struct node *n, uint64_t conn,
+                                struct bytes token);
 void node_access_authenticate(struct node *n, uint64_t conn,
                               struct bytes token);
 /* Puts the connection's credential into a request for the leader. */

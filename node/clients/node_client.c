@@ -469,8 +469,10 @@ void node_client_frame(struct node *n, uint64_t conn, struct bytes body)
         transport_conn_close(n->transport, conn, "undecodable frame");
         return;
     }
-    if (request->op_case == PB__CLIENT_REQUEST__OP_AUTHENTICATE) {
-        /* Earlier commands are judged by the earlier token. */
+    if (request->op_case == PB__CLIENT_REQUEST__OP_AUTHENTICATE &&
+        !node_access_keeps_identity(
+            n, conn, codec_bytes(request->authenticate->token))) {
+        /* Earlier commands are the earlier identity's. */
         node_queue_flush(n, conn);
         arena_reset(&n->input);
         request = codec_decode_request(body, &n->input);

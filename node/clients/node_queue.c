@@ -176,6 +176,11 @@ static bool is_due(const struct node *n)
     return n->queues.lanes.items_n > 0 && !log_is_full(n);
 }
 
+bool node_queue_store_lags(const struct node *n)
+{
+    return n->queues.store_lags;
+}
+
 uint64_t node_queue_deadline_ms(const struct node *n)
 {
     if (n->queues.lanes.items_n == 0) {

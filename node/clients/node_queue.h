@@ -69,6 +69,8 @@ MUST_USE struct queue_share node_queue_logged(struct node *n, uint64_t conn,
                                               const Pb__Command *command);
 void node_queue_answered(struct node *n, uint64_t conn,
                          struct queue_share share);
+/* store_lags(), as of the last turn. */
+bool node_queue_store_lags(const struct node *n);
 /* Returns when node_queue_serve() should run; UINT64_MAX: no command waits. */
 uint64_t node_queue_deadline_ms(const struct node *n);
 void node_queue_serve(struct node *n);

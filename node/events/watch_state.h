@@ -25,7 +25,7 @@ enum watch_phase {
 #define WATCH_STEPS_A_PUMP 4096u
 #define WATCH_LOOKS_A_PUMP 1024u
 #define WATCH_FIRST_STEPS  256u /* of a new watch, before the others' turns */
-#define WATCH_STEP_BYTES   512u /* of a batch count as one more step */
+#define WATCH_STEP_BYTES   128u /* of a batch count as one more step */
 #define WATCH_CROWD_N      64u  /* so many in one chain are a crowd */
 /* Disk reads that may be pending. All answers are handled in one turn, and the
  * store keeps their memory. */
@@ -54,7 +54,7 @@ struct watch {
     uint64_t told_session; /* the last session sent */
     uint64_t told_cursor;  /* its cursor in the group */
     uint32_t chain;
-    uint32_t next; /* in the hash chain */
+    uint32_t next; /* in the hash chain, unless it is catching up */
     uint32_t prev;
     uint32_t conn_next; /* in its connection's hash chain */
     uint32_t active_at; /* position in `active` + 1; 0: LIVE */

@@ -174,17 +174,10 @@ static void link_slot(struct watches *ws, uint32_t slot)
     uint32_t *conn_head = &ws->conns[conn_chain(w->conn)];
     w->conn_next = *conn_head;
     *conn_head = slot;
-    w->prev = 0;
-    w->next = ws->heads[w->chain];
-    ws->heads[w->chain] = slot;
     ws->crowds_n += ++ws->lengths[w->chain] == WATCH_CROWD_N;
-    if (w->next != 0) {
-        ws->slots[w->next].prev = slot;
-    }
 }
 
-/* Chains by filter can be long and are linked both ways. Few connections share
- * a hash. */
+/* Few connections share a hash. */
 static void unlink_slot(struct watches *ws, uint32_t slot)
 {
     const struct watch *w = &ws->slots[slot];
@@ -195,6 +188,29 @@ static void unlink_slot(struct watches *ws, uint32_t slot)
     }
     *at = w->conn_next;
     ws->crowds_n -= ws->lengths[w->chain]-- == WATCH_CROWD_N;
+}
+
+/* True if the watch is in its filter's chain. Those that catch up cost new
+ * events nothing. A lease's watch is also looked up there. */
+static bool is_chained(const struct watch *w)
+{
+    return w->phase == WATCH_STATE || w->phase == WATCH_LIVE ||
+           (w->kind == WATCH_LEASE && w->phase != WATCH_FREE);
+}
+
+static void join_chain(struct watches *ws, uint32_t slot)
+{
+    struct watch *w = &ws->slots[slot];
+    w->prev = 0;
+    w->next = ws->heads[w->chain];
+    ws->heads[w->chain] = slot;
+    if (w->next != 0) {
+        ws->slots[w->next].prev = slot;
+    }
+}
+
+static void leave_chain(struct watches *ws, const struct watch *w)
+{
     if (w->prev != 0) {
         ws->slots[w->prev].next = w->next;
     } else {
@@ -254,6 +270,7 @@ static void close_slot(struct watches *ws, uint32_t slot)
     struct watch *w = &ws->slots[slot];
     unlink_slot(ws, slot);
     watch_phase_set(ws, slot, WATCH_LIVE);
+    leave_chain(ws, w);
     w->phase = WATCH_FREE;
     w->next = ws->free_head;
     ws->free_head = slot;
@@ -283,7 +300,13 @@ void watches_close_conn(struct watches *ws, uint64_t conn)
 void watch_phase_set(struct watches *ws, uint32_t slot, enum watch_phase phase)
 {
     struct watch *w = &ws->slots[slot];
+    const bool was_chained = is_chained(w);
     w->phase = (uint8_t)phase;
+    if (is_chained(w) && !was_chained) {
+        join_chain(ws, slot);
+    } else if (was_chained && !is_chained(w)) {
+        leave_chain(ws, w);
+    }
     w->has_state = w->has_state || phase == WATCH_LIVE;
     if (phase == WATCH_LIVE && w->active_at != 0) {
         uint32_t last = ws->active[--ws->active_n];
@@ -487,7 +510,10 @@ static void tell(struct watches *ws, const struct watch_env *env, uint32_t slot,
                  const Pb__EventBatch *batch, struct bytes *encoded)
 {
     struct watch *w = &ws->slots[slot];
-    if (send_hits(env, w, batch, encoded)) {
+    const bool waits = ws->looked_n > env->looks_max &&
+                       w->phase == WATCH_LIVE && w->kind != WATCH_LEASE &&
+                       ws->lengths[w->chain] >= WATCH_CROWD_N;
+    if (!waits && send_hits(env, w, batch, encoded)) {
         w->next_revision = batch->revision + 1;
         return;
     }

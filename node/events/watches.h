@@ -9,7 +9,8 @@
  * meanwhile are sent only for groups that were sent, at least in part: the
  * others follow with their current state. So at `synced` the client has the
  * state of that revision. A slow watch isn't dropped: it lags, and continues
- * from its position when there is room.
+ * from its position when there is room. Crowds of watches with one filter also
+ * lag if their events would hold up the log, as when a large lease ends.
  *
  * Events of a forgotten group have lost their names (erasures.h), so a client
  * can't apply them to its state. A watch that would catch up over one gets
@@ -56,6 +57,8 @@ struct watch_env {
     uint64_t read_tag; /* tag for store reads; the watch's slot is added */
     /* WATCH_ROOM_BYTES, unless names are known to be short */
     uint64_t room_bytes;
+    /* If an entry needs more (watches_looked), crowds of watches lag. */
+    uint64_t looks_max;
     bool alone; /* we hear no leader: a new watch is told at once */
 };
 

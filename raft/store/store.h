@@ -54,7 +54,7 @@ struct store_options {
     uint64_t journal_bytes;
     /* memory that LMDB takes at the start for the pages of its transactions */
     uint64_t warm_bytes;
-    /* The writer gets a lower priority, since clients don't wait for it. */
+    /* The writer gets a lower priority, since few requests wait for it. */
     bool writer_yields;
     /* limit for queued batches: see store_room() */
     uint64_t queue_bytes_max;

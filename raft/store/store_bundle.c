@@ -389,9 +389,9 @@ static int open_at(struct store_bundle *b, struct store_table table,
     store_cursor_close(&c);
     if (rc == 0 && item.records_n > 0) {
         rc = expand(&item, &b->records, &b->last);
-        b->expanded_n++;
     }
     if (rc == 0) {
+        b->opened_n++;
         b->table = table;
         b->records_n = item.records_n;
         store_key_set(&b->stored, item.key);

@@ -89,7 +89,7 @@ struct store_bundle {
     struct store_key stored; /* its key in LMDB; empty: it is new */
     struct store_key limit;  /* the first key behind it; empty: none */
     bool changed;
-    uint32_t expanded_n; /* bundles so far */
+    uint32_t opened_n; /* bundles so far */
     uint32_t written_n;
 };
 

@@ -83,6 +83,7 @@ struct store_merging {
     uint64_t merged;       /* the rows have all up to this one */
     uint64_t merges_to;    /* 0: no merge is under way */
     struct store_key next; /* the row at which it continues */
+    uint64_t changes_n;    /* in layers that no merge has begun with */
     bool urgent;           /* they may have forgotten names */
     bool waste;            /* merged ones wait for deletion */
 };
@@ -238,6 +239,9 @@ struct store {
     struct store_buffer gather;
     char what[STORE_WHAT_BYTES]; /* name of the damaged record */
     size_t map_bytes;
+    /* Not before the first batch: the loop's walk of the rows would keep all
+     * their old pages. */
+    bool may_merge;
 
     /* Only for the journal's thread. */
     struct store_buffer lasting; /* batches without derived operations */

@@ -9,7 +9,8 @@
 
 #include <stdio.h>
 
-#define LAYERS_SHARE 4u
+#define LAYERS_SHARE     4u
+#define CHANGES_A_BUNDLE 8u /* a quarter of its usual rows */
 
 static struct store_table layers_of(const struct store_txn *t)
 {
@@ -22,12 +23,9 @@ static uint32_t bundles_max(const struct store *s)
     return (uint32_t)(store_move_bytes(s) / STORE_BUNDLE_BYTES) + 1;
 }
 
-static int table_bytes(MDB_txn *txn, MDB_dbi db, uint64_t *out)
+static uint64_t bytes_of(const MDB_stat *stat)
 {
-    MDB_stat stat = {0};
-    const int rc = mdb_stat(txn, db, &stat);
-    *out = (stat.ms_leaf_pages + stat.ms_overflow_pages) * stat.ms_psize;
-    return rc;
+    return (stat->ms_leaf_pages + stat->ms_overflow_pages) * stat->ms_psize;
 }
 
 /* --- new layers ----------------------------------------------------------- */
@@ -36,7 +34,7 @@ bool store_layer_takes(const struct store_txn *t, struct bytes key)
 {
     return t->state.layered && key.n <= STORE_LAYER_KEY_BYTES_MAX &&
            (t->state.layers.last != 0 || t->changes.n > 0 ||
-            t->rows.expanded_n >= bundles_max(t->s));
+            t->rows.opened_n >= bundles_max(t->s));
 }
 
 int store_layer_end(struct store_txn *t)
@@ -49,6 +47,7 @@ int store_layer_end(struct store_txn *t)
     const int rc =
         store_changes_write(&t->changes, &b, layers_of(t), ++m->last);
     t->put_n += b.written_n;
+    m->changes_n += t->changes.n;
     store_bundle_fini(&b);
     return rc;
 }
@@ -62,24 +61,34 @@ int store_layers_drop(struct store_txn *t)
 
 /* --- the merge ------------------------------------------------------------ */
 
+/* Deletions take few bytes, so the changes are counted, too. */
+static bool are_large(const struct store_txn *t, const MDB_stat *layers,
+                      const MDB_stat *rows)
+{
+    const uint64_t bundles_n = max_u64(rows->ms_entries, bundles_max(t->s));
+    return t->state.layers.changes_n >= bundles_n * CHANGES_A_BUNDLE ||
+           bytes_of(layers) >=
+               max_u64(bytes_of(rows) / LAYERS_SHARE, store_move_bytes(t->s));
+}
+
 int store_merge_begin(struct store_txn *t)
 {
     struct store_merging *m = &t->state.layers;
-    uint64_t layers_bytes = 0;
-    uint64_t rows_bytes = 0;
+    MDB_stat layers;
+    MDB_stat rows;
     m->urgent = m->urgent && m->last > m->merged;
     if (m->last == m->merged || m->merges_to != 0 || (m->waste && !m->urgent)) {
         return 0;
     }
-    int rc = table_bytes(t->txn, t->s->db.layers, &layers_bytes);
+    int rc = mdb_stat(t->txn, t->s->db.layers, &layers);
     if (rc == 0) {
-        rc = table_bytes(t->txn, t->s->db.rows[t->state.active], &rows_bytes);
+        rc = mdb_stat(t->txn, t->s->db.rows[t->state.active], &rows);
     }
-    if (m->urgent || m->last - m->merged >= STORE_LAYERS_MAX ||
-        layers_bytes >=
-            max_u64(rows_bytes / LAYERS_SHARE, store_move_bytes(t->s))) {
+    if (rc == 0 && (m->urgent || m->last - m->merged >= STORE_LAYERS_MAX ||
+                    are_large(t, &layers, &rows))) {
         m->merges_to = m->last;
         m->next.n = 0;
+        m->changes_n = 0;
         m->urgent = false;
     }
     return rc;
@@ -92,7 +101,7 @@ static int merge_some(struct store_txn *t, struct store_layers *layers)
     const struct store_change *change;
     uint64_t bytes = 0;
     while ((change = store_layers_first(layers)) != NULL) {
-        if (t->rows.expanded_n >= bundles_max(t->s) ||
+        if (t->rows.opened_n >= bundles_max(t->s) ||
             bytes >= store_move_bytes(t->s)) {
             store_key_set(&m->next, change->key);
             return 0;
@@ -127,7 +136,7 @@ int store_merge_step(struct store_txn *t)
     if (rc == STORE_DAMAGED) {
         (void)snprintf(t->s->what, sizeof(t->s->what), "a bundle of rows");
     }
-    return rc != 0 ? rc : store_merge_begin(t);
+    return rc;
 }
 
 int store_layers_tidy(struct store_txn *t, uint32_t keys_max)

@@ -200,6 +200,7 @@ static void stored(struct store *s, const struct record *r, uint64_t took_us)
     if (!r->direct) {
         hand_on(s, r);
     }
+    const bool first = s->stored_batch == 0; /* see may_merge */
     s->queue_bytes -= r->to - r->from;
     s->stored_batch = r->last;
     s->stats.batches_waiting -= r->batches;
@@ -207,7 +208,8 @@ static void stored(struct store *s, const struct record *r, uint64_t took_us)
     if (r->mark.bytes > 0 || r->direct) {
         count_commit(s, took_us);
     }
-    if (s->unmoved_bytes >= store_move_bytes(s) || s->asked.first != NULL) {
+    if (s->unmoved_bytes >= store_move_bytes(s) || s->asked.first != NULL ||
+        first) {
         (void)pthread_cond_signal(&s->moves);
     }
     (void)pthread_cond_broadcast(&s->done);

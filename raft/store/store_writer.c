@@ -94,6 +94,7 @@ static bool tidy_due(const struct store *s)
 {
     const struct store_state *st = &s->state;
     return st->layers.merges_to != 0 || st->layers.waste ||
+           (st->layers.urgent && s->stored_batch > 0) ||
            (s->cuts_n == 0 &&
             (st->log_waste || st->events_waste || st->rows_waste));
 }
@@ -311,7 +312,7 @@ static int transact(struct store *s, const struct move *m, uint32_t tidy_keys)
     if (rc == 0) {
         rc = store_tidy(&t, (uint32_t)max_u64(tidy_keys, 2ull * t.put_n));
     }
-    if (rc == 0 && m != NULL) {
+    if (rc == 0 && s->may_merge) {
         rc = store_merge_begin(&t);
     }
     if (rc != 0) {
@@ -469,6 +470,7 @@ void *store_writer_main(void *arg)
             break;
         }
         bool closes = close_due(s);
+        s->may_merge = s->stored_batch > 0;
         if (move_due(s)) {
             take_move(s, &m);
         }

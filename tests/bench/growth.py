@@ -29,7 +29,7 @@ from relay import DEFAULTS, END, PAGE, PROGRAMS, line, machine  # noqa: E402
 PICTURE = os.path.join(wire.ROOT, 'docs/img/growth.svg')
 BEGIN = '<!-- ./dev bench growth --docs makes this table -->\n'
 COLUMNS = ['meanwhile', 'lasts', 'read: p99', 'longest', 'write: p99',
-           'longest', 'longest work of the loop']
+           'longest', 'longest work of the loop', 'longest sync']
 MILLION = 1000000
 # A round of writes spans several checkpoints.
 REPLACES = 8192
@@ -51,6 +51,7 @@ class Load:
                 for node in [self.leader] + self.cluster.followers()]
         self.program = subprocess.Popen(
             [os.path.join(PROGRAMS, 'growth_load'),
+             os.path.join(lab.folder, 'synced'),
              self.leader.client.split(':')[1]] + pids,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
             env=clean_environment())
@@ -82,7 +83,8 @@ def loaded(nodes: int = 3) -> Iterator[Load]:
 def cells(row: Figures) -> list[str]:
     read, write = row['read'], row['write']
     times_us = [read['p99_us'], read['longest_us'], write['p99_us'],
-                write['longest_us'], max(read['loop_us'], write['loop_us'])]
+                write['longest_us'], max(read['loop_us'], write['loop_us']),
+                row['disk']['longest_us']]
     return [row['what'], '%.2f s' % (row['took_us'] / 1e6)] + [
         '%.1f ms' % (us / 1e3) for us in times_us]
 
@@ -93,8 +95,8 @@ def waits(shrink: int) -> list[Figures]:
     sessions, policies, clients, more, leaders, devices = (
         max(n // shrink, 1)
         for n in (MILLION, 10000, 4000, 200000, 1000, 60000))
-    revisions, watched, states, questions, replaced = (
-        max(n // shrink, 1) for n in (200000, 5000, 4000, 1000, 30000))
+    revisions, watched, states, questions, replaced, leases = (
+        max(n // shrink, 1) for n in (200000, 5000, 4000, 1000, 300000, 500000))
     rows = []
 
     def situation(short: str, what: str, *order: object) -> None:
@@ -117,9 +119,8 @@ def waits(shrink: int) -> list[Figures]:
                   'policy', 'policies', 0, policies)
         situation('clients start', f'{clients:,} clients connect and start '
                   'their lease watch', 'clients', 0, clients)
-        situation('1,000 watches', f'{watched:,} more open, and 1,000 watches '
-                  'get each event', 'show', 1, watched, 1, 1, 10)
-        load.order('end', 1, 0)
+        situation('1,000 watches', f'{watched:,} more open and expire, and '
+                  '1,000 watches get each event', 'show', 1, watched, 1, 1, 10)
         situation('8,000 in flight', f'{more:,} more open, 8,000 in flight',
                   'rush', 1, more, 1, 1, 10)
         load.order('end', 1, 0)
@@ -133,8 +134,14 @@ def waits(shrink: int) -> list[Figures]:
         load.order('open', 1, 1, devices, 1, 1)
         situation('explanations', f'a group of {devices:,} devices is explained'
                   f' {questions:,} times at once', 'explain', 1, questions)
+        situation('one long list', '10 clients list its sessions', 'list', 1, 10)
         situation('leaders close', f'{leaders:,} leaders of a group of '
                   f'{devices:,} devices close at once', 'close', 1, leaders)
+        load.order('end', 1, 0)
+        load.order('open', 1, 1, 1, 1, leases)
+        situation('identities', 'identities are listed 100 times at once, '
+                  f'beside {leases:,} leases', 'identities', 1, 100)
+        load.order('end', 1, 0)
         situation('scattered writes', f'{replaced:,} leaders of scattered '
                   'groups are replaced', 'replace', 0, replaced, 0)
         load.order('idle', 0, 0)

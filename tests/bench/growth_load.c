@@ -1,10 +1,11 @@
 /* growth_load.c - the load of growth.py, on a cluster at 127.0.0.1.
  *
- *     growth_load PORT PID...
+ *     growth_load FILE PORT PID...
  *
- * PORT and the first PID are the Raft leader's, the other PIDs the followers'.
- * Each line of stdin is an order, and gets a line of JSON when the cluster has
- * done all that follows from it. There are two crowds (crowd.h), C is 0 or 1.
+ * FILE is created, for the probe of the disk. PORT and the first PID are the
+ * Raft leader's, the other PIDs the followers'. Each line of stdin is an order,
+ * and gets a line of JSON when the cluster has done all that follows from it.
+ * There are two crowds (crowd.h), C is 0 or 1.
  *
  *     open C GROUPS DEVICES TABS LEASES
  *     end C DETACH
@@ -20,15 +21,16 @@
  *     rush C GROUPS DEVICES TABS LEASES
  *                      like open, with 8,000 commands in flight
  *     show C GROUPS DEVICES TABS LEASES
- *                      like open, while 1,000 watches get each event
+ *                      like open and end, while 1,000 watches get each event
  *     explain C N      this and the next ones: see readers.h
+ *     identities C N
  *     list C N
  *     sync C N
  *     search C N REVISIONS
  *                      the last so many must have an event of the first group
  *
  * The answer has the time until then, and the processor time of all nodes.
- * With "probe" before the order, it also has the waits of two probes. */
+ * With "probe" before the order, it also has the waits of three probes. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -49,6 +51,7 @@
 #define QUIET_US    1500u
 #define QUIET_LOOKS 10u
 
+static const char *probed_file;
 static uint16_t port;
 static pid_t pids[NODES_MAX];
 static int pids_n;
@@ -224,6 +227,7 @@ static void open_crowd(const char *verb, const uint32_t numbers[NUMBERS_MAX])
     if (saves) {
         save_rest(&saving);
     } else if (audience != NULL) {
+        end_crowd(c, true);
         audience_end(audience);
     }
 }
@@ -254,6 +258,8 @@ static void carry_out(const char *verb, const uint32_t numbers[NUMBERS_MAX])
         start_clients(n);
     } else if (strcmp(verb, "explain") == 0) {
         readers_explain(port, names[c], n);
+    } else if (strcmp(verb, "identities") == 0) {
+        readers_identities(port, n);
     } else if (strcmp(verb, "list") == 0) {
         readers_list(port, names[c], n);
     } else if (strcmp(verb, "sync") == 0) {
@@ -281,9 +287,11 @@ static void take_order(char *line)
     char *rest = NULL;
     const char *verb = strtok_r(line, " \n", &rest);
     struct probe *reader = NULL;
+    struct probe *disk = NULL;
     if (verb != NULL && strcmp(verb, "probe") == 0) {
         reader = probe_start(PROBE_READ, port, pids[0]);
         writer = probe_start(PROBE_WRITE, port, pids[0]);
+        disk = probe_disk(probed_file);
         verb = strtok_r(NULL, " \n", &rest);
     }
     uint32_t numbers[NUMBERS_MAX] = {0};
@@ -298,6 +306,7 @@ static void take_order(char *line)
     if (reader != NULL) {
         print_waits("read", probe_stop(reader));
         print_waits("write", probe_stop(writer));
+        print_waits("disk", probe_stop(disk));
         writer = NULL;
     }
     printf("}\n");
@@ -307,11 +316,12 @@ static void take_order(char *line)
 int main(int argc, char **argv)
 {
     char line[256];
-    if (argc < 3 || argc > 2 + NODES_MAX) {
-        stream_fail("usage", "growth_load PORT PID...");
+    if (argc < 4 || argc > 3 + NODES_MAX) {
+        stream_fail("usage", "growth_load FILE PORT PID...");
     }
-    port = (uint16_t)strtoul(argv[1], NULL, 10);
-    for (int i = 2; i < argc; i++) {
+    probed_file = argv[1];
+    port = (uint16_t)strtoul(argv[2], NULL, 10);
+    for (int i = 3; i < argc; i++) {
         pids[pids_n++] = (pid_t)strtol(argv[i], NULL, 10);
     }
     control = stream_open(port);

@@ -20,7 +20,9 @@ struct probe {
     struct node_stream *stream;
     struct stream_lease lease;
     uint64_t session;
-    int schedstat; /* of the Raft leader's main thread, which runs the loop */
+    /* The schedstat of the Raft leader's main thread, which runs the loop. For
+     * the disk, the file to sync. */
+    int fd;
     pthread_t thread;
     atomic_bool stops;
     _Atomic uint64_t n;
@@ -43,7 +45,7 @@ void probe_pause(int ms)
 static uint64_t loop_used_us(const struct probe *p)
 {
     char text[96] = "";
-    if (pread(p->schedstat, text, sizeof text - 1, 0) <= 0) {
+    if (p->kind != PROBE_DISK && pread(p->fd, text, sizeof text - 1, 0) <= 0) {
         stream_fail("can't read the Raft leader's schedstat", strerror(errno));
     }
     return strtoull(text, NULL, 10) / 1000;
@@ -66,6 +68,14 @@ static void write_once(struct probe *p)
     (void)stream_reply(p->stream, &p->lease);
 }
 
+static void sync_once(const struct probe *p)
+{
+    static const uint8_t block[4096];
+    if (pwrite(p->fd, block, sizeof block, 0) < 0 || fdatasync(p->fd) != 0) {
+        stream_fail("can't sync the probe's file", strerror(errno));
+    }
+}
+
 static void *run(void *arg)
 {
     struct probe *p = arg;
@@ -74,6 +84,8 @@ static void *run(void *arg)
         const uint64_t asked_us = probe_now_us();
         if (p->kind == PROBE_WRITE) {
             write_once(p);
+        } else if (p->kind == PROBE_DISK) {
+            sync_once(p);
         } else {
             stream_get_leader(p->stream, "probe", "probe");
             (void)stream_next(p->stream);
@@ -81,21 +93,41 @@ static void *run(void *arg)
         p->waits_us[p->n] = probe_now_us() - asked_us;
         p->loop_us = max_u64(p->loop_us, loop_used_us(p) - loop_us);
         p->n++;
-        probe_pause(1);
+        probe_pause(p->kind == PROBE_DISK ? 10 : 1);
     } while (!p->stops && p->n < WAITS_MAX);
     return NULL;
+}
+
+static struct probe *make(enum probe_kind kind, const char *path, int flags)
+{
+    struct probe *p = stream_alloc(1, sizeof *p);
+    p->kind = kind;
+    p->fd = open(path, flags, 0600);
+    if (p->fd < 0) {
+        stream_fail(path, strerror(errno));
+    }
+    return p;
+}
+
+static struct probe *start(struct probe *p)
+{
+    const int error = pthread_create(&p->thread, NULL, run, p);
+    if (error != 0) {
+        stream_fail("can't start a probe", strerror(error));
+    }
+    return p;
+}
+
+struct probe *probe_disk(const char *path)
+{
+    return start(make(PROBE_DISK, path, O_WRONLY | O_CREAT));
 }
 
 struct probe *probe_start(enum probe_kind kind, uint16_t port, pid_t pid)
 {
     char path[64];
-    struct probe *p = stream_alloc(1, sizeof *p);
     (void)snprintf(path, sizeof path, "/proc/%d/schedstat", pid);
-    p->schedstat = open(path, O_RDONLY);
-    if (p->schedstat < 0) {
-        stream_fail(path, strerror(errno));
-    }
-    p->kind = kind;
+    struct probe *p = make(kind, path, O_RDONLY);
     p->stream = stream_open(port);
     stream_open_lease(p->stream);
     p->lease.id = stream_reply(p->stream, NULL);
@@ -103,11 +135,7 @@ struct probe *probe_start(enum probe_kind kind, uint16_t port, pid_t pid)
                         (const char *[]){"probe", "probe", "probe",
                                          kind == PROBE_READ ? "r" : "w"});
     p->session = stream_reply(p->stream, &p->lease);
-    const int error = pthread_create(&p->thread, NULL, run, p);
-    if (error != 0) {
-        stream_fail("can't start a probe", strerror(error));
-    }
-    return p;
+    return start(p);
 }
 
 uint64_t probe_count(const struct probe *p)
@@ -122,6 +150,17 @@ static int by_size(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
+static void leave(struct probe *p)
+{
+    Pb__CloseLease end = PB__CLOSE_LEASE__INIT;
+    Pb__Command command = PB__COMMAND__INIT;
+    command.op_case = PB__COMMAND__OP_CLOSE_LEASE;
+    command.close_lease = &end;
+    stream_command(p->stream, &p->lease, &command);
+    (void)stream_reply(p->stream, &p->lease);
+    stream_close(p->stream);
+}
+
 struct probe_waits probe_stop(struct probe *p)
 {
     p->stops = true;
@@ -132,14 +171,10 @@ struct probe_waits probe_stop(struct probe *p)
                                       .p99_us = p->waits_us[n * 99 / 100],
                                       .longest_us = p->waits_us[n - 1],
                                       .loop_us = p->loop_us};
-    Pb__CloseLease end = PB__CLOSE_LEASE__INIT;
-    Pb__Command command = PB__COMMAND__INIT;
-    command.op_case = PB__COMMAND__OP_CLOSE_LEASE;
-    command.close_lease = &end;
-    stream_command(p->stream, &p->lease, &command);
-    (void)stream_reply(p->stream, &p->lease);
-    stream_close(p->stream);
-    (void)close(p->schedstat);
+    if (p->kind != PROBE_DISK) {
+        leave(p);
+    }
+    (void)close(p->fd);
     free(p);
     return waits;
 }

@@ -12,6 +12,7 @@
 enum probe_kind {
     PROBE_READ,  /* who leads, linearizable */
     PROBE_WRITE, /* a durable change of its session */
+    PROBE_DISK,  /* no request: it syncs a file of its own, each 10 ms */
 };
 
 struct probe_waits {
@@ -27,6 +28,7 @@ struct probe;
 
 /* `port`, `pid`: of the Raft leader. */
 struct probe *probe_start(enum probe_kind kind, uint16_t port, pid_t pid);
+struct probe *probe_disk(const char *path);
 /* Returns the number of requests that were answered so far. */
 uint64_t probe_count(const struct probe *p);
 /* Closes its session and frees the probe. */

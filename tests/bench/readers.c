@@ -92,6 +92,33 @@ void readers_explain(uint16_t port, const char *name, uint32_t n)
         1);
 }
 
+static void ask_identities(struct reader_of_pages *r)
+{
+    Pb__GetAccess get = PB__GET_ACCESS__INIT;
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    get.all = true;
+    request.op_case = PB__CLIENT_REQUEST__OP_GET_ACCESS;
+    request.get_access = &get;
+    for (uint64_t i = 0; i < r->left_n; i++) {
+        stream_ask(r->stream, &request);
+    }
+}
+
+static bool take_identities(struct reader_of_pages *r,
+                            const Pb__ClientMessage *m)
+{
+    ASSERT(m->access->strangers > 0);
+    return --r->left_n > 0;
+}
+
+void readers_identities(uint16_t port, uint32_t n)
+{
+    run(port,
+        (struct reader_of_pages){
+            .left_n = n, .ask = ask_identities, .take = take_identities},
+        1);
+}
+
 static void ask_sessions(struct reader_of_pages *r)
 {
     Pb__GetSessions get = PB__GET_SESSIONS__INIT;
@@ -218,13 +245,15 @@ static void watch_often(struct reader_of_pages *r)
     }
 }
 
-static bool take_opens(struct reader_of_pages *r, const Pb__ClientMessage *m)
+static bool take_closes(struct reader_of_pages *r, const Pb__ClientMessage *m)
 {
     ASSERT(!m->watch->reset);
     for (size_t i = 0; i < m->watch->n_batches; i++) {
         const Pb__EventBatch *batch = m->watch->batches[i];
-        r->left_n -= batch->n_events > 0 &&
-                     batch->events[0]->kind == PB__EVENT_KIND__SESSION_OPENED;
+        for (size_t at = 0; at < batch->n_events; at++) {
+            r->left_n -=
+                batch->events[at]->kind == PB__EVENT_KIND__SESSION_CLOSED;
+        }
     }
     return r->left_n > 0;
 }
@@ -236,15 +265,15 @@ static void *attend(void *audience)
 }
 
 struct audience *audience_start(uint16_t port, const char *name,
-                                uint64_t opens_n)
+                                uint64_t closes_n)
 {
     struct audience *a = stream_alloc(1, sizeof *a);
     for (uint32_t i = 0; i < AUDIENCE_CLIENTS; i++) {
         a->clients[i] =
             (struct reader_of_pages){.name = text_of(name),
-                                     .left_n = opens_n * AUDIENCE_WATCHES,
+                                     .left_n = closes_n * AUDIENCE_WATCHES,
                                      .ask = watch_often,
-                                     .take = take_opens};
+                                     .take = take_closes};
         begin(&a->clients[i], port);
     }
     if (pthread_create(&a->thread, NULL, attend, a) != 0) {

@@ -7,6 +7,9 @@
 
 /* One client asks `n` times at once why the first group's leader leads. */
 void readers_explain(uint16_t port, const char *name, uint32_t n);
+/* One client asks `n` times at once for all identities. The answer counts the
+ * leases that have none. */
+void readers_identities(uint16_t port, uint32_t n);
 /* Each of `clients_n` clients lists the namespace's sessions. */
 void readers_list(uint16_t port, const char *name, uint32_t clients_n);
 /* Each searches the events from revision `from` on for those of the first
@@ -17,10 +20,10 @@ void readers_search(uint16_t port, const char *name, uint32_t clients_n,
 void readers_sync(uint16_t port, const char *name, uint32_t clients_n);
 
 /* Ten clients with 100 watches of the namespace each. A thread reads them until
- * each watch has seen `opens_n` sessions open. */
+ * each watch has seen `closes_n` sessions close. */
 struct audience;
 struct audience *audience_start(uint16_t port, const char *name,
-                                uint64_t opens_n);
+                                uint64_t closes_n);
 void audience_end(struct audience *a);
 
 #endif

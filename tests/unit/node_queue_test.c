@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "proto/codec.h"
+#include "session/access/access.h"
 #include "tests/lab/lab.h"
 #include "tests/unit/assert_stub.h"
 
@@ -294,15 +295,43 @@ static void test_repeats_of_queued_commands_are_dropped(void **state)
     assert_int_equal(node_applied(lab_node(&lab, 1)->real), before + 310);
 }
 
-static void test_a_new_token_comes_after_the_queue(void **state)
+static void authenticate(uint64_t conn, const char *token)
+{
+    Pb__Authenticate shown = PB__AUTHENTICATE__INIT;
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    shown.token = codec_binary(codec_text(token));
+    request.op_case = PB__CLIENT_REQUEST__OP_AUTHENTICATE;
+    request.authenticate = &shown;
+    ask(conn, &request);
+}
+
+static void give_token(Pb__AccessChange how, const char *token)
+{
+    struct credential credential = {.has_token = false};
+    Pb__ChangeAccess change = PB__CHANGE_ACCESS__INIT;
+    Pb__Command c = PB__COMMAND__INIT;
+    credential_set_token(&credential, codec_text(token));
+    change.change = how;
+    change.name = (char *)"relay";
+    change.token_hash =
+        codec_binary((struct bytes){credential.token_hash, TOKEN_HASH_BYTES});
+    c.op_case = PB__COMMAND__OP_CHANGE_ACCESS;
+    c.change_access = &change;
+    command(2, &c);
+    lab_settle(&lab);
+    assert_int_equal(clients[2].refused_n, 0);
+}
+
+static void test_only_another_identity_flushes_the_queue(void **state)
 {
     (void)state;
-    Pb__Authenticate token = PB__AUTHENTICATE__INIT;
-    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
-    request.op_case = PB__CLIENT_REQUEST__OP_AUTHENTICATE;
-    request.authenticate = &token;
+    give_token(PB__ACCESS_CHANGE__ACCESS_ADD_IDENTITY, "older");
+    give_token(PB__ACCESS_CHANGE__ACCESS_ADD_TOKEN, "newer");
+    authenticate(1, "older");
     open_sessions(1, 300);
-    ask(1, &request);
+    authenticate(1, "newer");
+    assert_int_equal(unapplied_n(), BULK_N + FEW_N);
+    authenticate(1, "other");
     assert_int_equal(unapplied_n(), 300);
 }
 
@@ -330,7 +359,7 @@ int main(void)
         ON_A_NODE(test_late_commands_are_refused),
         ON_A_NODE(test_slow_commits_leave_a_least_rate),
         ON_A_NODE(test_repeats_of_queued_commands_are_dropped),
-        ON_A_NODE(test_a_new_token_comes_after_the_queue),
+        ON_A_NODE(test_only_another_identity_flushes_the_queue),
         ON_A_NODE(test_a_stopping_node_answers_its_queues),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -197,6 +197,7 @@ static struct watch_env env_of(struct rig *r)
         .horizon = r->horizon,
         .read_tag = RIG_READ_TAG,
         .room_bytes = WATCH_ROOM_BYTES,
+        .looks_max = UINT64_MAX,
     };
 }
 

@@ -168,7 +168,7 @@ static size_t layers_n(void)
 static void await_merge(void)
 {
     for (uint32_t i = 0; i < 60000 && layers_n() > 0; i++) {
-        (void)usleep(1000);
+        (void)usleep(1000); /* tidy: allow sleeps (polls, with a deadline) */
     }
     assert_int_equal(layers_n(), 0);
 }
@@ -257,6 +257,19 @@ static void large_layers_are_merged(void **state)
     expect_walk();
 }
 
+static void so_are_many_deletions(void **state)
+{
+    (void)state;
+    make_a_small_layer();
+    for (uint32_t i = 0; i < rows_n; i += 2) {
+        rows[i].version = 0;
+        store_delete_row(lab.s, key_of(i));
+    }
+    checkpoint();
+    await_merge();
+    expect_walk();
+}
+
 static void so_are_many_layers(void **state)
 {
     (void)state;
@@ -285,7 +298,8 @@ static void and_after_a_start(void **state)
     (void)state;
     make_a_small_layer();
     reopen();
-    checkpoint();
+    lab_append(&lab, 1);
+    lab_commit(&lab);
     await_merge();
     expect_walk();
 }
@@ -335,6 +349,7 @@ int main(void)
         TEST(scattered_changes_write_a_third),
         TEST(neighbours_need_no_layer),
         TEST(large_layers_are_merged),
+        TEST(so_are_many_deletions),
         TEST(so_are_many_layers),
         TEST(so_are_all_when_a_group_is_forgotten),
         TEST(and_after_a_start),

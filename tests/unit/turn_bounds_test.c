@@ -225,10 +225,9 @@ static void test_a_large_lease_is_swept_in_batches(void **state)
     expire_in_batches(1, DUE_SESSIONS_MAX / SWEEP_MAX);
 }
 
-static void test_sweeps_are_slow_while_the_store_lags(void **state)
+static void expire_while_the_store_lags(uint32_t leases_n)
 {
-    (void)state;
-    begin_expiry(1);
+    begin_expiry(leases_n);
     sim_store_set_lags(lab_node(&lab, 1)->store, true);
     lab_settle(&lab);
     const uint64_t first_n = detached();
@@ -237,16 +236,27 @@ static void test_sweeps_are_slow_while_the_store_lags(void **state)
     assert_int_equal(detached() - first_n, 3 * DUE_SESSIONS_MAX);
 }
 
+static void test_sweeps_are_slow_while_the_store_lags(void **state)
+{
+    (void)state;
+    expire_while_the_store_lags(1);
+}
+
+static void test_so_are_small_leases(void **state)
+{
+    (void)state;
+    expire_while_the_store_lags(SESSIONS / SWEEP_MAX);
+}
+
 static void test_small_leases_expire_in_batches(void **state)
 {
     (void)state;
     expire_in_batches(SESSIONS / SWEEP_MAX, DUE_SESSIONS_MAX / SWEEP_MAX);
 }
 
-static void test_watches_count_as_work_of_an_entry(void **state)
+/* As many as the node takes, on connection 2. */
+static void watch_everything(void)
 {
-    (void)state;
-    const uint64_t lease = open_leases(1);
     gather();
     for (uint32_t i = 0; i < lab.options.watches_max; i++) {
         Pb__Watch watch = PB__WATCH__INIT;
@@ -256,6 +266,13 @@ static void test_watches_count_as_work_of_an_entry(void **state)
         ask(2, &request);
     }
     settle();
+}
+
+static void test_watches_count_as_work_of_an_entry(void **state)
+{
+    (void)state;
+    const uint64_t lease = open_leases(1);
+    watch_everything();
     ask_sessions(lease, 1, 500);
     lab_gather(&lab, 1, false);
     while (ids_n == 0) {
@@ -517,6 +534,37 @@ static void open_beside_a_save(size_t backlog_bytes)
     assert_int_equal(counts.sessions, devices_n);
 }
 
+static void test_a_crowd_of_watches_lags_behind_a_sweep(void **state)
+{
+    (void)state;
+    Pb__CloseLease close = PB__CLOSE_LEASE__INIT;
+    Pb__Command c = PB__COMMAND__INIT;
+    close.detach = true;
+    c.op_case = PB__COMMAND__OP_CLOSE_LEASE;
+    c.close_lease = &close;
+    lab.options.bulk_entries = 1024;
+    restart();
+    const uint64_t lease = open_leases_for(1, 60000);
+    ask_sessions(lease, 1, DUE_SESSIONS_MAX);
+    settle();
+    watch_everything();
+    const raft_index before = node_applied(node());
+    gather();
+    command(lease, &c);
+    lab_gather(&lab, 1, false);
+    for (uint32_t i = 0; detached() < DUE_SESSIONS_MAX; i++) {
+        assert_true(i < 10);
+        if (!lab_write(&lab, 1)) {
+            lab_stall(&lab, 1, 0);
+        }
+    }
+    const uint32_t early_n = answers_n[2];
+    lab_settle(&lab);
+    assert_true(2 * early_n < answers_n[2]);
+    assert_int_equal(answers_n[2],
+                     lab.options.watches_max * (node_applied(node()) - before));
+}
+
 static void test_a_snapshot_makes_no_checkpoint_larger(void **state)
 {
     (void)state;
@@ -541,8 +589,10 @@ int main(void)
         ON_A_NODE(test_a_large_lease_is_swept_in_batches),
         ON_A_NODE(test_leases_are_swept_side_by_side),
         ON_A_NODE(test_sweeps_are_slow_while_the_store_lags),
+        ON_A_NODE(test_so_are_small_leases),
         ON_A_NODE(test_small_leases_expire_in_batches),
         ON_A_NODE(test_watches_count_as_work_of_an_entry),
+        ON_A_NODE(test_a_crowd_of_watches_lags_behind_a_sweep),
         ON_A_GROUP(test_contenders_count_as_work_of_an_explanation),
         ON_A_GROUP(test_others_pass_the_pages_of_a_client),
         ON_A_GROUP(test_one_client_cannot_take_all_room_for_pages),
