@@ -168,7 +168,7 @@ static size_t layers_n(void)
 static void await_merge(void)
 {
     for (uint32_t i = 0; i < 60000 && layers_n() > 0; i++) {
-        (void)usleep(1000); /* tidy: allow sleeps (polls, with a deadline) */
+        (void)usleep(1000); /* tidy: sleeps, because it polls */
     }
     assert_int_equal(layers_n(), 0);
 }
