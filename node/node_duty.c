@@ -265,11 +265,10 @@ static void expire_leases(struct node *n)
 }
 
 /* When a network fails, many leases expire together. Proposes the next ones as
- * soon as the last are applied, to end them in time, unless LMDB lags. */
+ * soon as the last are applied, to end them in time. */
 static bool expires_more(const struct node *n)
 {
-    return n->duties.expire_more && n->duties.expiring_n == 0 &&
-           !node_queue_store_lags(n);
+    return n->duties.expire_more && n->duties.expiring_n == 0;
 }
 
 static void expire_applied(struct node *n, raft_index index)

@@ -50,6 +50,7 @@ static void advance_fresh(struct watches *ws, const struct watch_env *env)
 bool watches_pump(struct watches *ws, const struct watch_env *env)
 {
     tell_some_quiet(ws, env);
+    watch_advance_held(ws, env);
     advance_fresh(ws, env);
     for (uint32_t i = 0; i < WATCH_LOOKS_A_PUMP && ws->idle_n < ws->active_n;
          i++) {
@@ -71,5 +72,5 @@ bool watches_pump(struct watches *ws, const struct watch_env *env)
         return true;
     }
     ws->idle_n = 0; /* none can continue until something changes */
-    return ws->quiet_n > 0 || list_first(&ws->fresh) != NULL;
+    return ws->quiet_n > 0 || ws->held_n > 0 || list_first(&ws->fresh) != NULL;
 }

@@ -1,5 +1,6 @@
-/* watch_state.h - the internal state of watches.h, for watches.c (live events),
- * watch_walk.c (state and catching up) and watch_pump.c (whose turn it is). */
+/* watch_state.h - the internal state of watches.h, for watches.c (the table),
+ * watch_publish.c (new events), watch_walk.c (state and catching up) and
+ * watch_pump.c (whose turn it is). */
 #ifndef NODE_EVENTS_WATCH_STATE_H
 #define NODE_EVENTS_WATCH_STATE_H
 
@@ -19,6 +20,7 @@ enum watch_phase {
     WATCH_LIVE,
     WATCH_LAGGING,
     WATCH_READING,
+    WATCH_HELD,
 };
 
 #define WATCH_CHAINS       4096u
@@ -26,7 +28,8 @@ enum watch_phase {
 #define WATCH_LOOKS_A_PUMP 1024u
 #define WATCH_FIRST_STEPS  256u /* of a new watch, before the others' turns */
 #define WATCH_STEP_BYTES   128u /* of a batch count as one more step */
-#define WATCH_CROWD_N      64u  /* so many in one chain are a crowd */
+#define WATCH_STEP_COPIES  8u  /* and so do these events that are only copied */
+#define WATCH_CROWD_N      64u /* so many in one chain are a crowd */
 /* Disk reads that may be pending. All answers are handled in one turn, and the
  * store keeps their memory. */
 #define WATCH_READS_MAX 16u
@@ -57,7 +60,7 @@ struct watch {
     uint32_t next; /* in the hash chain, unless it is catching up */
     uint32_t prev;
     uint32_t conn_next; /* in its connection's hash chain */
-    uint32_t active_at; /* position in `active` + 1; 0: LIVE */
+    uint32_t active_at; /* position in `active` + 1, or 0 */
     struct list_node in_fresh;
     uint8_t kind;
     uint8_t phase;
@@ -78,11 +81,15 @@ struct watches {
     uint32_t n;
     uint64_t serials;
     uint32_t heads[WATCH_CHAINS];
+    uint32_t held_heads[WATCH_CHAINS];
+    uint32_t held_n;
+    uint64_t held_from; /* the first revision that a held watch may lack */
+    uint64_t spent_n;   /* looks since the node last had applied everything */
     uint32_t lengths[WATCH_CHAINS];
     uint32_t crowds_n;
     uint32_t conns[WATCH_CHAINS]; /* chains by connection */
     struct watch *slots;
-    uint32_t *active; /* slots that aren't LIVE */
+    uint32_t *active; /* slots that continue one by one */
     uint32_t active_n;
     struct list fresh; /* those of them that had no step yet */
     uint32_t pump_at;
@@ -95,7 +102,10 @@ struct watches {
     uint64_t looked_n; /* see watches_looked() */
 };
 
-/* Changes the phase and updates `active`. */
+/* Returns the hash chain of watches with the same filter. */
+uint32_t watch_chain_of(enum watch_kind kind, struct bytes namespace_name,
+                        struct bytes group, uint64_t lease);
+/* Changes the phase, and updates `active` and the chains. */
 void watch_phase_set(struct watches *ws, uint32_t slot, enum watch_phase phase);
 /* Sends one part. Returns false if there is no room; then nothing was sent. */
 bool watch_send(const struct watch_env *env, const struct watch *w,
@@ -103,6 +113,8 @@ bool watch_send(const struct watch_env *env, const struct watch *w,
 /* Continues one watch that isn't LIVE. Returns true if it could do more. */
 bool watch_advance(struct watches *ws, const struct watch_env *env,
                    uint32_t slot);
+/* Continues all held watches together, for a limited time. */
+void watch_advance_held(struct watches *ws, const struct watch_env *env);
 void watch_begin_state(struct watches *ws, uint32_t slot, bool reset);
 
 #endif

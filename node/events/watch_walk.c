@@ -335,6 +335,7 @@ bool watch_advance(struct watches *ws, const struct watch_env *env,
     case WATCH_LAGGING:
         return catch_up(ws, env, slot);
     case WATCH_READING:
+    case WATCH_HELD:
     case WATCH_LIVE:
     case WATCH_FREE:
         break;

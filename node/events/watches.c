@@ -6,7 +6,6 @@
 
 #include "node/events/watch_state.h"
 #include "proto/codec.h"
-#include "proto/frame.h"
 #include "session/table/alike.h"
 
 struct watches *watches_new(uint32_t watches_max, uint32_t per_connection_max)
@@ -47,12 +46,11 @@ uint32_t watches_count(const struct watches *ws)
 
 bool watches_lag(const struct watches *ws)
 {
-    return ws->active_n > 0;
+    return ws->active_n > 0 || ws->held_n > 0;
 }
 
-/* Returns the hash chain of watches with the same filter. */
-static uint32_t chain_of(enum watch_kind kind, struct bytes namespace_name,
-                         struct bytes group, uint64_t lease)
+uint32_t watch_chain_of(enum watch_kind kind, struct bytes namespace_name,
+                        struct bytes group, uint64_t lease)
 {
     uint64_t h = XXH3_64bits_withSeed(namespace_name.data, namespace_name.n,
                                       (XXH64_hash_t)kind + 1);
@@ -60,9 +58,6 @@ static uint32_t chain_of(enum watch_kind kind, struct bytes namespace_name,
     h = XXH3_64bits_withSeed(&lease, sizeof lease, h);
     return (uint32_t)(h % WATCH_CHAINS);
 }
-
-/* The field's number in client.proto. */
-#define WATCH_PART_BATCHES 3u
 
 static const struct bytes nothing = {(const uint8_t *)"", 0};
 
@@ -155,16 +150,16 @@ static void set_filter(struct watch *w, const struct asked *asked,
     w->lease = lease;
     if (w->lease != 0) {
         w->kind = WATCH_LEASE;
-        w->chain = chain_of(WATCH_LEASE, nothing, nothing, w->lease);
+        w->chain = watch_chain_of(WATCH_LEASE, nothing, nothing, w->lease);
     } else if (group.n > 0) {
         w->kind = WATCH_GROUP;
-        w->chain = chain_of(WATCH_GROUP, namespace_name, group, 0);
+        w->chain = watch_chain_of(WATCH_GROUP, namespace_name, group, 0);
     } else if (namespace_name.n > 0) {
         w->kind = WATCH_NAMESPACE;
-        w->chain = chain_of(WATCH_NAMESPACE, namespace_name, nothing, 0);
+        w->chain = watch_chain_of(WATCH_NAMESPACE, namespace_name, nothing, 0);
     } else {
         w->kind = WATCH_ALL;
-        w->chain = chain_of(WATCH_ALL, nothing, nothing, 0);
+        w->chain = watch_chain_of(WATCH_ALL, nothing, nothing, 0);
     }
 }
 
@@ -190,32 +185,34 @@ static void unlink_slot(struct watches *ws, uint32_t slot)
     ws->crowds_n -= ws->lengths[w->chain]-- == WATCH_CROWD_N;
 }
 
-/* True if the watch is in its filter's chain. Those that catch up cost new
- * events nothing. A lease's watch is also looked up there. */
-static bool is_chained(const struct watch *w)
+/* Returns the head of the chain in which the watch is; NULL: none. So those
+ * that are behind cost new events nothing. A lease's watch is always in its
+ * chain, because it is looked up there. */
+static uint32_t *head_of(struct watches *ws, const struct watch *w)
 {
-    return w->phase == WATCH_STATE || w->phase == WATCH_LIVE ||
-           (w->kind == WATCH_LEASE && w->phase != WATCH_FREE);
+    if (w->phase == WATCH_HELD) {
+        return &ws->held_heads[w->chain];
+    }
+    const bool listens = w->phase == WATCH_STATE || w->phase == WATCH_LIVE ||
+                         (w->kind == WATCH_LEASE && w->phase != WATCH_FREE);
+    return listens ? &ws->heads[w->chain] : NULL;
 }
 
-static void join_chain(struct watches *ws, uint32_t slot)
+static void join_chain(struct watches *ws, uint32_t *head, uint32_t slot)
 {
     struct watch *w = &ws->slots[slot];
     w->prev = 0;
-    w->next = ws->heads[w->chain];
-    ws->heads[w->chain] = slot;
+    w->next = *head;
+    *head = slot;
     if (w->next != 0) {
         ws->slots[w->next].prev = slot;
     }
 }
 
-static void leave_chain(struct watches *ws, const struct watch *w)
+static void leave_chain(struct watches *ws, uint32_t *head,
+                        const struct watch *w)
 {
-    if (w->prev != 0) {
-        ws->slots[w->prev].next = w->next;
-    } else {
-        ws->heads[w->chain] = w->next;
-    }
+    *(w->prev != 0 ? &ws->slots[w->prev].next : head) = w->next;
     if (w->next != 0) {
         ws->slots[w->next].prev = w->prev;
     }
@@ -269,9 +266,7 @@ static void close_slot(struct watches *ws, uint32_t slot)
 {
     struct watch *w = &ws->slots[slot];
     unlink_slot(ws, slot);
-    watch_phase_set(ws, slot, WATCH_LIVE);
-    leave_chain(ws, w);
-    w->phase = WATCH_FREE;
+    watch_phase_set(ws, slot, WATCH_FREE);
     w->next = ws->free_head;
     ws->free_head = slot;
     ws->n--;
@@ -300,260 +295,39 @@ void watches_close_conn(struct watches *ws, uint64_t conn)
 void watch_phase_set(struct watches *ws, uint32_t slot, enum watch_phase phase)
 {
     struct watch *w = &ws->slots[slot];
-    const bool was_chained = is_chained(w);
+    uint32_t *old_head = head_of(ws, w);
+    ws->held_n -= w->phase == WATCH_HELD;
+    ws->held_n += phase == WATCH_HELD;
     w->phase = (uint8_t)phase;
-    if (is_chained(w) && !was_chained) {
-        join_chain(ws, slot);
-    } else if (was_chained && !is_chained(w)) {
-        leave_chain(ws, w);
-    }
     w->has_state = w->has_state || phase == WATCH_LIVE;
-    if (phase == WATCH_LIVE && w->active_at != 0) {
+    uint32_t *head = head_of(ws, w);
+    if (head != old_head && old_head != NULL) {
+        leave_chain(ws, old_head, w);
+    }
+    if (head != old_head && head != NULL) {
+        join_chain(ws, head, slot);
+    }
+    const bool active = phase == WATCH_STATE || phase == WATCH_LAGGING ||
+                        phase == WATCH_READING;
+    if (!active && w->active_at != 0) {
         uint32_t last = ws->active[--ws->active_n];
         ws->active[w->active_at - 1] = last;
         ws->slots[last].active_at = w->active_at;
         w->active_at = 0;
         list_remove(&w->in_fresh);
-    } else if (phase != WATCH_LIVE && w->active_at == 0) {
+    } else if (active && w->active_at == 0) {
         ws->active[ws->active_n++] = slot;
         w->active_at = ws->active_n;
+        ws->idle_n = 0;
     }
-}
-
-/* --- sending -------------------------------------------------------------- */
-
-static bool is_alike(const char *name, const char *key)
-{
-    uint8_t room[NAME_BYTES_MAX + 1];
-    if (strcmp(name, key) == 0) {
-        return true;
-    }
-    const struct bytes own = alike_key(codec_text(name), room);
-    return own.n == strlen(key) && memcmp(own.data, key, own.n) == 0;
-}
-
-bool watch_matches(const char *namespace_name, const char *group,
-                   uint64_t lease, const Pb__Event *event)
-{
-    if (lease != 0) {
-        return event->lease == lease || event->previous_lease == lease ||
-               event->backup_lease == lease;
-    }
-    if (group[0] != 0 && event->group[0] == 0) {
-        return erasures_is_record_of(event, namespace_name, group);
-    }
-    return (namespace_name[0] == 0 ||
-            is_alike(event->namespace_, namespace_name)) &&
-           (group[0] == 0 || is_alike(event->group, group));
-}
-
-/* True if the watch gets event `e`, the i-th of the batch. */
-static bool watch_takes(const struct watch *w, const struct event *e,
-                        const Pb__EventBatch *batch, uint32_t i)
-{
-    if (!watch_matches(w->namespace_name, w->group, w->lease,
-                       batch->events[i])) {
-        return false;
-    }
-    if (w->phase != WATCH_STATE) {
-        return w->phase == WATCH_LIVE;
-    }
-    /* Until a reset is sent, the client would take the event for the next
-     * one. */
-    if (w->tell_reset || batch->revision <= w->seen) {
-        return false;
-    }
-    /* Groups that the walk hasn't reached are sent later, with their current
-     * state. */
-    return w->kind == WATCH_LEASE
-               ? w->walking > 0
-               : e->group_slot == 0 || e->group_slot <= w->walked ||
-                     e->group_slot == w->walking;
-}
-
-static void hit_chain(struct watches *ws, uint32_t chain, uint32_t i,
-                      const struct event *e, const Pb__EventBatch *batch)
-{
-    for (uint32_t s = ws->heads[chain]; s != 0; s = ws->slots[s].next) {
-        struct watch *w = &ws->slots[s];
-        ws->looked_n++;
-        if (!watch_takes(w, e, batch, i)) {
-            continue;
-        }
-        if (!w->hit) {
-            w->hit = true;
-            memset(w->hits, 0, sizeof w->hits);
-            ws->hits[ws->hits_n++] = s;
-        }
-        w->hits[i / 64] |= 1ull << (i % 64);
-    }
-}
-
-/* The chains of the watches that get all events of a group. */
-#define GROUP_CHAINS_N 3u
-static void chains_of_group(struct bytes namespace_name, struct bytes group,
-                            uint32_t out[GROUP_CHAINS_N])
-{
-    uint8_t rooms[2][NAME_BYTES_MAX + 1];
-    const struct bytes key = alike_key(namespace_name, rooms[0]);
-    out[0] = chain_of(WATCH_ALL, nothing, nothing, 0);
-    out[1] = chain_of(WATCH_NAMESPACE, key, nothing, 0);
-    out[2] = chain_of(WATCH_GROUP, key, alike_key(group, rooms[1]), 0);
-}
-
-bool watches_are_crowded(const struct watches *ws)
-{
-    return ws->crowds_n > 0;
-}
-
-uint32_t watches_audience(const struct watches *ws, struct bytes namespace_name,
-                          struct bytes group)
-{
-    uint32_t chains[GROUP_CHAINS_N];
-    chains_of_group(namespace_name, group, chains);
-    return ws->lengths[chains[0]] + ws->lengths[chains[1]] +
-           ws->lengths[chains[2]];
-}
-
-static void hit_event(struct watches *ws, uint32_t i, const struct event *e,
-                      const Pb__EventBatch *batch)
-{
-    uint32_t chains[GROUP_CHAINS_N + 3];
-    uint32_t n = GROUP_CHAINS_N;
-    chains_of_group(e->namespace_name, e->group, chains);
-    const uint64_t leases[] = {e->lease, e->previous_lease, e->backup_lease};
-    for (uint32_t l = 0; l < countof(leases); l++) {
-        if (leases[l] != 0) {
-            chains[n++] = chain_of(WATCH_LEASE, nothing, nothing, leases[l]);
-        }
-    }
-    for (uint32_t c = 0; c < n; c++) {
-        bool seen = false;
-        for (uint32_t before = 0; before < c; before++) {
-            seen = seen || chains[before] == chains[c];
-        }
-        if (!seen) {
-            hit_chain(ws, chains[c], i, e, batch);
-        }
-    }
-}
-
-bool watch_send(const struct watch_env *env, const struct watch *w,
-                Pb__WatchPart *part, uint64_t revision)
-{
-    Pb__ClientMessage m = PB__CLIENT_MESSAGE__INIT;
-    m.version = PROTOCOL_VERSION;
-    m.id = w->id;
-    m.revision = revision;
-    m.result_case = PB__CLIENT_MESSAGE__RESULT_WATCH;
-    part->revision = revision;
-    m.watch = part;
-    ASSERT(env->frame_bytes >= FRAME_CLIENT_BYTES_MAX);
-    size_t n = codec_encode(&m.base, env->frame, FRAME_CLIENT_BYTES_MAX);
-    return n > 0 && transport_send(env->transport, w->conn,
-                                   (struct bytes){env->frame, n});
-}
-
-/* Encodes a batch once for all watches that get all of its events, as a field
- * of their messages. It is stored after the frame being built. No bytes: it
- * doesn't fit into a frame. */
-static struct bytes encode_batch(const struct watch_env *env,
-                                 const Pb__EventBatch *batch)
-{
-    uint8_t *at = env->frame + FRAME_CLIENT_BYTES_MAX;
-    size_t room = env->frame_bytes - FRAME_CLIENT_BYTES_MAX;
-    Pb__EventBatch *batches[] = {(Pb__EventBatch *)(uintptr_t)batch};
-    Pb__WatchPart part = PB__WATCH_PART__INIT;
-    part.batches = batches;
-    part.n_batches = 1;
-    size_t n = codec_encode(&part.base, at, room);
-    /* The field's number takes one byte, which is added again later. */
-    return n == 0 ? (struct bytes){NULL, 0} : (struct bytes){at + 1, n - 1};
-}
-
-/* Sends the events of a revision that match the watch. If all do, uses the
- * encoded batch. */
-static bool send_hits(const struct watch_env *env, const struct watch *w,
-                      const Pb__EventBatch *batch, struct bytes *encoded)
-{
-    Pb__Event *list[EVENTS_MAX];
-    Pb__EventBatch mine = PB__EVENT_BATCH__INIT;
-    mine.revision = batch->revision;
-    mine.events = list;
-    for (size_t i = 0; i < batch->n_events; i++) {
-        if ((w->hits[i / 64] >> (i % 64)) & 1) {
-            list[mine.n_events++] = batch->events[i];
-        }
-    }
-    Pb__EventBatch *batches[] = {&mine};
-    Pb__WatchPart part = PB__WATCH_PART__INIT;
-    if (mine.n_events == batch->n_events && encoded->n == 0) {
-        *encoded = encode_batch(env, batch);
-    }
-    /* The encoder treats encoded bytes as an unknown field. */
-    ProtobufCMessageUnknownField whole = {
-        .tag = WATCH_PART_BATCHES,
-        .wire_type = PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED,
-        .len = encoded->n,
-        .data = (uint8_t *)(uintptr_t)encoded->data};
-    if (mine.n_events == batch->n_events && encoded->n > 0) {
-        part.base.n_unknown_fields = 1;
-        part.base.unknown_fields = &whole;
-    } else {
-        part.batches = batches;
-        part.n_batches = 1;
-    }
-    return watch_send(env, w, &part, batch->revision);
-}
-
-static void tell(struct watches *ws, const struct watch_env *env, uint32_t slot,
-                 const Pb__EventBatch *batch, struct bytes *encoded)
-{
-    struct watch *w = &ws->slots[slot];
-    const bool waits = ws->looked_n > env->looks_max &&
-                       w->phase == WATCH_LIVE && w->kind != WATCH_LEASE &&
-                       ws->lengths[w->chain] >= WATCH_CROWD_N;
-    if (!waits && send_hits(env, w, batch, encoded)) {
-        w->next_revision = batch->revision + 1;
-        return;
-    }
-    if (w->phase == WATCH_STATE) {
-        watch_begin_state(ws, slot, true);
-    } else {
-        w->next_revision = batch->revision;
-        watch_phase_set(ws, slot, WATCH_LAGGING);
-    }
-}
-
-void watches_publish(struct watches *ws, const struct watch_env *env,
-                     const struct event *events, const Pb__EventBatch *batch)
-{
-    ws->hits_n = 0;
-    ws->looked_n = 0;
-    if (ws->n == 0) {
-        return;
-    }
-    ASSERT(batch->n_events <= EVENTS_MAX);
-    struct bytes encoded = {NULL, 0};
-    for (uint32_t i = 0; i < batch->n_events; i++) {
-        hit_event(ws, i, &events[i], batch);
-    }
-    for (uint32_t h = 0; h < ws->hits_n; h++) {
-        ws->slots[ws->hits[h]].hit = false;
-        tell(ws, env, ws->hits[h], batch, &encoded);
-    }
-}
-
-uint64_t watches_looked(const struct watches *ws)
-{
-    return ws->looked_n;
 }
 
 /* Returns 0 if there is none. */
 static uint32_t find_lease(const struct watches *ws, uint64_t conn,
                            uint64_t lease)
 {
-    uint32_t s = ws->heads[chain_of(WATCH_LEASE, nothing, nothing, lease)];
+    uint32_t s =
+        ws->heads[watch_chain_of(WATCH_LEASE, nothing, nothing, lease)];
     while (s != 0 &&
            (ws->slots[s].conn != conn || ws->slots[s].lease != lease)) {
         s = ws->slots[s].next;

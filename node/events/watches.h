@@ -2,6 +2,7 @@
  * or duplicates, from any node.
  *
  *    open(from 0) --> STATE --> LIVE --output full--> LAGGING --> LIVE
+ *    LIVE --a crowd, too much work--> HELD --> LIVE, or LAGGING
  *    open(revision) --> LAGGING --older than memory--> READING (disk)
  *    READING, LAGGING --revision no longer kept--> STATE, with `reset`
  *
@@ -9,8 +10,11 @@
  * meanwhile are sent only for groups that were sent, at least in part: the
  * others follow with their current state. So at `synced` the client has the
  * state of that revision. A slow watch isn't dropped: it lags, and continues
- * from its position when there is room. Crowds of watches with one filter also
- * lag if their events would hold up the log, as when a large lease ends.
+ * from its position when there is room.
+ *
+ * Dozens of watches with one filter are a crowd. If its events would hold up
+ * the log, as when a large lease ends, it is HELD. Held watches catch up
+ * together, so that each batch is decoded once.
  *
  * Events of a forgotten group have lost their names (erasures.h), so a client
  * can't apply them to its state. A watch that would catch up over one gets
@@ -57,9 +61,10 @@ struct watch_env {
     uint64_t read_tag; /* tag for store reads; the watch's slot is added */
     /* WATCH_ROOM_BYTES, unless names are known to be short */
     uint64_t room_bytes;
-    /* If an entry needs more (watches_looked), crowds of watches lag. */
+    /* Crowds are held after so many looks (watches_looked) while `behind`. */
     uint64_t looks_max;
-    bool alone; /* we hear no leader: a new watch is told at once */
+    bool behind; /* committed entries wait to be applied */
+    bool alone;  /* we hear no leader: a new watch is told at once */
 };
 
 /* Returns NULL if memory is short. */

@@ -11,14 +11,11 @@
 #define APPLY_COST_BYTES 512u /* of data cost as much as a small entry */
 #define APPLY_COST_LOOKS 16u  /* and so do these steps of a search */
 #define APPLY_READ_BYTES (1u << 20)
-/* Bulk is limited by its watches (node_queue.h), and stays below this. So they
- * keep up with it. */
+/* Bulk is limited by its watches (node_queue.h), and stays below this. */
 #define LOOKS_A_BULK_ENTRY 96u
 
 struct watch_env node_watch_env(struct node *n)
 {
-    const raft_index commit = raft_commit(n->raft);
-    const uint64_t waiting_n = commit > n->applied ? commit - n->applied : 0;
     return (struct watch_env){
         .transport = n->transport,
         .store = n->store,
@@ -34,8 +31,8 @@ struct watch_env node_watch_env(struct node *n)
         .horizon = max_u64(node_events_from(n), n->options.floor + 1),
         .read_tag = TAG(TAG_WATCH, 0),
         .room_bytes = n->options.watch_room_bytes,
-        .looks_max = LOOKS_A_BULK_ENTRY * (uint64_t)n->options.bulk_entries /
-                     (waiting_n + 1),
+        .looks_max = LOOKS_A_BULK_ENTRY * (uint64_t)n->options.bulk_entries,
+        .behind = n->applied < raft_commit(n->raft),
         .alone = turn_is_alone(n),
     };
 }

@@ -151,6 +151,7 @@ void rig_init(struct rig *r, const struct registry_limits *limits,
     arena_init(&r->decode, malloc(8u << 20), 8u << 20);
     r->frame = malloc(2u << 20);
     r->horizon = 1;
+    r->looks_max = UINT64_MAX;
     for (uint32_t i = 0; i < RIG_CLIENTS_MAX; i++) {
         r->clients[i].takes = true;
         r->clients[i].room = RIG_ROOM_FULL;
@@ -197,7 +198,8 @@ static struct watch_env env_of(struct rig *r)
         .horizon = r->horizon,
         .read_tag = RIG_READ_TAG,
         .room_bytes = WATCH_ROOM_BYTES,
-        .looks_max = UINT64_MAX,
+        .looks_max = r->looks_max,
+        .behind = true,
     };
 }
 

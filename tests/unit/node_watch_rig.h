@@ -45,6 +45,7 @@ struct rig {
     struct arena decode;
     uint8_t *frame;
     uint64_t horizon;
+    uint64_t looks_max;
     struct rig_client clients[RIG_CLIENTS_MAX];
     /* Gets a copy of each message to clients; may be NULL. */
     void (*tap)(void *arg, uint32_t client, const Pb__ClientMessage *m);

@@ -358,6 +358,57 @@ static void test_reset_of_all(void **state)
     rig_fini(r);
 }
 
+/* --- crowds --------------------------------------------------------------- */
+
+static void allow_crowds(struct rig *r, uint64_t looks_max)
+{
+    watches_free(r->ws);
+    r->ws = watches_new(1024, 1024);
+    r->looks_max = looks_max;
+}
+
+static void add_crowd(struct rig *r, uint32_t client, struct rig_filter f,
+                      uint32_t n)
+{
+    uint32_t reason = 0;
+    for (uint32_t i = 0; i < n; i++) {
+        assert_int_equal(rig_try_watch(r, client, 101 + i, f, &reason),
+                         BATON_OK);
+    }
+}
+
+static void test_a_held_crowd_catches_up_beside_other_load(void **state)
+{
+    const struct rig_filter f = {.namespace_name = "quiet"};
+    struct rig *r = *state;
+    rig_init(r, &rig_many, 1u << 20);
+    allow_crowds(r, 1000);
+    const uint64_t l = rig_lease(r, 1);
+    struct rig_client *c = rig_watch(r, 0, f);
+    add_crowd(r, 0, f, 999);
+    rig_settle(r);
+    c->room = UINT32_MAX;
+    c->others = 0;
+    (void)rig_quick_session(r, l, "quiet/g/d/first");
+    (void)rig_quick_session(r, l, "busy/g/d/first");
+    for (uint32_t i = 0; i < 20; i++) {
+        rig_quick_close(r, l, rig_quick_session(r, l, "quiet/g/d/t"));
+    }
+    assert_int_equal(c->batches, 0);
+    uint32_t pumps_n = 0;
+    do {
+        assert_true(++pumps_n < 10);
+        for (uint32_t i = 0; i < 100; i++) {
+            rig_quick_close(r, l, rig_quick_session(r, l, "busy/g/d/t"));
+        }
+    } while (rig_pump(r));
+    assert_true(pumps_n > 3);
+    assert_false(watches_lag(r->ws));
+    assert_int_equal(c->batches, 41);
+    assert_int_equal(c->others, 41 * 999);
+    rig_fini(r);
+}
+
 /* --- random changes ------------------------------------------------------- */
 
 static uint32_t next_random(uint32_t *x)
@@ -393,9 +444,14 @@ static void run_seed(struct rig *r, uint32_t seed)
     uint32_t open_n = 0;
     uint32_t x = seed;
     rig_init(r, NULL, 1u << (12 + seed % 6));
+    const bool crowds = seed > 12;
+    if (crowds) {
+        allow_crowds(r, 500);
+    }
     uint64_t l = rig_lease(r, 1);
     for (uint32_t i = 0; i < 8; i++) {
         (void)rig_watch(r, i, filters[i % countof(filters)]);
+        add_crowd(r, i, filters[i % countof(filters)], crowds ? 32 : 0);
     }
     for (int step = 0; step < 600; step++) {
         uint32_t what = next_random(&x) % 20;
@@ -422,6 +478,7 @@ static void run_seed(struct rig *r, uint32_t seed)
     }
     /* The watches have caught up, so the next event is sent at once. */
     uint32_t before = r->clients[0].batches;
+    r->looks_max = UINT64_MAX;
     change(r, l, open, &open_n, &x);
     assert_int_equal(r->clients[0].batches, before + 1);
     rig_fini(r);
@@ -429,7 +486,7 @@ static void run_seed(struct rig *r, uint32_t seed)
 
 static void test_random(void **state)
 {
-    for (uint32_t seed = 1; seed <= 12; seed++) {
+    for (uint32_t seed = 1; seed <= 24; seed++) {
         run_seed(*state, seed);
     }
 }
@@ -450,6 +507,7 @@ int main(void)
         cmocka_unit_test(test_closed_watch_gets_nothing),
         cmocka_unit_test(test_answer_for_one_that_left),
         cmocka_unit_test(test_reset_of_all),
+        cmocka_unit_test(test_a_held_crowd_catches_up_beside_other_load),
         cmocka_unit_test(test_random),
     };
     return cmocka_run_group_tests(tests, rig_make, rig_drop);

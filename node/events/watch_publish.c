@@ -1,0 +1,343 @@
+/* Sends the events of an entry to the watches that get them: at once, or to
+ * crowds later, if that would hold up the log. */
+#include <string.h>
+
+#include "node/events/watch_state.h"
+#include "proto/codec.h"
+#include "proto/frame.h"
+#include "session/table/alike.h"
+
+/* While crowds are held, their commands in bulk count so many times as much. */
+#define HELD_TIMES 8u
+
+/* The field's number in client.proto. */
+#define WATCH_PART_BATCHES 3u
+
+static const struct bytes nothing = {(const uint8_t *)"", 0};
+
+static bool is_alike(const char *name, const char *key)
+{
+    uint8_t room[NAME_BYTES_MAX + 1];
+    if (strcmp(name, key) == 0) {
+        return true;
+    }
+    const struct bytes own = alike_key(codec_text(name), room);
+    return own.n == strlen(key) && memcmp(own.data, key, own.n) == 0;
+}
+
+bool watch_matches(const char *namespace_name, const char *group,
+                   uint64_t lease, const Pb__Event *event)
+{
+    if (lease != 0) {
+        return event->lease == lease || event->previous_lease == lease ||
+               event->backup_lease == lease;
+    }
+    if (group[0] != 0 && event->group[0] == 0) {
+        return erasures_is_record_of(event, namespace_name, group);
+    }
+    return (namespace_name[0] == 0 ||
+            is_alike(event->namespace_, namespace_name)) &&
+           (group[0] == 0 || is_alike(event->group, group));
+}
+
+/* True if the watch gets event `e`, the i-th of the batch. */
+static bool watch_takes(const struct watch *w, const struct event *e,
+                        const Pb__EventBatch *batch, uint32_t i)
+{
+    if (!watch_matches(w->namespace_name, w->group, w->lease,
+                       batch->events[i])) {
+        return false;
+    }
+    if (w->phase == WATCH_HELD) {
+        return batch->revision >= w->next_revision;
+    }
+    if (w->phase != WATCH_STATE) {
+        return w->phase == WATCH_LIVE;
+    }
+    /* Until a reset is sent, the client would take the event for the next
+     * one. */
+    if (w->tell_reset || batch->revision <= w->seen) {
+        return false;
+    }
+    /* Groups that the walk hasn't reached are sent later, with their current
+     * state. */
+    return w->kind == WATCH_LEASE
+               ? w->walking > 0
+               : e->group_slot == 0 || e->group_slot <= w->walked ||
+                     e->group_slot == w->walking;
+}
+
+static void hit_chain(struct watches *ws, uint32_t head, uint32_t i,
+                      const struct event *e, const Pb__EventBatch *batch)
+{
+    for (uint32_t s = head; s != 0; s = ws->slots[s].next) {
+        struct watch *w = &ws->slots[s];
+        ws->looked_n++;
+        if (!watch_takes(w, e, batch, i)) {
+            continue;
+        }
+        if (!w->hit) {
+            w->hit = true;
+            memset(w->hits, 0, sizeof w->hits);
+            ws->hits[ws->hits_n++] = s;
+        }
+        w->hits[i / 64] |= 1ull << (i % 64);
+    }
+}
+
+/* The chains of the watches that get all events of a group. */
+#define GROUP_CHAINS_N 3u
+static void chains_of_group(struct bytes namespace_name, struct bytes group,
+                            uint32_t out[GROUP_CHAINS_N])
+{
+    uint8_t rooms[2][NAME_BYTES_MAX + 1];
+    const struct bytes key = alike_key(namespace_name, rooms[0]);
+    out[0] = watch_chain_of(WATCH_ALL, nothing, nothing, 0);
+    out[1] = watch_chain_of(WATCH_NAMESPACE, key, nothing, 0);
+    out[2] = watch_chain_of(WATCH_GROUP, key, alike_key(group, rooms[1]), 0);
+}
+
+bool watches_are_crowded(const struct watches *ws)
+{
+    return ws->crowds_n > 0;
+}
+
+uint32_t watches_audience(const struct watches *ws, struct bytes namespace_name,
+                          struct bytes group)
+{
+    uint32_t chains[GROUP_CHAINS_N];
+    chains_of_group(namespace_name, group, chains);
+    return (ws->held_n > 0 ? HELD_TIMES : 1) *
+           (ws->lengths[chains[0]] + ws->lengths[chains[1]] +
+            ws->lengths[chains[2]]);
+}
+
+static void hit_event(struct watches *ws, const uint32_t *heads, uint32_t i,
+                      const struct event *e, const Pb__EventBatch *batch)
+{
+    uint32_t chains[GROUP_CHAINS_N + 3];
+    uint32_t n = GROUP_CHAINS_N;
+    chains_of_group(e->namespace_name, e->group, chains);
+    const uint64_t leases[] = {e->lease, e->previous_lease, e->backup_lease};
+    for (uint32_t l = 0; l < countof(leases); l++) {
+        if (leases[l] != 0) {
+            chains[n++] =
+                watch_chain_of(WATCH_LEASE, nothing, nothing, leases[l]);
+        }
+    }
+    for (uint32_t c = 0; c < n; c++) {
+        bool seen = false;
+        for (uint32_t before = 0; before < c; before++) {
+            seen = seen || chains[before] == chains[c];
+        }
+        if (!seen) {
+            hit_chain(ws, heads[chains[c]], i, e, batch);
+        }
+    }
+}
+
+bool watch_send(const struct watch_env *env, const struct watch *w,
+                Pb__WatchPart *part, uint64_t revision)
+{
+    Pb__ClientMessage m = PB__CLIENT_MESSAGE__INIT;
+    m.version = PROTOCOL_VERSION;
+    m.id = w->id;
+    m.revision = revision;
+    m.result_case = PB__CLIENT_MESSAGE__RESULT_WATCH;
+    part->revision = revision;
+    m.watch = part;
+    ASSERT(env->frame_bytes >= FRAME_CLIENT_BYTES_MAX);
+    size_t n = codec_encode(&m.base, env->frame, FRAME_CLIENT_BYTES_MAX);
+    return n > 0 && transport_send(env->transport, w->conn,
+                                   (struct bytes){env->frame, n});
+}
+
+/* Encodes a batch once for all watches that get all of its events, as a field
+ * of their messages. It is stored after the frame being built. No bytes: it
+ * doesn't fit into a frame. */
+static struct bytes encode_batch(const struct watch_env *env,
+                                 const Pb__EventBatch *batch)
+{
+    uint8_t *at = env->frame + FRAME_CLIENT_BYTES_MAX;
+    size_t room = env->frame_bytes - FRAME_CLIENT_BYTES_MAX;
+    Pb__EventBatch *batches[] = {(Pb__EventBatch *)(uintptr_t)batch};
+    Pb__WatchPart part = PB__WATCH_PART__INIT;
+    part.batches = batches;
+    part.n_batches = 1;
+    size_t n = codec_encode(&part.base, at, room);
+    /* The field's number takes one byte, which is added again later. */
+    return n == 0 ? (struct bytes){NULL, 0} : (struct bytes){at + 1, n - 1};
+}
+
+/* Sends the events of a revision that match the watch. If all do, uses the
+ * encoded batch. */
+static bool send_hits(const struct watch_env *env, const struct watch *w,
+                      const Pb__EventBatch *batch, struct bytes *encoded)
+{
+    Pb__Event *list[EVENTS_MAX];
+    Pb__EventBatch mine = PB__EVENT_BATCH__INIT;
+    mine.revision = batch->revision;
+    mine.events = list;
+    for (size_t i = 0; i < batch->n_events; i++) {
+        if ((w->hits[i / 64] >> (i % 64)) & 1) {
+            list[mine.n_events++] = batch->events[i];
+        }
+    }
+    Pb__EventBatch *batches[] = {&mine};
+    Pb__WatchPart part = PB__WATCH_PART__INIT;
+    if (mine.n_events == batch->n_events && encoded->n == 0) {
+        *encoded = encode_batch(env, batch);
+    }
+    /* The encoder treats encoded bytes as an unknown field. */
+    ProtobufCMessageUnknownField whole = {
+        .tag = WATCH_PART_BATCHES,
+        .wire_type = PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED,
+        .len = encoded->n,
+        .data = (uint8_t *)(uintptr_t)encoded->data};
+    if (mine.n_events == batch->n_events && encoded->n > 0) {
+        part.base.n_unknown_fields = 1;
+        part.base.unknown_fields = &whole;
+    } else {
+        part.batches = batches;
+        part.n_batches = 1;
+    }
+    return watch_send(env, w, &part, batch->revision);
+}
+
+static void tell(struct watches *ws, const struct watch_env *env, uint32_t slot,
+                 const Pb__EventBatch *batch, struct bytes *encoded)
+{
+    struct watch *w = &ws->slots[slot];
+    if (send_hits(env, w, batch, encoded)) {
+        w->next_revision = batch->revision + 1;
+        return;
+    }
+    if (w->phase == WATCH_STATE) {
+        watch_begin_state(ws, slot, true);
+    } else {
+        w->next_revision = batch->revision;
+        watch_phase_set(ws, slot, WATCH_LAGGING);
+    }
+}
+
+static bool may_hold(const struct watches *ws, const struct watch *w)
+{
+    return w->phase == WATCH_LIVE && w->kind != WATCH_LEASE &&
+           ws->lengths[w->chain] >= WATCH_CROWD_N;
+}
+
+void watches_publish(struct watches *ws, const struct watch_env *env,
+                     const struct event *events, const Pb__EventBatch *batch)
+{
+    ws->hits_n = 0;
+    ws->looked_n = 0;
+    if (ws->n == 0) {
+        return;
+    }
+    ASSERT(batch->n_events <= EVENTS_MAX);
+    struct bytes encoded = {NULL, 0};
+    for (uint32_t i = 0; i < batch->n_events; i++) {
+        hit_event(ws, ws->heads, i, &events[i], batch);
+    }
+    ws->spent_n += ws->looked_n;
+    ws->held_from = ws->held_n == 0 ? batch->revision : ws->held_from;
+    for (uint32_t h = 0; h < ws->hits_n; h++) {
+        struct watch *w = &ws->slots[ws->hits[h]];
+        w->hit = false;
+        if (ws->spent_n > env->looks_max && may_hold(ws, w)) {
+            w->next_revision = batch->revision;
+            watch_phase_set(ws, ws->hits[h], WATCH_HELD);
+        } else {
+            tell(ws, env, ws->hits[h], batch, &encoded);
+        }
+    }
+}
+
+uint64_t watches_looked(const struct watches *ws)
+{
+    return ws->looked_n;
+}
+
+/* --- held watches --------------------------------------------------------- */
+
+static void end_hold(struct watches *ws, enum watch_phase phase)
+{
+    for (uint32_t s = 1; s <= ws->high; s++) {
+        struct watch *w = &ws->slots[s];
+        if (w->phase == WATCH_HELD) {
+            w->next_revision = max_u64(w->next_revision, ws->held_from);
+            watch_phase_set(ws, s, phase);
+        }
+    }
+    ws->spent_n = 0;
+}
+
+/* NULL: it has events of a forgotten group, whose names find no chain. */
+static const Pb__EventBatch *decode(const struct watch_env *env,
+                                    struct bytes encoded)
+{
+    arena_reset(env->arena);
+    Pb__EventBatch *batch = codec_decode_event_batch(encoded, env->arena);
+    ASSERT(batch != NULL);
+    (void)erasures_apply(env->erasures, batch);
+    for (size_t i = 0; i < batch->n_events; i++) {
+        if (erasures_is_erased(batch->events[i]) ||
+            batch->events[i]->kind == PB__EVENT_KIND__GROUP_FORGOTTEN) {
+            return NULL;
+        }
+    }
+    return batch;
+}
+
+/* Returns false if the steps didn't suffice for all that get the batch. */
+static bool tell_held(struct watches *ws, const struct watch_env *env,
+                      const Pb__EventBatch *batch)
+{
+    const uint32_t steps_each =
+        1 + (uint32_t)batch->n_events / WATCH_STEP_COPIES;
+    struct bytes encoded = {NULL, 0};
+    bool all = true;
+    ws->hits_n = 0;
+    for (uint32_t i = 0; i < batch->n_events; i++) {
+        const struct event e = {.namespace_name =
+                                    codec_text(batch->events[i]->namespace_),
+                                .group = codec_text(batch->events[i]->group)};
+        hit_event(ws, ws->held_heads, i, &e, batch);
+    }
+    for (uint32_t h = 0; h < ws->hits_n; h++) {
+        ws->slots[ws->hits[h]].hit = false;
+        all = all && ws->steps > 0;
+        if (all) {
+            tell(ws, env, ws->hits[h], batch, &encoded);
+            ws->steps -= (uint32_t)min_u64(ws->steps, steps_each);
+        }
+    }
+    ws->steps -= (uint32_t)min_u64(ws->steps, steps_each);
+    return all;
+}
+
+void watch_advance_held(struct watches *ws, const struct watch_env *env)
+{
+    ws->spent_n = env->behind ? ws->spent_n : 0;
+    /* Twice a turn's entries, so that it catches up beside other load. */
+    ws->steps = 2 * WATCH_STEPS_A_PUMP;
+    while (ws->held_n > 0 && ws->steps > 0) {
+        const Pb__EventBatch *batch = NULL;
+        uint64_t revision = 0;
+        struct bytes encoded;
+        if (ws->held_from >= history_from(env->history)) {
+            if (!history_get(env->history, ws->held_from, &revision,
+                             &encoded)) {
+                ws->held_from = env->applied + 1;
+                end_hold(ws, WATCH_LIVE);
+                return;
+            }
+            batch = decode(env, encoded);
+        }
+        if (batch == NULL) {
+            end_hold(ws, WATCH_LAGGING);
+        } else if (tell_held(ws, env, batch)) {
+            ws->held_from = revision + 1;
+        }
+    }
+}
