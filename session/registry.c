@@ -8,9 +8,10 @@
 #include "session/table/state.h"
 #include "session/table/table.h"
 
-/* A checkpoint writes all changed rows in one turn and one transaction. So many
- * take up to 3 ms if they are scattered over a million sessions. */
-#define DIRTY_MAX 2048u
+/* A checkpoint writes all changed rows in one turn. So many new ones take 2 to
+ * 5 ms. Old objects are scattered over the memory, and count several times. */
+#define DIRTY_MAX       8192u
+#define DIRTY_OLD_TIMES 4u
 /* The same for the bytes of new versions and messages, and of states. */
 #define UNWRITTEN_BYTES_MAX (1u << 20)
 /* A walk over fewer contenders costs no more than keeping an index. */
@@ -294,7 +295,7 @@ bool registry_needs_checkpoint(const struct registry *r)
 
 bool registry_wants_checkpoint(const struct registry *r)
 {
-    return r->dirty_n >= DIRTY_MAX ||
+    return r->dirty_n + (DIRTY_OLD_TIMES - 1) * r->dirty_old_n >= DIRTY_MAX ||
            r->shared.unwritten_bytes >= UNWRITTEN_BYTES_MAX ||
            r->unwritten_state_bytes >= UNWRITTEN_BYTES_MAX ||
            registry_is_crowded(r);

@@ -429,5 +429,6 @@ void registry_check(const struct registry *r)
     }
     ASSERT(deleted == r->deleted_n);
     ASSERT(dirty == r->dirty_n);
+    ASSERT(r->dirty_old_n <= r->dirty_n);
     check_sums(r, &sums);
 }

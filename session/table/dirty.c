@@ -18,6 +18,7 @@ void dirty_mark(struct registry *r, enum object_kind kind, slot s)
         ASSERT(o->dirty_next == 0);
         r->dirty_last[kind] = s;
         r->dirty_n++;
+        r->dirty_old_n += o->row_hash != 0;
     }
 }
 

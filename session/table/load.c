@@ -444,6 +444,7 @@ static bool make_clean(struct registry *r)
             }
         }
     }
+    r->dirty_old_n = 0;
     r->cluster_dirty = false;
     return true;
 }

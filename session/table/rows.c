@@ -384,6 +384,7 @@ static bool walk_object(struct registry *r, enum object_kind kind,
     o->dirty_next = 0;
     o->flags &= (uint16_t)~FLAG_DIRTY;
     bool had_row = o->row_hash != 0;
+    r->dirty_old_n -= had_row;
     r->hash -= o->row_hash;
     if ((o->flags & FLAG_DELETED) != 0) {
         if (had_row) {

@@ -76,6 +76,7 @@ struct registry {
     slot dirty_last[OBJECT_KINDS];
     slot walked_deleted; /* head of a list, within one walk of the rows */
     uint32_t dirty_n;
+    uint32_t dirty_old_n;           /* those of them that have a row */
     uint64_t unwritten_state_bytes; /* of hand-offs since the last checkpoint */
     uint32_t deleted_n; /* deleted objects that wait for a checkpoint */
     struct pool scope_extras;

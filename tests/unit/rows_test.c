@@ -385,11 +385,18 @@ static void test_many_changes_want_a_checkpoint(void **state)
     k.unchecked = true;
     uint64_t lease = kit_lease(&k, 1, "relay");
     /* Each session has a new group and a new device. */
-    for (uint32_t n = 0; n < 690; n++) {
+    for (uint32_t n = 0; n < 2750; n++) {
         char path[64];
-        assert_true(n > 620 || !registry_wants_checkpoint(k.r));
+        assert_true(n > 2500 || !registry_wants_checkpoint(k.r));
         (void)snprintf(path, sizeof path, "ns/g%u/d/t", n);
         (void)kit_session(&k, lease, path, 0);
+    }
+    assert_true(registry_wants_checkpoint(k.r));
+    (void)walk(&k);
+    /* Objects that have a row count more. */
+    for (uint32_t n = 0; n < 690; n++) {
+        assert_true(n > 620 || !registry_wants_checkpoint(k.r));
+        (void)kit_close(&k, lease, lease + 1 + n, 0);
     }
     assert_true(registry_wants_checkpoint(k.r));
     (void)walk(&k);
