@@ -10,6 +10,10 @@
 #define REFUSAL_BYTES     480u
 #define LOG_REFUSAL_MS    1000u
 #define RECORD_LOOK_BYTES 16u /* or a watch; see SESSION_LOOK_BYTES */
+/* With so many leases, a list of identities takes milliseconds of one turn.
+ * Other requests need several turns, so the next list must wait. */
+#define LIST_LEASES_MANY 16384u
+#define LIST_EVERY_MS    100u
 
 /* --- callers -------------------------------------------------------------- */
 
@@ -403,13 +407,22 @@ void node_access_describe(struct node *n, uint64_t conn,
     _Static_assert(ARENA_ANSWER_BYTES >= ACCESS_PAGE_BYTES, "a page fits");
     Pb__ClientMessage m;
     Pb__AccessResult result;
+    const bool lists =
+        request->get_access->all && request->get_access->cursor == 0;
+    if (lists && n->now_ms < n->gate.lists_ms) {
+        answer_refuse(n, conn, request->id,
+                      (struct refusal){BATON_BUSY, REASON_NONE, 0});
+        return;
+    }
     arena_reset(&n->answer);
     access_describe(n->registry, &n->gate.now->credential, request->get_access,
                     &n->answer, &result);
-    if (request->get_access->all && request->get_access->cursor == 0) {
+    if (lists) {
         /* It looked for strangers among all leases. */
-        turn_worked(n, (uint64_t)registry_lease_slots(n->registry) *
-                           SESSION_LOOK_BYTES);
+        const uint64_t leases_n = registry_lease_slots(n->registry);
+        turn_worked(n, leases_n * SESSION_LOOK_BYTES);
+        n->gate.lists_ms =
+            leases_n < LIST_LEASES_MANY ? 0 : n->now_ms + LIST_EVERY_MS;
     }
     turn_worked(n, (uint64_t)access_slots(n->registry) * RECORD_LOOK_BYTES);
     result.without_secret = request->get_access->all && !n->options.has_secret;

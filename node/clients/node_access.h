@@ -38,6 +38,7 @@ struct gate {
     struct caller *now;  /* of the request being handled */
     uint64_t rules;      /* access_rules() when `generation` last rose */
     uint32_t generation; /* rises whenever identities may have moved */
+    uint64_t lists_ms;   /* identities aren't listed again before this time */
     uint64_t logged_ms;  /* when a refusal was last logged */
     /* the last entry that the admin socket proposed, and its term */
     struct raft_pos recovery;

@@ -289,8 +289,11 @@ static int apply(struct store_txn *t, const struct store_op *op,
                  struct bytes key, struct bytes data)
 {
     struct store_state *st = &t->state;
-    const struct store_change row = {
-        .key = key, .value = data, .deletes = op->type == STORE_OP_DELETE_ROW};
+    const struct store_change row = {.key = key,
+                                     .value = data,
+                                     .kind = op->type == STORE_OP_DELETE_ROW
+                                                 ? STORE_CHANGE_DELETE
+                                                 : STORE_CHANGE_PUT};
     switch ((enum store_op_type)op->type) {
     case STORE_OP_HARD_STATE:
         ASSERT(op->term >= st->term);

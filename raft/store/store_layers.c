@@ -10,7 +10,8 @@ static int compare(const void *one, const void *other)
     const struct store_change *a = one;
     const struct store_change *b = other;
     const int order = store_key_compare(a->key, b->key);
-    return order != 0 ? order : (a->age > b->age) - (a->age < b->age);
+    return order != 0 ? order
+                      : (a->number < b->number) - (a->number > b->number);
 }
 
 /* Returns the record's key, in `room`. */
@@ -46,7 +47,7 @@ int store_changes_add(struct store_changes *c,
     }
     c->all = all;
     all[c->n] = *change;
-    all[c->n].age = UINT64_MAX - c->n;
+    all[c->n].number = c->n;
     c->n++;
     return 0;
 }
@@ -60,12 +61,12 @@ int store_changes_write(struct store_changes *c, struct store_bundle *b,
     qsort(c->all, c->n, sizeof *c->all, compare);
     for (size_t i = 0; rc == 0 && i < c->n; i++) {
         const struct store_change *change = &c->all[i];
-        const uint8_t exists = change->deletes ? 0 : 1;
+        const uint8_t kind = (uint8_t)change->kind;
         if (i == 0 || store_key_compare(change[-1].key, change->key) != 0) {
             rc = store_bundle_put(
                 b, table,
                 &(struct store_put){key_in_layer(number, change->key, room),
-                                    {&exists, sizeof exists},
+                                    {&kind, sizeof kind},
                                     change->value});
         }
     }
@@ -82,7 +83,6 @@ void store_changes_fini(struct store_changes *c)
 
 struct layer_cursor {
     struct store_cursor records;
-    uint64_t number; /* of the layer in which it is */
     struct store_change change;
 };
 
@@ -95,15 +95,15 @@ static int cursor_get(struct layer_cursor *c, MDB_cursor_op op,
     if (rc != 0) {
         return rc;
     }
-    if (!c->records.bundled || key.n <= STORE_KEY_BYTES || value.n == 0) {
+    if (!c->records.bundled || key.n <= STORE_KEY_BYTES || value.n == 0 ||
+        value.data[0] > STORE_CHANGE_DONE) {
         return STORE_DAMAGED;
     }
-    c->number = store_unpack_u64(key.data);
     c->change = (struct store_change){
         .key = {key.data + STORE_KEY_BYTES, key.n - STORE_KEY_BYTES},
         .value = {value.data + 1, value.n - 1},
-        .deletes = value.data[0] == 0,
-        .age = UINT64_MAX - c->number};
+        .kind = (enum store_change_kind)value.data[0],
+        .number = store_unpack_u64(key.data)};
     return 0;
 }
 
@@ -116,7 +116,7 @@ static int cursor_seek(struct layer_cursor *c, uint64_t number,
     const struct bytes fits = {from.data,
                                min_u64(from.n, STORE_LAYER_KEY_BYTES_MAX)};
     int rc = cursor_get(c, MDB_SET_RANGE, key_in_layer(number, fits, room));
-    if (rc == 0 && c->number == number &&
+    if (rc == 0 && c->change.number == number &&
         store_key_compare(c->change.key, from) < 0) {
         rc = cursor_get(c, MDB_NEXT, fits);
     }
@@ -166,25 +166,25 @@ static int add_layer(struct store_layers *l, struct store_table table,
     if (rc == 0) {
         rc = cursor_seek(c, *number, from);
     }
-    if (rc == 0 && c->number < *number) {
+    if (rc == 0 && c->change.number < *number) {
         rc = STORE_DAMAGED;
     }
-    if (rc == 0 && c->number == *number) {
+    if (rc == 0 && c->change.number == *number) {
         insert(l, c);
         ++*number;
         return 0;
     }
-    *number = c->number;
+    *number = c->change.number;
     cursor_free(c);
     return rc;
 }
 
 int store_layers_open(struct store_layers *l, struct store_table table,
-                      uint64_t last, struct bytes from)
+                      struct bytes from)
 {
     int rc = 0;
     *l = (struct store_layers){.cursors = NULL};
-    for (uint64_t number = 1; rc == 0 && number <= last;) {
+    for (uint64_t number = 1; rc == 0;) {
         rc = add_layer(l, table, from, &number);
     }
     return rc == MDB_NOTFOUND ? 0 : rc;
@@ -201,11 +201,11 @@ int store_layers_pass(struct store_layers *l)
     ASSERT(l->n > 0);
     while (older) {
         struct layer_cursor *c = l->cursors[--l->n];
-        const uint64_t number = c->number;
+        const uint64_t number = c->change.number;
         older = l->n > 0 && store_key_compare(store_layers_first(l)->key,
                                               c->change.key) == 0;
         const int rc = cursor_get(c, MDB_NEXT, c->change.key);
-        if (rc == 0 && c->number == number) {
+        if (rc == 0 && c->change.number == number) {
             insert(l, c);
         } else {
             cursor_free(c);

@@ -9,12 +9,13 @@
  * Layers are records in the bundles of their own table:
  *
  *   key      layer's number:8, row's key
- *   value    1 and the row's value; 0 if the row is deleted
+ *   value    enum store_change_kind:1, the row's value
  *
- * Invariants: rows change directly only while that table is empty, and records
- * leave it in the order of their keys. So a row's newest change leaves last,
- * and neither a reader nor a start has to know how far a merge has come.
- * Functions return 0, errno, an LMDB code or STORE_DAMAGED. */
+ * Invariants: a row changes directly only while that table is empty, or with a
+ * record that says so. Records leave the table in the order of their keys. So a
+ * row's newest change leaves last, and neither a reader nor a start has to know
+ * how far a merge has come. Functions return 0, errno, an LMDB code or
+ * STORE_DAMAGED. */
 #ifndef RAFT_STORE_STORE_LAYERS_H
 #define RAFT_STORE_STORE_LAYERS_H
 
@@ -23,11 +24,17 @@
 /* Rows with longer keys always change directly. */
 #define STORE_LAYER_KEY_BYTES_MAX (STORE_ROW_KEY_BYTES_MAX - STORE_KEY_BYTES)
 
+enum store_change_kind {
+    STORE_CHANGE_DELETE = 0,
+    STORE_CHANGE_PUT = 1,
+    STORE_CHANGE_DONE = 2, /* the table of rows has it; no value */
+};
+
 struct store_change {
     struct bytes key;
     struct bytes value;
-    bool deletes;
-    uint64_t age; /* of two changes of a row, the one with the lower counts */
+    enum store_change_kind kind;
+    uint64_t number; /* of its layer, or in a new layer: the highest counts */
 };
 
 /* The changes for a new layer. It points to their keys and values. Owns its
@@ -54,10 +61,9 @@ struct store_layers {
     size_t max;
 };
 
-/* Reads the layers up to the one numbered `last`, from the key `from` on.
- * Close it after an error, too. */
+/* Begins at the key `from`, or behind it. Close it after an error, too. */
 MUST_USE int store_layers_open(struct store_layers *l, struct store_table table,
-                               uint64_t last, struct bytes from);
+                               struct bytes from);
 /* Returns the first change, valid until store_layers_pass(); NULL: none. */
 const struct store_change *store_layers_first(const struct store_layers *l);
 /* Goes on to the next row. */

@@ -107,7 +107,10 @@ static int merge_some(struct store_txn *t, struct store_layers *layers)
             return 0;
         }
         bytes += change->key.n + change->value.n;
-        int rc = store_row_change(t, change, t->state.active);
+        /* A change in a later layer stays, and hides the row. */
+        const bool needed =
+            change->number <= m->merges_to && change->kind != STORE_CHANGE_DONE;
+        int rc = needed ? store_row_change(t, change, t->state.active) : 0;
         if (rc != 0 || (rc = store_layers_pass(layers)) != 0) {
             return rc;
         }
@@ -123,7 +126,7 @@ int store_merge_step(struct store_txn *t)
     const struct store_merging *m = &t->state.layers;
     struct store_layers layers;
     ASSERT(m->merges_to != 0);
-    int rc = store_layers_open(&layers, layers_of(t), m->merges_to,
+    int rc = store_layers_open(&layers, layers_of(t),
                                (struct bytes){m->next.data, m->next.n});
     if (rc == 0) {
         rc = merge_some(t, &layers);

@@ -14,7 +14,7 @@ static int change_single(struct store_table rows,
     const struct bytes value = change->value;
     MDB_val k = {change->key.n, (void *)(uintptr_t)change->key.data};
     MDB_val v = {STORE_ROW_HEAD_BYTES + value.n, NULL};
-    if (change->deletes) {
+    if (change->kind == STORE_CHANGE_DELETE) {
         const int rc = mdb_del(rows.txn, rows.db, &k, NULL);
         /* added and deleted between two checkpoints */
         return rc == MDB_NOTFOUND ? 0 : rc;
@@ -40,7 +40,7 @@ int store_row_change(struct store_txn *t, const struct store_change *change,
     if (!t->state.compact) {
         return change_single(rows, change);
     }
-    if (change->deletes) {
+    if (change->kind == STORE_CHANGE_DELETE) {
         return store_bundle_delete(&t->rows, rows, change->key);
     }
     return store_bundle_put(
@@ -50,9 +50,17 @@ int store_row_change(struct store_txn *t, const struct store_change *change,
 
 int store_apply_row(struct store_txn *t, const struct store_change *change)
 {
-    return store_layer_takes(t, change->key)
-               ? store_changes_add(&t->changes, change)
-               : store_row_change(t, change, t->state.active);
+    const struct store_change done = {.key = change->key,
+                                      .kind = STORE_CHANGE_DONE};
+    if (!store_layer_takes(t, change->key)) {
+        return store_row_change(t, change, t->state.active);
+    }
+    if (change->value.n < STORE_BUNDLE_BYTES) {
+        return store_changes_add(&t->changes, change);
+    }
+    /* It has pages of its own, so a layer would only write it twice. */
+    const int rc = store_row_change(t, change, t->state.active);
+    return rc != 0 ? rc : store_changes_add(&t->changes, &done);
 }
 
 /* --- receiving a snapshot ------------------------------------------------- */
@@ -139,7 +147,7 @@ static int table_get(struct store_rows *r, MDB_cursor_op op)
 int store_rows_open(struct store_rows *r, const struct store *s,
                     struct store_table rows, struct bytes from)
 {
-    *r = (struct store_rows){.row.key = from};
+    *r = (struct store_rows){.row = {.key = from, .kind = STORE_CHANGE_PUT}};
     int rc = store_cursor_open(&r->table, rows);
     if (rc == 0) {
         rc = table_get(r, from.n > 0 ? MDB_SET_RANGE : MDB_NEXT);
@@ -148,7 +156,7 @@ int store_rows_open(struct store_rows *r, const struct store *s,
                ? rc
                : store_layers_open(&r->layers,
                                    store_table_of(s, rows.txn, s->db.layers),
-                                   UINT64_MAX, from);
+                                   from);
 }
 
 int store_rows_get(struct store_rows *r, struct bytes *out_key,
@@ -170,8 +178,10 @@ int store_rows_get(struct store_rows *r, struct bytes *out_key,
         }
         r->row_used = order <= 0;
         r->change_used = order >= 0;
-        next = order < 0 ? &r->row : change;
-    } while (next->deletes);
+        next = order < 0 || (order == 0 && change->kind == STORE_CHANGE_DONE)
+                   ? &r->row
+                   : change;
+    } while (next->kind != STORE_CHANGE_PUT);
     *out_key = next->key;
     *out_value = next->value;
     return 0;

@@ -31,7 +31,8 @@ BEGIN = '<!-- ./dev bench growth --docs makes this table -->\n'
 COLUMNS = ['meanwhile', 'lasts', 'read: p99', 'longest', 'write: p99',
            'longest', 'longest work of the loop', 'longest sync']
 MILLION = 1000000
-# A round of writes spans several checkpoints.
+# A round of writes spans several checkpoints. All rounds together change enough
+# rows for a merge of the layers.
 REPLACES = 8192
 READS = 100000
 ROUNDS = 3
@@ -139,8 +140,9 @@ def waits(shrink: int) -> list[Figures]:
                   f'{devices:,} devices close at once', 'close', 1, leaders)
         load.order('end', 1, 0)
         load.order('open', 1, 1, 1, 1, leases)
-        situation('identities', 'identities are listed 100 times at once, '
-                  f'beside {leases:,} leases', 'identities', 1, 100)
+        situation('identities', 'identities are listed again and again, '
+                  f'beside {leases:,} leases', 'identities', 1,
+                  max(20 // shrink, 1))
         load.order('end', 1, 0)
         situation('scattered writes', f'{replaced:,} leaders of scattered '
                   'groups are replaced', 'replace', 0, replaced, 0)
@@ -187,13 +189,14 @@ PANELS = {
 
 
 def cost(load: Load, point: Point, shrink: int) -> Figures:
-    """Returns processor time in microseconds, the median of the rounds. A write
-    counts for one node, a read for all together."""
-    replaces = max(min(REPLACES // shrink,
+    """Returns processor time in microseconds: a write's mean for one node, and
+    a read's median for all together."""
+    sessions = point.groups * point.devices * point.tabs
+    replaces = max(min(max(REPLACES // shrink, sessions // 8),
                        STATE_BYTES_A_ROUND // (point.state_bytes + 1)), 1)
     reads = max(READS // shrink, 1000)
     load.order('open', 0, point.groups, point.devices, point.tabs, point.leases)
-    write_us = statistics.median(
+    write_us = statistics.mean(
         load.order('replace', 0, replaces, point.state_bytes)['used_us']
         for _ in range(ROUNDS))
     read_us = statistics.median(load.order('read', 0, reads)['used_us']

@@ -3,9 +3,12 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "tests/bench/probe.h"
+
 #define CLIENTS_MAX      64u
 #define AUDIENCE_CLIENTS 10u
 #define AUDIENCE_WATCHES 100u
+#define LIST_PAUSE_MS    110 /* sooner, the node would answer BUSY */
 #define FIRST_GROUP      "user-0"
 
 struct reader_of_pages {
@@ -92,31 +95,21 @@ void readers_explain(uint16_t port, const char *name, uint32_t n)
         1);
 }
 
-static void ask_identities(struct reader_of_pages *r)
+void readers_identities(uint16_t port, uint32_t n)
 {
+    struct node_stream *stream = stream_open(port);
     Pb__GetAccess get = PB__GET_ACCESS__INIT;
     Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
     get.all = true;
     request.op_case = PB__CLIENT_REQUEST__OP_GET_ACCESS;
     request.get_access = &get;
-    for (uint64_t i = 0; i < r->left_n; i++) {
-        stream_ask(r->stream, &request);
+    for (uint32_t i = 0; i < n; i++) {
+        stream_ask(stream, &request);
+        const Pb__ClientMessage *m = stream_next(stream);
+        ASSERT(m->access->strangers > 0);
+        probe_pause(LIST_PAUSE_MS);
     }
-}
-
-static bool take_identities(struct reader_of_pages *r,
-                            const Pb__ClientMessage *m)
-{
-    ASSERT(m->access->strangers > 0);
-    return --r->left_n > 0;
-}
-
-void readers_identities(uint16_t port, uint32_t n)
-{
-    run(port,
-        (struct reader_of_pages){
-            .left_n = n, .ask = ask_identities, .take = take_identities},
-        1);
+    stream_close(stream);
 }
 
 static void ask_sessions(struct reader_of_pages *r)

@@ -7,8 +7,8 @@
 
 /* One client asks `n` times at once why the first group's leader leads. */
 void readers_explain(uint16_t port, const char *name, uint32_t n);
-/* One client asks `n` times at once for all identities. The answer counts the
- * leases that have none. */
+/* One client asks `n` times for all identities, as often as a node allows. The
+ * answer counts the leases that have none. */
 void readers_identities(uint16_t port, uint32_t n);
 /* Each of `clients_n` clients lists the namespace's sessions. */
 void readers_list(uint16_t port, const char *name, uint32_t clients_n);

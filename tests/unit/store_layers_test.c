@@ -77,7 +77,7 @@ static void change(uint32_t n)
             rows[i].version = 0;
             store_delete_row(lab.s, key_of(i));
         } else {
-            put(i, below(200) == 0 ? below(6000) : below(100));
+            put(i, below(50) == 0 ? below(8000) : below(100));
         }
     }
 }

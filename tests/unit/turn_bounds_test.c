@@ -554,6 +554,38 @@ static void test_a_crowd_of_watches_lags_behind_a_sweep(void **state)
                      lab.options.watches_max * (node_applied(node()) - before));
 }
 
+static void list_identities(uint32_t times_n)
+{
+    Pb__GetAccess get = PB__GET_ACCESS__INIT;
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    get.all = true;
+    request.op_case = PB__CLIENT_REQUEST__OP_GET_ACCESS;
+    request.get_access = &get;
+    gather();
+    for (uint32_t i = 0; i < times_n; i++) {
+        ask(2, &request);
+    }
+    settle();
+}
+
+static void test_lists_of_identities_are_rare_beside_many_leases(void **state)
+{
+    (void)state;
+    lab.options.registry_limits.leases_n = 40000;
+    restart();
+    list_identities(5);
+    assert_int_equal(answers_n[2], 5);
+    for (uint32_t i = 0; i < 4; i++) {
+        (void)open_leases_for(4096, 60000);
+    }
+    for (uint32_t i = 0; i < 2; i++) {
+        list_identities(5);
+        assert_int_equal(answers_n[2], 1);
+        assert_int_equal(busy_n, 4);
+        lab_run(&lab, 100);
+    }
+}
+
 static void test_a_snapshot_makes_no_checkpoint_larger(void **state)
 {
     (void)state;
@@ -588,6 +620,7 @@ int main(void)
         ON_A_GROUP(test_pages_end_when_the_rules_change),
         ON_A_NODE(test_clients_count_as_work_of_a_turn),
         ON_A_NODE(test_heartbeats_are_logged_in_parts),
+        ON_A_NODE(test_lists_of_identities_are_rare_beside_many_leases),
         ON_A_NODE(test_a_snapshot_makes_no_checkpoint_larger),
         ON_A_NODE(test_a_full_backlog_delays_checkpoints),
     };
