@@ -33,7 +33,7 @@ static struct command_queue *queue_of(struct node *n, uint64_t conn)
 /* A node that doesn't lead answers commands at once. */
 static bool log_is_full(const struct node *n)
 {
-    const uint64_t parts = n->now_ms < n->queues.shared_until_ms ? 2 : 1;
+    const uint64_t parts = n->now_ms < n->queues.shared_until_ms ? 3 : 1;
     return (n->queues.store_lags ||
             n->queues.bulk_n * parts >= n->options.bulk_entries) &&
            raft_role_now(n->raft) == RAFT_LEADER && !n->stopping;
@@ -257,7 +257,7 @@ void node_queue_serve(struct node *n)
 {
     /* With the same limit as inputs, so that neither delays the other. */
     turn_work_begin(n);
-    n->queues.store_lags = store_lags(n->store);
+    n->queues.store_lags = store_lags(n->store) || node_peers_lag(n);
     serve_late(n);
     while (is_due(n) && turn_takes_more(n)) {
         struct request_lane *lane = lanes_turn(&n->queues.lanes);

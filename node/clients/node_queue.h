@@ -7,7 +7,7 @@
  * log takes at most bulk-entries *bulk* commands: those of connections that
  * have several there already. Reads and heartbeats never enter a queue. A
  * *calm* connection is one that never sent bulk. While one writes, the limit is
- * half as high. While the store lags, the log takes no bulk.
+ * a third. While the store lags, the log takes no bulk.
  *
  * Two rules let commands pass the limit. If commits are slow, queues that
  * weren't empty for 250 ms share a minimum rate (`credit`). And each queue
@@ -69,7 +69,7 @@ MUST_USE struct queue_share node_queue_logged(struct node *n, uint64_t conn,
                                               const Pb__Command *command);
 void node_queue_answered(struct node *n, uint64_t conn,
                          struct queue_share share);
-/* store_lags(), as of the last turn. */
+/* store_lags() or node_peers_lag(), as of the last turn. */
 bool node_queue_store_lags(const struct node *n);
 /* Returns when node_queue_serve() should run; UINT64_MAX: no command waits. */
 uint64_t node_queue_deadline_ms(const struct node *n);

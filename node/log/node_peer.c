@@ -397,6 +397,23 @@ static void receive_append(struct node *n, const Pb__PeerFrame *frame,
 
 /* --- state hashes --------------------------------------------------------- */
 
+bool node_peers_lag(const struct node *n)
+{
+    struct config_value ready[countof(n->catchups) + 1];
+    uint32_t count = 0;
+    bool any = false;
+    ready[count++] = (struct config_value){n->options.id, 1};
+    for (uint32_t i = 0; i < countof(n->catchups); i++) {
+        const struct catchup *c = &n->catchups[i];
+        if (c->node != 0 && c->up) {
+            ready[count++] = (struct config_value){c->node, !c->store_lags};
+            any = any || c->store_lags;
+        }
+    }
+    return any && raft_role_now(n->raft) == RAFT_LEADER &&
+           config_quorum(raft_config_now(n->raft), ready, count) == 0;
+}
+
 static bool majority_has(const struct node *n, raft_index index, uint64_t hash)
 {
     struct config_value has[countof(n->catchups) + 1];
@@ -517,6 +534,7 @@ void node_peer_frame(struct node *n, raft_id from, struct bytes body)
     struct catchup *c = node_catchup(n, from);
     if (c != NULL) {
         c->applied = frame->applied;
+        c->store_lags = frame->store_lags;
         c->answers = c->answers || c->greeted;
         c->spoke = node_is_member(n, from);
         c->empty = frame->term == 0;

@@ -49,6 +49,7 @@ struct catchup {
     raft_index applied;    /* as last reported */
     raft_index hash_index; /* its last state hash */
     uint64_t hash;
+    bool store_lags;
     bool quarantined;
     /* why its state is wrong, repeated in every frame to it; empty: it isn't */
     char verdict[160];
@@ -77,6 +78,9 @@ void node_peer_hello(struct node *n, const struct transport_input *input);
 void node_peer_keep_out(struct node *n, struct catchup *c, const char *why);
 /* Ends the exclusion if the number has a new owner. Call it first. */
 void node_peer_acquit(struct node *n, const struct transport_input *input);
+/* True if this node leads, and no majority is left without the followers whose
+ * stores lag. */
+bool node_peers_lag(const struct node *n);
 /* True for voters and learners of the latest configuration in the log. */
 bool node_is_member(const struct node *n, raft_id node);
 /* NULL: too many peers */

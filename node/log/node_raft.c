@@ -32,6 +32,8 @@ static const char *alarm_text(enum raft_alarm alarm)
 void node_send_peer(struct node *n, raft_id to, Pb__PeerFrame *frame)
 {
     frame->applied = n->applied;
+    frame->store_lags =
+        raft_role_now(n->raft) != RAFT_LEADER && node_queue_store_lags(n);
     frame->quarantined = n->quarantined;
     if (n->quarantined) {
         frame->quarantine_reason = n->quarantine_reason;

@@ -99,17 +99,18 @@ static void open_sessions(uint64_t conn, uint32_t n)
     lab_gather(&lab, 1, false);
 }
 
-static int start(void **state)
+static void start_nodes(uint32_t nodes_n)
 {
-    (void)state;
-    lab_init(&lab, 1, &(struct lab_listener){.client = answered});
+    lab_init(&lab, nodes_n, &(struct lab_listener){.client = answered});
     lab.options.registry_limits.sessions_n = 4096;
     lab.options.registry_limits.session_extras_n = 4096;
     lab.options.pending_max = 1024;
     lab.options.bulk_entries = BULK_N;
     lab.options.watches_max = lab.options.watches_per_connection_max = 256;
-    assert_true(lab_start(&lab, 1));
-    lab_run(&lab, 1500);
+    for (raft_id id = 1; id <= nodes_n; id++) {
+        assert_true(lab_start(&lab, id));
+    }
+    lab_run(&lab, nodes_n == 1 ? 1500 : 5000);
     for (uint64_t conn = 1; conn < CONNS_N; conn++) {
         const uint8_t nonce[16] = {(uint8_t)conn};
         Pb__OpenLease open = PB__OPEN_LEASE__INIT;
@@ -122,6 +123,12 @@ static int start(void **state)
         command(conn, &c);
     }
     lab_settle(&lab);
+}
+
+static int start(void **state)
+{
+    (void)state;
+    start_nodes(1);
     return 0;
 }
 
@@ -165,7 +172,7 @@ static void test_others_pass_the_bulk(void **state)
     assert_in_range(clients[1].done_n, 1, BULK_N + FEW_N);
     until_done(1, 400);
     lab_stall(&lab, 1, 0);
-    assert_int_equal(unapplied_n(), BULK_N / 2);
+    assert_int_equal(unapplied_n(), (BULK_N + 2) / 3);
     lab_settle(&lab);
     assert_int_equal(clients[1].done_n, 800);
 }
@@ -215,6 +222,25 @@ static void test_bulk_waits_while_the_store_lags(void **state)
     sim_store_set_lags(n->store, false);
     lab_run(&lab, LAB_STEP_MS);
     assert_int_equal(clients[1].done_n, 100);
+}
+
+static void test_and_while_those_of_both_followers_do(void **state)
+{
+    (void)state;
+    start_nodes(3);
+    sim_store_set_lags(lab_node(&lab, 2)->store, true);
+    lab_run(&lab, 300);
+    open_sessions(1, 100);
+    lab_settle(&lab);
+    assert_int_equal(clients[1].done_n, 100);
+    sim_store_set_lags(lab_node(&lab, 3)->store, true);
+    lab_run(&lab, 300);
+    open_sessions(2, 100);
+    lab_settle(&lab);
+    assert_int_equal(clients[2].done_n, FEW_N);
+    sim_store_set_lags(lab_node(&lab, 2)->store, false);
+    lab_run(&lab, 200);
+    assert_int_equal(clients[2].done_n, 100);
 }
 
 static void test_queues_take_turns(void **state)
@@ -353,6 +379,8 @@ int main(void)
         ON_A_NODE(test_others_pass_the_bulk),
         ON_A_NODE(test_queues_take_turns),
         ON_A_NODE(test_bulk_waits_while_the_store_lags),
+        cmocka_unit_test_teardown(test_and_while_those_of_both_followers_do,
+                                  end),
         ON_A_NODE(test_watched_commands_count_as_several),
         ON_A_NODE(test_queued_commands_count_as_pending),
         ON_A_NODE(test_a_closed_connection_loses_its_queue),
