@@ -8,7 +8,8 @@
 #include "session/table/alike.h"
 
 /* While crowds are held, their commands in bulk count so many times as much. */
-#define HELD_TIMES 8u
+#define HELD_TIMES   8u
+#define LOOKS_A_STEP 64u
 
 /* The field's number in client.proto. */
 #define WATCH_PART_BATCHES 3u
@@ -298,6 +299,7 @@ static bool tell_held(struct watches *ws, const struct watch_env *env,
     struct bytes encoded = {NULL, 0};
     bool all = true;
     ws->hits_n = 0;
+    ws->looked_n = 0;
     for (uint32_t i = 0; i < batch->n_events; i++) {
         const struct event e = {.namespace_name =
                                     codec_text(batch->events[i]->namespace_),
@@ -305,14 +307,20 @@ static bool tell_held(struct watches *ws, const struct watch_env *env,
         hit_event(ws, ws->held_heads, i, &e, batch);
     }
     for (uint32_t h = 0; h < ws->hits_n; h++) {
-        ws->slots[ws->hits[h]].hit = false;
+        struct watch *w = &ws->slots[ws->hits[h]];
+        w->hit = false;
         all = all && ws->steps > 0;
-        if (all) {
+        if (all && transport_room(env->transport, w->conn) < env->room_bytes) {
+            /* The rest of the room is for the connection's answers. */
+            w->next_revision = batch->revision;
+            watch_phase_set(ws, ws->hits[h], WATCH_LAGGING);
+        } else if (all) {
             tell(ws, env, ws->hits[h], batch, &encoded);
             ws->steps -= (uint32_t)min_u64(ws->steps, steps_each);
         }
     }
-    ws->steps -= (uint32_t)min_u64(ws->steps, steps_each);
+    ws->steps -=
+        (uint32_t)min_u64(ws->steps, steps_each + ws->looked_n / LOOKS_A_STEP);
     return all;
 }
 

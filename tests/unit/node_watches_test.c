@@ -409,6 +409,25 @@ static void test_a_held_crowd_catches_up_beside_other_load(void **state)
     rig_fini(r);
 }
 
+static void test_a_held_crowd_leaves_room_for_answers(void **state)
+{
+    const struct rig_filter f = {.namespace_name = "ns"};
+    struct rig *r = *state;
+    rig_init(r, NULL, 1u << 20);
+    allow_crowds(r, 10);
+    const uint64_t l = rig_lease(r, 1);
+    struct rig_client *c = rig_watch(r, 0, f);
+    add_crowd(r, 0, f, 99);
+    rig_settle(r);
+    c->room = WATCH_ROOM_BYTES - 1;
+    (void)rig_session(r, l, "ns/g/d/t");
+    (void)rig_pump(r);
+    assert_int_equal(c->room, WATCH_ROOM_BYTES - 1);
+    rig_settle(r);
+    assert_int_equal(c->batches, 1);
+    rig_fini(r);
+}
+
 /* --- random changes ------------------------------------------------------- */
 
 static uint32_t next_random(uint32_t *x)
@@ -508,6 +527,7 @@ int main(void)
         cmocka_unit_test(test_answer_for_one_that_left),
         cmocka_unit_test(test_reset_of_all),
         cmocka_unit_test(test_a_held_crowd_catches_up_beside_other_load),
+        cmocka_unit_test(test_a_held_crowd_leaves_room_for_answers),
         cmocka_unit_test(test_random),
     };
     return cmocka_run_group_tests(tests, rig_make, rig_drop);
