@@ -8,8 +8,11 @@
 #include "session/table/alike.h"
 
 /* While crowds are held, their commands in bulk count so many times as much. */
-#define HELD_TIMES   8u
-#define LOOKS_A_STEP 64u
+#define HELD_TIMES 8u
+/* A step of a held crowd compares so many events with a watch, or copies so
+ * many into a message. */
+#define LOOKS_A_STEP  64u
+#define COPIES_A_STEP 8u
 
 /* The field's number in client.proto. */
 #define WATCH_PART_BATCHES 3u
@@ -205,6 +208,14 @@ static bool send_hits(const struct watch_env *env, const struct watch *w,
     return watch_send(env, w, &part, batch->revision);
 }
 
+/* The watch continues at this batch, in that phase. */
+static void put_off(struct watches *ws, uint32_t slot,
+                    const Pb__EventBatch *batch, enum watch_phase phase)
+{
+    ws->slots[slot].next_revision = batch->revision;
+    watch_phase_set(ws, slot, phase);
+}
+
 static void tell(struct watches *ws, const struct watch_env *env, uint32_t slot,
                  const Pb__EventBatch *batch, struct bytes *encoded)
 {
@@ -216,8 +227,7 @@ static void tell(struct watches *ws, const struct watch_env *env, uint32_t slot,
     if (w->phase == WATCH_STATE) {
         watch_begin_state(ws, slot, true);
     } else {
-        w->next_revision = batch->revision;
-        watch_phase_set(ws, slot, WATCH_LAGGING);
+        put_off(ws, slot, batch, WATCH_LAGGING);
     }
 }
 
@@ -246,8 +256,7 @@ void watches_publish(struct watches *ws, const struct watch_env *env,
         struct watch *w = &ws->slots[ws->hits[h]];
         w->hit = false;
         if (ws->spent_n > env->looks_max && may_hold(ws, w)) {
-            w->next_revision = batch->revision;
-            watch_phase_set(ws, ws->hits[h], WATCH_HELD);
+            put_off(ws, ws->hits[h], batch, WATCH_HELD);
         } else {
             tell(ws, env, ws->hits[h], batch, &encoded);
         }
@@ -294,8 +303,7 @@ static const Pb__EventBatch *decode(const struct watch_env *env,
 static bool tell_held(struct watches *ws, const struct watch_env *env,
                       const Pb__EventBatch *batch)
 {
-    const uint32_t steps_each =
-        1 + (uint32_t)batch->n_events / WATCH_STEP_COPIES;
+    const uint32_t steps_each = 1 + (uint32_t)batch->n_events / COPIES_A_STEP;
     struct bytes encoded = {NULL, 0};
     bool all = true;
     ws->hits_n = 0;
@@ -312,8 +320,7 @@ static bool tell_held(struct watches *ws, const struct watch_env *env,
         all = all && ws->steps > 0;
         if (all && transport_room(env->transport, w->conn) < env->room_bytes) {
             /* The rest of the room is for the connection's answers. */
-            w->next_revision = batch->revision;
-            watch_phase_set(ws, ws->hits[h], WATCH_LAGGING);
+            put_off(ws, ws->hits[h], batch, WATCH_LAGGING);
         } else if (all) {
             tell(ws, env, ws->hits[h], batch, &encoded);
             ws->steps -= (uint32_t)min_u64(ws->steps, steps_each);

@@ -28,8 +28,7 @@ enum watch_phase {
 #define WATCH_LOOKS_A_PUMP 1024u
 #define WATCH_FIRST_STEPS  256u /* of a new watch, before the others' turns */
 #define WATCH_STEP_BYTES   128u /* of a batch count as one more step */
-#define WATCH_STEP_COPIES  8u  /* and so do these events that are only copied */
-#define WATCH_CROWD_N      64u /* so many in one chain are a crowd */
+#define WATCH_CROWD_N      64u  /* so many in one chain are a crowd */
 /* Disk reads that may be pending. All answers are handled in one turn, and the
  * store keeps their memory. */
 #define WATCH_READS_MAX 16u

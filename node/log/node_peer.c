@@ -395,8 +395,6 @@ static void receive_append(struct node *n, const Pb__PeerFrame *frame,
     n->incoming = NULL;
 }
 
-/* --- state hashes --------------------------------------------------------- */
-
 bool node_peers_lag(const struct node *n)
 {
     struct config_value ready[countof(n->catchups) + 1];
@@ -413,6 +411,8 @@ bool node_peers_lag(const struct node *n)
     return any && raft_role_now(n->raft) == RAFT_LEADER &&
            config_quorum(raft_config_now(n->raft), ready, count) == 0;
 }
+
+/* --- state hashes --------------------------------------------------------- */
 
 static bool majority_has(const struct node *n, raft_index index, uint64_t hash)
 {

@@ -78,8 +78,8 @@ void node_peer_hello(struct node *n, const struct transport_input *input);
 void node_peer_keep_out(struct node *n, struct catchup *c, const char *why);
 /* Ends the exclusion if the number has a new owner. Call it first. */
 void node_peer_acquit(struct node *n, const struct transport_input *input);
-/* True if this node leads, and no majority is left without the followers whose
- * stores lag. */
+/* True on a leader that needs a follower with a lagging store for its
+ * majority. */
 bool node_peers_lag(const struct node *n);
 /* True for voters and learners of the latest configuration in the log. */
 bool node_is_member(const struct node *n, raft_id node);

@@ -84,7 +84,7 @@ struct store_merging {
     uint64_t merges_to;    /* 0: no merge is under way */
     struct store_key next; /* the row at which it continues */
     uint64_t changes_n;    /* in layers that no merge has begun with */
-    bool urgent;           /* they may have forgotten names */
+    bool urgent;           /* they may delete a forgotten group's rows */
     bool waste;            /* merged ones wait for deletion */
 };
 
@@ -128,7 +128,7 @@ struct store_tables {
 struct store_txn {
     struct store *s;
     MDB_txn *txn;
-    uint32_t put_n; /* keys added to log and events */
+    uint32_t put_n; /* keys added to log, events and layers */
     /* From format 3 on, and only while batches or a merge are carried out: */
     struct store_bundle log;
     struct store_bundle events;

@@ -323,8 +323,8 @@ int store_state_get(struct store *s, MDB_txn *txn, struct store_state *out)
         rc == 0 && payload.n >= 8 ? store_unpack_u64(payload.data) : 0;
     out->compact = format >= STORE_FORMAT_COMPACT;
     out->layered = format >= STORE_FORMAT_LAYERED;
-    /* An earlier start may have been about to merge the layers. */
     rc = store_last_id(txn, s->db.layers, &out->layers.last);
+    /* An earlier start may have been about to merge them. */
     out->layers.urgent = out->layers.last != 0;
     return rc != 0 ? rc : incoming_get(s, txn, out);
 }

@@ -65,19 +65,18 @@ static void add_strangers(const struct registry *r, struct arena *arena,
     }
     out->stranger_labels = take(arena, LABELS_MAX * sizeof(char *));
     for (slot s = 1; s <= registry_lease_slots(r); s++) {
-        const struct lease *lease = lease_at(r, s);
-        if (lease->id == 0 ||
-            (lease->object.flags & (FLAG_DELETED | FLAG_ENDED)) != 0) {
+        struct lease_view lease;
+        if (!registry_lease_at(r, s, &lease) || lease.ended) {
             continue;
         }
-        const slot identity = *place_of(r, owners, lease->owner);
+        const slot identity = *place_of(r, owners, lease.owner);
         if (identity != 0 && access_lease_offender(r, identity, s) == 0) {
             continue;
         }
         out->strangers++;
-        if (out->n_stranger_labels < LABELS_MAX && lease->label != 0) {
+        if (out->n_stranger_labels < LABELS_MAX && lease.label.n > 0) {
             out->stranger_labels[out->n_stranger_labels++] =
-                (char *)(uintptr_t)name_get(&r->names, lease->label).data;
+                (char *)(uintptr_t)lease.label.data;
         }
     }
 }

@@ -245,6 +245,19 @@ static void make_a_small_layer(void)
     assert_true(layers_n() > 0);
 }
 
+static void large_rows_are_written_once(void **state)
+{
+    (void)state;
+    make_a_small_layer();
+    const size_t before_n = layers_n();
+    for (uint32_t i = 100; i < 120; i++) {
+        put(i, STORE_BUNDLE_BYTES);
+    }
+    checkpoint();
+    assert_in_range(layers_n(), before_n, before_n + 1);
+    expect_walk();
+}
+
 static void large_layers_are_merged(void **state)
 {
     (void)state;
@@ -348,6 +361,7 @@ int main(void)
         TEST(readers_see_the_newest_change),
         TEST(scattered_changes_write_a_third),
         TEST(neighbours_need_no_layer),
+        TEST(large_rows_are_written_once),
         TEST(large_layers_are_merged),
         TEST(so_are_many_deletions),
         TEST(so_are_many_layers),
