@@ -3,13 +3,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Disabled for AddressSanitizer, which detects the use of a returned buffer
- * only if it was freed. */
+/* AddressSanitizer detects the use of a returned buffer only if it was
+ * freed. */
 #ifdef __SANITIZE_ADDRESS__
-static const uint32_t kept_max = 0;
+static const bool keeps = false;
 #else
-static const uint32_t kept_max = BUFFERS_KEPT_MAX;
+static const bool keeps = true;
 #endif
+
+_Static_assert(BUFFERS_BYTES_MIN << (BUFFERS_CLASSES - 1) == BUFFERS_BYTES_PART,
+               "parts are the last class");
 
 /* A kept buffer starts with a pointer to the next one. */
 struct kept {
@@ -21,17 +24,33 @@ void buffers_init(struct buffers *p)
     *p = (struct buffers){0};
 }
 
-void buffers_fini(struct buffers *p)
+static uint8_t *take_kept(struct buffers *p, size_t class)
 {
-    for (size_t i = 0; i < BUFFERS_CLASSES; i++) {
-        struct kept *k = p->kept[i];
-        while (k != NULL) {
-            struct kept *next = k->next;
-            free(k);
-            k = next;
+    struct kept *k = p->kept[class];
+    ASSERT(p->kept_n[class] > 0);
+    p->kept[class] = k->next;
+    p->kept_n[class]--;
+    return (uint8_t *)k;
+}
+
+bool buffers_shrink(struct buffers *p)
+{
+    const size_t parts = BUFFERS_CLASSES - 1;
+    for (size_t i = 0; i < parts; i++) {
+        while (p->kept[i] != NULL) {
+            free(take_kept(p, i));
         }
     }
-    buffers_init(p);
+    for (uint32_t n = 0; n < BUFFERS_FREED_MAX && p->kept[parts] != NULL; n++) {
+        free(take_kept(p, parts));
+    }
+    return p->kept[parts] != NULL;
+}
+
+void buffers_fini(struct buffers *p)
+{
+    while (buffers_shrink(p)) {
+    }
 }
 
 static size_t round_up(size_t n)
@@ -59,11 +78,7 @@ bool buffers_take(struct buffers *p, size_t n, struct buffer *out)
     size_t cap = round_up(n);
     size_t i = class_of(cap);
     if (i < BUFFERS_CLASSES && p->kept[i] != NULL) {
-        struct kept *k = p->kept[i];
-        ASSERT(p->kept_n[i] > 0);
-        p->kept[i] = k->next;
-        p->kept_n[i]--;
-        *out = (struct buffer){(uint8_t *)k, cap};
+        *out = (struct buffer){take_kept(p, i), cap};
         return true;
     }
     uint8_t *data = malloc(cap);
@@ -80,7 +95,10 @@ void buffers_give(struct buffers *p, struct buffer *b)
         return;
     }
     size_t i = class_of(b->cap);
-    if (i < BUFFERS_CLASSES && p->kept_n[i] < kept_max) {
+    const bool wanted = b->cap <= BUFFERS_BYTES_KEPT
+                            ? p->kept_n[i] < BUFFERS_KEPT_MAX
+                            : b->cap == BUFFERS_BYTES_PART && p->keeps_parts;
+    if (keeps && wanted) {
         struct kept *k = (struct kept *)(void *)b->data;
         k->next = p->kept[i];
         p->kept[i] = k;

@@ -2,7 +2,9 @@
  * it has data and returns it when the data has left.
  *
  * Sizes are powers of two from 4 KiB. Buffers up to 64 KiB are kept for reuse,
- * a limited number of each size; larger ones are freed. For one thread. */
+ * a limited number of each size; larger ones are freed. With `keeps_parts`, it
+ * also keeps all parts of long queues, until buffers_shrink(). For one
+ * thread. */
 #ifndef TRANSPORT_BUFFERS_H
 #define TRANSPORT_BUFFERS_H
 
@@ -10,8 +12,10 @@
 
 #define BUFFERS_BYTES_MIN  4096u
 #define BUFFERS_BYTES_KEPT 65536u
-#define BUFFERS_CLASSES    5
+#define BUFFERS_BYTES_PART 262144u
+#define BUFFERS_CLASSES    7
 #define BUFFERS_KEPT_MAX   64
+#define BUFFERS_FREED_MAX  32 /* parts in one buffers_shrink() */
 
 /* Zeroed: no buffer. */
 struct buffer {
@@ -22,11 +26,14 @@ struct buffer {
 struct buffers {
     void *kept[BUFFERS_CLASSES];
     uint32_t kept_n[BUFFERS_CLASSES];
+    bool keeps_parts; /* set by an owner that calls buffers_shrink() */
 };
 
 void buffers_init(struct buffers *p);
-/* Frees the kept buffers. The pool stays usable for the others. */
 void buffers_fini(struct buffers *p);
+/* Frees the kept buffers, but only some of the parts. Returns true if more are
+ * left. */
+bool buffers_shrink(struct buffers *p);
 
 /* Provides at least n bytes. Returns false and leaves *out unchanged if memory
  * is short. */

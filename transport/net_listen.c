@@ -19,6 +19,8 @@
 #define ACCEPT_REST_MS 100
 /* A connection is closed if the remote kernel hasn't answered for this long. */
 #define VANISHED_MS 60000
+/* In the kernel, for one connection. Data in flight doesn't count. */
+#define UNSENT_BYTES_MAX (256 << 10)
 /* Pending accepts at each address with TLS. */
 #define TLS_ACCEPTS 8
 #define BIND_TRIES  16
@@ -113,9 +115,10 @@ static uint16_t listens_on(int fd)
 }
 
 /* By default the kernel keeps a connection to a vanished client for two hours,
- * or for 15 minutes if data was sent. Accepted connections inherit these
- * options from the listening socket. */
-static void notice_vanished(int fd)
+ * or for 15 minutes if data was sent. And it takes megabytes for each slow
+ * client, which no limit of ours would count. Accepted connections inherit
+ * these options from the listening socket. */
+static void set_inherited(int fd)
 {
     static const struct {
         int name;
@@ -123,7 +126,8 @@ static void notice_vanished(int fd)
     } options[] = {{TCP_KEEPIDLE, VANISHED_MS / 3000},
                    {TCP_KEEPINTVL, VANISHED_MS / 6000},
                    {TCP_KEEPCNT, 4},
-                   {TCP_USER_TIMEOUT, VANISHED_MS}};
+                   {TCP_USER_TIMEOUT, VANISHED_MS},
+                   {TCP_NOTSENT_LOWAT, UNSENT_BYTES_MAX}};
     for (size_t i = 0; i < countof(options); i++) {
         (void)setsockopt(fd, IPPROTO_TCP, options[i].name, &options[i].value,
                          sizeof options[i].value);
@@ -140,7 +144,7 @@ static void tune_sockets(uint16_t port)
         if (one->d_name[0] == '.' || listens_on(fd) != port) {
             continue;
         }
-        notice_vanished(fd);
+        set_inherited(fd);
         /* NNG's queue holds 128 connections. Each further client of a crowd
          * would wait a second before its kernel tries again. */
         (void)listen(fd, SOMAXCONN);

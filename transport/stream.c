@@ -1,5 +1,6 @@
 #include "transport/stream.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "proto/frame.h"
@@ -9,6 +10,16 @@
 /* With this much output, a stream doesn't wait in a list of its owner. Its
  * queue would fill up, however fast the other side reads. */
 #define WAITING_BYTES_MAX ((size_t)16 << 10)
+/* Each stream may write one buffer at a time. All together may write so many
+ * more, because the kernel copies them on the loop's time. */
+#define PARTS_A_FLUSH 4u
+
+/* Output that waits behind the buffer in flight. */
+struct part {
+    struct list_node in_parts;
+    struct buffer buffer;
+    size_t n;
+};
 
 bool stream_env_init(struct stream_env *env)
 {
@@ -83,6 +94,7 @@ bool stream_init(struct stream *s, struct stream_env *env, nng_stream *nng,
         .queued_with = o->queued_with,
         .user = o->user,
     };
+    list_init(&s->parts);
     inbox_node_init(&s->rx_node, INBOX_STREAM_RX, s);
     inbox_node_init(&s->tx_node, INBOX_STREAM_TX, s);
     if (nng_aio_alloc(&s->rx, on_rx, s) != 0) {
@@ -137,9 +149,14 @@ static void add_check(uint8_t *frame, size_t n)
     XXH64_canonicalFromHash((XXH64_canonical_t *)(void *)(frame + n), check);
 }
 
+static size_t waiting_bytes(const struct stream *s)
+{
+    return s->parts_bytes + s->fill_n;
+}
+
 uint64_t stream_queued(const struct stream *s)
 {
-    return s->fill_n + (s->flight_to - s->flight_from);
+    return waiting_bytes(s) + (s->flight_to - s->flight_from);
 }
 
 uint64_t stream_room(const struct stream *s)
@@ -159,6 +176,28 @@ static void count_queued(struct stream *s, uint64_t more, uint64_t less)
     }
 }
 
+/* Makes room for n more bytes in `fill`. */
+static bool grow_fill(struct stream *s, size_t n)
+{
+    if (s->fill_n == 0 || s->fill_n + n <= BUFFERS_BYTES_PART) {
+        const struct bytes filled = {s->fill.data, s->fill_n};
+        return buffers_grow(&s->env->pool, &s->fill, s->fill_n + n, filled);
+    }
+    struct buffer next;
+    struct part *part = malloc(sizeof *part);
+    if (part == NULL ||
+        !buffers_take(&s->env->pool, max_u64(n, BUFFERS_BYTES_PART), &next)) {
+        free(part);
+        return false;
+    }
+    *part = (struct part){.buffer = s->fill, .n = s->fill_n};
+    list_append(&s->parts, &part->in_parts);
+    s->parts_bytes += part->n;
+    s->fill = next;
+    s->fill_n = 0;
+    return true;
+}
+
 /* Returns where to write the next n bytes; NULL: closed, broken or full. */
 static uint8_t *queue_bytes(struct stream *s, size_t n)
 {
@@ -169,18 +208,15 @@ static uint8_t *queue_bytes(struct stream *s, size_t n)
     if (queued > 0 && queued + n > s->queue_max) {
         return NULL;
     }
-    if (s->fill.cap - s->fill_n < n) {
-        struct bytes filled = {s->fill.data, s->fill_n};
-        if (!buffers_grow(&s->env->pool, &s->fill, s->fill_n + n, filled)) {
-            return NULL;
-        }
+    if (s->fill.cap - s->fill_n < n && !grow_fill(s, n)) {
+        return NULL;
     }
     uint8_t *at = s->fill.data + s->fill_n;
     s->fill_n += n;
     s->sent_n += n;
     count_queued(s, n, 0);
     s->env->frames_out++;
-    if (s->fill_n >= WAITING_BYTES_MAX) {
+    if (waiting_bytes(s) >= WAITING_BYTES_MAX) {
         list_remove(&s->in_dirty);
         list_append(&s->env->dirty, &s->in_dirty);
     } else if (!list_is_in(&s->in_dirty)) {
@@ -212,6 +248,25 @@ bool stream_send_bytes(struct stream *s, struct bytes bytes)
         memcpy(at, bytes.data, bytes.n);
     }
     return at != NULL;
+}
+
+static void flight_begin(struct stream *s)
+{
+    ASSERT(s->flight.data == NULL);
+    if (s->parts_bytes == 0) {
+        s->flight = s->fill;
+        s->flight_to = s->fill_n;
+        s->fill = (struct buffer){0};
+        s->fill_n = 0;
+        return;
+    }
+    struct part *part =
+        LIST_OWNER(list_first(&s->parts), struct part, in_parts);
+    list_remove(&part->in_parts);
+    s->parts_bytes -= part->n;
+    s->flight = part->buffer;
+    s->flight_to = part->n;
+    free(part);
 }
 
 static void flight_on(struct stream *s, nng_aio *aio)
@@ -250,10 +305,21 @@ static bool write_now(struct stream *s)
     return stream_end_now(s) == 0 && flight_left(s, nng_aio_count(s->now));
 }
 
+/* Otherwise the write ends through the inbox, so in a later turn. A watched
+ * stream needs that at the end of its queue. */
+static bool may_write_now(struct stream *s)
+{
+    if (s->now == NULL) {
+        return false;
+    }
+    return waiting_bytes(s) == 0 ? !s->watched
+                                 : s->env->parts_n++ < PARTS_A_FLUSH;
+}
+
 static void write_flight(struct stream *s)
 {
     s->tx_busy = true;
-    if (s->watched) {
+    if (s->watched || waiting_bytes(s) > 0) {
         inbox_want(&s->env->inbox, &s->tx_node);
     }
     flight_on(s, s->tx);
@@ -262,25 +328,18 @@ static void write_flight(struct stream *s)
 void stream_flush(struct stream *s)
 {
     list_remove(&s->in_dirty);
-    if (s->fill_n == 0 || s->broken || s->closed) {
-        return;
+    while (waiting_bytes(s) > 0 && !s->broken && !s->closed) {
+        if (s->tx_busy) {
+            inbox_want(&s->env->inbox, &s->tx_node);
+            return;
+        }
+        flight_begin(s);
+        if (may_write_now(s) && write_now(s)) {
+            flight_end(s);
+        } else {
+            write_flight(s);
+        }
     }
-    if (s->tx_busy) {
-        inbox_want(&s->env->inbox, &s->tx_node);
-        return;
-    }
-    ASSERT(s->flight.data == NULL);
-    s->flight = s->fill;
-    s->flight_from = 0;
-    s->flight_to = s->fill_n;
-    s->fill = (struct buffer){0};
-    s->fill_n = 0;
-    /* A watched stream reports the end through the inbox. */
-    if (s->now != NULL && !s->watched && write_now(s)) {
-        flight_end(s);
-        return;
-    }
-    write_flight(s);
 }
 
 void stream_say(struct stream *s, struct bytes body)
@@ -300,6 +359,7 @@ void stream_list_flush(struct list *dirty, uint32_t streams_max)
 
 void stream_env_flush(struct stream_env *env)
 {
+    env->parts_n = 0;
     stream_list_flush(&env->dirty, UINT32_MAX);
 }
 
@@ -422,8 +482,11 @@ void stream_fini(struct stream *s)
     s->env->inbox.users_n--;
     s->env->queued_bytes -= stream_queued(s);
     buffers_give(&s->env->pool, &s->in);
-    buffers_give(&s->env->pool, &s->fill);
-    buffers_give(&s->env->pool, &s->flight);
+    flight_end(s);
+    while (waiting_bytes(s) > 0) {
+        flight_begin(s);
+        flight_end(s);
+    }
     *s = (struct stream){0};
 }
 

@@ -2,12 +2,13 @@
  * blocks.
  *
  *    in:  [ taken | complete frames | part of one | free ]
- *    out: [ in flight: being written ]  [ filling: new frames ]
+ *    out: [ in flight: being written ]  [ full parts ]  [ filling: new frames ]
  *
- * One receive at a time fills the free end. The output buffers change places
- * when the first one is written. So many frames share a read or a write,
+ * One receive at a time fills the free end. When the buffer in flight is
+ * written, the next one follows. So many frames share a read or a write,
  * without waiting for more. Buffers come from a pool: a quiet stream holds 4
- * KiB.
+ * KiB. A long queue has parts of 256 KiB, so that it isn't copied as it grows,
+ * and returns its memory as it is written.
  *
  * NNG's callbacks only post the stream's nodes to the inbox. For plain TCP, the
  * inbox watches the socket and posts the receive's node itself. All functions
@@ -35,6 +36,8 @@ struct stream_env {
     uint64_t bytes_in;
     uint64_t bytes_out;
     uint64_t queued_bytes; /* waiting in all streams */
+    uint32_t
+        parts_n; /* begun since stream_env_flush(), with more behind them */
 };
 
 MUST_USE bool stream_env_init(struct stream_env *env);
@@ -66,6 +69,8 @@ struct stream {
     size_t in_to;   /* end of the received data */
     struct buffer fill;
     size_t fill_n;
+    struct list parts;
+    size_t parts_bytes;
     struct buffer flight;
     size_t flight_from;
     size_t flight_to;

@@ -152,6 +152,7 @@ struct transport *transport_open(const struct transport_options *options,
         free(t);
         return NULL;
     }
+    t->env.pool.keeps_parts = true;
     list_init(&t->all);
     ready_init(t);
     const struct tls_files tls = {.ca = options->tls_ca_file,
@@ -385,9 +386,9 @@ void transport_flush(struct transport *t)
     }
 }
 
-void transport_shrink(struct transport *t)
+bool transport_shrink(struct transport *t)
 {
-    buffers_fini(&t->env.pool);
+    return buffers_shrink(&t->env.pool);
 }
 
 void transport_http_reply(struct transport *t, uint64_t ticket, uint32_t status,

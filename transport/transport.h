@@ -181,8 +181,9 @@ void transport_clients_pause(struct transport *t, bool pause);
  * clients have output, some wait for the next call, those that start or end
  * longest. transport_wait() then returns at once. */
 void transport_flush(struct transport *t);
-/* Frees the buffers that are kept for reuse. */
-void transport_shrink(struct transport *t);
+/* Frees up to 8 MiB of the buffers that long queues left behind, and all others
+ * that are kept for reuse. Returns true if more are left. */
+bool transport_shrink(struct transport *t);
 
 /* Answers a TRANSPORT_HTTP input of transport/http/http.h. content_type must be
  * static. */

@@ -10,7 +10,7 @@
 #define VISIT_N       64u
 #define SHARED_MS     1000u /* after the last command of a calm connection */
 #define ENTRY_BYTES   512u  /* of data count as one more entry */
-#define ENTRY_WATCHES 16u   /* and so do these receivers of its events */
+#define ENTRY_WATCHES 8u    /* and so do these receivers of its events */
 #define STILL_MAX_MS  250u
 /* The minimum rate is far below a node's speed, so the log stays short. */
 #define LASTING_MS       250u
@@ -33,7 +33,7 @@ static struct command_queue *queue_of(struct node *n, uint64_t conn)
 /* A node that doesn't lead answers commands at once. */
 static bool log_is_full(const struct node *n)
 {
-    const uint64_t parts = n->now_ms < n->queues.shared_until_ms ? 3 : 1;
+    const uint64_t parts = n->now_ms < n->queues.shared_until_ms ? 6 : 1;
     return (n->queues.store_lags ||
             n->queues.bulk_n * parts >= n->options.bulk_entries) &&
            raft_role_now(n->raft) == RAFT_LEADER && !n->stopping;

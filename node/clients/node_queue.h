@@ -7,7 +7,7 @@
  * log takes at most bulk-entries *bulk* commands: those of connections that
  * have several there already. Reads and heartbeats never enter a queue. A
  * *calm* connection is one that never sent bulk. While one writes, bulk gets a
- * third of the limit. While the store lags, the log takes no bulk.
+ * sixth of the limit. While the store lags, the log takes no bulk.
  *
  * Two rules let commands pass the limit. If commits are slow, queues that
  * weren't empty for 250 ms share a minimum rate (`credit`). And each queue

@@ -30,6 +30,7 @@ extern char **environ;
 
 #define WAIT_MS_MAX 100u
 #define SHRINK_MS   10000u
+#define FREE_MS     1000u
 #define CLOSE_MS    300u
 #define STOP_MS     10000u
 #define ERROR_BYTES 2048u
@@ -83,7 +84,7 @@ static uint64_t clock_ms(clockid_t id)
 
 struct batond {
     struct config config;
-    uint64_t shrunk_ms;
+    uint64_t shrink_ms;
     uint64_t looking_since_us; /* 0: no answer is due */
     struct store *store;
     struct store_boot boot;
@@ -450,14 +451,16 @@ static void reload(struct batond *b)
 }
 
 /* A peak leaves memory behind, such as the queue for a peer that was cut off.
- * The C library keeps freed memory until it is told otherwise. */
+ * The C library keeps freed memory until it is told otherwise. Much of it goes
+ * in steps: that takes the loop's time, and a virtual machine that hands the
+ * pages to its host may stop its disk meanwhile. */
 static void shrink_if_due(struct batond *b)
 {
     const uint64_t now_ms = clock_ms(CLOCK_MONOTONIC_COARSE);
-    if (now_ms >= b->shrunk_ms + SHRINK_MS) {
-        b->shrunk_ms = now_ms;
+    if (now_ms >= b->shrink_ms) {
         node_shrink(b->node);
-        transport_shrink(b->transport);
+        const bool more = transport_shrink(b->transport);
+        b->shrink_ms = now_ms + (more ? FREE_MS : SHRINK_MS);
         (void)malloc_trim(0);
     }
 }

@@ -55,7 +55,7 @@ static const struct setting table[] = {
     {"output-queue-mb", NUMBER(output_queue_mb, 1, 1048576), "512", "Data that may wait for all clients, MiB. Above it, watches pause, and the slowest client is disconnected."},
     {"peer-queue-mb", NUMBER(peer_queue_mb, 16, 4096), "64", "Data that may wait for one peer, MiB."},
     {"pending-max", NUMBER(pending_max, 64, 1048576), "65536", "Commands in flight, and reads in flight. Rounded up to a power of two."},
-    {"bulk-entries", NUMBER(bulk_entries, 1, 1048576), "1024", "Commands of busy clients in the log at a time; a third while others write. Raise it if a commit takes over 10 ms."},
+    {"bulk-entries", NUMBER(bulk_entries, 1, 1048576), "1024", "Commands of busy clients in the log at a time; a sixth while others write. Raise it if a commit takes over 10 ms."},
     {"watches-max", NUMBER(watches_max, 1, 10000000), "65536", "Watches on this node."},
     {"spin-us", NUMBER(spin_us, 0, 10000), "0", "Time to poll for an expected answer before the loop sleeps, in microseconds. Helps only if the node has a core to itself that is slow to wake."},
     {"watches-per-connection-max", NUMBER(watches_per_connection_max, 1, 1000000), "1024", "Watches of one connection."},

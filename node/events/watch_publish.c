@@ -12,7 +12,7 @@
 /* A step of a held crowd compares so many events with a watch, or copies so
  * many into a message. */
 #define LOOKS_A_STEP  64u
-#define COPIES_A_STEP 8u
+#define COPIES_A_STEP 4u
 
 /* The field's number in client.proto. */
 #define WATCH_PART_BATCHES 3u
@@ -48,15 +48,13 @@ bool watch_matches(const char *namespace_name, const char *group,
 static bool watch_takes(const struct watch *w, const struct event *e,
                         const Pb__EventBatch *batch, uint32_t i)
 {
-    if (!watch_matches(w->namespace_name, w->group, w->lease,
+    if ((w->phase == WATCH_HELD && batch->revision < w->next_revision) ||
+        !watch_matches(w->namespace_name, w->group, w->lease,
                        batch->events[i])) {
         return false;
     }
-    if (w->phase == WATCH_HELD) {
-        return batch->revision >= w->next_revision;
-    }
     if (w->phase != WATCH_STATE) {
-        return w->phase == WATCH_LIVE;
+        return w->phase == WATCH_LIVE || w->phase == WATCH_HELD;
     }
     /* Until a reset is sent, the client would take the event for the next
      * one. */

@@ -12,7 +12,7 @@
 #define APPLY_COST_LOOKS 16u  /* and so do these steps of a search */
 #define APPLY_READ_BYTES (1u << 20)
 /* Bulk is limited by its watches (node_queue.h), and stays below this. */
-#define LOOKS_A_BULK_ENTRY 96u
+#define LOOKS_A_BULK_ENTRY 48u
 
 struct watch_env node_watch_env(struct node *n)
 {

@@ -5,6 +5,7 @@
 #define CURSOR_GROUP     (1ull << 32) /* see node_sessions_page() */
 #define GROUPS_A_PAGE    65536u       /* groups searched for one page */
 #define GROUP_LOOK_BYTES 16u          /* see SESSION_LOOK_BYTES */
+#define SKIP_BYTES       64u /* a group's devices lie anywhere in memory */
 
 /* Adds a group's sessions after the first `skip`. Returns how many it looked
  * at. */
@@ -14,7 +15,7 @@ static uint32_t page_group(struct node *n, uint32_t group, uint32_t skip,
     struct session_view view;
     uint64_t cursor = 0;
     uint32_t looked = registry_group_skip(n->registry, group, skip, &cursor);
-    turn_worked(n, (uint64_t)looked * GROUP_LOOK_BYTES);
+    turn_worked(n, (uint64_t)looked * SKIP_BYTES);
     while (registry_group_session(n->registry, group, &cursor, &view)) {
         turn_worked(n, SESSION_LOOK_BYTES);
         if (looked >= skip) {

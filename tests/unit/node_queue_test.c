@@ -172,7 +172,7 @@ static void test_others_pass_the_bulk(void **state)
     assert_in_range(clients[1].done_n, 1, BULK_N + FEW_N);
     until_done(1, 400);
     lab_stall(&lab, 1, 0);
-    assert_int_equal(unapplied_n(), (BULK_N + 2) / 3);
+    assert_int_equal(unapplied_n(), (BULK_N + 5) / 6);
     lab_settle(&lab);
     assert_int_equal(clients[1].done_n, 800);
 }
@@ -184,7 +184,7 @@ static void watch_often(const char *namespace_name)
     watch.namespace_ = (char *)(uintptr_t)namespace_name;
     request.op_case = PB__CLIENT_REQUEST__OP_WATCH;
     request.watch = &watch;
-    for (uint32_t i = 0; i < 7 * 16; i++) {
+    for (uint32_t i = 0; i < 7 * 8; i++) {
         ask(2, &request);
     }
 }

@@ -68,7 +68,10 @@ static void take_posts(struct stream_env *env)
         next = n->next;
         struct stream *s = n->owner;
         struct pair *p = s->user;
-        assert_true(stream_took(s, n->kind));
+        if (!stream_took(s, n->kind)) {
+            assert_int_equal(n->kind, INBOX_STREAM_TX);
+            continue;
+        }
         struct bytes body;
         enum stream_result r = STREAM_MORE;
         while ((r = stream_next(s, &body)) == STREAM_FRAME) {
@@ -245,6 +248,87 @@ static void a_stream_works_wherever_its_descriptor_is(void **state)
     }
 }
 
+#define LONG_BYTES ((size_t)24 << 20)
+
+/* Queues bytes that tell their position, in pieces of many sizes. */
+static uint8_t *queue_much(struct pair *p, struct stream_env *env)
+{
+    static const size_t sizes[] = {
+        100,   50000, 7,    3 * BUFFERS_BYTES_PART / 2, 90000, 90000, 90000,
+        90000, 90000, 90000};
+    uint32_t *all = malloc(LONG_BYTES);
+    for (uint32_t i = 0; i < LONG_BYTES / sizeof *all; i++) {
+        all[i] = i;
+    }
+    env_open(env);
+    pair_dial(p);
+    pair_start(p, env);
+    p->stream.queue_max = LONG_BYTES;
+    for (size_t at = 0, i = 0; at < LONG_BYTES; i++) {
+        const size_t n = min_u64(sizes[i % countof(sizes)], LONG_BYTES - at);
+        assert_true(stream_send_bytes(&p->stream,
+                                      (struct bytes){(uint8_t *)all + at, n}));
+        at += n;
+    }
+    assert_int_equal(stream_queued(&p->stream), LONG_BYTES);
+    return (uint8_t *)all;
+}
+
+static void *read_much(void *pair)
+{
+    const struct pair *p = pair;
+    uint8_t *all = malloc(LONG_BYTES);
+    (void)recv(p->other, all, LONG_BYTES, MSG_WAITALL);
+    (void)shutdown(p->other, SHUT_WR);
+    return all;
+}
+
+/* One flush suffices: each written part wakes the loop for the next one. */
+static void a_long_queue_leaves_in_order(void **state)
+{
+    (void)state;
+    struct stream_env env;
+    struct pair p;
+    pthread_t reader;
+    void *got = NULL;
+    uint8_t *sent = queue_much(&p, &env);
+    stream_env_flush(&env);
+    assert_in_range(env.bytes_out, 1, 2u << 20);
+    assert_int_equal(pthread_create(&reader, NULL, read_much, &p), 0);
+    const uint64_t until_ms = now_ms() + DEADLINE_MS;
+    while (stream_queued(&p.stream) > 0) {
+        inbox_sleep(&env.inbox, DEADLINE_MS);
+        assert_true(now_ms() < until_ms);
+        take_posts(&env);
+    }
+    assert_int_equal(pthread_join(reader, &got), 0);
+    assert_memory_equal(got, sent, LONG_BYTES);
+    pair_end(&p, &env);
+    stream_env_fini(&env);
+    free(got);
+    free(sent);
+}
+
+static void the_memory_of_a_long_queue_goes_in_steps(void **state)
+{
+    (void)state;
+    struct stream_env env;
+    struct pair p;
+    free(queue_much(&p, &env));
+    env.pool.keeps_parts = true;
+    pair_end(&p, &env);
+    assert_int_equal(env.queued_bytes, 0);
+#ifndef __SANITIZE_ADDRESS__
+    const uint32_t *parts_n = &env.pool.kept_n[BUFFERS_CLASSES - 1];
+    const uint32_t before_n = *parts_n;
+    assert_in_range(before_n, BUFFERS_FREED_MAX + 1,
+                    LONG_BYTES / BUFFERS_BYTES_PART);
+    assert_true(buffers_shrink(&env.pool));
+    assert_int_equal(*parts_n, before_n - BUFFERS_FREED_MAX);
+#endif
+    stream_env_fini(&env);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -252,6 +336,8 @@ int main(void)
         cmocka_unit_test(data_and_its_end_arrive_together),
         cmocka_unit_test(data_fills_the_buffer_exactly),
         cmocka_unit_test(a_flood_hides_no_other_socket),
+        cmocka_unit_test(a_long_queue_leaves_in_order),
+        cmocka_unit_test(the_memory_of_a_long_queue_goes_in_steps),
         cmocka_unit_test(a_roused_inbox_stays_readable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
