@@ -29,6 +29,12 @@ struct bytes {
     size_t n;
 };
 
+static inline bool bytes_same(struct bytes a, struct bytes b)
+{
+    return a.n == b.n &&
+           (a.n == 0 || __builtin_memcmp(a.data, b.data, a.n) == 0);
+}
+
 /* Longest name (namespace, group, device, tab), in bytes of UTF-8. */
 #define NAME_BYTES_MAX 128
 /* Relays keep the reservations of all namespaces in this one. */

@@ -15,7 +15,7 @@
 #define PARTS_A_FLUSH 4u
 
 /* Output that waits behind the buffer in flight. */
-struct part {
+struct stream_part {
     struct list_node in_parts;
     struct buffer buffer;
     size_t n;
@@ -184,13 +184,13 @@ static bool grow_fill(struct stream *s, size_t n)
         return buffers_grow(&s->env->pool, &s->fill, s->fill_n + n, filled);
     }
     struct buffer next;
-    struct part *part = malloc(sizeof *part);
+    struct stream_part *part = malloc(sizeof *part);
     if (part == NULL ||
         !buffers_take(&s->env->pool, max_u64(n, BUFFERS_BYTES_PART), &next)) {
         free(part);
         return false;
     }
-    *part = (struct part){.buffer = s->fill, .n = s->fill_n};
+    *part = (struct stream_part){.buffer = s->fill, .n = s->fill_n};
     list_append(&s->parts, &part->in_parts);
     s->parts_bytes += part->n;
     s->fill = next;
@@ -260,8 +260,8 @@ static void flight_begin(struct stream *s)
         s->fill_n = 0;
         return;
     }
-    struct part *part =
-        LIST_OWNER(list_first(&s->parts), struct part, in_parts);
+    struct stream_part *part =
+        LIST_OWNER(list_first(&s->parts), struct stream_part, in_parts);
     list_remove(&part->in_parts);
     s->parts_bytes -= part->n;
     s->flight = part->buffer;

@@ -3,6 +3,7 @@
 
 #include "node/events/events.h"
 #include "node/log/prefault.h"
+#include "node/log/row_reader.h"
 #include "node/node_state.h"
 
 /* Limit for one turn, so that the loop can do other work: so many entries, or
@@ -337,23 +338,38 @@ static void begin_registry(struct node *n)
     registry_seed(n->registry, n->options.seed);
 }
 
+static bool load_block(struct node *n, const struct row_block *block)
+{
+    for (uint32_t i = 0; i < block->n; i++) {
+        if (i % LOAD_FETCH_MAX == 0) {
+            load_fetch(n->registry, &block->rows[i],
+                       (uint32_t)min_u64(block->n - i, LOAD_FETCH_MAX));
+        }
+        arena_reset(&n->apply);
+        if (!node_has_capacity(n) ||
+            load_add_row(n->registry, &block->rows[i], &n->apply) != BATON_OK) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool load_registry(struct node *n, const struct census *census,
                           raft_index applied)
 {
-    uint64_t cursor = 0;
-    struct bytes key;
-    struct bytes value;
     struct prefault prefault;
+    struct row_reader reader;
+    const struct row_block *block = NULL;
     bool good = true;
     begin_registry(n);
     census_expect(census, n->registry, prefault.parts);
-    prefault_begin(&prefault);
-    while (good && store_rows_next(n->store, &cursor, &key, &value)) {
-        good =
-            node_has_capacity(n) &&
-            registry_load_row(n->registry, key, value, &n->answer) == BATON_OK;
-    }
-    store_rows_end(n->store);
+    prefault_begin(&prefault, census_is_large(census));
+    row_reader_begin(&reader, n->store, &n->answer, census_is_large(census));
+    do {
+        block = row_reader_next(&reader);
+        good = load_block(n, block);
+    } while (good && !block->last);
+    row_reader_end(&reader);
     prefault_end(&prefault);
     good = good && registry_hash(n->registry) == node_checkpoint_last(n)->hash;
     /* Without a checkpoint there are no rows, and the log starts at its first

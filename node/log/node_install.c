@@ -72,6 +72,7 @@ static void begin(struct node *n, raft_id from, const Pb__SnapshotChunk *chunk)
     n->install.receiving = true;
     n->install.from = from;
     n->install.key_n = 0;
+    memset(n->install.rows_n, 0, sizeof n->install.rows_n);
     n->install.rows_batch = 0;
     store_incoming_begin(n->store, &n->install.checkpoint);
     node_batch_urgent(n);
@@ -103,6 +104,7 @@ static void take_rows(struct node *n, const Pb__SnapshotChunk *chunk)
         }
         store_incoming_row(n->store, codec_bytes(row->key),
                            codec_bytes(row->value));
+        n->install.rows_n[row->key.data[0]]++;
         n->install.key_n = (uint32_t)row->key.len;
         memcpy(n->install.key, row->key.data, row->key.len);
     }
@@ -116,6 +118,17 @@ static bool goes_on(const struct node *n, const Pb__SnapshotChunk *chunk)
     size_t len = chunk->from_key.len;
     return len == n->install.key_n &&
            (len == 0 || memcmp(chunk->from_key.data, n->install.key, len) == 0);
+}
+
+/* We answer nothing while we load the rows. On another node, a watch needn't
+ * wait for that, and keeps its position. */
+static void warn_of_load(struct node *n)
+{
+    const struct census census = census_of(n->install.rows_n);
+    if (census_is_large(&census)) {
+        watches_send_away(n->watches, n->transport,
+                          "this node loads a snapshot");
+    }
 }
 
 void node_install_chunk(struct node *n, raft_id from,
@@ -147,6 +160,7 @@ void node_install_chunk(struct node *n, raft_id from,
         raft_snapshot_installing(n->raft);
         n->install.last_batch = store_batch(n->store);
         n->install.rows_batch = 0;
+        warn_of_load(n);
     }
 }
 

@@ -162,7 +162,8 @@ bool store_boot_entry(struct store *s, raft_index from,
 
 /* Reads the active checkpoint's rows in key order, synchronously. Start with
  * *cursor == 0; returns false at the end. The walk holds one read transaction:
- * only for boot and after an install, when no snapshot is being sent. */
+ * only for boot and after an install, when no snapshot is being sent. Another
+ * thread may walk while the loop waits. */
 bool store_rows_next(struct store *s, uint64_t *cursor, struct bytes *out_key,
                      struct bytes *out_value);
 void store_rows_end(struct store *s);

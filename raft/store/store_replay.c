@@ -5,10 +5,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define ZEROS_BYTES ((size_t)1 << 20)
+#define HUGE_PAGE_BYTES ((size_t)2 << 20)
+#define ZEROS_BYTES     ((size_t)1 << 20)
 /* Room for some records of the least size. */
 #define BYTES_MIN ((uint64_t)16 * STORE_JOURNAL_BLOCK)
 
@@ -22,6 +24,11 @@ static int read_fd(int fd, struct store_buffer *out)
     out->data = malloc(out->bytes + 1);
     if (out->data == NULL) {
         return ENOMEM;
+    }
+    /* Otherwise, faults take most of the time. */
+    const size_t skip = -(uintptr_t)out->data % HUGE_PAGE_BYTES;
+    if (out->bytes > skip) {
+        (void)madvise(out->data + skip, out->bytes - skip, MADV_HUGEPAGE);
     }
     for (size_t n = 0; n < out->bytes;) {
         ssize_t got = pread(fd, out->data + n, out->bytes - n, (off_t)n);

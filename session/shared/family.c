@@ -1,7 +1,5 @@
 #include "session/shared/family.h"
 
-#include <string.h>
-
 #include "session/table/state.h"
 
 struct family family_of(const struct shared_place *p)
@@ -16,11 +14,6 @@ static bool is_in_group(const struct registry *r, struct family f, slot s)
     return device_at(r, session_at(r, s)->device)->group == f.group;
 }
 
-static bool is_same(struct bytes a, struct bytes b)
-{
-    return a.n == b.n && memcmp(a.data, b.data, a.n) == 0;
-}
-
 /* 64 bits of a digest can be matched by search, so they alone must not reach
  * into another tenant's namespace. */
 static bool is_child(const struct registry *r, struct family f, slot s)
@@ -31,9 +24,9 @@ static bool is_child(const struct registry *r, struct family f, slot s)
     const struct bytes name =
         name_get(&r->names, namespace_at(r, g->namespace_)->name);
     return parents_of(r, session_at(r, s)) == f.parent &&
-           (is_same(name, f.namespace_name) ||
-            is_same(name, (struct bytes){(const uint8_t *)claims,
-                                         sizeof claims - 1}));
+           (bytes_same(name, f.namespace_name) ||
+            bytes_same(name, (struct bytes){(const uint8_t *)claims,
+                                            sizeof claims - 1}));
 }
 
 bool family_has(const struct registry *r, struct family f, slot session)

@@ -31,11 +31,6 @@ struct bytes alike_key(struct bytes name, uint8_t room[NAME_BYTES_MAX + 1])
     return form.data == NULL ? name : form;
 }
 
-static bool same(struct bytes a, struct bytes b)
-{
-    return a.n == b.n && (a.n == 0 || memcmp(a.data, b.data, a.n) == 0);
-}
-
 void alike_copy(struct bytes key, char out[NAME_BYTES_MAX + 1])
 {
     ASSERT(key.n <= NAME_BYTES_MAX);
@@ -51,7 +46,7 @@ static bool is_odd(struct bytes name)
     struct canon_fault fault;
     const struct bytes form =
         canon_name(name, (struct canon_room){room, NAME_BYTES_MAX + 1}, &fault);
-    return form.data == NULL || !same(form, name);
+    return form.data == NULL || !bytes_same(form, name);
 }
 
 bool alike_is_odd(struct bytes name)
@@ -113,8 +108,8 @@ static bool has_key(const struct registry *r, name_ref ref, struct bytes key)
 {
     uint8_t room[NAME_BYTES_MAX + 1];
     const struct bytes name = name_get(&r->names, ref);
-    return same(name, key) ||
-           (r->odd_n > 0 && same(alike_key(name, room), key));
+    return bytes_same(name, key) ||
+           (r->odd_n > 0 && bytes_same(alike_key(name, room), key));
 }
 
 static slot next_with_hash(const struct likes *l, uint32_t hash, slot after)
@@ -196,9 +191,9 @@ static uint32_t rank_of(const struct choosing *c, const slot at[ASKED_TAB])
         const struct bytes name =
             at[i] == 0 ? (struct bytes){NULL, 0} : name_of(c->r, i, at[i]);
         is_whole = is_whole && (at[i] != 0 || c->given[i].n == 0);
-        is_exact = is_exact && same(name, c->given[i]);
-        canonical |= (uint32_t)(at[i] != 0 && same(name, c->asked->keys[i]))
-                     << i;
+        is_exact = is_exact && bytes_same(name, c->given[i]);
+        canonical |=
+            (uint32_t)(at[i] != 0 && bytes_same(name, c->asked->keys[i])) << i;
     }
     const bool looks = !c->asked->makes;
     const bool has_group = at[ASKED_GROUP] != 0;
@@ -260,7 +255,8 @@ static slot find_tab(const struct choosing *c)
                  : device_at(c->r, device)->sessions;
     for (; s != 0; s = session_at(c->r, s)->next) {
         const name_ref tab = session_at(c->r, s)->tab;
-        if (same(name_get(&c->r->names, tab), c->asked->keys[ASKED_TAB])) {
+        if (bytes_same(name_get(&c->r->names, tab),
+                       c->asked->keys[ASKED_TAB])) {
             return s;
         }
         found = has_key(c->r, tab, c->asked->keys[ASKED_TAB]) ? s : found;

@@ -3,11 +3,18 @@
 #include "session/table/devices.h"
 #include "session/table/rows.h"
 
+#define LARGE_SESSIONS 20000u
+
 struct census census_of(const uint32_t rows_n[UINT8_MAX + 1])
 {
     return (struct census){{[CENSUS_SESSIONS] = rows_n[ROW_SESSION],
                             [CENSUS_DEVICES] = rows_n[ROW_DEVICE],
                             [CENSUS_GROUPS] = rows_n[ROW_GROUP]}};
+}
+
+bool census_is_large(const struct census *c)
+{
+    return c->n[CENSUS_SESSIONS] >= LARGE_SESSIONS;
 }
 
 static struct census_memory memory_of(const struct pool *p, uint64_t n)

@@ -20,6 +20,9 @@ struct census {
 /* `rows_n`: the number of rows, by the first byte of their keys. */
 struct census census_of(const uint32_t rows_n[UINT8_MAX + 1]);
 
+/* True if loading takes longer than a turn should. */
+bool census_is_large(const struct census *c);
+
 struct census_memory {
     void *at;
     size_t bytes_n;

@@ -1,5 +1,7 @@
 /* Creates objects from rows. The caller compares the registry's hash with the
  * checkpoint's before registry_load_end(). */
+#include "session/table/load.h"
+
 #include <string.h>
 
 #include "proto/codec.h"
@@ -391,46 +393,92 @@ static bool load_record(struct registry *r, enum object_kind kind, slot s,
     return s != 0;
 }
 
-enum baton_status registry_load_row(struct registry *r, struct bytes key,
-                                    struct bytes value, struct arena *scratch)
+static const void *decode(enum row_kind kind, struct bytes value,
+                          struct arena *arena)
+{
+    switch (kind) {
+    case ROW_CLUSTER:
+        return codec_decode_cluster_row(value, arena);
+    case ROW_NAMESPACE:
+        return codec_decode_policy_row(value, arena);
+    case ROW_LEASE:
+        return codec_decode_lease_row(value, arena);
+    case ROW_WINDOW:
+        return codec_decode_window_row(value, arena);
+    case ROW_SESSION:
+        return codec_decode_session_row(value, arena);
+    case ROW_GROUP:
+    case ROW_DEVICE:
+        return codec_decode_scope_row(value, arena);
+    case ROW_SHARED:
+    case ROW_ROLE:
+    case ROW_IDENTITY:
+        break;
+    }
+    return NULL;
+}
+
+struct load_row load_read_row(struct bytes key, struct bytes value,
+                              struct arena *arena)
+{
+    const uint8_t kind = key.n == 0 || value.n == 0 ? 0 : key.data[0];
+    return (struct load_row){
+        .key = key,
+        .value = value,
+        .hash = registry_row_hash(key, value),
+        .kind = kind,
+        .message = decode((enum row_kind)kind, value, arena),
+    };
+}
+
+enum baton_status load_add_row(struct registry *r, const struct load_row *row,
+                               struct arena *scratch)
 {
     ASSERT(r->applied == 0 || r->cluster_row_hash != 0);
-    arena_reset(scratch);
+    const enum row_kind kind = (enum row_kind)row->kind;
+    const uint64_t hash = row->hash;
     bool good = false;
-    uint64_t hash = registry_row_hash(key, value);
-    enum row_kind kind = key.n == 0 ? 0 : (enum row_kind)key.data[0];
-    switch (value.n == 0 ? 0 : kind) {
+    switch (kind) {
     case ROW_CLUSTER:
-        good = load_cluster(r, codec_decode_cluster_row(value, scratch), hash);
+        good = load_cluster(r, row->message, hash);
         break;
     case ROW_NAMESPACE:
-        good = load_namespace(r, codec_decode_policy_row(value, scratch), hash);
+        good = load_namespace(r, row->message, hash);
         break;
     case ROW_LEASE:
-        good = load_lease(r, codec_decode_lease_row(value, scratch), hash);
+        good = load_lease(r, row->message, hash);
         break;
     case ROW_WINDOW:
-        good = load_window(r, codec_decode_window_row(value, scratch), hash);
+        good = load_window(r, row->message, hash);
         break;
     case ROW_SESSION:
-        good = load_session(r, codec_decode_session_row(value, scratch), hash);
+        good = load_session(r, row->message, hash);
         break;
     case ROW_GROUP:
     case ROW_DEVICE:
-        good =
-            load_scope(r, codec_decode_scope_row(value, scratch), kind, hash);
+        good = load_scope(r, row->message, kind, hash);
         break;
     case ROW_SHARED:
         good = load_record(r, OBJECT_RECORD,
-                           shared_load_row(r, key, value, scratch), hash);
+                           shared_load_row(r, row->key, row->value, scratch),
+                           hash);
         break;
     case ROW_ROLE:
     case ROW_IDENTITY:
         good = load_record(r, OBJECT_ACCESS,
-                           access_load_row(r, kind, value, scratch), hash);
+                           access_load_row(r, kind, row->value, scratch), hash);
         break;
     }
     return good ? BATON_OK : BATON_INVALID;
+}
+
+enum baton_status registry_load_row(struct registry *r, struct bytes key,
+                                    struct bytes value, struct arena *scratch)
+{
+    arena_reset(scratch);
+    const struct load_row row = load_read_row(key, value, scratch);
+    load_fetch(r, &row, 1); /* as a node does, so that tests cover it */
+    return load_add_row(r, &row, scratch);
 }
 
 /* Clears all dirty marks, since every object came from its row. Returns false

@@ -37,6 +37,12 @@ static inline struct bytes name_get(const struct name_pools *n, name_ref ref)
     return (struct bytes){item + 1, item[0]};
 }
 
+/* Like pool_fetch(). */
+static inline void name_fetch(const struct name_pools *n, name_ref ref)
+{
+    pool_fetch(&n->classes[ref >> NAME_CLASS_SHIFT], ref & NAME_SLOT_MASK);
+}
+
 bool name_is(const struct name_pools *n, name_ref ref, struct bytes name);
 
 void name_drop(struct name_pools *n, name_ref ref);

@@ -73,6 +73,11 @@ slot table_next(const struct table *t, const struct pool *p, slot s)
     return *next_of(t, p, s);
 }
 
+void table_fetch(const struct table *t, uint32_t hash)
+{
+    __builtin_prefetch(&t->heads[bucket_of(t, hash)]);
+}
+
 static uint32_t hash_at(const struct table *t, const struct pool *p, slot s)
 {
     uint32_t hash = 0;

@@ -43,6 +43,8 @@ void table_expect(struct table *t, uint64_t objects);
  * table_next() until 0. Compare hash and key. */
 slot table_first(const struct table *t, uint32_t hash);
 slot table_next(const struct table *t, const struct pool *p, slot s);
+/* Asks the processor for the bucket, without waiting. */
+void table_fetch(const struct table *t, uint32_t hash);
 
 /* The object's hash must be set, and it must not be in a chain. */
 void table_add(struct table *t, const struct pool *p, slot s);

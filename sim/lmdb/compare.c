@@ -1,10 +1,8 @@
 #include "sim/lmdb/compare.h"
 
+#include "sim/lmdb/model.h"
 #include <stdarg.h>
 #include <stdio.h>
-#include <string.h>
-
-#include "sim/lmdb/model.h"
 
 void compare_broken(const char *format, ...)
 {
@@ -14,11 +12,6 @@ void compare_broken(const char *format, ...)
     (void)vsnprintf(text, sizeof text, format, args);
     va_end(args);
     assert_failed(text, "sim/lmdb/compare.c", __LINE__, "store");
-}
-
-static bool same_bytes(struct bytes a, struct bytes b)
-{
-    return a.n == b.n && (a.n == 0 || memcmp(a.data, b.data, a.n) == 0);
 }
 
 void compare_boot(const struct store_boot *a, const struct store_boot *b)
@@ -57,10 +50,10 @@ void compare_boot(const struct store_boot *a, const struct store_boot *b)
                 (unsigned long long)a->last.index);
         }
     }
-    if (!same_bytes(a->checkpoint_config, b->checkpoint_config)) {
+    if (!bytes_same(a->checkpoint_config, b->checkpoint_config)) {
         compare_broken("LMDB has another configuration than the model");
     }
-    if (!same_bytes(a->erasures, b->erasures)) {
+    if (!bytes_same(a->erasures, b->erasures)) {
         compare_broken("LMDB has other erasures than the model");
     }
 }
@@ -78,7 +71,7 @@ void compare_content(struct store *real, struct store *model,
         if (!store_boot_entry(real, i, &a) || !model_boot_entry(model, i, &b) ||
             a.index != b.index || a.term != b.term || a.kind != b.kind ||
             a.time_ms != b.time_ms || a.chain != b.chain ||
-            !same_bytes(a.data, b.data)) {
+            !bytes_same(a.data, b.data)) {
             compare_broken("LMDB has another entry %llu than the model",
                            (unsigned long long)i);
         }
@@ -87,8 +80,8 @@ void compare_content(struct store *real, struct store *model,
     while (more) {
         more = store_rows_next(real, &cursor[0], &key[0], &value[0]);
         if (more != model_rows_next(model, &cursor[1], &key[1], &value[1]) ||
-            (more && (!same_bytes(key[0], key[1]) ||
-                      !same_bytes(value[0], value[1])))) {
+            (more && (!bytes_same(key[0], key[1]) ||
+                      !bytes_same(value[0], value[1])))) {
             compare_broken("LMDB has another row %llu than the model",
                            (unsigned long long)cursor[0]);
         }

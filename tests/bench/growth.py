@@ -14,6 +14,7 @@ import dataclasses
 import json
 import os
 import resource
+import signal
 import statistics
 import subprocess
 import sys
@@ -23,7 +24,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 '..', 'cluster'))
 import growth_plot  # noqa: E402
 import wire  # noqa: E402
-from lab import Lab, clean_environment  # noqa: E402
+from lab import Lab, Node, clean_environment  # noqa: E402
 from relay import DEFAULTS, END, PAGE, PROGRAMS, line, machine  # noqa: E402
 
 PICTURE = os.path.join(wire.ROOT, 'docs/img/growth.svg')
@@ -65,6 +66,15 @@ class Load:
         assert self.leader.status().self.term == self.term, \
             'the Raft leader was deposed at %r' % (words,)
         return json.loads(answer)
+
+    def leave_behind(self, sessions: int) -> Node:
+        """Returns a follower that has missed so many opens."""
+        follower = self.cluster.followers()[0]
+        follower.signal(signal.SIGSTOP)
+        self.order('open', 1, sessions, 1, 1, 10)
+        self.order('end', 1, 0)
+        follower.signal(signal.SIGCONT)
+        return follower
 
 
 @contextlib.contextmanager
@@ -127,6 +137,11 @@ def waits(shrink: int) -> list[Figures]:
         load.order('end', 1, 0)
         situation('a snapshot', f'{more:,} more open while the leader sends a '
                   'snapshot', 'save', 1, more, 1, 1, 10)
+        load.order('end', 1, 0)
+        follower = load.leave_behind(more // 4 + 1)
+        situation('a node catches up', f'{2 * more:,} more open while a '
+                  'follower gets a snapshot', 'open', 1, 2 * more, 1, 1, 10)
+        assert shrink > 1 or 'snapshot_installed' in follower.said()
         load.order('end', 1, 0)
         load.order('open', 1, 1000, 1, 5, 10)
         situation('large states', f'{states:,} leaders close with a state of '

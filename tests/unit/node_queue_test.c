@@ -184,7 +184,7 @@ static void watch_often(const char *namespace_name)
     watch.namespace_ = (char *)(uintptr_t)namespace_name;
     request.op_case = PB__CLIENT_REQUEST__OP_WATCH;
     request.watch = &watch;
-    for (uint32_t i = 0; i < 7 * 8; i++) {
+    for (uint32_t i = 0; i < 11 * 8; i++) {
         ask(2, &request);
     }
 }
@@ -198,7 +198,7 @@ static void test_watched_commands_count_as_several(void **state)
     lab_settle(&lab);
     watch_often("a");
     open_sessions(1, 200);
-    assert_int_equal(unapplied_n(), (BULK_N + 7) / 8 + FEW_N);
+    assert_int_equal(unapplied_n(), (BULK_N + 11) / 12 + FEW_N);
     lab_settle(&lab);
     lab_client_close(&lab, 1, 2);
     open_sessions(1, 200);
