@@ -12,7 +12,7 @@
 #include "tests/unit/assert_stub.h"
 
 #define LARGE_N 22000u /* sessions */
-#define SMALL_N 2000u
+#define SMALL_N 4000u
 #define WATCHER 2u /* a connection to the follower */
 
 static struct lab lab;
