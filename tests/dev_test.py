@@ -92,8 +92,9 @@ class Dev:
         for part in PARTS:
             path = os.path.join(self.data, part, 'pid')
             if os.path.exists(path):
+                # It is empty for a moment while the part starts.
                 with open(path, encoding='ascii') as file:
-                    found.append(int(file.read()))
+                    found += map(int, file.read().split())
         return found
 
 

@@ -11,9 +11,10 @@
 #include "tests/lab/lab.h"
 #include "tests/unit/assert_stub.h"
 
-#define LARGE_N 22000u /* sessions */
-#define SMALL_N 4000u
-#define WATCHER 2u /* a connection to the follower */
+#define LARGE_N   22000u /* sessions */
+#define SMALL_N   4000u
+#define AT_ONCE_N 2000u
+#define WATCHER   2u /* a connection to the follower */
 
 static struct lab lab;
 static raft_id leader;
@@ -156,7 +157,7 @@ static void miss_sessions(uint32_t n, uint32_t room_percent)
         lab_gather(&lab, leader, true);
         do {
             open_session(i++);
-        } while (i % SMALL_N != 0);
+        } while (i % AT_ONCE_N != 0);
         lab_gather(&lab, leader, false);
         lab_settle(&lab);
     }
