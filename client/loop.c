@@ -132,14 +132,6 @@ void loop_unanswered(struct baton *b, uint32_t at, uint64_t sent_ms,
     }
 }
 
-static void take_goodbye(struct baton *b, uint32_t from,
-                         const Pb__Goodbye *goodbye)
-{
-    (void)snprintf(b->last_why, sizeof b->last_why, "%s: %.120s",
-                   b->route.endpoints[from].address, goodbye->reason);
-    route_no_leader(&b->route, from);
-}
-
 static void take_frame(struct baton *b, uint32_t from, struct bytes body,
                        uint64_t now_ms)
 {
@@ -150,7 +142,8 @@ static void take_frame(struct baton *b, uint32_t from, struct bytes body,
         return;
     }
     if (m->result_case == PB__CLIENT_MESSAGE__RESULT_GOODBYE) {
-        take_goodbye(b, from, m->goodbye);
+        /* Nothing follows it, but the node may be slow to close. */
+        drop_link(b, from, m->goodbye->reason, now_ms);
     } else if (m->id < STREAM_ID_FIRST) {
         calls_answer(b, from, m, body);
     } else if (lease_is_renewal(b, m->id)) {

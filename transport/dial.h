@@ -97,8 +97,8 @@ void link_loop_wake(struct link_loop *loop);
  * links take turns. */
 bool link_loop_next(struct link_loop *loop, struct link_event *out);
 
-/* Starts to write everything sent since the last call, with one write for each
- * link. */
+/* Starts to write everything sent since the last call, mostly with one write
+ * for each link. */
 void link_loop_flush(struct link_loop *loop);
 
 /* Starts to connect. Never returns NULL: errors arrive as LINK_DOWN. */

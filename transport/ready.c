@@ -142,6 +142,7 @@ void ready_served(struct conn *c)
 
 void ready_flush(struct transport *t, bool all)
 {
+    t->env.writes_all = all;
     stream_env_flush(&t->env);
     stream_list_flush(&t->dirty_clients, all ? UINT32_MAX : WRITES_MAX);
     stream_list_flush(&t->dirty_crowd, all ? UINT32_MAX : CROWD_WRITES_MAX);

@@ -305,15 +305,17 @@ static bool write_now(struct stream *s)
     return stream_end_now(s) == 0 && flight_left(s, nng_aio_count(s->now));
 }
 
-/* Otherwise the write ends through the inbox, so in a later turn. A watched
- * stream needs that at the end of its queue. */
+/* Otherwise the write ends through the inbox, so others come before the next
+ * part. A watched stream needs that at the end of its queue. */
 static bool may_write_now(struct stream *s)
 {
     if (s->now == NULL) {
         return false;
     }
-    return waiting_bytes(s) == 0 ? !s->watched
-                                 : s->env->parts_n++ < PARTS_A_FLUSH;
+    if (waiting_bytes(s) == 0) {
+        return !s->watched;
+    }
+    return s->env->writes_all || s->env->parts_n++ < PARTS_A_FLUSH;
 }
 
 static void write_flight(struct stream *s)

@@ -8,7 +8,7 @@
  * written, the next one follows. So many frames share a read or a write,
  * without waiting for more. Buffers come from a pool: a quiet stream holds 4
  * KiB. A long queue has parts of 256 KiB, so that it isn't copied as it grows,
- * and returns its memory as it is written.
+ * and each returns to the pool once it is written.
  *
  * NNG's callbacks only post the stream's nodes to the inbox. For plain TCP, the
  * inbox watches the socket and posts the receive's node itself. All functions
@@ -37,14 +37,15 @@ struct stream_env {
     uint64_t bytes_out;
     uint64_t queued_bytes; /* waiting in all streams */
     uint32_t
-        parts_n; /* begun since stream_env_flush(), with more behind them */
+        parts_n;     /* begun since stream_env_flush(), with more behind them */
+    bool writes_all; /* `parts_n` has no limit */
 };
 
 MUST_USE bool stream_env_init(struct stream_env *env);
 /* All streams must have ended. */
 void stream_env_fini(struct stream_env *env);
-/* Starts to write everything sent since the last call, with one write for each
- * stream. */
+/* Starts to write everything sent since the last call, mostly with one write
+ * for each stream. */
 void stream_env_flush(struct stream_env *env);
 /* The same for the first streams of another such list. */
 void stream_list_flush(struct list *dirty, uint32_t streams_max);

@@ -177,9 +177,9 @@ void transport_conn_close(struct transport *t, uint64_t conn,
  * always read. */
 void transport_clients_pause(struct transport *t, bool pause);
 
-/* Starts to write what is queued, with one write for each stream. If many
- * clients have output, some wait for the next call, those that start or end
- * longest. transport_wait() then returns at once. */
+/* Starts to write what is queued, mostly with one write for each stream. If
+ * many clients have output, some wait for the next call, those that start or
+ * end longest. transport_wait() then returns at once. */
 void transport_flush(struct transport *t);
 /* Frees up to 8 MiB of the buffers that long queues left behind, and all others
  * that are kept for reuse. Returns true if more are left. */

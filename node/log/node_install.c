@@ -66,13 +66,15 @@ static void send_done(struct node *n, raft_id to, raft_index index, bool ok)
 
 static void begin(struct node *n, raft_id from, const Pb__SnapshotChunk *chunk)
 {
+    if (chunk->index != n->install.checkpoint.pos.index) {
+        memset(n->install.rows_n, 0, sizeof n->install.rows_n);
+    }
     if (!checkpoint_from(n, chunk, &n->install.checkpoint)) {
         return;
     }
     n->install.receiving = true;
     n->install.from = from;
     n->install.key_n = 0;
-    memset(n->install.rows_n, 0, sizeof n->install.rows_n);
     n->install.rows_batch = 0;
     store_incoming_begin(n->store, &n->install.checkpoint);
     node_batch_urgent(n);

@@ -28,6 +28,16 @@ struct record {
     struct store_mark mark;
 };
 
+/* A long batch may be mostly derived, and then makes a short record. But it
+ * stays in memory, where wait_room() has a limit. */
+static bool is_direct(const struct store *s, const struct store_batch *batch,
+                      uint64_t bytes_max)
+{
+    return batch->direct != 0 || batch->bytes > s->journal_bytes ||
+           (batch->bytes > bytes_max &&
+            store_tape_lasting_bytes(batch) > bytes_max);
+}
+
 static void take_record(struct store *s, struct record *r)
 {
     const uint64_t bytes_max =
@@ -40,7 +50,7 @@ static void take_record(struct store *s, struct record *r)
         (struct record){.tape = tape, .from = tape->synced, .to = tape->synced};
     while (r->to < tape->committed && !r->direct) {
         const struct store_batch *batch = store_tape_batch(tape, r->to);
-        bool direct = batch->direct != 0 || batch->bytes > bytes_max;
+        const bool direct = is_direct(s, batch, bytes_max);
         if (r->batches > 0 &&
             (direct || r->to - r->from + batch->bytes > bytes_max)) {
             break;

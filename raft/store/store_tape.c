@@ -183,6 +183,34 @@ const struct store_op *store_tape_op(struct store_tape_walk *walk,
     return op;
 }
 
+/* The next operation that isn't derived, with its key and data. Empty at the
+ * end. */
+static struct bytes next_lasting(struct store_tape_walk *walk)
+{
+    const struct store_op *op;
+    struct bytes key;
+    struct bytes data;
+    while ((op = store_tape_op(walk, &key, &data)) != NULL) {
+        const size_t bytes = (size_t)(walk->at - (const uint8_t *)op);
+        if ((op->kind & STORE_KIND_DERIVED) == 0) {
+            return (struct bytes){(const uint8_t *)op, bytes};
+        }
+        ASSERT(op->chain >= bytes);
+        walk->at += op->chain - bytes;
+    }
+    return (struct bytes){NULL, 0};
+}
+
+size_t store_tape_lasting_bytes(const struct store_batch *batch)
+{
+    struct store_tape_walk walk = store_tape_ops(batch);
+    size_t n = sizeof(*batch);
+    while (walk.at < walk.end) {
+        n += next_lasting(&walk).n;
+    }
+    return n;
+}
+
 size_t store_tape_lasting(struct bytes batches, uint8_t *out)
 {
     size_t n = 0;
@@ -192,20 +220,12 @@ size_t store_tape_lasting(struct bytes batches, uint8_t *out)
             (const struct store_batch *)(const void *)(batches.data + at);
         struct store_tape_walk walk = store_tape_ops(batch);
         struct store_batch head = *batch;
-        const struct store_op *op;
-        struct bytes key;
-        struct bytes data;
         head.bytes = sizeof head;
-        while ((op = store_tape_op(&walk, &key, &data)) != NULL) {
-            const size_t bytes = (size_t)(walk.at - (const uint8_t *)op);
-            if ((op->kind & STORE_KIND_DERIVED) == 0) {
-                __builtin_memcpy(out + n + head.bytes, op, bytes);
-                head.bytes += bytes;
-                any = true;
-            } else {
-                ASSERT(op->chain >= bytes);
-                walk.at += op->chain - bytes;
-            }
+        for (struct bytes op = next_lasting(&walk); op.n > 0;
+             op = next_lasting(&walk)) {
+            __builtin_memcpy(out + n + head.bytes, op.data, op.n);
+            head.bytes += op.n;
+            any = true;
         }
         __builtin_memcpy(out + n, &head, sizeof head);
         n += head.bytes;

@@ -117,6 +117,8 @@ const struct store_op *store_tape_op(struct store_tape_walk *walk,
 /* Copies whole batches without their derived operations. `out` has room for
  * all. Returns the bytes copied; 0 if no operation is left. */
 size_t store_tape_lasting(struct bytes batches, uint8_t *out);
+/* The size of such a copy of one batch, with its head. */
+size_t store_tape_lasting_bytes(const struct store_batch *batch);
 
 /* Size of the open batch. */
 static inline size_t store_tape_open_bytes(const struct store_tape *tape)

@@ -356,6 +356,24 @@ static void a_watch_goes_on_elsewhere(void **state)
     assert_int_equal(e.revision, 105);
 }
 
+/* The node leaves the connection open, so only its goodbye can move the
+ * watch. */
+static void a_goodbye_moves_a_watch(void **state)
+{
+    (void)state;
+    Pb__Goodbye goodbye = PB__GOODBYE__INIT;
+    Pb__ClientMessage m = PB__CLIENT_MESSAGE__INIT;
+    struct baton_watch w = {.tag = 5, .namespace_name = "acme", .from = 100};
+    assert_int_equal(baton_watch(client, &w), BATON_OK);
+    AWAIT(fakes[0].watch_id != 0);
+    goodbye.reason = (char *)"this node loads a snapshot";
+    m.result_case = PB__CLIENT_MESSAGE__RESULT_GOODBYE;
+    m.goodbye = &goodbye;
+    fake_answer(&fakes[0], fakes[0].watch_conn, &m);
+    AWAIT(fakes[1].watch_id != 0);
+    assert_int_equal(fakes[1].watch_from, 100);
+}
+
 /* The first node refuses watches, for example because it keeps out of the
  * cluster. The client has no other connection yet. */
 static void a_watch_that_is_refused_is_asked_for_elsewhere(void **state)
@@ -616,6 +634,7 @@ int main(void)
         WITH_NODES(no_quorum_is_reported_by_the_deadline),
         WITH_NODES(no_node_is_reachable),
         WITH_NODES(a_watch_goes_on_elsewhere),
+        WITH_NODES(a_goodbye_moves_a_watch),
         WITH_NODES(a_watch_that_is_refused_is_asked_for_elsewhere),
         WITH_NODES(a_compacted_watch_starts_over),
         WITH_NODES(a_slow_program_gets_all_of_the_state),

@@ -120,6 +120,35 @@ static void many_reads_at_once(void **state)
     assert_in_range(length(lab.s, &lab.s->spare), 1, STORE_SPARES_MAX);
 }
 
+/* Stores an entry with so many events. True if the journal got the batch. */
+static bool is_journaled(size_t entry_bytes, uint64_t events_bytes)
+{
+    const uint64_t before = lab.s->newest.number;
+    for (uint64_t n = 0; n < events_bytes; n += 1000) {
+        lab_append(&lab, n == 0 ? entry_bytes : 0);
+        store_put_event(lab.s, lab.last, lab_data(lab.last, 1000));
+    }
+    lab_commit(&lab);
+    return lab.s->newest.number > before;
+}
+
+/* A write must not wait for LMDB because many rows share its batch. */
+static void derived_bytes_leave_a_record_short(void **state)
+{
+    (void)state;
+    const uint64_t journal_bytes = lab.s->journal_bytes;
+    lab_append(&lab, 100);
+    struct store_checkpoint c = lab_checkpoint(lab.last, lab.term, lab.chain);
+    c.compact = true;
+    store_put_checkpoint(lab.s, &c);
+    lab_commit(&lab);
+    for (uint32_t i = 0; i < 8; i++) {
+        assert_true(is_journaled(100, journal_bytes * 3 / 4));
+    }
+    assert_false(is_journaled(journal_bytes / 4, 1));
+    assert_false(is_journaled(100, 3 * journal_bytes));
+}
+
 static void begin(void (*wake)(void *arg))
 {
     (void)sem_init(&stored, 0, 0);
@@ -159,6 +188,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(trimmed_entries_free_space, set_up_held,
                                         tear_down),
         cmocka_unit_test_setup_teardown(many_reads_at_once, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(derived_bytes_leave_a_record_short,
+                                        set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
