@@ -148,6 +148,7 @@ struct node {
     struct command_queues queues;        /* node_queue.c */
     struct reads reads;                  /* node_read.c */
     struct pages pages;                  /* node_pages.c */
+    struct bookmarks bookmarks;          /* node_sessions.c */
     struct past_reads past;              /* node_past.c */
     struct passed_on_requests passed_on; /* node_pass_on.c */
     struct saving saving;                /* node_save.c */

@@ -405,6 +405,9 @@ bool registry_group_row(const struct registry *r, uint32_t group,
 bool registry_group_resumes(const struct registry *r, uint32_t group,
                             uint64_t cursor, uint64_t session)
 {
+    if (cursor > r->pools[OBJECT_SESSION].high) {
+        return false; /* from before a snapshot was loaded */
+    }
     const struct session *s = session_at(r, (slot)cursor);
     return s->id == session && in_use(&s->object) &&
            device_at(r, s->device)->group == group;

@@ -2,49 +2,88 @@
 
 #include "node/node_state.h"
 
-#define CURSOR_GROUP     (1ull << 32) /* see node_sessions_page() */
-#define GROUPS_A_PAGE    65536u       /* groups searched for one page */
-#define GROUP_LOOK_BYTES 16u          /* see SESSION_LOOK_BYTES */
-#define SKIP_BYTES       64u /* a group's devices lie anywhere in memory */
+/* A cursor has the group's slot in its upper half. Below are the number of a
+ * bookmark, and how many of the group's sessions were sent. */
+#define CURSOR_GROUP     (1ull << 32)
+#define CURSOR_BOOKMARK  (CURSOR_GROUP / BOOKMARKS_N)
+#define GROUPS_A_PAGE    65536u /* groups searched for one page */
+#define GROUP_LOOK_BYTES 16u    /* see SESSION_LOOK_BYTES */
+#define SKIP_BYTES       64u    /* a group's devices lie anywhere in memory */
 
-/* Adds a group's sessions after the first `skip`. Returns how many it looked
- * at. */
-static uint32_t page_group(struct node *n, uint32_t group, uint32_t skip,
-                           struct session_page *page)
+/* A place in a group's sessions. */
+struct list_place {
+    uint32_t group;
+    uint32_t sent_n;
+    uint64_t walk;    /* for registry_group_session() */
+    uint64_t session; /* the last one sent */
+};
+
+/* Returns the cursor of the next page. */
+static uint64_t leave(struct node *n, const struct list_place *at)
 {
-    struct session_view view;
-    uint64_t cursor = 0;
-    uint32_t looked = registry_group_skip(n->registry, group, skip, &cursor);
-    turn_worked(n, (uint64_t)looked * SKIP_BYTES);
-    while (registry_group_session(n->registry, group, &cursor, &view)) {
-        turn_worked(n, SESSION_LOOK_BYTES);
-        if (looked >= skip) {
-            Pb__SessionInfo *info = page->out->n_sessions == page->limit
-                                        ? NULL
-                                        : arena_alloc(&n->answer, sizeof *info);
-            if (info == NULL) {
-                page->full = true;
-                return looked;
-            }
-            answer_session(&view, node_cluster_ms(n), &n->answer, info);
-            page->out->sessions[page->out->n_sessions++] = info;
-        }
-        looked++;
+    struct bookmarks *b = &n->bookmarks;
+    ASSERT(at->sent_n < CURSOR_BOOKMARK);
+    const uint64_t cursor = at->group * CURSOR_GROUP + at->sent_n;
+    if (at->sent_n == 0) {
+        return cursor;
     }
-    return looked;
+    b->last = (b->last + 1) % BOOKMARKS_N;
+    b->all[b->last] = (struct bookmark){cursor + b->last * CURSOR_BOOKMARK,
+                                        at->walk, at->session};
+    return b->all[b->last].cursor;
 }
 
-/* The cursor has the group's slot above 32 bits, and the number of its sessions
- * already sent below. */
+/* Without its bookmark, a page has to count from the group's start. */
+static struct list_place resume(struct node *n, uint64_t cursor)
+{
+    const struct bookmark *b =
+        &n->bookmarks.all[cursor / CURSOR_BOOKMARK % BOOKMARKS_N];
+    const uint32_t sent_n = (uint32_t)(cursor % CURSOR_BOOKMARK);
+    struct list_place at = {.group = (uint32_t)(cursor / CURSOR_GROUP)};
+    struct session_view view;
+    if (b->cursor == cursor &&
+        registry_group_resumes(n->registry, at.group, b->walk, b->session)) {
+        return (struct list_place){at.group, sent_n, b->walk, b->session};
+    }
+    at.sent_n = registry_group_skip(n->registry, at.group, sent_n, &at.walk);
+    while (at.sent_n < sent_n &&
+           registry_group_session(n->registry, at.group, &at.walk, &view)) {
+        at.sent_n++;
+    }
+    turn_worked(n, (uint64_t)at.sent_n * SKIP_BYTES);
+    return at;
+}
+
+/* Adds a group's sessions. False: the page is full. */
+static bool page_group(struct node *n, struct list_place at,
+                       struct session_page *page)
+{
+    struct session_view view;
+    uint64_t walk = at.walk;
+    while (registry_group_session(n->registry, at.group, &walk, &view)) {
+        Pb__SessionInfo *info = page->out->n_sessions == page->limit
+                                    ? NULL
+                                    : arena_alloc(&n->answer, sizeof *info);
+        turn_worked(n, SESSION_LOOK_BYTES);
+        if (info == NULL) {
+            page->out->next = leave(n, &at);
+            return false;
+        }
+        answer_session(&view, node_cluster_ms(n), &n->answer, info);
+        page->out->sessions[page->out->n_sessions++] = info;
+        at = (struct list_place){at.group, at.sent_n + 1, walk, view.id};
+    }
+    return true;
+}
+
 void node_sessions_page(struct node *n, uint64_t cursor,
                         const struct asked *asked, struct session_page *page)
 {
     const struct registry *r = n->registry;
     const struct bytes namespace_name = asked->keys[ASKED_NAMESPACE];
     const struct bytes group_name = asked->keys[ASKED_GROUP];
-    uint32_t group = (uint32_t)(cursor >> 32);
-    uint32_t skip = (uint32_t)cursor;
-    group = group == 0 ? 1 : group;
+    const uint32_t resumed = (uint32_t)(cursor / CURSOR_GROUP);
+    uint32_t group = resumed == 0 ? 1 : resumed;
     if (namespace_name.n > 0 && !registry_has_alike(r, namespace_name)) {
         return;
     }
@@ -58,7 +97,6 @@ void node_sessions_page(struct node *n, uint64_t cursor,
             if (next == 0) {
                 return;
             }
-            skip = next == group ? skip : 0;
             group = next;
         } else if (group == last) {
             page->out->next = group * CURSOR_GROUP;
@@ -68,14 +106,13 @@ void node_sessions_page(struct node *n, uint64_t cursor,
         if (registry_group_namespace(r, group) == 0 ||
             (namespace_name.n > 0 &&
              !registry_is_alike(r, group, namespace_name))) {
-            skip = 0;
             continue;
         }
-        uint32_t looked = page_group(n, group, skip, page);
-        if (page->full) {
-            page->out->next = group * CURSOR_GROUP + looked;
+        const struct list_place at = group == resumed
+                                         ? resume(n, cursor)
+                                         : (struct list_place){.group = group};
+        if (!page_group(n, at, page)) {
             return;
         }
-        skip = 0;
     }
 }

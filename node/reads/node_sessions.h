@@ -1,4 +1,10 @@
-/* node_sessions.h - lists sessions in pages, for GetSessions. Owns no state. */
+/* node_sessions.h - lists sessions in pages, for GetSessions.
+ *
+ * The node remembers where recent pages ended. The next page continues there,
+ * so its cost doesn't grow with the group, and sessions that opened or closed
+ * before that place don't shift the list.
+ *
+ * Owner of `struct bookmarks`. */
 #ifndef NODE_READS_NODE_SESSIONS_H
 #define NODE_READS_NODE_SESSIONS_H
 
@@ -8,11 +14,23 @@
 /* Cost of looking at one, in bytes. */
 #define SESSION_LOOK_BYTES 64u
 
+#define BOOKMARKS_N 256u
+
+struct bookmark {
+    uint64_t cursor;  /* that the page ended with */
+    uint64_t walk;    /* for registry_group_resumes() */
+    uint64_t session; /* likewise */
+};
+
+struct bookmarks {
+    struct bookmark all[BOOKMARKS_N];
+    uint32_t last;
+};
+
 /* A page being filled. */
 struct session_page {
     Pb__SessionsResult *out; /* has room for `limit` sessions */
     uint32_t limit;
-    bool full;
 };
 
 /* Fills the page at `cursor` with sessions of the asked namespace and group,

@@ -335,6 +335,8 @@ static void test_a_skip_is_a_part_of_the_walk(void **state)
         }
         assert_int_equal(at, countof(ids));
     }
+    assert_true(registry_group_resumes(k.r, 1, cursor, view.id));
+    assert_false(registry_group_resumes(k.r, 1, countof(ids) + 1, view.id));
     kit_fini(&k);
 }
 

@@ -16,6 +16,7 @@
 
 #define SESSIONS (10 * DUE_SESSIONS_MAX)
 #define TTL_MS   2000u
+#define LISTER   9u /* a connection */
 
 static struct lab lab;
 static uint64_t ids[SESSIONS]; /* of the replies since the last gather() */
@@ -26,8 +27,11 @@ static uint32_t busy_n;
 static uint64_t sequence; /* all leases share one count */
 static uint32_t devices_n;
 static uint64_t group_lease;
-static uint64_t saved_index;  /* of the last page of a snapshot */
-static uint64_t largest_rows; /* of a checkpoint */
+static uint64_t saved_index;          /* of the last page of a snapshot */
+static uint64_t largest_rows;         /* of a checkpoint */
+static uint64_t listed[2 * SESSIONS]; /* the sessions sent to LISTER */
+static uint32_t listed_n;
+static uint64_t next_page;
 
 static void answered(void *arg, raft_id node, uint64_t conn, struct bytes body)
 {
@@ -40,6 +44,13 @@ static void answered(void *arg, raft_id node, uint64_t conn, struct bytes body)
     assert_non_null(m);
     answers_n[conn] += m->status == PB__STATUS__OK;
     busy_n += m->status == PB__STATUS__BUSY;
+    if (conn == LISTER &&
+        m->result_case == PB__CLIENT_MESSAGE__RESULT_SESSIONS) {
+        for (size_t i = 0; i < m->sessions->n_sessions; i++) {
+            listed[listed_n++] = m->sessions->sessions[i]->session;
+        }
+        next_page = m->sessions->next;
+    }
     if (conn != 1) {
         return;
     }
@@ -342,6 +353,58 @@ static void test_others_pass_the_pages_of_a_client(void **state)
     }
 }
 
+static void list_page(uint64_t cursor, uint32_t limit)
+{
+    Pb__GetSessions sessions = PB__GET_SESSIONS__INIT;
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    sessions.cursor = cursor;
+    sessions.limit = limit;
+    request.op_case = PB__CLIENT_REQUEST__OP_GET_SESSIONS;
+    request.get_sessions = &sessions;
+    ask(LISTER, &request);
+    settle();
+    gather();
+}
+
+static void close_session(uint64_t id)
+{
+    Pb__CloseSession close = PB__CLOSE_SESSION__INIT;
+    Pb__Command c = PB__COMMAND__INIT;
+    close.session = id;
+    c.op_case = PB__COMMAND__OP_CLOSE_SESSION;
+    c.close_session = &close;
+    command(group_lease, &c);
+    settle();
+    gather();
+}
+
+/* A page that counted from the group's start would be shifted by the close. */
+static void test_a_list_continues_at_its_bookmark(void **state)
+{
+    (void)state;
+    listed_n = 0;
+    list_page(0, 300);
+    list_page(0, 100);
+    const uint64_t second = next_page;
+    list_page(second, 100);
+    const uint64_t third = next_page;
+    assert_memory_equal(listed + 300, listed, 200 * sizeof *listed);
+    close_session(listed[0]);
+    listed_n = 300;
+    list_page(third, 100);
+    assert_memory_equal(listed + 300, listed + 200, 100 * sizeof *listed);
+    /* Without the bookmark's session, it does count. */
+    close_session(listed[99]);
+    list_page(second, 1);
+    assert_int_equal(listed[400], listed[102]);
+    /* So it does when other lists have taken the bookmark's place. */
+    for (uint32_t i = 0; i < 256; i++) {
+        list_page(0, 1);
+    }
+    list_page(third, 1);
+    assert_int_equal(listed[listed_n - 1], listed[202]);
+}
+
 static void test_one_client_cannot_take_all_room_for_pages(void **state)
 {
     (void)state;
@@ -615,6 +678,7 @@ int main(void)
         ON_A_NODE(test_a_crowd_of_watches_lags_behind_a_sweep),
         ON_A_GROUP(test_contenders_count_as_work_of_an_explanation),
         ON_A_GROUP(test_others_pass_the_pages_of_a_client),
+        ON_A_GROUP(test_a_list_continues_at_its_bookmark),
         ON_A_GROUP(test_one_client_cannot_take_all_room_for_pages),
         ON_A_GROUP(test_pages_end_with_their_connection_or_time),
         ON_A_GROUP(test_pages_end_when_the_rules_change),
