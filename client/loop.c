@@ -143,6 +143,7 @@ static void take_frame(struct baton *b, uint32_t from, struct bytes body,
     }
     if (m->result_case == PB__CLIENT_MESSAGE__RESULT_GOODBYE) {
         /* Nothing follows it, but the node may be slow to close. */
+        route_no_leader(&b->route, from);
         drop_link(b, from, m->goodbye->reason, now_ms);
     } else if (m->id < STREAM_ID_FIRST) {
         calls_answer(b, from, m, body);

@@ -22,8 +22,8 @@ struct list_place {
 static uint64_t leave(struct node *n, const struct list_place *at)
 {
     struct bookmarks *b = &n->bookmarks;
-    ASSERT(at->sent_n < CURSOR_BOOKMARK);
-    const uint64_t cursor = at->group * CURSOR_GROUP + at->sent_n;
+    const uint64_t cursor =
+        at->group * CURSOR_GROUP + min_u64(at->sent_n, CURSOR_BOOKMARK - 1);
     if (at->sent_n == 0) {
         return cursor;
     }
