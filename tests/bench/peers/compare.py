@@ -92,12 +92,15 @@ def measure(contestant, works, sizes):
         servers = contestant(lab, sizes, works)
         for work in works:
             found.update(getattr(servers, work)())
+        return found
+    except contestants.Overloaded as error:
+        print(error, flush=True)
     except BaseException:
         lab.print_logs(15)
         raise
     finally:
         lab.end()
-    return found
+    return measure(contestant, works, sizes)
 
 
 def measure_all(contestant: type[contestants.Contestant], works: list[str],

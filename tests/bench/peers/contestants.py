@@ -378,6 +378,10 @@ class Baton(Replicated):
             return False
 
 
+class Overloaded(Exception):
+    """The servers couldn't keep up. New ones get less work."""
+
+
 class Etcd(Replicated):
     name = 'etcd'
     many = 100000
@@ -426,7 +430,14 @@ class Etcd(Replicated):
             'renew'), os.path.join(self.lab.folder, 'keepalives.log'))
         until('all leases', lambda: 'granted' in load.said()
               or not load.running(), 120)
-        return {'alive': self.cpu_of_a_minute(load) * LIVE / self.leases}
+        try:
+            return {'alive': self.cpu_of_a_minute(load) * LIVE / self.leases}
+        except AssertionError as error:
+            if 'has ended' not in load.said() or self.leases < LIVE // 40:
+                raise
+            Etcd.leases //= 2
+            raise Overloaded('etcd lost leases: again with %d'
+                             % self.leases) from error
 
     def leads(self) -> int:
         return int(result_of(self.command('-clients', 1, 'leads'))['leads'])
