@@ -73,6 +73,16 @@ class Terminal:
         self.wait(PROMPT)
         self.type(line + '\n')
 
+    def resume(self, job):
+        """Types fg. The shell prints the job before it gives it the
+        terminal."""
+        self.wait(PROMPT)
+        shell = os.tcgetpgrp(self.master)
+        self.type('fg\n')
+        self.wait(job)
+        until('the job has the terminal',
+              lambda: os.tcgetpgrp(self.master) != shell)
+
     def answer(self, line):
         """Returns the output of the line."""
         self.run(line)
@@ -110,8 +120,7 @@ def reads_and_stops(lab):
     terminal.type(CTRL_Z)
     terminal.wait('stopped while it leads')
     terminal.wait('Stopped')
-    terminal.run('fg')
-    terminal.wait('exec cat')
+    terminal.resume('exec cat')
     terminal.type('two\n')
     terminal.wait('two\r\ntwo\r\n')
     terminal.type(CTRL_C)
@@ -126,8 +135,7 @@ def runs_in_the_background(lab):
     terminal.wait('Stopped')
     terminal.run('bg')
     equal('jobs', terminal.answer('jobs').split()[1], 'Running')
-    terminal.run('fg')
-    terminal.wait('sleep 1000')
+    terminal.resume('sleep 1000')
     terminal.type(CTRL_BACKSLASH)
     equal('Ctrl-\\', terminal.answer('echo $?'), '131')
 
@@ -142,8 +150,7 @@ def stopped_and_resumed(lab, cluster):
     until('both campaign', lambda: len(lab.sessions(cluster, 'jobs')) == 2)
     terminal.type(CTRL_Z)
     terminal.wait('Stopped')
-    terminal.run('fg')
-    terminal.wait('exec cat')
+    terminal.resume('exec cat')
     return terminal
 
 
@@ -207,8 +214,7 @@ def a_shell_inside(lab):
     terminal.wait('runs\r\n')
     terminal.type(CTRL_Z)
     terminal.wait('Stopped')
-    terminal.run('fg')
-    terminal.wait('exec cat')
+    terminal.resume('exec cat')
     terminal.type('one\n')
     terminal.wait('one\r\none\r\n')
     terminal.type(CTRL_C)
