@@ -130,7 +130,7 @@ def cost_panel(name: str, rows: Rows) -> list[str]:
 
     def y_of(us: float) -> float:
         share = math.log(max(us, LOW_US) / LOW_US, HIGH_US / LOW_US)
-        return bottom - (bottom - top) * min(share, 1)
+        return bottom - (bottom - top) * min(share, 1.08)
 
     parts = [text(14, 25, axis.title, 'head ink'), text(14, 42, axis.note),
              text(CARD_W - 14, 25, growth(name, rows), 'value write end')]
@@ -186,10 +186,10 @@ def waits_panel(rows: Rows) -> list[str]:
     for i, row in enumerate(rows):
         y = top + (i + 0.5) * pitch
         parts.append(text(left - 10, y + 4, row['short'], 'ink end'))
-        for kind, y_bar in (('write', y - 9), ('read', y + 1)):
+        for kind, y_bar in (('write', y - 7), ('read', y)):
             for key, shade in (('longest_us', ' faint'), ('p99_us', '')):
                 length = max(x_of(row[kind][key] / 1e3) - left, 2)
-                parts.append(box(left, y_bar, (length, 8), kind + shade))
+                parts.append(box(left, y_bar, (length, 6), kind + shade))
         ms = max(row[kind]['longest_us'] for kind in ('read', 'write')) / 1e3
         parts.append(text(width - 14, y + 4, figure(ms) + ' ms',
                           'value ink end'))
