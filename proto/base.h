@@ -80,6 +80,8 @@ static inline bool bytes_same(struct bytes a, struct bytes b)
 #define COMMAND_VERSION_PARENT 6
 /* Like COMMAND_VERSION_COMPACT, for data format 4. */
 #define COMMAND_VERSION_LAYERED 6
+/* Older nodes take the bookmark in a list's cursor for a part of its count. */
+#define COMMAND_VERSION_BOOKMARKS 6
 /* An upgraded node in the simulator: a new version number with the same
  * commands. */
 #define COMMAND_VERSION_NEXT (COMMAND_VERSION + 1)

@@ -23,7 +23,7 @@ struct installing {
     uint8_t config[CONFIG_BYTES_MAX];
     uint8_t key[64]; /* of the last row */
     uint32_t key_n;
-    uint32_t rows_n[UINT8_MAX + 1]; /* received since our start */
+    uint32_t rows_n[UINT8_MAX + 1]; /* of this checkpoint, for census_of() */
 };
 
 /* True while the install is on its way to the disk. Nothing is applied then. */

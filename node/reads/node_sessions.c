@@ -10,40 +10,32 @@
 #define GROUP_LOOK_BYTES 16u    /* see SESSION_LOOK_BYTES */
 #define SKIP_BYTES       64u    /* a group's devices lie anywhere in memory */
 
-/* A place in a group's sessions. */
-struct list_place {
-    uint32_t group;
-    uint32_t sent_n;
-    uint64_t walk;    /* for registry_group_session() */
-    uint64_t session; /* the last one sent */
-};
-
 /* Returns the cursor of the next page. */
-static uint64_t leave(struct node *n, const struct list_place *at)
+static uint64_t leave(struct node *n, const struct bookmark *at)
 {
     struct bookmarks *b = &n->bookmarks;
     const uint64_t cursor =
         at->group * CURSOR_GROUP + min_u64(at->sent_n, CURSOR_BOOKMARK - 1);
-    if (at->sent_n == 0) {
+    if (at->sent_n == 0 ||
+        registry_command_version(n->registry) < COMMAND_VERSION_BOOKMARKS) {
         return cursor;
     }
     b->last = (b->last + 1) % BOOKMARKS_N;
-    b->all[b->last] = (struct bookmark){cursor + b->last * CURSOR_BOOKMARK,
-                                        at->walk, at->session};
-    return b->all[b->last].cursor;
+    b->all[b->last] = *at;
+    return cursor + b->last * CURSOR_BOOKMARK;
 }
 
 /* Without its bookmark, a page has to count from the group's start. */
-static struct list_place resume(struct node *n, uint64_t cursor)
+static struct bookmark resume(struct node *n, uint64_t cursor)
 {
     const struct bookmark *b =
         &n->bookmarks.all[cursor / CURSOR_BOOKMARK % BOOKMARKS_N];
     const uint32_t sent_n = (uint32_t)(cursor % CURSOR_BOOKMARK);
-    struct list_place at = {.group = (uint32_t)(cursor / CURSOR_GROUP)};
+    struct bookmark at = {.group = (uint32_t)(cursor / CURSOR_GROUP)};
     struct session_view view;
-    if (b->cursor == cursor &&
-        registry_group_resumes(n->registry, at.group, b->walk, b->session)) {
-        return (struct list_place){at.group, sent_n, b->walk, b->session};
+    if (b->group == at.group && b->sent_n == sent_n &&
+        registry_group_resumes(n->registry, b->group, b->walk, b->session)) {
+        return *b;
     }
     at.sent_n = registry_group_skip(n->registry, at.group, sent_n, &at.walk);
     while (at.sent_n < sent_n &&
@@ -55,7 +47,7 @@ static struct list_place resume(struct node *n, uint64_t cursor)
 }
 
 /* Adds a group's sessions. False: the page is full. */
-static bool page_group(struct node *n, struct list_place at,
+static bool page_group(struct node *n, struct bookmark at,
                        struct session_page *page)
 {
     struct session_view view;
@@ -71,7 +63,7 @@ static bool page_group(struct node *n, struct list_place at,
         }
         answer_session(&view, node_cluster_ms(n), &n->answer, info);
         page->out->sessions[page->out->n_sessions++] = info;
-        at = (struct list_place){at.group, at.sent_n + 1, walk, view.id};
+        at = (struct bookmark){at.group, at.sent_n + 1, walk, view.id};
     }
     return true;
 }
@@ -108,9 +100,9 @@ void node_sessions_page(struct node *n, uint64_t cursor,
              !registry_is_alike(r, group, namespace_name))) {
             continue;
         }
-        const struct list_place at = group == resumed
-                                         ? resume(n, cursor)
-                                         : (struct list_place){.group = group};
+        const struct bookmark at = group == resumed
+                                       ? resume(n, cursor)
+                                       : (struct bookmark){.group = group};
         if (!page_group(n, at, page)) {
             return;
         }

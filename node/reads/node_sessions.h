@@ -16,10 +16,12 @@
 
 #define BOOKMARKS_N 256u
 
+/* A place in a group's sessions. */
 struct bookmark {
-    uint64_t cursor;  /* that the page ended with */
-    uint64_t walk;    /* for registry_group_resumes() */
-    uint64_t session; /* likewise */
+    uint32_t group;
+    uint32_t sent_n;
+    uint64_t walk;    /* the cursor of registry_group_session() */
+    uint64_t session; /* the last one sent */
 };
 
 struct bookmarks {

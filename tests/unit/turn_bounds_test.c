@@ -76,7 +76,6 @@ static void logged(void *arg, raft_id node, int level, const char *line)
 
 static int start(void **state)
 {
-    (void)state;
     lab_init(&lab, 1,
              &(struct lab_listener){.client = answered, .log = logged});
     struct registry_limits *limits = &lab.options.registry_limits;
@@ -85,6 +84,7 @@ static int start(void **state)
     limits->window_blocks_n = limits->leases_n = 4096;
     lab.options.pending_max = lab.options.bulk_entries = 8192;
     lab.options.entries_n = 16384;
+    lab.options.commands_held = *state != NULL ? *(uint32_t *)*state : 0;
     lab.options.watches_max = lab.options.watches_per_connection_max = 256;
     sequence = 0;
     devices_n = 0;
@@ -382,7 +382,6 @@ static void close_session(uint64_t id)
 static void test_a_list_continues_at_its_bookmark(void **state)
 {
     (void)state;
-    listed_n = 0;
     list_page(0, 300);
     list_page(0, 100);
     const uint64_t second = next_page;
@@ -390,19 +389,25 @@ static void test_a_list_continues_at_its_bookmark(void **state)
     const uint64_t third = next_page;
     assert_memory_equal(listed + 300, listed, 200 * sizeof *listed);
     close_session(listed[0]);
-    listed_n = 300;
     list_page(third, 100);
-    assert_memory_equal(listed + 300, listed + 200, 100 * sizeof *listed);
+    assert_memory_equal(listed + 500, listed + 200, 100 * sizeof *listed);
     /* Without the bookmark's session, it does count. */
     close_session(listed[99]);
     list_page(second, 1);
-    assert_int_equal(listed[400], listed[102]);
+    assert_int_equal(listed[600], listed[102]);
     /* So it does when other lists have taken the bookmark's place. */
     for (uint32_t i = 0; i < 256; i++) {
         list_page(0, 1);
     }
     list_page(third, 1);
     assert_int_equal(listed[listed_n - 1], listed[202]);
+}
+
+static void test_a_cursor_suits_old_nodes(void **state)
+{
+    (void)state;
+    list_page(0, 4);
+    assert_int_equal((uint32_t)next_page, 4);
 }
 
 static void test_one_client_cannot_take_all_room_for_pages(void **state)
@@ -679,6 +684,9 @@ int main(void)
         ON_A_GROUP(test_contenders_count_as_work_of_an_explanation),
         ON_A_GROUP(test_others_pass_the_pages_of_a_client),
         ON_A_GROUP(test_a_list_continues_at_its_bookmark),
+        cmocka_unit_test_prestate_setup_teardown(test_a_cursor_suits_old_nodes,
+                                                 start_with_group, end,
+                                                 &(uint32_t){5}),
         ON_A_GROUP(test_one_client_cannot_take_all_room_for_pages),
         ON_A_GROUP(test_pages_end_with_their_connection_or_time),
         ON_A_GROUP(test_pages_end_when_the_rules_change),
