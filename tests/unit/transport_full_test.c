@@ -1,4 +1,5 @@
 #include "tests/unit/transport_harness.h"
+#include "transport/buffers.h"
 
 static uint8_t body[10000];
 
@@ -64,10 +65,40 @@ static void the_fullest_goes(void **state)
     node_close(&n);
 }
 
+/* One turn queues more than the total allows, in more parts than a flush
+ * usually writes. The kernel has room for all of it. */
+static void nobody_goes_for_output_that_can_be_written(void **state)
+{
+    (void)state;
+    struct node n;
+    int fds[12];
+    uint64_t conns[countof(fds)];
+    node_options(&n, 3);
+    n.o.client_queue_bytes = 1u << 20;
+    n.o.clients_queue_bytes = 1u << 20;
+    node_open(&n);
+    for (size_t i = 0; i < countof(fds); i++) {
+        conns[i] = greeted_conn(&n, &fds[i]);
+    }
+    for (size_t i = 0; i < countof(fds); i++) {
+        for (size_t at = 0; at < BUFFERS_BYTES_PART; at += sizeof body) {
+            assert_true(transport_send(n.t, conns[i],
+                                       (struct bytes){body, sizeof body}));
+        }
+    }
+    transport_flush(n.t);
+    assert_null(strstr(n.log, "output-queue-mb"));
+    for (size_t i = 0; i < countof(fds); i++) {
+        (void)close(fds[i]);
+    }
+    node_close(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_fullest_goes),
+        cmocka_unit_test(nobody_goes_for_output_that_can_be_written),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
