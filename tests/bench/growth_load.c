@@ -32,6 +32,7 @@
  * The answer has the time until then, and the processor time of all nodes.
  * With "probe" before the order, it also has the waits of three probes. */
 #include <inttypes.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -319,6 +320,10 @@ int main(int argc, char **argv)
     if (argc < 4 || argc > 3 + NODES_MAX) {
         stream_fail("usage", "growth_load FILE PORT PID...");
     }
+    /* The load keeps its memory. A virtual machine would return it to its host
+     * two seconds later, and stall the nodes' disk during the next order. */
+    (void)mallopt(M_MMAP_MAX, 0);
+    (void)mallopt(M_TRIM_THRESHOLD, -1);
     probed_file = argv[1];
     port = (uint16_t)strtoul(argv[2], NULL, 10);
     for (int i = 3; i < argc; i++) {

@@ -57,7 +57,12 @@ static ProtobufCBinaryData draw_nonce(uint8_t nonce[16])
 
 struct node_stream *stream_open(uint16_t port)
 {
-    struct node_stream *s = stream_alloc(1, sizeof *s);
+    /* Not zeroed, so that only the used part of its buffers takes memory. */
+    struct node_stream *s = malloc(sizeof *s);
+    if (s == NULL) {
+        stream_fail("malloc", strerror(errno));
+    }
+    s->asked = s->out_n = s->in_at = s->in_n = 0;
     const struct sockaddr_in to = {.sin_family = AF_INET,
                                    .sin_port = htons(port),
                                    .sin_addr = {htonl(INADDR_LOOPBACK)}};
