@@ -1,7 +1,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 
 #include "node/node_state.h"
 #include "raft/config.h"
@@ -15,48 +14,28 @@
 
 /* Creates a node from the store's content, and closes it. */
 
-void *node_reserve(size_t bytes_n)
-{
-    void *memory = mmap(NULL, bytes_n, PROT_READ | PROT_WRITE,
-                        MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-    return memory == MAP_FAILED ? NULL : memory;
-}
-
-void node_give_back(void *memory, size_t bytes_n)
-{
-    /* If that fails, the memory stays in use. */
-    (void)madvise(memory, bytes_n, MADV_DONTNEED);
-}
-
-bool node_reserve_arena(struct arena *a, size_t bytes_n)
-{
-    void *memory = node_reserve(bytes_n);
-    arena_init(a, memory, memory == NULL ? 0 : bytes_n);
-    return memory != NULL;
-}
-
 static bool take_memory(struct node *n)
 {
     const struct node_options *o = &n->options;
     n->registry_memory_bytes = registry_bytes(&o->registry_limits);
-    n->registry_memory = node_reserve(n->registry_memory_bytes);
+    n->registry_memory = reserve_take(n->registry_memory_bytes);
     n->deadlines_memory_bytes =
         deadlines_bytes(registry_room(&o->registry_limits).leases_n);
-    n->deadlines_memory = node_reserve(n->deadlines_memory_bytes);
-    n->raft_memory = node_reserve(raft_bytes());
+    n->deadlines_memory = reserve_take(n->deadlines_memory_bytes);
+    n->raft_memory = reserve_take(raft_bytes());
     n->entries = entries_new(o->entries_n, o->entries_bytes);
     n->history = history_new(o->events_bytes);
     n->watches = watches_new(o->watches_max, o->watches_per_connection_max);
-    n->frame = node_reserve(FRAME_SCRATCH_BYTES);
-    n->command = node_reserve(FRAME_CLIENT_BYTES_MAX);
+    n->frame = reserve_take(FRAME_SCRATCH_BYTES);
+    n->command = reserve_take(FRAME_CLIENT_BYTES_MAX);
     node_queue_init(n);
     node_pages_init(n);
     return n->registry_memory != NULL && n->deadlines_memory != NULL &&
            n->raft_memory != NULL && n->entries != NULL && n->history != NULL &&
            n->watches != NULL && n->frame != NULL && n->command != NULL &&
-           node_reserve_arena(&n->input, ARENA_INPUT_BYTES) &&
-           node_reserve_arena(&n->apply, ARENA_APPLY_BYTES) &&
-           node_reserve_arena(&n->answer, ARENA_ANSWER_BYTES) &&
+           reserve_arena(&n->input, ARENA_INPUT_BYTES) &&
+           reserve_arena(&n->apply, ARENA_APPLY_BYTES) &&
+           reserve_arena(&n->answer, ARENA_ANSWER_BYTES) &&
            node_pending_init(n) && node_reads_init(n) && node_duties_init(n);
 }
 
@@ -76,7 +55,8 @@ static void say_no_memory(const struct node *n, char *error, size_t error_bytes)
 static void shrink_scratch(uint8_t *memory, size_t bytes_n)
 {
     ASSERT(bytes_n > SCRATCH_KEPT_BYTES);
-    node_give_back(memory + SCRATCH_KEPT_BYTES, bytes_n - SCRATCH_KEPT_BYTES);
+    reserve_give_back(memory + SCRATCH_KEPT_BYTES,
+                      bytes_n - SCRATCH_KEPT_BYTES);
 }
 
 void node_shrink(struct node *n)
@@ -486,13 +466,6 @@ void node_set_transport(struct node *n, struct transport *transport,
     node_members_changed(n);
 }
 
-void node_release(void *memory, size_t bytes_n)
-{
-    if (memory != NULL) {
-        (void)munmap(memory, bytes_n);
-    }
-}
-
 void node_close(struct node *n)
 {
     if (n == NULL) {
@@ -501,19 +474,19 @@ void node_close(struct node *n)
     node_passed_on_fini(n);
     node_access_fini(n);
     node_checkpoint_fini(n);
-    node_release(n->registry_memory, n->registry_memory_bytes);
-    node_release(n->deadlines_memory, n->deadlines_memory_bytes);
-    node_release(n->raft_memory, raft_bytes());
-    node_release(n->frame, FRAME_SCRATCH_BYTES);
-    node_release(n->command, FRAME_CLIENT_BYTES_MAX);
+    reserve_release(n->registry_memory, n->registry_memory_bytes);
+    reserve_release(n->deadlines_memory, n->deadlines_memory_bytes);
+    reserve_release(n->raft_memory, raft_bytes());
+    reserve_release(n->frame, FRAME_SCRATCH_BYTES);
+    reserve_release(n->command, FRAME_CLIENT_BYTES_MAX);
     node_reads_fini(n);
     node_pending_fini(n);
     node_queue_fini(n);
     node_pages_fini(n);
     node_duties_fini(n);
-    node_release(n->input.base, ARENA_INPUT_BYTES);
-    node_release(n->apply.base, ARENA_APPLY_BYTES);
-    node_release(n->answer.base, ARENA_ANSWER_BYTES);
+    reserve_release(n->input.base, ARENA_INPUT_BYTES);
+    reserve_release(n->apply.base, ARENA_APPLY_BYTES);
+    reserve_release(n->answer.base, ARENA_ANSWER_BYTES);
     entries_free(n->entries);
     history_free(n->history);
     watches_free(n->watches);

@@ -27,12 +27,6 @@ struct log_tail {
  * nothing, or all of them are applied. */
 const struct tail_seen *node_tail_seen(const struct node *n, raft_id node);
 
-/* Reserves address space; the system backs only the used part. */
-void *node_reserve(size_t bytes_n);
-/* Frees pages of a reservation. Their content is lost. */
-void node_give_back(void *memory, size_t bytes_n);
-MUST_USE bool node_reserve_arena(struct arena *a, size_t bytes_n);
-void node_release(void *memory, size_t bytes_n);
 void node_founding_tick(struct node *n);
 /* Records if the peer may know a cluster; then we found none. */
 void node_founding_heard(struct node *n, struct catchup *c, bool elder);

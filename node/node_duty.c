@@ -21,12 +21,12 @@
 
 bool node_duties_init(struct node *n)
 {
-    return node_reserve_arena(&n->duties.arena, ARENA_DUTY_BYTES);
+    return reserve_arena(&n->duties.arena, ARENA_DUTY_BYTES);
 }
 
 void node_duties_fini(struct node *n)
 {
-    node_release(n->duties.arena.base, ARENA_DUTY_BYTES);
+    reserve_release(n->duties.arena.base, ARENA_DUTY_BYTES);
 }
 
 bool node_was_leading(const struct node *n)

@@ -40,6 +40,7 @@
 #include "node/reads/node_save.h"
 #include "node/reads/node_sessions.h"
 #include "node/reads/node_shared.h"
+#include "node/reserve.h"
 #include "node/turn.h"
 #include "proto/frame.h"
 #include "session/deadlines.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "node/node_boot.h"
+#include "node/reserve.h"
 #include "node/ring.h"
 
 struct event_record {
@@ -82,8 +82,8 @@ static void give_back(struct history *h, size_t offset)
     const size_t page_bytes = (size_t)sysconf(_SC_PAGESIZE);
     const size_t from = offset + -(uintptr_t)(h->bytes + offset) % page_bytes;
     if (h->touched_n >= from + page_bytes) {
-        node_give_back(h->bytes + from,
-                       (h->touched_n - from) / page_bytes * page_bytes);
+        reserve_give_back(h->bytes + from,
+                          (h->touched_n - from) / page_bytes * page_bytes);
         h->touched_n = from;
     }
 }

@@ -1,5 +1,4 @@
 #include <string.h>
-#include <sys/mman.h>
 
 #include "node/events/events.h"
 #include "node/log/prefault.h"
@@ -290,6 +289,9 @@ void node_apply_read(struct node *n, const struct store_event *event)
 
 static void load_deadlines(struct node *n)
 {
+    if (n->deadlines != NULL) {
+        reserve_clear(n->deadlines_memory, n->deadlines_memory_bytes);
+    }
     n->deadlines = deadlines_init(
         n->deadlines_memory,
         registry_room(&n->options.registry_limits).leases_n, n->now_ms);
@@ -301,17 +303,6 @@ static void load_deadlines(struct node *n)
                              0);
         }
     }
-}
-
-/* Returns the memory to the system, which makes it zero again and frees unused
- * pages. */
-static void *fresh(void *memory, size_t bytes_n)
-{
-    void *again =
-        mmap(memory, bytes_n, PROT_READ | PROT_WRITE,
-             MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_FIXED, -1, 0);
-    ASSERT(again == memory);
-    return again;
 }
 
 bool node_rows_hold(struct node *n, struct census *out)
@@ -332,7 +323,9 @@ bool node_rows_hold(struct node *n, struct census *out)
 
 static void begin_registry(struct node *n)
 {
-    (void)fresh(n->registry_memory, n->registry_memory_bytes);
+    if (n->registry != NULL) {
+        reserve_clear(n->registry_memory, n->registry_memory_bytes);
+    }
     n->registry =
         registry_init(n->registry_memory, &n->options.registry_limits);
     registry_seed(n->registry, n->options.seed);
@@ -409,7 +402,6 @@ bool node_load_rows(struct node *n, const struct census *census)
         begin_registry(n);
         applied = 0;
     }
-    (void)fresh(n->deadlines_memory, n->deadlines_memory_bytes);
     n->applied = applied;
     node_pending_unknown(n, applied);
     load_deadlines(n);

@@ -1,9 +1,8 @@
 #include "node/log/row_reader.h"
 
 #include <string.h>
-#include <sys/mman.h>
 
-#include "node/node_boot.h"
+#include "node/reserve.h"
 
 /* A block of large rows ends early, so that one more always fits. */
 #define BLOCK_BYTES (256u << 10)
@@ -65,7 +64,7 @@ static void start(struct row_reader *reader, size_t arena_bytes)
 {
     reader->blocks_bytes =
         ROW_BLOCKS_N * (sizeof *reader->blocks + arena_bytes);
-    reader->blocks = node_reserve(reader->blocks_bytes);
+    reader->blocks = reserve_take(reader->blocks_bytes);
     if (reader->blocks == NULL) {
         return;
     }
@@ -75,7 +74,7 @@ static void start(struct row_reader *reader, size_t arena_bytes)
                    arena_bytes);
     }
     if (pthread_create(&reader->thread, NULL, read_all, reader) != 0) {
-        (void)munmap(reader->blocks, reader->blocks_bytes);
+        reserve_release(reader->blocks, reader->blocks_bytes);
         reader->blocks = NULL;
     }
 }
@@ -122,7 +121,7 @@ void row_reader_end(struct row_reader *reader)
         (void)pthread_cond_signal(&reader->changed);
         (void)pthread_mutex_unlock(&reader->lock);
         (void)pthread_join(reader->thread, NULL);
-        (void)munmap(reader->blocks, reader->blocks_bytes);
+        reserve_release(reader->blocks, reader->blocks_bytes);
     }
     store_rows_end(reader->store);
 }

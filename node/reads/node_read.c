@@ -42,7 +42,7 @@ static void ring_shrink(struct node *n)
 {
     struct reads *r = &n->reads;
     if (r->head == r->tail && r->size > RING_KEPT) {
-        node_give_back(r->ring, r->size * sizeof *r->ring);
+        reserve_give_back(r->ring, r->size * sizeof *r->ring);
         r->size = RING_KEPT;
     }
 }
@@ -614,15 +614,15 @@ static void serve(struct node *n, struct named_read *named)
 bool node_reads_init(struct node *n)
 {
     n->reads.ring =
-        node_reserve((size_t)n->options.reads_max * sizeof *n->reads.ring);
+        reserve_take((size_t)n->options.reads_max * sizeof *n->reads.ring);
     n->reads.size = min_u64(RING_FIRST, n->options.reads_max);
     return n->reads.ring != NULL;
 }
 
 void node_reads_fini(struct node *n)
 {
-    node_release(n->reads.ring,
-                 (size_t)n->options.reads_max * sizeof *n->reads.ring);
+    reserve_release(n->reads.ring,
+                    (size_t)n->options.reads_max * sizeof *n->reads.ring);
 }
 
 void node_reads_confirmed(struct node *n, uint64_t ticket, raft_index index)

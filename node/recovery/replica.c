@@ -5,7 +5,7 @@
 
 #include "node/clients/node_actions.h"
 #include "node/events/events.h"
-#include "node/node_boot.h"
+#include "node/reserve.h"
 #include "proto/frame.h"
 #include "transport/snapshot/snapshot_file.h"
 
@@ -269,7 +269,7 @@ static bool begin(struct replica *r)
          r->memory == NULL && percent > 0; percent /= 2) {
         r->room_percent = limits.room_percent = percent;
         r->memory_bytes = ARENA_BYTES + ENCODED_BYTES + registry_bytes(&limits);
-        r->memory = node_reserve(r->memory_bytes);
+        r->memory = reserve_take(r->memory_bytes);
     }
     if (r->memory == NULL) {
         return fail(r, false,
@@ -311,7 +311,7 @@ void replica_recover(struct replica *r, struct registry_jump jump)
 
 void replica_fini(struct replica *r)
 {
-    node_release(r->memory, r->memory_bytes);
+    reserve_release(r->memory, r->memory_bytes);
     r->memory = NULL;
     r->registry = NULL;
 }
