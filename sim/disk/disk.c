@@ -68,11 +68,19 @@ static void remove_items(struct sim_items *items, uint32_t at, uint32_t n)
     items->n -= n;
 }
 
+/* With the sanitizers' memmove(), this would be most of a large test's time. */
+__attribute__((no_sanitize("address", "thread", "undefined"))) static void
+shift_up(struct sim_item *first, size_t n)
+{
+    for (; n > 0; n--) {
+        first[n] = first[n - 1];
+    }
+}
+
 static struct sim_item *insert_item(struct sim_items *items, uint32_t at)
 {
     (void)sim_items_add(items);
-    memmove(&items->at[at + 1], &items->at[at],
-            (items->n - 1 - at) * sizeof items->at[0]);
+    shift_up(&items->at[at], items->n - 1 - at);
     memset(&items->at[at], 0, sizeof items->at[at]);
     return &items->at[at];
 }

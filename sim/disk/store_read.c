@@ -22,8 +22,11 @@ static void add_record(struct store_news *n, const struct sim_item *item,
                        bool entry)
 {
     uint32_t i = n->event.records_n++;
-    n->records = realloc(n->records, n->event.records_n * sizeof n->records[0]);
-    ASSERT(n->records != NULL);
+    if ((i & (i - 1)) == 0) { /* full: its size is a power of two */
+        n->records =
+            realloc(n->records, max_u64(2ull * i, 1) * sizeof n->records[0]);
+        ASSERT(n->records != NULL);
+    }
     n->event.records = n->records;
     n->records[i] = (struct store_record){.index = item->index};
     if (entry) {
