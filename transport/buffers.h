@@ -1,19 +1,20 @@
 /* buffers.h - a pool of buffers for data in flight. A connection takes one when
  * it has data and returns it when the data has left.
  *
- * Sizes are powers of two from 4 KiB. Buffers up to 64 KiB are kept for reuse,
- * a limited number of each size; larger ones are freed. With `keeps_parts`, it
- * also keeps all parts of long queues, until buffers_shrink(). For one
- * thread. */
+ * Sizes are powers of two from 256 bytes, so that short answers to hundreds of
+ * clients share their pages. Buffers up to 64 KiB are kept for reuse, a limited
+ * number of each size; larger ones are freed. With `keeps_parts`, it also keeps
+ * all parts of long queues, until buffers_shrink(). For one thread. */
 #ifndef TRANSPORT_BUFFERS_H
 #define TRANSPORT_BUFFERS_H
 
 #include "proto/base.h"
 
-#define BUFFERS_BYTES_MIN  4096u
+#define BUFFERS_BYTES_MIN  256u
+#define BUFFERS_BYTES_READ 4096u /* the least for a read */
 #define BUFFERS_BYTES_KEPT 65536u
 #define BUFFERS_BYTES_PART 262144u
-#define BUFFERS_CLASSES    7
+#define BUFFERS_CLASSES    11
 #define BUFFERS_KEPT_MAX   64
 #define BUFFERS_FREED_MAX  32 /* parts in one buffers_shrink() */
 

@@ -106,7 +106,7 @@ bool stream_init(struct stream *s, struct stream_env *env, nng_stream *nng,
     if (!is_tls(nng) && nng_aio_alloc(&s->now, NULL, NULL) != 0) {
         goto no_now;
     }
-    if (buffers_take(&env->pool, BUFFERS_BYTES_MIN, &s->in)) {
+    if (buffers_take(&env->pool, BUFFERS_BYTES_READ, &s->in)) {
         env->inbox.users_n++;
         watch_socket(s);
         return true;

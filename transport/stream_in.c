@@ -102,7 +102,7 @@ static size_t wanted_bytes(struct stream *s, struct bytes part)
         return READ_BYTES_MAX;
     }
     if (part.n == 0 && s->small_reads >= SMALL_READS_MAX &&
-        s->in.cap > BUFFERS_BYTES_MIN) {
+        s->in.cap > BUFFERS_BYTES_READ) {
         return s->in.cap / 2;
     }
     return s->in.cap;

@@ -139,7 +139,7 @@ static void data_fills_the_buffer_exactly(void **state)
     env_open(&env);
     pair_dial(&p);
     pair_start(&p, &env);
-    pair_write(&p, BUFFERS_BYTES_MIN / 8);
+    pair_write(&p, BUFFERS_BYTES_READ / 8);
     await_data(&p);
     inbox_sleep(&env.inbox, 0);
     take_posts(&env);
@@ -147,7 +147,7 @@ static void data_fills_the_buffer_exactly(void **state)
     assert_false(p.ended);
     pair_write(&p, 1);
     pair_end(&p, &env);
-    assert_int_equal(p.frames_n, BUFFERS_BYTES_MIN / 8 + 1);
+    assert_int_equal(p.frames_n, BUFFERS_BYTES_READ / 8 + 1);
     stream_env_fini(&env);
 }
 
@@ -162,7 +162,7 @@ static void a_flood_hides_no_other_socket(void **state)
     pair_start(&flood, &env);
     pair_dial(&light);
     pair_start(&light, &env);
-    pair_write(&flood, BUFFERS_BYTES_MIN / 2);
+    pair_write(&flood, BUFFERS_BYTES_READ / 2);
     await_data(&flood);
     inbox_sleep(&env.inbox, 0);
     pair_write(&light, 1);
@@ -185,7 +185,7 @@ static void a_roused_inbox_stays_readable(void **state)
     pair_dial(&p);
     pair_start(&p, &env);
     assert_true(inbox_doze(&env.inbox));
-    pair_write(&p, BUFFERS_BYTES_MIN / 2);
+    pair_write(&p, BUFFERS_BYTES_READ / 2);
     await_data(&p);
     inbox_sleep(&env.inbox, 0);
     inbox_rouse(&env.inbox);
