@@ -150,8 +150,9 @@ struct transport {
     struct list dirty_clients; /* their streams with output to write */
     struct list dirty_crowd;
     int32_t crowd_credit; /* work for ready_clients minus that for the crowd */
-    uint32_t early_reads_n; /* of clients, in this turn */
-    struct conn *current;   /* the conn being read */
+    uint32_t early_reads_n;  /* of clients, in this turn */
+    uint32_t crowd_visits_n; /* in this turn */
+    struct conn *current;    /* the conn being read */
     struct conn **slots;
     uint32_t *generations;
     uint32_t slots_n;

@@ -14,9 +14,11 @@
 #define STARTING_VISITS 8u
 /* The system calls of a visit cost as much as this many frames. */
 #define VISIT_COST 8
+/* Visits to the crowd in one turn. Each may cost a close, which takes five
+ * system calls and wakes NNG's threads. A write waits for several turns. */
+#define CROWD_VISITS_MAX 32u
 /* So many clients are read as soon as they have data. In the same turn, further
- * ones are read at their visit: each read is a system call, or several if it
- * finds the end. */
+ * ones are read at their visit, and so are all that have ended. */
 #define EARLY_READS_MAX 64u
 /* Writes in one flush, of which a turn has two or three. A write costs five
  * times as much as applying its entry, so the log must not wait for them. */
@@ -52,6 +54,7 @@ void conn_ready(struct conn *c)
 void ready_turn(struct transport *t)
 {
     t->early_reads_n = 0;
+    t->crowd_visits_n = 0;
     if (t->current != NULL && t->current->kind == CONN_CLIENT) {
         /* Start with another client, even if this one's frames weren't all
          * taken. */
@@ -63,7 +66,8 @@ void ready_posted(struct conn *c, enum inbox_kind kind)
 {
     const bool reads = kind == INBOX_STREAM_RX && c->kind == CONN_CLIENT &&
                        c->state != CONN_CLOSED;
-    if (reads && c->t->early_reads_n == EARLY_READS_MAX) {
+    if (reads &&
+        (c->t->early_reads_n == EARLY_READS_MAX || c->stream.socket.ending)) {
         ASSERT(!c->read_waits);
         c->read_waits = true;
         conn_ready(c);
@@ -85,7 +89,9 @@ bool ready_any(struct transport *t)
 static struct list_node *next_client(struct transport *t)
 {
     struct list_node *established = list_first(&t->ready_clients);
-    struct list_node *crowd = list_first(&t->ready_crowd);
+    /* transport_close() has no turns. */
+    const bool has_visits = t->crowd_visits_n < CROWD_VISITS_MAX || t->closing;
+    struct list_node *crowd = has_visits ? list_first(&t->ready_crowd) : NULL;
     if (established == NULL || crowd == NULL) {
         t->crowd_credit = 0; /* neither list saves up while it is empty */
         return established != NULL ? established : crowd;
@@ -114,6 +120,7 @@ static struct conn *choose(struct transport *t)
         return NULL;
     }
     c = LIST_OWNER(n, struct conn, in_ready);
+    t->crowd_visits_n += c->in_crowd;
     c->turn_n = 0;
     t->current = c;
     return c;

@@ -149,7 +149,8 @@ void transport_set_peers(struct transport *t,
 void transport_wait(struct transport *t, int timeout_ms);
 /* Returns the next input; false: none now. Frames of a stream stay in order.
  * Peers come first; clients take turns. Those that start or end get only half
- * of the work while established ones wait. */
+ * of the work while established ones wait, and only some of them come between
+ * two calls of transport_wait(). */
 bool transport_next(struct transport *t, struct transport_input *out);
 /* For any thread and for signal handlers. */
 void transport_wake(struct transport *t);

@@ -64,6 +64,9 @@ static uint32_t crowd_before(size_t frames_n)
         assert_true(transport_next(n.t, &in));
         before += in.body.n == OF_CROWD;
         frames_n -= in.body.n == OF_ESTABLISHED;
+        if (in.body.n == OF_ESTABLISHED && frames_n % 128 == 0) {
+            transport_wait(n.t, 0); /* the next turn */
+        }
     }
     for (uint32_t i = 0; i < CROWD; i++) {
         (void)close(crowd[i]);
@@ -107,6 +110,30 @@ static void a_crowd_is_read_in_parts(void **state)
     assert_true(bytes_in(&n) - before <= UINT64_C(64) * 5);
     WAIT_FOR(&n, n.n[TRANSPORT_CLIENT_CLOSED] == CROWD);
     assert_int_equal(n.n[TRANSPORT_CLIENT_FRAME], CROWD);
+    node_close(&n);
+}
+
+/* Established clients, too, are a crowd when they leave. */
+static void a_crowd_ends_in_parts(void **state)
+{
+    (void)state;
+    struct node n;
+    int crowd[CROWD];
+    node_options(&n, 3);
+    node_open(&n);
+    for (uint32_t i = 0; i < CROWD; i++) {
+        crowd[i] = established(&n);
+    }
+    for (uint32_t i = 0; i < CROWD; i++) {
+        (void)close(crowd[i]);
+    }
+    const uint64_t until = now_ms() + DEADLINE_MS;
+    while (n.n[TRANSPORT_CLIENT_CLOSED] < CROWD) {
+        const uint64_t before = n.n[TRANSPORT_CLIENT_CLOSED];
+        assert_true(now_ms() < until);
+        turn(&n, 1);
+        assert_in_range(n.n[TRANSPORT_CLIENT_CLOSED] - before, 0, 32);
+    }
     node_close(&n);
 }
 
@@ -197,6 +224,7 @@ int main(void)
         cmocka_unit_test(an_established_client_passes_a_crowd),
         cmocka_unit_test(a_crowd_gets_half_of_the_work),
         cmocka_unit_test(a_crowd_is_read_in_parts),
+        cmocka_unit_test(a_crowd_ends_in_parts),
         cmocka_unit_test(a_crowd_is_answered_in_parts),
         cmocka_unit_test(a_crowd_waits_in_the_kernel),
     };
