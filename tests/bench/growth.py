@@ -30,13 +30,18 @@ from relay import DEFAULTS, END, PAGE, PROGRAMS, line, machine  # noqa: E402
 PICTURE = os.path.join(wire.ROOT, 'docs/img/growth.svg')
 BEGIN = '<!-- ./dev bench growth --docs makes this table -->\n'
 COLUMNS = ['meanwhile', 'lasts', 'read: p99', 'longest', 'write: p99',
-           'longest', 'longest work of the loop', 'longest sync']
+           'longest', 'longest work of the loop', 'longest in any round',
+           'longest sync of that round']
 MILLION = 1000000
 # A round of writes spans several checkpoints. All rounds together change enough
 # rows for a merge of the layers.
 REPLACES = 8192
 READS = 100000
 ROUNDS = 3
+# The disk is calm after so long without a slower sync.
+CALM_MS = 5000
+CALM_SYNC_US = 25000
+CALM_TRIES = 12
 STATE_BYTES_A_ROUND = 32 << 20
 
 Figures = dict[str, Any]
@@ -67,6 +72,13 @@ class Load:
             'the Raft leader was deposed at %r' % (words,)
         return json.loads(answer)
 
+    def wait_for_calm(self, ms: int) -> None:
+        """The files and the memory of an earlier cluster keep the disk busy."""
+        for _ in range(CALM_TRIES):
+            syncs = self.order('probe', 'idle', 0, ms)['disk']
+            if syncs['longest_us'] < CALM_SYNC_US:
+                return
+
     def leave_behind(self, sessions: int) -> Node:
         """Returns a follower that has missed so many opens."""
         follower = self.cluster.followers()[0]
@@ -91,16 +103,31 @@ def loaded(nodes: int = 3) -> Iterator[Load]:
 
 # --- waits ---
 
+def longest_us(row: Figures) -> int:
+    return max(row['read']['longest_us'], row['write']['longest_us'])
+
+
+def medians(rounds: list[Figures]) -> Figures:
+    """Sums up a situation's rounds. A wait that its load causes comes in each
+    of them. `worst` has the figures of the round with the longest wait."""
+    row = dict(rounds[0], worst=max(rounds, key=longest_us), rounds=len(rounds),
+               took_us=statistics.median_high(r['took_us'] for r in rounds))
+    for probe in ('read', 'write', 'disk'):
+        row[probe] = {key: statistics.median_high(r[probe][key] for r in rounds)
+                      for key in row[probe]}
+    return row
+
+
 def cells(row: Figures) -> list[str]:
-    read, write = row['read'], row['write']
+    read, write, worst = row['read'], row['write'], row.get('worst', row)
     times_us = [read['p99_us'], read['longest_us'], write['p99_us'],
                 write['longest_us'], max(read['loop_us'], write['loop_us']),
-                row['disk']['longest_us']]
+                longest_us(worst), worst['disk']['longest_us']]
     return [row['what'], '%.2f s' % (row['took_us'] / 1e6)] + [
         '%.1f ms' % (us / 1e3) for us in times_us]
 
 
-def waits(shrink: int) -> list[Figures]:
+def round_of_waits(shrink: int) -> list[Figures]:
     """Each session has a group and a device of its own: that makes the most
     rows and events."""
     sessions, policies, clients, more, leaders, devices = (
@@ -108,6 +135,7 @@ def waits(shrink: int) -> list[Figures]:
         for n in (MILLION, 10000, 4000, 200000, 1000, 60000))
     revisions, watched, states, questions, replaced, leases = (
         max(n // shrink, 1) for n in (200000, 5000, 4000, 1000, 300000, 500000))
+    flooders = max(50 // shrink, 1)
     rows = []
 
     def situation(short: str, what: str, *order: object) -> None:
@@ -116,6 +144,7 @@ def waits(shrink: int) -> list[Figures]:
 
     print(line(COLUMNS), flush=True)
     with loaded() as load:
+        load.wait_for_calm(CALM_MS // shrink)
         situation('sessions open', f'{sessions:,} sessions open, 1,000 in '
                   'flight', 'open', 0, sessions, 1, 1, 10)
         situation('no load', 'nothing', 'idle', 0, max(3000 // shrink, 100))
@@ -135,6 +164,8 @@ def waits(shrink: int) -> list[Figures]:
         situation('8,000 in flight', f'{more:,} more open, 8,000 in flight',
                   'rush', 1, more, 1, 1, 10)
         load.order('end', 1, 0)
+        situation('a flood', f'{flooders} clients have 8,000 opens in flight '
+                  'each; most are refused', 'flood', 0, flooders)
         situation('a snapshot', f'{more:,} more open while the leader sends a '
                   'snapshot', 'save', 1, more, 1, 1, 10)
         load.order('end', 1, 0)
@@ -164,6 +195,14 @@ def waits(shrink: int) -> list[Figures]:
         load.order('idle', 0, 0)
         situation('all leases end', f'the leases of {sessions:,} sessions end',
                   'end', 0, 1)
+    return rows
+
+
+def waits(shrink: int, rounds_n: int) -> list[Figures]:
+    rounds = [round_of_waits(shrink) for _ in range(rounds_n)]
+    rows = [medians(list(same)) for same in zip(*rounds)]
+    print('medians of %d rounds:' % rounds_n, line(COLUMNS),
+          *(line(cells(row)) for row in rows), sep='\n', flush=True)
     return rows
 
 
@@ -269,11 +308,13 @@ def write_docs(results: Figures) -> None:
     if missing:
         sys.exit('no figures of full size yet: run ./dev bench growth %s'
                  % ' '.join(missing))
-    about = results['waits']['machine']
+    about = dict(results['waits']['machine'],
+                 rounds=results['waits']['rows'][0]['rounds'])
     lines = [line(COLUMNS), line(['---'] * len(COLUMNS))]
     lines += [line(cells(row)) for row in results['waits']['rows']]
-    lines += ['', '%(cpu)s, %(cores)d cores, %(memory_gb)d GB; Linux %(linux)s;'
-              ' load average before the run: %(load_before).1f.' % about]
+    lines += ['', '%(rounds)d rounds; %(cpu)s, %(cores)d cores, %(memory_gb)d '
+              'GB; Linux %(linux)s; load average before the run: '
+              '%(load_before).1f.' % about]
     with open(PAGE, encoding='utf-8') as file:
         before, rest = file.read().split(BEGIN)
     write(PAGE, '%s%s\n%s\n\n%s' % (before, BEGIN, '\n'.join(lines),
@@ -293,6 +334,8 @@ def arguments() -> argparse.Namespace:
                         help='the same with the last figures, without a run')
     parser.add_argument('--shrink', type=int, default=1, metavar='N',
                         help='a trial: 1/N of the load, two sizes in a panel')
+    parser.add_argument('--rounds', type=int, default=ROUNDS, metavar='N',
+                        help='of the waits, each with a fresh cluster')
     parser.add_argument('--out', metavar='FILE', help='the figures, as JSON',
                         default=os.path.join(wire.ROOT,
                                              'build/bench/growth.json'))
@@ -301,8 +344,8 @@ def arguments() -> argparse.Namespace:
         if name not in PARTS:
             parser.error('unknown part %s: choose from %s'
                          % (name, ', '.join(PARTS)))
-    if given.shrink < 1:
-        parser.error('--shrink must be at least 1')
+    if min(given.shrink, given.rounds) < 1:
+        parser.error('--shrink and --rounds must be at least 1')
     return given
 
 
@@ -314,7 +357,7 @@ def main() -> None:
     results = saved(given.out)
     for name in [] if given.table else given.parts or PARTS:
         about = machine()
-        rows = (waits(given.shrink) if name == 'waits'
+        rows = (waits(given.shrink, given.rounds) if name == 'waits'
                 else costs(name, given.shrink))
         results[name] = {'machine': about, 'shrink': given.shrink, 'rows': rows}
         write(given.out, json.dumps(results, indent=2))

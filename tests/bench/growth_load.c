@@ -13,8 +13,8 @@
  *     close C N        N leaders at once
  *     read C N
  *     policies C N
- *     clients C N      N clients connect, open a lease and a session, watch
- *                      the lease, and disconnect when all have its state
+ *     clients C N      this and the next one: see mob.h
+ *     flood C N
  *     idle C MS
  *     save C GROUPS DEVICES TABS LEASES
  *                      like open, while the leader sends a snapshot
@@ -39,6 +39,7 @@
 #include <time.h>
 
 #include "tests/bench/crowd.h"
+#include "tests/bench/mob.h"
 #include "tests/bench/probe.h"
 #include "tests/bench/readers.h"
 #include "tests/unit/assert_stub.h"
@@ -117,57 +118,6 @@ static void end_crowd(uint32_t c, bool detach)
     }
 }
 
-struct watcher {
-    struct node_stream *stream;
-    struct stream_lease lease;
-};
-
-static void watch_lease(struct watcher *w)
-{
-    Pb__Watch watch = PB__WATCH__INIT;
-    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
-    watch.lease = w->lease.id;
-    request.op_case = PB__CLIENT_REQUEST__OP_WATCH;
-    request.watch = &watch;
-    stream_ask(w->stream, &request);
-    stream_flush(w->stream);
-}
-
-/* All clients take each step together. */
-static void start_clients(uint32_t n)
-{
-    struct watcher *all = stream_alloc(n, sizeof *all);
-    for (uint32_t i = 0; i < n; i++) {
-        all[i].stream = stream_open(port);
-    }
-    for (uint32_t i = 0; i < n; i++) {
-        stream_open_lease(all[i].stream);
-        stream_flush(all[i].stream);
-    }
-    for (uint32_t i = 0; i < n; i++) {
-        char group[32];
-        all[i].lease.id = stream_reply(all[i].stream, NULL);
-        (void)snprintf(group, sizeof group, "job-%" PRIu64, all[i].lease.id);
-        stream_open_session(all[i].stream, &all[i].lease,
-                            (const char *[]){"jobs", group, "host", "worker"});
-        stream_flush(all[i].stream);
-    }
-    for (uint32_t i = 0; i < n; i++) {
-        (void)stream_reply(all[i].stream, &all[i].lease);
-    }
-    for (uint32_t i = 0; i < n; i++) {
-        watch_lease(&all[i]);
-    }
-    for (uint32_t i = 0; i < n; i++) {
-        while (!stream_next(all[i].stream)->watch->synced) {
-        }
-    }
-    for (uint32_t i = 0; i < n; i++) {
-        stream_close(all[i].stream);
-    }
-    free(all);
-}
-
 /* A snapshot that is being read. Its first page pins the leader's rows. */
 struct saving {
     uint64_t checkpoint;
@@ -239,7 +189,8 @@ static void carry_out(const char *verb, const uint32_t numbers[NUMBERS_MAX])
     const uint32_t n = numbers[1];
     const bool opens = strcmp(verb, "open") == 0 || strcmp(verb, "save") == 0 ||
                        strcmp(verb, "rush") == 0 || strcmp(verb, "show") == 0;
-    if (c >= countof(crowds) || (crowds[c] == NULL) != opens) {
+    const bool idles = strcmp(verb, "idle") == 0;
+    if (c >= countof(crowds) || (!idles && (crowds[c] == NULL) != opens)) {
         stream_fail(verb, "the crowd isn't there, or is open already");
     }
     if (opens) {
@@ -256,7 +207,9 @@ static void carry_out(const char *verb, const uint32_t numbers[NUMBERS_MAX])
     } else if (strcmp(verb, "policies") == 0) {
         crowd_set_policies(crowds[c], n);
     } else if (strcmp(verb, "clients") == 0) {
-        start_clients(n);
+        mob_start(port, n);
+    } else if (strcmp(verb, "flood") == 0) {
+        mob_flood(port, n);
     } else if (strcmp(verb, "explain") == 0) {
         readers_explain(port, names[c], n);
     } else if (strcmp(verb, "identities") == 0) {
@@ -268,7 +221,7 @@ static void carry_out(const char *verb, const uint32_t numbers[NUMBERS_MAX])
     } else if (strcmp(verb, "search") == 0) {
         readers_search(port, names[c], n,
                        status()->self->log_last - numbers[2]);
-    } else if (strcmp(verb, "idle") == 0) {
+    } else if (idles) {
         probe_pause((int)n);
     } else {
         stream_fail(verb, "unknown order");

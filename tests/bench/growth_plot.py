@@ -175,7 +175,8 @@ def waits_panel(rows: Rows) -> list[str]:
 
     parts = [text(14, 25, 'A client\u2019s waits beside a million sessions',
                   'head ink'),
-             text(14, 42, 'solid: 99 % of its requests; faint: the longest')]
+             text(14, 42, 'solid: 99 % of its requests; faint: the longest '
+                  '(medians of the rounds)')]
     for ms in range(0, end_ms + 1, step_ms):
         parts += [path([(x_of(ms), top), (x_of(ms), bottom + 4)], 'grid'),
                   text(x_of(ms), bottom + 19, '%d ms' % ms, 'soft middle')]

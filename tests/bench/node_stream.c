@@ -203,7 +203,7 @@ static void receive(struct node_stream *s)
     s->in_n += (size_t)n;
 }
 
-const Pb__ClientMessage *stream_next(struct node_stream *s)
+static const Pb__ClientMessage *next_message(struct node_stream *s)
 {
     struct bytes body = {NULL, 0};
     size_t used = 0;
@@ -222,10 +222,20 @@ const Pb__ClientMessage *stream_next(struct node_stream *s)
     arena_init(&arena, s->decoded, sizeof s->decoded);
     const Pb__ClientMessage *m = codec_decode_message(body, &arena);
     ASSERT(m != NULL);
+    return m;
+}
+
+static const Pb__ClientMessage *accepted(const Pb__ClientMessage *m)
+{
     if (m->status != PB__STATUS__OK) {
         stream_fail("the node refused a request", m->message);
     }
     return m;
+}
+
+const Pb__ClientMessage *stream_next(struct node_stream *s)
+{
+    return accepted(next_message(s));
 }
 
 uint64_t stream_reply(struct node_stream *s, struct stream_lease *lease)
@@ -236,4 +246,23 @@ uint64_t stream_reply(struct node_stream *s, struct stream_lease *lease)
         lease->answered++;
     }
     return m->reply->id;
+}
+
+void stream_reply_or_busy(struct node_stream *s, struct stream_lease *lease)
+{
+    const Pb__ClientMessage *m = next_message(s);
+    if (m->status != PB__STATUS__BUSY) {
+        (void)accepted(m);
+    }
+    lease->answered++;
+}
+
+void stream_close_lease(struct node_stream *s, struct stream_lease *lease)
+{
+    Pb__CloseLease close = PB__CLOSE_LEASE__INIT;
+    Pb__Command command = PB__COMMAND__INIT;
+    command.op_case = PB__COMMAND__OP_CLOSE_LEASE;
+    command.close_lease = &close;
+    stream_command(s, lease, &command);
+    (void)stream_reply(s, lease);
 }

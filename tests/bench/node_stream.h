@@ -44,5 +44,9 @@ void stream_flush(struct node_stream *s);
 const Pb__ClientMessage *stream_next(struct node_stream *s);
 /* Waits for the reply to the lease's oldest command. Returns its id. */
 uint64_t stream_reply(struct node_stream *s, struct stream_lease *lease);
+/* Waits for the answer to any of its commands, and accepts BUSY, too. */
+void stream_reply_or_busy(struct node_stream *s, struct stream_lease *lease);
+/* Closes a lease that has no command in flight, and waits for the reply. */
+void stream_close_lease(struct node_stream *s, struct stream_lease *lease);
 
 #endif

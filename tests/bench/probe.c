@@ -150,17 +150,6 @@ static int by_size(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-static void leave(struct probe *p)
-{
-    Pb__CloseLease end = PB__CLOSE_LEASE__INIT;
-    Pb__Command command = PB__COMMAND__INIT;
-    command.op_case = PB__COMMAND__OP_CLOSE_LEASE;
-    command.close_lease = &end;
-    stream_command(p->stream, &p->lease, &command);
-    (void)stream_reply(p->stream, &p->lease);
-    stream_close(p->stream);
-}
-
 struct probe_waits probe_stop(struct probe *p)
 {
     p->stops = true;
@@ -172,7 +161,8 @@ struct probe_waits probe_stop(struct probe *p)
                                       .longest_us = p->waits_us[n - 1],
                                       .loop_us = p->loop_us};
     if (p->kind != PROBE_DISK) {
-        leave(p);
+        stream_close_lease(p->stream, &p->lease);
+        stream_close(p->stream);
     }
     (void)close(p->fd);
     free(p);

@@ -14,11 +14,11 @@ from lab import Lab, equal, run
 def measures_and_draws(lab: Lab) -> None:
     out = os.path.join(lab.folder, 'growth.json')
     subprocess.run([sys.executable, growth.__file__, 'waits', 'devices',
-                    '--shrink', '200', '--out', out],
+                    '--shrink', '200', '--rounds', '1', '--out', out],
                    stdout=subprocess.DEVNULL, check=True, timeout=300)
     with open(out, encoding='utf-8') as file:
         results = json.load(file)
-    equal('situations', len(results['waits']['rows']), 18)
+    equal('situations', len(results['waits']['rows']), 19)
     for row in results['waits']['rows']:
         for waits in (row['read'], row['write'], row['disk']):
             assert 0 < waits['p99_us'] <= waits['longest_us'], row
@@ -33,5 +33,16 @@ def measures_and_draws(lab: Lab) -> None:
     equal('panels', len(picture.findall('{*}g')), len(growth.PARTS))
 
 
+def a_stall_in_one_round_is_shown_apart(_lab: Lab) -> None:
+    def figures(us: int) -> dict[str, int]:
+        return {'p99_us': 1000, 'longest_us': us, 'loop_us': 500}
+    rounds = [{'what': 'load', 'took_us': 2000000, 'read': figures(read),
+               'write': figures(write), 'disk': figures(write - 5000)}
+              for read, write in ((9000, 200000), (7000, 20000), (8000, 30000))]
+    equal('cells', growth.cells(growth.medians(rounds)),
+          ['load', '2.00 s', '1.0 ms', '8.0 ms', '1.0 ms', '30.0 ms', '0.5 ms',
+           '200.0 ms', '195.0 ms'])
+
+
 if __name__ == '__main__':
-    run([measures_and_draws])
+    run([measures_and_draws, a_stall_in_one_round_is_shown_apart])

@@ -1,0 +1,100 @@
+#include "tests/bench/mob.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define FLOOD_N       8000u
+#define FLOOD_TIMES_N 3u
+
+struct client {
+    struct node_stream *stream;
+    struct stream_lease lease;
+};
+
+static struct client *connect_all(uint16_t port, uint32_t n)
+{
+    struct client *all = stream_alloc(n, sizeof *all);
+    for (uint32_t i = 0; i < n; i++) {
+        all[i].stream = stream_open(port);
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        stream_open_lease(all[i].stream);
+        stream_flush(all[i].stream);
+    }
+    return all;
+}
+
+static void disconnect_all(struct client *all, uint32_t n)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        stream_close(all[i].stream);
+    }
+    free(all);
+}
+
+/* Each session has a group of its own. */
+static void open_sessions(struct client *c, uint32_t n)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        char group[48];
+        (void)snprintf(group, sizeof group, "%" PRIu64 "-%" PRIu64, c->lease.id,
+                       c->lease.sent);
+        stream_open_session(c->stream, &c->lease,
+                            (const char *[]){"jobs", group, "host", "worker"});
+    }
+    stream_flush(c->stream);
+}
+
+static void watch_lease(struct client *c)
+{
+    Pb__Watch watch = PB__WATCH__INIT;
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    watch.lease = c->lease.id;
+    request.op_case = PB__CLIENT_REQUEST__OP_WATCH;
+    request.watch = &watch;
+    stream_ask(c->stream, &request);
+    stream_flush(c->stream);
+}
+
+void mob_start(uint16_t port, uint32_t clients_n)
+{
+    struct client *all = connect_all(port, clients_n);
+    for (uint32_t i = 0; i < clients_n; i++) {
+        all[i].lease.id = stream_reply(all[i].stream, NULL);
+        open_sessions(&all[i], 1);
+    }
+    for (uint32_t i = 0; i < clients_n; i++) {
+        (void)stream_reply(all[i].stream, &all[i].lease);
+    }
+    for (uint32_t i = 0; i < clients_n; i++) {
+        watch_lease(&all[i]);
+    }
+    for (uint32_t i = 0; i < clients_n; i++) {
+        while (!stream_next(all[i].stream)->watch->synced) {
+        }
+    }
+    disconnect_all(all, clients_n);
+}
+
+void mob_flood(uint16_t port, uint32_t clients_n)
+{
+    struct client *all = connect_all(port, clients_n);
+    for (uint32_t i = 0; i < clients_n; i++) {
+        all[i].lease.id = stream_reply(all[i].stream, NULL);
+    }
+    for (uint32_t time = 0; time < FLOOD_TIMES_N; time++) {
+        for (uint32_t i = 0; i < clients_n; i++) {
+            open_sessions(&all[i], FLOOD_N);
+        }
+        for (uint32_t i = 0; i < clients_n; i++) {
+            while (all[i].lease.answered < all[i].lease.sent) {
+                stream_reply_or_busy(all[i].stream, &all[i].lease);
+            }
+        }
+    }
+    for (uint32_t i = 0; i < clients_n; i++) {
+        stream_close_lease(all[i].stream, &all[i].lease);
+    }
+    disconnect_all(all, clients_n);
+}

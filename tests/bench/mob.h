@@ -1,0 +1,14 @@
+/* mob.h - many clients that take each step together. Each has a stream and a
+ * lease. A call returns when all have disconnected. */
+#ifndef TESTS_BENCH_MOB_H
+#define TESTS_BENCH_MOB_H
+
+#include "tests/bench/node_stream.h"
+
+/* Each opens a session, watches its lease, and takes the state. */
+void mob_start(uint16_t port, uint32_t clients_n);
+/* Each asks for 8,000 sessions at once, several times, and closes its lease.
+ * The node may answer BUSY. */
+void mob_flood(uint16_t port, uint32_t clients_n);
+
+#endif
