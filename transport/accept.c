@@ -2,7 +2,8 @@
  *
  * A listener accepts again only when its stream was taken, and that happens
  * once in a turn. So a crowd waits in the kernel's queue, and doesn't prolong
- * the turn. */
+ * the turn. While the crowd lags, new clients aren't taken at all: those that
+ * have left still count for connections-max, and a Hello has a deadline. */
 #include "transport/internal.h"
 
 static enum conn_kind kind_of(const struct transport *t,
@@ -66,8 +67,15 @@ void accept_later(struct transport *t, struct net_accept *a)
 
 void accept_all(struct transport *t)
 {
+    const bool clients_wait = t->crowd_lags && !t->closing;
+    uint32_t kept_n = 0;
     for (uint32_t i = 0; i < t->accepted_n; i++) {
-        take_accept(t, t->accepted[i]);
+        struct net_accept *a = t->accepted[i];
+        if (clients_wait && a->listener == &t->client_listener) {
+            t->accepted[kept_n++] = a;
+        } else {
+            take_accept(t, a);
+        }
     }
-    t->accepted_n = 0;
+    t->accepted_n = kept_n;
 }

@@ -152,6 +152,7 @@ struct transport {
     int32_t crowd_credit; /* work for ready_clients minus that for the crowd */
     uint32_t early_reads_n;  /* of clients, in this turn */
     uint32_t crowd_visits_n; /* in this turn */
+    bool crowd_lags;         /* the last turn had too few visits for it */
     struct conn *current;    /* the conn being read */
     struct conn **slots;
     uint32_t *generations;

@@ -54,6 +54,8 @@ void conn_ready(struct conn *c)
 void ready_turn(struct transport *t)
 {
     t->early_reads_n = 0;
+    t->crowd_lags = t->crowd_visits_n >= CROWD_VISITS_MAX &&
+                    list_first(&t->ready_crowd) != NULL;
     t->crowd_visits_n = 0;
     if (t->current != NULL && t->current->kind == CONN_CLIENT) {
         /* Start with another client, even if this one's frames weren't all
@@ -66,8 +68,10 @@ void ready_posted(struct conn *c, enum inbox_kind kind)
 {
     const bool reads = kind == INBOX_STREAM_RX && c->kind == CONN_CLIENT &&
                        c->state != CONN_CLOSED;
-    if (reads &&
-        (c->t->early_reads_n == EARLY_READS_MAX || c->stream.socket.ending)) {
+    /* A pause has no visits, and NNG's poller spins on a reset socket until we
+     * have read it. */
+    const bool leaves = c->stream.socket.ending && !c->t->paused;
+    if (reads && (c->t->early_reads_n == EARLY_READS_MAX || leaves)) {
         ASSERT(!c->read_waits);
         c->read_waits = true;
         conn_ready(c);

@@ -218,6 +218,36 @@ static void a_crowd_waits_in_the_kernel(void **state)
     node_close(&n);
 }
 
+/* All places are taken. Those who left must make room before they return. */
+static void a_crowd_that_reconnects_is_not_refused(void **state)
+{
+    (void)state;
+    int crowd[CROWD];
+    struct node n;
+    if (!kernel_queues(CROWD)) {
+        skip();
+    }
+    node_options(&n, 3);
+    n.o.connections_max = CROWD;
+    node_open(&n);
+    for (uint32_t i = 0; i < CROWD; i++) {
+        crowd[i] = greeted(&n);
+    }
+    for (uint32_t i = 0; i < CROWD; i++) {
+        (void)close(crowd[i]);
+    }
+    turn(&n, 0);
+    for (uint32_t i = 0; i < CROWD; i++) {
+        crowd[i] = tcp_connect(transport_client_port(n.t));
+        put_client_hello(&n, crowd[i]);
+    }
+    WAIT_FOR(&n, n.n[TRANSPORT_CLIENT_OPEN] == UINT64_C(2) * CROWD);
+    for (uint32_t i = 0; i < CROWD; i++) {
+        (void)close(crowd[i]);
+    }
+    node_close(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -227,6 +257,7 @@ int main(void)
         cmocka_unit_test(a_crowd_ends_in_parts),
         cmocka_unit_test(a_crowd_is_answered_in_parts),
         cmocka_unit_test(a_crowd_waits_in_the_kernel),
+        cmocka_unit_test(a_crowd_that_reconnects_is_not_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
