@@ -41,15 +41,28 @@ static void clear_run(uint8_t *at, size_t bytes_n, bool resident)
     }
 }
 
+/* Some sandboxes call every page resident. Zeroing those would back all of a
+ * reservation. */
+static bool knows_residents(void)
+{
+    uint8_t resident = 1;
+    void *unused = reserve_take(1);
+    const bool knows = unused != NULL && mincore(unused, 1, &resident) == 0 &&
+                       (resident & 1) == 0;
+    reserve_release(unused, 1);
+    return knows;
+}
+
 void reserve_clear(void *memory, size_t bytes_n)
 {
     const size_t page_bytes = (size_t)sysconf(_SC_PAGESIZE);
     const size_t pages_n = (bytes_n + page_bytes - 1) / page_bytes;
+    const bool knows = knows_residents();
     uint8_t resident[PAGES_AT_ONCE];
     for (size_t first = 0; first < pages_n; first += PAGES_AT_ONCE) {
         uint8_t *const base = (uint8_t *)memory + first * page_bytes;
         const size_t n = min_u64(pages_n - first, PAGES_AT_ONCE);
-        if (mincore(base, n * page_bytes, resident) != 0) {
+        if (!knows || mincore(base, n * page_bytes, resident) != 0) {
             memset(resident, 0, n);
         }
         for (size_t from = 0, to = 1; from < n; to++) {
