@@ -78,6 +78,7 @@ class Load:
             syncs = self.order('probe', 'idle', 0, ms)['disk']
             if syncs['longest_us'] < CALM_SYNC_US:
                 return
+        print('the disk stalls without load, too', flush=True)
 
     def leave_behind(self, sessions: int) -> Node:
         """Returns a follower that has missed so many opens."""
@@ -165,7 +166,7 @@ def round_of_waits(shrink: int) -> list[Figures]:
                   'rush', 1, more, 1, 1, 10)
         load.order('end', 1, 0)
         situation('a flood', f'{flooders} clients have 8,000 opens in flight '
-                  'each; most are refused', 'flood', 0, flooders)
+                  'each', 'flood', 0, flooders)
         situation('a snapshot', f'{more:,} more open while the leader sends a '
                   'snapshot', 'save', 1, more, 1, 1, 10)
         load.order('end', 1, 0)

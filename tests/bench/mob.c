@@ -28,6 +28,10 @@ static struct client *connect_all(uint16_t port, uint32_t n)
 static void disconnect_all(struct client *all, uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++) {
+        stream_hang_up(all[i].stream);
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        stream_wait_for_end(all[i].stream);
         stream_close(all[i].stream);
     }
     free(all);

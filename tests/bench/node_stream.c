@@ -94,6 +94,17 @@ void stream_close(struct node_stream *s)
     free(s);
 }
 
+void stream_hang_up(struct node_stream *s)
+{
+    (void)shutdown(s->fd, SHUT_WR);
+}
+
+void stream_wait_for_end(struct node_stream *s)
+{
+    while (recv(s->fd, s->in, BUFFER_BYTES, 0) > 0) {
+    }
+}
+
 void stream_flush(struct node_stream *s)
 {
     for (size_t at = 0; at < s->out_n;) {
