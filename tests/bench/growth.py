@@ -109,8 +109,8 @@ def longest_us(row: Figures) -> int:
 
 
 def medians(rounds: list[Figures]) -> Figures:
-    """Sums up a situation's rounds. A wait that its load causes comes in each
-    of them. `worst` has the figures of the round with the longest wait."""
+    """Sums up a situation's rounds. `worst` has the figures of the round with
+    the longest wait."""
     row = dict(rounds[0], worst=max(rounds, key=longest_us), rounds=len(rounds),
                took_us=statistics.median_high(r['took_us'] for r in rounds))
     for probe in ('read', 'write', 'disk'):

@@ -24,8 +24,9 @@ void stream_draw(uint8_t *out, size_t n);
 /* Connects to 127.0.0.1 and says hello. */
 struct node_stream *stream_open(uint16_t port);
 void stream_close(struct node_stream *s);
-/* Before that, a stream can end its side, and wait until the node has, too. */
+/* Ends our direction only. stream_close() must still follow. */
 void stream_hang_up(struct node_stream *s);
+/* Drops all input until the node closes the connection. */
 void stream_wait_for_end(struct node_stream *s);
 
 /* Queue a request, and set its version, id and correlation id. Requests leave
