@@ -409,6 +409,5 @@ bool node_load_rows(struct node *n, const struct census *census)
     node_access_changed(n);
     watches_reset(n->watches);
     node_feed_reset(n);
-    node_reads_after(n, applied);
     return good;
 }

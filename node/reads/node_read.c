@@ -183,15 +183,31 @@ void node_read_shared(struct node *n, const struct read *want,
     request(n, want, group, key);
 }
 
+static uint64_t first_unconfirmed(const struct node *n)
+{
+    return max_u64(n->reads.confirmed, n->reads.head);
+}
+
+void node_reads_confirmed(struct node *n, uint64_t ticket, raft_index index)
+{
+    const uint64_t tail = n->reads.tail;
+    uint64_t i = first_unconfirmed(n);
+    for (; i < tail; i++) {
+        struct read *read = read_at(n, i);
+        if (read->ticket > ticket) {
+            break;
+        }
+        read->index = index;
+    }
+    n->reads.confirmed = i;
+}
+
 void node_reads_failed(struct node *n, uint64_t ticket)
 {
-    if (ticket <= n->reads.confirmed_ticket) {
-        return;
-    }
-    for (uint64_t i = n->reads.head; i < n->reads.tail; i++) {
+    for (uint64_t i = first_unconfirmed(n);
+         i < n->reads.tail && read_at(n, i)->ticket <= ticket; i++) {
         struct read *read = read_at(n, i);
-        if (!read->done && read->ticket <= ticket &&
-            read->ticket > n->reads.confirmed_ticket) {
+        if (!read->done) {
             read->done = true;
             refuse(n, read, BATON_NOT_LEADER, REASON_NONE, 0);
         }
@@ -199,15 +215,15 @@ void node_reads_failed(struct node *n, uint64_t ticket)
 }
 
 /* R14: the read's round started after it, and everything committed by then is
+ * applied. Later rounds don't count: under load, their entries may never be all
  * applied. */
-static bool may_serve(const struct node *n, const struct read *read)
+static bool may_serve(struct node *n, uint64_t i)
 {
-    return read->ticket <= n->reads.confirmed_ticket &&
-           n->applied >= n->reads.confirmed_index;
+    return i < n->reads.confirmed && n->applied >= read_at(n, i)->index;
 }
 
 /* The groups of the reads from `from` on, as far as they are about one
- * namespace. Valid until an entry is applied. */
+ * namespace; 0: no shortcut. Valid until an entry is applied. */
 struct found {
     uint64_t from;
     uint32_t n;
@@ -242,6 +258,11 @@ static void find_ahead(struct node *n, struct found *out)
     }
     out->from = n->reads.head;
     out->n = count;
+    if (registry_has_odd(n->registry) || answer_age_ms(n) != 0 ||
+        answer_age_unknown(n)) {
+        memset(out->slots, 0, sizeof out->slots);
+        return;
+    }
     registry_find_groups(n->registry, namespace_name, groups, count,
                          out->slots);
 }
@@ -254,8 +275,7 @@ static bool serve_lookup(struct node *n, const struct named_read *named,
     struct scope_view scope;
     if (read->kind != READ_LEADER || group == 0 || read->http ||
         node_of_conn(read->conn) != 0 || !named->names.plain ||
-        registry_has_odd(n->registry) || answer_age_ms(n) != 0 ||
-        answer_age_unknown(n) || !node_access_still(n, read->viewer) ||
+        !node_access_still(n, read->viewer) ||
         !registry_scope_in(n->registry, group,
                            name_of(&named->names, ASKED_DEVICE), &scope)) {
         return false;
@@ -272,11 +292,11 @@ void node_reads_serve(struct node *n)
     struct found found = {.from = n->reads.head};
     n->reads.more = false;
     for (; n->reads.head < n->reads.tail; n->reads.head++) {
-        struct read *read = read_at(n, n->reads.head);
-        if (read->done) {
+        struct named_read *named = named_at(n, n->reads.head);
+        if (named->read.done) {
             continue;
         }
-        if (!may_serve(n, read)) {
+        if (!may_serve(n, n->reads.head)) {
             return;
         }
         if (!turn_takes_more(n)) {
@@ -287,7 +307,6 @@ void node_reads_serve(struct node *n)
         if (n->reads.head >= found.from + found.n) {
             find_ahead(n, &found);
         }
-        struct named_read *named = named_at(n, n->reads.head);
         if (!serve_lookup(n, named, found.slots[n->reads.head - found.from])) {
             proceed(n, named);
         }
@@ -304,7 +323,7 @@ void node_reads_tick(struct node *n)
         struct read *read = read_at(n, i);
         if (!read->done && read->deadline_ms <= n->now_ms) {
             read->done = true;
-            refuse(n, read, may_serve(n, read) ? BATON_BUSY : BATON_NO_QUORUM,
+            refuse(n, read, may_serve(n, i) ? BATON_BUSY : BATON_NO_QUORUM,
                    REASON_NONE, 0);
         }
     }
@@ -623,19 +642,6 @@ void node_reads_fini(struct node *n)
 {
     reserve_release(n->reads.ring,
                     (size_t)n->options.reads_max * sizeof *n->reads.ring);
-}
-
-void node_reads_confirmed(struct node *n, uint64_t ticket, raft_index index)
-{
-    if (ticket > n->reads.confirmed_ticket) {
-        n->reads.confirmed_ticket = ticket;
-        node_reads_after(n, index);
-    }
-}
-
-void node_reads_after(struct node *n, raft_index index)
-{
-    n->reads.confirmed_index = max_u64(n->reads.confirmed_index, index);
 }
 
 bool node_reads_wait(const struct node *n)

@@ -37,7 +37,10 @@ enum read_kind {
 
 /* A waiting read. An HTTP request has `http` and a ticket in `conn`. */
 struct read {
-    uint64_t ticket; /* 0: stale, served at once */
+    union {
+        uint64_t ticket;  /* of its round; they rise along the ring */
+        raft_index index; /* once that is confirmed: what it must see */
+    };
     uint64_t conn;
     uint64_t id;
     uint64_t deadline_ms;
@@ -82,12 +85,10 @@ struct reads {
     /* The part of the ring in use, a power of two. It grows when it is full, so
      * that the reads of a normal load stay in the processor's cache. */
     uint64_t size;
-    uint64_t head; /* counts reads without wrapping */
+    uint64_t head;      /* counts reads without wrapping */
+    uint64_t confirmed; /* a majority answered the rounds of those before it */
     uint64_t tail;
     uint64_t scan_ms;
-    /* The last round that a majority answered, and what it covers. */
-    uint64_t confirmed_ticket;
-    raft_index confirmed_index;
     bool more; /* some waiting reads can continue at once */
 };
 
@@ -109,8 +110,6 @@ size_t node_read_bytes(const struct named_read *named);
 void node_read_page(struct node *n, struct named_read *named);
 /* A majority answered the round of these reads, which must see `index`. */
 void node_reads_confirmed(struct node *n, uint64_t ticket, raft_index index);
-/* No read is answered from a state before `index`. */
-void node_reads_after(struct node *n, raft_index index);
 /* Reads up to this one lost their round, because we lost leadership. */
 void node_reads_failed(struct node *n, uint64_t ticket);
 /* True if reads wait; if some of them can continue at once. */

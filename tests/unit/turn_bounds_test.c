@@ -270,6 +270,43 @@ static void test_a_crowd_of_watches_lags_behind_a_sweep(void **state)
                          (node_applied(turns_node()) - before));
 }
 
+/* Returns how many reads of connection 3 were answered meanwhile. */
+static uint32_t read_beside_sessions(uint64_t lease, uint32_t sessions_n)
+{
+    Pb__GetPolicies get = PB__GET_POLICIES__INIT;
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    request.op_case = PB__CLIENT_REQUEST__OP_GET_POLICIES;
+    request.get_policies = &get;
+    turns_ask_sessions(lease, 1, sessions_n);
+    turns_ask(3, &request);
+    lab_gather(&turns.lab, 1, false);
+    assert_true(lab_write(&turns.lab, 1));
+    return turns.answers_n[3];
+}
+
+/* Entries are committed faster than they are applied, and each round confirms
+ * another read. */
+static void test_a_read_waits_only_for_earlier_entries(void **state)
+{
+    (void)state;
+    turns.lab.options.bulk_entries = 1u << 20;
+    restart();
+    const struct raft *raft = node_raft(turns_node());
+    const uint64_t lease = turns_open_leases(1, 60000);
+    watch_everything();
+    turns_ask_sessions(lease, 1, 1000);
+    lab_gather(&turns.lab, 1, false);
+    assert_true(lab_write(&turns.lab, 1));
+    const raft_index committed = raft_commit(raft);
+    uint32_t answers_n = 0;
+    while (node_applied(turns_node()) < committed) {
+        assert_int_equal(answers_n, 0);
+        answers_n = read_beside_sessions(lease, 500);
+    }
+    assert_true(node_applied(turns_node()) < raft_commit(raft));
+    assert_int_equal(answers_n, 1);
+}
+
 static void list_identities(uint32_t times_n)
 {
     Pb__GetAccess get = PB__GET_ACCESS__INIT;
@@ -329,6 +366,7 @@ int main(void)
         ON_A_NODE(test_watches_count_as_work_of_an_entry),
         ON_A_NODE(test_a_crowd_of_watches_lags_behind_a_sweep),
         ON_A_NODE(test_clients_count_as_work_of_a_turn),
+        ON_A_NODE(test_a_read_waits_only_for_earlier_entries),
         ON_A_NODE(test_heartbeats_are_logged_in_parts),
         ON_A_NODE(test_lists_of_identities_are_rare_beside_many_leases),
         ON_A_NODE(test_a_snapshot_makes_no_checkpoint_larger),
