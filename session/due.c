@@ -32,11 +32,19 @@ static uint32_t *heap_at_of(struct registry *r, enum due_kind kind, slot s)
     return NULL;
 }
 
+const struct heap *due_heap(const struct registry *r, enum due_kind kind)
+{
+    if (kind == DUE_DEVICE || kind == DUE_GROUP) {
+        return &r->scopes_due;
+    }
+    return kind == DUE_RECORD ? &r->shared.due : &r->due;
+}
+
 void due_set(struct registry *r, enum due_kind kind, slot object,
              uint64_t at_ms)
 {
     uint32_t *place = heap_at_of(r, kind, object);
-    struct heap *heap = kind == DUE_RECORD ? &r->shared.due : &r->due;
+    struct heap *heap = (struct heap *)(uintptr_t)due_heap(r, kind);
     if (kind == DUE_LEASE) {
         r->sweeps_n += (uint32_t)((at_ms != UINT64_MAX) - (*place != 0));
     }
@@ -50,7 +58,8 @@ void due_set(struct registry *r, enum due_kind kind, slot object,
 
 uint64_t registry_due_ms(const struct registry *r)
 {
-    return min_u64(heap_at(&r->due, 1), heap_at(&r->shared.due, 1));
+    return min_u64(min_u64(heap_at(&r->due, 1), heap_at(&r->scopes_due, 1)),
+                   heap_at(&r->shared.due, 1));
 }
 
 /* True for the backup of its device, and for the delegate of its group's
@@ -138,15 +147,16 @@ void due_rescore_leave(struct registry *r, slot device)
 /* Visits the first due items of the heap in order, without changing it. `ahead`
  * is a sorted list of items whose parents were visited. */
 struct ahead {
+    const struct heap *heap;
+    uint64_t now_ms;
     uint32_t at[DUE_MAX + 1]; /* positions in the heap, latest deadline first */
     uint32_t n;
 };
 
-static void ahead_add(struct ahead *w, const struct heap *heap, uint32_t at,
-                      uint64_t now_ms)
+static void ahead_add(struct ahead *w, uint32_t at)
 {
-    const struct heap_item *items = heap->items;
-    if (at > heap->n || items[at].at > now_ms) {
+    const struct heap_item *items = w->heap->items;
+    if (at > w->heap->n || items[at].at > w->now_ms) {
         return;
     }
     /* Each visited item adds two: at most one more than was visited. */
@@ -156,6 +166,27 @@ static void ahead_add(struct ahead *w, const struct heap *heap, uint32_t at,
         w->at[i] = w->at[i - 1];
     }
     w->at[i] = at;
+}
+
+static void ahead_begin(struct ahead *w, const struct heap *heap,
+                        uint64_t now_ms)
+{
+    w->heap = heap;
+    w->now_ms = now_ms;
+    w->n = 0;
+    ahead_add(w, 1);
+}
+
+static const struct heap_item *ahead_first(const struct ahead *w)
+{
+    return &w->heap->items[w->at[w->n - 1]];
+}
+
+static void ahead_pass(struct ahead *w)
+{
+    const uint32_t at = w->at[--w->n];
+    ahead_add(w, at * 2);
+    ahead_add(w, at * 2 + 1);
 }
 
 static char *text_of(struct bytes name)
@@ -320,6 +351,7 @@ struct due_batch {
     struct due_room room;
     uint32_t n;
     uint32_t named; /* sessions, or other work of that size */
+    uint32_t named_max;
 };
 
 /* Returns false if the arena is full. */
@@ -329,7 +361,7 @@ static bool batch_add(struct due_batch *b, const struct registry *r,
     const enum due_kind kind = (enum due_kind)(id >> 32);
     const slot s = (slot)id;
     const uint32_t parts_max =
-        (DUE_SESSIONS_MAX - b->named + SWEEP_MAX - 1) / SWEEP_MAX;
+        (b->named_max - b->named + SWEEP_MAX - 1) / SWEEP_MAX;
     const struct due_room room = {
         .commands = &b->room.commands[b->n],
         .max = (uint32_t)min_u64(b->room.max - b->n, parts_max),
@@ -352,28 +384,49 @@ static bool batch_add(struct due_batch *b, const struct registry *r,
     return more > 0;
 }
 
+/* Takes the items of one or two heaps in the order of their deadlines. */
 static void batch_fill(struct due_batch *b, const struct registry *r,
-                       const struct heap *heap, uint64_t now_ms)
+                       struct ahead *one, struct ahead *other)
 {
-    struct ahead ahead = {.n = 0};
-    ahead_add(&ahead, heap, 1, now_ms);
-    while (b->n < b->room.max && b->named < DUE_SESSIONS_MAX && ahead.n > 0) {
-        const uint32_t at = ahead.at[--ahead.n];
-        if (!batch_add(b, r, heap->items[at].id)) {
+    while (b->n < b->room.max && b->named < b->named_max &&
+           (one->n > 0 || other->n > 0)) {
+        const bool is_one =
+            other->n == 0 || (one->n > 0 && heap_is_before(ahead_first(one),
+                                                           ahead_first(other)));
+        struct ahead *w = is_one ? one : other;
+        if (!batch_add(b, r, ahead_first(w)->id)) {
             break; /* the rest follows in the next call */
         }
-        ahead_add(&ahead, heap, at * 2, now_ms);
-        ahead_add(&ahead, heap, at * 2 + 1, now_ms);
+        ahead_pass(w);
     }
+}
+
+/* Even a full batch takes some items of this heap. */
+static void batch_share(struct due_batch *b, const struct registry *r,
+                        struct ahead *w, uint32_t max)
+{
+    b->room.max =
+        (uint32_t)min_u64(max, max_u64(b->room.max, b->n + DUE_SHARE_N));
+    b->named_max = (uint32_t)max_u64(b->named_max, b->named + SWEEP_MAX);
+    batch_fill(b, r, w, w);
 }
 
 uint32_t registry_due(const struct registry *r, uint64_t now_ms,
                       Pb__Command *out, uint32_t max, struct arena *arena)
 {
     ASSERT(max <= DUE_MAX);
-    struct due_batch batch = {.room = {out, max, arena}};
-    batch_fill(&batch, r, &r->due, now_ms);
-    batch_fill(&batch, r, &r->shared.due, now_ms);
+    struct due_batch batch = {
+        .room = {out, (uint32_t)min_u64(max, DUE_SESSIONS_MAX), arena},
+        .named_max = DUE_SESSIONS_MAX};
+    struct ahead sessions;
+    struct ahead scopes;
+    struct ahead shared;
+    ahead_begin(&sessions, &r->due, now_ms);
+    ahead_begin(&scopes, &r->scopes_due, now_ms);
+    ahead_begin(&shared, &r->shared.due, now_ms);
+    batch_fill(&batch, r, &sessions, &scopes);
+    batch_share(&batch, r, &scopes, max);
+    batch_share(&batch, r, &shared, max);
     ASSERT(batch.n <= max);
     return batch.n;
 }

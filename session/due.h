@@ -6,11 +6,13 @@
 #ifndef SESSION_DUE_H
 #define SESSION_DUE_H
 
+#include "proto/heap.h"
 #include "session/registry.h"
 #include "session/table/pool.h"
 
 /* Objects with a deadline in cluster time. An item's id is kind << 32 | slot.
- * Shared data has a heap of its own, which comes second: a million keys that
+ * Scopes and shared data have heaps of their own, and each gets a share of a
+ * batch that a large lease fills. Shared data comes last: a million keys that
  * expire together must not delay an election. */
 enum due_kind {
     DUE_SESSION = 1, /* graces, cooldown, demotion */
@@ -22,6 +24,7 @@ enum due_kind {
     DUE_RECORD = 6,    /* shared data: a key's time to live, or a shelf */
 };
 
+const struct heap *due_heap(const struct registry *r, enum due_kind kind);
 /* Sets the object's deadline; UINT64_MAX removes it. */
 void due_set(struct registry *r, enum due_kind kind, slot object,
              uint64_t at_ms);

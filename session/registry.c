@@ -46,6 +46,12 @@ static void carve_pool(struct carve *c, struct pool *p, size_t item_bytes,
     p->base = carve_take(c, item_bytes * ((size_t)capacity + 1));
 }
 
+static void carve_heap(struct carve *c, struct heap *heap, uint32_t items_n)
+{
+    heap->size = items_n + 1;
+    heap->items = carve_take(c, heap->size * sizeof *heap->items);
+}
+
 static void carve_table(struct carve *c, struct table *t, uint32_t objects,
                         size_t hash_at, size_t next_at)
 {
@@ -103,9 +109,7 @@ static void carve_shared(struct carve *c, struct registry *r)
                bytes / CHUNK_DATA_BYTES + traces_n);
     carve_table(c, &r->shared.table, records_n, offsetof(struct object, hash),
                 offsetof(struct object, hash_next));
-    struct heap *due = &r->shared.due;
-    due->size = records_n + 1;
-    due->items = carve_take(c, due->size * sizeof *due->items);
+    carve_heap(c, &r->shared.due, records_n);
 }
 
 static uint32_t share(uint32_t n, uint32_t percent)
@@ -199,8 +203,8 @@ static void carve_all(struct carve *c, struct registry *r)
     carve_tables(c, r);
     carve_indexes(c, r);
     carve_shared(c, r);
-    r->due.size = names_n + 1; /* the same objects, each at most once */
-    r->due.items = carve_take(c, r->due.size * sizeof *r->due.items);
+    carve_heap(c, &r->due, l->namespaces_n + l->sessions_n + l->leases_n);
+    carve_heap(c, &r->scopes_due, l->groups_n + l->devices_n);
 }
 
 size_t registry_bytes(const struct registry_limits *limits)

@@ -71,13 +71,15 @@ struct registry_limits {
 #define EVENTS_MAX         512
 #define SWEEP_MAX          64   /* sessions in one SweepLease */
 #define TOUCHED_MAX        4096 /* leases in one Touched */
-#define DUE_MAX            512
 #define WINDOW_REPLIES_MAX 8192 /* of one client, not yet acknowledged */
 #define STATE_BYTES_MAX    65536
 #define TEXT_BYTES_MAX     256
 /* The leader's own commands in flight change about so many sessions at most. A
  * client's command waits behind them in the log. */
 #define DUE_SESSIONS_MAX 512
+/* Commands for scopes, and again for shared data, that come on top. */
+#define DUE_SHARE_N 32
+#define DUE_MAX     (DUE_SESSIONS_MAX + 2 * DUE_SHARE_N)
 
 struct registry_entry {
     uint64_t index;
@@ -168,8 +170,9 @@ MUST_USE enum baton_status registry_load_end(struct registry *r,
 uint64_t registry_due_ms(const struct registry *r);
 /* Writes up to `max` (<= DUE_MAX) commands that are due at `now_ms` to out[],
  * with their fields in `arena`: EndGrace, ScopeDue, SweepLease, Rescore,
- * ExpireShared, SweepGroup. Stops once they name DUE_SESSIONS_MAX sessions.
- * Changes nothing, so it returns the same commands until they are applied. */
+ * ExpireShared, SweepGroup. Stops once they name about DUE_SESSIONS_MAX
+ * sessions. Changes nothing, so it returns the same commands until they are
+ * applied. */
 uint32_t registry_due(const struct registry *r, uint64_t now_ms,
                       Pb__Command *out, uint32_t max, struct arena *arena);
 

@@ -299,5 +299,6 @@ void election_check_scope(const struct registry *r, struct scope_ref ref)
     /* A new policy changes deadlines. Each scope's is updated when its sessions
      * are rescored. */
     ASSERT_IMPLIES(!group_namespace(r, ref.group)->rescoring,
-                   heap_at(&r->due, scope->heap_at) == scope_due_ms(r, ref));
+                   heap_at(&r->scopes_due, scope->heap_at) ==
+                       scope_due_ms(r, ref));
 }

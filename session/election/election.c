@@ -312,7 +312,7 @@ void scope_schedule(struct registry *r, struct scope_ref ref)
 {
     const struct scope *scope = scope_at(r, ref);
     uint64_t at_ms = scope_due_ms(r, ref);
-    if (heap_at(&r->due, scope->heap_at) != at_ms) {
+    if (heap_at(&r->scopes_due, scope->heap_at) != at_ms) {
         due_set(r, ref.device != 0 ? DUE_DEVICE : DUE_GROUP,
                 ref.device != 0 ? ref.device : ref.group, at_ms);
     }

@@ -48,9 +48,10 @@ static bool is_live(const struct object *o, bool named)
 static void check_due(const struct registry *r, uint32_t place,
                       enum due_kind kind, slot s)
 {
+    const struct heap *heap = due_heap(r, kind);
     if (place != 0) {
-        ASSERT(place <= r->due.n);
-        ASSERT(r->due.items[place].id == ((uint64_t)kind << 32 | s));
+        ASSERT(place <= heap->n);
+        ASSERT(heap->items[place].id == ((uint64_t)kind << 32 | s));
     }
 }
 
@@ -363,7 +364,7 @@ static void check_sums(const struct registry *r, const struct sums *sums)
 {
     const uint32_t *n = r->objects_n;
     ASSERT(sums->hash + r->cluster_row_hash == r->hash);
-    ASSERT(sums->due_n + sums->sweeps_n == r->due.n);
+    ASSERT(sums->due_n + sums->sweeps_n == r->due.n + r->scopes_due.n);
     ASSERT(sums->sweeps_n == r->sweeps_n);
     ASSERT(sums->odd == r->odd_n);
     ASSERT(sums->tabs_listed == r->tabs.n);
@@ -406,6 +407,7 @@ void registry_check(const struct registry *r)
     uint32_t deleted = 0;
     uint32_t dirty = 0;
     heap_check(&r->due);
+    heap_check(&r->scopes_due);
     check_tables(r);
     shared_check(r);
     for (int k = 0; k < OBJECT_KINDS; k++) {

@@ -103,7 +103,8 @@ struct registry {
     struct pool tab_links;
     struct table tabs;
 
-    struct heap due;
+    struct heap due; /* sessions, leases, namespaces */
+    struct heap scopes_due;
     uint32_t sweeps_n; /* leases in `due` */
 
     struct seen_node nodes[REGISTRY_NODES_MAX];

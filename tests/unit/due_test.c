@@ -128,6 +128,68 @@ static void test_arena_full(void **state)
     kit_fini(&k);
 }
 
+static uint32_t count_of(const struct kit *k, Pb__Command__OpCase op)
+{
+    static Pb__Command out[DUE_MAX];
+    static uint8_t memory[1 << 18];
+    struct arena arena;
+    uint32_t n = 0;
+    arena_init(&arena, memory, sizeof memory);
+    for (uint32_t i = registry_due(k->r, k->time_ms, out, DUE_MAX, &arena);
+         i > 0; i--) {
+        n += out[i - 1].op_case == op;
+    }
+    return n;
+}
+
+/* Opens a session in the first group, and gives that a key with a TTL. */
+static void put_key(struct kit *k, uint64_t lease)
+{
+    struct kit_path path;
+    Pb__Command c = PB__COMMAND__INIT;
+    Pb__PutKey m = PB__PUT_KEY__INIT;
+    (void)kit_session(k, lease, "ns/other/d/t", 0);
+    kit_path(&path, "ns/other");
+    m.group = &path.path;
+    m.key = (char *)"key";
+    m.ttl_ms = 90000;
+    c.op_case = PB__COMMAND__OP_PUT_KEY;
+    c.put_key = &m;
+    assert_int_equal(kit_client(k, lease, &c)->status, BATON_OK);
+}
+
+/* First the sweeps of a large lease fill each batch, then its graces. */
+static void test_a_large_lease_leaves_room_for_others(void **state)
+{
+    (void)state;
+    struct kit k;
+    struct registry_limits limits = KIT_LIMITS;
+    limits.sessions_n = limits.session_extras_n = 8 * DUE_SESSIONS_MAX;
+    kit_init_limits(&k, &limits);
+    k.unchecked = true;
+    put_key(&k, kit_lease(&k, 2, "other"));
+    const uint64_t lease = kit_lease(&k, 1, "relay");
+    for (uint32_t i = 0; i < 2 * DUE_SESSIONS_MAX; i++) {
+        char path[64];
+        (void)snprintf(path, sizeof path, "ns/g%u/d/t%u", i % 50, i);
+        (void)kit_session(&k, lease, path, 0);
+    }
+    assert_int_equal(kit_expire(&k, lease)->status, BATON_OK);
+    k.time_ms += 100000;
+    due_set(k.r, DUE_GROUP, 1, k.time_ms);
+    assert_int_equal(count_of(&k, PB__COMMAND__OP_SWEEP_LEASE),
+                     DUE_SESSIONS_MAX / SWEEP_MAX);
+    assert_int_equal(count_of(&k, PB__COMMAND__OP_SCOPE_DUE), 1);
+    assert_int_equal(count_of(&k, PB__COMMAND__OP_EXPIRE_SHARED), 1);
+    while (count_of(&k, PB__COMMAND__OP_SWEEP_LEASE) > 0) {
+        assert_int_equal(kit_due_some(&k, 1), 1);
+    }
+    assert_int_equal(count_of(&k, PB__COMMAND__OP_END_GRACE), DUE_SESSIONS_MAX);
+    assert_int_equal(count_of(&k, PB__COMMAND__OP_SCOPE_DUE), 1);
+    assert_int_equal(count_of(&k, PB__COMMAND__OP_EXPIRE_SHARED), 1);
+    kit_fini(&k);
+}
+
 /* True if there is a command to propose now. In the tests below, that is a
  * Rescore: some sessions still have a score under an older policy. */
 static bool is_due(const struct kit *k)
@@ -306,6 +368,7 @@ int main(void)
         cmocka_unit_test(test_same_as_a_list),
         cmocka_unit_test(test_commands_in_order),
         cmocka_unit_test(test_arena_full),
+        cmocka_unit_test(test_a_large_lease_leaves_room_for_others),
         cmocka_unit_test(test_rescoring_gets_to_the_end),
         cmocka_unit_test(test_a_search_counts_as_work),
         cmocka_unit_test(test_rescoring_looks_for_a_backup_once),
