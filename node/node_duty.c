@@ -114,10 +114,11 @@ void node_clear_name(struct node *n, const Pb__Command *command)
     Pb__Command own = own_command(n, PB__COMMAND__OP_END_GRACE);
     own.end_grace = &end;
     /* If this fails, the client's command is refused because the name is in
-     * use, and the client retries. */
-    if (own.version >= COMMAND_VERSION_WANTED &&
-        node_propose_command(n, &own, &index) == BATON_OK) {
-        n->duties.last_index = max_u64(n->duties.last_index, index);
+     * use, and the client retries. Due commands don't wait for it, since there
+     * may always be another. A second end of that session is refused. */
+    if (own.version >= COMMAND_VERSION_WANTED) {
+        const enum baton_status status = node_propose_command(n, &own, &index);
+        (void)status;
     }
 }
 

@@ -72,6 +72,34 @@ static void test_sweeps_are_slow_while_the_store_lags(void **state)
     assert_int_equal(detached() - first_n, 3 * DUE_SESSIONS_MAX);
 }
 
+/* Lets time pass until the first sessions are detached. */
+static void begin_sweep(void)
+{
+    while (detached() == 0) {
+        if (!lab_write(&turns.lab, 1)) {
+            lab_stall(&turns.lab, 1, 400);
+        }
+    }
+}
+
+/* Each turn has another open that takes the name of a detached session. */
+static void test_replaced_sessions_hold_up_no_deadline(void **state)
+{
+    (void)state;
+    const uint64_t lease = turns_open_leases(1, 60000);
+    turns.replaces = true;
+    turns_ask_sessions(turns_open_leases(1, TTL_MS), 1, SESSIONS);
+    turns_settle();
+    begin_sweep();
+    turns.devices_n = SESSIONS - SWEEP_MAX; /* the newest are swept first */
+    for (uint32_t i = 0; detached() + i < SESSIONS - SWEEP_MAX; i++) {
+        assert_true(i < 4 * SESSIONS / DUE_SESSIONS_MAX);
+        turns_ask_sessions(lease, 1, 1);
+        lab_gather(&turns.lab, 1, false);
+        assert_true(lab_write(&turns.lab, 1));
+    }
+}
+
 static void test_small_leases_expire_in_batches(void **state)
 {
     (void)state;
@@ -129,11 +157,7 @@ static void test_leases_are_swept_side_by_side(void **state)
     (void)state;
     turns_ask_sessions(turns_open_leases(2, TTL_MS), 2, SESSIONS);
     turns_settle();
-    while (detached() == 0) {
-        if (!lab_write(&turns.lab, 1)) {
-            lab_stall(&turns.lab, 1, 400);
-        }
-    }
+    begin_sweep();
     uint32_t swept_n[2] = {0};
     for (uint32_t i = 0; i < SESSIONS; i++) {
         struct session_view session;
@@ -362,6 +386,7 @@ int main(void)
         ON_A_NODE(test_a_large_lease_is_swept_in_batches),
         ON_A_NODE(test_leases_are_swept_side_by_side),
         ON_A_NODE(test_sweeps_are_slow_while_the_store_lags),
+        ON_A_NODE(test_replaced_sessions_hold_up_no_deadline),
         ON_A_NODE(test_small_leases_expire_in_batches),
         ON_A_NODE(test_watches_count_as_work_of_an_entry),
         ON_A_NODE(test_a_crowd_of_watches_lags_behind_a_sweep),

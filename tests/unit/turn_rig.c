@@ -70,6 +70,7 @@ int turns_start(void **state)
         turns.lab.options.watches_per_connection_max = 256;
     sequence = 0;
     turns.devices_n = 0;
+    turns.replaces = false;
     assert_true(lab_start(&turns.lab, 1));
     lab_run(&turns.lab, 3000);
     return 0;
@@ -154,6 +155,7 @@ void turns_ask_sessions(uint64_t first_lease, uint32_t leases_n, uint32_t n)
         path.device = device;
         open.path = &path;
         open.tab = (char *)"t";
+        open.replace = turns.replaces;
         open.secret = codec_binary((struct bytes){secret, sizeof secret});
         c.op_case = PB__COMMAND__OP_OPEN_SESSION;
         c.open_session = &open;

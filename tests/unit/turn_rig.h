@@ -16,8 +16,9 @@ struct turns {
     uint32_t answers_n[LAB_CONNS_MAX];
     uint32_t busy_n;
     uint32_t devices_n;
-    uint64_t saved_index;          /* of the last page of a snapshot */
-    uint64_t largest_rows;         /* of a checkpoint */
+    bool replaces;         /* opens take the names of detached sessions */
+    uint64_t saved_index;  /* of the last page of a snapshot */
+    uint64_t largest_rows; /* of a checkpoint */
     uint64_t listed[2 * SESSIONS]; /* the sessions sent to LISTER */
     uint32_t listed_n;
     uint64_t next_page;
