@@ -196,6 +196,12 @@ static struct refusal target(const struct node *n,
                        fits ? REASON_NONE : REASON_LAST_VOTER, 0);
 }
 
+/* Uncommitted entries don't count: under load there can be many. */
+static uint64_t lacks_of(const struct node *n, const struct raft_peer_view *v)
+{
+    return raft_commit(n->raft) - min_u64(raft_commit(n->raft), v->match);
+}
+
 /* Returns how many entries the slowest learner to be promoted lacks; 0: all are
  * close enough. As a voter without the log, it could leave the cluster one
  * failure away from a standstill. */
@@ -206,9 +212,8 @@ static uint64_t behind(struct node *n, const Pb__ChangeMembers *change)
     uint64_t most = 0;
     for (size_t i = 0; i < change->n_promote; i++) {
         for (uint32_t v = 0; v < count; v++) {
-            uint64_t lacks = views[v].id == change->promote[i]
-                                 ? raft_last(n->raft) - views[v].match
-                                 : 0;
+            const uint64_t lacks =
+                views[v].id == change->promote[i] ? lacks_of(n, &views[v]) : 0;
             /* A recovery has skipped the indexes up to the floor. */
             const uint64_t exist =
                 max_u64(raft_last(n->raft) - n->options.floor, 1);
@@ -221,8 +226,7 @@ static uint64_t behind(struct node *n, const Pb__ChangeMembers *change)
 }
 
 /* True if the node answers and has nearly all committed entries. One that has
- * acknowledged nothing isn't counted. (Uncommitted entries don't matter: under
- * load there can be many.) */
+ * acknowledged nothing isn't counted. */
 static bool follows(const struct node *n, raft_id node)
 {
     struct raft_peer_view views[RAFT_NODES_MAX * 2];
@@ -232,7 +236,7 @@ static bool follows(const struct node *n, raft_id node)
         if (v->id == node) {
             return !v->down && !v->quarantined && v->match > 0 &&
                    n->now_ms < v->heard_ms + n->options.election_ms &&
-                   raft_commit(n->raft) <= v->match + CLOSE_ENTRIES;
+                   lacks_of(n, v) <= CLOSE_ENTRIES;
         }
     }
     return node == n->options.id;
