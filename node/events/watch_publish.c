@@ -9,10 +9,9 @@
 
 /* While crowds are held, their commands in bulk count so many times as much. */
 #define HELD_TIMES 8u
-/* A step of a held crowd compares so many events with a watch, or copies so
- * many into a message. */
-#define LOOKS_A_STEP  64u
-#define COPIES_A_STEP 4u
+/* A crowd with less than this part of `looks_max` isn't the cause, and would
+ * wait for the one that is. */
+#define GUILTY_SHARE 16u
 
 /* The field's number in client.proto. */
 #define WATCH_PART_BATCHES 3u
@@ -48,13 +47,13 @@ bool watch_matches(const char *namespace_name, const char *group,
 static bool watch_takes(const struct watch *w, const struct event *e,
                         const Pb__EventBatch *batch, uint32_t i)
 {
-    if ((w->phase == WATCH_HELD && batch->revision < w->next_revision) ||
+    if ((w->phase == WATCH_CONVOY && batch->revision < w->next_revision) ||
         !watch_matches(w->namespace_name, w->group, w->lease,
                        batch->events[i])) {
         return false;
     }
     if (w->phase != WATCH_STATE) {
-        return w->phase == WATCH_LIVE || w->phase == WATCH_HELD;
+        return w->phase == WATCH_LIVE || w->phase == WATCH_CONVOY;
     }
     /* Until a reset is sent, the client would take the event for the next
      * one. */
@@ -109,13 +108,13 @@ uint32_t watches_audience(const struct watches *ws, struct bytes namespace_name,
 {
     uint32_t chains[GROUP_CHAINS_N];
     chains_of_group(namespace_name, group, chains);
-    return (ws->held_n > 0 ? HELD_TIMES : 1) *
+    return (ws->convoys[CONVOY_HELD].n > 0 ? HELD_TIMES : 1) *
            (ws->lengths[chains[0]] + ws->lengths[chains[1]] +
             ws->lengths[chains[2]]);
 }
 
-static void hit_event(struct watches *ws, const uint32_t *heads, uint32_t i,
-                      const struct event *e, const Pb__EventBatch *batch)
+void watch_hit(struct watches *ws, const uint32_t *heads, uint32_t i,
+               const struct event *e, const Pb__EventBatch *batch)
 {
     uint32_t chains[GROUP_CHAINS_N + 3];
     uint32_t n = GROUP_CHAINS_N;
@@ -132,8 +131,11 @@ static void hit_event(struct watches *ws, const uint32_t *heads, uint32_t i,
         for (uint32_t before = 0; before < c; before++) {
             seen = seen || chains[before] == chains[c];
         }
-        if (!seen) {
+        if (!seen && heads[chains[c]] != 0) {
+            const uint64_t before_n = ws->looked_n;
             hit_chain(ws, heads[chains[c]], i, e, batch);
+            ws->spent[chains[c]] +=
+                heads == ws->heads ? ws->looked_n - before_n : 0;
         }
     }
 }
@@ -206,16 +208,15 @@ static bool send_hits(const struct watch_env *env, const struct watch *w,
     return watch_send(env, w, &part, batch->revision);
 }
 
-/* The watch continues at this batch, in that phase. */
-static void put_off(struct watches *ws, uint32_t slot,
-                    const Pb__EventBatch *batch, enum watch_phase phase)
+void watch_lag(struct watches *ws, uint32_t slot, const Pb__EventBatch *batch)
 {
     ws->slots[slot].next_revision = batch->revision;
-    watch_phase_set(ws, slot, phase);
+    ws->slots[slot].alone_to = UINT64_MAX;
+    watch_phase_set(ws, slot, WATCH_LAGGING);
 }
 
-static void tell(struct watches *ws, const struct watch_env *env, uint32_t slot,
-                 const Pb__EventBatch *batch, struct bytes *encoded)
+void watch_tell(struct watches *ws, const struct watch_env *env, uint32_t slot,
+                const Pb__EventBatch *batch, struct bytes *encoded)
 {
     struct watch *w = &ws->slots[slot];
     if (send_hits(env, w, batch, encoded)) {
@@ -225,14 +226,25 @@ static void tell(struct watches *ws, const struct watch_env *env, uint32_t slot,
     if (w->phase == WATCH_STATE) {
         watch_begin_state(ws, slot, true);
     } else {
-        put_off(ws, slot, batch, WATCH_LAGGING);
+        watch_lag(ws, slot, batch);
     }
 }
 
-static bool may_hold(const struct watches *ws, const struct watch *w)
+static bool is_to_hold(const struct watches *ws, const struct watch_env *env,
+                       const struct watch *w)
 {
-    return w->phase == WATCH_LIVE && w->kind != WATCH_LEASE &&
-           ws->lengths[w->chain] >= WATCH_CROWD_N;
+    return ws->spent_n > env->looks_max && w->phase == WATCH_LIVE &&
+           watch_is_crowded(ws, w) &&
+           ws->spent[w->chain] > env->looks_max / GUILTY_SHARE;
+}
+
+void watch_forget_spent(struct watches *ws)
+{
+    /* Without crowds, nobody reads them. */
+    if (ws->spent_n > 0 && ws->crowds_n > 0) {
+        memset(ws->spent, 0, sizeof ws->spent);
+    }
+    ws->spent_n = 0;
 }
 
 void watches_publish(struct watches *ws, const struct watch_env *env,
@@ -246,17 +258,16 @@ void watches_publish(struct watches *ws, const struct watch_env *env,
     ASSERT(batch->n_events <= EVENTS_MAX);
     struct bytes encoded = {NULL, 0};
     for (uint32_t i = 0; i < batch->n_events; i++) {
-        hit_event(ws, ws->heads, i, &events[i], batch);
+        watch_hit(ws, ws->heads, i, &events[i], batch);
     }
     ws->spent_n += ws->looked_n;
-    ws->held_from = ws->held_n == 0 ? batch->revision : ws->held_from;
     for (uint32_t h = 0; h < ws->hits_n; h++) {
         struct watch *w = &ws->slots[ws->hits[h]];
         w->hit = false;
-        if (ws->spent_n > env->looks_max && may_hold(ws, w)) {
-            put_off(ws, ws->hits[h], batch, WATCH_HELD);
+        if (is_to_hold(ws, env, w)) {
+            convoy_hold(ws, ws->hits[h], batch->revision);
         } else {
-            tell(ws, env, ws->hits[h], batch, &encoded);
+            watch_tell(ws, env, ws->hits[h], batch, &encoded);
         }
     }
 }
@@ -264,93 +275,4 @@ void watches_publish(struct watches *ws, const struct watch_env *env,
 uint64_t watches_looked(const struct watches *ws)
 {
     return ws->looked_n;
-}
-
-/* --- held watches --------------------------------------------------------- */
-
-static void end_hold(struct watches *ws, enum watch_phase phase)
-{
-    for (uint32_t s = 1; s <= ws->high; s++) {
-        struct watch *w = &ws->slots[s];
-        if (w->phase == WATCH_HELD) {
-            w->next_revision = max_u64(w->next_revision, ws->held_from);
-            watch_phase_set(ws, s, phase);
-        }
-    }
-    ws->spent_n = 0;
-}
-
-/* NULL: it has events of a forgotten group, whose names find no chain. */
-static const Pb__EventBatch *decode(const struct watch_env *env,
-                                    struct bytes encoded)
-{
-    arena_reset(env->arena);
-    Pb__EventBatch *batch = codec_decode_event_batch(encoded, env->arena);
-    ASSERT(batch != NULL);
-    (void)erasures_apply(env->erasures, batch);
-    for (size_t i = 0; i < batch->n_events; i++) {
-        if (erasures_is_erased(batch->events[i]) ||
-            batch->events[i]->kind == PB__EVENT_KIND__GROUP_FORGOTTEN) {
-            return NULL;
-        }
-    }
-    return batch;
-}
-
-/* Returns false if the steps didn't suffice for all that get the batch. */
-static bool tell_held(struct watches *ws, const struct watch_env *env,
-                      const Pb__EventBatch *batch)
-{
-    const uint32_t steps_each = 1 + (uint32_t)batch->n_events / COPIES_A_STEP;
-    struct bytes encoded = {NULL, 0};
-    bool all = true;
-    ws->hits_n = 0;
-    ws->looked_n = 0;
-    for (uint32_t i = 0; i < batch->n_events; i++) {
-        const struct event e = {.namespace_name =
-                                    codec_text(batch->events[i]->namespace_),
-                                .group = codec_text(batch->events[i]->group)};
-        hit_event(ws, ws->held_heads, i, &e, batch);
-    }
-    for (uint32_t h = 0; h < ws->hits_n; h++) {
-        struct watch *w = &ws->slots[ws->hits[h]];
-        w->hit = false;
-        all = all && ws->steps > 0;
-        if (all && transport_room(env->transport, w->conn) < env->room_bytes) {
-            /* The rest of the room is for the connection's answers. */
-            put_off(ws, ws->hits[h], batch, WATCH_LAGGING);
-        } else if (all) {
-            tell(ws, env, ws->hits[h], batch, &encoded);
-            ws->steps -= (uint32_t)min_u64(ws->steps, steps_each);
-        }
-    }
-    ws->steps -=
-        (uint32_t)min_u64(ws->steps, steps_each + ws->looked_n / LOOKS_A_STEP);
-    return all;
-}
-
-void watch_advance_held(struct watches *ws, const struct watch_env *env)
-{
-    ws->spent_n = env->behind ? ws->spent_n : 0;
-    /* Twice a turn's entries, so that it catches up beside other load. */
-    ws->steps = 2 * WATCH_STEPS_A_PUMP;
-    while (ws->held_n > 0 && ws->steps > 0) {
-        const Pb__EventBatch *batch = NULL;
-        uint64_t revision = 0;
-        struct bytes encoded;
-        if (ws->held_from >= history_from(env->history)) {
-            if (!history_get(env->history, ws->held_from, &revision,
-                             &encoded)) {
-                ws->held_from = env->applied + 1;
-                end_hold(ws, WATCH_LIVE);
-                return;
-            }
-            batch = decode(env, encoded);
-        }
-        if (batch == NULL) {
-            end_hold(ws, WATCH_LAGGING);
-        } else if (tell_held(ws, env, batch)) {
-            ws->held_from = revision + 1;
-        }
-    }
 }

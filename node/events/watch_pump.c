@@ -47,10 +47,9 @@ static void advance_fresh(struct watches *ws, const struct watch_env *env)
     ws->steps = WATCH_STEPS_A_PUMP - used;
 }
 
-bool watches_pump(struct watches *ws, const struct watch_env *env)
+/* Returns true if some could continue at once. */
+static bool advance_alone(struct watches *ws, const struct watch_env *env)
 {
-    tell_some_quiet(ws, env);
-    watch_advance_held(ws, env);
     advance_fresh(ws, env);
     for (uint32_t i = 0; i < WATCH_LOOKS_A_PUMP && ws->idle_n < ws->active_n;
          i++) {
@@ -61,7 +60,7 @@ bool watches_pump(struct watches *ws, const struct watch_env *env)
         uint32_t slot = ws->active[ws->pump_at];
         bool more = watch_advance(ws, env, slot);
         if (ws->slots[slot].active_at == 0) {
-            /* it is LIVE now, and another watch has its place */
+            /* it is LIVE or in a convoy, and another watch has its place */
             ws->idle_n = 0;
             continue;
         }
@@ -72,5 +71,21 @@ bool watches_pump(struct watches *ws, const struct watch_env *env)
         return true;
     }
     ws->idle_n = 0; /* none can continue until something changes */
-    return ws->quiet_n > 0 || ws->held_n > 0 || list_first(&ws->fresh) != NULL;
+    return list_first(&ws->fresh) != NULL;
+}
+
+bool watches_pump(struct watches *ws, const struct watch_env *env)
+{
+    tell_some_quiet(ws, env);
+    if (!env->behind) {
+        watch_forget_spent(ws);
+    }
+    bool more = advance_alone(ws, env) || ws->quiet_n > 0;
+    for (int kind = 0; kind < CONVOYS_N; kind++) {
+        const uint32_t alone_n = ws->active_n;
+        ws->steps = CONVOY_STEPS;
+        more = convoy_advance(ws, env, (enum convoy_kind)kind) || more ||
+               ws->active_n > alone_n;
+    }
+    return more;
 }

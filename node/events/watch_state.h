@@ -1,6 +1,6 @@
 /* watch_state.h - the internal state of watches.h, for watches.c (the table),
- * watch_publish.c (new events), watch_walk.c (state and catching up) and
- * watch_pump.c (whose turn it is). */
+ * watch_publish.c (new events), watch_walk.c (state and catching up alone),
+ * watch_convoy.c (catching up together) and watch_pump.c (whose turn it is). */
 #ifndef NODE_EVENTS_WATCH_STATE_H
 #define NODE_EVENTS_WATCH_STATE_H
 
@@ -20,7 +20,15 @@ enum watch_phase {
     WATCH_LIVE,
     WATCH_LAGGING,
     WATCH_READING,
-    WATCH_HELD,
+    WATCH_CONVOY,
+    WATCH_WAITING, /* for its convoy's next pass */
+};
+
+enum convoy_kind {
+    CONVOY_HELD = 0,
+    CONVOY_LEASES, /* resumed; heartbeats wait for them, so they go apart */
+    CONVOY_OTHERS,
+    CONVOYS_N,
 };
 
 #define WATCH_CHAINS       4096u
@@ -29,6 +37,8 @@ enum watch_phase {
 #define WATCH_FIRST_STEPS  256u /* of a new watch, before the others' turns */
 #define WATCH_STEP_BYTES   128u /* of a batch count as one more step */
 #define WATCH_CROWD_N      64u  /* so many in one chain are a crowd */
+/* Twice a turn's entries, so that a convoy catches up beside other load. */
+#define CONVOY_STEPS (2 * WATCH_STEPS_A_PUMP)
 /* Disk reads that may be pending. All answers are handled in one turn, and the
  * store keeps their memory. */
 #define WATCH_READS_MAX 16u
@@ -61,6 +71,10 @@ struct watch {
     uint32_t conn_next; /* in its connection's hash chain */
     uint32_t active_at; /* position in `active` + 1, or 0 */
     struct list_node in_fresh;
+    struct list_node in_convoy;
+    uint64_t alone_to; /* it may join a convoy after this revision */
+    uint8_t convoy;    /* CONVOY, WAITING: which one */
+    uint8_t told_n;    /* batches that it got there as one of a crowd */
     uint8_t kind;
     uint8_t phase;
     bool tell_reset;
@@ -72,6 +86,16 @@ struct watch {
     bool hit;
 };
 
+/* Watches that pass through the history together. */
+struct convoy {
+    uint32_t heads[WATCH_CHAINS];
+    struct list members;
+    struct list waiting;
+    uint32_t n;        /* in both lists */
+    uint64_t from;     /* the first revision that a member may lack */
+    uint64_t asked_to; /* last revision requested from the disk; 0: no read */
+};
+
 struct watches {
     uint32_t watches_max;
     uint32_t per_connection_max;
@@ -80,10 +104,9 @@ struct watches {
     uint32_t n;
     uint64_t serials;
     uint32_t heads[WATCH_CHAINS];
-    uint32_t held_heads[WATCH_CHAINS];
-    uint32_t held_n;
-    uint64_t held_from; /* the first revision that a held watch may lack */
-    uint64_t spent_n;   /* looks since the node last had applied everything */
+    struct convoy convoys[CONVOYS_N];
+    uint64_t spent_n; /* looks since the node last had applied everything */
+    uint64_t spent[WATCH_CHAINS]; /* the same for each chain */
     uint32_t lengths[WATCH_CHAINS];
     uint32_t crowds_n;
     uint32_t conns[WATCH_CHAINS]; /* chains by connection */
@@ -112,8 +135,35 @@ bool watch_send(const struct watch_env *env, const struct watch *w,
 /* Continues one watch that isn't LIVE. Returns true if it could do more. */
 bool watch_advance(struct watches *ws, const struct watch_env *env,
                    uint32_t slot);
-/* Continues all held watches together, for a limited time. */
-void watch_advance_held(struct watches *ws, const struct watch_env *env);
 void watch_begin_state(struct watches *ws, uint32_t slot, bool reset);
+
+/* Adds the watches of these chains that get event `e`, the i-th of the batch,
+ * to `hits`. */
+void watch_hit(struct watches *ws, const uint32_t *heads, uint32_t i,
+               const struct event *e, const Pb__EventBatch *batch);
+/* Sends one of them its events, or lets it lag. `encoded`: at first no bytes;
+ * the watches of a batch share it. */
+void watch_tell(struct watches *ws, const struct watch_env *env, uint32_t slot,
+                const Pb__EventBatch *batch, struct bytes *encoded);
+/* The watch continues at this batch, alone. */
+void watch_lag(struct watches *ws, uint32_t slot, const Pb__EventBatch *batch);
+void watch_forget_spent(struct watches *ws);
+static inline bool watch_is_crowded(const struct watches *ws,
+                                    const struct watch *w)
+{
+    return w->kind != WATCH_LEASE && ws->lengths[w->chain] >= WATCH_CROWD_N;
+}
+
+/* The watch continues at this revision, with the other held ones. */
+void convoy_hold(struct watches *ws, uint32_t slot, uint64_t revision);
+/* Returns false if the lagging watch has to continue alone. */
+bool convoy_join(struct watches *ws, const struct watch_env *env,
+                 uint32_t slot);
+/* Continues a convoy for `steps`. Returns true if it could do more. */
+bool convoy_advance(struct watches *ws, const struct watch_env *env,
+                    enum convoy_kind kind);
+/* Handles the answer to its read from the disk. */
+void convoy_read(struct watches *ws, const struct watch_env *env,
+                 enum convoy_kind kind, const struct store_event *event);
 
 #endif

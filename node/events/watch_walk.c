@@ -4,6 +4,7 @@
 #include "node/node_state.h"
 
 #define PART_ROWS_MAX 128u
+#define SKIPS_A_STEP  16u /* slots of groups that the watch doesn't want */
 
 void watch_begin_state(struct watches *ws, uint32_t slot, bool reset)
 {
@@ -131,9 +132,6 @@ static uint64_t enter_group(const struct watch_env *env, struct watch *w,
 static enum walk walk_group(struct watches *ws, const struct watch_env *env,
                             struct watch *w, uint32_t group, struct rows *rows)
 {
-    if (!wants_group(env, w, group)) {
-        return WALK_DONE;
-    }
     struct group_row row;
     uint64_t cursor = enter_group(env, w, group, rows);
     while (registry_group_row(env->registry, group, &cursor, &row)) {
@@ -169,13 +167,16 @@ static enum walk walk_groups(struct watches *ws, const struct watch_env *env,
                                    env->registry, codec_text(w->namespace_name),
                                    codec_text(w->group), w->walked)
                              : w->walked + 1;
-        enum walk walk = walk_group(ws, env, w, group, rows);
+        const bool wanted = wants_group(env, w, group);
+        enum walk walk =
+            wanted ? walk_group(ws, env, w, group, rows) : WALK_DONE;
         if (walk != WALK_DONE) {
             return walk;
         }
         w->walked = one && group == 0 ? end : group;
         w->walking = 0;
-        if (--ws->steps == 0) {
+        ws->steps -= wanted || group % SKIPS_A_STEP == 0;
+        if (ws->steps == 0) {
             return w->walked < end ? WALK_WAITS : WALK_DONE;
         }
     }
@@ -284,7 +285,7 @@ static bool catch_up(struct watches *ws, const struct watch_env *env,
                      uint32_t slot)
 {
     struct watch *w = &ws->slots[slot];
-    if (!has_room(env, w)) {
+    if (!has_room(env, w) || convoy_join(ws, env, slot)) {
         return false;
     }
     if (w->next_revision < history_from(env->history)) {
@@ -322,6 +323,9 @@ static bool catch_up(struct watches *ws, const struct watch_env *env,
             return w->phase == WATCH_STATE;
         }
         w->next_revision = revision + 1;
+        if (convoy_join(ws, env, slot)) {
+            return false;
+        }
     }
     return true;
 }
@@ -335,7 +339,8 @@ bool watch_advance(struct watches *ws, const struct watch_env *env,
     case WATCH_LAGGING:
         return catch_up(ws, env, slot);
     case WATCH_READING:
-    case WATCH_HELD:
+    case WATCH_CONVOY:
+    case WATCH_WAITING:
     case WATCH_LIVE:
     case WATCH_FREE:
         break;
@@ -348,12 +353,14 @@ void watches_read(struct watches *ws, const struct watch_env *env, uint64_t id,
 {
     uint32_t slot = (uint32_t)(id & 0xffffffu);
     uint64_t serial = id >> 24;
+    if (slot == 0) {
+        convoy_read(ws, env, (enum convoy_kind)serial, event);
+        return;
+    }
     ASSERT(ws->reads_n > 0);
     ws->reads_n--;
     ws->idle_n = 0; /* others may have waited for that */
-    if (slot == 0 || slot > ws->high) {
-        return;
-    }
+    ASSERT(slot <= ws->high);
     struct watch *w = &ws->slots[slot];
     if (w->phase != WATCH_READING || w->serial != serial) {
         return;

@@ -16,6 +16,10 @@ struct watches *watches_new(uint32_t watches_max, uint32_t per_connection_max)
         return NULL;
     }
     list_init(&ws->fresh);
+    for (size_t i = 0; i < countof(ws->convoys); i++) {
+        list_init(&ws->convoys[i].members);
+        list_init(&ws->convoys[i].waiting);
+    }
     ws->watches_max = watches_max;
     ws->per_connection_max = per_connection_max;
     ws->slots = calloc((size_t)watches_max + 1, sizeof *ws->slots);
@@ -46,7 +50,8 @@ uint32_t watches_count(const struct watches *ws)
 
 bool watches_lag(const struct watches *ws)
 {
-    return ws->active_n > 0 || ws->held_n > 0;
+    return ws->active_n > 0 || ws->convoys[CONVOY_HELD].n > 0 ||
+           ws->convoys[CONVOY_LEASES].n > 0 || ws->convoys[CONVOY_OTHERS].n > 0;
 }
 
 uint32_t watch_chain_of(enum watch_kind kind, struct bytes namespace_name,
@@ -185,13 +190,18 @@ static void unlink_slot(struct watches *ws, uint32_t slot)
     ws->crowds_n -= ws->lengths[w->chain]-- == WATCH_CROWD_N;
 }
 
+static bool is_in_convoy(const struct watch *w)
+{
+    return w->phase == WATCH_CONVOY || w->phase == WATCH_WAITING;
+}
+
 /* Returns the head of the chain in which the watch is; NULL: none. So those
- * that are behind cost new events nothing. A lease's watch is always in its
+ * that are behind cost new events nothing. A lease's watch is always in a
  * chain, because it is looked up there. */
 static uint32_t *head_of(struct watches *ws, const struct watch *w)
 {
-    if (w->phase == WATCH_HELD) {
-        return &ws->held_heads[w->chain];
+    if (is_in_convoy(w)) {
+        return &ws->convoys[w->convoy].heads[w->chain];
     }
     const bool listens = w->phase == WATCH_STATE || w->phase == WATCH_LIVE ||
                          (w->kind == WATCH_LEASE && w->phase != WATCH_FREE);
@@ -296,10 +306,16 @@ void watch_phase_set(struct watches *ws, uint32_t slot, enum watch_phase phase)
 {
     struct watch *w = &ws->slots[slot];
     uint32_t *old_head = head_of(ws, w);
-    ws->held_n -= w->phase == WATCH_HELD;
-    ws->held_n += phase == WATCH_HELD;
+    struct convoy *convoy = &ws->convoys[w->convoy];
+    convoy->n -= is_in_convoy(w);
+    list_remove(&w->in_convoy);
     w->phase = (uint8_t)phase;
     w->has_state = w->has_state || phase == WATCH_LIVE;
+    if (is_in_convoy(w)) {
+        convoy->n++;
+        list_append(phase == WATCH_CONVOY ? &convoy->members : &convoy->waiting,
+                    &w->in_convoy);
+    }
     uint32_t *head = head_of(ws, w);
     if (head != old_head && old_head != NULL) {
         leave_chain(ws, old_head, w);
@@ -326,13 +342,17 @@ void watch_phase_set(struct watches *ws, uint32_t slot, enum watch_phase phase)
 static uint32_t find_lease(const struct watches *ws, uint64_t conn,
                            uint64_t lease)
 {
-    uint32_t s =
-        ws->heads[watch_chain_of(WATCH_LEASE, nothing, nothing, lease)];
-    while (s != 0 &&
-           (ws->slots[s].conn != conn || ws->slots[s].lease != lease)) {
-        s = ws->slots[s].next;
+    const uint32_t chain = watch_chain_of(WATCH_LEASE, nothing, nothing, lease);
+    const uint32_t heads[] = {ws->heads[chain],
+                              ws->convoys[CONVOY_LEASES].heads[chain]};
+    for (size_t i = 0; i < countof(heads); i++) {
+        for (uint32_t s = heads[i]; s != 0; s = ws->slots[s].next) {
+            if (ws->slots[s].conn == conn && ws->slots[s].lease == lease) {
+                return s;
+            }
+        }
     }
-    return s;
+    return 0;
 }
 
 uint32_t watches_lease_tell(struct watches *ws, const struct watch_env *env,
@@ -344,6 +364,9 @@ uint32_t watches_lease_tell(struct watches *ws, const struct watch_env *env,
     }
     ws->steps = WATCH_STEPS_A_PUMP;
     (void)watch_advance(ws, env, slot);
+    if (is_in_convoy(&ws->slots[slot])) {
+        (void)convoy_advance(ws, env, CONVOY_LEASES);
+    }
     ws->idle_n = 0;
     return WATCH_STEPS_A_PUMP - ws->steps;
 }

@@ -2,8 +2,9 @@
  * or duplicates, from any node.
  *
  *    open(from 0) --> STATE --> LIVE --output full--> LAGGING --> LIVE
- *    LIVE --a crowd, too much work--> HELD --> LIVE, or LAGGING
- *    open(revision) --> LAGGING --older than memory--> READING (disk)
+ *    LIVE --a crowd, too much work--> CONVOY --> LIVE, or LAGGING
+ *    open(revision) --> LAGGING --> WAITING --> CONVOY
+ *    LAGGING --older than memory--> READING (disk)
  *    READING, LAGGING --revision no longer kept--> STATE, with `reset`
  *
  * STATE sends the groups in slot order, as the connection has room. Events
@@ -12,9 +13,11 @@
  * state of that revision. A slow watch isn't dropped: it lags, and continues
  * from its position when there is room.
  *
- * Dozens of watches with one filter are a crowd. If its events would hold up
- * the log, as when a large lease ends, it is HELD. Held watches catch up
- * together, so that each batch is decoded once.
+ * The watches of a convoy catch up together, so that each batch is read and
+ * decoded once (watch_convoy.c). Resumed watches do that, because thousands
+ * come when a node fails. Dozens of watches with one filter are a crowd. If its
+ * events would hold up the log, as when a large lease ends, it is held in
+ * another convoy.
  *
  * Events of a forgotten group have lost their names (erasures.h), so a client
  * can't apply them to its state. A watch that would catch up over one gets

@@ -136,7 +136,7 @@ def round_of_waits(shrink: int) -> list[Figures]:
         for n in (MILLION, 10000, 4000, 200000, 1000, 60000))
     revisions, watched, states, questions, replaced, leases = (
         max(n // shrink, 1) for n in (200000, 5000, 4000, 1000, 300000, 500000))
-    flooders = max(50 // shrink, 1)
+    flooders, missed = (max(n // shrink, 1) for n in (50, 30000))
     rows = []
 
     def situation(short: str, what: str, *order: object) -> None:
@@ -160,6 +160,8 @@ def round_of_waits(shrink: int) -> list[Figures]:
                   'policy', 'policies', 0, policies)
         situation('clients start', f'{clients:,} clients connect and start '
                   'their lease watch', 'clients', 0, clients)
+        situation('clients resume', f'the same, from {missed:,} revisions back',
+                  'clients', 0, clients, missed)
         situation('1,000 watches', f'{watched:,} more open and expire, and '
                   '1,000 watches get each event', 'show', 1, watched, 1, 1, 10)
         situation('8,000 in flight', f'{more:,} more open, 8,000 in flight',

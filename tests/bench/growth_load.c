@@ -13,7 +13,8 @@
  *     close C N        N leaders at once
  *     read C N
  *     policies C N
- *     clients C N      this and the next one: see mob.h
+ *     clients C N REVISIONS
+ *                      this and the next one: see mob.h
  *     flood C N
  *     idle C MS
  *     save C GROUPS DEVICES TABS LEASES
@@ -207,7 +208,8 @@ static void carry_out(const char *verb, const uint32_t numbers[NUMBERS_MAX])
     } else if (strcmp(verb, "policies") == 0) {
         crowd_set_policies(crowds[c], n);
     } else if (strcmp(verb, "clients") == 0) {
-        mob_start(port, n);
+        mob_start(port, n,
+                  numbers[2] == 0 ? 0 : status()->self->log_last - numbers[2]);
     } else if (strcmp(verb, "flood") == 0) {
         mob_flood(port, n);
     } else if (strcmp(verb, "explain") == 0) {

@@ -50,18 +50,26 @@ static void open_sessions(struct client *c, uint32_t n)
     stream_flush(c->stream);
 }
 
-static void watch_lease(struct client *c)
+static void watch_lease(struct client *c, uint64_t from)
 {
     Pb__Watch watch = PB__WATCH__INIT;
     Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
     watch.lease = c->lease.id;
+    watch.from = from;
     request.op_case = PB__CLIENT_REQUEST__OP_WATCH;
     request.watch = &watch;
     stream_ask(c->stream, &request);
     stream_flush(c->stream);
 }
 
-void mob_start(uint16_t port, uint32_t clients_n)
+/* The lease's first event comes after all that a resumed watch has missed. */
+static bool is_told(const Pb__WatchPart *part)
+{
+    return part->synced ||
+           (part->n_batches > 0 && part->batches[0]->n_events > 0);
+}
+
+void mob_start(uint16_t port, uint32_t clients_n, uint64_t from)
 {
     struct client *all = connect_all(port, clients_n);
     for (uint32_t i = 0; i < clients_n; i++) {
@@ -72,10 +80,10 @@ void mob_start(uint16_t port, uint32_t clients_n)
         (void)stream_reply(all[i].stream, &all[i].lease);
     }
     for (uint32_t i = 0; i < clients_n; i++) {
-        watch_lease(&all[i]);
+        watch_lease(&all[i], from);
     }
     for (uint32_t i = 0; i < clients_n; i++) {
-        while (!stream_next(all[i].stream)->watch->synced) {
+        while (!is_told(stream_next(all[i].stream)->watch)) {
         }
     }
     disconnect_all(all, clients_n);

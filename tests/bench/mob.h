@@ -5,8 +5,9 @@
 
 #include "tests/bench/node_stream.h"
 
-/* Each opens a session, watches its lease, and takes the state. */
-void mob_start(uint16_t port, uint32_t clients_n);
+/* Each opens a session, and watches its lease. It takes the state, or with
+ * `from` the events since that revision, as after the loss of a node. */
+void mob_start(uint16_t port, uint32_t clients_n, uint64_t from);
 /* Each asks for 8,000 sessions at once, several times, and closes its lease.
  * The node may answer BUSY. */
 void mob_flood(uint16_t port, uint32_t clients_n);

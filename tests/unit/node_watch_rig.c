@@ -310,6 +310,13 @@ bool rig_pump(struct rig *r)
     return watches_pump(r->ws, &env);
 }
 
+bool rig_heartbeat(struct rig *r, uint32_t client, uint64_t lease)
+{
+    struct watch_env env = env_of(r);
+    (void)watches_lease_tell(r->ws, &env, client + 1, lease);
+    return watches_lease_told(r->ws, client + 1, lease);
+}
+
 void rig_checkpoint(struct rig *r)
 {
     struct watch_env env = env_of(r);
@@ -358,6 +365,23 @@ struct rig_client *rig_watch(struct rig *r, uint32_t client,
         r->clients[client].revision = f.from - 1;
     }
     return &r->clients[client];
+}
+
+void rig_allow_crowds(struct rig *r, uint64_t looks_max)
+{
+    watches_free(r->ws);
+    r->ws = watches_new(1024, 1024);
+    r->looks_max = looks_max;
+}
+
+void rig_add_crowd(struct rig *r, uint32_t client, struct rig_filter f,
+                   uint32_t n)
+{
+    uint32_t reason = 0;
+    for (uint32_t i = 0; i < n; i++) {
+        assert_int_equal(rig_try_watch(r, client, 101 + i, f, &reason),
+                         BATON_OK);
+    }
 }
 
 /* The client's sessions must be exactly those of the registry that match its

@@ -90,7 +90,14 @@ enum baton_status rig_try_watch(struct rig *r, uint32_t client, uint64_t id,
  * connection is client + 1. */
 struct rig_client *rig_watch(struct rig *r, uint32_t client,
                              struct rig_filter f);
+/* Starts again with room for 1,024 watches. */
+void rig_allow_crowds(struct rig *r, uint64_t looks_max);
+/* Opens `n` other watches on the client's connection. */
+void rig_add_crowd(struct rig *r, uint32_t client, struct rig_filter f,
+                   uint32_t n);
 bool rig_pump(struct rig *r);
+/* Returns false if the answer would say that the lease's watch is behind. */
+bool rig_heartbeat(struct rig *r, uint32_t client, uint64_t lease);
 /* Writes a checkpoint, as the turn does. */
 void rig_checkpoint(struct rig *r);
 /* Writes all waiting batches and delivers the store's answers. Returns the

@@ -257,30 +257,30 @@ static void test_pump_reports_waiting_watches(void **state)
     rig_fini(r);
 }
 
-/* However many clients return after a long absence, only a few read from the
+/* However many clients have fallen behind, only a few read from the
  * disk at a time, and each one gets its turn. */
 static void test_few_read_at_once(void **state)
 {
     struct rig *r = *state;
     const uint32_t n = 5 * WATCH_READS_MAX;
     char path[64];
-    uint32_t reason = 0;
     rig_init(r, NULL, 4096);
     struct rig_client *c = &r->clients[0];
     uint64_t l = rig_lease(r, 1);
+    rig_allow_crowds(r, UINT64_MAX);
+    rig_add_crowd(r, 0, (struct rig_filter){.namespace_name = "none"}, n);
+    rig_settle(r);
+    c->takes = false;
+    c->others = 0;
+    (void)rig_session(r, l, "none/g/d/missed");
     for (uint32_t i = 0; i < 60; i++) {
         (void)snprintf(path, sizeof path, "ns/g%u/d/t", i);
         (void)rig_session(r, l, path);
     }
-    watches_free(r->ws);
-    r->ws = watches_new(n, n);
-    for (uint32_t i = 1; i <= n; i++) {
-        const struct rig_filter f = {.namespace_name = "none", .from = 2};
-        assert_int_equal(rig_try_watch(r, 0, i, f, &reason), BATON_OK);
-    }
+    c->takes = true;
     assert_false(rig_pump(r));
     /* The answer for a closed watch also frees a slot. */
-    watches_close(r->ws, 1, 1);
+    watches_close(r->ws, 1, 100 + n);
     uint32_t reads = rig_disk(r);
     assert_int_equal(reads, WATCH_READS_MAX);
     for (uint32_t rounds = 0; reads > 0; rounds++) {
@@ -291,9 +291,9 @@ static void test_few_read_at_once(void **state)
         assert_true(reads <= WATCH_READS_MAX);
     }
     /* All have caught up: each gets the next event at once. */
-    assert_int_equal(c->others, 0);
-    (void)rig_session(r, l, "none/g/d/t");
     assert_int_equal(c->others, n - 1);
+    (void)rig_session(r, l, "none/g/d/t");
+    assert_int_equal(c->others, 2 * (n - 1));
     rig_fini(r);
 }
 
@@ -419,6 +419,25 @@ static void test_a_new_watch_passes_long_walks(void **state)
     rig_fini(r);
 }
 
+static void test_groups_of_other_namespaces_cost_little(void **state)
+{
+    struct rig *r = *state;
+    char path[64];
+    rig_init(r, &rig_many, 1u << 20);
+    uint64_t l = rig_lease(r, 1);
+    for (uint32_t i = 0; i < WATCH_STEPS_A_PUMP + 1000; i++) {
+        (void)snprintf(path, sizeof path, "large/g%u/d/t", i);
+        (void)rig_quick_session(r, l, path);
+    }
+    (void)rig_quick_session(r, l, "small/g/d/t");
+    const struct rig_client *c =
+        rig_watch(r, 0, (struct rig_filter){.namespace_name = "small"});
+    assert_false(rig_pump(r));
+    assert_true(c->synced);
+    assert_int_equal(c->sessions_n, 1);
+    rig_fini(r);
+}
+
 static void test_large_batches_count_as_several_steps(void **state)
 {
     struct rig *r = *state;
@@ -456,6 +475,7 @@ int main(void)
         cmocka_unit_test(test_quiet_watches_are_told_in_parts),
         cmocka_unit_test(test_longest_names),
         cmocka_unit_test(test_a_new_watch_passes_long_walks),
+        cmocka_unit_test(test_groups_of_other_namespaces_cost_little),
         cmocka_unit_test(test_large_batches_count_as_several_steps),
     };
     return cmocka_run_group_tests(tests, rig_make, rig_drop);

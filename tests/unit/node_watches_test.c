@@ -358,76 +358,6 @@ static void test_reset_of_all(void **state)
     rig_fini(r);
 }
 
-/* --- crowds --------------------------------------------------------------- */
-
-static void allow_crowds(struct rig *r, uint64_t looks_max)
-{
-    watches_free(r->ws);
-    r->ws = watches_new(1024, 1024);
-    r->looks_max = looks_max;
-}
-
-static void add_crowd(struct rig *r, uint32_t client, struct rig_filter f,
-                      uint32_t n)
-{
-    uint32_t reason = 0;
-    for (uint32_t i = 0; i < n; i++) {
-        assert_int_equal(rig_try_watch(r, client, 101 + i, f, &reason),
-                         BATON_OK);
-    }
-}
-
-static void test_a_held_crowd_catches_up_beside_other_load(void **state)
-{
-    const struct rig_filter f = {.namespace_name = "quiet"};
-    struct rig *r = *state;
-    rig_init(r, &rig_many, 1u << 20);
-    allow_crowds(r, 1000);
-    const uint64_t l = rig_lease(r, 1);
-    struct rig_client *c = rig_watch(r, 0, f);
-    add_crowd(r, 0, f, 999);
-    rig_settle(r);
-    c->room = UINT32_MAX;
-    c->others = 0;
-    (void)rig_quick_session(r, l, "quiet/g/d/first");
-    (void)rig_quick_session(r, l, "busy/g/d/first");
-    for (uint32_t i = 0; i < 20; i++) {
-        rig_quick_close(r, l, rig_quick_session(r, l, "quiet/g/d/t"));
-    }
-    assert_int_equal(c->batches, 0);
-    uint32_t pumps_n = 0;
-    do {
-        assert_true(++pumps_n < 10);
-        for (uint32_t i = 0; i < 100; i++) {
-            rig_quick_close(r, l, rig_quick_session(r, l, "busy/g/d/t"));
-        }
-    } while (rig_pump(r));
-    assert_true(pumps_n > 3);
-    assert_false(watches_lag(r->ws));
-    assert_int_equal(c->batches, 41);
-    assert_int_equal(c->others, 41 * 999);
-    rig_fini(r);
-}
-
-static void test_a_held_crowd_leaves_room_for_answers(void **state)
-{
-    const struct rig_filter f = {.namespace_name = "ns"};
-    struct rig *r = *state;
-    rig_init(r, NULL, 1u << 20);
-    allow_crowds(r, 10);
-    const uint64_t l = rig_lease(r, 1);
-    struct rig_client *c = rig_watch(r, 0, f);
-    add_crowd(r, 0, f, 99);
-    rig_settle(r);
-    c->room = WATCH_ROOM_BYTES - 1;
-    (void)rig_session(r, l, "ns/g/d/t");
-    (void)rig_pump(r);
-    assert_int_equal(c->room, WATCH_ROOM_BYTES - 1);
-    rig_settle(r);
-    assert_int_equal(c->batches, 1);
-    rig_fini(r);
-}
-
 /* --- random changes ------------------------------------------------------- */
 
 static uint32_t next_random(uint32_t *x)
@@ -453,6 +383,20 @@ static void change(struct rig *r, uint64_t l, uint64_t *open, uint32_t *open_n,
     (*open_n)++;
 }
 
+/* Closes the client's watch, or resumes it where it was. */
+static void leave_or_return(struct rig *r, uint32_t client, struct rig_filter f,
+                            bool *away)
+{
+    if (*away) {
+        f.from = r->clients[client].revision + 1;
+        (void)rig_watch(r, client, f);
+        *away = false;
+    } else if (r->clients[client].synced) {
+        watches_close(r->ws, client + 1, 100);
+        *away = true;
+    }
+}
+
 static void run_seed(struct rig *r, uint32_t seed)
 {
     const struct rig_filter filters[] = {{NULL, NULL, 0, 0},
@@ -462,20 +406,25 @@ static void run_seed(struct rig *r, uint32_t seed)
     uint64_t open[64] = {0};
     uint32_t open_n = 0;
     uint32_t x = seed;
+    bool away[8] = {false};
     rig_init(r, NULL, 1u << (12 + seed % 6));
     const bool crowds = seed > 12;
+    const uint64_t kept_n = seed % 2 == 0 ? 120 : 20;
     if (crowds) {
-        allow_crowds(r, 500);
+        rig_allow_crowds(r, 500);
     }
     uint64_t l = rig_lease(r, 1);
     for (uint32_t i = 0; i < 8; i++) {
         (void)rig_watch(r, i, filters[i % countof(filters)]);
-        add_crowd(r, i, filters[i % countof(filters)], crowds ? 32 : 0);
+        rig_add_crowd(r, i, filters[i % countof(filters)], crowds ? 32 : 0);
     }
     for (int step = 0; step < 600; step++) {
         uint32_t what = next_random(&x) % 20;
-        struct rig_client *c = &r->clients[next_random(&x) % 8];
-        if (what < 10) {
+        const uint32_t i = next_random(&x) % 8;
+        struct rig_client *c = &r->clients[i];
+        if (what == 10 && seed % 2 == 0) {
+            leave_or_return(r, i, filters[i % countof(filters)], &away[i]);
+        } else if (what < 10) {
             change(r, l, open, &open_n, &x);
         } else if (what < 13) {
             c->takes = !c->takes;
@@ -485,8 +434,13 @@ static void run_seed(struct rig *r, uint32_t seed)
             (void)rig_pump(r);
         } else if (what < 19) {
             (void)rig_disk(r);
-        } else if (r->kit.index > 20) {
-            r->horizon = max_u64(r->horizon, r->kit.index - 20);
+        } else if (r->kit.index > kept_n) {
+            r->horizon = max_u64(r->horizon, r->kit.index - kept_n);
+        }
+    }
+    for (uint32_t i = 0; i < 8; i++) {
+        if (away[i]) {
+            leave_or_return(r, i, filters[i % countof(filters)], &away[i]);
         }
     }
     rig_settle(r);
@@ -526,8 +480,6 @@ int main(void)
         cmocka_unit_test(test_closed_watch_gets_nothing),
         cmocka_unit_test(test_answer_for_one_that_left),
         cmocka_unit_test(test_reset_of_all),
-        cmocka_unit_test(test_a_held_crowd_catches_up_beside_other_load),
-        cmocka_unit_test(test_a_held_crowd_leaves_room_for_answers),
         cmocka_unit_test(test_random),
     };
     return cmocka_run_group_tests(tests, rig_make, rig_drop);

@@ -1,0 +1,237 @@
+/* Lets watches catch up together. A convoy has one position in the history, and
+ * finds the receivers of a batch by their chains, as a new event does.
+ *
+ *    waiting --a pass begins at the oldest of them--> members --present--> LIVE
+ *
+ * A pass never goes back, so each watch waits for two passes at most. */
+#include "node/events/watch_state.h"
+#include "proto/codec.h"
+
+/* A step compares so many events with a watch, or copies so many into a
+ * message. */
+#define LOOKS_A_STEP  64u
+#define COPIES_A_STEP 4u
+/* A resumed watch joins if it lacks between so many revisions. With fewer, it
+ * is faster alone. With more, the others would wait too long for it. */
+#define LACKS_MIN 16u
+#define LACKS_MAX (4 * (uint64_t)WATCH_QUIET_MAX)
+/* A resumed watch of a crowd gets so many batches. Then it continues alone: a
+ * busy crowd's messages would hold up the convoy. */
+#define CROWD_TOLD_MAX 16u
+
+static uint32_t slot_of(const struct watches *ws, struct list_node *node)
+{
+    return (uint32_t)(LIST_OWNER(node, struct watch, in_convoy) - ws->slots);
+}
+
+static bool is_passing(struct convoy *c)
+{
+    return list_first(&c->members) != NULL;
+}
+
+/* --- joining and leaving -------------------------------------------------- */
+
+void convoy_hold(struct watches *ws, uint32_t slot, uint64_t revision)
+{
+    struct convoy *c = &ws->convoys[CONVOY_HELD];
+    struct watch *w = &ws->slots[slot];
+    c->from = is_passing(c) ? c->from : revision;
+    w->next_revision = revision;
+    w->alone_to = UINT64_MAX;
+    w->convoy = CONVOY_HELD;
+    watch_phase_set(ws, slot, WATCH_CONVOY);
+}
+
+bool convoy_join(struct watches *ws, const struct watch_env *env, uint32_t slot)
+{
+    struct watch *w = &ws->slots[slot];
+    if (w->next_revision <= w->alone_to || w->next_revision < env->horizon ||
+        w->next_revision > env->applied ||
+        env->applied - w->next_revision < LACKS_MIN ||
+        env->applied - w->next_revision > LACKS_MAX) {
+        return false;
+    }
+    w->convoy = w->kind == WATCH_LEASE ? CONVOY_LEASES : CONVOY_OTHERS;
+    struct convoy *c = &ws->convoys[w->convoy];
+    const bool in_time = is_passing(c) && w->next_revision >= c->from;
+    watch_phase_set(ws, slot, in_time ? WATCH_CONVOY : WATCH_WAITING);
+    return true;
+}
+
+static void begin_pass(struct watches *ws, struct convoy *c)
+{
+    c->from = UINT64_MAX;
+    while (list_first(&c->waiting) != NULL) {
+        const uint32_t slot = slot_of(ws, list_first(&c->waiting));
+        c->from = min_u64(c->from, ws->slots[slot].next_revision);
+        watch_phase_set(ws, slot, WATCH_CONVOY);
+    }
+}
+
+/* Lagging members may join again when they have passed revision `to` alone. */
+static void end_pass(struct watches *ws, struct convoy *c,
+                     enum watch_phase phase, uint64_t to)
+{
+    while (is_passing(c)) {
+        const uint32_t slot = slot_of(ws, list_first(&c->members));
+        struct watch *w = &ws->slots[slot];
+        w->next_revision = max_u64(w->next_revision, c->from);
+        w->alone_to = max_u64(w->alone_to, to);
+        watch_phase_set(ws, slot, phase);
+    }
+    if (c == &ws->convoys[CONVOY_HELD]) {
+        watch_forget_spent(ws);
+    }
+}
+
+/* --- one batch ------------------------------------------------------------ */
+
+static void take_steps(struct watches *ws, uint64_t n)
+{
+    ws->steps -= (uint32_t)min_u64(ws->steps, n);
+}
+
+/* NULL: it has events of a forgotten group, whose names find no chain. */
+static const Pb__EventBatch *decode(const struct watch_env *env,
+                                    struct bytes encoded)
+{
+    arena_reset(env->arena);
+    Pb__EventBatch *batch = codec_decode_event_batch(encoded, env->arena);
+    ASSERT(batch != NULL);
+    (void)erasures_apply(env->erasures, batch);
+    for (size_t i = 0; i < batch->n_events; i++) {
+        if (erasures_is_erased(batch->events[i]) ||
+            batch->events[i]->kind == PB__EVENT_KIND__GROUP_FORGOTTEN) {
+            return NULL;
+        }
+    }
+    return batch;
+}
+
+static void find_receivers(struct watches *ws, const struct convoy *c,
+                           const Pb__EventBatch *batch)
+{
+    ws->hits_n = 0;
+    ws->looked_n = 0;
+    for (uint32_t i = 0; i < batch->n_events; i++) {
+        const Pb__Event *m = batch->events[i];
+        const struct event e = {.namespace_name = codec_text(m->namespace_),
+                                .group = codec_text(m->group),
+                                .lease = m->lease,
+                                .previous_lease = m->previous_lease,
+                                .backup_lease = m->backup_lease};
+        watch_hit(ws, c->heads, i, &e, batch);
+    }
+}
+
+/* The rest of the connection's room is for its answers. */
+static bool keeps_up(const struct watches *ws, const struct watch_env *env,
+                     struct watch *w)
+{
+    if (w->convoy == CONVOY_OTHERS && watch_is_crowded(ws, w) &&
+        w->told_n++ == CROWD_TOLD_MAX) {
+        return false;
+    }
+    return transport_room(env->transport, w->conn) >= env->room_bytes;
+}
+
+/* Returns false if the steps didn't suffice for all that get the batch. */
+static bool tell(struct watches *ws, const struct watch_env *env,
+                 const Pb__EventBatch *batch)
+{
+    struct bytes encoded = {NULL, 0};
+    bool all = true;
+    for (uint32_t h = 0; h < ws->hits_n; h++) {
+        struct watch *w = &ws->slots[ws->hits[h]];
+        w->hit = false;
+        all = all && ws->steps > 0;
+        if (all && !keeps_up(ws, env, w)) {
+            watch_lag(ws, ws->hits[h], batch);
+        } else if (all) {
+            watch_tell(ws, env, ws->hits[h], batch, &encoded);
+            take_steps(ws, 1 + batch->n_events / COPIES_A_STEP);
+        }
+    }
+    return all;
+}
+
+/* Returns true if the convoy is past that revision now. */
+static bool pass(struct watches *ws, const struct watch_env *env,
+                 struct convoy *c, uint64_t revision, struct bytes encoded)
+{
+    const Pb__EventBatch *batch = decode(env, encoded);
+    if (batch == NULL) {
+        end_pass(ws, c, WATCH_LAGGING, revision);
+        return false;
+    }
+    find_receivers(ws, c, batch);
+    const bool all = tell(ws, env, batch);
+    take_steps(ws,
+               1 + encoded.n / WATCH_STEP_BYTES + ws->looked_n / LOOKS_A_STEP);
+    c->from = all ? revision + 1 : c->from;
+    return all;
+}
+
+/* --- a pass --------------------------------------------------------------- */
+
+/* A held crowd would use only a few batches of each read. */
+static void ask_disk(struct watches *ws, const struct watch_env *env,
+                     enum convoy_kind kind)
+{
+    struct convoy *c = &ws->convoys[kind];
+    if (kind == CONVOY_HELD || c->from < env->horizon) {
+        end_pass(ws, c, WATCH_LAGGING, c->from);
+        return;
+    }
+    /* Beyond WATCH_READS_MAX, so that it doesn't wait for single watches. */
+    c->asked_to = env->applied;
+    store_read_events(env->store, env->read_tag | (uint64_t)kind << 24, c->from,
+                      c->asked_to, history_read_bytes(0));
+}
+
+void convoy_read(struct watches *ws, const struct watch_env *env,
+                 enum convoy_kind kind, const struct store_event *event)
+{
+    ASSERT(kind < CONVOYS_N);
+    struct convoy *c = &ws->convoys[kind];
+    const uint64_t asked_to = c->asked_to;
+    c->asked_to = 0;
+    if (event->gone) {
+        end_pass(ws, c, WATCH_LAGGING, c->from);
+        return;
+    }
+    ws->steps = CONVOY_STEPS;
+    for (uint32_t i = 0; i < event->records_n; i++) {
+        if (ws->steps == 0 || !is_passing(c) ||
+            !pass(ws, env, c, event->records[i].index,
+                  event->records[i].value)) {
+            return;
+        }
+    }
+    if (event->end) {
+        /* Memory may begin behind that by now. */
+        c->from = max_u64(c->from, asked_to + 1);
+    }
+}
+
+bool convoy_advance(struct watches *ws, const struct watch_env *env,
+                    enum convoy_kind kind)
+{
+    struct convoy *c = &ws->convoys[kind];
+    while (c->n > 0 && c->asked_to == 0 && ws->steps > 0) {
+        uint64_t revision = 0;
+        struct bytes encoded;
+        if (!is_passing(c)) {
+            begin_pass(ws, c);
+        }
+        if (c->from < history_from(env->history)) {
+            ask_disk(ws, env, kind);
+        } else if (history_get(env->history, c->from, &revision, &encoded)) {
+            (void)pass(ws, env, c, revision, encoded);
+        } else {
+            c->from = env->applied + 1;
+            end_pass(ws, c, WATCH_LIVE, 0);
+        }
+    }
+    return c->n > 0 && c->asked_to == 0;
+}
