@@ -4,6 +4,8 @@
  *    waiting --a pass begins at the oldest of them--> members --present--> LIVE
  *
  * A pass never goes back, so each watch waits for two passes at most. */
+#include <string.h>
+
 #include "node/events/watch_state.h"
 #include "proto/codec.h"
 
@@ -15,6 +17,9 @@
  * is faster alone. With more, the others would wait too long for it. */
 #define LACKS_MIN 16u
 #define LACKS_MAX (4 * (uint64_t)WATCH_QUIET_MAX)
+/* It goes on alone while the convoy is so many times as far from it as the
+ * present is. */
+#define FAR_TIMES 16u
 /* A resumed watch of a crowd gets so many batches. Then it continues alone: a
  * busy crowd's messages would hold up the convoy. */
 #define CROWD_TOLD_MAX 16u
@@ -54,6 +59,11 @@ bool convoy_join(struct watches *ws, const struct watch_env *env, uint32_t slot)
     w->convoy = w->kind == WATCH_LEASE ? CONVOY_LEASES : CONVOY_OTHERS;
     struct convoy *c = &ws->convoys[w->convoy];
     const bool in_time = is_passing(c) && w->next_revision >= c->from;
+    if (in_time && w->next_revision >= history_from(env->history) &&
+        (w->next_revision - c->from) / FAR_TIMES >
+            env->applied - w->next_revision) {
+        return false;
+    }
     watch_phase_set(ws, slot, in_time ? WATCH_CONVOY : WATCH_WAITING);
     return true;
 }
@@ -68,15 +78,15 @@ static void begin_pass(struct watches *ws, struct convoy *c)
     }
 }
 
-/* Lagging members may join again when they have passed revision `to` alone. */
+/* Lagging members may join again when they are past the convoy's position. */
 static void end_pass(struct watches *ws, struct convoy *c,
-                     enum watch_phase phase, uint64_t to)
+                     enum watch_phase phase)
 {
     while (is_passing(c)) {
         const uint32_t slot = slot_of(ws, list_first(&c->members));
         struct watch *w = &ws->slots[slot];
         w->next_revision = max_u64(w->next_revision, c->from);
-        w->alone_to = max_u64(w->alone_to, to);
+        w->alone_to = max_u64(w->alone_to, c->from);
         watch_phase_set(ws, slot, phase);
     }
     if (c == &ws->convoys[CONVOY_HELD]) {
@@ -91,24 +101,23 @@ static void take_steps(struct watches *ws, uint64_t n)
     ws->steps -= (uint32_t)min_u64(ws->steps, n);
 }
 
-/* NULL: it has events of a forgotten group, whose names find no chain. */
-static const Pb__EventBatch *decode(const struct watch_env *env,
-                                    struct bytes encoded)
+/* The event has lost the name by which a chain is found. */
+static void find_forgotten(struct watches *ws, struct convoy *c, uint32_t i,
+                           const struct event *e, const Pb__EventBatch *batch)
 {
-    arena_reset(env->arena);
-    Pb__EventBatch *batch = codec_decode_event_batch(encoded, env->arena);
-    ASSERT(batch != NULL);
-    (void)erasures_apply(env->erasures, batch);
-    for (size_t i = 0; i < batch->n_events; i++) {
-        if (erasures_is_erased(batch->events[i]) ||
-            batch->events[i]->kind == PB__EVENT_KIND__GROUP_FORGOTTEN) {
-            return NULL;
+    const char *digest = batch->events[i]->text;
+    for (struct list_node *node = list_first(&c->members); node != NULL;
+         node = list_after(&c->members, node)) {
+        const struct watch *w = &ws->slots[slot_of(ws, node)];
+        ws->looked_n++;
+        if (w->kind == WATCH_GROUP &&
+            strncmp(w->digest, digest, sizeof w->digest) == 0) {
+            watch_hit_one(ws, slot_of(ws, node), i, e, batch);
         }
     }
-    return batch;
 }
 
-static void find_receivers(struct watches *ws, const struct convoy *c,
+static void find_receivers(struct watches *ws, struct convoy *c,
                            const Pb__EventBatch *batch)
 {
     ws->hits_n = 0;
@@ -121,7 +130,22 @@ static void find_receivers(struct watches *ws, const struct convoy *c,
                                 .previous_lease = m->previous_lease,
                                 .backup_lease = m->backup_lease};
         watch_hit(ws, c->heads, i, &e, batch);
+        if (m->kind == PB__EVENT_KIND__GROUP_FORGOTTEN &&
+            c != &ws->convoys[CONVOY_LEASES]) {
+            find_forgotten(ws, c, i, &e, batch);
+        }
     }
+}
+
+static bool gets_erased(const struct watch *w, const Pb__EventBatch *batch)
+{
+    for (size_t i = 0; i < batch->n_events; i++) {
+        if (((w->hits[i / 64] >> (i % 64)) & 1) != 0 &&
+            erasures_is_erased(batch->events[i])) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* The rest of the connection's room is for its answers. */
@@ -145,7 +169,9 @@ static bool tell(struct watches *ws, const struct watch_env *env,
         struct watch *w = &ws->slots[ws->hits[h]];
         w->hit = false;
         all = all && ws->steps > 0;
-        if (all && !keeps_up(ws, env, w)) {
+        if (all && w->has_state && gets_erased(w, batch)) {
+            watch_begin_state(ws, ws->hits[h], true);
+        } else if (all && !keeps_up(ws, env, w)) {
             watch_lag(ws, ws->hits[h], batch);
         } else if (all) {
             watch_tell(ws, env, ws->hits[h], batch, &encoded);
@@ -159,11 +185,10 @@ static bool tell(struct watches *ws, const struct watch_env *env,
 static bool pass(struct watches *ws, const struct watch_env *env,
                  struct convoy *c, uint64_t revision, struct bytes encoded)
 {
-    const Pb__EventBatch *batch = decode(env, encoded);
-    if (batch == NULL) {
-        end_pass(ws, c, WATCH_LAGGING, revision);
-        return false;
-    }
+    arena_reset(env->arena);
+    Pb__EventBatch *batch = codec_decode_event_batch(encoded, env->arena);
+    ASSERT(batch != NULL);
+    (void)erasures_apply(env->erasures, batch);
     find_receivers(ws, c, batch);
     const bool all = tell(ws, env, batch);
     take_steps(ws,
@@ -180,7 +205,7 @@ static void ask_disk(struct watches *ws, const struct watch_env *env,
 {
     struct convoy *c = &ws->convoys[kind];
     if (kind == CONVOY_HELD || c->from < env->horizon) {
-        end_pass(ws, c, WATCH_LAGGING, c->from);
+        end_pass(ws, c, WATCH_LAGGING);
         return;
     }
     /* Beyond WATCH_READS_MAX, so that it doesn't wait for single watches. */
@@ -197,7 +222,7 @@ void convoy_read(struct watches *ws, const struct watch_env *env,
     const uint64_t asked_to = c->asked_to;
     c->asked_to = 0;
     if (event->gone) {
-        end_pass(ws, c, WATCH_LAGGING, c->from);
+        end_pass(ws, c, WATCH_LAGGING);
         return;
     }
     ws->steps = CONVOY_STEPS;
@@ -230,7 +255,7 @@ bool convoy_advance(struct watches *ws, const struct watch_env *env,
             (void)pass(ws, env, c, revision, encoded);
         } else {
             c->from = env->applied + 1;
-            end_pass(ws, c, WATCH_LIVE, 0);
+            end_pass(ws, c, WATCH_LIVE);
         }
     }
     return c->n > 0 && c->asked_to == 0;

@@ -68,22 +68,31 @@ static bool watch_takes(const struct watch *w, const struct event *e,
                      e->group_slot == w->walking;
 }
 
-static void hit_chain(struct watches *ws, uint32_t head, uint32_t i,
-                      const struct event *e, const Pb__EventBatch *batch)
+void watch_hit_one(struct watches *ws, uint32_t slot, uint32_t i,
+                   const struct event *e, const Pb__EventBatch *batch)
 {
-    for (uint32_t s = head; s != 0; s = ws->slots[s].next) {
-        struct watch *w = &ws->slots[s];
-        ws->looked_n++;
-        if (!watch_takes(w, e, batch, i)) {
-            continue;
-        }
-        if (!w->hit) {
-            w->hit = true;
-            memset(w->hits, 0, sizeof w->hits);
-            ws->hits[ws->hits_n++] = s;
-        }
-        w->hits[i / 64] |= 1ull << (i % 64);
+    struct watch *w = &ws->slots[slot];
+    if (!watch_takes(w, e, batch, i)) {
+        return;
     }
+    if (!w->hit) {
+        w->hit = true;
+        memset(w->hits, 0, sizeof w->hits);
+        ws->hits[ws->hits_n++] = slot;
+    }
+    w->hits[i / 64] |= 1ull << (i % 64);
+}
+
+/* Returns the chain's length. */
+static uint32_t hit_chain(struct watches *ws, uint32_t head, uint32_t i,
+                          const struct event *e, const Pb__EventBatch *batch)
+{
+    uint32_t n = 0;
+    for (uint32_t s = head; s != 0; s = ws->slots[s].next) {
+        watch_hit_one(ws, s, i, e, batch);
+        n++;
+    }
+    return n;
 }
 
 /* The chains of the watches that get all events of a group. */
@@ -132,10 +141,10 @@ void watch_hit(struct watches *ws, const uint32_t *heads, uint32_t i,
             seen = seen || chains[before] == chains[c];
         }
         if (!seen && heads[chains[c]] != 0) {
-            const uint64_t before_n = ws->looked_n;
-            hit_chain(ws, heads[chains[c]], i, e, batch);
-            ws->spent[chains[c]] +=
-                heads == ws->heads ? ws->looked_n - before_n : 0;
+            const uint32_t looked_n =
+                hit_chain(ws, heads[chains[c]], i, e, batch);
+            ws->looked_n += looked_n;
+            ws->spent[chains[c]] += heads == ws->heads ? looked_n : 0;
         }
     }
 }

@@ -72,6 +72,7 @@ struct watch {
     uint32_t active_at; /* position in `active` + 1, or 0 */
     struct list_node in_fresh;
     struct list_node in_convoy;
+    char digest[8];    /* of its group, as a GROUP_FORGOTTEN's text begins */
     uint64_t alone_to; /* it may join a convoy after this revision */
     uint8_t convoy;    /* CONVOY, WAITING: which one */
     uint8_t told_n;    /* batches that it got there as one of a crowd */
@@ -141,6 +142,9 @@ void watch_begin_state(struct watches *ws, uint32_t slot, bool reset);
  * to `hits`. */
 void watch_hit(struct watches *ws, const uint32_t *heads, uint32_t i,
                const struct event *e, const Pb__EventBatch *batch);
+/* The same for one watch. */
+void watch_hit_one(struct watches *ws, uint32_t slot, uint32_t i,
+                   const struct event *e, const Pb__EventBatch *batch);
 /* Sends one of them its events, or lets it lag. `encoded`: at first no bytes;
  * the watches of a batch share it. */
 void watch_tell(struct watches *ws, const struct watch_env *env, uint32_t slot,

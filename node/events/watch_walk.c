@@ -86,7 +86,7 @@ static bool send_rows(const struct watch_env *env, struct watch *w,
 static bool wants_group(const struct watch_env *env, const struct watch *w,
                         uint32_t group)
 {
-    return group != 0 && registry_group_namespace(env->registry, group) != 0 &&
+    return registry_group_namespace(env->registry, group) != 0 &&
            (w->kind != WATCH_NAMESPACE ||
             registry_is_alike(env->registry, group,
                               codec_text(w->namespace_name)));
@@ -153,27 +153,46 @@ static enum walk walk_group(struct watches *ws, const struct watch_env *env,
     return WALK_DONE;
 }
 
+/* Returns the first slot after `walked` that may have a group for the watch; 0:
+ * none. */
+static uint32_t next_group(struct watches *ws, const struct watch_env *env,
+                           const struct watch *w)
+{
+    const struct bytes name = codec_text(w->namespace_name);
+    if (w->kind == WATCH_GROUP) {
+        return registry_next_alike(env->registry, name, codec_text(w->group),
+                                   w->walked);
+    }
+    /* The search by name costs as much as a few slots, so it isn't repeated for
+     * each. */
+    if (w->kind == WATCH_ALL || w->walked % SKIPS_A_STEP != 0) {
+        return w->walked + 1;
+    }
+    uint32_t looked_n = 0;
+    const uint32_t next =
+        registry_next_of(env->registry, name, w->walked, &looked_n);
+    ws->steps -= (uint32_t)min_u64(ws->steps - 1, looked_n / SKIPS_A_STEP);
+    return next;
+}
+
 static enum walk walk_groups(struct watches *ws, const struct watch_env *env,
                              struct watch *w, struct rows *rows)
 {
-    uint32_t end = registry_group_slots(env->registry);
-    if (w->kind == WATCH_NAMESPACE &&
-        !registry_has_alike(env->registry, codec_text(w->namespace_name))) {
-        return WALK_DONE;
-    }
+    const uint32_t end = registry_group_slots(env->registry);
     while (w->walked < end) {
-        bool one = w->kind == WATCH_GROUP;
-        uint32_t group = one ? registry_next_alike(
-                                   env->registry, codec_text(w->namespace_name),
-                                   codec_text(w->group), w->walked)
-                             : w->walked + 1;
+        const uint32_t group = next_group(ws, env, w);
+        if (group == 0) {
+            break;
+        }
+        /* A new group in a slot that was left out comes as events. */
+        w->walked = group - 1;
         const bool wanted = wants_group(env, w, group);
         enum walk walk =
             wanted ? walk_group(ws, env, w, group, rows) : WALK_DONE;
         if (walk != WALK_DONE) {
             return walk;
         }
-        w->walked = one && group == 0 ? end : group;
+        w->walked = group;
         w->walking = 0;
         ws->steps -= wanted || group % SKIPS_A_STEP == 0;
         if (ws->steps == 0) {

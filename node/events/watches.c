@@ -6,6 +6,7 @@
 
 #include "node/events/watch_state.h"
 #include "proto/codec.h"
+#include "session/shared/digest.h"
 #include "session/table/alike.h"
 
 struct watches *watches_new(uint32_t watches_max, uint32_t per_connection_max)
@@ -157,6 +158,9 @@ static void set_filter(struct watch *w, const struct asked *asked,
         w->kind = WATCH_LEASE;
         w->chain = watch_chain_of(WATCH_LEASE, nothing, nothing, w->lease);
     } else if (group.n > 0) {
+        char digest[DIGEST_TEXT_BYTES];
+        digest_group_text(namespace_name, group, digest);
+        memcpy(w->digest, digest, sizeof w->digest);
         w->kind = WATCH_GROUP;
         w->chain = watch_chain_of(WATCH_GROUP, namespace_name, group, 0);
     } else if (namespace_name.n > 0) {
@@ -200,7 +204,7 @@ static bool is_in_convoy(const struct watch *w)
  * chain, because it is looked up there. */
 static uint32_t *head_of(struct watches *ws, const struct watch *w)
 {
-    if (is_in_convoy(w)) {
+    if (w->phase == WATCH_CONVOY) {
         return &ws->convoys[w->convoy].heads[w->chain];
     }
     const bool listens = w->phase == WATCH_STATE || w->phase == WATCH_LIVE ||

@@ -339,6 +339,27 @@ uint32_t registry_next_alike(const struct registry *r,
     return next;
 }
 
+uint32_t registry_next_of(const struct registry *r, struct bytes namespace_name,
+                          uint32_t after, uint32_t *out_looked_n)
+{
+    slot next = 0;
+    const struct likes spaces = {r, OBJECT_NAMESPACE, 0, namespace_name};
+    *out_looked_n = 0;
+    for (slot ns = next_like(&spaces, 0); ns != 0;
+         ns = next_like(&spaces, ns)) {
+        const uint64_t groups_n = namespace_at(r, ns)->groups_n;
+        if (groups_n * groups_n > r->pools[OBJECT_GROUP].high) {
+            return after + 1;
+        }
+        *out_looked_n += (uint32_t)groups_n;
+        for (slot s = namespace_at(r, ns)->groups; s != 0;
+             s = group_at(r, s)->next) {
+            next = s > after && (next == 0 || s < next) ? s : next;
+        }
+    }
+    return next;
+}
+
 bool registry_has_alike(const struct registry *r, struct bytes namespace_name)
 {
     const struct likes spaces = {r, OBJECT_NAMESPACE, 0, namespace_name};

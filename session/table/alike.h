@@ -74,6 +74,10 @@ uint32_t registry_next_alike(const struct registry *r,
                              uint32_t after);
 /* True if there is a namespace with that key, or if the group in that slot
  * belongs to one. */
+/* The same for any group of these namespaces, if they have few. Otherwise it
+ * returns after + 1, because trying each slot is faster. */
+uint32_t registry_next_of(const struct registry *r, struct bytes namespace_name,
+                          uint32_t after, uint32_t *out_looked_n);
 bool registry_has_alike(const struct registry *r, struct bytes namespace_name);
 bool registry_is_alike(const struct registry *r, uint32_t group,
                        struct bytes namespace_name);

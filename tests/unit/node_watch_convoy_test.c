@@ -190,6 +190,81 @@ static void test_a_busy_crowd_leaves_the_convoy(void **state)
     rig_fini(r);
 }
 
+static void test_a_waiting_crowd_does_not_slow_a_pass(void **state)
+{
+    struct rig *r = *state;
+    rig_init(r, &rig_many, 16u << 20);
+    rig_allow_crowds(r, UINT64_MAX);
+    const uint64_t from = fill(r, rig_lease(r, 1), 16);
+    const struct rig_client *c =
+        rig_watch(r, 0, (struct rig_filter){"ns", "g499", 0, from});
+    assert_true(rig_pump(r));
+    rig_add_crowd(r, 1, (struct rig_filter){"ns", NULL, 0, from}, 1000);
+    for (uint32_t pumps_n = 0; c->batches < 16; pumps_n++) {
+        assert_true(pumps_n < 3);
+        (void)rig_pump(r);
+    }
+    rig_fini(r);
+}
+
+static void test_a_near_watch_does_not_wait_for_the_disk(void **state)
+{
+    struct rig *r = *state;
+    rig_init(r, &rig_many, 64u << 10);
+    const uint64_t from = fill(r, rig_lease(r, 1), 4);
+    (void)rig_watch(r, 0, (struct rig_filter){"ns", "g0", 0, from});
+    assert_false(rig_pump(r));
+    const struct rig_client *c = rig_watch(
+        r, 1, (struct rig_filter){"ns", "g499", 0, r->kit.index - 50});
+    assert_false(rig_pump(r));
+    assert_int_equal(c->batches, 1);
+    rig_fini(r);
+}
+
+static void forget(struct rig *r, uint64_t lease, const char *group)
+{
+    struct kit_path path;
+    Pb__Command c = PB__COMMAND__INIT;
+    Pb__Forget m = PB__FORGET__INIT;
+    kit_path(&path, group);
+    m.group = &path.path;
+    c.op_case = PB__COMMAND__OP_FORGET;
+    c.forget = &m;
+    assert_int_equal(kit_client(&r->kit, lease, &c)->status, BATON_OK);
+    rig_publish(r);
+}
+
+/* The group has 400 batches, and no event but the last finds its watch. */
+static void test_a_forgotten_group_resets_only_its_watches(void **state)
+{
+    struct rig *r = *state;
+    rig_init(r, &rig_many, 16u << 20);
+    const uint64_t leases[] = {rig_lease(r, 1), rig_lease(r, 2)};
+    const uint64_t from = r->kit.index + 1;
+    const struct rig_filter filters[] = {
+        {"ns", "gone", 0, from},       {"ns", NULL, 0, from},
+        {NULL, NULL, leases[0], from}, {"ns", "stays", 0, from},
+        {"other", NULL, 0, from},      {NULL, NULL, leases[1], from}};
+    r->seen = from - 1;
+    (void)rig_quick_session(r, leases[1], "ns/stays/d/first");
+    for (uint32_t i = 0; i < 200; i++) {
+        rig_quick_close(r, leases[0],
+                        rig_quick_session(r, leases[0], "ns/gone/d/t"));
+    }
+    forget(r, leases[0], "ns/gone");
+    (void)rig_quick_session(r, leases[1], "ns/stays/d/last");
+    for (uint32_t i = 0; i < countof(filters); i++) {
+        (void)rig_watch(r, i, filters[i]);
+    }
+    assert_true(rig_pump(r));
+    assert_false(rig_pump(r));
+    for (uint32_t i = 0; i < countof(filters); i++) {
+        assert_int_equal(r->clients[i].resets, i < 3);
+        rig_assert_true_belief(r, &r->clients[i], filters[i]);
+    }
+    rig_fini(r);
+}
+
 /* It needs no pump, and doesn't wait for the pass of other watches. */
 static void test_a_heartbeat_finds_its_watch_told(void **state)
 {
@@ -233,6 +308,9 @@ int main(void)
         cmocka_unit_test(test_resumed_watches_share_the_disk),
         cmocka_unit_test(test_late_ones_do_not_hold_up_a_pass),
         cmocka_unit_test(test_a_busy_crowd_leaves_the_convoy),
+        cmocka_unit_test(test_a_waiting_crowd_does_not_slow_a_pass),
+        cmocka_unit_test(test_a_near_watch_does_not_wait_for_the_disk),
+        cmocka_unit_test(test_a_forgotten_group_resets_only_its_watches),
         cmocka_unit_test(test_a_heartbeat_finds_its_watch_told),
         cmocka_unit_test(test_a_heartbeat_notices_a_watch_in_a_convoy),
     };

@@ -191,6 +191,7 @@ static struct watch_env env_of(struct rig *r)
         .store = r->store,
         .registry = r->kit.r,
         .history = r->history,
+        .erasures = &r->erasures,
         .arena = &r->scratch,
         .frame = r->frame,
         .frame_bytes = 2u << 20,
@@ -221,6 +222,11 @@ void rig_publish(struct rig *r)
     store_put_event(r->store, r->kit.index, (struct bytes){r->frame, n});
     struct watch_env env = env_of(r);
     watches_publish(r->ws, &env, out->events, batch);
+    for (size_t i = 0; i < batch->n_events; i++) {
+        if (batch->events[i]->kind == PB__EVENT_KIND__GROUP_FORGOTTEN) {
+            erasures_add(&r->erasures, batch->events[i]);
+        }
+    }
 }
 
 uint64_t rig_labelled(struct rig *r, uint8_t nonce, const char *label)
@@ -349,6 +355,7 @@ enum baton_status rig_try_watch(struct rig *r, uint32_t client, uint64_t id,
     }
     watch.lease = f.lease;
     watch.from = f.from;
+    watch.seen = r->seen;
     struct watch_refusal refusal = {0};
     enum baton_status status = watches_open(
         r->ws, &env, (struct watch_asker){client + 1, id}, &watch, &refusal);

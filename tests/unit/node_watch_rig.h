@@ -46,6 +46,8 @@ struct rig {
     uint8_t *frame;
     uint64_t horizon;
     uint64_t looks_max;
+    uint64_t seen; /* by the clients of new watches */
+    struct erasures erasures;
     struct rig_client clients[RIG_CLIENTS_MAX];
     /* Gets a copy of each message to clients; may be NULL. */
     void (*tap)(void *arg, uint32_t client, const Pb__ClientMessage *m);

@@ -430,11 +430,17 @@ static void test_groups_of_other_namespaces_cost_little(void **state)
         (void)rig_quick_session(r, l, path);
     }
     (void)rig_quick_session(r, l, "small/g/d/t");
+    for (uint32_t i = 0; i < 100; i++) {
+        (void)snprintf(path, sizeof path, "middle/g%u/d/t", i);
+        (void)rig_quick_session(r, l, path);
+    }
+    rig_allow_crowds(r, UINT64_MAX);
+    rig_add_crowd(r, 1, (struct rig_filter){.namespace_name = "small"}, 100);
     const struct rig_client *c =
-        rig_watch(r, 0, (struct rig_filter){.namespace_name = "small"});
+        rig_watch(r, 0, (struct rig_filter){.namespace_name = "middle"});
     assert_false(rig_pump(r));
     assert_true(c->synced);
-    assert_int_equal(c->sessions_n, 1);
+    assert_int_equal(c->sessions_n, 100);
     rig_fini(r);
 }
 
