@@ -42,6 +42,8 @@ ROUNDS = 3
 CALM_MS = 5000
 CALM_SYNC_US = 25000
 CALM_TRIES = 12
+# About as long as all loads together: it shows the machine's own stalls.
+CONTROL_MS = 180000
 STATE_BYTES_A_ROUND = 32 << 20
 
 Figures = dict[str, Any]
@@ -146,6 +148,8 @@ def round_of_waits(shrink: int) -> list[Figures]:
     print(line(COLUMNS), flush=True)
     with loaded() as load:
         load.wait_for_calm(CALM_MS // shrink)
+        situation('an empty cluster', 'nothing, in an empty cluster', 'idle', 0,
+                  CONTROL_MS // shrink)
         situation('sessions open', f'{sessions:,} sessions open, 1,000 in '
                   'flight', 'open', 0, sessions, 1, 1, 10)
         situation('no load', 'nothing', 'idle', 0, max(3000 // shrink, 100))

@@ -8,7 +8,7 @@ from xml.sax.saxutils import escape
 
 Rows = list[dict[str, Any]]
 
-WIDTH, HEIGHT = 960, 1070
+WIDTH, HEIGHT = 960, 1100
 MARGIN, TOP, GAP = 20, 104, 12
 CARD_W = (WIDTH - 2 * MARGIN - 2 * GAP) / 3
 CARD_H = 250

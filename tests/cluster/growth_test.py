@@ -18,7 +18,7 @@ def measures_and_draws(lab: Lab) -> None:
                    stdout=subprocess.DEVNULL, check=True, timeout=300)
     with open(out, encoding='utf-8') as file:
         results = json.load(file)
-    equal('situations', len(results['waits']['rows']), 20)
+    equal('situations', len(results['waits']['rows']), 21)
     for row in results['waits']['rows']:
         for waits in (row['read'], row['write'], row['disk']):
             assert 0 < waits['p99_us'] <= waits['longest_us'], row
