@@ -262,7 +262,8 @@ static void expire_leases(struct node *n)
             swept_n += propose_expire(n, slots[i]);
         }
     } while (count == room && room > 0);
-    d->expire_more = count == room && d->expiring_n > 0;
+    d->expire_more = count == room ? d->expiring_n > 0
+                                   : deadlines_behind(n->deadlines, n->now_ms);
 }
 
 /* When a network fails, many leases expire together. Proposes the next ones as

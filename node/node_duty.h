@@ -49,7 +49,7 @@ struct duties {
     uint32_t expiring_n;
     bool due_blocked; /* the last try proposed none of the due commands */
     uint64_t due_ms;  /* when the last of them were proposed */
-    bool expire_more; /* more leases are due than fit */
+    bool expire_more; /* more leases may be due than fit */
     struct true_claim claims[1024]; /* recent ones, by hash of the session */
     struct false_claims recorded[1024]; /* recent ones, by hash of the scope */
     struct arena arena; /* a command of our own while it is being proposed */

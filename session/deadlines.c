@@ -6,7 +6,8 @@
  * up once a round and is put back. */
 #define TICK_MS   64u
 #define BUCKETS_N 1024u
-/* Leases that a new Raft leader looks at in one call. */
+/* Leases that one call looks at in their buckets, and again after a takeover.
+ */
 #define LOOKS_MAX 16384u
 
 enum entry_state {
@@ -214,23 +215,30 @@ bool deadlines_expiring(const struct deadlines *d, uint32_t slot)
     return d->entries[slot].state == ENTRY_EXPIRING;
 }
 
+/* One call of deadlines_expired(). */
+struct scan {
+    uint32_t *out;
+    uint32_t n;
+    uint32_t max;
+    uint32_t looked_n;
+};
+
 /* Goes through one bucket: reports expired leases, puts the others back.
- * Returns false if `out` is full before the end. */
-static bool scan_bucket(struct deadlines *d, uint64_t now_ms, uint32_t *out,
-                        uint32_t *n, uint32_t max)
+ * Returns false if it reaches a limit before the end. */
+static bool scan_bucket(struct deadlines *d, uint64_t now_ms, struct scan *s)
 {
     uint32_t slot = d->heads[d->tick % BUCKETS_N];
     while (slot != 0) {
         struct entry *e = entry_at(d, slot);
         uint32_t next = e->next;
         uint64_t at_ms = deadline_of(d, e);
-        if (at_ms <= now_ms && *n == max) {
+        if ((at_ms <= now_ms && s->n == s->max) || s->looked_n++ == LOOKS_MAX) {
             return false;
         }
         unlink_entry(d, slot);
         if (at_ms <= now_ms) {
             e->state = ENTRY_EXPIRING;
-            out[(*n)++] = slot;
+            s->out[s->n++] = slot;
         } else {
             /* Not into the current bucket, which won't be looked at again. */
             link_entry(d, slot, max_u64(at_ms, (d->tick + 1) * TICK_MS));
@@ -258,20 +266,23 @@ static void look_again(struct deadlines *d)
 uint32_t deadlines_expired(struct deadlines *d, uint64_t now_ms,
                            uint32_t *out_slots, uint32_t max)
 {
-    uint32_t n = 0;
+    struct scan scan = {.out = out_slots, .max = max};
     uint64_t now_tick = now_ms / TICK_MS;
     /* After a long stop every bucket is due, each one once. */
     if (now_tick > d->tick + BUCKETS_N) {
         d->tick = now_tick - BUCKETS_N;
     }
     look_again(d);
-    while (d->tick <= now_tick && n < max) {
-        if (!scan_bucket(d, now_ms, out_slots, &n, max)) {
-            break;
-        }
+    while (d->tick <= now_tick && scan.n < max &&
+           scan_bucket(d, now_ms, &scan)) {
         d->tick++;
     }
-    return n;
+    return scan.n;
+}
+
+bool deadlines_behind(const struct deadlines *d, uint64_t now_ms)
+{
+    return d->tick <= now_ms / TICK_MS;
 }
 
 void deadlines_rearm(struct deadlines *d, uint32_t slot, uint64_t now_ms)

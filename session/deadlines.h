@@ -72,6 +72,9 @@ bool deadlines_expiring(const struct deadlines *d, uint32_t slot);
  * deadlines_remove(). */
 uint32_t deadlines_expired(struct deadlines *d, uint64_t now_ms,
                            uint32_t *out_slots, uint32_t max);
+/* True if that call reached `max` or its limit of work, and must be repeated.
+ */
+bool deadlines_behind(const struct deadlines *d, uint64_t now_ms);
 /* The expiry failed: the lease gave proof of life in the log, or we no longer
  * lead. */
 void deadlines_rearm(struct deadlines *d, uint32_t slot, uint64_t now_ms);

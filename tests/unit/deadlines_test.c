@@ -301,6 +301,35 @@ static void test_bounded_answers(void **state)
 
 /* A Touched entry lists only leases that were heard since the previous one.
  * Otherwise, each change of leader would prolong dead leases. */
+/* A follower never turns the wheel, so all leases come up when it takes over.
+ */
+static void test_a_call_looks_at_a_limited_number(void **state)
+{
+    (void)state;
+    const uint32_t leases_n = 100000;
+    void *memory = calloc(1, deadlines_bytes(leases_n));
+    assert_non_null(memory);
+    struct deadlines *d = deadlines_init(memory, leases_n, 1000);
+    for (uint32_t slot = 1; slot <= leases_n; slot++) {
+        deadlines_logged(d, slot, 2000, 100, 1000);
+        assert_true(slot == 1 || deadlines_heard(d, slot, 200000));
+    }
+    uint32_t out[4];
+    uint32_t expired_n = 0;
+    uint32_t calls_n = 0;
+    uint64_t now_ms = 200000;
+    do {
+        now_ms += 70;
+        expired_n += deadlines_expired(d, now_ms, out, countof(out));
+        assert_true(++calls_n < 20);
+    } while (deadlines_behind(d, now_ms));
+    deadlines_check(d);
+    assert_true(calls_n > 2);
+    assert_int_equal(expired_n, 1);
+    assert_int_equal(out[0], 1);
+    free(memory);
+}
+
 static void test_touched(void **state)
 {
     (void)state;
@@ -533,6 +562,7 @@ int main(void)
         cmocka_unit_test(test_rearm),
         cmocka_unit_test(test_long_stop),
         cmocka_unit_test(test_bounded_answers),
+        cmocka_unit_test(test_a_call_looks_at_a_limited_number),
         cmocka_unit_test(test_touched),
         cmocka_unit_test(test_same_as_a_table),
     };
