@@ -148,7 +148,7 @@ def round_of_waits(shrink: int) -> list[Figures]:
     print(line(COLUMNS), flush=True)
     with loaded() as load:
         load.wait_for_calm(CALM_MS // shrink)
-        situation('an empty cluster', 'nothing, in an empty cluster', 'idle', 0,
+        situation('idle for 3 min', 'nothing, in an empty cluster', 'idle', 0,
                   CONTROL_MS // shrink)
         situation('sessions open', f'{sessions:,} sessions open, 1,000 in '
                   'flight', 'open', 0, sessions, 1, 1, 10)
