@@ -190,24 +190,25 @@ static void a_lying_disk_is_noticed(void **state)
     lab_init(&lab);
     assert_false(run_child(&lab, &plan));
     lab_fini(&lab);
-    /* Pretend that the last writes to journal and database were synced, but
-     * didn't reach the disk. */
-    for (uint32_t n = 0, i = told->journal.ops_n; i > 0 && n < 12; i--) {
+    /* Pretend that the last batch's record and all later writes were synced,
+     * but didn't reach the disk. How many follow depends on the threads. */
+    bool record = false;
+    for (uint32_t i = told->journal.ops_n; !record; i--) {
+        assert_true(i > 0);
         struct disk_op *op = &told->journal.ops[i - 1];
-        if (op->type == DISK_OP_WRITE &&
-            (op->file == DISK_FILE_DATA || op->file == DISK_FILE_JOURNAL)) {
+        record = op->type == DISK_OP_WRITE && op->file == DISK_FILE_JOURNAL;
+        if (record ||
+            (op->type == DISK_OP_WRITE && op->file == DISK_FILE_DATA)) {
             op->type = DISK_OP_SYNC;
             op->done = false;
-            n++;
         }
     }
     lab_init(&after);
     assert_true(power_loss_image(&told->journal, 1, after.dir));
     disk_fault_set(after.dir, &lazy_plan);
-    if (lab_open(&after)) {
-        assert_true(lab_fingerprint(&after) != fingerprints[LAB_WORK_BATCHES]);
-        lab_must_close(&after);
-    }
+    lab_must_open(&after);
+    assert_true(lab_fingerprint(&after) == fingerprints[LAB_WORK_BATCHES - 1]);
+    lab_must_close(&after);
     lab_fini(&after);
 }
 
