@@ -45,6 +45,11 @@ static bool grow_slots(struct transport *t)
         return false;
     }
     t->free_slots = free_slots;
+    struct conn **by_queue = realloc(t->by_queue, n * sizeof *by_queue);
+    if (by_queue == NULL) {
+        return false;
+    }
+    t->by_queue = by_queue;
     for (uint32_t i = n; i > t->slots_n; i--) {
         t->slots[i - 1] = NULL;
         t->generations[i - 1] = 0;
@@ -155,14 +160,10 @@ void conn_drain(struct conn *c)
     if (c->state >= CONN_DRAIN) {
         return;
     }
-    bool open = c->state == CONN_OPEN;
     c->state = CONN_DRAIN;
     c->deadline_ms = net_now_ms() + DRAIN_MS;
     if (c->kind == CONN_PEER_IN || c->kind == CONN_PEER_OUT) {
         peer_lost(c->t, c);
-    }
-    if (open && c->kind == CONN_CLIENT && !c->told_open) {
-        c->told_end = true; /* the loop never learned of it */
     }
     stream_watch(&c->stream, true);
     stream_flush(&c->stream);
@@ -200,47 +201,11 @@ void conn_close(struct conn *c)
     conn_ready(c);
 }
 
-/* Too much data waits for all clients: closes the slowest reader, which can
- * reconnect. A last message would have to wait behind the rest. */
-void conn_close_fullest(struct transport *t)
-{
-    struct conn *fullest = NULL;
-    uint64_t most = 0;
-    for (struct list_node *n = list_first(&t->all); n != NULL;
-         n = list_after(&t->all, n)) {
-        struct conn *c = LIST_OWNER(n, struct conn, in_all);
-        uint64_t queued = stream_queued(&c->stream);
-        if (c->kind == CONN_CLIENT && c->state != CONN_CLOSED &&
-            queued > most) {
-            fullest = c;
-            most = queued;
-        }
-    }
-    ASSERT(fullest != NULL);
-    note_line(t, NOTE_FULLEST, 1,
-              "transport_closed conn=%llu kind=client queued=%llu reason=\"the "
-              "queues of all clients exceed output-queue-mb, and this one is "
-              "the longest\"",
-              (unsigned long long)fullest->id, (unsigned long long)most);
-    conn_close(fullest);
-}
-
-/* True if the loop must still learn that the connection ended. For peers that
- * dialled us it doesn't. */
-static bool owes_end(const struct conn *c)
-{
-    return c->told_open && !c->told_end &&
-           (c->kind == CONN_PEER_OUT || c->kind == CONN_CLIENT);
-}
-
 static void stream_ended(void *user)
 {
     struct conn *c = user;
     struct transport *t = c->t;
     ASSERT(c->state == CONN_CLOSED);
-    if (owes_end(c)) {
-        return;
-    }
     if (t->current == c) {
         t->current = NULL;
     }
@@ -366,6 +331,7 @@ static bool tell(struct conn *c, struct transport_input *out)
         switch (c->kind) {
         case CONN_PEER_OUT:
             out->type = TRANSPORT_PEER_UP;
+            stream_keep(&c->stream, true);
             return true;
         case CONN_PEER_IN:
             out->type = TRANSPORT_PEER_HELLO;
@@ -373,6 +339,7 @@ static bool tell(struct conn *c, struct transport_input *out)
         case CONN_CLIENT:
             out->type = TRANSPORT_CLIENT_OPEN;
             out->body = tls_their_name(c->stream.nng, c->t->their_name);
+            stream_keep(&c->stream, true);
             return true;
         case CONN_ADMIN:
             break;
@@ -386,12 +353,14 @@ static bool tell(struct conn *c, struct transport_input *out)
     return false;
 }
 
+/* The stream of a client or a dialled peer is kept from the input that it is
+ * open until the one that it has ended. */
 static bool tell_end(struct conn *c, struct transport_input *out)
 {
-    if (c->state != CONN_CLOSED || !owes_end(c)) {
+    if (c->state != CONN_CLOSED || !c->stream.kept) {
         return false;
     }
-    c->told_end = true;
+    stream_keep(&c->stream, false);
     out->type =
         c->kind == CONN_CLIENT ? TRANSPORT_CLIENT_CLOSED : TRANSPORT_PEER_DOWN;
     return true;

@@ -88,7 +88,6 @@ struct conn {
     uint64_t rival_sent_n;
     bool twin; /* CONN_PEER_IN: refused, since the peer is another process */
     bool told_open;
-    bool told_end;
     bool refusing;     /* exceeds the limit for clients */
     struct hello them; /* peers: set by their Hello */
     uint8_t nonce[HELLO_NONCE_BYTES];
@@ -159,6 +158,7 @@ struct transport {
     uint32_t slots_n;
     uint32_t *free_slots;
     uint32_t free_n;
+    struct conn **by_queue; /* room to sort all slots */
     uint32_t kinds_n[CONN_ADMIN + 1];
     uint32_t refusing_n;
     uint64_t clients_queued; /* bytes queued for all clients */
@@ -203,8 +203,6 @@ void conn_drain(struct conn *c);
 void conn_goodbye(struct conn *c, enum baton_status status, const char *reason,
                   bool retry);
 void conn_close(struct conn *c);
-/* Closes the client with the most queued data. There must be one. */
-void conn_close_fullest(struct transport *t);
 void conn_took(struct conn *c, enum inbox_kind kind);
 /* Checks the connection's deadlines. */
 void conn_sweep(struct conn *c, uint64_t now_ms);

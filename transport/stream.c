@@ -420,17 +420,38 @@ static void took_tx(struct stream *s)
     stream_flush(s);
 }
 
+/* --- closing -------------------------------------------------------------- */
+
+static bool is_idle(const struct stream *s)
+{
+    return !s->rx_busy && !s->tx_busy;
+}
+
+static void list_if_ended(struct stream *s)
+{
+    if (s->closed && is_idle(s) && !s->kept) {
+        list_append(&s->env->closed, &s->in_closed);
+    }
+}
+
 bool stream_took(struct stream *s, enum inbox_kind kind)
 {
     if (kind == INBOX_STREAM_RX) {
         stream_took_rx(s);
-        return true;
+    } else {
+        took_tx(s);
     }
-    took_tx(s);
-    return s->broken || s->watched;
+    list_if_ended(s);
+    return kind == INBOX_STREAM_RX || s->broken || s->watched;
 }
 
-/* --- closing -------------------------------------------------------------- */
+void stream_keep(struct stream *s, bool on)
+{
+    ASSERT(on != s->kept);
+    ASSERT_IMPLIES(on, !s->closed);
+    s->kept = on;
+    list_if_ended(s);
+}
 
 void stream_close(struct stream *s)
 {
@@ -439,7 +460,7 @@ void stream_close(struct stream *s)
     }
     s->closed = true;
     list_remove(&s->in_dirty);
-    list_append(&s->env->closed, &s->in_closed);
+    list_if_ended(s);
     /* Its memory is freed as soon as NNG returns it. */
     if (s->queued_with != NULL) {
         *s->queued_with -= stream_queued(s);
@@ -452,20 +473,12 @@ void stream_close(struct stream *s)
     nng_stream_close(s->nng);
 }
 
-static bool is_idle(const struct stream *s)
-{
-    return !s->rx_busy && !s->tx_busy;
-}
-
 void stream_env_reap(struct stream_env *env, void (*ended)(void *user))
 {
     struct list_node *next = NULL;
     for (struct list_node *n = list_first(&env->closed); n != NULL; n = next) {
         next = list_after(&env->closed, n);
-        const struct stream *s = LIST_OWNER(n, struct stream, in_closed);
-        if (is_idle(s)) {
-            ended(s->user);
-        }
+        ended(LIST_OWNER(n, struct stream, in_closed)->user);
     }
 }
 

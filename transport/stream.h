@@ -30,7 +30,7 @@ struct stream_env {
     struct inbox inbox;
     struct buffers pool;
     struct list dirty;  /* streams with output since their last flush */
-    struct list closed; /* streams that stream_fini() hasn't freed yet */
+    struct list closed; /* streams that wait only for stream_fini() */
     uint64_t frames_in;
     uint64_t frames_out;
     uint64_t bytes_in;
@@ -49,8 +49,8 @@ void stream_env_fini(struct stream_env *env);
 void stream_env_flush(struct stream_env *env);
 /* The same for the first streams of another such list. */
 void stream_list_flush(struct list *dirty, uint32_t streams_max);
-/* Calls `ended` with the user of each closed stream that is idle, so that it
- * may call stream_fini(). */
+/* Calls `ended` with the user of each closed stream that is idle and not kept,
+ * so that it may call stream_fini(). Other streams cost it no time. */
 void stream_env_reap(struct stream_env *env, void (*ended)(void *user));
 
 struct stream {
@@ -99,6 +99,7 @@ struct stream {
     /* no more reads and writes; received frames can still be taken */
     bool broken;
     bool closed;
+    bool kept;
 };
 
 enum stream_result {
@@ -168,6 +169,9 @@ MUST_USE bool stream_stalls(struct stream *s, uint64_t limit_ms,
  * something to do: data arrived, the stream broke, or a watched write ended. */
 MUST_USE bool stream_took(struct stream *s, enum inbox_kind kind);
 
+/* While on, stream_env_reap() leaves the stream alone. Turn it on only while
+ * the stream is open. */
+void stream_keep(struct stream *s, bool on);
 void stream_close(struct stream *s);
 void stream_fini(struct stream *s);
 

@@ -377,12 +377,45 @@ void transport_clients_pause(struct transport *t, bool pause)
     t->paused = pause;
 }
 
+static int longer_queue_first(const void *a, const void *b)
+{
+    const uint64_t x = stream_queued(&(*(struct conn *const *)a)->stream);
+    const uint64_t y = stream_queued(&(*(struct conn *const *)b)->stream);
+    return (x < y) - (x > y);
+}
+
+/* Too much data waits for all clients: closes the slowest readers, which can
+ * reconnect. A last message would have to wait behind the rest. */
+static void close_fullest(struct transport *t)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < t->slots_n; i++) {
+        struct conn *c = t->slots[i];
+        if (c != NULL && c->kind == CONN_CLIENT && c->state != CONN_CLOSED &&
+            stream_queued(&c->stream) > 0) {
+            t->by_queue[n++] = c;
+        }
+    }
+    qsort((void *)t->by_queue, n, sizeof *t->by_queue, longer_queue_first);
+    for (uint32_t i = 0; t->clients_queued > t->o.clients_queue_bytes; i++) {
+        ASSERT(i < n);
+        struct conn *c = t->by_queue[i];
+        note_line(t, NOTE_FULLEST, 1,
+                  "transport_closed conn=%llu kind=client queued=%llu "
+                  "reason=\"the queues of all clients exceed output-queue-mb, "
+                  "and this one is the longest\"",
+                  (unsigned long long)c->id,
+                  (unsigned long long)stream_queued(&c->stream));
+        conn_close(c);
+    }
+}
+
 void transport_flush(struct transport *t)
 {
     /* No client is closed for output that we haven't tried to write. */
     ready_flush(t, t->clients_queued > t->o.clients_queue_bytes);
-    while (t->clients_queued > t->o.clients_queue_bytes) {
-        conn_close_fullest(t);
+    if (t->clients_queued > t->o.clients_queue_bytes) {
+        close_fullest(t);
     }
 }
 
@@ -510,5 +543,6 @@ void transport_close(struct transport *t, uint32_t timeout_ms)
     free((void *)t->slots);
     free(t->generations);
     free(t->free_slots);
+    free((void *)t->by_queue);
     free(t);
 }

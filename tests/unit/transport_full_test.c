@@ -65,6 +65,40 @@ static void the_fullest_goes(void **state)
     node_close(&n);
 }
 
+/* One turn exceeds the total by more than the longest queue. The two longest
+ * go, the loop learns of both, and the others stay. */
+static void as_many_go_as_needed(void **state)
+{
+    (void)state;
+    static const uint64_t queued[] = {100000, 260000, 150000, 300000, 50000};
+    struct node n;
+    int fds[countof(queued)];
+    uint64_t conns[countof(queued)];
+    struct transport_stats s;
+    node_options(&n, 3);
+    n.o.clients_queue_bytes = 1u << 20;
+    node_open(&n);
+    for (size_t i = 0; i < countof(queued); i++) {
+        conns[i] = greeted_conn(&n, &fds[i]);
+        fill(&n, conns[i], queued[i]);
+    }
+    for (size_t k = 0; k < 16 * countof(conns); k++) {
+        assert_true(transport_send(n.t, conns[k % countof(conns)],
+                                   (struct bytes){body, sizeof body}));
+    }
+    transport_flush(n.t);
+    for (size_t i = 0; i < countof(conns); i++) {
+        assert_int_equal(transport_room(n.t, conns[i]) == 0,
+                         queued[i] > 200000);
+    }
+    WAIT_FOR(&n, (transport_stats(n.t, &s), s.clients == 3));
+    assert_int_equal(n.n[TRANSPORT_CLIENT_CLOSED], 2);
+    for (size_t i = 0; i < countof(fds); i++) {
+        (void)close(fds[i]);
+    }
+    node_close(&n);
+}
+
 /* One turn queues more than the total allows, in more parts than a flush
  * usually writes. The kernel has room for all of it. */
 static void nobody_goes_for_output_that_can_be_written(void **state)
@@ -98,6 +132,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_fullest_goes),
+        cmocka_unit_test(as_many_go_as_needed),
         cmocka_unit_test(nobody_goes_for_output_that_can_be_written),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
