@@ -2,6 +2,7 @@
 #include "session/check.h"
 #include "session/due.h"
 #include "session/shared/blob.h"
+#include "session/shared/family.h"
 #include "session/shared/shared.h"
 #include "session/shared/shelf.h"
 
@@ -136,6 +137,19 @@ static void check_messages(const struct registry *r, slot of,
     }
 }
 
+/* The leader's search for sessions to forget must not pass any. */
+static void check_spared(const struct registry *r, const struct shared_place *p)
+{
+    const uint64_t forgetting = shelf_at(r, p->shelf)->forgetting;
+    const slot spared = family_spared(r, p);
+    ASSERT_IMPLIES(spared != 0, forgetting != 0);
+    for (slot s = 0; s != spared;) {
+        s = family_next(r, family_of(p), s);
+        ASSERT(s != 0);
+        ASSERT(session_at(r, s)->id > forgetting);
+    }
+}
+
 static void check_shelf(const struct registry *r, slot s,
                         struct shared_sums *sums)
 {
@@ -151,6 +165,7 @@ static void check_shelf(const struct registry *r, slot s,
     ASSERT(shelf->purged <= r->applied);
     ASSERT(shelf->dropped <= r->applied);
     check_record(r, s, shelf_due_ms(r, s), sums);
+    check_spared(r, &p);
     check_versions(r, s, sums);
     check_messages(r, s, sums);
     sums->shelves++;

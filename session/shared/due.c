@@ -57,7 +57,7 @@ static uint32_t due_sweeps(const struct registry *r, Pb__Path *path,
     place_of_path(r, path, &p);
     const uint64_t index = shelf_at(r, p.shelf)->forgetting;
     const struct family f = family_of(&p);
-    slot at = family_next(r, f, 0);
+    slot at = family_next(r, f, family_spared(r, &p));
     uint32_t n = 0;
     do {
         Pb__SweepGroup *m = arena_alloc(room.arena, sizeof *m);

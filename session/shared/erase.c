@@ -21,6 +21,7 @@ static void erase_shelf(struct apply *a, struct shared_place *p)
     }
     shelf->purged = a->index;
     shelf->forgetting = 0;
+    shelf->spared = 0;
     if (p->group == 0) {
         shelf_remove(a, p);
     } else {
@@ -202,6 +203,7 @@ static void forget_in_parts(struct apply *a, struct shared_place *p)
     }
     shelf_need(a, p);
     shelf_at(r, p->shelf)->forgetting = a->index;
+    shelf_at(r, p->shelf)->spared = 0;
     change_used(a, p);
     a->out->reply.detail = 1;
 }
@@ -244,6 +246,19 @@ static uint32_t sessions_named(const struct registry *r,
     return n;
 }
 
+/* New sessions come first in their lists. While clients reconnect, each part of
+ * the sweep would pass more of them. */
+static void pass_spared(struct registry *r, const struct shared_place *p)
+{
+    struct shelf *shelf = shelf_at(r, p->shelf);
+    const struct family f = family_of(p);
+    for (slot s = family_next(r, f, family_spared(r, p));
+         s != 0 && session_at(r, s)->id > shelf->forgetting;
+         s = family_next(r, f, s)) {
+        shelf->spared = session_at(r, s)->id;
+    }
+}
+
 void shared_sweep(struct apply *a, const Pb__Command *command)
 {
     const Pb__SweepGroup *c = command->sweep_group;
@@ -266,6 +281,7 @@ void shared_sweep(struct apply *a, const Pb__Command *command)
     a->out->reply.detail = n;
     sessions_close(a, sessions, n, CAUSE_FORGOTTEN);
     place_of_path(r, c->group, &p);
+    pass_spared(a->r, &p);
     /* Another Forget may have come after the leader's decision. */
     if (c->done && sessions_before(r, family_of(&p), index, sessions) == 0) {
         forget_data(a, c->group);

@@ -1,5 +1,6 @@
 #include "session/shared/family.h"
 
+#include "session/table/find.h"
 #include "session/table/state.h"
 
 struct family family_of(const struct shared_place *p)
@@ -61,4 +62,10 @@ slot family_next(const struct registry *r, struct family f, slot after)
         s = parents_next(r, f.parent, s);
     } while (s != 0 && (is_in_group(r, f, s) || !is_child(r, f, s)));
     return s;
+}
+
+slot family_spared(const struct registry *r, const struct shared_place *p)
+{
+    const uint64_t id = shelf_at(r, p->shelf)->spared;
+    return id == 0 ? 0 : find_session(r, id);
 }

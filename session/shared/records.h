@@ -61,6 +61,10 @@ struct shelf {
      * group's last session ends. */
     uint64_t until_ms;
     uint64_t forgetting; /* index of the Forget that is under way; 0: none */
+    /* A session that opened after that Forget, like all before it in the
+     * family's order; 0: none is known. Not in the row: only the leader's
+     * search begins there. */
+    uint64_t spared;
     struct record_list versions;
     struct record_list messages;
     uint32_t keys_n;     /* keys whose newest version isn't a deletion */

@@ -338,6 +338,45 @@ static void test_forget_in_parts(void **state)
     kit_fini(&k);
 }
 
+/* Clients reconnect during the sweep: as new devices, and as new tabs of old
+ * ones. Some leave again. A second Forget means those before it, too. */
+static void test_forget_while_clients_return(void **state)
+{
+    (void)state;
+    struct kit k;
+    char path[32];
+    uint64_t spared_n = 0;
+    begin(&k, 0);
+    k.unchecked = true;
+    open_devices(&k, 1, 0, 180);
+    for (int i = 0; i < 270; i++) {
+        (void)snprintf(path, sizeof path, "ns/g/d%d/old%d", i / 3, i % 3);
+        (void)kit_session(&k, 1, path, 0);
+    }
+    k.unchecked = false;
+    assert_int_equal(forget(&k, "ns/g")->detail, 1);
+    for (int part = 0; get(&k, "ns/g", 0).forgetting; part++) {
+        assert_true(part < 12);
+        (void)snprintf(path, sizeof path, "ns/g/new%d/t", part);
+        const uint64_t first = kit_session(&k, 1, path, 0);
+        (void)snprintf(path, sizeof path, "ns/g/d%d/new", 89 - part * 7);
+        const uint64_t second = kit_session(&k, 1, path, 0);
+        spared_n += 2;
+        assert_int_equal(kit_due_some(&k, 1), 1);
+        if (part == 1) {
+            assert_int_equal(kit_close(&k, 1, first, 0)->status, BATON_OK);
+            assert_int_equal(kit_close(&k, 1, second, 0)->status, BATON_OK);
+        }
+        if (part == 3) {
+            assert_int_equal(forget(&k, "ns/g")->detail, 1);
+            spared_n = 0;
+        }
+    }
+    assert_true(spared_n > 0);
+    assert_int_equal(sessions_in(&k), spared_n);
+    kit_fini(&k);
+}
+
 /* The sessions may end by themselves before the leader closes them. */
 static void test_forget_of_a_group_that_left(void **state)
 {
@@ -456,6 +495,7 @@ int main(void)
         cmocka_unit_test(test_gaps_outlast_their_traces),
         cmocka_unit_test(test_sessions_are_due_first),
         cmocka_unit_test(test_forget_in_parts),
+        cmocka_unit_test(test_forget_while_clients_return),
         cmocka_unit_test(test_forget_of_a_group_that_left),
         cmocka_unit_test(test_forget_of_60000_devices),
         cmocka_unit_test(test_older_commands_ignore_new_fields),
