@@ -114,6 +114,7 @@ static void release(struct baton *b)
     calls_fini(b);
     own_sessions_fini(&b->own);
     (void)pthread_cond_destroy(&b->losses.any);
+    (void)pthread_cond_destroy(&b->fetched);
     (void)pthread_cond_destroy(&b->arrived);
     (void)pthread_cond_destroy(&b->answered);
     (void)pthread_mutex_destroy(&b->lock);
@@ -131,6 +132,7 @@ static bool prepare(struct baton *b)
     (void)pthread_mutex_init(&b->lock, NULL);
     (void)pthread_cond_init(&b->answered, &attr);
     (void)pthread_cond_init(&b->arrived, &attr);
+    (void)pthread_cond_init(&b->fetched, &attr);
     (void)pthread_cond_init(&b->losses.any, &attr);
     (void)pthread_condattr_destroy(&attr);
     b->events.fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);

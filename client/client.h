@@ -55,6 +55,7 @@ struct baton {
     pthread_mutex_t lock;
     pthread_cond_t answered; /* a blocking call is done */
     pthread_cond_t arrived;  /* an event has arrived */
+    pthread_cond_t fetched;  /* fewer than EVENTS_AHEAD wait again */
     pthread_t thread;
     pthread_t losses_thread; /* if on_lost is set */
     int alarm_fd;            /* system.c: fires at lease_next_ms() */

@@ -91,6 +91,7 @@ void event_push(struct baton *b, struct event_node *n)
     }
     q->last = n;
     q->n++;
+    q->step_n++;
     if (q->n == 1 && q->fd_asked) {
         (void)eventfd_write(q->fd, 1);
     }
@@ -293,6 +294,9 @@ bool baton_poll(struct baton *b, int timeout_ms, struct baton_event *out)
                  : pthread_cond_timedwait(&b->arrived, &b->lock, &until);
     }
     q->waiting = false;
+    if (q->n == EVENTS_AHEAD - 1) {
+        (void)pthread_cond_signal(&b->fetched);
+    }
     q->polled_ms = b->options.stall_ms != 0 ? client_now_ms() : 0;
     if (q->nudged_ms != 0 && q->first == NULL) {
         eventfd_t nudge = 0;
@@ -310,6 +314,16 @@ bool baton_poll(struct baton *b, int timeout_ms, struct baton_event *out)
     /* The event left the queue, so no other thread uses it. */
     give_out(q, out);
     return true;
+}
+
+/* A namespace's state arrives faster than most programs fetch it, and a waiting
+ * row takes a kilobyte. The wait is short, because a node keeps the revisions
+ * behind a state only for so long: a slow program gets its state buffered. */
+void events_await_fetching(struct baton *b)
+{
+    const struct timespec until = later(10);
+    b->events.step_n = 0;
+    (void)pthread_cond_timedwait(&b->fetched, &b->lock, &until);
 }
 
 uint64_t events_nudge_ms(const struct baton *b)

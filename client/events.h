@@ -7,6 +7,9 @@
 
 /* Events that wait for baton_poll(); at this limit, watches pause. */
 #define EVENTS_HELD_MAX 65536
+/* From this many on, a client that only watches reads on in steps. */
+#define EVENTS_AHEAD    4096
+#define EVENTS_STEP     1024
 #define SCOPE_BYTES     (3 * NAME_BYTES_MAX + 3)
 #define SMALL_RAW_BYTES 256 /* enough for an event with usual names */
 
@@ -44,6 +47,7 @@ struct events {
     struct event_node *first;
     struct event_node *last;
     uint32_t n;
+    uint64_t step_n; /* pushed since events_await_fetching() */
     int fd; /* readable while n > 0, once the application asked for it */
     bool fd_asked;
     struct event_node *polled; /* the event that baton_poll() returned last */
@@ -78,6 +82,8 @@ uint64_t events_nudge_ms(const struct baton *b);
 /* True if the application has fetched nothing for so long that it must be
  * hung. */
 bool events_stalled(const struct baton *b, uint64_t now_ms);
+/* Releases the lock until the application has caught up, or for a moment. */
+void events_await_fetching(struct baton *b);
 /* The message behind the event that baton_poll() returned last, valid as long
  * as that event; NULL if it has none. */
 const ProtobufCMessage *client_polled(struct baton *b);

@@ -254,7 +254,14 @@ int loop_work(struct baton *b)
     return next_wait_ms(b, now_ms);
 }
 
-void loop_take(struct baton *b)
+/* Many events wait, and no lease or call needs the next message. */
+static bool is_ahead(const struct baton *b)
+{
+    return b->events.n >= EVENTS_AHEAD && b->events.step_n >= EVENTS_STEP &&
+           b->lease.id == 0 && b->calls.first == NULL;
+}
+
+bool loop_take(struct baton *b)
 {
     /* Expire the lease first. After the process was stopped, a late
      * acknowledgement mustn't hide that the right to lead had ended in
@@ -267,7 +274,11 @@ void loop_take(struct baton *b)
         /* The end of the right to lead mustn't wait behind a flood of
          * messages. */
         if (b->leads && client_now_ms() >= b->lease.deadline_ms) {
-            return;
+            return false;
+        }
+        if (is_ahead(b)) {
+            return true;
         }
     }
+    return false;
 }

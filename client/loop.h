@@ -9,8 +9,9 @@
 /* Does the work that is due. Returns how long the loop may wait, in ms; -1:
  * until a message arrives. */
 int loop_work(struct baton *b);
-/* Handles the messages that have arrived. */
-void loop_take(struct baton *b);
+/* Handles the messages that have arrived. Returns true if it stopped so that
+ * the application can fetch events first. */
+bool loop_take(struct baton *b);
 /* The node for a request that only the leader can answer, or ROUTE_NONE. If
  * that isn't the leader, the client also tries to reconnect to the leader. */
 uint32_t loop_leader(struct baton *b, uint64_t now_ms);

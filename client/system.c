@@ -55,7 +55,9 @@ static void *loop_run(void *baton)
         link_loop_flush(b->loop);
         link_loop_wait(b->loop, wait_ms);
         (void)pthread_mutex_lock(&b->lock);
-        loop_take(b);
+        if (loop_take(b)) {
+            events_await_fetching(b);
+        }
     }
     (void)pthread_mutex_unlock(&b->lock);
     return NULL;

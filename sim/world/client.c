@@ -270,7 +270,7 @@ static void run(void *arg, uint64_t a, uint64_t b)
     c->run_us = UINT64_MAX;
     sim_system_of(c);
     sim_world_note(c->world, 0xC1u, c->number, c->world->now_us);
-    loop_take(c->baton);
+    (void)loop_take(c->baton);
     take_events(c);
     program_step(c);
     const uint64_t share_us = sharer_step(c);

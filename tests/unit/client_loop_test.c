@@ -10,9 +10,11 @@
 
 #include "client/client.h"
 #include "client/events.h"
+#include "client/loop.h"
 #include "client/system.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/client_kit.h"
+#include "transport/dial.h"
 
 /* The id of another name. Near ones are generations of the same cluster. */
 #define OTHER_CLUSTER (CLUSTER + (1ull << 60))
@@ -466,6 +468,63 @@ static void a_slow_program_gets_all_of_the_state(void **state)
     assert_false(baton_poll(client, 0, &e));
 }
 
+static void *do_nothing(void *arg)
+{
+    return arg;
+}
+
+/* Ends the loop's thread, so that the test can take its steps. */
+static void take_over_the_loop(void)
+{
+    (void)pthread_mutex_lock(&client->lock);
+    client->stopping = true;
+    (void)pthread_mutex_unlock(&client->lock);
+    link_loop_wake(client->loop);
+    assert_int_equal(pthread_join(client->thread, NULL), 0);
+    assert_int_equal(pthread_create(&client->thread, NULL, do_nothing, NULL),
+                     0);
+    client->stopping = false;
+}
+
+/* Returns true if the loop would now wait for the program. */
+static bool take_a_step(void)
+{
+    link_loop_wait(client->loop, 0);
+    return loop_take(client);
+}
+
+static void a_state_is_read_in_steps(void **state)
+{
+    (void)state;
+    struct baton_watch w = {.tag = 5, .namespace_name = "acme"};
+    assert_int_equal(baton_watch(client, &w), BATON_OK);
+    AWAIT(fakes[0].watch_id != 0);
+    take_over_the_loop();
+    const uint32_t rows_n = EVENTS_AHEAD + 8 * EVENTS_STEP;
+    /* A step spans turns, however few rows arrive in each. */
+    for (uint32_t i = 0; i < rows_n; i += ROWS) {
+        tell_rows(&fakes[0], 1 + i, false);
+        if (i + ROWS < EVENTS_AHEAD) {
+            AWAIT((assert_false(take_a_step()), waiting() == i + ROWS));
+        }
+    }
+    AWAIT(take_a_step());
+    assert_int_equal(waiting(), EVENTS_AHEAD);
+    (void)pthread_mutex_lock(&client->lock);
+    events_await_fetching(client);
+    (void)pthread_mutex_unlock(&client->lock);
+    AWAIT(take_a_step());
+    assert_int_equal(waiting(), EVENTS_AHEAD + EVENTS_STEP);
+    /* A call's answer is behind all rows. */
+    struct baton_query q = {.scope = {"acme", "alice", NULL}};
+    const struct baton_call call = {.tag = 6};
+    assert_int_equal(baton_leader(client, &call, &q, NULL), BATON_OK);
+    while (waiting() < rows_n) {
+        const uint32_t before_n = waiting();
+        AWAIT((assert_false(take_a_step()), waiting() > before_n));
+    }
+}
+
 static void a_refused_watch_ends(void **state)
 {
     (void)state;
@@ -638,6 +697,7 @@ int main(void)
         WITH_NODES(a_watch_that_is_refused_is_asked_for_elsewhere),
         WITH_NODES(a_compacted_watch_starts_over),
         WITH_NODES(a_slow_program_gets_all_of_the_state),
+        WITH_NODES(a_state_is_read_in_steps),
         WITH_NODES(a_refused_watch_ends),
         WITH_NODES(another_cluster_takes_its_place),
         WITH_NODES(a_session_of_another_cluster_is_known_first),
