@@ -56,25 +56,33 @@ static void group_free(struct view_group *g)
     ASSERT(dropped);
 }
 
+static void namespace_free(struct namespace_view **at, bool may_be_held)
+{
+    struct namespace_view *ns = *at;
+    for (struct list_node *n = list_first(&ns->groups); n != NULL;
+         n = list_first(&ns->groups)) {
+        struct view_group *g = LIST_OWNER(n, struct view_group, in_namespace);
+        ASSERT(may_be_held || g->held == NULL);
+        group_free(g);
+    }
+    *at = ns->next;
+    free(ns);
+}
+
 void views_close(struct views *v)
 {
     if (v == NULL) {
         return;
     }
-    for (uint32_t i = 0; i < v->groups.size; i++) {
-        while (v->groups.entries[i].value != NULL) {
-            group_free(v->groups.entries[i].value);
-        }
-    }
     while (v->namespaces != NULL) {
-        struct namespace_view *ns = v->namespaces;
-        v->namespaces = ns->next;
-        free(ns);
+        namespace_free(&v->namespaces, true);
     }
-    map_fini(&v->sessions);
-    map_fini(&v->devices);
-    map_fini(&v->groups);
-    map_fini(&v->features);
+    for (uint32_t i = 0; i < MAPS_N; i++) {
+        map_fini(&v->sessions[i]);
+        map_fini(&v->devices[i]);
+        map_fini(&v->groups[i]);
+        map_fini(&v->features[i]);
+    }
     free(v);
 }
 
@@ -84,20 +92,9 @@ void views_forget(struct views *v, const char *namespace_name)
     while (*at != NULL && strcmp((*at)->name, namespace_name) != 0) {
         at = &(*at)->next;
     }
-    struct namespace_view *ns = *at;
-    if (ns == NULL) {
-        return;
+    if (*at != NULL) {
+        namespace_free(at, false);
     }
-    for (uint32_t i = 0; i < v->groups.size; i++) {
-        struct view_group *g;
-        /* A freed group's place may get another one. */
-        while ((g = v->groups.entries[i].value) != NULL && g->ns == ns) {
-            ASSERT(g->held == NULL);
-            group_free(g);
-        }
-    }
-    *at = ns->next;
-    free(ns);
 }
 
 void views_set_stream(struct views *v, uint64_t stream)
@@ -228,9 +225,9 @@ bool group_next_tab(const struct view_group *g, const char *device,
 struct views_counts views_count(const struct views *v)
 {
     return (struct views_counts){
-        .groups = v->groups.n,
-        .devices = v->devices.n,
-        .sessions = v->sessions.n,
+        .groups = rows_in(v->groups),
+        .devices = rows_in(v->devices),
+        .sessions = rows_in(v->sessions),
         .changes = v->changes,
         .replays = v->replays,
         .wholes = v->wholes,

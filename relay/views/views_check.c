@@ -107,17 +107,20 @@ void views_check(const struct views *v)
 {
     uint32_t groups_n = 0;
     uint64_t sessions_n = 0;
-    for (uint32_t i = 0; i < v->groups.size; i++) {
-        const struct view_group *g = v->groups.entries[i].value;
-        if (g != NULL) {
+    for (struct namespace_view *ns = v->namespaces; ns != NULL; ns = ns->next) {
+        for (struct list_node *n = list_first(&ns->groups); n != NULL;
+             n = list_after(&ns->groups, n)) {
+            const struct view_group *g =
+                LIST_OWNER(n, struct view_group, in_namespace);
+            ASSERT(g->ns == ns);
             check_group(v, g);
             check_past(v, g);
             sessions_n += g->sessions_n;
             groups_n++;
         }
     }
-    ASSERT(groups_n == v->groups.n);
-    ASSERT(sessions_n == v->sessions.n);
+    ASSERT(groups_n == rows_in(v->groups));
+    ASSERT(sessions_n == rows_in(v->sessions));
     uint32_t past_n = 0;
     for (const struct past *p = v->past_oldest; p != NULL; p = p->newer) {
         past_n++;

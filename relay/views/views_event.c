@@ -187,22 +187,23 @@ static void take_event(struct namespace_view *ns, const Pb__Event *e,
 
 /* --- a restarted watch ---------------------------------------------------- */
 
-/* Calls `each` for every group of the namespace; `each` may drop that group. */
+/* Calls `each` for every group of the namespace; `each` may drop groups. */
 static void every_group(struct namespace_view *ns, uint64_t revision,
                         uint64_t now_ms,
                         void (*each)(struct view_group *g, uint64_t revision,
                                      uint64_t now_ms))
 {
-    const struct map *groups = &ns->views->groups;
-    uint32_t i = 0;
-    while (i < groups->size) {
-        struct view_group *g = groups->entries[i].value;
-        if (g != NULL && g->ns == ns) {
-            each(g, revision, now_ms);
-        }
-        /* A dropped group's place may get another one. */
-        i += groups->entries[i].value == g;
+    /* Visited groups go behind this mark. A pointer to the next group would not
+     * do, because the limit on former holders can drop any group. */
+    struct list_node mark = {0};
+    list_append(&ns->groups, &mark);
+    for (struct list_node *n = list_first(&ns->groups); n != &mark;
+         n = list_first(&ns->groups)) {
+        list_remove(n);
+        list_append(&ns->groups, n);
+        each(LIST_OWNER(n, struct view_group, in_namespace), revision, now_ms);
     }
+    list_remove(&mark);
 }
 
 static void expect_again(struct view_group *g, uint64_t revision,

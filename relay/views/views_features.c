@@ -16,7 +16,7 @@ static size_t bytes_of(const char *list)
 
 bool view_features_set(struct view_session *s, char *const *names, size_t n)
 {
-    struct map *all = &s->device->group->ns->views->features;
+    struct map *all = &s->device->group->ns->views->features[map_for(s->id)];
     char list[FEATURES_BYTES_MAX];
     size_t bytes = 0;
     n = features_are_valid(names, n) ? n : 0;
@@ -61,12 +61,12 @@ static size_t insert(char **sorted, size_t n, char *name)
 size_t view_features_get(const struct view_device *d,
                          char *out[DEVICE_FEATURES_MAX])
 {
-    const struct map *all = &d->group->ns->views->features;
+    const struct map *all = d->group->ns->views->features;
     size_t n = 0;
     for (const struct view_session *s = d->sessions; s != NULL && all->n > 0;
          s = s->next) {
-        for (char *at = map_get(all, s->id); at != NULL && *at != '\0';
-             at += strlen(at) + 1) {
+        for (char *at = map_get(&all[map_for(s->id)], s->id);
+             at != NULL && *at != '\0'; at += strlen(at) + 1) {
             n = insert(out, n, at);
         }
     }
@@ -75,5 +75,5 @@ size_t view_features_get(const struct view_device *d,
 
 bool group_tab_has_features(const struct view_group *g, uint64_t session)
 {
-    return map_get(&g->ns->views->features, session) != NULL;
+    return map_get(&g->ns->views->features[map_for(session)], session) != NULL;
 }

@@ -12,6 +12,26 @@ void *views_alloc(size_t n)
     return at;
 }
 
+uint32_t rows_in(const struct map maps[MAPS_N])
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < MAPS_N; i++) {
+        n += maps[i].n;
+    }
+    return n;
+}
+
+static void row_put(struct map maps[MAPS_N], uint64_t key, void *row)
+{
+    map_put(&maps[map_for(key)], key, row);
+}
+
+static void row_take(struct map maps[MAPS_N], uint64_t key, const void *row)
+{
+    const bool known = map_take(&maps[map_for(key)], key, row);
+    ASSERT(known);
+}
+
 /* The key of a group below its namespace, or of a device below its group. */
 static uint64_t key_of(const struct views *v, const void *below,
                        const char *name)
@@ -39,6 +59,7 @@ struct namespace_view *namespace_need(struct views *v, const char *name)
         ns = views_alloc(sizeof *ns);
         memcpy(ns->name, name, n);
         ns->views = v;
+        list_init(&ns->groups);
         ns->next = v->namespaces;
         v->namespaces = ns;
     }
@@ -47,8 +68,8 @@ struct namespace_view *namespace_need(struct views *v, const char *name)
 
 struct view_group *group_find(const struct namespace_view *ns, const char *name)
 {
-    const struct map *groups = &ns->views->groups;
     const uint64_t key = key_of(ns->views, ns, name);
+    const struct map *groups = &ns->views->groups[map_for(key)];
     struct view_group *g = map_get(groups, key);
     while (g != NULL && (g->ns != ns || strcmp(g->name, name) != 0)) {
         g = map_next(groups, key, g);
@@ -64,9 +85,10 @@ struct view_group *group_need(struct namespace_view *ns, const char *name)
         g = views_alloc(offsetof(struct view_group, name) + n);
         memcpy(g->name, name, n);
         g->ns = ns;
+        list_append(&ns->groups, &g->in_namespace);
         g->since = ns->revision;
         g->lost = ns->ready ? ns->lost : 0;
-        map_put(&ns->views->groups, key_of(ns->views, ns, name), g);
+        row_put(ns->views->groups, key_of(ns->views, ns, name), g);
     }
     return g;
 }
@@ -79,7 +101,8 @@ bool group_drop_unused(struct view_group *g)
     ASSERT(g->sessions_n == 0);
     g->ns->lost = max_u64(g->ns->lost, g->lost);
     struct views *v = g->ns->views;
-    (void)map_take(&v->groups, key_of(v, g->ns, g->name), g);
+    row_take(v->groups, key_of(v, g->ns, g->name), g);
+    list_remove(&g->in_namespace);
     free(g);
     return true;
 }
@@ -87,8 +110,8 @@ bool group_drop_unused(struct view_group *g)
 /* --- devices and sessions ------------------------------------------------- */
 struct view_device *device_find(const struct view_group *g, const char *name)
 {
-    const struct map *devices = &g->ns->views->devices;
     const uint64_t key = key_of(g->ns->views, g, name);
+    const struct map *devices = &g->ns->views->devices[map_for(key)];
     struct view_device *d = map_get(devices, key);
     while (d != NULL && (d->group != g || strcmp(d->name, name) != 0)) {
         d = map_next(devices, key, d);
@@ -111,7 +134,7 @@ struct view_device *device_need(struct view_group *g, const char *name)
         }
         g->devices = d;
         struct views *v = g->ns->views;
-        map_put(&v->devices, key_of(v, g, name), d);
+        row_put(v->devices, key_of(v, g, name), d);
     }
     return d;
 }
@@ -134,13 +157,13 @@ void device_drop(struct view_device *d)
         d->group->devices = d->next;
     }
     struct views *v = d->group->ns->views;
-    (void)map_take(&v->devices, key_of(v, d->group, d->name), d);
+    row_take(v->devices, key_of(v, d->group, d->name), d);
     free(d);
 }
 
 struct view_session *session_find(const struct views *v, uint64_t id)
 {
-    return map_get(&v->sessions, id);
+    return map_get(&v->sessions[map_for(id)], id);
 }
 
 struct view_session *session_make(struct view_device *d, uint64_t id,
@@ -159,7 +182,7 @@ struct view_session *session_make(struct view_device *d, uint64_t id,
     d->sessions = s;
     d->sessions_n++;
     d->group->sessions_n++;
-    map_put(&d->group->ns->views->sessions, id, s);
+    row_put(d->group->ns->views->sessions, id, s);
     return s;
 }
 
@@ -189,6 +212,6 @@ void session_drop(struct view_session *s)
     ASSERT(d->sessions_n > 0 && d->group->sessions_n > 0);
     d->sessions_n--;
     d->group->sessions_n--;
-    (void)map_take(&d->group->ns->views->sessions, s->id, s);
+    row_take(d->group->ns->views->sessions, s->id, s);
     free(s);
 }

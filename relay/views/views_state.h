@@ -20,6 +20,7 @@
 
 #include "proto/map.h"
 #include "relay/views/views.h"
+#include "transport/list.h"
 
 #define PART_DEVICES        128 /* per View */
 #define CAPABILITIES_N      9
@@ -128,6 +129,7 @@ struct held_group {
 
 struct view_group {
     struct namespace_view *ns;
+    struct list_node in_namespace;
     struct view_device *devices;
     struct held_group *held;
     struct past *past;
@@ -144,6 +146,7 @@ struct view_group {
 struct namespace_view {
     struct namespace_view *next;
     struct views *views;
+    struct list groups;
     struct view_group *changed_first;
     struct view_group *changed_last;
     uint64_t revision; /* the last complete revision */
@@ -168,15 +171,28 @@ struct view_buffer {
     char *features[PART_DEVICES][DEVICE_FEATURES_MAX];
 };
 
+/* A map moves all its entries when it grows: for 0.1 s with a million, while no
+ * tab is served. So rows are spread over many maps, which grow at different
+ * times. */
+#define MAPS_N 256
+
+/* Mixes twice, or consecutive ids would fill all maps at the same pace. */
+static inline uint32_t map_for(uint64_t key)
+{
+    key *= 0x9E3779B97F4A7C15u;
+    key = (key ^ key >> 32) * 0x9E3779B97F4A7C15u;
+    return (uint32_t)(key >> 32) % MAPS_N;
+}
+
 struct views {
     struct views_options options;
     uint64_t stream;
     struct namespace_view *namespaces;
-    struct map sessions; /* by id */
-    struct map devices;  /* by the hash of group and name */
-    struct map groups;
+    struct map sessions[MAPS_N]; /* by id */
+    struct map devices[MAPS_N];  /* by the hash of group and name */
+    struct map groups[MAPS_N];
     /* by session, for those that have any: names with their NULs, then "" */
-    struct map features;
+    struct map features[MAPS_N];
     struct away_queue away[AWAY_LISTS];
     struct past *past_oldest;
     struct past *past_newest;
@@ -190,6 +206,7 @@ struct views {
 /* --- views_rows.c --------------------------------------------------------- */
 /* Returns zeroed memory, never NULL. */
 void *views_alloc(size_t n);
+uint32_t rows_in(const struct map maps[MAPS_N]);
 struct namespace_view *namespace_find(const struct views *v, const char *name);
 struct namespace_view *namespace_need(struct views *v, const char *name);
 struct view_group *group_find(const struct namespace_view *ns,

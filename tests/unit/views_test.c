@@ -6,9 +6,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 
 #include <cmocka.h>
 
+#include "relay/views/views_state.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/views_model.h"
 
@@ -495,6 +497,64 @@ static void test_members(void **state)
     end(&s);
 }
 
+/* A group that can't be read stands for those of a large namespace. */
+static void test_a_watch_visits_only_its_groups(void **state)
+{
+    (void)state;
+    struct scene s;
+    begin(&s, 0);
+    void *unreadable = mmap(NULL, sizeof(struct view_group), PROT_NONE,
+                            MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    assert_ptr_not_equal(unreadable, MAP_FAILED);
+    map_put(&s.v->groups[map_for(1)], 1, unreadable);
+    Pb__SessionInfo row = PB__SESSION_INFO__INIT;
+    row.session = 900;
+    row.group = "bob";
+    row.device = "phone";
+    row.tab = "tab";
+    static const enum baton_event_type types[] = {
+        BATON_WATCH_FAILED, BATON_WATCH_SESSION, BATON_WATCH_SYNCED,
+        BATON_WATCH_RESET, BATON_WATCH_SYNCED};
+    for (size_t i = 0; i < countof(types); i++) {
+        const struct baton_event e = {.type = types[i], .revision = s.revision};
+        views_event(s.v, "small", &e, &row.base, s.now_ms);
+    }
+    assert_true(views_ready(s.v, "small"));
+    views_forget(s.v, "small");
+    assert_true(map_take(&s.v->groups[map_for(1)], 1, unreadable));
+    assert_int_equal(munmap(unreadable, sizeof(struct view_group)), 0);
+    views_check(s.v);
+    end(&s);
+}
+
+/* Consecutive ids come 512 to a turn, and no turn moves a tenth of them. */
+static void test_maps_grow_at_different_times(void **state)
+{
+    (void)state;
+    struct scene s;
+    begin(&s, 0);
+    const struct baton_event e = {.type = BATON_WATCH_SESSION};
+    Pb__SessionInfo row = PB__SESSION_INFO__INIT;
+    row.session = 1000;
+    row.group = "bob";
+    row.device = "phone";
+    row.tab = "tab";
+    uint32_t room = 0;
+    for (uint32_t turn = 0; turn < 600; turn++) {
+        for (uint32_t i = 0; i < 512; i++, row.session++) {
+            views_event(s.v, "large", &e, &row.base, s.now_ms);
+        }
+        const uint32_t before = room;
+        room = 0;
+        for (uint32_t i = 0; i < MAPS_N; i++) {
+            room += s.v->sessions[i].size;
+        }
+        assert_true(turn < 400 || room - before < before / 10);
+    }
+    views_forget(s.v, "large");
+    end(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -509,6 +569,8 @@ int main(void)
         cmocka_unit_test(test_more_led_than_is_kept),
         cmocka_unit_test(test_a_relay_that_started_later),
         cmocka_unit_test(test_members),
+        cmocka_unit_test(test_a_watch_visits_only_its_groups),
+        cmocka_unit_test(test_maps_grow_at_different_times),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
