@@ -60,6 +60,7 @@ struct hub *hub_open(const struct hub_options *options)
     h->o = filled(options);
     h->label = strdup(options->label == NULL ? "" : options->label);
     ASSERT(h->label != NULL);
+    list_init(&h->job_turns);
     h->grace_ms = h->o.timeout_ms / 4;
     const struct views_options v = {.leave_grace_ms = h->o.leave_grace_ms,
                                     .close_grace_ms = h->o.close_grace_ms,
@@ -100,6 +101,7 @@ static void free_calls(struct hub *h)
     free_list(h, &h->calls_first);
     free_list(h, &h->reads.first);
     free_list(h, &h->writes.first);
+    free_list(h, &h->large_writes.first);
     h->calls_last = NULL;
     for (uint32_t i = 0; i < h->calls.size; i++) {
         struct pending_call *c = h->calls.entries[i].value;
@@ -132,6 +134,7 @@ static void free_tabs(struct hub *h)
             hub_lead_forget(t);
             free((void *)(uintptr_t)t->state.data);
             free(t->features);
+            hub_room_drop(h, t->user);
             free(t);
         }
         hub_device_trim(h, d);
@@ -281,7 +284,7 @@ uint64_t hub_tick(struct hub *h, uint64_t now_ms)
     }
     hub_check_stale(h);
     uint64_t next_ms = min_u64(heap_at(&h->timers, 1), hub_rooms_tick(h));
-    if (h->jobs_first != NULL && h->failures > 0) {
+    if (h->jobs_n > 0 && h->failures > 0) {
         next_ms = min_u64(next_ms, max_u64(h->probe_ms, now_ms + 1));
     }
     return min_u64(next_ms, now_ms + 1000);

@@ -13,9 +13,13 @@
 #define JOBS_OUT_MAX 2048
 /* reads, and writes, of shared data at once; each can have a page of memory */
 #define LANE_OUT_MAX 256
-#define PROBE_MIN_MS 250
-#define PROBE_MAX_MS 2000
-#define STALE_MS     4000
+/* The cluster takes a relay's commands in order, so each one waits for the
+ * bytes before it. A lane of small writes reaches both limits together. */
+#define LANE_OUT_BYTES_MAX (1u << 20)
+#define SMALL_WRITE_BYTES  (LANE_OUT_BYTES_MAX / LANE_OUT_MAX)
+#define PROBE_MIN_MS       250
+#define PROBE_MAX_MS       2000
+#define STALE_MS           4000
 
 bool hub_is_away(enum baton_status status)
 {
@@ -84,7 +88,10 @@ static bool is_shared(const struct pending_call *c)
 static struct lane *lane_of(struct hub *h, const struct pending_call *c)
 {
     ASSERT(is_shared(c));
-    return c->type == HUB_READ ? &h->reads : &h->writes;
+    if (c->type == HUB_READ) {
+        return &h->reads;
+    }
+    return c->write_bytes > SMALL_WRITE_BYTES ? &h->large_writes : &h->writes;
 }
 
 static void append(struct hub *h, struct pending_call *c)
@@ -163,12 +170,14 @@ void hub_job(struct hub *h, struct tab *t)
     }
     t->queued = true;
     t->job_next = NULL;
-    if (h->jobs_last == NULL) {
-        h->jobs_first = t;
+    struct hub_room *user = t->user;
+    if (user->jobs_first == NULL) {
+        user->jobs_first = t;
+        list_append(&h->job_turns, &user->in_turns);
     } else {
-        h->jobs_last->job_next = t;
+        user->jobs_last->job_next = t;
     }
-    h->jobs_last = t;
+    user->jobs_last = t;
     h->jobs_n++;
 }
 
@@ -266,6 +275,22 @@ static bool may_start_job(const struct hub *h)
                             : h->jobs_out == 0 && h->now_ms >= h->probe_ms;
 }
 
+static struct tab *take_job(struct hub *h)
+{
+    struct list_node *first = list_first(&h->job_turns);
+    ASSERT(first != NULL);
+    struct hub_room *user = LIST_OWNER(first, struct hub_room, in_turns);
+    struct tab *t = user->jobs_first;
+    user->jobs_first = t->job_next;
+    list_remove(first);
+    if (user->jobs_first != NULL) {
+        list_append(&h->job_turns, first);
+    }
+    h->jobs_n--;
+    t->queued = false;
+    return t;
+}
+
 /* The operation is made only now, so that one read covers all that happened
  * while it waited. */
 static ProtobufCMessage *begin_shared(struct hub *h, struct pending_call *c)
@@ -276,15 +301,31 @@ static ProtobufCMessage *begin_shared(struct hub *h, struct pending_call *c)
     return c->type == HUB_READ ? hub_feed_begin(h, c) : hub_mark_begin(h, c);
 }
 
-static bool next_in(struct hub *h, struct lane *lane, struct hub_call *out)
+/* Returns a lane that may give out its first call; NULL: none. */
+static struct lane *ready_lane(struct hub *h)
 {
-    while (lane->first != NULL && lane->out < LANE_OUT_MAX) {
+    struct lane *const lanes[] = {&h->writes, &h->reads, &h->large_writes};
+    for (size_t i = 0; i < countof(lanes); i++) {
+        if (lanes[i]->first != NULL && lanes[i]->out < LANE_OUT_MAX &&
+            lanes[i]->out_bytes < LANE_OUT_BYTES_MAX) {
+            return lanes[i];
+        }
+    }
+    return NULL;
+}
+
+static bool next_shared(struct hub *h, struct hub_call *out)
+{
+    /* A writer that ends without a call can add one to any lane. */
+    for (struct lane *lane = ready_lane(h); lane != NULL;
+         lane = ready_lane(h)) {
         struct pending_call *c = lane->first;
         lane->first = c->next;
         c->next = NULL;
         ProtobufCMessage *op = begin_shared(h, c);
         if (op != NULL) {
             lane->out++;
+            lane->out_bytes += c->write_bytes;
             h->counts.calls++;
             map_put(&h->calls, c->tag, c);
             fill(h, c, out);
@@ -316,12 +357,8 @@ bool hub_next_call(struct hub *h, struct hub_call *out)
         fill(h, c, out);
         return true;
     }
-    while (h->jobs_first != NULL && may_start_job(h)) {
-        struct tab *t = h->jobs_first;
-        h->jobs_first = t->job_next;
-        h->jobs_last = t->job_next == NULL ? NULL : h->jobs_last;
-        h->jobs_n--;
-        t->queued = false;
+    while (h->jobs_n > 0 && may_start_job(h)) {
+        struct tab *t = take_job(h);
         enum hub_call_type type;
         if (hub_session_next(h, t, &type)) {
             h->counts.calls++;
@@ -331,9 +368,7 @@ bool hub_next_call(struct hub *h, struct hub_call *out)
         hub_session_doubt(h, t);
         hub_tab_free_if_idle(h, t);
     }
-    /* A writer that ends without a call can add one to the other lane. */
-    return next_in(h, &h->writes, out) || next_in(h, &h->reads, out) ||
-           next_in(h, &h->writes, out);
+    return next_shared(h, out);
 }
 
 /* --- answers -------------------------------------------------------------- */
@@ -365,7 +400,9 @@ static void shared_done(struct hub *h, const struct pending_call *c,
     const bool read = r->status == BATON_OK && m != NULL &&
                       m->result_case == PB__CLIENT_MESSAGE__RESULT_SHARED;
     const Pb__SharedResult *page = read ? m->shared : NULL;
-    lane_of(h, c)->out--;
+    struct lane *lane = lane_of(h, c);
+    lane->out--;
+    lane->out_bytes -= c->write_bytes;
     if (r->status == BATON_OK) {
         hub_answered(h);
     }

@@ -32,6 +32,7 @@ struct pending_call {
     /* READ and WRITE: for this writer; without one, for the room's feed or
      * mark */
     struct writer *writer;
+    uint32_t write_bytes; /* the size of the writer's job */
     enum feed feed;
     struct hub_room *room; /* a reference */
     char *device;          /* NULL: the group's scope */

@@ -6,6 +6,7 @@
 #include "relay/hub/hub.h"
 #include "relay/hub/shared/hub_shared.h"
 #include "relay/views/views.h"
+#include "transport/list.h"
 
 struct browser_conn;
 struct pending_call;
@@ -25,7 +26,11 @@ struct hub_room {
     struct view_group *group; /* a reference */
     struct hub_namespace *ns;
     struct browser_conn *conns;
-    uint32_t timer; /* until then, presence changes are delayed */
+    struct tab *jobs_first; /* the user's tabs whose session needs a call */
+    struct tab *jobs_last;
+    struct list_node in_turns; /* in the hub's `job_turns`, while it has jobs */
+    uint64_t writes_bytes;     /* of its writers */
+    uint32_t timer;            /* until then, presence changes are delayed */
     /* rate limit; an empty room stays until this has recovered */
     rate_mark paid;
     uint32_t conns_n;

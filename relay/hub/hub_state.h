@@ -24,6 +24,7 @@
 #include "relay/hub/hub_mail.h"
 #include "relay/hub/shared/hub_shared.h"
 #include "relay/views/views.h"
+#include "transport/list.h"
 
 #define HUB_CAPABILITIES 9
 /* the bit behind the capabilities': whether the tab may lead */
@@ -46,6 +47,8 @@ enum hub_timer { /* the type of object that has the timer */
 struct tab {
     struct hub_device *device;
     struct tab *device_next;
+    /* a reference; the device's room, unless the tab is a contender */
+    struct hub_room *user;
     struct browser_conn *conn; /* NULL: disconnected, or left */
     struct tab *conn_next;
     struct tab *job_next;
@@ -95,7 +98,7 @@ struct tab {
     bool conflict; /* `session` belongs to a tab with our name */
     bool resumed;
     bool meant;  /* a receiver of the current message */
-    bool queued; /* in the hub's job list */
+    bool queued; /* in its user's job list */
     char name[];
 };
 
@@ -148,6 +151,7 @@ struct lane {
     struct pending_call *first;
     struct pending_call *last;
     uint32_t out;
+    uint32_t out_bytes;
 };
 
 struct step_queue { /* a queue in [at .. n) */
@@ -198,13 +202,15 @@ struct hub {
     struct pending_call *calls_last;
     struct lane reads;
     struct lane writes;
+    struct lane large_writes; /* apart, so that small ones pass them */
     struct writer *writers;
     uint64_t writes_bytes; /* of all writers */
     /* until then, calls leave out what an older cluster refuses */
     uint64_t plain_until_ms;
     bool hurries;
-    struct tab *jobs_first; /* tabs whose session needs a call */
-    struct tab *jobs_last;
+    /* rooms with jobs; each gives one and goes to the end, so that one user's
+     * many tabs don't delay the others */
+    struct list job_turns;
     uint32_t jobs_n;
     uint32_t jobs_out;
     uint64_t tag;

@@ -71,6 +71,7 @@ void hub_tab_free_if_idle(struct hub *h, struct tab *t)
     heap_drop(&h->timers, &t->timer);
     free((void *)(uintptr_t)t->state.data);
     free(t->features);
+    hub_room_drop(h, t->user);
     free(t);
     hub_device_trim(h, d);
 }
@@ -233,6 +234,8 @@ static struct tab *make(const struct browser_conn *c, struct hub_device *d,
     memcpy(t->name, open->name, n);
     memcpy(t->secret, open->secret.data, sizeof t->secret);
     t->device = d;
+    t->user = c->room;
+    hub_room_hold(t->user);
     t->device_next = d->tabs;
     d->tabs = t;
     t->slot = d != c->device;

@@ -69,7 +69,8 @@ static bool knows_it_leads(const struct kit *k, const struct browsers *all,
 static void check_rest(struct kit *k, const struct browsers *all)
 {
     assert_int_equal(k->hub->calls.n, 0);
-    assert_null(k->hub->jobs_first);
+    assert_int_equal(k->hub->jobs_n, 0);
+    assert_null(list_first(&k->hub->job_turns));
     uint32_t tabs = 0;
     for (int i = 0; i < BROWSERS; i++) {
         for (int j = 0; j < BROWSER_TABS; j++) {

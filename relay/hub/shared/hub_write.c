@@ -10,6 +10,8 @@
 
 /* for all writers together */
 #define WRITES_BYTES_MAX (64u << 20)
+/* for one user's, unless a single writer may have more */
+#define USER_WRITES_BYTES_MAX (WRITES_BYTES_MAX / 4)
 /* for one writer, in units of the connection's queue */
 #define WRITER_QUEUES 4
 
@@ -46,6 +48,7 @@ static uint64_t bytes_of(const struct packet *p)
 static void free_job(struct hub *h, struct writer *w, struct write_job *j)
 {
     w->bytes -= bytes_of(j->packet);
+    w->room->writes_bytes -= bytes_of(j->packet);
     h->writes_bytes -= bytes_of(j->packet);
     hub_packet_drop(j->packet);
     free(j);
@@ -120,6 +123,7 @@ void hub_writer_wake(struct hub *h, struct writer *w)
         const struct pending_call call = {
             .type = is_history(w->first) ? HUB_READ : HUB_WRITE,
             .writer = w,
+            .write_bytes = w->first->packet->n,
             .correlation = w->first->correlation};
         hub_call(h, &call)->correlation = call.correlation;
     }
@@ -171,12 +175,19 @@ static struct writer *make_writer(struct hub *h, struct browser_conn *c)
     return w;
 }
 
+static bool is_full(const struct hub *h, const struct browser_conn *c)
+{
+    const uint64_t writer_max = (uint64_t)WRITER_QUEUES * h->o.queue_bytes;
+    return h->writes_bytes >= WRITES_BYTES_MAX ||
+           c->room->writes_bytes >=
+               max_u64(USER_WRITES_BYTES_MAX, writer_max) ||
+           (c->writer != NULL && c->writer->bytes >= writer_max);
+}
+
 void hub_write(struct hub *h, struct browser_conn *c, uint32_t re,
                const ProtobufCMessage *m)
 {
-    if (h->writes_bytes >= WRITES_BYTES_MAX ||
-        (c->writer != NULL &&
-         c->writer->bytes >= (uint64_t)WRITER_QUEUES * h->o.queue_bytes)) {
+    if (is_full(h, c)) {
         h->counts.refused_bulk++;
         hub_answer(h, c, re, BATON_BUSY,
                    "too many writes wait for the cluster: try again later");
@@ -192,6 +203,7 @@ void hub_write(struct hub *h, struct browser_conn *c, uint32_t re,
                             .correlation = h->correlation,
                             .re = re};
     w->bytes += bytes_of(j->packet);
+    w->room->writes_bytes += bytes_of(j->packet);
     h->writes_bytes += bytes_of(j->packet);
     *(w->first == NULL ? &w->first : &w->last->next) = j;
     w->last = j;
