@@ -121,6 +121,7 @@ void views_check(const struct views *v)
     }
     ASSERT(groups_n == rows_in(v->groups));
     ASSERT(sessions_n == rows_in(v->sessions));
+    ASSERT(v->features_n == rows_in(v->features));
     uint32_t past_n = 0;
     for (const struct past *p = v->past_oldest; p != NULL; p = p->newer) {
         past_n++;

@@ -16,7 +16,8 @@ static size_t bytes_of(const char *list)
 
 bool view_features_set(struct view_session *s, char *const *names, size_t n)
 {
-    struct map *all = &s->device->group->ns->views->features[map_for(s->id)];
+    struct views *v = s->device->group->ns->views;
+    struct map *all = &v->features[map_for(s->id)];
     char list[FEATURES_BYTES_MAX];
     size_t bytes = 0;
     n = features_are_valid(names, n) ? n : 0;
@@ -33,9 +34,11 @@ bool view_features_set(struct view_session *s, char *const *names, size_t n)
     if (was != NULL) {
         (void)map_take(all, s->id, was);
         free(was);
+        v->features_n--;
     }
     if (bytes > 0) {
         map_put(all, s->id, memcpy(views_alloc(bytes + 1), list, bytes));
+        v->features_n++;
     }
     return true;
 }
@@ -61,11 +64,11 @@ static size_t insert(char **sorted, size_t n, char *name)
 size_t view_features_get(const struct view_device *d,
                          char *out[DEVICE_FEATURES_MAX])
 {
-    const struct map *all = d->group->ns->views->features;
+    const struct views *v = d->group->ns->views;
     size_t n = 0;
-    for (const struct view_session *s = d->sessions; s != NULL && all->n > 0;
-         s = s->next) {
-        for (char *at = map_get(&all[map_for(s->id)], s->id);
+    for (const struct view_session *s = d->sessions;
+         s != NULL && v->features_n > 0; s = s->next) {
+        for (char *at = map_get(&v->features[map_for(s->id)], s->id);
              at != NULL && *at != '\0'; at += strlen(at) + 1) {
             n = insert(out, n, at);
         }

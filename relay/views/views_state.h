@@ -193,6 +193,7 @@ struct views {
     struct map groups[MAPS_N];
     /* by session, for those that have any: names with their NULs, then "" */
     struct map features[MAPS_N];
+    uint32_t features_n;
     struct away_queue away[AWAY_LISTS];
     struct past *past_oldest;
     struct past *past_newest;

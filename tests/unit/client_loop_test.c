@@ -493,6 +493,11 @@ static bool take_a_step(void)
     return loop_take(client);
 }
 
+static void take_without_a_pause(uint32_t until_n)
+{
+    AWAIT((assert_false(take_a_step()), waiting() == until_n));
+}
+
 static void a_state_is_read_in_steps(void **state)
 {
     (void)state;
@@ -505,7 +510,7 @@ static void a_state_is_read_in_steps(void **state)
     for (uint32_t i = 0; i < rows_n; i += ROWS) {
         tell_rows(&fakes[0], 1 + i, false);
         if (i + ROWS < EVENTS_AHEAD) {
-            AWAIT((assert_false(take_a_step()), waiting() == i + ROWS));
+            take_without_a_pause(i + ROWS);
         }
     }
     AWAIT(take_a_step());
@@ -519,10 +524,7 @@ static void a_state_is_read_in_steps(void **state)
     struct baton_query q = {.scope = {"acme", "alice", NULL}};
     const struct baton_call call = {.tag = 6};
     assert_int_equal(baton_leader(client, &call, &q, NULL), BATON_OK);
-    while (waiting() < rows_n) {
-        const uint32_t before_n = waiting();
-        AWAIT((assert_false(take_a_step()), waiting() > before_n));
-    }
+    take_without_a_pause(rows_n);
 }
 
 static void a_refused_watch_ends(void **state)
