@@ -100,6 +100,9 @@ void fakes_turn(void);
 struct baton_event fakes_await(enum baton_event_type type, uint64_t tag);
 void fakes_open_session(uint64_t tag, uint32_t timeout_ms);
 
+#define WITH_NODES(test)                                                       \
+    cmocka_unit_test_setup_teardown(test, fakes_setup, fakes_teardown)
+
 #define AWAIT(cond)                                                            \
     do {                                                                       \
         uint64_t until_ = client_now_ms() + PATIENCE_MS;                       \

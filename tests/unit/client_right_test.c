@@ -287,9 +287,6 @@ static void waits_end_though_the_machine_slept(void **state)
     assert_int_equal(e.type, BATON_LOST);
 }
 
-#define WITH_NODES(test)                                                       \
-    cmocka_unit_test_setup_teardown(test, fakes_setup, fakes_teardown)
-
 int main(void)
 {
     is_test = true;
