@@ -70,9 +70,7 @@ void hub_disconnect(struct hub *h, hub_conn id, uint64_t now_ms)
     h->free_ids[h->free_n] = id;
     h->free_n++;
     h->conns_n--;
-    if (c->sends != NULL) {
-        hub_packet_drop(c->sends);
-    }
+    hub_early_fini(c);
     free(c->map);
     free(c->why);
     free(c->spelling);
@@ -317,12 +315,7 @@ void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabHello *hello,
     for (size_t i = 0; i < hello->n_tabs; i++) {
         hub_lead_again(h, c, hello->tabs[i]->tab);
     }
-    if (hello->n_sends > 0) {
-        Pb__TabHello sends = PB__TAB_HELLO__INIT;
-        sends.sends = hello->sends;
-        sends.n_sends = hello->n_sends;
-        c->sends = hub_packet(&sends.base);
-    }
+    hub_early_hello(c, hello);
     hub_show_room(h, c);
     hub_ping(h, c);
 }

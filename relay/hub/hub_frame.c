@@ -93,7 +93,9 @@ void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
         hub_resign(h, c, frame);
         return;
     case PB__TAB_FRAME__OP_SEND:
-        hub_message(h, c, frame->send, frame->id);
+        if (!hub_early_take(h, c, frame->send, frame->id)) {
+            hub_message(h, c, frame->send, frame->id);
+        }
         return;
     case PB__TAB_FRAME__OP_CLAIM:
         hub_reserve(h, c, frame);

@@ -14,6 +14,7 @@
  *   hub_room.c     namespaces, groups, devices
  *   hub_view.c     views of a group for clients
  *   hub_send.c     a tab's message: its checks and its way
+ *   hub_early.c    messages that wait until the group is known
  *   hub_mail.c     direct messages, here and at other relays
  *   hub_step.c     steps of messages, for the log
  *   hub_slot.c     the scopes of slots

@@ -61,9 +61,16 @@ const char *hub_speaker_fault(struct hub *h, const struct browser_conn *c,
                               enum baton_status *status);
 void hub_message(struct hub *h, struct browser_conn *c, const Pb__TabSend *send,
                  uint32_t re);
-/* Sends the messages of its hello once they can be: the group is known, and the
- * sending tab has a session if it needs one. */
-void hub_send_queued(struct hub *h, struct browser_conn *c);
+
+/* --- hub_early.c ---------------------------------------------------------- */
+void hub_early_hello(struct browser_conn *c, const Pb__TabHello *hello);
+/* False: the message needn't wait, and is the caller's. */
+bool hub_early_take(struct hub *h, struct browser_conn *c,
+                    const Pb__TabSend *send, uint32_t re);
+/* Sends those that can be sent now: the group is known, and the sending tab has
+ * a session if it needs one. */
+void hub_early_send(struct hub *h, struct browser_conn *c);
+void hub_early_fini(struct browser_conn *c);
 
 /* --- hub_mail.c ----------------------------------------------------------- */
 /* `c` may be NULL. */

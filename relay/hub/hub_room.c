@@ -117,6 +117,7 @@ static void not_ready(struct hub *h, struct hub_namespace *s)
         if (c != NULL && c->room != NULL && c->room->ns == s) {
             c->room->greeted = false;
             c->viewed = false;
+            hub_early_send(h, c);
         }
     }
 }
@@ -174,8 +175,8 @@ void hub_watch_event(struct hub *h, const struct baton_event *e,
     }
     if (e->type == BATON_WATCH_FAILED) {
         (void)map_take(&h->watches, e->tag, s);
-        not_ready(h, s);
         s->watch = 0;
+        not_ready(h, s);
         s->retry_ms = h->now_ms + WATCH_RETRY_MS;
         return;
     }

@@ -1,7 +1,6 @@
 /* Checks a tab's message, and chooses its way: through the cluster, which keeps
  * it (hub_shared.h), or directly (hub_mail.c). */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
 
@@ -213,51 +212,4 @@ void hub_message(struct hub *h, struct browser_conn *c, const Pb__TabSend *send,
         hub_answer(h, c, re, status, fault);
     }
     h->correlation = before;
-}
-
-/* A holder's message waits for its tab's session. Later messages of that tab
- * wait behind it to stay in order. */
-static bool waits(const struct browser_conn *c, const Pb__TabSend *send,
-                  const Pb__TabHello *waiting)
-{
-    const struct tab *t = hub_tab_of(c, send->tab);
-    size_t i = 0;
-    while (i < waiting->n_sends && waiting->sends[i]->tab != send->tab) {
-        i++;
-    }
-    return t != NULL && !t->held && (send->epoch != 0 || i < waiting->n_sends);
-}
-
-void hub_send_queued(struct hub *h, struct browser_conn *c)
-{
-    struct packet *p = c->sends;
-    if (p == NULL || !c->viewed || c->closing != PB__CLOSE_CODE__CLOSE_NONE) {
-        return;
-    }
-    c->sends = NULL;
-    /* In its own arena, since delivery uses the hub's. */
-    const size_t n = 4096 + 16 * (size_t)p->n +
-                     2 * HUB_HELLO_SENDS_MAX * sizeof(Pb__TabSend);
-    uint8_t *memory = hub_alloc(n);
-    struct arena a;
-    arena_init(&a, memory, n);
-    const Pb__TabHello *hello = (const Pb__TabHello *)codec_decode(
-        &pb__tab_hello__descriptor, (struct bytes){p->data, p->n}, &a);
-    Pb__TabSend *list[HUB_HELLO_SENDS_MAX];
-    Pb__TabHello waiting = PB__TAB_HELLO__INIT;
-    waiting.sends = list;
-    for (size_t i = 0; hello != NULL && i < hello->n_sends; i++) {
-        if (waits(c, hello->sends[i], &waiting)) {
-            ASSERT(waiting.n_sends < HUB_HELLO_SENDS_MAX);
-            list[waiting.n_sends] = hello->sends[i];
-            waiting.n_sends++;
-        } else if (hub_device_pays(h, c) && hub_user_pays(h, c)) {
-            hub_message(h, c, hello->sends[i], 0);
-        } else {
-            break;
-        }
-    }
-    c->sends = waiting.n_sends == 0 ? NULL : hub_packet(&waiting.base);
-    hub_packet_drop(p);
-    free(memory);
 }

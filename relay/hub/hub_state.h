@@ -126,8 +126,7 @@ struct browser_conn {
     uint64_t seen;
     rate_mark paid; /* messages */
     char *why;
-    /* a TabHello with the messages that still wait; NULL: none */
-    struct packet *sends;
+    struct early_message *early; /* oldest first */
     struct kept_place kept;
     struct map_place *map; /* NULL: not subscribed */
     struct writer *writer; /* NULL: no write waits */

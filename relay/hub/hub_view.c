@@ -94,7 +94,7 @@ void hub_show_room(struct hub *h, struct browser_conn *c)
         hub_room_greet(h, c->room);
         hub_feed_join(h, c);
     }
-    hub_send_queued(h, c);
+    hub_early_send(h, c);
 }
 
 /* --- pauses --------------------------------------------------------------- */
