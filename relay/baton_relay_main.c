@@ -332,6 +332,7 @@ static bool watch_fds(const struct relay *r)
     for (uint32_t i = 0; good && i < r->uplinks.n; i++) {
         const struct uplink *up = &r->uplinks.all[i];
         good = edge_watch_fd(r->edge, baton_fd(up->baton)) &&
+               edge_watch_fd(r->edge, baton_fd(up->watcher)) &&
                (up->backplane == NULL ||
                 edge_watch_fd(r->edge, backplane_fd(up->backplane)));
     }

@@ -15,6 +15,7 @@
 
 /* limits for one turn, so that browsers get theirs */
 #define EVENTS_A_TURN 4096
+#define ROWS_A_TURN   512 /* of the namespaces' states */
 #define MAILS_A_TURN  1024
 #define REFUSAL_MS    5000 /* between log lines about access control */
 #define MAIL_ARENA    (256u << 10)
@@ -42,6 +43,7 @@ struct cluster {
     struct cluster_options o;
     struct relays *relays; /* NULL: no backplane */
     uint64_t lease;
+    uint32_t rows_n;     /* taken in this turn */
     bool claims_ready;   /* the namespace has its policy */
     uint64_t claims_ms;  /* when to check it again */
     uint64_t refusal_ms; /* no refusal is logged before */
@@ -284,13 +286,22 @@ static void refuse(const struct cluster *c, const struct hub_call *h,
     hub_event(c->o.hub, &e, NULL, now_ms);
 }
 
+/* The cluster's id must be that of the nodes which number the watches. */
+static struct baton *client_for(const struct cluster *c,
+                                enum hub_call_type type)
+{
+    const bool watches =
+        type == HUB_WATCH || type == HUB_UNWATCH || type == HUB_CLUSTER;
+    return watches ? c->o.watcher : c->o.baton;
+}
+
 static bool give_calls(struct cluster *c, uint64_t now_ms)
 {
     struct hub_call call;
     bool any = false;
     while (hub_next_call(c->o.hub, &call)) {
         ASSERT(call.tag < CLUSTER_TAG_OWN);
-        enum baton_status status = carry_out(c->o.baton, &call);
+        enum baton_status status = carry_out(client_for(c, call.type), &call);
         if (status != BATON_OK) {
             refuse(c, &call, status, now_ms);
         } else {
@@ -354,14 +365,14 @@ static void take_lease(struct cluster *c, const struct baton_event *e)
 /* Returns the event's message if the hub needs it: for watches, and for answers
  * with sessions, shared data or JSON. Other answers are complete in the reply.
  */
-static const ProtobufCMessage *message_of(const struct cluster *c,
+static const ProtobufCMessage *message_of(struct baton *b,
                                           const struct baton_event *e)
 {
     const struct baton_reply *r = e->reply;
     const bool tells = e->type >= BATON_WATCH_SESSION ||
                        (r != NULL && (r->sessions_n > 0 || r->json != NULL ||
                                       baton_shared_of(r)->versions != NULL));
-    return tells ? client_polled(c->o.baton) : NULL;
+    return tells ? client_polled(b) : NULL;
 }
 
 /* Logs a refusal by access control. One that is about the relay's own token or
@@ -391,15 +402,19 @@ static void take_refusal(struct cluster *c, struct baton_event *e,
     }
 }
 
-static bool take_events(struct cluster *c, uint64_t now_ms)
+static bool take_events(struct cluster *c, struct baton *b, uint64_t now_ms)
 {
     struct baton_event e;
     struct baton_reply scratch;
     uint32_t n = 0;
-    while (n < EVENTS_A_TURN && baton_poll(c->o.baton, 0, &e)) {
+    const bool watches = b == c->o.watcher;
+    while (n < EVENTS_A_TURN && (!watches || c->rows_n < ROWS_A_TURN) &&
+           baton_poll(b, 0, &e)) {
         n++;
+        c->rows_n += watches && (e.type == BATON_WATCH_SESSION ||
+                                 e.type == BATON_WATCH_SCOPE);
         take_lease(c, &e);
-        const ProtobufCMessage *m = message_of(c, &e);
+        const ProtobufCMessage *m = message_of(b, &e);
         if (c->relays != NULL && relays_event(c->relays, &e, m)) {
             continue;
         }
@@ -495,10 +510,12 @@ static void log_steps(const struct cluster *c)
 void cluster_turn(struct cluster *c, uint64_t now_ms)
 {
     bool any = true;
+    c->rows_n = 0;
     /* Events can cause calls, and both can cause mail. The limit is a safeguard
      * against endless rounds. */
     for (uint32_t round = 0; any && round < 8; round++) {
-        any = take_events(c, now_ms);
+        any = take_events(c, c->o.baton, now_ms);
+        any = take_events(c, c->o.watcher, now_ms) || any;
         if (c->o.backplane != NULL) {
             any = take_mail(c, now_ms) || any;
         }

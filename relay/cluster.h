@@ -6,7 +6,9 @@
  *   hub_next_mail() --> backplane_send()
  *   hub_mail()      <-- backplane_next()
  *
- * One libbaton client with one lease serves all tabs. No function blocks. */
+ * One libbaton client with one lease serves all tabs. A second one watches
+ * their namespaces: a client has one queue of events, and answers and grants
+ * must not wait there behind a namespace's whole state. No function blocks. */
 #ifndef RELAY_CLUSTER_H
 #define RELAY_CLUSTER_H
 
@@ -21,6 +23,7 @@ struct cluster;
 
 struct cluster_options {
     struct baton *baton;
+    struct baton *watcher; /* for the hub's watches; it opens no lease */
     struct hub *hub;
     struct backplane *backplane; /* NULL: no other relays */
     const char *mesh; /* relays with the same name here find each other */
@@ -30,7 +33,8 @@ struct cluster_options {
 struct cluster *cluster_open(const struct cluster_options *options);
 void cluster_close(struct cluster *c);
 
-/* Passes on events, calls and mail until none are left. */
+/* Passes on events, calls and mail. If it leaves events for the next turn,
+ * their client's baton_fd() stays readable. */
 void cluster_turn(struct cluster *c, uint64_t now_ms);
 
 /* Tells the other relays that this one stops. */

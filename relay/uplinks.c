@@ -44,7 +44,7 @@ static const char *given(const char *text)
     return text[0] == 0 ? NULL : text;
 }
 
-static bool open_baton(const struct uplink_opening *k)
+static bool open_baton(const struct uplink_opening *k, struct baton **out)
 {
     const struct relay_config *c = k->o->config;
     const struct baton_options o = {
@@ -61,8 +61,8 @@ static bool open_baton(const struct uplink_opening *k)
     /* No map, because each cluster has the relays' own namespaces. */
     const struct baton_place without_map = {
         .cluster_map = "", .token_file = c->cluster_token_file};
-    return baton_open_for(&o, &without_map, &k->up->baton, k->error,
-                          k->error_bytes) == BATON_OK;
+    return baton_open_for(&o, &without_map, out, k->error, k->error_bytes) ==
+           BATON_OK;
 }
 
 static bool open_backplane(const struct uplink_opening *k)
@@ -112,6 +112,7 @@ static bool open_hub(const struct uplink_opening *k)
     };
     up->hub = hub_open(&o);
     const struct cluster_options parts = {.baton = up->baton,
+                                          .watcher = up->watcher,
                                           .hub = up->hub,
                                           .backplane = up->backplane,
                                           .mesh = c->mesh};
@@ -133,7 +134,8 @@ bool uplinks_open(struct uplinks *u, const struct uplinks_options *options,
         u->all[i].name = map->clusters[i].name;
         /* After a failure, the caller's line names this cluster. */
         log_as(u, &u->all[i]);
-        if (!open_baton(&k) || !open_backplane(&k) || !open_hub(&k)) {
+        if (!open_baton(&k, &k.up->baton) || !open_baton(&k, &k.up->watcher) ||
+            !open_backplane(&k) || !open_hub(&k)) {
             return false;
         }
     }
@@ -287,6 +289,7 @@ const char *uplinks_leave(struct uplinks *u, uint32_t timeout_ms)
         if (all[i].threaded) {
             (void)pthread_join(all[i].thread, NULL);
         }
+        (void)baton_close(up->watcher, BATON_LEAVE_ABANDON, 0);
         if (up->cluster == NULL || cluster_lease(up->cluster) == 0) {
             continue;
         }
