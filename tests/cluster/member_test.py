@@ -2,7 +2,7 @@
 import shutil
 
 from lab import Node, Relay, equal, run, until
-from members import add, newcomer, tell
+from members import add, newcomer, promote, tell
 
 
 def move(lab, node):
@@ -21,7 +21,7 @@ def fourth_node_joins(lab):
     until('it has caught up', lambda: node.status().self.applied
           >= three[0].status().self.applied > 100)
     equal('role', node.status().self.role, 'learner')
-    lab.baton(cluster, 'member', 'promote', 4, nodes=three)
+    promote(lab, cluster, node, three)
     until('it votes', lambda: node.status().self.role == 'follower')
     lab.baton(cluster, 'member', 'remove', 1, nodes=three[1:])
     until('the rest agree', lambda: cluster.find_leader(
@@ -63,7 +63,7 @@ def wiped_node_is_replaced(lab):
     add(lab, cluster, node, others)
     until('it has caught up', lambda: node.status().self.applied
           >= others[0].status().self.applied > 20)
-    lab.baton(cluster, 'member', 'promote', node.id, nodes=others)
+    promote(lab, cluster, node, others)
     until('three agree', lambda: cluster.find_leader(others + [node]))
     for one in others:
         until('the alarm is over on node %d' % one.id,
@@ -89,7 +89,7 @@ def lagging_learner_stays_one(lab):
     node.start()
     until('it has caught up', lambda: node.status().self.applied
           >= three[0].status().self.applied > 1100)
-    lab.baton(cluster, 'member', 'promote', 4, nodes=three)
+    promote(lab, cluster, node, three)
 
 
 def wrong_removal_is_refused(lab):
@@ -142,9 +142,7 @@ def all_nodes_move(lab):
     relay = Relay(cluster)
     node = newcomer(lab, cluster, 4).start()
     add(lab, cluster, node, three)
-    until('it has caught up', lambda: node.status().self.applied
-          >= three[0].status().self.applied)
-    lab.baton(cluster, 'member', 'promote', 4, nodes=three)
+    promote(lab, cluster, node, three)
     for at in range(40):
         relay.open('acme/g%d/d' % at, 'tab')
     for one in cluster:

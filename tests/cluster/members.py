@@ -1,5 +1,5 @@
 """Nodes that are added to a running cluster."""
-from lab import Node
+from lab import Node, until
 
 
 def tell(settings, node):
@@ -25,3 +25,14 @@ def add(lab, cluster, node, asked):
     return lab.baton(cluster, 'member', 'add', node.id, '--peer', node.peer,
                      '--client', node.client, '--http', node.http,
                      nodes=asked)
+
+
+def promote(lab, cluster, node, asked):
+    """Waits for the leader's view of the learner: a learner may apply
+    entries before it has acknowledged them."""
+    def acknowledged():
+        status = cluster.leader(asked).status()
+        return any(one.id == node.id and one.match >= status.self.commit
+                   for one in status.nodes)
+    until('the leader knows that it has caught up', acknowledged)
+    lab.baton(cluster, 'member', 'promote', node.id, nodes=asked)

@@ -97,7 +97,7 @@ def a_survivor_founds_a_cluster(lab):
         members.add(lab, cluster, node, [survivor])
         until('it has caught up', lambda node=node:
               node.status().self.applied > generation * 4096)
-        lab.baton(cluster, 'member', 'promote', node.id, nodes=[survivor])
+        members.promote(lab, cluster, node, [survivor])
     cluster.level()
     saved = lab.baton(cluster, 'snapshot', 'save',
                       os.path.join(lab.folder, 'baton.snap'), nodes=lost)
