@@ -236,7 +236,8 @@ static uint64_t forget_idle(struct hub *h)
 
 uint64_t hub_rooms_tick(struct hub *h)
 {
-    uint64_t next_ms = min_u64(views_tick(h->views, h->now_ms), forget_idle(h));
+    uint64_t next_ms = forget_idle(h);
+    next_ms = min_u64(next_ms, views_tick(h->views, h->now_ms));
     for (struct hub_namespace *s = h->namespaces; s != NULL; s = s->next) {
         if (s->watch != 0) {
             continue;

@@ -10,6 +10,8 @@
 #define LEAVE_GRACE_MS 12000
 #define FROZEN_MS      3600000
 #define FROZEN_MAX     64
+/* groups and sessions of forgotten namespaces, in one tick */
+#define FREED_ROWS_MAX 4096
 
 struct views *views_open(const struct views_options *options)
 {
@@ -56,17 +58,25 @@ static void group_free(struct view_group *g)
     ASSERT(dropped);
 }
 
-static void namespace_free(struct namespace_view **at, bool may_be_held)
+/* Frees groups until they had `rows_max` rows, and the namespace after its
+ * last group. Returns how many rows it freed. */
+static uint64_t namespace_free(struct namespace_view **at, uint64_t rows_max)
 {
     struct namespace_view *ns = *at;
+    uint64_t rows = 0;
     for (struct list_node *n = list_first(&ns->groups); n != NULL;
          n = list_first(&ns->groups)) {
+        if (rows >= rows_max) {
+            return rows;
+        }
         struct view_group *g = LIST_OWNER(n, struct view_group, in_namespace);
-        ASSERT(may_be_held || g->held == NULL);
+        ASSERT_IMPLIES(ns->forgotten, g->held == NULL);
+        rows += 1 + g->sessions_n;
         group_free(g);
     }
     *at = ns->next;
     free(ns);
+    return rows;
 }
 
 void views_close(struct views *v)
@@ -75,7 +85,7 @@ void views_close(struct views *v)
         return;
     }
     while (v->namespaces != NULL) {
-        namespace_free(&v->namespaces, true);
+        (void)namespace_free(&v->namespaces, UINT64_MAX);
     }
     for (uint32_t i = 0; i < MAPS_N; i++) {
         map_fini(&v->sessions[i]);
@@ -88,13 +98,26 @@ void views_close(struct views *v)
 
 void views_forget(struct views *v, const char *namespace_name)
 {
+    struct namespace_view *ns = namespace_find(v, namespace_name);
+    if (ns != NULL) {
+        ns->forgotten = true;
+        ns->ready = false;
+    }
+}
+
+uint64_t views_tick(struct views *v, uint64_t now_ms)
+{
+    const uint64_t next_ms = away_tick(v, now_ms);
+    uint64_t rows = 0;
     struct namespace_view **at = &v->namespaces;
-    while (*at != NULL && strcmp((*at)->name, namespace_name) != 0) {
-        at = &(*at)->next;
+    while (*at != NULL && rows < FREED_ROWS_MAX) {
+        if ((*at)->forgotten) {
+            rows += namespace_free(at, FREED_ROWS_MAX - rows);
+        } else {
+            at = &(*at)->next;
+        }
     }
-    if (*at != NULL) {
-        namespace_free(at, false);
-    }
+    return rows < FREED_ROWS_MAX ? next_ms : min_u64(next_ms, now_ms + 1);
 }
 
 void views_set_stream(struct views *v, uint64_t stream)

@@ -70,7 +70,7 @@ void views_event(struct views *v, const char *namespace_name,
                  const struct baton_event *event, const ProtobufCMessage *raw,
                  uint64_t now_ms);
 /* Drops a namespace that isn't watched any more. None of its groups may be
- * held. */
+ * held. Later calls of views_tick() free its rows, some at a time. */
 void views_forget(struct views *v, const char *namespace_name);
 /* True if the namespace's state is complete since the last reset. Until then,
  * Views are incomplete, and connections wait for their first one. */

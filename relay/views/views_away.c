@@ -237,7 +237,7 @@ uint64_t group_presence_number(const struct view_group *g, const char *device)
     return d == NULL || d->away == NULL ? 0 : d->away->number;
 }
 
-uint64_t views_tick(struct views *v, uint64_t now_ms)
+uint64_t away_tick(struct views *v, uint64_t now_ms)
 {
     uint64_t next_ms = UINT64_MAX;
     for (int list = AWAY_LEAVING; list <= AWAY_FROZEN; list++) {

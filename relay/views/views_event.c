@@ -47,12 +47,13 @@ static void remove_session(struct view_session *s, uint64_t revision,
 }
 
 /* Finds the session's row. After a restart of the watch, an old row with this
- * id may belong to another cluster; then it isn't a match. */
+ * id may belong to another cluster or to a forgotten namespace; then it isn't a
+ * match. */
 static struct view_session *known_session(struct namespace_view *ns,
                                           const struct said *said)
 {
     struct view_session *s = session_find(ns->views, said->session);
-    if (s == NULL || s->caps.told ||
+    if (s == NULL || (s->caps.told && !s->device->group->ns->forgotten) ||
         (s->device->group->ns == ns && strcmp(s->tab, said->tab) == 0 &&
          strcmp(s->device->name, said->device) == 0 &&
          strcmp(s->device->group->name, said->group) == 0)) {

@@ -45,7 +45,7 @@ static uint64_t key_of(const struct views *v, const void *below,
 struct namespace_view *namespace_find(const struct views *v, const char *name)
 {
     struct namespace_view *ns = v->namespaces;
-    while (ns != NULL && strcmp(ns->name, name) != 0) {
+    while (ns != NULL && (ns->forgotten || strcmp(ns->name, name) != 0)) {
         ns = ns->next;
     }
     return ns;

@@ -156,7 +156,8 @@ struct namespace_view {
      * show devices that went before our watch began */
     uint64_t shown_until_ms;
     bool ready;
-    bool open; /* more events of the same revision follow */
+    bool open;      /* more events of the same revision follow */
+    bool forgotten; /* views_tick() frees its rows; its name is free again */
     char name[NAME_BYTES_MAX + 1];
 };
 
@@ -244,6 +245,8 @@ void away_leave(struct view_device *d); /* leaves its list */
 void away_wake(struct view_device *d, uint64_t now_ms);
 /* The device has no session and its grace is over: hide it. */
 void device_offline(struct view_device *d, uint64_t now_ms);
+/* Ends grace periods. Returns when the next one ends; UINT64_MAX: never. */
+uint64_t away_tick(struct views *v, uint64_t now_ms);
 /* Forgets removed devices that no client needs, and the oldest ones beyond the
  * limit. */
 void away_forget(struct views *v, uint64_t now_ms);

@@ -521,6 +521,7 @@ static void test_a_watch_visits_only_its_groups(void **state)
     }
     assert_true(views_ready(s.v, "small"));
     views_forget(s.v, "small");
+    (void)views_tick(s.v, s.now_ms);
     assert_true(map_take(&s.v->groups[map_for(1)], 1, unreadable));
     assert_int_equal(munmap(unreadable, sizeof(struct view_group)), 0);
     views_check(s.v);
@@ -555,6 +556,54 @@ static void test_maps_grow_at_different_times(void **state)
     end(&s);
 }
 
+/* Gives a namespace the sessions from 1,000 on, each in a group of its own. */
+static void load(struct scene *s, const char *name, uint32_t sessions_n)
+{
+    char group[16];
+    struct baton_event e = {.type = BATON_WATCH_SESSION};
+    Pb__SessionInfo row = PB__SESSION_INFO__INIT;
+    row.group = group;
+    row.device = "phone";
+    row.tab = "tab";
+    for (uint32_t i = 0; i < sessions_n; i++) {
+        (void)snprintf(group, sizeof group, "g%u", i);
+        row.session = 1000 + i;
+        views_event(s->v, name, &e, &row.base, s->now_ms);
+    }
+    e = (struct baton_event){.type = BATON_WATCH_SYNCED,
+                             .revision = 1000 + sessions_n};
+    views_event(s->v, name, &e, NULL, s->now_ms);
+}
+
+/* It's watched again while most of its old rows are still there. */
+static void test_a_forgotten_namespace_is_freed_in_steps(void **state)
+{
+    (void)state;
+    struct scene s;
+    begin(&s, 0);
+    const uint64_t others = views_count(s.v).sessions;
+    load(&s, "large", 20000);
+    views_forget(s.v, "large");
+    assert_false(views_ready(s.v, "large"));
+    assert_int_equal(views_tick(s.v, s.now_ms), s.now_ms + 1);
+    assert_in_range(views_count(s.v).sessions - others, 15000, 19999);
+    views_check(s.v);
+
+    load(&s, "large", 10000);
+    views_check(s.v);
+    for (uint32_t i = 0; i < 20; i++) {
+        (void)views_tick(s.v, s.now_ms);
+    }
+    assert_true(views_tick(s.v, s.now_ms) > s.now_ms + 1);
+    assert_true(views_ready(s.v, "large"));
+    assert_int_equal(views_count(s.v).sessions - others, 10000);
+    struct view_group *g = group_hold(s.v, "large", "g9999");
+    assert_int_equal(group_tabs_n(g), 1);
+    group_release(s.v, g);
+    views_check(s.v);
+    end(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -571,6 +620,7 @@ int main(void)
         cmocka_unit_test(test_members),
         cmocka_unit_test(test_a_watch_visits_only_its_groups),
         cmocka_unit_test(test_maps_grow_at_different_times),
+        cmocka_unit_test(test_a_forgotten_namespace_is_freed_in_steps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
