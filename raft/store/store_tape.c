@@ -5,9 +5,10 @@
 
 #include "raft/store/store_record.h"
 
-/* Memory that a tape keeps between bursts: a little more than a transaction
- * takes. */
-#define KEEP_BYTES ((size_t)2304 << 10)
+/* Memory that a tape keeps between bursts: a little more than two transactions
+ * take. Under load a tape holds that much, and the loop would pay for each page
+ * again. */
+#define KEEP_BYTES ((size_t)4608 << 10)
 
 static size_t padded(size_t n)
 {

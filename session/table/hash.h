@@ -3,6 +3,8 @@
 #ifndef SESSION_TABLE_HASH_H
 #define SESSION_TABLE_HASH_H
 
+/* Names are short: a call into the library costs as much as their hash. */
+#define XXH_INLINE_ALL
 #include <xxhash.h>
 
 #include "proto/base.h"
