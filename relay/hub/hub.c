@@ -283,7 +283,8 @@ uint64_t hub_tick(struct hub *h, uint64_t now_ms)
         }
     }
     hub_check_stale(h);
-    uint64_t next_ms = min_u64(heap_at(&h->timers, 1), hub_rooms_tick(h));
+    uint64_t next_ms = hub_rooms_tick(h);
+    next_ms = min_u64(next_ms, heap_at(&h->timers, 1));
     if (h->jobs_n > 0 && h->failures > 0) {
         next_ms = min_u64(next_ms, max_u64(h->probe_ms, now_ms + 1));
     }

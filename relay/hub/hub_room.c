@@ -122,6 +122,17 @@ static void not_ready(struct hub *h, struct hub_namespace *s)
     }
 }
 
+static void follow_views(struct hub *h, struct hub_namespace *s)
+{
+    const bool ready = views_ready(h->views, s->name);
+    if (ready && !s->ready) {
+        s->ready = true;
+        became_ready(h, s);
+    } else if (!ready && s->ready) {
+        not_ready(h, s);
+    }
+}
+
 /* The tabs end, so that none opens a new session under the erased name. */
 static void erase(struct hub *h, struct hub_room *r)
 {
@@ -184,13 +195,9 @@ void hub_watch_event(struct hub *h, const struct baton_event *e,
         hub_meet(h, s, (const Pb__Event *)raw);
         take_event(h, s, (const Pb__Event *)raw);
     }
-    bool ready = views_ready(h->views, s->name);
-    if (ready && !s->ready) {
-        s->ready = true;
-        became_ready(h, s);
-    } else if (!ready && s->ready) {
-        not_ready(h, s);
-    }
+    follow_views(h, s);
+    /* The next ticks make a large namespace ready. */
+    h->hurries = h->hurries || (e->type == BATON_WATCH_SYNCED && !s->ready);
 }
 
 static bool is_asked_for(const struct hub *h, const struct hub_namespace *s)
@@ -240,9 +247,10 @@ uint64_t hub_rooms_tick(struct hub *h)
     next_ms = min_u64(next_ms, views_tick(h->views, h->now_ms));
     for (struct hub_namespace *s = h->namespaces; s != NULL; s = s->next) {
         if (s->watch != 0) {
-            continue;
-        }
-        if (h->now_ms >= s->retry_ms) {
+            if (!s->ready) {
+                follow_views(h, s);
+            }
+        } else if (h->now_ms >= s->retry_ms) {
             watch(h, s);
         } else {
             next_ms = min_u64(next_ms, s->retry_ms);

@@ -10,8 +10,7 @@
 #define LEAVE_GRACE_MS 12000
 #define FROZEN_MS      3600000
 #define FROZEN_MAX     64
-/* groups and sessions of forgotten namespaces, in one tick */
-#define FREED_ROWS_MAX 4096
+#define STEP_ROWS      4096
 
 struct views *views_open(const struct views_options *options)
 {
@@ -34,6 +33,9 @@ struct views *views_open(const struct views_options *options)
     }
     if (options->frozen_max == 0) {
         v->options.frozen_max = FROZEN_MAX;
+    }
+    if (options->step_rows == 0) {
+        v->options.step_rows = STEP_ROWS;
     }
     v->stream = 1;
     return v;
@@ -107,17 +109,20 @@ void views_forget(struct views *v, const char *namespace_name)
 
 uint64_t views_tick(struct views *v, uint64_t now_ms)
 {
-    const uint64_t next_ms = away_tick(v, now_ms);
+    const uint64_t rows_max = v->options.step_rows;
     uint64_t rows = 0;
     struct namespace_view **at = &v->namespaces;
-    while (*at != NULL && rows < FREED_ROWS_MAX) {
+    while (*at != NULL && rows < rows_max) {
         if ((*at)->forgotten) {
-            rows += namespace_free(at, FREED_ROWS_MAX - rows);
+            rows += namespace_free(at, rows_max - rows);
+        } else if ((*at)->sweeps) {
+            rows += load_sweep(*at, rows_max - rows, now_ms);
         } else {
             at = &(*at)->next;
         }
     }
-    return rows < FREED_ROWS_MAX ? next_ms : min_u64(next_ms, now_ms + 1);
+    const uint64_t next_ms = away_tick(v, now_ms);
+    return rows < rows_max ? next_ms : min_u64(next_ms, now_ms + 1);
 }
 
 void views_set_stream(struct views *v, uint64_t stream)

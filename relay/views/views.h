@@ -54,6 +54,8 @@ struct views_options {
     uint32_t close_grace_ms; /* at most that; 0: the same */
     uint32_t frozen_ms;      /* how long a device stays FROZEN; 0: 3,600,000 */
     uint32_t frozen_max;     /* per group; 0: 64 */
+    /* groups and sessions that one call sweeps or frees; 0: 4,096 */
+    uint32_t step_rows;
     /* random, so that nobody can choose names that slow down lookups */
     uint64_t seed;
 };
@@ -73,7 +75,8 @@ void views_event(struct views *v, const char *namespace_name,
  * held. Later calls of views_tick() free its rows, some at a time. */
 void views_forget(struct views *v, const char *namespace_name);
 /* True if the namespace's state is complete since the last reset. Until then,
- * Views are incomplete, and connections wait for their first one. */
+ * Views are incomplete, and connections wait for their first one. A large
+ * namespace becomes ready in a views_tick() after its state has come. */
 bool views_ready(const struct views *v, const char *namespace_name);
 
 /* Finds or creates a group and adds a reference; release each one. `user`
@@ -129,8 +132,8 @@ void group_presence(struct views *v, struct view_group *g,
 uint64_t group_presence_number(const struct view_group *g, const char *device);
 
 /* --- Views ---------------------------------------------------------------- */
-/* Ends grace periods. Returns the latest time for the next call; UINT64_MAX:
- * never. */
+/* Ends grace periods, and continues with large namespaces. Returns the latest
+ * time for the next call; UINT64_MAX: never. */
 uint64_t views_tick(struct views *v, uint64_t now_ms);
 
 /* Gets the next held group with changes, as one View with the latest state

@@ -174,6 +174,7 @@ void group_erase(struct view_group *g, uint64_t revision)
     if (g == NULL) {
         return;
     }
+    load_group(g);
     struct view_device *next = NULL;
     for (struct view_device *d = g->devices; d != NULL; d = next) {
         next = d->next;

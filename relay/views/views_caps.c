@@ -57,7 +57,7 @@ static int32_t get(const struct view_caps *caps, uint32_t key)
 
 void caps_set(struct view_caps *caps, Pb__Capability *const *all, size_t n)
 {
-    *caps = (struct view_caps){.attached = caps->attached, .told = caps->told};
+    *caps = (struct view_caps){.attached = caps->attached};
     for (size_t i = 0; i < n; i++) {
         uint32_t key = (uint32_t)all[i]->key;
         if (put(caps, key, all[i]->value)) {

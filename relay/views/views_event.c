@@ -30,8 +30,7 @@ static uint32_t announce(struct view_session *s, uint64_t revision)
     return d->holder.session == s->id ? PB__DEVICE_FIELD__DEVICE_LEADER : 0;
 }
 
-static void remove_session(struct view_session *s, uint64_t revision,
-                           uint64_t now_ms)
+void session_remove(struct view_session *s, uint64_t revision, uint64_t now_ms)
 {
     struct view_device *d = s->device;
     if (d->group->holder.session == s->id) {
@@ -53,13 +52,14 @@ static struct view_session *known_session(struct namespace_view *ns,
                                           const struct said *said)
 {
     struct view_session *s = session_find(ns->views, said->session);
-    if (s == NULL || (s->caps.told && !s->device->group->ns->forgotten) ||
-        (s->device->group->ns == ns && strcmp(s->tab, said->tab) == 0 &&
-         strcmp(s->device->name, said->device) == 0 &&
-         strcmp(s->device->group->name, said->group) == 0)) {
+    if (s == NULL || (s->device->group->ns == ns &&
+                      (s->load == ns->load ||
+                       (strcmp(s->tab, said->tab) == 0 &&
+                        strcmp(s->device->name, said->device) == 0 &&
+                        strcmp(s->device->group->name, said->group) == 0)))) {
         return s;
     }
-    remove_session(s, said->revision, said->now_ms);
+    session_remove(s, said->revision, said->now_ms);
     return NULL;
 }
 
@@ -79,12 +79,13 @@ static void put_session(struct namespace_view *ns, const struct said *said)
         }
     }
     struct view_device *d = s->device;
-    struct view_caps was = s->caps;
+    const struct view_caps was = s->caps;
+    const bool known = s->load == ns->load;
     session_tally(s, -1);
     s->lost = s->lost && said->attached && said->lease == s->lease;
     caps_set(&s->caps, said->capabilities, said->capabilities_n);
     s->caps.attached = said->attached;
-    s->caps.told = true;
+    s->load = ns->load;
     s->lease = said->lease;
     session_tally(s, 1);
     if (view_features_set(s, said->features, said->features_n) ||
@@ -96,7 +97,7 @@ static void put_session(struct namespace_view *ns, const struct said *said)
     }
     device_changed(d, mask, said->revision);
     device_place(d, said->revision, said->now_ms);
-    if (s->id == d->holder.session && !was.told) {
+    if (s->id == d->holder.session && !known) {
         group_hurry(d->group);
     }
 }
@@ -112,13 +113,13 @@ static bool set_holder(struct holder *to, struct holder h)
     return !same;
 }
 
-/* `device` is empty for the group's scope. */
-static void put_scope(struct namespace_view *ns, const char *group,
-                      const char *device, struct holder h, uint64_t revision)
+void scope_put(struct namespace_view *ns, const char *group, const char *device,
+               struct holder h, uint64_t revision)
 {
     struct view_group *g = group_need(ns, group);
     if (device[0] == '\0') {
         if (!ns->ready) {
+            load_group(g);
             /* even without a current holder */
             g->lost = max_u64(g->lost, h.epoch);
         } else if (h.session == 0 || h.epoch != g->holder.epoch) {
@@ -169,13 +170,13 @@ static void take_event(struct namespace_view *ns, const Pb__Event *e,
     case PB__EVENT_KIND__SESSION_CLOSED:
         s = session_find(ns->views, e->session);
         if (s != NULL) {
-            remove_session(s, revision, now_ms);
+            session_remove(s, revision, now_ms);
         }
         return;
     case PB__EVENT_KIND__GRANTED:
     case PB__EVENT_KIND__VACATED:
     case PB__EVENT_KIND__BACKUP_CHANGED:
-        put_scope(ns, e->group, e->group_scope ? "" : e->device,
+        scope_put(ns, e->group, e->group_scope ? "" : e->device,
                   (struct holder){e->session, e->epoch, e->backup}, revision);
         return;
     case PB__EVENT_KIND__GROUP_FORGOTTEN:
@@ -184,83 +185,6 @@ static void take_event(struct namespace_view *ns, const Pb__Event *e,
     default: /* changes nothing in a View */
         return;
     }
-}
-
-/* --- a restarted watch ---------------------------------------------------- */
-
-/* Calls `each` for every group of the namespace; `each` may drop groups. */
-static void every_group(struct namespace_view *ns, uint64_t revision,
-                        uint64_t now_ms,
-                        void (*each)(struct view_group *g, uint64_t revision,
-                                     uint64_t now_ms))
-{
-    /* Visited groups go behind this mark. A pointer to the next group would not
-     * do, because the limit on former holders can drop any group. */
-    struct list_node mark = {0};
-    list_append(&ns->groups, &mark);
-    for (struct list_node *n = list_first(&ns->groups); n != &mark;
-         n = list_first(&ns->groups)) {
-        list_remove(n);
-        list_append(&ns->groups, n);
-        each(LIST_OWNER(n, struct view_group, in_namespace), revision, now_ms);
-    }
-    list_remove(&mark);
-}
-
-static void expect_again(struct view_group *g, uint64_t revision,
-                         uint64_t now_ms)
-{
-    (void)revision;
-    (void)now_ms;
-    past_clear(g);
-    g->lost = 0;
-    for (struct view_device *d = g->devices; d != NULL; d = d->next) {
-        for (struct view_session *s = d->sessions; s != NULL; s = s->next) {
-            s->caps.told = false;
-        }
-    }
-}
-
-/* Removes the rows that the new state doesn't have. */
-static void sweep(struct view_group *g, uint64_t revision, uint64_t now_ms)
-{
-    for (struct view_device *d = g->devices; d != NULL; d = d->next) {
-        struct view_session *next = NULL;
-        for (struct view_session *s = d->sessions; s != NULL; s = next) {
-            next = s->next;
-            if (!s->caps.told) {
-                remove_session(s, revision, now_ms);
-            }
-        }
-        if (d->sessions_n == 0) {
-            put_scope(g->ns, g->name, d->name, (struct holder){0}, revision);
-            device_place(d, revision, now_ms);
-        }
-    }
-    if (g->sessions_n == 0) {
-        put_scope(g->ns, g->name, "", (struct holder){0}, revision);
-    }
-    past_begin(g, revision);
-    (void)group_drop_unused(g);
-}
-
-static void begin_state(struct namespace_view *ns)
-{
-    ns->ready = false;
-    ns->open = false;
-    every_group(ns, 0, 0, expect_again);
-}
-
-static void end_state(struct namespace_view *ns, uint64_t revision,
-                      uint64_t now_ms)
-{
-    every_group(ns, revision, now_ms, sweep);
-    ns->ready = true;
-    ns->open = false;
-    ns->revision = revision;
-    ns->lost = revision;
-    ns->shown_until_ms =
-        now_ms + 2 * (uint64_t)ns->views->options.leave_grace_ms;
 }
 
 static void take_session(struct namespace_view *ns, const Pb__SessionInfo *row,
@@ -286,7 +210,7 @@ static void take_scope(struct namespace_view *ns, const Pb__LeaderResult *row,
                        uint64_t revision)
 {
     if (row->scope != NULL) {
-        put_scope(ns, row->scope->group, row->scope->device,
+        scope_put(ns, row->scope->group, row->scope->device,
                   (struct holder){row->session, row->epoch, row->backup},
                   revision);
     }
@@ -301,8 +225,8 @@ void views_event(struct views *v, const char *namespace_name,
     bool is_state = event->type == BATON_WATCH_SESSION ||
                     event->type == BATON_WATCH_SCOPE ||
                     event->type == BATON_WATCH_SYNCED;
-    if (is_state && ns->ready) {
-        begin_state(ns); /* a new watch has started */
+    if (is_state && (ns->ready || ns->sweeps)) {
+        load_begin(ns); /* a new watch has started */
     }
     switch ((int)event->type) {
     case BATON_WATCH_SESSION:
@@ -321,11 +245,11 @@ void views_event(struct views *v, const char *namespace_name,
         ns->revision = ns->open ? ns->revision : revision;
         break;
     case BATON_WATCH_SYNCED:
-        end_state(ns, revision, now_ms);
+        load_end(ns, revision, now_ms);
         break;
     case BATON_WATCH_RESET:
     case BATON_WATCH_FAILED:
-        begin_state(ns);
+        load_begin(ns);
         break;
     default:
         return;

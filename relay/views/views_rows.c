@@ -59,6 +59,7 @@ struct namespace_view *namespace_need(struct views *v, const char *name)
         ns = views_alloc(sizeof *ns);
         memcpy(ns->name, name, n);
         ns->views = v;
+        ns->load = 1;
         list_init(&ns->groups);
         ns->next = v->namespaces;
         v->namespaces = ns;
@@ -87,7 +88,11 @@ struct view_group *group_need(struct namespace_view *ns, const char *name)
         g->ns = ns;
         list_append(&ns->groups, &g->in_namespace);
         g->since = ns->revision;
-        g->lost = ns->ready ? ns->lost : 0;
+        g->load = ns->load;
+        g->swept = ns->sweeps;
+        if (ns->ready || ns->sweeps) {
+            g->lost = ns->ready ? ns->lost : ns->revision;
+        }
         row_put(ns->views->groups, key_of(ns->views, ns, name), g);
     }
     return g;

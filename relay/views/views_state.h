@@ -2,6 +2,7 @@
  *
  *   views_rows.c   find, make and drop rows
  *   views_event.c  events of the watch into rows
+ *   views_load.c   a new state of the watch replaces the old rows
  *   views_away.c   devices without a session: grace, frozen, gone
  *   views_tell.c   rows into Views
  *   views_features.c  features of sessions
@@ -44,7 +45,6 @@ struct view_caps {
     bool charging : 1;
     bool visible : 1;
     bool attached : 1; /* to a relay; not a capability, but there's room */
-    bool told : 1;     /* seen since the last start of the state */
 };
 
 struct view_session {
@@ -54,7 +54,8 @@ struct view_session {
     uint64_t id;
     uint64_t lease;
     struct view_caps caps;
-    bool lost; /* attached, but its relay has reported the device as gone */
+    uint32_t load; /* the last one of its namespace that had it */
+    bool lost;     /* attached, but its relay has reported the device as gone */
     char tab[];
 };
 
@@ -140,6 +141,8 @@ struct view_group {
     uint64_t lost;
     uint32_t sessions_n;
     uint32_t frozen_n; /* devices in AWAY_FROZEN */
+    uint32_t load;     /* `past`, `lost` and `swept` belong to this one */
+    bool swept;
     char name[];
 };
 
@@ -155,6 +158,8 @@ struct namespace_view {
     /* until then `since` follows `revision`, because other relays may still
      * show devices that went before our watch began */
     uint64_t shown_until_ms;
+    uint32_t load; /* counts the states of its watch, from 1 */
+    bool sweeps;   /* see views_load.c */
     bool ready;
     bool open;      /* more events of the same revision follow */
     bool forgotten; /* views_tick() frees its rows; its name is free again */
@@ -228,6 +233,22 @@ bool group_drop_unused(struct view_group *g);
 
 /* Adds the session to its device's counts (by 1), or takes it out (-1). */
 void session_tally(const struct view_session *s, int by);
+
+/* --- views_event.c -------------------------------------------------------- */
+void session_remove(struct view_session *s, uint64_t revision, uint64_t now_ms);
+/* `device` is empty for the group's scope. */
+void scope_put(struct namespace_view *ns, const char *group, const char *device,
+               struct holder h, uint64_t revision);
+
+/* --- views_load.c --------------------------------------------------------- */
+void load_begin(struct namespace_view *ns);
+/* Drops what the group remembers of holders from before this load. */
+void load_group(struct view_group *g);
+/* The state is complete at `revision`. Takes the first step of the sweep. */
+void load_end(struct namespace_view *ns, uint64_t revision, uint64_t now_ms);
+/* Sweeps groups until they had `rows_max` rows. Returns how many they had. */
+uint64_t load_sweep(struct namespace_view *ns, uint64_t rows_max,
+                    uint64_t now_ms);
 
 /* --- views_features.c ----------------------------------------------------- */
 /* Replaces the session's features. True: they have changed. */

@@ -4,10 +4,12 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
 #include "tests/unit/assert_stub.h"
+#include "tests/unit/hub_news.h"
 #include "tests/unit/hub_say.h"
 
 static int set_up(void **state)
@@ -55,6 +57,30 @@ static void they_leave_in_order_once_it_is_loaded(void **state)
                   "2: delivery from laptop/mail to 1: two\n");
 }
 
+/* No event follows the state, so only ticks can make the namespace ready. */
+static void they_leave_after_a_large_state(void **state)
+{
+    struct kit *k = *state;
+    char group[16];
+    const struct baton_event e = {.type = BATON_WATCH_SESSION, .tag = k->watch};
+    Pb__SessionInfo row = PB__SESSION_INFO__INIT;
+    row.group = group;
+    row.device = "phone";
+    row.tab = "tab";
+    for (uint32_t i = 0; i < 20000; i++) {
+        (void)snprintf(group, sizeof group, "g%u", i);
+        row.session = 100000 + i;
+        hub_event(k->hub, &e, &row.base, k->now_ms);
+    }
+    send_to_phone(k, 7, codec_text("one"));
+    kit_news_state(k);
+    kit_wait(k, 200);
+    say_expect(k, "1: answer re 7\n"
+                  "1: view whole recovered phone(active) laptop(active)\n"
+                  "2: view whole recovered phone(active) laptop(active)\n"
+                  "2: delivery from laptop/mail to 1: one\n");
+}
+
 static void a_failed_watch_refuses_them(void **state)
 {
     struct kit *k = *state;
@@ -82,6 +108,7 @@ int main(void)
 #define FLOW(f) cmocka_unit_test_setup_teardown(f, set_up, say_tear_down)
     const struct CMUnitTest tests[] = {
         FLOW(they_leave_in_order_once_it_is_loaded),
+        FLOW(they_leave_after_a_large_state),
         FLOW(a_failed_watch_refuses_them),
         FLOW(they_take_no_more_than_a_queue),
     };

@@ -62,6 +62,9 @@ struct run {
     uint32_t missed;    /* former leaders that returning clients learned of */
     uint32_t views;
     uint32_t parts;
+    /* Relays sweep one group a tick. They report no presence: a relay that was
+     * blind for so long depends on the hub, which asks the others again. */
+    bool stepwise;
 };
 
 /* --- libbaton's part ------------------------------------------------------ */
@@ -246,7 +249,7 @@ static void act(struct run *run)
         group_pause(c->group);
     } else if (noise_one_in(&run->noise, 3)) {
         group_resume(c->group);
-    } else {
+    } else if (!run->stepwise) {
         static const char *const devices[] = {"laptop", "phone", "tv"};
         static const char *const activities[] = {NULL, "", "types", "calls"};
         /* Mail between relays reaches all of them. */
@@ -416,6 +419,11 @@ static void rest(struct run *run)
         }
     }
     for (uint32_t i = 0; i < RELAYS; i++) {
+        struct relay *r = &run->relays[i];
+        for (uint32_t n = 0;
+             n < 1000 && r->watching && !views_ready(r->views, "acme"); n++) {
+            (void)views_tick(r->views, k->time_ms);
+        }
         drain(run, i);
     }
     k->time_ms += 3 * GRACE_MS;
@@ -481,10 +489,11 @@ static void step(struct run *run)
     act(run);
 }
 
-static void random_run(void **state, uint64_t seed)
+static void random_run(void **state, uint64_t seed, bool stepwise)
 {
     static struct run run;
-    run = (struct run){.rig = *state, .noise = {.seed = seed}};
+    run = (struct run){
+        .rig = *state, .noise = {.seed = seed}, .stepwise = stepwise};
     rig_init(run.rig, &rig_many, 1u << 20);
     run.rig->kit.unchecked = true;
     run.rig->tap = tap;
@@ -496,6 +505,7 @@ static void random_run(void **state, uint64_t seed)
         const struct views_options o = {.leave_grace_ms = GRACE_MS,
                                         .gone_max = i == 0 ? 2 : 0,
                                         .past_max = i == 1 ? 8 : 0,
+                                        .step_rows = stepwise ? i : 0,
                                         .seed = noise_draw(&run.noise)};
         run.relays[i].views = views_open(&o);
     }
@@ -538,22 +548,34 @@ static void random_run(void **state, uint64_t seed)
     rig_fini(run.rig);
 }
 
-static void test_random(void **state)
+static void random_runs(void **state, bool stepwise)
 {
     const char *seed = getenv("SEED");
     if (seed != NULL) {
-        random_run(state, strtoull(seed, NULL, 10));
+        random_run(state, strtoull(seed, NULL, 10), stepwise);
         return;
     }
     for (uint64_t i = 1; i <= 3; i++) {
-        random_run(state, i);
+        random_run(state, i, stepwise);
     }
+}
+
+static void test_random(void **state)
+{
+    random_runs(state, false);
+}
+
+static void test_random_with_slow_sweeps(void **state)
+{
+    random_runs(state, true);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_random, rig_make, rig_drop),
+        cmocka_unit_test_setup_teardown(test_random_with_slow_sweeps, rig_make,
+                                        rig_drop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -575,6 +575,34 @@ static void load(struct scene *s, const char *name, uint32_t sessions_n)
     views_event(s->v, name, &e, NULL, s->now_ms);
 }
 
+static void tick(struct scene *s, uint32_t times)
+{
+    for (uint32_t i = 0; i < times; i++) {
+        (void)views_tick(s->v, s->now_ms);
+    }
+}
+
+static void test_old_rows_are_swept_in_steps(void **state)
+{
+    (void)state;
+    struct scene s;
+    begin(&s, 0);
+    const uint64_t others = views_count(s.v).sessions;
+    load(&s, "large", 20000);
+    tick(&s, 20);
+    assert_true(views_ready(s.v, "large"));
+    load(&s, "large", 10);
+    assert_false(views_ready(s.v, "large"));
+    assert_int_equal(views_tick(s.v, s.now_ms), s.now_ms + 1);
+    assert_in_range(views_count(s.v).sessions - others, 15000, 19999);
+    views_check(s.v);
+    tick(&s, 20);
+    assert_true(views_ready(s.v, "large"));
+    assert_int_equal(views_count(s.v).sessions - others, 10);
+    views_check(s.v);
+    end(&s);
+}
+
 /* It's watched again while most of its old rows are still there. */
 static void test_a_forgotten_namespace_is_freed_in_steps(void **state)
 {
@@ -591,9 +619,7 @@ static void test_a_forgotten_namespace_is_freed_in_steps(void **state)
 
     load(&s, "large", 10000);
     views_check(s.v);
-    for (uint32_t i = 0; i < 20; i++) {
-        (void)views_tick(s.v, s.now_ms);
-    }
+    tick(&s, 20);
     assert_true(views_tick(s.v, s.now_ms) > s.now_ms + 1);
     assert_true(views_ready(s.v, "large"));
     assert_int_equal(views_count(s.v).sessions - others, 10000);
@@ -620,6 +646,7 @@ int main(void)
         cmocka_unit_test(test_members),
         cmocka_unit_test(test_a_watch_visits_only_its_groups),
         cmocka_unit_test(test_maps_grow_at_different_times),
+        cmocka_unit_test(test_old_rows_are_swept_in_steps),
         cmocka_unit_test(test_a_forgotten_namespace_is_freed_in_steps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
