@@ -231,8 +231,8 @@ def merged(old, new):
         list(ROWS).index(one['row']), names.index(one['peer'])))
 
 
-def write_table():
-    results = load(RESULTS)
+def write_table(path: str) -> None:
+    results = load(path)
     if not results:
         sys.exit('no figures yet: ./dev bench peers')
     with open(PAGE, encoding='utf-8') as file:
@@ -299,6 +299,6 @@ def main(options):
 if __name__ == '__main__':
     OPTIONS = options_of(sys.argv[1:])
     if OPTIONS.table:
-        write_table()
+        write_table(OPTIONS.out)
     else:
         main(OPTIONS)
