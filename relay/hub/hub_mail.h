@@ -64,7 +64,7 @@ void hub_message(struct hub *h, struct browser_conn *c, const Pb__TabSend *send,
 
 /* --- hub_early.c ---------------------------------------------------------- */
 void hub_early_hello(struct browser_conn *c, const Pb__TabHello *hello);
-/* False: the message needn't wait, and is the caller's. */
+/* Holds or refuses a message that came too early. False: send it now. */
 bool hub_early_take(struct hub *h, struct browser_conn *c,
                     const Pb__TabSend *send, uint32_t re);
 /* Sends those that can be sent now: the group is known, and the sending tab has

@@ -28,23 +28,23 @@ void load_group(struct view_group *g)
     }
 }
 
-/* Removes the device's sessions of earlier loads, and a holder that has none.
- */
+/* Removes the device's sessions of earlier loads. If its holder isn't among
+ * the others, it has no holder any more. */
 static void sweep_device(struct view_device *d, uint64_t now_ms)
 {
     struct view_group *g = d->group;
     const uint64_t revision = g->ns->revision;
-    bool has_holder = d->holder.session == 0;
+    bool holder_stays = false;
     struct view_session *next = NULL;
     for (struct view_session *s = d->sessions; s != NULL; s = next) {
         next = s->next;
         if (s->load != g->ns->load) {
             session_remove(s, revision, now_ms);
         } else {
-            has_holder = has_holder || s->id == d->holder.session;
+            holder_stays = holder_stays || s->id == d->holder.session;
         }
     }
-    if (!has_holder) {
+    if (d->holder.session != 0 && !holder_stays) {
         scope_put(g->ns, g->name, d->name, (struct holder){0}, revision);
     }
     if (d->sessions_n == 0) {

@@ -54,7 +54,7 @@ struct view_session {
     uint64_t id;
     uint64_t lease;
     struct view_caps caps;
-    uint32_t load; /* the last one of its namespace that had it */
+    uint32_t load; /* the last load that contained it (views_load.c) */
     bool lost;     /* attached, but its relay has reported the device as gone */
     char tab[];
 };
@@ -159,7 +159,7 @@ struct namespace_view {
      * show devices that went before our watch began */
     uint64_t shown_until_ms;
     uint32_t load; /* counts the states of its watch, from 1 */
-    bool sweeps;   /* see views_load.c */
+    bool sweeps;   /* the state is complete; old rows are being removed */
     bool ready;
     bool open;      /* more events of the same revision follow */
     bool forgotten; /* views_tick() frees its rows; its name is free again */

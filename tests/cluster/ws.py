@@ -326,9 +326,9 @@ class Device:
                     what, patience)) from error
 
     def answer(self, patience=15.0, **op):
-        """Sends a request and returns the answer. A grant can arrive before
-        the first view, and a relay refuses messages until then: as a page
-        does, this repeats such a message."""
+        """Sends a request and returns the answer. Until its first view, a
+        relay refuses the messages of a tab without a session. This repeats
+        such a message."""
         def ask():
             number = self.send(want_answer=True, **op)
             return self.wait('an answer', lambda got: got.re == number,
