@@ -328,22 +328,23 @@ def slow_readers(lab):
                     user_messages_per_second=1000000).start()
     slow, never, writer = (welcomed(relay.device(device=name))
                            for name in ('slow', 'never', 'writer'))
-    slow.wait('a session', lambda got: got.state is not None
-              and got.state.session)
+    writer.knows('both', lambda: {'slow', 'never'} <= set(writer.group))
 
     def writes():
-        for _ in range(100):
+        for name in ('slow', 'never') * 30:
             writer.send(send={'tab': 1, 'target': 'TARGET_DEVICE',
-                              'device': 'slow', 'data': b'x' * 4000})
+                              'device': name, 'data': b'x' * 4000})
         writer.answer(update={'tab': 1})
         return relay.metric('bulk_refused_total') > 0
-    until('messages for it are refused', writes, 60.0)
+    until('messages for them are refused', writes, 60.0)
     for at, device in enumerate((slow, never), 1):
         def asks(device=device, at=at):
             # Small batches, because a closing connection reads nothing more.
             for _ in range(50):
                 device.send(want_answer=True, update={'tab': 9})
-            writer.answer(update={'tab': 1})
+            # Answers alone fill the kernel's megabytes so slowly that the relay
+            # would close the device for its silence first.
+            writes()
             return relay.metric('closed_slow_total') == at
         until('it is closed', asks, 60.0)
         if device is slow:
