@@ -5,9 +5,9 @@
     tests/bench/run.sh growth waits tabs some parts
     tests/bench/run.sh growth --table    writes the last figures to docs/
 
-The part `waits` measures a client's longest wait during the load of others. The
-other parts are the picture's panels: the cost of an operation over one size.
-Figures and picture go to build/bench/."""
+The part `waits` measures a client's longest wait during the load of others, and
+`browsers` the same at a relay. The other parts are the picture's panels: the
+cost of an operation over one size. Figures and picture go to build/bench/."""
 import argparse
 import contextlib
 import dataclasses
@@ -24,11 +24,13 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 '..', 'cluster'))
 import growth_plot  # noqa: E402
 import wire  # noqa: E402
-from lab import Lab, Node, clean_environment  # noqa: E402
-from relay import DEFAULTS, END, PAGE, PROGRAMS, line, machine  # noqa: E402
+from gateway import Gateway  # noqa: E402
+from lab import Lab, Node, clean_environment, until  # noqa: E402
+from relay import (DEFAULTS, END, NO_LIMITS, PAGE, PROGRAMS,  # noqa: E402
+                   line, machine)
 
 PICTURE = os.path.join(wire.ROOT, 'docs/img/growth.svg')
-BEGIN = '<!-- ./dev bench growth --docs makes this table -->\n'
+BEGIN = '<!-- ./dev bench growth --docs makes this table: %s -->\n'
 COLUMNS = ['meanwhile', 'lasts', 'read: p99', 'longest', 'write: p99',
            'longest', 'longest work of the loop', 'longest in any round',
            'longest sync of that round']
@@ -53,6 +55,8 @@ class Load:
     """A fresh cluster, and the program that loads it (growth_load.c)."""
 
     def __init__(self, lab: Lab, nodes: int) -> None:
+        self.lab = lab
+        self.rows: list[Figures] = []
         self.cluster = lab.cluster(nodes, **DEFAULTS)
         self.leader = self.cluster.leader()
         self.term = self.leader.status().self.term
@@ -73,6 +77,20 @@ class Load:
         assert self.leader.status().self.term == self.term, \
             'the Raft leader was deposed at %r' % (words,)
         return json.loads(answer)
+
+    def situation(self, short: str, what: str, *order: object) -> None:
+        """Adds a row with the probes' waits during the order."""
+        row = dict(self.order('probe', *order), short=short, what=what)
+        self.rows.append(row)
+        print(line(cells(row)), flush=True)
+
+    def start_relay(self, **settings: object) -> None:
+        """From now on, the probes are its devices. They ask more often than
+        the default limits allow."""
+        relay = Gateway(self.lab, self.cluster, **NO_LIMITS, **settings).start()
+        until('the relay is ready', lambda: relay.get('/readyz')[0] == 200)
+        self.order('relay', relay.address.split(':')[1], relay.process.pid,
+                   relay.settings['secret-file'])
 
     def wait_for_calm(self, ms: int) -> None:
         """The files and the memory of an earlier cluster keep the disk busy."""
@@ -139,14 +157,8 @@ def round_of_waits(shrink: int) -> list[Figures]:
     revisions, watched, states, questions, replaced, leases = (
         max(n // shrink, 1) for n in (200000, 5000, 4000, 1000, 300000, 500000))
     flooders, missed = (max(n // shrink, 1) for n in (50, 30000))
-    rows = []
-
-    def situation(short: str, what: str, *order: object) -> None:
-        rows.append(dict(load.order('probe', *order), short=short, what=what))
-        print(line(cells(rows[-1])), flush=True)
-
-    print(line(COLUMNS), flush=True)
     with loaded() as load:
+        situation = load.situation
         load.wait_for_calm(CALM_MS // shrink)
         situation('idle for 3 min', 'nothing, in an empty cluster', 'idle', 0,
                   CONTROL_MS // shrink)
@@ -202,11 +214,38 @@ def round_of_waits(shrink: int) -> list[Figures]:
         load.order('idle', 0, 0)
         situation('all leases end', f'the leases of {sessions:,} sessions end',
                   'end', 0, 1)
-    return rows
+    return load.rows
 
 
-def waits(shrink: int, rounds_n: int) -> list[Figures]:
-    rounds = [round_of_waits(shrink) for _ in range(rounds_n)]
+def round_of_browsers(shrink: int) -> list[Figures]:
+    """One user's bursts are as large as a relay's default limits allow."""
+    sessions, users, devices = (max(n // shrink, 2) for n in (MILLION, 4000, 60))
+    with loaded() as load:
+        situation = load.situation
+        load.order('open', 0, sessions, 1, 1, 10)
+        load.wait_for_calm(CALM_MS // shrink)
+        load.start_relay(**{} if shrink == 1 else {'profile': 'fast'})
+        situation('no load', 'nothing', 'idle', 0, max(10000 // shrink, 100))
+        situation('slots', f'{devices} devices of a user contend for 256 slots '
+                  'each, and are cut off', 'cut', 1, 1, devices, 1, 256)
+        situation('tabs', f'{devices} devices of a user open 64 tabs each, '
+                  'and freeze', 'freeze', 1, 1, devices, 64, 0)
+        situation('messages', f'{devices} devices of a user send 160 messages '
+                  'each to all', 'talk', 1, 1, devices, 1, 160)
+        situation('users', f'{users:,} users connect at once, and are cut off',
+                  'cut', 1, users, 1, 1, 0)
+        situation('a namespace', 'the first tab makes the relay load the '
+                  f'{sessions:,} sessions', 'cut', 0, 1, 1, 1, 0)
+        situation('all leases end', 'their leases end', 'end', 0, 1)
+    return load.rows
+
+
+TABLES = {'waits': round_of_waits, 'browsers': round_of_browsers}
+
+
+def waits(name: str, shrink: int, rounds_n: int) -> list[Figures]:
+    print(line(COLUMNS), flush=True)
+    rounds = [TABLES[name](shrink) for _ in range(rounds_n)]
     rows = [medians(list(same)) for same in zip(*rounds)]
     print('medians of %d rounds:' % rounds_n, line(COLUMNS),
           *(line(cells(row)) for row in rows), sep='\n', flush=True)
@@ -289,7 +328,7 @@ def costs(name: str, shrink: int) -> list[Figures]:
 
 # --- results ---
 
-PARTS = ['waits'] + list(PANELS)
+PARTS = list(TABLES) + list(PANELS)
 
 
 def write(path: str, text: str) -> None:
@@ -315,18 +354,22 @@ def write_docs(results: Figures) -> None:
     if missing:
         sys.exit('no figures of full size yet: run ./dev bench growth %s'
                  % ' '.join(missing))
-    about = dict(results['waits']['machine'],
-                 rounds=results['waits']['rows'][0]['rounds'])
+    for name in TABLES:
+        write_table(name, results[name])
+    write(PICTURE, picture(results))
+
+
+def write_table(name: str, part: Figures) -> None:
+    about = dict(part['machine'], rounds=part['rows'][0]['rounds'])
     lines = [line(COLUMNS), line(['---'] * len(COLUMNS))]
-    lines += [line(cells(row)) for row in results['waits']['rows']]
+    lines += [line(cells(row)) for row in part['rows']]
     lines += ['', '%(rounds)d rounds; %(cpu)s, %(cores)d cores, %(memory_gb)d '
               'GB; Linux %(linux)s; load average before the run: '
               '%(load_before).1f.' % about]
     with open(PAGE, encoding='utf-8') as file:
-        before, rest = file.read().split(BEGIN)
-    write(PAGE, '%s%s\n%s\n\n%s' % (before, BEGIN, '\n'.join(lines),
+        before, rest = file.read().split(BEGIN % name)
+    write(PAGE, '%s%s\n%s\n\n%s' % (before, BEGIN % name, '\n'.join(lines),
                                     rest[rest.index(END):]))
-    write(PICTURE, picture(results))
 
 
 def arguments() -> argparse.Namespace:
@@ -364,7 +407,7 @@ def main() -> None:
     results = saved(given.out)
     for name in [] if given.table else given.parts or PARTS:
         about = machine()
-        rows = (waits(given.shrink, given.rounds) if name == 'waits'
+        rows = (waits(name, given.shrink, given.rounds) if name in TABLES
                 else costs(name, given.shrink))
         results[name] = {'machine': about, 'shrink': given.shrink, 'rows': rows}
         write(given.out, json.dumps(results, indent=2))

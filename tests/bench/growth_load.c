@@ -29,17 +29,28 @@
  *     sync C N
  *     search C N REVISIONS
  *                      the last so many must have an event of the first group
+ *     relay PORT PID SECRET_FILE
+ *                      from now on, the probes are devices at this relay
+ *     cut C USERS DEVICES TABS SLOTS
+ *                      browsers (browsers.h) come to it, and are cut off
+ *     freeze C USERS DEVICES TABS SLOTS
+ *                      they come and fall silent
+ *     talk C USERS DEVICES TABS MESSAGES
+ *                      they come, send, and are cut off
  *
  * The answer has the time until then, and the processor time of all nodes.
  * With "probe" before the order, it also has the waits of three probes. */
 #include <inttypes.h>
+#include <limits.h>
 #include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
+#include "tests/bench/browsers.h"
 #include "tests/bench/crowd.h"
+#include "tests/bench/load_device.h"
 #include "tests/bench/mob.h"
 #include "tests/bench/probe.h"
 #include "tests/bench/readers.h"
@@ -58,6 +69,8 @@ static const char *probed_file;
 static uint16_t port;
 static pid_t pids[NODES_MAX];
 static int pids_n;
+static uint16_t relay_port; /* 0: no relay */
+static pid_t relay_pid;
 static struct node_stream *control;
 static struct probe *writer; /* NULL: no probes run */
 static struct crowd *crowds[2];
@@ -100,6 +113,9 @@ static uint64_t entries_of_others(void)
 static void wait_for_rest(void)
 {
     const bool probed = writer != NULL;
+    if (probed && relay_port != 0) {
+        return; /* the number of a visit's entries varies */
+    }
     uint64_t now = probed ? entries_of_others() : nodes_used_us();
     for (uint32_t quiet_n = 0; quiet_n < (probed ? 1 : QUIET_LOOKS);) {
         const uint64_t before = now;
@@ -184,6 +200,25 @@ static void open_crowd(const char *verb, const uint32_t numbers[NUMBERS_MAX])
     }
 }
 
+/* Returns when the relay has closed the browsers' sessions. */
+static void browse(const char *verb, const uint32_t numbers[NUMBERS_MAX])
+{
+    const bool talks = strcmp(verb, "talk") == 0;
+    const struct browsers_shape shape = {numbers[1], numbers[2], numbers[3],
+                                         talks ? 0 : numbers[4]};
+    const uint64_t before = status()->sessions;
+    struct browsers *b = browsers_come(relay_port, names[numbers[0]], shape);
+    if (talks) {
+        browsers_talk(b, numbers[4]);
+    } else if (strcmp(verb, "freeze") == 0) {
+        browsers_freeze(b);
+    }
+    browsers_cut(b);
+    while (status()->sessions > before) {
+        probe_pause(LOOK_MS);
+    }
+}
+
 static void carry_out(const char *verb, const uint32_t numbers[NUMBERS_MAX])
 {
     const uint32_t c = numbers[0];
@@ -191,11 +226,17 @@ static void carry_out(const char *verb, const uint32_t numbers[NUMBERS_MAX])
     const bool opens = strcmp(verb, "open") == 0 || strcmp(verb, "save") == 0 ||
                        strcmp(verb, "rush") == 0 || strcmp(verb, "show") == 0;
     const bool idles = strcmp(verb, "idle") == 0;
-    if (c >= countof(crowds) || (!idles && (crowds[c] == NULL) != opens)) {
+    const bool browses = strcmp(verb, "cut") == 0 ||
+                         strcmp(verb, "freeze") == 0 ||
+                         strcmp(verb, "talk") == 0;
+    if (c >= countof(crowds) ||
+        (!idles && !browses && (crowds[c] == NULL) != opens)) {
         stream_fail(verb, "the crowd isn't there, or is open already");
     }
     if (opens) {
         open_crowd(verb, numbers);
+    } else if (browses) {
+        browse(verb, numbers);
     } else if (strcmp(verb, "end") == 0) {
         end_crowd(c, n != 0);
     } else if (strcmp(verb, "replace") == 0) {
@@ -238,15 +279,40 @@ static void print_waits(const char *name, struct probe_waits w)
            name, w.n, w.p99_us, w.longest_us, w.loop_us);
 }
 
+static void take_relay(char *rest)
+{
+    static struct hello_secret secret;
+    char error[256];
+    relay_port = (uint16_t)strtoul(rest, &rest, 10);
+    relay_pid = (pid_t)strtol(rest, &rest, 10);
+    const char *path = strtok_r(NULL, "\n", &rest) + 1;
+    if (!hello_read_secret(path, &secret, error, sizeof error)) {
+        stream_fail(path, error);
+    }
+    load_device_begin(&secret);
+    printf("{}\n");
+}
+
+static struct probe *start_probe(enum probe_kind at_node,
+                                 enum probe_kind at_relay)
+{
+    return relay_port == 0 ? probe_start(at_node, port, pids[0])
+                           : probe_start(at_relay, relay_port, relay_pid);
+}
+
 static void take_order(char *line)
 {
     char *rest = NULL;
     const char *verb = strtok_r(line, " \n", &rest);
     struct probe *reader = NULL;
     struct probe *disk = NULL;
+    if (verb != NULL && strcmp(verb, "relay") == 0) {
+        take_relay(rest);
+        return;
+    }
     if (verb != NULL && strcmp(verb, "probe") == 0) {
-        reader = probe_start(PROBE_READ, port, pids[0]);
-        writer = probe_start(PROBE_WRITE, port, pids[0]);
+        reader = start_probe(PROBE_READ, PROBE_ASK);
+        writer = start_probe(PROBE_WRITE, PROBE_VISIT);
         disk = probe_disk(probed_file);
         verb = strtok_r(NULL, " \n", &rest);
     }
@@ -266,12 +332,11 @@ static void take_order(char *line)
         writer = NULL;
     }
     printf("}\n");
-    (void)fflush(stdout);
 }
 
 int main(int argc, char **argv)
 {
-    char line[256];
+    char line[PATH_MAX];
     if (argc < 4 || argc > 3 + NODES_MAX) {
         stream_fail("usage", "growth_load FILE PORT PID...");
     }
@@ -287,6 +352,7 @@ int main(int argc, char **argv)
     control = stream_open(port);
     while (fgets(line, sizeof line, stdin) != NULL) {
         take_order(line);
+        (void)fflush(stdout);
     }
     return 0;
 }

@@ -25,7 +25,8 @@ void load_device_begin(const struct hello_secret *secret)
 
 void load_device_init(struct load_device *d, uint32_t number, uint32_t user)
 {
-    *d = (struct load_device){.number = number, .user = user, .tabs_n = 1};
+    *d = (struct load_device){
+        .number = number, .user = user, .namespace_name = "load", .tabs_n = 1};
     ASSERT(hello_nonce(d->secret));
 }
 
@@ -42,7 +43,7 @@ const Pb__RelayFrame *load_device_read(struct bytes message)
 
 void load_device_say(struct ws *w, const Pb__TabFrame *frame)
 {
-    uint8_t body[8192];
+    uint8_t body[WS_SEND_BYTES_MAX];
     size_t n = codec_encode(&frame->base, body, sizeof body);
     ASSERT(n > 0);
     ws_send(w, (struct bytes){body, n});
@@ -53,9 +54,10 @@ static void make_token(const struct load_device *d, char out[TOKEN_BYTES])
     static const char head[] = "{\"alg\":\"HS256\"}";
     char claims[256];
     int n = snprintf(claims, sizeof claims,
-                     "{\"ns\":\"load\",\"sub\":\"u%" PRIu32
+                     "{\"ns\":\"%s\",\"sub\":\"u%" PRIu32
                      "\",\"dev\":\"d%" PRIu32 "\",\"exp\":%lld}",
-                     d->user, d->number, (long long)time(NULL) + TOKEN_SECONDS);
+                     d->namespace_name, d->user, d->number,
+                     (long long)time(NULL) + TOKEN_SECONDS);
     size_t at = token_base64_encode(
         (struct bytes){(const uint8_t *)head, sizeof head - 1}, out);
     out[at++] = '.';
@@ -71,7 +73,6 @@ static void make_token(const struct load_device *d, char out[TOKEN_BYTES])
 }
 
 #define NAME_BYTES 32
-#define TABS_MAX   2
 
 static Pb__TabOpen open_of(struct load_device *d, uint32_t number,
                            char name[NAME_BYTES])
@@ -81,6 +82,7 @@ static Pb__TabOpen open_of(struct load_device *d, uint32_t number,
     Pb__TabOpen tab = PB__TAB_OPEN__INIT;
     tab.tab = number;
     tab.name = name;
+    tab.slot = number > d->tabs_n ? name : tab.slot;
     tab.session = number == 1 ? d->session : 0;
     tab.secret = codec_binary((struct bytes){d->secret, sizeof d->secret});
     return tab;
@@ -90,16 +92,18 @@ void load_device_hello(struct load_device *d, struct ws *w, uint64_t now_ms)
 {
     char token[TOKEN_BYTES];
     char device[16];
-    char names[TABS_MAX][NAME_BYTES];
+    char names[LOAD_TABS_MAX][NAME_BYTES];
+    const uint32_t n = d->tabs_n + d->slots_n;
+    ASSERT(n <= LOAD_TABS_MAX);
     make_token(d, token);
     (void)snprintf(device, sizeof device, "d%" PRIu32, d->number);
     Pb__Capability visible = PB__CAPABILITY__INIT;
     visible.key = PB__CAPABILITY_KEY__VISIBLE;
     visible.value = 1;
     Pb__Capability *capabilities[] = {&visible};
-    Pb__TabOpen tabs[TABS_MAX];
-    Pb__TabOpen *list[TABS_MAX];
-    for (uint32_t i = 0; i < d->tabs_n; i++) {
+    Pb__TabOpen tabs[LOAD_TABS_MAX];
+    Pb__TabOpen *list[LOAD_TABS_MAX];
+    for (uint32_t i = 0; i < n; i++) {
         tabs[i] = open_of(d, i + 1, names[i]);
         tabs[i].capabilities = capabilities;
         tabs[i].n_capabilities = 1;
@@ -110,7 +114,7 @@ void load_device_hello(struct load_device *d, struct ws *w, uint64_t now_ms)
     hello.token = token;
     hello.device = device;
     hello.tabs = list;
-    hello.n_tabs = d->tabs_n;
+    hello.n_tabs = n;
     hello.stream = d->stream;
     hello.revision = d->revision;
     Pb__TabFrame frame = PB__TAB_FRAME__INIT;
@@ -156,11 +160,14 @@ static void answer_ping(struct load_device *d, struct ws *w,
     }
     d->echoes++;
     d->echo_ms[d->echoes % LOAD_ECHOES_MAX] = now_ms;
-    uint32_t alive[TABS_MAX] = {1, 2};
+    uint32_t alive[LOAD_TABS_MAX];
     Pb__TabEcho echo = PB__TAB_ECHO__INIT;
     echo.seq = ping->seq;
     echo.tabs = alive;
-    echo.n_tabs = d->tabs_n;
+    echo.n_tabs = d->tabs_n + d->slots_n;
+    for (uint32_t i = 0; i < echo.n_tabs; i++) {
+        alive[i] = i + 1;
+    }
     Pb__TabFrame frame = PB__TAB_FRAME__INIT;
     frame.op_case = PB__TAB_FRAME__OP_ECHO;
     frame.echo = &echo;

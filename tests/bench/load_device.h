@@ -1,6 +1,5 @@
-/* load_device.h - a simulated device with one or two tabs. Its hello and its
- * answers to the relay match those of @baton/client. The state is that of tab
- * 1. */
+/* load_device.h - a simulated device. Its hello and its answers to the relay
+ * match those of @baton/client. The state is that of tab 1. */
 #ifndef TESTS_BENCH_LOAD_DEVICE_H
 #define TESTS_BENCH_LOAD_DEVICE_H
 
@@ -14,12 +13,16 @@
 /* Maximum number of echoes that the relay hasn't confirmed yet. The real number
  * is far lower. */
 #define LOAD_ECHOES_MAX 16
+/* Tabs and contenders that a relay allows on one connection. */
+#define LOAD_TABS_MAX (64 + 256)
 
 struct load_device {
     uint32_t number;
     uint32_t user;
-    uint32_t tabs_n; /* 1 or 2 */
-    uint32_t names;  /* number of tab names used so far */
+    const char *namespace_name;
+    uint32_t tabs_n;
+    uint32_t slots_n; /* contenders; their numbers follow the tabs' */
+    uint32_t names;   /* number of tab names used so far */
     uint64_t session;
     uint64_t stream;
     uint64_t revision;

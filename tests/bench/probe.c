@@ -11,16 +11,18 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "tests/bench/browsers.h"
 #include "tests/bench/node_stream.h"
 
 #define WAITS_MAX (1u << 20) /* more than a quarter of an hour has */
 
 struct probe {
     enum probe_kind kind;
-    struct node_stream *stream;
+    struct browsers *browser;   /* at a relay */
+    struct node_stream *stream; /* at a node */
     struct stream_lease lease;
     uint64_t session;
-    /* The schedstat of the Raft leader's main thread, which runs the loop. For
+    /* The schedstat of the server's main thread, which runs the loop. For
      * the disk, the file to sync. */
     int fd;
     pthread_t thread;
@@ -46,7 +48,7 @@ static uint64_t loop_used_us(const struct probe *p)
 {
     char text[96] = "";
     if (p->kind != PROBE_DISK && pread(p->fd, text, sizeof text - 1, 0) <= 0) {
-        stream_fail("can't read the Raft leader's schedstat", strerror(errno));
+        stream_fail("can't read the server's schedstat", strerror(errno));
     }
     return strtoull(text, NULL, 10) / 1000;
 }
@@ -76,20 +78,35 @@ static void sync_once(const struct probe *p)
     }
 }
 
+static void ask_once(struct probe *p)
+{
+    switch (p->kind) {
+    case PROBE_READ:
+        stream_get_leader(p->stream, "probe", "probe");
+        (void)stream_next(p->stream);
+        break;
+    case PROBE_WRITE:
+        write_once(p);
+        break;
+    case PROBE_DISK:
+        sync_once(p);
+        break;
+    case PROBE_ASK:
+        browsers_ask(p->browser);
+        break;
+    case PROBE_VISIT:
+        browsers_visit(p->browser);
+        break;
+    }
+}
+
 static void *run(void *arg)
 {
     struct probe *p = arg;
     do {
         const uint64_t loop_us = loop_used_us(p);
         const uint64_t asked_us = probe_now_us();
-        if (p->kind == PROBE_WRITE) {
-            write_once(p);
-        } else if (p->kind == PROBE_DISK) {
-            sync_once(p);
-        } else {
-            stream_get_leader(p->stream, "probe", "probe");
-            (void)stream_next(p->stream);
-        }
+        ask_once(p);
         p->waits_us[p->n] = probe_now_us() - asked_us;
         p->loop_us = max_u64(p->loop_us, loop_used_us(p) - loop_us);
         p->n++;
@@ -128,6 +145,11 @@ struct probe *probe_start(enum probe_kind kind, uint16_t port, pid_t pid)
     char path[64];
     (void)snprintf(path, sizeof path, "/proc/%d/schedstat", pid);
     struct probe *p = make(kind, path, O_RDONLY);
+    if (kind == PROBE_ASK || kind == PROBE_VISIT) {
+        p->browser =
+            browsers_come(port, "probe", (struct browsers_shape){1, 1, 1, 0});
+        return start(p);
+    }
     p->stream = stream_open(port);
     stream_open_lease(p->stream);
     p->lease.id = stream_reply(p->stream, NULL);
@@ -160,7 +182,10 @@ struct probe_waits probe_stop(struct probe *p)
                                       .p99_us = p->waits_us[n * 99 / 100],
                                       .longest_us = p->waits_us[n - 1],
                                       .loop_us = p->loop_us};
-    if (p->kind != PROBE_DISK) {
+    if (p->browser != NULL) {
+        browsers_cut(p->browser);
+    }
+    if (p->stream != NULL) {
         stream_close_lease(p->stream, &p->lease);
         stream_close(p->stream);
     }

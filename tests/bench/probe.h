@@ -13,20 +13,22 @@ enum probe_kind {
     PROBE_READ,  /* who leads, linearizable */
     PROBE_WRITE, /* a durable change of its session */
     PROBE_DISK,  /* no request: it syncs a file of its own, each 10 ms */
+    PROBE_ASK,   /* at a relay: a request that the relay answers by itself */
+    PROBE_VISIT, /* at a relay: a new tab, until it has its session */
 };
 
 struct probe_waits {
     uint64_t n;
     uint64_t p99_us;
     uint64_t longest_us;
-    /* The most processor time that the Raft leader's loop used during one wait.
+    /* The most processor time that the server's loop used during one wait.
      * Other programs on the machine hardly change it. */
     uint64_t loop_us;
 };
 
 struct probe;
 
-/* `port`, `pid`: of the Raft leader. */
+/* `port`, `pid`: of the Raft leader, or of the relay. */
 struct probe *probe_start(enum probe_kind kind, uint16_t port, pid_t pid);
 struct probe *probe_disk(const char *path);
 /* Returns the number of requests that were answered so far. */

@@ -140,8 +140,8 @@ void ws_writable(struct ws *w)
  * is involved. */
 static void send_frame(struct ws *w, enum opcode op, struct bytes body)
 {
-    uint8_t frame[HEAD_MAX + 8192];
-    ASSERT(body.n <= 8192);
+    uint8_t frame[HEAD_MAX + WS_SEND_BYTES_MAX];
+    ASSERT(body.n <= WS_SEND_BYTES_MAX);
     size_t head = 6;
     frame[0] = (uint8_t)(0x80u | op);
     if (body.n < 126) {

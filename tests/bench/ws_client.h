@@ -36,6 +36,8 @@ struct ws {
 
 /* Keeps their addresses below 127.255.0.0. */
 #define WS_CLIENTS_MAX 1000000
+/* The longest message that a client sends. */
+#define WS_SEND_BYTES_MAX 32768
 
 /* Parses a list of IPV4:PORT into `to` of each target; changes the list.
  * Returns their number, or 0 if an item is invalid or there are more than

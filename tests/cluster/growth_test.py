@@ -13,13 +13,14 @@ from lab import Lab, equal, run
 
 def measures_and_draws(lab: Lab) -> None:
     out = os.path.join(lab.folder, 'growth.json')
-    subprocess.run([sys.executable, growth.__file__, 'waits', 'devices',
-                    '--shrink', '200', '--rounds', '1', '--out', out],
+    subprocess.run([sys.executable, growth.__file__, 'waits', 'browsers',
+                    'devices', '--shrink', '200', '--rounds', '1', '--out', out],
                    stdout=subprocess.DEVNULL, check=True, timeout=300)
     with open(out, encoding='utf-8') as file:
         results = json.load(file)
     equal('situations', len(results['waits']['rows']), 21)
-    for row in results['waits']['rows']:
+    equal('at a relay', len(results['browsers']['rows']), 7)
+    for row in results['waits']['rows'] + results['browsers']['rows']:
         for waits in (row['read'], row['write'], row['disk']):
             assert 0 < waits['p99_us'] <= waits['longest_us'], row
     for row in results['devices']['rows']:
@@ -30,7 +31,7 @@ def measures_and_draws(lab: Lab) -> None:
         dict(row, size=size)
         for row, size in zip(results['devices']['rows'], (0, 1024))]}
     picture = ElementTree.fromstring(growth.picture(results))
-    equal('panels', len(picture.findall('{*}g')), len(growth.PARTS))
+    equal('panels', len(picture.findall('{*}g')), len(growth.PANELS) + 1)
 
 
 def a_stall_in_one_round_is_shown_apart(_lab: Lab) -> None:
