@@ -91,6 +91,7 @@ void event_push(struct baton *b, struct event_node *n)
     }
     q->last = n;
     q->n++;
+    q->pushed_n++;
     q->step_n++;
     if (q->n == 1 && q->fd_asked) {
         (void)eventfd_write(q->fd, 1);
@@ -324,6 +325,15 @@ void events_await_fetching(struct baton *b)
     const struct timespec until = later(10);
     b->events.step_n = 0;
     (void)pthread_cond_timedwait(&b->fetched, &b->lock, &until);
+}
+
+struct event_counts client_event_counts(struct baton *b)
+{
+    const struct events *q = &b->events;
+    (void)pthread_mutex_lock(&b->lock);
+    const struct event_counts counts = {q->pushed_n, q->pushed_n - q->n};
+    (void)pthread_mutex_unlock(&b->lock);
+    return counts;
 }
 
 uint64_t events_nudge_ms(const struct baton *b)

@@ -47,6 +47,7 @@ struct events {
     struct event_node *first;
     struct event_node *last;
     uint32_t n;
+    uint64_t pushed_n;
     uint64_t step_n; /* pushed since events_await_fetching() */
     int fd; /* readable while n > 0, once the application asked for it */
     bool fd_asked;
@@ -84,6 +85,12 @@ uint64_t events_nudge_ms(const struct baton *b);
 bool events_stalled(const struct baton *b, uint64_t now_ms);
 /* Releases the lock until the application has caught up, or for a moment. */
 void events_await_fetching(struct baton *b);
+struct event_counts {
+    uint64_t pushed_n;
+    uint64_t fetched_n; /* or dropped; the others wait */
+};
+/* Takes the lock. */
+struct event_counts client_event_counts(struct baton *b);
 /* The message behind the event that baton_poll() returned last, valid as long
  * as that event; NULL if it has none. */
 const ProtobufCMessage *client_polled(struct baton *b);

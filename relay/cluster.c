@@ -13,12 +13,8 @@
 #include "transport/log/log.h"
 #include "transport/net.h"
 
-/* limits for one turn, so that browsers get theirs */
-#define EVENTS_A_TURN 4096
-#define ROWS_A_TURN   512 /* of the namespaces' states */
-#define MAILS_A_TURN  1024
-#define REFUSAL_MS    5000 /* between log lines about access control */
-#define MAIL_ARENA    (256u << 10)
+#define REFUSAL_MS 5000 /* between log lines about access control */
+#define MAIL_ARENA (256u << 10)
 
 /* Reserved keys are sessions (hub_reserve.c). They must outlive a dead relay
  * for as long as others wait for them, which is up to twice the longest
@@ -39,14 +35,21 @@ struct timed_command {
     uint64_t sent_ms;
 };
 
+/* The lease's right to lead, as libbaton gave it at some time. */
+struct right_reading {
+    uint64_t until_ms;
+    uint64_t events_n; /* pushed until then */
+};
+
 struct cluster {
     struct cluster_options o;
     struct relays *relays; /* NULL: no backplane */
     uint64_t lease;
-    uint32_t rows_n;     /* taken in this turn */
-    bool claims_ready;   /* the namespace has its policy */
-    uint64_t claims_ms;  /* when to check it again */
-    uint64_t refusal_ms; /* no refusal is logged before */
+    uint64_t right_until_ms; /* of the last reading whose events the hub has */
+    struct right_reading reading; /* the next one */
+    bool claims_ready;            /* the namespace has its policy */
+    uint64_t claims_ms;           /* when to check it again */
+    uint64_t refusal_ms;          /* no refusal is logged before */
     uint8_t *arena_memory;
     struct arena arena;
     struct timed_command timed[TIMED_MAX];
@@ -359,7 +362,26 @@ static void take_lease(struct cluster *c, const struct baton_event *e)
         log_write(LOG_WARN, "lease_ended lease=%llu why=\"%s\"",
                   (unsigned long long)c->lease, e->message);
         c->lease = 0;
+        c->right_until_ms = 0;
+        c->reading = (struct right_reading){0};
     }
+}
+
+/* An event in the queue may end a tab's baton, and the right may be that of a
+ * new lease. So the hub gets a longer right only after the events before it. */
+static void pass_right(struct cluster *c, uint64_t now_ms)
+{
+    const uint64_t until_ms = now_ms + baton_right_ms(c->o.baton);
+    const struct event_counts events = client_event_counts(c->o.baton);
+    if (events.fetched_n == events.pushed_n) {
+        c->reading.until_ms = until_ms;
+    }
+    if (events.fetched_n >= c->reading.events_n) {
+        c->right_until_ms = c->reading.until_ms;
+        c->reading = (struct right_reading){until_ms, events.pushed_n};
+    }
+    const uint64_t sure_ms = min_u64(c->right_until_ms, until_ms);
+    hub_right(c->o.hub, max_u64(sure_ms, now_ms) - now_ms, now_ms);
 }
 
 /* Returns the event's message if the hub needs it: for watches, and for answers
@@ -402,17 +424,20 @@ static void take_refusal(struct cluster *c, struct baton_event *e,
     }
 }
 
-static bool take_events(struct cluster *c, struct baton *b, uint64_t now_ms)
+/* True if a source that has given n items in this turn may give another. */
+static bool has_time(uint32_t n, uint64_t until_us)
+{
+    return n == 0 || net_now_us() < until_us;
+}
+
+static void take_events(struct cluster *c, struct baton *b,
+                        struct relay_turn turn)
 {
     struct baton_event e;
     struct baton_reply scratch;
-    uint32_t n = 0;
-    const bool watches = b == c->o.watcher;
-    while (n < EVENTS_A_TURN && (!watches || c->rows_n < ROWS_A_TURN) &&
-           baton_poll(b, 0, &e)) {
-        n++;
-        c->rows_n += watches && (e.type == BATON_WATCH_SESSION ||
-                                 e.type == BATON_WATCH_SCOPE);
+    const uint64_t now_ms = turn.now_ms;
+    const uint64_t until_us = net_now_us() + turn.slice_us;
+    for (uint32_t n = 0; has_time(n, until_us) && baton_poll(b, 0, &e); n++) {
         take_lease(c, &e);
         const ProtobufCMessage *m = message_of(b, &e);
         if (c->relays != NULL && relays_event(c->relays, &e, m)) {
@@ -432,7 +457,6 @@ static bool take_events(struct cluster *c, struct baton *b, uint64_t now_ms)
             hub_event(c->o.hub, &e, m, now_ms);
         }
     }
-    return n > 0;
 }
 
 /* --- mail ----------------------------------------------------------------- */
@@ -471,14 +495,15 @@ static bool give_mail(struct cluster *c, uint64_t now_ms)
     return any;
 }
 
-static bool take_mail(struct cluster *c, uint64_t now_ms)
+static void take_mail(struct cluster *c, struct relay_turn turn)
 {
     struct bytes in;
     uint64_t from = 0;
-    uint32_t n = 0;
-    while (n < MAILS_A_TURN &&
-           backplane_next(c->o.backplane, net_now_ms(), &from, &in)) {
-        n++;
+    const uint64_t until_us = net_now_us() + turn.slice_us;
+    for (uint32_t n = 0;
+         has_time(n, until_us) &&
+         backplane_next(c->o.backplane, net_now_ms(), &from, &in);
+         n++) {
         arena_reset(&c->arena);
         Pb__RelayMail *mail = (Pb__RelayMail *)codec_decode(
             &pb__relay_mail__descriptor, in, &c->arena);
@@ -488,10 +513,9 @@ static bool take_mail(struct cluster *c, uint64_t now_ms)
         mail->from = from;
         forms_mail(mail, &c->arena);
         if (c->relays == NULL || !relays_mail(c->relays, mail)) {
-            hub_mail(c->o.hub, mail, now_ms);
+            hub_mail(c->o.hub, mail, turn.now_ms);
         }
     }
-    return n > 0;
 }
 
 static void log_steps(const struct cluster *c)
@@ -507,20 +531,24 @@ static void log_steps(const struct cluster *c)
     }
 }
 
-void cluster_turn(struct cluster *c, uint64_t now_ms)
+void cluster_take(struct cluster *c, struct relay_turn turn)
+{
+    take_events(c, c->o.baton, turn);
+    take_events(c, c->o.watcher, turn);
+    if (c->o.backplane != NULL) {
+        take_mail(c, turn);
+    }
+    pass_right(c, turn.now_ms);
+    cluster_give(c, turn.now_ms);
+}
+
+void cluster_give(struct cluster *c, uint64_t now_ms)
 {
     bool any = true;
-    c->rows_n = 0;
-    /* Events can cause calls, and both can cause mail. The limit is a safeguard
-     * against endless rounds. */
+    /* A refused call can cause mail, and refused mail a call. The limit is a
+     * safeguard against endless rounds. */
     for (uint32_t round = 0; any && round < 8; round++) {
-        any = take_events(c, c->o.baton, now_ms);
-        any = take_events(c, c->o.watcher, now_ms) || any;
-        if (c->o.backplane != NULL) {
-            any = take_mail(c, now_ms) || any;
-        }
-        hub_right(c->o.hub, baton_right_ms(c->o.baton), now_ms);
-        any = give_calls(c, now_ms) || any;
+        any = give_calls(c, now_ms);
         any = give_mail(c, now_ms) || any;
     }
     log_steps(c);

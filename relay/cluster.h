@@ -33,9 +33,17 @@ struct cluster_options {
 struct cluster *cluster_open(const struct cluster_options *options);
 void cluster_close(struct cluster *c);
 
-/* Passes on events, calls and mail. If it leaves events for the next turn,
- * their client's baton_fd() stays readable. */
-void cluster_turn(struct cluster *c, uint64_t now_ms);
+struct relay_turn {
+    uint64_t now_ms;
+    uint64_t slice_us; /* see edge_wait() */
+};
+
+/* Passes events and mail to the hub: from each source one, and more until its
+ * slice ends. A source with more keeps its descriptor readable. Then gives the
+ * hub its right to lead, and calls cluster_give(). */
+void cluster_take(struct cluster *c, struct relay_turn turn);
+/* Sends the hub's calls and mail. */
+void cluster_give(struct cluster *c, uint64_t now_ms);
 
 /* Tells the other relays that this one stops. */
 void cluster_stop(struct cluster *c);

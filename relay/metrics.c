@@ -188,6 +188,8 @@ static void put_edge(struct exposition *x, const struct edge *edge)
         {"deflate_saved_bytes_total", "Bytes that their compression saved.",
          c.deflate_saved_bytes},
         {"inflated_total", "Compressed messages from browsers.", c.inflated},
+        {"delayed_total",
+         "Messages from browsers that waited for a later turn.", c.delayed},
         {"backend_requests_total", "POSTs to /v1/.", c.requests},
         {"backend_failed_total", "Those that got an error.", c.requests_failed},
     };

@@ -11,6 +11,7 @@
 #define WHO_BYTES 160
 /* how much of the label stays beside a cluster's name */
 #define WHO_LABEL_BYTES 64
+#define TICK_US         500 /* of the slice, for each tick of a hub */
 
 /* Makes the following log lines name this uplink's cluster, whichever module
  * writes them. NULL: no cluster. */
@@ -186,20 +187,32 @@ static void tell_stale(struct uplink *up)
     }
 }
 
-uint64_t uplinks_turn(struct uplinks *u, uint64_t now_ms)
+/* A tick takes only some of the timers that are due. Its cost comes later, with
+ * the writes, so the slice counts ticks here. */
+static uint64_t tick(struct hub *h, struct relay_turn turn)
+{
+    uint64_t next_ms = hub_tick(h, turn.now_ms);
+    for (uint64_t n = 1; n < turn.slice_us / TICK_US && next_ms <= turn.now_ms;
+         n++) {
+        next_ms = hub_tick(h, turn.now_ms);
+    }
+    return next_ms;
+}
+
+uint64_t uplinks_turn(struct uplinks *u, struct relay_turn turn)
 {
     uint64_t next_ms = UINT64_MAX;
     for (uint32_t i = 0; i < u->n; i++) {
         struct uplink *up = &u->all[i];
         log_as(u, up);
-        cluster_turn(up->cluster, now_ms);
-        next_ms = min_u64(next_ms, hub_tick(up->hub, now_ms));
+        cluster_take(up->cluster, turn);
+        next_ms = min_u64(next_ms, tick(up->hub, turn));
         tell_stale(up);
         if (!cluster_is_last(up->cluster)) {
             hub_send_elsewhere(up->hub);
         }
-        cluster_turn(up->cluster, now_ms);
-        next_ms = hub_hurries(up->hub) ? now_ms : next_ms;
+        cluster_give(up->cluster, turn.now_ms);
+        next_ms = hub_hurries(up->hub) ? turn.now_ms : next_ms;
     }
     log_as(u, NULL);
     return next_ms;

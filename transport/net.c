@@ -19,12 +19,17 @@ void net_start(void)
     ASSERT(failed == 0);
 }
 
-uint64_t net_now_ms(void)
+uint64_t net_now_us(void)
 {
     struct timespec t;
     int failed = clock_gettime(CLOCK_MONOTONIC, &t);
     ASSERT(failed == 0);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+}
+
+uint64_t net_now_ms(void)
+{
+    return net_now_us() / 1000;
 }
 
 bool net_wait_end(struct inbox *in, uint64_t until_ms)

@@ -17,6 +17,7 @@
 void net_start(void);
 
 uint64_t net_now_ms(void); /* CLOCK_MONOTONIC */
+uint64_t net_now_us(void);
 
 /* NNG gets this much time to end its operations. Memory that it doesn't return
  * by then is left to it. */

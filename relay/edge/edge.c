@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -17,6 +18,7 @@
 #include "transport/http/http_tls.h"
 #include "transport/http/http_wire.h"
 #include "transport/log/log.h"
+#include "transport/net.h"
 #include "transport/tls/tls.h"
 
 #define IDLE_SECONDS 10
@@ -30,6 +32,10 @@
 #define SEND_BYTES    65536
 #define ARENA_BYTES   (1u << 20)
 #define SERVE_MS      1000
+/* The shortest slice, and the part of the sockets' time that it has at least.
+ */
+#define SLICE_MIN_US 500
+#define SLICE_PARTS  8
 /* longer frames to browsers stay uncompressed */
 #define DEFLATE_BYTES_MAX (2 * EDGE_JSON_FRAME_MAX)
 
@@ -108,6 +114,7 @@ static int callback(struct lws *wsi, enum lws_callback_reasons reason,
     if (e == NULL) {
         return 0;
     }
+    e->input_us = e->input_us == 0 ? net_now_us() : e->input_us;
     switch ((int)reason) {
     case LWS_CALLBACK_OPENSSL_LOAD_EXTRA_SERVER_VERIFY_CERTS:
         (void)SSL_CTX_set_app_data(user, e);
@@ -138,6 +145,7 @@ static int callback(struct lws *wsi, enum lws_callback_reasons reason,
             edge_socket_closed(e, s);
             s->open = false;
             e->open_n--;
+            edge_hangup_look(e);
         }
         return 0;
     default:
@@ -333,6 +341,7 @@ static bool take_memory(struct edge *e)
     e->deflater =
         e->o.deflate_bytes == 0 ? NULL : deflater_open(DEFLATE_BYTES_MAX);
     e->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    e->hangups_fd = epoll_create1(EPOLL_CLOEXEC);
     e->spare_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
     if (e->sockets == NULL || e->buckets == NULL || e->guests == NULL ||
         e->arena_memory == NULL || e->origins == NULL ||
@@ -340,7 +349,7 @@ static bool take_memory(struct edge *e)
         return false;
     }
     arena_init(&e->arena, e->arena_memory, ARENA_BYTES);
-    return e->wake_fd >= 0;
+    return e->wake_fd >= 0 && e->hangups_fd >= 0;
 }
 
 static bool check_files(struct edge *e, char *error, size_t error_bytes)
@@ -363,8 +372,10 @@ struct edge *edge_open(const struct edge_options *options, char *error,
     }
     e->o = *options;
     e->wake_fd = -1;
+    e->slice_us = SLICE_MIN_US;
     list_init(&e->hellos);
     list_init(&e->held);
+    list_init(&e->hangups);
     list_init(&e->slow_pages);
     if (!take_memory(e)) {
         (void)snprintf(error, error_bytes, "out of memory or descriptors");
@@ -388,7 +399,7 @@ void edge_close(struct edge *e)
         ev_loop_destroy(e->loop);
     }
     http_unlisten(&e->places);
-    const int fds[] = {e->wake_fd, e->spare_fd};
+    const int fds[] = {e->wake_fd, e->hangups_fd, e->spare_fd};
     for (size_t i = 0; i < countof(fds); i++) {
         if (fds[i] >= 0) {
             (void)close(fds[i]);
@@ -402,6 +413,7 @@ void edge_close(struct edge *e)
     free(e->sockets);
     free(e->buckets);
     free(e->guests);
+    free(e->backlogs.items);
     free(e->arena_memory);
     deflater_close(e->deflater);
     free(e->out);
@@ -427,7 +439,7 @@ static void on_service_time(lws_sorted_usec_list_t *timer)
     (void)timer;
 }
 
-void edge_wait(struct edge *e, uint64_t timeout_ms)
+static void serve(struct edge *e, uint64_t timeout_ms)
 {
     const uint64_t began = client_now_ms();
     timeout_ms = min_u64(timeout_ms, edge_http_look(e, began) - began);
@@ -454,6 +466,17 @@ void edge_wait(struct edge *e, uint64_t timeout_ms)
     }
 }
 
+uint64_t edge_wait(struct edge *e, uint64_t timeout_ms)
+{
+    e->input_us = 0;
+    edge_hangup_turn(e);
+    serve(e, e->backlogs.n > 0 ? 0 : timeout_ms);
+    const uint64_t read_us = e->input_us == 0 ? 0 : net_now_us() - e->input_us;
+    e->slice_us = max_u64(SLICE_MIN_US, (read_us + e->flush_us) / SLICE_PARTS);
+    edge_backlog_turn(e);
+    return e->slice_us;
+}
+
 void edge_wake(struct edge *e)
 {
     (void)eventfd_write(e->wake_fd, 1);
@@ -461,6 +484,7 @@ void edge_wake(struct edge *e)
 
 void edge_flush(struct edge *e)
 {
+    const uint64_t began_us = net_now_us();
     edge_api_flush(e);
     for (uint32_t i = 0; i < e->o.uplinks->n; i++) {
         struct hub *h = e->o.uplinks->all[i].hub;
@@ -471,6 +495,7 @@ void edge_flush(struct edge *e)
             }
         }
     }
+    e->flush_us = net_now_us() - began_us;
 }
 
 /* --- the rest ------------------------------------------------------------- */

@@ -11,7 +11,7 @@
  * that of its token's namespace with its hello (uplinks.h).
  *
  *   for (;;) {
- *       edge_wait(e, ms);     passes all input to the hub
+ *       edge_wait(e, ms);     passes input to the hub
  *       ... the cluster, other relays, hub_tick() ...
  *       edge_flush(e);        starts to write all output of the hub
  *   }
@@ -92,8 +92,11 @@ uint64_t edge_certificate_ends_s(const struct edge *e);
 /* Makes edge_wait() return when `fd` is readable. The edge neither reads nor
  * closes it. False: out of memory. */
 MUST_USE bool edge_watch_fd(struct edge *e, int fd);
-/* Handles input; waits for it at most timeout_ms. */
-void edge_wait(struct edge *e, uint64_t timeout_ms);
+/* Handles input; waits for it at most timeout_ms. Returns this turn's slice in
+ * us: how long each kind of work may take before the rest waits for the next
+ * turn. Reading and writing the sockets has no such limit. So the slice grows
+ * with their time, and busy sockets starve nothing. */
+uint64_t edge_wait(struct edge *e, uint64_t timeout_ms);
 /* Ends edge_wait(). Signal handlers may call it. */
 void edge_wake(struct edge *e);
 void edge_flush(struct edge *e);
@@ -110,6 +113,7 @@ struct edge_counts {
     uint64_t accepted, refused_origin, refused_rate, refused_busy;
     uint64_t refused_tls; /* handshakes, by either side */
     uint64_t refused_token, malformed, pages, bytes_in, bytes_out;
+    uint64_t delayed; /* messages that went to the backlog */
     uint64_t deflated, deflate_saved_bytes, inflated;
     uint64_t requests, requests_failed; /* of the backend's API */
 };

@@ -4,7 +4,9 @@
  *   edge_listen.c   new connections
  *   edge_admit.c    Origin, subprotocol, rate limits
  *   edge_socket.c   frames in and out
+ *   edge_backlog.c  messages that wait for a later turn
  *   edge_message.c  decoding and admission of messages
+ *   edge_hangup.c   the end of many connections at once
  *   edge_http.c     pages
  *   edge_api.c      POSTs: requests of the app's backend, and goodbyes
  *   edge_goodbye.c  a closing page's goodbye
@@ -15,8 +17,10 @@
 #include <libwebsockets.h>
 
 #include "proto/arena.h"
+#include "proto/heap.h"
 #include "relay/edge/deflate.h"
 #include "relay/edge/edge.h"
+#include "relay/edge/edge_queue.h"
 #include "relay/edge/rate.h"
 #include "transport/http/http_edge.h"
 #include "transport/list.h"
@@ -35,6 +39,7 @@ struct pieces {
     uint8_t data[];
 };
 
+struct backlog;
 struct edge_call;
 struct edge_page;
 struct held_part;
@@ -49,14 +54,17 @@ struct socket {
     bool deflate : 1; /* it has agreed on permessage-deflate */
     bool packed : 1;  /* the message that arrives is compressed */
     bool open : 1;    /* upgraded to a WebSocket, and counted */
+    bool slowed : 1;  /* its backlog is long */
     uint32_t token_s; /* when it sent its last token, in seconds */
     uint32_t address; /* a hash */
     char *origin;     /* of its page, for each token; NULL: a program */
     struct pieces *pieces;
-    struct list_node in_hellos; /* linked while `pieces` belong to its hello */
-    struct held_part *held;     /* messages that wait for their token's key */
-    struct edge_page *page;     /* HTTP: the answer being written */
-    struct edge_call *call;     /* HTTP: the POST that it answers */
+    struct list_node in_hellos;  /* linked while `pieces` belong to its hello */
+    struct list_node in_hangups; /* linked while its end waits for a turn */
+    struct backlog *backlog;     /* messages that wait for a later turn */
+    struct held_part *held;      /* messages that wait for their token's key */
+    struct edge_page *page;      /* HTTP: the answer being written */
+    struct edge_call *call;      /* HTTP: the POST that it answers */
 };
 
 /* The rate limit of one address or user. */
@@ -92,6 +100,9 @@ struct edge {
      * left */
     int spare_fd;
     uint64_t served_ms; /* when libwebsockets last checked its deadlines */
+    uint64_t input_us;  /* when this turn's input began; 0: none yet */
+    uint64_t flush_us;  /* how long the last edge_flush() took */
+    uint64_t slice_us;  /* see edge_wait() */
     bool draining;
     const struct token_keys *keys;
     struct lws **sockets; /* see edge_place() */
@@ -111,6 +122,12 @@ struct edge {
     /* connections whose messages wait for a key, oldest first */
     struct list held;
     uint64_t held_bytes;
+    struct heap backlogs; /* by when they are due on backlog_clock */
+    uint64_t backlog_clock;
+    uint64_t backlog_serial;
+    uint64_t backlog_bytes;
+    int hangups_fd;      /* an epoll instance */
+    struct list hangups; /* oldest first */
     uint32_t calls_n;    /* POSTs that were admitted and aren't answered yet */
     uint32_t goodbyes_n; /* the same for pages' goodbyes */
     struct list slow_pages;    /* pages whose clients have stopped reading */
@@ -180,6 +197,8 @@ int edge_socket_agree(struct socket *s, struct lws_process_html_args *answer);
 int edge_socket_open(struct edge *e, struct lws *wsi, struct socket *s);
 /* Moves a connection to another uplink's hub, before its hello. */
 void edge_socket_move(struct edge *e, struct socket *s, uint32_t uplink);
+/* Stops or resumes reading, as the backlog and the hang-ups need it. */
+void edge_socket_pace(const struct edge *e, const struct socket *s);
 int edge_socket_receive(struct edge *e, struct lws *wsi, struct socket *s,
                         struct bytes in);
 int edge_socket_write(struct edge *e, struct lws *wsi, struct socket *s);
@@ -188,11 +207,31 @@ int edge_socket_write(struct edge *e, struct lws *wsi, struct socket *s);
 void edge_socket_flush(struct edge *e, struct lws *wsi, struct socket *s);
 void edge_socket_closed(struct edge *e, struct socket *s);
 
+/* --- edge_backlog.c ------------------------------------------------------- */
+/* Passes a message to edge_message(), now or in a later turn. */
+void edge_backlog_put(struct edge *e, struct socket *s, struct bytes in);
+/* Takes over at least one message that came before those in the backlog. */
+void edge_backlog_put_first(struct edge *e, struct socket *s,
+                            struct edge_queue older);
+/* Passes on all of the connection's messages now. */
+void edge_backlog_finish(struct edge *e, struct socket *s);
+/* Passes on messages for one slice. Not for a callback of libwebsockets. */
+void edge_backlog_turn(struct edge *e);
+
+/* --- edge_hangup.c -------------------------------------------------------- */
+/* The kernel ends the watch when the descriptor is closed. */
+void edge_hangup_watch(const struct edge *e, struct lws *wsi, struct socket *s);
+/* Holds back all connections whose peers have hung up. */
+void edge_hangup_look(struct edge *e);
+/* Lets some of them end. */
+void edge_hangup_turn(struct edge *e);
+
 /* --- edge_message.c ------------------------------------------------------- */
 /* A close frame has room for a reason of 123 bytes (RFC 6455, 5.5.1), and
  * there's a NUL. */
 #define EDGE_REASON_BYTES 124
-void edge_message(struct edge *e, struct socket *s, struct bytes in);
+void edge_message(struct edge *e, struct socket *s, struct bytes in,
+                  struct edge_arrival arrival);
 /* Drops the connection's messages that wait for a key. */
 void edge_message_drop(struct edge *e, struct socket *s);
 

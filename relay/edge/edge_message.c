@@ -22,26 +22,18 @@
 /* for all waiting messages together */
 #define HELD_BYTES_MAX (16u << 20)
 
-struct message {
-    struct message *next;
-    uint64_t mark; /* token_source_mark() at arrival */
-    uint32_t n;
-    uint8_t data[];
-};
-
 /* The waiting messages of one connection. */
 struct held_part {
     struct list_node node;
     struct socket *socket;
-    struct message *first;
-    struct message *last;
+    struct edge_queue queue;
+    uint64_t bytes;
 };
 
 /* The message being handled. */
 struct taken_frame {
     struct bytes raw;
-    uint64_t mark;
-    bool again; /* it has waited before */
+    struct edge_arrival arrival;
     const Pb__TabFrame *frame;
 };
 
@@ -66,65 +58,50 @@ static bool is_open(const struct edge *e, const struct socket *s)
 /* --- waiting for keys ----------------------------------------------------- */
 
 /* False: no room. */
-static bool hold(struct edge *e, struct socket *s, struct bytes in,
-                 uint64_t mark)
+static bool hold(struct edge *e, struct socket *s, const struct taken_frame *t)
 {
-    if (e->held_bytes + in.n > HELD_BYTES_MAX) {
-        return false;
-    }
-    struct message *m = malloc(sizeof *m + in.n);
-    struct held_part *h = s->held == NULL ? calloc(1, sizeof *h) : s->held;
-    if (m == NULL || h == NULL) {
-        free(m);
-        if (s->held == NULL) {
-            free(h);
-        }
+    if (e->held_bytes + t->raw.n > HELD_BYTES_MAX) {
         return false;
     }
     if (s->held == NULL) {
-        h->socket = s;
-        s->held = h;
-        list_append(&e->held, &h->node);
+        s->held = calloc(1, sizeof *s->held);
+        ASSERT(s->held != NULL);
+        s->held->socket = s;
+        list_append(&e->held, &s->held->node);
     }
-    m->next = NULL;
-    m->mark = mark;
-    m->n = (uint32_t)in.n;
-    memcpy(m->data, in.data, in.n);
-    if (h->first == NULL) {
-        h->first = m;
-    } else {
-        h->last->next = m;
-    }
-    h->last = m;
-    e->held_bytes += in.n;
+    edge_queue_put(&s->held->queue, t->raw,
+                   (struct edge_arrival){t->arrival.mark, true});
+    s->held->bytes += t->raw.n;
+    e->held_bytes += t->raw.n;
     return true;
 }
 
-/* Removes the oldest message; the caller frees it. NULL: none left. */
-static struct message *next_of(struct edge *e, struct held_part *h)
+/* The caller gets the messages. */
+static struct edge_queue release(struct edge *e, struct socket *s)
 {
-    struct message *m = h->first;
-    if (m != NULL) {
-        h->first = m->next;
-        e->held_bytes -= m->n;
-    }
-    return m;
-}
-
-static void free_held(struct edge *e, struct held_part *h)
-{
-    for (struct message *m = next_of(e, h); m != NULL; m = next_of(e, h)) {
-        free(m);
-    }
-    list_remove(&h->node);
-    free(h);
+    const struct edge_queue queue = s->held->queue;
+    e->held_bytes -= s->held->bytes;
+    list_remove(&s->held->node);
+    free(s->held);
+    s->held = NULL;
+    return queue;
 }
 
 void edge_message_drop(struct edge *e, struct socket *s)
 {
-    if (s->held != NULL) {
-        free_held(e, s->held);
-        s->held = NULL;
+    struct edge_queue queue =
+        s->held == NULL ? (struct edge_queue){0} : release(e, s);
+    while (queue.first != NULL) {
+        free(edge_queue_take(&queue));
+    }
+}
+
+void edge_retry(struct edge *e)
+{
+    for (struct list_node *node = list_first(&e->held); node != NULL;
+         node = list_first(&e->held)) {
+        struct socket *s = LIST_OWNER(node, struct held_part, node)->socket;
+        edge_backlog_put_first(e, s, release(e, s));
     }
 }
 
@@ -155,10 +132,10 @@ static bool waits_for_key(struct edge *e, struct socket *s,
                           const struct taken_frame *t,
                           const struct token_refusal *why)
 {
-    const enum token_ask ask = why->newer_key
-                                   ? token_source_ask(e->o.source, t->mark)
-                                   : TOKEN_ASK_NONE;
-    if (ask == TOKEN_ASK_WAIT && hold(e, s, t->raw, t->mark)) {
+    const enum token_ask ask =
+        why->newer_key ? token_source_ask(e->o.source, t->arrival.mark)
+                       : TOKEN_ASK_NONE;
+    if (ask == TOKEN_ASK_WAIT && hold(e, s, t)) {
         return true;
     }
     if (ask == TOKEN_ASK_NONE) {
@@ -188,7 +165,8 @@ static bool check_token(struct edge *e, struct socket *s,
                "a connection has one hello");
         return false;
     }
-    if (s->token_s != 0 && !t->again && now_s - s->token_s < TOKEN_SECONDS) {
+    if (s->token_s != 0 && !t->arrival.again &&
+        now_s - s->token_s < TOKEN_SECONDS) {
         refuse(e, s, PB__CLOSE_CODE__CLOSE_RATE, "too many tokens at once");
         return false;
     }
@@ -277,7 +255,7 @@ static void take(struct edge *e, struct socket *s, struct taken_frame *t)
     struct token_grant grant;
     if (s->held != NULL && s->token_s == 0) {
         /* Its hello still waits. */
-        if (!hold(e, s, t->raw, t->mark)) {
+        if (!hold(e, s, t)) {
             refuse(e, s, PB__CLOSE_CODE__CLOSE_BUSY,
                    "too many messages wait for new keys: try again later");
         }
@@ -300,39 +278,11 @@ static void take(struct edge *e, struct socket *s, struct taken_frame *t)
     }
 }
 
-void edge_message(struct edge *e, struct socket *s, struct bytes in)
+void edge_message(struct edge *e, struct socket *s, struct bytes in,
+                  struct edge_arrival arrival)
 {
-    struct taken_frame t = {.raw = in, .mark = token_source_mark(e->o.source)};
-    take(e, s, &t);
-}
-
-/* Handles the messages from the start; some may have to wait again. */
-static void take_held(struct edge *e, struct held_part *h)
-{
-    struct socket *s = h->socket;
-    s->held = NULL;
-    for (struct message *m = next_of(e, h); m != NULL; m = next_of(e, h)) {
-        struct taken_frame t = {{m->data, m->n}, m->mark, true, NULL};
-        if (is_open(e, s)) {
-            take(e, s, &t);
-        }
-        free(m);
-    }
-    free_held(e, h);
-}
-
-void edge_retry(struct edge *e)
-{
-    struct list waiting;
-    list_init(&waiting);
-    for (struct list_node *node = list_first(&e->held); node != NULL;
-         node = list_first(&e->held)) {
-        list_remove(node);
-        list_append(&waiting, node);
-    }
-    for (struct list_node *node = list_first(&waiting); node != NULL;
-         node = list_first(&waiting)) {
-        list_remove(node);
-        take_held(e, LIST_OWNER(node, struct held_part, node));
+    struct taken_frame t = {.raw = in, .arrival = arrival};
+    if (is_open(e, s)) {
+        take(e, s, &t);
     }
 }

@@ -76,6 +76,7 @@ int edge_socket_open(struct edge *e, struct lws *wsi, struct socket *s)
     e->connections++;
     e->silent++;
     s->conn = c;
+    edge_hangup_watch(e, wsi, s);
     return 0;
 }
 
@@ -97,6 +98,12 @@ void edge_socket_move(struct edge *e, struct socket *s, uint32_t uplink)
 
 /* --- input ---------------------------------------------------------------- */
 
+void edge_socket_pace(const struct edge *e, const struct socket *s)
+{
+    (void)lws_rx_flow_control(*edge_place(e, s->uplink, s->conn),
+                              !s->slowed && !list_is_in(&s->in_hangups));
+}
+
 static uint64_t *budget_of(struct edge *e, const struct socket *s)
 {
     return list_is_in(&s->in_hellos) ? &e->hellos_bytes : &e->pieces_bytes;
@@ -114,11 +121,19 @@ static void drop_pieces(struct edge *e, struct socket *s)
     list_remove(&s->in_hellos);
 }
 
+/* The messages before the refused one count. */
+static void refuse(struct edge *e, struct socket *s, Pb__CloseCode code,
+                   const char *why)
+{
+    edge_backlog_finish(e, s);
+    hub_close_connection(edge_hub(e, s), s->conn, code, why);
+}
+
 static void refuse_pieces(struct edge *e, struct socket *s)
 {
     drop_pieces(e, s);
-    hub_close_connection(edge_hub(e, s), s->conn, PB__CLOSE_CODE__CLOSE_BUSY,
-                         "too many messages are on their way at once");
+    refuse(e, s, PB__CLOSE_CODE__CLOSE_BUSY,
+           "too many messages are on their way at once");
 }
 
 /* Reserves room for n more bytes; closes the oldest incomplete hellos for that.
@@ -177,13 +192,12 @@ static size_t frame_max(const struct socket *s)
     return s->json ? EDGE_JSON_FRAME_MAX : EDGE_FRAME_MAX;
 }
 
-static void refuse_large(struct edge *e, const struct socket *s)
+static void refuse_large(struct edge *e, struct socket *s)
 {
     char why[64];
     (void)snprintf(why, sizeof why, "a message has at most %zu bytes",
                    frame_max(s));
-    hub_close_connection(edge_hub(e, s), s->conn, PB__CLOSE_CODE__CLOSE_LARGE,
-                         why);
+    refuse(e, s, PB__CLOSE_CODE__CLOSE_LARGE, why);
 }
 
 static void take_whole(struct edge *e, struct socket *s, struct bytes in)
@@ -192,17 +206,16 @@ static void take_whole(struct edge *e, struct socket *s, struct bytes in)
     switch (s->packed ? deflater_unpack(e->deflater, in, frame_max(s), &in)
                       : INFLATED) {
     case INFLATED:
-        edge_message(e, s, in);
+        edge_backlog_put(e, s, in);
         break;
     case INFLATED_TOO_LONG:
         refuse_large(e, s);
         break;
     case INFLATED_MALFORMED:
         e->counts.malformed++;
-        hub_close_connection(edge_hub(e, s), s->conn,
-                             PB__CLOSE_CODE__CLOSE_PROTOCOL,
-                             "expected a message that is compressed by itself "
-                             "(client_no_context_takeover)");
+        refuse(e, s, PB__CLOSE_CODE__CLOSE_PROTOCOL,
+               "expected a message that is compressed by itself "
+               "(client_no_context_takeover)");
         break;
     }
 }
@@ -219,10 +232,9 @@ int edge_socket_receive(struct edge *e, struct lws *wsi, struct socket *s,
         return 0;
     }
     if ((lws_frame_is_binary(wsi) != 0) == s->json) {
-        hub_close_connection(edge_hub(e, s), s->conn,
-                             PB__CLOSE_CODE__CLOSE_PROTOCOL,
-                             s->json ? "expected JSON in text frames"
-                                     : "expected binary frames");
+        refuse(e, s, PB__CLOSE_CODE__CLOSE_PROTOCOL,
+               s->json ? "expected JSON in text frames"
+                       : "expected binary frames");
         return 0;
     }
     if (s->pieces == NULL) {
@@ -456,10 +468,15 @@ void edge_socket_flush(struct edge *e, struct lws *wsi, struct socket *s)
 
 void edge_socket_closed(struct edge *e, struct socket *s)
 {
+    edge_backlog_finish(e, s); /* the last one may be a tab's goodbye */
     drop_pieces(e, s);
     edge_message_drop(e, s);
     free(s->origin);
     s->origin = NULL;
+    if (list_is_in(&s->in_hangups)) {
+        list_remove(&s->in_hangups);
+        edge_socket_pace(e, s);
+    }
     if (s->conn != 0) {
         *edge_place(e, s->uplink, s->conn) = NULL;
         e->connections--;

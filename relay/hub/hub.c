@@ -13,6 +13,10 @@
 /* the time in which clients of a relay without the cluster spread to others */
 #define ELSEWHERE_MIN_MS 2000u
 #define ELSEWHERE_MAX_MS 60000u
+/* The work of one tick, in timers. A connection's timer also counts for each of
+ * its tabs, and for closing it. */
+#define TICK_WORK_MAX 128u
+#define CLOSE_WORK    8u
 /* the object that has the timer */
 #define OF_TIMER(type, item)                                                   \
     ((type *)(void *)((char *)(item).place - offsetof(type, timer)))
@@ -256,14 +260,24 @@ uint64_t hub_wall_ms(const struct hub *h)
 
 /* --- time ----------------------------------------------------------------- */
 
+/* Returns the work beyond that of a timer. */
+static uint32_t serve_conn(struct hub *h, struct browser_conn *c)
+{
+    const uint32_t tabs_n = c->tabs_n;
+    hub_conn_due(h, c);
+    return tabs_n + (c->closing != PB__CLOSE_CODE__CLOSE_NONE ? CLOSE_WORK : 0);
+}
+
 uint64_t hub_tick(struct hub *h, uint64_t now_ms)
 {
     h->now_ms = now_ms;
     struct heap_item timer;
-    while (heap_take(&h->timers, now_ms, &timer)) {
+    for (uint32_t work = 0;
+         work < TICK_WORK_MAX && heap_take(&h->timers, now_ms, &timer);
+         work++) {
         switch ((enum hub_timer)timer.id) {
         case HUB_TIMER_CONN:
-            hub_conn_due(h, OF_TIMER(struct browser_conn, timer));
+            work += serve_conn(h, OF_TIMER(struct browser_conn, timer));
             break;
         case HUB_TIMER_TAB:
             hub_tab_due(h, OF_TIMER(struct tab, timer));

@@ -206,7 +206,8 @@ struct hub_posted {
 bool hub_next_posted(struct hub *h, struct hub_posted *out);
 
 /* --- time ----------------------------------------------------------------- */
-/* Returns the latest time for the next call. */
+/* Does a limited part of the work that is due. Returns the latest time for the
+ * next call: at most now_ms if more is due. */
 uint64_t hub_tick(struct hub *h, uint64_t now_ms);
 /* True once after work began to wait for room in a queue. Writing the frames
  * may make room, so the next turn should follow without a wait. */

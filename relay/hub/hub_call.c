@@ -11,6 +11,8 @@
 /* sessions opened, changed or closed at once; one if the cluster doesn't
  * answer */
 #define JOBS_OUT_MAX 2048
+/* The same for one user: others wait for these calls and their events. */
+#define USER_JOBS_OUT_MAX 64
 /* reads, and writes, of shared data at once; each can have a page of memory */
 #define LANE_OUT_MAX 256
 /* The cluster takes a relay's commands in order, so each one waits for the
@@ -154,6 +156,15 @@ void hub_correlate(const struct hub *h, struct tab *t)
     }
 }
 
+/* Gives the user a turn if it has a job and may start it. */
+static void offer_turn(struct hub *h, struct hub_room *user)
+{
+    if (user->jobs_first != NULL && user->jobs_out < USER_JOBS_OUT_MAX &&
+        !list_is_in(&user->in_turns)) {
+        list_append(&h->job_turns, &user->in_turns);
+    }
+}
+
 void hub_job(struct hub *h, struct tab *t)
 {
     enum hub_call_type type;
@@ -171,13 +182,10 @@ void hub_job(struct hub *h, struct tab *t)
     t->queued = true;
     t->job_next = NULL;
     struct hub_room *user = t->user;
-    if (user->jobs_first == NULL) {
-        user->jobs_first = t;
-        list_append(&h->job_turns, &user->in_turns);
-    } else {
-        user->jobs_last->job_next = t;
-    }
+    *(user->jobs_first == NULL ? &user->jobs_first
+                               : &user->jobs_last->job_next) = t;
     user->jobs_last = t;
+    offer_turn(h, user);
     h->jobs_n++;
 }
 
@@ -240,6 +248,7 @@ static void fill_job(struct hub *h, struct tab *t, enum hub_call_type type,
     t->correlation.known = false;
     t->call = c->tag;
     h->jobs_out++;
+    t->user->jobs_out++;
     map_put(&h->calls, c->tag, c);
     fill(h, c, out);
     out->scope = (struct baton_scope){t->device->room->ns->name,
@@ -283,9 +292,6 @@ static struct tab *take_job(struct hub *h)
     struct tab *t = user->jobs_first;
     user->jobs_first = t->job_next;
     list_remove(first);
-    if (user->jobs_first != NULL) {
-        list_append(&h->job_turns, first);
-    }
     h->jobs_n--;
     t->queued = false;
     return t;
@@ -357,12 +363,16 @@ bool hub_next_call(struct hub *h, struct hub_call *out)
         fill(h, c, out);
         return true;
     }
-    while (h->jobs_n > 0 && may_start_job(h)) {
+    while (list_first(&h->job_turns) != NULL && may_start_job(h)) {
         struct tab *t = take_job(h);
         enum hub_call_type type;
-        if (hub_session_next(h, t, &type)) {
+        const bool calls = hub_session_next(h, t, &type);
+        if (calls) {
             h->counts.calls++;
             fill_job(h, t, type, out);
+        }
+        offer_turn(h, t->user);
+        if (calls) {
             return true;
         }
         hub_session_doubt(h, t);
@@ -444,6 +454,8 @@ void hub_done(struct hub *h, const struct baton_event *e,
         }
         t->call = 0;
         h->jobs_out--;
+        t->user->jobs_out--;
+        offer_turn(h, t->user);
         hub_session_done(h, t, c, e->reply);
         hub_call_free(h, c);
         return;

@@ -28,7 +28,8 @@ static void check_tab(const struct hub *h, const struct tab *t)
     ASSERT((t->timer != 0) == (t->wanted && t->conn == NULL));
     enum hub_call_type type;
     ASSERT_IMPLIES(hub_session_next(h, t, &type), t->queued);
-    ASSERT_IMPLIES(t->queued, list_is_in(&t->user->in_turns));
+    ASSERT_IMPLIES(t->queued,
+                   list_is_in(&t->user->in_turns) || t->user->jobs_out > 0);
     if (t->call != 0) {
         const struct pending_call *c = map_get(&h->calls, t->call);
         ASSERT(c != NULL && c->tab == t);
@@ -40,11 +41,14 @@ static void check_tab(const struct hub *h, const struct tab *t)
 static uint32_t check_device(const struct hub *h, const struct hub_device *d)
 {
     uint32_t n = 0;
+    uint32_t left_n = 0;
     for (const struct tab *t = d->tabs; t != NULL; t = t->device_next) {
         ASSERT(t->device == d);
         check_tab(h, t);
         n += t->conn != NULL;
+        left_n += !t->wanted;
     }
+    ASSERT(left_n == d->left_n);
     ASSERT(d->tabs != NULL || d->conns_n > 0);
     return n;
 }

@@ -28,9 +28,11 @@ struct hub_room {
     struct browser_conn *conns;
     struct tab *jobs_first; /* the user's tabs whose session needs a call */
     struct tab *jobs_last;
-    struct list_node in_turns; /* in the hub's `job_turns`, while it has jobs */
-    uint64_t writes_bytes;     /* of its writers */
-    uint32_t timer;            /* until then, presence changes are delayed */
+    struct list_node
+        in_turns; /* in the hub's `job_turns`, while it may start a job */
+    uint32_t jobs_out;
+    uint64_t writes_bytes; /* of its writers */
+    uint32_t timer;        /* until then, presence changes are delayed */
     /* rate limit; an empty room stays until this has recovered */
     rate_mark paid;
     uint32_t conns_n;
@@ -46,6 +48,7 @@ struct hub_device {
     uint64_t hash;         /* of the room and the name */
     struct hub_room *room; /* a reference */
     struct tab *tabs;
+    uint32_t left_n; /* of its tabs: those that aren't `wanted` */
     uint32_t conns_n;
     uint32_t timer;  /* without a connection: until it counts as gone */
     uint64_t number; /* of the last presence sent; 0: none */

@@ -24,6 +24,9 @@
  * yet. */
 static bool must_wait(const struct tab *t)
 {
+    if (t->device->left_n == 0) {
+        return false;
+    }
     for (const struct tab *o = t->device->tabs; o != NULL; o = o->device_next) {
         if (o != t && !o->wanted && strcmp(o->name, t->name) == 0) {
             return true;

@@ -63,6 +63,7 @@ void hub_tab_free_if_idle(struct hub *h, struct tab *t)
         at = &(*at)->device_next;
     }
     *at = t->device_next;
+    d->left_n--;
     for (struct tab *o = d->tabs; o != NULL; o = o->device_next) {
         if (o->wanted && strcmp(o->name, t->name) == 0) {
             hub_job(h, o);
@@ -92,6 +93,7 @@ void hub_tab_leave(struct hub *h, struct tab *t, struct bytes state)
     heap_drop(&h->timers, &t->timer);
     hub_lead_forget(t);
     t->wanted = false;
+    t->device->left_n++;
     set_state(t, state);
     hub_tab_free_if_idle(h, t);
 }

@@ -1,5 +1,5 @@
 /* hub_fair_test.c - tests that one user's load doesn't delay another user's
- * calls to the cluster. */
+ * calls to the cluster, and that a tick's work is limited. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -95,6 +95,15 @@ static void connect_alice(struct kit *k, const char *tab)
 
 static const struct kit_hello bob = {"bob", "phone", "app", 0};
 
+static void answer(struct kit *k, uint64_t tag)
+{
+    struct baton_reply reply = {.status = BATON_OK, .id = ++k->revision};
+    const struct baton_event e = {
+        .type = BATON_DONE, .tag = tag, .reply = &reply};
+    hub_event(k->hub, &e, NULL, k->now_ms);
+    kit_turn(k);
+}
+
 static void users_take_turns(void **state)
 {
     struct kit *k = *state;
@@ -107,7 +116,8 @@ static void users_take_turns(void **state)
     assert_int_equal(calls_before_bob(g), 1);
 }
 
-/* Each slot is a group of its own in the cluster. */
+/* Each slot is a group of its own in the cluster. Later calls of others wait
+ * for those that are out, so a user has few. */
 static void contenders_share_their_users_turn(void **state)
 {
     struct kit *k = *state;
@@ -132,8 +142,40 @@ static void contenders_share_their_users_turn(void **state)
     }
     (void)kit_hello(k, &bob);
     kit_turn(k);
-    assert_int_equal(g->n, 257);
+    assert_int_equal(g->n, 64 + 1);
     assert_int_equal(calls_before_bob(g), 1);
+    for (uint32_t i = 0; i < g->n; i++) {
+        answer(k, g->calls[i].tag);
+    }
+    assert_int_equal(g->n, 256 + 1);
+}
+
+/* --- timers --------------------------------------------------------------- */
+
+static uint32_t closing_n(const struct kit *k)
+{
+    uint32_t n = 0;
+    for (hub_conn c = 1; c <= DEVICES; c++) {
+        const char *why = NULL;
+        n += hub_closing(k->hub, c, &why) == PB__CLOSE_CODE__CLOSE_NO_HELLO;
+    }
+    return n;
+}
+
+static void a_tick_closes_few_connections(void **state)
+{
+    struct kit *k = *state;
+    for (hub_conn c = 1; c <= DEVICES; c++) {
+        assert_int_equal(hub_connect(k->hub, k->now_ms), c);
+    }
+    k->now_ms += 60000;
+    assert_true(hub_tick(k->hub, k->now_ms) <= k->now_ms);
+    assert_in_range(closing_n(k), 1, DEVICES / 2);
+    for (uint32_t i = 0; i < DEVICES; i++) {
+        (void)hub_tick(k->hub, k->now_ms);
+    }
+    assert_int_equal(closing_n(k), DEVICES);
+    assert_true(hub_tick(k->hub, k->now_ms) > k->now_ms);
 }
 
 /* --- writes --------------------------------------------------------------- */
@@ -156,15 +198,6 @@ static struct bytes large(void)
 {
     static const uint8_t zeros[HUB_DATA_BYTES_MAX];
     return (struct bytes){zeros, sizeof zeros};
-}
-
-static void answer(struct kit *k, uint64_t tag)
-{
-    struct baton_reply reply = {.status = BATON_OK, .id = ++k->revision};
-    const struct baton_event e = {
-        .type = BATON_DONE, .tag = tag, .reply = &reply};
-    hub_event(k->hub, &e, NULL, k->now_ms);
-    kit_turn(k);
 }
 
 /* The cluster takes a relay's writes in order, so a write waits for all bytes
@@ -217,6 +250,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         FLOW(users_take_turns),
         FLOW(contenders_share_their_users_turn),
+        FLOW(a_tick_closes_few_connections),
         FLOW(small_writes_pass_large_ones),
         FLOW(one_user_leaves_room_for_writes),
     };

@@ -64,7 +64,7 @@ void kit_turn(struct kit *k)
                 kit_cluster_call(k, &call);
             }
         }
-        (void)hub_tick(k->hub, k->now_ms);
+        any = hub_tick(k->hub, k->now_ms) <= k->now_ms || any;
         hub_check(k->hub);
         read_all(k);
     }

@@ -4,16 +4,21 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
 #include "client/client.h"
+#include "client/system.h"
 #include "relay/cluster.h"
+#include "relay/hub/hub_state.h"
 #include "tests/unit/hub_kit.h"
 
-#define ROWS 20000
+#define ROWS       20000
+#define HOUR_MS    3600000u
+#define ENDLESS_US (1000ull * HOUR_MS)
 
 /* Returns the listening socket. */
 static int open_silent_node(char out_address[32])
@@ -64,44 +69,127 @@ static uint32_t events_n(struct baton *b)
     return n;
 }
 
+struct rig {
+    struct kit k;
+    int node;
+    struct cluster_options o;
+    struct cluster *c;
+};
+
+/* Without a slice, a turn takes one event of each client. */
+static void turn(const struct rig *r, uint64_t slice_us)
+{
+    cluster_take(r->c, (struct relay_turn){r->k.now_ms, slice_us});
+}
+
+static int set_up(void **state)
+{
+    struct rig *r = calloc(1, sizeof *r);
+    char address[32];
+    assert_non_null(r);
+    r->node = open_silent_node(address);
+    kit_open(&r->k, &(struct hub_options){.connections_max = 1});
+    r->o = (struct cluster_options){.baton = open_client(address),
+                                    .watcher = open_client(address),
+                                    .hub = r->k.hub};
+    r->c = cluster_open(&r->o);
+    *state = r;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    struct rig *r = *state;
+    cluster_close(r->c);
+    (void)baton_close(r->o.baton, BATON_LEAVE_ABANDON, 0);
+    (void)baton_close(r->o.watcher, BATON_LEAVE_ABANDON, 0);
+    kit_close(&r->k);
+    (void)close(r->node);
+    free(r);
+    return 0;
+}
+
 /* Answers, grants and news of the lease share a queue. */
 static void a_namespaces_state_delays_no_answer(void **state)
 {
-    (void)state;
-    static struct kit k;
-    char address[32];
-    const int node = open_silent_node(address);
-    kit_open(&k, &(struct hub_options){.connections_max = 1});
-    const struct cluster_options o = {.baton = open_client(address),
-                                      .watcher = open_client(address),
-                                      .hub = k.hub};
-    struct cluster *c = cluster_open(&o);
-    (void)kit_hello(&k, &(struct kit_hello){"alice", "laptop", NULL, 0});
-    cluster_turn(c, k.now_ms);
-    assert_int_equal(o.baton->watchers_n + o.watcher->watchers_n, 1);
-    struct baton *watching = o.baton->watchers_n > 0 ? o.baton : o.watcher;
+    struct rig *r = *state;
+    (void)kit_hello(&r->k, &(struct kit_hello){"alice", "laptop", NULL, 0});
+    turn(r, 0);
+    assert_int_equal(r->o.baton->watchers_n + r->o.watcher->watchers_n, 1);
+    struct baton *watching =
+        r->o.baton->watchers_n > 0 ? r->o.baton : r->o.watcher;
     push_rows(watching);
     struct event_node *lease = event_make(BATON_LEASE_OPENED);
     lease->event.session = 7;
-    push(o.baton, lease);
-    cluster_turn(c, k.now_ms);
-    assert_int_equal(cluster_lease(c), 7);
-    assert_in_range(events_n(watching), ROWS * 9 / 10, ROWS - 1);
-    for (int i = 0; i < ROWS / 100; i++) {
-        cluster_turn(c, k.now_ms);
-    }
+    push(r->o.baton, lease);
+    turn(r, 0);
+    assert_int_equal(cluster_lease(r->c), 7);
+    assert_int_equal(events_n(watching), ROWS - 1);
+    turn(r, ENDLESS_US);
     assert_int_equal(events_n(watching), 0);
-    cluster_close(c);
-    (void)baton_close(o.baton, BATON_LEAVE_ABANDON, 0);
-    (void)baton_close(o.watcher, BATON_LEAVE_ABANDON, 0);
-    kit_close(&k);
-    (void)close(node);
+}
+
+static void push_some(const struct rig *r, enum baton_event_type type, int n)
+{
+    for (int i = 0; i < n; i++) {
+        push(r->o.baton, event_make(type));
+    }
+}
+
+static void set_right(const struct rig *r, uint64_t ms)
+{
+    r->o.baton->deadline_ms = client_now_ms() + ms;
+}
+
+static uint64_t hubs_right_ms(const struct rig *r)
+{
+    return r->k.hub->right_until_ms - r->k.now_ms;
+}
+
+/* Tabs of the old lease would lead under the new lease's right, beside their
+ * successors, until the hub gets the events that end their sessions. */
+static void a_new_right_waits_for_the_events_before_it(void **state)
+{
+    const struct rig *r = *state;
+    set_right(r, HOUR_MS);
+    turn(r, 0);
+    assert_true(hubs_right_ms(r) > 0);
+    push_some(r, BATON_LEASE_ENDED, 1);
+    push_some(r, BATON_SESSION_CLOSED, 100);
+    push_some(r, BATON_LEASE_OPENED, 1);
+    set_right(r, 2 * HOUR_MS);
+    for (int i = 0; i < 101; i++) {
+        turn(r, 0);
+        assert_int_equal(hubs_right_ms(r), 0);
+    }
+    turn(r, 0);
+    assert_true(hubs_right_ms(r) > HOUR_MS);
+}
+
+static void renewals_pass_a_queue_that_never_empties(void **state)
+{
+    const struct rig *r = *state;
+    push_some(r, BATON_SESSION_CLOSED, 10);
+    for (uint64_t hours = 1; hours < 4; hours++) {
+        set_right(r, hours * HOUR_MS);
+        for (int i = 0; i < 25; i++) {
+            push_some(r, BATON_SESSION_CLOSED, 1);
+            turn(r, 0);
+        }
+        assert_true(hubs_right_ms(r) > (hours - 1) * HOUR_MS);
+    }
+    set_right(r, 0);
+    turn(r, 0);
+    assert_int_equal(hubs_right_ms(r), 0);
 }
 
 int main(void)
 {
+#define FLOW(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_namespaces_state_delays_no_answer),
+        FLOW(a_namespaces_state_delays_no_answer),
+        FLOW(a_new_right_waits_for_the_events_before_it),
+        FLOW(renewals_pass_a_queue_that_never_empties),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

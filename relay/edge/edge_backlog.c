@@ -1,0 +1,144 @@
+/* Keeps a turn short when many messages arrive together. After the turn's slice
+ * for input, further messages wait here, and later turns take them.
+ *
+ *   alice  [hello with 256 slots.............]
+ *   bob    [send][send][send][send]                 fair by bytes: carol first,
+ *   carol  [echo]                                   alice last
+ *
+ * This is fair queueing. The clock advances as if all waiting connections were
+ * served at once, byte by byte. A connection is due when its first message
+ * would be complete. So a short request passes thousands of hellos, and each
+ * message is due in the end. A connection's messages stay in order.
+ *
+ * The relay doesn't read from a connection with a long backlog, so that TCP
+ * slows its client. */
+#include <stdlib.h>
+
+#include "relay/edge/edge_inner.h"
+#include "transport/net.h"
+
+#define BACKLOG_BYTES_MAX (16u << 20) /* of all connections */
+#define SLOWED_MESSAGES   8
+/* The clock counts fractions of a byte, since many connections share one. */
+#define TICKS_A_BYTE 65536u
+
+struct backlog {
+    struct socket *socket;
+    struct edge_queue queue;
+    uint32_t place; /* in e->backlogs */
+};
+
+static struct backlog *backlog_at(const struct edge *e, uint32_t place)
+{
+    char *member = (char *)e->backlogs.items[place].place;
+    return (struct backlog *)(void *)(member - offsetof(struct backlog, place));
+}
+
+static uint64_t ticks_of(const struct edge_waiting *m)
+{
+    return (sizeof *m + m->n) * TICKS_A_BYTE;
+}
+
+/* Equal messages are taken in the order of their arrival. */
+static void schedule(struct edge *e, struct backlog *b)
+{
+    e->backlog_serial++;
+    heap_put(&e->backlogs,
+             (struct heap_item){e->backlog_clock + ticks_of(b->queue.first),
+                                e->backlog_serial, &b->place});
+}
+
+static void set_slowed(const struct edge *e, struct socket *s, bool slowed)
+{
+    if (s->slowed != slowed) {
+        s->slowed = slowed;
+        edge_socket_pace(e, s);
+    }
+}
+
+/* Handles the connection's first message. */
+static void take_first(struct edge *e, struct socket *s)
+{
+    struct backlog *b = s->backlog;
+    struct edge_waiting *m = edge_queue_take(&b->queue);
+    e->backlog_bytes -= m->n;
+    if (b->queue.first != NULL) {
+        schedule(e, b);
+    } else {
+        set_slowed(e, s, false);
+        heap_drop(&e->backlogs, &b->place);
+        free(b);
+        s->backlog = NULL;
+    }
+    edge_message(e, s, (struct bytes){m->data, m->n}, m->arrival);
+    free(m);
+}
+
+void edge_backlog_finish(struct edge *e, struct socket *s)
+{
+    while (s->backlog != NULL) {
+        take_first(e, s);
+    }
+}
+
+static struct backlog *backlog_of(struct socket *s)
+{
+    if (s->backlog == NULL) {
+        s->backlog = calloc(1, sizeof *s->backlog);
+        ASSERT(s->backlog != NULL);
+        s->backlog->socket = s;
+    }
+    return s->backlog;
+}
+
+void edge_backlog_put(struct edge *e, struct socket *s, struct bytes in)
+{
+    const struct edge_arrival arrival = {token_source_mark(e->o.source), false};
+    const bool waits =
+        s->backlog != NULL || net_now_us() >= e->input_us + e->slice_us;
+    if (waits && e->backlog_bytes + in.n <= BACKLOG_BYTES_MAX) {
+        struct backlog *b = backlog_of(s);
+        edge_queue_put(&b->queue, in, arrival);
+        e->backlog_bytes += in.n;
+        e->counts.delayed++;
+        if (b->place == 0) {
+            schedule(e, b);
+        }
+        return;
+    }
+    edge_backlog_finish(e, s);
+    edge_message(e, s, in, arrival);
+}
+
+void edge_backlog_put_first(struct edge *e, struct socket *s,
+                            struct edge_queue older)
+{
+    struct backlog *b = backlog_of(s);
+    for (struct edge_waiting *m = older.first; m != NULL; m = m->next) {
+        e->backlog_bytes += m->n;
+    }
+    older.last->next = b->queue.first;
+    older.last = b->queue.first != NULL ? b->queue.last : older.last;
+    older.n += b->queue.n;
+    b->queue = older;
+    schedule(e, b);
+}
+
+void edge_backlog_turn(struct edge *e)
+{
+    const uint64_t until_us = net_now_us() + e->slice_us;
+    for (bool more = e->backlogs.n > 0; more;
+         more = e->backlogs.n > 0 && net_now_us() < until_us) {
+        const uint64_t ticks = heap_at(&e->backlogs, 1) - e->backlog_clock;
+        e->backlog_clock += ticks / e->backlogs.n;
+        take_first(e, backlog_at(e, 1)->socket);
+    }
+    /* Inside a callback, libwebsockets would keep the bytes that it has read,
+     * and with libev not pass them on until more arrive. */
+    for (uint32_t i = 1; i <= e->backlogs.n; i++) {
+        const struct backlog *b = backlog_at(e, i);
+        if (b->queue.n >= SLOWED_MESSAGES) {
+            set_slowed(e, b->socket, true);
+        }
+    }
+}

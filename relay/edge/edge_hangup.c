@@ -1,0 +1,48 @@
+/* Spreads the end of many connections over turns. When a proxy stops, thousands
+ * end in the same moment. Each takes libwebsockets 50 us or more, because
+ * Debian's build searches its whole table of descriptors.
+ *
+ * An epoll instance of our own reports only connections whose peer has hung up.
+ * Whenever one ends, the relay stops reading from the others, which hides them
+ * from libwebsockets. Each turn then lets it see a few. Their unread messages
+ * stay in the kernel until then. */
+#include <sys/epoll.h>
+
+#include "relay/edge/edge_inner.h"
+
+#define HANGUP_US 64 /* of the slice, for each */
+#define EVENTS_N  256
+
+void edge_hangup_watch(const struct edge *e, struct lws *wsi, struct socket *s)
+{
+    struct epoll_event event = {EPOLLRDHUP | EPOLLONESHOT, {.ptr = s}};
+    /* After a failure, this connection ends without a wait. */
+    (void)epoll_ctl(e->hangups_fd, EPOLL_CTL_ADD, lws_get_socket_fd(wsi),
+                    &event);
+}
+
+void edge_hangup_look(struct edge *e)
+{
+    struct epoll_event events[EVENTS_N];
+    for (int n = EVENTS_N; n == EVENTS_N;) {
+        n = epoll_wait(e->hangups_fd, events, EVENTS_N, 0);
+        for (int i = 0; i < n; i++) {
+            struct socket *s = events[i].data.ptr;
+            if (s->conn != 0) {
+                list_append(&e->hangups, &s->in_hangups);
+                edge_socket_pace(e, s);
+            }
+        }
+    }
+}
+
+void edge_hangup_turn(struct edge *e)
+{
+    for (uint64_t n = 0;
+         n <= e->slice_us / HANGUP_US && list_first(&e->hangups) != NULL; n++) {
+        struct socket *s =
+            LIST_OWNER(list_first(&e->hangups), struct socket, in_hangups);
+        list_remove(&s->in_hangups);
+        edge_socket_pace(e, s);
+    }
+}

@@ -1,0 +1,110 @@
+"""Bursts that a relay spreads over many turns lose nothing, and keep each
+connection's order. The relay is stopped while a burst is sent, so that all of
+it arrives in one turn."""
+import contextlib
+import os
+import signal
+import socket
+import ssl
+
+import ws
+from gateway import Gateway
+from lab import equal, run, until
+from tls_test import Authority
+
+SENDERS = 60
+OBSERVER = 'session send presence'
+
+
+@contextlib.contextmanager
+def stopped(relay):
+    relay.process.signal(signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        relay.process.signal(signal.SIGCONT)
+
+
+def gather(relay, **options):
+    """Returns a listener and the senders, which are devices of one user. They
+    are observers, so the relay pings them rarely."""
+    devices = [relay.device(device='d%d' % at, **options,
+                            claims={'baton_scope': OBSERVER})
+               for at in range(SENDERS + 1)]
+    for device in devices:
+        device.knows('a session', lambda device=device: device.sessions)
+    devices[0].knows('all', lambda: len(devices[0].group) == len(devices))
+    return devices[0], devices[1:]
+
+
+def send(device, numbers):
+    """Messages to all cost the relay most."""
+    for number in numbers:
+        device.send(send={'tab': 1, 'target': 'TARGET_ALL',
+                          'data': b'%d' % number})
+
+
+def hears_in_order(listener, count):
+    heard = {}
+    for _ in range(SENDERS * count):
+        got = listener.wait('a message', lambda got: got.delivery is not None)
+        heard.setdefault(got.delivery.device, []).append(int(got.delivery.data))
+    equal('messages', list(heard.values()), [list(range(count))] * SENDERS)
+
+
+def start(lab, **settings):
+    return Gateway(lab, lab.cluster(size=1), queue_kb=4096, **settings).start()
+
+
+def messages_keep_their_order(lab, options=None, **settings):
+    """Each sender has more than the relay reads before it slows it."""
+    relay = start(lab, **settings)
+    listener, senders = gather(relay, **options or {})
+    with stopped(relay):
+        for sender in senders:
+            send(sender, range(60))
+    hears_in_order(listener, 60)
+    assert options or relay.metric('delayed_total') > 0
+
+
+def messages_keep_their_order_with_tls(lab):
+    authority = Authority(lab.folder, 'web')
+    authority.issue('relay')
+    base = os.path.join(authority.folder, 'relay')
+    trust = ssl.create_default_context(cafile=authority.certificate)
+    messages_keep_their_order(lab, {'tls': trust}, tls_cert=base + '.crt',
+                              tls_key=base + '.key')
+
+
+def last_words(lab, ending):
+    relay = start(lab)
+    listener, senders = gather(relay)
+    with stopped(relay):
+        for at, sender in enumerate(senders):
+            # Some end while others still have messages in the kernel.
+            if at % 2:
+                sender.send(update={'tab': 1, 'set_activity': True,
+                                    'activity': 'x' * 1000})
+            send(sender, range(8))
+            ending(sender.socket)
+    hears_in_order(listener, 8)
+    until('they are gone', lambda: listener.stay()
+          or relay.metric('connections') == 1, 30.0)
+
+
+def messages_before_a_hang_up_count(lab):
+    last_words(lab, lambda one: one.sock.shutdown(socket.SHUT_WR))
+
+
+def messages_before_a_close_frame_count(lab):
+    last_words(lab, lambda one: one.send(b'\x03\xe8', ws.CLOSE))
+
+
+def messages_before_a_mistake_count(lab):
+    last_words(lab, lambda one: one.send(b'{}', ws.TEXT))
+
+
+if __name__ == '__main__':
+    run([messages_keep_their_order, messages_keep_their_order_with_tls,
+         messages_before_a_hang_up_count, messages_before_a_close_frame_count,
+         messages_before_a_mistake_count])
