@@ -43,6 +43,15 @@ void hub_early_fini(struct browser_conn *c)
     }
 }
 
+uint32_t hub_early_count(const struct browser_conn *c)
+{
+    uint32_t n = 0;
+    for (const struct early_message *m = c->early; m != NULL; m = m->next) {
+        n++;
+    }
+    return n;
+}
+
 /* True if a message of the tab waits before `end`; NULL: anywhere. */
 static bool has_earlier(const struct browser_conn *c, uint32_t tab,
                         const struct early_message *end)

@@ -70,6 +70,7 @@ bool hub_early_take(struct hub *h, struct browser_conn *c,
 /* Sends those that can be sent now: the group is known, and the sending tab has
  * a session if it needs one. */
 void hub_early_send(struct hub *h, struct browser_conn *c);
+uint32_t hub_early_count(const struct browser_conn *c);
 void hub_early_fini(struct browser_conn *c);
 
 /* --- hub_mail.c ----------------------------------------------------------- */

@@ -13,6 +13,30 @@
  * (baton_watch) */
 #define NAMESPACE_IDLE_MS 60000
 
+/* first Views of one step, with the messages that waited for them */
+#define SHOWS_MAX 32
+
+/* Goes on with the connections that waited for their namespace's state or for
+ * the cluster's id. The relays of each group are known only from then on. */
+static void show_more(struct hub *h)
+{
+    for (uint32_t n = 0; n < SHOWS_MAX && h->unshown_n > 0; h->unshown_n--) {
+        struct browser_conn *c =
+            h->conns[h->o.connections_max + 1 - h->unshown_n];
+        if (c != NULL && c->room != NULL && c->room->ns->ready && !c->viewed) {
+            n += 1 + hub_early_count(c);
+            hub_show_room(h, c);
+            hub_room_greet(h, c->room);
+        }
+    }
+}
+
+static void show_all(struct hub *h)
+{
+    h->unshown_n = h->o.connections_max;
+    show_more(h);
+}
+
 /* --- cluster -------------------------------------------------------------- */
 
 /* Views are numbered by the cluster's revisions. After a watch restarts, it
@@ -44,12 +68,12 @@ void hub_cluster_done(struct hub *h, const struct pending_call *call,
     h->cluster = m->status_result->cluster;
     h->cluster_call = 0;
     views_set_stream(h->views, h->cluster);
-    for (hub_conn i = 1; i <= h->o.connections_max; i++) {
-        struct browser_conn *c = h->conns[i];
-        if (c != NULL && c->room != NULL && (other || !c->viewed)) {
-            hub_show_room(h, c);
+    for (hub_conn i = 1; other && i <= h->o.connections_max; i++) {
+        if (h->conns[i] != NULL) {
+            h->conns[i]->viewed = false;
         }
     }
+    show_all(h);
 }
 
 /* --- namespaces ----------------------------------------------------------- */
@@ -91,22 +115,6 @@ void hub_room_greet(struct hub *h, struct hub_room *r)
     }
 }
 
-/* The namespace's state is known: show waiting clients their group. The relays
- * of each group are known only from now on. */
-static void became_ready(struct hub *h, const struct hub_namespace *s)
-{
-    for (hub_conn i = 1; i <= h->o.connections_max; i++) {
-        struct browser_conn *c = h->conns[i];
-        if (c == NULL || c->room == NULL || c->room->ns != s) {
-            continue;
-        }
-        if (!c->viewed) {
-            hub_show_room(h, c);
-        }
-        hub_room_greet(h, c->room);
-    }
-}
-
 /* Events may be missed from now on. When the state is known again, each client
  * gets its group from its own cursor. */
 static void not_ready(struct hub *h, struct hub_namespace *s)
@@ -127,7 +135,7 @@ static void follow_views(struct hub *h, struct hub_namespace *s)
     const bool ready = views_ready(h->views, s->name);
     if (ready && !s->ready) {
         s->ready = true;
-        became_ready(h, s);
+        show_all(h);
     } else if (!ready && s->ready) {
         not_ready(h, s);
     }
@@ -256,7 +264,8 @@ uint64_t hub_rooms_tick(struct hub *h)
             next_ms = min_u64(next_ms, s->retry_ms);
         }
     }
-    return next_ms;
+    show_more(h);
+    return h->unshown_n > 0 ? h->now_ms : next_ms;
 }
 
 /* --- groups --------------------------------------------------------------- */

@@ -182,6 +182,9 @@ struct hub {
     uint32_t ready_n;
     uint32_t ready_size;
 
+    /* the highest so many ids may still wait for their first View */
+    uint32_t unshown_n;
+
     struct hub_namespace *namespaces;
     struct map devices;  /* by hash */
     struct map sessions; /* those we hold or are about to hold */

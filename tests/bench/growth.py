@@ -234,8 +234,9 @@ def round_of_browsers(shrink: int) -> list[Figures]:
                   'each to all', 'talk', 1, 1, devices, 1, 160)
         situation('users', f'{users:,} users connect at once, and are cut off',
                   'cut', 1, users, 1, 1, 0)
-        situation('a namespace', 'the first tab makes the relay load the '
-                  f'{sessions:,} sessions', 'cut', 0, 1, 1, 1, 0)
+        situation('a namespace', 'the same in a namespace whose '
+                  f'{sessions:,} sessions the relay must load', 'cut', 0, users,
+                  1, 1, 0)
         situation('all leases end', 'their leases end', 'end', 0, 1)
     return load.rows
 

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "relay/hub/hub_state.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/hub_kit.h"
 
@@ -150,7 +151,7 @@ static void contenders_share_their_users_turn(void **state)
     assert_int_equal(g->n, 256 + 1);
 }
 
-/* --- timers --------------------------------------------------------------- */
+/* --- ticks ---------------------------------------------------------------- */
 
 static uint32_t closing_n(const struct kit *k)
 {
@@ -176,6 +177,33 @@ static void a_tick_closes_few_connections(void **state)
     }
     assert_int_equal(closing_n(k), DEVICES);
     assert_true(hub_tick(k->hub, k->now_ms) > k->now_ms);
+}
+
+static uint32_t viewed_n(const struct kit *k)
+{
+    uint32_t n = 0;
+    for (hub_conn c = 1; c <= DEVICES; c++) {
+        n += k->hub->conns[c]->viewed;
+    }
+    return n;
+}
+
+static void a_loaded_namespace_is_shown_in_steps(void **state)
+{
+    struct kit *k = *state;
+    connect_alice(k, NULL);
+    kit_turn(k);
+    const struct baton_event reset = {.type = BATON_WATCH_RESET,
+                                      .tag = k->watch};
+    const struct baton_event synced = {.type = BATON_WATCH_SYNCED,
+                                       .tag = k->watch};
+    hub_event(k->hub, &reset, NULL, k->now_ms);
+    kit_turn(k);
+    assert_int_equal(viewed_n(k), 0);
+    hub_event(k->hub, &synced, NULL, k->now_ms);
+    assert_in_range(viewed_n(k), 1, DEVICES / 2);
+    kit_turn(k);
+    assert_int_equal(viewed_n(k), DEVICES);
 }
 
 /* --- writes --------------------------------------------------------------- */
@@ -251,6 +279,7 @@ int main(void)
         FLOW(users_take_turns),
         FLOW(contenders_share_their_users_turn),
         FLOW(a_tick_closes_few_connections),
+        FLOW(a_loaded_namespace_is_shown_in_steps),
         FLOW(small_writes_pass_large_ones),
         FLOW(one_user_leaves_room_for_writes),
     };
