@@ -39,6 +39,7 @@ struct timed_command {
 struct right_reading {
     uint64_t until_ms;
     uint64_t events_n; /* pushed until then */
+    uint64_t at_ms;
 };
 
 struct cluster {
@@ -363,7 +364,7 @@ static void take_lease(struct cluster *c, const struct baton_event *e)
                   (unsigned long long)c->lease, e->message);
         c->lease = 0;
         c->right_until_ms = 0;
-        c->reading = (struct right_reading){0};
+        c->reading.until_ms = 0;
     }
 }
 
@@ -378,7 +379,7 @@ static void pass_right(struct cluster *c, uint64_t now_ms)
     }
     if (events.fetched_n >= c->reading.events_n) {
         c->right_until_ms = c->reading.until_ms;
-        c->reading = (struct right_reading){until_ms, events.pushed_n};
+        c->reading = (struct right_reading){until_ms, events.pushed_n, now_ms};
     }
     const uint64_t sure_ms = min_u64(c->right_until_ms, until_ms);
     hub_right(c->o.hub, max_u64(sure_ms, now_ms) - now_ms, now_ms);
@@ -533,7 +534,11 @@ static void log_steps(const struct cluster *c)
 
 void cluster_take(struct cluster *c, struct relay_turn turn)
 {
-    take_events(c, c->o.baton, turn);
+    const bool behind =
+        client_event_counts(c->o.baton).fetched_n < c->reading.events_n;
+    const uint64_t own_us =
+        turn_slice_us(turn, behind ? c->reading.at_ms : turn.now_ms);
+    take_events(c, c->o.baton, (struct relay_turn){turn.now_ms, own_us});
     take_events(c, c->o.watcher, turn);
     if (c->o.backplane != NULL) {
         take_mail(c, turn);

@@ -33,10 +33,20 @@ struct cluster_options {
 struct cluster *cluster_open(const struct cluster_options *options);
 void cluster_close(struct cluster *c);
 
+#define TURN_LATE_MS 50
+
 struct relay_turn {
     uint64_t now_ms;
     uint64_t slice_us; /* see edge_wait() */
 };
+
+/* Returns the slice for work that was due at due_ms. Rights to lead depend on
+ * timers and events, so these get more of a turn the later they are. */
+static inline uint64_t turn_slice_us(struct relay_turn turn, uint64_t due_ms)
+{
+    const uint64_t late_ms = turn.now_ms - min_u64(due_ms, turn.now_ms);
+    return turn.slice_us * (1 + late_ms / TURN_LATE_MS);
+}
 
 /* Passes events and mail to the hub: from each source one, and more until its
  * slice ends. A source with more keeps its descriptor readable. Then gives the

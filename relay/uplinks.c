@@ -192,7 +192,8 @@ static void tell_stale(struct uplink *up)
 static uint64_t tick(struct hub *h, struct relay_turn turn)
 {
     uint64_t next_ms = hub_tick(h, turn.now_ms);
-    for (uint64_t n = 1; n < turn.slice_us / TICK_US && next_ms <= turn.now_ms;
+    for (uint64_t n = 1;
+         n < turn_slice_us(turn, next_ms) / TICK_US && next_ms <= turn.now_ms;
          n++) {
         next_ms = hub_tick(h, turn.now_ms);
     }

@@ -446,7 +446,8 @@ static void serve(struct edge *e, uint64_t timeout_ms)
     if (e->loop == NULL) {
         lws_sul_schedule(e->context, 0, &e->timer, on_service_time,
                          (lws_usec_t)timeout_ms * 1000 + 1);
-        (void)lws_service(e->context, 0);
+        /* A timer that is due at once runs before poll(), which then sleeps. */
+        (void)lws_service(e->context, timeout_ms == 0 ? -1 : 0);
         return;
     }
     ev_timer timer;
@@ -565,7 +566,7 @@ void edge_close_all(struct edge *e)
 
 bool edge_is_empty(const struct edge *e)
 {
-    return e->open_n == 0 && e->calls_n == 0;
+    return e->open_n == 0 && e->calls_n == 0 && e->backlogs.n == 0;
 }
 
 struct edge_counts edge_count(const struct edge *e)

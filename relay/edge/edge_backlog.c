@@ -11,7 +11,8 @@
  * message is due in the end. A connection's messages stay in order.
  *
  * The relay doesn't read from a connection with a long backlog, so that TCP
- * slows its client. */
+ * slows its client. A backlog outlives its socket, since the last message may
+ * be a tab's goodbye. */
 #include <stdlib.h>
 
 #include "relay/edge/edge_inner.h"
@@ -74,7 +75,7 @@ static void take_first(struct edge *e, struct socket *s)
     free(m);
 }
 
-void edge_backlog_finish(struct edge *e, struct socket *s)
+static void finish(struct edge *e, struct socket *s)
 {
     while (s->backlog != NULL) {
         take_first(e, s);
@@ -91,11 +92,14 @@ static struct backlog *backlog_of(struct socket *s)
     return s->backlog;
 }
 
-void edge_backlog_put(struct edge *e, struct socket *s, struct bytes in)
+void edge_backlog_put(struct edge *e, struct socket *s, struct bytes in,
+                      Pb__CloseCode refusal)
 {
-    const struct edge_arrival arrival = {token_source_mark(e->o.source), false};
+    const struct edge_arrival arrival = {.mark = token_source_mark(e->o.source),
+                                         .refusal = (uint16_t)refusal};
     const bool waits =
-        s->backlog != NULL || net_now_us() >= e->input_us + e->slice_us;
+        s->backlog != NULL || (refusal == PB__CLOSE_CODE__CLOSE_NONE &&
+                               net_now_us() >= e->input_us + e->slice_us);
     if (waits && e->backlog_bytes + in.n <= BACKLOG_BYTES_MAX) {
         struct backlog *b = backlog_of(s);
         edge_queue_put(&b->queue, in, arrival);
@@ -106,7 +110,7 @@ void edge_backlog_put(struct edge *e, struct socket *s, struct bytes in)
         }
         return;
     }
-    edge_backlog_finish(e, s);
+    finish(e, s);
     edge_message(e, s, in, arrival);
 }
 
@@ -124,6 +128,27 @@ void edge_backlog_put_first(struct edge *e, struct socket *s,
     schedule(e, b);
 }
 
+bool edge_backlog_outlive(struct edge *e, struct socket *s)
+{
+    /* A late hello could take its tabs from the device's next connection. */
+    if (s->token_s == 0) {
+        finish(e, s);
+    }
+    if (s->backlog == NULL) {
+        return false;
+    }
+    edge_message_drop(e, s);
+    set_slowed(e, s, false);
+    *edge_place(e, s->uplink, s->conn) = NULL;
+    struct socket *copy = malloc(sizeof *copy);
+    ASSERT(copy != NULL);
+    *copy = *s;
+    copy->open = false;
+    copy->backlog->socket = copy;
+    *s = (struct socket){.open = s->open};
+    return true;
+}
+
 void edge_backlog_turn(struct edge *e)
 {
     const uint64_t until_us = net_now_us() + e->slice_us;
@@ -131,13 +156,18 @@ void edge_backlog_turn(struct edge *e)
          more = e->backlogs.n > 0 && net_now_us() < until_us) {
         const uint64_t ticks = heap_at(&e->backlogs, 1) - e->backlog_clock;
         e->backlog_clock += ticks / e->backlogs.n;
-        take_first(e, backlog_at(e, 1)->socket);
+        struct socket *s = backlog_at(e, 1)->socket;
+        take_first(e, s);
+        if (!s->open && s->backlog == NULL) {
+            edge_socket_closed(e, s);
+            free(s);
+        }
     }
     /* Inside a callback, libwebsockets would keep the bytes that it has read,
      * and with libev not pass them on until more arrive. */
     for (uint32_t i = 1; i <= e->backlogs.n; i++) {
         const struct backlog *b = backlog_at(e, i);
-        if (b->queue.n >= SLOWED_MESSAGES) {
+        if (b->queue.n >= SLOWED_MESSAGES && b->socket->open) {
             set_slowed(e, b->socket, true);
         }
     }

@@ -4,9 +4,9 @@
  *
  * An epoll instance of our own reports only connections whose peer has hung up.
  * Whenever one ends, the relay stops reading from the others, which hides them
- * from libwebsockets. Each turn then lets it see a few. Their unread messages
- * stay in the kernel until then. */
+ * from libwebsockets. Each turn then lets it see a few. */
 #include <sys/epoll.h>
+#include <sys/ioctl.h>
 
 #include "relay/edge/edge_inner.h"
 
@@ -21,6 +21,17 @@ void edge_hangup_watch(const struct edge *e, struct lws *wsi, struct socket *s)
                     &event);
 }
 
+/* A failed write ends a connection without a last read. So one with unread
+ * bytes can't wait: they may be a tab's goodbye. */
+static bool may_wait(const struct edge *e, const struct socket *s)
+{
+    int unread_n = 0;
+    return s->conn != 0 &&
+           ioctl(lws_get_socket_fd(*edge_place(e, s->uplink, s->conn)),
+                 FIONREAD, &unread_n) == 0 &&
+           unread_n == 0;
+}
+
 void edge_hangup_look(struct edge *e)
 {
     struct epoll_event events[EVENTS_N];
@@ -28,7 +39,7 @@ void edge_hangup_look(struct edge *e)
         n = epoll_wait(e->hangups_fd, events, EVENTS_N, 0);
         for (int i = 0; i < n; i++) {
             struct socket *s = events[i].data.ptr;
-            if (s->conn != 0) {
+            if (may_wait(e, s)) {
                 list_append(&e->hangups, &s->in_hangups);
                 edge_socket_pace(e, s);
             }

@@ -208,20 +208,23 @@ void edge_socket_flush(struct edge *e, struct lws *wsi, struct socket *s);
 void edge_socket_closed(struct edge *e, struct socket *s);
 
 /* --- edge_backlog.c ------------------------------------------------------- */
-/* Passes a message to edge_message(), now or in a later turn. */
-void edge_backlog_put(struct edge *e, struct socket *s, struct bytes in);
+/* Passes a message or a refusal (edge_queue.h) to edge_message(), now or in a
+ * later turn. */
+void edge_backlog_put(struct edge *e, struct socket *s, struct bytes in,
+                      Pb__CloseCode refusal);
 /* Takes over at least one message that came before those in the backlog. */
 void edge_backlog_put_first(struct edge *e, struct socket *s,
                             struct edge_queue older);
-/* Passes on all of the connection's messages now. */
-void edge_backlog_finish(struct edge *e, struct socket *s);
+/* For a socket that ends. True: messages wait, so a copy that isn't `open` has
+ * taken over from `s`. edge_socket_closed() gets it after the last one. */
+MUST_USE bool edge_backlog_outlive(struct edge *e, struct socket *s);
 /* Passes on messages for one slice. Not for a callback of libwebsockets. */
 void edge_backlog_turn(struct edge *e);
 
 /* --- edge_hangup.c -------------------------------------------------------- */
 /* The kernel ends the watch when the descriptor is closed. */
 void edge_hangup_watch(const struct edge *e, struct lws *wsi, struct socket *s);
-/* Holds back all connections whose peers have hung up. */
+/* Holds back connections whose peers have hung up. */
 void edge_hangup_look(struct edge *e);
 /* Lets some of them end. */
 void edge_hangup_turn(struct edge *e);

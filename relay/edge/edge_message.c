@@ -69,8 +69,9 @@ static bool hold(struct edge *e, struct socket *s, const struct taken_frame *t)
         s->held->socket = s;
         list_append(&e->held, &s->held->node);
     }
-    edge_queue_put(&s->held->queue, t->raw,
-                   (struct edge_arrival){t->arrival.mark, true});
+    edge_queue_put(
+        &s->held->queue, t->raw,
+        (struct edge_arrival){.mark = t->arrival.mark, .again = true});
     s->held->bytes += t->raw.n;
     e->held_bytes += t->raw.n;
     return true;
@@ -282,7 +283,9 @@ void edge_message(struct edge *e, struct socket *s, struct bytes in,
                   struct edge_arrival arrival)
 {
     struct taken_frame t = {.raw = in, .arrival = arrival};
-    if (is_open(e, s)) {
+    if (arrival.refusal != 0) {
+        refuse(e, s, (Pb__CloseCode)arrival.refusal, (const char *)in.data);
+    } else if (is_open(e, s)) {
         take(e, s, &t);
     }
 }

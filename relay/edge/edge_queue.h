@@ -10,7 +10,10 @@
 
 struct edge_arrival {
     uint64_t mark; /* token_source_mark() at that time */
-    bool again;    /* the message has waited for its key before */
+    /* Not 0: no message, but a Pb__CloseCode. The data is the reason, with its
+     * NUL. */
+    uint16_t refusal;
+    bool again; /* the message has waited for its key before */
 };
 
 struct edge_waiting {

@@ -125,8 +125,8 @@ static void drop_pieces(struct edge *e, struct socket *s)
 static void refuse(struct edge *e, struct socket *s, Pb__CloseCode code,
                    const char *why)
 {
-    edge_backlog_finish(e, s);
-    hub_close_connection(edge_hub(e, s), s->conn, code, why);
+    edge_backlog_put(
+        e, s, (struct bytes){(const uint8_t *)why, strlen(why) + 1}, code);
 }
 
 static void refuse_pieces(struct edge *e, struct socket *s)
@@ -206,7 +206,7 @@ static void take_whole(struct edge *e, struct socket *s, struct bytes in)
     switch (s->packed ? deflater_unpack(e->deflater, in, frame_max(s), &in)
                       : INFLATED) {
     case INFLATED:
-        edge_backlog_put(e, s, in);
+        edge_backlog_put(e, s, in, PB__CLOSE_CODE__CLOSE_NONE);
         break;
     case INFLATED_TOO_LONG:
         refuse_large(e, s);
@@ -468,15 +468,17 @@ void edge_socket_flush(struct edge *e, struct lws *wsi, struct socket *s)
 
 void edge_socket_closed(struct edge *e, struct socket *s)
 {
-    edge_backlog_finish(e, s); /* the last one may be a tab's goodbye */
     drop_pieces(e, s);
-    edge_message_drop(e, s);
-    free(s->origin);
-    s->origin = NULL;
     if (list_is_in(&s->in_hangups)) {
         list_remove(&s->in_hangups);
         edge_socket_pace(e, s);
     }
+    if (edge_backlog_outlive(e, s)) {
+        return;
+    }
+    edge_message_drop(e, s);
+    free(s->origin);
+    s->origin = NULL;
     if (s->conn != 0) {
         *edge_place(e, s->uplink, s->conn) = NULL;
         e->connections--;

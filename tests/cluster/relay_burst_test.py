@@ -8,6 +8,7 @@ import socket
 import ssl
 
 import ws
+from disk import preload
 from gateway import Gateway
 from lab import equal, run, until
 from tls_test import Authority
@@ -52,8 +53,16 @@ def hears_in_order(listener, count):
     equal('messages', list(heard.values()), [list(range(count))] * SENDERS)
 
 
-def start(lab, **settings):
-    return Gateway(lab, lab.cluster(size=1), queue_kb=4096, **settings).start()
+def start(lab, env=None, **settings):
+    return Gateway(lab, lab.cluster(size=1), queue_kb=4096,
+                   **settings).start(env=env)
+
+
+def without_libev(lab):
+    relay = start(lab, {'LD_PRELOAD': preload(lab, 'poll_preload'),
+                        'ASAN_OPTIONS': 'verify_asan_link_order=0'})
+    assert relay.said('loop=poll')
+    return relay
 
 
 def messages_keep_their_order(lab, options=None, **settings):
@@ -74,6 +83,32 @@ def messages_keep_their_order_with_tls(lab):
     trust = ssl.create_default_context(cafile=authority.certificate)
     messages_keep_their_order(lab, {'tls': trust}, tls_cert=base + '.crt',
                               tls_key=base + '.key')
+
+
+def the_loop_without_libev_empties_its_backlog(lab):
+    relay = without_libev(lab)
+    listener, senders = gather(relay)
+    with stopped(relay):
+        for sender in senders:
+            send(sender, range(60))
+    hears_in_order(listener, 60)
+
+
+def one_last_word(relay):
+    """The relay's writes to the closed sockets fail."""
+    listener, senders = gather(relay)
+    with stopped(relay):
+        for sender in senders[::2]:
+            send(sender, [0])
+        for sender in senders:
+            sender.close()
+    for _ in senders[::2]:
+        listener.wait('a message', lambda got: got.delivery is not None)
+
+
+def a_message_before_a_reset_counts(lab):
+    one_last_word(start(lab))
+    one_last_word(without_libev(lab))
 
 
 def last_words(lab, ending):
@@ -106,5 +141,7 @@ def messages_before_a_mistake_count(lab):
 
 if __name__ == '__main__':
     run([messages_keep_their_order, messages_keep_their_order_with_tls,
+         the_loop_without_libev_empties_its_backlog,
+         a_message_before_a_reset_counts,
          messages_before_a_hang_up_count, messages_before_a_close_frame_count,
          messages_before_a_mistake_count])
