@@ -32,9 +32,10 @@
 #define SEND_BYTES    65536
 #define ARENA_BYTES   (1u << 20)
 #define SERVE_MS      1000
-/* The shortest slice, and the part of the sockets' time that it has at least.
- */
+/* A slice is a part of the sockets' time, averaged over some turns, so that a
+ * short burst doesn't lengthen it. */
 #define SLICE_MIN_US 500
+#define SLICE_TURNS  16
 #define SLICE_PARTS  8
 /* longer frames to browsers stay uncompressed */
 #define DEFLATE_BYTES_MAX (2 * EDGE_JSON_FRAME_MAX)
@@ -473,7 +474,10 @@ uint64_t edge_wait(struct edge *e, uint64_t timeout_ms)
     edge_hangup_turn(e);
     serve(e, e->backlogs.n > 0 ? 0 : timeout_ms);
     const uint64_t read_us = e->input_us == 0 ? 0 : net_now_us() - e->input_us;
-    e->slice_us = max_u64(SLICE_MIN_US, (read_us + e->flush_us) / SLICE_PARTS);
+    const uint64_t part_us = (read_us + e->flush_us) / SLICE_PARTS;
+    e->slice_us =
+        max_u64(SLICE_MIN_US,
+                (e->slice_us * (SLICE_TURNS - 1) + part_us) / SLICE_TURNS);
     edge_backlog_turn(e);
     return e->slice_us;
 }
