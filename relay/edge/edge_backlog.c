@@ -23,16 +23,18 @@
 /* The clock counts fractions of a byte, since many connections share one. */
 #define TICKS_A_BYTE 65536u
 
-struct backlog {
+struct edge_backlog {
     struct socket *socket;
     struct edge_queue queue;
     uint32_t place; /* in e->backlogs */
 };
 
-static struct backlog *backlog_at(const struct edge *e, uint32_t place)
+static struct edge_backlog *backlog_at(const struct edge *e, uint32_t place)
 {
     char *member = (char *)e->backlogs.items[place].place;
-    return (struct backlog *)(void *)(member - offsetof(struct backlog, place));
+    return (
+        struct edge_backlog *)(void *)(member -
+                                       offsetof(struct edge_backlog, place));
 }
 
 static uint64_t ticks_of(const struct edge_waiting *m)
@@ -41,7 +43,7 @@ static uint64_t ticks_of(const struct edge_waiting *m)
 }
 
 /* Equal messages are taken in the order of their arrival. */
-static void schedule(struct edge *e, struct backlog *b)
+static void schedule(struct edge *e, struct edge_backlog *b)
 {
     e->backlog_serial++;
     heap_put(&e->backlogs,
@@ -60,7 +62,7 @@ static void set_slowed(const struct edge *e, struct socket *s, bool slowed)
 /* Handles the connection's first message. */
 static void take_first(struct edge *e, struct socket *s)
 {
-    struct backlog *b = s->backlog;
+    struct edge_backlog *b = s->backlog;
     struct edge_waiting *m = edge_queue_take(&b->queue);
     e->backlog_bytes -= m->n;
     if (b->queue.first != NULL) {
@@ -82,7 +84,7 @@ static void finish(struct edge *e, struct socket *s)
     }
 }
 
-static struct backlog *backlog_of(struct socket *s)
+static struct edge_backlog *backlog_of(struct socket *s)
 {
     if (s->backlog == NULL) {
         s->backlog = calloc(1, sizeof *s->backlog);
@@ -101,7 +103,7 @@ void edge_backlog_put(struct edge *e, struct socket *s, struct bytes in,
         s->backlog != NULL || (refusal == PB__CLOSE_CODE__CLOSE_NONE &&
                                net_now_us() >= e->input_us + e->slice_us);
     if (waits && e->backlog_bytes + in.n <= BACKLOG_BYTES_MAX) {
-        struct backlog *b = backlog_of(s);
+        struct edge_backlog *b = backlog_of(s);
         edge_queue_put(&b->queue, in, arrival);
         e->backlog_bytes += in.n;
         e->counts.delayed++;
@@ -117,7 +119,7 @@ void edge_backlog_put(struct edge *e, struct socket *s, struct bytes in,
 void edge_backlog_put_first(struct edge *e, struct socket *s,
                             struct edge_queue older)
 {
-    struct backlog *b = backlog_of(s);
+    struct edge_backlog *b = backlog_of(s);
     for (struct edge_waiting *m = older.first; m != NULL; m = m->next) {
         e->backlog_bytes += m->n;
     }
@@ -166,7 +168,7 @@ void edge_backlog_turn(struct edge *e)
     /* Inside a callback, libwebsockets would keep the bytes that it has read,
      * and with libev not pass them on until more arrive. */
     for (uint32_t i = 1; i <= e->backlogs.n; i++) {
-        const struct backlog *b = backlog_at(e, i);
+        const struct edge_backlog *b = backlog_at(e, i);
         if (b->queue.n >= SLOWED_MESSAGES && b->socket->open) {
             set_slowed(e, b->socket, true);
         }

@@ -39,7 +39,7 @@ struct pieces {
     uint8_t data[];
 };
 
-struct backlog;
+struct edge_backlog;
 struct edge_call;
 struct edge_page;
 struct held_part;
@@ -61,10 +61,10 @@ struct socket {
     struct pieces *pieces;
     struct list_node in_hellos;  /* linked while `pieces` belong to its hello */
     struct list_node in_hangups; /* linked while its end waits for a turn */
-    struct backlog *backlog;     /* messages that wait for a later turn */
-    struct held_part *held;      /* messages that wait for their token's key */
-    struct edge_page *page;      /* HTTP: the answer being written */
-    struct edge_call *call;      /* HTTP: the POST that it answers */
+    struct edge_backlog *backlog; /* messages that wait for a later turn */
+    struct held_part *held;       /* messages that wait for their token's key */
+    struct edge_page *page;       /* HTTP: the answer being written */
+    struct edge_call *call;       /* HTTP: the POST that it answers */
 };
 
 /* The rate limit of one address or user. */

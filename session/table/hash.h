@@ -3,8 +3,11 @@
 #ifndef SESSION_TABLE_HASH_H
 #define SESSION_TABLE_HASH_H
 
-/* Names are short: a call into the library costs as much as their hash. */
+/* Names are short: a call into the library costs as much as their hash. But a
+ * sanitizer would check each of its reads. */
+#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
 #define XXH_INLINE_ALL
+#endif
 #include <xxhash.h>
 
 #include "proto/base.h"
