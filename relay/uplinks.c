@@ -11,7 +11,8 @@
 #define WHO_BYTES 160
 /* how much of the label stays beside a cluster's name */
 #define WHO_LABEL_BYTES 64
-#define TICK_US         500 /* of the slice, for each tick of a hub */
+/* the part of a slice that one tick of a hub takes */
+#define TICK_US 500
 
 /* Makes the following log lines name this uplink's cluster, whichever module
  * writes them. NULL: no cluster. */

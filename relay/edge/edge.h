@@ -80,8 +80,8 @@ const char *edge_loop_name(const struct edge *e);
  * Returns the number of connections whose key isn't in the set; hub_keys() says
  * what happens to them. */
 uint32_t edge_set_keys(struct edge *e, const struct token_keys *keys);
-/* Checks waiting tokens again after a fetch of keys; each is then accepted or
- * refused. Call it after edge_set_keys(). */
+/* Lets the next turns check waiting tokens again, after a fetch of keys. Call
+ * it after edge_set_keys(). */
 void edge_retry(struct edge *e);
 /* Reloads the certificate files for new connections. False: they are unusable
  * and the old ones stay; `error` has a sentence. */

@@ -31,10 +31,8 @@ struct edge_backlog {
 
 static struct edge_backlog *backlog_at(const struct edge *e, uint32_t place)
 {
-    char *member = (char *)e->backlogs.items[place].place;
-    return (
-        struct edge_backlog *)(void *)(member -
-                                       offsetof(struct edge_backlog, place));
+    return LIST_OWNER(e->backlogs.items[place].place, struct edge_backlog,
+                      place);
 }
 
 static uint64_t ticks_of(const struct edge_waiting *m)

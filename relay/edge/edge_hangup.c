@@ -10,7 +10,7 @@
 
 #include "relay/edge/edge_inner.h"
 
-#define HANGUP_US 64 /* of the slice, for each */
+#define HANGUP_US 64 /* the part of a slice that one hang-up takes */
 #define EVENTS_N  256
 
 void edge_hangup_watch(const struct edge *e, struct lws *wsi, struct socket *s)

@@ -11,8 +11,6 @@
 /* sessions opened, changed or closed at once; one if the cluster doesn't
  * answer */
 #define JOBS_OUT_MAX 2048
-/* The same for one user: others wait for these calls and their events. */
-#define USER_JOBS_OUT_MAX 64
 /* reads, and writes, of shared data at once; each can have a page of memory */
 #define LANE_OUT_MAX 256
 /* The cluster takes a relay's commands in order, so each one waits for the
@@ -366,15 +364,13 @@ bool hub_next_call(struct hub *h, struct hub_call *out)
     while (list_first(&h->job_turns) != NULL && may_start_job(h)) {
         struct tab *t = take_job(h);
         enum hub_call_type type;
-        const bool calls = hub_session_next(h, t, &type);
-        if (calls) {
+        if (hub_session_next(h, t, &type)) {
             h->counts.calls++;
             fill_job(h, t, type, out);
-        }
-        offer_turn(h, t->user);
-        if (calls) {
+            offer_turn(h, t->user);
             return true;
         }
+        offer_turn(h, t->user);
         hub_session_doubt(h, t);
         hub_tab_free_if_idle(h, t);
     }

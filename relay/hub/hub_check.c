@@ -28,8 +28,8 @@ static void check_tab(const struct hub *h, const struct tab *t)
     ASSERT((t->timer != 0) == (t->wanted && t->conn == NULL));
     enum hub_call_type type;
     ASSERT_IMPLIES(hub_session_next(h, t, &type), t->queued);
-    ASSERT_IMPLIES(t->queued,
-                   list_is_in(&t->user->in_turns) || t->user->jobs_out > 0);
+    ASSERT_IMPLIES(t->queued, list_is_in(&t->user->in_turns) ||
+                                  t->user->jobs_out == USER_JOBS_OUT_MAX);
     if (t->call != 0) {
         const struct pending_call *c = map_get(&h->calls, t->call);
         ASSERT(c != NULL && c->tab == t);

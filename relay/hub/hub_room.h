@@ -28,8 +28,8 @@ struct hub_room {
     struct browser_conn *conns;
     struct tab *jobs_first; /* the user's tabs whose session needs a call */
     struct tab *jobs_last;
-    struct list_node
-        in_turns; /* in the hub's `job_turns`, while it may start a job */
+    /* in the hub's `job_turns`, while it may start a job */
+    struct list_node in_turns;
     uint32_t jobs_out;
     uint64_t writes_bytes; /* of its writers */
     uint32_t timer;        /* until then, presence changes are delayed */

@@ -34,6 +34,9 @@
 #define HUB_PINGS 2
 /* the precision of hub_right(): smaller changes are rounding */
 #define RIGHT_STEP_MS 10
+/* one user's calls for sessions at once: others wait for them and their events
+ */
+#define USER_JOBS_OUT_MAX 64
 
 enum hub_timer { /* the type of object that has the timer */
     HUB_TIMER_CONN,
@@ -182,7 +185,7 @@ struct hub {
     uint32_t ready_n;
     uint32_t ready_size;
 
-    /* the highest so many ids may still wait for their first View */
+    /* connection ids that show_more() has yet to visit, in rising order */
     uint32_t unshown_n;
 
     struct hub_namespace *namespaces;

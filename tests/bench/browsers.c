@@ -14,7 +14,7 @@
 #define PATIENCE_MS 120000
 #define VISITOR     (LOAD_TABS_MAX + 1) /* the number of a visit's tab */
 
-/* What a step waits for. */
+/* A step waits for one of these from each device or tab. */
 enum awaited {
     OPENED,
     SESSION,
