@@ -221,6 +221,9 @@ def false_claims_in_turn(lab):
                                    'session': (one, two)[at % 2],
                                    'epoch': 1000}).verify
         equal('valid', verdict.valid, False)
+    # An answer doesn't wait for its record, but a later command does.
+    relay.open(SCOPE, 'three')
+    cluster.level()
     found = [event for event in lab.baton(cluster, 'events', 'acme', '--from', 1)
              if event['event'] == 'claim_rejected']
     assert 2 <= len(found) <= 20, len(found)
