@@ -372,20 +372,32 @@ bool node_duties_more(const struct node *n)
            !n->stopping && node_leads(n);
 }
 
+/* A client's command waits behind the batch in flight, so quick commits get
+ * small ones. Slower commits get larger ones, to keep the rate that
+ * promise 30 needs: DUE_SESSIONS_MAX in each DUTY_MS and commit. */
+static uint32_t due_sessions(const struct node *n)
+{
+    const uint64_t earned_n =
+        (n->now_ms - n->duties.due_ms) * DUE_SESSIONS_A_MS;
+    return (uint32_t)min_u64(max_u64(earned_n, DUE_SESSIONS_MIN),
+                             DUE_SESSIONS_MAX);
+}
+
 static void propose_due(struct node *n)
 {
     if (!has_due(n)) {
         return;
     }
     const uint64_t now = node_cluster_ms(n);
+    const uint32_t sessions_n = due_sessions(n);
     /* If the log has no room, the next try waits for the next regular turn. */
     n->duties.due_blocked = true;
     n->duties.due_ms = n->now_ms;
     Pb__Command *due = n->duties.due;
     arena_reset(&n->duties.arena);
     const uint32_t version = node_command_version(n);
-    uint32_t count =
-        registry_due(n->registry, now, due, DUE_MAX, &n->duties.arena);
+    uint32_t count = registry_due(n->registry, now, sessions_n, due, DUE_MAX,
+                                  &n->duties.arena);
     for (uint32_t i = 0; i < count; i++) {
         raft_index index = 0;
         due[i].version = version;

@@ -412,12 +412,14 @@ static void batch_share(struct due_batch *b, const struct registry *r,
 }
 
 uint32_t registry_due(const struct registry *r, uint64_t now_ms,
-                      Pb__Command *out, uint32_t max, struct arena *arena)
+                      uint32_t sessions_max, Pb__Command *out, uint32_t max,
+                      struct arena *arena)
 {
     ASSERT(max <= DUE_MAX);
+    ASSERT(sessions_max > 0 && sessions_max <= DUE_SESSIONS_MAX);
     struct due_batch batch = {
-        .room = {out, (uint32_t)min_u64(max, DUE_SESSIONS_MAX), arena},
-        .named_max = DUE_SESSIONS_MAX};
+        .room = {out, (uint32_t)min_u64(max, sessions_max), arena},
+        .named_max = sessions_max};
     struct ahead sessions;
     struct ahead scopes;
     struct ahead shared;

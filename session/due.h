@@ -1,8 +1,9 @@
 /* due.h - deadlines of objects, and the sessions to rescore.
  *
- * The leader proposes due entries for up to 512 sessions a turn. One entry
- * detaches 64 sessions, or ends the grace of one. The formula of promise 30 in
- * docs/guarantees.md follows from these numbers. */
+ * The leader proposes due entries for up to 512 sessions at a time, or for
+ * fewer and more often (node/node_duty.h). One entry detaches 64 sessions, or
+ * ends the grace of one. The formula of promise 30 in docs/guarantees.md
+ * follows from these numbers. */
 #ifndef SESSION_DUE_H
 #define SESSION_DUE_H
 

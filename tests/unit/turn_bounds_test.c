@@ -82,6 +82,38 @@ static void begin_sweep(void)
     }
 }
 
+/* Returns how many sessions the next batch detaches, if the one in flight takes
+ * `ms` to commit. */
+static uint64_t batch_after(uint64_t ms)
+{
+    const struct raft *raft = node_raft(turns_node());
+    uint64_t before_n = 0;
+    for (uint32_t batch = 0; batch < 2; batch++) {
+        while (raft_last(raft) == node_applied(turns_node())) {
+            lab_stall(&turns.lab, 1, 0);
+        }
+        before_n = detached();
+        lab_stall(&turns.lab, 1, batch == 0 ? ms : 0);
+        while (detached() == before_n) {
+            assert_true(lab_write(&turns.lab, 1));
+        }
+    }
+    return detached() - before_n;
+}
+
+static void test_a_batch_is_as_small_as_its_rate_allows(void **state)
+{
+    (void)state;
+    begin_expiry(1);
+    begin_sweep();
+    assert_int_equal(detached(), DUE_SESSIONS_MAX);
+    assert_int_equal(batch_after(0), 128);
+    assert_int_equal(batch_after(4), 128);
+    assert_int_equal(batch_after(8), 256);
+    assert_int_equal(batch_after(100), DUE_SESSIONS_MAX);
+    assert_int_equal(batch_after(1), 128);
+}
+
 /* Each turn has another open that takes the name of a detached session. */
 static void test_replaced_sessions_hold_up_no_deadline(void **state)
 {
@@ -386,6 +418,7 @@ int main(void)
         ON_A_NODE(test_a_large_lease_is_swept_in_batches),
         ON_A_NODE(test_leases_are_swept_side_by_side),
         ON_A_NODE(test_sweeps_are_slow_while_the_store_lags),
+        ON_A_NODE(test_a_batch_is_as_small_as_its_rate_allows),
         ON_A_NODE(test_replaced_sessions_hold_up_no_deadline),
         ON_A_NODE(test_small_leases_expire_in_batches),
         ON_A_NODE(test_watches_count_as_work_of_an_entry),
