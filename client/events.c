@@ -295,7 +295,7 @@ bool baton_poll(struct baton *b, int timeout_ms, struct baton_event *out)
                  : pthread_cond_timedwait(&b->arrived, &b->lock, &until);
     }
     q->waiting = false;
-    if (q->n == EVENTS_AHEAD - 1) {
+    if (q->n == EVENTS_AHEAD - EVENTS_STEP) {
         (void)pthread_cond_signal(&b->fetched);
     }
     q->polled_ms = b->options.stall_ms != 0 ? client_now_ms() : 0;

@@ -7,7 +7,8 @@
 
 /* Events that wait for baton_poll(); at this limit, watches pause. */
 #define EVENTS_HELD_MAX 65536
-/* From this many on, a client that only watches reads on in steps. */
+/* From this many on, a client that only watches reads on in steps. They
+ * grow with the queue, up to EVENTS_STEP. */
 #define EVENTS_AHEAD    4096
 #define EVENTS_STEP     1024
 #define SCOPE_BYTES     (3 * NAME_BYTES_MAX + 3)

@@ -254,10 +254,14 @@ int loop_work(struct baton *b)
     return next_wait_ms(b, now_ms);
 }
 
-/* Many events wait, and no lease or call needs the next message. */
+/* Many events wait, and no lease or call needs the next message. The steps grow
+ * with the queue: a program that is busy for a second needs its core more than
+ * the next rows. */
 static bool is_ahead(const struct baton *b)
 {
-    return b->events.n >= EVENTS_AHEAD && b->events.step_n >= EVENTS_STEP &&
+    const uint64_t step_n =
+        min_u64(b->events.n / (EVENTS_HELD_MAX / EVENTS_STEP), EVENTS_STEP);
+    return b->events.n >= EVENTS_AHEAD && b->events.step_n >= step_n &&
            b->lease.id == 0 && b->calls.first == NULL;
 }
 

@@ -235,7 +235,7 @@ static void a_state_is_read_in_steps(void **state)
     events_await_fetching(client);
     (void)pthread_mutex_unlock(&client->lock);
     AWAIT(take_a_step());
-    assert_int_equal(waiting(), EVENTS_AHEAD + EVENTS_STEP);
+    assert_int_equal(waiting(), EVENTS_AHEAD + 2 * ROWS);
     /* A call's answer is behind all rows. */
     struct baton_query q = {.scope = {"acme", "alice", NULL}};
     const struct baton_call call = {.tag = 6};
