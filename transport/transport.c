@@ -351,6 +351,13 @@ uint64_t transport_room(const struct transport *t, uint64_t conn)
     return min_u64(room, max > t->clients_queued ? max - t->clients_queued : 0);
 }
 
+uint64_t transport_queued(const struct transport *t, uint64_t conn)
+{
+    /* The result is only read. */
+    const struct conn *c = find_open((struct transport *)(uintptr_t)t, conn);
+    return c == NULL ? 0 : stream_queued(&c->stream);
+}
+
 void transport_want_room(struct transport *t, uint64_t conn)
 {
     struct conn *c = find_open(t, conn);

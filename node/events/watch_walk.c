@@ -15,10 +15,13 @@ void watch_begin_state(struct watches *ws, uint32_t slot, bool reset)
     watch_phase_set(ws, slot, WATCH_STATE);
 }
 
-/* If there isn't, the transport wakes the loop when there is. */
+/* If there isn't, the transport wakes the loop when there is. Renewals wait for
+ * a lease's watch, so that one may use the whole queue. */
 static bool has_room(const struct watch_env *env, const struct watch *w)
 {
-    if (transport_room(env->transport, w->conn) >= env->room_bytes) {
+    if (transport_room(env->transport, w->conn) >= env->room_bytes &&
+        (w->kind == WATCH_LEASE ||
+         transport_queued(env->transport, w->conn) < WATCH_AHEAD_BYTES)) {
         return true;
     }
     transport_want_room(env->transport, w->conn);

@@ -498,6 +498,12 @@ uint64_t transport_room(const struct transport *t, uint64_t conn)
     return s == NULL ? 0 : sim_net_room(t->node->world->net, s, 1);
 }
 
+uint64_t transport_queued(const struct transport *t, uint64_t conn)
+{
+    const struct sim_stream *s = client_of(t, conn);
+    return s == NULL ? 0 : s->queued[1];
+}
+
 void transport_want_room(struct transport *t, uint64_t conn)
 {
     struct sim_stream *s = client_of(t, conn);

@@ -118,6 +118,13 @@ static uint64_t on_room(void *arg, uint32_t node, uint64_t conn)
     return r->clients[conn - 1].room;
 }
 
+static uint64_t on_queued(void *arg, uint32_t node, uint64_t conn)
+{
+    const struct rig *r = arg;
+    (void)node;
+    return r->clients[conn - 1].queued;
+}
+
 /* --- rig ------------------------------------------------------------------ */
 
 const struct registry_limits rig_many = {
@@ -138,7 +145,7 @@ void rig_init(struct rig *r, const struct registry_limits *limits,
     struct store_boot boot;
     memset(r, 0, sizeof *r);
     const struct lab_transport_hooks hooks = {
-        .arg = r, .send = on_send, .room = on_room};
+        .arg = r, .send = on_send, .room = on_room, .queued = on_queued};
     struct registry_limits kit_limits = KIT_LIMITS;
     kit_init_limits(&r->kit, limits == NULL ? &kit_limits : limits);
     r->ws = watches_new(RIG_CLIENTS_MAX, 4);

@@ -22,6 +22,7 @@ struct rig_client {
     uint32_t sessions_n;
     uint64_t revision;
     uint64_t room;
+    uint64_t queued;
     bool takes; /* accepts frames */
     bool synced;
     bool is_quiet; /* accepts batches without events */

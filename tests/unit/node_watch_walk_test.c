@@ -63,6 +63,25 @@ static void test_walk_waits_for_room(void **state)
     rig_fini(r);
 }
 
+static void test_walk_stays_near_its_connection(void **state)
+{
+    struct rig *r = *state;
+    rig_init(r, NULL, 1u << 20);
+    uint64_t l = rig_lease(r, 1);
+    (void)rig_session(r, l, "ns/g/d/t1");
+    r->clients[0].queued = WATCH_AHEAD_BYTES;
+    r->clients[1].queued = WATCH_AHEAD_BYTES;
+    struct rig_client *all = rig_watch(r, 0, (struct rig_filter){.from = 0});
+    struct rig_client *own = rig_watch(r, 1, (struct rig_filter){.lease = l});
+    assert_false(rig_pump(r));
+    assert_int_equal(all->parts, 0);
+    assert_true(own->synced);
+    all->queued--;
+    assert_false(rig_pump(r));
+    assert_true(all->synced);
+    rig_fini(r);
+}
+
 /* Opens and closes random sessions near the position of the walk. */
 static void churn(struct rig *r, uint64_t on, uint64_t *ids, uint32_t n,
                   uint32_t *seed)
@@ -468,6 +487,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_events_during_the_walk),
         cmocka_unit_test(test_walk_waits_for_room),
+        cmocka_unit_test(test_walk_stays_near_its_connection),
         cmocka_unit_test(test_large_group),
         cmocka_unit_test(test_large_groups),
         cmocka_unit_test(test_large_lease),
