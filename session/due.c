@@ -412,14 +412,12 @@ static void batch_share(struct due_batch *b, const struct registry *r,
 }
 
 uint32_t registry_due(const struct registry *r, uint64_t now_ms,
-                      uint32_t sessions_max, Pb__Command *out, uint32_t max,
-                      struct arena *arena)
+                      uint32_t sessions_max, struct due_room room)
 {
-    ASSERT(max <= DUE_MAX);
+    ASSERT(room.max <= DUE_MAX);
     ASSERT(sessions_max > 0 && sessions_max <= DUE_SESSIONS_MAX);
-    struct due_batch batch = {
-        .room = {out, (uint32_t)min_u64(max, sessions_max), arena},
-        .named_max = sessions_max};
+    struct due_batch batch = {.room = room, .named_max = sessions_max};
+    batch.room.max = (uint32_t)min_u64(room.max, sessions_max);
     struct ahead sessions;
     struct ahead scopes;
     struct ahead shared;
@@ -427,8 +425,8 @@ uint32_t registry_due(const struct registry *r, uint64_t now_ms,
     ahead_begin(&scopes, &r->scopes_due, now_ms);
     ahead_begin(&shared, &r->shared.due, now_ms);
     batch_fill(&batch, r, &sessions, &scopes);
-    batch_share(&batch, r, &scopes, max);
-    batch_share(&batch, r, &shared, max);
-    ASSERT(batch.n <= max);
+    batch_share(&batch, r, &scopes, room.max);
+    batch_share(&batch, r, &shared, room.max);
+    ASSERT(batch.n <= room.max);
     return batch.n;
 }

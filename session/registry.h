@@ -168,14 +168,17 @@ MUST_USE enum baton_status registry_load_end(struct registry *r,
 /* --- time: commands for the Raft leader to propose ------------------------ */
 /* Returns the earliest deadline in cluster time, or UINT64_MAX. */
 uint64_t registry_due_ms(const struct registry *r);
-/* Writes up to `max` (<= DUE_MAX) commands that are due at `now_ms` to out[],
- * with their fields in `arena`: EndGrace, ScopeDue, SweepLease, Rescore,
- * ExpireShared, SweepGroup. Stops once they name about `sessions_max`
+struct due_room {
+    Pb__Command *commands;
+    uint32_t max;        /* <= DUE_MAX */
+    struct arena *arena; /* for their fields */
+};
+/* Writes the commands that are due at `now_ms`: EndGrace, ScopeDue, SweepLease,
+ * Rescore, ExpireShared, SweepGroup. Stops once they name about `sessions_max`
  * (<= DUE_SESSIONS_MAX) sessions. Changes nothing, so it returns the same
  * commands until they are applied. */
 uint32_t registry_due(const struct registry *r, uint64_t now_ms,
-                      uint32_t sessions_max, Pb__Command *out, uint32_t max,
-                      struct arena *arena);
+                      uint32_t sessions_max, struct due_room room);
 
 /* --- what it knows -------------------------------------------------------- */
 /* The registry's knowledge about a node since its last start. */

@@ -32,11 +32,6 @@ void shared_expire(struct apply *a, const Pb__Command *command);
 void shared_group_left(struct apply *a, slot group);
 
 /* --- due.c ---------------------------------------------------------------- */
-struct due_room {
-    Pb__Command *commands;
-    uint32_t max;
-    struct arena *arena;
-};
 /* Writes 1 to `max` commands for a record that is due; 0 if the arena is full.
  * *out_work: what applying them costs, counted in sessions. */
 uint32_t shared_due(const struct registry *r, slot record, struct due_room room,

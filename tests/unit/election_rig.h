@@ -313,8 +313,9 @@ static inline uint32_t rig_due(struct rig *g)
         struct arena arena;
         arena_init(&arena, memory, sizeof memory);
         Pb__Command c[1];
-        assert_int_equal(
-            registry_due(g->r, g->time_ms, DUE_SESSIONS_MAX, c, 1, &arena), 1);
+        assert_int_equal(registry_due(g->r, g->time_ms, DUE_SESSIONS_MAX,
+                                      (struct due_room){c, 1, &arena}),
+                         1);
         c[0].proposer_term = 1;
         const struct reply *reply = rig_apply(g, &c[0]);
         /* A deadline of an older policy may not be due any more. The command is

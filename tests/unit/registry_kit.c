@@ -99,8 +99,8 @@ uint32_t kit_due_some(struct kit *k, uint32_t max)
     uint8_t *memory = must_alloc(SCRATCH_BYTES);
     Pb__Command *commands = must_alloc(DUE_MAX * sizeof *commands);
     arena_init(&arena, memory, SCRATCH_BYTES);
-    uint32_t n =
-        registry_due(k->r, k->time_ms, DUE_SESSIONS_MAX, commands, max, &arena);
+    uint32_t n = registry_due(k->r, k->time_ms, DUE_SESSIONS_MAX,
+                              (struct due_room){commands, max, &arena});
     for (uint32_t i = 0; i < n; i++) {
         /* Encode and decode the command as nodes do, because it refers to
          * memory of the registry. */
