@@ -16,6 +16,7 @@
 #include "relay/edge/edge.h"
 #include "relay/relay_config.h"
 #include "relay/uplinks.h"
+#include "transport/host/descriptors.h"
 #include "transport/host/process_use.h"
 #include "transport/http/http_guard.h"
 #include "transport/notify.h"
@@ -531,6 +532,7 @@ int main(int argc, char **argv)
     }
     name_label(&r);
     set_signals();
+    descriptors_reserve(edge_descriptors(connections_max(&r.config)));
     if (!open_all(&r, error)) {
         log_write(LOG_ERROR, "not_started why=\"%s\"", error);
         end(&r, 1);

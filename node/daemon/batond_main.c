@@ -1,6 +1,5 @@
 /* batond_main.c - the process of a node: settings, signals, and the loop around
  * node.h. */
-#include <fcntl.h>
 #include <malloc.h>
 #include <sched.h>
 #include <signal.h>
@@ -8,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
-#include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -19,6 +17,7 @@
 #include "proto/generation.h"
 #include "proto/text/utf8.h"
 #include "transport/hello.h"
+#include "transport/host/descriptors.h"
 #include "transport/host/disk_space.h"
 #include "transport/host/process_use.h"
 #include "transport/net.h"
@@ -298,35 +297,6 @@ static bool open_transport(struct batond *b, char *error, size_t error_bytes)
     return http_server_open(&b->http, c, t, error, error_bytes);
 }
 
-/* Each connection needs a descriptor. Running out is worse than refusing
- * connections. */
-static void raise_descriptors(void)
-{
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) == 0 &&
-        limit.rlim_cur < limit.rlim_max) {
-        limit.rlim_cur = limit.rlim_max;
-        (void)setrlimit(RLIMIT_NOFILE, &limit);
-    }
-}
-
-/* Linux doubles a full table of descriptors. In a process with threads, the
- * accept that needs this waits for all processors, often longer than 10 ms. So
- * use a high number before the threads start. */
-static void grow_descriptors(uint64_t connections_max)
-{
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
-        return;
-    }
-    const uint64_t highest =
-        min_u64(connections_max + OTHER_DESCRIPTORS, limit.rlim_cur - 1);
-    const int fd = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, (int)highest);
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-}
-
 /* LMDB trusts its pages and may crash on a damaged one before the store can
  * report it. While the data is being opened and no other code runs, a crash has
  * no other explanation. */
@@ -580,8 +550,7 @@ int main(int argc, char **argv)
     (void)snprintf(who, sizeof who, "node=%u", (uint32_t)batond.config.id);
     log_set(who, batond.config.level);
     set_signals();
-    raise_descriptors();
-    grow_descriptors(batond.config.connections_max);
+    descriptors_reserve(batond.config.connections_max + OTHER_DESCRIPTORS);
     int code = open_all(&batond);
     if (code == 0) {
         log_write(

@@ -199,6 +199,11 @@ static const lws_retry_bo_t no_pings = {.secs_since_valid_hangup = 0};
 
 /* --- open ----------------------------------------------------------------- */
 
+uint64_t edge_descriptors(uint32_t connections_max)
+{
+    return (uint64_t)connections_max + MORE_FDS + OTHER_FDS;
+}
+
 /* libwebsockets finds a connection by its descriptor in one step only if its
  * limit equals the process's limit at that time. At its own limit it stops
  * accepting; at the process's limit it would spin. So the process's limit is

@@ -236,6 +236,16 @@ def few_descriptors(lab):
     equal('undisturbed', devices[0].answer(update={'tab': 1}).status, 'OK')
 
 
+def descriptor_table_never_grows(lab):
+    """Linux would stop the loop each time that it doubles the table."""
+    cluster = lab.cluster(size=1, connections_max=600)
+    relay = Gateway(lab, cluster, 'relay', connections_max=600).start()
+    for server in (cluster.leader(), relay):
+        with open('/proc/%d/status' % server.process.pid) as status:
+            places = int(status.read().split('FDSize:')[1].split()[0])
+        assert places > 600, places
+
+
 # --- how often ---------------------------------------------------------------
 
 def connects_of_an_address(lab):
@@ -360,5 +370,5 @@ def slow_readers(lab):
 if __name__ == '__main__':
     run([token_is_renewed, later_tokens, keys_rotate, secret_changes,
          sizes_and_numbers, devices_of_a_user, claims_of_a_user,
-         few_descriptors, connects_of_an_address, connects_of_a_user, messages,
-         slow_readers])
+         few_descriptors, descriptor_table_never_grows, connects_of_an_address,
+         connects_of_a_user, messages, slow_readers])
