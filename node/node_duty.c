@@ -372,11 +372,14 @@ bool node_duties_more(const struct node *n)
            !n->stopping && node_leads(n);
 }
 
-/* A client's command waits behind the batch in flight, so quick commits get
- * small ones. Slower commits get larger ones, to keep the rate that
- * promise 30 needs: DUE_SESSIONS_MAX in each DUTY_MS and commit. */
+/* A client's command waits behind the batch in flight, so while clients write,
+ * quick commits get small ones. Slower commits get larger ones, to keep the
+ * rate that promise 30 needs: DUE_SESSIONS_MAX in each DUTY_MS and commit. */
 static uint32_t due_sessions(const struct node *n)
 {
+    if (!node_queue_is_used(n)) {
+        return DUE_SESSIONS_MAX;
+    }
     const uint64_t earned_n =
         (n->now_ms - n->duties.due_ms) * DUE_SESSIONS_A_MS;
     return (uint32_t)min_u64(max_u64(earned_n, DUE_SESSIONS_MIN),

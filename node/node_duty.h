@@ -10,8 +10,8 @@
 #include "proto/codec.h"
 #include "session/registry.h"
 
-/* A batch of due commands names at least so many sessions, if they are due, and
- * so many for each millisecond since the last batch. */
+/* While clients write, a batch of due commands names so many sessions, or so
+ * many for each millisecond since the last batch. */
 #define DUE_SESSIONS_MIN  128u
 #define DUE_SESSIONS_A_MS 32u
 

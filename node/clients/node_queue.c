@@ -158,7 +158,13 @@ struct queue_share node_queue_logged(struct node *n, uint64_t conn,
     } else if (q != NULL && !q->sent_bulk && n->queues.bulk_n > 0) {
         n->queues.shared_until_ms = n->now_ms + SHARED_MS;
     }
+    n->queues.used_until_ms = n->now_ms + SHARED_MS;
     return share;
+}
+
+bool node_queue_is_used(const struct node *n)
+{
+    return n->now_ms < n->queues.used_until_ms;
 }
 
 void node_queue_answered(struct node *n, uint64_t conn,

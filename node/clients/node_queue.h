@@ -47,6 +47,7 @@ struct command_queues {
     /* in the log; an entry that is large or much watched counts as several */
     uint64_t bulk_n;
     uint64_t shared_until_ms; /* a calm connection writes beside the bulk */
+    uint64_t used_until_ms;   /* any client writes */
     int64_t credit;           /* for bulk beyond the limit, as of credit_ms */
     uint64_t credit_ms;
     bool store_lags; /* as of the last turn */
@@ -69,6 +70,8 @@ MUST_USE struct queue_share node_queue_logged(struct node *n, uint64_t conn,
                                               const Pb__Command *command);
 void node_queue_answered(struct node *n, uint64_t conn,
                          struct queue_share share);
+/* True if a client's command went to the log within the last second. */
+bool node_queue_is_used(const struct node *n);
 /* store_lags() or node_peers_lag(), as of the last turn. */
 bool node_queue_store_lags(const struct node *n);
 /* Returns when node_queue_serve() should run; UINT64_MAX: no command waits. */

@@ -101,12 +101,16 @@ static uint64_t batch_after(uint64_t ms)
     return detached() - before_n;
 }
 
-static void test_a_batch_is_as_small_as_its_rate_allows(void **state)
+static void test_batches_are_small_while_clients_write(void **state)
 {
     (void)state;
+    const uint64_t lease = turns_open_leases(1, 60000);
     begin_expiry(1);
     begin_sweep();
     assert_int_equal(detached(), DUE_SESSIONS_MAX);
+    assert_int_equal(batch_after(0), DUE_SESSIONS_MAX);
+    turns_ask_sessions(lease, 1, 1);
+    lab_gather(&turns.lab, 1, false);
     assert_int_equal(batch_after(0), 128);
     assert_int_equal(batch_after(4), 128);
     assert_int_equal(batch_after(8), 256);
@@ -418,7 +422,7 @@ int main(void)
         ON_A_NODE(test_a_large_lease_is_swept_in_batches),
         ON_A_NODE(test_leases_are_swept_side_by_side),
         ON_A_NODE(test_sweeps_are_slow_while_the_store_lags),
-        ON_A_NODE(test_a_batch_is_as_small_as_its_rate_allows),
+        ON_A_NODE(test_batches_are_small_while_clients_write),
         ON_A_NODE(test_replaced_sessions_hold_up_no_deadline),
         ON_A_NODE(test_small_leases_expire_in_batches),
         ON_A_NODE(test_watches_count_as_work_of_an_entry),
