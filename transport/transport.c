@@ -351,11 +351,17 @@ uint64_t transport_room(const struct transport *t, uint64_t conn)
     return min_u64(room, max > t->clients_queued ? max - t->clients_queued : 0);
 }
 
-uint64_t transport_queued(const struct transport *t, uint64_t conn)
+struct transport_output transport_output(const struct transport *t,
+                                         uint64_t conn)
 {
     /* The result is only read. */
     const struct conn *c = find_open((struct transport *)(uintptr_t)t, conn);
-    return c == NULL ? 0 : stream_queued(&c->stream);
+    if (c == NULL) {
+        return (struct transport_output){0, 0};
+    }
+    const uint64_t sent_n = c->stream.sent_n;
+    return (struct transport_output){sent_n,
+                                     sent_n - stream_queued(&c->stream)};
 }
 
 void transport_want_room(struct transport *t, uint64_t conn)

@@ -169,8 +169,13 @@ bool transport_send(struct transport *t, uint64_t conn, struct bytes body);
 /* Returns how much more data the connection can take: within its own limit, and
  * within that of all clients unless its queue is empty. */
 uint64_t transport_room(const struct transport *t, uint64_t conn);
-/* Returns how much data waits for the connection. */
-uint64_t transport_queued(const struct transport *t, uint64_t conn);
+/* Bytes since the connection began. */
+struct transport_output {
+    uint64_t sent_n;
+    uint64_t written_n; /* those that have left its queue */
+};
+struct transport_output transport_output(const struct transport *t,
+                                         uint64_t conn);
 /* Requests TRANSPORT_CLIENT_ROOM when the connection's queue is below half of
  * its limit. */
 void transport_want_room(struct transport *t, uint64_t conn);

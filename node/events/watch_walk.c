@@ -20,12 +20,28 @@ void watch_begin_state(struct watches *ws, uint32_t slot, bool reset)
 static bool has_room(const struct watch_env *env, const struct watch *w)
 {
     if (transport_room(env->transport, w->conn) >= env->room_bytes &&
-        (w->kind == WATCH_LEASE ||
-         transport_queued(env->transport, w->conn) < WATCH_AHEAD_BYTES)) {
+        (w->kind == WATCH_LEASE || w->ahead_bytes < WATCH_AHEAD_BYTES ||
+         transport_output(env->transport, w->conn).written_n >= w->ahead_to)) {
         return true;
     }
     transport_want_room(env->transport, w->conn);
     return false;
+}
+
+static bool send_ahead(const struct watch_env *env, struct watch *w,
+                       Pb__WatchPart *part, uint64_t revision)
+{
+    const struct transport_output before =
+        transport_output(env->transport, w->conn);
+    if (!watch_send(env, w, part, revision)) {
+        return false;
+    }
+    if (before.written_n >= w->ahead_to) {
+        w->ahead_bytes = 0;
+    }
+    w->ahead_to = transport_output(env->transport, w->conn).sent_n;
+    w->ahead_bytes += w->ahead_to - before.sent_n;
+    return true;
 }
 
 /* The rows of the part being filled. */
@@ -76,7 +92,7 @@ static bool send_rows(const struct watch_env *env, struct watch *w,
     part.n_scopes = rows->scopes_n;
     part.synced = synced;
     part.reset = w->tell_reset;
-    if (!watch_send(env, w, &part, env->applied)) {
+    if (!send_ahead(env, w, &part, env->applied)) {
         return false;
     }
     w->tell_reset = false;
@@ -300,7 +316,7 @@ static bool pass_on(struct watches *ws, const struct watch_env *env,
     Pb__WatchPart part = PB__WATCH_PART__INIT;
     part.batches = batches;
     part.n_batches = 1;
-    return watch_send(env, w, &part, batch->revision);
+    return send_ahead(env, w, &part, batch->revision);
 }
 
 static bool catch_up(struct watches *ws, const struct watch_env *env,

@@ -27,8 +27,7 @@
  * watches_max in total, per_connection_max each. Invariant: a LIVE watch has
  * received every matching event up to the last published revision.
  *
- * A connection's output is full at client-queue-mb; for a watch that catches
- * up, except a lease's, at WATCH_AHEAD_BYTES. history.h has the events
+ * A connection's output is full at client-queue-mb. history.h has the events
  * in memory. */
 #ifndef NODE_EVENTS_WATCHES_H
 #define NODE_EVENTS_WATCHES_H
@@ -47,8 +46,9 @@ struct watches;
  * the longest names, a scope takes 850 bytes and a session 700), and for events
  * meanwhile. Far below the limit for a frame. */
 #define WATCH_ROOM_BYTES (256u << 10)
-/* A watch that catches up stays only so far ahead of its connection. More would
- * cost the node memory and time, and delay the client's answers. */
+/* A watch that catches up alone sends so much, and then waits until that is
+ * written. More would cost the node memory and time, and delay the connection's
+ * answers and other watches. */
 #define WATCH_AHEAD_BYTES (256u << 10)
 
 struct watch_env {

@@ -498,10 +498,14 @@ uint64_t transport_room(const struct transport *t, uint64_t conn)
     return s == NULL ? 0 : sim_net_room(t->node->world->net, s, 1);
 }
 
-uint64_t transport_queued(const struct transport *t, uint64_t conn)
+struct transport_output transport_output(const struct transport *t,
+                                         uint64_t conn)
 {
     const struct sim_stream *s = client_of(t, conn);
-    return s == NULL ? 0 : s->queued[1];
+    if (s == NULL) {
+        return (struct transport_output){0, 0};
+    }
+    return (struct transport_output){s->sent_n[1], s->sent_n[1] - s->queued[1]};
 }
 
 void transport_want_room(struct transport *t, uint64_t conn)

@@ -75,11 +75,12 @@ uint64_t transport_room(const struct transport *t, uint64_t conn)
                                  : t->hooks.room(t->hooks.arg, t->node, conn);
 }
 
-uint64_t transport_queued(const struct transport *t, uint64_t conn)
+struct transport_output transport_output(const struct transport *t,
+                                         uint64_t conn)
 {
-    return t->hooks.queued == NULL
-               ? 0
-               : t->hooks.queued(t->hooks.arg, t->node, conn);
+    return t->hooks.output == NULL
+               ? (struct transport_output){0, 0}
+               : t->hooks.output(t->hooks.arg, t->node, conn);
 }
 
 void transport_want_room(struct transport *t, uint64_t conn)

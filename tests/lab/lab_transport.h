@@ -16,7 +16,7 @@ struct lab_transport_hooks {
                         const char *reason);
     bool (*send)(void *arg, uint32_t node, uint64_t conn, struct bytes body);
     uint64_t (*room)(void *arg, uint32_t node, uint64_t conn);
-    uint64_t (*queued)(void *arg, uint32_t node, uint64_t conn);
+    struct transport_output (*output)(void *arg, uint32_t node, uint64_t conn);
     void (*close)(void *arg, uint32_t node, uint64_t conn, const char *reason);
     void (*http)(void *arg, uint32_t node, uint64_t ticket, uint32_t status,
                  struct bytes body);

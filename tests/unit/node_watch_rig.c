@@ -95,6 +95,8 @@ static bool on_send(void *arg, uint32_t node, uint64_t conn, struct bytes body)
     }
     assert_true(body.n <= FRAME_CLIENT_BYTES_MAX);
     c->room -= body.n;
+    c->output.sent_n += body.n;
+    c->output.written_n = c->stalls ? c->output.written_n : c->output.sent_n;
     arena_reset(&r->decode);
     Pb__ClientMessage *m = codec_decode_message(body, &r->decode);
     assert_non_null(m);
@@ -118,11 +120,12 @@ static uint64_t on_room(void *arg, uint32_t node, uint64_t conn)
     return r->clients[conn - 1].room;
 }
 
-static uint64_t on_queued(void *arg, uint32_t node, uint64_t conn)
+static struct transport_output on_output(void *arg, uint32_t node,
+                                         uint64_t conn)
 {
     const struct rig *r = arg;
     (void)node;
-    return r->clients[conn - 1].queued;
+    return r->clients[conn - 1].output;
 }
 
 /* --- rig ------------------------------------------------------------------ */
@@ -145,7 +148,7 @@ void rig_init(struct rig *r, const struct registry_limits *limits,
     struct store_boot boot;
     memset(r, 0, sizeof *r);
     const struct lab_transport_hooks hooks = {
-        .arg = r, .send = on_send, .room = on_room, .queued = on_queued};
+        .arg = r, .send = on_send, .room = on_room, .output = on_output};
     struct registry_limits kit_limits = KIT_LIMITS;
     kit_init_limits(&r->kit, limits == NULL ? &kit_limits : limits);
     r->ws = watches_new(RIG_CLIENTS_MAX, 4);

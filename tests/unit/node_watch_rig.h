@@ -22,8 +22,9 @@ struct rig_client {
     uint32_t sessions_n;
     uint64_t revision;
     uint64_t room;
-    uint64_t queued;
-    bool takes; /* accepts frames */
+    struct transport_output output;
+    bool stalls; /* what it accepts stays in its queue */
+    bool takes;  /* accepts frames */
     bool synced;
     bool is_quiet; /* accepts batches without events */
     uint32_t resets;

@@ -63,22 +63,45 @@ static void test_walk_waits_for_room(void **state)
     rig_fini(r);
 }
 
+static void pump_all(struct rig *r)
+{
+    for (uint32_t i = 0; rig_pump(r); i++) {
+        assert_true(i < 1000);
+    }
+}
+
+/* Two large watches share a connection, and each has its own lead. */
 static void test_walk_stays_near_its_connection(void **state)
 {
     struct rig *r = *state;
-    rig_init(r, NULL, 1u << 20);
+    char path[64];
+    rig_init(r, &rig_many, 1u << 20);
     uint64_t l = rig_lease(r, 1);
-    (void)rig_session(r, l, "ns/g/d/t1");
-    r->clients[0].queued = WATCH_AHEAD_BYTES;
-    r->clients[1].queued = WATCH_AHEAD_BYTES;
-    struct rig_client *all = rig_watch(r, 0, (struct rig_filter){.from = 0});
-    struct rig_client *own = rig_watch(r, 1, (struct rig_filter){.lease = l});
-    assert_false(rig_pump(r));
-    assert_int_equal(all->parts, 0);
-    assert_true(own->synced);
-    all->queued--;
-    assert_false(rig_pump(r));
-    assert_true(all->synced);
+    for (uint32_t i = 0; i < 8000; i++) {
+        (void)snprintf(path, sizeof path, "ns/g%u/d/t", i);
+        (void)rig_quick_session(r, l, path);
+    }
+    r->clients[0].stalls = true;
+    r->clients[0].room = 16u << 20;
+    struct rig_client *c = rig_watch(r, 0, (struct rig_filter){.from = 0});
+    pump_all(r);
+    assert_in_range(c->output.sent_n, WATCH_AHEAD_BYTES, 2 * WATCH_AHEAD_BYTES);
+    rig_add_crowd(r, 0, (struct rig_filter){.from = 0}, 1);
+    for (uint32_t round = 0; round < 2; round++) {
+        const uint32_t others = c->others;
+        const uint32_t parts = c->parts;
+        pump_all(r);
+        assert_true(c->others > others);
+        assert_int_equal(c->parts > parts, round > 0);
+        assert_false(c->synced);
+        c->output.written_n = c->output.sent_n;
+    }
+    /* Renewals wait for a lease's watch. */
+    r->clients[1].stalls = true;
+    r->clients[1].room = 16u << 20;
+    c = rig_watch(r, 1, (struct rig_filter){.lease = l});
+    pump_all(r);
+    assert_true(c->synced && c->output.sent_n > 2 * WATCH_AHEAD_BYTES);
     rig_fini(r);
 }
 
