@@ -247,15 +247,15 @@ static bool due_sweep(const struct registry *r, slot s, slot *at,
  * 200 rounds instead of 1,500. Leases share a round evenly. Their sessions
  * are mixed in the rows, so one lease after the other would make the store
  * write each page again for each of them. */
-static uint32_t due_sweeps(const struct registry *r, slot s, Pb__Command *out,
-                           uint32_t max, struct arena *arena)
+static uint32_t due_sweeps(const struct registry *r, slot s,
+                           struct due_room room, uint32_t round_sessions)
 {
     uint32_t n = 0;
     slot at = lease_at(r, s)->sessions;
     ASSERT(r->sweeps_n > 0);
-    const uint32_t share = (DUE_SESSIONS_MAX / SWEEP_MAX - 1) / r->sweeps_n + 1;
-    while (n < min_u64(max, share) && at != 0 &&
-           due_sweep(r, s, &at, &out[n], arena)) {
+    const uint32_t share = (round_sessions - 1) / SWEEP_MAX / r->sweeps_n + 1;
+    while (n < min_u64(room.max, share) && at != 0 &&
+           due_sweep(r, s, &at, &room.commands[n], room.arena)) {
         n++;
     }
     return n;
@@ -374,7 +374,7 @@ static bool batch_add(struct due_batch *b, const struct registry *r,
     } else if (kind == DUE_NAMESPACE) {
         more = due_namespace(r, s, room, &work);
     } else if (kind == DUE_LEASE) {
-        more = due_sweeps(r, s, room.commands, room.max, room.arena);
+        more = due_sweeps(r, s, room, b->named_max);
         work = sessions_named(room.commands, more);
     } else {
         more = due_command(r, kind, s, room.commands, room.arena);
