@@ -75,8 +75,8 @@ def judges_limits(_lab: Lab) -> None:
            ('restart', None, 1, False), ('restart', 'etcd', None, None)])
     equal('table', compare.table(found).splitlines()[-2:], [
         '| restart with 1,000,000 sessions, until the node serves | 1.50 s '
-        '|  |  |  | at most 1 s | no |',
-        '|  |  | etcd | 3.00 s | 0.5 (0.5 to 0.5) |  |  |'])
+        '|  |  |  | at most 1 s | no | `--only restart` |',
+        '|  |  | etcd | 3.00 s | 0.5 (0.5 to 0.5) |  |  |  |'])
 
 
 def fewer_sessions_meet_no_limit(_lab: Lab) -> None:

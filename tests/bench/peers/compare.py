@@ -70,6 +70,8 @@ PEERS = contestants.ALL[1:]
 GROUPS = (contestants.STORING, ('relay',),
           ('open', 'one', 'leader', 'succession', 'watchers', 'alive', 'kill'))
 WORKS = tuple(work for group in GROUPS for work in group)
+# Rows that another row's work measures.
+WORK_OF = {'bytes': 'open', 'revoke': 'relay', 'resident': 'memory'}
 NEEDS = {'etcd': 'etcd_load', 'ZooKeeper': 'zookeeper_load'}
 
 
@@ -195,14 +197,15 @@ def goal_cells(result: Result) -> list[str]:
 
 
 def table(results: list[Result]) -> str:
-    lines = ['| work | Baton | beside | | ratio | goal | met |',
-             '| --- | --- | --- | --- | --- | --- | --- |']
+    lines = ['| work | Baton | beside | | ratio | goal | met | command |',
+             '| --- | --- | --- | --- | --- | --- | --- | --- |']
     last = None
     for one in results:
         ours = [one['work'], shown(ROWS[one['row']], one['baton'])]
+        command = '`--only %s`' % WORK_OF.get(one['row'], one['row'])
         lines.append('| %s |' % ' | '.join(
             (['', ''] if ours == last else ours) + peer_cells(one)
-            + goal_cells(one)))
+            + goal_cells(one) + ['' if ours == last else command]))
         last = ours
     return '\n'.join(lines)
 
