@@ -186,14 +186,9 @@ static void test_clients_count_as_work_of_a_turn(void **state)
     assert_in_range(conn, 1, 128);
 }
 
-/* One after the other, each lease would make the store write all pages of rows
- * again. */
-static void test_leases_are_swept_side_by_side(void **state)
+/* The sessions belong to two leases in turn. */
+static void assert_swept_evenly(void)
 {
-    (void)state;
-    turns_ask_sessions(turns_open_leases(2, TTL_MS), 2, SESSIONS);
-    turns_settle();
-    begin_sweep();
     uint32_t swept_n[2] = {0};
     for (uint32_t i = 0; i < SESSIONS; i++) {
         struct session_view session;
@@ -202,8 +197,31 @@ static void test_leases_are_swept_side_by_side(void **state)
                          BATON_OK);
         swept_n[i % 2] += session.detached;
     }
-    assert_in_range(swept_n[0], 1, DUE_SESSIONS_MAX / 2);
     assert_int_equal(swept_n[1], swept_n[0]);
+}
+
+/* One after the other, each lease would make the store write all pages of rows
+ * again. */
+static void test_leases_are_swept_side_by_side(void **state)
+{
+    (void)state;
+    const uint64_t lease = turns_open_leases(1, 60000);
+    turns_ask_sessions(turns_open_leases(2, TTL_MS), 2, SESSIONS);
+    turns_settle();
+    begin_sweep();
+    assert_in_range(detached(), 1, DUE_SESSIONS_MAX);
+    assert_swept_evenly();
+    turns_ask_sessions(lease, 1, 1);
+    lab_gather(&turns.lab, 1, false);
+    for (uint32_t i = 0; i < 3; i++) {
+        const uint64_t before_n = detached();
+        while (detached() == before_n) {
+            lab_stall(&turns.lab, 1, 0);
+            (void)lab_write(&turns.lab, 1);
+        }
+        assert_swept_evenly();
+    }
+    assert_int_equal(batch_after(0), 128);
 }
 
 /* With the settings of `lab.options`. */
