@@ -10,8 +10,8 @@
 #include "proto/codec.h"
 #include "session/registry.h"
 
-/* While clients write, a batch of due commands names so many sessions, or so
- * many for each millisecond since the last batch. */
+/* While clients write, a batch of due commands names DUE_SESSIONS_A_MS sessions
+ * for each millisecond since the last batch, and at least DUE_SESSIONS_MIN. */
 #define DUE_SESSIONS_MIN  128u
 #define DUE_SESSIONS_A_MS 32u
 

@@ -8,7 +8,7 @@
 #define FEW_N 8u
 /* Commands of one queue in a row. Their answers then share a write. */
 #define VISIT_N       64u
-#define SHARED_MS     1000u /* after the last command of a calm connection */
+#define SHARED_MS     1000u /* how long a connection counts as writing */
 #define ENTRY_BYTES   512u  /* of data count as one more entry */
 #define ENTRY_WATCHES 8u    /* and so do these receivers of its events */
 #define STILL_MAX_MS  250u

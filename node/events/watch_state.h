@@ -65,10 +65,9 @@ struct watch {
     uint32_t walking;
     uint64_t told_session; /* the last session sent */
     uint64_t told_cursor;  /* its cursor in the group */
-    /* While it catches up alone: where its last part ends in the connection's
-     * output, and the bytes since all of its parts were last written. */
-    uint64_t ahead_to;
-    uint64_t ahead_bytes;
+    /* for WATCH_AHEAD_BYTES */
+    uint64_t ahead_to;    /* its last part's end in the connection's output */
+    uint64_t ahead_bytes; /* sent since it last had nothing in that queue */
     uint32_t chain;
     uint32_t next; /* in the hash chain, unless it is catching up */
     uint32_t prev;

@@ -46,9 +46,9 @@ struct watches;
  * the longest names, a scope takes 850 bytes and a session 700), and for events
  * meanwhile. Far below the limit for a frame. */
 #define WATCH_ROOM_BYTES (256u << 10)
-/* A watch that catches up alone sends so much, and then waits until that is
- * written. More would cost the node memory and time, and delay the connection's
- * answers and other watches. */
+/* A watch that catches up outside a convoy sends this much, then waits until
+ * the connection has written it. More would cost the node memory and time, and
+ * delay the connection's answers and other watches. */
 #define WATCH_AHEAD_BYTES (256u << 10)
 
 struct watch_env {

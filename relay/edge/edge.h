@@ -63,7 +63,7 @@ struct edge_options {
     bool open_metrics;        /* /metrics needs no token */
 };
 
-/* How many the process may need with so many connections. */
+/* Returns how many descriptors the process needs for so many connections. */
 uint64_t edge_descriptors(uint32_t connections_max);
 /* NULL on failure, with a sentence in `error`. */
 struct edge *edge_open(const struct edge_options *options, char *error,
