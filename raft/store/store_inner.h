@@ -76,6 +76,8 @@
  * keeps only some buffers for reuse. */
 #define STORE_ANSWERS_MAX 32u
 #define STORE_SPARES_MAX  16u
+/* The map is replaced after so many turns of the writer, and after a walk. */
+#define STORE_MAP_USES_MAX 16u
 
 /* The layers, by their numbers. None of this is stored. */
 struct store_merging {
@@ -288,7 +290,8 @@ struct store {
     char error[256];
     bool stop;
     uint32_t walks;
-    bool growing;
+    bool remapping;
+    uint32_t map_uses; /* since the map was new */
     struct store_stats stats;
 
     /* Held during wake(). When store_close() gives up waiting, it takes this
@@ -476,8 +479,15 @@ bool store_anything_out(const struct store *s);
 void store_rests(struct store *s);
 void store_fail(struct store *s, int rc, uint64_t bytes, uint64_t took_us);
 uint64_t store_now_us(void);
-int store_map_grow(struct store *s, uint64_t more);
 uint64_t store_used_bytes(struct store *s);
+
+/* --- store_map.c: only between the writer's transactions, or at a start. */
+/* These two wait until no walk is open. The second makes room for `more`. */
+int store_map_set(struct store *s, size_t bytes);
+int store_map_grow(struct store *s, uint64_t more);
+/* Drops the map's pages if that is due. True: it released the lock meanwhile,
+ * which the caller holds. */
+bool store_map_shed(struct store *s);
 
 /* --- store_disk.c: the reserve file and the failure messages. */
 /* Ends the process with a sentence, when not even a failure can be reported.

@@ -5,7 +5,7 @@ int store_walk_begin(struct store *s, struct store_walk *walk)
 {
     ASSERT(walk->txn == NULL);
     (void)pthread_mutex_lock(s->lock);
-    while (s->growing) {
+    while (s->remapping) {
         (void)pthread_cond_wait(&s->done, s->lock);
     }
     s->walks++;
@@ -26,6 +26,8 @@ void store_walk_end(struct store *s, struct store_walk *walk)
     (void)pthread_mutex_lock(s->lock);
     ASSERT(s->walks > 0);
     s->walks--;
+    s->map_uses = STORE_MAP_USES_MAX;
+    (void)pthread_cond_signal(&s->moves);
     (void)pthread_cond_broadcast(&s->done);
     (void)pthread_mutex_unlock(s->lock);
 }

@@ -12,20 +12,14 @@
  * retried: a full map, which grows first. */
 #include "raft/store/store_inner.h"
 
-#include <errno.h>
-#include <sys/mman.h>
 #include <sys/resource.h>
 #include <time.h>
 
 #define READS_PER_TURN 16u
 #define TIDY_KEYS_IDLE 1000u
 #define TIDY_KEYS_BUSY 256u
-#define MAP_BYTES_MAX  ((size_t)1 << 46)
 #define MAP_GROWS_MAX  8
 #define YIELD_NICE     6 /* a quarter of another thread's share */
-/* Address space that a growing map leaves to the other threads. */
-#define MAP_SPARE_BYTES ((size_t)32 << 20)
-#define MAP_STEP_BYTES  ((size_t)1 << 20)
 
 struct part {
     struct store_tape *tape;
@@ -213,71 +207,6 @@ static void moved(struct store *s, const struct move *m)
     (void)pthread_mutex_unlock(s->lock);
 }
 
-/* --- the map -------------------------------------------------------------- */
-
-static bool has_address_space(size_t bytes)
-{
-    void *probe = mmap(NULL, bytes, PROT_NONE,
-                       MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-    return probe != MAP_FAILED && munmap(probe, bytes) == 0;
-}
-
-/* Returns `bytes`, or a smaller size to which the map can grow; 0: none. LMDB
- * gives up its map before it asks for the new one, so a refusal must be known
- * beforehand. */
-static size_t map_within_limit(const struct store *s, size_t bytes)
-{
-    size_t more = bytes - s->map_bytes;
-    while (!has_address_space(more + MAP_SPARE_BYTES)) {
-        more = more / 2 / MAP_STEP_BYTES * MAP_STEP_BYTES;
-        if (more == 0) {
-            return 0;
-        }
-    }
-    return s->map_bytes + more;
-}
-
-/* LMDB can't resize the map during a transaction of this process. So wait for
- * walks on the loop's thread to end. */
-static int set_map(struct store *s, size_t bytes)
-{
-    (void)pthread_mutex_lock(s->lock);
-    while (s->walks > 0 && !s->stop) {
-        (void)pthread_cond_wait(&s->done, s->lock);
-    }
-    if (s->walks > 0) {
-        (void)pthread_mutex_unlock(s->lock);
-        return EBUSY;
-    }
-    s->growing = true;
-    (void)pthread_mutex_unlock(s->lock);
-    bytes = map_within_limit(s, bytes);
-    int rc = bytes == 0 ? ENOMEM : mdb_env_set_mapsize(s->env, bytes);
-    if (bytes != 0 && rc != 0 && rc != EINVAL) {
-        /* Any use of LMDB would crash now. */
-        store_exit(s, "the database's map can't grow: " STORE_NO_MEMORY);
-    }
-    (void)pthread_mutex_lock(s->lock);
-    s->growing = false;
-    if (rc == 0) {
-        s->map_bytes = bytes;
-        s->stats.map_bytes = bytes;
-    }
-    (void)pthread_cond_broadcast(&s->done);
-    (void)pthread_mutex_unlock(s->lock);
-    return rc;
-}
-
-int store_map_grow(struct store *s, uint64_t more)
-{
-    uint64_t used = store_used_bytes(s);
-    size_t bytes = s->map_bytes;
-    while (bytes < MAP_BYTES_MAX && used + more > bytes / 4 * 3) {
-        bytes *= 2;
-    }
-    return bytes == s->map_bytes ? 0 : set_map(s, bytes);
-}
-
 /* --- transactions --------------------------------------------------------- */
 
 static int apply_move(struct store_txn *t, const struct move *m)
@@ -336,7 +265,7 @@ static int transact_growing(struct store *s, const struct move *m,
     (void)store_map_grow(s, more);
     int rc = transact(s, m, tidy_keys);
     for (int i = 0; rc == MDB_MAP_FULL && i < MAP_GROWS_MAX; i++) {
-        if (set_map(s, s->map_bytes * 2) != 0) {
+        if (store_map_set(s, s->map_bytes * 2) != 0) {
             break;
         }
         rc = transact(s, m, tidy_keys);
@@ -460,15 +389,16 @@ void *store_writer_main(void *arg)
                           getpriority(PRIO_PROCESS, 0) + YIELD_NICE);
     }
     (void)pthread_mutex_lock(s->lock);
-    for (;;) {
-        struct move m = {0};
-        while (!s->stop && (s->failed || (!move_due(s) && !close_due(s) &&
-                                          !reads_due(s) && !tidy_due(s)))) {
+    while (!s->stop) {
+        if (!s->failed && store_map_shed(s)) {
+            continue;
+        }
+        if (s->failed ||
+            (!move_due(s) && !close_due(s) && !reads_due(s) && !tidy_due(s))) {
             (void)pthread_cond_wait(&s->moves, s->lock);
+            continue;
         }
-        if (s->stop) {
-            break;
-        }
+        struct move m = {0};
         bool closes = close_due(s);
         s->may_merge = s->stored_batch > 0;
         if (move_due(s)) {
@@ -478,6 +408,7 @@ void *store_writer_main(void *arg)
         (void)pthread_mutex_unlock(s->lock);
         work(s, &m, closes);
         (void)pthread_mutex_lock(s->lock);
+        s->map_uses++;
         store_rests(s);
     }
     (void)pthread_mutex_unlock(s->lock);

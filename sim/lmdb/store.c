@@ -215,7 +215,9 @@ int real_mdb_env_set_mapsize(MDB_env *env, size_t bytes)
 int wrap_mdb_env_set_mapsize(MDB_env *env, size_t bytes)
 {
     bool first = bytes == MAP_BYTES && !maps_grow;
-    sim_world_now()->coverage.map_full += !first;
+    MDB_envinfo info;
+    sim_world_now()->coverage.map_full +=
+        !first && mdb_env_info(env, &info) == 0 && bytes > info.me_mapsize;
     maps_grow = true;
     return real_mdb_env_set_mapsize(env, first ? FIRST_MAP_BYTES : bytes);
 }

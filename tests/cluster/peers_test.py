@@ -33,8 +33,8 @@ def compares_with_redis(lab):
         ('open', 'Redis'), ('bytes', None), ('bytes', 'Redis'),
         ('one', 'Redis'), ('leader', 'Redis'), ('succession', None),
         ('relay', None), ('revoke', None), ('memory', None),
-        ('memory', 'Redis'), ('resident', 'Redis'), ('restart', None),
-        ('watchers', None)])
+        ('memory', 'Redis'), ('resident', None), ('resident', 'Redis'),
+        ('restart', None), ('watchers', None)])
     for one in rows:
         assert one.keys() >= {'work', 'peer', 'baton', 'other', 'unit', 'ratio',
                               'target_ratio', 'met'}, one

@@ -57,7 +57,7 @@ ROWS = {
     'memory': Row('anonymous memory for each of {stored:,} sessions, per node',
                   'bytes', 0, False, {'etcd': 0.25}, 450),
     'resident': Row('the same with mapped files: all resident memory', 'bytes',
-                    0, False, {}),
+                    0, False, {'etcd': 0.25}, 450),
     'restart': Row('restart with {stored:,} sessions, until the node serves',
                    's', 2, False, {}, 1),
     'watchers': Row('one change told to 1,000 watchers, p99', 'ms', 2, False,
