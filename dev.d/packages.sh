@@ -46,14 +46,13 @@ need_packages() {
     apt --version >/dev/null ||
         fail "sudo does not let you install packages; run this as root:" \
             "$by_hand"
-    # Updates only lists of packages that are missing or old.
-    if ! apt-cache show "${missing[@]}" >/dev/null 2>&1 ||
-        ! apt "${install[@]}"; then
-        say "dev: fetching Debian's lists of packages"
-        { apt update && apt "${install[@]}"; } ||
-            fail "apt-get could not install them, as it says above. When it" \
-                "reaches Debian's packages, run this as root: $by_hand"
-    fi
+    # Old lists may still work, but give old versions. One source that doesn't
+    # answer fails the update, and needn't stop the others.
+    say "dev: fetching Debian's lists of packages"
+    apt update || true
+    apt "${install[@]}" ||
+        fail "apt-get could not install them, as it says above. When it" \
+            "reaches Debian's packages, run this as root: $by_hand"
 }
 
 # unpack_package PACKAGE FOLDER: for a server whose package would start it and
