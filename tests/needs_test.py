@@ -69,6 +69,14 @@ def packages_without_network(folder):
         must('could not connect' in said, said)
 
 
+def packages_from_new_lists(folder):
+    """The old lists know the packages, too."""
+    stubs = {'dpkg-query': NO_PACKAGE, 'apt-cache': 'exit 0',
+             'apt-get': 'echo "asked: $3"', 'sudo': 'exec "$@"'}
+    _, said = dev(folder, stubs, 'build')
+    must(0 <= said.find('asked: update') < said.find('asked: install'), said)
+
+
 def packages_without_root(folder):
     stubs = {'dpkg-query': NO_PACKAGE}
     user = NOBODY if os.geteuid() == 0 else None
@@ -105,5 +113,6 @@ def old_node_without_network(folder):
 if __name__ == '__main__':
     # Another user needs access, and TMPDIR may be private.
     tempfile.tempdir = '/tmp'
-    sys.exit(run_in_folders(packages_without_network, packages_without_root,
-                            old_node, old_node_without_network))
+    sys.exit(run_in_folders(packages_without_network, packages_from_new_lists,
+                            packages_without_root, old_node,
+                            old_node_without_network))
