@@ -71,6 +71,20 @@ void tls_look(struct tls_identity *t);
 /* Returns when the certificate expires, in seconds since 1970. */
 uint64_t tls_ends_s(struct tls_identity *t);
 
+/* A certificate for browsers and other HTTP clients. */
+struct tls_public;
+/* Reads PEM files, which may be the same. NULL: they are unusable, and `why`
+ * has a sentence. */
+MUST_USE struct tls_public *tls_public_open(const char *cert_file,
+                                            const char *key_file,
+                                            char why[TLS_WHY_BYTES]);
+/* Its sessions may continue. Accepts NULL. */
+void tls_public_close(struct tls_public *p);
+/* Returns why the certificate wasn't valid when it was read; NULL: it was. */
+const char *tls_public_fault(const struct tls_public *p);
+/* Returns when it expires, in seconds since 1970; 0 for NULL. */
+uint64_t tls_public_ends_s(const struct tls_public *p);
+
 /* Checks a certificate for browsers: the key matches, and it is valid now. */
 MUST_USE bool tls_check_public(const char *cert_file, const char *key_file,
                                uint64_t *out_ends_s, char why[TLS_WHY_BYTES]);

@@ -16,6 +16,12 @@ struct tls_loaded {
     /* "CN=node-2, valid until 2027-01-31" */
 };
 
+struct tls_public {
+    SSL_CTX *context;
+    uint64_t ends_s;
+    char fault[TLS_WHY_BYTES]; /* "": it is valid */
+};
+
 /* --- tls_load.c. On failure returns false, with `why` and *out_wrong as in
  * tls_open(); there is nothing to free. */
 MUST_USE bool tls_load(const struct tls_files *files, struct tls_loaded *out,

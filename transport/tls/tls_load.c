@@ -347,6 +347,69 @@ static SSL_CTX *context_of(const SSL_METHOD *method)
     return context;
 }
 
+/* Without this choice, some clients would assume HTTP/2.
+ * NOLINTNEXTLINE(readability-function-size): OpenSSL's parameters */
+static int choose_http(SSL *ssl, const uint8_t **out, uint8_t *out_n,
+                       const uint8_t *offers, unsigned offers_n, void *arg)
+{
+    static const uint8_t ours[] = "\x08http/1.1";
+    uint8_t *chosen = NULL;
+    (void)ssl;
+    (void)arg;
+    if (SSL_select_next_proto(&chosen, out_n, ours, sizeof ours - 1, offers,
+                              offers_n) != OPENSSL_NPN_NEGOTIATED) {
+        return SSL_TLSEXT_ERR_NOACK;
+    }
+    *out = chosen;
+    return SSL_TLSEXT_ERR_OK;
+}
+
+struct tls_public *tls_public_open(const char *cert_file, const char *key_file,
+                                   char why[TLS_WHY_BYTES])
+{
+    struct tls_public *p = calloc(1, sizeof *p);
+    ASSERT(p != NULL);
+    p->context = context_of(TLS_server_method());
+    if (!load_own(p->context, cert_file, key_file, why)) {
+        tls_public_close(p);
+        return NULL;
+    }
+    /* With a ticket, a browser reconnects without a signature. */
+    (void)SSL_CTX_set_num_tickets(p->context, 1);
+    (void)SSL_CTX_set_options(p->context, SSL_OP_NO_RENEGOTIATION);
+    SSL_CTX_set_alpn_select_cb(p->context, choose_http, NULL);
+    const X509 *own = SSL_CTX_get0_certificate(p->context);
+    p->ends_s = seconds_of(X509_get0_notAfter(own));
+    if (X509_cmp_current_time(X509_get0_notBefore(own)) >= 0 ||
+        X509_cmp_current_time(X509_get0_notAfter(own)) <= 0) {
+        char from[32];
+        char until[32];
+        write_time(X509_get0_notBefore(own), from);
+        write_time(X509_get0_notAfter(own), until);
+        (void)wrong(p->fault, "%s: it's valid from %s until %s", cert_file,
+                    from, until);
+    }
+    return p;
+}
+
+void tls_public_close(struct tls_public *p)
+{
+    if (p != NULL) {
+        SSL_CTX_free(p->context);
+        free(p);
+    }
+}
+
+const char *tls_public_fault(const struct tls_public *p)
+{
+    return p->fault[0] != 0 ? p->fault : NULL;
+}
+
+uint64_t tls_public_ends_s(const struct tls_public *p)
+{
+    return p == NULL ? 0 : p->ends_s;
+}
+
 bool tls_load(const struct tls_files *files, struct tls_loaded *out,
               const char **out_wrong, char why[TLS_WHY_BYTES])
 {
