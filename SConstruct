@@ -14,6 +14,7 @@
 # CC, CFLAGS and LDFLAGS of the environment apply, for distributions.
 import os
 
+import llhttp
 import warned
 from baton_build import compile_commands, hold_build_lock, install_rules
 from baton_build import deb_rule, program_rules, purity_rule, small_struct_flags
@@ -71,8 +72,8 @@ base = Environment(
          if name in os.environ},
     CPPPATH=['$OUT/proto', '#'],
     CPPDEFINES={'BATON_VERSION': r'\"%s\"' % VERSION},
-    SYSTEM_LIBS=Split('nng protobuf-c lmdb xxhash lz4 jansson websockets hiredis '
-                      'ev curl z unistring ssl crypto pthread'),
+    SYSTEM_LIBS=Split('nng protobuf-c lmdb xxhash lz4 jansson wslay hiredis '
+                      'curl z unistring ssl crypto pthread'),
     CCCOMSTR='  CC      $TARGET', SHCCCOMSTR='  CC      $TARGET',
     LINKCOMSTR='  LINK    $TARGET', SHLINKCOMSTR='  LINK    $TARGET',
     ARCOMSTR='  AR      $TARGET', RANLIBCOMSTR='  RANLIB  $TARGET',
@@ -85,6 +86,7 @@ if options.UnknownVariables():
 base.Tool('compilation_db', COMPILATIONDB_COMSTR='  INDEX   $TARGET')
 base.Decider('content-timestamp')
 base.SConsignFile('build/sconsign')
+llhttp.set_up(base)
 
 environments = {}
 for variant, flags in VARIANTS.items():

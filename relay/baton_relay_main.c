@@ -28,8 +28,7 @@
 extern char **environ;
 
 #define ERROR_BYTES 1024
-/* How often files are checked; it's also libwebsockets' longest wait for its
- * own deadlines. */
+/* How often files are checked. */
 #define LOOK_MS  1000
 #define WALL_MS  60000
 #define CLOSE_MS 3000
@@ -190,7 +189,7 @@ static void look(struct relay *r, uint64_t now_ms)
         reload_asked = 0;
         r->files = look_at_files(&r->config);
         reload(r);
-        (void)http_guard_look(r->guard, true);
+        http_guard_look(r->guard, true);
         if (r->cluster_tls != NULL) {
             tls_reload(r->cluster_tls);
         }
@@ -200,7 +199,7 @@ static void look(struct relay *r, uint64_t now_ms)
     }
     r->look_ms = now_ms + LOOK_MS;
     tls_look(r->cluster_tls);
-    (void)http_guard_look(r->guard, false);
+    http_guard_look(r->guard, false);
     tell_wall(r, now_ms);
     uint64_t files = look_at_files(&r->config);
     if (files != r->files) {
@@ -363,6 +362,7 @@ static bool open_edge(struct relay *r, char *error)
         .address_messages_per_second = (uint32_t)c->address_messages_per_second,
         .backend_requests_per_second = (uint32_t)c->backend_requests_per_second,
         .deflate_bytes = (uint32_t)c->deflate_bytes,
+        .idle_ms = (uint32_t)c->http_idle_ms,
         .seed = random_seed(),
         .rules = relay_config_rules(c),
         .source = r->source,
@@ -405,20 +405,14 @@ static void tell_start(const struct relay *r)
     check_folder("web", c->web);
     check_folder("demo", c->demo);
     log_write(LOG_INFO,
-              "started version=%s address=%s://%s port=%u loop=%s "
+              "started version=%s address=%s://%s port=%u loop=epoll "
               "backplane=%s mesh_address=%s connections_max=%u build=%s",
               BATON_VERSION, c->tls_cert[0] != 0 ? "wss" : "ws", c->listen,
-              edge_port(r->edge), edge_loop_name(r->edge),
+              edge_port(r->edge),
               strchr(c->backplane, ':') != NULL ? "redis" : c->backplane,
               b == NULL ? "" : backplane_address(b),
               edge_connections_max(r->edge), version_build());
     uplinks_tell_start(&r->uplinks);
-    if (strcmp(edge_loop_name(r->edge), "poll") == 0) {
-        log_write(LOG_WARN,
-                  "slow_loop why=\"libwebsockets has no plugin for libev: with "
-                  "thousands of connections, each event costs more\" "
-                  "action=\"install libwebsockets-evlib-ev\"");
-    }
 }
 
 /* --- the loop ------------------------------------------------------------- */

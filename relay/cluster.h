@@ -43,11 +43,10 @@ struct slice {
     uint64_t us;
 };
 
-/* Ticks and hang-ups cost most later, in the kernel and in libwebsockets. So
- * they are counted against the slice at these prices, and not timed. */
-#define SLICE_TICK_US   500
-#define SLICE_HANGUP_US 64
-#define SLICE_LATE_MS   50
+/* Ticks cost most later, in the kernel. So they are counted against the slice
+ * at this price, and not timed. */
+#define SLICE_TICK_US 500
+#define SLICE_LATE_MS 50
 
 /* Returns the slice for work that was due at due_ms. Rights to lead depend on
  * timers and events, so these get one more slice for each SLICE_LATE_MS. */

@@ -43,6 +43,7 @@ static const struct setting table[] = {
     {"tls-key", SET_PATH(tls_key), "", "PEM file with the key of tls-cert."},
     {"http-token-file", SET_PATH(http_token_file), "", "File with bearer tokens, one on each line. /metrics and the details of /readyz then need one."},
     {"http-open-metrics", SET_SWITCH(http_open_metrics, 1), "0", "Serve /metrics without a token."},
+    {"http-idle-ms", SET_NUMBER(http_idle_ms, 1000, 86400000), "620000", "An HTTP connection closes after this time without a request. Keep it above your load balancer's idle timeout."},
     {"forwarded", SET_SWITCH(forwarded, 16), "0", "Number of addresses that your proxies append to X-Forwarded-For or Forwarded: usually one each, two at Google's balancer. The client's address is at this place from the right. Without a number: 1."},
     {"web", SET_PATH(web), "", "Directory with the browser library for /baton/. Empty: ../web or ../share/baton/web beside the program."},
     {"demo", SET_PATH(demo), "", "Directory with pages for / and /demo/. Empty: none."},

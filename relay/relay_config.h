@@ -22,6 +22,7 @@ struct relay_config {
     char tls_key[SETTINGS_PATH_BYTES];
     char http_token_file[SETTINGS_PATH_BYTES];
     uint64_t http_open_metrics;
+    uint64_t http_idle_ms;
     char origin[SETTINGS_LIST_BYTES];
     uint64_t forwarded;
     char keys[SETTINGS_PATH_BYTES];

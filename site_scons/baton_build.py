@@ -93,12 +93,13 @@ def linked(env, folders):
              if name in env['LIBRARIES']] + env['SYSTEM_LIBS'])
 
 
-def folder_rules(env, name, sources, generated=()):
+def folder_rules(env, name, sources, generated=(), includes=()):
     """Builds a folder's library from all sources but x_main.c. Each of these is
     a program x (x_y_main.c: x-y)."""
     mains = [node for node in sources if node.name.endswith('_main.c')]
     members = [node for node in sources if node not in mains]
     own = env.Clone()
+    own.Append(CPPPATH=list(includes))
     if env['WHOLE'] and name in ['node'] + USES['node']:
         own.Append(CCFLAGS=['-flto', '-ffat-lto-objects'])
     objects = own.Object(members) + generated_env(own).Object(generated)
@@ -107,6 +108,7 @@ def folder_rules(env, name, sources, generated=()):
         env['LIBRARIES'][name] = env.StaticLibrary(name, objects)[0]
     if env['VARIANT'] == 'release' and name in PUBLIC_FOLDERS:
         pic = pic_env(env)
+        pic.Append(CPPPATH=list(includes))
         env['PIC'][name] = (pic.SharedObject(members)
                             + generated_env(pic).SharedObject(generated))
     for main in mains:

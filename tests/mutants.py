@@ -167,6 +167,11 @@ def copy_sources():
             with open(path, 'wb') as file:
                 file.write(data)
             shutil.copymode(os.path.join(ROOT, name), path)
+    # See site_scons/llhttp.py.
+    if os.path.isdir(ROOT + '/build/llhttp'):
+        shutil.copytree(ROOT + '/build/llhttp', TREE + '/build/llhttp',
+                        symlinks=False, dirs_exist_ok=True,
+                        ignore=shutil.ignore_patterns('nodejs', 'doc'))
 
 
 def apply(mutant, tree, more=()):

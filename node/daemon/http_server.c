@@ -55,6 +55,7 @@ bool http_server_open(struct http_server *s, const struct config *c,
         .listen = l.address,
         .connections_max = 256,
         .timeout_ms = 5000,
+        .idle_ms = (uint32_t)c->http_idle_ms,
         .guard = s->guard,
         .open_paths = c->http_open_metrics != 0 ? with_metrics : probes,
         .files = files,
@@ -69,8 +70,8 @@ bool http_server_open(struct http_server *s, const struct config *c,
 
 void http_server_look(struct http_server *s, bool all)
 {
-    if (s->http != NULL && http_guard_look(s->guard, all)) {
-        http_renew(s->http);
+    if (s->http != NULL) {
+        http_guard_look(s->guard, all);
     }
 }
 

@@ -1,13 +1,12 @@
 /* edge.h - the browser side of a relay: WebSocket frames to and from the hub,
- * and pages over HTTP. It runs libwebsockets on the relay's one thread.
+ * and pages over HTTP. Its server (httpd.h) is the relay's loop.
  *
  *   browser --TLS, HTTP, 101--> admitted? --frames--> hub_frame()
  *           <------ one write for all waiting frames -- hub_next_frame()
  *
  * A connection is admitted if its page's Origin is allowed, it speaks baton.v1
  * or baton.v1.json, and its address doesn't connect too often. The first frame
- * has the token. An idle connection costs the state of libwebsockets and a few
- * bytes here. A connection begins at the default cluster's hub, and moves to
+ * has the token. A connection begins at the default cluster's hub, and moves to
  * that of its token's namespace with its hello (uplinks.h).
  *
  *   for (;;) {
@@ -23,6 +22,7 @@
 #include "relay/metrics.h"
 #include "relay/token/token_source.h"
 #include "relay/uplinks.h"
+#include "transport/http/httpd.h"
 
 /* Size of the longest message from a browser. JSON has bytes in hex. */
 #define EDGE_FRAME_MAX      HUB_FRAME_BYTES_MAX
@@ -53,6 +53,7 @@ struct edge_options {
     uint32_t backend_requests_per_second; /* per address */
     /* shortest frame that is compressed; 0: no permessage-deflate */
     uint32_t deflate_bytes;
+    uint32_t idle_ms; /* between two HTTP requests of a connection */
     uint64_t seed;
     struct token_rules rules;
     struct token_source *source; /* fetches unknown keys */
@@ -65,18 +66,14 @@ struct edge_options {
 
 /* Returns how many descriptors the process needs for so many connections. */
 uint64_t edge_descriptors(uint32_t connections_max);
-/* NULL on failure, with a sentence in `error`. */
+/* It lasts as long as the process. NULL on failure, with a sentence in `error`.
+ */
 struct edge *edge_open(const struct edge_options *options, char *error,
                        size_t error_bytes);
-/* Closes all remaining connections. */
-void edge_close(struct edge *e);
 
 uint16_t edge_port(const struct edge *e);
 /* connections_max, or less if there are too few descriptors. */
 uint32_t edge_connections_max(const struct edge *e);
-/* "libev"; or "poll" if that isn't installed, which is slow with thousands of
- * connections. */
-const char *edge_loop_name(const struct edge *e);
 
 /* Sets the keys that verify tokens; they stay the caller's until replaced.
  * Returns the number of connections whose key isn't in the set; hub_keys() says
@@ -110,17 +107,16 @@ void edge_drain(struct edge *e);
 /* Closes all connections with CLOSE_DRAINING. */
 void edge_close_all(struct edge *e);
 /* True if all WebSockets are gone, closed clients have acknowledged it, and no
- * request of the backend waits. */
+ * request of the backend or answer waits. */
 bool edge_is_empty(const struct edge *e);
 
 struct edge_counts {
     uint64_t accepted, refused_origin, refused_rate, refused_busy;
-    uint64_t refused_tls; /* handshakes, by either side */
-    uint64_t refused_token, malformed, pages, bytes_in, bytes_out;
+    uint64_t refused_token, malformed, pages;
     uint64_t revoked; /* connections and requests with such a token */
     uint64_t delayed; /* messages that went to the backlog */
-    uint64_t deflated, deflate_saved_bytes, inflated;
     uint64_t requests, requests_failed; /* of the backend's API */
+    struct httpd_counts server;
 };
 struct edge_counts edge_count(const struct edge *e);
 

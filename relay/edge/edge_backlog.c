@@ -8,8 +8,8 @@
  * be a tab's goodbye. */
 #include <stdlib.h>
 
+#include "host/clock.h"
 #include "relay/edge/edge_inner.h"
-#include "transport/stream/net.h"
 
 #define BACKLOG_BYTES_MAX (16u << 20) /* of all connections */
 #define SLOWED_MESSAGES   8
@@ -27,11 +27,10 @@ static uint64_t schedule(struct edge *e, struct edge_backlog *b, uint64_t after)
     return fair_put(&e->backlogs, &b->place, sizeof *m + m->n, after);
 }
 
-static void set_slowed(const struct edge *e, struct socket *s, bool slowed)
+static void set_slowed(const struct socket *s, bool slowed)
 {
-    if (s->slowed != slowed) {
-        s->slowed = slowed;
-        edge_socket_pace(e, s);
+    if (s->link != NULL) {
+        http_pause(s->link, slowed);
     }
 }
 
@@ -44,7 +43,7 @@ static void take_first(struct edge *e, struct socket *s)
     if (b->queue.first != NULL) {
         (void)schedule(e, b, 0);
     } else {
-        set_slowed(e, s, false);
+        set_slowed(s, false);
         heap_drop(&e->backlogs.members, &b->place);
         free(b);
         s->backlog = NULL;
@@ -53,7 +52,7 @@ static void take_first(struct edge *e, struct socket *s)
     free(m);
 }
 
-static void finish(struct edge *e, struct socket *s)
+void edge_backlog_finish(struct edge *e, struct socket *s)
 {
     while (s->backlog != NULL) {
         take_first(e, s);
@@ -83,12 +82,15 @@ void edge_backlog_put(struct edge *e, struct socket *s, struct bytes in,
         edge_queue_put(&b->queue, in, arrival);
         e->backlog_bytes += in.n;
         e->counts.delayed++;
+        if (b->queue.n >= SLOWED_MESSAGES) {
+            set_slowed(s, true);
+        }
         if (b->place == 0) {
             (void)schedule(e, b, 0);
         }
         return;
     }
-    finish(e, s);
+    edge_backlog_finish(e, s);
     edge_message(e, s, in, arrival);
 }
 
@@ -106,47 +108,16 @@ uint64_t edge_backlog_put_first(struct edge *e, struct socket *s,
     return schedule(e, b, after);
 }
 
-bool edge_backlog_outlive(struct edge *e, struct socket *s)
-{
-    /* A late hello could take its tabs from the device's next connection. */
-    if (s->token_s == 0) {
-        finish(e, s);
-    }
-    if (s->backlog == NULL) {
-        return false;
-    }
-    edge_message_drop(e, s);
-    set_slowed(e, s, false);
-    *edge_place(e, s->uplink, s->conn) = NULL;
-    struct socket *copy = malloc(sizeof *copy);
-    ASSERT(copy != NULL);
-    *copy = *s;
-    copy->open = false;
-    copy->backlog->socket = copy;
-    *s = (struct socket){.open = s->open};
-    return true;
-}
-
 void edge_backlog_turn(struct edge *e)
 {
-    const struct heap *all = &e->backlogs.members;
     const uint64_t until_us = host_now_us() + e->slice.us;
     for (uint32_t *place = fair_first(&e->backlogs); place != NULL;
          place = host_now_us() < until_us ? fair_first(&e->backlogs) : NULL) {
         struct socket *s = BACKLOG_AT(place)->socket;
         fair_take(&e->backlogs);
         take_first(e, s);
-        if (!s->open && s->backlog == NULL) {
-            edge_socket_closed(e, s);
-            free(s);
-        }
-    }
-    /* Inside a callback, libwebsockets would keep the bytes that it has read,
-     * and with libev not pass them on until more arrive. */
-    for (uint32_t i = 1; i <= all->n; i++) {
-        const struct edge_backlog *b = BACKLOG_AT(all->items[i].place);
-        if (b->queue.n >= SLOWED_MESSAGES && b->socket->open) {
-            set_slowed(e, b->socket, true);
+        if (s->link == NULL && s->backlog == NULL) {
+            edge_socket_end(e, s);
         }
     }
 }

@@ -16,13 +16,12 @@ struct goodbye {
     const Pb__TabFrame *leave;
 };
 
-bool edge_is_goodbye(struct lws *wsi)
+bool edge_is_goodbye(const char *target)
 {
-    const enum lws_token_indexes query = WSI_TOKEN_HTTP_URI_ARGS;
-    char part[sizeof "leave"];
-    for (int i = 0; lws_hdr_fragment_length(wsi, query, i) > 0; i++) {
-        if (lws_hdr_copy_fragment(wsi, part, sizeof part, query, i) > 0 &&
-            strcmp(part, "leave") == 0) {
+    const char *query = strchr(target, '?');
+    for (struct bytes rest = codec_text(query == NULL ? "" : query + 1);
+         rest.n > 0;) {
+        if (http_is_word(http_take_item(&rest, '&'), "leave")) {
             return true;
         }
     }

@@ -119,7 +119,7 @@ static bool has_token(const Pb__TabFrame *frame)
 static void refuse_token(struct edge *e, const struct socket *s,
                          const struct token_refusal *why)
 {
-    char reason[EDGE_REASON_BYTES];
+    char reason[WEBSOCKET_REASON_BYTES];
     token_refusal_text(why, reason, sizeof reason);
     e->counts.refused_token++;
     edge_tell_token(e, why);
@@ -216,6 +216,9 @@ static bool check_token(struct edge *e, struct socket *s,
     }
     if (good) {
         tell_fallback(e, out);
+    }
+    if (good && s->link != NULL) {
+        http_trust(s->link);
     }
     return good;
 }

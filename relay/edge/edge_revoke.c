@@ -137,7 +137,7 @@ static void judge_socket(struct edge *e, struct socket *s, struct sweep *sweep)
         return;
     }
     struct token_refusal why;
-    char reason[EDGE_REASON_BYTES];
+    char reason[WEBSOCKET_REASON_BYTES];
     refuse(e, &s->stamp, judgement, &why);
     token_refusal_text(&why, reason, sizeof reason);
     hub_revoke_connection(edge_hub(e, s), s->conn, reason);
@@ -148,9 +148,9 @@ static void judge_sockets(struct edge *e, uint32_t uplink, uint32_t now_s)
 {
     struct sweep sweep = {.wall_ms = wall_ms(), .now_s = now_s};
     for (hub_conn c = 1; c <= e->o.connections_max; c++) {
-        struct lws *wsi = *edge_place(e, uplink, c);
-        if (wsi != NULL) {
-            judge_socket(e, lws_wsi_user(wsi), &sweep);
+        struct socket *s = *edge_place(e, uplink, c);
+        if (s != NULL) {
+            judge_socket(e, s, &sweep);
         }
     }
     if (sweep.closed_n > 0) {

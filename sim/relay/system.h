@@ -1,6 +1,6 @@
 /* system.h - replaces what the relay's code asks of its machine: the log, the
  * clock of its slices, and the webhook. The linker takes these instead of the
- * product's, so baton-sim needs neither NNG, libcurl nor libwebsockets. */
+ * product's, so baton-sim needs neither NNG nor libcurl. */
 #ifndef SIM_RELAY_SYSTEM_H
 #define SIM_RELAY_SYSTEM_H
 

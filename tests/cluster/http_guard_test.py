@@ -178,13 +178,10 @@ def tls_is_renewed(lab):
                            ('/metrics', OLD), ('/page/panels.js', None))],
           [200, 401, 200, 200])
 
-    # TLS can't put a second request back, so the client must send it again.
     with connect() as stream:
-        stream.sendall(b'GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n' * 2)
-        answer = http.client.HTTPResponse(stream)
-        answer.begin()
-        equal('pipelined', (answer.read(), answer.getheader('Connection')),
-              (b'ok\n', 'close'))
+        stream.sendall(b'GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n'
+                       b'GET /healthz HTTP/1.0\r\n\r\n')
+        equal('pipelined', stream.makefile('rb').read().count(b'ok\n'), 2)
 
     put(lab, 'pem', 'no certificate')
     until('a complaint',

@@ -8,7 +8,6 @@ import socket
 import ssl
 
 import ws
-from disk import preload
 from gateway import Gateway
 from lab import equal, run, until
 from tls_test import Authority
@@ -56,16 +55,9 @@ def hears_in_order(listener, count):
     equal('messages', list(heard.values()), [list(range(count))] * SENDERS)
 
 
-def start(lab, env=None, **settings):
+def start(lab, **settings):
     return Gateway(lab, lab.cluster(size=1), queue_kb=4096,
-                   **settings).start(env=env)
-
-
-def without_libev(lab):
-    relay = start(lab, {'LD_PRELOAD': preload(lab, 'poll_preload'),
-                        'ASAN_OPTIONS': 'verify_asan_link_order=0'})
-    assert relay.said('loop=poll')
-    return relay
+                   **settings).start()
 
 
 def messages_keep_their_order(lab, options=None, **settings):
@@ -93,15 +85,6 @@ def messages_keep_their_order_with_tls(lab):
     messages_keep_their_order(lab, options, **settings)
 
 
-def the_loop_without_libev_empties_its_backlog(lab):
-    relay = without_libev(lab)
-    listener, senders = gather(relay)
-    with stopped(relay):
-        for sender in senders:
-            send(sender, range(60))
-    hears_in_order(listener, 60)
-
-
 def one_last_word(relay, **options):
     """The relay is stopped while it has frames for the senders. So it writes
     to their closed sockets before it reads from them."""
@@ -119,7 +102,6 @@ def one_last_word(relay, **options):
 
 def a_message_before_a_reset_counts(lab):
     one_last_word(start(lab))
-    one_last_word(without_libev(lab))
 
 
 def a_message_before_a_reset_counts_with_tls(lab):
@@ -157,7 +139,6 @@ def messages_before_a_mistake_count(lab):
 
 if __name__ == '__main__':
     run([messages_keep_their_order, messages_keep_their_order_with_tls,
-         the_loop_without_libev_empties_its_backlog,
          a_message_before_a_reset_counts,
          a_message_before_a_reset_counts_with_tls,
          messages_before_a_hang_up_count, messages_before_a_close_frame_count,

@@ -83,9 +83,10 @@ def extensions(lab):
 
 def subprotocols(lab):
     relay = Gateway(lab, lab.cluster(size=1)).start()
-    for asked in (None, 'soap', 'http', 'http, baton.v1',
-                  'listen, baton.v1', 'baton.v2'):
+    for asked in (None, 'soap', 'http', 'listen', 'baton.v2'):
         equal(asked, refused(relay, protocol=asked), 400)
+    for asked in ('http, baton.v1', 'listen, baton.v1'):
+        equal(asked, ws.Socket(relay.address, asked).protocol, 'baton.v1')
     both = ws.Socket(relay.address, protocol='other, baton.v1.json, baton.v1')
     equal('first that fits', both.protocol, 'baton.v1.json')
 

@@ -52,7 +52,7 @@ def heads():
     short = ['a%d: b' % number for number in range(1500)]
     long = ['x-forwarded-thing-%d: %s' % (number, 'y' * 1000)
             for number in range(30)]
-    # libwebsockets knows longer headers that begin like these.
+    # Longer names of known headers begin like these.
     begun = ['Proxy: x', 'If: y', 'X-Forwarded: z']
     return ((['Accept: */*'], True), (begun, True), ([cookie], True), (long, True),
             (short, True), ([cookie, 'A: ' + 'b' * 6000], True),
@@ -86,14 +86,11 @@ def many_cookies(lab):
         equal('too much', upgraded(relay, with_tls, Cookie='x' * 50000), 431)
         until('the log has it',
               lambda relay=relay: relay.said('headers_refused'))
-    # Pipelined requests are answered, or the client must repeat them.
     both = get('/healthz').replace(b'close', b'keep-alive') + get('/healthz')
-    for address, with_tls, answers in ((plain.address, None, 2),
-                                       (secure.address, tls, 1),
-                                       (cluster.nodes[1].http, None, 2)):
+    for address, with_tls in ((plain.address, None), (secure.address, tls),
+                              (cluster.nodes[1].http, None)):
         said = exchange(address, both, with_tls)
-        equal('answers', said.count('HTTP/1.1 200'), answers)
-        assert answers == 2 or 'connection: close' in said, said
+        equal('pipelined', said.count('HTTP/1.1 200'), 2)
 
 
 def requests_during_an_answer(lab):
@@ -193,8 +190,7 @@ def unread_answers_cost_nothing(lab):
 
 
 def unknown_upgrades(lab):
-    """They are ignored. libwebsockets 4.1.6 would read freed memory
-    (CVE-2025-11677)."""
+    """They are ignored."""
     cluster = lab.cluster(size=1)
     relay = Gateway(lab, cluster).start()
     node = cluster.nodes[1]

@@ -66,7 +66,7 @@ def half_requests(lab):
     for one in half:
         one.close()
     until('there is room again', lambda: answer(
-        relay, b'GET /healthz HTTP/1.0\r\n\r\n').startswith(b'HTTP/1.'))
+        relay, b'GET /healthz HTTP/1.0\r\n\r\n').startswith(b'HTTP/1.1 200'))
     # WebSockets don't count.
     for at in range(3):
         welcomed(relay.device(device='d%d' % at))
@@ -121,13 +121,13 @@ def hellos_full_of_messages(lab):
 
 
 def other_protocols(lab):
-    """libwebsockets offers HTTP/2 and raw tunnels by default. The relay
-    answers a request for HTTP/2 by HTTP/1.1."""
+    """The relay answers a request for HTTP/2 by HTTP/1.1, and opens no
+    tunnel."""
     relay = Gateway(lab, lab.cluster(size=1)).start()
     settings = base64.urlsafe_b64encode(bytes(6)).decode()
     said = answer(relay, (
         'GET /healthz HTTP/1.1\r\nHost: x\r\n'
-        'Connection: Upgrade, HTTP2-Settings\r\n'
+        'Connection: Upgrade, HTTP2-Settings, close\r\n'
         'Upgrade: h2c\r\nHTTP2-Settings: %s\r\nSec-WebSocket-Protocol: '
         'baton.v1\r\n\r\n' % settings).encode())
     assert b'HTTP/1.1 200 ' in said[:13], said

@@ -1,32 +1,24 @@
-/* http.h - an HTTP server for GET, for people, scrapers and programs in any
- * language. libwebsockets runs in a thread of its own.
+/* http.h - a node's HTTP: httpd.h as a part of its transport.
  *
- *    its thread:  request -> inbox -> transport_next(): TRANSPORT_HTTP
- *                 response <- transport_http_reply(ticket, ...)
+ *    request --> transport_next(): TRANSPORT_HTTP
+ *    answer  <-- transport_http_reply(ticket, ...)
  *
  * It knows no routes: each request becomes an input of the loop, which answers
  * when it can. The input's body is the request's target as sent, with its query
  * and percent-encoding. So names may contain any character. After timeout_ms
  * the client gets 503, and a later answer is dropped.
  *
- * Only GET and HEAD (405), no bodies, no upgrades (403). A malformed first line
- * or escape, or an encoded control character, gets 400; a target over 4 KiB
- * 414; headers over 40 KiB 431. The number of connections is limited below
- * RLIMIT_NOFILE, because libwebsockets loops on EMFILE. A client that is idle,
- * or too slow with its request or with reading, is disconnected after some
- * seconds. Responses forbid caching.
- *
- * The thread itself refuses requests without a token (401), and serves fixed
- * files, so neither costs the loop anything. */
+ * Only GET and HEAD (405), no bodies (413), no WebSockets (403). A malformed
+ * escape or an encoded control character gets 400. Requests without a token
+ * (401) and those for fixed files don't become inputs. */
 #ifndef TRANSPORT_HTTP_HTTP_H
 #define TRANSPORT_HTTP_HTTP_H
 
+#include "transport/http/http_answer.h"
 #include "transport/transport.h"
 
 struct http;
 struct http_guard;
-
-#define HTTP_HTML "text/html; charset=utf-8"
 
 /* Needs no token. Only a request that accepts text/html by name gets an HTML
  * file; a program's request for that path goes to the loop. */
@@ -41,6 +33,7 @@ struct http_options {
     const char *listen;            /* HOST:PORT */
     uint32_t connections_max;      /* 0: 256 */
     uint32_t timeout_ms;           /* 0: 5,000 */
+    uint32_t idle_ms;              /* between two requests; 0: 60,000 */
     struct http_guard *guard;      /* tokens and TLS (http_guard.h) */
     const char *const *open_paths; /* need no token; the last one is NULL */
     const struct http_file *files; /* the last path is NULL */
@@ -49,8 +42,6 @@ struct http_options {
 /* Returns NULL and a message on failure. At most one for each transport. */
 struct http *http_open(struct transport *t, const struct http_options *options,
                        char *error, size_t error_bytes);
-/* New connections get the guard's new certificate. */
-void http_renew(struct http *h);
 /* Call it before transport_close(). Cuts off unfinished requests. */
 void http_close(struct http *h);
 

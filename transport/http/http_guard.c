@@ -2,20 +2,16 @@
 
 #include <openssl/crypto.h>
 #include <openssl/sha.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 #include <time.h>
 
 #include "host/log/log.h"
 #include "host/settings/file.h"
-#include "transport/http/http_wire.h"
 
 #define TOKEN_BYTES_MIN 16
 #define TOKEN_BYTES_MAX 255
-_Static_assert(TOKEN_BYTES_MAX + 16 < HTTP_SHORT_MAX, "a cut one is too long");
 
 struct bearer_hashes {
     uint32_t n;
@@ -24,7 +20,7 @@ struct bearer_hashes {
 
 struct http_guard {
     struct http_guard_files files;
-    pthread_mutex_t lock; /* for `hashes` */
+    struct tls_public *certificate; /* NULL: no TLS */
     struct bearer_hashes hashes;
     /* file_stamp() of the files as last read */
     uint64_t tokens_stamp;
@@ -33,24 +29,6 @@ struct http_guard {
 };
 
 /* --- tokens --------------------------------------------------------------- */
-
-/* Returns the first line without the blanks around it, and removes it. */
-static struct bytes take_line(struct bytes *rest)
-{
-    const uint8_t *end = memchr(rest->data, '\n', rest->n);
-    struct bytes line = {rest->data,
-                         end == NULL ? rest->n : (size_t)(end - rest->data)};
-    const size_t gone = line.n + (end != NULL);
-    *rest = (struct bytes){rest->data + gone, rest->n - gone};
-    while (line.n > 0 && (line.data[0] == ' ' || line.data[0] == '\t')) {
-        line = (struct bytes){line.data + 1, line.n - 1};
-    }
-    while (line.n > 0 &&
-           (line.data[line.n - 1] == ' ' || line.data[line.n - 1] == '\t')) {
-        line.n--;
-    }
-    return line;
-}
 
 static bool is_token(struct bytes line)
 {
@@ -69,7 +47,7 @@ static const char *hash_lines(struct bytes rest, struct bearer_hashes *out,
     _Static_assert(HTTP_TOKENS_MAX == 16, "as in the sentence");
     out->n = 0;
     for (*out_line = 1; rest.n > 0; (*out_line)++) {
-        const struct bytes line = take_line(&rest);
+        const struct bytes line = http_take_item(&rest, '\n');
         if (line.n == 0 || line.data[0] == '#') {
             continue;
         }
@@ -107,59 +85,77 @@ static bool read_tokens(struct http_guard *g, struct http_guard_fault *out)
                        wrong);
         return false;
     }
-    (void)pthread_mutex_lock(&g->lock);
     g->hashes = hashes;
-    (void)pthread_mutex_unlock(&g->lock);
     return true;
 }
 
-bool http_guard_admits(struct http_guard *g, struct lws *wsi)
+bool http_guard_admits(const struct http_guard *g, const struct http_request *r)
 {
-    static const char scheme[] = "Bearer ";
-    char header[HTTP_SHORT_MAX + 1];
     uint8_t hash[SHA256_DIGEST_LENGTH];
     if (g->files.tokens[0] == 0) {
         return true;
     }
-    if (lws_hdr_copy(wsi, header, sizeof header,
-                     WSI_TOKEN_HTTP_AUTHORIZATION) <= 0 ||
-        strncasecmp(header, scheme, sizeof scheme - 1) != 0) {
+    const char *token = http_bearer(r);
+    if (token == NULL) {
         return false;
     }
-    struct bytes rest = {(const uint8_t *)header + sizeof scheme - 1,
-                         strlen(header) - (sizeof scheme - 1)};
-    const struct bytes token = take_line(&rest);
-    (void)SHA256(token.data, token.n, hash);
+    (void)SHA256((const uint8_t *)token, strlen(token), hash);
     uint32_t equal_n = 0;
-    (void)pthread_mutex_lock(&g->lock);
     for (uint32_t i = 0; i < g->hashes.n; i++) {
         equal_n += CRYPTO_memcmp(hash, g->hashes.all[i], sizeof hash) == 0;
     }
-    (void)pthread_mutex_unlock(&g->lock);
     return equal_n > 0;
 }
 
 /* --- files ---------------------------------------------------------------- */
 
-struct http_tls_files http_guard_tls(const struct http_guard *g)
+bool http_certificate_read(struct tls_public **certificate,
+                           const char *cert_file, const char *key_file,
+                           char why[TLS_WHY_BYTES])
 {
-    const char *path = g->files.cert_key[0] == 0 ? NULL : g->files.cert_key;
-    return (struct http_tls_files){path, path};
+    struct tls_public *fresh = tls_public_open(cert_file, key_file, why);
+    if (fresh == NULL) {
+        return false;
+    }
+    const char *fault = tls_public_fault(fresh);
+    if (fault != NULL && *certificate != NULL) {
+        (void)snprintf(why, TLS_WHY_BYTES, "%s", fault);
+        tls_public_close(fresh);
+        return false;
+    }
+    if (fault != NULL) {
+        log_write(
+            LOG_WARN,
+            "certificate_not_valid why=\"%s\" action=\"browsers refuse it; "
+            "renew it, the file is read again then\"",
+            fault);
+    }
+    tls_public_close(*certificate);
+    *certificate = fresh;
+    return true;
+}
+
+static bool read_certificate(struct http_guard *g, struct http_guard_fault *out)
+{
+    _Static_assert(sizeof out->why >= TLS_WHY_BYTES, "room for the sentence");
+    const char *path = g->files.cert_key;
+    out->setting = "http-tls-cert-key";
+    g->cert_key_stamp = file_stamp(path);
+    return http_certificate_read(&g->certificate, path, path, out->why);
+}
+
+struct tls_public *const *http_guard_certificate(const struct http_guard *g)
+{
+    return &g->certificate;
 }
 
 struct http_guard *http_guard_open(struct http_guard_files files,
                                    struct http_guard_fault *out)
 {
-    _Static_assert(sizeof out->why >= TLS_WHY_BYTES, "for http_tls_check()");
-    uint64_t ends_s = 0;
     struct http_guard *g = calloc(1, sizeof *g);
     ASSERT(g != NULL);
-    int failed = pthread_mutex_init(&g->lock, NULL);
-    ASSERT(failed == 0);
     g->files = files;
-    g->cert_key_stamp = file_stamp(files.cert_key);
-    out->setting = "http-tls-cert-key";
-    if (!http_tls_check(http_guard_tls(g), &ends_s, out->why) ||
+    if ((files.cert_key[0] != 0 && !read_certificate(g, out)) ||
         (files.tokens[0] != 0 && !read_tokens(g, out))) {
         http_guard_close(g);
         return NULL;
@@ -169,11 +165,11 @@ struct http_guard *http_guard_open(struct http_guard_files files,
 
 void http_guard_close(struct http_guard *g)
 {
-    (void)pthread_mutex_destroy(&g->lock);
+    tls_public_close(g->certificate);
     free(g);
 }
 
-static bool tell(const char *what, bool done, const char *why)
+static void tell(const char *what, bool done, const char *why)
 {
     if (done) {
         log_write(LOG_INFO, "reloaded what=%s", what);
@@ -183,30 +179,24 @@ static bool tell(const char *what, bool done, const char *why)
                   "in use; correct the file, it's read again then\"",
                   what, why);
     }
-    return done;
 }
 
 /* A file that is read while it's being written is complete the next time. */
-bool http_guard_look(struct http_guard *g, bool all)
+void http_guard_look(struct http_guard *g, bool all)
 {
     const struct http_guard_files *f = &g->files;
     const time_t now_s = time(NULL);
     struct http_guard_fault fault;
-    uint64_t ends_s = 0;
     if (!all && now_s == g->looked_s) {
-        return false;
+        return;
     }
     g->looked_s = now_s;
     if (f->tokens[0] != 0 &&
         (all || file_stamp(f->tokens) != g->tokens_stamp)) {
-        (void)tell("http_tokens", read_tokens(g, &fault), fault.why);
+        tell("http_tokens", read_tokens(g, &fault), fault.why);
     }
-    const uint64_t stamp = file_stamp(f->cert_key);
-    if (f->cert_key[0] == 0 || (!all && stamp == g->cert_key_stamp)) {
-        return false;
+    if (f->cert_key[0] != 0 &&
+        (all || file_stamp(f->cert_key) != g->cert_key_stamp)) {
+        tell("http_certificate", read_certificate(g, &fault), fault.why);
     }
-    g->cert_key_stamp = stamp;
-    return tell("http_certificate",
-                tls_check_public(f->cert_key, f->cert_key, &ends_s, fault.why),
-                fault.why);
 }

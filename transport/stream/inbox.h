@@ -1,6 +1,6 @@
 /* inbox.h - how other threads and readable sockets notify the loop.
  *
- *    NNG's callbacks, libwebsockets' thread
+ *    NNG's callbacks, the thread of the handshakes
  *        --inbox_post()--> [ node, node, ... ] --inbox_take()--> the loop
  *    sockets --inbox_sleep()--^
  *

@@ -85,10 +85,6 @@ const char *tls_public_fault(const struct tls_public *p);
 /* Returns when it expires, in seconds since 1970; 0 for NULL. */
 uint64_t tls_public_ends_s(const struct tls_public *p);
 
-/* Checks a certificate for browsers: the key matches, and it is valid now. */
-MUST_USE bool tls_check_public(const char *cert_file, const char *key_file,
-                               uint64_t *out_ends_s, char why[TLS_WHY_BYTES]);
-
 /* Checks a file of authorities that libcurl will read at each connection. */
 MUST_USE bool tls_check_authorities(const char *path, char why[TLS_WHY_BYTES]);
 

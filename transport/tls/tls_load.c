@@ -253,39 +253,6 @@ bool tls_check_authorities(const char *path, char why[TLS_WHY_BYTES])
            wrong(why, "%s: expected certificates of authorities in PEM", path);
 }
 
-bool tls_check_public(const char *cert_file, const char *key_file,
-                      uint64_t *out_ends_s, char why[TLS_WHY_BYTES])
-{
-    SSL_CTX *context = SSL_CTX_new(TLS_server_method());
-    ASSERT(context != NULL);
-    bool good = load_own(context, cert_file, key_file, why);
-    if (good) {
-        const X509 *own = SSL_CTX_get0_certificate(context);
-        char from[32];
-        char until[32];
-        write_time(X509_get0_notBefore(own), from);
-        write_time(X509_get0_notAfter(own), until);
-        *out_ends_s = seconds_of(X509_get0_notAfter(own));
-        good = X509_cmp_current_time(X509_get0_notBefore(own)) < 0 &&
-               X509_cmp_current_time(X509_get0_notAfter(own)) > 0;
-        good = good || wrong(why, "%s: it's valid from %s until %s", cert_file,
-                             from, until);
-    }
-    /* libwebsockets reads the files itself. */
-    if (good && (SSL_CTX_use_certificate_chain_file(context, cert_file) != 1 ||
-                 SSL_CTX_use_PrivateKey_file(context, key_file,
-                                             SSL_FILETYPE_PEM) != 1)) {
-        good = wrong(why,
-                     "%s and %s: one of them isn't plain text: save it in "
-                     "UTF-8 without a byte order mark, with line ends of Unix "
-                     "or Windows",
-                     cert_file, key_file);
-        *out_ends_s = 0;
-    }
-    SSL_CTX_free(context);
-    return good;
-}
-
 /* Checks that peers accept the certificate for this side of a connection. */
 static bool check_purpose(SSL_CTX *context, const char *path, int purpose,
                           char why[TLS_WHY_BYTES])

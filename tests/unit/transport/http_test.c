@@ -148,8 +148,8 @@ static void head_has_no_body(void **state)
     close_served(&s);
 }
 
-/* The node must receive each target byte for byte. libwebsockets would change
- * most of these into the name of another scope. */
+/* The node must receive each target byte for byte. Decoding would change most
+ * of these into the name of another scope. */
 static void targets_are_as_sent(void **state)
 {
     (void)state;
@@ -312,8 +312,7 @@ static void bounds(void **state)
     receive(&s, fd, NULL);
     expect_in(" 414 ");
     (void)close(fd);
-    /* Targets longer than libwebsockets' buffer: as one piece, as an argument,
-     * and split into several. */
+    /* The same as one piece, as an argument, and split into several. */
     static const char *const long_ones[] = {"/v1/%015000d", "/v1/x?a=%015000d",
                                             "/%09000d?b=%05000d",
                                             "/?a=%05000d&b=%05000d"};
@@ -361,13 +360,12 @@ static void bounds(void **state)
     close_served(&s);
 }
 
-/* libwebsockets' own error page must not be sent for these. */
 static void malformed_targets(void **state)
 {
     (void)state;
     static const char *const escapes[] = {
         "GET /v1/%zz",    "GET /v1/%4",     "GET /v1/%",  "GET /v1/%4/x",
-        "GET /v1/x?a=%z", "GET /v1/x?%=%4", "GET /v1/%?", "HEAD /v1/%-1",
+        "GET /v1/x?a=%z", "GET /v1/x?%=%4", "GET /v1/%?", "GET /v1/%-1",
     };
     struct served s;
     open_served(&s, 0, 0);
@@ -381,6 +379,9 @@ static void malformed_targets(void **state)
             "behind each %\n");
         assert_null(strstr(got, "<html>"));
     }
+    ask(&s, "HEAD /v1/%-1", "");
+    expect_in(" 400 ");
+    assert_string_equal(got + got_n - 4, "\r\n\r\n");
     /* The same on a connection that has already served a request. */
     int fd = tcp_connect(http_port(s.h));
     send_text(fd, "GET /good HTTP/1.1\r\nHost: x\r\n\r\n");

@@ -1,4 +1,4 @@
-#include "relay/edge/deflate.h"
+#include "transport/http/deflate.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -9,6 +9,8 @@
 /* without zlib's header and checksum */
 #define RAW_WINDOW_BITS (-15)
 #define MEMORY_LEVEL    8
+/* In one message. Each takes 2 bytes, and costs a copy of the window. */
+#define FINAL_BLOCKS_MAX 64
 
 /* Each message ends with this, and leaves it out (RFC 7692, 7.2.1). */
 static const uint8_t tail[] = {0x00, 0x00, 0xff, 0xff};
@@ -30,7 +32,7 @@ struct deflater *deflater_open(size_t bytes_max)
     d->bytes_max = bytes_max;
     d->packed = malloc(bytes_max);
     d->unpacked = malloc(bytes_max + 1);
-    /* The fastest level, because the relay's one thread waits for it. */
+    /* The fastest level, because the loop waits for it. */
     if (d->packed == NULL || d->unpacked == NULL ||
         deflateInit2(&d->packing, Z_BEST_SPEED, Z_DEFLATED, RAW_WINDOW_BITS,
                      MEMORY_LEVEL, Z_DEFAULT_STRATEGY) != Z_OK ||
@@ -52,23 +54,23 @@ void deflater_close(struct deflater *d)
     }
 }
 
-size_t deflater_pack(struct deflater *d, uint8_t *message, size_t n)
+struct bytes deflater_pack(struct deflater *d, struct bytes message)
 {
+    const size_t n = message.n;
     z_stream *z = &d->packing;
     if (n > d->bytes_max || deflateReset(z) != Z_OK) {
-        return n;
+        return message;
     }
-    z->next_in = message;
+    z->next_in = message.data;
     z->avail_in = (uInt)n;
     z->next_out = d->packed;
     z->avail_out = (uInt)n;
     if (deflate(z, Z_SYNC_FLUSH) != Z_OK || z->avail_out == 0) {
-        return n;
+        return message;
     }
     const size_t packed_n = n - z->avail_out - sizeof tail;
     ASSERT(memcmp(d->packed + packed_n, tail, sizeof tail) == 0);
-    memcpy(message, d->packed, packed_n);
-    return packed_n;
+    return (struct bytes){d->packed, packed_n};
 }
 
 static int feed(z_stream *z, struct bytes in)
@@ -76,6 +78,18 @@ static int feed(z_stream *z, struct bytes in)
     z->next_in = in.data;
     z->avail_in = (uInt)in.n;
     return in.n == 0 ? Z_OK : inflate(z, Z_SYNC_FLUSH);
+}
+
+/* Blocks may follow a final one, and refer to its data (RFC 7692, 7.2.3.4). */
+static int go_on(struct deflater *d)
+{
+    z_stream *z = &d->unpacking;
+    const uInt n = (uInt)(z->next_out - d->unpacked);
+    if (inflateReset(z) != Z_OK ||
+        inflateSetDictionary(z, d->unpacked, n) != Z_OK) {
+        return Z_DATA_ERROR;
+    }
+    return inflate(z, Z_SYNC_FLUSH);
 }
 
 enum inflated deflater_unpack(struct deflater *d, struct bytes in, size_t limit,
@@ -91,13 +105,19 @@ enum inflated deflater_unpack(struct deflater *d, struct bytes in, size_t limit,
     if (result == Z_OK) {
         result = feed(z, in);
     }
+    for (int i = 0;
+         i < FINAL_BLOCKS_MAX && result == Z_STREAM_END && z->avail_in > 0;
+         i++) {
+        result = go_on(d);
+    }
+    const size_t rest_n = z->avail_in;
     if (result == Z_OK) {
         result = feed(z, (struct bytes){tail, sizeof tail});
     }
     if (z->avail_out == 0) {
         return INFLATED_TOO_LONG;
     }
-    if (result != Z_STREAM_END &&
+    if ((result != Z_STREAM_END || rest_n > 0) &&
         (result != Z_OK || (z->data_type & between_blocks) == 0)) {
         return INFLATED_MALFORMED;
     }

@@ -3,13 +3,15 @@
  * Both sides compress each message by itself ("no context takeover"). So one
  * pair of zlib streams serves all connections, an idle one costs nothing, and
  * the size of one message reveals nothing about another. */
-#ifndef RELAY_EDGE_DEFLATE_H
-#define RELAY_EDGE_DEFLATE_H
+#ifndef TRANSPORT_HTTP_DEFLATE_H
+#define TRANSPORT_HTTP_DEFLATE_H
 
 #include "proto/base.h"
 
-/* what the relay adds to the extension's name when it accepts an offer */
-#define DEFLATE_TERMS "; server_no_context_takeover; client_no_context_takeover"
+/* the server's answer to an offer that it accepts */
+#define DEFLATE_TERMS                                                          \
+    "permessage-deflate; server_no_context_takeover; "                         \
+    "client_no_context_takeover"
 
 struct deflater;
 
@@ -18,9 +20,9 @@ struct deflater *deflater_open(size_t bytes_max);
 /* Accepts NULL. */
 void deflater_close(struct deflater *d);
 
-/* Replaces a message by its compressed form, and returns that length. Returns n
- * and changes nothing if the message is too long or wouldn't shrink. */
-size_t deflater_pack(struct deflater *d, uint8_t *message, size_t n);
+/* Returns the compressed form, which lasts until the next call of this
+ * function. Returns the message if it is too long or wouldn't shrink. */
+struct bytes deflater_pack(struct deflater *d, struct bytes message);
 
 enum inflated {
     INFLATED,
