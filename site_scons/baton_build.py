@@ -179,6 +179,8 @@ def libbaton_rules(env):
         LINKFLAGS=pic['LINKFLAGS'] + [
             '-Wl,' + ' '.join(wanted).replace(' ', ','),
             '-Wl,-soname,libbaton.so.1', '-Wl,--no-undefined',
+            # Its thread for TLS and its handler in OpenSSL outlast a dlclose().
+            '-Wl,-z,nodelete',
             '-Wl,--version-script=' + names[0].abspath])
     Depends(shared, names)
     # A single object with all other names local, so that they can't clash with

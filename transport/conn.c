@@ -106,6 +106,23 @@ static uint64_t queue_max(const struct transport *t, enum conn_kind kind)
     return ADMIN_QUEUE;
 }
 
+static struct tls_side tls_side_of(const struct transport *t,
+                                   enum conn_kind kind)
+{
+    switch (kind) {
+    case CONN_PEER_OUT:
+        return (struct tls_side){.identity = t->tls, .role = TLS_DIALS};
+    case CONN_PEER_IN:
+        return (struct tls_side){.identity = t->tls, .role = TLS_ACCEPTS_PEER};
+    case CONN_CLIENT:
+        return (struct tls_side){.identity = t->tls,
+                                 .role = TLS_ACCEPTS_CLIENT};
+    case CONN_ADMIN:
+        break;
+    }
+    return (struct tls_side){.identity = NULL};
+}
+
 /* Stores the remote address, which is unknown after the connection ends. */
 static void write_address(nng_stream *s, char out[INET6_ADDRSTRLEN])
 {
@@ -134,6 +151,7 @@ struct conn *conn_open(struct transport *t, enum conn_kind kind,
             kind == CONN_ADMIN ? FRAME_CLIENT_BYTES_MAX : HELLO_BODY_MAX,
         .queue_max = queue_max(t, kind),
         .queued_with = kind == CONN_CLIENT ? &t->clients_queued : NULL,
+        .tls = tls_side_of(t, kind),
         .user = c,
     };
     if (!stream_init(&c->stream, &t->env, nng, &o)) {
@@ -195,6 +213,7 @@ void conn_close(struct conn *c)
     }
     c->state = CONN_CLOSED;
     stream_close(&c->stream);
+    accept_shaken(c);
     if (c->kind == CONN_PEER_IN || c->kind == CONN_PEER_OUT) {
         peer_lost(c->t, c);
     }
@@ -267,7 +286,7 @@ static void note_tls(struct conn *c, const char *why)
 static void ended(struct conn *c)
 {
     char why[TLS_WHY_BYTES];
-    if (tls_refused(c->stream.nng, why)) {
+    if (stream_refused(&c->stream, why)) {
         note_tls(c, why);
     }
     if (c->kind == CONN_PEER_IN || c->state < CONN_OPEN) {
@@ -311,6 +330,7 @@ static void reassure(struct conn *c, uint64_t now_ms)
 void conn_took(struct conn *c, enum inbox_kind kind)
 {
     const bool due = stream_took(&c->stream, kind);
+    accept_shaken(c);
     if (kind == INBOX_STREAM_RX) {
         answer(c, host_now_ms());
     }
@@ -338,7 +358,7 @@ static bool tell(struct conn *c, struct transport_input *out)
             return true;
         case CONN_CLIENT:
             out->type = TRANSPORT_CLIENT_OPEN;
-            out->body = tls_their_name(c->stream.nng, c->t->their_name);
+            out->body = stream_their_name(&c->stream, c->t->their_name);
             stream_keep(&c->stream, true);
             return true;
         case CONN_ADMIN:

@@ -56,7 +56,7 @@ struct link_loop {
     struct stream_env env;
     /* without the files, which were read at the start */
     struct link_loop_options o;
-    struct net_tls tls;
+    struct tls_identity *tls; /* NULL: no TLS */
     struct list all;
     struct list waiting;  /* in state LINK_WAITING, oldest first */
     struct list starting; /* in states LINK_DIALING and LINK_HELLO */
@@ -116,15 +116,12 @@ static void start_dial(struct link *l)
 {
     struct link_loop *loop = l->loop;
     set_state(l, LINK_DIALING);
-    l->dialer = net_dial(
-        &loop->env.inbox,
-        &(struct net_dial_options){.address = l->address,
-                                   .ipc = l->admin,
-                                   .tls = l->admin ? NULL : loop->tls.client,
-                                   .direct = loop->o.direct,
-                                   .identity = loop->tls.identity,
-                                   .limit_ms = loop->o.dial_ms,
-                                   .user = l});
+    l->dialer = net_dial(&loop->env.inbox,
+                         &(struct net_dial_options){.address = l->address,
+                                                    .ipc = l->admin,
+                                                    .direct = loop->o.direct,
+                                                    .limit_ms = loop->o.dial_ms,
+                                                    .user = l});
     l->deadline_ms = l->dialer->deadline_ms;
     loop->dials_n++;
 }
@@ -217,6 +214,7 @@ static void dialed(struct link_loop *loop, struct net_dialer *d)
     struct stream_options o = {
         .body_max = FRAME_CLIENT_BYTES_MAX,
         .queue_max = loop->o.queue_bytes,
+        .tls = {.identity = l->admin ? NULL : loop->tls, .role = TLS_DIALS},
         .user = l,
     };
     if (rv != 0 && direct == NULL) {
@@ -345,8 +343,7 @@ struct link_loop *link_loop_open(const struct link_loop_options *options,
     const struct tls_files tls = {.ca = options->tls_ca_file,
                                   .cert_key = options->tls_cert_key_file,
                                   .dials_only = true};
-    if (options->direct ? !net_tls_load(&loop->tls, &tls, error, error_bytes)
-                        : !net_tls_init(&loop->tls, &tls, error, error_bytes)) {
+    if (!net_tls_open(&tls, &loop->tls, error, error_bytes)) {
         stream_env_fini(&loop->env);
         free(loop);
         return NULL;
@@ -438,7 +435,7 @@ static bool take_frames(struct link *l, struct link_event *out)
             char why[TLS_WHY_BYTES];
             /* A node with TLS can't tell its reason to a client without. */
             const bool may_need_tls =
-                l->state == LINK_HELLO && l->loop->tls.identity == NULL;
+                l->state == LINK_HELLO && l->loop->tls == NULL;
             end(l, BATON_UNAVAILABLE, "%s closed the connection: %s%s",
                 l->address, stream_why(&l->stream, why),
                 may_need_tls ? " (does it need TLS and a certificate?)" : "");
@@ -511,7 +508,7 @@ void link_loop_close(struct link_loop *loop)
     if (loop->env.inbox.users_n > 0) {
         return;
     }
-    net_tls_fini(&loop->tls);
+    tls_close(loop->tls);
     stream_env_fini(&loop->env);
     free(loop);
 }

@@ -41,6 +41,11 @@
 #define DRAIN_MS 1000
 /* Limit for streams that peers open to us, proven or not. */
 #define PEER_CONNS_MAX 128
+/* Limit for clients in a handshake of TLS. Each holds about 50 KB, and a
+ * malicious one 200 KB. */
+#define HANDSHAKES_MAX 512
+/* At that limit, a handshake this old makes way for a new client. */
+#define HANDSHAKE_MS 1000
 /* Limit for excess clients that are still receiving the reason. */
 #define REFUSING_MAX 64
 #define ADMIN_MAX    64
@@ -73,6 +78,8 @@ struct conn {
     char address[46]; /* the remote address; "": a unix socket */
     struct list_node in_all;
     struct list_node in_ready;
+    struct list_node in_shaking;
+    uint64_t accepted_ms; /* if it is in that list */
     uint64_t deadline_ms; /* of HELLO, PROOF, DRAIN */
     uint64_t part_ms;     /* when an incomplete frame began; 0: none */
     uint64_t part_n;      /* bytes received by then */
@@ -130,7 +137,7 @@ struct note {
 struct transport {
     struct transport_options o; /* with copies of its strings */
     struct stream_env env;
-    struct net_tls tls;
+    struct tls_identity *tls;        /* NULL: no TLS */
     char their_name[TLS_NAME_BYTES]; /* of the last TRANSPORT_CLIENT_OPEN */
     struct hello self;               /* without nonce and proof */
     struct bytes secret;
@@ -141,6 +148,10 @@ struct transport {
     struct net_listener admin_listener;
     struct net_accept *accepted[TRANSPORT_LISTENERS * NET_ACCEPTS_MAX];
     uint32_t accepted_n;
+    /* accepted connections in a handshake of TLS, oldest first */
+    struct list shaking_peers;
+    struct list shaking_clients;
+    uint32_t shaking_clients_n;
     struct peer peers[TRANSPORT_PEERS_MAX];
     struct list all; /* every conn that isn't freed */
     struct list ready_first;
@@ -212,9 +223,14 @@ void conn_reap(struct transport *t);
 const char *conn_kind_name(enum conn_kind kind);
 
 /* --- accept.c */
+void accept_init(struct transport *t);
 /* Keeps a finished accept for accept_all(). */
 void accept_later(struct transport *t, struct net_accept *a);
 void accept_all(struct transport *t);
+/* True if accepts wait for nothing but a turn. */
+bool accept_any(struct transport *t);
+/* Call it when the connection may have ended its handshake. */
+void accept_shaken(struct conn *c);
 
 /* --- ready.c */
 void ready_init(struct transport *t);

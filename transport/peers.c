@@ -65,7 +65,6 @@ static void dial(struct transport *t, struct peer *p, uint64_t now_ms)
     p->redial.dialed_ms = now_ms;
     p->dialing = net_dial(&t->env.inbox,
                           &(struct net_dial_options){.address = p->address,
-                                                     .tls = t->tls.client,
                                                      .limit_ms = t->o.hello_ms,
                                                      .user = p});
 }

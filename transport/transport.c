@@ -115,12 +115,9 @@ static bool open_listeners(struct transport *t, const char *const *names,
         struct net_listen_options options;
     } all[TRANSPORT_LISTENERS] = {
         [TRANSPORT_LISTEN_PEER] = {&t->peer_listener,
-                                   {.address = t->o.peer_listen,
-                                    .tls = t->tls.server,
-                                    .user = t}},
+                                   {.address = t->o.peer_listen, .user = t}},
         [TRANSPORT_LISTEN_CLIENT] = {&t->client_listener,
                                      {.address = t->o.client_listen,
-                                      .tls = t->tls.server,
                                       .user = t}},
         [TRANSPORT_LISTEN_ADMIN] = {&t->admin_listener,
                                     {.address = t->o.admin_path,
@@ -155,12 +152,13 @@ struct transport *transport_open(const struct transport_options *options,
     t->env.pool.keeps_parts = true;
     list_init(&t->all);
     ready_init(t);
+    accept_init(t);
     const struct tls_files tls = {.ca = options->tls_ca_file,
                                   .cert_key = options->tls_cert_key_file};
     if (!copy_options(t, options)) {
         (void)snprintf(error, error_bytes, "out of memory");
     } else if (make_self(t, options, error, error_bytes) &&
-               net_tls_init(&t->tls, &tls, error, error_bytes) &&
+               net_tls_open(&tls, &t->tls, error, error_bytes) &&
                open_listeners(t, options->listen_names, error, error_bytes)) {
         return t;
     }
@@ -170,7 +168,7 @@ struct transport *transport_open(const struct transport_options *options,
 
 struct tls_identity *transport_tls(struct transport *t)
 {
-    return t->tls.identity;
+    return t->tls;
 }
 
 /* --- results from the inbox ----------------------------------------------- */
@@ -240,7 +238,7 @@ static uint64_t due_ms(struct transport *t)
 
 static bool has_ready(struct transport *t)
 {
-    return ready_any(t) || t->http_ready || t->accepted_n > 0;
+    return ready_any(t) || t->http_ready || accept_any(t);
 }
 
 void transport_wait(struct transport *t, int timeout_ms)
@@ -460,7 +458,7 @@ uint16_t transport_peer_port(const struct transport *t)
 void transport_stats(const struct transport *t, struct transport_stats *out)
 {
     *out = t->stats;
-    out->tls_ends_s = t->tls.identity == NULL ? 0 : tls_ends_s(t->tls.identity);
+    out->tls_ends_s = t->tls == NULL ? 0 : tls_ends_s(t->tls);
     for (size_t i = 0; i < TRANSPORT_PEERS_MAX; i++) {
         const struct conn *c = t->peers[i].out;
         out->peers_connected += c != NULL && c->state == CONN_OPEN;
@@ -542,7 +540,7 @@ void transport_close(struct transport *t, uint32_t timeout_ms)
     net_listener_fini(&t->peer_listener);
     net_listener_fini(&t->client_listener);
     net_listener_fini(&t->admin_listener);
-    net_tls_fini(&t->tls);
+    tls_close(t->tls);
     /* HTTP's node, in case its thread posted it */
     (void)inbox_take(&t->env.inbox);
     stream_env_fini(&t->env);

@@ -183,7 +183,6 @@ static void start_dial(struct mesh *m, struct mesh_peer *p)
 {
     p->dialer = net_dial(&m->env.inbox,
                          &(struct net_dial_options){.address = p->address,
-                                                    .tls = m->tls.client,
                                                     .limit_ms = MESH_DIAL_MS,
                                                     .user = p});
 }
@@ -451,11 +450,10 @@ static bool open_parts(struct mesh *m, const struct backplane_options *o,
     const struct tls_files tls = {.ca = o->tls_ca_file,
                                   .cert_key = o->tls_cert_key_file,
                                   .dials_only = true};
-    if (!net_tls_init(&m->tls, &tls, error, error_bytes)) {
+    if (!net_tls_open(&tls, &m->tls, error, error_bytes)) {
         return false;
     }
-    const struct net_listen_options l = {.address = o->listen,
-                                         .tls = m->tls.server};
+    const struct net_listen_options l = {.address = o->listen};
     return net_listen(&m->listener, &m->env.inbox, &l, error, error_bytes) &&
            make_address(m, o, error, error_bytes);
 }
@@ -512,7 +510,7 @@ void mesh_close(struct mesh *m)
         return;
     }
     net_listener_fini(&m->listener);
-    net_tls_fini(&m->tls);
+    tls_close(m->tls);
     stream_env_fini(&m->env);
     map_fini(&m->peers);
     free(m);

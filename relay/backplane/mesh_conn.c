@@ -85,6 +85,8 @@ struct mesh_conn *mesh_conn_open(struct mesh *m, nng_stream *nng,
     struct stream_options o = {
         .body_max = HELLO_BODY_MAX,
         .queue_max = m->queue_bytes,
+        .tls = {.identity = m->tls,
+                .role = peer != NULL ? TLS_DIALS : TLS_ACCEPTS_PEER},
         .user = c,
     };
     if (c == NULL || !hello_nonce(c->nonce)) {

@@ -81,7 +81,7 @@ struct mesh_news {
 
 struct mesh {
     struct stream_env env;
-    struct net_tls tls;
+    struct tls_identity *tls; /* NULL: no TLS */
     struct net_listener listener;
     struct hello_secret secret;
     struct hello_secret secret_0_1; /* as version 0.1.0 reads the same file */

@@ -113,19 +113,17 @@ static struct tls_file identity_of(const struct backplane_options *o)
 
 /* The certificate must match the host, unless that is an IP address and the
  * authority is private: the nodes of a Redis Cluster differ in theirs. */
-static int expect_host(const struct redis *r, const char *ca)
+static void expect_host(struct redis *r, const char *ca)
 {
-    char host[sizeof r->url.address];
     struct in_addr v4;
     const char *address = r->url.address;
     const int six = address[0] == '[';
-    (void)snprintf(host, sizeof host, "%.*s",
+    (void)snprintf(r->tls_host, sizeof r->tls_host, "%.*s",
                    (int)(strrchr(address, ':') - address) - 2 * six,
                    address + six);
-    const bool is_number = six == 1 || inet_pton(AF_INET, host, &v4) == 1;
-    return is_number && strcmp(ca, PUBLIC_CAS) != 0
-               ? 0
-               : nng_tls_config_server_name(r->tls, host);
+    const bool is_number =
+        six == 1 || inet_pton(AF_INET, r->tls_host, &v4) == 1;
+    r->tls.host = is_number && strcmp(ca, PUBLIC_CAS) != 0 ? NULL : r->tls_host;
 }
 
 static bool make_tls(struct redis *r, const struct backplane_options *o,
@@ -133,32 +131,21 @@ static bool make_tls(struct redis *r, const struct backplane_options *o,
 {
     const struct tls_file ca = authority_of(o);
     const struct tls_file own = identity_of(o);
-    int rv = tls_config(NULL, NNG_TLS_MODE_CLIENT, &r->tls);
-    if (rv == 0) {
-        rv = nng_tls_config_auth_mode(r->tls, NNG_TLS_AUTH_MODE_REQUIRED);
-    }
-    if (rv == 0) {
-        rv = expect_host(r, ca.path);
-    }
-    if (rv != 0) {
-        (void)snprintf(error, error_bytes, "no TLS here: %s", nng_strerror(rv));
+    const struct tls_files files = {
+        .ca = ca.path, .cert_key = own.path, .foreign = true};
+    const char *wrong = NULL;
+    char why[TLS_WHY_BYTES];
+    r->tls = (struct tls_side){.identity = tls_open(&files, &wrong, why),
+                               .role = TLS_DIALS};
+    if (r->tls.identity == NULL) {
+        const struct tls_file *read = wrong == ca.path ? &ca : &own;
+        (void)snprintf(error, error_bytes,
+                       "%s: %s can't be used for TLS with Redis (%s)",
+                       read->setting, read->path, why);
         return false;
     }
-    const struct tls_file *read = &ca;
-    rv = nng_tls_config_ca_file(r->tls, ca.path);
-    if (rv == 0 && own.path != NULL) {
-        read = &own;
-        rv = nng_tls_config_cert_key_file(r->tls, own.path, NULL);
-    }
-    if (rv != 0) {
-        (void)snprintf(error, error_bytes,
-                       "%s: %s can't be used for TLS with Redis (%s): expected "
-                       "a PEM file with %s",
-                       read->setting, read->path, nng_strerror(rv),
-                       read == &ca ? "an authority's certificate"
-                                   : "a certificate and its key");
-    }
-    return rv == 0;
+    expect_host(r, ca.path);
+    return true;
 }
 
 struct redis *redis_open(const struct backplane_options *options, char *error,
@@ -204,9 +191,7 @@ void redis_close(struct redis *r)
     if (r->env.inbox.users_n > 0) {
         return;
     }
-    if (r->tls != NULL) {
-        nng_tls_config_free(r->tls);
-    }
+    tls_close(r->tls.identity);
     if (r->reply != NULL) {
         freeReplyObject(r->reply);
     }

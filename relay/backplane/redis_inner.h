@@ -94,7 +94,8 @@ struct redis_peer {
 struct redis {
     struct stream_env env;
     struct redis_url url;
-    nng_tls_config *tls;
+    struct tls_side tls; /* without an identity: no TLS */
+    char tls_host[REDIS_ADDRESS_BYTES];
     uint64_t queue_bytes;
     /* after half of it without a reply, the link sends a PING */
     uint32_t answer_ms;

@@ -255,7 +255,6 @@ static void dial(struct redis_link *l)
 {
     l->dialer = net_dial(&l->redis->env.inbox,
                          &(struct net_dial_options){.address = l->address,
-                                                    .tls = l->redis->tls,
                                                     .limit_ms = GREETING_MS,
                                                     .user = l});
     greet(l);
@@ -309,7 +308,7 @@ void redis_link_dialed(struct redis *r, struct net_dialer *d)
     ASSERT(c != NULL);
     ASSERT(reader != NULL);
     struct stream_options o = {
-        .body_max = 1, .queue_max = r->queue_bytes, .user = c};
+        .body_max = 1, .queue_max = r->queue_bytes, .tls = r->tls, .user = c};
     if (!stream_init(&c->stream, &r->env, nng, &o)) {
         redisReaderFree(reader);
         free(c);

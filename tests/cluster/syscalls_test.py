@@ -5,9 +5,12 @@ import collections
 import os
 import re
 import signal
+import ssl
 import time
 
+import wire
 from lab import Relay, Skip, run, until
+from tls_test import Authority
 
 WRITES = 500
 HEARTBEAT_MS = 200
@@ -52,10 +55,38 @@ def counts_of(tracer, path):
     return counts
 
 
+class TlsRelay(Relay):
+    def __init__(self, cluster, context, **more):
+        self.context = context
+        super().__init__(cluster, **more)
+
+    def stream(self, node):
+        if node.id not in self.streams:
+            self.streams[node.id] = wire.Stream(node.client, 2.0, self.context)
+        return self.streams[node.id]
+
+
 def calls_for_a_batch(lab):
     cluster = lab.cluster(spin_us=0, heartbeat_ms=HEARTBEAT_MS,
                           election_ms=10 * HEARTBEAT_MS)
-    relay = Relay(cluster, ttl_ms=600000)
+    check_budget(lab, cluster, Relay(cluster, ttl_ms=600000))
+
+
+def tls_adds_no_calls(lab):
+    """Each message that passed another thread would add a write to the loop's
+    eventfd, a read of it, and a wait."""
+    authority = Authority(lab.folder, 'authority')
+    own = authority.issue('node')
+    cluster = lab.cluster(spin_us=0, heartbeat_ms=HEARTBEAT_MS,
+                          election_ms=10 * HEARTBEAT_MS,
+                          tls_ca=authority.certificate, tls_cert_key=own)
+    context = ssl.create_default_context(cafile=authority.certificate)
+    context.check_hostname = False
+    context.load_cert_chain(own)
+    check_budget(lab, cluster, TlsRelay(cluster, context, ttl_ms=600000))
+
+
+def check_budget(lab, cluster, relay):
     relay.open('acme/first/device', 'tab')
     cluster.level()
     began = time.monotonic()
@@ -73,4 +104,4 @@ def calls_for_a_batch(lab):
 
 
 if __name__ == '__main__':
-    run([calls_for_a_batch])
+    run([calls_for_a_batch, tls_adds_no_calls])

@@ -116,17 +116,6 @@ static int connect_any(const struct direct_target *t, int *out_code)
     return fd;
 }
 
-static int shake_hands(struct direct *d, const struct direct_target *t)
-{
-    struct pollfd p = {.fd = d->fd};
-    int rv = tls_socket_handshake(d->tls, &p.events);
-    while (rv == NNG_EAGAIN && !t->is_cancelled(t->arg)) {
-        (void)poll(&p, 1, SLICE_MS);
-        rv = tls_socket_handshake(d->tls, &p.events);
-    }
-    return rv == NNG_EAGAIN ? NNG_ECANCELED : rv;
-}
-
 int direct_connect(const struct direct_target *t, struct direct **out)
 {
     const int on = 1;
@@ -140,13 +129,10 @@ int direct_connect(const struct direct_target *t, struct direct **out)
     ASSERT(d != NULL);
     d->fd = fd;
     d->write_fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
-    d->tls = t->identity == NULL ? NULL : tls_socket_open(t->identity, fd);
-    if (d->write_fd < 0 || (t->identity != NULL && d->tls == NULL)) {
-        const int rv = d->write_fd < 0 ? NNG_ENOFILES : NNG_ENOMEM;
+    if (d->write_fd < 0) {
         direct_free(d);
-        return rv;
+        return NNG_ENOFILES;
     }
-    d->error = d->tls == NULL ? 0 : shake_hands(d, t);
     *out = d;
     return 0;
 }
@@ -159,23 +145,15 @@ static int result_of(ssize_t done, size_t *n)
     return done > 0 ? 0 : done == 0 ? NNG_ECONNSHUT : error_of(errno);
 }
 
-int direct_receive(struct direct *d, uint8_t *out, size_t *n)
+int direct_receive(struct direct *d, nng_iov to, size_t *out_n)
 {
-    const int rv = d->error != 0    ? d->error
-                   : d->tls != NULL ? tls_socket_receive(d->tls, out, n)
-                                    : result_of(read(d->fd, out, *n), n);
-    *n = rv == 0 ? *n : 0;
-    return rv;
+    return result_of(read(d->fd, to.iov_buf, to.iov_len), out_n);
 }
 
-int direct_send(struct direct *d, const uint8_t *data, size_t *n)
+int direct_send(struct direct *d, nng_iov from, size_t *out_n)
 {
-    const int rv = d->error != 0 ? d->error
-                   : d->tls != NULL
-                       ? tls_socket_send(d->tls, data, n)
-                       : result_of(send(d->fd, data, *n, MSG_NOSIGNAL), n);
-    *n = rv == 0 ? *n : 0;
-    return rv;
+    return result_of(send(d->fd, from.iov_buf, from.iov_len, MSG_NOSIGNAL),
+                     out_n);
 }
 
 void direct_close(struct direct *d)
@@ -190,7 +168,6 @@ void direct_free(struct direct *d)
     }
     ASSERT(d->writable.node == NULL);
     direct_close(d);
-    tls_socket_free(d->tls);
     if (d->write_fd >= 0) {
         (void)close(d->write_fd);
     }

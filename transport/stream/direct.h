@@ -1,5 +1,5 @@
-/* direct.h - an outgoing TCP connection, with or without TLS, that needs no
- * NNG. It is for a child of fork(): there NNG has lost its threads, aborts, and
+/* direct.h - an outgoing TCP connection that needs no NNG.
+ * It is for a child of fork(): there NNG has lost its threads, aborts, and
  * can't be started again (docs/internals/adr/0028-own-readiness.md).
  *
  * A thread of net_dial() connects. Then the connection belongs to a stream,
@@ -7,9 +7,10 @@
 #ifndef TRANSPORT_STREAM_DIRECT_H
 #define TRANSPORT_STREAM_DIRECT_H
 
+#include <nng/nng.h>
+
 #include "transport/stream/inbox.h"
 #include "transport/stream/names.h"
-#include "transport/tls/tls.h"
 
 struct direct {
     int fd;
@@ -17,27 +18,24 @@ struct direct {
      * direction. */
     int write_fd;
     struct inbox_socket writable; /* for the stream */
-    struct tls_socket *tls;       /* NULL: no TLS */
-    int error; /* of the handshake; every read and write returns it */
 };
 
 struct direct_target {
     const struct names *to;
     const char *port;
-    struct tls_identity *identity; /* NULL: no TLS */
-    uint32_t next_ms;              /* until the next address is tried, too */
+    uint32_t next_ms; /* until the next address is tried, too */
     bool (*is_cancelled)(void *arg);
     void *arg;
 };
 
-/* Blocks until an address accepts and the handshake ends, until all addresses
+/* Blocks until an address accepts, until all addresses
  * have failed, or until it is cancelled. Returns 0 and *out, or an error. */
 MUST_USE int direct_connect(const struct direct_target *t, struct direct **out);
 
-/* Both take the room in *n, and leave there how many bytes they moved. Neither
- * blocks: NNG_EAGAIN. */
-MUST_USE int direct_receive(struct direct *d, uint8_t *out, size_t *n);
-MUST_USE int direct_send(struct direct *d, const uint8_t *data, size_t *n);
+/* Both return how many bytes they moved in *out_n. Neither blocks:
+ * NNG_EAGAIN. */
+MUST_USE int direct_receive(struct direct *d, nng_iov to, size_t *out_n);
+MUST_USE int direct_send(struct direct *d, nng_iov from, size_t *out_n);
 /* Ends the connection, even if a child process has inherited its socket. */
 void direct_close(struct direct *d);
 /* Also closes it. Accepts NULL. */

@@ -28,10 +28,10 @@ bool net_wait_end(struct inbox *in, uint64_t until_ms)
     return true;
 }
 
-bool net_tls_load(struct net_tls *tls, const struct tls_files *files,
+bool net_tls_open(const struct tls_files *files, struct tls_identity **out,
                   char *error, size_t error_bytes)
 {
-    *tls = (struct net_tls){0};
+    *out = NULL;
     if (files->ca == NULL && files->cert_key == NULL) {
         return true;
     }
@@ -43,41 +43,10 @@ bool net_tls_load(struct net_tls *tls, const struct tls_files *files,
     }
     const char *wrong = NULL;
     char why[TLS_WHY_BYTES];
-    tls->identity = tls_open(files, &wrong, why);
-    if (tls->identity == NULL) {
+    *out = tls_open(files, &wrong, why);
+    if (*out == NULL) {
         (void)snprintf(error, error_bytes, "%s", why);
         return false;
     }
     return true;
-}
-
-bool net_tls_init(struct net_tls *tls, const struct tls_files *files,
-                  char *error, size_t error_bytes)
-{
-    const bool loaded = net_tls_load(tls, files, error, error_bytes);
-    if (tls->identity == NULL) {
-        return loaded;
-    }
-    int rv = tls_config(tls->identity, NNG_TLS_MODE_SERVER, &tls->server);
-    if (rv == 0) {
-        rv = tls_config(tls->identity, NNG_TLS_MODE_CLIENT, &tls->client);
-    }
-    if (rv != 0) {
-        (void)snprintf(error, error_bytes, "no TLS here: %s", nng_strerror(rv));
-        net_tls_fini(tls);
-        return false;
-    }
-    return true;
-}
-
-void net_tls_fini(struct net_tls *tls)
-{
-    if (tls->server != NULL) {
-        nng_tls_config_free(tls->server);
-    }
-    if (tls->client != NULL) {
-        nng_tls_config_free(tls->client);
-    }
-    tls_close(tls->identity);
-    *tls = (struct net_tls){0};
 }

@@ -25,22 +25,11 @@ void net_start(void);
  * post any more, or at until_ms. */
 MUST_USE bool net_wait_end(struct inbox *in, uint64_t until_ms);
 
-/* All NULL: no TLS. */
-struct net_tls {
-    struct tls_identity *identity;
-    nng_tls_config *server;
-    nng_tls_config *client;
-};
-
-/* Both files NULL: no TLS. Both sides must show a certificate of the cluster's
- * own CA. Host names aren't checked, since nodes move. On failure returns false
- * and a message. */
-MUST_USE bool net_tls_init(struct net_tls *tls, const struct tls_files *files,
-                           char *error, size_t error_bytes);
-/* The same without NNG: sets only `identity`. */
-MUST_USE bool net_tls_load(struct net_tls *tls, const struct tls_files *files,
-                           char *error, size_t error_bytes);
-void net_tls_fini(struct net_tls *tls);
+/* Reads the files for mutual TLS. With both NULL, *out is NULL: no TLS. On
+ * failure returns false and a message. */
+MUST_USE bool net_tls_open(const struct tls_files *files,
+                           struct tls_identity **out, char *error,
+                           size_t error_bytes);
 
 /* --- listening ------------------------------------------------------------ */
 #define NET_ACCEPTS_MAX 64
@@ -72,7 +61,6 @@ struct net_listener {
 struct net_listen_options {
     const char *address; /* HOST:PORT, :PORT, or a path if `ipc` is set */
     bool ipc;            /* a unix socket with mode 0600 */
-    nng_tls_config *tls; /* NULL: no TLS */
     void *user;
 };
 
@@ -98,11 +86,7 @@ struct net_dialer {
 struct net_dial_options {
     const char *address; /* HOST:PORT, or a path if `ipc` is set */
     bool ipc;
-    nng_tls_config *tls; /* NULL: no TLS */
-    /* Connects without NNG (direct.h), and not to a path. TLS then needs
-     * `identity`, which must outlive the dial. */
-    bool direct;
-    struct tls_identity *identity;
+    bool direct;       /* connects without NNG (direct.h), and not to a path */
     uint32_t limit_ms; /* sets the deadline */
     void *user;
 };

@@ -45,9 +45,7 @@ struct dial {
     struct net_dialer d;
     struct inbox *inbox;
     struct names_wait wait;
-    nng_aio *pause; /* NULL: the dial is direct */
-    nng_tls_config *tls;
-    struct tls_identity *identity;
+    nng_aio *pause;   /* NULL: the dial is direct */
     const char *port; /* part of `address`; NULL: a unix socket */
     pthread_mutex_t lock;
     /* Under the lock. */
@@ -121,8 +119,7 @@ static int start(struct dial *d, struct attempt *a, size_t host)
     if (d->port == NULL) {
         (void)snprintf(url, sizeof url, "ipc://%s", d->address);
     } else {
-        (void)snprintf(url, sizeof url, "%s://%s:%s",
-                       d->tls != NULL ? "tls+tcp" : "tcp", d->to.hosts[host],
+        (void)snprintf(url, sizeof url, "tcp://%s:%s", d->to.hosts[host],
                        d->port);
     }
     *a = (struct attempt){.dial = d, .host = host, .running = true};
@@ -130,12 +127,7 @@ static int start(struct dial *d, struct attempt *a, size_t host)
     if (rv != 0) {
         return rv;
     }
-    if (d->tls != NULL) {
-        rv = nng_stream_dialer_set_ptr(a->nng, NNG_OPT_TLS_CONFIG, d->tls);
-    }
-    if (rv == 0) {
-        rv = nng_aio_alloc(&a->aio, on_attempt, a);
-    }
+    rv = nng_aio_alloc(&a->aio, on_attempt, a);
     if (rv != 0) {
         nng_stream_dialer_free(a->nng);
         return rv;
@@ -213,8 +205,8 @@ static void begin_again(struct dial *d)
     set_pause(d);
 }
 
-/* Closing cancels pending attempts. Aborting the aio would suffice for TCP, but
- * not for TLS. */
+/* Closing cancels pending attempts. Aborting their aios could overwrite the
+ * result of one that has just connected. */
 static void end(struct dial *d)
 {
     d->over = true;
@@ -287,7 +279,6 @@ static void *run_direct(void *arg)
     /* These fields no longer change. */
     const struct direct_target target = {.to = &d->to,
                                          .port = d->port,
-                                         .identity = d->identity,
                                          .next_ms = NEXT_MS,
                                          .is_cancelled = is_over,
                                          .arg = d};
@@ -325,9 +316,6 @@ static void free_dial(struct dial *d)
     if (d->pause != NULL) {
         nng_aio_free(d->pause);
     }
-    if (d->tls != NULL) {
-        nng_tls_config_free(d->tls);
-    }
     (void)pthread_mutex_destroy(&d->lock);
     free(d);
 }
@@ -338,7 +326,7 @@ static struct dial *make_dial(struct inbox *inbox,
     const size_t n = strlen(o->address) + 1;
     struct dial *d = calloc(1, sizeof *d + n);
     ASSERT(d != NULL);
-    ASSERT(!o->direct || (!o->ipc && o->tls == NULL));
+    ASSERT(!o->direct || !o->ipc);
     int failed = o->direct ? 0 : nng_aio_alloc(&d->pause, on_pause, d);
     ASSERT(failed == 0);
     failed = pthread_mutex_init(&d->lock, NULL);
@@ -346,11 +334,6 @@ static struct dial *make_dial(struct inbox *inbox,
     memcpy(d->address, o->address, n);
     d->inbox = inbox;
     d->wait.done = on_found;
-    d->identity = o->identity;
-    d->tls = o->tls;
-    if (d->tls != NULL) {
-        nng_tls_config_hold(d->tls);
-    }
     inbox_node_init(&d->d.node, INBOX_DIAL, &d->d);
     d->d.user = o->user;
     d->d.deadline_ms = host_now_ms() + o->limit_ms;

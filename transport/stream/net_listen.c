@@ -21,9 +21,7 @@
 #define VANISHED_MS 60000
 /* In the kernel, for one connection. Data in flight doesn't count. */
 #define UNSENT_BYTES_MAX (256 << 10)
-/* Pending accepts at each address with TLS. */
-#define TLS_ACCEPTS 8
-#define BIND_TRIES  16
+#define BIND_TRIES       16
 
 /* Called on NNG's thread. */
 static void on_accept(void *arg)
@@ -154,21 +152,14 @@ static void tune_sockets(uint16_t port)
     }
 }
 
-static int bind_port(struct net_listener *l, nng_stream_listener *nng,
-                     nng_tls_config *tls)
+static int bind_port(struct net_listener *l, nng_stream_listener *nng)
 {
-    int rv = tls == NULL
-                 ? 0
-                 : nng_stream_listener_set_ptr(nng, NNG_OPT_TLS_CONFIG, tls);
-    if (rv != 0) {
-        return rv;
-    }
     (void)nng_stream_listener_set_bool(nng, NNG_OPT_TCP_KEEPALIVE, true);
     /* NNG 1.5.2 turns on Nagle's algorithm for accepted streams. A small frame
      * would wait for the last ack, which the remote end delays by 40 ms. We
      * combine frames ourselves. */
     (void)nng_stream_listener_set_bool(nng, NNG_OPT_TCP_NODELAY, true);
-    rv = nng_stream_listener_listen(nng);
+    const int rv = nng_stream_listener_listen(nng);
     int port = 0;
     if (rv == 0 &&
         nng_stream_listener_get_int(nng, NNG_OPT_TCP_BOUND_PORT, &port) == 0) {
@@ -187,7 +178,7 @@ static int add_place(struct net_listener *l, const struct net_listen_options *o,
     if (rv != 0) {
         return rv;
     }
-    rv = o->ipc ? bind_path(nng) : bind_port(l, nng, o->tls);
+    rv = o->ipc ? bind_path(nng) : bind_port(l, nng);
     if (rv != 0) {
         nng_stream_listener_free(nng);
         return rv;
@@ -237,8 +228,7 @@ static int bind_all(struct net_listener *l, const struct net_listen_options *o,
         char url[NAMES_HOST_BYTES + 32];
         char given[8];
         (void)snprintf(given, sizeof given, "%u", l->port);
-        (void)snprintf(url, sizeof url, "%s://%s:%s",
-                       o->tls != NULL ? "tls+tcp" : "tcp", to.hosts[i],
+        (void)snprintf(url, sizeof url, "tcp://%s:%s", to.hosts[i],
                        l->places_n > 0 ? given : port);
         int rv = add_place(l, o, url);
         if (net_is_nowhere(rv)) {
@@ -271,15 +261,11 @@ static int bind_tcp(struct net_listener *l, const struct net_listen_options *o)
     return rv;
 }
 
-/* Creates accepts for each address. With TLS each one holds a connection's
- * buffers. */
-static int make_accepts(struct net_listener *l, bool tls)
+/* Creates accepts for each address. */
+static int make_accepts(struct net_listener *l)
 {
     ASSERT(l->places_n > 0);
-    size_t each = NET_ACCEPTS_MAX / l->places_n;
-    if (tls && each > TLS_ACCEPTS) {
-        each = TLS_ACCEPTS;
-    }
+    const size_t each = NET_ACCEPTS_MAX / l->places_n;
     int rv = 0;
     for (size_t i = 0; i < each * l->places_n && rv == 0; i++) {
         struct net_accept *a = &l->accepts[l->accepts_n];
@@ -312,7 +298,7 @@ bool net_listen(struct net_listener *l, struct inbox *inbox,
         rv = bind_tcp(l, o);
     }
     if (rv == 0) {
-        rv = make_accepts(l, o->tls != NULL);
+        rv = make_accepts(l);
     }
     if (rv != 0) {
         (void)snprintf(error, error_bytes, "can't listen on %s: %s", o->address,

@@ -10,10 +10,15 @@
  * KiB. A long queue has parts of 256 KiB, so that it isn't copied as it grows,
  * and each returns to the pool once it is written.
  *
- * NNG's callbacks only post the stream's nodes to the inbox. For plain TCP, the
- * inbox watches the socket and posts the receive's node itself. All functions
- * are for the loop's thread, which passes each node to stream_took(). NNG needs
- * a fixed order at the end: stream_close(); wait for both operations, as
+ * With TLS, the loop decrypts what it reads into `in`, and encrypts the queue
+ * when it becomes the flight, so many frames also share a record. All counts
+ * are of plain bytes. The stream shakes hands by itself, from the first
+ * stream_read() on; sent frames wait until then.
+ *
+ * NNG's callbacks only post the stream's nodes to the inbox. For TCP, the inbox
+ * watches the socket and posts the receive's node itself. All functions are for
+ * the loop's thread, which passes each node to stream_took(). NNG needs a fixed
+ * order at the end: stream_close(); wait for both operations, as
  * stream_env_reap() does; stream_fini(). */
 #ifndef TRANSPORT_STREAM_STREAM_H
 #define TRANSPORT_STREAM_STREAM_H
@@ -23,9 +28,10 @@
 #include "proto/list.h"
 #include "transport/stream/buffers.h"
 #include "transport/stream/inbox.h"
-#include "transport/tls/tls.h"
+#include "transport/tls/tls_session.h"
 
 struct direct;
+struct stream_tls;
 
 /* Shared by the streams of one loop. */
 struct stream_env {
@@ -55,13 +61,23 @@ void stream_list_flush(struct list *dirty, uint32_t streams_max);
  * so that it may call stream_fini(). Other streams cost it no time. */
 void stream_env_reap(struct stream_env *env, void (*ended)(void *user));
 
+/* The event that posts a stream's rx_node. */
+enum stream_rx {
+    STREAM_RX_NONE,
+    STREAM_RX_SOCKET, /* the socket is readable */
+    STREAM_RX_NNG,    /* NNG's threads have received */
+    STREAM_RX_STEP,   /* a step of the handshake has ended */
+    STREAM_RX_HELD,   /* none is needed: TLS has input left */
+};
+
 struct stream {
     struct stream_env *env;
     struct direct *direct; /* if set, the next four are NULL */
     nng_stream *nng;
     nng_aio *rx;
     nng_aio *tx;
-    nng_aio *now; /* for reads and writes without a callback; NULL with TLS */
+    nng_aio *now;           /* for reads and writes without a callback */
+    struct stream_tls *tls; /* NULL: no TLS */
     struct inbox_socket socket;
     struct inbox_node rx_node;
     struct inbox_node tx_node;
@@ -75,10 +91,12 @@ struct stream {
     size_t fill_n;
     struct list parts;
     size_t parts_bytes;
+    size_t sealed_n; /* TLS has taken so much of the first part, or of `fill` */
     struct buffer flight;
     size_t flight_from;
     size_t flight_to;
-    size_t body_max; /* limit for received frames */
+    size_t flight_queued; /* its plain bytes that still count as queued */
+    size_t body_max;      /* limit for received frames */
     uint64_t queue_max;
     uint64_t *queued_with; /* see struct stream_options */
     uint64_t received_n;   /* bytes received in total */
@@ -86,10 +104,10 @@ struct stream {
     uint64_t stall_ms; /* since when nothing was written; 0: nothing waits */
     void *user;
     int error; /* NNG's error if broken */
+    enum stream_rx awaits;
     uint8_t small_reads;
     bool read_full;    /* the last read filled the buffer */
-    bool reads_itself; /* `socket` was watched, and `rx` is unused */
-    bool rx_busy;
+    bool reads_itself; /* `socket` was watched */
     bool tx_busy;
     bool watched; /* the end of every write wakes the loop */
     bool wants_room;
@@ -119,6 +137,7 @@ struct stream_options {
     uint64_t queue_max;
     /* Counter for data that waits in several open streams; NULL: none. */
     uint64_t *queued_with;
+    struct tls_side tls; /* without an identity: no TLS */
     void *user;
 };
 
@@ -147,6 +166,13 @@ void stream_discard(struct stream *s);
 /* Returns why the stream broke, including TLS errors. `memory` may hold the
  * text. */
 const char *stream_why(const struct stream *s, char memory[TLS_WHY_BYTES]);
+/* Like tls_session_refused() and tls_session_their_name(). Without TLS, they
+ * return false and no name. */
+bool stream_refused(const struct stream *s, char why[TLS_WHY_BYTES]);
+struct bytes stream_their_name(const struct stream *s,
+                               char room[TLS_NAME_BYTES]);
+/* True until the handshake of TLS ends, or the stream. */
+bool stream_is_shaking(const struct stream *s);
 /* True if an incomplete frame was received. */
 bool stream_has_part(const struct stream *s);
 

@@ -1,4 +1,6 @@
 /* The receiving half of stream.h. */
+#include <poll.h>
+
 #include "proto/frame.h"
 #include "transport/stream/stream_inner.h"
 
@@ -30,7 +32,7 @@ enum stream_result stream_next(struct stream *s, struct bytes *out_body)
     }
     /* During a receive, NNG owns the buffer after in_to, and everything before
      * it has been processed. */
-    if (s->rx_busy) {
+    if (s->awaits != STREAM_RX_NONE) {
         return STREAM_MORE;
     }
     const struct bytes in = received(s);
@@ -61,7 +63,7 @@ enum stream_result stream_next_bytes(struct stream *s, struct bytes *out)
     if (s->closed) {
         return STREAM_END;
     }
-    if (s->rx_busy) {
+    if (s->awaits != STREAM_RX_NONE) {
         return STREAM_MORE;
     }
     struct bytes in = received(s);
@@ -130,47 +132,57 @@ static bool make_room(struct stream *s)
     return true;
 }
 
-/* NNG's TLS loses the end of a connection if no read is pending: the next read
- * would wait for ever. The connection below has no remote address then, so
- * close the stream, which ends the read. */
-static void end_if_gone(struct stream *s)
+/* Finds the place for the next bytes from the connection. Returns false and
+ * breaks the stream if memory is short. */
+static bool find_place(struct stream *s, nng_iov *out)
 {
-    nng_sockaddr peer;
-    const bool tls = s->now == NULL;
-    if (tls && nng_stream_get_addr(s->nng, NNG_OPT_REMADDR, &peer) != 0) {
-        nng_stream_close(s->nng);
+    if (s->tls == NULL) {
+        *out = (nng_iov){s->in.data + s->in_to, s->in.cap - s->in_to};
+        return true;
     }
+    struct buffer *b = &s->tls->received;
+    if (b->data == NULL &&
+        !buffers_take(&s->env->pool, min_u64(s->in.cap, READ_BYTES_MAX), b)) {
+        stream_break(s, NNG_ENOMEM);
+        return false;
+    }
+    *out = (nng_iov){b->data, b->cap};
+    return true;
 }
 
-static void receive_on(struct stream *s, nng_aio *aio)
+/* Leaves the receive to NNG's threads. */
+static void read_later(struct stream *s)
 {
-    nng_iov v = {s->in.data + s->in_to, s->in.cap - s->in_to};
-    int failed = nng_aio_set_iov(aio, 1, &v);
-    ASSERT(failed == 0);
-    nng_stream_recv(s->nng, aio);
+    nng_iov v;
+    if (find_place(s, &v)) {
+        const int failed = nng_aio_set_iov(s->rx, 1, &v);
+        ASSERT(failed == 0);
+        s->awaits = STREAM_RX_NNG;
+        nng_stream_recv(s->nng, s->rx);
+    }
 }
 
 void stream_read(struct stream *s)
 {
-    if (s->rx_busy || s->broken || s->closed) {
+    if (s->awaits != STREAM_RX_NONE || s->broken || s->closed) {
         return;
     }
     if (!make_room(s)) {
         stream_break(s, NNG_ENOMEM);
-        return;
-    }
-    s->rx_busy = true;
-    if (s->reads_itself) {
+    } else if (s->tls != NULL && s->tls->has_input) {
+        s->awaits = STREAM_RX_HELD;
+        inbox_post(&s->env->inbox, &s->rx_node, false);
+    } else if (s->reads_itself) {
+        s->awaits = STREAM_RX_SOCKET;
         inbox_await(&s->env->inbox, &s->socket);
     } else {
-        receive_on(s, s->rx);
-        end_if_gone(s);
+        read_later(s);
     }
 }
 
 void stream_discard(struct stream *s)
 {
-    if (s->rx_busy) {
+    if (s->awaits != STREAM_RX_NONE) {
         return;
     }
     s->in_from = 0;
@@ -178,7 +190,7 @@ void stream_discard(struct stream *s)
     stream_read(s);
 }
 
-static void count_received(struct stream *s, size_t n)
+void stream_count_received(struct stream *s, size_t n)
 {
     size_t room = s->in.cap - s->in_to;
     ASSERT(n <= room);
@@ -193,47 +205,65 @@ static void count_received(struct stream *s, size_t n)
     }
 }
 
-static void read_direct(struct stream *s)
+static void take_bytes(struct stream *s, size_t n)
 {
-    size_t n = 0;
-    const int rv = stream_direct_receive(s, &n);
-    if (rv != 0) {
-        stream_break(s, rv);
-    } else if (n > 0) {
-        count_received(s, n);
+    if (s->tls != NULL) {
+        stream_tls_take(s, n);
+    } else {
+        stream_count_received(s, n);
     }
+}
+
+static bool is_readable(const struct stream *s)
+{
+    struct pollfd p = {.fd = s->socket.fd, .events = POLLIN};
+    return poll(&p, 1, 0) != 0;
 }
 
 static void read_now(struct stream *s)
 {
-    if (s->broken || s->closed) {
+    nng_iov v;
+    size_t n = 0;
+    if (s->broken || s->closed || !find_place(s, &v)) {
         return;
     }
-    if (s->direct != NULL) {
-        read_direct(s);
-        return;
-    }
-    receive_on(s, s->now);
-    const int rv = stream_end_now(s);
-    if (rv != 0 && rv != NNG_ECANCELED) {
+    const int rv = stream_receive_now(s, v, &n);
+    if (rv == NNG_EAGAIN && s->direct == NULL && is_readable(s)) {
+        /* NNG didn't try, or hid the end. The inbox reports only new data. */
+        read_later(s);
+    } else if (rv == 0 || rv == NNG_EAGAIN) {
+        if (n < v.iov_len) {
+            inbox_emptied(&s->socket);
+        }
+        take_bytes(s, n);
+    } else {
         stream_break(s, rv);
-        return;
-    }
-    count_received(s, rv == 0 ? nng_aio_count(s->now) : 0);
-    if (!s->read_full) {
-        inbox_emptied(&s->socket);
     }
 }
 
 void stream_took_rx(struct stream *s)
 {
-    ASSERT(s->rx_busy);
-    s->rx_busy = false;
-    if (s->reads_itself) {
+    const enum stream_rx came = s->awaits;
+    ASSERT(came != STREAM_RX_NONE);
+    s->awaits = STREAM_RX_NONE;
+    switch (came) {
+    case STREAM_RX_NONE:
+        break;
+    case STREAM_RX_SOCKET:
         read_now(s);
-    } else if (nng_aio_result(s->rx) != 0) {
-        stream_break(s, nng_aio_result(s->rx));
-    } else {
-        count_received(s, nng_aio_count(s->rx));
+        break;
+    case STREAM_RX_NNG:
+        if (nng_aio_result(s->rx) != 0) {
+            stream_break(s, nng_aio_result(s->rx));
+        } else {
+            take_bytes(s, nng_aio_count(s->rx));
+        }
+        break;
+    case STREAM_RX_STEP:
+        stream_tls_stepped(s);
+        break;
+    case STREAM_RX_HELD:
+        stream_tls_take(s, 0);
+        break;
     }
 }

@@ -1,6 +1,7 @@
 #include "transport/tls/tls.h"
 
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,10 +21,11 @@ struct stamp {
 
 struct tls_identity {
     pthread_mutex_t lock;
-    uint32_t users; /* the owner and NNG's configurations */
+    atomic_uint users; /* the owner and its sessions */
     char *ca;
     char *cert_key;
     bool dials_only;
+    bool foreign;
     struct tls_loaded loaded;
     struct stamp stamps[2]; /* of the files as last read */
     time_t looked_s;        /* when the files were last checked */
@@ -68,9 +70,10 @@ struct tls_identity *tls_open(const struct tls_files *files,
     struct tls_identity *t = calloc(1, sizeof *t);
     ASSERT(t != NULL);
     t->ca = strdup(files->ca);
-    t->cert_key = strdup(files->cert_key);
+    t->cert_key = strdup(files->cert_key == NULL ? "" : files->cert_key);
     ASSERT(t->ca != NULL && t->cert_key != NULL);
     t->dials_only = files->dials_only;
+    t->foreign = files->foreign;
     take_stamps(t);
     if (!tls_load(files, &t->loaded, out_wrong, why)) {
         free(t->ca);
@@ -90,10 +93,8 @@ struct tls_identity *tls_open(const struct tls_files *files,
 
 void tls_hold(struct tls_identity *t)
 {
-    (void)pthread_mutex_lock(&t->lock);
-    ASSERT(t->users > 0);
-    t->users++;
-    (void)pthread_mutex_unlock(&t->lock);
+    const unsigned before = t->users++;
+    ASSERT(before > 0);
 }
 
 void tls_close(struct tls_identity *t)
@@ -101,11 +102,9 @@ void tls_close(struct tls_identity *t)
     if (t == NULL) {
         return;
     }
-    (void)pthread_mutex_lock(&t->lock);
-    ASSERT(t->users > 0);
-    const bool last = --t->users == 0;
-    (void)pthread_mutex_unlock(&t->lock);
-    if (last) {
+    const unsigned before = t->users--;
+    ASSERT(before > 0);
+    if (before == 1) {
         (void)pthread_mutex_destroy(&t->lock);
         tls_unload(&t->loaded);
         free(t->ca);
@@ -116,6 +115,7 @@ void tls_close(struct tls_identity *t)
 
 static void load_again(struct tls_identity *t)
 {
+    ASSERT(!t->foreign);
     const struct tls_files files = {
         .ca = t->ca, .cert_key = t->cert_key, .dials_only = t->dials_only};
     struct tls_loaded loaded;
@@ -151,7 +151,7 @@ static bool is_settled(const struct stamp *s)
 static void refresh(struct tls_identity *t)
 {
     const time_t now_s = clock_s(CLOCK_MONOTONIC);
-    if (now_s == t->looked_s) {
+    if (now_s == t->looked_s || t->foreign) {
         return;
     }
     t->looked_s = now_s;
@@ -188,28 +188,18 @@ uint64_t tls_ends_s(struct tls_identity *t)
     return ends_s;
 }
 
-SSL_CTX *tls_context(struct tls_identity *t, bool server, char own[160])
+SSL *tls_new(struct tls_identity *t, bool server)
 {
     (void)pthread_mutex_lock(&t->lock);
     refresh(t);
     SSL_CTX *context = server ? t->loaded.server : t->loaded.client;
-    int held = SSL_CTX_up_ref(context);
+    const int held = SSL_CTX_up_ref(context);
     ASSERT(held == 1);
-    memcpy(own, t->loaded.own, sizeof t->loaded.own);
+    /* A loop takes this lock in each turn. */
     (void)pthread_mutex_unlock(&t->lock);
-    return context;
-}
-
-int tls_config(struct tls_identity *t, nng_tls_mode mode, nng_tls_config **out)
-{
-    int rv = tls_engine_start();
-    if (rv != 0) {
-        return rv;
-    }
-    tls_engine_for(t);
-    rv = nng_tls_config_alloc(out, mode);
-    tls_engine_for(NULL);
-    return rv;
+    SSL *ssl = SSL_new(context);
+    SSL_CTX_free(context);
+    return ssl;
 }
 
 void tls_look(struct tls_identity *t)

@@ -1,25 +1,22 @@
-/* tls.h - mutual TLS for NNG's streams, using OpenSSL. Certificates are checked
- * before use (key, dates, signature, usage) and reloaded when their files
- * change.
+/* tls.h - certificates for TLS by OpenSSL; tls_session.h has the connections.
+ * Certificates are checked before use (key, dates, signature, usage) and
+ * reloaded when their files change.
  *
  *    files --tls_load()--> checked --> used by new handshakes
  *      '-- changed, or tls_reload() --> valid: replaces the old certificate
  *                                       invalid: the old one stays, and
  *                                       tls_news() says why
  *
- * This engine replaces NNG's own, mbedTLS. It can say why a handshake failed,
- * accepts bundles with certificates of unknown kinds, and ignores host names:
- * every certificate of the cluster's authority is trusted, wherever its owner
- * runs. Any thread may use an identity. */
+ * Within the cluster, host names don't count: every certificate of the
+ * cluster's authority is trusted, wherever its owner runs. Any thread may use
+ * an identity. */
 #ifndef TRANSPORT_TLS_TLS_H
 #define TRANSPORT_TLS_TLS_H
 
-#include <nng/nng.h>
-#include <nng/supplemental/tls/tls.h>
-
 #include "proto/base.h"
 
-#define TLS_WHY_BYTES 320
+#define TLS_WHY_BYTES  320
+#define TLS_NAME_BYTES 128
 
 /* PEM files. */
 struct tls_files {
@@ -27,6 +24,9 @@ struct tls_files {
     const char *cert_key; /* a certificate, its chain and its key */
     /* for clients: the certificate needn't be valid for servers */
     bool dials_only;
+    /* For dialling a server outside the cluster. `cert_key` may be NULL, and
+     * may be of another authority than `ca`. tls_refresh() does nothing. */
+    bool foreign;
 };
 
 struct tls_identity;
@@ -39,13 +39,6 @@ MUST_USE struct tls_identity *tls_open(const struct tls_files *files,
                                        char why[TLS_WHY_BYTES]);
 /* Connections that use it may continue. Accepts NULL. */
 void tls_close(struct tls_identity *t);
-
-/* Creates a configuration for nng_stream_listener_set_ptr() and similar
- * functions; free it with nng_tls_config_free(). Each new connection uses the
- * identity's current certificate. t NULL: fill it with nng_tls_config_ca_file()
- * and similar functions, for servers outside the cluster. */
-MUST_USE int tls_config(struct tls_identity *t, nng_tls_mode mode,
-                        nng_tls_config **out);
 
 /* Reads the files even if they didn't change. */
 void tls_reload(struct tls_identity *t);
@@ -88,32 +81,8 @@ uint64_t tls_public_ends_s(const struct tls_public *p);
 /* Checks a file of authorities that libcurl will read at each connection. */
 MUST_USE bool tls_check_authorities(const char *path, char why[TLS_WHY_BYTES]);
 
-/* Returns why the stream's TLS handshake failed, with the certificate and its
- * dates; false: it didn't fail, or there is no TLS. Call it before freeing the
- * stream. */
-bool tls_refused(nng_stream *s, char why[TLS_WHY_BYTES]);
-/* Returns how many connections of this process failed in that way. */
+/* Returns how many sessions of this process failed for a reason that
+ * tls_session_refused() tells. */
 uint64_t tls_refusals(void);
-
-/* Returns the name in the remote end's verified certificate, as a view of
- * `room`: its only common name or, without one, its first alternative name that
- * is a URI or a DNS name. Empty: there is no TLS, no such name, or it is too
- * long. The name may contain any bytes. */
-#define TLS_NAME_BYTES 128
-struct bytes tls_their_name(nng_stream *s, char room[TLS_NAME_BYTES]);
-
-/* --- a client's TLS on a socket that doesn't block, for
- * transport/stream/direct.h. Results are NNG's, such as NNG_EAGAIN. */
-struct tls_socket;
-/* Doesn't own `fd`. NULL: no memory. */
-MUST_USE struct tls_socket *tls_socket_open(struct tls_identity *t, int fd);
-/* After NNG_EAGAIN, poll for *out_events and call it again. */
-MUST_USE int tls_socket_handshake(struct tls_socket *s, short *out_events);
-MUST_USE int tls_socket_receive(struct tls_socket *s, uint8_t *out, size_t *n);
-MUST_USE int tls_socket_send(struct tls_socket *s, const uint8_t *data,
-                             size_t *n);
-/* Like tls_refused(). Both accept NULL. */
-bool tls_socket_refused(const struct tls_socket *s, char why[TLS_WHY_BYTES]);
-void tls_socket_free(struct tls_socket *s);
 
 #endif

@@ -1,5 +1,5 @@
 /* tls_inner.h - shared by tls.c (identities), tls_load.c (reading and checking
- * files) and tls_engine.c (the engine for NNG). */
+ * files), tls_words.c and tls_session.c. */
 #ifndef TRANSPORT_TLS_TLS_INNER_H
 #define TRANSPORT_TLS_TLS_INNER_H
 
@@ -8,7 +8,7 @@
 #include "transport/tls/tls.h"
 
 struct tls_loaded {
-    SSL_CTX *server;
+    SSL_CTX *server; /* NULL if the files are foreign */
     SSL_CTX *client;
     uint64_t ends_s;
     char skipped[TLS_WHY_BYTES]; /* an authority that can't be used, or "" */
@@ -27,30 +27,28 @@ struct tls_public {
 MUST_USE bool tls_load(const struct tls_files *files, struct tls_loaded *out,
                        const char **out_wrong, char why[TLS_WHY_BYTES]);
 void tls_unload(struct tls_loaded *l);
-enum tls_own {
-    TLS_OWN, /* the context has certificate, chain and key */
-    TLS_NO_CERTIFICATE,
-    TLS_NO_KEY,
-    TLS_OTHER_KEY,
-};
-/* Reads PEM texts; `cert` and `key` may be the same. pass NULL: a key with a
- * passphrase doesn't count. */
-MUST_USE enum tls_own tls_use_own(SSL_CTX *context, const char *cert,
-                                  const char *key, const char *pass);
-/* Adds authorities and revocation lists from PEM text. Returns how many
- * authorities can be used. `skipped` names the last one that can't. */
-uint32_t tls_add(X509_STORE *store, BIO *pem, char skipped[TLS_WHY_BYTES]);
-/* "CN=node-2, valid until 2027-01-31 10:00 UTC" */
-void tls_describe(X509 *certificate, char *out, size_t bytes);
 
-/* --- tls.c. Returns the context for a new connection, which the caller frees.
- * `own` as in tls_loaded. */
-SSL_CTX *tls_context(struct tls_identity *t, bool server, char own[160]);
+/* --- tls.c. Begins a connection with the current certificate. NULL: no
+ * memory. */
+MUST_USE SSL *tls_new(struct tls_identity *t, bool server);
+/* Needs one more tls_close(). */
 void tls_hold(struct tls_identity *t);
 
-/* --- tls_engine.c. Call it before the first tls_config(). */
-MUST_USE int tls_engine_start(void);
-/* This thread's next nng_tls_config_alloc() belongs to that identity. */
-void tls_engine_for(struct tls_identity *t);
+/* --- tls_session.c. Call it before OpenSSL's first function. It may be called
+ * again. */
+void tls_start(void);
+
+/* --- tls_words.c */
+/* "2027-01-31 10:00 UTC" */
+void tls_write_time(const ASN1_TIME *time, char out[32]);
+/* "CN=node-2, valid until 2027-01-31 10:00 UTC" */
+void tls_describe(X509 *certificate, char *out, size_t bytes);
+/* Says why the remote end's certificate didn't pass this check. */
+void tls_explain_refusal(X509_STORE_CTX *check, char why[TLS_WHY_BYTES]);
+/* Says why a connection failed for any other reason. */
+void tls_explain_error(const SSL *ssl, unsigned long error,
+                       char why[TLS_WHY_BYTES]);
+/* Returns the length of the name that tls_session_their_name() defines. */
+size_t tls_name_of(const X509 *certificate, char out[TLS_NAME_BYTES]);
 
 #endif

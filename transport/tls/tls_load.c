@@ -12,6 +12,7 @@
 
 #include "host/settings/file.h"
 #include "transport/tls/tls_inner.h"
+#include "transport/tls/tls_thread.h"
 
 /* Writes a message that names the file, and returns false. */
 static bool wrong(char why[TLS_WHY_BYTES], const char *format, ...)
@@ -24,25 +25,6 @@ static bool wrong(char why[TLS_WHY_BYTES], const char *format, ...)
     va_end(args);
     ERR_clear_error();
     return false;
-}
-
-static void write_time(const ASN1_TIME *time, char out[32])
-{
-    struct tm tm = {0};
-    if (ASN1_TIME_to_tm(time, &tm) != 1 ||
-        strftime(out, 32, "%Y-%m-%d %H:%M UTC", &tm) == 0) {
-        (void)snprintf(out, 32, "an unknown date");
-    }
-}
-
-void tls_describe(X509 *certificate, char *out, size_t bytes)
-{
-    char name[96] = "";
-    char until[32];
-    (void)X509_NAME_get_text_by_NID(X509_get_subject_name(certificate),
-                                    NID_commonName, name, sizeof name);
-    write_time(X509_get0_notAfter(certificate), until);
-    (void)snprintf(out, bytes, "CN=%s, valid until %s", name, until);
 }
 
 /* Refuses keys with a passphrase, since a service can't ask for it. */
@@ -81,7 +63,10 @@ static bool add_block(X509_STORE *store, const char *name,
     return true;
 }
 
-uint32_t tls_add(X509_STORE *store, BIO *pem, char skipped[TLS_WHY_BYTES])
+/* Adds authorities and revocation lists. Returns how many authorities can be
+ * used. `skipped` names the last one that can't. */
+static uint32_t add_blocks(X509_STORE *store, BIO *pem,
+                           char skipped[TLS_WHY_BYTES])
 {
     uint32_t good = 0;
     for (uint32_t i = 1;; i++) {
@@ -159,7 +144,7 @@ static bool load_authorities(X509_STORE *store, const char *path,
     }
     BIO *pem = BIO_new_mem_buf(file.text, (int)file.n);
     ASSERT(pem != NULL);
-    const uint32_t good = tls_add(store, pem, skipped);
+    const uint32_t good = add_blocks(store, pem, skipped);
     BIO_free(pem);
     file_free(&file);
     return good > 0 || wrong(why,
@@ -168,17 +153,22 @@ static bool load_authorities(X509_STORE *store, const char *path,
                              path);
 }
 
-enum tls_own tls_use_own(SSL_CTX *context, const char *cert, const char *key,
-                         const char *pass)
+enum tls_own {
+    TLS_OWN, /* the context has certificate, chain and key */
+    TLS_NO_CERTIFICATE,
+    TLS_NO_KEY,
+    TLS_OTHER_KEY,
+};
+
+/* Reads PEM texts; `cert` and `key` may be the same. */
+static enum tls_own use_own(SSL_CTX *context, const char *cert, const char *key)
 {
     BIO *certs = BIO_new_mem_buf(cert, -1);
     BIO *keys = BIO_new_mem_buf(key, -1);
     ASSERT(certs != NULL && keys != NULL);
     X509 *own = PEM_read_bio_X509(certs, NULL, NULL, NULL);
-    /* OpenSSL doesn't write to the passphrase. */
     EVP_PKEY *its_key =
-        PEM_read_bio_PrivateKey(keys, NULL, pass == NULL ? no_passphrase : NULL,
-                                (char *)(uintptr_t)pass);
+        PEM_read_bio_PrivateKey(keys, NULL, no_passphrase, NULL);
     enum tls_own result = own == NULL       ? TLS_NO_CERTIFICATE
                           : its_key == NULL ? TLS_NO_KEY
                                             : TLS_OWN;
@@ -212,7 +202,7 @@ static bool load_own(SSL_CTX *context, const char *cert, const char *key,
         file_free(&certs);
         return false;
     }
-    const enum tls_own own = tls_use_own(context, certs.text, keys.text, NULL);
+    const enum tls_own own = use_own(context, certs.text, keys.text);
     file_free(&certs);
     file_free(&keys);
     switch (own) {
@@ -244,7 +234,7 @@ bool tls_check_authorities(const char *path, char why[TLS_WHY_BYTES])
         return false;
     }
     file_free(&file);
-    /* libcurl's own call, which takes other forms than tls_add() */
+    /* libcurl's own call, which takes other forms than add_blocks() */
     X509_STORE *store = X509_STORE_new();
     ASSERT(store != NULL);
     const bool good = X509_STORE_load_file(store, path) == 1;
@@ -285,13 +275,17 @@ static bool fill(SSL_CTX *context, const struct tls_files *files,
                  char why[TLS_WHY_BYTES])
 {
     X509_STORE *store = SSL_CTX_get_cert_store(context);
-    /* Trusts an intermediate authority without its root. */
-    (void)X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
     *out_wrong = files->ca;
     if (!load_authorities(store, files->ca, skipped, why)) {
         return false;
     }
     *out_wrong = files->cert_key;
+    if (files->foreign) {
+        return files->cert_key == NULL ||
+               load_own(context, files->cert_key, files->cert_key, why);
+    }
+    /* Trusts an intermediate authority without its root. */
+    (void)X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
     return load_own(context, files->cert_key, files->cert_key, why) &&
            check_purpose(context, files->cert_key, X509_PURPOSE_SSL_CLIENT,
                          why) &&
@@ -299,16 +293,39 @@ static bool fill(SSL_CTX *context, const struct tls_files *files,
                                                X509_PURPOSE_SSL_SERVER, why));
 }
 
+/* AES-128 needs ten rounds for a block, and AES-256 fourteen. The suites stay
+ * those that the system's configuration allows. */
+static void prefer_cheap_cipher(SSL_CTX *context)
+{
+    static const char cheap[] = "TLS_AES_128_GCM_SHA256";
+    const STACK_OF(SSL_CIPHER) *all = SSL_CTX_get_ciphers(context);
+    char list[256];
+    size_t n = (size_t)snprintf(list, sizeof list, "%s", cheap);
+    bool allowed = false;
+    for (int i = 0; i < sk_SSL_CIPHER_num(all) && n < sizeof list; i++) {
+        const SSL_CIPHER *c = sk_SSL_CIPHER_value(all, i);
+        const char *name = SSL_CIPHER_get_name(c);
+        if (strcmp(name, cheap) == 0) {
+            allowed = true;
+        } else if (strcmp(SSL_CIPHER_get_version(c), "TLSv1.3") == 0) {
+            n += (size_t)snprintf(list + n, sizeof list - n, ":%s", name);
+        }
+    }
+    if (allowed && n < sizeof list) {
+        (void)SSL_CTX_set_ciphersuites(context, list);
+    }
+}
+
 static SSL_CTX *context_of(const SSL_METHOD *method)
 {
+    tls_start();
     SSL_CTX *context = SSL_CTX_new(method);
     ASSERT(context != NULL);
     (void)SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
-    /* Idle connections hold no buffers. A repeated write may have its data at
-     * another address. */
-    (void)SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS |
-                                        SSL_MODE_ENABLE_PARTIAL_WRITE |
-                                        SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+    /* Idle connections hold no buffers. */
+    (void)SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
+    /* A second handshake would run on the loop. */
+    (void)SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION);
     (void)SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
     (void)SSL_CTX_set_num_tickets(context, 0);
     return context;
@@ -343,7 +360,6 @@ struct tls_public *tls_public_open(const char *cert_file, const char *key_file,
     }
     /* With a ticket, a browser reconnects without a signature. */
     (void)SSL_CTX_set_num_tickets(p->context, 1);
-    (void)SSL_CTX_set_options(p->context, SSL_OP_NO_RENEGOTIATION);
     SSL_CTX_set_alpn_select_cb(p->context, choose_http, NULL);
     const X509 *own = SSL_CTX_get0_certificate(p->context);
     p->ends_s = seconds_of(X509_get0_notAfter(own));
@@ -351,8 +367,8 @@ struct tls_public *tls_public_open(const char *cert_file, const char *key_file,
         X509_cmp_current_time(X509_get0_notAfter(own)) <= 0) {
         char from[32];
         char until[32];
-        write_time(X509_get0_notBefore(own), from);
-        write_time(X509_get0_notAfter(own), until);
+        tls_write_time(X509_get0_notBefore(own), from);
+        tls_write_time(X509_get0_notAfter(own), until);
         (void)wrong(p->fault, "%s: it's valid from %s until %s", cert_file,
                     from, until);
     }
@@ -380,26 +396,32 @@ uint64_t tls_public_ends_s(const struct tls_public *p)
 bool tls_load(const struct tls_files *files, struct tls_loaded *out,
               const char **out_wrong, char why[TLS_WHY_BYTES])
 {
-    /* NNG's threads may close connections while the program exits. OpenSSL must
-     * not free its own state under them. */
-    (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
-    struct tls_loaded l = {.server = context_of(TLS_server_method()),
-                           .client = context_of(TLS_client_method())};
-    if (!fill(l.server, files, l.skipped, out_wrong, why) ||
+    struct tls_loaded l = {
+        .server = files->foreign ? NULL : context_of(TLS_server_method()),
+        .client = context_of(TLS_client_method())};
+    if ((l.server != NULL &&
+         !fill(l.server, files, l.skipped, out_wrong, why)) ||
         !fill(l.client, files, l.skipped, out_wrong, why)) {
         tls_unload(&l);
         return false;
     }
-    X509 *own = SSL_CTX_get0_certificate(l.server);
-    l.ends_s = seconds_of(X509_get0_notAfter(own));
-    tls_describe(own, l.own, sizeof l.own);
+    /* A server takes the client's first choice. */
+    prefer_cheap_cipher(l.client);
+    X509 *own = SSL_CTX_get0_certificate(l.client);
+    if (own != NULL) {
+        l.ends_s = seconds_of(X509_get0_notAfter(own));
+        tls_describe(own, l.own, sizeof l.own);
+    }
     *out = l;
     return true;
 }
 
 void tls_unload(struct tls_loaded *l)
 {
-    SSL_CTX_free(l->server);
-    SSL_CTX_free(l->client);
+    if (tls_gate_enter()) {
+        SSL_CTX_free(l->server);
+        SSL_CTX_free(l->client);
+        tls_gate_leave();
+    }
     *l = (struct tls_loaded){0};
 }

@@ -2,16 +2,17 @@
 
 #include <openssl/err.h>
 #include <pthread.h>
-#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/list.h"
 #include "transport/tls/tls_inner.h"
+#include "transport/tls/tls_thread.h"
 
-/* The memory of a handshake. */
-struct step {
-    struct list_node in_steps;
+/* The memory of a handshake's step. */
+struct tls_step {
+    struct tls_job job;
     struct tls_session *session;
     uint8_t *output;
     size_t output_n;
@@ -20,27 +21,25 @@ struct step {
 };
 
 struct tls_session {
-    SSL *ssl;
+    SSL *ssl; /* NULL before the first step */
+    /* The session holds one of these two, for its first step. */
+    struct tls_identity *identity;
+    SSL_CTX *public;
     const struct tls_owner *owner;
     void *user;
-    struct step *step;  /* stays until its input is used */
-    struct bytes *wire; /* the input of tls_session_read() */
+    struct tls_step *step; /* stays until its input is used */
+    struct bytes *wire;    /* the input of tls_session_read() */
+    char *why;             /* NULL: no reason for a failure is known */
+    enum tls_role role;
     enum tls_state state;
     bool stepping;
+    bool starved; /* OpenSSL's last read found no input */
+    bool shaken;  /* the handshake has succeeded */
+    char host[];  /* "": any */
 };
 
-/* The thread of the handshakes. */
-static struct {
-    pthread_mutex_t lock;
-    pthread_cond_t changed;
-    struct list waiting;
-    uint32_t waiting_n;
-    const struct step *running;
-    bool started;
-} steps = {.lock = PTHREAD_MUTEX_INITIALIZER,
-           .changed = PTHREAD_COND_INITIALIZER};
-
 static BIO_METHOD *method;
+static atomic_uint_fast64_t refusals;
 
 /* --- OpenSSL's view of the wire ------------------------------------------- */
 
@@ -68,7 +67,8 @@ static int bio_read(BIO *bio, char *out, int room)
     struct bytes *from =
         s->step != NULL && s->step->input.n > 0 ? &s->step->input : s->wire;
     BIO_clear_retry_flags(bio);
-    if (from == NULL || from->n == 0) {
+    s->starved = from == NULL || from->n == 0;
+    if (s->starved) {
         BIO_set_retry_read(bio);
         return -1;
     }
@@ -86,109 +86,9 @@ static long bio_control(BIO *bio, int command, long number, void *arg)
     return command == BIO_CTRL_FLUSH;
 }
 
-/* Notes why a call of OpenSSL didn't succeed. */
-static void note_failure(struct tls_session *s, int returned)
+static void prepare(void)
 {
-    const int error = SSL_get_error(s->ssl, returned);
-    if (error != SSL_ERROR_WANT_READ) {
-        s->state = error == SSL_ERROR_ZERO_RETURN ? TLS_CLOSED : TLS_FAILED;
-        ERR_clear_error();
-    }
-}
-
-/* --- the thread ----------------------------------------------------------- */
-
-static void lock(void)
-{
-    const int failed = pthread_mutex_lock(&steps.lock);
-    ASSERT(failed == 0);
-}
-
-static void unlock(void)
-{
-    const int failed = pthread_mutex_unlock(&steps.lock);
-    ASSERT(failed == 0);
-}
-
-static void run_step(struct tls_session *s)
-{
-    const int returned = SSL_do_handshake(s->ssl);
-    if (returned == 1) {
-        s->state = TLS_OPEN;
-    } else {
-        note_failure(s, returned);
-    }
-    s->owner->stepped(s->user);
-}
-
-static void *run_steps(void *unused)
-{
-    (void)unused;
-    lock();
-    for (;;) {
-        struct list_node *first = list_first(&steps.waiting);
-        if (first == NULL) {
-            (void)pthread_cond_wait(&steps.changed, &steps.lock);
-            continue;
-        }
-        const struct step *step = LIST_OWNER(first, struct step, in_steps);
-        list_remove(first);
-        steps.waiting_n--;
-        steps.running = step;
-        struct tls_session *s = step->session;
-        unlock();
-        run_step(s);
-        lock();
-        steps.running = NULL;
-        (void)pthread_cond_broadcast(&steps.changed);
-    }
-    return NULL;
-}
-
-/* Signals stay with the program's own threads. */
-static bool start_thread(void)
-{
-    sigset_t all;
-    sigset_t before;
-    pthread_t thread;
-    list_init(&steps.waiting);
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    steps.started = pthread_create(&thread, NULL, run_steps, NULL) == 0;
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return steps.started && pthread_detach(thread) == 0;
-}
-
-uint32_t tls_session_steps_n(void)
-{
-    lock();
-    const uint32_t n = steps.waiting_n;
-    unlock();
-    return n;
-}
-
-/* Takes the step from the thread. Waits if it is running. */
-static void drop_step(struct tls_session *s)
-{
-    if (s->step == NULL) {
-        return;
-    }
-    lock();
-    steps.waiting_n -= list_is_in(&s->step->in_steps);
-    list_remove(&s->step->in_steps);
-    while (steps.running == s->step) {
-        (void)pthread_cond_wait(&steps.changed, &steps.lock);
-    }
-    unlock();
-    free(s->step->output);
-    free(s->step);
-    s->step = NULL;
-}
-
-/* --- sessions ------------------------------------------------------------- */
-
-static void make_method(void)
-{
+    tls_thread_prepare();
     method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "baton");
     ASSERT(method != NULL);
     (void)BIO_meth_set_write(method, bio_write);
@@ -196,24 +96,103 @@ static void make_method(void)
     (void)BIO_meth_set_ctrl(method, bio_control);
 }
 
-static struct tls_session *begin(SSL_CTX *context,
-                                 const struct tls_owner *owner, void *user)
+void tls_start(void)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
-    (void)pthread_once(&once, make_method);
-    struct tls_session *s = malloc(sizeof *s);
-    SSL *ssl = SSL_new(context);
-    BIO *bio = BIO_new(method);
-    if (s == NULL || ssl == NULL || bio == NULL) {
-        free(s);
-        SSL_free(ssl);
-        BIO_free(bio);
-        return NULL;
+    (void)pthread_once(&once, prepare);
+}
+
+/* --- failures ------------------------------------------------------------- */
+
+/* Only here is the refused certificate known. */
+static int on_verify(int good, X509_STORE_CTX *check)
+{
+    const SSL *ssl =
+        X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
+    struct tls_session *s = BIO_get_data(SSL_get_rbio(ssl));
+    if (good != 1 && s->why == NULL) {
+        char why[TLS_WHY_BYTES];
+        tls_explain_refusal(check, why);
+        s->why = strdup(why);
     }
-    *s = (struct tls_session){.ssl = ssl, .owner = owner, .user = user};
-    BIO_set_data(bio, s);
-    BIO_set_init(bio, 1);
-    SSL_set_bio(ssl, bio, bio);
+    return good;
+}
+
+/* Empties this thread's queue of errors, which may begin with those of other
+ * code. Returns the first one of TLS itself; 0: none. */
+static unsigned long take_error(void)
+{
+    unsigned long error = ERR_get_error();
+    while (error != 0 && ERR_GET_LIB(error) != ERR_LIB_SSL) {
+        error = ERR_get_error();
+    }
+    ERR_clear_error();
+    return error;
+}
+
+/* Notes why a call of OpenSSL didn't succeed. SSL_get_error() would need an
+ * empty queue of errors before every call, which costs each message time. */
+static void note_failure(struct tls_session *s)
+{
+    if (s->starved) {
+        return;
+    }
+    const unsigned long error = take_error();
+    if (error == 0 && s->state == TLS_OPEN &&
+        (SSL_get_shutdown(s->ssl) & SSL_RECEIVED_SHUTDOWN) != 0) {
+        s->state = TLS_CLOSED;
+        return;
+    }
+    s->state = TLS_FAILED;
+    if (error == 0 || s->identity == NULL) {
+        return;
+    }
+    refusals++;
+    if (s->why == NULL) {
+        char why[TLS_WHY_BYTES];
+        tls_explain_error(s->ssl, error, why);
+        s->why = strdup(why);
+    }
+}
+
+uint64_t tls_refusals(void)
+{
+    return refusals;
+}
+
+bool tls_session_refused(const struct tls_session *s, char why[TLS_WHY_BYTES])
+{
+    const bool refused = tls_session_state(s) == TLS_FAILED && s->why != NULL;
+    (void)snprintf(why, TLS_WHY_BYTES, "%s", refused ? s->why : "");
+    return refused;
+}
+
+/* --- sessions ------------------------------------------------------------- */
+
+static struct tls_session *begin(const struct tls_side *side,
+                                 const struct tls_owner *owner, void *user)
+{
+    const char *host = side->host == NULL ? "" : side->host;
+    struct tls_session *s = calloc(1, sizeof *s + strlen(host) + 1);
+    if (s != NULL) {
+        s->identity = side->identity;
+        s->role = side->role;
+        s->owner = owner;
+        s->user = user;
+        memcpy(s->host, host, strlen(host) + 1);
+    }
+    return s;
+}
+
+struct tls_session *tls_session_open(const struct tls_side *side,
+                                     const struct tls_owner *owner, void *user)
+{
+    ASSERT(side->identity != NULL);
+    ASSERT_IMPLIES(side->host != NULL, side->role == TLS_DIALS);
+    struct tls_session *s = begin(side, owner, user);
+    if (s != NULL) {
+        tls_hold(s->identity);
+    }
     return s;
 }
 
@@ -221,20 +200,52 @@ struct tls_session *tls_session_public(struct tls_public *certificate,
                                        const struct tls_owner *owner,
                                        void *user)
 {
-    struct tls_session *s = begin(certificate->context, owner, user);
+    const struct tls_side side = {.role = TLS_ACCEPTS_PUBLIC};
+    struct tls_session *s = begin(&side, owner, user);
     if (s != NULL) {
-        SSL_set_accept_state(s->ssl);
+        const int held = SSL_CTX_up_ref(certificate->context);
+        ASSERT(held == 1);
+        s->public = certificate->context;
     }
     return s;
 }
 
+static void free_step(struct tls_session *s)
+{
+    if (s->step != NULL) {
+        free(s->step->output);
+        free(s->step);
+        s->step = NULL;
+    }
+}
+
+static void destroy(struct tls_session *s)
+{
+    if (tls_gate_enter()) {
+        SSL_free(s->ssl);
+        SSL_CTX_free(s->public);
+        tls_gate_leave();
+    }
+    tls_close(s->identity);
+    free_step(s);
+    free(s->why);
+    free(s);
+}
+
+bool tls_session_cancel(struct tls_session *s)
+{
+    const enum tls_job_end end =
+        s->stepping ? tls_job_cancel(&s->step->job) : TLS_JOB_DONE;
+    if (end != TLS_JOB_RUNNING) {
+        destroy(s);
+    }
+    return end != TLS_JOB_DONE;
+}
+
 void tls_session_free(struct tls_session *s)
 {
-    if (s != NULL) {
-        drop_step(s);
-        SSL_free(s->ssl);
-        free(s);
-    }
+    const bool cancelled = s != NULL && tls_session_cancel(s);
+    (void)cancelled;
 }
 
 enum tls_state tls_session_state(const struct tls_session *s)
@@ -242,29 +253,93 @@ enum tls_state tls_session_state(const struct tls_session *s)
     return s->stepping ? TLS_SHAKING : s->state;
 }
 
+/* --- on the thread of the handshakes -------------------------------------- */
+
+static struct tls_session *session_of(struct tls_job *job)
+{
+    return LIST_OWNER(job, struct tls_step, job)->session;
+}
+
+/* Returns false if memory is short. */
+static bool make_ssl(struct tls_session *s)
+{
+    const bool dials = s->role == TLS_DIALS;
+    s->ssl =
+        s->identity != NULL ? tls_new(s->identity, !dials) : SSL_new(s->public);
+    BIO *bio = s->ssl == NULL ? NULL : BIO_new(method);
+    if (bio == NULL) {
+        return false;
+    }
+    BIO_set_data(bio, s);
+    BIO_set_init(bio, 1);
+    SSL_set_bio(s->ssl, bio, bio);
+    if (s->identity != NULL) {
+        SSL_set_verify(s->ssl,
+                       SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
+                       on_verify);
+    }
+    (dials ? SSL_set_connect_state : SSL_set_accept_state)(s->ssl);
+    return s->host[0] == '\0' ||
+           (SSL_set_tlsext_host_name(s->ssl, s->host) == 1 &&
+            SSL_set1_host(s->ssl, s->host) == 1);
+}
+
+static void run_step(struct tls_job *job)
+{
+    struct tls_session *s = session_of(job);
+    if (!tls_gate_enter()) {
+        s->state = TLS_FAILED;
+        return;
+    }
+    s->starved = false;
+    if (s->ssl == NULL && !make_ssl(s)) {
+        s->state = TLS_FAILED;
+    } else if (SSL_do_handshake(s->ssl) == 1) {
+        s->state = TLS_OPEN;
+        s->shaken = true;
+    } else {
+        note_failure(s);
+    }
+    ERR_clear_error();
+    tls_gate_leave();
+}
+
+static void tell_owner(struct tls_job *job)
+{
+    const struct tls_session *s = session_of(job);
+    s->owner->stepped(s->user);
+}
+
+static void drop_session(struct tls_job *job)
+{
+    destroy(session_of(job));
+}
+
+/* --- on the owner's thread ------------------------------------------------ */
+
 bool tls_session_step(struct tls_session *s, struct bytes wire)
 {
-    ASSERT(s->state == TLS_SHAKING);
     ASSERT(!s->stepping);
-    drop_step(s);
+    ASSERT(s->state == TLS_SHAKING);
+    ASSERT(s->step == NULL);
     s->step = malloc(sizeof *s->step + wire.n);
     if (s->step == NULL) {
         return false;
     }
-    *s->step = (struct step){.session = s, .input = {s->step->data, wire.n}};
+    *s->step = (struct tls_step){
+        .job = {.run = run_step, .done = tell_owner, .dropped = drop_session},
+        .session = s,
+        .input = {s->step->data, wire.n}};
     if (wire.n > 0) {
         memcpy(s->step->data, wire.data, wire.n);
     }
-    lock();
-    s->stepping = steps.started || start_thread();
-    const bool queued = s->stepping;
-    if (queued) {
-        list_append(&steps.waiting, &s->step->in_steps);
-        steps.waiting_n++;
-        (void)pthread_cond_broadcast(&steps.changed);
+    s->stepping = true;
+    if (tls_job_start(&s->step->job, s->role)) {
+        return true;
     }
-    unlock();
-    return queued;
+    s->stepping = false;
+    free_step(s);
+    return false;
 }
 
 enum tls_state tls_session_stepped(struct tls_session *s)
@@ -275,52 +350,81 @@ enum tls_state tls_session_stepped(struct tls_session *s)
         s->owner->send(s->user,
                        (struct bytes){s->step->output, s->step->output_n});
     }
+    if (s->step->input.n == 0 || s->state != TLS_OPEN) {
+        free_step(s);
+    }
     return s->state;
+}
+
+/* The session fails if the gate is closed. */
+static bool enter(struct tls_session *s)
+{
+    ASSERT(!s->stepping);
+    const bool entered = tls_gate_enter();
+    s->state = entered ? s->state : TLS_FAILED;
+    s->starved = false;
+    return entered;
 }
 
 size_t tls_session_read(struct tls_session *s, struct bytes *wire, uint8_t *out,
                         size_t room)
 {
-    ASSERT(!s->stepping);
     size_t n = 0;
+    if (!enter(s)) {
+        return 0;
+    }
     s->wire = wire;
     /* Without input, OpenSSL would allocate a buffer only to find it empty. */
     while (s->state == TLS_OPEN && n < room &&
            (wire->n > 0 || s->step != NULL || SSL_pending(s->ssl) > 0)) {
         size_t more = 0;
-        /* An error of other code would count as this call's. */
-        if (ERR_peek_error() != 0) {
-            ERR_clear_error();
-        }
         if (SSL_read_ex(s->ssl, out + n, room - n, &more) != 1) {
-            note_failure(s, 0);
-            drop_step(s);
+            note_failure(s);
+        }
+        if (s->step != NULL && s->step->input.n == 0) {
+            free_step(s);
         }
         n += more;
     }
     s->wire = NULL;
+    tls_gate_leave();
     return n;
 }
 
 bool tls_session_write(struct tls_session *s, struct bytes plain)
 {
-    ASSERT(!s->stepping);
-    ASSERT(s->state != TLS_SHAKING);
-    for (size_t n = 0; plain.n > 0 && s->state != TLS_FAILED; n = 0) {
+    ASSERT(tls_session_state(s) != TLS_SHAKING);
+    size_t n = 0;
+    if (s->state != TLS_FAILED && plain.n > 0 && enter(s)) {
         if (SSL_write_ex(s->ssl, plain.data, plain.n, &n) != 1) {
-            s->state = TLS_FAILED;
             ERR_clear_error();
+            s->state = TLS_FAILED;
         }
-        plain = (struct bytes){plain.data + n, plain.n - n};
+        tls_gate_leave();
     }
+    ASSERT(n == plain.n || s->state == TLS_FAILED);
     return s->state != TLS_FAILED;
 }
 
 void tls_session_shut(struct tls_session *s)
 {
     const enum tls_state state = tls_session_state(s);
-    if ((state == TLS_OPEN || state == TLS_CLOSED) &&
-        SSL_shutdown(s->ssl) < 0) {
-        ERR_clear_error();
+    if ((state == TLS_OPEN || state == TLS_CLOSED) && enter(s)) {
+        if (SSL_shutdown(s->ssl) < 0) {
+            ERR_clear_error();
+        }
+        tls_gate_leave();
     }
+}
+
+struct bytes tls_session_their_name(const struct tls_session *s,
+                                    char room[TLS_NAME_BYTES])
+{
+    size_t n = 0;
+    if (!s->stepping && s->shaken && tls_gate_enter()) {
+        const X509 *theirs = SSL_get0_peer_certificate(s->ssl);
+        n = theirs == NULL ? 0 : tls_name_of(theirs, room);
+        tls_gate_leave();
+    }
+    return (struct bytes){(const uint8_t *)room, n};
 }

@@ -1,9 +1,78 @@
 /* Streams whose sockets the loop watches itself, and those that it can't
  * find. */
 #include "tests/unit/transport/transport_harness.h"
+
+#include <dlfcn.h>
+
 #include "transport/stream/net.h"
 #include "transport/stream/socket_of.h"
 #include "transport/stream/stream.h"
+
+/* --- other kinds of NNG -----------------------------------------------------
+ */
+
+/* These functions take the place of NNG's, for operations without a callback.
+ */
+static enum quirk {
+    AS_IT_IS,
+    HIDES_RESULTS, /* a cancel overwrites the result, as in version 1.12 */
+    NEVER_TRIES,   /* only NNG's own threads move bytes */
+} quirk;
+static _Thread_local const nng_aio *quirky;
+
+static void start(const char *name, nng_stream *s, nng_aio *aio)
+{
+    void (*real)(nng_stream *, nng_aio *) = dlsym(RTLD_NEXT, name);
+    if (aio == quirky && quirk == NEVER_TRIES) {
+        nng_sleep_aio(DEADLINE_MS, aio);
+    } else {
+        real(s, aio);
+    }
+}
+
+void nng_stream_recv(nng_stream *s, nng_aio *aio)
+{
+    start("nng_stream_recv", s, aio);
+}
+
+void nng_stream_send(nng_stream *s, nng_aio *aio)
+{
+    start("nng_stream_send", s, aio);
+}
+
+int nng_aio_result(nng_aio *aio)
+{
+    int (*real)(nng_aio *) = dlsym(RTLD_NEXT, "nng_aio_result");
+    return aio == quirky && quirk == HIDES_RESULTS ? NNG_ECANCELED : real(aio);
+}
+
+static int hide_results(void **state)
+{
+    (void)state;
+    quirk = HIDES_RESULTS;
+    return 0;
+}
+
+static int never_try(void **state)
+{
+    (void)state;
+    quirk = NEVER_TRIES;
+    return 0;
+}
+
+static int end_quirk(void **state)
+{
+    (void)state;
+    quirk = AS_IT_IS;
+    return 0;
+}
+
+#define QUIRK_TEST(test, setup)                                                \
+    {                                                                          \
+#test "_" #setup, test, setup, end_quirk, NULL                         \
+    }
+
+/* --- streams -------------------------------------------------------------- */
 
 /* A stream that was dialled, and the socket at its other end. */
 struct pair {
@@ -45,6 +114,7 @@ static void pair_start(struct pair *p, struct stream_env *env)
     const struct stream_options o = {
         .body_max = 64, .queue_max = 4096, .user = p};
     assert_true(stream_init(&p->stream, env, p->nng, &o));
+    quirky = p->stream.now;
     stream_read(&p->stream);
 }
 
@@ -98,6 +168,7 @@ static void pair_end(struct pair *p, struct stream_env *env)
 {
     assert_int_equal(close(p->other), 0);
     run_until_ended(p, env);
+    quirky = NULL;
     stream_close(&p->stream);
     stream_fini(&p->stream);
 }
@@ -293,7 +364,7 @@ static void a_long_queue_leaves_in_order(void **state)
     void *got = NULL;
     uint8_t *sent = queue_much(&p, &env);
     stream_env_flush(&env);
-    assert_in_range(env.bytes_out, 1, 2u << 20);
+    assert_in_range(env.bytes_out, quirk == NEVER_TRIES ? 0 : 1, 2u << 20);
     assert_int_equal(pthread_create(&reader, NULL, read_much, &p), 0);
     const uint64_t until_ms = now_ms() + DEADLINE_MS;
     while (stream_queued(&p.stream) > 0) {
@@ -339,6 +410,12 @@ int main(void)
         cmocka_unit_test(a_long_queue_leaves_in_order),
         cmocka_unit_test(the_memory_of_a_long_queue_goes_in_steps),
         cmocka_unit_test(a_roused_inbox_stays_readable),
+        QUIRK_TEST(data_and_its_end_arrive_together, hide_results),
+        QUIRK_TEST(data_fills_the_buffer_exactly, hide_results),
+        QUIRK_TEST(a_long_queue_leaves_in_order, hide_results),
+        QUIRK_TEST(data_and_its_end_arrive_together, never_try),
+        QUIRK_TEST(data_fills_the_buffer_exactly, never_try),
+        QUIRK_TEST(a_long_queue_leaves_in_order, never_try),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,72 +1,9 @@
-#include "tests/unit/transport/transport_harness.h"
+#include "tests/unit/transport/certificates.h"
 
 #include <openssl/crypto.h>
 #include <sys/wait.h>
 
 #include "transport/tls/tls.h"
-
-/* Each run creates its certificates with openssl: two authorities, and a node's
- * certificate from each. */
-static char dir[64];
-
-static const char *in_dir(const char *name)
-{
-    static char paths[4][128];
-    static size_t next;
-    char *path = paths[next++ % countof(paths)];
-    (void)snprintf(path, sizeof paths[0], "%s/%s", dir, name);
-    return path;
-}
-
-static int make_certificates(void **state)
-{
-    (void)state;
-    (void)snprintf(dir, sizeof dir, "/tmp/baton-tls-XXXXXX");
-    assert_non_null(mkdtemp(dir));
-    static const char *const script =
-        "set -e; cd %s; for ca in good other; do "
-        "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes "
-        "-keyout $ca-ca.key -out $ca-ca.pem -days 2 -subj /CN=$ca-ca; "
-        "openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes "
-        "-keyout $ca.key -out $ca.csr -subj /CN=$ca; "
-        "openssl x509 -req -in $ca.csr -CA $ca-ca.pem -CAkey $ca-ca.key "
-        "-CAcreateserial -days 2 -out $ca.crt; "
-        "cat $ca.crt $ca.key >$ca.pem; done";
-    char command[1024];
-    (void)snprintf(command, sizeof command, script, dir);
-    char quiet[1200];
-    (void)snprintf(quiet, sizeof quiet, "(%s) >%s/log 2>&1", command, dir);
-    return system(quiet); /* NOLINT: our own text */
-}
-
-static int remove_certificates(void **state)
-{
-    (void)state;
-    char command[128];
-    (void)snprintf(command, sizeof command, "rm -r %s", dir);
-    return system(command); /* NOLINT */
-}
-
-static void with_tls(struct node *n, uint32_t id, const char *name)
-{
-    static char ca[4][128];
-    static char pem[4][128];
-    static size_t next;
-    size_t i = next++ % countof(ca);
-    (void)snprintf(ca[i], sizeof ca[i], "%s/%s-ca.pem", dir, name);
-    (void)snprintf(pem[i], sizeof pem[i], "%s/%s.pem", dir, name);
-    node_options(n, id);
-    n->o.tls_ca_file = ca[i];
-    n->o.tls_cert_key_file = pem[i];
-}
-
-static void know(struct node *n, const struct node *other)
-{
-    struct transport_peer p = {.node = other->o.node};
-    (void)snprintf(p.address, sizeof p.address, "127.0.0.1:%u",
-                   transport_peer_port(other->t));
-    transport_set_peers(n->t, &p, 1);
-}
 
 static void peers_and_clients_of_one_authority(void **state)
 {
@@ -108,6 +45,55 @@ static void peers_and_clients_of_one_authority(void **state)
     link_loop_close(loop);
     node_close(&a);
     node_close(&b);
+}
+
+/* Frames of many sizes span records, flights and the parts of a queue, while
+ * the other side doesn't read. Counts stay those of the plain bytes. */
+static void long_queues_arrive_unchanged(void **state)
+{
+    (void)state;
+    static const size_t sizes[] = {1,     4092,  16380, 16381, 300000,
+                                   70000, 90000, 7,     90000, 245756};
+    static uint8_t bytes[400000];
+    const size_t frames_n = 10 * countof(sizes);
+    for (size_t i = 0; i < sizeof bytes; i++) {
+        bytes[i] = (uint8_t)(i % 251);
+    }
+    struct node n;
+    with_tls(&n, 1, "good");
+    n.echo = true;
+    n.o.client_queue_bytes = 16u << 20;
+    node_open(&n);
+    struct link_loop *loop = loop_open(&(struct link_loop_options){
+        .tls_ca_file = in_dir("good-ca.pem"),
+        .tls_cert_key_file = in_dir("good.pem"),
+        .queue_bytes = 16u << 20,
+    });
+    struct link *l = link_open(
+        loop,
+        &(struct link_options){.address = local(transport_client_port(n.t))});
+    assert_int_equal(next_event(&n, loop).type, LINK_UP);
+    for (size_t i = 0; i < frames_n; i++) {
+        assert_true(
+            link_send(l, (struct bytes){bytes + i, sizes[i % countof(sizes)]}));
+    }
+    link_loop_flush(loop);
+    WAIT_FOR(
+        &n, (link_loop_wait(loop, 0), n.n[TRANSPORT_CLIENT_FRAME] == frames_n));
+    uint64_t written_n = 0;
+    for (size_t i = 0; i < frames_n; i++) {
+        const struct link_event e = next_event(&n, loop);
+        assert_int_equal(e.body.n, sizes[i % countof(sizes)]);
+        assert_memory_equal(e.body.data, bytes + i, e.body.n);
+        const struct transport_output o = transport_output(n.t, n.conn);
+        assert_in_range(o.written_n, written_n, o.sent_n);
+        written_n = o.written_n;
+    }
+    struct transport_stats s;
+    WAIT_FOR(&n, (transport_stats(n.t, &s), s.queued_bytes == 0));
+    assert_int_equal(s.bytes_out, link_received(l));
+    link_loop_close(loop);
+    node_close(&n);
 }
 
 static void peer_of_another_authority(void **state)
@@ -236,16 +222,16 @@ static void exit_with_error(void)
     _exit(1);
 }
 
-/* NNG's threads can still use OpenSSL then. This runs first, because a child of
- * a process with threads may do little. */
+/* libbaton's threads can still use OpenSSL then. This runs first, because a
+ * child of a process with threads may do little. */
 static void an_exit_leaves_openssl_alone(void **state)
 {
     (void)state;
     (void)fflush(NULL);
     const pid_t child = fork();
     if (child == 0) {
-        const struct tls_files files = {in_dir("good-ca.pem"),
-                                        in_dir("good.pem"), false};
+        const struct tls_files files = {.ca = in_dir("good-ca.pem"),
+                                        .cert_key = in_dir("good.pem")};
         const char *wrong = NULL;
         char why[TLS_WHY_BYTES];
         struct tls_identity *identity = tls_open(&files, &wrong, why);
@@ -263,11 +249,13 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_exit_leaves_openssl_alone),
         cmocka_unit_test(peers_and_clients_of_one_authority),
+        cmocka_unit_test(long_queues_arrive_unchanged),
         cmocka_unit_test(peer_of_another_authority),
         cmocka_unit_test(clients_without_a_certificate),
         cmocka_unit_test(closing_at_every_stage),
         cmocka_unit_test(wrong_files_are_named),
         DIRECT_TEST(peers_and_clients_of_one_authority),
+        DIRECT_TEST(long_queues_arrive_unchanged),
         DIRECT_TEST(clients_without_a_certificate),
         DIRECT_TEST(closing_at_every_stage),
     };
