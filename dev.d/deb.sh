@@ -68,14 +68,12 @@ test_packages() {
     fi
     rm -rf --one-file-system "$DEB_ROOT"
     # The packages need the libraries of the release that built them.
-    local suite
-    suite=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
-    make_debian "$suite" "$DEB_ROOT" >/dev/null ||
-        fail "there is no Debian $suite"
+    make_debian "$SUITE" "$DEB_ROOT" >/dev/null ||
+        fail "there is no Debian $SUITE"
     test_image
     test_services
     rm -rf --one-file-system "$DEB_ROOT"
-    say "dev: the packages passed on a plain Debian $suite"
+    say "dev: the packages passed on a plain Debian $SUITE"
 }
 
 # deb [--test]. --test-built is the part of --test that needs root.

@@ -55,8 +55,8 @@ need_packages() {
             "reaches Debian's packages, run this as root: $by_hand"
 }
 
-# unpack_package PACKAGE FOLDER: for a server whose package would start it and
-# enable it. Only its files are taken, which needs no root.
+# unpack_package PACKAGE FOLDER: for a package that would do too much, such as
+# starting a server. Only its files are taken, which needs no root.
 unpack_package() {
     local folder
     folder=$(mktemp -d)
@@ -68,6 +68,13 @@ unpack_package() {
     mkdir -p "$2"
     dpkg-deb -x "$folder/$1"_*.deb "$2"
     rm -r "$folder"
+}
+
+# Debian 12 has llhttp only as C sources in node-llhttp, and installing that
+# package would install Node.js.
+need_llhttp() {
+    [[ $SUITE != bookworm || -d build/llhttp/usr/share/llhttp ]] ||
+        unpack_package node-llhttp build/llhttp
 }
 
 need_prometheus() {

@@ -20,6 +20,7 @@ run_tests() {
         need_node "${BUILD_PACKAGES[@]}" "${QUICK_PACKAGES[@]}" \
             "${WEB_PACKAGES[@]}"
     fi
+    need_llhttp
     chosen=$(python3 tests/run.py --list "$@") || fail "$chosen"
     slow=$(python3 tests/run.py --list --slow)
     ! grep -Fxq "$slow" <<<"$chosen" || need_packages "${TEST_PACKAGES[@]}"
