@@ -101,6 +101,8 @@ static void linger(struct http_conn *c)
 void http_conn_go_on(struct http_conn *c)
 {
     http_flush(c);
+    /* Nobody would read the answers to further requests. */
+    c->last = c->last || c->broken;
     if (c->body != NULL && !c->last) {
         http_conn_enter(c, PHASE_BODY);
     } else if (http_is_blocked(c)) {
