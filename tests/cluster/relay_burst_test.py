@@ -3,21 +3,17 @@ connection's order. The relay is stopped while a burst is sent, so that all of
 it arrives in one turn."""
 import contextlib
 import os
-import select
 import signal
 import socket
 import ssl
-import time
 
-import wire
 import ws
-from gateway import Gateway
-from lab import PATIENCE, equal, run, until
+from gateway import SECRET, Gateway
+from lab import equal, run, until
 from tls_test import Authority
 
 SENDERS = 60
 OBSERVER = 'session send presence'
-PING_TAG = wire.encode('RelayFrame', {'ping': {'seq': 1}})[:1]
 
 
 @contextlib.contextmanager
@@ -29,31 +25,18 @@ def stopped(relay):
         relay.process.signal(signal.SIGCONT)
 
 
-def answer_pings(devices):
-    """Drops their other frames, because decoding all would take too long."""
-    by_socket = {device.socket.sock: device for device in devices}
-    for sock in select.select(list(by_socket), [], [], 0)[0]:
-        device = by_socket[sock]
-        device.socket.more(time.monotonic() + PATIENCE)
-        for _, _, payload in iter(device.socket.take_frame, None):
-            if payload.startswith(PING_TAG):
-                ping = wire.decode('RelayFrame', payload).ping
-                device.send(echo={'seq': ping.seq, 'tabs': [1]})
-
-
 def gather(relay, **options):
     """Returns a listener and the senders, which are devices of one user. They
     are observers, so the relay pings them rarely."""
-    devices = []
-    for at in range(SENDERS + 1):
-        device = relay.device(device='d%d' % at, **options,
-                              claims={'baton_scope': OBSERVER})
+    # On a busy machine, all handshakes take longer than a tab may stay silent.
+    devices = [relay.device(hello=False, **options) for _ in range(SENDERS + 1)]
+    for at, device in enumerate(devices):
+        device.send(hello={
+            'version': 1, 'token': ws.token(SECRET, baton_scope=OBSERVER),
+            'device': 'd%d' % at, 'tabs': [device.open_of(1, 'one')]})
+    for device in devices:
+        # This answers the first ping.
         device.knows('a session', lambda device=device: device.sessions)
-        devices.append(device)
-        # On a busy machine, the other devices' handshakes take longer than a
-        # tab may stay silent.
-        devices[0].stay()
-        answer_pings(devices[1:])
     devices[0].knows('all', lambda: len(devices[0].group) == len(devices))
     return devices[0], devices[1:]
 
@@ -65,18 +48,16 @@ def send(device, numbers):
                           'data': b'%d' % number})
 
 
-def hears_in_order(listener, count, senders=()):
+def hears_in_order(listener, count):
     heard = {}
-    for at in range(SENDERS * count):
-        if at % SENDERS == 0:
-            answer_pings(senders)
+    for _ in range(SENDERS * count):
         got = listener.wait('a message', lambda got: got.delivery is not None)
         heard.setdefault(got.delivery.device, []).append(int(got.delivery.data))
     equal('messages', list(heard.values()), [list(range(count))] * SENDERS)
 
 
 def start(lab, **settings):
-    return Gateway(lab, lab.cluster(size=1), queue_kb=4096,
+    return Gateway(lab, lab.cluster(size=1), queue_kb=4096, hello_ms=600000,
                    **settings).start()
 
 
@@ -87,7 +68,7 @@ def messages_keep_their_order(lab, options=None, **settings):
     with stopped(relay):
         for sender in senders:
             send(sender, range(60))
-    hears_in_order(listener, 60, senders)
+    hears_in_order(listener, 60)
     assert options or relay.metric('delayed_total') > 0
 
 
