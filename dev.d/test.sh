@@ -33,6 +33,7 @@ run_tests() {
     ! grep -Eq '/(faults|heal|deploy|first_start)_' <<<"$chosen" ||
         need_packages "${FAULT_PACKAGES[@]}"
     ! grep -q '^cluster/redis_test$' <<<"$chosen" || need_valkey
+    ! grep -q '^cluster/nng_versions_test$' <<<"$chosen" || need_nng_versions
     ! grep -Eq '^web/|^browser/' <<<"$chosen" || need_modules web
     ! grep -Eq '/(deploy|packages)_test$' <<<"$chosen" ||
         need_packages "${DEPLOY_PACKAGES[@]}"
