@@ -125,7 +125,8 @@ def options_of(arguments):
     parser.add_argument('--browsers', type=int, default=0,
                         help='devices behind two relays, in Chromium')
     parser.add_argument('--tls', action='store_true',
-                        help='all connections use certificates')
+                        help='all connections use TLS; with --browsers, only '
+                        'those within the cluster')
     parser.add_argument('--soak', action='store_true', help='check for growth: '
                         '30 minutes at 60 %% load, a fault every 20 s')
     parser.add_argument('--table', nargs='+', metavar='RESULT.json', help='run '

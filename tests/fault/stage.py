@@ -107,6 +107,14 @@ class Relay(Gateway):
             self.settings = {name: value for name, value in self.settings.items()
                              if not name.endswith('-per-second')}
         self.log = stage.file(self.name + '.log')
+        self.secure = stage.secure_relays
+        if self.secure:
+            own = stage.authority.issue(
+                self.name, address=self.address.rsplit(':', 1)[0])
+            self.settings.update({'tls-cert': own, 'tls-key': own})
+
+    def url(self, scheme):
+        return '%s%s://%s' % (scheme, 's' if self.secure else '', self.address)
 
     def start(self, env=None):
         return super().start()
@@ -123,7 +131,7 @@ class Tabs(Client):
 
     def start(self, env=None):
         stage = self.stage
-        relays = ','.join('ws://' + relay.address for relay in stage.relays)
+        relays = ','.join(relay.url('ws') for relay in stage.relays)
         self.process = stage.spawn_node(
             self, ['node', os.path.join(HERE, 'tabs.mjs'), relays,
                    ws.token(SECRET, 'user', ns='faults'), self.name,
@@ -151,6 +159,8 @@ class Stage:
         self.tls = ['--tls-ca', self.authority.certificate, '--tls-cert-key',
                     self.authority.issue('client')] if options.tls else []
         lab.flags = self.tls
+        # Chromium doesn't know our authority.
+        self.secure_relays = options.tls and not options.browsers
         self.notes = open(self.file('faults.jsonl'), 'a', encoding='utf-8')
         self.cluster = lab.cluster(
             options.nodes, start=False,
@@ -198,6 +208,9 @@ class Stage:
     def spawn_node(self, one, command, env):
         """Starts a Node.js process whose records have the run's clock
         (records.mjs)."""
+        if self.secure_relays:
+            env = dict(env or {},
+                       NODE_EXTRA_CA_CERTS=self.authority.certificate)
         return self.lab.spawn(
             one.name, (one.host.prefix if one.host else []) + command,
             self.file(one.name + '.log'),

@@ -5,13 +5,14 @@
 //   node backend.mjs SETTINGS
 //
 // SETTINGS is JSON; cast.py makes it.
-import { Agent, request } from "node:http";
-
 import { history, now } from "../records.mjs";
 import { about, obey, oneOf, pause, show } from "./post.mjs";
 
 const { base, relays, tokens } = JSON.parse(process.argv[2]);
 const note = history(`${base}.jsonl`, { device: "backend" });
+const { Agent, request } = await import(
+  `node:${Object.values(relays)[0].split(":")[0]}`
+);
 const agent = new Agent({ keepAlive: true });
 /* Short, so that a paused relay is left with a request that was repeated. */
 const TIMEOUT_MS = 1000;

@@ -85,7 +85,7 @@ class Device(Actor):
                  names: dict[str, list[str]]) -> None:
         user, place = divmod(number, DEVICES_EACH)
         self.user = user_of(user)
-        relays = ['ws://' + relay.address for relay in stage.relays]
+        relays = [relay.url('ws') for relay in stage.relays]
         super().__init__(stage, 'p%d' % number, 'device.mjs', {
             'library': LIBRARY, 'device': 'p%d' % number, 'home': self.user,
             'relays': relays if place else [relays[user % len(relays)]],
@@ -103,7 +103,7 @@ class Cast:
         self.devices = [Device(stage, number, names)
                         for number in range(users_n * DEVICES_EACH)]
         self.backend = Actor(stage, 'backend', 'backend.mjs', {
-            'relays': {relay.name: 'http://' + relay.address
+            'relays': {relay.name: relay.url('http')
                        for relay in stage.relays},
             'tokens': {user: token_of(user, baton_scope='baton:backend')
                        for user in names}})
