@@ -70,6 +70,36 @@ unpack_package() {
     rm -r "$folder"
 }
 
+# unpack_from SUITE PACKAGE FOLDER: the same from another release of Debian. It
+# uses apt with lists of its own, which needs no root. The package's dependencies
+# come along, since it may need the suite's libc.
+unpack_from() {
+    local release=$1 wanted=$2 folder=$3 address work package unpacked=1
+    address=$(debian_address '^[a-z]+$')
+    [[ -n $address ]] || return 1
+    work=$(mktemp -d)
+    chmod 755 "$work"
+    mkdir -p "$work"/{lists,archives}/partial "$work/none"
+    : >"$work/status"
+    say "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg]" \
+        "$address $release main" >"$work/sources.list"
+    local apt_get=(apt-get -qq -o "Dir::Etc::SourceList=$work/sources.list"
+        -o "Dir::Etc::SourceParts=$work/none" -o "Dir::Cache=$work"
+        -o "Dir::State::Lists=$work/lists" -o "Dir::State::Status=$work/status"
+        -o Acquire::Languages=none -o Debug::NoLocking=true)
+    if "${apt_get[@]}" update && "${apt_get[@]}" install --yes --download-only \
+        --no-install-recommends "$wanted"; then
+        unpacked=0
+        mkdir -p "$work/root"
+        for package in "$work"/archives/*.deb; do
+            dpkg-deb -x "$package" "$work/root" || unpacked=1
+        done
+    fi
+    ((unpacked != 0)) || mv "$work/root" "$folder"
+    rm -r "$work"
+    return "$unpacked"
+}
+
 # Debian 12 has llhttp only as C sources in node-llhttp, and installing that
 # package would install Node.js.
 need_llhttp() {

@@ -4,14 +4,37 @@
 
 readonly PEERS=build/peers
 
-# Debian has etcd's client library in Go.
-need_etcd() {
-    need_packages golang-go golang-etcd-server-dev
-    [[ -x $PEERS/usr/bin/etcd ]] || unpack_package etcd-server "$PEERS"
-    if [[ ! $PEERS/etcd_load -nt tests/bench/peers/etcd_load.go ]]; then
+# build_load NAME PACKAGE: builds a load generator in Go, with Debian's package
+# of the client library.
+build_load() {
+    local sources=("tests/bench/peers/$1.go" tests/bench/peers/load.go)
+    need_packages golang-go "$2"
+    [[ $PEERS/$1 -nt ${sources[0]} && $PEERS/$1 -nt ${sources[1]} ]] ||
         GO111MODULE=off GOPATH=/usr/share/gocode GOCACHE=$PWD/$PEERS/go \
-            go build -o "$PEERS/etcd_load" tests/bench/peers/etcd_load.go
+            go build -o "$PEERS/$1" "${sources[@]}"
+}
+
+need_etcd() {
+    [[ -x $PEERS/usr/bin/etcd ]] || unpack_package etcd-server "$PEERS"
+    build_load etcd_load golang-etcd-server-dev
+}
+
+# Debian 12's NATS can't sync each write, and conda-forge has none. Debian 13's
+# runs on both releases.
+need_nats() {
+    [[ -d $PEERS/nats ]] || unpack_from trixie nats-server "$PEERS/nats" ||
+        return 1
+    build_load nats_load golang-github-nats-io-go-nats-dev
+}
+
+# The goal for reads is Valkey 9, and Debian 13 has version 8.
+need_newest_valkey() {
+    if [[ ! -x build/valkey/bin/valkey-server ]] &&
+        command -v micromamba >/dev/null; then
+        micromamba create -q -y -p "$PWD/build/valkey" -c conda-forge \
+            valkey-server=9 || true
     fi
+    need_valkey
 }
 
 need_zookeeper() {
@@ -24,7 +47,17 @@ need_zookeeper() {
 # Where one can't be had, the comparison leaves it out and says so.
 need_peers() {
     mkdir -p "$PEERS"
+    need_packages openssl
     (need_etcd) || say "dev: without etcd"
     (need_zookeeper) || say "dev: without ZooKeeper"
     (need_packages redis-server) || say "dev: without Redis"
+    (need_nats) || say "dev: without NATS"
+    need_newest_valkey
+    (need_proxies) || say "dev: without nginx, and ZooKeeper's HAProxy"
+    (need_packages wrk) || say "dev: without HTTP"
+    if (need_modules tests/bench); then
+        need_node # for its PATH
+    else
+        say "dev: without Node.js"
+    fi
 }

@@ -3,9 +3,10 @@
  *
  *     load group baton|ws|socket.io SERVER,... CLIENTS GROUP_N [SECRET_FILE]
  *
- * SERVER is IPV4:PORT. With several servers, the clients of a group connect to
- * different ones. The program prints {"connected":N} when every client got an
- * answer to its hello. Then it is idle until a line comes to stdin:
+ * SERVER is IPV4:PORT. A list that begins with wss:// uses TLS. With several
+ * servers, the clients of a group connect to different ones. The program prints
+ * {"connected":N} when every client got an answer to its hello. Then it is idle
+ * until a line comes to stdin:
  *
  *     GROUPS SECONDS
  *
@@ -23,9 +24,12 @@
 #include "tests/bench/load_device.h"
 
 #define ARRIVALS_A_TURN 20
-#define MESSAGE_BYTES   64
-#define SEQ_DIGITS      8
-#define LOST_NS         1000000000u
+/* Clients between dial and welcome. Thousands of handshakes at once would count
+ * in the memory of idle connections. */
+#define ARRIVING_MAX  100
+#define MESSAGE_BYTES 64
+#define SEQ_DIGITS    8
+#define LOST_NS       1000000000u
 
 struct client {
     struct ws ws;
@@ -316,7 +320,8 @@ static bool take_order(void)
 
 static void dial_some(void)
 {
-    for (int n = 0; n < ARRIVALS_A_TURN && dialed_n < clients_n; n++) {
+    const uint64_t until_n = min_u64(clients_n, ready_n + ARRIVING_MAX);
+    for (int n = 0; n < ARRIVALS_A_TURN && dialed_n < until_n; n++) {
         uint32_t i = dialed_n++;
         ASSERT(fleet_dial(i, &clients[i].ws, i % servers_n));
     }
@@ -383,8 +388,11 @@ int group_run(int argc, char **argv)
         load_fail("usage", "load group baton|ws|socket.io SERVER,... CLIENTS "
                            "GROUP_N [SECRET_FILE]");
     }
-    servers_n =
-        fleet_begin(argv[2], kind->target, (struct fleet_hooks){find, take});
+    static const char scheme[] = "wss://";
+    struct ws_target target = kind->target;
+    target.tls = strncmp(argv[2], scheme, strlen(scheme)) == 0;
+    servers_n = fleet_begin(argv[2] + (target.tls ? strlen(scheme) : 0), target,
+                            (struct fleet_hooks){find, take});
     fleet_watch_stdin();
     if (kind == &kinds[0]) {
         load_device_begin(argv[5]);

@@ -7,7 +7,8 @@
  *    load notice HOST:PORT,... watchers CLIENTS WATCHES_EACH CHANGES
  *    load notice HOST:PORT,... gap
  *
- * A scope is a group with two devices, each on a client of its own. */
+ * A scope is a group with two devices, each on a client of its own. Like
+ * `baton`, it reads BATON_TLS_CA, BATON_TLS_CERT_KEY and BATON_TOKEN_FILE. */
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -81,7 +82,10 @@ static struct baton *dial(uint32_t ttl_ms)
     const struct baton_options options = {.endpoints = endpoints,
                                           .ttl_ms = ttl_ms,
                                           .timeout_ms = PATIENCE_MS,
-                                          .without_json = true};
+                                          .without_json = true,
+                                          .tls_ca_file = getenv("BATON_TLS_CA"),
+                                          .tls_cert_key_file =
+                                              getenv("BATON_TLS_CERT_KEY")};
     struct baton *client = NULL;
     char error[256] = "";
     need(baton_open(&options, &client, error, sizeof error) == BATON_OK, error);

@@ -2,12 +2,13 @@
 a plain `ws` server and Socket.IO on the same machine.
 
     tests/bench/run.sh relay           all figures
-    tests/bench/run.sh relay memory    some: restart, memory, messages
+    tests/bench/run.sh relay restart   one of restart and messages
     tests/bench/run.sh relay --table   writes the last figures to
                                        tests/bench/README.md
 
 The figures go to build/bench/relay.json. The load generators are written in C
-(load_relay.c, load_group.c), so that they cost less than the servers."""
+(load_relay.c, load_group.c), so that they cost less than the servers.
+peers/edges.py uses the same servers and clients with TLS."""
 import json
 import os
 import signal
@@ -34,7 +35,6 @@ NO_LIMITS = {'messages_per_second': 1000000,
              'address_messages_per_second': 0}
 RESTART_CLIENTS = 10000
 ROUND_S = 60
-IDLE_CLIENTS = 5000
 TALK_CLIENTS = 1000
 TALK_GROUP = 10
 TALK_S = 5
@@ -127,13 +127,15 @@ def restart(lab):
 # --- servers and their clients -----------------------------------------------
 
 class Relays:
-    """One or two baton-relay processes."""
+    """One or two baton-relay processes. `certificate`: a file with it and its
+    key, for TLS. `settings` go to Gateway."""
 
-    def __init__(self, lab, number=1, certificate=None):
-        cluster = lab.cluster(**DEFAULTS)
-        settings = dict(NO_LIMITS)
+    def __init__(self, lab, number=1, certificate=None, cluster=None,
+                 **settings):
+        cluster = cluster or lab.cluster(**DEFAULTS)
+        settings.update(NO_LIMITS)
         if certificate:
-            settings.update(tls_cert=certificate[0], tls_key=certificate[1])
+            settings.update(tls_cert=certificate, tls_key=certificate)
         self.relays = [Gateway(lab, cluster, 'r%d' % at, **settings).start()
                        for at in range(number)]
         for relay in self.relays:
@@ -141,6 +143,7 @@ class Relays:
                   lambda relay=relay: relay.said('lease_opened'))
         self.pids = [relay.process.pid for relay in self.relays]
         self.address = ','.join(relay.address for relay in self.relays)
+        self.scheme = 'wss://' if certificate else ''
         self.more = [self.relays[0].settings['secret-file']]
 
     def tidy(self):
@@ -150,14 +153,16 @@ class Relays:
 class Rival:
     """A server of rivals.mjs."""
 
-    def __init__(self, lab, kind, arguments=()):
+    def __init__(self, lab, kind, certificate=None):
         self.process = subprocess.Popen(
-            ['node', '--expose-gc', RIVALS, kind, *arguments],
+            ['node', '--expose-gc', RIVALS, kind]
+            + ([certificate] if certificate else []),
             stdin=subprocess.PIPE, stdout=subprocess.PIPE,
             env=clean_environment())
         lab.undo.append(self.process.kill)
         self.pids = [self.process.pid]
         self.address = '127.0.0.1:%d' % readline(self.process)
+        self.scheme = 'wss://' if certificate else ''
         self.more = []
 
     def tidy(self):
@@ -172,9 +177,10 @@ class Groups:
 
     def __init__(self, lab, kind, server, clients, group):
         self.process = subprocess.Popen(
-            [os.path.join(PROGRAMS, 'load'), 'group', kind, server.address,
-             str(clients), str(group)] + server.more, stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE, env=clean_environment())
+            [os.path.join(PROGRAMS, 'load'), 'group', kind,
+             server.scheme + server.address, str(clients), str(group)]
+            + server.more, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            env=clean_environment())
         lab.undo.append(self.process.kill)
         readline(self.process)
 
@@ -182,8 +188,8 @@ class Groups:
         self.process.stdin.close()
         assert self.process.wait(ROUND_S) == 0
 
-    def talk(self, groups):
-        self.process.stdin.write(b'%d %d\n' % (groups, TALK_S))
+    def talk(self, groups, seconds=TALK_S):
+        self.process.stdin.write(b'%d %d\n' % (groups, seconds))
         self.process.stdin.flush()
         return readline(self.process)
 
@@ -191,57 +197,20 @@ class Groups:
 # --- an idle connection ------------------------------------------------------
 
 def memory_of(pid):
-    """Returns (resident memory, proportional share of memory) in bytes."""
-    found = {}
+    """Returns the resident memory in bytes."""
     with open('/proc/%d/smaps_rollup' % pid, encoding='ascii') as file:
-        for line in file:
-            name, value = line.split()[:2]
-            if name in ('Rss:', 'Pss:'):
-                found[name] = 1024 * int(value)
-    return found['Rss:'], found['Pss:']
+        return 1024 * int(file.read().split('\nRss:')[1].split()[0])
 
 
-def certificate(lab):
-    """Returns (certificate, key) for TLS."""
-    files = [os.path.join(lab.folder, name) for name in ('c.pem', 'k.pem')]
-    subprocess.run(
-        ['openssl', 'req', '-x509', '-newkey', 'ec', '-pkeyopt',
-         'ec_paramgen_curve:prime256v1', '-nodes', '-subj', '/CN=127.0.0.1',
-         '-days', '30', '-out', files[0], '-keyout', files[1]], check=True,
-        stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    return files
-
-
-def idle_memory(lab, kind, server, secure):
+def idle_memory(lab, kind, server, clients):
+    """Returns the bytes for each client."""
     server.tidy()
     before = memory_of(server.pids[0])
-    if secure:
-        port = server.address.rsplit(':', 1)[1]
-        server.address = Rival(lab, 'tls', [port]).address
-    load = Groups(lab, kind, server, IDLE_CLIENTS, TALK_GROUP)
+    load = Groups(lab, kind, server, clients, TALK_GROUP)
     server.tidy()
     after = memory_of(server.pids[0])
     load.end()
-    rss, pss = [(b - a) / IDLE_CLIENTS for a, b in zip(before, after)]
-    return {'kind': kind, 'tls': secure, 'rss': rss, 'pss': pss,
-            'before': before, 'after': after}
-
-
-def memory(lab):
-    files = certificate(lab)
-    for secure in (False, True):
-        for kind, name in (('baton', 'baton-relay'),
-                           ('ws', 'Node.js with `ws`'),
-                           ('socket.io', 'Socket.IO')):
-            with_tls = files if secure else []
-            server = (Relays(lab, 1, with_tls) if kind == 'baton'
-                      else Rival(lab, kind, with_tls))
-            found = idle_memory(lab, kind, server, secure)
-            yield {
-                'cells': [name + (', TLS' if secure else ''),
-                          counted(found['rss']), counted(found['pss']),
-                          '%.0f MB' % (found['after'][0] / 1e6)],
-                'found': found}
+    return (after - before) / clients
 
 
 # --- messages ----------------------------------------------------------------
@@ -277,13 +246,11 @@ def messages(lab):
 
 # --- the table ---------------------------------------------------------------
 
-FIGURES = {'restart': restart, 'memory': memory, 'messages': messages}
+FIGURES = {'restart': restart, 'messages': messages}
 COLUMNS = {
     'restart': ['both relays restart by', 'p50', 'p99', 'target',
                 'without a connection, p99', 'CPU of the relays',
                 'sessions that continued'],
-    'memory': ['server', 'bytes a connection', 'by PSS',
-               'with %s connections' % format(IDLE_CLIENTS, ',')],
     'messages': ['receivers', 'p50', 'p99',
                  'deliveries a second, %d groups at once' % BUSY_GROUPS,
                  'their p99', 'CPU for one']}

@@ -1,12 +1,8 @@
 /* Servers to compare baton-relay with; load_group.c is their client.
  *
- *   node --expose-gc tests/bench/rivals.mjs ws|socket.io [CERTIFICATE KEY]
+ *   node --expose-gc tests/bench/rivals.mjs ws|socket.io [CERTIFICATE_AND_KEY]
  *
  * prints its port. For each line on stdin, it collects its garbage and answers.
- *
- *   node tests/bench/rivals.mjs tls PORT
- *
- * accepts plain connections and forwards them to PORT over TLS.
  *
  * Both servers are minimal. A client's first message names its group, and its
  * later messages go to the group's other clients. There is no authentication
@@ -14,8 +10,6 @@
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { createServer as createSecureServer } from "node:https";
-import { createServer as createPlainServer } from "node:net";
-import { connect } from "node:tls";
 
 import { Server } from "socket.io";
 import { WebSocketServer } from "ws";
@@ -53,28 +47,13 @@ function serveSocketIo(server) {
   });
 }
 
-const [kind, ...more] = process.argv.slice(2);
-
-function serve() {
-  const [cert, key] = more.map((path) => readFileSync(path));
-  const server = cert ? createSecureServer({ cert, key }) : createServer();
-  const kinds = { ws: serveWs, "socket.io": serveSocketIo };
-  kinds[kind](server);
-  return server;
-}
-
-function wrap() {
-  return createPlainServer((plain) => {
-    const to = { port: Number(more[0]), rejectUnauthorized: false };
-    const secure = connect(to);
-    for (const socket of [plain, secure]) {
-      socket.on("error", () => [plain, secure].map((one) => one.destroy()));
-    }
-    plain.pipe(secure).pipe(plain);
-  });
-}
-
-const server = kind === "tls" ? wrap() : serve();
+const [kind, certificate] = process.argv.slice(2);
+const pem = certificate && readFileSync(certificate);
+const server = pem
+  ? createSecureServer({ cert: pem, key: pem })
+  : createServer();
+const kinds = { ws: serveWs, "socket.io": serveSocketIo };
+kinds[kind](server);
 server.listen(0, "127.0.0.1", 4096, () => console.log(server.address().port));
 process.stdin.on("data", () => {
   globalThis.gc();

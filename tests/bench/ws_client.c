@@ -3,6 +3,8 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/tcp.h>
+#include <openssl/ssl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -35,6 +37,76 @@ static void from_own_address(int fd, uint32_t number)
     ASSERT(bind(fd, (struct sockaddr *)(void *)&from, sizeof from) == 0);
 }
 
+/* --- bytes, with or without TLS ------------------------------------------- */
+
+/* The first write begins the handshake. */
+static SSL *tls_over(int fd)
+{
+    static SSL_CTX *context;
+    if (context == NULL) {
+        context = SSL_CTX_new(TLS_client_method());
+        ASSERT(context != NULL);
+        (void)SSL_CTX_set_mode(context, SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+        (void)SSL_CTX_set_read_ahead(context, 1);
+        /* As browsers do. The handshake of P-384 takes several times as long.
+         */
+        ASSERT(SSL_CTX_set1_groups_list(context, "X25519:P-256") == 1);
+        /* OpenSSL writes without MSG_NOSIGNAL. */
+        (void)signal(SIGPIPE, SIG_IGN);
+    }
+    SSL *tls = SSL_new(context);
+    ASSERT(tls != NULL && SSL_set_fd(tls, fd) == 1);
+    SSL_set_connect_state(tls);
+    return tls;
+}
+
+/* Converts a result of OpenSSL to that of send() or recv(). */
+static ssize_t tls_result(const SSL *tls, int result)
+{
+    if (result > 0) {
+        return result;
+    }
+    const int why = SSL_get_error(tls, result);
+    const bool waits =
+        why == SSL_ERROR_WANT_READ || why == SSL_ERROR_WANT_WRITE;
+    errno = waits ? EAGAIN : ECONNRESET;
+    return -1;
+}
+
+static ssize_t write_some(const struct ws *w, const uint8_t *data, size_t n)
+{
+    return w->tls != NULL ? tls_result(w->tls, SSL_write(w->tls, data, (int)n))
+                          : send(w->fd, data, n, MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
+/* Like recv(), returns fewer than `n` bytes only if the socket is empty. */
+static ssize_t tls_read(SSL *tls, uint8_t *memory, size_t n)
+{
+    BIO *from = SSL_get_rbio(tls);
+    const uint64_t before = BIO_number_read(from);
+    size_t got = 0;
+    bool empty = false;
+    while (got < n && !empty) {
+        const ssize_t more =
+            tls_result(tls, SSL_read(tls, memory + got, (int)(n - got)));
+        if (more < 0) {
+            return got > 0 ? (ssize_t)got : -1;
+        }
+        got += (size_t)more;
+        /* OpenSSL asks the socket for at least a whole record. If it got less,
+         * another system call would find nothing. */
+        empty = !SSL_has_pending(tls) &&
+                BIO_number_read(from) - before < SSL3_RT_MAX_PLAIN_LENGTH;
+    }
+    return (ssize_t)got;
+}
+
+static ssize_t read_some(const struct ws *w, uint8_t *memory, size_t n)
+{
+    return w->tls != NULL ? tls_read(w->tls, memory, n)
+                          : recv(w->fd, memory, n, MSG_DONTWAIT);
+}
+
 bool ws_dial(struct ws *w, const struct ws_target *target, uint32_t number)
 {
     *w = (struct ws){.target = target, .text = target->text};
@@ -49,16 +121,17 @@ bool ws_dial(struct ws *w, const struct ws_target *target, uint32_t number)
         errno != EINPROGRESS) {
         (void)close(w->fd);
         w->fd = -1;
+        return false;
     }
-    return w->fd >= 0;
+    w->tls = target->tls ? tls_over(w->fd) : NULL;
+    return true;
 }
 
 /* --- output --------------------------------------------------------------- */
 
 static void put(struct ws *w, const uint8_t *data, size_t n)
 {
-    ssize_t sent =
-        w->unsent_n > 0 ? 0 : send(w->fd, data, n, MSG_NOSIGNAL | MSG_DONTWAIT);
+    ssize_t sent = w->unsent_n > 0 ? 0 : write_some(w, data, n);
     size_t gone = sent < 0 ? 0 : (size_t)sent;
     /* Reading from the socket reports a broken connection. */
     if (gone == n || (sent < 0 && errno != EAGAIN && errno != ENOTCONN)) {
@@ -141,6 +214,7 @@ void ws_close(struct ws *w)
         }
         (void)close(w->fd);
     }
+    SSL_free(w->tls);
     free(w->kept);
     free(w->unsent);
     *w = (struct ws){.fd = -1};
@@ -154,13 +228,15 @@ struct ws_input ws_receive(struct ws *w, uint8_t *memory, size_t memory_n)
     if (w->kept_n > 0) {
         memcpy(memory, w->kept, w->kept_n);
     }
-    ssize_t got =
-        recv(w->fd, memory + w->kept_n, memory_n - w->kept_n, MSG_DONTWAIT);
+    ssize_t got = read_some(w, memory + w->kept_n, memory_n - w->kept_n);
     bool ended = got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR);
     size_t n = w->kept_n + (got < 0 ? 0 : (size_t)got);
     free(w->kept);
     w->kept = NULL;
     w->kept_n = 0;
+    if (w->tls != NULL && !w->open) {
+        ws_writable(w); /* the request for the upgrade awaits the handshake */
+    }
     return (struct ws_input){{memory, n}, ended};
 }
 

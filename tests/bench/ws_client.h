@@ -1,5 +1,5 @@
 /* ws_client.h - a WebSocket client, small enough for ten thousand connections.
- * It has no TLS and no extensions, and each message is one frame.
+ * It has no extensions, and each message is one frame.
  *
  *     ws_dial() --socket readable--> ws_receive(), ws_take() --> WS_OPENED,
  *                                                 WS_MESSAGE ..., WS_ENDED
@@ -10,6 +10,7 @@
 #define TESTS_BENCH_WS_CLIENT_H
 
 #include <netinet/in.h>
+#include <openssl/types.h>
 
 #include "proto/base.h"
 
@@ -19,6 +20,7 @@ struct ws_target {
     const char *path;
     const char *protocol; /* NULL: none */
     bool text;            /* messages are text instead of binary */
+    bool tls;             /* the server's certificate isn't checked */
 };
 
 struct ws {
@@ -31,6 +33,7 @@ struct ws {
     uint32_t unsent_n;
     uint8_t *kept;
     uint8_t *unsent;
+    SSL *tls;                       /* NULL: plain */
     const struct ws_target *target; /* NULL: the upgrade was requested */
 };
 

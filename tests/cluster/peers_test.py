@@ -8,14 +8,21 @@ from concurrent.futures import ThreadPoolExecutor
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 '..', 'bench', 'peers'))
 import compare
+import pages
 from contestants import Sizes, output_of, own_counters
 from lab import Lab, equal, run
 
 
+# No figure counts here, so these groups run at the same time. They leave out
+# `alive`, `kill` and the works of edges.py, which run by the clock, and
+# `lookup` and `crowd`, which are `leader` with other numbers.
+GROUPS = (('memory', 'restart'), ('relay',),
+          ('open', 'one', 'leader', 'succession', 'watchers'))
+
+
 def run_briefly(lab: Lab, works: tuple[str, ...]) -> list[compare.Result]:
-    """Leaves out `alive` and `kill`, which mostly wait."""
     out = os.path.join(lab.folder, works[0] + '.json')
-    only = ','.join(work for work in works if work not in ('alive', 'kill'))
+    only = ','.join(works)
     said = output_of([sys.executable, compare.__file__, 'quick', '--beside',
                       'Redis', '--only', only, '--percent', '0.2',
                       '--out', out])
@@ -26,9 +33,8 @@ def run_briefly(lab: Lab, works: tuple[str, ...]) -> list[compare.Result]:
 
 
 def compares_with_redis(lab):
-    # No figure counts here, so the groups of works may run at the same time.
     with ThreadPoolExecutor() as pool:
-        parts = pool.map(lambda works: run_briefly(lab, works), compare.GROUPS)
+        parts = pool.map(lambda works: run_briefly(lab, works), GROUPS)
     rows = compare.merged([], [one for part in parts for one in part])
     found = [(one['row'], one['peer']) for one in rows]
     # A folder in memory writes to no disk.
@@ -119,7 +125,31 @@ def keeps_other_results(_lab: Lab) -> None:
            ('restart', 'etcd', 2.0)])
 
 
+def replaces_only_measured_works(_lab: Lab) -> None:
+    """A quote says which of its rows are still from a run without TLS."""
+    old = compare.table(compare.compare([
+        {'Baton': {'open': 1.0, 'bytes': 2.0, 'one': 3.0},
+         'etcd': {'open': 4.0, 'one': 5.0}}])).replace('` |', '`, without TLS |')
+    new = compare.table(compare.compare([
+        {'Baton': {'open': 6.0}, 'NATS': {'open': 7.0}}], Sizes.of(0.5)))
+    both = pages.updated(old, new, ['open', 'one'])
+    equal('lines', both.splitlines(), new.splitlines() + old.splitlines()[-1:])
+    assert '`--only open --percent 50`' in both, both
+    equal('quote', pages.quote(both, {'open': 'many', 'one': 'one', 'kill': ''},
+                               compare.titles()).splitlines(),
+          ['| work | Baton | etcd | NATS |', '| --- | --- | --- | --- |',
+           '| many | 6/s |  | 7/s |',
+           '| one (without TLS) | 3.00 ms | 5.00 ms |  |'])
+
+
+def quotes_are_current(_lab: Lab) -> None:
+    table = pages.parts(pages.PAGE)[1]
+    for path, words in pages.QUOTES.items():
+        equal(path, pages.parts(path)[1],
+              pages.quote(table, words, compare.titles()))
+
+
 if __name__ == '__main__':
     run([compares_with_redis, counts_rounds, more_can_be_better, judges_limits,
          leaves_out_unusable_figures, fewer_sessions_meet_no_limit,
-         keeps_other_results])
+         keeps_other_results, replaces_only_measured_works, quotes_are_current])

@@ -30,7 +30,7 @@ def has_commit(commit):
         capture_output=True, check=False).returncode == 0
 
 
-def build(commit, folder):
+def build(commit, folder, optimized):
     source = folder + '-source'
     shutil.rmtree(source, ignore_errors=True)
     os.makedirs(os.path.join(source, 'kept'))
@@ -39,7 +39,7 @@ def build(commit, folder):
     # Without optimization it builds in a third of the time. A newer compiler's
     # warnings mustn't fail a source that can't change.
     must(['scons', '-Q'] + list(PROGRAMS.values()), cwd=source,
-         env=dict(os.environ, CFLAGS='-O0 -g0 -w'))
+         env=dict(os.environ, CFLAGS='-w' if optimized else '-O0 -g0 -w'))
     for name, path in PROGRAMS.items():
         os.rename(os.path.join(source, path), os.path.join(source, 'kept', name))
     shutil.rmtree(folder, ignore_errors=True)
@@ -47,11 +47,12 @@ def build(commit, folder):
     shutil.rmtree(source)
 
 
-def programs(version):
+def programs(version, optimized=False):
     """Returns the folder with the release's programs. Skips the test if the
     history lacks the release."""
     commit = COMMITS[version]
-    folder = os.path.join(wire.ROOT, 'build', 'released', commit)
+    folder = os.path.join(wire.ROOT, 'build', 'released',
+                          commit + ('-optimized' if optimized else ''))
     os.makedirs(os.path.dirname(folder), exist_ok=True)
     with open(folder + '.lock', 'w', encoding='utf-8') as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -60,5 +61,5 @@ def programs(version):
             if not has_commit(commit):
                 raise Skip('this copy lacks commit %s, release %s: '
                            'git fetch --unshallow' % (commit, version))
-            build(commit, folder)
+            build(commit, folder, optimized)
     return folder

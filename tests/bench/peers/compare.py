@@ -1,12 +1,16 @@
-"""Compares Baton with etcd, ZooKeeper and Redis at the same work. All run on
-this machine, one after the other, in several rounds.
+"""Compares a secured Baton with other services at the same work, with itself
+without TLS, and with its last release. All run on this machine, one after the
+other, in several rounds.
 
     ./dev bench peers               three rounds
     ./dev bench peers --percent 20  the same with shorter runs
-    ./dev bench peers quick         one round with fewer sessions, under two minutes
+    ./dev bench peers quick         one round with fewer sessions
+    ./dev bench peers network       the works that depend on TLS and HTTP, shorter
     ./dev bench peers --only open,leader --beside etcd
     ./dev bench peers --out FILE    writes the figures there, as JSON
     ./dev bench peers --table       writes the last figures to tests/bench/README.md
+                                    and the pages that quote it
+    ./dev bench peers --docs        measures, and then does the same
 
 A missing contestant is skipped. Ratios say more than figures: other work on the
 machine slows all of them."""
@@ -14,21 +18,24 @@ import argparse
 import json
 import math
 import os
-import shutil
 import statistics
+import subprocess
 import sys
+import time
+import traceback
 from collections import namedtuple
 from typing import Any
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import contestants  # noqa: E402
+import edges  # noqa: E402
+import pages  # noqa: E402
+import release  # noqa: E402
+import stores  # noqa: E402
 from contestants import Figures, Sizes  # noqa: E402
-from lab import Lab  # noqa: E402
+from lab import Lab, Skip  # noqa: E402
 
 RESULTS = os.path.join(contestants.wire.ROOT, 'build/bench/peers.json')
-PAGE = os.path.join(contestants.wire.ROOT, 'tests/bench/README.md')
-BEGIN = '<!-- ./dev bench peers --table makes this table -->\n'
-END = '<!-- end -->'
 ROUNDS = 3
 FULL = Sizes.of(1)
 
@@ -37,14 +44,33 @@ FULL = Sizes.of(1)
 # most that Baton's own figure may be. `what` may name fields of Sizes.
 Row = namedtuple('Row', 'what unit digits more targets limit', defaults=[None])
 Result = dict[str, Any]
+PLAIN, RELEASE = contestants.Plain.name, edges.Release.name
 ROWS = {
     'open': Row('durable session opens, 1,000 in flight', '/s', 0, True,
-                {'etcd': 10, 'ZooKeeper': 40, 'Redis': 0.5}),
+                {PLAIN: 0.8, 'etcd': 10, 'ZooKeeper': 40, 'NATS': 1,
+                 'Redis': 0.5}),
     'bytes': Row('bytes written to disk for each of them, per node', 'bytes', 0,
                  False, {}, 350),
-    'one': Row('the same, one at a time, p50', 'ms', 2, False, {'etcd': 0.5}),
+    'one': Row('one durable session open, p50', 'ms', 2, False,
+               {PLAIN: 1.25, 'etcd': 0.5}),
     'leader': Row('who leads, linearizable, 1,000 in flight', '/s', 0, True,
-                  {'etcd': 80, 'Redis': 1}),
+                  {PLAIN: 0.8, 'etcd': 80, 'Redis': 1, 'Valkey': 1}),
+    'lookup': Row('who leads, one at a time, p50', 'ms', 3, False,
+                  {PLAIN: 1.25}),
+    'crowd': Row('who leads, {crowd} clients with one in flight each', '/s', 0,
+                 True, {PLAIN: 0.8}),
+    'http': Row('who leads, by HTTP at a node, 64 connections', '/s', 0, True,
+                {'nginx': 0.5}),
+    'get': Row('reads of state by HTTP at a relay, 64 connections', '/s', 0,
+               True, {RELEASE: 3}),
+    'set': Row('writes of state by HTTP at a relay, 64 connections', '/s', 0,
+               True, {RELEASE: 3}),
+    'messages': Row('deliveries between devices through a relay, with TLS',
+                    '/s', 0, True, {edges.Ws.name: 1.5}),
+    'idle': Row("a relay's memory for each of {idle:,} idle connections",
+                'bytes', 0, False, {RELEASE: 1}),
+    'idle_tls': Row('the same for {idle_tls:,} with TLS', 'bytes', 0, False,
+                    {RELEASE: 1}),
     'alive': Row('100,000 sessions kept alive for a minute: processor time',
                  's', 2, False, {'etcd': 0.01}),
     'succession': Row('leader closed until its successor knows, 100 scopes at '
@@ -64,27 +90,26 @@ ROWS = {
     'watchers': Row('one change told to 1,000 watchers, p99', 'ms', 2, False,
                     {'etcd': 0.2}),
 }
-PEERS = contestants.ALL[1:]
+OURS = (contestants.Baton, edges.Api, edges.Relays)
+# The peers that the goals for TLS and HTTP name.
+NETWORK_PEERS = (contestants.Plain, edges.Release, stores.Etcd, stores.Nats,
+                 stores.Valkey, edges.Nginx, edges.Ws)
+PEERS = NETWORK_PEERS + (stores.ZooKeeper, stores.Redis, edges.SocketIo)
+# For --beside.
+SHORT = {PLAIN: 'plain', RELEASE: 'release', edges.Ws.name: 'ws'}
 # Each group has its own servers, and runs in this order. `memory` would reuse
 # what earlier works have freed, and the sessions that `relay` and `alive` leave
 # behind would end during a measurement of latency.
 GROUPS = (contestants.STORING, ('relay',),
-          ('open', 'one', 'leader', 'succession', 'watchers', 'alive', 'kill'))
+          ('open', 'one', 'leader', 'lookup', 'crowd', 'succession', 'watchers',
+           'alive', 'kill'), ('http',), ('state',), ('messages',), ('idle',))
 WORKS = tuple(work for group in GROUPS for work in group)
+NETWORK = ('open', 'one', 'leader', 'lookup', 'crowd', 'http', 'state',
+           'messages', 'idle')
+PERCENT = {None: 100, 'network': 25, 'quick': 20}
 # Rows that another row's work measures.
-WORK_OF = {'bytes': 'open', 'revoke': 'relay', 'resident': 'memory'}
-NEEDS = {'etcd': 'etcd_load', 'ZooKeeper': 'zookeeper_load'}
-
-
-def missing(contestant):
-    """Returns the program that a contestant lacks, or None."""
-    if contestant.name == 'Redis':
-        return None if shutil.which('redis-server') else 'redis-server'
-    program = NEEDS.get(contestant.name)
-    if program is None or os.path.exists(
-            os.path.join(contestants.PROGRAMS, program)):
-        return None
-    return program
+WORK_OF = {'bytes': 'open', 'revoke': 'relay', 'resident': 'memory',
+           'get': 'state', 'set': 'state', 'idle_tls': 'idle'}
 
 
 def measure(contestant, works, sizes):
@@ -106,15 +131,34 @@ def measure(contestant, works, sizes):
     return measure(contestant, works, sizes)
 
 
-def measure_all(contestant: type[contestants.Contestant], works: list[str],
-                sizes: Sizes) -> Figures:
-    """Returns the figures of one round, by row."""
-    found = {}
+def measure_round(present: list[type[contestants.Entrant]], works: list[str],
+                  sizes: Sizes, failed: list[str]) -> dict[str, Figures]:
+    """Returns the figures by contestant and row. The two figures of a ratio
+    are measured close in time. A failure goes to `failed`, and leaves the
+    others' figures."""
+    found = {'Baton': {}}
     for group in GROUPS:
-        chosen = [work for work in group
-                  if work in works and hasattr(contestant, work)]
-        if chosen:
-            found.update(measure(contestant, chosen, sizes))
+        for one in present:
+            chosen = [work for work in group
+                      if work in works and work in one.works]
+            if not chosen:
+                continue
+            what = '%s: %s' % (one.name, ','.join(chosen))
+            start = time.monotonic()
+            try:
+                figures = measure(one, chosen, sizes)
+            except (AssertionError, OSError, subprocess.SubprocessError):
+                traceback.print_exc()
+                failed.append(what)
+                continue
+            print('%s took %.0f s: %s' % (
+                what, time.monotonic() - start, ', '.join(
+                    '%s %s' % (key, shown(ROWS[key], figure))
+                    for key, figure in measured(figures).items())), flush=True)
+            for key in sorted(figures.keys() - measured(figures).keys()):
+                print('%s is left out: %g is no usable figure'
+                      % (key, figures[key]))
+            found.setdefault(one.name, {}).update(figures)
     return found
 
 
@@ -137,7 +181,8 @@ def alone(key: str, figures: list[float], sizes: Sizes) -> Result:
     return {'row': key, 'work': work_of(row, sizes), 'peer': None,
             'baton': figure, 'other': None, 'unit': row.unit, 'ratio': None,
             'least': None, 'most': None, 'target_ratio': None,
-            'target': row.limit, 'met': figure <= row.limit if judged else None}
+            'target': row.limit, 'met': figure <= row.limit if judged else None,
+            'words': sizes.words}
 
 
 def beside(key: str, peer: str, pairs: list[tuple[float, float]],
@@ -153,7 +198,8 @@ def beside(key: str, peer: str, pairs: list[tuple[float, float]],
             'unit': row.unit, 'ratio': ratio, 'least': ratios[0],
             'most': ratios[-1], 'target_ratio': target, 'target': None,
             'met': None if target is None else
-            (ratio >= target if row.more else ratio <= target)}
+            (ratio >= target if row.more else ratio <= target),
+            'words': sizes.words}
 
 
 def measured(figures: Figures) -> Figures:
@@ -213,7 +259,8 @@ def table(results: list[Result]) -> str:
     last = None
     for one in results:
         ours = [one['work'], shown(ROWS[one['row']], one['baton'])]
-        command = '`--only %s`' % WORK_OF.get(one['row'], one['row'])
+        command = '`--only %s%s`' % (WORK_OF.get(one['row'], one['row']),
+                                     one.get('words', ''))
         lines.append('| %s |' % ' | '.join(
             (['', ''] if ours == last else ours) + peer_cells(one)
             + goal_cells(one) + ['' if ours == last else command]))
@@ -245,15 +292,18 @@ def merged(old, new):
         list(ROWS).index(one['row']), names.index(one['peer'])))
 
 
+def titles() -> dict[str, str]:
+    return {key: work_of(row, FULL) for key, row in ROWS.items()}
+
+
 def write_table(path: str) -> None:
-    results = load(path)
+    """Leaves out quick runs, and older ones without TLS, which lack `words`."""
+    results = [one for one in load(path)
+               if 'quick' not in one.get('words', 'quick')]
     if not results:
         sys.exit('no figures yet: ./dev bench peers')
-    with open(PAGE, encoding='utf-8') as file:
-        before, rest = file.read().split(BEGIN)
-    with open(PAGE, 'w', encoding='utf-8') as file:
-        file.write('%s%s\n%s\n\n%s' % (before, BEGIN, table(results),
-                                       rest[rest.index(END):]))
+    order = list(dict.fromkeys(WORK_OF.get(key, key) for key in ROWS))
+    pages.write_all(table(results), order, titles())
 
 
 def some(allowed):
@@ -269,48 +319,80 @@ def some(allowed):
 
 def options_of(arguments):
     parser = argparse.ArgumentParser(prog='./dev bench peers')
-    names = [peer.name for peer in PEERS]
-    parser.add_argument('quick', nargs='?', choices=['quick'],
-                        help='one round of shorter runs with fewer sessions')
+    names = [SHORT.get(peer.name, peer.name) for peer in PEERS]
+    parser.add_argument('kind', nargs='?', choices=['quick', 'network'],
+                        help='quick: one round of shorter runs with fewer '
+                        'sessions; network: shorter runs of '
+                        + ', '.join(NETWORK))
     parser.add_argument('--only', metavar='WORK,...', type=some(WORKS),
-                        default=WORKS, help='some of ' + ', '.join(WORKS))
+                        help='some of ' + ', '.join(WORKS))
     parser.add_argument('--beside', metavar='NAME,...', type=some(names),
-                        default=names, help='some of ' + ', '.join(names))
+                        help='some of ' + ', '.join(names))
     parser.add_argument('--percent', type=float, metavar='N',
-                        help='length of the runs; quick: 20, and the '
-                        'sessions scale with it')
+                        help='length of the runs; network: 25; quick: 20, and '
+                        'the sessions scale with it')
+    parser.add_argument('--release', metavar='FOLDER',
+                        help='optimized programs of the %s; default: build '
+                        'them' % RELEASE)
+    parser.add_argument('--docs', action='store_true',
+                        help='like --table, after the run')
     parser.add_argument('--out', metavar='FILE', default=RESULTS,
                         help='the figures as JSON, build/bench/peers.json')
     parser.add_argument('--table', action='store_true',
-                        help='write the last figures to tests/bench/README.md')
+                        help='write the last figures to the pages')
     return parser.parse_args(arguments)
 
 
+def lacks(one: type[contestants.Entrant], folder: str | None) -> str | None:
+    """Returns what a contestant lacks. Builds the release, unless `folder` has
+    its programs."""
+    if one is edges.Release:
+        try:
+            one.programs = folder or release.programs('0.3.0', optimized=True)
+        except Skip as reason:
+            return 'release: %s' % reason
+    return one.lacks()
+
+
+def present_for(works: list[str], options: argparse.Namespace
+                ) -> list[type[contestants.Entrant]]:
+    peers = NETWORK_PEERS if options.kind == 'network' else PEERS
+    if options.beside:
+        peers = tuple(one for one in PEERS
+                      if SHORT.get(one.name, one.name) in options.beside)
+    present = []
+    for one in OURS + peers:
+        if set(one.works) & set(works):
+            missing = lacks(one, options.release)
+            if missing:
+                print('%s is left out of %s: there is no %s'
+                      % (one.name, ','.join(one.works), missing))
+            else:
+                present.append(one)
+    return present
+
+
 def main(options):
-    share = (options.percent or (20 if options.quick else 100)) / 100
-    sizes = Sizes.quick(share) if options.quick else Sizes.of(share)
-    present = [contestants.Baton]
-    for peer in PEERS:
-        lacks = peer.name in options.beside and missing(peer)
-        if lacks:
-            print('%s is left out: there is no %s' % (peer.name, lacks))
-        elif peer.name in options.beside:
-            present.append(peer)
+    quick = options.kind == 'quick'
+    share = (options.percent or PERCENT[options.kind]) / 100
+    sizes = Sizes.quick(share) if quick else Sizes.of(share)
+    works = options.only or (NETWORK if options.kind == 'network' else WORKS)
+    present = present_for(works, options)
     rounds = []
-    for number in range(1 if options.quick else ROUNDS):
-        rounds.append({})
+    failed = []
+    for number in range(1 if quick else ROUNDS):
+        print('round %d' % (number + 1), flush=True)
+        rounds.append(measure_round(present, works, sizes, failed))
         # Storing the sessions takes about as long as all other works.
-        works = [work for work in options.only
-                 if number == 0 or work not in contestants.STORING]
-        for one in present:
-            print('round %d: %s' % (number + 1, one.name), flush=True)
-            figures = rounds[-1][one.name] = measure_all(one, works, sizes)
-            for key in sorted(figures.keys() - measured(figures).keys()):
-                print('%s is left out: %g is no usable figure'
-                      % (key, figures[key]))
+        works = [work for work in works if work not in contestants.STORING]
     results = compare(rounds, sizes)
     save(options.out, merged(load(options.out), results))
     print(table(results))
+    if failed:
+        sys.exit('these failed, so the table lacks their rounds, and no page '
+                 'was written: ' + '; '.join(failed))
+    if options.docs:
+        write_table(options.out)
 
 
 if __name__ == '__main__':

@@ -1,5 +1,5 @@
 // etcd_load puts load on an etcd cluster, like `baton bench` on Baton's. It
-// prints its result as a line of JSON.
+// prints its result as a line of JSON. Each work also needs -ca and -cert.
 //
 //	etcd_load -endpoints H:P,... -clients N -pipeline N -total N open|leader
 //	etcd_load -endpoints H:P,... -clients N -leases N -seconds N renew
@@ -13,13 +13,11 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"flag"
 	"fmt"
 	"log"
 	"os"
 	"os/signal"
-	"sort"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -33,15 +31,11 @@ import (
 )
 
 var (
-	endpoints = flag.String("endpoints", "", "HOST:PORT,...")
-	clients   = flag.Int("clients", 4, "connections")
-	pipeline  = flag.Int("pipeline", 64, "requests in flight on each connection")
-	total     = flag.Int64("total", 100000, "requests, or keys")
-	leases    = flag.Int("leases", 10000, "renew: leases of each connection")
-	seconds   = flag.Int("seconds", 10, "renew: duration")
-	scopes    = flag.Int("scopes", 100, "succession: elections")
-	watches   = flag.Int("watches", 100, "watchers: watches of each connection")
-	rounds    = flag.Int("rounds", 100, "succession, watchers: repetitions")
+	leases  = flag.Int("leases", 10000, "renew: leases of each connection")
+	seconds = flag.Int("seconds", 10, "renew: duration")
+	scopes  = flag.Int("scopes", 100, "succession: elections")
+	watches = flag.Int("watches", 100, "watchers: watches of each connection")
+	rounds  = flag.Int("rounds", 100, "succession, watchers: repetitions")
 )
 
 const (
@@ -53,16 +47,7 @@ const (
 	rest = 150 * time.Millisecond
 )
 
-// The value of a session's key: 256 bytes.
-var value = strings.Repeat("x", 256)
-
 var background = context.Background()
-
-func must(err error) {
-	if err != nil {
-		log.Fatal(err)
-	}
-}
 
 // For `serves`, connect retries every 10 ms, so that the client's backoff adds
 // nothing to the server's start.
@@ -79,6 +64,7 @@ func connect() *clientv3.Client {
 		Endpoints:   strings.Split(*endpoints, ","),
 		DialTimeout: patience,
 		DialOptions: options,
+		TLS:         secured(),
 	})
 	must(err)
 	return client
@@ -96,60 +82,7 @@ func leader(client *clientv3.Client, i int64) error {
 	return err
 }
 
-// measure returns how long each of the requests took, and all together.
-func measure(by []*clientv3.Client, request func(*clientv3.Client, int64) error, from, n int64) ([]time.Duration, time.Duration) {
-	took := make([]time.Duration, n)
-	next := int64(-1)
-	var all sync.WaitGroup
-	start := time.Now()
-	for _, client := range by {
-		for i := 0; i < *pipeline; i++ {
-			all.Add(1)
-			go func(client *clientv3.Client) {
-				defer all.Done()
-				for at := atomic.AddInt64(&next, 1); at < n; at = atomic.AddInt64(&next, 1) {
-					begin := time.Now()
-					// On a busy machine, a request may time out.
-					for err := request(client, from+at); err != nil; err = request(client, from+at) {
-						if time.Since(begin) > 30*time.Second {
-							log.Fatal(err)
-						}
-					}
-					took[at] = time.Since(begin)
-				}
-			}(client)
-		}
-	}
-	all.Wait()
-	return took, time.Since(start)
-}
-
 var connections []*clientv3.Client
-
-func report(result map[string]float64) {
-	if err := json.NewEncoder(os.Stdout).Encode(result); err != nil {
-		log.Fatal(err)
-	}
-}
-
-func percentiles(took []time.Duration) map[string]float64 {
-	sort.Slice(took, func(i, j int) bool { return took[i] < took[j] })
-	n := len(took)
-	return map[string]float64{
-		"total":  float64(n),
-		"p50_us": float64(took[n/2].Nanoseconds()) / 1e3,
-		"p99_us": float64(took[n-1-n/100].Nanoseconds()) / 1e3,
-	}
-}
-
-func run(request func(*clientv3.Client, int64) error) {
-	warm := *total / 10
-	measure(connections, request, 0, warm)
-	took, all := measure(connections, request, warm, *total)
-	result := percentiles(took)
-	result["per_second"] = float64(*total) / all.Seconds()
-	report(result)
-}
 
 func keptKey(i int64) string {
 	return fmt.Sprintf("kept/%012d", i)
@@ -441,8 +374,8 @@ func leads() {
 func main() {
 	flag.Parse()
 	works := map[string]func(){
-		"open":       func() { run(open) },
-		"leader":     func() { run(leader) },
+		"open":       func() { run(connections, open) },
+		"leader":     func() { run(connections, leader) },
 		"fill":       func() { fill(connections) },
 		"renew":      renew,
 		"succession": succession,
