@@ -326,10 +326,12 @@ bool tls_session_step(struct tls_session *s, struct bytes wire)
     if (s->step == NULL) {
         return false;
     }
-    *s->step = (struct tls_step){
-        .job = {.run = run_step, .done = tell_owner, .dropped = drop_session},
-        .session = s,
-        .input = {s->step->data, wire.n}};
+    *s->step = (struct tls_step){.job = {.continues = s->ssl != NULL,
+                                         .run = run_step,
+                                         .done = tell_owner,
+                                         .dropped = drop_session},
+                                 .session = s,
+                                 .input = {s->step->data, wire.n}};
     if (wire.n > 0) {
         memcpy(s->step->data, wire.data, wire.n);
     }

@@ -5,12 +5,14 @@
 
 #include "host/detached.h"
 
+#define QUEUES (2 * TLS_ROLES)
+
 static struct tls_jobs {
     pthread_mutex_t lock;
     pthread_cond_t queued;
-    struct list queues[TLS_ROLES];
+    struct list queues[QUEUES];
     uint32_t waiting_n;
-    uint32_t role;           /* of the last job */
+    uint32_t queue;          /* of the last job */
     struct tls_job *running; /* NULL: none, or it was cancelled */
     bool started;
 } jobs = {.lock = PTHREAD_MUTEX_INITIALIZER,
@@ -93,8 +95,8 @@ static struct tls_job *await_job(void)
     }
     struct list_node *first = NULL;
     while (first == NULL) {
-        jobs.role = (jobs.role + 1) % TLS_ROLES;
-        first = list_first(&jobs.queues[jobs.role]);
+        jobs.queue = (jobs.queue + 1) % QUEUES;
+        first = list_first(&jobs.queues[jobs.queue]);
     }
     list_remove(first);
     jobs.waiting_n--;
@@ -119,7 +121,7 @@ static void *run_jobs(void *unused)
 
 static bool start_thread(void)
 {
-    for (size_t i = 0; i < TLS_ROLES; i++) {
+    for (size_t i = 0; i < QUEUES; i++) {
         list_init(&jobs.queues[i]);
     }
     return detached_start(run_jobs, NULL);
@@ -132,7 +134,7 @@ bool tls_job_start(struct tls_job *job, enum tls_role role)
     jobs.started = jobs.started || start_thread();
     const bool started = jobs.started;
     if (started) {
-        list_append(&jobs.queues[role], &job->in_queue);
+        list_append(&jobs.queues[2 * role + job->continues], &job->in_queue);
         jobs.waiting_n++;
     }
     unlock();

@@ -1,7 +1,10 @@
 /* tls_thread.h - the thread of a process that runs the steps of handshakes, and
  * the gate that keeps fork() and exit() from meeting a call of OpenSSL.
  *
- *    tls_job_start() --> [ a queue for each role ] --in turns--> run, done
+ *    tls_job_start() --> [ two queues for each role ] --in turns--> run, done
+ *
+ * First steps have queues of their own. Behind all first steps of a crowd, no
+ * handshake would end before the last one has begun, and all could be late.
  *
  * The thread starts with the first job, in a child of fork() again. */
 #ifndef TRANSPORT_TLS_TLS_THREAD_H
@@ -12,6 +15,7 @@
 
 struct tls_job {
     struct list_node in_queue;
+    bool continues; /* it is no first step */
     void (*run)(struct tls_job *job);
     /* One of these follows `run`. Both must be short. */
     void (*done)(struct tls_job *job);

@@ -257,10 +257,12 @@ static void slow_dropped(struct tls_job *job)
     slow_done(job);
 }
 
-static void slow_start(struct slow_job *j, enum tls_role role)
+static void slow_start(struct slow_job *j, enum tls_role role, bool continues)
 {
-    *j = (struct slow_job){
-        .job = {.run = slow_run, .done = slow_done, .dropped = slow_dropped}};
+    *j = (struct slow_job){.job = {.continues = continues,
+                                   .run = slow_run,
+                                   .done = slow_done,
+                                   .dropped = slow_dropped}};
     assert_int_equal(sem_init(&j->began, 0, 0) | sem_init(&j->may_end, 0, 0) |
                          sem_init(&j->ended, 0, 0),
                      0);
@@ -273,21 +275,24 @@ static void slow_end(struct slow_job *j)
     await(&j->ended);
 }
 
-static void a_peer_passes_a_crowd_of_clients(void **state)
+static void peers_and_later_steps_pass_a_crowd(void **state)
 {
     (void)state;
     static struct slow_job crowd[4];
     static struct slow_job peer;
+    static struct slow_job later;
     for (size_t i = 0; i < countof(crowd); i++) {
-        slow_start(&crowd[i], TLS_ACCEPTS_CLIENT);
+        slow_start(&crowd[i], TLS_ACCEPTS_CLIENT, false);
     }
     await(&crowd[0].began);
-    slow_start(&peer, TLS_ACCEPTS_PEER);
-    assert_int_equal(tls_session_steps_n(), 4);
+    slow_start(&peer, TLS_ACCEPTS_PEER, false);
+    slow_start(&later, TLS_ACCEPTS_CLIENT, true);
+    assert_int_equal(tls_session_steps_n(), 5);
     assert_int_equal(tls_job_cancel(&crowd[0].job), TLS_JOB_RUNNING);
     assert_int_equal(tls_job_cancel(&crowd[1].job), TLS_JOB_REMOVED);
     slow_end(&crowd[0]);
     assert_true(crowd[0].dropped);
+    slow_end(&later);
     slow_end(&peer);
     slow_end(&crowd[2]);
     slow_end(&crowd[3]);
@@ -320,7 +325,7 @@ static void handshakes_stall_no_connection(void **state)
     struct link_loop *loop = good_loop();
     struct link *established = link_to(loop, &n);
     assert_int_equal(next_event(&n, loop).type, LINK_UP);
-    slow_start(&slow, TLS_DIALS);
+    slow_start(&slow, TLS_DIALS, false);
     await(&slow.began);
     struct link *leaves = link_to(loop, &n);
     struct link *stays = link_to(loop, &n);
@@ -462,7 +467,7 @@ int main(void)
         cmocka_unit_test(a_damaged_record_ends_the_session),
         cmocka_unit_test(both_sides_say_why),
         cmocka_unit_test(a_browser_needs_no_certificate),
-        cmocka_unit_test(a_peer_passes_a_crowd_of_clients),
+        cmocka_unit_test(peers_and_later_steps_pass_a_crowd),
         cmocka_unit_test(handshakes_stall_no_connection),
         cmocka_unit_test(strangers_make_way_for_a_client),
         cmocka_unit_test(strangers_make_way_for_a_peer),
