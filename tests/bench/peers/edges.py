@@ -35,13 +35,14 @@ class Http(Entrant):
         return None if shutil.which('wrk') else 'wrk'
 
     def rate(self, address: str, token: str, requests: list[str]) -> float:
-        """Returns the answers in a second. All must be successes."""
+        """Returns the answers in a second. All must be successes, and each
+        user must have had a request."""
         done = result_of([
             'wrk', '--threads', '1', '--connections', str(CONNECTIONS),
             '--duration', str(self.sizes.seconds), '--script', SCRIPT,
             '--header', 'Authorization: Bearer ' + token, 'http://' + address,
             '--', write_file(self.lab, 'requests', '\n'.join(requests))])
-        assert done['failed'] == 0 and done['total'] > len(requests), done
+        assert done['failed'] == 0 and done['total'] > USERS, done
         return done['per_second']
 
 
