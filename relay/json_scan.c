@@ -21,9 +21,9 @@ struct json_scanner {
     size_t at;
     const char *fault;
     size_t depth;
-    char closers[JSON_SCAN_DEPTH_MAX]; /* of the open arrays and objects */
-    const char *half;                  /* NULL: nothing is replaced */
-    char *copy;                        /* NULL until the first replacement */
+    char *closers;    /* of the open arrays and objects; JSON_SCAN_DEPTH_MAX */
+    const char *half; /* NULL: nothing is replaced */
+    char *copy;       /* NULL until the first replacement */
     size_t copy_n;
     size_t copied; /* bytes of the text that the copy stands for */
 };
@@ -52,7 +52,7 @@ static bool take_word(struct json_scanner *s, const char *word)
 
 static void skip_blanks(struct json_scanner *s)
 {
-    while (peek(s) != 0 && strchr(" \t\r\n", peek(s)) != NULL) {
+    while (json_scan_is_blank(peek(s))) {
         s->at++;
     }
 }
@@ -320,7 +320,8 @@ struct bytes json_scan_unmarked(struct bytes text)
 
 const char *json_scan_value(struct bytes text, size_t *out_at)
 {
-    struct json_scanner s = {.text = text};
+    char closers[JSON_SCAN_DEPTH_MAX];
+    struct json_scanner s = {.text = text, .closers = closers};
     const bool good = take_value(&s);
     ASSERT(good == (s.fault == NULL));
     ASSERT(s.at <= text.n);
@@ -330,7 +331,8 @@ const char *json_scan_value(struct bytes text, size_t *out_at)
 
 bool json_scan_is_value(struct bytes text)
 {
-    struct json_scanner s = {.text = text};
+    char closers[JSON_SCAN_DEPTH_MAX];
+    struct json_scanner s = {.text = text, .closers = closers};
     const bool good = take_value(&s);
     skip_blanks(&s);
     return good && s.at == text.n;
@@ -339,8 +341,11 @@ bool json_scan_is_value(struct bytes text)
 json_t *json_scan_load(struct bytes text, size_t flags, enum json_half half,
                        json_error_t *error)
 {
-    struct json_scanner s = {
-        .text = text, .half = half == JSON_HALF_SHOWN ? "\\ufffd" : "\\u001a"};
+    char closers[JSON_SCAN_DEPTH_MAX];
+    struct json_scanner s = {.text = text,
+                             .closers = closers,
+                             .half = half == JSON_HALF_SHOWN ? "\\ufffd"
+                                                             : "\\u001a"};
     /* jansson finds a fault again, and gives its line and column. */
     const bool good = take_value(&s);
     skip_blanks(&s);

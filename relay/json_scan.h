@@ -15,6 +15,11 @@
 /* a json_int_t in decimal, with sign and NUL */
 #define JSON_DIGITS_BYTES 21
 
+static inline bool json_scan_is_blank(uint8_t c)
+{
+    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
+}
+
 /* Returns the text without UTF-8's byte order mark. */
 struct bytes json_scan_unmarked(struct bytes text);
 

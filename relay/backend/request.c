@@ -123,8 +123,7 @@ enum request_path request_path(const char *path)
 
 static void skip_blanks(struct request_reading *g)
 {
-    while (g->at < g->body.n && g->body.data[g->at] != 0 &&
-           strchr(" \t\r\n", g->body.data[g->at]) != NULL) {
+    while (g->at < g->body.n && json_scan_is_blank(g->body.data[g->at])) {
         g->at++;
     }
 }
@@ -156,9 +155,13 @@ static bool take_value(struct request_reading *g, struct bytes *out_text)
            wrong(g, "the body isn't JSON: %s, at byte %zu", fault, g->at + 1);
 }
 
-/* NULL: a number beyond a double's range. */
+/* Takes a value from take_value(). NULL: a number beyond a double's range. */
 static json_t *load(struct bytes text, enum json_half half)
 {
+    /* Most values are strings without escapes, which need no parser. */
+    if (text.data[0] == '"' && memchr(text.data, '\\', text.n) == NULL) {
+        return json_stringn_nocheck((const char *)text.data + 1, text.n - 2);
+    }
     return json_scan_load(text, JSON_DECODE_ANY | JSON_ALLOW_NUL, half, NULL);
 }
 
@@ -174,10 +177,15 @@ static struct bytes string_of(const json_t *value)
                           json_string_length(value)};
 }
 
+static bool is_same(struct bytes text, const char *word)
+{
+    return text.n > 0 && text.data[0] == (uint8_t)word[0] &&
+           text.n == strlen(word) && memcmp(text.data, word, text.n) == 0;
+}
+
 static bool is_word(const json_t *value, const char *word)
 {
-    const struct bytes text = string_of(value);
-    return text.n == strlen(word) && memcmp(text.data, word, text.n) == 0;
+    return is_same(string_of(value), word);
 }
 
 static bool take_member(struct request_reading *g)
@@ -189,8 +197,9 @@ static bool take_member(struct request_reading *g)
     }
     json_t *name = load(written, JSON_HALF_SHOWN);
     const bool named = json_is_string(name);
+    const struct bytes spelled = string_of(name);
     size_t f = 0;
-    while (f < F_END && !is_word(name, fields[f].name)) {
+    while (f < F_END && !is_same(spelled, fields[f].name)) {
         f++;
     }
     json_decref(name);

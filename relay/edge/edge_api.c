@@ -110,7 +110,8 @@ static bool check_token(struct edge *e, struct edge_call *call,
     }
     const struct token_question question = {
         e->keys, &e->o.rules, codec_text(token), (int64_t)time(NULL), NULL};
-    if (token_verify(&question, &call->grant, &why) == TOKEN_OK) {
+    if (token_source_verify(e->o.source, &question, &call->grant, &why) ==
+        TOKEN_OK) {
         return (call->grant.scopes & TOKEN_SCOPE_BACKEND) != 0 ||
                refuse(e, call,
                       VERDICT(

@@ -47,7 +47,11 @@ struct token_grant {
     int64_t expires_at; /* in Unix seconds, with leeway; invalid from then on */
     /* `iat`, else `nbf`, in Unix ms; 0: it has neither */
     uint64_t issued_ms;
-    uint64_t key;    /* token_key.id of the signing key */
+    uint64_t key; /* token_key.id of the signing key */
+    /* The digests of `user` and `device` (token_revoked.h), if they are known
+     * from an earlier request; else 0. */
+    uint64_t user_digest;
+    uint64_t device_digest;
     uint32_t scopes; /* bits of enum token_scope */
     /* For explanations: `scope` has limited them; the namespace is the relay's
      * own. */

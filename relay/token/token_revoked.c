@@ -37,12 +37,17 @@ struct token_stamp token_stamp_of(const struct token_grant *grant,
 {
     char hex[2 * sizeof(uint64_t) + 1];
     struct token_stamp stamp = {
-        .user = token_digest(grant->namespace_name, grant->user),
+        .user = grant->user_digest,
+        .device = grant->device_digest,
         .issued_ms = grant->issued_ms,
         .ends_s = (uint32_t)min_u64((uint64_t)grant->expires_at - leeway_s,
                                     UINT32_MAX),
         .any_device = grant->device[0] == '\0',
     };
+    if (stamp.user != 0 && device[0] == '\0') {
+        return stamp;
+    }
+    stamp.user = token_digest(grant->namespace_name, grant->user);
     (void)snprintf(hex, sizeof hex, "%016llx", (unsigned long long)stamp.user);
     stamp.device = token_digest(hex, stamp.any_device ? device : grant->device);
     return stamp;

@@ -9,7 +9,7 @@
 
 #include "client/system.h"
 #include "host/log/log.h"
-#include "relay/token/token.h"
+#include "relay/token/token_memo.h"
 #include "relay/token/token_pace.h"
 
 struct token_source {
@@ -19,6 +19,7 @@ struct token_source {
     struct token_keys *all;     /* both sets together */
     /* the previous value of `all`, which callers may still use */
     struct token_keys *before;
+    struct token_memo memo;
     struct token_pace pace;
     uint64_t begun;   /* number of started fetches */
     uint64_t done;    /* number of the last successful fetch */
@@ -81,6 +82,7 @@ static bool take(struct token_source *s, struct token_keys **part,
     }
     token_keys_free(*part);
     *part = keys;
+    token_memo_clear(&s->memo);
     token_keys_free(s->before);
     s->before = s->all;
     s->all = all;
@@ -110,6 +112,14 @@ bool token_source_read(struct token_source *s, struct token_error error)
 const struct token_keys *token_source_keys(const struct token_source *s)
 {
     return s->all;
+}
+
+enum token_verdict token_source_verify(struct token_source *s,
+                                       const struct token_question *question,
+                                       struct token_grant *out,
+                                       struct token_refusal *why)
+{
+    return token_memo_verify(&s->memo, question, out, why);
 }
 
 /* --- the fetch ------------------------------------------------------------ */

@@ -11,6 +11,7 @@
 #ifndef RELAY_TOKEN_TOKEN_SOURCE_H
 #define RELAY_TOKEN_TOKEN_SOURCE_H
 
+#include "relay/token/token.h"
 #include "relay/token/token_fetch.h"
 
 struct token_source;
@@ -40,6 +41,12 @@ int token_source_fd(const struct token_source *s);
 
 /* Never NULL. The set stays valid until the keys have changed twice. */
 const struct token_keys *token_source_keys(const struct token_source *s);
+/* Like token_verify(), but cheap for a repeated token (token_memo.h). The
+ * question's keys are this source's, and its rules last unchanged. */
+MUST_USE enum token_verdict
+token_source_verify(struct token_source *s,
+                    const struct token_question *question,
+                    struct token_grant *out, struct token_refusal *why);
 
 /* Returns the number of fetches started so far. */
 uint64_t token_source_mark(const struct token_source *s);

@@ -9,6 +9,8 @@
 #include <cmocka.h>
 #include <openssl/err.h>
 
+#include "relay/token/token_memo.h"
+#include "relay/token/token_revoked.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/relay/token/token_cases.h"
 #include "tests/unit/relay/token/token_kit.h"
@@ -111,6 +113,89 @@ static enum token_verdict ask(const char *payload,
     enum token_verdict verdict = verify(keys, rules, t, now_s, out);
     free(t.text);
     return verdict;
+}
+
+static struct token_memo memo;
+
+static void expect_same_stamp(const struct token_grant *a,
+                              const struct token_grant *b, const char *device)
+{
+    assert_int_equal(token_stamp_of(a, device, 0).user,
+                     token_stamp_of(b, device, 0).user);
+    assert_int_equal(token_stamp_of(a, device, 0).device,
+                     token_stamp_of(b, device, 0).device);
+}
+
+/* Asks twice, and expects what token_verify() says. */
+static enum token_verdict recall(const struct token_question *question)
+{
+    struct token_grant expected = {.scopes = 0};
+    const enum token_verdict verdict = token_verify(question, &expected, &why);
+    for (int i = 0; i < 2; i++) {
+        struct token_grant grant = {.scopes = 0};
+        assert_int_equal(token_memo_verify(&memo, question, &grant, &why),
+                         verdict);
+        assert_string_equal(grant.user, expected.user);
+        assert_int_equal(grant.expires_at, expected.expires_at);
+        expect_same_stamp(&grant, &expected, "");
+        expect_same_stamp(&grant, &expected, "laptop");
+    }
+    return verdict;
+}
+
+static struct kit_text token_of_user(int number)
+{
+    char payload[256];
+    (void)snprintf(payload, sizeof payload,
+                   "{\"sub\":\"u%d\",\"ns\":\"n\",\"nbf\":10,\"exp\":20,"
+                   "\"baton_origin\":\"https://a.example\"}",
+                   number);
+    return token_kit_token(BY_SECRET, "{\"alg\":\"HS256\"}", payload);
+}
+
+/* Each change follows an answer that the memo has kept. */
+static void test_a_memo_follows_changes(void **state)
+{
+    (void)state;
+    static const struct token_rules rules = {.leeway_s = 0};
+    char *other_jwk = token_kit_jwk(OWN_SECRET);
+    char other_jwks[1024];
+    (void)snprintf(other_jwks, sizeof other_jwks, "{\"keys\":[%s]}", other_jwk);
+    struct token_keys *other_keys = load(other_jwks);
+    const struct kit_text t = token_of_user(0);
+    const struct bytes token = {(const uint8_t *)t.text, t.n};
+    const struct token_question good = {keys, &rules, token, 19, NULL};
+    const struct token_question changed[] = {
+        {keys, &rules, token, 20, NULL},
+        {keys, &rules, token, 9, NULL},
+        {other_keys, &rules, token, 19, NULL},
+        {keys, &kit_rules, token, 19, NULL},
+        {keys, &rules, {token.data, token.n - 1}, 19, NULL},
+        {keys, &rules, token, 19, "https://b.example"},
+    };
+    for (size_t i = 0; i < countof(changed); i++) {
+        assert_int_equal(recall(&good), TOKEN_OK);
+        assert_int_equal(memo.n, 1);
+        assert_int_not_equal(recall(&changed[i]), TOKEN_OK);
+    }
+    token_memo_clear(&memo);
+    token_keys_free(other_keys);
+    free(other_jwk);
+    free(t.text);
+}
+
+static void test_more_tokens_than_a_memo_keeps(void **state)
+{
+    (void)state;
+    static const struct token_rules rules = {.leeway_s = 0};
+    for (int i = 0; i < 2 * TOKEN_MEMO_MAX; i++) {
+        const struct kit_text t = token_of_user(i);
+        const struct token_question question = {
+            keys, &rules, {(const uint8_t *)t.text, t.n}, 19, NULL};
+        assert_int_equal(recall(&question), TOKEN_OK);
+        free(t.text);
+    }
+    token_memo_clear(&memo);
 }
 
 static void test_grants(void **state)
@@ -399,11 +484,18 @@ static void test_texts(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_table),      cmocka_unit_test(test_grants),
-        cmocka_unit_test(test_long_names), cmocka_unit_test(test_times),
-        cmocka_unit_test(test_no_rules),   cmocka_unit_test(test_longest),
-        cmocka_unit_test(test_examples),   cmocka_unit_test(test_without_kid),
-        cmocka_unit_test(test_texts),      cmocka_unit_test(test_numbers),
+        cmocka_unit_test(test_table),
+        cmocka_unit_test(test_a_memo_follows_changes),
+        cmocka_unit_test(test_more_tokens_than_a_memo_keeps),
+        cmocka_unit_test(test_grants),
+        cmocka_unit_test(test_long_names),
+        cmocka_unit_test(test_times),
+        cmocka_unit_test(test_no_rules),
+        cmocka_unit_test(test_longest),
+        cmocka_unit_test(test_examples),
+        cmocka_unit_test(test_without_kid),
+        cmocka_unit_test(test_texts),
+        cmocka_unit_test(test_numbers),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }
