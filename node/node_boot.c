@@ -308,9 +308,9 @@ static bool boot_raft(struct node *n, const struct store_boot *found)
 
 static bool boot_all(struct node *n, const struct store_boot *found)
 {
-    node_passed_on_init(n, found->lineage.own);
     n->me = (struct peer_self){found->incarnation, found->boot, found->lineage,
                                node_commands_offered(n)};
+    node_passed_on_init(n, &n->me);
     n->promise_ms = found->promise_ms;
     node_events_reset(n, found->events_from, found->events_last);
     node_erase_init(n, found->erasures);

@@ -100,6 +100,7 @@ void node_access_passed_on(struct node *n, const Pb__PassedOn *passed)
     credential_of(passed->token_hash, passed->certificate,
                   &n->gate.hop.credential);
     identify(n, &n->gate.hop);
+    n->gate.now = &n->gate.hop;
 }
 
 /* --- refusals ------------------------------------------------------------- */
@@ -312,10 +313,16 @@ bool node_access_admits(struct node *n, uint64_t conn,
     return !on || judge(n, conn, n->gate.now, request);
 }
 
-bool node_access_admits_all(struct node *n, uint64_t conn)
+bool node_access_admits_lookup(struct node *n, uint64_t conn,
+                               struct bytes namespace_key)
 {
     n->gate.now = caller_of(n, conn);
-    return !access_is_on(n->registry);
+    if (!access_is_on(n->registry)) {
+        return true;
+    }
+    const uint32_t verbs =
+        access_verbs(n->registry, n->gate.now->viewer.identity, namespace_key);
+    return (verbs & VERB_READ) != 0 && node_leads(n);
 }
 
 void node_access_actor(const struct node *n, char out[ACTOR_BYTES])

@@ -67,9 +67,10 @@ void node_access_passed_on(struct node *n, const Pb__PassedOn *passed);
  * functions here are about the last request that this one admitted. */
 bool node_access_admits(struct node *n, uint64_t conn,
                         const Pb__ClientRequest *request);
-/* Admits a request without seeing it, if access control is off. False: nothing
- * was answered. */
-bool node_access_admits_all(struct node *n, uint64_t conn);
+/* The same for a look-up in the namespace with this canonical name. False:
+ * nothing was answered, and node_access_admits() has the reason. */
+bool node_access_admits_lookup(struct node *n, uint64_t conn,
+                               struct bytes namespace_key);
 /* Writes the caller's name for the history; empty: it has none. */
 void node_access_actor(const struct node *n, char out[ACTOR_BYTES]);
 /* Sets the actor and the rules, by the command's version. `actor` must live as

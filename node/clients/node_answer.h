@@ -23,8 +23,8 @@ struct renewal {
 
 void answer_init(struct node *n, Pb__ClientMessage *m, uint64_t id);
 bool answer_send(struct node *n, uint64_t conn, const Pb__ClientMessage *m);
-/* Answers a linearizable look-up that wasn't passed on. The scope has a holder,
- * and our data has the age 0. */
+/* Answers a linearizable look-up that wasn't passed on. The scope has a
+ * holder. */
 void answer_holder(struct node *n, uint64_t conn, uint64_t id,
                    const struct scope_view *scope);
 void answer_refuse(struct node *n, uint64_t conn, uint64_t id,

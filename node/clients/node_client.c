@@ -323,8 +323,8 @@ static const Pb__Path *read_of(const Pb__ClientRequest *request,
     }
 }
 
-static void request_read(struct node *n, uint64_t conn,
-                         const Pb__ClientRequest *request)
+void node_client_read(struct node *n, uint64_t conn,
+                      const Pb__ClientRequest *request)
 {
     struct read read = {
         .conn = conn,
@@ -419,7 +419,7 @@ static void dispatch(struct node *n, uint64_t conn,
         node_access_describe(n, conn, request);
         break;
     default:
-        request_read(n, conn, request);
+        node_client_read(n, conn, request);
         break;
     }
 }
@@ -473,7 +473,8 @@ static bool request_lookup(struct node *n, uint64_t conn, struct bytes body)
 {
     struct lookup_request lookup;
     if (n->quarantined || n->stopping || n->options.log_level >= 3 ||
-        !lookup_parse(body, &lookup) || !node_access_admits_all(n, conn)) {
+        !lookup_parse(body, &lookup) ||
+        !node_access_admits_lookup(n, conn, lookup.names[ASKED_NAMESPACE])) {
         return false;
     }
     n->counters.requests++;

@@ -12,5 +12,8 @@ void node_client_request(struct node *n, uint64_t conn,
 /* By when it must be answered. */
 uint64_t node_deadline_of(const struct node *n,
                           const Pb__ClientRequest *request);
+/* Takes a read that needs no checks, for the caller of node_access.h. */
+void node_client_read(struct node *n, uint64_t conn,
+                      const Pb__ClientRequest *request);
 
 #endif

@@ -1,6 +1,6 @@
 /* A follower passes on requests of clients that don't reach the leader, and
- * returns the leader's answers (docs/internals/adr/0020-passed-on-requests.md).
- */
+ * returns the leader's answers. It also asks the leader for its HTTP requests
+ * (docs/internals/adr/0020-passed-on-requests.md). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,6 +8,13 @@
 
 /* Limit on the answers that wait until we have applied what they tell. */
 #define HELD_BYTES_MAX (8u << 20)
+
+/* Older leaders judge a follower's own request like one of a client that has no
+ * credential. */
+#define COMMAND_VERSION_OWN_REQUESTS 7
+/* A question for an index has no place in the table. Its ticket is the number
+ * of reads that it is for, added to a base that differs in each start. */
+#define INDEX_TICKETS (1ull << 48)
 
 /* On the leader, this plus the follower's id takes the place of a client's
  * connection. The transport never gives such a number: its lower half is the
@@ -121,6 +128,15 @@ static enum baton_status status_if_lost(const Pb__ClientRequest *request)
     }
 }
 
+static void remember(struct node *n, const struct passed_on *sent)
+{
+    struct passed_on *p = &n->passed_on.all[sent->ticket % PASSED_ON_MAX];
+    forget(n, p);
+    *p = *sent;
+    n->passed_on.ticket = sent->ticket;
+    n->passed_on.to = sent->to;
+}
+
 bool node_pass_on(struct node *n, uint64_t conn,
                   const Pb__ClientRequest *request, struct bytes body)
 {
@@ -141,21 +157,116 @@ bool node_pass_on(struct node *n, uint64_t conn,
     if (!send_frame(n, leader, &passed)) {
         return false;
     }
-    struct passed_on *p = &n->passed_on.all[passed.ticket % PASSED_ON_MAX];
-    forget(n, p);
-    *p = (struct passed_on){.ticket = ++n->passed_on.ticket,
-                            .conn = conn,
-                            .id = request->id,
-                            .deadline_ms = node_deadline_of(n, request),
-                            .to = leader,
-                            .if_lost = status_if_lost(request)};
-    if (request->op_case == PB__CLIENT_REQUEST__OP_RENEW) {
-        p->lease = request->renew->lease;
-    }
-    n->passed_on.to = leader;
+    const bool renews = request->op_case == PB__CLIENT_REQUEST__OP_RENEW;
+    remember(n, &(struct passed_on){.ticket = passed.ticket,
+                                    .conn = conn,
+                                    .id = request->id,
+                                    .deadline_ms = node_deadline_of(n, request),
+                                    .lease = renews ? request->renew->lease : 0,
+                                    .to = leader,
+                                    .if_lost = status_if_lost(request)});
     n->counters.passed_on++;
     return true;
 }
+
+/* --- our own requests ----------------------------------------------------- */
+
+bool node_leader_is_too_old(struct node *n)
+{
+    const raft_id leader = raft_leader(n->raft);
+    const struct catchup *c = leader == 0 ? NULL : node_catchup(n, leader);
+    const uint32_t needed = node_access_is_on(n) ? COMMAND_VERSION_OWN_REQUESTS
+                                                 : COMMAND_VERSION_PASSED_ON;
+    return c != NULL && c->self.commands < needed;
+}
+
+/* False: nothing was sent. */
+static bool ask_leader(struct node *n, uint64_t ticket,
+                       Pb__ClientRequest *request)
+{
+    static const uint8_t correlation[CORRELATION_BYTES];
+    uint8_t body[2 * NAME_BYTES_MAX + 128]; /* two names, and numbers */
+    const raft_id leader = leader_to_ask(n);
+    request->version = PROTOCOL_VERSION;
+    request->correlation_id =
+        codec_binary((struct bytes){correlation, sizeof correlation});
+    const size_t len = codec_encode(&request->base, body, sizeof body);
+    ASSERT(len > 0);
+    Pb__PassedOn passed = PB__PASSED_ON__INIT;
+    passed.ticket = ticket;
+    passed.request = codec_binary((struct bytes){body, len});
+    return leader != 0 && send_frame(n, leader, &passed);
+}
+
+bool node_pass_on_index(struct node *n, uint64_t until)
+{
+    /* Every version answers a look-up, and any scope gives the revision. */
+    Pb__Path scope = PB__PATH__INIT;
+    scope.namespace_ = answer_text(codec_text("baton"));
+    scope.group = answer_text(codec_text("index"));
+    Pb__GetLeader get = PB__GET_LEADER__INIT;
+    get.scope = &scope;
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    request.op_case = PB__CLIENT_REQUEST__OP_GET_LEADER;
+    request.get_leader = &get;
+    return ask_leader(n, n->passed_on.index_base + until, &request);
+}
+
+bool node_pass_on_list(struct node *n, const struct read *read,
+                       Pb__GetSessions *get)
+{
+    const struct passed_on p = {.ticket = n->passed_on.ticket + 1,
+                                .conn = read->conn,
+                                .deadline_ms = read->deadline_ms,
+                                .to = raft_leader(n->raft),
+                                .if_lost = BATON_NOT_LEADER,
+                                .http = true};
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    request.op_case = PB__CLIENT_REQUEST__OP_GET_SESSIONS;
+    request.get_sessions = get;
+    if (!ask_leader(n, p.ticket, &request)) {
+        return false;
+    }
+    remember(n, &p);
+    return true;
+}
+
+/* A follower passes on only requests with `pass_on`, so one without it is the
+ * follower's own. That has judged its HTTP request, and has all data anyway. */
+static bool is_own(const Pb__ClientRequest *request)
+{
+    return !request->pass_on &&
+           (request->op_case == PB__CLIENT_REQUEST__OP_GET_LEADER ||
+            request->op_case == PB__CLIENT_REQUEST__OP_GET_SESSIONS);
+}
+
+/* After a refusal, node_read.c asks again. */
+static void take_index(struct node *n, uint64_t until, struct bytes body)
+{
+    const Pb__ClientMessage *m = codec_decode_message(body, &n->input);
+    if (m == NULL) {
+        n->counters.undecodable++;
+    } else if (m->result_case == PB__CLIENT_MESSAGE__RESULT_LEADER_RESULT) {
+        node_reads_indexed(n, until, m->revision);
+    }
+}
+
+static void deliver_list(struct node *n, uint64_t ticket,
+                         const Pb__ClientMessage *m)
+{
+    const struct named_read asked = {
+        .read = {.kind = READ_SESSIONS, .conn = ticket, .http = true}};
+    if (m->result_case == PB__CLIENT_MESSAGE__RESULT_SESSIONS) {
+        arena_reset(&n->answer);
+        node_http_answer(n, &asked, m);
+    } else if (m->status == PB__STATUS__LIMIT) {
+        node_http_too_large(n, ticket);
+    } else {
+        node_http_refuse(n, ticket, BATON_NOT_LEADER, REASON_NONE, 0);
+    }
+}
+
+/* --- answers -------------------------------------------------------------- */
 
 void node_answer_passed_on(struct node *n, uint64_t conn,
                            const Pb__ClientMessage *m)
@@ -181,7 +292,9 @@ void node_answer_passed_on(struct node *n, uint64_t conn,
 static void deliver(struct node *n, const struct passed_on *p,
                     Pb__ClientMessage *m)
 {
-    if (m->status == PB__STATUS__NOT_LEADER) {
+    if (p->http) {
+        deliver_list(n, p->conn, m);
+    } else if (m->status == PB__STATUS__NOT_LEADER) {
         answer_not_leader(n, p->conn, p->id);
     } else if (m->status == PB__STATUS__OK &&
                m->result_case == PB__CLIENT_MESSAGE__RESULT_RENEW) {
@@ -218,6 +331,7 @@ static void hold_answer(struct node *n, struct passed_on *p, struct bytes body,
 static void take_passed_on(struct node *n, raft_id from,
                            const Pb__PassedOn *passed)
 {
+    const uint64_t conn = (uint64_t)CONN_OF_PEERS + from;
     const struct bytes body = codec_bytes(passed->request);
     Pb__ClientRequest *request = codec_decode_request(body, &n->input);
     if (request == NULL || !node_is_for_leader(request)) {
@@ -226,7 +340,11 @@ static void take_passed_on(struct node *n, raft_id from,
     }
     request->id = passed->ticket;
     node_access_passed_on(n, passed);
-    node_client_request(n, (uint64_t)CONN_OF_PEERS + from, request, body);
+    if (is_own(request)) {
+        node_client_read(n, conn, request);
+    } else {
+        node_client_request(n, conn, request, body);
+    }
 }
 
 void node_passed_on_heard(struct node *n, raft_id from,
@@ -234,6 +352,11 @@ void node_passed_on_heard(struct node *n, raft_id from,
 {
     if (passed->request.len > 0) {
         take_passed_on(n, from, passed);
+        return;
+    }
+    const uint64_t until = passed->ticket - n->passed_on.index_base;
+    if (until < INDEX_TICKETS) {
+        take_index(n, until, codec_bytes(passed->answer));
         return;
     }
     struct passed_on *p = &n->passed_on.all[passed->ticket % PASSED_ON_MAX];
@@ -266,7 +389,9 @@ void node_passed_on_lost(struct node *n, raft_id to)
             p->if_lost == BATON_OK) {
             continue;
         }
-        if (p->if_lost == BATON_NOT_LEADER) {
+        if (p->http) {
+            node_http_refuse(n, p->conn, p->if_lost, REASON_NONE, 0);
+        } else if (p->if_lost == BATON_NOT_LEADER) {
             answer_not_leader(n, p->conn, p->id);
         } else {
             answer_refuse(n, p->conn, p->id,
@@ -294,16 +419,20 @@ void node_passed_on_serve(struct node *n)
                 (struct bytes){p->answer, p->answer_n}, &n->input);
             ASSERT(m != NULL); /* it could be decoded when it came */
             deliver(n, p, m);
+        } else if (p->http) {
+            node_http_refuse(n, p->conn, BATON_BUSY, REASON_NONE, 0);
         }
         forget(n, p);
     }
 }
 
-void node_passed_on_init(struct node *n, uint64_t own)
+void node_passed_on_init(struct node *n, const struct peer_self *me)
 {
     /* Far from the tickets of earlier starts: an answer to one of those may
      * still arrive. */
-    n->passed_on.ticket = own * 0x9E3779B97F4A7C15u;
+    n->passed_on.ticket = me->lineage.own * 0x9E3779B97F4A7C15u;
+    n->passed_on.index_base =
+        n->passed_on.ticket + (me->boot + 1) * INDEX_TICKETS;
 }
 
 void node_passed_on_fini(struct node *n)

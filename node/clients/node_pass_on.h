@@ -1,5 +1,5 @@
-/* node_pass_on.h - requests of clients that don't reach the leader
- * (docs/internals/adr/0020-passed-on-requests.md).
+/* node_pass_on.h - requests of clients that don't reach the leader, and a
+ * follower's own for HTTP (docs/internals/adr/0020-passed-on-requests.md).
  *
  * Owner of `struct passed_on_requests`.
  *
@@ -20,7 +20,9 @@
 #ifndef NODE_CLIENTS_NODE_PASS_ON_H
 #define NODE_CLIENTS_NODE_PASS_ON_H
 
+#include "node/log/node_peer.h"
 #include "node/node.h"
+#include "node/reads/node_read.h"
 #include "proto/codec.h"
 
 /* A request passed on to the leader; its client's timeout ends it. */
@@ -33,6 +35,7 @@ struct passed_on {
     uint64_t lease; /* of a heartbeat */
     raft_id to;
     enum baton_status if_lost; /* the answer if `to` is lost; OK: none */
+    bool http;                 /* `conn` is the ticket of an HTTP request */
     /* The leader's answer, until we have applied `after`. */
     uint8_t *answer;
     size_t answer_n;
@@ -42,18 +45,25 @@ struct passed_on {
 struct passed_on_requests {
     struct passed_on all[PASSED_ON_MAX]; /* by ticket */
     uint64_t ticket;                     /* the last one */
-    raft_id to;      /* the leader that was asked last; 0: none waits */
-    uint32_t held_n; /* answers that wait */
+    uint64_t index_base; /* of the tickets of node_pass_on_index() */
+    raft_id to;          /* the leader that was asked last; 0: none waits */
+    uint32_t held_n;     /* answers that wait */
     size_t held_bytes;
 };
 
-/* `own`: our start's lineage number. */
-void node_passed_on_init(struct node *n, uint64_t own);
+void node_passed_on_init(struct node *n, const struct peer_self *me);
 /* True if only the leader can answer it. */
 bool node_is_for_leader(const Pb__ClientRequest *request);
 /* True: the request went to the leader, whose answer will go to the client. */
 bool node_pass_on(struct node *n, uint64_t conn,
                   const Pb__ClientRequest *request, struct bytes body);
+/* True if the leader's version would refuse the next two. */
+bool node_leader_is_too_old(struct node *n);
+/* Asks the leader for node_reads_indexed(). False: nothing was sent. */
+bool node_pass_on_index(struct node *n, uint64_t until);
+/* Lets the leader answer this HTTP request. False: nothing was sent. */
+bool node_pass_on_list(struct node *n, const struct read *read,
+                       Pb__GetSessions *get);
 void node_passed_on_heard(struct node *n, raft_id from,
                           const Pb__PassedOn *passed);
 /* That node no longer leads, or the stream to it broke. Its answers may never

@@ -6,8 +6,8 @@
 #include "proto/text/digits.h"
 #include "proto/text/json.h"
 
-/* The HTTP API. It is read-only; linearizable reads wait for their round like a
- * client's.
+/* The HTTP API. It is read-only; linearizable reads wait for a round, at any
+ * node (node/reads/node_read.h).
  *
  *   /metrics   /healthz   /readyz   /status
  *   /overview                        ?samples=N; the data of the page at /
@@ -49,12 +49,17 @@ static void reply_text(struct node *n, uint64_t ticket, uint32_t status,
     reply(n, &page, codec_text(text));
 }
 
+void node_http_too_large(struct node *n, uint64_t ticket)
+{
+    reply_text(n, ticket, 500, "the answer is too large: ask for less\n");
+}
+
 static void reply_json(struct node *n, uint64_t ticket, uint32_t status,
                        struct json_writer *w)
 {
     size_t len = json_finish(w);
     if (len == 0) {
-        reply_text(n, ticket, 500, "the answer is too large: ask for less\n");
+        node_http_too_large(n, ticket);
         return;
     }
     const struct http_page page = {ticket, status,
@@ -145,6 +150,18 @@ void node_http_refuse(struct node *n, uint64_t ticket, enum baton_status status,
     refuse(n, ticket, status, text);
 }
 
+/* False: the request was refused. */
+static bool may_show_names(struct node *n, uint64_t ticket)
+{
+    if (node_http_shows_names(n)) {
+        return true;
+    }
+    refuse(n, ticket, BATON_NOT_ALLOWED,
+           "Access control is on, so names need a token: set "
+           "http-token-file on this node.");
+    return false;
+}
+
 /* True if the request was for the value of one key, which has none. */
 static bool is_absent(const struct named_read *asked,
                       const Pb__ClientMessage *m)
@@ -159,6 +176,10 @@ static bool is_absent(const struct named_read *asked,
 void node_http_answer(struct node *n, const struct named_read *asked,
                       const Pb__ClientMessage *m)
 {
+    /* Access control may have been turned on while the request waited. */
+    if (!may_show_names(n, asked->read.conn)) {
+        return;
+    }
     const bool absent = is_absent(asked, m);
     enum baton_status status =
         absent ? BATON_NOT_FOUND : (enum baton_status)m->status;
@@ -395,10 +416,7 @@ static void api(struct node *n, uint64_t ticket, enum read_kind kind,
         node_http_refuse(n, ticket, BATON_UNAVAILABLE, REASON_NONE, 0);
         return;
     }
-    if (!node_http_shows_names(n)) {
-        refuse(n, ticket, BATON_NOT_ALLOWED,
-               "Access control is on, so names need a token: set "
-               "http-token-file on this node.");
+    if (!may_show_names(n, ticket)) {
         return;
     }
     Pb__Path path = PB__PATH__INIT;

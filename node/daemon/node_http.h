@@ -10,6 +10,7 @@ void node_http_answer(struct node *n, const struct named_read *asked,
                       const Pb__ClientMessage *m);
 void node_http_refuse(struct node *n, uint64_t ticket, enum baton_status status,
                       uint32_t reason, int64_t detail);
+void node_http_too_large(struct node *n, uint64_t ticket);
 
 /* --- node_http_json.c ----------------------------------------------------- */
 /* False while HTTP would be a way round access control. */

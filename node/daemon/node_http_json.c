@@ -1,7 +1,7 @@
 /* node_http_json.c - the answers of the routes, as JSON. */
 #include "node/daemon/node_http.h"
 
-#include <stdio.h>
+#include <string.h>
 
 #include "node/node_state.h"
 #include "proto/text/json_version.h"
@@ -17,16 +17,29 @@ static void put_age(struct json_writer *w, uint64_t age_ms, bool unknown)
     }
 }
 
+/* Writes NAMESPACE/GROUP[/DEVICE]. */
+static void put_path(struct json_writer *w, const char *key,
+                     const Pb__Path *path)
+{
+    const char *const names[] = {path->namespace_, path->group, path->device};
+    uint8_t text[countof(names) * (NAME_BYTES_MAX + 1)];
+    size_t len = 0;
+    for (size_t i = 0; i < (path->device[0] == 0 ? 2 : 3); i++) {
+        const size_t name_n = min_u64(strlen(names[i]), NAME_BYTES_MAX);
+        memcpy(text + len, names[i], name_n);
+        len += name_n;
+        text[len++] = '/';
+    }
+    json_key(w, key);
+    json_text(w, (struct bytes){text, len - 1});
+}
+
 static void put_leader(struct json_writer *w, const Pb__LeaderResult *r,
                        uint64_t revision)
 {
     static const char *const consistencies[] = {"linearizable", "stale",
                                                 "lease"};
-    char scope[3 * NAME_BYTES_MAX + 3];
-    (void)snprintf(scope, sizeof scope, "%s/%s%s%s", r->scope->namespace_,
-                   r->scope->group, r->scope->device[0] == 0 ? "" : "/",
-                   r->scope->device);
-    json_put_text(w, "scope", scope);
+    put_path(w, "scope", r->scope);
     json_put_id(w, "session", r->session);
     json_put_text(w, "device", r->device);
     json_put_text(w, "tab", r->tab);
@@ -61,11 +74,12 @@ static const char *role_text(Pb__Role role)
 
 static void put_session(struct json_writer *w, const Pb__SessionInfo *s)
 {
-    char group[2 * NAME_BYTES_MAX + 2];
-    (void)snprintf(group, sizeof group, "%s/%s", s->namespace_, s->group);
+    Pb__Path group = PB__PATH__INIT;
+    group.namespace_ = s->namespace_;
+    group.group = s->group;
     json_object_begin(w);
     json_put_id(w, "session", s->session);
-    json_put_text(w, "group", group);
+    put_path(w, "group", &group);
     json_put_text(w, "device", s->device);
     json_put_text(w, "tab", s->tab);
     json_put_text(w, "role", role_text(s->role));

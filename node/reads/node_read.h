@@ -5,6 +5,10 @@
  *
  * Costly reads then wait for their turn (node/clients/node_queue.h).
  *
+ * A client goes to the leader, but an HTTP request waits in the ring of any
+ * node. Instead of a round, that node asks the leader for a linearizable
+ * revision, and answers once it has applied that (Raft thesis 6.4).
+ *
  * Owner of `struct reads`. */
 #ifndef NODE_READS_NODE_READ_H
 #define NODE_READS_NODE_READ_H
@@ -39,7 +43,7 @@ enum read_kind {
 /* A waiting read. An HTTP request has `http` and a ticket in `conn`. */
 struct read {
     union {
-        uint64_t ticket;  /* of its round; they rise along the ring */
+        uint64_t ticket;  /* of its round */
         raft_index index; /* once that is confirmed: what it must see */
     };
     uint64_t conn;
@@ -81,6 +85,13 @@ struct named_read {
     struct read_names names;
 };
 
+/* The last question to the leader, for the reads before `until`. */
+struct index_question {
+    raft_id leader; /* 0: it has answered */
+    uint64_t until;
+    uint64_t at_ms;
+};
+
 struct reads {
     struct named_read *ring; /* options.reads_max */
     /* The part of the ring in use, a power of two. It grows when it is full, so
@@ -89,6 +100,8 @@ struct reads {
     uint64_t head;      /* counts reads without wrapping */
     uint64_t confirmed; /* a majority answered the rounds of those before it */
     uint64_t tail;
+    uint64_t roundless; /* the reads from here on have a round of ours */
+    struct index_question asked;
     uint64_t scan_ms;
     bool more; /* some waiting reads can continue at once */
 };
@@ -111,6 +124,8 @@ size_t node_read_bytes(const struct named_read *named);
 void node_read_continue(struct node *n, struct named_read *named);
 /* A majority answered the round of these reads, which must see `index`. */
 void node_reads_confirmed(struct node *n, uint64_t ticket, raft_index index);
+/* The leader has confirmed the reads before `until`, which must see `index`. */
+void node_reads_indexed(struct node *n, uint64_t until, raft_index index);
 /* Reads up to this one lost their round, because we lost leadership. */
 void node_reads_failed(struct node *n, uint64_t ticket);
 /* True if reads wait; if some of them can continue at once. */

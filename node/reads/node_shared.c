@@ -63,7 +63,7 @@ struct refusal node_shared_build(struct node *n, const struct named_read *named,
     const struct read *read = &named->read;
     const bool stale = read->consistency == PB__CONSISTENCY__STALE;
     if (max_u64(read->seen, max_u64(read->since, read->cursor)) > n->applied) {
-        /* A confirmed leader has every revision that a client can know. */
+        /* A confirmed read sees every revision that a client can know. */
         return (struct refusal){stale ? BATON_UNAVAILABLE : BATON_INVALID,
                                 REASON_BEHIND, (int64_t)n->applied};
     }
@@ -93,7 +93,7 @@ struct refusal node_shared_build(struct node *n, const struct named_read *named,
                                     out, &result.reason);
     if (result.status == BATON_OK) {
         out->gap |= read->messages && is_before_recovery(n, read->since);
-        out->age_ms = answer_age_ms(n);
+        out->age_ms = stale ? answer_age_ms(n) : 0;
         out->age_unknown = answer_age_unknown(n);
     }
     return result;

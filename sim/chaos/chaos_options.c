@@ -14,6 +14,11 @@ static void extra_options(struct sim_options *out)
         sim_random_of(out->seed, SIM_FOR_EXTRAS, SIM_EXTRA_IDLE);
     struct sim_random features =
         sim_random_of(out->seed, SIM_FOR_EXTRAS, SIM_EXTRA_FEATURES);
+    struct sim_random http =
+        sim_random_of(out->seed, SIM_FOR_EXTRAS, SIM_EXTRA_HTTP);
+    if (sim_chance(&http, 200) && out->seed > SIM_MUTANT_SEEDS) {
+        out->http_rate = (uint32_t)sim_magnitude(&http, 5, 100);
+    }
     if (sim_chance(&crowd, 150) && out->sessions_max > 1000) {
         out->crowd_n = (uint32_t)sim_between(&crowd, 65, SIM_CROWD_MAX);
     }

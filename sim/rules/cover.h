@@ -59,6 +59,7 @@
  *     a heartbeat; a leader got one for a lease that it hadn't applied yet
  * passed_on: a node got a client's request from a follower, which passed it
  *     on
+ * http_at_follower: a node that doesn't lead gave a linearizable answer by HTTP
  * dedupe_hit_after_failover: a command was in the log twice, under two
  *     leaders
  * writes_fenced, overlaps_fenced: the resource refused an old epoch; two

@@ -44,6 +44,11 @@ void scenario_write_options(const struct sim_options *o, char *out,
                                disaster_words[o->disaster]);
         ASSERT(at < out_bytes);
     }
+    if (o->http_rate > 0) {
+        at += (size_t)snprintf(out + at, out_bytes - at, "set http %u\n",
+                               o->http_rate);
+        ASSERT(at < out_bytes);
+    }
     if (o->relays_n > 0) {
         (void)snprintf(out + at, out_bytes - at,
                        "relays %u pages %u servers %u users %u\n", o->relays_n,

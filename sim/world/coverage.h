@@ -116,6 +116,7 @@
     X(hb_refused_no_quorum)                                                    \
     X(renew_before_grant)                                                      \
     X(passed_on)                                                               \
+    X(http_at_follower)                                                        \
     X(session_reconnect_other_node)                                            \
     X(dedupe_hit_after_failover)                                               \
     X(handoff_dead_target)                                                     \

@@ -118,6 +118,7 @@ static void set_options(const struct sim_node *n, struct node_options *out)
         o->same_chance ? o->seed : sim_mix(o->seed, n->id, n->world->now_us);
     out->join = n->join;
     out->lease_reads = o->lease_reads;
+    out->http_guarded = true;
     out->checkpoint_entries = o->checkpoint_entries;
     out->log_keep_entries = o->log_keep_entries;
     out->inflight_max = o->inflight_max;

@@ -63,6 +63,7 @@ struct sim_options {
     uint32_t ttl_ms;
     uint32_t rate;        /* operations a second of all clients */
     uint32_t shared_rate; /* the same, about shared data; 0: none */
+    uint32_t http_rate;   /* the same, by HTTP at any node; 0: none */
     uint32_t spaces_n;    /* namespaces (spaces.h) */
     /* mean time between two changes of access rules; 0: no access control */
     uint64_t access_us;

@@ -24,6 +24,7 @@ enum sim_purpose {
     SIM_FOR_IDLENESS,
     SIM_FOR_TENANTS = 40,
     SIM_FOR_DISASTER = 60,
+    SIM_FOR_VISITOR = 80,
 };
 
 /* splitmix64 (Steele, Lea, Flood 2014). */
@@ -55,10 +56,13 @@ enum sim_extra {
     SIM_EXTRA_FEATURES = 156, /* an app's features, with weights; 1 in 5 */
     SIM_EXTRA_TENANTS = 3004, /* namespaces and access control; 3 in 10 */
     SIM_EXTRA_AMBUSH = 3009,  /* faults at a moment or a route; 1 in 4 */
+    SIM_EXTRA_HTTP = 5000,    /* reads by HTTP; 1 in 5 */
 };
-/* Seeds up to this one have neither of the last two, no relays and no disaster.
- * Tests expect their runs. */
+/* Seeds up to this one have no tenants, ambush, relays or disaster. Tests
+ * expect their runs. */
 #define SIM_PLAIN_SEEDS 20u
+/* Seeds up to this one have no HTTP. Planted bugs are found among them. */
+#define SIM_MUTANT_SEEDS 10000u
 uint64_t sim_random(struct sim_random *r);
 /* 0 .. n - 1; n > 0. */
 uint64_t sim_below(struct sim_random *r, uint64_t n);

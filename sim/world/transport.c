@@ -7,6 +7,7 @@
 #include "sim/rules/cover.h"
 #include "sim/rules/oracle.h"
 #include "sim/tenants/tenants.h"
+#include "sim/world/visitor.h"
 #include "transport/transport.h"
 
 /* how often peers are checked */
@@ -108,6 +109,13 @@ static void push_peer(struct sim_node *n, enum transport_input_type type,
     input.commands = other->commands;
     struct sim_input *i = push(n, &input);
     memcpy(i->settings, other->settings, sizeof i->settings);
+}
+
+void sim_transport_http(struct sim_node *n, uint64_t ticket, const char *path)
+{
+    (void)push(n, &(struct transport_input){.type = TRANSPORT_HTTP,
+                                            .conn = ticket,
+                                            .body = codec_text(path)});
 }
 
 static bool is_clients(const struct sim_input *i)
@@ -561,11 +569,9 @@ bool sim_transport_flushed(const struct transport *t)
 void transport_http_reply(struct transport *t, uint64_t ticket, uint32_t status,
                           const char *content_type, struct bytes body)
 {
-    (void)t;
-    (void)ticket;
     (void)status;
     (void)content_type;
-    (void)body;
+    sim_visitor_answered(t->node, ticket, body);
 }
 
 void transport_stats(const struct transport *t, struct transport_stats *out)

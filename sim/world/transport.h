@@ -19,6 +19,8 @@ bool sim_transport_next(struct transport *t, bool clients,
 /* True if transport_flush() has nothing to send. */
 bool sim_transport_flushed(const struct transport *t);
 
+/* Gives a running node a request, whose answer goes to visitor.h. */
+void sim_transport_http(struct sim_node *n, uint64_t ticket, const char *path);
 /* Breaks the stream that the node dialled to `peer`, as a firewall may. */
 void sim_transport_reset(struct sim_node *n, raft_id peer);
 

@@ -13,6 +13,7 @@
 #include "sim/shared/shared_oracle.h"
 #include "sim/tenants/tenants.h"
 #include "sim/world/operator.h"
+#include "sim/world/visitor.h"
 
 #define SIM_INSTANT_MAX 10000u
 _Static_assert(SIM_HOST_OF_ADMIN < SIM_HOSTS_MAX, "the net has all hosts");
@@ -213,6 +214,7 @@ struct sim_world *sim_world_new(const struct sim_options *options)
         sim_world_set_clock(w, w->clients[i]);
     }
     w->relays = relay_world_new(w);
+    sim_visitor_start(w);
     return w;
 }
 

@@ -319,9 +319,8 @@ def http_reads(lab):
         'sessions'], [])
     follower = cluster.followers()[0]
     code, _, text = follower.get('/v1/leader/acme/alice')
-    said = json.loads(text)
-    assert code == 200 or (code == 503 and said['leader'] == leader.id and
-                           said['leader_http'] == leader.http), (code, text)
+    equal('at a follower', (code, json.loads(text)['session']),
+          (200, str(session)))
     code, _, text = follower.get('/v1/leader/acme/alice?consistency=stale')
     equal('stale', (code, json.loads(text)['consistency']), (200, 'stale'))
 

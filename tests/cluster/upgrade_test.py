@@ -8,9 +8,12 @@ import threading
 import time
 
 import release
+from any_node_test import answer_of, ask, tabs_in_parts
 from gateway import Gateway
+from http_guard_test import OLD, put
 from lab import BIN, PATIENCE, Relay, Session, equal, run, until
 from load import Load
+from tenants import Tenants
 
 CHECKPOINT = 32
 GROUP = {'namespace': 'acme', 'group': 'g'}
@@ -186,6 +189,31 @@ def finished_upgrade_is_final(lab, version):
     up.check()
 
 
+def http_beside_an_old_leader(lab, version):
+    cluster = lab.cluster(start=False)
+    for node in cluster:
+        node.programs = release.programs(version)
+    cluster.start()
+    relay = Relay(cluster)
+    relay.open('acme/alice/laptop', 'tab')
+    node = cluster.followers()[0]
+    Upgrade.stop(node)
+    node.programs = BIN
+    node.start(compatible_with=version,
+               http_token_file=put(lab, 'tokens', OLD))
+    cluster.level()
+    if version != release.FIRST:
+        equal('the holder', answer_of(node, '/v1/leader/acme/alice')['tab'],
+              'tab')
+        equal('the list', tabs_in_parts([node]), ['tab'])
+        relay.command('close_lease', {})
+        Tenants(lab, cluster)
+        cluster.level()
+    status, answer = ask(node, '/v1/leader/acme/alice')
+    equal('the refusal', (status, answer['error'], answer['leader_http']),
+          (503, 'NOT_LEADER', cluster.leader().http))
+
+
 def pass_message(sender, receiver, **more):
     sender.knows('the other device', lambda: len(sender.group) == 2)
     # The relays may not have found each other yet.
@@ -221,4 +249,5 @@ if __name__ == '__main__':
     run(from_each_release(upgrade_and_back)
         + from_each_release(finished_upgrade_is_final)
         + from_each_release(relays_change_between_the_rounds)
+        + from_each_release(http_beside_an_old_leader)
         + [unknown_release_is_refused])

@@ -51,6 +51,7 @@ static const struct {
     {"features", "set features on"},
     {"namespaces", "set namespaces 2"},
     {"access", "set access 7s"},
+    {"http", "set http 7"},
     {"disaster", "disaster recover"},
     {"relays", "relays 2"},
 };
