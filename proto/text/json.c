@@ -323,38 +323,39 @@ void json_raw(struct json_writer *w, struct bytes value)
     put(w, (const char *)value.data, value.n);
 }
 
-void json_put_id(struct json_writer *w, const char *key, uint64_t id)
-{
-    json_key(w, key);
-    json_u64_string(w, id);
-}
-
-void json_put_number(struct json_writer *w, const char *key, uint64_t n)
-{
-    json_key(w, key);
-    json_u64(w, n);
-}
-
-void json_put_text(struct json_writer *w, const char *key, const char *text)
-{
-    json_key(w, key);
-    json_cstring(w, text);
-}
-
-void json_put_flag(struct json_writer *w, const char *key, bool value)
-{
-    json_key(w, key);
-    json_bool(w, value);
-}
-
 /* Writes a field's name, which never needs escapes. */
 static void put_name(struct json_writer *w, const char *name)
 {
+    ASSERT(w->depth > 0);
     separate(w);
     put_char(w, '"');
     put(w, name, strlen(name));
     put(w, "\":", 2);
     w->comma = false;
+}
+
+void json_put_id(struct json_writer *w, const char *key, uint64_t id)
+{
+    put_name(w, key);
+    json_u64_string(w, id);
+}
+
+void json_put_number(struct json_writer *w, const char *key, uint64_t n)
+{
+    put_name(w, key);
+    json_u64(w, n);
+}
+
+void json_put_text(struct json_writer *w, const char *key, const char *text)
+{
+    put_name(w, key);
+    json_cstring(w, text);
+}
+
+void json_put_flag(struct json_writer *w, const char *key, bool value)
+{
+    put_name(w, key);
+    json_bool(w, value);
 }
 
 /* --- messages ------------------------------------------------------------- */

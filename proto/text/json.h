@@ -66,7 +66,8 @@ void json_nothing(struct json_writer *w);
 /* Copies a value that is JSON already. */
 void json_raw(struct json_writer *w, struct bytes value);
 
-/* These write a key and its value. An id is a decimal string. */
+/* These write a key, which must need no escapes, and its value. An id is a
+ * decimal string. */
 void json_put_id(struct json_writer *w, const char *key, uint64_t id);
 void json_put_number(struct json_writer *w, const char *key, uint64_t n);
 void json_put_text(struct json_writer *w, const char *key, const char *text);
