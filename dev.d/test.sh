@@ -37,6 +37,7 @@ run_tests() {
     ! grep -Eq '^web/|^browser/' <<<"$chosen" || need_modules web
     ! grep -Eq '/(deploy|packages)_test$' <<<"$chosen" ||
         need_packages "${DEPLOY_PACKAGES[@]}"
+    ! grep -q '/websocket_rules_test$' <<<"$chosen" || need_modules tests/bench
     ! grep -q '/deploy_test$' <<<"$chosen" || need_modules tests/deploy
     ! grep -q '/packages_test$' <<<"$chosen" || library_is_new || build_web
     # They use the library, or run ./dev up, which would build it first.

@@ -64,12 +64,22 @@ static const char *date_of(struct httpd *d)
     return d->date;
 }
 
+/* Each open connection can ask for a page in each turn, so an address must not
+ * gather thousands. */
+static bool is_surplus(const struct http_conn *c)
+{
+    const uint32_t most = c->d->o.address_requests_max;
+    return !c->trusted && most != 0 &&
+           c->d->addresses[c->peer % HTTP_ADDRESSES].open_n > most;
+}
+
 /* Leaves out the body's length and the empty line. */
 static void put_head(struct http_conn *c, const struct http_answer *a)
 {
     ASSERT(a->status >= 200 && a->status <= 599);
     /* After an eviction, further requests may be missing. */
-    c->last = c->last || a->last || c->evicted || !http_body_is_cheap(c);
+    c->last = c->last || a->last || c->evicted || is_surplus(c) ||
+              !http_body_is_cheap(c);
     c->takes_body = false;
     http_drop(c, HELD_PART);
     http_put_text(c, "HTTP/1.1 ");

@@ -17,6 +17,17 @@ static bool is_arriving(enum http_phase phase)
     return phase == PHASE_HEAD || phase == PHASE_BODY;
 }
 
+static bool is_answering(enum http_phase phase)
+{
+    return phase == PHASE_ANSWER || phase == PHASE_WRITE ||
+           phase == PHASE_STREAM;
+}
+
+static bool is_open(enum http_phase phase)
+{
+    return phase == PHASE_IDLE || is_arriving(phase) || is_answering(phase);
+}
+
 static void leave_phase(struct http_conn *c)
 {
     struct httpd *d = c->d;
@@ -24,7 +35,9 @@ static void leave_phase(struct http_conn *c)
         list_remove(&c->in_phase);
         d->phases[c->phase].n--;
         d->connections_n -= c->phase != PHASE_ENDED;
-        d->address_requests[c->peer % HTTP_ADDRESSES] -= is_arriving(c->phase);
+        d->addresses[c->peer % HTTP_ADDRESSES].arriving_n -=
+            is_arriving(c->phase);
+        d->addresses[c->peer % HTTP_ADDRESSES].open_n -= is_open(c->phase);
     }
 }
 
@@ -40,7 +53,8 @@ void http_conn_enter(struct http_conn *c, enum http_phase phase)
     list_append(&d->phases[phase].all, &c->in_phase);
     d->phases[phase].n++;
     d->connections_n += phase != PHASE_ENDED;
-    d->address_requests[c->peer % HTTP_ADDRESSES] += is_arriving(phase);
+    d->addresses[c->peer % HTTP_ADDRESSES].arriving_n += is_arriving(phase);
+    d->addresses[c->peer % HTTP_ADDRESSES].open_n += is_open(phase);
     if (d->phases[phase].limit_ms != 0) {
         httpd_set_timer(d, c->since_ms + d->phases[phase].limit_ms);
     }
@@ -57,15 +71,9 @@ void http_conn_ready(struct http_conn *c)
     }
 }
 
-static bool is_answering(const struct http_conn *c)
-{
-    return c->phase == PHASE_ANSWER || c->phase == PHASE_WRITE ||
-           c->phase == PHASE_STREAM;
-}
-
 static bool wants_input(const struct http_conn *c)
 {
-    return !is_answering(c) && c->phase != PHASE_ENDED && !c->stepping &&
+    return !is_answering(c->phase) && c->phase != PHASE_ENDED && !c->stepping &&
            (!c->paused || c->lost);
 }
 
@@ -308,6 +316,7 @@ void http_conn_visit(struct http_conn *c)
     const bool stepped = c->stepped;
     d->current = c;
     d->asked = false;
+    d->inflated_n = 0;
     d->input = (struct bytes){d->plain, 0};
     c->visited = true;
     if (stepped) {
@@ -334,6 +343,11 @@ void http_conn_visit(struct http_conn *c)
     }
 }
 
+bool http_conn_has_had_enough(const struct http_conn *c)
+{
+    return c->d->inflated_n > HTTP_READ_BYTES;
+}
+
 /* A client that has only closed its side still gets its answers. */
 static void end_input(struct http_conn *c)
 {
@@ -355,9 +369,11 @@ void http_conn_leave(struct http_conn *c)
     if (!c->last && !http_hold(c, HELD_REST, d->input)) {
         ASSERT(c->evicted);
     }
-    if (wants_input(c) && c->at_end && c->held[HELD_REST] == NULL) {
+    if (http_conn_has_had_enough(c)) {
+        http_conn_ready(c); /* wslay may hold further frames */
+    } else if (wants_input(c) && c->at_end && c->held[HELD_REST] == NULL) {
         end_input(c);
-    } else if (is_answering(c) && c->broken) {
+    } else if (is_answering(c->phase) && c->broken) {
         http_conn_enter(c, PHASE_ENDED);
     }
     ready_for_input(c);

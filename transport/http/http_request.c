@@ -15,10 +15,13 @@
 #define LINE_MAX_BYTES (HTTP_TARGET_MAX + 512)
 /* The connection closes rather than drop a longer body. */
 #define DROPPED_BYTES_MAX (8u << 20)
+/* CR LF CR LF */
+#define CHUNKS_TAIL 0x0d0a0d0au
 
 static const char no_http[] =
     "not an HTTP request: expected METHOD TARGET HTTP/1.1, lines that end with "
     "CR LF, no control characters";
+static const char no_chunk[] = "the body has a malformed chunk";
 static const char too_long[] = "the request's target is longer than 4096 bytes";
 static const char no_memory[] =
     "too many requests are on their way at once, and this was the slowest";
@@ -64,6 +67,7 @@ struct http_head {
 
 struct http_body {
     llhttp_t parser;
+    uint32_t tail; /* its last four bytes so far */
     bool too_long;
 };
 
@@ -354,7 +358,9 @@ static bool check_head(struct http_conn *c, const llhttp_t *parser)
     const struct http_head *h = c->d->head;
     const char *coding = h->request.headers[HEADER_TRANSFER_ENCODING];
     const char *expect = h->request.headers[HEADER_EXPECT];
-    if (parser->http_major != 1) {
+    const char *version = (const char *)h->url.data + h->url.n;
+    /* llhttp also reads RTSP. */
+    if (parser->http_major != 1 || version[strspn(version, " ")] != 'H') {
         return refuse(c, 505, "expected HTTP/1.1 or HTTP/1.0");
     }
     if (h->lines_n[HEADER_HOST] > 1 ||
@@ -394,7 +400,9 @@ static bool parse_head(struct http_conn *c, llhttp_t *parser)
         return refuse(c, 400, no_http);
     }
     c->is_old = parser->http_minor == 0;
-    c->last = llhttp_should_keep_alive(parser) == 0;
+    /* llhttp misses the word before a tab. */
+    c->last = llhttp_should_keep_alive(parser) == 0 ||
+              http_lists(h->request.headers[HEADER_CONNECTION], "close");
     h->request.has_body =
         (parser->flags & F_CHUNKED) != 0 || parser->content_length > 0;
     return (take_target(h) || refuse(c, 414, too_long)) &&
@@ -478,10 +486,18 @@ static bool parse_body(struct http_conn *c, bool *out_too_long)
     const char *at = (const char *)in->data;
     const llhttp_errno_t result = llhttp_execute(parser, at, in->n);
     if (result != HPE_OK && result != HPE_PAUSED) {
-        return refuse(c, 400, "the body has a malformed chunk");
+        return refuse(c, 400, no_chunk);
     }
     const size_t used =
         result == HPE_OK ? in->n : (size_t)(llhttp_get_error_pos(parser) - at);
+    for (size_t i = used - min_u64(used, sizeof c->body->tail); i < used; i++) {
+        c->body->tail = c->body->tail << 8 | in->data[i];
+    }
+    /* llhttp 8 ends the trailers at a bare LF, where a proxy may read on. */
+    if (result == HPE_PAUSED && (parser->flags & F_CHUNKED) != 0 &&
+        c->body->tail != CHUNKS_TAIL) {
+        return refuse(c, 400, no_chunk);
+    }
     *in = (struct bytes){in->data + used, in->n - used};
     *out_too_long = c->body->too_long;
     if (result == HPE_PAUSED) {

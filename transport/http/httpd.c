@@ -27,8 +27,9 @@
 #define ENDS_A_MS      2
 /* Further connections wait in the kernel, where their time doesn't run. */
 #define STEPPING_MAX 256
-/* Each may have 50 KB in OpenSSL, which no pool counts. */
-#define HEADS_MAX 4096
+/* Incomplete heads, and with TLS all connections that wait for their client.
+ * Each has buffers in OpenSSL, which no pool counts. */
+#define SLOW_MAX 4096
 
 #define CONN_OF(node, member) LIST_OWNER(node, struct http_conn, member)
 
@@ -159,14 +160,25 @@ static bool evict(struct http_conn *c)
     return true;
 }
 
+static bool is_secure(const struct httpd *d)
+{
+    return d->o.certificate != NULL && *d->o.certificate != NULL;
+}
+
 /* False: all places are in use, by clients that aren't slow. */
 static bool make_place(struct httpd *d)
 {
-    if (d->phases[PHASE_HEAD].n >= HEADS_MAX) {
-        (void)evict(slowest(d, PHASE_HEAD, PHASE_HEAD));
+    const enum http_phase first = is_secure(d) ? PHASE_IDLE : PHASE_HEAD;
+    const enum http_phase last = is_secure(d) ? PHASE_CLOSING : PHASE_HEAD;
+    uint32_t slow_n = 0;
+    for (enum http_phase phase = first; phase <= last; phase++) {
+        slow_n += d->phases[phase].n;
+    }
+    if (slow_n >= SLOW_MAX) {
+        (void)evict(slowest(d, first, last));
     }
     while (d->connections_n >= d->o.connections_max) {
-        if (!evict(slowest(d, PHASE_IDLE, PHASE_WRITE))) {
+        if (!evict(slowest(d, PHASE_IDLE, PHASE_CLOSING))) {
             return false;
         }
     }
@@ -175,9 +187,9 @@ static bool make_place(struct httpd *d)
 
 void httpd_adopt(struct httpd *d, int fd, uint32_t peer)
 {
-    const bool greedy =
-        d->o.address_requests_max != 0 &&
-        d->address_requests[peer % HTTP_ADDRESSES] >= d->o.address_requests_max;
+    const bool greedy = d->o.address_requests_max != 0 &&
+                        d->addresses[peer % HTTP_ADDRESSES].arriving_n >=
+                            d->o.address_requests_max;
     struct http_conn *c = malloc(sizeof *c);
     if (c == NULL ||
         !add(d, fd, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, c)) {
@@ -190,7 +202,7 @@ void httpd_adopt(struct httpd *d, int fd, uint32_t peer)
         .fd = fd,
         .peer = peer,
         .readable = true,
-        .secure = d->o.certificate != NULL && *d->o.certificate != NULL,
+        .secure = is_secure(d),
         .excess = !greedy && !make_place(d),
     };
     http_conn_enter(c, PHASE_HEAD);
@@ -221,7 +233,7 @@ static uint64_t accept_some(struct httpd *d, int listen_fd, size_t most)
         } else if (errno == EAGAIN) {
             return UINT64_MAX;
         } else if (errno != ECONNABORTED) {
-            const bool frees = evict(slowest(d, PHASE_IDLE, PHASE_WRITE));
+            const bool frees = evict(slowest(d, PHASE_IDLE, PHASE_CLOSING));
             return d->now_ms + (frees ? 0 : ACCEPT_AGAIN_MS);
         }
     }

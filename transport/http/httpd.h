@@ -10,7 +10,8 @@
  *       |--------> http_read_body() --> HTTP_BODY --^        http_request.h
  *       '--------> websocket_accept() --> HTTP_MESSAGE ...   websocket.h
  *
- * In one turn, a connection gets one read and at most one new request.
+ * In one turn, a connection gets one read and at most one new request. Its
+ * compressed messages stop once they have inflated to the size of a read.
  *
  * The server faces the internet. Each wait for a client has a time limit, and
  * all buffers are under a cap. When connections or memory run short, the client
@@ -32,7 +33,8 @@ struct httpd_options {
      * value NULL: no TLS. */
     struct tls_public *const *certificate;
     uint32_t connections_max;
-    /* unfinished requests of one address; 0: unlimited */
+    /* Unfinished requests of one address, and its connections that stay open
+     * without a token. 0: unlimited. */
     uint32_t address_requests_max;
     uint32_t answer_ms; /* for the owner's answer; then the client gets 503 */
     uint32_t idle_ms;   /* between two requests */

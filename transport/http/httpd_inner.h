@@ -29,15 +29,16 @@
 /* Addresses with equal hashes share a limit. */
 #define HTTP_ADDRESSES 16384
 
-/* What a connection waits for. */
+/* What a connection waits for. Up to PHASE_CLOSING, that is its client, so it
+ * can lose its place. */
 enum http_phase {
     PHASE_IDLE,    /* the next request */
     PHASE_LINGER,  /* the client's end: unread input would reset the answer */
     PHASE_HEAD,    /* the handshake of TLS, and the rest of the head */
     PHASE_BODY,    /* the rest of the body */
     PHASE_WRITE,   /* the client reads more of the answer */
-    PHASE_ANSWER,  /* the owner */
     PHASE_CLOSING, /* the client's close frame */
+    PHASE_ANSWER,  /* the owner */
     PHASE_STREAM,
     PHASE_SOCKET,
     PHASE_ENDED, /* a turn that has time to free it */
@@ -132,6 +133,7 @@ struct httpd {
     struct http_conn *current;
     struct bytes input;
     bool asked;              /* it has begun a request */
+    size_t inflated_n;       /* bytes that its messages have grown to */
     struct http_held *given; /* the data of the last event */
     struct http_conn *batch_of;
     size_t batch_n;
@@ -141,7 +143,10 @@ struct httpd {
     time_t date_s;
     char date[40];
     struct httpd_counts counts;
-    uint32_t address_requests[HTTP_ADDRESSES];
+    struct {
+        uint32_t arriving_n; /* unfinished requests */
+        uint32_t open_n;     /* connections that may bring requests */
+    } addresses[HTTP_ADDRESSES];
     uint8_t batch[HTTP_BATCH_BYTES];
     uint8_t wire[HTTP_READ_BYTES];
     /* A read can complete a record that began in an earlier one. */
@@ -162,6 +167,9 @@ void http_conn_ready(struct http_conn *c);
 /* Begin and end its turn. In between, d->input has its input. */
 void http_conn_visit(struct http_conn *c);
 void http_conn_leave(struct http_conn *c);
+/* True if its other messages wait for the next turn. One read could otherwise
+ * inflate to 20 MB. */
+bool http_conn_has_had_enough(const struct http_conn *c);
 /* Takes the request or the WebSocket from the owner. */
 void http_conn_lose(struct http_conn *c);
 /* After an answer: goes on to the next request, or to the end. */

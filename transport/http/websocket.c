@@ -247,6 +247,7 @@ static bool give_message(struct http_conn *c, struct bytes message,
     case INFLATED:
         break;
     }
+    c->d->inflated_n += packed ? message.n : 0;
     out->type = HTTP_MESSAGE;
     out->data = message;
     return !out->text || is_utf8(message) ||
@@ -323,7 +324,7 @@ bool websocket_next(struct http_conn *c, struct http_event *out)
             return end(c, WSLAY_CODE_INTERNAL_SERVER_ERROR, "out of memory");
         }
     }
-    while (c->frames != NULL &&
+    while (c->frames != NULL && (c->lost || !http_conn_has_had_enough(c)) &&
            (c->phase == PHASE_SOCKET || c->phase == PHASE_CLOSING)) {
         struct wslay_frame_iocb frame;
         const ssize_t n = wslay_frame_recv(c->frames->wslay, &frame);

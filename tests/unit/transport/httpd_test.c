@@ -1,5 +1,6 @@
 /* The server's own promises: streams, waiting answers, and its limits.
- * tests/cluster/http_rules_test.py has the rules of the protocols. */
+ * tests/cluster/http_rules_test.py and websocket_rules_test.py have the rules
+ * of the protocols. */
 #include "tests/unit/transport/transport_harness.h"
 #include "transport/http/http_answer.h"
 #include "transport/http/http_request.h"
