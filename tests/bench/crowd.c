@@ -3,11 +3,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define IN_FLIGHT       1000u
-#define IN_FLIGHT_MAX   8000u
-#define IN_FLIGHT_BYTES (4u << 20)
-#define STATE_BYTES     65536u
-#define NOISE_BYTES     (1u << 20)
+#define MEANWHILE_SESSIONS 20000
+#define IN_FLIGHT          1000u
+#define IN_FLIGHT_MAX      8000u
+#define IN_FLIGHT_BYTES    (4u << 20)
+#define STATE_BYTES        65536u
+#define NOISE_BYTES        (1u << 20)
 /* A prime above any number of groups: its multiples visit each group once
  * before they repeat. */
 #define STRIDE 2654435761u
@@ -153,6 +154,9 @@ struct crowd *crowd_open(uint16_t port, const char *name,
     land_until(c, 0);
     for (uint32_t place = 0; place < places_n; place++) {
         open_place(c, place);
+        if (shape.meanwhile != NULL && place % MEANWHILE_SESSIONS == 0) {
+            shape.meanwhile();
+        }
     }
     land_until(c, 0);
     return c;

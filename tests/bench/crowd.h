@@ -14,6 +14,8 @@ struct crowd_shape {
     uint32_t tabs_n;    /* of a device */
     uint32_t leases_n;
     bool rushes; /* with 8,000 commands in flight */
+    /* Called now and then while the sessions open; NULL: nothing. */
+    void (*meanwhile)(void);
 };
 
 struct crowd;

@@ -139,8 +139,15 @@ struct saving {
     bool done;
 };
 
-static void save_page(struct saving *s)
+static struct saving saving;
+
+/* A node drops a save after 10 s without a request. */
+static void save_page(void)
 {
+    struct saving *s = &saving;
+    if (s->done) {
+        return;
+    }
     Pb__GetSnapshot get = PB__GET_SNAPSHOT__INIT;
     Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
     get.checkpoint = s->checkpoint;
@@ -159,10 +166,10 @@ static void save_page(struct saving *s)
 }
 
 /* Also waits until the leader has stored what changed meanwhile. */
-static void save_rest(struct saving *s)
+static void save_rest(void)
 {
-    while (!s->done) {
-        save_page(s);
+    while (!saving.done) {
+        save_page();
     }
     const uint64_t made = status()->state_hash_index;
     while (status()->self->checkpoint < made) {
@@ -175,21 +182,25 @@ static const char *const names[] = {"app", "other"};
 static void open_crowd(const char *verb, const uint32_t numbers[NUMBERS_MAX])
 {
     const uint32_t c = numbers[0];
-    const struct crowd_shape shape = {numbers[1], numbers[2], numbers[3],
-                                      numbers[4], strcmp(verb, "rush") == 0};
     const bool saves = strcmp(verb, "save") == 0;
-    struct saving saving = {.checkpoint = 0};
+    const struct crowd_shape shape = {.groups_n = numbers[1],
+                                      .devices_n = numbers[2],
+                                      .tabs_n = numbers[3],
+                                      .leases_n = numbers[4],
+                                      .rushes = strcmp(verb, "rush") == 0,
+                                      .meanwhile = saves ? save_page : NULL};
     struct audience *audience = NULL;
     crowd_sessions[c] =
         (uint64_t)shape.groups_n * shape.devices_n * shape.tabs_n;
     if (saves) {
-        save_page(&saving);
+        saving = (struct saving){.checkpoint = 0};
+        save_page();
     } else if (strcmp(verb, "show") == 0) {
         audience = audience_start(port, names[c], crowd_sessions[c]);
     }
     crowds[c] = crowd_open(port, names[c], shape);
     if (saves) {
-        save_rest(&saving);
+        save_rest();
     } else if (audience != NULL) {
         end_crowd(c, true);
         audience_end(audience);
