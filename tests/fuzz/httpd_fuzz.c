@@ -112,7 +112,8 @@ static uint64_t feed(struct httpd *d, struct bytes in, size_t piece)
     (void)close(fds[1]);
     ASSERT(!s.kept);
     ASSERT(d->connections_n == 0);
-    ASSERT(d->address_requests[7] == 0);
+    ASSERT(d->addresses[7].arriving_n == 0);
+    ASSERT(d->addresses[7].open_n == 0);
     for (int i = 0; i < POOLS; i++) {
         ASSERT(d->pools[i].bytes == 0);
     }
