@@ -159,11 +159,12 @@ static size_t take_first(struct stream *s, struct buffer *out)
     return n;
 }
 
+/* The flight must be empty. */
 static void drop_first(struct stream *s)
 {
-    struct buffer first;
-    (void)take_first(s, &first);
-    buffers_give(&s->env->pool, &first);
+    ASSERT(s->flight.data == NULL);
+    (void)take_first(s, &s->flight);
+    buffers_give(&s->env->pool, &s->flight);
 }
 
 /* --- the flight ----------------------------------------------------------- */
