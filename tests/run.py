@@ -40,6 +40,7 @@ import directions
 import mutants
 import python_checks
 import summary
+import symbols
 import tiers
 from checks import catalog
 
@@ -436,6 +437,7 @@ def all_tests():
                    300, [])]
     if os.path.exists(os.path.join(ROOT, 'client/baton.h')):
         beside.append(check('exports', checks.exports, ['stage']))
+        beside.append(check('symbols', symbols.check, ['stage']))
         beside.append(check('version', checks.release, ['stage']))
         beside.append(check('settings', checks.settings, ['bin']))
         beside.append(lines_test(
