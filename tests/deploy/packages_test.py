@@ -114,7 +114,10 @@ def library_builds_a_program(root):
 
 def units_are_valid_and_hardened(root):
     for server in SERVERS:
-        text = read('%s/lib/systemd/system/%s.service' % (root, server))
+        # Debian 12 has units in /lib, and Debian 13 in /usr/lib.
+        path, = glob.glob('%s/**/lib/systemd/system/%s.service' % (root, server),
+                          recursive=True)
+        text = read(path)
         for line in ('Type=notify', 'StartLimitIntervalSec=0', 'Restart=always',
                      'TimeoutStartSec=infinity', 'After=network-online.target',
                      'WatchdogSec='):
