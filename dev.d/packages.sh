@@ -107,9 +107,13 @@ need_llhttp() {
         unpack_package node-llhttp build/llhttp
 }
 
+# Debian 12 has promtool in the package prometheus, and Debian 13 in its own.
 need_prometheus() {
-    [[ -x build/prometheus/usr/bin/promtool ]] ||
-        unpack_package prometheus build/prometheus
+    local name
+    for name in prometheus promtool; do
+        [[ -x build/prometheus/usr/bin/$name ]] ||
+            unpack_package "$name" build/prometheus
+    done
 }
 
 # The proxies of docs/operate/relays.md. The libraries that they need differ between
