@@ -63,6 +63,8 @@ def page(program: Help, date: str, programs: list[str]) -> str:
     lines = [r'.\" Made of %s --help by the build.' % name,
              '.TH %s %d %s "Baton %s" Baton' % (name.upper(), section(name),
                                                 date, VERSION),
+             # groff 1.23 returns to these two settings at each paragraph.
+             '.nr HY 0', '.ds AD l',
              '.nh', '.ad l', '.SH NAME',
              r'%s \- %s' % (name, escaped(program.summary or SUMMARIES[name])),
              '.SH SYNOPSIS', *usage(program.usage), '.nh', '.ad l',
