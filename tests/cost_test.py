@@ -1,6 +1,7 @@
 """The cost of requests: instructions and allocations of three nodes that open
-10,000 sessions, and look up their leaders (tests/bench/turn_bench.c). Valgrind
-counts both exactly, so a busy machine doesn't matter."""
+10,000 sessions, and look up their leaders (tests/bench/turn_bench.c), with and
+without access control. Valgrind counts both exactly, so a busy machine doesn't
+matter."""
 import collections
 import os
 import re
@@ -10,15 +11,21 @@ import sys
 from cases import Skip, must, run_in_folders
 
 PROGRAM = 'build/release/tests/bench/turn_bench'
-SESSIONS = 10000
 # Counting is switched on in a node's turn, and off again in the client that
 # reads its answers.
 TOGGLES = ('turn_begin', 'turn_input', 'turn_store', 'turn_end', 'answered')
 # Instructions for each request, on all three nodes, by this compiler. If a
 # change saves some, write the new figure here. If it needs more, say what for.
 COMPILER = 'gcc 12'
-OPEN = 59300
-LOOK_UP = 2080
+# The program's phases in their order: name, requests, instructions.
+PHASES = (('open', 10000, 59300),
+          ('look-up', 10000, 2110),
+          ('look-up by HTTP', 200, 7300),
+          ('look-up by HTTP at a follower', 200, 7560),
+          ('the end of a checkpoint', 0, 0),
+          ('turning access control on', 0, 0),
+          ('open with access control, without a checkpoint', 1000, 49600),
+          ('look-up with access control', 1000, 2160))
 TOLERANCE = 0.03
 ALLOCATORS = ('malloc', 'calloc', 'realloc', 'aligned_alloc')
 
@@ -30,15 +37,14 @@ def compiler():
 
 
 def counted(folder):
-    """Runs the program. Returns the files with the counts of opens and of
-    look-ups."""
+    """Runs the program. Returns the files with the counts of its phases."""
     path = os.path.join(folder, 'counts')
     subprocess.run(
         ['valgrind', '--tool=callgrind', '--callgrind-out-file=' + path,
-         '--dump-before=look_up_all*']
+         '--dump-before=next_phase*']
         + ['--toggle-collect=' + name for name in TOGGLES] + [PROGRAM],
         stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, check=True)
-    return path + '.1', path
+    return ['%s.%d' % (path, i + 1) for i in range(len(PHASES))]
 
 
 def allocations(lines):
@@ -64,23 +70,24 @@ def allocations(lines):
 
 
 def instructions(path):
-    """Returns those for each session. Nothing may be allocated."""
+    """Returns those of a phase. Nothing may be allocated."""
     with open(path, encoding='utf-8') as file:
         lines = file.read().splitlines()
     made = allocations(lines)
     must(not made, 'allocations: %s' % made)
     return next(int(line.split()[1]) for line in lines
-                if line.startswith(('summary:', 'totals:'))) / SESSIONS
+                if line.startswith(('summary:', 'totals:')))
 
 
 def opens_and_look_ups(folder):
-    opens, look_ups = map(instructions, counted(folder))
-    said = '%d instructions to open, %d to look up' % (opens, look_ups)
+    found = [(name, instructions(path) // requests, expected)
+             for (name, requests, expected), path
+             in zip(PHASES, counted(folder)) if requests > 0]
+    said = '; '.join('%s: %d instructions, known: %d' % one for one in found)
     if compiler() != COMPILER:
-        raise Skip('%s, but only those of %s are known' % (said, COMPILER))
-    must(abs(opens - OPEN) <= TOLERANCE * OPEN
-         and abs(look_ups - LOOK_UP) <= TOLERANCE * LOOK_UP,
-         '%s, not %d and %d' % (said, OPEN, LOOK_UP))
+        raise Skip('%s; but those are for %s' % (said, COMPILER))
+    must(all(abs(n - expected) <= TOLERANCE * expected
+             for _, n, expected in found), said)
 
 
 if __name__ == '__main__':

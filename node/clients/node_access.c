@@ -31,6 +31,7 @@ void node_access_fini(struct node *n)
 static void identify(struct node *n, struct caller *caller)
 {
     caller->viewer.generation = n->gate.generation;
+    caller->readable_n = 0;
     if (!access_is(n->registry, caller->viewer.identity, &caller->credential)) {
         caller->viewer.identity =
             access_identify(n->registry, &caller->credential);
@@ -313,16 +314,26 @@ bool node_access_admits(struct node *n, uint64_t conn,
     return !on || judge(n, conn, n->gate.now, request);
 }
 
+/* Our rules may be out of date, but the look-up's round brings any change, and
+ * node_access_still() notices that. */
 bool node_access_admits_lookup(struct node *n, uint64_t conn,
                                struct bytes namespace_key)
 {
-    n->gate.now = caller_of(n, conn);
-    if (!access_is_on(n->registry)) {
+    struct caller *caller = caller_of(n, conn);
+    const size_t key_n = namespace_key.n;
+    ASSERT(key_n > 0 && key_n <= sizeof caller->readable);
+    n->gate.now = caller;
+    if (!access_is_on(n->registry) ||
+        (key_n == caller->readable_n &&
+         memcmp(namespace_key.data, caller->readable, key_n) == 0)) {
         return true;
     }
-    const uint32_t verbs =
-        access_verbs(n->registry, n->gate.now->viewer.identity, namespace_key);
-    return (verbs & VERB_READ) != 0 && node_leads(n);
+    if (!access_reads(n->registry, caller->viewer.identity, namespace_key)) {
+        return false;
+    }
+    memcpy(caller->readable, namespace_key.data, key_n);
+    caller->readable_n = key_n;
+    return true;
 }
 
 void node_access_actor(const struct node *n, char out[ACTOR_BYTES])

@@ -29,6 +29,9 @@ struct viewer {
 struct caller {
     struct credential credential;
     struct viewer viewer; /* the last result of identifying it */
+    /* The namespace of its last admitted look-up since then; 0 bytes: none. */
+    uint8_t readable[NAME_BYTES_MAX];
+    size_t readable_n;
 };
 
 struct gate {

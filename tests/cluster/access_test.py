@@ -232,6 +232,22 @@ def revocation_reaches_open_streams(lab):
     assert is_forbidden(end_of(tenants.admin, watch)[0])
 
 
+def look_ups_follow_the_rules(lab):
+    """Without pass_on, they take the shortcut of node/reads/node_lookup.h."""
+    tenants = Tenants(lab, lab.cluster(size=1))
+    shop = tenants.add('shop', {'a': ['read'], 'ab': ['register']})
+
+    def refused(*spaces):
+        return [is_forbidden(shop.stream.call(get_leader={
+            'scope': {'namespace': space, 'group': 'g'}})) for space in spaces]
+    equal('at first', refused('a', 'a', 'ab', 'b', 'a'),
+          [False, False, True, True, False])
+    tenants.allow('shop', {'b': ['read']})
+    equal('by new rules', refused('a', 'b'), [True, False])
+    shop.stream.send(authenticate={})
+    equal('without a token', refused('b'), [True])
+
+
 def history(tenants, kind):
     return [event for batch in ok(tenants.admin.ask(get_events={})).events.batches
             for event in batch.events if event.kind == kind]
@@ -283,5 +299,6 @@ def rules_survive_snapshots_and_restarts(lab):
 if __name__ == '__main__':
     run([every_request_against_every_verb, a_holder_moves_only_its_own_baton,
          tenants_stay_apart, revocation_reaches_open_streams,
+         look_ups_follow_the_rules,
          a_follower_passes_the_identity_on,
          rules_survive_snapshots_and_restarts])
