@@ -73,6 +73,9 @@ struct redis_link {
     bool has_slots;    /* its node answers CLUSTER SLOTS */
     bool standalone;   /* by its HELLO, its server is no node of a cluster */
     char address[REDIS_ADDRESS_BYTES];
+    /* Why AUTH failed. The link fails after the next reply, which may show a
+     * better reason, such as a Sentinel. */
+    char auth_refusal[200];
 };
 
 /* A relay, and whether Redis takes mail for it. */

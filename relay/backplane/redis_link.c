@@ -134,17 +134,18 @@ void redis_link_subscribe(struct redis_link *l, const char *before)
     }
 }
 
-/* HELLO reveals a Sentinel, which may have its own password or none. */
+/* AUTH is first, because Redis 8 and Valkey 8 don't answer a wrong password
+ * while an earlier reply is unsent. HELLO reveals a Sentinel, which may have
+ * its own password or none. */
 static void greet(struct redis_link *l)
 {
     const struct redis_url *u = &l->redis->url;
-    ask(l, REDIS_HELLO, command("HELLO", "2", NULL));
     if (u->password[0] != 0) {
         ask(l, REDIS_AUTH,
             u->user[0] != 0 ? command("AUTH", u->user, u->password)
                             : command("AUTH", u->password, NULL));
-        ask(l, REDIS_HELLO, command("HELLO", "2", NULL));
     }
+    ask(l, REDIS_HELLO, command("HELLO", "2", NULL));
     if (!redis_link_listens(l)) {
         redis_link_ask_slots(l);
     }
@@ -171,6 +172,7 @@ static void hang_up(struct redis_link *l)
     }
     list_init(&l->asked);
     l->asked_bytes = 0;
+    l->auth_refusal[0] = 0;
     l->up = false;
 }
 
@@ -365,7 +367,9 @@ static bool feed(struct redis_link *l)
     list_remove(&l->in_ready);
     if (c->stream.broken) {
         char why[TLS_WHY_BYTES];
-        redis_link_fail(l, stream_why(&c->stream, why));
+        redis_link_fail(l, l->auth_refusal[0] != 0
+                               ? l->auth_refusal
+                               : stream_why(&c->stream, why));
     }
     return false;
 }

@@ -1,6 +1,6 @@
 /* redis_link.h - one connection to Redis, which redials after each failure.
  *
- *   dial --> HELLO, AUTH --+--> SSUBSCRIBE, then messages     a listening link
+ *   dial --> AUTH, HELLO --+--> SSUBSCRIBE, then messages     a listening link
  *                          '--> CLUSTER SLOTS, then SPUBLISH  a sending link
  *
  * The link keeps each command until its reply, so that an error is matched with

@@ -262,13 +262,17 @@ static void take_answer(struct redis_link *l, struct redis_command *c,
         break;
     case REDIS_HELLO:
         take_hello(l, reply);
+        if (l->auth_refusal[0] != 0) {
+            redis_link_fail(l, l->auth_refusal);
+        }
         break;
     case REDIS_AUTH:
         /* The error for an unknown command would quote the password. */
         if (refused) {
-            redis_link_fail(l, strstr(reply->str, "unknown command") != NULL
-                                   ? "AUTH is unknown or disabled there"
-                                   : reply->str);
+            (void)snprintf(l->auth_refusal, sizeof l->auth_refusal, "%s",
+                           strstr(reply->str, "unknown command") != NULL
+                               ? "AUTH is unknown or disabled there"
+                               : reply->str);
         }
         break;
     case REDIS_SLOTS_ASKED:
