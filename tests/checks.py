@@ -41,7 +41,7 @@ def c_files():
 
 
 def clang_format():
-    said = output_of(['clang-format', '--dry-run', '-Werror'] + c_files())
+    said = output_of(['clang-format-19', '--dry-run', '-Werror'] + c_files())
     places = re.findall(r'^(\S+?:\d+):\d+: error:', said, re.MULTILINE)
     if said and not places:
         return said
