@@ -57,9 +57,9 @@ void node_transfer_ended(struct node *n, bool failed)
     r.term = raft_term_now(n->raft);
     if (failed) {
         m.status = PB__STATUS__CONFLICT;
-        m.message = (char *)(uintptr_t) "the transfer was given up: the "
-                                        "node named didn't take over in "
-                                        "time; leadership stays";
+        m.message = (char *)(uintptr_t)"the transfer was given up: the "
+                                       "node named didn't take over in "
+                                       "time; leadership stays";
     }
     m.result_case = PB__CLIENT_MESSAGE__RESULT_CHANGE;
     m.change = &r;

@@ -19,7 +19,7 @@ struct list {
 
 /* Returns the struct that contains the node. */
 #define LIST_OWNER(node, type, member)                                         \
-    ((type *)(void *)((char *)(node)-offsetof(type, member)))
+    ((type *)(void *)((char *)(node) - offsetof(type, member)))
 
 static inline void list_init(struct list *l)
 {

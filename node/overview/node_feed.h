@@ -15,7 +15,7 @@
 #define FEED_EVENTS 40u
 #define FEED_CLAIMS 12u
 
-#define FEED_KIND(kind) (UINT64_C(1) << ((uint32_t)(kind)&63))
+#define FEED_KIND(kind) (UINT64_C(1) << ((uint32_t)(kind) & 63))
 
 struct feed_claim {
     uint64_t group;  /* erasures_hash() */

@@ -10,10 +10,7 @@ struct name {
     const char *text;
     size_t n;
 };
-#define NAME(text)                                                             \
-    {                                                                          \
-        text, sizeof(text) - 1                                                 \
-    }
+#define NAME(text) {text, sizeof(text) - 1}
 static const struct name counts[] = {
     NAME("sessions"), NAME("leases"),      NAME("scopes"),
     NAME("groups"),   NAME("devices"),     NAME("watches"),

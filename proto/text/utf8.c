@@ -76,7 +76,7 @@ size_t utf8_bad(struct bytes in)
     return f.n == 0 ? 1 : form_match(f, in);
 }
 
-#define EACH_BYTE(b) ((uint64_t)(b)*0x0101010101010101u)
+#define EACH_BYTE(b) ((uint64_t)(b) * 0x0101010101010101u)
 
 /* Returns 0 for eight printable ASCII characters other than '/'. */
 static inline uint64_t others_in(uint64_t w)

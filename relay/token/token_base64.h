@@ -8,7 +8,7 @@
 /* The largest number of bytes that n characters encode, and the number of
  * characters for n bytes, without a NUL. */
 #define TOKEN_BYTES_OF(n)      ((n) / 4 * 3 + 2)
-#define TOKEN_CHARACTERS_OF(n) (((n)*4 + 2) / 3)
+#define TOKEN_CHARACTERS_OF(n) (((n) * 4 + 2) / 3)
 
 /* False, with *out_n unchanged: an invalid character (also '=' or a blank), an
  * impossible length, unused bits that aren't 0, or `out` is too small. */

@@ -134,7 +134,7 @@ void revoked_seal(Pb__RevokeTokens *c, uint64_t wall_ms)
         digest_parent(alike_key(check_bytes(c->whose->namespace_), rooms[0]),
                       alike_key(check_bytes(c->whose->group), rooms[1]));
     for (size_t i = 0; i < sizeof hex; i++) {
-        hex[i] = (uint8_t) "0123456789abcdef"[c->user >> (60 - 4 * i) & 15];
+        hex[i] = (uint8_t)"0123456789abcdef"[c->user >> (60 - 4 * i) & 15];
     }
     const struct bytes device = check_bytes(c->whose->device);
     c->device = device.n == 0 ? 0

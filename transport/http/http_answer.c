@@ -46,7 +46,7 @@ static void put_number(struct http_conn *c, uint64_t number, unsigned base)
     uint8_t digits[20];
     size_t at = sizeof digits;
     do {
-        digits[--at] = (uint8_t) "0123456789abcdef"[number % base];
+        digits[--at] = (uint8_t)"0123456789abcdef"[number % base];
         number /= base;
     } while (number > 0);
     http_put(c, (struct bytes){digits + at, sizeof digits - at});

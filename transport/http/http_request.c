@@ -28,10 +28,7 @@ static const char no_memory[] =
 _Static_assert(HTTP_TARGET_MAX == 4096, "as in the sentence");
 _Static_assert(HTTP_HEAD_MAX == 40960, "as in HTTP_HEAD_TOO_LONG");
 
-#define NAME(text)                                                             \
-    {                                                                          \
-        (const uint8_t *)(text), sizeof(text) - 1                              \
-    }
+#define NAME(text) {(const uint8_t *)(text), sizeof(text) - 1}
 static const struct bytes header_names[HTTP_HEADERS] = {
     [HEADER_ACCEPT] = NAME("accept"),
     [HEADER_ACCEPT_ENCODING] = NAME("accept-encoding"),

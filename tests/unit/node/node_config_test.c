@@ -25,7 +25,7 @@ static char error[1024];
 static enum settings_result read_all(const char *const *flags,
                                      const char *const *environment)
 {
-    char *argv[WORDS_MAX] = {(char *)(uintptr_t) "batond"};
+    char *argv[WORDS_MAX] = {(char *)(uintptr_t)"batond"};
     char *envp[WORDS_MAX] = {NULL};
     int argc = 1;
     for (; flags[argc - 1] != NULL; argc++) {

@@ -134,7 +134,7 @@ uint64_t open_lease(void)
     Pb__OpenLease m = PB__OPEN_LEASE__INIT;
     m.nonce = codec_binary((struct bytes){nonce, sizeof nonce});
     m.ttl_ms = 600000;
-    m.label = (char *)(uintptr_t) "relay-1";
+    m.label = (char *)(uintptr_t)"relay-1";
     c.op_case = PB__COMMAND__OP_OPEN_LEASE;
     c.open_lease = &m;
     return call(0, &c);

@@ -11,10 +11,7 @@
 
 #include "tests/unit/assert_stub.h"
 
-#define TEXT(literal)                                                          \
-    {                                                                          \
-        (const uint8_t *)(literal), sizeof(literal) - 1                        \
-    }
+#define TEXT(literal) {(const uint8_t *)(literal), sizeof(literal) - 1}
 
 static void test_makes_plain(void **state)
 {

@@ -183,10 +183,7 @@ static void quiet_when_idle(void **state)
     }
 }
 
-#define KIND(test, name, setup)                                                \
-    {                                                                          \
-#test "_" name, test, setup, close_all, NULL                           \
-    }
+#define KIND(test, name, setup) {#test "_" name, test, setup, close_all, NULL}
 #define ALL_TESTS(name, setup)                                                 \
     KIND(mail_arrives_in_order, name, setup),                                  \
         KIND(all_reach_all, name, setup), KIND(invalid_mail, name, setup),     \

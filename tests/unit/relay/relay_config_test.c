@@ -19,13 +19,13 @@ static char error[1024];
 
 static enum settings_result read_flags(const char *const *flags)
 {
-    char *argv[FLAGS_MAX + 2] = {(char *)(uintptr_t) "baton-relay"};
-    char *environment[] = {(char *)(uintptr_t) "BATON_ENDPOINTS=a:1",
-                           (char *)(uintptr_t) "BATON_RELAY_DRAIN_MS=70",
+    char *argv[FLAGS_MAX + 2] = {(char *)(uintptr_t)"baton-relay"};
+    char *environment[] = {(char *)(uintptr_t)"BATON_ENDPOINTS=a:1",
+                           (char *)(uintptr_t)"BATON_RELAY_DRAIN_MS=70",
                            /* Kubernetes sets these for a service named
                             * baton-relay. */
-                           (char *)(uintptr_t) "BATON_RELAY_SERVICE_HOST=::1",
-                           (char *)(uintptr_t) "BATON_RELAY_PORT=tcp://[::1]:1",
+                           (char *)(uintptr_t)"BATON_RELAY_SERVICE_HOST=::1",
+                           (char *)(uintptr_t)"BATON_RELAY_PORT=tcp://[::1]:1",
                            NULL};
     int argc = 1;
     for (; flags[argc - 1] != NULL; argc++) {

@@ -125,7 +125,7 @@ static void other_once(struct kit *k, struct kit *twin, struct noise *noise)
     noise_command(noise, &m);
     const bool old = access_rules(k->r) != 0 && noise_one_in(noise, 4);
     m.command.rules = access_rules(k->r) - old;
-    m.command.actor = (char *)(uintptr_t) "a";
+    m.command.actor = (char *)(uintptr_t)"a";
     (void)kit_apply(k, &m.command);
     (void)kit_apply(twin, &m.command);
     noise_note(noise, k->out);

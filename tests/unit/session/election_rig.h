@@ -32,10 +32,17 @@
 /* With `large_from`, tests have scopes of both kinds. */
 #define RIG_LIMITS                                                             \
     {                                                                          \
-        .namespaces_n = 16, .groups_n = 64, .devices_n = 256,                  \
-        .sessions_n = 1024, .leases_n = 64, .window_blocks_n = 256,            \
-        .scope_extras_n = 320, .session_extras_n = 1024, .states_n = 2,        \
-        .shared_bytes = 8192, .large_from = 3,                                 \
+        .namespaces_n = 16,                                                    \
+        .groups_n = 64,                                                        \
+        .devices_n = 256,                                                      \
+        .sessions_n = 1024,                                                    \
+        .leases_n = 64,                                                        \
+        .window_blocks_n = 256,                                                \
+        .scope_extras_n = 320,                                                 \
+        .session_extras_n = 1024,                                              \
+        .states_n = 2,                                                         \
+        .shared_bytes = 8192,                                                  \
+        .large_from = 3,                                                       \
     }
 
 struct rig {

@@ -15,7 +15,7 @@
 #define DAY_MS   86400000ull
 #define YEAR_MS  (365 * DAY_MS)
 #define NOW_MS   (GENERATION_ZERO_MS + 2 * YEAR_MS)
-#define LINE(ms) (((ms)-GENERATION_ZERO_MS) * GENERATION_INDEXES)
+#define LINE(ms) (((ms) - GENERATION_ZERO_MS) * GENERATION_INDEXES)
 
 static void test_clocks(void **state)
 {

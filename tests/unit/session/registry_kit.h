@@ -21,9 +21,15 @@ struct kit {
 
 #define KIT_LIMITS                                                             \
     {                                                                          \
-        .namespaces_n = 16, .groups_n = 128, .devices_n = 256,                 \
-        .sessions_n = 1024, .leases_n = 64, .window_blocks_n = 4096,           \
-        .scope_extras_n = 512, .session_extras_n = 1024, .states_n = 16,       \
+        .namespaces_n = 16,                                                    \
+        .groups_n = 128,                                                       \
+        .devices_n = 256,                                                      \
+        .sessions_n = 1024,                                                    \
+        .leases_n = 64,                                                        \
+        .window_blocks_n = 4096,                                               \
+        .scope_extras_n = 512,                                                 \
+        .session_extras_n = 1024,                                              \
+        .states_n = 16,                                                        \
         .shared_bytes = 256u << 10,                                            \
     }
 

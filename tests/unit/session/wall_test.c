@@ -33,7 +33,7 @@ static Pb__Command *write_of(struct write *w, bool message)
                         .command = PB__COMMAND__INIT};
     kit_path(&w->group, "ns/g");
     w->put.group = w->post.group = &w->group.path;
-    w->put.key = (char *)(uintptr_t) "k";
+    w->put.key = (char *)(uintptr_t)"k";
     if (message) {
         w->command.op_case = PB__COMMAND__OP_POST_MESSAGE;
         w->command.post_message = &w->post;

@@ -14,38 +14,20 @@
 #define AT(from, to) .asked_us = (from), .answered_us = (to)
 
 /* clang-format off: each call in one line, as the API has it. */
-#define OPEN(at, s)                                                            \
-    {                                                                          \
-        at, .call = LINEAR_OPEN, .session = (s)                                \
-    }
+#define OPEN(at, s) {at, .call = LINEAR_OPEN, .session = (s)}
 #define LOST_OPEN(at, s)                                                       \
-    {                                                                          \
-        at, .call = LINEAR_OPEN, .session = (s), .answer = LINEAR_LOST         \
-    }
-#define TOUCH(at, s)                                                           \
-    {                                                                          \
-        at, .call = LINEAR_TOUCH, .session = (s)                               \
-    }
-#define CLOSE(at, s)                                                           \
-    {                                                                          \
-        at, .call = LINEAR_CLOSE, .session = (s)                               \
-    }
+    {at, .call = LINEAR_OPEN, .session = (s), .answer = LINEAR_LOST}
+#define TOUCH(at, s) {at, .call = LINEAR_TOUCH, .session = (s)}
+#define CLOSE(at, s) {at, .call = LINEAR_CLOSE, .session = (s)}
 #define LOST_CLOSE(at, s)                                                      \
-    {                                                                          \
-        at, .call = LINEAR_CLOSE, .session = (s), .answer = LINEAR_LOST        \
-    }
+    {at, .call = LINEAR_CLOSE, .session = (s), .answer = LINEAR_LOST}
 #define GONE(at, s)                                                            \
-    {                                                                          \
-        at, .call = LINEAR_TOUCH, .session = (s), .answer = LINEAR_NO_SESSION  \
-    }
+    {at, .call = LINEAR_TOUCH, .session = (s), .answer = LINEAR_NO_SESSION}
 #define LEADER(at, s, e)                                                       \
     {                                                                          \
         at, .call = LINEAR_LEADER, .told = {(s), (e) }                         \
     }
-#define NOBODY(at)                                                             \
-    {                                                                          \
-        at, .call = LINEAR_LEADER, .answer = LINEAR_NOBODY                     \
-    }
+#define NOBODY(at) {at, .call = LINEAR_LEADER, .answer = LINEAR_NOBODY}
 #define STALE_LEADER(at, s, e)                                                 \
     {                                                                          \
         at, .call = LINEAR_LEADER_STALE, .told = {(s), (e) }                   \
@@ -93,9 +75,7 @@
         at, .call = LINEAR_RESIGN, .epoch = (e), .told = {(s), (next) }        \
     }
 #define LOST_RESIGN(at, e)                                                     \
-    {                                                                          \
-        at, .call = LINEAR_RESIGN, .epoch = (e), .answer = LINEAR_LOST         \
-    }
+    {at, .call = LINEAR_RESIGN, .epoch = (e), .answer = LINEAR_LOST}
 #define STALE_RESIGN(at, e, now)                                               \
     {                                                                          \
         at, .call = LINEAR_RESIGN, .epoch = (e), .answer = LINEAR_STALE,       \

@@ -88,7 +88,7 @@ static void test_granted_to_an_unknown_session(void **state)
     (void)snprintf(device, sizeof device, "d%u", tab->device);
     Pb__Event event = PB__EVENT__INIT;
     event.kind = PB__EVENT_KIND__GRANTED;
-    event.namespace_ = (char *)(uintptr_t) "ns";
+    event.namespace_ = (char *)(uintptr_t)"ns";
     event.group = group;
     event.device = device;
     event.revision = w->sessions->revision + 1;

@@ -341,7 +341,7 @@ uint64_t lab_fingerprint(struct lab *lab)
 /* --- fixed work ----------------------------------------------------------- */
 
 /* Hashes of a snapshot come from another node, so any number will do. */
-#define AWAY_CHAIN(index) ((index)*0x9e3779b97f4a7c15U)
+#define AWAY_CHAIN(index) ((index) * 0x9e3779b97f4a7c15U)
 
 static void work_rows(struct lab *lab, const char *prefix, uint32_t n,
                       bool incoming)

@@ -214,7 +214,7 @@ static uint64_t format(uint64_t set)
     MDB_txn *txn;
     MDB_dbi db;
     uint8_t bytes[100];
-    MDB_val key = {8, (void *)(uintptr_t) "identity"};
+    MDB_val key = {8, (void *)(uintptr_t)"identity"};
     MDB_val value;
     assert_int_equal(mdb_env_create(&env), 0);
     assert_int_equal(mdb_env_set_maxdbs(env, 8), 0);

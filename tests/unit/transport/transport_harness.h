@@ -334,9 +334,7 @@ static inline int switch_links(void **state)
 
 /* Runs the test with links that use no NNG, as after fork(). */
 #define DIRECT_TEST(test)                                                      \
-    {                                                                          \
-#test "_direct", test, switch_links, switch_links, NULL                \
-    }
+    {#test "_direct", test, switch_links, switch_links, NULL}
 
 static inline struct link_loop *
 loop_open(const struct link_loop_options *options)

@@ -67,10 +67,7 @@ static int end_quirk(void **state)
     return 0;
 }
 
-#define QUIRK_TEST(test, setup)                                                \
-    {                                                                          \
-#test "_" #setup, test, setup, end_quirk, NULL                         \
-    }
+#define QUIRK_TEST(test, setup) {#test "_" #setup, test, setup, end_quirk, NULL}
 
 /* --- streams -------------------------------------------------------------- */
 
