@@ -347,6 +347,9 @@ bool tls_session_step(struct tls_session *s, struct bytes wire)
 enum tls_state tls_session_stepped(struct tls_session *s)
 {
     ASSERT(s->stepping);
+    /* Waits until `stepped` has returned, which still uses the owner. */
+    const enum tls_job_end end = tls_job_cancel(&s->step->job);
+    ASSERT(end == TLS_JOB_DONE);
     s->stepping = false;
     if (s->step->output_n > 0) {
         s->owner->send(s->user,
