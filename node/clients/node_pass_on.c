@@ -128,10 +128,19 @@ static enum baton_status status_if_lost(const Pb__ClientRequest *request)
     }
 }
 
+/* libbaton repeats its request by itself, but an HTTP client waits. */
+static void give_up(struct node *n, struct passed_on *p)
+{
+    if (p->http) {
+        node_http_refuse(n, p->conn, BATON_BUSY, REASON_NONE, 0);
+    }
+    forget(n, p);
+}
+
 static void remember(struct node *n, const struct passed_on *sent)
 {
     struct passed_on *p = &n->passed_on.all[sent->ticket % PASSED_ON_MAX];
-    forget(n, p);
+    give_up(n, p);
     *p = *sent;
     n->passed_on.ticket = sent->ticket;
     n->passed_on.to = sent->to;
@@ -241,13 +250,16 @@ static bool is_own(const Pb__ClientRequest *request)
 }
 
 /* After a refusal, node_read.c asks again. */
-static void take_index(struct node *n, uint64_t until, struct bytes body)
+static void take_index(struct node *n, uint64_t until,
+                       const Pb__PassedOn *passed)
 {
-    const Pb__ClientMessage *m = codec_decode_message(body, &n->input);
+    const Pb__ClientMessage *m =
+        codec_decode_message(codec_bytes(passed->answer), &n->input);
     if (m == NULL) {
         n->counters.undecodable++;
     } else if (m->result_case == PB__CLIENT_MESSAGE__RESULT_LEADER_RESULT) {
-        node_reads_indexed(n, until, m->revision);
+        node_reads_indexed(
+            n, (struct index_answer){until, m->revision, passed->time_ms});
     }
 }
 
@@ -261,6 +273,10 @@ static void deliver_list(struct node *n, uint64_t ticket,
         node_http_answer(n, &asked, m);
     } else if (m->status == PB__STATUS__LIMIT) {
         node_http_too_large(n, ticket);
+    } else if (m->status == PB__STATUS__BUSY ||
+               m->status == PB__STATUS__NO_QUORUM) {
+        node_http_refuse(n, ticket, (enum baton_status)m->status, REASON_NONE,
+                         0);
     } else {
         node_http_refuse(n, ticket, BATON_NOT_LEADER, REASON_NONE, 0);
     }
@@ -282,6 +298,9 @@ void node_answer_passed_on(struct node *n, uint64_t conn,
     turn_charge(n, WORK_BYTE, len);
     Pb__PassedOn passed = PB__PASSED_ON__INIT;
     passed.ticket = m->id;
+    if (m->result_case == PB__CLIENT_MESSAGE__RESULT_LEADER_RESULT) {
+        passed.time_ms = max_u64(node_cluster_ms(n), 1);
+    }
     passed.answer = codec_binary((struct bytes){n->command, len});
     (void)send_frame(n, node_of_conn(conn), &passed);
 }
@@ -318,7 +337,7 @@ static void hold_answer(struct node *n, struct passed_on *p, struct bytes body,
         p->answer = malloc(body.n);
     }
     if (p->answer == NULL) {
-        forget(n, p);
+        give_up(n, p);
         return;
     }
     memcpy(p->answer, body.data, body.n);
@@ -356,7 +375,7 @@ void node_passed_on_heard(struct node *n, raft_id from,
     }
     const uint64_t until = passed->ticket - n->passed_on.index_base;
     if (until < INDEX_TICKETS) {
-        take_index(n, until, codec_bytes(passed->answer));
+        take_index(n, until, passed);
         return;
     }
     struct passed_on *p = &n->passed_on.all[passed->ticket % PASSED_ON_MAX];
@@ -419,10 +438,10 @@ void node_passed_on_serve(struct node *n)
                 (struct bytes){p->answer, p->answer_n}, &n->input);
             ASSERT(m != NULL); /* it could be decoded when it came */
             deliver(n, p, m);
-        } else if (p->http) {
-            node_http_refuse(n, p->conn, BATON_BUSY, REASON_NONE, 0);
+            forget(n, p);
+        } else {
+            give_up(n, p);
         }
-        forget(n, p);
     }
 }
 
@@ -431,8 +450,9 @@ void node_passed_on_init(struct node *n, const struct peer_self *me)
     /* Far from the tickets of earlier starts: an answer to one of those may
      * still arrive. */
     n->passed_on.ticket = me->lineage.own * 0x9E3779B97F4A7C15u;
-    n->passed_on.index_base =
-        n->passed_on.ticket + (me->boot + 1) * INDEX_TICKETS;
+    /* The product must not wrap to 0. */
+    const uint64_t range = 1 + me->boot % (UINT64_MAX / INDEX_TICKETS);
+    n->passed_on.index_base = n->passed_on.ticket + range * INDEX_TICKETS;
 }
 
 void node_passed_on_fini(struct node *n)

@@ -227,17 +227,33 @@ void node_reads_failed(struct node *n, uint64_t ticket)
 
 /* --- HTTP requests without a round of ours -------------------------------- */
 
-void node_reads_indexed(struct node *n, uint64_t until, raft_index index)
+/* Our own cluster time lags, by many seconds after a start. It would show keys
+ * that have expired. */
+static void note_leader_time(struct node *n, struct read *read,
+                             uint64_t time_ms)
 {
-    struct reads *r = &n->reads;
-    if (until > r->tail) {
+    if (read->kind != READ_SHARED || read->done || read->leader_ms != 0) {
         return;
     }
-    for (uint64_t i = first_unconfirmed(n); i < until; i++) {
-        read_at(n, i)->index = index;
+    read->leader_ms = time_ms;
+    if (time_ms == 0) {
+        read->done = true;
+        refuse(n, read, BATON_NOT_LEADER, REASON_NONE, 0);
     }
-    r->confirmed = max_u64(r->confirmed, until);
-    if (until == r->asked.until) {
+}
+
+void node_reads_indexed(struct node *n, struct index_answer answer)
+{
+    struct reads *r = &n->reads;
+    if (answer.until > r->tail) {
+        return;
+    }
+    for (uint64_t i = first_unconfirmed(n); i < answer.until; i++) {
+        read_at(n, i)->index = answer.index;
+        note_leader_time(n, read_at(n, i), answer.time_ms);
+    }
+    r->confirmed = max_u64(r->confirmed, answer.until);
+    if (answer.until == r->asked.until) {
         r->asked.leader = 0;
     }
 }
@@ -458,6 +474,10 @@ static void serve(struct node *n, struct named_read *named)
     n->counters.reads++;
     if (!read->http && !node_access_still(n, read->viewer)) {
         refuse(n, read, BATON_BUSY, REASON_RULES_CHANGED, 0);
+        return;
+    }
+    if (read->http && n->quarantined) {
+        refuse(n, read, BATON_UNAVAILABLE, REASON_NONE, 0);
         return;
     }
     if (read->kind == READ_RENEW) {

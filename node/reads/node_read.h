@@ -54,6 +54,8 @@ struct read {
     union {
         uint64_t epoch;
         uint64_t term; /* RENEW: the term in which it arrived */
+        /* SHARED at a follower: the leader's cluster time after its arrival */
+        uint64_t leader_ms;
     };
     uint64_t lease;
     uint64_t cursor; /* RENEW: its number */
@@ -83,6 +85,13 @@ struct read_names {
 struct named_read {
     struct read read;
     struct read_names names;
+};
+
+/* The leader's revision and cluster time, for the reads before `until`. */
+struct index_answer {
+    uint64_t until;
+    raft_index index;
+    uint64_t time_ms; /* 0: an older leader doesn't tell it */
 };
 
 /* The last question to the leader, for the reads before `until`. */
@@ -124,8 +133,8 @@ size_t node_read_bytes(const struct named_read *named);
 void node_read_continue(struct node *n, struct named_read *named);
 /* A majority answered the round of these reads, which must see `index`. */
 void node_reads_confirmed(struct node *n, uint64_t ticket, raft_index index);
-/* The leader has confirmed the reads before `until`, which must see `index`. */
-void node_reads_indexed(struct node *n, uint64_t until, raft_index index);
+/* The leader has confirmed some reads. */
+void node_reads_indexed(struct node *n, struct index_answer answer);
 /* Reads up to this one lost their round, because we lost leadership. */
 void node_reads_failed(struct node *n, uint64_t ticket);
 /* True if reads wait; if some of them can continue at once. */

@@ -85,8 +85,9 @@ struct refusal node_shared_build(struct node *n, const struct named_read *named,
     get.limit_bytes = read->limit;
     /* As of its arrival: later expiries must not keep a read waiting. */
     const uint64_t cluster_ms = node_cluster_ms(n);
-    const uint64_t arrived_ms =
-        cluster_ms - min_u64(cluster_ms, n->now_ms - read->received_ms);
+    const uint64_t arrived_ms = max_u64(
+        read->leader_ms,
+        cluster_ms - min_u64(cluster_ms, n->now_ms - read->received_ms));
     struct refusal result = {BATON_OK, REASON_NONE, 0};
     turn_charge(n, WORK_SEARCH, 1);
     result.status = registry_shared(n->registry, &get, arrived_ms, &n->answer,

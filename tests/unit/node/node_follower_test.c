@@ -266,6 +266,40 @@ static void test_new_rules_hide_names(void **state)
     }
 }
 
+/* Node 2's cluster time stands still, as it does while a node is down. */
+static void test_a_follower_shows_no_expired_key(void **state)
+{
+    (void)state;
+    Pb__Path group = PB__PATH__INIT;
+    group.namespace_ = (char *)"ns";
+    group.group = (char *)"g";
+    Pb__PutKey put = PB__PUT_KEY__INIT;
+    put.group = &group;
+    put.key = (char *)"k";
+    put.ttl_ms = 1000;
+    Pb__Command command = PB__COMMAND__INIT;
+    command.op_case = PB__COMMAND__OP_PUT_KEY;
+    command.put_key = &put;
+    order(&command);
+    lab_settle(&lab);
+    get(2, "/v1/state/ns/g/k");
+    lab_settle(&lab);
+    expect(1, 200, "\"k\"");
+    /* The expiry can't commit yet. */
+    lab_node(&lab, 1)->held = lab_node(&lab, 2)->held = true;
+    for (int i = 0; i < 12; i++) {
+        lab_tick(&lab, 1, 100);
+        lab_settle(&lab);
+    }
+    get(2, "/v1/state/ns/g/k");
+    for (int i = 0; i < 20 && lab_deliver(&lab, 0, 0); i++) {
+    }
+    assert_int_equal(seen.answers_n, 1);
+    lab_node(&lab, 1)->held = lab_node(&lab, 2)->held = false;
+    lab_run(&lab, 300);
+    expect(2, 404, "NOT_FOUND");
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, start, end)
 
 int main(void)
@@ -278,6 +312,7 @@ int main(void)
         TEST(test_requests_outlast_an_election),
         TEST(test_a_deposed_leader_asks_its_successor),
         TEST(test_a_lone_node_says_so),
+        TEST(test_a_follower_shows_no_expired_key),
         TEST(test_new_rules_hide_names),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
