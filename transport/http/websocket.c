@@ -193,7 +193,7 @@ static const char *frame_fault(const struct http_conn *c,
 static void take_close(struct http_conn *c, struct bytes payload)
 {
     const uint16_t code =
-        payload.n < 2 ? 0 : (uint16_t)(payload.data[0] << 8 | payload.data[1]);
+        (uint16_t)(payload.n < 2 ? 0 : payload.data[0] << 8 | payload.data[1]);
     /* RFC 6455, 7.4, and the codes that were registered later */
     const bool allowed = (code >= 1000 && code <= 1003) ||
                          (code >= 1007 && code <= 1014) ||
