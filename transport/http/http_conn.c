@@ -352,8 +352,9 @@ bool http_conn_has_had_enough(const struct http_conn *c)
 static void end_input(struct http_conn *c)
 {
     c->last = true;
-    if (c->tls != NULL && tls_session_state(c->tls) == TLS_CLOSED &&
-        c->phase != PHASE_LINGER) {
+    /* Thousands of WebSockets may be cut off at once, and need no alert. */
+    if (c->tls != NULL && c->phase != PHASE_LINGER &&
+        (c->phase != PHASE_SOCKET || tls_session_state(c->tls) == TLS_CLOSED)) {
         tls_session_shut(c->tls);
     }
     const bool writes = http_is_blocked(c) && c->user == NULL && !c->broken;

@@ -379,7 +379,12 @@ static bool check_head(struct http_conn *c, const llhttp_t *parser)
 static bool parse_head(struct http_conn *c, llhttp_t *parser)
 {
     struct http_head *h = c->d->head;
-    const struct bytes head = http_give_part(c);
+    /* Its NUL makes it a string. */
+    if (!http_hold(c, HELD_PART, (struct bytes){(const uint8_t *)"", 1})) {
+        return refuse(c, 503, no_memory);
+    }
+    struct bytes head = http_give_part(c);
+    head.n--;
     const size_t method_n = take_method(h, head);
     h->request = (struct http_request){h->method, h->target, {NULL}, false};
     for (int i = 0; i < HTTP_HEADERS; i++) {
