@@ -6,6 +6,7 @@ import { createElement, StrictMode } from "react";
 // @ts-expect-error Its types aren't installed.
 import { createRoot } from "react-dom/client";
 
+import { FIRST_MS } from "../../src/host/limits.js";
 import {
   useBaton,
   useMessages,
@@ -180,7 +181,8 @@ for (const [what, first] of Object.entries({
       const token = tokenOf("alice");
       good.add(token);
       await render({ url, token });
-      await pass(1_000, 100);
+      // While the relay is still asked, the third attempt's random wait may run.
+      await pass(ms == 300 ? 4 * FIRST_MS + 100 : 1_000, 100);
       assert.deepEqual(states(), ["online", "online"]);
     });
   }
