@@ -187,6 +187,10 @@ void edge_socket_event(struct edge *e, const struct http_event *event)
                "expected a message that is compressed by itself "
                "(client_no_context_takeover)");
         break;
+    case HTTP_NOT_UTF8:
+        e->counts.malformed++;
+        refuse(e, s, PB__CLOSE_CODE__CLOSE_PROTOCOL, "the text isn't UTF-8");
+        break;
     case HTTP_ROOM:
         edge_socket_flush(e, s);
         break;

@@ -21,6 +21,7 @@ OFFER = 'permessage-deflate'
 WELCOME = 'welcome'
 # Baton's codes for a whole message that is no TabFrame, or is too long
 NONSENSE, LARGE = 4202, 4204
+NO_TEXT = struct.pack('>H', NONSENSE) + b"the text isn't UTF-8"
 JSON_MAX = 151552
 
 
@@ -106,7 +107,7 @@ FRAMES = [
     (ascii(text), frame(TEXT, text.encode()), [NONSENSE])
     for text in '\0\x80\u07ff\u0800\ud7ff\ue000\uffff\U00010000\U0010ffff'
 ] + [
-    (text, frame(TEXT, bytes.fromhex(text)), [1007]) for text in
+    (text, frame(TEXT, bytes.fromhex(text)), [NO_TEXT]) for text in
     '80 c0af c2 c220 e080af e282 eda080 edbfbf f08080af f4908080 f8 ff'.split()
 ]
 
@@ -126,7 +127,7 @@ COMPRESSED = [
     ('cut', frame(TEXT, SMALL[:50], rsv=PACKED), [NONSENSE]),
     ('too long', frame(TEXT, ws.deflated(HELLO.ljust(JSON_MAX + 1)),
                        rsv=PACKED), [LARGE]),
-    ('no UTF-8', frame(TEXT, ws.deflated(b'\xff'), rsv=PACKED), [1007]),
+    ('no UTF-8', frame(TEXT, ws.deflated(b'\xff'), rsv=PACKED), [NO_TEXT]),
     ('RSV2', frame(TEXT, SMALL, rsv=PACKED | 2), [1002]),
     ('RSV1 on a ping', frame(PING, b'', rsv=PACKED), [1002]),
     ('RSV1 on a continuation', frame(TEXT, SMALL[:20], False, PACKED)
@@ -160,6 +161,8 @@ def heard(socket):
             socket.more(deadline)
         elif got[1] == PONG:
             said.append(got[2])
+        elif got[1:] == (CLOSE, NO_TEXT):
+            return said + [NO_TEXT]
         elif got[1] == CLOSE:
             return said + [int.from_bytes(got[2][:2], 'big') or 1005]
         elif WELCOME in json.loads(got[2]):

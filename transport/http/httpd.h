@@ -66,10 +66,11 @@ enum http_event_type {
     HTTP_BODY,    /* data: all of it */
     HTTP_MESSAGE, /* data: a whole message of a WebSocket */
     /* A body or a message exceeds its limit, and is dropped. The owner answers,
-     * or closes the WebSocket. The next two are only for WebSockets. */
+     * or closes the WebSocket. The next three are only for WebSockets. */
     HTTP_TOO_LONG,
     HTTP_NO_MEMORY,
     HTTP_NOT_INFLATED,
+    HTTP_NOT_UTF8,
     HTTP_ROOM, /* see http_want_room() */
     /* The request or the WebSocket has ended, and `conn` is no longer the
      * owner's. Only if it has a `user`. */

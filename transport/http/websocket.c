@@ -250,9 +250,7 @@ static bool give_message(struct http_conn *c, struct bytes message,
     c->d->inflated_n += packed ? message.n : 0;
     out->type = HTTP_MESSAGE;
     out->data = message;
-    return !out->text || is_utf8(message) ||
-           end(c, WSLAY_CODE_INVALID_FRAME_PAYLOAD_DATA,
-               "the text isn't UTF-8");
+    return !out->text || is_utf8(message) || give_up(c, HTTP_NOT_UTF8, out);
 }
 
 /* `rest_n`: the bytes of its frame that are still to come. */

@@ -1,8 +1,8 @@
 /* websocket.h - WebSockets (RFC 6455) with permessage-deflate (RFC 7692). wslay
  * reads the frames.
  *
- * The server joins fragments, answers pings, and closes a connection that
- * breaks the protocol with 1002 or 1007. It sends no pings, and doesn't limit
+ * The server joins fragments, answers pings, and closes a connection whose
+ * frames break the protocol. It sends no pings, and doesn't limit
  * silence. An idle connection has no buffer. */
 #ifndef TRANSPORT_HTTP_WEBSOCKET_H
 #define TRANSPORT_HTTP_WEBSOCKET_H
