@@ -289,8 +289,8 @@ def certificates_and_redirects(lab):
     # Redirects may not change the scheme, and http:// allows none.
     for login, arguments, target, words, code in (
             (safe, trusted, safe.url + '/moved', 'good until', 0),
-            (safe, trusted, plain.url, 'not supported', 4),
-            (safe, trusted, 'file://' + public, 'not supported', 4),
+            (safe, trusted, plain.url, 'Protocol "http"', 4),
+            (safe, trusted, 'file://' + public, 'Protocol "file"', 4),
             (plain, ('--keys-url', plain.url), plain.url + '/moved',
              plain.url + ': HTTP status 302', 4)):
         def moved(path, login=login, target=target):
