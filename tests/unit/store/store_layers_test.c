@@ -344,9 +344,11 @@ static void expect_pin_gone(void)
 {
     struct store_event page;
     store_read_rows(lab.s, 1, pinned, key_of(0), 20000);
-    lab_commit(&lab);
+    /* The page may come before or after the report of this batch. */
+    const uint64_t batch = store_commit(lab.s);
     lab_event(&lab, &page);
     assert_true(page.gone);
+    assert_true(lab_wait(&lab, batch));
 }
 
 /* The number of the newest layer. */
