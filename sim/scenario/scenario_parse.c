@@ -159,10 +159,19 @@ static bool parse_timeout(struct sentence *p, enum scenario_setting which)
     return true;
 }
 
+static bool parse_drift(struct sentence *p, uint32_t *out_ppm)
+{
+    int64_t v = 0;
+    if (!words_share(p, 100000, &v)) {
+        return false;
+    }
+    *out_ppm = (uint32_t)(v < 0 ? -v : v);
+    return true;
+}
+
 static bool parse_setting(struct sentence *p, enum scenario_setting which)
 {
     struct sim_options *o = &p->s->options;
-    int64_t v = 0;
     bool on = false;
     switch (which) {
     case SET_ELECTION:
@@ -174,11 +183,7 @@ static bool parse_setting(struct sentence *p, enum scenario_setting which)
     case SET_DEVICES:
         return words_u32(p, 1, SIM_DEVICES_MAX, &o->devices_n);
     case SET_DRIFT:
-        if (!words_share(p, 100000, &v)) {
-            return false;
-        }
-        o->drift_ppm = (uint32_t)(v < 0 ? -v : v);
-        return true;
+        return parse_drift(p, &o->drift_ppm);
     case SET_DELAY:
         return words_range(p, &o->delay_min_us, &o->delay_max_us);
     case SET_DISK:
