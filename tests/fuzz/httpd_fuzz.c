@@ -18,7 +18,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* What the owner has seen of one connection. */
+/* The owner's record of one connection's events. */
 struct seen {
     uint64_t hash;
     bool kept; /* the connection has a user */

@@ -29,8 +29,8 @@
 /* Addresses with equal hashes share a limit. */
 #define HTTP_ADDRESSES 16384
 
-/* What a connection waits for. Up to PHASE_CLOSING, that is its client, so it
- * can lose its place. */
+/* In each phase, a connection waits for the event that is named beside it. Up
+ * to PHASE_CLOSING it waits for its client, and can lose its place. */
 enum http_phase {
     PHASE_IDLE,    /* the next request */
     PHASE_LINGER,  /* the client's end: unread input would reset the answer */
