@@ -60,7 +60,7 @@ struct relay {
 
 static volatile sig_atomic_t stop_asked;
 static volatile sig_atomic_t reload_asked;
-static struct edge *volatile signalled;
+static struct httpd *volatile signalled;
 
 static void on_signal(int number)
 {
@@ -70,7 +70,7 @@ static void on_signal(int number)
         stop_asked++;
     }
     if (signalled != NULL) {
-        edge_wake(signalled);
+        httpd_wake(signalled);
     }
 }
 
@@ -329,15 +329,16 @@ static bool open_uplinks(struct relay *r, char *error)
 /* Lets each source of input wake the loop. */
 static bool watch_fds(const struct relay *r)
 {
+    struct httpd *server = edge_server(r->edge);
     const int keys_fd = token_source_fd(r->source);
-    bool good = (keys_fd < 0 || edge_watch_fd(r->edge, keys_fd)) &&
-                edge_watch_fd(r->edge, backend_fd(r->backend));
+    bool good = (keys_fd < 0 || httpd_watch(server, keys_fd)) &&
+                httpd_watch(server, backend_fd(r->backend));
     for (uint32_t i = 0; good && i < r->uplinks.n; i++) {
         const struct uplink *up = &r->uplinks.all[i];
-        good = edge_watch_fd(r->edge, baton_fd(up->baton)) &&
-               edge_watch_fd(r->edge, baton_fd(up->watcher)) &&
+        good = httpd_watch(server, baton_fd(up->baton)) &&
+               httpd_watch(server, baton_fd(up->watcher)) &&
                (up->backplane == NULL ||
-                edge_watch_fd(r->edge, backplane_fd(up->backplane)));
+                httpd_watch(server, backplane_fd(up->backplane)));
     }
     return good;
 }
@@ -377,7 +378,7 @@ static bool open_edge(struct relay *r, char *error)
         return false;
     }
     (void)edge_set_keys(r->edge, token_source_keys(r->source));
-    signalled = r->edge;
+    signalled = edge_server(r->edge);
     if (watch_fds(r)) {
         return true;
     }
@@ -408,7 +409,7 @@ static void tell_start(const struct relay *r)
               "started version=%s address=%s://%s port=%u loop=epoll "
               "backplane=%s mesh_address=%s connections_max=%u build=%s",
               BATON_VERSION, c->tls_cert[0] != 0 ? "wss" : "ws", c->listen,
-              edge_port(r->edge),
+              httpd_port(edge_server(r->edge)),
               strchr(c->backplane, ':') != NULL ? "redis" : c->backplane,
               b == NULL ? "" : backplane_address(b),
               edge_connections_max(r->edge), version_build());

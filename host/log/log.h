@@ -35,6 +35,14 @@ void log_set_format(enum log_format format);
 void log_line(void *arg, int level, const char *line);
 void log_write(enum log_level level, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* For a line that strangers can cause, or that would repeat in each turn. True
+ * at most once in 10 s. *next_ms begins as 0. */
+static inline bool log_is_due(uint64_t *next_ms, uint64_t now_ms)
+{
+    const bool due = now_ms >= *next_ms;
+    *next_ms = due ? now_ms + 10000 : *next_ms;
+    return due;
+}
 /* Moves writing to a separate thread, so that the loop never waits for the
  * reader of stderr or a disk. While 256 KiB wait, new lines are dropped, and
  * `log_dropped lines=N` reports how many. Without a thread, the loop continues

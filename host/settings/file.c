@@ -61,9 +61,8 @@ static bool fill(int fd, struct file_text *t, size_t most)
     return got >= 0;
 }
 
-/* Reads the bytes unchanged. Avoids stdio, whose buffer would keep a copy of
- * secrets. */
-static bool read_raw(const char *path, struct file_limit limit,
+/* Avoids stdio, whose buffer would keep a copy of secrets. */
+bool file_read_bytes(const char *path, struct file_limit limit,
                      struct file_text *out, struct file_error error)
 {
     const char *name = path != NULL ? path : INPUT_NAME;
@@ -118,7 +117,7 @@ bool file_read(const char *path, struct file_limit limit, struct file_text *out,
 {
     struct file_text raw = {0};
     struct text_wrong wrong;
-    if (!read_raw(path, limit, &raw, error)) {
+    if (!file_read_bytes(path, limit, &raw, error)) {
         return false;
     }
     const bool good = make_plain(&raw, TEXT_COMMENTED, out, &wrong);
@@ -162,7 +161,7 @@ bool file_read_secret(const char *path, struct file_limit limit,
 {
     struct file_text raw = {0};
     struct text_wrong wrong;
-    if (!read_raw(path, limit, &raw, error)) {
+    if (!file_read_bytes(path, limit, &raw, error)) {
         return false;
     }
     if (make_plain(&raw, TEXT_STRICT, out, &wrong)) {
@@ -179,7 +178,7 @@ bool file_read_secret(const char *path, struct file_limit limit,
 bool file_read_secret_0_1(const char *path, struct file_limit limit,
                           struct file_text *out, struct file_error error)
 {
-    if (!read_raw(path, limit, out, error)) {
+    if (!file_read_bytes(path, limit, out, error)) {
         return false;
     }
     cut_line_ends(out);

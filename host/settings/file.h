@@ -37,6 +37,10 @@ struct file_error {
 MUST_USE bool file_read(const char *path, struct file_limit limit,
                         struct file_text *out, struct file_error error);
 
+/* Like file_read(), but the bytes stay as they are, and no NUL follows. */
+MUST_USE bool file_read_bytes(const char *path, struct file_limit limit,
+                              struct file_text *out, struct file_error error);
+
 /* Like file_read(), for a secret: removes spaces and line ends around it. From
  * random bytes, which aren't text, it only removes line ends at the end. */
 MUST_USE bool file_read_secret(const char *path, struct file_limit limit,

@@ -401,8 +401,7 @@ static const void *read_pointer(const void *at)
     return value;
 }
 
-/* Returns the size of an element of a repeated field. */
-static size_t size_of(ProtobufCType type)
+size_t json_element_bytes(ProtobufCType type)
 {
     switch (type) {
     case PROTOBUF_C_TYPE_INT32:
@@ -513,7 +512,7 @@ static bool is_default(const ProtobufCFieldDescriptor *f, const void *at)
         memcpy(&b, at, sizeof b);
         return b.len == 0;
     }
-    if (size_of(f->type) == 4) {
+    if (json_element_bytes(f->type) == 4) {
         return read_u32(at) == 0;
     }
     return read_u64(at) == 0;
@@ -533,7 +532,7 @@ static void write_repeated(struct json_writer *w,
     const uint8_t *at = read_pointer(base + f->offset);
     ASSERT_IMPLIES(n > 0, at != NULL);
     for (size_t i = 0; i < n && !w->overflow; i++) {
-        write_value(w, f, at + i * size_of(f->type), flags);
+        write_value(w, f, at + i * json_element_bytes(f->type), flags);
     }
     json_array_end(w);
 }

@@ -82,4 +82,7 @@ void json_message(struct json_writer *w, const ProtobufCMessage *m,
 MUST_USE size_t json_write(const ProtobufCMessage *m, uint32_t flags, char *out,
                            size_t out_bytes);
 
+/* Returns the size of one element of a repeated field, in memory. */
+size_t json_element_bytes(ProtobufCType type);
+
 #endif

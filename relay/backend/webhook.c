@@ -25,7 +25,6 @@
 #define CONNECT_MS       5000L
 #define WHOLE_MS         10000L
 #define IDLE_MS          60000
-#define TELL_MS          10000
 #define SECRET_BYTES_MIN 32
 #define SECRET_BYTES_MAX 4096
 /* A stopping relay has only its drain window for the whole queue. */
@@ -392,12 +391,8 @@ void webhook_each(struct webhook *w,
 
 void webhook_tell(struct webhook *w, uint64_t now_ms)
 {
-    if (now_ms < w->told_ms) {
-        return;
-    }
     (void)pthread_mutex_lock(&w->lock);
-    if (w->failure[0] != 0) {
-        w->told_ms = now_ms + TELL_MS;
+    if (w->failure[0] != 0 && log_is_due(&w->told_ms, now_ms)) {
         log_write(
             LOG_WARN,
             "webhook_failed why=\"%s\" queued=%llu dropped=%llu "

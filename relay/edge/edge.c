@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/resource.h>
 
 #include "client/system.h"
@@ -19,8 +18,7 @@
 /* unfinished requests of one address, if rate limits are on */
 #define ADDRESS_REQUESTS_MAX (MORE_FDS / 2)
 /* for all of a request's calls to the cluster */
-#define ANSWER_MS   60000
-#define ARENA_BYTES (1u << 20)
+#define ANSWER_MS 60000
 /* A slice is a part of the sockets' time, averaged over some turns, so that a
  * short burst doesn't lengthen it. */
 #define SLICE_MIN_US 500
@@ -81,48 +79,12 @@ static bool open_server(struct edge *e, char *error, size_t error_bytes)
     return e->server != NULL;
 }
 
-static char *copy(const char *text)
-{
-    return text == NULL ? NULL : strdup(text);
-}
-
-static bool take_memory(struct edge *e)
-{
-    e->origins = copy(e->o.origins == NULL ? "" : e->o.origins);
-    e->web = copy(e->o.web);
-    e->demo = copy(e->o.demo);
-    e->tls_cert = copy(e->o.tls_cert);
-    e->tls_key = copy(e->o.tls_key);
-    e->sockets = calloc(((size_t)e->o.connections_max + 1) * e->o.uplinks->n,
-                        sizeof *e->sockets);
-    e->buckets = calloc(BUCKETS_N, sizeof *e->buckets);
-    e->arena_memory = malloc(ARENA_BYTES);
-    if (e->sockets == NULL || e->buckets == NULL || e->arena_memory == NULL ||
-        e->origins == NULL) {
-        return false;
-    }
-    arena_init(&e->arena, e->arena_memory, ARENA_BYTES);
-    return true;
-}
-
-static void close_unused(struct edge *e)
-{
-    tls_public_close(e->certificate);
-    free(e->origins);
-    free(e->web);
-    free(e->demo);
-    free(e->tls_cert);
-    free(e->tls_key);
-    free(e->sockets);
-    free(e->buckets);
-    free(e->arena_memory);
-    free(e);
-}
-
 struct edge *edge_open(const struct edge_options *options, char *error,
                        size_t error_bytes)
 {
-    struct edge *e = calloc(1, sizeof *e);
+    const size_t places_n =
+        ((size_t)options->connections_max + 1) * options->uplinks->n;
+    struct edge *e = calloc(1, sizeof *e + places_n * sizeof *e->sockets);
     if (e == NULL) {
         (void)snprintf(error, error_bytes, "out of memory");
         return NULL;
@@ -131,22 +93,17 @@ struct edge *edge_open(const struct edge_options *options, char *error,
     e->slice.us = SLICE_MIN_US;
     list_init(&e->held);
     list_init(&e->late_calls);
-    if (!take_memory(e)) {
-        (void)snprintf(error, error_bytes, "out of memory");
-    } else if (edge_reload_tls(e, error, error_bytes) &&
-               open_server(e, error, error_bytes)) {
+    arena_init(&e->arena, e->arena_memory, sizeof e->arena_memory);
+    if (edge_reload_tls(e, error, error_bytes) &&
+        open_server(e, error, error_bytes)) {
         return e;
     }
-    close_unused(e);
+    tls_public_close(e->certificate);
+    free(e);
     return NULL;
 }
 
 /* --- the loop ------------------------------------------------------------- */
-
-bool edge_watch_fd(struct edge *e, int fd)
-{
-    return httpd_watch(e->server, fd);
-}
 
 static void take_event(struct edge *e, const struct http_event *event)
 {
@@ -178,11 +135,6 @@ struct slice edge_wait(struct edge *e, uint64_t timeout_ms)
     return e->slice;
 }
 
-void edge_wake(struct edge *e)
-{
-    httpd_wake(e->server);
-}
-
 void edge_flush(struct edge *e)
 {
     const uint64_t began_us = host_now_us();
@@ -201,9 +153,9 @@ void edge_flush(struct edge *e)
 
 /* --- the rest ------------------------------------------------------------- */
 
-uint16_t edge_port(const struct edge *e)
+struct httpd *edge_server(const struct edge *e)
 {
-    return httpd_port(e->server);
+    return e->server;
 }
 
 uint32_t edge_connections_max(const struct edge *e)
@@ -224,8 +176,9 @@ uint32_t edge_set_keys(struct edge *e, const struct token_keys *keys)
 bool edge_reload_tls(struct edge *e, char *error, size_t error_bytes)
 {
     char why[TLS_WHY_BYTES];
-    if (e->tls_cert != NULL &&
-        !http_certificate_read(&e->certificate, e->tls_cert, e->tls_key, why)) {
+    if (e->o.tls_cert != NULL &&
+        !http_certificate_read(&e->certificate, e->o.tls_cert, e->o.tls_key,
+                               why)) {
         (void)snprintf(error, error_bytes, "%s", why);
         return false;
     }

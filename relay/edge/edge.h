@@ -31,14 +31,12 @@
 struct edge;
 struct http_guard;
 
-/* Strings are copied and files opened. `uplinks`, `backend`, `source`,
- * `metrics` and `guard` must outlive the edge. */
+/* The strings and the structs must outlive the edge. */
 struct edge_options {
     const char *listen;
     const char *tls_cert; /* PEM files; both or NULL */
     const char *tls_key;
-    /* patterns of relay/origin.h, with commas; empty: only the relay's own host
-     */
+    /* patterns of relay/origin.h, with commas; empty: only the relay's host */
     const char *origins;
     const char *web;  /* directory served as /baton/; NULL: none */
     const char *demo; /* directory served as / and /demo/; NULL: none */
@@ -71,7 +69,8 @@ uint64_t edge_descriptors(uint32_t connections_max);
 struct edge *edge_open(const struct edge_options *options, char *error,
                        size_t error_bytes);
 
-uint16_t edge_port(const struct edge *e);
+/* For its port, and to wake edge_wait() or let it watch a descriptor. */
+struct httpd *edge_server(const struct edge *e);
 /* connections_max, or less if there are too few descriptors. */
 uint32_t edge_connections_max(const struct edge *e);
 
@@ -91,15 +90,10 @@ MUST_USE bool edge_reload_tls(struct edge *e, char *error, size_t error_bytes);
 /* When the certificate expires, in Unix seconds; 0: no TLS. */
 uint64_t edge_certificate_ends_s(const struct edge *e);
 
-/* Makes edge_wait() return when `fd` is readable. The edge neither reads nor
- * closes it. False: out of memory. */
-MUST_USE bool edge_watch_fd(struct edge *e, int fd);
 /* Handles input; waits for it at most timeout_ms. Returns this turn's slice.
  * Reading and writing the sockets has no such limit. So the slice grows
  * with their time, and busy sockets starve nothing. */
 struct slice edge_wait(struct edge *e, uint64_t timeout_ms);
-/* Ends edge_wait(). Signal handlers may call it. */
-void edge_wake(struct edge *e);
 void edge_flush(struct edge *e);
 
 /* Answers new connections with 503 from now on. */

@@ -12,26 +12,21 @@
 #include "relay/origin.h"
 #include "transport/http/http_listen.h"
 
-/* log refusals at most this often: anyone can cause them */
-#define TELL_MS 10000
-
 /* --- Origin --------------------------------------------------------------- */
 
 static bool origin_may(const struct edge *e, const struct http_request *r,
                        const char *origin)
 {
-    return e->origins[0] != 0 ? origin_is_listed(e->origins, origin)
-                              : origin_is_at(origin, r->headers[HEADER_HOST]);
+    return e->o.origins[0] != 0 ? origin_is_listed(e->o.origins, origin)
+                                : origin_is_at(origin, r->headers[HEADER_HOST]);
 }
 
 /* The log names the refused Origin, so that the operator can add it. */
 static void tell_refused(struct edge *e, char *origin)
 {
-    const uint64_t now_ms = client_now_ms();
-    if (now_ms < e->origin_told_ms) {
+    if (!log_is_due(&e->origin_told_ms, client_now_ms())) {
         return;
     }
-    e->origin_told_ms = now_ms + TELL_MS;
     for (char *c = origin; *c != 0; c++) {
         *c = isalnum((unsigned char)*c) || strchr(".:/-[]", *c) ? *c : '?';
     }
@@ -43,11 +38,9 @@ static void tell_refused(struct edge *e, char *origin)
 
 void edge_tell_token(struct edge *e, const struct token_refusal *why)
 {
-    const uint64_t now_ms = client_now_ms();
-    if (now_ms < e->token_told_ms) {
+    if (!log_is_due(&e->token_told_ms, client_now_ms())) {
         return;
     }
-    e->token_told_ms = now_ms + TELL_MS;
     char text[TOKEN_WHY_BYTES];
     struct token_refusal told = *why;
     if (told.personal) {
@@ -66,8 +59,8 @@ void edge_tell_token(struct edge *e, const struct token_refusal *why)
 void edge_tell_large(struct edge *e)
 {
     const uint64_t refused_n = httpd_count(e->server).refused_large;
-    if (refused_n > e->large_told_n && e->slice.now_ms >= e->large_told_ms) {
-        e->large_told_ms = e->slice.now_ms + TELL_MS;
+    if (refused_n > e->large_told_n &&
+        log_is_due(&e->large_told_ms, e->slice.now_ms)) {
         log_write(LOG_WARN,
                   "headers_refused why=\"%s\" action=\"see which cookies this "
                   "host has: each request brings all of them\"",

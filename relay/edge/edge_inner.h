@@ -59,11 +59,6 @@ struct bucket {
 
 struct edge {
     struct edge_options o;
-    char *origins;
-    char *web;
-    char *demo;
-    char *tls_cert;
-    char *tls_key;
     struct tls_public *certificate; /* NULL: no TLS */
     struct httpd *server;
     uint64_t input_us;  /* when this turn's input began */
@@ -71,14 +66,12 @@ struct edge {
     struct slice slice; /* see edge_wait() */
     bool draining;
     const struct token_keys *keys;
-    struct socket **sockets;  /* see edge_place() */
     uint32_t connections;     /* connections known to the hubs */
     uint32_t silent;          /* connections without a hello so far */
     uint32_t connections_max; /* limited by the available descriptors */
-    struct bucket *buckets;
-    uint64_t origin_told_ms; /* earliest time to log a refused Origin */
-    uint64_t token_told_ms;  /* earliest time to log a refused token */
-    bool fallback_told;      /* a token has lacked namespace-claim */
+    uint64_t origin_told_ms;  /* earliest time to log a refused Origin */
+    uint64_t token_told_ms;   /* earliest time to log a refused token */
+    bool fallback_told;       /* a token has lacked namespace-claim */
     /* connections whose messages wait for a key, oldest first */
     struct list held;
     uint64_t held_bytes;
@@ -96,11 +89,13 @@ struct edge {
     uint32_t calls_n;       /* the backend's requests that are under way */
     uint64_t large_told_ms; /* earliest time to log too large headers */
     uint64_t large_told_n;  /* how many were refused until the last look */
-    uint8_t *arena_memory;
     struct arena arena;
     char *json; /* for one message */
     size_t json_bytes;
     struct edge_counts counts;
+    struct bucket buckets[BUCKETS_N];
+    _Alignas(max_align_t) uint8_t arena_memory[1u << 20];
+    struct socket *sockets[]; /* see edge_place() */
 };
 
 static inline struct hub *edge_hub(const struct edge *e, const struct socket *s)
@@ -109,7 +104,7 @@ static inline struct hub *edge_hub(const struct edge *e, const struct socket *s)
 }
 
 /* Returns the entry of e->sockets for a connection of an uplink's hub. */
-static inline struct socket **edge_place(const struct edge *e, size_t uplink,
+static inline struct socket **edge_place(struct edge *e, size_t uplink,
                                          hub_conn c)
 {
     ASSERT(uplink < e->o.uplinks->n);

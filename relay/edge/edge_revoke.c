@@ -15,7 +15,6 @@
 /* A doubtful token most likely belongs to another device of the user. Its
  * connection stays for this long, and may renew it meanwhile. */
 #define DOUBT_S 10
-#define TELL_MS 10000
 
 _Static_assert(CLUSTER_MAP_CLUSTERS_MAX <= 32, "a bit for each uplink");
 
@@ -34,12 +33,10 @@ static const struct revocations *list_of(const struct edge *e, uint32_t uplink)
 static void refuse(struct edge *e, const struct token_stamp *stamp,
                    struct token_judgement judgement, struct token_refusal *why)
 {
-    const uint64_t now_ms = client_now_ms();
     token_revoked_refusal(stamp, judgement, why);
     e->counts.revoked++;
     if (stamp->ends_s > judgement.until_ms / 1000 &&
-        now_ms >= e->revoke.short_ms) {
-        e->revoke.short_ms = now_ms + TELL_MS;
+        log_is_due(&e->revoke.short_ms, client_now_ms())) {
         log_write(
             LOG_WARN,
             "revocation_short user=%016llx why=\"a revoked token lasts "

@@ -7,6 +7,7 @@
 
 #include "proto/codec.h"
 #include "proto/text/digits.h"
+#include "proto/text/json.h"
 #include "proto/text/utf8.h"
 #include "relay/json_scan.h"
 
@@ -211,23 +212,6 @@ static bool read_value(const struct json_reader *r,
     }
 }
 
-static size_t element_bytes(ProtobufCType type)
-{
-    switch ((int)type) {
-    case PROTOBUF_C_TYPE_STRING:
-    case PROTOBUF_C_TYPE_MESSAGE:
-        return sizeof(void *);
-    case PROTOBUF_C_TYPE_BYTES:
-        return sizeof(ProtobufCBinaryData);
-    case PROTOBUF_C_TYPE_BOOL:
-        return sizeof(protobuf_c_boolean);
-    case PROTOBUF_C_TYPE_ENUM:
-        return sizeof(int32_t);
-    default:
-        return range_of(type).most > UINT32_MAX ? 8 : 4;
-    }
-}
-
 static bool read_array(const struct json_reader *r,
                        const ProtobufCFieldDescriptor *f, const json_t *array,
                        uint8_t *message)
@@ -236,7 +220,7 @@ static bool read_array(const struct json_reader *r,
         return refuse(r, f->name, "expected an array");
     }
     const size_t n = json_array_size(array);
-    const size_t each = element_bytes(f->type);
+    const size_t each = json_element_bytes(f->type);
     uint8_t *elements = take(r, n * each);
     if (elements == NULL) {
         return false;

@@ -5,14 +5,12 @@
 #include <netdb.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 #include <xxhash.h>
 
-#include "proto/text/address.h"
+#include "transport/stream/places.h"
 
-#define LISTEN_TRIES 16
 /* the kernel's own limit may be lower */
 #define WAITING_MAX 4096
 /* The kernel reports a connection when its first data arrive, or after this
@@ -28,30 +26,19 @@ static bool set_option(int fd, int level, int name, int value)
     return setsockopt(fd, level, name, &value, sizeof value) == 0;
 }
 
-static uint16_t port_of(int fd)
-{
-    struct sockaddr_storage at;
-    socklen_t n = sizeof at;
-    memset(&at, 0, sizeof at);
-    if (getsockname(fd, (struct sockaddr *)&at, &n) != 0) {
-        return 0;
-    }
-    return ntohs(
-        at.ss_family == AF_INET6
-            ? ((const struct sockaddr_in6 *)(const void *)&at)->sin6_port
-            : ((const struct sockaddr_in *)(const void *)&at)->sin_port);
-}
-
-/* Listens at a numeric address; :: includes IPv4. Returns -1 and sets errno on
- * failure. */
-static int listen_at(const char *host, int port)
+/* Listens at a numeric address; [::] includes IPv4. Returns -1 and sets errno
+ * on failure. */
+static int listen_at(const char *host, uint16_t port)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM,
                                    .ai_flags = AI_PASSIVE | AI_NUMERICHOST};
     struct addrinfo *at = NULL;
-    char service[16];
-    (void)snprintf(service, sizeof service, "%d", port);
-    if (getaddrinfo(host, service, &hints, &at) != 0) {
+    char plain[NAMES_HOST_BYTES];
+    char service[8];
+    host += host[0] == '[';
+    (void)snprintf(plain, sizeof plain, "%.*s", (int)strcspn(host, "]"), host);
+    (void)snprintf(service, sizeof service, "%u", port);
+    if (getaddrinfo(plain, service, &hints, &at) != 0) {
         errno = EADDRNOTAVAIL;
         return -1;
     }
@@ -77,43 +64,30 @@ static int listen_at(const char *host, int port)
     return listens ? fd : -1;
 }
 
-static void without_brackets(const char *host, char out[NAMES_HOST_BYTES])
+static enum place_result add_place(void *places, const char *host,
+                                   uint16_t *port, const char **out_why)
 {
-    bool brackets = host[0] == '[';
-    size_t n = strlen(host) - (brackets ? 2 : 0);
-    memcpy(out, host + brackets, n);
-    out[n] = 0;
-}
-
-/* Listens at all addresses. Skips those that this machine doesn't have, if
- * another one works. Returns false and sets errno on failure. */
-static bool listen_all(const struct names *to, bool all, int port,
-                       struct http_places *out)
-{
-    int missing = 0;
-    for (size_t i = 0; i < to->n; i++) {
-        char host[NAMES_HOST_BYTES];
-        without_brackets(to->hosts[i], host);
-        int fd = listen_at(host, out->n > 0 ? out->port : port);
-        if (fd >= 0) {
-            out->fds[out->n++] = fd;
-            out->port = port_of(fd);
-            if (all) {
-                break;
-            }
-        } else if (errno == EADDRNOTAVAIL || errno == EAFNOSUPPORT) {
-            missing = errno;
-        } else {
-            return false;
-        }
+    struct http_places *p = places;
+    /* IPv4 and IPv6 addresses have the port at the same offset. */
+    struct sockaddr_in6 at = {0};
+    socklen_t n = sizeof at;
+    const int fd = listen_at(host, *port);
+    if (fd < 0) {
+        const int why = errno;
+        *out_why = strerror(why);
+        return why == EADDRNOTAVAIL || why == EAFNOSUPPORT ? PLACE_MISSING
+               : why == EADDRINUSE                         ? PLACE_IN_USE
+                                                           : PLACE_FAILED;
     }
-    errno = missing;
-    return out->n > 0;
+    (void)getsockname(fd, (struct sockaddr *)&at, &n);
+    p->fds[p->n++] = fd;
+    p->port = *port = ntohs(at.sin6_port);
+    return PLACE_OPEN;
 }
 
-void http_unlisten(struct http_places *p)
+void http_unlisten(void *places)
 {
-    while (p->n > 0) {
+    for (struct http_places *p = places; p->n > 0;) {
         (void)close(p->fds[--p->n]);
     }
 }
@@ -121,39 +95,9 @@ void http_unlisten(struct http_places *p)
 bool http_listen(const char *address, struct http_places *out, char *error,
                  size_t error_bytes)
 {
-    struct names to;
-    bool all = false;
-    char host[HOST_BYTES_MAX + 1];
+    const struct place_opener opener = {add_place, http_unlisten, out, true};
     *out = (struct http_places){0};
-    if (!address_ok(address, true)) {
-        (void)snprintf(error, error_bytes, "%s isn't HOST:PORT", address);
-        return false;
-    }
-    const char *colon = strrchr(address, ':');
-    int port = (int)strtol(colon + 1, NULL, 10);
-    (void)snprintf(host, sizeof host, "%.*s", (int)(colon - address), address);
-    int unknown = names_to_listen(host, &to, &all);
-    if (unknown != 0) {
-        (void)snprintf(error, error_bytes, "%s isn't HOST:PORT of this machine",
-                       address);
-        return false;
-    }
-    for (int i = 0; i < LISTEN_TRIES; i++) {
-        if (listen_all(&to, all, port, out)) {
-            return true;
-        }
-        int why = errno;
-        http_unlisten(out);
-        errno = why;
-        /* A port chosen by the system is free at one address, but may be used
-         * at the next. */
-        if (port != 0 || why != EADDRINUSE) {
-            break;
-        }
-    }
-    (void)snprintf(error, error_bytes, "can't listen on %s: %s", address,
-                   strerror(errno));
-    return false;
+    return places_open(address, &opener, error, error_bytes);
 }
 
 /* --- clients -------------------------------------------------------------- */

@@ -14,11 +14,11 @@ struct http_places {
     uint16_t port; /* the same for all */
 };
 
-/* Listens at HOST:PORT or :PORT. On failure returns false and the reason, and
- * leaves no socket open. */
+/* As places_open(). */
 MUST_USE bool http_listen(const char *address, struct http_places *out,
                           char *error, size_t error_bytes);
-void http_unlisten(struct http_places *p);
+/* Takes a struct http_places. */
+void http_unlisten(void *places);
 
 /* Lets the kernel hold as much output for an accepted socket as for others. */
 void http_allow_bursts(int fd);

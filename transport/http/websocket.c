@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistr.h>
 #include <wslay/wslay.h>
 
 #include "proto/codec.h"
@@ -152,15 +153,7 @@ static void leave_reader(struct http_conn *c)
 
 static bool is_utf8(struct bytes text)
 {
-    for (size_t at = 0, n = 1; at < text.n; at += n) {
-        uint32_t point = 0;
-        const struct bytes rest = {text.data + at, text.n - at};
-        n = text.data[at] < 0x80 ? 1 : utf8_next(rest, &point);
-        if (n == 0) {
-            return false;
-        }
-    }
-    return true;
+    return u8_check(text.data, text.n) == NULL;
 }
 
 /* Returns what is wrong with a frame that begins, or NULL. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/codec.h"
+#include "proto/text/digits.h"
 #include "transport/http/deflate.h"
 #include "transport/http/http_answer.h"
 #include "transport/http/httpd_inner.h"
@@ -19,18 +20,13 @@ bool websocket_is_asked(const struct http_request *r)
 
 static bool is_window_bits(struct bytes value)
 {
-    static const char all[] = "8,9,10,11,12,13,14,15";
+    uint64_t bits = 0;
     if (value.n >= 2 && value.data[0] == '"' &&
         value.data[value.n - 1] == '"') {
         value = (struct bytes){value.data + 1, value.n - 2};
     }
-    for (struct bytes rest = codec_text(all); rest.n > 0;) {
-        const struct bytes bits = http_take_item(&rest, ',');
-        if (bits.n == value.n && memcmp(bits.data, value.data, bits.n) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return decimal_read_bytes(value, 15, &bits) && bits >= 8 &&
+           value.data[0] != '0';
 }
 
 /* One window serves all connections, so server_max_window_bits is declined. */

@@ -11,9 +11,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "proto/text/address.h"
-#include "transport/stream/names.h"
 #include "transport/stream/net.h"
+#include "transport/stream/places.h"
 
 /* Pause after an error: without descriptors, accepting would loop. */
 #define ACCEPT_REST_MS 100
@@ -21,7 +20,6 @@
 #define VANISHED_MS 60000
 /* In the kernel, for one connection. Data in flight doesn't count. */
 #define UNSENT_BYTES_MAX (256 << 10)
-#define BIND_TRIES       16
 
 /* Called on NNG's thread. */
 static void on_accept(void *arg)
@@ -169,8 +167,7 @@ static int bind_port(struct net_listener *l, nng_stream_listener *nng)
     return rv;
 }
 
-static int add_place(struct net_listener *l, const struct net_listen_options *o,
-                     const char *url)
+static int add_place(struct net_listener *l, bool ipc, const char *url)
 {
     nng_stream_listener *nng = NULL;
     ASSERT(l->places_n < NAMES_MAX);
@@ -178,7 +175,7 @@ static int add_place(struct net_listener *l, const struct net_listen_options *o,
     if (rv != 0) {
         return rv;
     }
-    rv = o->ipc ? bind_path(nng) : bind_port(l, nng);
+    rv = ipc ? bind_path(nng) : bind_port(l, nng);
     if (rv != 0) {
         nng_stream_listener_free(nng);
         return rv;
@@ -187,8 +184,9 @@ static int add_place(struct net_listener *l, const struct net_listen_options *o,
     return 0;
 }
 
-static void free_places(struct net_listener *l)
+static void free_places(void *listener)
 {
+    struct net_listener *l = listener;
     for (size_t i = 0; i < l->places_n; i++) {
         nng_stream_listener_close(l->places[i]);
         nng_stream_listener_free(l->places[i]);
@@ -210,55 +208,27 @@ static bool takes_both_families(void)
     return only == 0;
 }
 
-/* Listens at all addresses. Skips those that this machine doesn't have, if
- * another one works. */
-static int bind_all(struct net_listener *l, const struct net_listen_options *o,
-                    const char *port)
+static enum place_result add_port(void *listener, const char *host,
+                                  uint16_t *port, const char **out_why)
 {
-    struct names to;
-    bool all = false;
-    char host[HOST_BYTES_MAX + 1];
-    (void)snprintf(host, sizeof host, "%.*s", (int)(port - 1 - o->address),
-                   o->address);
-    int missing = names_to_listen(host, &to, &all);
-    if (missing != 0) {
-        return missing;
-    }
-    for (size_t i = 0; i < to.n; i++) {
-        char url[NAMES_HOST_BYTES + 32];
-        char given[8];
-        (void)snprintf(given, sizeof given, "%u", l->port);
-        (void)snprintf(url, sizeof url, "tcp://%s:%s", to.hosts[i],
-                       l->places_n > 0 ? given : port);
-        int rv = add_place(l, o, url);
-        if (net_is_nowhere(rv)) {
-            missing = rv;
-        } else if (rv != 0) {
-            return rv;
-        } else if (all && takes_both_families()) {
-            break;
-        }
-    }
-    return l->places_n > 0 ? 0 : missing;
+    struct net_listener *l = listener;
+    char url[NAMES_HOST_BYTES + 32];
+    (void)snprintf(url, sizeof url, "tcp://%s:%u", host, *port);
+    const int rv = add_place(l, false, url);
+    *port = rv == 0 ? l->port : *port;
+    *out_why = net_error(rv);
+    return rv == 0                ? PLACE_OPEN
+           : net_is_nowhere(rv)   ? PLACE_MISSING
+           : rv == NNG_EADDRINUSE ? PLACE_IN_USE
+                                  : PLACE_FAILED;
 }
 
-/* A port chosen by the system is free at one address, but may be used at the
- * next. */
-static int bind_tcp(struct net_listener *l, const struct net_listen_options *o)
+static bool bind_tcp(struct net_listener *l, const char *address, char *error,
+                     size_t error_bytes)
 {
-    const char *port = strrchr(o->address, ':') + 1;
-    int rv = 0;
-    for (int i = 0; i < BIND_TRIES; i++) {
-        rv = bind_all(l, o, port);
-        if (rv == 0) {
-            return 0;
-        }
-        free_places(l);
-        if (rv != NNG_EADDRINUSE || strtoul(port, NULL, 10) != 0) {
-            break;
-        }
-    }
-    return rv;
+    const struct place_opener opener = {add_port, free_places, l,
+                                        takes_both_families()};
+    return places_open(address, &opener, error, error_bytes);
 }
 
 /* Creates accepts for each address. */
@@ -290,12 +260,9 @@ bool net_listen(struct net_listener *l, struct inbox *inbox,
             return false;
         }
         (void)snprintf(url, sizeof url, "ipc://%s", o->address);
-        rv = add_place(l, o, url);
-    } else if (!address_ok(o->address, true)) {
-        (void)snprintf(error, error_bytes, "%s isn't HOST:PORT", o->address);
+        rv = add_place(l, true, url);
+    } else if (!bind_tcp(l, o->address, error, error_bytes)) {
         return false;
-    } else {
-        rv = bind_tcp(l, o);
     }
     if (rv == 0) {
         rv = make_accepts(l);
