@@ -25,19 +25,21 @@ WARNINGS = '''-Wall -Wextra -Wconversion -Wshadow -Wstrict-prototypes
     -Wmissing-prototypes -Wvla -Wformat-security $WERROR'''
 
 SANITIZE = '-fsanitize=address,undefined'
+# Sanitizers' reports need only lines, and -g1 compiles a third faster than -g.
+# For a debugger, set CFLAGS=-g.
+TESTED = '-O1 -g1 -fno-omit-frame-pointer '
 
 VARIANTS = {
     # For tests. A sanitizer's finding ends the process.
     'debug': {
-        'cc': '-O1 -g -fno-omit-frame-pointer -fno-sanitize-recover=all '
-              + SANITIZE,
+        'cc': TESTED + '-fno-sanitize-recover=all ' + SANITIZE,
         'link': SANITIZE},
     'release': {
         'cc': '-O3 -g -D_FORTIFY_SOURCE=2 -fPIE -fstack-protector-strong '
               '-fstack-clash-protection -fcf-protection',
         'link': '-pie -Wl,-z,relro,-z,now,-z,noexecstack'},
     'tsan': {
-        'cc': '-O1 -g -fno-omit-frame-pointer -fsanitize=thread',
+        'cc': TESTED + '-fsanitize=thread',
         'link': '-fsanitize=thread'},
     # libFuzzer needs clang. Only ./dev fuzz builds this variant.
     'fuzz': {
