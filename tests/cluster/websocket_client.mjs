@@ -12,15 +12,22 @@ async function visit(plan) {
     ca: plan.authority ? readFileSync(plan.authority) : undefined,
   });
   const messages = on(page, "message");
+  const next = async () => JSON.parse((await messages.next()).value[0]);
   async function waitFor(field) {
     for (;;) {
-      const got = JSON.parse((await messages.next()).value[0]);
+      const got = await next();
       if (field in got) return got[field];
     }
   }
   await once(page, "open");
   page.send(plan.hello);
-  await waitFor("grant");
+  // A message reaches a tab once the relay has its session, and sees it in the
+  // group. Either can come first.
+  for (let opened, seen; !(opened && seen); ) {
+    const got = await next();
+    opened ||= got.state?.tab == 2;
+    seen ||= got.view?.devices?.some((device) => device.tabs == 2);
+  }
   page.send(plan.send.slice(0, 999), { fin: false });
   page.send(plan.send.slice(999));
   const { data } = await waitFor("delivery");

@@ -15,6 +15,17 @@ async def wait_for(page: Any, field: str) -> Any:
     return got[field]
 
 
+async def wait_for_both_tabs(page: Any) -> None:
+    """A message reaches a tab once the relay has its session, and sees it in
+    the group. Either can come first."""
+    opened = seen = False
+    while not (opened and seen):
+        got = json.loads(await page.recv())
+        opened |= got.get('state', {}).get('tab') == 2
+        seen |= any(device.get('tabs') == 2
+                    for device in got.get('view', {}).get('devices', []))
+
+
 async def visit(plan: dict[str, Any]) -> dict[str, Any]:
     options: dict[str, Any] = {
         'subprotocols': ['other', 'baton.v1.json'],
@@ -23,7 +34,7 @@ async def visit(plan: dict[str, Any]) -> dict[str, Any]:
         options['ssl'] = ssl.create_default_context(cafile=plan['authority'])
     async with websockets.connect(plan['url'], **options) as page:
         await page.send(plan['hello'])
-        await wait_for(page, 'grant')
+        await wait_for_both_tabs(page)
         await page.send([plan['send'][:999], plan['send'][999:]])
         delivery = await wait_for(page, 'delivery')
         await (await page.ping(b'there?'))
