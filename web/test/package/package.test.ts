@@ -125,8 +125,10 @@ test("a server can import or require each part, and render the hooks", async () 
   }
 });
 
-/* Jest's jsdom lacks these globals. */
-const JSDOM = `for (const name of "TextEncoder TextDecoder MessageChannel BroadcastChannel structuredClone fetch".split(" ")) {
+/* Jest's jsdom lacks these globals. Node's own modules still have them, and
+ * node:http needs some to load. */
+const JSDOM = `await import("node:http");
+for (const name of "TextEncoder TextDecoder MessageChannel BroadcastChannel structuredClone fetch".split(" ")) {
   delete globalThis[name];
 }
 for (const name of ["", "/react", "/panel"]) {
