@@ -472,6 +472,8 @@ def all_tests():
                             [sys.executable, path], 300,
                             SIM_TARGETS.get(os.path.basename(path), ['bin']))
                  for path in sorted(glob.glob('tests/sim/*_test.py'))]
+    wide += [test for test in beside if test.title in tiers.PATIENT]
+    beside = [test for test in beside if test.title not in tiers.PATIENT]
     # lines_test() can read Node's TAP lines.
     real = [lines_test('web', 'client', ['bash', 'dev', 'web', '--test'],
                        600, [])]

@@ -19,14 +19,20 @@ QUICK = '''
     cluster/slots_test cluster/snapshot_test cluster/state_test
 '''.split()
 
-# These take ten seconds or more, or start Redis.
-EXCEPT = '''
-    unit/backplane_test unit/redis_test unit/client_right_test
+# These compute for ten seconds or more, and have no deadline. So they run on
+# the cores that the tests with real servers leave idle.
+PATIENT = '''
     unit/election_random_test unit/raft_random_test unit/ranking_test
     unit/registry_random_test unit/rows_test unit/views_random_test
-    unit/hub_random_test unit/node_load_test unit/turn_bounds_test
-    unit/sim_linear_test unit/store_bundle_test unit/store_crash_test
-    unit/store_fault_test unit/store_images_test unit/store_layers_test
+    unit/hub_random_test unit/turn_bounds_test unit/sim_linear_test
+    unit/store_bundle_test unit/store_crash_test unit/store_fault_test
+    unit/store_images_test check/cost
+'''.split()
+
+# The others take ten seconds or more, too, or start Redis.
+EXCEPT = PATIENT + '''
+    unit/backplane_test unit/redis_test unit/client_right_test
+    unit/node_load_test unit/store_layers_test
 '''.split()
 
 

@@ -4,6 +4,7 @@
 // --quick leaves out the tests of SLOW.
 import { spawnSync } from "node:child_process";
 import { readdirSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -57,6 +58,8 @@ const run = spawnSync(
   process.execPath,
   [
     "--test",
+    // Node.js would leave one core idle. The quick tier has other work for it.
+    ...(quick ? [] : [`--test-concurrency=${availableParallelism()}`]),
     "--test-reporter=tap",
     "--enable-source-maps",
     ...tests.map((test) => join(out, `${test}.test.mjs`)),
