@@ -413,7 +413,11 @@ def all_tests():
     """Returns three groups: tests that run in parallel; tests without
     deadlines, which use all cores at the lowest priority; and real servers,
     whose deadlines need the machine after the first group."""
-    beside = [unit('debug', name, 300) for name in catalog.unit()]
+    # The longest starts first, so that it doesn't run alone at the end.
+    beside = [
+        lines_test('check', 'cost', [sys.executable, 'tests/cost_test.py'],
+                   300, ['build/release/tests/bench/turn_bench'])]
+    beside += [unit('debug', name, 300) for name in catalog.unit()]
     beside += [unit('tsan', name, 300) for name in catalog.tsan()]
     beside += [script(name) for name in catalog.script()]
     beside += [fuzz(name) for name in catalog.fuzz()]
@@ -425,8 +429,6 @@ def all_tests():
                    900, []),
         lines_test('check', 'warned', [sys.executable, 'tests/warned_test.py'],
                    300, []),
-        lines_test('check', 'cost', [sys.executable, 'tests/cost_test.py'],
-                   300, ['build/release/tests/bench/turn_bench']),
         check('pure', checks.pure, ['build/release/pure']),
         check('directions', directions.check, ['bin']),
         check('format', checks.clang_format),
@@ -447,6 +449,8 @@ def all_tests():
             beside.append(Test('install', name, example(name), ['stage']))
     wide = [check('clang-tidy', lambda: checks.clang_tidy(WORKERS),
                   ['compile_commands.json', 'build/debug/proto'])]
+    wide += [test for test in beside if test.title in tiers.PATIENT]
+    beside = [test for test in beside if test.title not in tiers.PATIENT]
     if os.path.exists(os.path.join(ROOT, 'sim/baton_sim_main.c')):
         # The second program has sanitizers. The others use the real store,
         # which is slower.
@@ -472,8 +476,6 @@ def all_tests():
                             [sys.executable, path], 300,
                             SIM_TARGETS.get(os.path.basename(path), ['bin']))
                  for path in sorted(glob.glob('tests/sim/*_test.py'))]
-    wide += [test for test in beside if test.title in tiers.PATIENT]
-    beside = [test for test in beside if test.title not in tiers.PATIENT]
     # lines_test() can read Node's TAP lines.
     real = [lines_test('web', 'client', ['bash', 'dev', 'web', '--test'],
                        600, [])]

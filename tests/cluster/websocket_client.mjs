@@ -23,7 +23,7 @@ async function visit(plan) {
   page.send(plan.hello);
   // A message reaches a tab once the relay has its session, and sees it in the
   // group. Either can come first.
-  for (let opened, seen; !(opened && seen); ) {
+  for (let opened, seen; !(opened && seen);) {
     const got = await next();
     opened ||= got.state?.tab == 2;
     seen ||= got.view?.devices?.some((device) => device.tabs == 2);
