@@ -16,11 +16,16 @@ def policy(relay, namespace='acme', **fields):
 
 
 def on(cluster, node, relay, sequence, op, fields):
-    """Sends a command to one node and returns the plain Reply."""
+    """Sends a command to one node and returns the plain Reply. A restarted
+    leader is BUSY until it has applied its log."""
     stream = wire.Stream(node.client)
-    try:
+
+    def answer():
         message = stream.call(command={
             'lease': relay.lease, 'sequence': sequence, op: fields})
+        return None if message.status == 'BUSY' else [message]
+    try:
+        message, = until('the leader is ready', answer)
         equal('status', message.status, 'OK')
         return message.reply.plain()
     finally:

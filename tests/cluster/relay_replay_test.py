@@ -35,10 +35,12 @@ def pass_on(lab, cluster, devices):
 
 
 def gather(relay, names):
-    devices = {name: relay.device(device=name) for name in names}
-    for device in devices.values():
-        device.wait('a session', lambda got: got.state is not None
-                    and got.state.session)
+    """Opens one after the other, so that the first one leads."""
+    devices = {}
+    for name in names:
+        devices[name] = relay.device(device=name)
+        devices[name].wait('a session', lambda got: got.state is not None
+                           and got.state.session)
     return devices
 
 
