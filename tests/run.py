@@ -150,6 +150,22 @@ def pass_priority_on(pid):
             pass  # no autogroup, or the process has ended
 
 
+# In the thread of the lowest priority, `others_ended` is an event.
+THREAD = threading.local()
+
+
+def output_of(process: subprocess.Popen, seconds: float) -> bytes:
+    """A test of the lowest priority may get no core while the others run. So
+    its time limit counts from their end."""
+    others_ended = getattr(THREAD, 'others_ended', None)
+    while others_ended and not others_ended.is_set():
+        try:
+            return process.communicate(timeout=1)[0]
+        except subprocess.TimeoutExpired:
+            pass
+    return process.communicate(timeout=seconds)[0]
+
+
 def command(arguments, seconds, extra_env=None):
     """Runs a command in a new session with a private TMPDIR. Returns (exit
     code, output); the code is None after a timeout."""
@@ -163,7 +179,7 @@ def command(arguments, seconds, extra_env=None):
     RUNNING.add(process.pid)
     pass_priority_on(process.pid)
     try:
-        output, _ = process.communicate(timeout=seconds)
+        output = output_of(process, seconds)
         code = process.returncode
     except subprocess.TimeoutExpired:
         kill_group(process.pid)
@@ -447,9 +463,10 @@ def all_tests():
             [sys.executable, 'tests/deploy/packages_test.py'], 600, ['deb']))
         for name in catalog.examples():
             beside.append(Test('install', name, example(name), ['stage']))
-    wide = [check('clang-tidy', lambda: checks.clang_tidy(WORKERS),
-                  ['compile_commands.json', 'build/debug/proto'])]
-    wide += [test for test in beside if test.title in tiers.PATIENT]
+    # These use one core, so they go first, while the others use the rest.
+    wide = [test for test in beside if test.title in tiers.PATIENT]
+    wide.append(check('clang-tidy', lambda: checks.clang_tidy(WORKERS),
+                      ['compile_commands.json', 'build/debug/proto']))
     beside = [test for test in beside if test.title not in tiers.PATIENT]
     if os.path.exists(os.path.join(ROOT, 'sim/baton_sim_main.c')):
         # The second program has sanitizers. The others use the real store,
@@ -595,19 +612,24 @@ def run_all(parts, options):
     """Tests without deadlines get the lowest priority, so that they only
     use idle cores."""
     beside, wide, real = parts
+    others_ended = threading.Event()
+
+    def give_way() -> None:
+        # Linux priorities belong to threads, and child processes inherit them.
+        os.nice(19)
+        THREAD.others_ended = others_ended
     pools = [concurrent.futures.ThreadPoolExecutor(WORKERS),
-             # Linux priorities belong to threads, and child processes inherit
-             # them.
-             concurrent.futures.ThreadPoolExecutor(
-                 1, initializer=os.nice, initargs=(19,))]
+             concurrent.futures.ThreadPoolExecutor(1, initializer=give_way)]
     try:
         running = [pools[1].submit(run_one, test, options) for test in wide]
         first = [pools[0].submit(run_one, test, options) for test in beside]
         concurrent.futures.wait(first)
         running += first
         if options.full:
+            others_ended.set()
             concurrent.futures.wait(running)  # load would distort figures
         results = run_real(real, options)
+        others_ended.set()
         return results + [done.result() for done in running]
     except KeyboardInterrupt:
         for pool in pools:

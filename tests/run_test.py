@@ -5,6 +5,7 @@ import io
 import os
 import sys
 import tempfile
+import threading
 
 import checks
 import directions
@@ -157,6 +158,15 @@ def quick_tier_names_tests(_):
     must(not tiers.is_quick('cluster/new_test'), 'a new test of processes')
 
 
+def a_starved_test_keeps_its_time(_):
+    run.THREAD.others_ended = threading.Event()
+    ended = run.command(['sh', '-c', 'sleep 1.1; echo done'], 0.01)
+    must(ended == (0, 'done\n'), ended)
+    run.THREAD.others_ended.set()
+    ended = run.command(['sleep', '60'], 0.01)
+    must(ended == (None, ''), ended)
+
+
 def calls_point_down(_):
     rows = directions.rows_of(
         '/* A file calls only files in the rows below its own:\n *\n'
@@ -180,4 +190,5 @@ if __name__ == '__main__':
         sys.exit(run_with(None, failed_subtests_alone, other_lines_stay,
                           reason_of_each, end_fits_a_screen,
                           whole_output_is_kept, comments_need_no_clang_tidy,
-                          quick_tier_names_tests, calls_point_down))
+                          quick_tier_names_tests, a_starved_test_keeps_its_time,
+                          calls_point_down))
