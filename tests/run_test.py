@@ -8,6 +8,7 @@ import tempfile
 import threading
 
 import checks
+import commands
 import directions
 import run
 import summary
@@ -159,11 +160,11 @@ def quick_tier_names_tests(_):
 
 
 def a_starved_test_keeps_its_time(_):
-    run.THREAD.others_ended = threading.Event()
-    ended = run.command(['sh', '-c', 'sleep 1.1; echo done'], 0.01)
+    commands.THREAD.others_ended = threading.Event()
+    ended = commands.command(['sh', '-c', 'sleep 1.1; echo done'], 0.01)
     must(ended == (0, 'done\n'), ended)
-    run.THREAD.others_ended.set()
-    ended = run.command(['sleep', '60'], 0.01)
+    commands.THREAD.others_ended.set()
+    ended = commands.command(['sleep', '60'], 0.01)
     must(ended == (None, ''), ended)
 
 
