@@ -19,6 +19,9 @@
  *    backend_forgotten.c                   drops calls about forgotten users
  *    backend_job.c  webhook.c              calls the cluster and the app, reads
  *    + request.c  request_body.c           requests, and writes answers
+ *    fields/fields_shared.c                check the fields of one kind of
+ *    + fields/fields_sessions.c            route each
+ *    fields/fields.c                       splits a body into its fields
  *
  * Only the callbacks that a caller passes along lead upwards: a call's
  * completion (struct waiter, struct order_steps) and webhook_each(). */

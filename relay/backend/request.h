@@ -22,8 +22,10 @@ enum request_path {
     PATH_STATE,
     PATH_SESSIONS,
     PATH_REVOKE,
+    PATH_END,
 };
 
+/* A route's operations are neighbours. */
 enum request_op {
     OP_SEND,
     OP_GET,
@@ -36,6 +38,7 @@ enum request_op {
     OP_CLOSE,
     OP_REVOKE,
 };
+#define OP_END (OP_REVOKE + 1)
 
 /* Names have their canonical form. Missing fields are empty or 0. */
 struct api_request {

@@ -67,7 +67,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         check_body((struct bytes){data, size});
     }
     for (enum request_path path = PATH_SEND;
-         path <= PATH_REVOKE && size <= REQUEST_BYTES_MAX; path++) {
+         path < PATH_END && size <= REQUEST_BYTES_MAX; path++) {
         struct api_request r;
         char error[REQUEST_ERROR_BYTES] = "";
         if (request_read(path, (struct bytes){data, size}, &r, error)) {

@@ -1,0 +1,153 @@
+/* The fields of /v1/send and /v1/state. */
+#include <stdlib.h>
+#include <string.h>
+
+#include <xxhash.h>
+
+#include "relay/backend/fields/fields.h"
+#include "relay/json_scan.h"
+#include "relay/token/token_base64.h"
+
+#define ID_BYTES_MAX 128
+
+/* Other text than a number in its shortest form is hashed, so that an app can
+ * use its own ids. */
+static bool read_id(const struct request_reading *g, uint64_t *out)
+{
+    char digits[JSON_DIGITS_BYTES];
+    const struct bytes text = json_scan_id(g->values[F_ID], digits);
+    const bool padded = text.n > 0 && text.data[0] == '0';
+    if (!field_given(g, F_ID) ||
+        (!padded && value_is_number(g->values[F_ID], out) && *out != 0)) {
+        return true;
+    }
+    if (text.n == 0 || text.n > ID_BYTES_MAX) {
+        return fields_wrong(
+            g, "id: expected a string or whole number of 1 to %d bytes",
+            ID_BYTES_MAX);
+    }
+    *out = max_u64(XXH3_64bits(text.data, text.n), 1);
+    return true;
+}
+
+static bool read_order(const struct request_reading *g, struct api_request *r)
+{
+    char digits[JSON_DIGITS_BYTES];
+    const struct bytes name = json_scan_id(g->values[F_WRITER], digits);
+    if (field_given(g, F_WRITER) != field_given(g, F_SEQUENCE)) {
+        return fields_wrong(g, "writer and sequence need each other");
+    }
+    if (!field_given(g, F_WRITER)) {
+        return true;
+    }
+    if (name.n == 0 || name.n > ID_BYTES_MAX) {
+        return fields_wrong(
+            g, "writer: expected a string or whole number of 1 to %d bytes",
+            ID_BYTES_MAX);
+    }
+    r->writer = max_u64(XXH3_64bits(name.data, name.n), 1);
+    return (value_is_number(g->values[F_SEQUENCE], &r->sequence) &&
+            r->sequence > 0 && r->sequence <= INT64_MAX) ||
+           fields_wrong(g,
+                        "sequence: expected a whole number from 1 to 2^63 - 1");
+}
+
+/* Takes both alphabets of RFC 4648, with or without padding. */
+static bool decode(struct bytes text, struct api_request *r)
+{
+    for (int i = 0; i < 2 && text.n > 0 && text.data[text.n - 1] == '='; i++) {
+        text.n--;
+    }
+    uint8_t *url = malloc(text.n + 1);
+    r->decoded = malloc(TOKEN_BYTES_OF(text.n));
+    ASSERT(url != NULL && r->decoded != NULL);
+    for (size_t i = 0; i < text.n; i++) {
+        const uint8_t c = text.data[i];
+        url[i] = c == '+' ? '-' : c == '/' ? '_' : c;
+    }
+    r->data.data = r->decoded;
+    const bool good =
+        token_base64_decode((struct bytes){url, text.n}, r->decoded,
+                            TOKEN_BYTES_OF(text.n), &r->data.n);
+    free(url);
+    return good;
+}
+
+static bool read_data(const struct request_reading *g, struct api_request *r)
+{
+    const enum field plain = r->op == OP_SEND ? F_DATA : F_VALUE;
+    const enum field coded = r->op == OP_SEND ? F_DATA_BASE64 : F_VALUE_BASE64;
+    if (r->op != OP_SEND && r->op != OP_SET) {
+        return true;
+    }
+    /* null is the data itself, unless the other field has some. */
+    if (field_given(g, coded) ? field_given(g, plain)
+                              : g->texts[plain].data == NULL) {
+        return fields_wrong(g, "%s needs either %s or %s",
+                            fields_op_word(r->op), field_word(plain),
+                            field_word(coded));
+    }
+    if (!field_given(g, coded)) {
+        r->data = g->texts[plain];
+        return true;
+    }
+    const struct bytes text = value_string(g->values[coded]);
+    return (text.data != NULL && decode(text, r)) ||
+           fields_wrong(g, "%s: expected a string in base64",
+                        field_word(coded));
+}
+
+static bool read_message(const struct request_reading *g, struct api_request *r)
+{
+    const json_t *urgency = g->values[F_URGENCY];
+    if (value_is_word(urgency, "urgent")) {
+        r->urgency = PB__URGENCY__URGENCY_URGENT;
+    } else if (value_is_word(urgency, "bulk")) {
+        r->urgency = PB__URGENCY__URGENCY_BULK;
+    } else if (field_given(g, F_URGENCY) && !value_is_word(urgency, "normal")) {
+        return fields_wrong(g, "urgency: expected urgent, normal or bulk");
+    }
+    return field_name(g, F_TAB, r->tab) &&
+           field_text(g, F_KIND, r->kind, sizeof r->kind);
+}
+
+static bool read_state(const struct request_reading *g, struct api_request *r)
+{
+    r->conditional = field_given(g, F_IF_REVISION);
+    r->leader_only = json_is_true(g->values[F_LEADER_ONLY]);
+    if (!field_text(g, r->op == OP_LIST ? F_PREFIX : F_KEY, r->key,
+                    sizeof r->key) ||
+        !field_number(g, F_IF_REVISION, &r->if_revision) ||
+        !field_number(g, F_EPOCH, &r->epoch)) {
+        return false;
+    }
+    if (field_given(g, F_KEY) &&
+        (r->key[0] == 0 ||
+         strncmp(r->key, HUB_OWN_KEYS, strlen(HUB_OWN_KEYS)) == 0)) {
+        return fields_wrong(
+            g, "key: expected one that isn't empty and doesn't begin "
+               "with " HUB_OWN_KEYS);
+    }
+    /* The cluster would take 0 for a write without an epoch. */
+    if (field_given(g, F_EPOCH) && r->epoch == 0) {
+        return fields_wrong(g, "epoch: expected the epoch of a leader, not 0");
+    }
+    if (field_given(g, F_LEADER_ONLY) &&
+        !json_is_boolean(g->values[F_LEADER_ONLY])) {
+        return fields_wrong(g, "leader_only: expected true or false");
+    }
+    return !r->leader_only || r->epoch != 0 ||
+           fields_wrong(g, "leader_only needs epoch");
+}
+
+bool fields_of_send(const struct request_reading *g, struct api_request *r)
+{
+    return read_id(g, &r->id) && read_order(g, r) && read_data(g, r) &&
+           read_message(g, r);
+}
+
+bool fields_of_state(const struct request_reading *g, struct api_request *r)
+{
+    return read_id(g, &r->id) && read_order(g, r) && read_data(g, r) &&
+           read_state(g, r);
+}
