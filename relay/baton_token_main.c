@@ -47,7 +47,9 @@ static const struct tool_verb verbs[] = {
      "default: all\n"
      "  --origin            the only pages that may use the token\n"
      "  --backend           for your servers: the HTTP API, for all users of "
-     "the namespace\n"},
+     "the namespace.\n"
+     "                      --scope then adds some of \"baton:handoff "
+     "baton:demote baton:forget\"\n"},
     {"check",
      "--config FILE TOKEN\n"
      "       baton-token check --keys FILE|--keys-url URL|--secret-file FILE\n"

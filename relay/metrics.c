@@ -216,6 +216,8 @@ static void put_backend(struct exposition *x, const struct backend *b)
     const struct backend_counts c = backend_count(b);
     const struct metric api[] = {
         {"backend_messages_total", "Messages kept for /v1/send.", c.sent},
+        {"backend_direct_total", "Direct messages and requests of /v1/send.",
+         c.direct},
         {"backend_state_writes_total", "Writes by /v1/state.", c.writes},
         {"backend_late_total",
          "Writes and messages that were refused because they waited too long.",

@@ -7,6 +7,7 @@
 
 #include "client/system.h"
 #include "host/log/log.h"
+#include "relay/backend/ask/ask.h"
 #include "relay/backend/backend_inner.h"
 #include "relay/backend/request_body.h"
 #include "relay/relays.h"
@@ -41,6 +42,7 @@ struct backend *backend_open(const struct uplinks *uplinks, char *error,
     b->webhook = webhook;
     list_init(&b->answered);
     list_init(&b->settling);
+    list_init(&b->asks.waiting);
     list_init(&b->lookups.ready);
     list_init(&b->lookups.later);
     list_init(&b->forgotten.watches);
@@ -86,6 +88,7 @@ uint64_t backend_turn(struct backend *b, uint64_t now_ms)
         next_ms = min_u64(next_ms, forgotten_tick(b, now_ms));
         webhook_tell(b->webhook, now_ms);
     }
+    next_ms = min_u64(next_ms, wait_tick(b, now_ms));
     return min_u64(next_ms, revoke_tick(b, now_ms));
 }
 
@@ -101,6 +104,7 @@ bool backend_next_answer(struct backend *b, struct backend_answer *out)
         const struct backend_answer answer = {job->caller, job->status,
                                               job->json};
         list_remove(node);
+        wait_fini(job);
         request_fini(&job->request);
         json_decref(job->found);
         free(job);
@@ -118,7 +122,28 @@ static void run(struct backend_job *job)
 {
     switch (job->request.op) {
     case OP_SEND:
-        shared_send(job);
+        (job->request.role != PB__TARGET__TARGET_NONE ||
+                 job->request.wait_ms != 0
+             ? ask_page
+             : shared_send)(job);
+        break;
+    case OP_LEADER:
+        ask_leader(job);
+        break;
+    case OP_VERIFY:
+        ask_verify(job);
+        break;
+    case OP_PRESENCE:
+        ask_presence(job);
+        break;
+    case OP_HANDOFF:
+        ask_handoff(job);
+        break;
+    case OP_DEMOTE:
+        ask_demote(job);
+        break;
+    case OP_FORGET:
+        ask_forget(job);
         break;
     case OP_GET:
     case OP_LIST:
@@ -142,11 +167,23 @@ static void run(struct backend_job *job)
     }
 }
 
+static void refuse_route(struct backend_job *job, uint32_t lacking)
+{
+    char why[128];
+    const char *word = token_scope_name((enum token_scope)lacking);
+    (void)snprintf(why, sizeof why,
+                   "this route needs %s in baton_scope: baton-token sign "
+                   "--backend --scope %s",
+                   word, word);
+    job_fail(job, BATON_NOT_ALLOWED, why);
+}
+
 struct backend_job *backend_start(struct backend *b,
                                   const struct backend_question *q)
 {
     char error[REQUEST_ERROR_BYTES];
     struct request_body body;
+    const uint32_t lacking = request_permission(q->path) & ~q->grant->scopes;
     const uint32_t refused =
         request_body_read(q->body, q->encoding, &body, error);
     struct backend_job *job = calloc(1, sizeof *job + body.text.n);
@@ -164,6 +201,8 @@ struct backend_job *backend_start(struct backend *b,
     if (strcmp(job->namespace_name, CLAIMS_NAMESPACE) == 0 ||
         strcmp(job->namespace_name, RELAYS_NAMESPACE) == 0) {
         job_fail(job, BATON_NOT_ALLOWED, "this namespace is the relays' own");
+    } else if (lacking != 0) {
+        refuse_route(job, lacking);
     } else if (refused != 0) {
         job_finish(
             job, refused,
@@ -181,6 +220,11 @@ struct backend_job *backend_start(struct backend *b,
         run(job);
     }
     return job;
+}
+
+bool backend_job_waits(const struct backend_job *job)
+{
+    return job->ask.admitted;
 }
 
 void backend_abandon(struct backend_job *job)

@@ -7,13 +7,18 @@
  *   hubs --hub_next_posted()------> +---------+ ---> webhook.h
  *
  * The clients are its own, and open at their first use. So the hubs see its
- * sessions and messages like those of any other program. No function blocks.
+ * sessions and messages like those of any other program. Only presence and
+ * direct messages go through a hub (relay/hub/visits/). No function blocks.
  *
  * A file calls only files in the rows below its own:
  *
  *    backend.c                             takes requests and events; the turn
  *    backend_shared.c  backend_sessions.c  the routes: messages and state,
  *    + backend_revoke.c                    sessions, revocations
+ *    + ask/ask_leader.c  ask/ask_verify.c  who leads and is present,
+ *    + ask/ask_presence.c  ask/ask_page.c  direct messages and requests,
+ *    + ask/ask_operate.c                   an operator's verbs
+ *    backend_message.c  ask/ask_wait.c     makes a message; lets a job wait
  *    backend_order.c  backend_stops.c      orders writes, confirms stops,
  *    + backend_absent.c                    finds the devices for the webhook
  *    backend_forgotten.c                   drops calls about forgotten users
@@ -21,10 +26,12 @@
  *    + request.c  request_body.c           requests, and writes answers
  *    fields/fields_shared.c                check the fields of one kind of
  *    + fields/fields_sessions.c            route each
+ *    + fields/fields_ask.c
  *    fields/fields.c                       splits a body into its fields
  *
  * Only the callbacks that a caller passes along lead upwards: a call's
- * completion (struct waiter, struct order_steps) and webhook_each(). */
+ * completion (struct waiter, struct order_steps, wait_step) and webhook_each().
+ */
 #ifndef RELAY_BACKEND_BACKEND_H
 #define RELAY_BACKEND_BACKEND_H
 
@@ -70,6 +77,9 @@ struct backend_question {
 /* Copies what it keeps. The job lasts until its answer is taken. */
 struct backend_job *backend_start(struct backend *b,
                                   const struct backend_question *q);
+/* True if a job that has just started may wait for long, so that its token may
+ * lapse meanwhile. */
+bool backend_job_waits(const struct backend_job *job);
 /* The caller is gone. The job goes on, but its answer is dropped. */
 void backend_abandon(struct backend_job *job);
 
@@ -90,7 +100,8 @@ void backend_seen(struct backend *b, const struct token_grant *grant,
 struct backend_counts {
     uint64_t jobs, sessions; /* now */
     uint64_t sent, writes, reads, sessions_expired;
-    uint64_t late; /* writes and messages that waited too long */
+    uint64_t direct; /* messages and requests that the cluster doesn't keep */
+    uint64_t late;   /* writes and messages that waited too long */
     uint64_t lookups_dropped;
 };
 struct backend_counts backend_count(const struct backend *b);

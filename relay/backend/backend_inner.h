@@ -39,6 +39,9 @@ struct waiter {
     void (*done)(struct waiter *w, const struct baton_reply *reply);
 };
 
+/* See wait_for() in ask/ask.h. */
+typedef bool (*wait_step)(struct backend_job *job, uint64_t now_ms);
+
 struct backend_job {
     struct waiter waiter;
     struct list_node node; /* in `answered`, or behind a session's close */
@@ -69,6 +72,19 @@ struct backend_job {
         uint64_t until_ms;
         uint64_t settled_ms;
     } revoked;
+    struct { /* ask/ */
+        struct list_node in_waiting;
+        wait_step step;
+        uint64_t due_ms;
+        bool admitted;
+        struct hub_visit *visit; /* NULL: none */
+        void (*ready)(struct backend_job *job);
+        bool named;         /* the caller has given the message its id */
+        uint64_t epoch;     /* the current one */
+        uint64_t successor; /* of a hand-off */
+        uint64_t from;      /* the revision to read on from */
+        uint64_t until_ms;  /* when it stops reading */
+    } ask;
     uint32_t status;
     char *json;
     uint8_t body[];
@@ -80,7 +96,11 @@ struct backend {
     int epoll_fd; /* has the clients' descriptors */
     struct backend_client clients[CLUSTER_MAP_CLUSTERS_MAX];
     struct list answered;
-    struct list settling;    /* jobs of /v1/revoke whose answer waits */
+    struct list settling; /* jobs of /v1/revoke whose answer waits */
+    struct {
+        struct list waiting;
+        uint32_t admitted_n;
+    } asks;                  /* ask/ask_wait.c */
     struct webhook *webhook; /* NULL: none */
     bool stops;              /* second looks don't wait for their time */
     struct {
@@ -151,6 +171,14 @@ struct correlation_text backend_correlation(const Pb__Delivery *d);
 /* Returns the JSON text of a value, which it frees; the caller frees the text.
  */
 char *backend_dump(json_t *value);
+
+/* --- backend_message.c ---------------------------------------------------- */
+/* Gives the message of /v1/send its ids. False: it's too long, and the job has
+ * ended. */
+MUST_USE bool job_prepare_message(struct backend_job *job);
+/* The results point into the job. */
+void job_message(struct backend_job *job, Pb__KeptMessage *m,
+                 Pb__Delivery *delivery);
 
 /* --- backend_shared.c ----------------------------------------------------- */
 void shared_send(struct backend_job *job);

@@ -18,38 +18,6 @@
 
 /* --- messages ------------------------------------------------------------- */
 
-/* A repeat gets the correlation id of the message that the cluster has kept. */
-static void correlate(struct backend_job *job)
-{
-    const struct api_request *r = &job->request;
-    const XXH128_hash_t hash =
-        XXH3_128bits_withSeed(r->user, strlen(r->user), r->id);
-    XXH128_canonical_t bytes;
-    XXH128_canonicalFromHash(&bytes, hash);
-    memcpy(job->correlation_id, bytes.digest, sizeof job->correlation_id);
-}
-
-static void fill_message(struct backend_job *job, Pb__KeptMessage *m,
-                         Pb__Delivery *delivery)
-{
-    struct api_request *r = &job->request;
-    pb__delivery__init(delivery);
-    delivery->data = codec_binary(r->data);
-    delivery->id = r->id;
-    delivery->kind = r->kind;
-    delivery->urgency = r->urgency;
-    delivery->correlation_id = codec_binary(
-        (struct bytes){job->correlation_id, sizeof job->correlation_id});
-    delivery->backend = true;
-    pb__kept_message__init(m);
-    m->target = r->tab[0] != 0      ? PB__TARGET__TARGET_TAB
-                : r->device[0] != 0 ? PB__TARGET__TARGET_DEVICE
-                                    : PB__TARGET__TARGET_ALL;
-    m->to_device = r->device;
-    m->to_tab = r->tab;
-    m->delivery = delivery;
-}
-
 static void on_posted(struct backend_job *job, const struct baton_reply *reply)
 {
     Pb__KeptMessage m;
@@ -59,7 +27,7 @@ static void on_posted(struct backend_job *job, const struct baton_reply *reply)
     }
     const bool repeated = reply->detail == 1;
     job->backend->counts.sent += !repeated;
-    fill_message(job, &m, &delivery);
+    job_message(job, &m, &delivery);
     /* Also for a repeat: the first attempt's relay may have died before it
      * called the webhook. */
     if (job->backend->webhook != NULL) {
@@ -81,7 +49,7 @@ static enum baton_status ask_post(struct backend_job *job,
 {
     Pb__KeptMessage m;
     Pb__Delivery delivery;
-    fill_message(job, &m, &delivery);
+    job_message(job, &m, &delivery);
     const size_t n = codec_size(&m.base);
     uint8_t *payload = malloc(n);
     ASSERT(payload != NULL);
@@ -95,39 +63,12 @@ static enum baton_status ask_post(struct backend_job *job,
     return status;
 }
 
-/* A repeat must get the same id, since the answer and the webhook show it. */
-static uint64_t message_id_of(const struct backend_job *job)
-{
-    const struct api_request *r = &job->request;
-    uint64_t id = 0;
-    if (r->writer != 0) {
-        char sequence[24];
-        (void)snprintf(sequence, sizeof sequence, "%" PRIu64, r->sequence);
-        return order_name(r->writer, sequence);
-    }
-    memcpy(&id, job->correlation_id, sizeof id);
-    return id | 1;
-}
-
 void shared_send(struct backend_job *job)
 {
     static const struct order_steps steps = {ask_post, on_posted};
-    struct api_request *r = &job->request;
-    const uint64_t bytes_max = job->backend->config->payload_kb << 10;
-    if (r->data.n > bytes_max) {
-        char why[128];
-        (void)snprintf(why, sizeof why,
-                       "data has %zu bytes, and payload-kb allows %" PRIu64
-                       ": send where to find it",
-                       r->data.n, bytes_max);
-        job_too_long(job, why);
-        return;
+    if (job_prepare_message(job)) {
+        order_run(job, &steps);
     }
-    if (r->id == 0) {
-        r->id = message_id_of(job);
-    }
-    correlate(job);
-    order_run(job, &steps);
 }
 
 /* --- writes --------------------------------------------------------------- */
@@ -304,7 +245,8 @@ static void answer_found(struct backend_job *job,
     json_decref(texts);
 }
 
-static void ask_page(struct backend_job *job, const struct baton_reply *before);
+static void read_page(struct backend_job *job,
+                      const struct baton_reply *before);
 
 static void on_page(struct waiter *w, const struct baton_reply *reply)
 {
@@ -319,14 +261,14 @@ static void on_page(struct waiter *w, const struct baton_reply *reply)
     if (job->found_bytes > FOUND_BYTES_MAX) {
         job_too_long(job, "an answer has at most 8 MiB: ask for fewer keys");
     } else if (reply->next != 0) {
-        ask_page(job, reply);
+        read_page(job, reply);
     } else {
         answer_found(job, reply);
     }
 }
 
 /* `before`: the previous page, or NULL. */
-static void ask_page(struct backend_job *job, const struct baton_reply *before)
+static void read_page(struct backend_job *job, const struct baton_reply *before)
 {
     const struct api_request *r = &job->request;
     const struct baton_read read = {
@@ -348,7 +290,7 @@ void shared_read(struct backend_job *job)
     job->backend->counts.reads++;
     if (job->request.op != OP_GET) {
         job->found = json_object();
-        ask_page(job, NULL);
+        read_page(job, NULL);
         return;
     }
     const struct baton_read read = {.scope = job_group(job),

@@ -11,13 +11,25 @@ static const struct {
     const char *ops;             /* their words, for a refusal */
     /* Reads all fields but user, device and ttl_ms. NULL: it has no others. */
     bool (*read)(const struct request_reading *g, struct api_request *r);
+    uint32_t permission;
 } routes[PATH_END] = {
-    [PATH_SEND] = {"/v1/send", OP_SEND, OP_SEND, NULL, fields_of_send},
+    [PATH_SEND] = {"/v1/send", OP_SEND, OP_SEND, NULL, fields_of_send, 0},
     [PATH_STATE] = {"/v1/state", OP_GET, OP_DELETE,
-                    "get, list, versions, set or delete", fields_of_state},
+                    "get, list, versions, set or delete", fields_of_state, 0},
     [PATH_SESSIONS] = {"/v1/sessions", OP_OPEN, OP_CLOSE,
-                       "open, renew or close", fields_of_session},
-    [PATH_REVOKE] = {"/v1/revoke", OP_REVOKE, OP_REVOKE, NULL, NULL},
+                       "open, renew or close", fields_of_session, 0},
+    [PATH_REVOKE] = {"/v1/revoke", OP_REVOKE, OP_REVOKE, NULL, NULL, 0},
+    [PATH_LEADER] = {"/v1/leader", OP_LEADER, OP_LEADER, NULL, fields_of_leader,
+                     0},
+    [PATH_VERIFY] = {"/v1/verify", OP_VERIFY, OP_VERIFY, NULL, fields_of_verify,
+                     0},
+    [PATH_PRESENCE] = {"/v1/presence", OP_PRESENCE, OP_PRESENCE, NULL, NULL, 0},
+    [PATH_HANDOFF] = {"/v1/handoff", OP_HANDOFF, OP_HANDOFF, NULL,
+                      fields_of_move, TOKEN_SCOPE_HANDOFF},
+    [PATH_DEMOTE] = {"/v1/demote", OP_DEMOTE, OP_DEMOTE, NULL, fields_of_move,
+                     TOKEN_SCOPE_DEMOTE},
+    [PATH_FORGET] = {"/v1/forget", OP_FORGET, OP_FORGET, NULL, NULL,
+                     TOKEN_SCOPE_FORGET},
 };
 
 enum request_path request_path(const char *path)
@@ -28,6 +40,11 @@ enum request_path request_path(const char *path)
         }
     }
     return PATH_NONE;
+}
+
+uint32_t request_permission(enum request_path path)
+{
+    return routes[path].permission;
 }
 
 static bool read_op(const struct request_reading *g, enum request_path path,
@@ -67,4 +84,6 @@ void request_fini(struct api_request *r)
 {
     free(r->decoded);
     r->decoded = NULL;
+    free(r->users);
+    r->users = NULL;
 }

@@ -13,6 +13,9 @@
 /* the longest data in base64, with room for escapes and the other fields */
 #define REQUEST_BYTES_MAX   (256u << 10)
 #define REQUEST_ERROR_BYTES 320
+#define REQUEST_USERS_MAX   1000
+/* the registry's limit for texts */
+#define REQUEST_REASON_BYTES_MAX 256
 /* a session's id in decimal, a dot, and its secret in hex */
 #define REQUEST_HANDLE_BYTES (20 + 1 + 2 * BATON_SECRET_BYTES + 1)
 
@@ -22,6 +25,12 @@ enum request_path {
     PATH_STATE,
     PATH_SESSIONS,
     PATH_REVOKE,
+    PATH_LEADER,
+    PATH_VERIFY,
+    PATH_PRESENCE,
+    PATH_HANDOFF,
+    PATH_DEMOTE,
+    PATH_FORGET,
     PATH_END,
 };
 
@@ -36,6 +45,12 @@ enum request_op {
     OP_OPEN,
     OP_RENEW,
     OP_CLOSE,
+    OP_LEADER,
+    OP_VERIFY,
+    OP_PRESENCE,
+    OP_HANDOFF,
+    OP_DEMOTE,
+    OP_FORGET,
     OP_REVOKE,
 };
 #define OP_END (OP_REVOKE + 1)
@@ -51,6 +66,13 @@ struct api_request {
     struct bytes data; /* or the value; in the body, or in `decoded` */
     uint8_t *decoded;
     Pb__Urgency urgency;
+    Pb__Target role; /* a message's `to`: the leader, the backup, or none */
+    uint64_t wait_ms;
+    char (*users)[NAME_BYTES_MAX + 1]; /* NULL: missing */
+    uint32_t users_n;
+    bool stale;
+    uint64_t successor; /* a hand-off's `to` */
+    char reason[REQUEST_REASON_BYTES_MAX + 1];
     uint64_t id;
     uint64_t writer; /* a hash of its name */
     uint64_t sequence;
@@ -65,6 +87,8 @@ struct api_request {
 };
 
 enum request_path request_path(const char *path);
+/* The permission that a route needs beside TOKEN_SCOPE_BACKEND; 0: none. */
+uint32_t request_permission(enum request_path path);
 
 /* False: `error` has a sentence that names the field. In both cases, free *out
  * with request_fini(). The body must outlive it. */

@@ -91,6 +91,7 @@ struct edge *edge_open(const struct edge_options *options, char *error,
     }
     e->o = *options;
     e->slice.us = SLICE_MIN_US;
+    list_init(&e->waiting_calls);
     list_init(&e->held);
     list_init(&e->late_calls);
     arena_init(&e->arena, e->arena_memory, sizeof e->arena_memory);

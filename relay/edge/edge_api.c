@@ -29,6 +29,8 @@ struct edge_call {
     char encoding[64];      /* a longer one is unknown anyway */
     struct token_grant grant;
     struct backend_job *job;
+    struct list_node in_waiting;
+    uint64_t judged_n; /* the revocations that its token has passed */
     /* While it waits for the revocations of its token's cluster. */
     struct list_node in_late;
     uint64_t complete_ms;
@@ -42,6 +44,7 @@ static void end_call(struct edge *e, struct edge_call *call)
 {
     e->late_calls_n -= list_is_in(&call->in_late);
     list_remove(&call->in_late);
+    list_remove(&call->in_waiting);
     if (call->job != NULL) {
         backend_abandon(call->job);
     }
@@ -219,12 +222,22 @@ static void start(struct edge *e, struct edge_call *call, struct bytes body)
                                        .look = look_at,
                                        .encoding = call->encoding};
     call->job = backend_start(e->o.backend, &q);
+    if (backend_job_waits(call->job)) {
+        call->judged_n = edge_revoke_list(e, &call->grant)->read_n;
+        list_append(&e->waiting_calls, &call->in_waiting);
+    }
 }
 
 static bool may_start(const struct edge *e, const struct edge_call *call)
 {
-    return revocations_cover(edge_revoke_list(e, &call->grant),
-                             call->complete_ms);
+    const struct revocations *list = edge_revoke_list(e, &call->grant);
+    /* These only read, and have answers without a majority. So their tokens are
+     * judged as those of pages are. */
+    const bool may_be_stale =
+        call->path == PATH_LEADER || call->path == PATH_PRESENCE;
+    return revocations_cover(list, call->complete_ms) ||
+           (may_be_stale && list->in_force &&
+            !revocations_are_late(list, client_now_ms()));
 }
 
 static void take_request(struct edge *e, struct edge_call *call,
@@ -281,9 +294,27 @@ void edge_api_event(struct edge *e, const struct http_event *event)
     }
 }
 
+/* Ends the calls whose token has lapsed while they waited. */
+static void judge_waiting(struct edge *e)
+{
+    struct list_node *next = NULL;
+    for (struct list_node *node = list_first(&e->waiting_calls); node != NULL;
+         node = next) {
+        struct edge_call *call = LIST_OWNER(node, struct edge_call, in_waiting);
+        char room[TOKEN_WHY_BYTES];
+        next = list_after(&e->waiting_calls, node);
+        const char *fault =
+            edge_token_lapse(e, &call->grant, &call->judged_n, room);
+        if (fault != NULL) {
+            (void)refuse(e, call, VERDICT(401, BATON_NOT_ALLOWED, fault));
+        }
+    }
+}
+
 void edge_api_resume(struct edge *e, uint64_t now_ms)
 {
     struct list_node *next = NULL;
+    judge_waiting(e);
     for (struct list_node *node = list_first(&e->late_calls); node != NULL;
          node = next) {
         struct edge_call *call = LIST_OWNER(node, struct edge_call, in_late);

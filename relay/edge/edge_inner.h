@@ -77,6 +77,7 @@ struct edge {
     uint64_t held_bytes;
     struct list late_calls; /* POSTs that wait for the revocations */
     uint32_t late_calls_n;
+    struct list waiting_calls; /* POSTs whose job may wait for long */
     struct {
         /* by uplink: its read_n when the connections were last judged */
         uint64_t judged_n[CLUSTER_MAP_CLUSTERS_MAX];
@@ -163,6 +164,10 @@ void edge_message(struct edge *e, struct socket *s, struct bytes in,
 void edge_message_drop(struct edge *e, struct socket *s);
 
 /* --- edge_revoke.c -------------------------------------------------------- */
+/* Returns why a backend's token is no longer good, or NULL. *judged_n: the
+ * revocations that it has passed, by their read_n. */
+const char *edge_token_lapse(struct edge *e, const struct token_grant *grant,
+                             uint64_t *judged_n, char room[TOKEN_WHY_BYTES]);
 /* True if a page's token should wait for its cluster's revocations. Then
  * edge_revoke_turn() calls edge_retry() later. */
 bool edge_revoke_waits(struct edge *e, const struct token_grant *grant);

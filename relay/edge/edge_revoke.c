@@ -108,6 +108,35 @@ bool edge_revoke_admits_on(struct edge *e, struct socket *s,
     return admits(e, grant, &stamp, why);
 }
 
+static bool has_key(const struct edge *e, uint64_t key)
+{
+    for (size_t i = 0; i < e->keys->n; i++) {
+        if (e->keys->list[i].id == key) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const char *edge_token_lapse(struct edge *e, const struct token_grant *grant,
+                             uint64_t *judged_n, char room[TOKEN_WHY_BYTES])
+{
+    struct token_refusal why;
+    const uint64_t read_n = edge_revoke_list(e, grant)->read_n;
+    if ((int64_t)time(NULL) >= grant->expires_at) {
+        return "the token has expired: connect again with a new one";
+    }
+    if (!has_key(e, grant->key)) {
+        return "this relay no longer has the key that signed the token";
+    }
+    if (*judged_n != read_n && !edge_revoke_admits(e, grant, "", &why)) {
+        token_refusal_text(&why, room, TOKEN_WHY_BYTES);
+        return room;
+    }
+    *judged_n = read_n;
+    return NULL;
+}
+
 /* --- open connections ----------------------------------------------------- */
 
 struct sweep {

@@ -31,12 +31,14 @@
  *    hub_lead.c  hub_slot.c  hub_presence.c       keep the state of a tab,
  *    +  shared/hub_writer.c  shared/hub_map.c     a device or a connection
  *    +  shared/hub_copies.c  shared/hub_posted.c
+ *    +  visits/hub_visit.c
  *    hub_mail.c  hub_offer.c  hub_stop.c          single steps: deliver, ask,
  *    +  hub_owner.c  shared/hub_order.c           check, find a room,
  *    +  shared/hub_shared.c  base/hub_room.c      mark a tab as due
  *    +  base/hub_job.c  base/hub_stale.c
  *    base/hub_queue.c  base/hub_call.c            queue output, set timers
  *    +  base/hub_right.c  base/hub_step.c
+ *    +  visits/hub_visit_result.c
  *    base/hub_packet.c  base/hub_query.c          memory and look-ups
  */
 #ifndef RELAY_HUB_HUB_H

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
+#include "relay/hub/visits/hub_visit.h"
 
 /* A mail with this many sessions and the longest message fits into one message
  * of the backplane. */
@@ -75,10 +76,8 @@ static void hit(struct hub *h, const struct group_tab *m)
     h->receivers_n++;
 }
 
-void hub_post_all(struct hub *h, const struct hub_room *r,
-                  const Pb__RelayMail *mail)
+void hub_find_relays(struct hub *h, const struct hub_room *r)
 {
-    struct packet *p = hub_packet(&mail->base);
     struct group_tab m;
     uint64_t cursor = 0;
     h->receivers_n = 0;
@@ -89,8 +88,17 @@ void hub_post_all(struct hub *h, const struct hub_room *r,
         }
         if (i == h->receivers_n && m.attached && m.lease != h->lease) {
             hit(h, &m);
-            hub_post(h, m.lease, p, NULL);
         }
+    }
+}
+
+void hub_post_all(struct hub *h, const struct hub_room *r,
+                  const Pb__RelayMail *mail)
+{
+    struct packet *p = hub_packet(&mail->base);
+    hub_find_relays(h, r);
+    for (uint32_t i = 0; i < h->receivers_n; i++) {
+        hub_post(h, h->receivers[i].lease, p, NULL);
     }
     hub_packet_drop(p);
 }
@@ -162,9 +170,8 @@ static uint64_t session_for(const struct hub_room *r, const char *device)
     return leader != 0 ? leader : newest;
 }
 
-/* Fills h->receivers. */
-static void find_targets(struct hub *h, const struct hub_room *r,
-                         const Pb__KeptMessage *m)
+void hub_find_receivers(struct hub *h, const struct hub_room *r,
+                        const Pb__KeptMessage *m)
 {
     const char *device = m->to_device[0] == '\0' ? NULL : m->to_device;
     struct group_tab to;
@@ -302,9 +309,8 @@ static int by_lease(const void *a, const void *b)
     return x->lease < y->lease ? -1 : x->lease > y->lease;
 }
 
-static void post_delivery(struct hub *h, const struct hub_room *r,
-                          uint64_t lease, Pb__MailDelivery *there,
-                          struct receipt *receipt)
+void hub_post_delivery(struct hub *h, const struct hub_room *r, uint64_t lease,
+                       Pb__MailDelivery *there, struct receipt *receipt)
 {
     Pb__RelayMail mail = hub_mail_about(h, r);
     mail.mail_case = PB__RELAY_MAIL__MAIL_DELIVERY;
@@ -345,7 +351,7 @@ static void spread(struct hub *h, const struct hub_room *r, Pb__Delivery *d,
         there.delivery = d;
         there.since = receipt->asker.since;
         there.bounce = d->request != 0 && n == h->receivers_n;
-        post_delivery(h, r, lease, &there, receipt);
+        hub_post_delivery(h, r, lease, &there, receipt);
     }
 }
 
@@ -361,36 +367,45 @@ static void answer_unkept(struct hub *h, struct browser_conn *c, uint32_t re)
     (void)hub_send(h, c, HUB_CONTROL, &frame);
 }
 
+/* Returns why nobody got the message. */
+static const char *fault_of(const struct mail_outcome *o,
+                            enum baton_status *status)
+{
+    if (o->busy > 0) {
+        *status = BATON_BUSY;
+        return "the recipient doesn't read fast enough: try again later";
+    }
+    if (o->cut > 0) {
+        *status = BATON_UNAVAILABLE;
+        return "the recipient's relay can't be reached now: try again later";
+    }
+    *status = BATON_NOT_FOUND;
+    return o->apart > 0 ? "the recipient is at another relay, and this one has "
+                          "no backplane"
+           : o->deaf > 0 ? "the recipient's client is too old for requests"
+                         : "no recipient is connected";
+}
+
 static void answer(struct hub *h, const struct receipt *r)
 {
     const struct mail_outcome *o = &r->outcome;
     const uint32_t re = r->asker.re;
     const bool lost = o->busy > 0 || o->cut > 0 || o->apart > 0;
+    const bool left = o->sent > 0 || (r->to_all && !lost && o->deaf == 0);
+    enum baton_status status = BATON_OK;
+    const char *message = left ? "" : fault_of(o, &status);
+    if (r->asker.visit != 0) {
+        hub_visit_sent(h, r->asker.visit, status, message);
+        return;
+    }
     struct browser_conn *c = hub_conn_of(h, r->asker.conn);
     if (c == NULL || c->serial != r->asker.serial || re == 0) {
         return;
     }
-    const bool left = o->sent > 0 || (r->to_all && !lost && o->deaf == 0);
     if (left && r->asker.keeps) {
         answer_unkept(h, c, re);
-    } else if (left) {
-        hub_answer(h, c, re, BATON_OK, "");
-    } else if (o->busy > 0) {
-        hub_answer(h, c, re, BATON_BUSY,
-                   "the recipient doesn't read fast enough: try again later");
-    } else if (o->cut > 0) {
-        hub_answer(h, c, re, BATON_UNAVAILABLE,
-                   "the recipient's relay can't be reached now: try "
-                   "again later");
-    } else if (o->apart > 0) {
-        hub_answer(h, c, re, BATON_NOT_FOUND,
-                   "the recipient is at another relay, and this one has no "
-                   "backplane");
-    } else if (o->deaf > 0) {
-        hub_answer(h, c, re, BATON_NOT_FOUND,
-                   "the recipient's client is too old for requests");
     } else {
-        hub_answer(h, c, re, BATON_NOT_FOUND, "no recipient is connected");
+        hub_answer(h, c, re, status, message);
     }
 }
 
@@ -481,7 +496,7 @@ void hub_send_live(struct hub *h, struct hub_room *r, const Pb__KeptMessage *m,
     receipt->asker = asker;
     receipt->mails = 1; /* one for this function, until all are posted */
     receipt->to_all = m->target == PB__TARGET__TARGET_ALL;
-    find_targets(h, r, m);
+    hub_find_receivers(h, r, m);
     spread(h, r, m->delivery, receipt);
     if (receipt->mails == 1) {
         answer(h, receipt);
@@ -526,6 +541,9 @@ void hub_delivery_take(struct hub *h, const struct hub_room *r,
     const Pb__MailDelivery *m = mail->delivery;
     m->delivery->revision = 0; /* only the cluster's order has one */
     m->delivery->keep = false;
+    if (hub_visit_answered(h, r, m->delivery)) {
+        return;
+    }
     struct mail_outcome o = {0};
     /* An answer has no order: its request waits for it. */
     if (m->delivery->answers == 0 &&
@@ -552,5 +570,5 @@ void hub_delivery_take(struct hub *h, const struct hub_room *r,
     back.sessions = &m->delivery->session;
     back.n_sessions = 1;
     back.delivery = &d;
-    post_delivery(h, r, mail->from, &back, NULL);
+    hub_post_delivery(h, r, mail->from, &back, NULL);
 }

@@ -22,6 +22,7 @@ struct asker { /* a request that waits for its answer */
     uint32_t serial;
     uint32_t re;
     uint64_t since; /* of its tab, as in MailDelivery */
+    uint64_t visit; /* not 0: the sender is this visit, not a tab */
     bool keeps;     /* it has asked an older cluster to keep the message */
 };
 /* Collects the results of a message's mails; the sender is answered when all
@@ -93,6 +94,13 @@ Pb__RelayMail hub_mail_about(const struct hub *h, const struct hub_room *r);
 /* Sends a packet to one relay. `receipt` collects the result, or is NULL. */
 void hub_post(struct hub *h, uint64_t lease, struct packet *p,
               struct receipt *receipt);
+void hub_post_delivery(struct hub *h, const struct hub_room *r, uint64_t lease,
+                       Pb__MailDelivery *there, struct receipt *receipt);
+/* These fill h->receivers: with the sessions that get a message, or with one
+ * session for each other relay of the group. */
+void hub_find_receivers(struct hub *h, const struct hub_room *r,
+                        const Pb__KeptMessage *m);
+void hub_find_relays(struct hub *h, const struct hub_room *r);
 /* Sends a mail to all other relays with tabs of the group. */
 void hub_post_all(struct hub *h, const struct hub_room *r,
                   const Pb__RelayMail *mail);

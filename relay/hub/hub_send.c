@@ -6,6 +6,7 @@
 
 #include "proto/text/utf8.h"
 #include "relay/hub/hub_inner.h"
+#include "relay/hub/visits/hub_visit.h"
 
 #define HAD_MAX 64
 /* JavaScript's numbers have this many bits */
@@ -212,7 +213,9 @@ static void take(struct hub *h, struct browser_conn *c, const Pb__TabSend *send,
     } else {
         struct asker asker = hub_asker(c, re);
         asker.since = t->since;
-        hub_send_live(h, c->room, &m, asker);
+        if (!hub_visit_reply(h, c->room, &m, asker)) {
+            hub_send_live(h, c->room, &m, asker);
+        }
     }
 }
 

@@ -262,6 +262,7 @@ struct hub {
     struct receiver *receivers; /* scratch: the receivers of a message */
     uint32_t receivers_n;
     uint32_t receivers_size;
+    struct map visits;       /* by number */
     struct map reservations; /* reserved keys, by the hash of group and key */
     struct reservation *reservations_first;
     struct posted *posted_first; /* for hub_next_posted() */

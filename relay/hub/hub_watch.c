@@ -2,6 +2,7 @@
  * connections once its state is known. */
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/hub_reserve.h"
+#include "relay/hub/visits/hub_visit.h"
 
 #define WATCH_RETRY_MS 1000
 /* first Views of one step, with the messages that waited for them */
@@ -134,6 +135,9 @@ void hub_watch_event(struct hub *h, const struct baton_event *e,
         s->watch = 0;
         not_ready(h, s);
         s->retry_ms = h->now_ms + WATCH_RETRY_MS;
+        if (e->status == BATON_NOT_ALLOWED) {
+            hub_visits_refused(h, s, e->message);
+        }
         return;
     }
     if (e->type == BATON_WATCH_EVENT) {

@@ -29,6 +29,12 @@ enum token_scope {
     TOKEN_SCOPE_ALL = (1 << 6) - 1, /* all that a user may have */
     /* use the HTTP API, for all users of the namespace */
     TOKEN_SCOPE_BACKEND = 1 << 6,
+    /* Beside it, each of these allows the route with its name. */
+    TOKEN_SCOPE_HANDOFF = 1 << 7,
+    TOKEN_SCOPE_DEMOTE = 1 << 8,
+    TOKEN_SCOPE_FORGET = 1 << 9,
+    TOKEN_SCOPE_OPERATE =
+        TOKEN_SCOPE_HANDOFF | TOKEN_SCOPE_DEMOTE | TOKEN_SCOPE_FORGET,
 };
 /* No login service has this word for a role of its own. */
 #define TOKEN_BACKEND_WORD "baton:backend"

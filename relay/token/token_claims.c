@@ -245,8 +245,10 @@ static bool check_verified(const json_t *claims, const char *user_claim,
 static const char *choose(const json_t *claims, const struct token_grant *grant,
                           const char *setting, const char *own)
 {
-    return !is_given(setting) || (grant->scopes == TOKEN_SCOPE_BACKEND &&
-                                  lacks(claims, setting) && !lacks(claims, own))
+    const bool backend =
+        (grant->scopes & ~(uint32_t)TOKEN_SCOPE_OPERATE) == TOKEN_SCOPE_BACKEND;
+    return !is_given(setting) ||
+                   (backend && lacks(claims, setting) && !lacks(claims, own))
                ? own
                : setting;
 }
@@ -277,7 +279,10 @@ static bool read_names(const json_t *claims, const struct token_rules *rules,
 /* --- scope ---------------------------------------------------------------- */
 
 static const char *const scope_words[] = {
-    "session", "lead", "send", "presence", "claim", "read", TOKEN_BACKEND_WORD};
+    "session",          "lead",          "send",
+    "presence",         "claim",         "read",
+    TOKEN_BACKEND_WORD, "baton:handoff", "baton:demote",
+    "baton:forget"};
 
 uint32_t token_scope_find(const char *word, size_t n)
 {

@@ -276,9 +276,8 @@ int tool_public(const struct tool_asked *asked)
 
 static int check_permissions(const struct tool_asked *asked)
 {
-    if (asked->backend && (asked->scope != NULL || asked->names[2] != NULL)) {
-        return tool_usage(asked,
-                          "--backend takes neither --scope nor --device");
+    if (asked->backend && asked->names[2] != NULL) {
+        return tool_usage(asked, "--backend takes no --device");
     }
     const char *at = asked->origin != NULL ? asked->origin : "";
     while (*at != '\0') {
@@ -293,15 +292,20 @@ static int check_permissions(const struct tool_asked *asked)
         }
         at += one.n + (at[one.n] != '\0');
     }
+    const uint32_t known = asked->backend
+                               ? TOKEN_SCOPE_BACKEND | TOKEN_SCOPE_OPERATE
+                               : TOKEN_SCOPE_ALL;
     at = asked->scope != NULL ? asked->scope : "";
     while (*at != '\0') {
         size_t n = strcspn(at, " ");
-        if (n > 0 && (token_scope_find(at, n) & TOKEN_SCOPE_ALL) == 0) {
+        if (n > 0 && (token_scope_find(at, n) & known) == 0) {
             return tool_usage(asked,
-                              "--scope has \"%.*s\": expected some of session "
-                              "lead send presence claim read, with blanks "
-                              "between them",
-                              (int)n, at);
+                              "--scope has \"%.*s\": expected some of %s, with "
+                              "blanks between them",
+                              (int)n, at,
+                              asked->backend
+                                  ? "baton:handoff baton:demote baton:forget"
+                                  : "session lead send presence claim read");
         }
         at += n + (at[n] == ' ');
     }
@@ -408,6 +412,16 @@ static const char *setting_or(const char *setting, const char *otherwise)
     return setting[0] != '\0' ? setting : otherwise;
 }
 
+/* The caller frees the words. */
+static char *backend_words(const char *more)
+{
+    char *words = NULL;
+    const int n = asprintf(&words, TOKEN_BACKEND_WORD "%s%s",
+                           more != NULL ? " " : "", more != NULL ? more : "");
+    ASSERT(n > 0);
+    return words;
+}
+
 /* A path becomes one claim with dots in its name, which relays read first. */
 static json_t *make_claims(const struct tool_asked *asked,
                            const struct relay_config *c)
@@ -415,14 +429,15 @@ static json_t *make_claims(const struct tool_asked *asked,
     json_int_t now_s = (json_int_t)time(NULL);
     json_int_t expires_at = now_s + asked->ttl_s;
     const char *user = asked->names[1] != NULL ? asked->names[1] : "backend";
-    const char *scope = asked->backend ? TOKEN_BACKEND_WORD : asked->scope;
+    char *words = asked->backend ? backend_words(asked->scope) : NULL;
+    const char *scope = asked->backend ? words : asked->scope;
     json_t *claims = json_pack("{s:I, s:I}", "iat", now_s, "exp", expires_at);
     put(&claims, setting_or(c->user_claim, "sub"), user);
     put(&claims, setting_or(c->namespace_claim, "ns"), asked->names[0]);
     put(&claims, "dev", asked->names[2]);
     /* The oldest relays read only `scope`, and one with ignore-scope only the
      * other claim. */
-    put(&claims, "scope", asked->scope);
+    put(&claims, "scope", asked->backend ? NULL : asked->scope);
     put(&claims, "baton_scope", scope);
     if (c->scope_claim[0] != '\0') {
         put(&claims, c->scope_claim,
@@ -434,6 +449,7 @@ static json_t *make_claims(const struct tool_asked *asked,
                                 : setting_or(c->audience, NULL));
     put(&claims, "iss",
         asked->issuer != NULL ? asked->issuer : setting_or(c->issuer, NULL));
+    free(words);
     return claims;
 }
 

@@ -87,7 +87,7 @@ static void show_grant(const struct token_grant *grant)
                  tool_time(grant->expires_at, when), grant->namespace_name,
                  grant->user,
                  grant->device[0] != '\0' ? grant->device : "(any)");
-    for (uint32_t scope = 1; scope <= TOKEN_SCOPE_BACKEND; scope <<= 1) {
+    for (uint32_t scope = 1; scope <= TOKEN_SCOPE_FORGET; scope <<= 1) {
         if ((grant->scopes & scope) != 0) {
             (void)printf(" %s", token_scope_name((enum token_scope)scope));
         }

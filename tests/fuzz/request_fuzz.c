@@ -18,8 +18,16 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static void check(const struct api_request *r)
 {
     const bool by_handle = r->op == OP_RENEW || r->op == OP_CLOSE;
+    ASSERT(r->users_n <= REQUEST_USERS_MAX);
+    for (uint32_t i = 0; i < r->users_n; i++) {
+        ASSERT(utf8_is_name(codec_text(r->users[i]), NAME_BYTES_MAX));
+    }
+    ASSERT(utf8_is_text(codec_text(r->reason), REQUEST_REASON_BYTES_MAX));
+    ASSERT(r->role == PB__TARGET__TARGET_NONE || r->tab[0] == 0);
     ASSERT(by_handle ? r->session != 0
-                     : utf8_is_name(codec_text(r->user), NAME_BYTES_MAX));
+           : r->users != NULL
+               ? r->user[0] == 0
+               : utf8_is_name(codec_text(r->user), NAME_BYTES_MAX));
     ASSERT(utf8_is_text(codec_text(r->key), BATON_KEY_BYTES_MAX));
     ASSERT(utf8_is_text(codec_text(r->kind), HUB_KIND_BYTES_MAX));
     ASSERT(r->tab[0] == 0 || r->device[0] != 0);

@@ -62,8 +62,9 @@ static enum token_verdict verify(const char *token, size_t n)
         ASSERT(is_name(grant.user));
         ASSERT(grant.device[0] == '\0' || is_name(grant.device));
         ASSERT(grant.expires_at > NOW_S);
-        ASSERT((grant.scopes &
-                ~(uint32_t)(TOKEN_SCOPE_ALL | TOKEN_SCOPE_BACKEND)) == 0);
+        ASSERT(
+            (grant.scopes & ~(uint32_t)(TOKEN_SCOPE_ALL | TOKEN_SCOPE_BACKEND |
+                                        TOKEN_SCOPE_OPERATE)) == 0);
     } else {
         ASSERT(why.verdict == verdict);
         token_refusal_text(&why, text, sizeof text);

@@ -12,6 +12,8 @@
 _Static_assert(OP_END <= 64, "a bit for each operation");
 #define BIT(op) (UINT64_C(1) << (op))
 #define WRITES  (BIT(OP_SET) | BIT(OP_DELETE))
+#define MOVES   (BIT(OP_HANDOFF) | BIT(OP_DEMOTE))
+#define SCOPED  (MOVES | BIT(OP_LEADER) | BIT(OP_VERIFY))
 #define KEYED   (WRITES | BIT(OP_GET) | BIT(OP_VERSIONS))
 #define HELD    (BIT(OP_RENEW) | BIT(OP_CLOSE))
 
@@ -21,11 +23,17 @@ static const struct {
     uint64_t required;
 } fields[F_END] = {
     [F_OP] = {"op", KEYED | BIT(OP_LIST) | BIT(OP_OPEN) | HELD, 0},
-    [F_USER] = {"user", ~HELD, ~HELD},
-    [F_DEVICE] = {"device", BIT(OP_SEND) | BIT(OP_OPEN) | BIT(OP_REVOKE), 0},
+    [F_USER] = {"user", ~HELD, ~(HELD | BIT(OP_LEADER))},
+    [F_DEVICE] = {"device",
+                  SCOPED | BIT(OP_SEND) | BIT(OP_OPEN) | BIT(OP_REVOKE), 0},
     [F_TAB] = {"tab", BIT(OP_SEND), 0},
     [F_DATA] = {"data", BIT(OP_SEND), 0},
     [F_DATA_BASE64] = {"data_base64", BIT(OP_SEND), 0},
+    [F_TO] = {"to", BIT(OP_SEND) | BIT(OP_HANDOFF), 0},
+    [F_WAIT_MS] = {"wait_ms", BIT(OP_SEND), 0},
+    [F_USERS] = {"users", BIT(OP_LEADER), 0},
+    [F_CONSISTENCY] = {"consistency", BIT(OP_LEADER), 0},
+    [F_REASON] = {"reason", BIT(OP_DEMOTE), BIT(OP_DEMOTE)},
     [F_KIND] = {"kind", BIT(OP_SEND), 0},
     [F_URGENCY] = {"urgency", BIT(OP_SEND), 0},
     [F_ID] = {"id", BIT(OP_SEND) | WRITES, 0},
@@ -37,17 +45,21 @@ static const struct {
     [F_VALUE_BASE64] = {"value_base64", BIT(OP_SET), 0},
     [F_IF_REVISION] = {"if_revision", WRITES, 0},
     [F_TTL_MS] = {"ttl_ms", BIT(OP_SET) | BIT(OP_OPEN) | BIT(OP_REVOKE), 0},
-    [F_EPOCH] = {"epoch", WRITES, 0},
+    [F_EPOCH] = {"epoch", WRITES | MOVES | BIT(OP_VERIFY), BIT(OP_VERIFY)},
     [F_LEADER_ONLY] = {"leader_only", BIT(OP_SET), 0},
     [F_PRIORITY] = {"priority", BIT(OP_OPEN), 0},
     [F_SESSION] = {"session", HELD, HELD},
 };
 
 static const char *const op_names[OP_END] = {
-    [OP_SEND] = "send",         [OP_GET] = "get",     [OP_LIST] = "list",
-    [OP_VERSIONS] = "versions", [OP_SET] = "set",     [OP_DELETE] = "delete",
-    [OP_OPEN] = "open",         [OP_RENEW] = "renew", [OP_CLOSE] = "close",
-    [OP_REVOKE] = "revoke",
+    [OP_SEND] = "send",         [OP_GET] = "get",
+    [OP_LIST] = "list",         [OP_VERSIONS] = "versions",
+    [OP_SET] = "set",           [OP_DELETE] = "delete",
+    [OP_OPEN] = "open",         [OP_RENEW] = "renew",
+    [OP_CLOSE] = "close",       [OP_REVOKE] = "revoke",
+    [OP_LEADER] = "leader",     [OP_VERIFY] = "verify",
+    [OP_PRESENCE] = "presence", [OP_HANDOFF] = "handoff",
+    [OP_DEMOTE] = "demote",     [OP_FORGET] = "forget",
 };
 
 const char *fields_op_word(enum request_op op)
@@ -167,7 +179,8 @@ static bool take_member(struct request_reading *g)
     g->texts[f] = text;
     if (f != F_DATA && f != F_VALUE) {
         g->values[f] =
-            load(text, f == F_USER ? JSON_HALF_REFUSED : JSON_HALF_SHOWN);
+            load(text, f == F_USER || f == F_USERS ? JSON_HALF_REFUSED
+                                                   : JSON_HALF_SHOWN);
     }
     return true;
 }
@@ -220,16 +233,13 @@ bool fields_check(const struct request_reading *g, enum request_op op)
            fields_wrong(g, "tab needs device");
 }
 
-bool field_name(const struct request_reading *g, enum field f,
-                char out[NAME_BYTES_MAX + 1])
+bool value_name(const struct request_reading *g, const char *label,
+                const json_t *value, char out[NAME_BYTES_MAX + 1])
 {
     struct canon_fault fault = {0};
     char found[CANON_FAULT_BYTES];
     char digits[JSON_DIGITS_BYTES];
-    if (!field_given(g, f)) {
-        return true;
-    }
-    struct bytes name = json_scan_id(g->values[f], digits);
+    struct bytes name = json_scan_id(value, digits);
     if (name.data != NULL) {
         const struct canon_room room = {(uint8_t *)out, NAME_BYTES_MAX + 1};
         name = canon_name(name, room, &fault);
@@ -240,11 +250,18 @@ bool field_name(const struct request_reading *g, enum field f,
             g,
             "%s: expected a string of 1 to 128 bytes without /, or a "
             "whole number%s%s",
-            fields[f].name, known ? ": it has " : "", found);
+            label, known ? ": it has " : "", found);
     }
     memmove(out, name.data, name.n);
     out[name.n] = 0;
     return true;
+}
+
+bool field_name(const struct request_reading *g, enum field f,
+                char out[NAME_BYTES_MAX + 1])
+{
+    return !field_given(g, f) ||
+           value_name(g, fields[f].name, g->values[f], out);
 }
 
 bool field_text(const struct request_reading *g, enum field f, char *out,

@@ -18,6 +18,11 @@ enum field {
     F_TAB,
     F_DATA,
     F_DATA_BASE64,
+    F_TO,
+    F_WAIT_MS,
+    F_USERS,
+    F_CONSISTENCY,
+    F_REASON,
     F_KIND,
     F_URGENCY,
     F_ID,
@@ -62,6 +67,9 @@ bool field_name(const struct request_reading *g, enum field f,
 bool field_text(const struct request_reading *g, enum field f, char *out,
                 size_t bytes);
 bool field_number(const struct request_reading *g, enum field f, uint64_t *out);
+/* Reads any value as a name. `label` begins the sentence. */
+bool value_name(const struct request_reading *g, const char *label,
+                const json_t *value, char out[NAME_BYTES_MAX + 1]);
 
 /* These accept NULL, and write no sentence. No data: it isn't a string. */
 struct bytes value_string(const json_t *value);
@@ -71,6 +79,10 @@ bool value_is_number(const json_t *value, uint64_t *out);
 
 /* --- a file for each kind of route ---------------------------------------- */
 bool fields_of_send(const struct request_reading *g, struct api_request *r);
+bool fields_of_leader(const struct request_reading *g, struct api_request *r);
+bool fields_of_verify(const struct request_reading *g, struct api_request *r);
+/* For /v1/handoff and /v1/demote. */
+bool fields_of_move(const struct request_reading *g, struct api_request *r);
 bool fields_of_state(const struct request_reading *g, struct api_request *r);
 bool fields_of_session(const struct request_reading *g, struct api_request *r);
 

@@ -9,6 +9,7 @@
 #include "relay/token/token_base64.h"
 
 #define ID_BYTES_MAX 128
+#define WAIT_MAX_MS  60000
 
 /* Other text than a number in its shortest form is hashed, so that an app can
  * use its own ids. */
@@ -111,6 +112,33 @@ static bool read_message(const struct request_reading *g, struct api_request *r)
            field_text(g, F_KIND, r->kind, sizeof r->kind);
 }
 
+/* Reads the fields that make a message direct. */
+static bool read_receiver(const struct request_reading *g,
+                          struct api_request *r)
+{
+    if (value_is_word(g->values[F_TO], "leader")) {
+        r->role = PB__TARGET__TARGET_LEADER;
+    } else if (value_is_word(g->values[F_TO], "backup")) {
+        r->role = PB__TARGET__TARGET_BACKUP;
+    } else if (field_given(g, F_TO)) {
+        return fields_wrong(g, "to: expected leader or backup");
+    }
+    const bool waits = field_given(g, F_WAIT_MS);
+    if (waits && (!value_is_number(g->values[F_WAIT_MS], &r->wait_ms) ||
+                  r->wait_ms == 0 || r->wait_ms > WAIT_MAX_MS)) {
+        return fields_wrong(g, "wait_ms: expected 1 to %d", WAIT_MAX_MS);
+    }
+    if (field_given(g, F_TO) && field_given(g, F_TAB)) {
+        return fields_wrong(g, "send takes either to or tab");
+    }
+    if (waits && !field_given(g, F_TO) && !field_given(g, F_DEVICE)) {
+        return fields_wrong(g, "wait_ms needs one receiver: to or device");
+    }
+    return r->writer == 0 || (!waits && !field_given(g, F_TO)) ||
+           fields_wrong(g, "writer orders only kept messages: it goes with "
+                           "neither to nor wait_ms");
+}
+
 static bool read_state(const struct request_reading *g, struct api_request *r)
 {
     r->conditional = field_given(g, F_IF_REVISION);
@@ -143,7 +171,7 @@ static bool read_state(const struct request_reading *g, struct api_request *r)
 bool fields_of_send(const struct request_reading *g, struct api_request *r)
 {
     return read_id(g, &r->id) && read_order(g, r) && read_data(g, r) &&
-           read_message(g, r);
+           read_message(g, r) && read_receiver(g, r);
 }
 
 bool fields_of_state(const struct request_reading *g, struct api_request *r)

@@ -59,7 +59,8 @@ static void test_nulls(void **state)
         "data_base64", "kind",      "urgency", "id",          "writer",
         "sequence",    "key",       "prefix",  "value",       "value_base64",
         "if_revision", "ttl_ms",    "epoch",   "leader_only", "priority",
-        "session",     "of_the_app"};
+        "session",     "to",        "wait_ms", "users",       "consistency",
+        "reason",      "of_the_app"};
     static const struct {
         enum request_path path;
         const char *fields;
@@ -79,6 +80,13 @@ static void test_nulls(void **state)
         {PATH_SESSIONS,
          "'op':'renew','session':'7.00112233445566778899aabbccddeeff'", ""},
         {PATH_REVOKE, "'user':'a'", ""},
+        {PATH_LEADER, "'user':'a'", ""},
+        {PATH_LEADER, "'users':['a']", ""},
+        {PATH_VERIFY, "'user':'a','epoch':0", ""},
+        {PATH_PRESENCE, "'user':'a'", ""},
+        {PATH_HANDOFF, "'user':'a'", ""},
+        {PATH_DEMOTE, "'user':'a','reason':'slow'", ""},
+        {PATH_FORGET, "'user':'a'", ""},
     };
     for (size_t i = 0; i < countof(rows); i++) {
         char body[512];
@@ -136,6 +144,26 @@ static void test_numbers(void **state)
     }
 }
 
+static void test_batons(void **state)
+{
+    (void)state;
+    assert_true(take(PATH_LEADER,
+                     "{'users':['cafe\\u0301 "
+                     "',18446744073709551616,7],'consistency':'stale'}"));
+    assert_true(r.stale);
+    assert_int_equal(r.users_n, 3);
+    assert_string_equal(r.users[0], "caf\xc3\xa9");
+    assert_string_equal(r.users[1], "18446744073709551616");
+    assert_string_equal(r.users[2], "7");
+    assert_true(take(PATH_HANDOFF, "{'user':'a','to':'12','epoch':9}"));
+    assert_int_equal(r.successor, 12);
+    assert_int_equal(r.epoch, 9);
+    assert_true(
+        take(PATH_SEND, "{'user':'a','to':'backup','wait_ms':60000,'data':1}"));
+    assert_int_equal(r.role, PB__TARGET__TARGET_BACKUP);
+    assert_int_equal(r.wait_ms, 60000);
+}
+
 static void test_cut_text(void **state)
 {
     (void)state;
@@ -180,6 +208,37 @@ static void test_wrong(void **state)
         {PATH_SEND, "{'user':'a','data_base64':'?'}", "data_base64: expected"},
         {PATH_SEND, "{'user':'a','tab':'t','data':1}", "tab needs device"},
         {PATH_SEND, "{'user':'a','urgency':'x','data':1}", "urgency: expected"},
+        {PATH_SEND, "{'user':'a','to':'all','data':1}", "to: expected leader"},
+        {PATH_SEND,
+         "{'user':'a','to':'leader','device':'d','tab':'t','data':1}",
+         "send takes either to or tab"},
+        {PATH_SEND, "{'user':'a','wait_ms':5,'data':1}",
+         "wait_ms needs one receiver"},
+        {PATH_SEND, "{'user':'a','to':'leader','wait_ms':0,'data':1}",
+         "wait_ms: expected"},
+        {PATH_SEND, "{'user':'a','to':'leader','wait_ms':60001,'data':1}",
+         "wait_ms: expected"},
+        {PATH_SEND,
+         "{'user':'a','to':'leader','writer':'w','sequence':1,'data':1}",
+         "writer orders only"},
+        {PATH_LEADER, "{}", "leader needs either"},
+        {PATH_LEADER, "{'user':'a','users':[]}", "leader needs either"},
+        {PATH_LEADER, "{'users':'a'}", "users: expected a list"},
+        {PATH_LEADER, "{'users':['a',null]}", "users: expected a string"},
+        {PATH_LEADER, "{'users':['a/b']}", "users: expected a string"},
+        {PATH_LEADER, "{'users':['a\\ud83d']}", "users: expected"},
+        {PATH_LEADER, "{'users':['a'],'device':'d'}", "device needs user"},
+        {PATH_LEADER, "{'user':'a','consistency':'lease'}",
+         "consistency: expected"},
+        {PATH_VERIFY, "{'user':'a'}", "verify needs epoch"},
+        {PATH_VERIFY, "{'user':'a','epoch':-1}", "epoch: expected"},
+        {PATH_PRESENCE, "{'user':'a','device':'d'}",
+         "presence takes no device"},
+        {PATH_HANDOFF, "{'user':'a','to':'backup'}", "to: expected the number"},
+        {PATH_HANDOFF, "{'user':'a','epoch':0}", "epoch: expected"},
+        {PATH_DEMOTE, "{'user':'a'}", "demote needs reason"},
+        {PATH_DEMOTE, "{'user':'a','reason':''}", "reason: expected"},
+        {PATH_FORGET, "{'user':'a','device':'d'}", "forget takes no device"},
         {PATH_STATE, "{'op':'open'}", "op: expected get, list, versions"},
         {PATH_STATE, "{'op':'get','user':'a','key':'k','value':1}",
          "get takes no value"},
@@ -209,7 +268,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_good),    cmocka_unit_test(test_nulls),
         cmocka_unit_test(test_numbers), cmocka_unit_test(test_cut_text),
-        cmocka_unit_test(test_wrong),
+        cmocka_unit_test(test_wrong),   cmocka_unit_test(test_batons),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,150 @@
+/* /v1/presence: the View that a page of the user would get at this relay, in
+ * the words of the browser's library (Device in web/src/types.ts). */
+#include <stdlib.h>
+
+#include "client/system.h"
+#include "relay/backend/ask/ask.h"
+
+/* A silent relay delays the answer by this long. */
+#define GATHER_MS        1000
+#define FIRST_BYTES      (16u << 10)
+#define ANSWER_BYTES_MAX (8u << 20)
+
+static void put_word(struct json_writer *w, const char *const *words, size_t n,
+                     int32_t value)
+{
+    if (value > 0 && (size_t)value < n) {
+        json_cstring(w, words[value]);
+    } else {
+        json_i64(w, value);
+    }
+}
+
+static void put_capability(struct json_writer *w, const Pb__Capability *c)
+{
+    static const char *const keys[] = {
+        [BATON_BATTERY] = "battery",  [BATON_CHARGING] = "charging",
+        [BATON_KIND] = "kind",        [BATON_NETWORK] = "network",
+        [BATON_RTT_MS] = "rtt",       [BATON_VISIBLE] = "visible",
+        [BATON_CORES] = "cores",      [BATON_MEMORY_MB] = "memory",
+        [BATON_PRIORITY] = "priority"};
+    static const char *const kinds[] = {"",       "desktop", "laptop",
+                                        "tablet", "phone",   "server"};
+    static const char *const networks[] = {"",   "ethernet", "wifi",   "4g",
+                                           "3g", "slow",     "offline"};
+    const uint32_t key = (uint32_t)c->key;
+    ASSERT(key > 0 && key < countof(keys));
+    json_key(w, keys[key]);
+    if (key == BATON_CHARGING || key == BATON_VISIBLE) {
+        json_bool(w, c->value != 0);
+    } else if (key == BATON_KIND) {
+        put_word(w, kinds, countof(kinds), c->value);
+    } else if (key == BATON_NETWORK) {
+        put_word(w, networks, countof(networks), c->value);
+    } else {
+        json_i64(w, c->value);
+    }
+}
+
+static void put_sessions(struct json_writer *w, const struct view_group *g,
+                         const char *device)
+{
+    struct group_tab tab;
+    uint64_t cursor = 0;
+    json_key(w, "sessions");
+    json_array_begin(w);
+    while (group_next_tab(g, device, &cursor, &tab)) {
+        json_object_begin(w);
+        json_put_text(w, "tab", tab.tab);
+        json_put_number(w, "session", tab.session);
+        json_object_end(w);
+    }
+    json_array_end(w);
+}
+
+static void put_device(struct json_writer *w, const struct view_group *g,
+                       const Pb__DeviceView *d)
+{
+    json_object_begin(w);
+    json_put_text(w, "device", d->device);
+    json_put_text(w, "presence",
+                  d->presence == PB__PRESENCE__PRESENCE_FROZEN ? "frozen"
+                  : d->presence == PB__PRESENCE__PRESENCE_AWAY ? "away"
+                                                               : "active");
+    json_put_text(w, "tab", d->tab);
+    json_put_number(w, "epoch", d->epoch);
+    json_put_number(w, "tabs", d->tabs);
+    put_sessions(w, g, d->device);
+    json_put_text(w, "activity", d->activity);
+    json_key(w, "capabilities");
+    json_object_begin(w);
+    for (size_t i = 0; i < d->n_capabilities; i++) {
+        put_capability(w, d->capabilities[i]);
+    }
+    json_object_end(w);
+    json_key(w, "features");
+    json_array_begin(w);
+    for (size_t i = 0; i < d->n_features; i++) {
+        json_cstring(w, d->features[i]);
+    }
+    json_array_end(w);
+    json_object_end(w);
+}
+
+/* NULL: it needs more room. */
+static char *presence_text(const struct backend_job *job, size_t bytes)
+{
+    struct hub *hub = wait_hub(job);
+    const struct view_group *g = hub_visit_group(job->ask.visit);
+    struct views_cursor at = {0};
+    const Pb__View *view = NULL;
+    struct json_writer w = answer_begin(bytes);
+    json_key(&w, "devices");
+    json_array_begin(&w);
+    while (hub_visit_view(hub, job->ask.visit, &at, &view)) {
+        for (size_t i = 0; i < view->n_devices; i++) {
+            put_device(&w, g, view->devices[i]);
+        }
+    }
+    json_array_end(&w);
+    json_put_flag(&w, "stale", hub_is_stale(hub));
+    json_object_end(&w);
+    if (json_finish(&w) == 0) {
+        free(w.out);
+        return NULL;
+    }
+    return w.out;
+}
+
+static bool await_relays(struct backend_job *job, uint64_t now_ms)
+{
+    if (job->ask.visit->awaited_n > 0 && now_ms < job->ask.due_ms &&
+        !wait_is_cut(job)) {
+        return false;
+    }
+    if (hub_visit_group(job->ask.visit) == NULL) {
+        job_fail(job, BATON_UNAVAILABLE,
+                 "this relay is reading the namespace again: try again");
+        return true;
+    }
+    for (size_t bytes = FIRST_BYTES; bytes <= ANSWER_BYTES_MAX; bytes *= 8) {
+        char *text = presence_text(job, bytes);
+        if (text != NULL) {
+            job_finish(job, 200, text);
+            return true;
+        }
+    }
+    job_too_long(job, "an answer has at most 8 MiB");
+    return true;
+}
+
+static void gather(struct backend_job *job)
+{
+    hub_visit_gather(wait_hub(job), job->ask.visit);
+    wait_for(job, await_relays, client_now_ms() + GATHER_MS);
+}
+
+void ask_presence(struct backend_job *job)
+{
+    wait_visit(job, gather);
+}
