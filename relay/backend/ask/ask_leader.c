@@ -19,7 +19,7 @@ struct named_session {
 
 struct lane {
     struct waiter waiter;
-    struct lookup *lookup;
+    struct leader_lookup *lookup;
     uint32_t at; /* its user's place in the request */
     struct named_session holder;
     struct named_session backup;
@@ -30,7 +30,7 @@ struct lane {
     bool handing_over;
 };
 
-struct lookup {
+struct leader_lookup {
     struct backend_job *job;
     char **rows; /* each user's answer */
     uint32_t rows_n;
@@ -83,7 +83,7 @@ static char *row_of(const struct lane *l)
     return row;
 }
 
-static void answer_list(const struct lookup *k)
+static void answer_list(const struct leader_lookup *k)
 {
     size_t bytes = 0;
     for (uint32_t i = 0; i < k->rows_n; i++) {
@@ -99,7 +99,7 @@ static void answer_list(const struct lookup *k)
     job_answer(k->job, &w);
 }
 
-static void leave(struct lookup *k)
+static void leave(struct leader_lookup *k)
 {
     if (--k->running_n > 0) {
         return;
@@ -131,7 +131,7 @@ static struct baton_query query_of(const struct lane *l)
         .consistency = job->request.stale ? BATON_STALE : BATON_LINEARIZABLE};
 }
 
-static void take_next_user(struct lane *l, struct lookup *k)
+static void take_next_user(struct lane *l, struct leader_lookup *k)
 {
     if (k->begun_n == k->rows_n || k->failure.status != BATON_OK) {
         leave(k);
@@ -147,7 +147,7 @@ static void take_next_user(struct lane *l, struct lookup *k)
 /* Ends the lane's user with the last reply about it. */
 static void end_user(struct lane *l, const struct baton_reply *reply)
 {
-    struct lookup *k = l->lookup;
+    struct leader_lookup *k = l->lookup;
     if (reply->status == BATON_OK || reply->status == BATON_NOT_FOUND) {
         k->rows[l->at] = row_of(l);
     } else if (k->failure.status == BATON_OK) {
@@ -205,7 +205,7 @@ void ask_leader(struct backend_job *job)
     const struct api_request *r = &job->request;
     const uint32_t rows_n = r->users != NULL ? r->users_n : 1;
     const uint32_t lanes_n = (uint32_t)min_u64(rows_n, LANES_MAX);
-    struct lookup *k = calloc(1, sizeof *k + lanes_n * sizeof *k->lanes);
+    struct leader_lookup *k = calloc(1, sizeof *k + lanes_n * sizeof *k->lanes);
     ASSERT(k != NULL);
     k->job = job;
     k->rows_n = rows_n;
