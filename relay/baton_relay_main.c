@@ -20,6 +20,7 @@
 #include "proto/codec.h"
 #include "proto/text/utf8.h"
 #include "relay/edge/edge.h"
+#include "relay/feed/reporter.h"
 #include "relay/relay_config.h"
 #include "relay/uplinks.h"
 #include "transport/http/http_guard.h"
@@ -45,6 +46,8 @@ struct relay {
     char web[SETTINGS_PATH_BYTES];
     struct uplinks uplinks;
     struct backend *backend;
+    struct feeds *feeds;
+    struct reporters *reporters;
     struct edge *edge;
     struct http_guard *guard;
     struct metrics_from metrics;
@@ -323,7 +326,12 @@ static bool open_uplinks(struct relay *r, char *error)
         return false;
     }
     r->backend = backend_open(&r->uplinks, error, ERROR_BYTES);
-    return r->backend != NULL;
+    if (r->backend == NULL) {
+        return false;
+    }
+    r->feeds = feeds_open(&r->uplinks, r->backend);
+    r->reporters = reporters_open(&r->uplinks, r->backend, r->feeds);
+    return true;
 }
 
 /* Lets each source of input wake the loop. */
@@ -369,6 +377,7 @@ static bool open_edge(struct relay *r, char *error)
         .source = r->source,
         .uplinks = &r->uplinks,
         .backend = r->backend,
+        .feeds = r->feeds,
         .metrics = &r->metrics,
         .guard = r->guard,
         .open_metrics = c->http_open_metrics != 0,
@@ -394,8 +403,9 @@ static bool open_all(struct relay *r, char *error)
         return false;
     }
     r->files = look_at_files(&r->config);
-    r->metrics = (struct metrics_from){&r->uplinks, r->edge, r->source,
-                                       r->cluster_tls, r->backend};
+    r->metrics = (struct metrics_from){&r->uplinks,    r->edge,    r->source,
+                                       r->cluster_tls, r->backend, r->feeds,
+                                       r->reporters};
     return true;
 }
 
@@ -429,6 +439,12 @@ static void begin_drain(struct relay *r, uint64_t now_ms)
     uplinks_drain(&r->uplinks, now_ms);
     r->drain_until_ms = now_ms + r->config.drain_ms + 1;
     backend_stop(r->backend, r->drain_until_ms);
+    reporters_stop(r->reporters);
+}
+
+static bool serves_no_backend(const struct relay *r)
+{
+    return backend_is_idle(r->backend) && reporters_are_idle(r->reporters);
 }
 
 /* Sends all clients to other relays. Those that remain are closed at the end of
@@ -443,15 +459,14 @@ static bool drained(struct relay *r, uint64_t now_ms)
     if (r->drain_until_ms == 0) {
         begin_drain(r, now_ms);
     }
-    if (stop_asked > 1 ||
-        (edge_is_empty(r->edge) && backend_is_idle(r->backend))) {
+    if (stop_asked > 1 || (edge_is_empty(r->edge) && serves_no_backend(r))) {
         return true;
     }
     if (r->closes) {
         return now_ms >= r->drain_until_ms;
     }
     if (now_ms < r->drain_until_ms &&
-        !(uplinks_are_last(&r->uplinks) && backend_is_idle(r->backend))) {
+        !(uplinks_are_last(&r->uplinks) && serves_no_backend(r))) {
         return false;
     }
     r->closes = true;
@@ -492,7 +507,10 @@ static void loop(struct relay *r)
         next_ms = uplinks_turn(&r->uplinks, slice);
         edge_revoke_turn(r->edge, now);
         next_ms = min_u64(next_ms, backend_turn(r->backend, now));
+        next_ms = min_u64(next_ms, feeds_turn(r->feeds, now));
+        next_ms = min_u64(next_ms, reporters_turn(r->reporters, now));
         edge_flush(r->edge);
+        next_ms = min_u64(next_ms, edge_stream_turn(r->edge, now));
         look(r, now);
         const bool done = drained(r, now);
         notify_if_due(r, now);

@@ -5,6 +5,7 @@
 
 #include "host/process_use.h"
 #include "relay/edge/edge.h"
+#include "relay/feed/reporter.h"
 #include "relay/token/token_source.h"
 #include "relay/uplinks.h"
 #include "transport/tls/tls.h"
@@ -205,10 +206,30 @@ static void put_edge(struct exposition *x, const struct edge *edge)
          c.server.inflated},
         {"delayed_total",
          "Messages from browsers that waited for a later turn.", c.delayed},
-        {"backend_requests_total", "POSTs to /v1/.", c.requests},
+        {"backend_requests_total", "Requests to /v1/.", c.requests},
         {"backend_failed_total", "Those that got an error.", c.requests_failed},
+        {"watch_streams", "Open streams of /v1/watch.", c.streams},
+        {"watch_events_total", "Events sent on them.", c.stream_events},
     };
     exposition_put_all(x, ever, countof(ever));
+}
+
+static void put_feeds(struct exposition *x, const struct metrics_from *from)
+{
+    const struct feed_counts c = feeds_count(from->feeds);
+    const struct metric all[] = {
+        {"watch_namespaces",
+         "Namespaces followed for /v1/watch and webhook-events.", c.feeds},
+        {"watch_rows", "Leaders and tabs in their pictures.", c.rows},
+        {"watch_backlog_bytes", "Events that a reader has yet to get.",
+         c.backlog_bytes},
+        {"watch_overruns_total",
+         "Times that a reader was too slow for that backlog.", c.overruns},
+        {"webhook_reporting",
+         "Namespaces whose events this relay reports to the webhook.",
+         reporters_leading(from->reporters)},
+    };
+    exposition_put_all(x, all, countof(all));
 }
 
 static void put_backend(struct exposition *x, const struct backend *b)
@@ -302,6 +323,9 @@ size_t metrics_write(const struct metrics_from *from, char *out,
     }
     if (from->backend != NULL) {
         put_backend(&x, from->backend);
+    }
+    if (from->feeds != NULL) {
+        put_feeds(&x, from);
     }
     put_certificates(&x, from);
     process_use_metrics(&x);

@@ -7,6 +7,8 @@
 
 struct backend;
 struct edge;
+struct feeds;
+struct reporters;
 struct tls_identity;
 struct token_source;
 struct uplinks;
@@ -19,6 +21,8 @@ struct metrics_from {
     const struct token_source *source;
     struct tls_identity *cluster_tls;
     const struct backend *backend;
+    const struct feeds *feeds;
+    const struct reporters *reporters; /* given with `feeds` */
 };
 
 /* Writes the text format 0.0.4. Returns its length; 0: it doesn't fit. */

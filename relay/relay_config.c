@@ -10,8 +10,11 @@
 #include "proto/text/digits.h"
 #include "relay/backend/webhook.h"
 #include "relay/backplane/redis_url.h"
+#include "relay/feed/feed_query.h"
 #include "relay/origin.h"
+#include "relay/relays.h"
 #include "relay/token/token_fetch.h"
+#include "transport/http/http_request.h"
 
 #define SETTINGS_OF struct relay_config
 
@@ -57,7 +60,7 @@ static const struct setting table[] = {
     {"messages-per-second", SET_NUMBER(messages_per_second, 1, 1000000), "100", "Messages of one device; ten times as many in a burst."},
     {"user-messages-per-second", SET_NUMBER(user_messages_per_second, 1, 1000000), "1000", "The same for all devices of one user, without echoes and goodbyes."},
     {"address-messages-per-second", SET_NUMBER(address_messages_per_second, 0, 1000000), "5000", "The same for one address. 0: no limit."},
-    {"backend-requests-per-second", SET_NUMBER(backend_requests_per_second, 0, 1000000), "2000", "POSTs to /v1/ from one address; ten times as many in a burst. 0: no limit."},
+    {"backend-requests-per-second", SET_NUMBER(backend_requests_per_second, 0, 1000000), "2000", "Requests to /v1/ from one address; ten times as many in a burst. 0: no limit."},
     {"payload-kb", SET_NUMBER(payload_kb, 1, 64), "64", "Longest data of a message, KiB. The policy limits shared values."},
     {"deflate-bytes", SET_NUMBER(deflate_bytes, 0, 1048576), "1024", "Shortest frame that is compressed for clients that offer permessage-deflate. 0: no compression in either direction."},
     {"queue-kb", SET_NUMBER(queue_kb, 16, 1048576), "256", "Data that may wait for one slow device, KiB."},
@@ -66,6 +69,8 @@ static const struct setting table[] = {
     {"webhook-url", SET_TEXT(webhook_url), "", "Gets a POST for each device that is away when a message is kept for it. Empty: none."},
     {"webhook-secret-file", SET_PATH(webhook_secret_file), "", "File with the secret that signs these POSTs, at least 32 bytes."},
     {"webhook-ca", SET_PATH(webhook_ca), "", "PEM file of the authority for webhook-url. Empty: the system's authorities."},
+    {"webhook-events", SET_LIST(webhook_events), "", "Also POST these events to webhook-url: leader, presence, state, false_claim. Empty: none."},
+    {"webhook-namespaces", SET_LIST(webhook_namespaces), "", "The namespaces of webhook-events, up to 64. Empty: that of the setting namespace."},
     {"webhook-queue", SET_NUMBER(webhook_queue, 1, 1000000), "10000", "POSTs that may wait for webhook-url."},
     {"webhook-recheck-ms", SET_NUMBER(webhook_recheck_ms, 0, 600000), "25000", "A device that is gone this long after a message is named, too. 0: off."},
     {"backplane", SET_TEXT(backplane), "mesh", "How relays reach each other: mesh, none, or redis://[[USER]:PASSWORD@]HOST:PORT[/DATABASE or /PREFIX] (rediss:// with TLS)."},
@@ -355,6 +360,58 @@ static bool check_webhook(const struct relay_check *k)
                     "expected https://HOST/PATH or http://HOST/PATH");
 }
 
+/* Adds a namespace of webhook-namespaces, unless it is there already. */
+static bool add_reported(struct relay_config *c, struct bytes given)
+{
+    char name[NAME_BYTES_MAX + 1];
+    struct canon_fault fault;
+    const struct bytes form = canon_name(
+        given, (struct canon_room){(uint8_t *)name, sizeof name}, &fault);
+    if (form.data == NULL || c->reported_n == REPORTED_MAX) {
+        return false;
+    }
+    memmove(name, form.data, form.n);
+    name[form.n] = 0;
+    for (uint32_t i = 0; i < c->reported_n; i++) {
+        if (strcmp(c->reported[i], name) == 0) {
+            return true;
+        }
+    }
+    memcpy(c->reported[c->reported_n++], name, form.n + 1);
+    return strchr(name, '*') == NULL && strcmp(name, CLAIMS_NAMESPACE) != 0 &&
+           strcmp(name, RELAYS_NAMESPACE) != 0;
+}
+
+static bool check_webhook_events(const struct relay_check *k)
+{
+    struct relay_config *c = k->c;
+    struct bytes rest = codec_text(c->webhook_namespaces);
+    c->reported_n = 0;
+    if (c->webhook_events[0] == 0) {
+        return rest.n == 0 ||
+               complain(k, "webhook-namespaces", "needs webhook-events");
+    }
+    if (c->webhook_url[0] == 0) {
+        return complain(k, "webhook-events", "needs webhook-url");
+    }
+    if (!feed_types_read(c->webhook_events, &c->reported_types)) {
+        return complain(k, "webhook-events", "expected " FEED_TYPES_TEXT);
+    }
+    if (rest.n == 0) {
+        return add_reported(c, codec_text(c->namespace_name)) ||
+               complain(k, "webhook-events",
+                        "needs webhook-namespaces or namespace");
+    }
+    while (rest.n > 0) {
+        if (!add_reported(c, http_take_item(&rest, ','))) {
+            return complain(k, "webhook-namespaces",
+                            "expected up to 64 names of your namespaces, "
+                            "without *");
+        }
+    }
+    return true;
+}
+
 /* Replaces the names by their canonical forms. */
 static bool check_names(const struct relay_check *k)
 {
@@ -400,7 +457,7 @@ static bool check(const struct relay_check *k)
     if (!check_keys(k) || !check_webhook(k)) {
         return false;
     }
-    if (!check_names(k) || !check_map(k)) {
+    if (!check_names(k) || !check_map(k) || !check_webhook_events(k)) {
         return false;
     }
     if (!log_level_from(c->log_level, &k->c->level)) {

@@ -11,6 +11,8 @@
 #include "host/settings/settings.h"
 #include "relay/token/token.h"
 
+#define REPORTED_MAX 64 /* namespaces in webhook-namespaces */
+
 struct relay_config {
     char endpoints[SETTINGS_LIST_BYTES];
     char cluster_map[VALUE_BYTES_MAX + 1];
@@ -66,6 +68,8 @@ struct relay_config {
     char webhook_url[SETTINGS_PATH_BYTES];
     char webhook_secret_file[SETTINGS_PATH_BYTES];
     char webhook_ca[SETTINGS_PATH_BYTES];
+    char webhook_events[SETTINGS_LIST_BYTES];
+    char webhook_namespaces[SETTINGS_LIST_BYTES];
     uint64_t webhook_queue;
     uint64_t webhook_recheck_ms;
     char log_level[SETTINGS_PATH_BYTES];
@@ -76,6 +80,9 @@ struct relay_config {
     enum log_format format;
     bool fast;
     struct cluster_map map;
+    uint32_t reported_types; /* bits by enum feed_type */
+    uint32_t reported_n;
+    char reported[REPORTED_MAX][NAME_BYTES_MAX + 1];
 
     settings_where where[SETTINGS_MAX];
 };

@@ -14,7 +14,7 @@
 
 /* --- clients -------------------------------------------------------------- */
 
-static struct baton *open_baton(const struct backend *b, uint32_t at)
+struct baton *backend_connect(const struct backend *b, uint32_t at)
 {
     const struct relay_config *c = b->config;
     const struct baton_options o = {
@@ -47,7 +47,7 @@ struct backend_client *backend_client(struct backend *b,
     const uint32_t at = uplinks_find(b->uplinks, namespace_name);
     struct backend_client *c = &b->clients[at];
     if (c->baton == NULL) {
-        c->baton = open_baton(b, at);
+        c->baton = backend_connect(b, at);
     }
     return c->baton != NULL ? c : NULL;
 }

@@ -37,7 +37,8 @@ struct hook_call {
     uint32_t place;      /* in `retries` */
     uint64_t allowed_ms; /* the earliest time for its retry */
     uint32_t failures;
-    bool forgotten; /* it gets no retry */
+    bool forgotten;                /* it gets no retry */
+    struct webhook_errand *errand; /* NULL: the webhook does the retries */
     struct webhook_subject subject;
     const char *namespace_name; /* stored behind the body */
     struct curl_slist *headers; /* of the current attempt */
@@ -91,6 +92,9 @@ static void end_call(struct webhook *w, struct hook_call *call)
     heap_drop(&w->retries, &call->place);
     w->counts.queued--;
     w->counts.untried -= call->failures == 0;
+    if (call->errand != NULL) {
+        call->errand->over = true;
+    }
     free(call);
 }
 
@@ -108,6 +112,10 @@ static void end_attempt(struct webhook *w, struct hook_call *call,
     call->headers = NULL;
     list_remove(&call->node);
     w->running--;
+    if (call->errand != NULL) {
+        call->errand->delivered = why == NULL;
+        call->errand->retry_after_s = retry_after_s;
+    }
     if (why == NULL) {
         w->counts.delivered++;
         end_call(w, call);
@@ -115,8 +123,9 @@ static void end_attempt(struct webhook *w, struct hook_call *call,
     }
     w->counts.failed++;
     (void)snprintf(w->failure, sizeof w->failure, "%s", why);
-    if (call->forgotten || call->failures + 1 == ATTEMPTS_MAX) {
-        w->counts.dropped += !call->forgotten;
+    const bool once = call->forgotten || call->errand != NULL;
+    if (once || call->failures + 1 == ATTEMPTS_MAX) {
+        w->counts.dropped += !once;
         end_call(w, call);
         return;
     }
@@ -344,6 +353,33 @@ void webhook_post(struct webhook *w, const char *namespace_name,
     }
     (void)pthread_mutex_unlock(&w->lock);
     (void)curl_multi_wakeup(w->multi);
+}
+
+void webhook_try(struct webhook *w, const char *body,
+                 struct webhook_errand *errand)
+{
+    const size_t n = strlen(body) + 1;
+    struct hook_call *call = calloc(1, sizeof *call + n);
+    ASSERT(call != NULL);
+    memcpy(call->body, body, n);
+    call->namespace_name = "";
+    call->subject.revision = UINT64_MAX; /* no Forget covers it */
+    call->errand = errand;
+    *errand = (struct webhook_errand){.over = false};
+    (void)pthread_mutex_lock(&w->lock);
+    list_append(&w->waiting[0], &call->node);
+    w->counts.queued++;
+    w->counts.untried++;
+    (void)pthread_mutex_unlock(&w->lock);
+    (void)curl_multi_wakeup(w->multi);
+}
+
+bool webhook_has_tried(struct webhook *w, const struct webhook_errand *errand)
+{
+    (void)pthread_mutex_lock(&w->lock);
+    const bool over = errand->over;
+    (void)pthread_mutex_unlock(&w->lock);
+    return over;
 }
 
 /* The lists of all calls, for `i` up to ATTEMPTS_MAX. */

@@ -55,6 +55,19 @@ static inline bool webhook_covers(struct webhook_subject until,
 /* Copies the texts. */
 void webhook_post(struct webhook *w, const char *namespace_name,
                   struct webhook_subject subject, const char *body);
+
+/* The outcome of a call whose sender does the retries. */
+struct webhook_errand {
+    bool over;
+    bool delivered;
+    int64_t retry_after_s;
+};
+/* Makes one attempt, also if the queue is full. Copies the body. *errand is the
+ * webhook's until webhook_has_tried() is true. */
+void webhook_try(struct webhook *w, const char *body,
+                 struct webhook_errand *errand);
+bool webhook_has_tried(struct webhook *w, const struct webhook_errand *errand);
+
 /* Ends the calls that `until` covers. An attempt under way is the last one. */
 void webhook_forget(struct webhook *w, struct webhook_subject until);
 /* Shows each queued call to `visit`, which must not call the webhook. */

@@ -94,6 +94,8 @@ struct edge *edge_open(const struct edge_options *options, char *error,
     list_init(&e->waiting_calls);
     list_init(&e->held);
     list_init(&e->late_calls);
+    list_init(&e->streams.all);
+    list_init(&e->streams.ready);
     arena_init(&e->arena, e->arena_memory, sizeof e->arena_memory);
     if (edge_reload_tls(e, error, error_bytes) &&
         open_server(e, error, error_bytes)) {
@@ -112,6 +114,8 @@ static void take_event(struct edge *e, const struct http_event *event)
         edge_http_request(e, event);
     } else if (*(const enum edge_user *)event->user == EDGE_SOCKET) {
         edge_socket_event(e, event);
+    } else if (*(const enum edge_user *)event->user == EDGE_STREAM) {
+        edge_stream_event(e, event);
     } else {
         edge_api_event(e, event);
     }
@@ -213,7 +217,7 @@ bool edge_is_empty(const struct edge *e)
 {
     const struct httpd_counts now = httpd_count(e->server);
     return now.websockets == 0 && now.writing == 0 && e->connections == 0 &&
-           e->calls_n == 0;
+           e->calls_n == 0 && e->counts.streams == 0;
 }
 
 struct edge_counts edge_count(const struct edge *e)

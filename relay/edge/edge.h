@@ -29,6 +29,7 @@
 #define EDGE_JSON_FRAME_MAX (2 * (size_t)HUB_FRAME_BYTES_MAX)
 
 struct edge;
+struct feeds;
 struct http_guard;
 
 /* The strings and the structs must outlive the edge. */
@@ -57,6 +58,7 @@ struct edge_options {
     struct token_source *source; /* fetches unknown keys */
     const struct uplinks *uplinks;
     struct backend *backend;
+    struct feeds *feeds;
     const struct metrics_from *metrics;
     struct http_guard *guard; /* of the status pages */
     bool open_metrics;        /* /metrics needs no token */
@@ -84,6 +86,9 @@ void edge_retry(struct edge *e);
 /* Closes connections whose tokens were revoked, and goes on with the tokens
  * that waited for the revocations. Call it after uplinks_turn(). */
 void edge_revoke_turn(struct edge *e, uint64_t now_ms);
+/* Writes to the streams of /v1/watch, and ends those that may not go on. Call
+ * it after feeds_turn(). Returns the latest time for the next call. */
+uint64_t edge_stream_turn(struct edge *e, uint64_t now_ms);
 /* Reloads the certificate files for new connections. False: they are unusable
  * and the old ones stay; `error` has a sentence. */
 MUST_USE bool edge_reload_tls(struct edge *e, char *error, size_t error_bytes);
@@ -110,6 +115,8 @@ struct edge_counts {
     uint64_t revoked; /* connections and requests with such a token */
     uint64_t delayed; /* messages that went to the backlog */
     uint64_t requests, requests_failed; /* of the backend's API */
+    uint64_t streams;                   /* now, of /v1/watch */
+    uint64_t stream_events;
     struct httpd_counts server;
 };
 struct edge_counts edge_count(const struct edge *e);

@@ -190,6 +190,22 @@ void edge_api_request(struct edge *e, const struct http_event *asked,
     }
 }
 
+void edge_api_watch(struct edge *e, const struct http_event *asked)
+{
+    struct edge_call *call = malloc(sizeof *call);
+    ASSERT(call != NULL);
+    /* It counts as a request of the backend until its stream takes over. */
+    *call = (struct edge_call){
+        .kind = EDGE_CALL, .link = asked->conn, .path = PATH_END};
+    e->counts.requests++;
+    e->calls_n++;
+    if (admit(e, call, asked)) {
+        http_trust(call->link);
+        edge_stream_open(e, asked, &call->grant);
+        end_call(e, call);
+    }
+}
+
 /* --- the body ------------------------------------------------------------- */
 
 /* Only the kernel knows how long a request has waited for a paused relay, and

@@ -8,6 +8,7 @@
  *   edge_revoke.c   revoked tokens
  *   edge_http.c     pages
  *   edge_api.c      POSTs: requests of the app's backend, and goodbyes
+ *   edge_stream.c   the streams of /v1/watch
  *   edge_goodbye.c  a closing page's goodbye
  */
 #ifndef RELAY_EDGE_EDGE_INNER_H
@@ -29,7 +30,8 @@ struct held_part;
 /* The first member of a connection's user says which struct that is. */
 enum edge_user {
     EDGE_SOCKET,
-    EDGE_CALL
+    EDGE_CALL,
+    EDGE_STREAM,
 };
 
 /* A WebSocket. Kept small, since most are idle. */
@@ -85,6 +87,12 @@ struct edge {
         uint32_t doubt_s;  /* the earliest of all connections; 0: none */
         uint64_t short_ms; /* earliest time to log a short revocation */
     } revoke;
+    struct {
+        struct list all;
+        struct list ready; /* they may have something to write */
+        uint64_t woken_ms; /* when all were last made ready */
+        uint64_t news;     /* the feeds' count at that time */
+    } streams;
     struct fair backlogs;
     uint64_t backlog_bytes;
     uint32_t calls_n;       /* the backend's requests that are under way */
@@ -192,11 +200,20 @@ void edge_http_request(struct edge *e, const struct http_event *asked);
 /* PATH_NONE: it's a goodbye. */
 void edge_api_request(struct edge *e, const struct http_event *asked,
                       enum request_path path);
+/* Takes a GET of EDGE_WATCH_PATH. */
+void edge_api_watch(struct edge *e, const struct http_event *asked);
 void edge_api_event(struct edge *e, const struct http_event *event);
 /* Starts the requests that waited for the revocations, or gives them up. */
 void edge_api_resume(struct edge *e, uint64_t now_ms);
 /* Starts to write the backend's answers. */
 void edge_api_flush(struct edge *e);
+
+/* --- edge_stream.c -------------------------------------------------------- */
+#define EDGE_WATCH_PATH "/v1/watch"
+/* Takes over a request whose token is a backend's. */
+void edge_stream_open(struct edge *e, const struct http_event *asked,
+                      const struct token_grant *grant);
+void edge_stream_event(struct edge *e, const struct http_event *event);
 
 /* --- edge_goodbye.c ------------------------------------------------------- */
 struct edge_verdict {

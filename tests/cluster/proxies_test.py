@@ -16,6 +16,7 @@ import wire
 import ws
 from gateway import SECRET, Gateway
 from lab import PATIENCE, Lab, equal, free_port, run, until
+from sse import Stream
 from tls_test import Authority
 
 PROGRAMS = os.path.join(wire.ROOT, 'build', 'proxies', 'usr', 'sbin')
@@ -153,9 +154,22 @@ def behind_nginx(lab: Lab) -> None:
     rolling_restart(lab, start_nginx)
 
 
+def events_pass_nginx_at_once(lab: Lab) -> None:
+    """Buffered, these few bytes wouldn't come for minutes."""
+    relay = Gateway(lab, lab.cluster(size=1)).start()
+    proxy = Proxy(lab, [relay, relay])
+    server = 'server { listen %s; location / { proxy_pass http://%s; } }' % (
+        proxy.address, relay.address)
+    proxy.start('nginx', NGINX % server, '-e', 'stderr', '-p', lab.folder, '-c')
+    stream = Stream(proxy.address)
+    stream.until('synced')
+    relay.ok('/v1/state', op='set', user='alice', key='k', value=1)
+    stream.until('state', key='k')
+
+
 def behind_haproxy(lab: Lab) -> None:
     rolling_restart(lab, start_haproxy)
 
 
 if __name__ == '__main__':
-    run([behind_nginx, behind_haproxy])
+    run([behind_nginx, events_pass_nginx_at_once, behind_haproxy])

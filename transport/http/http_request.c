@@ -39,6 +39,7 @@ static const struct bytes header_names[HTTP_HEADERS] = {
     [HEADER_FORWARDED] = NAME("forwarded"),
     [HEADER_HOST] = NAME("host"),
     [HEADER_IF_NONE_MATCH] = NAME("if-none-match"),
+    [HEADER_LAST_EVENT_ID] = NAME("last-event-id"),
     [HEADER_ORIGIN] = NAME("origin"),
     [HEADER_TRANSFER_ENCODING] = NAME("transfer-encoding"),
     [HEADER_UPGRADE] = NAME("upgrade"),

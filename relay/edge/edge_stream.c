@@ -1,0 +1,345 @@
+/* Carries the streams of GET /v1/watch: a feed's reader, as server-sent events.
+ *
+ * A stream writes only while its connection takes everything, so a slow one
+ * holds one part at most. Streams take turns within a slice of the relay's
+ * turn. None writes while the relay's list of revocations is old. So a revoked
+ * token gets nothing more, and silence tells that the cluster is out of
+ * reach. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <time.h>
+
+#include "client/system.h"
+#include "host/clock.h"
+#include "proto/codec.h"
+#include "relay/edge/edge_inner.h"
+#include "relay/feed/feed.h"
+#include "relay/relays.h"
+#include "relay/token/token_keys.h"
+
+#define STREAMS_MAX 512
+#define PART_BYTES  32768
+#define PART_STEPS  4096
+#define LOOK_MS     100
+/* Changes gather for this long, so that a busy namespace costs each stream one
+ * write for many. */
+#define GATHER_MS 5
+#define ALIVE_MS  1000
+/* for the cluster, as long as other requests wait for it */
+#define PATIENCE_MS 6000
+#define BLOCKED_MS  60000
+
+struct edge_stream {
+    enum edge_user kind;
+    struct http_conn *link;
+    struct list_node node;
+    struct list_node in_ready;
+    struct token_grant grant;
+    const struct uplink *uplink;
+    struct feed_query query;
+    struct feed_reader *reader; /* NULL until the token is judged */
+    bool begun;                 /* the answer's head was sent */
+    uint64_t judged_n;          /* the revocations' read_n at that time */
+    uint64_t wrote_ms;          /* or when the request came */
+    uint64_t heard_ms;          /* when the cluster was last within reach */
+    struct event_place told;    /* the last id that it sent */
+};
+
+/* --- the end -------------------------------------------------------------- */
+
+static void free_stream(struct edge *e, struct edge_stream *s)
+{
+    feed_reader_close(s->reader);
+    list_remove(&s->node);
+    list_remove(&s->in_ready);
+    e->counts.streams--;
+    free(s);
+}
+
+static void refuse(struct edge *e, struct http_conn *link,
+                   struct edge_verdict v)
+{
+    char *json = backend_error(v.status, v.text);
+    const size_t n = strlen(json);
+    json[n] = '\n';
+    e->counts.requests_failed++;
+    http_answer(link, &(struct http_answer){.status = v.code,
+                                            .type = "application/json",
+                                            .body = {(uint8_t *)json, n + 1}});
+    free(json);
+}
+
+static void put_end(struct edge_stream *s, struct edge_verdict v)
+{
+    char *json = backend_error(v.status, v.text);
+    char *frame = NULL;
+    const int n = asprintf(
+        &frame, "event: end\ndata: {\"type\":\"end\",\"code\":%u,%s\n\n",
+        v.code, json + 1);
+    ASSERT(n > 0);
+    http_answer_more(s->link, codec_text(frame));
+    free(frame);
+    free(json);
+}
+
+/* Frees the stream. */
+static void end(struct edge *e, struct edge_stream *s, struct edge_verdict v)
+{
+    if (!s->begun) {
+        refuse(e, s->link, v);
+    } else {
+        put_end(s, v);
+        http_answer_end(s->link);
+    }
+    /* A stopping relay would wait for a reader that doesn't read. */
+    if (s->begun && http_is_blocked(s->link)) {
+        (void)shutdown(http_socket(s->link), SHUT_RDWR);
+    }
+    free_stream(e, s);
+}
+
+/* --- reasons to end ------------------------------------------------------- */
+
+static bool reaches_cluster(const struct edge_stream *s, uint64_t now_ms)
+{
+    const struct revocations *list = &s->uplink->revocations;
+    return list->unsupported ? !hub_is_stale(s->uplink->hub)
+                             : revocations_cover(list, now_ms);
+}
+
+static bool has_key(const struct edge *e, uint64_t key)
+{
+    for (size_t i = 0; i < e->keys->n; i++) {
+        if (e->keys->list[i].id == key) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns why the token is no longer good, or NULL. */
+static const char *token_fault(struct edge *e, struct edge_stream *s,
+                               char room[TOKEN_WHY_BYTES])
+{
+    struct token_refusal why;
+    const uint64_t read_n = s->uplink->revocations.read_n;
+    if ((int64_t)time(NULL) >= s->grant.expires_at) {
+        return "the token has expired: connect again with a new one";
+    }
+    if (!has_key(e, s->grant.key)) {
+        return "this relay no longer has the key that signed the token";
+    }
+    if (s->judged_n != read_n && !edge_revoke_admits(e, &s->grant, "", &why)) {
+        token_refusal_text(&why, room, TOKEN_WHY_BYTES);
+        return room;
+    }
+    s->judged_n = read_n;
+    return NULL;
+}
+
+/* The status is OK if the stream may go on. */
+static struct edge_verdict judge(struct edge *e, struct edge_stream *s,
+                                 char room[TOKEN_WHY_BYTES], uint64_t now_ms)
+{
+    const char *fault = token_fault(e, s, room);
+    const struct feed_status feed = s->reader != NULL
+                                        ? feed_reader_status(s->reader)
+                                        : (struct feed_status){0};
+    if (fault != NULL) {
+        return (struct edge_verdict){401, BATON_NOT_ALLOWED, fault};
+    }
+    if (e->draining) {
+        return (struct edge_verdict){503, BATON_UNAVAILABLE,
+                                     "this relay is stopping: try another one"};
+    }
+    if (feed.status != BATON_OK) {
+        return (struct edge_verdict){feed.status == BATON_NOT_ALLOWED ? 403
+                                                                      : 503,
+                                     feed.status, feed.message};
+    }
+    if (now_ms >= (s->begun ? s->heard_ms : s->wrote_ms) + PATIENCE_MS) {
+        return (struct edge_verdict){
+            503, BATON_NO_QUORUM,
+            "no majority of the cluster answers this relay: try another one"};
+    }
+    if (now_ms >= s->wrote_ms + BLOCKED_MS) {
+        return (struct edge_verdict){503, BATON_BUSY,
+                                     "the stream wasn't read for a minute"};
+    }
+    return (struct edge_verdict){200, BATON_OK, ""};
+}
+
+/* --- output --------------------------------------------------------------- */
+
+static void begin(struct edge_stream *s)
+{
+    /* The header turns off nginx's buffering. */
+    http_answer_begin(
+        s->link, &(struct http_answer){.status = 200,
+                                       .type = "text/event-stream",
+                                       .headers = "x-accel-buffering: no\r\n",
+                                       .body = codec_text("retry: 1000\n\n"),
+                                       .last = true});
+    s->begun = true;
+}
+
+/* The id spares a stream with few events a long search of the history. */
+static size_t write_alive(const struct edge_stream *s, char *part)
+{
+    char id[FEED_ID_BYTES];
+    const struct event_place place = feed_reader_status(s->reader).place;
+    if (place.revision <= s->told.revision) {
+        return (size_t)snprintf(part, PART_BYTES, ": alive\n\n");
+    }
+    event_place_write(place, id);
+    return (size_t)snprintf(part, PART_BYTES, ": alive\nid: %s\n\n", id);
+}
+
+/* Returns true if more is ready. */
+static bool write_part(struct edge *e, struct edge_stream *s, uint64_t now_ms)
+{
+    char part[PART_BYTES + FEED_FRAME_BYTES_MAX];
+    size_t n = 0;
+    uint32_t steps = PART_STEPS;
+    struct feed_event event;
+    while (n < PART_BYTES && feed_read(s->reader, &steps, &event)) {
+        memcpy(part + n, event.frame.data, event.frame.n);
+        n += event.frame.n;
+        s->told = feed_reader_status(s->reader).place;
+        e->counts.stream_events++;
+    }
+    if (n == 0 && now_ms >= s->wrote_ms + ALIVE_MS) {
+        n = write_alive(s, part);
+        s->told = feed_reader_status(s->reader).place;
+    }
+    if (n > 0) {
+        http_answer_more(s->link, (struct bytes){(uint8_t *)part, n});
+        http_flush(s->link);
+        s->wrote_ms = now_ms;
+    }
+    return n >= PART_BYTES || steps == 0;
+}
+
+/* Returns true if the stream needs another visit at once. May free it. */
+static bool visit(struct edge *e, struct edge_stream *s, uint64_t now_ms)
+{
+    char room[TOKEN_WHY_BYTES];
+    const bool reaches = reaches_cluster(s, now_ms);
+    s->heard_ms = reaches ? now_ms : s->heard_ms;
+    const struct edge_verdict v = judge(e, s, room, now_ms);
+    if (v.status != BATON_OK) {
+        end(e, s, v);
+        return false;
+    }
+    if (!reaches) {
+        return false;
+    }
+    if (s->reader == NULL) {
+        s->reader =
+            feed_reader_open(e->o.feeds, s->grant.namespace_name, &s->query);
+        return true;
+    }
+    if (!s->begun && feed_reader_status(s->reader).accepted) {
+        begin(s);
+    }
+    if (s->begun && http_is_blocked(s->link)) {
+        http_want_room(s->link);
+        return false;
+    }
+    return s->begun && write_part(e, s, now_ms);
+}
+
+/* --- the edge's side ------------------------------------------------------ */
+
+static void make_ready(struct edge *e, struct edge_stream *s)
+{
+    if (!list_is_in(&s->in_ready)) {
+        list_append(&e->streams.ready, &s->in_ready);
+    }
+}
+
+uint64_t edge_stream_turn(struct edge *e, uint64_t now_ms)
+{
+    if (e->counts.streams == 0) {
+        return UINT64_MAX;
+    }
+    const uint64_t news = feeds_count(e->o.feeds).news;
+    const uint64_t until_us = host_now_us() + 2 * e->slice.us;
+    if (now_ms >=
+        e->streams.woken_ms + (news != e->streams.news ? GATHER_MS : LOOK_MS)) {
+        e->streams.woken_ms = now_ms;
+        e->streams.news = news;
+        for (struct list_node *n = list_first(&e->streams.all); n != NULL;
+             n = list_after(&e->streams.all, n)) {
+            make_ready(e, LIST_OWNER(n, struct edge_stream, node));
+        }
+    }
+    for (struct list_node *n = list_first(&e->streams.ready); n != NULL;
+         n = list_first(&e->streams.ready)) {
+        struct edge_stream *s = LIST_OWNER(n, struct edge_stream, in_ready);
+        list_remove(n);
+        if (visit(e, s, now_ms)) {
+            make_ready(e, s);
+        }
+        if (host_now_us() >= until_us) {
+            return now_ms;
+        }
+    }
+    return e->streams.woken_ms +
+           (news != e->streams.news ? GATHER_MS : LOOK_MS);
+}
+
+void edge_stream_event(struct edge *e, const struct http_event *event)
+{
+    if (event->type == HTTP_ROOM) {
+        make_ready(e, event->user);
+    } else {
+        ASSERT(event->type == HTTP_GONE);
+        free_stream(e, event->user);
+    }
+}
+
+void edge_stream_open(struct edge *e, const struct http_event *asked,
+                      const struct token_grant *grant)
+{
+    const struct uplinks *uplinks = e->o.uplinks;
+    const char *name = grant->namespace_name;
+    char error[FEED_ERROR_BYTES];
+    struct feed_query query;
+    struct edge_verdict v = {200, BATON_OK, ""};
+    if (strcmp(name, CLAIMS_NAMESPACE) == 0 ||
+        strcmp(name, RELAYS_NAMESPACE) == 0) {
+        v = (struct edge_verdict){403, BATON_NOT_ALLOWED,
+                                  "this namespace is the relays' own"};
+    } else if (e->counts.streams == STREAMS_MAX) {
+        v = (struct edge_verdict){
+            503, BATON_BUSY,
+            "this relay has too many streams: try another one"};
+    } else if (!feed_query_read(asked->request->target, &query, error)) {
+        v = (struct edge_verdict){400, BATON_INVALID, error};
+    }
+    if (v.status != BATON_OK) {
+        refuse(e, asked->conn, v);
+        return;
+    }
+    query.after = event_place_read(
+        codec_text(asked->request->headers[HEADER_LAST_EVENT_ID]));
+    struct edge_stream *s = malloc(sizeof *s);
+    ASSERT(s != NULL);
+    *s = (struct edge_stream){
+        .kind = EDGE_STREAM,
+        .link = asked->conn,
+        .grant = *grant,
+        .uplink = &uplinks->all[uplinks_find(uplinks, name)],
+        .query = query,
+        .judged_n = UINT64_MAX,
+        .wrote_ms = client_now_ms(),
+        .told = query.after,
+    };
+    http_set_user(s->link, s);
+    list_append(&e->streams.all, &s->node);
+    make_ready(e, s);
+    e->counts.streams++;
+}

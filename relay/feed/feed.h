@@ -1,0 +1,69 @@
+/* feed.h - a namespace's changes, as the events of /v1/watch and the webhook
+ * (docs/reference/watch.md).
+ *
+ *   one watch of the   --> rows: leaders and tabs --> picture --.
+ *   namespace              the cluster's history --> past ------+--> reader
+ *         '--------------> backlog: the latest changes ---------'
+ *
+ * A reader begins at the feed's newest revision. It gets the picture at that
+ * revision, or the past from its place up to there, and then the backlog. Each
+ * event follows from one event of the cluster alone, so all relays agree on
+ * events and places. An event is formatted once, and readers only point at it.
+ *
+ * The libbaton clients are its own, so no answer waits behind a namespace's
+ * state. No function blocks. */
+#ifndef RELAY_FEED_FEED_H
+#define RELAY_FEED_FEED_H
+
+#include "relay/backend/backend.h"
+#include "relay/feed/feed_query.h"
+
+struct feeds;
+struct feed_reader;
+
+/* It lasts as long as the process, and so must both arguments. */
+struct feeds *feeds_open(const struct uplinks *uplinks,
+                         struct backend *backend);
+/* Has work when backend_fd() is readable. Returns the latest time for the next
+ * call. */
+uint64_t feeds_turn(struct feeds *all, uint64_t now_ms);
+
+struct feed_counts {
+    uint64_t news; /* grows whenever a reader that waits may go on */
+    uint64_t feeds, rows, backlog_bytes; /* now */
+    uint64_t overruns;                   /* readers that were too slow */
+};
+struct feed_counts feeds_count(const struct feeds *all);
+
+/* Copies its arguments. A refusal shows in feed_reader_status(). */
+struct feed_reader *feed_reader_open(struct feeds *all,
+                                     const char *namespace_name,
+                                     const struct feed_query *query);
+/* Accepts NULL. */
+void feed_reader_close(struct feed_reader *r);
+
+struct feed_status {
+    bool accepted;            /* the cluster has begun to answer the watch */
+    enum baton_status status; /* not OK: no event follows */
+    const char *message;
+    /* No Forget that the feed has passed is newer than this revision. */
+    uint64_t forgotten;
+    uint64_t began; /* the feed's revision when the reader last began */
+    /* A new reader with this place would get what this one hasn't read. */
+    struct event_place place;
+};
+struct feed_status feed_reader_status(const struct feed_reader *r);
+
+/* Valid until the next call of any function here. */
+struct feed_event {
+    struct bytes frame; /* as a server-sent event */
+    struct bytes json;
+};
+#define FEED_FRAME_BYTES_MAX 4096
+
+/* False: there is none now. Each event that is looked at costs one of *steps,
+ * so call it again soon if they are used up. */
+MUST_USE bool feed_read(struct feed_reader *r, uint32_t *steps,
+                        struct feed_event *out);
+
+#endif

@@ -1,0 +1,237 @@
+/* Turns the cluster's events and rows into the events that readers get. The
+ * fields that name a row come first, so a prefix of the JSON is its key. */
+#include <stdio.h>
+#include <string.h>
+
+#include "client/slot_names.h"
+#include "proto/text/json.h"
+#include "relay/feed/feed_inner.h"
+
+/* for the lines before the JSON, and the end of the frame */
+#define AROUND_BYTES (FEED_ID_BYTES + 48)
+
+struct draft {
+    struct json_writer w;
+    enum feed_type type;
+    uint64_t user;
+    size_t key_n;
+    bool is_row;
+    char json[FEED_FRAME_BYTES_MAX - AROUND_BYTES];
+};
+
+/* `user` may be NULL. */
+static void begin(struct draft *d, enum feed_type type, const char *user)
+{
+    d->type = type;
+    d->user = user != NULL ? feed_user(user) : 0;
+    d->key_n = 0;
+    d->is_row = false;
+    json_init(&d->w, d->json, sizeof d->json);
+    json_object_begin(&d->w);
+    json_put_text(&d->w, "type", feed_type_name(type));
+    if (user != NULL) {
+        json_put_text(&d->w, "user", user);
+    }
+}
+
+static struct feed_change *finish(struct draft *d, struct event_place place)
+{
+    char id[FEED_ID_BYTES];
+    char head[AROUND_BYTES];
+    if (d->type != FEED_RESET) {
+        json_put_number(&d->w, "revision", place.revision);
+    }
+    json_object_end(&d->w);
+    const size_t json_n = json_finish(&d->w);
+    ASSERT(json_n > 0);
+    event_place_write(place, id);
+    const size_t head_n =
+        (size_t)snprintf(head, sizeof head, "id: %s\nevent: %s\ndata: ", id,
+                         feed_type_name(d->type));
+    struct feed_change *c = malloc(sizeof *c + head_n + json_n + 2);
+    ASSERT(c != NULL);
+    *c = (struct feed_change){
+        .place = place,
+        .user = d->user,
+        .type = d->type,
+        .is_row = d->is_row,
+        .id_n = (uint16_t)(strcspn(head, "\n") + 1),
+        .json_at = (uint16_t)head_n,
+        .key_n = (uint16_t)d->key_n,
+        .n = (uint16_t)(head_n + json_n + 2),
+    };
+    memcpy(c->frame, head, head_n);
+    memcpy(c->frame + head_n, d->json, json_n);
+    memset(c->frame + head_n + json_n, '\n', 2);
+    return c;
+}
+
+/* An empty name becomes null. */
+static void put_name(struct draft *d, const char *key, const char *name)
+{
+    json_key(&d->w, key);
+    if (name[0] == 0) {
+        json_nothing(&d->w);
+    } else {
+        json_cstring(&d->w, name);
+    }
+}
+
+/* --- the types ------------------------------------------------------------ */
+
+/* A tab, perhaps as the holder of its device's or its group's scope. */
+struct who {
+    const char *user;
+    const char *device;
+    const char *tab;
+    uint64_t session;
+    bool group_scope;
+};
+
+static void begin_scope(struct draft *d, enum feed_type type, struct who who)
+{
+    begin(d, type, who.user);
+    json_put_text(&d->w, "scope", who.group_scope ? "group" : "device");
+    const size_t scope_n = d->w.n;
+    put_name(d, "device", who.device);
+    if (type == FEED_LEADER) {
+        d->key_n = who.group_scope ? scope_n : d->w.n;
+    }
+    put_name(d, "tab", who.tab);
+}
+
+/* `epoch` 0: the scope is vacant. */
+static void draft_leader(struct draft *d, struct who who, uint64_t epoch)
+{
+    begin_scope(d, FEED_LEADER, who);
+    json_put_number(&d->w, "session", who.session);
+    json_put_number(&d->w, "epoch", epoch);
+    d->is_row = epoch != 0;
+}
+
+static void draft_presence(struct draft *d, struct who who, const char *status)
+{
+    begin(d, FEED_PRESENCE, who.user);
+    put_name(d, "device", who.device);
+    put_name(d, "tab", who.tab);
+    d->key_n = d->w.n;
+    json_put_number(&d->w, "session", who.session);
+    json_put_text(&d->w, "status", status);
+    d->is_row = strcmp(status, "offline") != 0;
+}
+
+static void draft_state(struct draft *d, const Pb__Event *e)
+{
+    begin(d, FEED_STATE, e->group);
+    put_name(d, "key", e->text);
+    json_put_flag(&d->w, "deleted", e->kind == PB__EVENT_KIND__KEY_DELETED);
+}
+
+static void draft_claim(struct draft *d, struct who who, const Pb__Event *e)
+{
+    begin_scope(d, FEED_FALSE_CLAIM, who);
+    json_put_number(&d->w, "epoch", e->previous_epoch);
+    json_put_number(&d->w, "current_epoch",
+                    e->previous_session != 0 ? e->epoch : 0);
+}
+
+/* False: the event has no type here. */
+static bool draft_event(struct draft *d, const Pb__Event *e)
+{
+    const struct who who = {e->group, e->device, e->tab, e->session,
+                            e->group_scope};
+    switch ((int)e->kind) {
+    case PB__EVENT_KIND__GRANTED:
+        draft_leader(d, who, e->epoch);
+        return true;
+    case PB__EVENT_KIND__VACATED:
+        draft_leader(d, who, 0);
+        return true;
+    case PB__EVENT_KIND__SESSION_OPENED:
+    case PB__EVENT_KIND__SESSION_ATTACHED:
+        draft_presence(d, who, "online");
+        return true;
+    case PB__EVENT_KIND__SESSION_DETACHED:
+        draft_presence(d, who, "away");
+        return true;
+    case PB__EVENT_KIND__SESSION_CLOSED:
+        draft_presence(d, who, "offline");
+        return true;
+    case PB__EVENT_KIND__KEY_SET:
+    case PB__EVENT_KIND__KEY_DELETED:
+        draft_state(d, e);
+        return strncmp(e->text, HUB_OWN_KEYS, strlen(HUB_OWN_KEYS)) != 0;
+    case PB__EVENT_KIND__CLAIM_REJECTED:
+        draft_claim(d, who, e);
+        return true;
+    case PB__EVENT_KIND__GROUP_FORGOTTEN:
+        begin(d, FEED_FORGOTTEN, e->group);
+        return true;
+    default:
+        return false;
+    }
+}
+
+/* --- their sources -------------------------------------------------------- */
+
+static bool is_user(const char *group)
+{
+    return group[0] != 0 && !slot_names_is_group(group);
+}
+
+bool feed_change_is_erased(const Pb__Event *e)
+{
+    struct draft d;
+    return e->group[0] == 0 && draft_event(&d, e);
+}
+
+struct feed_change *feed_change_of_event(const Pb__Event *e,
+                                         struct event_place place)
+{
+    struct draft d;
+    return is_user(e->group) && draft_event(&d, e) ? finish(&d, place) : NULL;
+}
+
+struct feed_change *feed_change_of_session(const Pb__SessionInfo *row,
+                                           uint64_t revision)
+{
+    struct draft d;
+    if (!is_user(row->group)) {
+        return NULL;
+    }
+    draft_presence(
+        &d,
+        (struct who){row->group, row->device, row->tab, row->session, false},
+        row->detached ? "away" : "online");
+    return finish(&d, (struct event_place){.revision = revision});
+}
+
+struct feed_change *feed_change_of_scope(const Pb__LeaderResult *row)
+{
+    struct draft d;
+    if (row->scope == NULL || !is_user(row->scope->group)) {
+        return NULL;
+    }
+    const bool group_scope = row->scope->device[0] == 0;
+    const struct who who = {row->scope->group,
+                            group_scope ? row->device : row->scope->device,
+                            row->tab, row->session, group_scope};
+    draft_leader(&d, who, row->session != 0 ? row->epoch : 0);
+    /* An epoch is the revision of its grant. */
+    return finish(&d, (struct event_place){.revision = row->epoch});
+}
+
+struct feed_change *feed_change_reset(const char *reason)
+{
+    struct draft d;
+    begin(&d, FEED_RESET, NULL);
+    json_put_text(&d.w, "reason", reason);
+    return finish(&d, (struct event_place){0});
+}
+
+struct feed_change *feed_change_synced(struct event_place place)
+{
+    struct draft d;
+    begin(&d, FEED_SYNCED, NULL);
+    return finish(&d, place);
+}

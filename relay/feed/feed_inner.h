@@ -1,0 +1,138 @@
+/* feed_inner.h - state and functions that the feeds' files share.
+ *
+ *   feed.c         the watches, their rows and backlogs; the turn
+ *   feed_reader.c  a reader's way through picture, past and backlog
+ *   feed_change.c  turns the cluster's events into ours
+ *
+ * A row that was replaced stays until its replacement leaves the backlog. So a
+ * reader gets the exact picture of its revision, however slowly it reads, and
+ * needs no copy. */
+#ifndef RELAY_FEED_FEED_INNER_H
+#define RELAY_FEED_FEED_INNER_H
+
+#include "baton/v1/client.pb-c.h"
+#include "host/growing.h"
+#include "proto/list.h"
+#include "relay/feed/feed.h"
+
+/* reads of the history at once; a node has room for 64 of all clients */
+#define FEED_READS_MAX 8
+
+/* One event for readers. */
+struct feed_change {
+    struct list_node node; /* in the feed's rows, or in a reader's past */
+    struct event_place place;
+    uint64_t user;
+    uint64_t number; /* counts the feed's changes; 0: from the watch's state */
+    uint64_t ended;  /* the number of the change that replaced this row */
+    struct feed_change *replaced; /* freed when this one leaves the backlog */
+    enum feed_type type;
+    bool is_row;      /* it belongs to the picture until it is replaced */
+    uint16_t id_n;    /* length of the first line, which a picture leaves out */
+    uint16_t json_at; /* the JSON ends two bytes before the frame */
+    uint16_t key_n;   /* so much of the JSON names the row; 0: there is none */
+    uint16_t n;
+    char frame[];
+};
+
+struct namespace_feed {
+    struct list_node node;
+    struct feeds *all;
+    struct baton *baton;
+    uint64_t tag;
+    char name[NAME_BYTES_MAX + 1];
+    bool accepted;
+    bool synced;
+    enum baton_status status;
+    char message[BATON_MESSAGE_BYTES];
+    struct event_place place; /* behind the last complete revision */
+    uint32_t index;           /* of the next event in its revision */
+    struct list rows;         /* in the order of their numbers */
+    struct map rows_by_key;   /* those that weren't replaced */
+    struct {
+        struct map by_number; /* those after `dropped`, up to `last` */
+        uint64_t dropped;
+        uint64_t whole; /* the last one of a complete revision */
+        uint64_t last;
+        size_t bytes;
+    } backlog;
+    struct {
+        uint64_t revision; /* of the latest Forget, or of the state */
+        uint64_t number;   /* of its change */
+        /* At due_ms, the changes up to `due` go, with the names in them. */
+        uint64_t due;
+        uint64_t due_ms;
+    } forgotten;
+    struct list readers;
+    uint32_t painting_n; /* readers in READER_PICTURE */
+    uint64_t used_ms;    /* when it last had a reader */
+};
+
+enum reader_phase {
+    READER_WAITS, /* until the feed is synced */
+    READER_PICTURE,
+    READER_PAST,
+    READER_LIVE,
+};
+
+struct feed_reader {
+    struct list_node node;
+    struct namespace_feed *feed;
+    struct feed_query query; /* `after` moves with each event */
+    enum reader_phase phase;
+    const char *reason;       /* for the next `reset` */
+    struct event_place began; /* where its picture or past ends */
+    uint64_t taken;           /* the backlog's number that it has passed */
+    struct list_node *row;    /* the picture's next one; NULL: none */
+    struct {
+        struct list page;
+        uint64_t from; /* of the next page; 0: there is none */
+        uint64_t retry_ms;
+        struct page_read *read; /* NULL: none is under way */
+    } past;
+    struct feed_change *lent; /* its own last event; freed at the next read */
+};
+
+/* A call for a page of the history. Its tag is its index, from 1. */
+struct page_read {
+    bool used;
+    struct feed_reader *reader; /* NULL: it no longer needs the page */
+};
+
+struct feeds {
+    const struct uplinks *uplinks;
+    struct backend *backend;
+    struct baton *clients[CLUSTER_MAP_CLUSTERS_MAX]; /* NULL: not needed yet */
+    struct list feeds;
+    struct map by_tag;
+    uint64_t tags; /* the last watch's */
+    struct page_read reads[FEED_READS_MAX];
+    struct list trash; /* rows, which are freed over several turns */
+    uint64_t now_ms;
+    uint64_t look_ms;
+    struct feed_counts counts;
+};
+
+/* --- feed_change.c: the caller frees the results -------------------------- */
+/* NULL: readers don't see it. */
+struct feed_change *feed_change_of_event(const Pb__Event *e,
+                                         struct event_place place);
+struct feed_change *feed_change_of_session(const Pb__SessionInfo *row,
+                                           uint64_t revision);
+struct feed_change *feed_change_of_scope(const Pb__LeaderResult *row);
+struct feed_change *feed_change_reset(const char *reason);
+struct feed_change *feed_change_synced(struct event_place place);
+/* True for a forgotten user's event in the history, which has no names. */
+bool feed_change_is_erased(const Pb__Event *e);
+
+/* --- feed_reader.c -------------------------------------------------------- */
+struct feed_reader *feed_reader_add(struct namespace_feed *f,
+                                    const struct feed_query *q);
+/* Makes the reader begin again at its place, or with a picture if it has none.
+ * `reason` is for that `reset`. */
+void feed_reader_restart(struct feed_reader *r, const char *reason);
+/* Takes the answer to a read of the history. */
+void feed_reader_page(struct feeds *all, const struct baton_event *e,
+                      const Pb__ClientMessage *m);
+
+#endif

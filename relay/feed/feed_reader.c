@@ -1,0 +1,287 @@
+/* A reader's way through its feed:
+ *
+ *   WAITS --no place--> reset, PICTURE --.
+ *     ^ '--a place----> PAST ------------+--> synced, LIVE
+ *     '---- the feed or the history no longer has what it needs
+ */
+#include "relay/feed/feed_inner.h"
+
+#define PAGE_REVISIONS 256
+#define RETRY_MS       200
+
+static void set_phase(struct feed_reader *r, enum reader_phase phase)
+{
+    r->feed->painting_n -= r->phase == READER_PICTURE;
+    r->feed->painting_n += phase == READER_PICTURE;
+    r->phase = phase;
+}
+
+struct feed_reader *feed_reader_add(struct namespace_feed *f,
+                                    const struct feed_query *q)
+{
+    struct feed_reader *r = malloc(sizeof *r);
+    ASSERT(r != NULL);
+    *r = (struct feed_reader){.feed = f, .query = *q, .reason = "start"};
+    list_init(&r->past.page);
+    list_append(&f->readers, &r->node);
+    return r;
+}
+
+void feed_reader_restart(struct feed_reader *r, const char *reason)
+{
+    struct list_node *next = NULL;
+    for (struct list_node *n = list_first(&r->past.page); n != NULL; n = next) {
+        next = list_after(&r->past.page, n);
+        free(LIST_OWNER(n, struct feed_change, node));
+    }
+    list_init(&r->past.page);
+    if (r->past.read != NULL) {
+        r->past.read->reader = NULL;
+        r->past.read = NULL;
+    }
+    r->row = NULL;
+    r->reason = reason;
+    set_phase(r, READER_WAITS);
+    r->feed->all->counts.news++;
+}
+
+void feed_reader_close(struct feed_reader *r)
+{
+    if (r != NULL) {
+        feed_reader_restart(r, NULL);
+        list_remove(&r->node);
+        free(r->lent);
+        free(r);
+    }
+}
+
+struct feed_status feed_reader_status(const struct feed_reader *r)
+{
+    const struct namespace_feed *f = r->feed;
+    return (struct feed_status){.accepted = f->accepted,
+                                .status = f->status,
+                                .message = f->message,
+                                .forgotten = f->forgotten.revision,
+                                .began = r->began.revision,
+                                .place = r->query.after};
+}
+
+/* --- the past ------------------------------------------------------------- */
+
+static void lose_place(struct feed_reader *r, const char *reason)
+{
+    r->query.after = (struct event_place){0};
+    feed_reader_restart(r, reason);
+}
+
+/* Does nothing if it must wait. The feeds' next look brings it back. */
+static void ask_page(struct feed_reader *r)
+{
+    struct feeds *all = r->feed->all;
+    size_t i = 0;
+    while (i < FEED_READS_MAX && all->reads[i].used) {
+        i++;
+    }
+    if (r->past.read != NULL || i == FEED_READS_MAX ||
+        all->now_ms < r->past.retry_ms) {
+        return;
+    }
+    const struct baton_call call = {.tag = i + 1};
+    const struct baton_query q = {.scope = {r->feed->name, NULL, NULL},
+                                  .from = r->past.from,
+                                  .to = r->began.revision,
+                                  .limit = PAGE_REVISIONS,
+                                  .seen = r->began.revision};
+    if (baton_events(r->feed->baton, &call, &q, NULL) == BATON_OK) {
+        all->reads[i] = (struct page_read){true, r};
+        r->past.read = &all->reads[i];
+    }
+}
+
+/* False: it has events of a forgotten user, whom the reader may still list. */
+static bool take_batch(struct feed_reader *r, const Pb__EventBatch *batch)
+{
+    for (uint32_t i = 0; i < batch->n_events; i++) {
+        const struct event_place place = {r->began.cluster, batch->revision, i};
+        if (!event_place_is_before(r->query.after, place)) {
+            continue;
+        }
+        if (feed_change_is_erased(batch->events[i])) {
+            return false;
+        }
+        struct feed_change *c = feed_change_of_event(batch->events[i], place);
+        if (c != NULL) {
+            list_append(&r->past.page, &c->node);
+        }
+    }
+    return true;
+}
+
+void feed_reader_page(struct feeds *all, const struct baton_event *e,
+                      const Pb__ClientMessage *m)
+{
+    ASSERT(e->tag >= 1 && e->tag <= FEED_READS_MAX);
+    struct feed_reader *r = all->reads[e->tag - 1].reader;
+    all->reads[e->tag - 1] = (struct page_read){.used = false};
+    if (r == NULL) {
+        return;
+    }
+    r->past.read = NULL;
+    if (e->status == BATON_COMPACTED) {
+        lose_place(r, "compacted");
+        return;
+    }
+    if (e->status != BATON_OK || m == NULL ||
+        m->result_case != PB__CLIENT_MESSAGE__RESULT_EVENTS) {
+        r->past.retry_ms = all->now_ms + RETRY_MS;
+        return;
+    }
+    for (size_t i = 0; i < m->events->n_batches; i++) {
+        if (!take_batch(r, m->events->batches[i])) {
+            lose_place(r, "forgotten");
+            return;
+        }
+    }
+    r->past.from = m->events->next <= r->began.revision ? m->events->next : 0;
+}
+
+/* --- steps: each returns false if the reader waits, and may set *out ------ */
+
+static bool wants(const struct feed_reader *r, const struct feed_change *c)
+{
+    return feed_query_wants(&r->query, c->type, c->user);
+}
+
+static void show(const struct feed_change *c, size_t from,
+                 struct feed_event *out)
+{
+    const uint8_t *frame = (const uint8_t *)c->frame;
+    out->frame = (struct bytes){frame + from, c->n - from};
+    out->json = (struct bytes){frame + c->json_at, c->n - c->json_at - 2u};
+}
+
+static void lend(struct feed_reader *r, struct feed_change *c)
+{
+    free(r->lent);
+    r->lent = c;
+}
+
+/* The place never moves back: another relay may have been ahead of this one. */
+static void pass(struct feed_reader *r, struct event_place place)
+{
+    if (event_place_is_before(r->query.after, place)) {
+        r->query.after = place;
+    }
+}
+
+static bool step_waits(struct feed_reader *r, struct feed_event *out)
+{
+    struct namespace_feed *f = r->feed;
+    const struct event_place after = r->query.after;
+    if (!f->synced) {
+        return false;
+    }
+    r->began = f->place;
+    r->taken = f->backlog.whole;
+    if (after.revision != 0 && after.cluster == f->place.cluster) {
+        r->past.from = event_place_is_before(after, f->place)
+                           ? after.revision + (after.index == FEED_WHOLE)
+                           : 0;
+        set_phase(r, READER_PAST);
+        return true;
+    }
+    lend(r, feed_change_reset(after.revision != 0 ? "recovered" : r->reason));
+    show(r->lent, 0, out);
+    r->query.after = (struct event_place){0};
+    r->row = list_first(&f->rows);
+    set_phase(r, READER_PICTURE);
+    return true;
+}
+
+static bool go_live(struct feed_reader *r, struct feed_event *out)
+{
+    pass(r, r->began);
+    lend(r, feed_change_synced(r->query.after));
+    show(r->lent, 0, out);
+    r->row = NULL;
+    set_phase(r, READER_LIVE);
+    return true;
+}
+
+static bool step_picture(struct feed_reader *r, struct feed_event *out)
+{
+    const struct feed_change *c =
+        r->row == NULL ? NULL : LIST_OWNER(r->row, struct feed_change, node);
+    if (c == NULL || c->number > r->taken) {
+        return go_live(r, out);
+    }
+    r->row = list_after(&r->feed->rows, r->row);
+    if ((c->ended == 0 || c->ended > r->taken) && wants(r, c)) {
+        show(c, c->id_n, out);
+    }
+    return true;
+}
+
+static bool step_past(struct feed_reader *r, struct feed_event *out)
+{
+    struct list_node *first = list_first(&r->past.page);
+    if (first == NULL && r->past.from == 0) {
+        return go_live(r, out);
+    }
+    if (first == NULL) {
+        ask_page(r);
+        return false;
+    }
+    list_remove(first);
+    lend(r, LIST_OWNER(first, struct feed_change, node));
+    pass(r, r->lent->place);
+    if (wants(r, r->lent)) {
+        show(r->lent, 0, out);
+    }
+    return true;
+}
+
+static bool step_live(struct feed_reader *r, struct feed_event *out)
+{
+    const struct namespace_feed *f = r->feed;
+    if (r->taken == f->backlog.whole) {
+        pass(r, f->place);
+        return false;
+    }
+    const struct feed_change *c = map_get(&f->backlog.by_number, ++r->taken);
+    ASSERT(c != NULL);
+    if (event_place_is_before(r->query.after, c->place) && wants(r, c)) {
+        show(c, 0, out);
+    }
+    pass(r, c->place);
+    return true;
+}
+
+static bool step(struct feed_reader *r, struct feed_event *out)
+{
+    switch (r->phase) {
+    case READER_WAITS:
+        return step_waits(r, out);
+    case READER_PICTURE:
+        return step_picture(r, out);
+    case READER_PAST:
+        return step_past(r, out);
+    case READER_LIVE:
+        break;
+    }
+    return step_live(r, out);
+}
+
+bool feed_read(struct feed_reader *r, uint32_t *steps, struct feed_event *out)
+{
+    struct feed_event event = {.frame = {NULL, 0}};
+    lend(r, NULL);
+    while (*steps > 0 && step(r, &event)) {
+        --*steps;
+        if (event.frame.n > 0) {
+            *out = event;
+            return true;
+        }
+    }
+    return false;
+}
