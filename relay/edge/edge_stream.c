@@ -279,6 +279,8 @@ uint64_t edge_stream_turn(struct edge *e, uint64_t now_ms)
     for (struct list_node *n = list_first(&e->streams.ready); n != NULL;
          n = list_first(&e->streams.ready)) {
         struct edge_stream *s = LIST_OWNER(n, struct edge_stream, in_ready);
+        /* clang-tidy can't follow this step in list_remove(). */
+        e->streams.ready.head.next = n->next;
         list_remove(n);
         if (visit(e, s, now_ms)) {
             make_ready(e, s);

@@ -111,12 +111,8 @@ static void discard_rows(struct namespace_feed *f)
 
 static void empty_trash(struct feeds *all)
 {
-    struct list_node *n = list_first(&all->trash);
-    for (int i = 0; i < FREED_A_TURN && n != NULL; i++) {
-        struct list_node *next = list_after(&all->trash, n);
-        list_remove(n);
-        free(LIST_OWNER(n, struct feed_change, node));
-        n = next;
+    for (int i = 0; i < FREED_A_TURN && list_first(&all->trash) != NULL; i++) {
+        free(LIST_OWNER(feed_list_take(&all->trash), struct feed_change, node));
     }
 }
 

@@ -113,6 +113,18 @@ struct feeds {
     struct feed_counts counts;
 };
 
+/* Removes and returns the first node, or NULL. */
+static inline struct list_node *feed_list_take(struct list *l)
+{
+    struct list_node *first = list_first(l);
+    if (first != NULL) {
+        /* clang-tidy can't follow this step in list_remove(). */
+        l->head.next = first->next;
+        list_remove(first);
+    }
+    return first;
+}
+
 /* --- feed_change.c: the caller frees the results -------------------------- */
 /* NULL: readers don't see it. */
 struct feed_change *feed_change_of_event(const Pb__Event *e,

@@ -224,7 +224,7 @@ static bool step_picture(struct feed_reader *r, struct feed_event *out)
 
 static bool step_past(struct feed_reader *r, struct feed_event *out)
 {
-    struct list_node *first = list_first(&r->past.page);
+    struct list_node *first = feed_list_take(&r->past.page);
     if (first == NULL && r->past.from == 0) {
         return go_live(r, out);
     }
@@ -232,7 +232,6 @@ static bool step_past(struct feed_reader *r, struct feed_event *out)
         ask_page(r);
         return false;
     }
-    list_remove(first);
     lend(r, LIST_OWNER(first, struct feed_change, node));
     pass(r, r->lent->place);
     if (wants(r, r->lent)) {

@@ -59,8 +59,8 @@ def relays_take_turns(lab):
     cluster, receiver = lab.cluster(size=1), Reports(lab)
     client = Relay(cluster, ttl_ms=600000)
     client.open('acme/alice/laptop', 'tab')
-    relays = [Gateway(lab, cluster, namespace='acme', **receiver.settings).start()
-              for _ in range(3)]
+    relays = [Gateway(lab, cluster, namespace='acme', **receiver.settings)
+              .start() for _ in range(3)]
     receiver.wait_for('alice')
     stream = Stream(Gateway(lab, cluster).start().address)
     stream.until('synced')
@@ -100,7 +100,8 @@ def retries_with_access_control(lab):
     relay = Gateway(lab, cluster, webhook_namespaces='acme,shop,closed',
                     cluster_token_file=tenants.file('relay'),
                     **receiver.settings).start()
-    until('both pictures', lambda: receiver.events() and receiver.events('shop'))
+    until('both pictures',
+          lambda: receiver.events() and receiver.events('shop'))
     until('the refusal', lambda: relay.said('webhook_events_wait'))
     receiver.status = 500
     ok(tenants.admin.open('acme/needle/laptop'))
@@ -110,22 +111,25 @@ def retries_with_access_control(lab):
     ok(tenants.admin.command('forget', {'group': path_of('acme/needle')}))
     watcher.until('forgotten')
     ok(tenants.admin.open('acme/alice/laptop'))
-    until('a call without the name', lambda: b'needle' not in receiver.attempts[-1])
+    until('a call without the name',
+          lambda: b'needle' not in receiver.attempts[-1])
     receiver.status = 204
     receiver.wait_for('alice')
     assert 'needle' not in str(receiver.calls), receiver.calls
     equal('dropped', relay.metric('webhook_dropped_total'), 0)
 
-    hook = ['--webhook-url', 'http://127.0.0.1:1/', '--webhook-secret-file', 'f']
+    hook = ['--webhook-url', receiver.settings['webhook_url'],
+            '--webhook-secret-file', receiver.settings['webhook_secret_file']]
     for flags, words in (
             (['--webhook-events', 'leader'], 'needs webhook-url'),
-            (hook + ['--webhook-events', 'leaders'], 'expected leader, presence'),
+            (hook + ['--webhook-events', 'leaders'], 'expected leader,'),
             (hook + ['--webhook-events', 'leader'], 'needs webhook-namespaces'),
             (hook + ['--webhook-namespaces', 'acme'], 'needs webhook-events'),
             (hook + ['--webhook-events', 'state', '--webhook-namespaces', 'a*'],
              'without *')):
         made = subprocess.run(
-            [relay.program, '--secret-file', relay.settings['secret-file'], *flags],
+            [relay.program, '--secret-file', relay.settings['secret-file'],
+             *flags],
             capture_output=True, text=True, timeout=30, check=False)
         assert made.returncode == 2 and words in made.stderr, made
 

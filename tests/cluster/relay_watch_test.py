@@ -81,7 +81,8 @@ def events_and_filters(lab):
     assert 'hidden' not in str(stream.events), stream.events
     assert '.baton' not in str(stream.events), stream.events
     mark(relay, 'last', 'carol')
-    equal('filtered', [(one['type'], one['user']) for one in some.until('state')],
+    equal('filtered',
+          [(one['type'], one['user']) for one in some.until('state')],
           [('presence', 'b\xe9a b'), ('state', 'carol')])
     before = some.last_id
     mark(relay, 'unseen')
@@ -122,7 +123,8 @@ def resumes_at_another_relay(lab):
         for number in range(300)]
     cluster.level()
     resumed = synced(second, after=whole.last_id)
-    equal('missed', [one['revision'] for one in changes(resumed.events)], missed)
+    equal('missed', [one['revision'] for one in changes(resumed.events)],
+          missed)
     for cut, last_id in enumerate(whole.ids):
         again = synced(second, after=last_id)
         if cut < start - 1:
@@ -132,7 +134,8 @@ def resumes_at_another_relay(lab):
             equal('after %s' % last_id, changes(again.events),
                   whole.events[cut + 1:] + changes(resumed.events))
         again.close()
-    until('closed streams are gone', lambda: second.metric('watch_streams') == 1)
+    until('closed streams are gone',
+          lambda: second.metric('watch_streams') == 1)
     cluster.leader().kill()
     client.open('acme/dave/laptop', 'tab')
     equal('after an election', kinds(resumed.until('leader', scope='group')),
@@ -152,7 +155,7 @@ def resets(lab):
     def reason(last_id):
         events = synced(relay, after=last_id).events
         assert 'needle' not in str(events), events
-        assert ('alice', 'presence', 'laptop', 'tab') in table_of(events), events
+        assert ('alice', 'presence', 'laptop', 'tab') in table_of(events)
         return events[0]['reason']
 
     client.command('forget', {'group': path_of('acme/needle')})
@@ -162,8 +165,9 @@ def resets(lab):
     equal('not an id', reason('1-x'), 'start')
     for _ in range(400):
         client.command('put_key', {'group': path_of('other/g'), 'key': 'k'})
-    until('the history is trimmed', lambda: client.ask(
-        get_events={'from': int(old_id.split('-')[1]) + 10}).status == 'COMPACTED')
+    later = int(old_id.split('-')[1]) + 10
+    until('the history is trimmed',
+          lambda: client.ask(get_events={'from': later}).status == 'COMPACTED')
     equal('compacted', reason(old_id), 'compacted')
 
     mark(relay, 'k')
@@ -199,14 +203,15 @@ def a_slow_reader(lab):
     slow, fast = synced(relay, narrow=True), synced(relay)
     opened = 0
     while relay.metric('watch_overruns_total') == 0:
-        assert opened < 12000 and relay.metric('watch_backlog_bytes') <= 16 << 20
+        assert opened < 12000
+        assert relay.metric('watch_backlog_bytes') <= 16 << 20
         open_many(client, node, opened, 250)
         opened += 250
         mark(relay, 'k')
         assert 'reset' not in kinds(fast.until('state'))
     slow.until('reset', reason='slow')
 
-    # The picture doesn't fit the sockets, so these changes come while it's sent.
+    # The picture doesn't fit the sockets, so these changes come meanwhile.
     picture = table_of(fast.events)
     client.sequence = opened
     for row in fast.events[-31:-1:3]:
@@ -223,7 +228,8 @@ def a_slow_reader(lab):
     client.open('acme/needle/laptop', 'tab')
     client.command('forget', {'group': path_of('acme/needle')})
     fast.until('forgotten')
-    until('the backlog is empty', lambda: relay.metric('watch_backlog_bytes') == 0)
+    until('the backlog is empty',
+          lambda: relay.metric('watch_backlog_bytes') == 0)
     stuck.until('reset', reason='forgotten')
     assert 'needle' not in str(stuck.events)
 

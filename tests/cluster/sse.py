@@ -86,7 +86,8 @@ class Stream:
         """Returns the next events, up to the first of that kind."""
         start, deadline = len(self.events), time.monotonic() + PATIENCE
         wanted = dict(fields, type=kind).items()
-        while not ('data' in self.block() and wanted <= self.events[-1].items()):
+        while not ('data' in self.block()
+                   and wanted <= self.events[-1].items()):
             assert time.monotonic() < deadline, (wanted, self.events[-3:])
         return self.events[start:]
 
