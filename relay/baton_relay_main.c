@@ -512,6 +512,9 @@ static void loop(struct relay *r)
         edge_flush(r->edge);
         next_ms = min_u64(next_ms, edge_stream_turn(r->edge, now));
         look(r, now);
+        if (stop_asked != 0 && r->drain_until_ms == 0) {
+            next_ms = 0; /* the next turn answers the requests that wait */
+        }
         const bool done = drained(r, now);
         notify_if_due(r, now);
         if (done) {

@@ -247,6 +247,8 @@ static void put_backend(struct exposition *x, const struct backend *b)
         {"backend_sessions",
          "Sessions of /v1/sessions that were renewed here within their TTL.",
          c.sessions},
+        {"backend_renewals_waiting",
+         "Renewals with wait_ms that have no answer yet.", c.renewals_waiting},
         {"backend_sessions_expired_total",
          "Those closed because they weren't renewed.", c.sessions_expired},
     };

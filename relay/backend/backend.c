@@ -43,12 +43,17 @@ struct backend *backend_open(const struct uplinks *uplinks, char *error,
     list_init(&b->answered);
     list_init(&b->settling);
     list_init(&b->asks.waiting);
+    list_init(&b->renewals.woken);
     list_init(&b->lookups.ready);
     list_init(&b->lookups.later);
     list_init(&b->forgotten.watches);
     for (size_t i = 0; i < countof(b->clients); i++) {
         b->clients[i].backend = b;
         list_init(&b->clients[i].sessions);
+        for (size_t k = 0; k < BACKEND_LONG_LEASES; k++) {
+            b->long_clients[i][k].backend = b;
+            list_init(&b->long_clients[i][k].sessions);
+        }
     }
     return b;
 }
@@ -68,6 +73,17 @@ static void take_events(struct backend_client *c)
     }
 }
 
+/* Returns the time of the next call. */
+static uint64_t client_turn(struct backend_client *c, uint64_t now_ms)
+{
+    if (c->baton == NULL) {
+        return UINT64_MAX;
+    }
+    take_events(c);
+    const uint64_t next_ms = sessions_tick(c, now_ms);
+    return min_u64(next_ms, stops_tick(c, now_ms));
+}
+
 uint64_t backend_turn(struct backend *b, uint64_t now_ms)
 {
     uint64_t next_ms = UINT64_MAX;
@@ -77,12 +93,13 @@ uint64_t backend_turn(struct backend *b, uint64_t now_ms)
                hub_next_posted(b->uplinks->all[i].hub, &posted)) {
             absent_posted(b, &posted);
         }
-        if (b->clients[i].baton != NULL) {
-            take_events(&b->clients[i]);
-            next_ms = min_u64(next_ms, sessions_tick(&b->clients[i], now_ms));
-            next_ms = min_u64(next_ms, stops_tick(&b->clients[i], now_ms));
+        next_ms = min_u64(next_ms, client_turn(&b->clients[i], now_ms));
+        for (size_t k = 0; k < BACKEND_LONG_LEASES; k++) {
+            next_ms =
+                min_u64(next_ms, client_turn(&b->long_clients[i][k], now_ms));
         }
     }
+    next_ms = min_u64(next_ms, sessions_turn(b, now_ms));
     if (b->webhook != NULL) {
         next_ms = min_u64(next_ms, absent_tick(b, now_ms));
         next_ms = min_u64(next_ms, forgotten_tick(b, now_ms));
@@ -155,11 +172,11 @@ static void run(struct backend_job *job)
         shared_write(job);
         break;
     case OP_OPEN:
-        sessions_open(job);
-        break;
     case OP_RENEW:
+    case OP_UPDATE:
+    case OP_YIELD:
     case OP_CLOSE:
-        sessions_resume(job);
+        sessions_start(job);
         break;
     case OP_REVOKE:
         revoke_start(job);
@@ -224,12 +241,13 @@ struct backend_job *backend_start(struct backend *b,
 
 bool backend_job_waits(const struct backend_job *job)
 {
-    return job->ask.admitted;
+    return job->ask.admitted || sessions_may_wait(job);
 }
 
 void backend_abandon(struct backend_job *job)
 {
     job->caller = NULL;
+    sessions_abandon(job);
 }
 
 /* --- the rest ------------------------------------------------------------- */

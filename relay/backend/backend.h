@@ -19,13 +19,17 @@
  *    + ask/ask_presence.c  ask/ask_page.c  direct messages and requests,
  *    + ask/ask_operate.c                   an operator's verbs
  *    backend_message.c  ask/ask_wait.c     makes a message; lets a job wait
+ *    sessions/part.c                       the calls for one session
+ *    sessions/answer.c                     gives rights, and writes the answer;
+ *    + sessions/part_call.c                a session's secret and tab
+ *    sessions/held.c                       sessions on our lease, their roles
  *    backend_order.c  backend_stops.c      orders writes, confirms stops,
  *    + backend_absent.c                    finds the devices for the webhook
  *    backend_forgotten.c                   drops calls about forgotten users
  *    backend_job.c  webhook.c              calls the cluster and the app, reads
  *    + request.c  request_body.c           requests, and writes answers
- *    fields/fields_shared.c                check the fields of one kind of
- *    + fields/fields_sessions.c            route each
+ *    fields/fields_sessions.c              check the fields of one kind of
+ *    fields/fields_shared.c                route each
  *    + fields/fields_ask.c
  *    fields/fields.c                       splits a body into its fields
  *
@@ -101,7 +105,8 @@ void backend_seen(struct backend *b, const struct token_grant *grant,
                   const char *device);
 
 struct backend_counts {
-    uint64_t jobs, sessions; /* now */
+    uint64_t jobs, sessions;   /* now */
+    uint64_t renewals_waiting; /* of those jobs */
     uint64_t sent, writes, reads, sessions_expired;
     uint64_t direct; /* messages and requests that the cluster doesn't keep */
     uint64_t late;   /* writes and messages that waited too long */

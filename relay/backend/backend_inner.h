@@ -11,20 +11,27 @@
 #include "relay/backend/backend.h"
 
 #define FORGOTTEN_KEPT 256
+/* A right must end before its session's lease does. So longer rights have
+ * clients of their own, with longer leases. */
+#define BACKEND_LONG_LEASES  4
+#define BACKEND_RIGHT_MAX_MS 300000
 
 /* The client of one cluster. */
 struct backend_client {
     struct backend *backend;
-    struct baton *baton; /* NULL: not needed so far */
-    uint64_t lease;      /* 0: none */
-    /* backend_sessions.c: the sessions on the lease, by id and as a list */
+    struct baton *baton;   /* NULL: not needed so far */
+    uint64_t lease;        /* 0: none */
+    uint32_t right_max_ms; /* the longest right that the lease covers */
+    bool successors_wait;  /* the cluster has shown that it knows that rule */
+    /* sessions/held.c: the sessions on the lease, by id and as a list */
     struct map sessions_by_id;
     struct list sessions;
     uint64_t sessions_look_ms;
-    /* Closes of expired sessions, by their id. The answer to a read may come
-     * after that to a later close. */
-    uint8_t closes[256];
-    struct heap stops; /* backend_stops.c */
+    /* Ends of sessions, by their id. The answer to a read may come after that
+     * to a later close. */
+    uint8_t ends[256];
+    struct map choices; /* by worker: the contender for a slot that it keeps */
+    struct heap stops;  /* backend_stops.c */
     struct {
         uint64_t source; /* 0: it hasn't written yet */
         uint64_t sequence;
@@ -44,7 +51,7 @@ typedef bool (*wait_step)(struct backend_job *job, uint64_t now_ms);
 
 struct backend_job {
     struct waiter waiter;
-    struct list_node node; /* in `answered`, or behind a session's close */
+    struct list_node node; /* in `answered` or `settling` */
     struct backend *backend;
     struct backend_client *client;
     void *caller; /* NULL: gone */
@@ -59,13 +66,7 @@ struct backend_job {
         const struct order_steps *steps;
         struct order_lateness lateness;
     } order;
-    struct {
-        bool attached;  /* this job has brought it to our lease */
-        uint8_t closes; /* the client's count when the read began */
-        uint64_t lease;
-        uint64_t epoch;    /* 0: it doesn't lead */
-        uint64_t yield_ms; /* left of a hand-off; 0: none */
-    } session;
+    struct session_job *sessions; /* until its answer */
     struct { /* backend_revoke.c: the answer, and when to give it */
         uint64_t revision;
         uint64_t before_ms;
@@ -95,6 +96,13 @@ struct backend {
     const struct relay_config *config;
     int epoll_fd; /* has the clients' descriptors */
     struct backend_client clients[CLUSTER_MAP_CLUSTERS_MAX];
+    struct backend_client long_clients[CLUSTER_MAP_CLUSTERS_MAX]
+                                      [BACKEND_LONG_LEASES];
+    struct {               /* backend_sessions.c */
+        struct list woken; /* requests whose next round is due */
+        struct heap deadlines;
+        size_t bytes; /* of those that may wait */
+    } renewals;
     struct list answered;
     struct list settling; /* jobs of /v1/revoke whose answer waits */
     struct {
@@ -130,6 +138,10 @@ static inline const char *setting_given(const char *text)
 /* NULL: it can't be opened now. */
 struct backend_client *backend_client(struct backend *b,
                                       const char *namespace_name);
+/* The same, with a lease that covers such a right. */
+struct backend_client *backend_client_for_right(struct backend *b,
+                                                const char *namespace_name,
+                                                uint64_t right_ms);
 /* Returns the call whose answer goes to `done`. */
 struct baton_call waiter_call(struct waiter *w,
                               void (*done)(struct waiter *w,
@@ -197,16 +209,22 @@ struct order_steps {
 void order_run(struct backend_job *job, const struct order_steps *steps);
 
 /* --- backend_sessions.c --------------------------------------------------- */
-void sessions_open(struct backend_job *job);
-/* Renews or closes. */
-void sessions_resume(struct backend_job *job);
+void sessions_start(struct backend_job *job);
+/* True for a renewal that has a place among those that wait. */
+bool sessions_may_wait(const struct backend_job *job);
+/* The caller is gone, so a renewal stops waiting. */
+void sessions_abandon(struct backend_job *job);
+/* Call it after the clients' events. Returns the time of the next call. */
+uint64_t sessions_turn(struct backend *b, uint64_t now_ms);
+
+/* --- sessions/held.c ------------------------------------------------------ */
 /* Takes each event but those of calls and watches. */
 void sessions_event(struct backend_client *c, const struct baton_event *e);
 /* Closes sessions that weren't renewed. Returns the time of the next call. */
 uint64_t sessions_tick(struct backend_client *c, uint64_t now_ms);
 
 /* --- backend_stops.c ------------------------------------------------------ */
-/* Confirms the loss of a group's baton at at_ms, when its right has run out. */
+/* Confirms the loss of a baton at at_ms, when its right has run out. */
 void stops_add(struct backend_client *c, const struct baton_event *lost,
                uint64_t at_ms);
 /* Returns the time of the next call. */

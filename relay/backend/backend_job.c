@@ -9,19 +9,22 @@
 
 /* The lease limits how long a session's leadership is certain. */
 #define LEASE_MIN_MS 10000
+/* Before its next heartbeat, a lease has less than two thirds of its TTL. */
+#define LEASE_PER_RIGHT 2
 /* for the names and numbers of any answer, and a session's handle */
 #define ANSWER_BYTES 512
 
 /* --- clients -------------------------------------------------------------- */
 
-struct baton *backend_connect(const struct backend *b, uint32_t at)
+static struct baton *open_baton(const struct backend *b, uint32_t at,
+                                uint32_t ttl_ms)
 {
     const struct relay_config *c = b->config;
     const struct baton_options o = {
         .endpoints = at == CLUSTER_MAP_DEFAULT ? setting_given(c->endpoints)
                                                : c->map.clusters[at].endpoints,
         .label = b->uplinks->o.label,
-        .ttl_ms = (uint32_t)max_u64(c->ttl_ms, LEASE_MIN_MS),
+        .ttl_ms = (uint32_t)max_u64(c->ttl_ms, ttl_ms),
         .without_json = true,
         .tls_ca_file = setting_given(c->cluster_tls_ca),
         .tls_cert_key_file = setting_given(c->cluster_tls_cert_key),
@@ -41,6 +44,11 @@ struct baton *backend_connect(const struct backend *b, uint32_t at)
     return baton;
 }
 
+struct baton *backend_connect(const struct backend *b, uint32_t at)
+{
+    return open_baton(b, at, LEASE_MIN_MS);
+}
+
 struct backend_client *backend_client(struct backend *b,
                                       const char *namespace_name)
 {
@@ -48,6 +56,30 @@ struct backend_client *backend_client(struct backend *b,
     struct backend_client *c = &b->clients[at];
     if (c->baton == NULL) {
         c->baton = backend_connect(b, at);
+        c->right_max_ms = LEASE_MIN_MS / LEASE_PER_RIGHT;
+    }
+    return c->baton != NULL ? c : NULL;
+}
+
+struct backend_client *backend_client_for_right(struct backend *b,
+                                                const char *namespace_name,
+                                                uint64_t right_ms)
+{
+    static const uint32_t rights_ms[BACKEND_LONG_LEASES] = {
+        10000, 30000, 100000, BACKEND_RIGHT_MAX_MS};
+    ASSERT(right_ms <= BACKEND_RIGHT_MAX_MS);
+    if (right_ms <= LEASE_MIN_MS / LEASE_PER_RIGHT) {
+        return backend_client(b, namespace_name);
+    }
+    size_t i = 0;
+    while (i + 1 < countof(rights_ms) && rights_ms[i] < right_ms) {
+        i++;
+    }
+    const uint32_t at = uplinks_find(b->uplinks, namespace_name);
+    struct backend_client *c = &b->long_clients[at][i];
+    if (c->baton == NULL) {
+        c->baton = open_baton(b, at, LEASE_PER_RIGHT * rights_ms[i]);
+        c->right_max_ms = rights_ms[i];
     }
     return c->baton != NULL ? c : NULL;
 }

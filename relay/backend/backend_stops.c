@@ -1,5 +1,6 @@
-/* A program that speaks only HTTP can't be asked to stop. If the cluster takes
- * its baton away, the successor begins when the last `leads_ms` has run out. */
+/* A program that speaks only HTTP may never hear that it should stop. If the
+ * cluster takes its baton away, the successor begins at the latest when the
+ * last `leads_ms` has run out. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,7 +12,7 @@ struct late_stop {
     uint32_t timer;
     uint64_t session;
     uint64_t epoch;
-    char scope[SCOPE_BYTES]; /* NAMESPACE/GROUP */
+    char scope[SCOPE_BYTES]; /* NAMESPACE/GROUP, perhaps with /DEVICE */
 };
 
 void stops_add(struct backend_client *c, const struct baton_event *lost,
@@ -37,10 +38,14 @@ uint64_t stops_tick(struct backend_client *c, uint64_t now_ms)
     struct heap_item due;
     while (heap_take(&c->stops, now_ms, &due)) {
         struct late_stop *s = LIST_OWNER(due.place, struct late_stop, timer);
-        char *slash = strchr(s->scope, '/');
-        ASSERT(slash != NULL);
-        *slash = '\0';
-        const struct baton_handover h = {.scope = {s->scope, slash + 1, NULL},
+        char *group = strchr(s->scope, '/');
+        ASSERT(group != NULL);
+        *group++ = '\0';
+        char *device = strchr(group, '/');
+        if (device != NULL) {
+            *device++ = '\0';
+        }
+        const struct baton_handover h = {.scope = {s->scope, group, device},
                                          .session = s->session,
                                          .epoch = s->epoch};
         const struct baton_call call = waiter_call(&s->waiter, on_stopped);

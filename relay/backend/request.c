@@ -17,7 +17,8 @@ static const struct {
     [PATH_STATE] = {"/v1/state", OP_GET, OP_DELETE,
                     "get, list, versions, set or delete", fields_of_state, 0},
     [PATH_SESSIONS] = {"/v1/sessions", OP_OPEN, OP_CLOSE,
-                       "open, renew or close", fields_of_session, 0},
+                       "open, renew, update, yield or close", fields_of_session,
+                       0},
     [PATH_REVOKE] = {"/v1/revoke", OP_REVOKE, OP_REVOKE, NULL, NULL, 0},
     [PATH_LEADER] = {"/v1/leader", OP_LEADER, OP_LEADER, NULL, fields_of_leader,
                      0},
@@ -82,6 +83,8 @@ bool request_read(enum request_path path, struct bytes body,
 
 void request_fini(struct api_request *r)
 {
+    free(r->sessions.named);
+    r->sessions.named = NULL;
     free(r->decoded);
     r->decoded = NULL;
     free(r->users);

@@ -8,6 +8,7 @@
 #ifndef RELAY_BACKEND_REQUEST_H
 #define RELAY_BACKEND_REQUEST_H
 
+#include "relay/backend/request_sessions.h"
 #include "relay/hub/hub.h"
 
 /* the longest data in base64, with room for escapes and the other fields */
@@ -16,8 +17,6 @@
 #define REQUEST_USERS_MAX   1000
 /* the registry's limit for texts */
 #define REQUEST_REASON_BYTES_MAX 256
-/* a session's id in decimal, a dot, and its secret in hex */
-#define REQUEST_HANDLE_BYTES (20 + 1 + 2 * BATON_SECRET_BYTES + 1)
 
 enum request_path {
     PATH_NONE,
@@ -44,6 +43,8 @@ enum request_op {
     OP_DELETE,
     OP_OPEN,
     OP_RENEW,
+    OP_UPDATE,
+    OP_YIELD,
     OP_CLOSE,
     OP_LEADER,
     OP_VERIFY,
@@ -81,9 +82,7 @@ struct api_request {
     uint64_t ttl_ms;
     uint64_t epoch;
     bool leader_only;
-    int32_t priority;
-    uint64_t session;
-    uint8_t secret[BATON_SECRET_BYTES];
+    struct session_request sessions;
 };
 
 enum request_path request_path(const char *path);
@@ -97,9 +96,5 @@ MUST_USE bool request_read(enum request_path path, struct bytes body,
                            char error[REQUEST_ERROR_BYTES]);
 /* Accepts zeroed memory. */
 void request_fini(struct api_request *r);
-
-/* Writes r->session and r->secret as the field `session` has them. */
-void request_handle(const struct api_request *r,
-                    char out[REQUEST_HANDLE_BYTES]);
 
 #endif

@@ -20,6 +20,8 @@
 /* A request needs a majority anyway, so it never starts with an outdated list
  * of revocations. It waits for the list about as long as a call would wait. */
 #define LIST_PATIENCE_MS 6000
+/* between two looks at the sockets of waiting renewals */
+#define HANG_UPS_LOOK_MS 250
 
 struct edge_call {
     enum edge_user kind;
@@ -260,7 +262,9 @@ static void take_request(struct edge *e, struct edge_call *call,
                          struct bytes body)
 {
     /* A job goes on after its caller has left. */
-    if (backend_count(e->o.backend).jobs + e->late_calls_n >= STARTED_MAX) {
+    const struct backend_counts counts = backend_count(e->o.backend);
+    if (counts.jobs - counts.renewals_waiting + e->late_calls_n >=
+        STARTED_MAX) {
         (void)refuse(
             e, call,
             VERDICT(503, BATON_BUSY,
@@ -310,9 +314,14 @@ void edge_api_event(struct edge *e, const struct http_event *event)
     }
 }
 
-/* Ends the calls whose token has lapsed while they waited. */
-static void judge_waiting(struct edge *e)
+/* Ends the calls whose token has lapsed while they waited, and renewals whose
+ * caller has hung up. */
+static void judge_waiting(struct edge *e, uint64_t now_ms)
 {
+    const bool looks = now_ms >= e->hang_ups_look_ms;
+    if (looks) {
+        e->hang_ups_look_ms = now_ms + HANG_UPS_LOOK_MS;
+    }
     struct list_node *next = NULL;
     for (struct list_node *node = list_first(&e->waiting_calls); node != NULL;
          node = next) {
@@ -323,6 +332,12 @@ static void judge_waiting(struct edge *e)
             edge_token_lapse(e, &call->grant, &call->judged_n, room);
         if (fault != NULL) {
             (void)refuse(e, call, VERDICT(401, BATON_NOT_ALLOWED, fault));
+        } else if (looks && call->path == PATH_SESSIONS &&
+                   look_at(call).closed) {
+            (void)refuse(
+                e, call,
+                VERDICT(503, BATON_UNAVAILABLE,
+                        "a renewal waits only while its connection is open"));
         }
     }
 }
@@ -330,7 +345,7 @@ static void judge_waiting(struct edge *e)
 void edge_api_resume(struct edge *e, uint64_t now_ms)
 {
     struct list_node *next = NULL;
-    judge_waiting(e);
+    judge_waiting(e, now_ms);
     for (struct list_node *node = list_first(&e->late_calls); node != NULL;
          node = next) {
         struct edge_call *call = LIST_OWNER(node, struct edge_call, in_late);

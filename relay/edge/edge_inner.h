@@ -80,6 +80,7 @@ struct edge {
     struct list late_calls; /* POSTs that wait for the revocations */
     uint32_t late_calls_n;
     struct list waiting_calls; /* POSTs whose job may wait for long */
+    uint64_t hang_ups_look_ms;
     struct {
         /* by uplink: its read_n when the connections were last judged */
         uint64_t judged_n[CLUSTER_MAP_CLUSTERS_MAX];

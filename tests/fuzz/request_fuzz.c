@@ -17,14 +17,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void check(const struct api_request *r)
 {
-    const bool by_handle = r->op == OP_RENEW || r->op == OP_CLOSE;
+    const bool by_handle = r->op >= OP_RENEW && r->op <= OP_CLOSE;
     ASSERT(r->users_n <= REQUEST_USERS_MAX);
     for (uint32_t i = 0; i < r->users_n; i++) {
         ASSERT(utf8_is_name(codec_text(r->users[i]), NAME_BYTES_MAX));
     }
     ASSERT(utf8_is_text(codec_text(r->reason), REQUEST_REASON_BYTES_MAX));
     ASSERT(r->role == PB__TARGET__TARGET_NONE || r->tab[0] == 0);
-    ASSERT(by_handle ? r->session != 0
+    ASSERT(by_handle ? r->sessions.named[0].key.id != 0
            : r->users != NULL
                ? r->user[0] == 0
                : utf8_is_name(codec_text(r->user), NAME_BYTES_MAX));

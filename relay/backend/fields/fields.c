@@ -10,12 +10,14 @@
 #include "relay/json_scan.h"
 
 _Static_assert(OP_END <= 64, "a bit for each operation");
-#define BIT(op) (UINT64_C(1) << (op))
-#define WRITES  (BIT(OP_SET) | BIT(OP_DELETE))
-#define MOVES   (BIT(OP_HANDOFF) | BIT(OP_DEMOTE))
-#define SCOPED  (MOVES | BIT(OP_LEADER) | BIT(OP_VERIFY))
-#define KEYED   (WRITES | BIT(OP_GET) | BIT(OP_VERSIONS))
-#define HELD    (BIT(OP_RENEW) | BIT(OP_CLOSE))
+#define BIT(op)   (UINT64_C(1) << (op))
+#define WRITES    (BIT(OP_SET) | BIT(OP_DELETE))
+#define KEYED     (WRITES | BIT(OP_GET) | BIT(OP_VERSIONS))
+#define HELD      (BIT(OP_RENEW) | BIT(OP_UPDATE) | BIT(OP_YIELD) | BIT(OP_CLOSE))
+#define DESCRIBED (BIT(OP_OPEN) | BIT(OP_UPDATE))
+#define HANDED    (BIT(OP_YIELD) | BIT(OP_CLOSE))
+#define MOVES     (BIT(OP_HANDOFF) | BIT(OP_DEMOTE))
+#define SCOPED    (MOVES | BIT(OP_LEADER) | BIT(OP_VERIFY))
 
 static const struct {
     const char *name;
@@ -26,17 +28,17 @@ static const struct {
     [F_USER] = {"user", ~HELD, ~(HELD | BIT(OP_LEADER))},
     [F_DEVICE] = {"device",
                   SCOPED | BIT(OP_SEND) | BIT(OP_OPEN) | BIT(OP_REVOKE), 0},
-    [F_TAB] = {"tab", BIT(OP_SEND), 0},
+    [F_TAB] = {"tab", BIT(OP_SEND) | BIT(OP_OPEN), 0},
     [F_DATA] = {"data", BIT(OP_SEND), 0},
     [F_DATA_BASE64] = {"data_base64", BIT(OP_SEND), 0},
     [F_TO] = {"to", BIT(OP_SEND) | BIT(OP_HANDOFF), 0},
-    [F_WAIT_MS] = {"wait_ms", BIT(OP_SEND), 0},
+    [F_WAIT_MS] = {"wait_ms", BIT(OP_SEND) | BIT(OP_RENEW), 0},
     [F_USERS] = {"users", BIT(OP_LEADER), 0},
     [F_CONSISTENCY] = {"consistency", BIT(OP_LEADER), 0},
     [F_REASON] = {"reason", BIT(OP_DEMOTE), BIT(OP_DEMOTE)},
     [F_KIND] = {"kind", BIT(OP_SEND), 0},
     [F_URGENCY] = {"urgency", BIT(OP_SEND), 0},
-    [F_ID] = {"id", BIT(OP_SEND) | WRITES, 0},
+    [F_ID] = {"id", BIT(OP_SEND) | BIT(OP_OPEN) | WRITES, 0},
     [F_WRITER] = {"writer", BIT(OP_SEND) | WRITES, 0},
     [F_SEQUENCE] = {"sequence", BIT(OP_SEND) | WRITES, 0},
     [F_KEY] = {"key", KEYED, KEYED},
@@ -45,10 +47,23 @@ static const struct {
     [F_VALUE_BASE64] = {"value_base64", BIT(OP_SET), 0},
     [F_IF_REVISION] = {"if_revision", WRITES, 0},
     [F_TTL_MS] = {"ttl_ms", BIT(OP_SET) | BIT(OP_OPEN) | BIT(OP_REVOKE), 0},
-    [F_EPOCH] = {"epoch", WRITES | MOVES | BIT(OP_VERIFY), BIT(OP_VERIFY)},
+    [F_EPOCH] = {"epoch", WRITES | MOVES | BIT(OP_YIELD) | BIT(OP_VERIFY),
+                 BIT(OP_VERIFY)},
     [F_LEADER_ONLY] = {"leader_only", BIT(OP_SET), 0},
-    [F_PRIORITY] = {"priority", BIT(OP_OPEN), 0},
-    [F_SESSION] = {"session", HELD, HELD},
+    [F_PRIORITY] = {"priority", DESCRIBED, 0},
+    [F_SESSION] = {"session", HELD, 0},
+    [F_SESSIONS] = {"sessions", HELD & ~BIT(OP_YIELD), 0},
+    [F_SEEN] = {"seen", HELD & ~BIT(OP_CLOSE), 0},
+    [F_CAPABILITIES] = {"capabilities", DESCRIBED, 0},
+    [F_FEATURES] = {"features", DESCRIBED, 0},
+    [F_OBSERVER] = {"observer", DESCRIBED, 0},
+    [F_LONG_RIGHT] = {"long_right", BIT(OP_OPEN), 0},
+    [F_DEVICE_BATON] = {"device_baton", BIT(OP_OPEN), 0},
+    [F_DEVICE_EPOCH] = {"device_epoch", BIT(OP_YIELD), 0},
+    [F_SLOTS] = {"slots", BIT(OP_OPEN), 0},
+    [F_POOL] = {"pool", BIT(OP_OPEN), 0},
+    [F_STATE] = {"state", HANDED, 0},
+    [F_STATE_BASE64] = {"state_base64", HANDED, 0},
 };
 
 static const char *const op_names[OP_END] = {
@@ -56,6 +71,7 @@ static const char *const op_names[OP_END] = {
     [OP_LIST] = "list",         [OP_VERSIONS] = "versions",
     [OP_SET] = "set",           [OP_DELETE] = "delete",
     [OP_OPEN] = "open",         [OP_RENEW] = "renew",
+    [OP_UPDATE] = "update",     [OP_YIELD] = "yield",
     [OP_CLOSE] = "close",       [OP_REVOKE] = "revoke",
     [OP_LEADER] = "leader",     [OP_VERIFY] = "verify",
     [OP_PRESENCE] = "presence", [OP_HANDOFF] = "handoff",
@@ -177,7 +193,7 @@ static bool take_member(struct request_reading *g)
             (const char *)written.data, f == F_END ? "unknown" : "repeated");
     }
     g->texts[f] = text;
-    if (f != F_DATA && f != F_VALUE) {
+    if (f != F_DATA && f != F_VALUE && f != F_STATE) {
         g->values[f] =
             load(text, f == F_USER || f == F_USERS ? JSON_HALF_REFUSED
                                                    : JSON_HALF_SHOWN);
@@ -230,7 +246,7 @@ bool fields_check(const struct request_reading *g, enum request_op op)
         }
     }
     return !field_given(g, F_TAB) || field_given(g, F_DEVICE) ||
-           fields_wrong(g, "tab needs device");
+           op == OP_OPEN || fields_wrong(g, "tab needs device");
 }
 
 bool value_name(const struct request_reading *g, const char *label,

@@ -38,6 +38,18 @@ enum field {
     F_LEADER_ONLY,
     F_PRIORITY,
     F_SESSION,
+    F_SESSIONS,
+    F_SEEN,
+    F_CAPABILITIES,
+    F_FEATURES,
+    F_OBSERVER,
+    F_LONG_RIGHT,
+    F_DEVICE_BATON,
+    F_DEVICE_EPOCH,
+    F_SLOTS,
+    F_POOL,
+    F_STATE,
+    F_STATE_BASE64,
     F_END,
 };
 
@@ -78,6 +90,10 @@ bool value_is_word(const json_t *value, const char *word);
 bool value_is_number(const json_t *value, uint64_t *out);
 
 /* --- a file for each kind of route ---------------------------------------- */
+bool field_id(const struct request_reading *g, uint64_t *out);
+/* Decodes the field into r->data. */
+bool field_base64(const struct request_reading *g, enum field f,
+                  struct api_request *r);
 bool fields_of_send(const struct request_reading *g, struct api_request *r);
 bool fields_of_leader(const struct request_reading *g, struct api_request *r);
 bool fields_of_verify(const struct request_reading *g, struct api_request *r);

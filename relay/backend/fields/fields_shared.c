@@ -13,7 +13,7 @@
 
 /* Other text than a number in its shortest form is hashed, so that an app can
  * use its own ids. */
-static bool read_id(const struct request_reading *g, uint64_t *out)
+bool field_id(const struct request_reading *g, uint64_t *out)
 {
     char digits[JSON_DIGITS_BYTES];
     const struct bytes text = json_scan_id(g->values[F_ID], digits);
@@ -74,6 +74,14 @@ static bool decode(struct bytes text, struct api_request *r)
     return good;
 }
 
+bool field_base64(const struct request_reading *g, enum field f,
+                  struct api_request *r)
+{
+    const struct bytes text = value_string(g->values[f]);
+    return !field_given(g, f) || (text.data != NULL && decode(text, r)) ||
+           fields_wrong(g, "%s: expected a string in base64", field_word(f));
+}
+
 static bool read_data(const struct request_reading *g, struct api_request *r)
 {
     const enum field plain = r->op == OP_SEND ? F_DATA : F_VALUE;
@@ -92,10 +100,7 @@ static bool read_data(const struct request_reading *g, struct api_request *r)
         r->data = g->texts[plain];
         return true;
     }
-    const struct bytes text = value_string(g->values[coded]);
-    return (text.data != NULL && decode(text, r)) ||
-           fields_wrong(g, "%s: expected a string in base64",
-                        field_word(coded));
+    return field_base64(g, coded, r);
 }
 
 static bool read_message(const struct request_reading *g, struct api_request *r)
@@ -170,12 +175,12 @@ static bool read_state(const struct request_reading *g, struct api_request *r)
 
 bool fields_of_send(const struct request_reading *g, struct api_request *r)
 {
-    return read_id(g, &r->id) && read_order(g, r) && read_data(g, r) &&
+    return field_id(g, &r->id) && read_order(g, r) && read_data(g, r) &&
            read_message(g, r) && read_receiver(g, r);
 }
 
 bool fields_of_state(const struct request_reading *g, struct api_request *r)
 {
-    return read_id(g, &r->id) && read_order(g, r) && read_data(g, r) &&
+    return field_id(g, &r->id) && read_order(g, r) && read_data(g, r) &&
            read_state(g, r);
 }

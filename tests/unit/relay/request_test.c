@@ -46,7 +46,7 @@ static void test_good(void **state)
     assert_true(
         take(PATH_SESSIONS,
              "{'op':'close','session':'7.00112233445566778899aabbccddeeff'}"));
-    request_handle(&r, handle);
+    request_handle(&r.sessions.named[0].key, handle);
     assert_string_equal(handle, "7.00112233445566778899aabbccddeeff");
 }
 

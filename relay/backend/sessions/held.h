@@ -1,0 +1,110 @@
+/* held.h - the sessions of HTTP callers that are, or may be, on one client's
+ * lease, with their roles as this relay knows them.
+ *
+ * A session is on the lease of the relay that renewed it last. That relay
+ * closes it when its TTL passes without a renewal, and confirms a lost baton
+ * only when the rights that it knows of have run out. The close of any other
+ * relay is refused, because the session isn't on its lease. So relays need to
+ * know nothing of each other (docs/internals/adr/0038-long-rights.md).
+ *
+ * Roles come from reads and from events, which overtake each other; the higher
+ * revision counts. */
+#ifndef RELAY_BACKEND_SESSIONS_HELD_H
+#define RELAY_BACKEND_SESSIONS_HELD_H
+
+#include "relay/backend/backend_inner.h"
+
+struct held_role {
+    uint64_t epoch; /* 0: it may not work under this baton */
+    uint64_t revision;
+    uint64_t yield_until_ms; /* 0: no hand-off waits */
+    uint32_t state_bytes;
+    uint64_t lost_epoch;     /* the newest one that was taken from it */
+    uint64_t given_until_ms; /* when the rights from our answers have run out */
+};
+
+struct held_session {
+    struct waiter waiter;
+    struct list_node node;
+    struct backend_client *client;
+    struct session_key key;
+    bool verified; /* the cluster has accepted `key` for `names` */
+    char names[3][NAME_BYTES_MAX + 1]; /* namespace, group, device */
+    uint64_t ends_ms;
+    /* When the rights have run out that another relay may have given before the
+     * session came here. */
+    uint64_t brought_until_ms;
+    uint32_t attaching_n;
+    bool expected; /* an attach without an answer may still take effect */
+    bool closing;  /* a close is under way */
+    bool doomed;   /* an earlier close may still take effect */
+    struct held_role roles[BATONS_N];
+    uint64_t read_revision;
+    uint32_t doubts; /* counts the news that only a read can put in order */
+    /* A contender for a slot: when its last offer is over. 0: it had none. */
+    uint64_t lapse_ms;
+    bool accepted;
+    struct list watches;
+};
+
+/* A request's interest in a session. Any change puts `wakes` on the backend's
+ * list of woken requests. */
+struct held_watch {
+    struct list_node node;
+    struct held_session *session; /* NULL: none, or released */
+    struct list_node *wakes;
+};
+
+/* The baton that an answer's `leads` is about. */
+static inline enum session_baton key_baton(const struct session_key *key)
+{
+    return (key->traits & TRAIT_SLOT) != 0 ? OF_DEVICE : OF_GROUP;
+}
+/* False: the caller gets no right to that baton. */
+static inline bool key_uses(const struct session_key *key,
+                            enum session_baton baton)
+{
+    return baton == key_baton(key) ||
+           (baton == OF_DEVICE && (key->traits & TRAIT_DEVICE_BATON) != 0);
+}
+/* No relay gives a right that ends later than this after its read. */
+uint64_t key_right_ms(const struct session_key *key);
+/* Returns the TTL in the name of a plain session's tab; 0: it has none. */
+uint32_t plain_tab_ttl_ms(const char *tab);
+
+struct held_session *held_find(const struct backend_client *c, uint64_t id);
+/* Returns the session. One that wasn't held yet ends after its TTL. */
+struct held_session *held_need(struct backend_client *c,
+                               const struct session_key *key);
+/* The cluster has accepted the key. */
+void held_verify(struct held_session *s, const struct session_key *key,
+                 const char *namespace_name);
+/* The session ends no sooner than its TTL after from_ms. */
+void held_renew(struct held_session *s, uint64_t from_ms);
+/* The session has come, or may have come, from another relay just now. */
+void held_bring(struct held_session *s);
+/* Takes a row that was asked for at asked_ms. */
+void held_take_row(struct held_session *s, const Pb__SessionInfo *row,
+                   uint64_t revision, uint64_t asked_ms);
+/* Replaces the watch's session; NULL: by none. */
+void held_watch(struct held_watch *w, struct held_session *s);
+/* Changes whenever that session is released or fails to close, so that a read
+ * can tell whether it was overtaken. */
+uint8_t held_ends(const struct backend_client *c, uint64_t id);
+
+static inline bool held_awaits_close(const struct held_session *s)
+{
+    return s->closing || s->doomed;
+}
+static inline bool reply_is_gone(const struct baton_reply *reply)
+{
+    return reply->status == BATON_NOT_FOUND && reply->reason != REASON_NO_LEASE;
+}
+static inline void sessions_wake(struct backend *b, struct list_node *request)
+{
+    if (!list_is_in(request)) {
+        list_append(&b->renewals.woken, request);
+    }
+}
+
+#endif
