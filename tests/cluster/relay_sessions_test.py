@@ -41,7 +41,8 @@ class Worker:
         return self.do('renew', seen=self.last.get('seen'), wait_ms=wait_ms)
 
     def lead(self):
-        until('it leads', lambda: self.last['leads'] or self.wait(5000)['leads'], 60)
+        until('it leads',
+              lambda: self.last['leads'] or self.wait(5000)['leads'], 60)
         return self.last
 
     def park(self):
@@ -85,7 +86,8 @@ def bad_requests(lab, cluster, one, two):
             dict(opened, slots=257), dict(opened, pool='p'),
             dict(opened, slots=2, device='d'), dict(opened, tab='backend-1'),
             dict(opened, capabilities={'speed': 1}), dict(opened, observer=1),
-            dict(opened, capabilities={'kind': 5}), dict(opened, features=['a b']),
+            dict(opened, capabilities={'kind': 5}),
+            dict(opened, features=['a b']),
             {'op': 'renew'}, {'op': 'renew', 'sessions': []},
             {'op': 'renew', 'session': session, 'seen': 'x'},
             {'op': 'yield', 'session': session},
@@ -101,11 +103,13 @@ def bad_requests(lab, cluster, one, two):
                 'op': 'renew', 'session': '.'.join(handle)})[0], 410)
         equal('another namespace', relay.post(
             PATH, {'op': 'renew', 'session': session}, ns='b')[0], 410)
-        equal('its tab', relay.post(PATH, dict(opened, device='a', tab='t'))[0], 409)
+        equal('its tab',
+              relay.post(PATH, dict(opened, device='a', tab='t'))[0], 409)
 
 
 def descriptions(lab, cluster, one, two):
-    options = dict(LONG, id='once', tab='main', device_baton=True, features=['gpu'],
+    options = dict(LONG, id='once', tab='main', device_baton=True,
+                   features=['gpu'],
                    capabilities={'kind': 'server', 'charging': True})
     first = Worker(one, 'described', 'host', **options)
     assert first.last['device']['leads'] and first.last['leads_ms'] > 290000
@@ -113,8 +117,10 @@ def descriptions(lab, cluster, one, two):
         again = Worker(relay, 'described', 'host', **options)
         equal('a repeated open', again.session, first.session)
     (row,) = lab.sessions(cluster, 'acme/described')
-    equal('row', (row['tab'], row['features'], row['score']), ('main', ['gpu'], 250))
-    other = Worker(two, 'described', 'other', observer=True, device_baton=True, **LONG)
+    equal('row', (row['tab'], row['features'], row['score']),
+          ('main', ['gpu'], 250))
+    other = Worker(two, 'described', 'other', observer=True, device_baton=True,
+                   **LONG)
     assert not other.last['device']['leads']
     other.do('update', observer=False)
     assert other.last['device']['leads'] and not other.last['leads'], other.last
@@ -156,15 +162,15 @@ def places(lab, cluster, one, two):
     sockets = []
     for n in range(100, 700, 100):
         sockets += [send(one, **renew) for _ in range(100)]
-        until('they wait', lambda n=n: one.metric('backend_renewals_waiting') == n)
+        until('they wait',
+              lambda n=n: one.metric('backend_renewals_waiting') == n)
     worker.do('renew')
     for sock in sockets:
         sock.close()
     until('they end', lambda: one.metric('backend_renewals_waiting') == 0)
-    future = park(one, lambda: one.post(PATH, dict(
-        renew, session=one.post(PATH, dict(
-            LONG, op='open', user='u', observer=True), ns='revoked')[1]['session']),
-        ns='revoked'))
+    opened = dict(LONG, op='open', user='u', observer=True)
+    renew['session'] = one.post(PATH, opened, ns='revoked')[1]['session']
+    future = park(one, lambda: one.post(PATH, renew, ns='revoked'))
     one.post('/v1/revoke', {'user': 'server'}, ns='revoked')
     equal('revoked', future.result()[0], 401)
 
@@ -174,7 +180,8 @@ def hand_offs(lab, cluster, one, two):
         first = Worker(one, name, devices[0], **LONG)
         second = Worker(two, name, devices[1], **LONG)
         told, granted = first.park(), second.park()
-        lab.background(cluster, 'handoff', 'acme/' + name + scope, '--to', second.id)
+        lab.background(cluster, 'handoff', 'acme/' + name + scope,
+                       '--to', second.id)
         assert told.result()['yield_ms'] > 0
         epoch = first.last['epoch']
         for first.relay in (two, one):
@@ -190,12 +197,48 @@ def hand_offs(lab, cluster, one, two):
     second.lead()
 
 
+def device_batons(lab, cluster, one, two):
+    first, second = (Worker(relay, 'both', 'host', device_baton=True, **LONG)
+                     for relay in (one, two))
+    told = first.park()
+    lab.background(cluster, 'handoff', 'acme/both/host', '--to', second.id)
+    role = told.result()
+    assert role['yield_ms'] > 0 and role['device']['yield_ms'] > 0, role
+    first.do('yield', device_epoch=role['device']['epoch'], state=1)
+    answer = second.wait()
+    equal('the device only', (answer['device']['state'], answer['leads']),
+          (1, False))
+    first.do('yield', epoch=role['epoch'])
+    second.lead()
+    # The device's successor waits for the right, too.
+    epoch = second.last['device']['epoch']
+    lab.baton(cluster, 'demote', 'acme/both/host', '--reason', 'a test')
+    assert not first.wait(200)['device']['leads']
+    second.do('yield', device_epoch=epoch)
+    assert first.wait()['device']['leads']
+
+
+def large_states(lab, cluster, one, two):
+    """Grants whose states don't fit into one answer come with the next."""
+    others = []
+    for n in range(17):
+        holder = Worker(one, 'large-%d' % n, 'a', **LONG)
+        others.append(Worker(one, 'large-%d' % n, 'b', **LONG).session)
+        holder.do('close', state='x' * 65534)
+    for expected in (16, 1):
+        answers = one.ok(PATH, op='renew', sessions=others)['sessions']
+        equal('states', sum('state' in a for a in answers), expected)
+        others = [{'session': a['session'], 'seen': a['seen']} for a in answers]
+    assert all(a['leads'] for a in answers)
+
+
 def pages(lab, cluster, one, two):
     first = Worker(one, 'paged', 'a', **LONG)
     page = two.device('paged', 'laptop')
     page.grant()
     first.do('close', state={'from': 'worker'})
-    equal('its state', json.loads(page.grant('LEVEL_GROUP').state), {'from': 'worker'})
+    equal('its state', json.loads(page.grant('LEVEL_GROUP').state),
+          {'from': 'worker'})
     second = Worker(one, 'paged', 'b', **LONG)
     page.send(leave={'tab': 1, 'state': b'"page"'})
     equal('our state', second.lead()['state'], 'page')
@@ -207,15 +250,17 @@ def slots(lab, cluster, one, two):
                         **LONG, **more)['sessions']
 
     def renew(relay, answers):
-        return relay.ok(PATH, op='renew', **WAIT, sessions=[
-            {'session': a['session'], 'seen': a['seen']} for a in answers])['sessions']
+        seen = [{'session': a['session'], 'seen': a['seen']} for a in answers]
+        return relay.ok(PATH, op='renew', sessions=seen, **WAIT)['sessions']
 
     mine = contend(one, 'first')
-    equal('both', [(a['slot'], a['leads']) for a in mine], [(0, True), (1, True)])
+    equal('both', [(a['slot'], a['leads']) for a in mine],
+          [(0, True), (1, True)])
     one.ok(PATH, op='close', sessions=[mine[1]['session']])
     file = os.path.join(lab.folder, 'slot')
-    elect = lab.background(cluster, 'elect', 'acme/video', '--slots', 2, '--', 'sh', '-c',
-                           'echo $BATON_SLOT > $0.new; mv $0.new $0; exec sleep 600', file)
+    elect = lab.background(
+        cluster, 'elect', 'acme/video', '--slots', 2, '--', 'sh', '-c',
+        'echo $BATON_SLOT > $0.new; mv $0.new $0; exec sleep 600', file)
     until('baton elect leads', lambda: os.path.exists(file))
     with open(file, encoding='ascii') as text:
         equal('its slot', text.read(), '1\n')
@@ -228,13 +273,19 @@ def slots(lab, cluster, one, two):
     two.ok(PATH, op='close', sessions=[theirs[0]['session']])
     # A better worker gets both offers, and replaces one holder.
     holders = [mine[0], theirs[1]]
-    lab.baton(cluster, 'policy', 'set', 'acme', '-', stdin='{"min_tenure_ms": 100}')
+    lab.baton(cluster, 'policy', 'set', 'acme', '-',
+              stdin='{"min_tenure_ms": 100}')
     better = contend(two, 'third', priority=100)
     (asked,) = [a for a in renew(one, holders) if 'yield_ms' in a]
-    one.ok(PATH, op='yield', session=asked['session'], epoch=asked['epoch'], state=5)
+    holders_slot = [a['session'] for a in holders].index(asked['session'])
+    one.ok(PATH, op='yield', session=asked['session'], epoch=asked['epoch'],
+           state=5)
     equal('states', [a['state'] for a in renew(two, better) if a['leads']], [5])
     assert not any('yield_ms' in a for a in one.ok(
         PATH, op='renew', sessions=[a['session'] for a in holders])['sessions'])
+    (other,) = [a for a in better if a['slot'] != holders_slot]
+    until('the contender whose offer lapsed ends', lambda: two.post(
+        PATH, {'op': 'renew', 'session': other['session']})[0] == 410)
 
 
 def a_stopping_relay(lab, cluster, one, two):
@@ -251,7 +302,8 @@ def requests(lab):
     relays = [Gateway(lab, cluster, name, backend_requests_per_second=0).start()
               for name in ('one', 'two')]
     for case in (plain_answers, bad_requests, descriptions, waiting, places,
-                 hand_offs, pages, slots, a_stopping_relay):
+                 hand_offs, device_batons, large_states, pages, slots,
+                 a_stopping_relay):
         case(lab, cluster, *relays)
 
 
@@ -285,7 +337,8 @@ def rights(lab):
         if move == 'demote':
             lab.baton(cluster, 'demote', 'acme/' + user, '--reason', 'a test')
         elif move == 'handoff':
-            lab.background(cluster, 'handoff', 'acme/' + user, '--to', second.id)
+            lab.background(cluster, 'handoff', 'acme/' + user,
+                           '--to', second.id)
         elif move == 'forget':
             lab.baton(cluster, 'forget', 'acme/' + user)
             second = Worker(other, user, 'b', **LONG)
