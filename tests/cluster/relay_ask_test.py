@@ -2,6 +2,7 @@
 acts as an operator. Each answer must match the relay's description."""
 import base64
 import concurrent.futures
+import http.client
 import json
 import os
 import signal
@@ -9,8 +10,9 @@ import subprocess
 import time
 
 import ws
-from gateway import SECRET, Gateway
+from gateway import SECRET
 from lab import BIN, equal, run, until
+from openapi import DescribedGateway
 from tenants import Tenants
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -35,8 +37,8 @@ class Page:
         until('the page is ready', lambda: self.got('ready'))
 
     def got(self, event):
-        lines = [json.loads(line) for line in self.process.said().split('\n')[:-1]
-                 if line.startswith('{')]
+        whole = self.process.said().split('\n')[:-1]
+        lines = [json.loads(line) for line in whole if line.startswith('{')]
         return [line for line in lines if line['event'] == event]
 
     def data(self, event):
@@ -45,7 +47,7 @@ class Page:
 
 def leaders(lab):
     cluster = lab.cluster(size=1)
-    relay = Gateway(lab, cluster).start()
+    relay = DescribedGateway(lab, cluster).start()
     vacant = {'user': 'alice', 'holder': None, 'epoch': 0, 'backup': None,
               'since_ms': 0, 'handing_over': False}
     equal('vacant', relay.ok('/v1/leader', user='alice'), vacant)
@@ -57,16 +59,16 @@ def leaders(lab):
           ('laptop', 'phone'))
     equal('as the command', first['epoch'],
           int(lab.baton(cluster, 'leader', 'acme/alice')['epoch']))
-    equal('device', relay.ok('/v1/leader', user='alice', device='phone')['holder'],
-          first['backup'])
+    phone = relay.ok('/v1/leader', user='alice', device='phone')
+    equal('device', phone['holder'], first['backup'])
     users = [str(n) for n in range(999)] + ['alice']
     rows = relay.ok('/v1/leader', users=users)['leaders']
     equal('all, in order', [(row['user'], row['epoch']) for row in rows],
           list(zip(users, [0] * 999 + [first['epoch']])))
     equal('too many', refusal(relay, '/v1/leader', users=users + ['x']),
           (400, 'INVALID'))
-    equal('other namespace', relay.post('/v1/leader', {'user': 'alice'}, ns='shop'),
-          (200, vacant))
+    equal('other namespace',
+          relay.post('/v1/leader', {'user': 'alice'}, ns='shop'), (200, vacant))
 
     def verify(epoch):
         return relay.ok('/v1/verify', user='alice', epoch=epoch)
@@ -78,17 +80,20 @@ def leaders(lab):
 
     def costs_no_entry():
         before = cluster.leader().status().self.commit
-        equal('true', verify(first['epoch']), {'valid': True, 'epoch': first['epoch']})
+        equal('true', verify(first['epoch']),
+              {'valid': True, 'epoch': first['epoch']})
         return cluster.leader().status().self.commit == before
 
     until('a true claim costs no entry', costs_no_entry)
     demote = {'user': 'alice', 'reason': 'slow', 'epoch': first['epoch']}
     status, second = relay.post('/v1/demote', demote, OPERATOR)
-    equal('demoted', (status, second['session']), (200, first['backup']['session']))
+    equal('demoted', (status, second['session']),
+          (200, first['backup']['session']))
     equal('a repeat', refusal(relay, '/v1/demote', OPERATOR, **demote),
           (409, 'STALE_EPOCH'))
     for epoch in (first['epoch'], 0, 2 ** 50):
-        equal('false', verify(epoch), {'valid': False, 'epoch': second['epoch']})
+        equal('false', verify(epoch),
+              {'valid': False, 'epoch': second['epoch']})
     until('both are recorded', lambda: len(claims()) == 2)
     equal('claims', claims(), [('stale_claim', first['epoch']),
                                ('forged_claim', 2 ** 50)])
@@ -98,7 +103,7 @@ def leaders(lab):
 
 def without_a_majority(lab):
     cluster = lab.cluster()
-    relay = Gateway(lab, cluster).start()
+    relay = DescribedGateway(lab, cluster).start()
     survivor = cluster.leader()
     lab.session(cluster, 'acme/alice', 'laptop', 'one')
     epoch = relay.ok('/v1/leader', user='alice')['epoch']
@@ -108,20 +113,23 @@ def without_a_majority(lab):
             node.kill()
     with concurrent.futures.ThreadPoolExecutor() as pool:
         refused = [pool.submit(refusal, relay, path, user='alice', **more)
-                   for path, more in (('/v1/leader', {}), ('/v1/verify', {'epoch': epoch}))]
+                   for path, more in (('/v1/leader', {}),
+                                      ('/v1/verify', {'epoch': epoch}))]
         equal('no answer', [one.result()[0] for one in refused], [503, 503])
     old = relay.ok('/v1/leader', user='alice', consistency='stale')
     assert old['epoch'] == epoch and old['age_ms'] > 0, old
-    until('presence says so', lambda: relay.ok('/v1/presence', user='alice')['stale'])
+    until('presence says so',
+          lambda: relay.ok('/v1/presence', user='alice')['stale'])
 
 
 def pages(lab):
     cluster = lab.cluster(size=1)
-    near, far = (Gateway(lab, cluster, name, backplane='mesh').start()
+    near, far = (DescribedGateway(lab, cluster, name, backplane='mesh').start()
                  for name in ('near', 'far'))
-    equal('nobody', far.ok('/v1/presence', user='alice'), {'devices': [], 'stale': False})
-    equal('no leader', refusal(far, '/v1/send', user='alice', to='leader', id='once',
-                               data=0), (404, 'NOT_FOUND'))
+    equal('nobody', far.ok('/v1/presence', user='alice'),
+          {'devices': [], 'stale': False})
+    equal('no leader', refusal(far, '/v1/send', user='alice', to='leader',
+                               id='once', data=0), (404, 'NOT_FOUND'))
     laptop, phone = (Page(lab, near, device) for device in ('laptop', 'phone'))
 
     def by_name(devices):
@@ -130,36 +138,45 @@ def pages(lab):
 
     def agrees(relay):
         seen = by_name(laptop.got('presence')[-1]['devices'])
-        return len(seen) == 2 and all(one['activity'] for one in seen.values()) \
-            and by_name(relay.ok('/v1/presence', user='alice')['devices']) == seen
+        told = by_name(relay.ok('/v1/presence', user='alice')['devices'])
+        return told == seen and len(seen) == 2 and all(
+            one['activity'] for one in seen.values())
 
-    until('presence is as in the page', lambda: laptop.got('presence') and agrees(near))
+    until('presence is as in the page',
+          lambda: laptop.got('presence') and agrees(near))
     until('also at a relay without pages', lambda: agrees(far))
-    equal('leader', far.ok('/v1/leader', user='alice')['holder']['device'], 'laptop')
+    equal('leader', far.ok('/v1/leader', user='alice')['holder']['device'],
+          'laptop')
 
     def ask(relay, **fields):
-        return relay.post('/v1/send', {'user': 'alice', 'wait_ms': 20000, **fields})
+        return relay.post('/v1/send',
+                          {'user': 'alice', 'wait_ms': 20000, **fields})
 
     blob = base64.b64encode(b'7').decode()
     for relay in (near, far):
-        for target, device in (({'to': 'leader'}, 'laptop'), ({'to': 'backup'}, 'phone'),
+        for target, device in (({'to': 'leader'}, 'laptop'),
+                               ({'to': 'backup'}, 'phone'),
                                ({'device': 'phone'}, 'phone'),
                                ({'device': 'phone', 'tab': 'one'}, 'phone')):
             answer = ask(relay, data={'n': 1}, **target)[1]
-            equal(target, (answer.get('device'), answer.get('data')), (device, {'n': 1}))
-        equal('bytes', ask(relay, to='leader', data_base64=blob)[1]['data_base64'], blob)
-        equal('long', len(ask(relay, to='backup', data='x' * 65000)[1]['data']), 65000)
+            equal(target, (answer.get('device'), answer.get('data')),
+                  (device, {'n': 1}))
+        answer = ask(relay, to='leader', data_base64=blob)[1]
+        equal('bytes', answer['data_base64'], blob)
+        answer = ask(relay, to='backup', data='x' * 65000)[1]
+        equal('long', len(answer['data']), 65000)
         status, answer = ask(relay, to='leader', data='throw')
         equal('thrown', (status, answer['error']), (502, 'FAILED'))
         assert answer['message'].endswith('out of paper'), answer
-        equal('silent', ask(relay, to='backup', data='hang', wait_ms=50)[0], 504)
+        equal('silent',
+              ask(relay, to='backup', data='hang', wait_ms=50)[0], 504)
     equal('sender', {one['device'] for one in laptop.got('request')}, {''})
     equal('no such tab', ask(far, device='phone', tab='two', data=1)[0], 404)
 
     message = {'user': 'alice', 'to': 'leader', 'id': 'once', 'data': 'once'}
     sent = far.ok('/v1/send', **message)
-    equal('first', (sent['repeated'], ask(far, to='leader', id='job', data='job')[0]),
-          (False, 200))
+    equal('first', sent['repeated'], False)
+    equal('a request', ask(far, to='leader', id='job', data='job')[0], 200)
     status, moved = far.post('/v1/handoff', {'user': 'alice'}, OPERATOR)
     now = near.ok('/v1/leader', user='alice')
     equal('handed over', (status, moved), (200, {
@@ -169,28 +186,46 @@ def pages(lab):
     equal('of a request', ask(near, to='leader', id='job', data='job')[0], 409)
     near.ok('/v1/send', user='alice', device='phone', to='leader', data='last')
     until('the last one arrives', lambda: phone.data('message'))
-    equal('once', (laptop.data('message'), phone.data('message')), (['once'], ['last']))
-    equal('done once', (laptop.data('request') + phone.data('request')).count('job'), 1)
-    equal('no keys', near.ok('/v1/state', op='list', user='alice'), {'keys': []})
+    equal('once', (laptop.data('message'), phone.data('message')),
+          (['once'], ['last']))
+    requests = laptop.data('request') + phone.data('request')
+    equal('done once', requests.count('job'), 1)
+    equal('no keys', near.ok('/v1/state', op='list', user='alice'),
+          {'keys': []})
 
     old = near.device('bob')
     old.grant('LEVEL_GROUP')
     for relay in (near, far):
-        until('a client without requests', lambda relay=relay: old.stay() or refusal(
-            relay, '/v1/send', user='bob', to='leader', wait_ms=20000, data=1)[0] == 502)
+        until('a client without requests', lambda relay=relay: (
+            old.stay()
+            or ask(relay, user='bob', to='leader', data=1)[0] == 502))
+
+    def presence():
+        return refusal(far, '/v1/presence', user='alice')
+
+    crowd = [http.client.HTTPConnection(far.address) for _ in range(256)]
+    for caller in crowd:
+        caller.request('POST', '/v1/send', json.dumps({
+            'user': 'alice', 'device': 'phone', 'wait_ms': 60000,
+            'data': 'hang'}), {'Authorization': 'Bearer ' + OPERATOR})
+    until('all wait', lambda: phone.data('request').count('hang') == 2 + 256)
+    equal('no place', presence(), (503, 'BUSY'))
+    far.ok('/v1/leader', user='alice')
+    for caller in crowd:
+        caller.close()
+    until('callers that left take no place', lambda: presence()[0] == 200)
 
     with concurrent.futures.ThreadPoolExecutor() as pool:
         def waiting(token):
             before = laptop.data('request').count('hang')
             future = pool.submit(refusal, far, '/v1/send', token, user='alice',
                                  device='laptop', wait_ms=60000, data='hang')
-            until('it waits', lambda: laptop.data('request').count('hang') > before)
+            until('it waits',
+                  lambda: laptop.data('request').count('hang') > before)
             return future
 
-        def token(**claims):
-            return ws.token(SECRET, 'cron', baton_scope='baton:backend', **claims)
-
-        revoked = waiting(token(iat=int(time.time()) - 5))
+        revoked = waiting(ws.token(SECRET, 'cron', baton_scope='baton:backend',
+                                   iat=int(time.time()) - 5))
         stopped = waiting(None)
         near.ok('/v1/revoke', user='cron')
         equal('revoked', revoked.result(), (401, 'NOT_ALLOWED'))
@@ -206,7 +241,8 @@ def permissions(lab):
            'baton-claims': ['read', 'register', 'policy']}
     tenants.add('relay', {'acme': ['read', 'register', 'lead', 'write', 'pass'],
                           'shop': ['read', 'register', 'lead', 'write'], **own})
-    relay = Gateway(lab, cluster, cluster_token_file=tenants.file('relay')).start()
+    relay = DescribedGateway(
+        lab, cluster, cluster_token_file=tenants.file('relay')).start()
     lab.flags = tenants.root
     for device in ('laptop', 'phone'):
         lab.session(cluster, 'acme/alice', device, 'one')
@@ -215,12 +251,14 @@ def permissions(lab):
               'demote': {'reason': 'slow'}, 'forget': {}}
 
     def status(route, token):
-        return relay.post('/v1/' + route, dict(bodies[route], user='alice'), token)[0]
+        body = dict(bodies[route], user='alice')
+        return relay.post('/v1/' + route, body, token)[0]
 
     def sign(words, namespace='acme'):
         return subprocess.run(
-            [os.path.join(BIN, 'baton-token'), 'sign', '--backend', '--ns', namespace,
-             '--scope', words, '--secret-file', relay.settings['secret-file']],
+            [os.path.join(BIN, 'baton-token'), 'sign', '--backend',
+             '--ns', namespace, '--scope', words,
+             '--secret-file', relay.settings['secret-file']],
             capture_output=True, text=True, check=False).stdout.strip()
 
     equal("a user's word", sign('lead'), '')
@@ -235,8 +273,8 @@ def permissions(lab):
         others = every.replace('baton:' + verb, '')
         equal(verb, [status(verb, token) for token in (
             None, sign(others), sign(every, 'shop'))], [403] * 3)
-    equal('reads', [status(route, None) for route in ('leader', 'verify', 'presence')],
-          [200] * 3)
+    equal('reads', [status(route, None)
+                    for route in ('leader', 'verify', 'presence')], [200] * 3)
     until('the claim is recorded', lambda: any(
         event['event'] == 'claim_rejected'
         for event in lab.baton(cluster, 'events', '--from', 1)))
@@ -248,8 +286,8 @@ def permissions(lab):
     other = relay.device('bob', 'phone')
     other.grant()
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        offered = pool.submit(refusal, relay, '/v1/handoff', OPERATOR, user='bob',
-                              to=other.sessions[1])
+        offered = pool.submit(refusal, relay, '/v1/handoff', OPERATOR,
+                              user='bob', to=other.sessions[1])
         offer = other.wait('an offer', lambda got: got.offer is not None).offer
         other.send(ready={'tab': 1, 'level': offer.level, 'offer': offer.offer})
         equal('declined', offered.result(), (409, 'CONFLICT'))
@@ -260,9 +298,10 @@ def permissions(lab):
     for n in range(70):  # more than one entry closes
         equal('opened', crowd.open('acme/alice/d%d' % (n // 10), str(n),
                                    observer=True).status, 'OK')
-    equal('allowed', [status(verb, sign('baton:' + verb)) for verb in VERBS], [200] * 3)
-    equal('forgotten', (lab.sessions(cluster, 'acme/alice'),
-                        relay.ok('/v1/state', op='list', user='alice')), ([], {'keys': []}))
+    equal('allowed', [status(verb, sign('baton:' + verb)) for verb in VERBS],
+          [200] * 3)
+    equal('sessions', lab.sessions(cluster, 'acme/alice'), [])
+    equal('keys', relay.ok('/v1/state', op='list', user='alice'), {'keys': []})
 
 
 if __name__ == '__main__':

@@ -1,9 +1,9 @@
 /* fields.h - the fields of a request's JSON object, for request.c and the files
  * here that check one route's fields. No I/O; safe for any bytes.
  *
- * A new field needs a name below, a row in fields.c, and a reader in its
- * route's file. A function that returns false has written the sentence for the
- * caller. */
+ * A new field needs a name below, a row in fields.c, a reader in its route's
+ * file, and its place in ../openapi.json. A function that returns false has
+ * written the sentence for the caller. */
 #ifndef RELAY_BACKEND_FIELDS_FIELDS_H
 #define RELAY_BACKEND_FIELDS_FIELDS_H
 
