@@ -20,6 +20,8 @@
 /* A request needs a majority anyway, so it never starts with an outdated list
  * of revocations. It waits for the list about as long as a call would wait. */
 #define LIST_PATIENCE_MS 6000
+/* how long a caller that has closed its side may wait for a page */
+#define HALF_CLOSED_MS 1000
 /* between two looks at the sockets of waiting renewals */
 #define HANG_UPS_LOOK_MS 250
 
@@ -314,8 +316,15 @@ void edge_api_event(struct edge *e, const struct http_event *event)
     }
 }
 
-/* Ends the calls whose token has lapsed while they waited, and renewals whose
- * caller has hung up. */
+/* A caller may close its side at once, and still read a prompt answer. */
+static bool has_given_up(struct edge_call *call)
+{
+    const struct caller_state caller = look_at(call);
+    return caller.closed && caller.waited_ms > HALF_CLOSED_MS;
+}
+
+/* Ends the calls whose token has lapsed while they waited, and renewals and
+ * requests to pages whose caller has hung up. */
 static void judge_waiting(struct edge *e, uint64_t now_ms)
 {
     const bool looks = now_ms >= e->hang_ups_look_ms;
@@ -338,6 +347,11 @@ static void judge_waiting(struct edge *e, uint64_t now_ms)
                 e, call,
                 VERDICT(503, BATON_UNAVAILABLE,
                         "a renewal waits only while its connection is open"));
+        } else if (looks && call->path == PATH_SEND && has_given_up(call)) {
+            (void)refuse(e, call,
+                         VERDICT(504, BATON_UNKNOWN,
+                                 "a request waits for a page only while its "
+                                 "connection is open"));
         }
     }
 }

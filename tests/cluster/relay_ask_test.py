@@ -282,7 +282,8 @@ def permissions(lab):
     page.grant('LEVEL_GROUP')
     until('it is sent', lambda: page.stay() or refusal(
         relay, '/v1/send', user='bob', to='leader', id='a', data=1)[0] == 200)
-    assert page.wait('it', lambda got: got.delivery is not None).delivery.backend
+    message = page.wait('it', lambda got: got.delivery is not None).delivery
+    assert message.backend, message
     other = relay.device('bob', 'phone')
     other.grant()
     with concurrent.futures.ThreadPoolExecutor() as pool:
