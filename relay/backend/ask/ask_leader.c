@@ -131,12 +131,13 @@ static struct baton_query query_of(const struct lane *l)
         .consistency = job->request.stale ? BATON_STALE : BATON_LINEARIZABLE};
 }
 
+static bool goes_on(const struct leader_lookup *k)
+{
+    return k->begun_n < k->rows_n && k->failure.status == BATON_OK;
+}
+
 static void take_next_user(struct lane *l, struct leader_lookup *k)
 {
-    if (k->begun_n == k->rows_n || k->failure.status != BATON_OK) {
-        leave(k);
-        return;
-    }
     *l = (struct lane){.lookup = k, .at = k->begun_n++};
     const struct baton_query q = query_of(l);
     const struct baton_call call = waiter_call(&l->waiter, on_holder);
@@ -155,7 +156,11 @@ static void end_user(struct lane *l, const struct baton_reply *reply)
         k->failure.reason = reply->reason;
         memcpy(k->failure.message, reply->message, sizeof reply->message);
     }
-    take_next_user(l, k);
+    if (goes_on(k)) {
+        take_next_user(l, k);
+    } else {
+        leave(k);
+    }
 }
 
 static void name(struct named_session *s, uint64_t session, const char *device,
@@ -211,8 +216,9 @@ void ask_leader(struct backend_job *job)
     k->rows_n = rows_n;
     k->rows = (char **)calloc(rows_n + 1, sizeof *k->rows);
     ASSERT(k->rows != NULL);
-    k->running_n = lanes_n + 1; /* one for this function */
-    for (uint32_t i = 0; i < lanes_n; i++) {
+    k->running_n = 1; /* one for this function */
+    for (uint32_t i = 0; i < lanes_n && goes_on(k); i++) {
+        k->running_n++;
         take_next_user(&k->lanes[i], k);
     }
     leave(k);
