@@ -31,7 +31,8 @@
  *    fields/fields_sessions.c              check the fields of one kind of
  *    fields/fields_shared.c                route each
  *    + fields/fields_ask.c
- *    fields/fields.c                       splits a body into its fields
+ *    fields/fields.c  fields/capability.c  splits a body into its fields;
+ *                                          names capabilities
  *
  * Only the callbacks that a caller passes along lead upwards: a call's
  * completion (struct waiter, struct order_steps, wait_step) and webhook_each().

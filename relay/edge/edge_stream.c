@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <time.h>
 
 #include "client/system.h"
 #include "host/clock.h"
@@ -17,7 +16,6 @@
 #include "relay/edge/edge_inner.h"
 #include "relay/feed/feed.h"
 #include "relay/relays.h"
-#include "relay/token/token_keys.h"
 
 #define STREAMS_MAX 512
 #define PART_BYTES  32768
@@ -109,41 +107,11 @@ static bool reaches_cluster(const struct edge_stream *s, uint64_t now_ms)
                              : revocations_cover(list, now_ms);
 }
 
-static bool has_key(const struct edge *e, uint64_t key)
-{
-    for (size_t i = 0; i < e->keys->n; i++) {
-        if (e->keys->list[i].id == key) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Returns why the token is no longer good, or NULL. */
-static const char *token_fault(struct edge *e, struct edge_stream *s,
-                               char room[TOKEN_WHY_BYTES])
-{
-    struct token_refusal why;
-    const uint64_t read_n = s->uplink->revocations.read_n;
-    if ((int64_t)time(NULL) >= s->grant.expires_at) {
-        return "the token has expired: connect again with a new one";
-    }
-    if (!has_key(e, s->grant.key)) {
-        return "this relay no longer has the key that signed the token";
-    }
-    if (s->judged_n != read_n && !edge_revoke_admits(e, &s->grant, "", &why)) {
-        token_refusal_text(&why, room, TOKEN_WHY_BYTES);
-        return room;
-    }
-    s->judged_n = read_n;
-    return NULL;
-}
-
 /* The status is OK if the stream may go on. */
 static struct edge_verdict judge(struct edge *e, struct edge_stream *s,
                                  char room[TOKEN_WHY_BYTES], uint64_t now_ms)
 {
-    const char *fault = token_fault(e, s, room);
+    const char *fault = edge_token_lapse(e, &s->grant, &s->judged_n, room);
     const struct feed_status feed = s->reader != NULL
                                         ? feed_reader_status(s->reader)
                                         : (struct feed_status){0};

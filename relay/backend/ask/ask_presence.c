@@ -1,50 +1,14 @@
-/* /v1/presence: the View that a page of the user would get at this relay, in
- * the words of the browser's library (Device in web/src/types.ts). */
+/* /v1/presence: the View that a page of the user would get at this relay. */
 #include <stdlib.h>
 
 #include "client/system.h"
 #include "relay/backend/ask/ask.h"
+#include "relay/backend/fields/capability.h"
 
 /* A silent relay delays the answer by this long. */
 #define GATHER_MS        1000
 #define FIRST_BYTES      (16u << 10)
 #define ANSWER_BYTES_MAX (8u << 20)
-
-static void put_word(struct json_writer *w, const char *const *words, size_t n,
-                     int32_t value)
-{
-    if (value > 0 && (size_t)value < n) {
-        json_cstring(w, words[value]);
-    } else {
-        json_i64(w, value);
-    }
-}
-
-static void put_capability(struct json_writer *w, const Pb__Capability *c)
-{
-    static const char *const keys[] = {
-        [BATON_BATTERY] = "battery",  [BATON_CHARGING] = "charging",
-        [BATON_KIND] = "kind",        [BATON_NETWORK] = "network",
-        [BATON_RTT_MS] = "rtt",       [BATON_VISIBLE] = "visible",
-        [BATON_CORES] = "cores",      [BATON_MEMORY_MB] = "memory",
-        [BATON_PRIORITY] = "priority"};
-    static const char *const kinds[] = {"",       "desktop", "laptop",
-                                        "tablet", "phone",   "server"};
-    static const char *const networks[] = {"",   "ethernet", "wifi",   "4g",
-                                           "3g", "slow",     "offline"};
-    const uint32_t key = (uint32_t)c->key;
-    ASSERT(key > 0 && key < countof(keys));
-    json_key(w, keys[key]);
-    if (key == BATON_CHARGING || key == BATON_VISIBLE) {
-        json_bool(w, c->value != 0);
-    } else if (key == BATON_KIND) {
-        put_word(w, kinds, countof(kinds), c->value);
-    } else if (key == BATON_NETWORK) {
-        put_word(w, networks, countof(networks), c->value);
-    } else {
-        json_i64(w, c->value);
-    }
-}
 
 static void put_sessions(struct json_writer *w, const struct view_group *g,
                          const char *device)
@@ -79,7 +43,9 @@ static void put_device(struct json_writer *w, const struct view_group *g,
     json_key(w, "capabilities");
     json_object_begin(w);
     for (size_t i = 0; i < d->n_capabilities; i++) {
-        put_capability(w, d->capabilities[i]);
+        const Pb__Capability *c = d->capabilities[i];
+        capability_put(w, (struct baton_capability){
+                              (enum baton_capability_key)c->key, c->value});
     }
     json_object_end(w);
     json_key(w, "features");

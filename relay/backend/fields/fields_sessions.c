@@ -5,13 +5,13 @@
 #include <string.h>
 
 #include "proto/text/digits.h"
+#include "relay/backend/fields/capability.h"
 #include "relay/backend/fields/fields.h"
 
 #define SESSION_TTL_MIN_MS 1000
 #define SESSION_TTL_MAX_MS 600000
 #define DEFAULT_TTL_MS     10000
 #define DEFAULT_DEVICE     "backend"
-#define PRIORITY_MAX       100
 /* as in baton_slots.h */
 #define POOL_BYTES_MAX 124
 
@@ -145,34 +145,11 @@ static bool read_named(const struct request_reading *g, struct api_request *r)
 
 /* --- capabilities and features -------------------------------------------- */
 
-static const char *const kinds[] = {"desktop", "laptop", "tablet", "phone",
-                                    "server"};
-static const char *const networks[] = {"ethernet", "wifi", "4g",
-                                       "3g",       "slow", "none"};
-
-static const struct capability_form {
-    const char *name;
-    int32_t min, max;         /* 0 to 1: also false and true */
-    const char *const *words; /* instead of the numbers, which begin at 1 */
-} capabilities[] = {
-    [BATON_BATTERY] = {"battery", 0, 100, NULL},
-    [BATON_CHARGING] = {"charging", 0, 1, NULL},
-    [BATON_KIND] = {"kind", 1, countof(kinds), kinds},
-    [BATON_NETWORK] = {"network", 1, countof(networks), networks},
-    [BATON_RTT_MS] = {"rtt_ms", 0, 600000, NULL},
-    [BATON_VISIBLE] = {"visible", 0, 1, NULL},
-    [BATON_CORES] = {"cores", 1, 4096, NULL},
-    [BATON_MEMORY_MB] = {"memory_mb", 1, 16777216, NULL},
-    [BATON_PRIORITY] = {"priority", -PRIORITY_MAX, PRIORITY_MAX, NULL},
-    [BATON_IDLE_DEVICE] = {"idle_device", 0, 1, NULL},
-    [BATON_IDLE_GROUP] = {"idle_group", 0, 1, NULL},
-};
-
 static bool add_capability(const struct request_reading *g,
                            enum baton_capability_key key, const json_t *value,
                            struct session_request *s)
 {
-    const struct capability_form *form = &capabilities[key];
+    const struct capability_form *form = capability_form(key);
     double n = json_number_value(value);
     bool good = json_is_number(value) && form->words == NULL;
     if (form->max == 1 && json_is_boolean(value)) {
@@ -203,8 +180,8 @@ static bool read_capabilities(const struct request_reading *g,
     const json_t *all = g->values[F_CAPABILITIES];
     size_t known_n = 0;
     for (enum baton_capability_key key = BATON_BATTERY;
-         key < countof(capabilities); key++) {
-        const json_t *value = json_object_get(all, capabilities[key].name);
+         capability_form(key) != NULL; key++) {
+        const json_t *value = json_object_get(all, capability_form(key)->name);
         known_n += value != NULL;
         if (key == BATON_PRIORITY && field_given(g, F_PRIORITY)) {
             if (!add_capability(g, key, g->values[F_PRIORITY], s)) {
