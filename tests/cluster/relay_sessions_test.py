@@ -1,14 +1,18 @@
 """/v1/sessions beyond a plain lease: descriptions, waiting renewals, hand-offs,
 slots, and long rights that never overlap. The cases share one cluster."""
 import concurrent.futures
+import http.client
 import json
 import os
+import select
 import signal
 import socket
 import time
 
-from gateway import Gateway, backend_token
+import ws
+from gateway import SECRET, Gateway, backend_token
 from lab import PATIENCE, equal, run, until
+from net import CLIENTS, Net
 
 PATH = '/v1/sessions'
 # No test waits for this TTL, nor for a renewal's timeout.
@@ -57,15 +61,21 @@ def park(relay, renew):
     return future
 
 
-def send(relay, **body):
+def send(relay, blanks=0, **body):
     """Returns the socket of a request whose answer nobody reads."""
     host, port = relay.address.split(':')
-    text = json.dumps(body)
+    text = json.dumps(body) + ' ' * blanks
     sock = socket.create_connection((host, int(port)), PATIENCE)
     sock.sendall(('POST %s HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n'
                   'Content-Length: %d\r\n\r\n%s'
                   % (PATH, backend_token(), len(text), text)).encode())
     return sock
+
+
+def answer_of(sock):
+    answer = http.client.HTTPResponse(sock)
+    answer.begin()
+    return json.load(answer)
 
 
 def plain_answers(lab, cluster, one, two):
@@ -173,6 +183,22 @@ def places(lab, cluster, one, two):
     future = park(one, lambda: one.post(PATH, renew, ns='revoked'))
     one.post('/v1/revoke', {'user': 'server'}, ns='revoked')
     equal('revoked', future.result()[0], 401)
+
+
+def crowds(lab, cluster, one, two):
+    """Beyond the memory for waiting renewals, they are answered at once."""
+    worker = Worker(one, 'crowds', 'a', observer=True, **LONG)
+    renew = dict(WAIT, op='renew', session=worker.session, blanks=260000)
+    sockets = [send(one, **renew) for _ in range(200)]
+    until('they wait', lambda: one.metric('backend_renewals_waiting') == 200)
+    sockets += [send(one, **renew) for _ in range(60)]
+    (answered, *_), _, _ = select.select(sockets, [], [], PATIENCE)
+    assert answer_of(answered)['crowded']
+    assert one.metric('backend_renewals_waiting') * 260000 <= 64 << 20
+    for sock in sockets:
+        sock.close()
+    until('they end', lambda: one.metric('backend_renewals_waiting') == 0)
+    assert 'crowded' not in worker.wait(1)
 
 
 def hand_offs(lab, cluster, one, two):
@@ -288,6 +314,38 @@ def slots(lab, cluster, one, two):
         PATH, {'op': 'renew', 'session': other['session']})[0] == 410)
 
 
+def slots_with_a_page(lab, cluster, one, two):
+    def contend(name):
+        return one.ok(PATH, op='open', user='shared', slots=1, pool='jobs',
+                      id=name, **LONG)['sessions'][0]
+
+    first = contend('first')
+    assert first['leads'], first
+    page = two.device('shared', 'laptop')
+    page.grant()
+    page.send(open=dict(page.open_of(2, 'one'), slot='jobs/0'))
+    page.wait('its place', lambda got: got.state and got.state.slot)
+    one.ok(PATH, op='close', session=first['session'], state=1)
+    grant = page.wait('the slot',
+                      lambda got: got.grant and got.grant.tab == 2).grant
+    equal('its state', (grant.state, grant.epoch > first['epoch']), (b'1', True))
+    second = contend('second')
+    assert not second['leads'], second
+    page.send(leave={'tab': 2, 'state': b'2'})
+    equal('our state', one.ok(PATH, op='renew', session=second['session'],
+                              **WAIT)['state'], 2)
+
+
+def a_wrong_handle(lab, cluster, one, two):
+    """Its TTL doesn't stick to the session."""
+    worker = Worker(one, 'wrong', 'a', ttl_ms=3000, tab='t')
+    handle = worker.session.replace('.3000.', '.600000.')
+    equal('refused', two.post(PATH, {'op': 'renew', 'session': handle})[0], 410)
+    worker.relay = two
+    worker.do('renew')
+    Worker(one, 'wrong', 'b', **LONG).lead()
+
+
 def a_stopping_relay(lab, cluster, one, two):
     worker = Worker(one, 'stopping', 'a', **LONG)
     future = worker.park()
@@ -302,8 +360,8 @@ def requests(lab):
     relays = [Gateway(lab, cluster, name, backend_requests_per_second=0).start()
               for name in ('one', 'two')]
     for case in (plain_answers, bad_requests, descriptions, waiting, places,
-                 hand_offs, device_batons, large_states, pages, slots,
-                 a_stopping_relay):
+                 crowds, hand_offs, device_batons, large_states, pages, slots,
+                 slots_with_a_page, a_wrong_handle, a_stopping_relay):
         case(lab, cluster, *relays)
 
 
@@ -354,17 +412,76 @@ def rights(lab):
 
 
 def a_dead_worker(lab):
-    """Its renewal still waits, as after a power cut."""
+    """Its renewal still waits. A kill closes the connection, and a power cut
+    doesn't."""
     cluster = lab.cluster(size=1)
     relay = Gateway(lab, cluster).start()
-    first = Worker(relay, 'jobs', 'a', ttl_ms=3000, long_right=True)
-    second = Worker(relay, 'jobs', 'b', **LONG)
-    answer = first.wait()
+    dead = {}
+    for fate in ('cut', 'killed'):
+        first = Worker(relay, fate, 'a', ttl_ms=3000, long_right=True)
+        second = Worker(relay, fate, 'b', **LONG)
+        sent = time.monotonic()
+        sock = send(relay, op='renew', session=first.session,
+                    seen=first.last['seen'], **WAIT)
+        dead[fate] = first, second, sent, sock
+    until('both wait, or have waited', lambda: select.select([sock], [], [], 0)[0]
+          or relay.metric('backend_renewals_waiting') == 2)
+    sock.close()
+    for future in [POOL.submit(second.lead) for _, second, _, _ in dead.values()]:
+        future.result()
+    first, _, sent, sock = dead['cut']
+    answer = answer_of(sock)
     assert answer['leads'] and answer['leads_ms'] < 3600, answer
+    first.until = sent + answer['leads_ms'] / 1000
+    for fate, (first, second, _, _) in dead.items():
+        assert second.began >= first.until, fate
+    equal('expired', relay.metric('backend_sessions_expired_total'), 2)
+
+
+def late_answers(lab):
+    """The cluster's answers to one relay are held back."""
+    cluster = lab.cluster(size=1, start=False)
+    net = Net(cluster, 'client')
+    cluster.start()
+    (node,) = cluster
+    slow = Gateway(lab, cluster, 'slow').start()
+    other = Gateway(lab, cluster, 'other', endpoints=net.targets[node.id]).start()
+
+    def held_back(user, renew):
+        net.cut(node.id, CLIENTS)
+        future = POOL.submit(renew)
+        until('the node has answered the read', lambda: any(
+            user.encode() in link.waiting[False] for link in net.links))
+        return future
+
+    # A Forget overtakes a renewal, whose read has still found the holder.
+    eraser = ws.token(SECRET, 'admin', baton_scope='baton:backend baton:forget')
+    for user, options in (('plain', {}), ('sealed', {'tab': 't'})):
+        first = Worker(slow, user, 'a', **options)
+        sent = time.monotonic()
+        future = held_back(user, lambda first=first: slow.post(
+            PATH, {'op': 'renew', 'session': first.session}))
+        equal('forget', other.post('/v1/forget', {'user': user}, eraser)[0], 200)
+        second = Worker(other, user, 'b', **LONG)
+        net.heal()
+        status, answer = future.result()
+        assert status in (200, 410), answer
+        second.lead()
+        assert second.began >= max(
+            first.until, sent + answer.get('leads_ms', 0) / 1000), user
+
+    # A worker gives up, and gets a newer right at its former relay. Only then
+    # does the slow relay take the session.
+    first, second = (Worker(other, 'late', name) for name in 'ab')
+    future = held_back('late', lambda: slow.ok(
+        PATH, op='renew', session=first.session))
+    first.do('renew', seen='%d.0.0' % first.last['epoch'], wait_ms=1000)
+    net.heal()
+    future.result()
+    lab.baton(cluster, 'demote', 'acme/late', '--reason', 'a test')
     second.lead()
-    assert second.began >= first.until
-    equal('expired', relay.metric('backend_sessions_expired_total'), 1)
+    assert second.began >= first.until, first.until - second.began
 
 
 if __name__ == '__main__':
-    run([requests, rights, a_dead_worker])
+    run([requests, rights, a_dead_worker, late_answers])

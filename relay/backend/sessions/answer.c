@@ -60,7 +60,10 @@ static uint64_t give_right(const struct session_part *p,
         if (yield_until_ms(s, baton) != 0) {
             until_ms = min_u64(until_ms, yield_until_ms(s, baton));
         }
-        s->brought_until_ms = 0; /* no relay has given it a longer right */
+        /* Another relay's right may be newer than this request, but it rests on
+         * a read from before the session came here. */
+        s->brought_until_ms =
+            min_u64(s->brought_until_ms, now_ms + part_right_ms(p));
     }
     struct held_role *role = &s->roles[baton];
     role->given_until_ms = max_u64(role->given_until_ms, until_ms);

@@ -140,6 +140,13 @@ static void release(struct held_session *s)
     free(s);
 }
 
+void held_not_attached(struct held_session *s)
+{
+    if (!s->verified && s->attaching_n == 0 && s->brought_until_ms == 0) {
+        release(s);
+    }
+}
+
 /* --- deadlines ------------------------------------------------------------ */
 
 static uint64_t rights_end_ms(const struct held_session *s,
@@ -275,6 +282,7 @@ static bool row_may_work(const Pb__SessionInfo *row, bool group)
 void held_take_row(struct held_session *s, const Pb__SessionInfo *row,
                    uint64_t revision, uint64_t asked_ms)
 {
+    bool changed = false;
     memcpy(s->names[1], row->group, strnlen(row->group, NAME_BYTES_MAX));
     memcpy(s->names[2], row->device, strnlen(row->device, NAME_BYTES_MAX));
     s->read_revision = max_u64(s->read_revision, revision);
@@ -287,13 +295,19 @@ void held_take_row(struct held_session *s, const Pb__SessionInfo *row,
         if (revision < role->revision) {
             continue;
         }
+        const struct held_role before = *role;
         role->revision = revision;
         set_epoch(s, baton, row_may_work(row, group) ? epoch : 0);
         role->yield_until_ms = yield_ms != 0 ? asked_ms + yield_ms : 0;
         role->state_bytes =
             group ? row->group_state_bytes : row->device_state_bytes;
+        changed |= role->epoch != before.epoch ||
+                   (yield_ms != 0) != (before.yield_until_ms != 0);
     }
-    wake(s);
+    /* Otherwise each of N waiting renewals would wake all N with its read. */
+    if (changed) {
+        wake(s);
+    }
 }
 
 static void take_role(struct held_session *s, const struct baton_event *e)

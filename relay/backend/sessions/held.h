@@ -83,6 +83,9 @@ void held_verify(struct held_session *s, const struct session_key *key,
 void held_renew(struct held_session *s, uint64_t from_ms);
 /* The session has come, or may have come, from another relay just now. */
 void held_bring(struct held_session *s);
+/* An attach had no effect. Frees a session that was held only for its sake,
+ * because the key, and so its TTL, may be wrong. */
+void held_not_attached(struct held_session *s);
 /* Takes a row that was asked for at asked_ms. */
 void held_take_row(struct held_session *s, const Pb__SessionInfo *row,
                    uint64_t revision, uint64_t asked_ms);

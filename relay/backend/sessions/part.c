@@ -117,6 +117,8 @@ static void on_attached(struct waiter *w, const struct baton_reply *reply)
             held_verify(s, &p->key, part_namespace(p));
         }
         held_bring(s);
+    } else if (s != NULL) {
+        held_not_attached(s);
     }
     if (reply->reason == REASON_WRONG_SECRET) {
         part_foreign(p);
