@@ -162,9 +162,8 @@ static bool send_spent(struct backend_job *job, uint64_t now_ms)
     return true;
 }
 
-static void on_spent(struct waiter *w, const struct baton_reply *reply)
+static void on_spent(struct backend_job *job, const struct baton_reply *reply)
 {
-    struct backend_job *job = job_of(w);
     if (job_refused(job, reply)) {
         return;
     }
@@ -179,17 +178,26 @@ static void on_spent(struct waiter *w, const struct baton_reply *reply)
     }
 }
 
-static void spend_id(struct backend_job *job)
+static enum baton_status ask_spend(struct backend_job *job,
+                                   const struct baton_call *call,
+                                   Pb__WriteOrder *order)
 {
     const struct baton_write write = {.scope = job_group(job),
-                                      .key = SENT_KEY,
+                                      .key = job->request.key,
                                       .ttl_ms = SENT_KEY_MS,
                                       .writer = job->writer,
                                       .write_id = job->request.id};
-    const struct baton_call call = job_call(job, on_spent);
-    waiter_asked(&job->waiter,
-                 ops_set(job->client->baton, (struct ops_ordered){&call, NULL},
-                         &write, NULL));
+    return ops_set(job->client->baton, (struct ops_ordered){call, order},
+                   &write, NULL);
+}
+
+/* The cluster remembers an id beyond the key's few versions only if its write
+ * has an order. */
+static void spend_id(struct backend_job *job)
+{
+    static const struct order_steps steps = {ask_spend, on_spent};
+    memcpy(job->request.key, SENT_KEY, sizeof SENT_KEY);
+    order_run(job, &steps);
 }
 
 static void find_tab(struct backend_job *job)
