@@ -17,8 +17,6 @@
 #define OTHER_FDS 256
 /* unfinished requests of one address, if rate limits are on */
 #define ADDRESS_REQUESTS_MAX (MORE_FDS / 2)
-/* for all of a request's calls to the cluster */
-#define ANSWER_MS 60000
 /* A slice is a part of the sockets' time, averaged over some turns, so that a
  * short burst doesn't lengthen it. */
 #define SLICE_MIN_US 500
@@ -69,7 +67,7 @@ static bool open_server(struct edge *e, char *error, size_t error_bytes)
         .certificate = &e->certificate,
         .connections_max = own_descriptors(e->o.connections_max),
         .address_requests_max = limits_addresses ? ADDRESS_REQUESTS_MAX : 0,
-        .answer_ms = ANSWER_MS,
+        .answer_ms = EDGE_ANSWER_MS,
         .idle_ms = e->o.idle_ms,
         .deflate_bytes = e->o.deflate_bytes,
         .seed = e->o.seed,

@@ -22,8 +22,11 @@
 #define LIST_PATIENCE_MS 6000
 /* how long a caller that has closed its side may wait for a page */
 #define HALF_CLOSED_MS 1000
-/* between two looks at the sockets of waiting renewals */
-#define HANG_UPS_LOOK_MS 250
+/* between two looks at the calls that wait; there may be thousands */
+#define WAITING_LOOK_MS 250
+/* The HTTP server's own timeout is a 503, which asks for a retry although the
+ * work may have been done. So a wait ends before that. */
+#define WAIT_MAX_MS (EDGE_ANSWER_MS - 2000)
 
 struct edge_call {
     enum edge_user kind;
@@ -323,14 +326,14 @@ static bool has_given_up(struct edge_call *call)
     return caller.closed && caller.waited_ms > HALF_CLOSED_MS;
 }
 
-/* Ends the calls whose token has lapsed while they waited, and renewals and
- * requests to pages whose caller has hung up. */
+/* Ends the calls whose token or time has lapsed while they waited, and renewals
+ * and requests to pages whose caller has hung up. */
 static void judge_waiting(struct edge *e, uint64_t now_ms)
 {
-    const bool looks = now_ms >= e->hang_ups_look_ms;
-    if (looks) {
-        e->hang_ups_look_ms = now_ms + HANG_UPS_LOOK_MS;
+    if (now_ms < e->waiting_look_ms) {
+        return;
     }
+    e->waiting_look_ms = now_ms + WAITING_LOOK_MS;
     struct list_node *next = NULL;
     for (struct list_node *node = list_first(&e->waiting_calls); node != NULL;
          node = next) {
@@ -341,17 +344,22 @@ static void judge_waiting(struct edge *e, uint64_t now_ms)
             edge_token_lapse(e, &call->grant, &call->judged_n, room);
         if (fault != NULL) {
             (void)refuse(e, call, VERDICT(401, BATON_NOT_ALLOWED, fault));
-        } else if (looks && call->path == PATH_SESSIONS &&
-                   look_at(call).closed) {
+        } else if (call->path == PATH_SESSIONS && look_at(call).closed) {
             (void)refuse(
                 e, call,
                 VERDICT(503, BATON_UNAVAILABLE,
                         "a renewal waits only while its connection is open"));
-        } else if (looks && call->path == PATH_SEND && has_given_up(call)) {
+        } else if (call->path == PATH_SEND && has_given_up(call)) {
             (void)refuse(e, call,
                          VERDICT(504, BATON_UNKNOWN,
                                  "a request waits for a page only while its "
                                  "connection is open"));
+        } else if (call->path != PATH_SESSIONS &&
+                   now_ms >= call->complete_ms + WAIT_MAX_MS) {
+            (void)refuse(e, call,
+                         VERDICT(504, BATON_UNKNOWN,
+                                 "no answer came in time: the work may have "
+                                 "been done"));
         }
     }
 }

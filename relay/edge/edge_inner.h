@@ -51,6 +51,9 @@ struct socket {
     struct held_part *held;       /* messages that wait for their token's key */
 };
 
+/* for all of a request's calls to the cluster */
+#define EDGE_ANSWER_MS 60000
+
 /* The rate limit of one address or user. */
 struct bucket {
     rate_mark mark;
@@ -80,7 +83,7 @@ struct edge {
     struct list late_calls; /* POSTs that wait for the revocations */
     uint32_t late_calls_n;
     struct list waiting_calls; /* POSTs whose job may wait for long */
-    uint64_t hang_ups_look_ms;
+    uint64_t waiting_look_ms;
     struct {
         /* by uplink: its read_n when the connections were last judged */
         uint64_t judged_n[CLUSTER_MAP_CLUSTERS_MAX];

@@ -194,6 +194,7 @@ void edge_revoke_turn(struct edge *e, uint64_t now_ms)
         if (doubts || e->revoke.judged_n[i] != list_of(e, i)->read_n) {
             e->revoke.judged_n[i] = list_of(e, i)->read_n;
             judge_sockets(e, i, now_s);
+            e->waiting_look_ms = now_ms;
         }
         resumes = resumes || ((e->revoke.waiting >> i & 1) != 0 &&
                               !revocations_are_late(list_of(e, i), now_ms));
