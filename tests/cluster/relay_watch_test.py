@@ -263,6 +263,38 @@ def a_hundred_readers(lab):
     equal('exit code', relay.process.ended(), 0)
 
 
+def a_paused_relay(lab):
+    """Its stream continues without a gap, there and at another relay."""
+    cluster = lab.cluster(size=1)
+    paused, other = (Gateway(lab, cluster).start() for _ in range(2))
+    client = Relay(cluster)
+    whole, stream = synced(other), synced(paused)
+    paused.process.signal(signal.SIGSTOP)
+    session = client.open('acme/alice/laptop', 'tab').id
+    client.command('close_session', {'session': session})
+    mark(other, 'last')
+    missed = whole.until('state')
+    equal('elsewhere',
+          changes(synced(other, after=stream.last_id).events), missed)
+    paused.process.signal(signal.SIGCONT)
+    equal('there', stream.until('state'), missed)
+
+
+def too_many_streams(lab):
+    cluster = lab.cluster(size=1)
+    relay = Gateway(lab, cluster).start()
+    streams = []
+    for _ in range(512):
+        streams.append(Stream(relay.address))
+    equal('one more', Stream(relay.address).refusal(), (503, 'BUSY'))
+    mark(relay, 'k')
+    streams.pop().close()
+    until('its place is free', lambda: relay.metric('watch_streams') == 511)
+    synced(relay)
+    for stream in streams:
+        stream.until('state')
+
+
 def tokens_and_access(lab):
     cluster = lab.cluster(size=1)
     tenants = Tenants(lab, cluster)
@@ -292,4 +324,5 @@ def tokens_and_access(lab):
 
 if __name__ == '__main__':
     run([events_and_filters, resumes_at_another_relay, resets, a_slow_reader,
-         a_hundred_readers, tokens_and_access])
+         a_hundred_readers, a_paused_relay, too_many_streams,
+         tokens_and_access])
