@@ -35,6 +35,8 @@ run_tests() {
     ! grep -q '^cluster/redis_test$' <<<"$chosen" || need_valkey
     ! grep -q '^cluster/nng_versions_test$' <<<"$chosen" || need_nng_versions
     ! grep -Eq '^web/|^browser/' <<<"$chosen" || need_modules web
+    ! grep -q '^sdk/socket.io$' <<<"$chosen" || need_socket_io
+    ! grep -q '^example/' <<<"$chosen" || need_packages redis-server
     ! grep -Eq '/(deploy|packages)_test$' <<<"$chosen" ||
         need_packages "${DEPLOY_PACKAGES[@]}"
     ! grep -q '/websocket_rules_test$' <<<"$chosen" || need_modules tests/bench

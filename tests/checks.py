@@ -209,7 +209,8 @@ def release():
     site_scons/version.py. Every program prints it, with the build."""
     wrong = []
     for path in ('package.json', 'web/package.json',
-                 'web/package-lock.json'):
+                 'web/package-lock.json', 'sdk/socket.io/package.json',
+                 'sdk/socket.io/package-lock.json'):
         with open(os.path.join(ROOT, path), encoding='utf-8') as file:
             if json.load(file)['version'] != version.VERSION:
                 wrong.append('%s lacks version %s' % (path, version.VERSION))

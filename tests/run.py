@@ -7,8 +7,8 @@ ones, and at the end a summary on one screen with "N passed, N failed".
 Without a name it runs the quick tier (tests/tiers.py).
 
 NAME is a test (raft_test, tidy), a kind (unit, tsan, script, fuzz, install,
-check, sim, lmdb, web, cluster, browser, example), kind/test, or a pattern of
-these with *.
+check, sim, lmdb, web, sdk, cluster, browser, example), kind/test, or a pattern
+of these with *.
 
 --all      runs all tests
 --slow     leaves out the quick tier, for a run that follows it
@@ -388,6 +388,9 @@ def all_tests():
     # lines_test() can read Node's TAP lines.
     real = [lines_test('web', 'client', ['bash', 'dev', 'web', '--test'],
                        600, [])]
+    real.append(lines_test(
+        'sdk', 'socket.io', ['node', 'sdk/socket.io/test.mjs'], 600, ['bin'],
+        lambda _: {'BATON_BIN': os.path.join(ROOT, 'build/bin')}))
     real += [cluster('tests/cluster/%s.py' % name)
              for name in catalog.cluster()]
     real += [cluster('tests/dev_test.py'), cluster('tests/tour_test.py')]

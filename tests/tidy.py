@@ -127,8 +127,9 @@ class Source:
 
 def text_sources(paths):
     ends = ('.c', '.h', '.py', '.sh', '.md', '.proto', '.txt', '.ts', '.js',
-            '.html', '.css', '.json', '.conf', '.supp', 'SConstruct',
-            'SConscript', 'dev', 'run', '.clang-tidy', '.clang-format')
+            '.mts', '.mjs', '.html', '.css', '.json', '.conf', '.supp',
+            'SConstruct', 'SConscript', 'dev', 'run', '.clang-tidy',
+            '.clang-format')
     return [Source(path) for path in paths if path.endswith(ends)]
 
 

@@ -20,7 +20,7 @@ export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const run = promisify(execFile);
 
 /** Returns the port if it's free, else 0. Port 0 selects any free port. */
-function freePort(port = 0) {
+export function freePort(port = 0) {
   return new Promise((done) => {
     const probe = net.createServer();
     probe.on("error", () => done(0));

@@ -1,6 +1,12 @@
 // What npm and a bundler do for an app: makes the library and other packages
 // available to an example's programs and pages.
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { createRequire } from "node:module";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
@@ -8,7 +14,7 @@ import { fileURLToPath } from "node:url";
 export const EXAMPLES = fileURLToPath(new URL("..", import.meta.url));
 export const LIBRARY = path.join(EXAMPLES, "../build/web");
 
-/** Lets programs in Node.js import "@baton/client". */
+/** Lets programs in Node.js import "@baton/client" and "@baton/socket.io". */
 export function linkLibrary() {
   const folder = path.join(EXAMPLES, "node_modules/@baton/client");
   mkdirSync(folder, { recursive: true });
@@ -20,6 +26,10 @@ export function linkLibrary() {
     path.join(folder, "index.js"),
     'export * from "../../../../build/web/node.js";\n',
   );
+  const link = path.join(folder, "../socket.io");
+  if (!existsSync(link)) {
+    symlinkSync("../../../sdk/socket.io", link);
+  }
 }
 
 async function bundled(folder, name) {

@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+
+import { eventually } from "../kit/site.mjs";
+import { instances } from "./setup.mjs";
+
+const MARK = 'list.querySelector("b").textContent';
+const LEADS = 'role.textContent == "This tab rings."';
+
+async function leaderOf(tabs) {
+  return eventually("a tab leads", async () => {
+    const leads = await Promise.all(tabs.map((tab) => tab.evaluate(LEADS)));
+    return tabs[leads.indexOf(true)];
+  });
+}
+
+/** Bob writes to the user. Returns the only tab that has rung. */
+async function ringing(bob, user, tabs, said) {
+  await bob.evaluate(
+    `to.value = "${user}", text.value = "${said}", form.requestSubmit()`,
+  );
+  const shown = `list.querySelector("span").textContent == "${said}"`;
+  await Promise.all([bob, ...tabs].map((tab) => tab.until(shown)));
+  await bob.until(`${MARK} == "Delivered"`);
+  const marks = await Promise.all(tabs.map((tab) => tab.evaluate(MARK)));
+  assert.deepEqual(marks.filter(Boolean), ["Ring!"]);
+  return tabs[marks.indexOf("Ring!")];
+}
+
+const scenario = (query) => async (site) => {
+  const [one, two] = await instances(site);
+  const open = async ({ url }, user) => {
+    const page = await site.open(`${url}?user=${user}${query}`);
+    await page.until('role.textContent.startsWith("This tab")');
+    return page;
+  };
+  const first = await open(one, site.user);
+  await first.until(LEADS);
+  const bob = await open(two, "bob");
+  let tabs = [first];
+  for (const instance of [one, one, two]) {
+    tabs.push(await open(instance, site.user));
+  }
+  const onTwo = tabs.at(-1);
+
+  const figures = [];
+  const replace = async (how, lose, left) => {
+    const begun = performance.now();
+    await lose();
+    await leaderOf((tabs = left));
+    figures.push(`${how} ${Math.round(performance.now() - begun)} ms`);
+    return ringing(bob, site.user, tabs, `And after the leader ${how}?`);
+  };
+  const without = (tab) => tabs.filter((other) => other != tab);
+
+  const hung = await ringing(bob, site.user, tabs, "Lunch at noon?");
+  await hung.send("Debugger.enable");
+  const pause = () => hung.send("Debugger.pause");
+  const closed = await replace("hung", pause, without(hung));
+  await site.shot(closed, `ringing${query.slice(1)}`);
+  await site.shot(bob, `sender${query.slice(1)}`);
+  await hung.send("Debugger.resume");
+  await hung.until(`!(${LEADS}) && ${MARK} == ""`);
+  await hung.close();
+
+  if (closed != onTwo) {
+    await replace("closed", () => closed.close(), without(closed));
+  }
+  const kill = () => one.child.kill("SIGKILL");
+  await replace("lost its instance", kill, [onTwo]);
+  return `the next tab leads after: ${figures.join(", ")}`;
+};
+
+export default {
+  "one tab rings, at either instance": scenario(""),
+  "the same over long polling": scenario("&polling"),
+};

@@ -1,0 +1,129 @@
+/* @baton/socket.io, the server's side. */
+import { createHmac } from "node:crypto";
+
+import type { Namespace, Server, Socket } from "socket.io";
+
+import { Page, roomOf, type Setup } from "./page.js";
+import { SCOPES } from "./rights.js";
+import { EVENT } from "./talk.js";
+import type { Baton, Io, Options, Scope } from "./types.js";
+
+export type * from "./types.js";
+
+const TOKEN_SECONDS = 600;
+const QUIET_MS = 10_000;
+const STALE = "STALE_EPOCH";
+
+function sign(secret: string, ns: string | undefined, sub: string): string {
+  const iat = Math.floor(Date.now() / 1000);
+  const text = [
+    { alg: "HS256", typ: "JWT" },
+    { ns, sub, iat, exp: iat + TOKEN_SECONDS },
+  ]
+    .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
+    .join(".");
+  const mac = createHmac("sha256", secret.trim()).update(text);
+  return `${text}.${mac.digest("base64url")}`;
+}
+
+/** When a relay is gone, thousands of sockets have the same error. */
+function logSeldom(): (error: unknown) => void {
+  let next = 0;
+  return (error) => {
+    if (performance.now() >= next) {
+      next = performance.now() + QUIET_MS;
+      console.error("@baton/socket.io:", error);
+    }
+  };
+}
+
+function setupOf(options: Options<Socket>): Setup {
+  const { user, secret, namespace, token, address, onError } = options;
+  const relays = [options.relay].flat();
+  const isUrl = (url: string) => /^(ws|http)s?:/.test(url) && URL.canParse(url);
+  if (!relays.length || !relays.every(isUrl)) {
+    throw new TypeError('attach() needs `relay`, such as "ws://HOST:PORT"');
+  }
+  if (typeof user != "function") {
+    throw new TypeError("attach() needs `user`, a function of the socket");
+  }
+  if (token ? secret : !secret || typeof secret != "string") {
+    throw new TypeError("attach() needs either `secret`, as text, or `token`");
+  }
+  return {
+    relays,
+    user: async (socket) => nameOf((await user(socket)) ?? ""),
+    token: token ?? ((name) => sign(secret!, namespace, name)),
+    address: address ?? ((socket) => socket.handshake.address),
+    failed: onError ?? logSeldom(),
+  };
+}
+
+/** As "[object Object]", all users would be one. */
+function nameOf(user: unknown): string {
+  if (typeof user != "string" && !Number.isSafeInteger(user)) {
+    throw new TypeError(`a user is text or a whole number, not ${typeof user}`);
+  }
+  return String(user);
+}
+
+function checked(scope: Scope): Scope {
+  if (!SCOPES.includes(scope)) {
+    throw new TypeError(`a scope is "user" or "device", not "${scope}"`);
+  }
+  return scope;
+}
+
+/** Lets the sockets of a server, or of one namespace, take part in elections. */
+export function attach<S extends object, To>(
+  io: Io<S, To>,
+  options: Options<S>,
+): Baton<S, To> {
+  const setup = setupOf(options as unknown as Options<Socket>);
+  const given = io as unknown as Server | Namespace;
+  const namespace = "of" in given ? given.of("/") : given;
+  const pages = new WeakMap<object, Page>();
+
+  const adopt = (socket: Socket) => {
+    // The app's middlewares could delay, reorder or refuse the frames. So they
+    // are taken before those, and kept from the later ones.
+    socket.prependAny((event: unknown, message: unknown, ack: unknown) => {
+      if (event === EVENT && socket.connected) {
+        if (!pages.has(socket)) {
+          pages.set(socket, new Page(socket, setup));
+        }
+        pages.get(socket)!.hear(message);
+        if (typeof ack == "function") {
+          ack(); // with the option `retries`, the page waits for it
+        }
+      }
+    });
+    socket.use(([event], next) => event === EVENT || next());
+  };
+  namespace.sockets.forEach(adopt);
+  namespace.prependListener("connect", adopt);
+
+  const leads = (socket: S, scope: Scope = "user") =>
+    pages.get(socket)?.term(checked(scope));
+  return {
+    leads,
+    toLeader: (user, device) => io.to(roomOf(nameOf(user), device)),
+    fence(socket, events, scope = "user") {
+      const fenced = new Set([events].flat());
+      checked(scope);
+      return ([event, epoch, ...rest], next) => {
+        const term = leads(socket, scope);
+        if (!fenced.has(String(event)) || (term && term.epoch === epoch)) {
+          next();
+          return;
+        }
+        const message = `${event} needs the current epoch of the ${scope}'s leader as its first argument`;
+        const ack = [epoch, ...rest].at(-1);
+        if (typeof ack == "function") {
+          ack({ error: STALE, message });
+        }
+        next(Object.assign(new Error(message), { status: STALE }));
+      };
+    },
+  };
+}

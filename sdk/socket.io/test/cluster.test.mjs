@@ -1,0 +1,261 @@
+// Pages, a Socket.IO server and a real cluster. The cases run at once, because
+// they mostly wait. examples/chat has the test with two instances and a browser.
+import assert from "node:assert/strict";
+import { createHmac } from "node:crypto";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { after, describe, it } from "node:test";
+
+import { Cluster } from "../../../examples/kit/cluster.mjs";
+import { cable, eventually, open, serve } from "./kit.mjs";
+
+const lab = new Cluster();
+await lab.start();
+console.warn = () => {}; // the library's advice during outages
+
+const secret = readFileSync(`${lab.env.DEV_DATA}/secret`, "utf8");
+const usual = {
+  relay: `ws://${lab.settings("r1").listen}`,
+  namespace: "acme",
+  secret,
+};
+const relays = {
+  killed: [await lab.relay(), await lab.relay()],
+  drained: [await lab.relay(), await lab.relay()],
+  paused: await lab.relay(),
+  strict: await lab.relay({
+    "leeway-s": 0,
+    forwarded: 1,
+    "connects-per-second": 1,
+  }),
+};
+
+/** The server's handler of "save" answers "saved". */
+async function fencing(t, options, settings) {
+  const app = await serve(t, { ...usual, ...options }, settings);
+  app.io.on("connection", (socket) => {
+    socket.use(app.baton.fence(socket, "save"));
+    socket.on("save", (epoch, ack) => ack("saved"));
+    socket.on("other", (ack) => ack("passed"));
+  });
+  return app;
+}
+
+async function save({ socket }, epoch) {
+  const answer = await socket.emitWithAck("save", epoch);
+  return answer.error ?? answer;
+}
+
+/** Opens a successor, which notes what the server knew when it began. */
+async function successor(t, app, user, former, settings) {
+  const far = former.far();
+  const overlaps = [];
+  const began = ({ scope }) =>
+    overlaps.push(
+      former.terms[scope].right(),
+      app.baton.leads(far, scope),
+      scope == "user" && far.rooms.has(`baton:leader:["${user}",null]`),
+    );
+  const { device } = former.client;
+  const page = await open(t, app, user, { device, began, ...settings });
+  page.takesOver = async () => {
+    const begun = performance.now();
+    const term = await page.leads();
+    t.diagnostic(`replaced in ${Math.round(performance.now() - begun)} ms`);
+    assert.deepEqual(overlaps.filter(Boolean), []);
+    assert.ok(term.epoch > former.terms.user.epoch);
+    return term;
+  };
+  await eventually(
+    "the successor is the backup",
+    () => page.client.debug.snapshot().roles.device == "backup",
+  );
+  return page;
+}
+
+const relayOf = (page, among) =>
+  among.find(({ name }) => name == page.client.debug.snapshot().status.relay);
+
+describe("with a cluster", { concurrency: true }, () => {
+  for (const transport of ["websocket", "polling"]) {
+    const transports = [transport];
+
+    it(`${transport}: tabs and devices lead, and the server knows`, async (t) => {
+      const [app, user] = [await fencing(t), `elect ${transport} é`];
+      const first = await open(t, app, user, { device: "laptop", transports });
+      const term = await first.leads();
+      const second = await successor(t, app, user, first, { transports });
+      const phone = await open(t, app, user, { device: "phone", transports });
+      await phone.leads("device");
+      assert.equal(app.baton.leads(first.far()).device, "laptop");
+      assert.equal(app.baton.leads(second.far(), "device"), undefined);
+      assert.equal(app.baton.leads(phone.far()), undefined);
+
+      app.baton.toLeader(user).emit("ring", "user");
+      app.baton.toLeader(user, "phone").emit("ring", "phone");
+      app.baton.toLeader("another").emit("ring", "another");
+      const pages = [first, second, phone];
+      for (const { socket } of pages) {
+        assert.equal(await socket.emitWithAck("other"), "passed");
+      }
+      assert.deepEqual(
+        pages.map(({ heard }) => heard),
+        [["user"], [], ["phone"]],
+      );
+      assert.equal(await save(first, term.epoch), "saved");
+      assert.equal(await save(first, term.epoch - 1), "STALE_EPOCH");
+      assert.equal(await save(second, term.epoch), "STALE_EPOCH");
+      assert.equal(await save(second, undefined), "STALE_EPOCH");
+
+      term.state = "x".repeat(60_000);
+      await first.client.resign("device");
+      const next = await second.takesOver();
+      assert.ok(next.state === term.state, "the state has passed on");
+      assert.equal(await save(first, term.epoch), "STALE_EPOCH");
+      assert.equal(await save(second, next.epoch), "saved");
+    });
+
+    it(`${transport}: a silently lost page is replaced`, async (t) => {
+      const [app, user] = [await fencing(t), `lost ${transport}`];
+      const way = await cable(t, app);
+      const lost = await open(t, way, user, { transports });
+      const { epoch } = await lost.leads();
+      const next = await successor(t, app, user, lost, { transports });
+      way.hold(true);
+      const late = save(lost, epoch);
+      await next.takesOver();
+      assert.ok(lost.far().connected, "Socket.IO hasn't noticed it");
+      way.hold(false);
+      assert.equal(await late, "STALE_EPOCH");
+      await next.client.close();
+      await lost.leads();
+    });
+  }
+
+  it("a leader's last event passes during a hand-off", async (t) => {
+    const [app, user] = [await fencing(t), "hands over"];
+    const laptop = await open(t, app, user);
+    const { epoch } = await laptop.leads();
+    let [last, overlap] = [];
+    laptop.client.lead("user", async ({ signal }) => {
+      await once(signal, "abort");
+      last = await save(laptop, epoch);
+    });
+    const began = ({ scope }) =>
+      scope == "user" && (overlap = app.baton.leads(laptop.far()));
+    const phone = await open(t, app, user, { device: "phone", began });
+    await phone.leads("device");
+    await laptop.client.resign("user", { to: "phone" });
+    await phone.leads();
+    assert.deepEqual([last, overlap], ["saved", undefined]);
+    assert.equal(await save(laptop, epoch), "STALE_EPOCH");
+  });
+
+  it("a leader outlives reconnects, with recovery and retries", async (t) => {
+    const app = await fencing(t, {}, { connectionStateRecovery: {} });
+    const page = await open(t, app, "returns", {
+      retries: 3,
+      ackTimeout: 5000,
+    });
+    const { epoch } = await page.leads();
+    for (let i = 0; i < 3; i++) {
+      const far = page.far();
+      page.socket.io.engine.close();
+      await eventually("a new socket", () => page.far() && page.far() != far);
+      assert.equal(app.baton.leads(far), undefined);
+      assert.ok(page.socket.recovered);
+      assert.equal((await page.leads()).epoch, epoch);
+    }
+    await page.client.close();
+    await eventually("no room is left", () => page.far().rooms.size == 1);
+  });
+
+  it("a client ends when its socket returns as another user", async (t) => {
+    const page = await open(t, await fencing(t), "before");
+    await page.leads();
+    page.socket.auth.user = "after";
+    page.socket.disconnect().connect();
+    await eventually("it's closed", () => page.states.includes("closed"));
+    assert.equal(page.client.debug.snapshot().status.code, 4201);
+  });
+
+  for (const [how, signal] of [
+    ["killed", "SIGKILL"],
+    ["drained", "SIGTERM"],
+  ]) {
+    it(`a page leaves a relay that is ${how}`, async (t) => {
+      const app = await fencing(t, {
+        relay: relays[how].map(({ url }) => url),
+      });
+      const page = await open(t, app, how);
+      const { epoch } = await page.leads();
+      const relay = relayOf(page, relays[how]);
+      relay.kill(signal);
+      await eventually(
+        "another relay",
+        () => (relayOf(page, relays[how]) ?? relay) != relay,
+      );
+      assert.equal((await page.leads()).epoch, epoch);
+    });
+  }
+
+  it("the server's belief ends while its relay is silent", async (t) => {
+    const app = await fencing(t, { relay: relays.paused.url });
+    const way = await cable(t, app);
+    const page = await open(t, way, "paused");
+    await page.leads();
+    way.hold(true);
+    relays.paused.kill("SIGSTOP");
+    await eventually("it leaves the rooms", () => page.far().rooms.size == 1);
+    assert.equal(app.baton.leads(page.far()), undefined);
+  });
+
+  it("a leader outlives its tokens", async (t) => {
+    let made = 0;
+    const token = (sub) => {
+      made++;
+      const exp = Math.ceil(Date.now() / 1000) + 7;
+      const text = [{ alg: "HS256" }, { ns: "acme", sub, exp }]
+        .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
+        .join(".");
+      const mac = createHmac("sha256", secret.trim()).update(text);
+      return `${text}.${mac.digest("base64url")}`;
+    };
+    const relay = relays.strict.url;
+    const app = await fencing(t, { relay, token, secret: undefined });
+    const page = await open(t, app, "renews");
+    const { epoch } = await page.leads();
+    await eventually("the third token", () => made >= 3);
+    assert.equal((await page.leads()).epoch, epoch);
+    assert.deepEqual(page.states, ["online"]);
+  });
+
+  it("messages, shared state and slots pass, too", async (t) => {
+    const app = await fencing(t);
+    const [one, two] = [await open(t, app, "more"), await open(t, app, "more")];
+    const got = [];
+    two.client.on("message", ({ data }) => got.push(data));
+    two.client.lead("uploads", () => got.push("slot"), { slots: 1 });
+    await eventually("the slot", () => got.length);
+    await one.client.send("all", "hi");
+    await one.client.state("prefs").set("theme", "dark");
+    const prefs = two.client.state("prefs");
+    await eventually("both", () => prefs.get("theme") && got.includes("hi"));
+  });
+});
+
+// Not beside the others: its burst could delay their echoes.
+describe("with many pages", () => {
+  after(() => lab.stop());
+
+  it("the relay's limit for an address counts for each page", async (t) => {
+    const address = (socket) => `127.0.1.${socket.handshake.auth.user}`;
+    const app = await fencing(t, { relay: relays.strict.url, address });
+    const pages = await Promise.all(
+      Array.from({ length: 20 }, (_, user) => open(t, app, user)),
+    );
+    await Promise.all(pages.map((page) => page.leads()));
+    assert.deepEqual(app.errors, []);
+    assert.ok(pages.every(({ states }) => !states.includes("offline")));
+  });
+});

@@ -1,0 +1,123 @@
+/* The server's count of a page's right, with frames of the page's own codec. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { encode } from "../../../web/src/wire/codec.js";
+import { DEVICE, GROUP, schema } from "../../../web/src/wire/wire.js";
+import { Message } from "../src/message.js";
+import { Rights, SCOPES } from "../src/rights.js";
+
+/**
+ * A frame of the page or the relay, a new time, or the expected ends of the
+ * device's and the user's right: 0 if the page doesn't lead.
+ */
+type Step = { page: object } | { relay: object } | number | [number, number];
+
+const page = (frame: object): Step => ({ page: frame });
+const relay = (frame: object): Step => ({ relay: frame });
+const echo = (...tabs: number[]) => page({ echo: { seq: 1, tabs } });
+const ping = (echoes: number) => relay({ ping: { echoes, right_ms: 3100 } });
+const state = (session: number) => relay({ state: { tab: 1, session } });
+const grant = (level: number, more = {}) =>
+  relay({ grant: { tab: 1, level, epoch: 7, right_ms: 3100, ...more } });
+const revoke = (level: number, deadline_ms: number) =>
+  relay({ revoke: { tab: 1, level, epoch: 7, deadline_ms } });
+const give = (how: string, level: number, more = {}) =>
+  page({ id: 5, [how]: { tab: 1, level, epoch: 7, ...more } });
+const update = (fields: object) => page({ update: { tab: 1, ...fields } });
+
+const hello = (session = 0) => page({ hello: { tabs: [{ tab: 1, session }] } });
+const leading = [hello(), state(4), grant(DEVICE), grant(GROUP)];
+
+// prettier-ignore
+const scripts: Record<string, Step[]> = {
+  "a right counts from the hello, not from its grant": [
+    hello(), 2000, state(4), grant(DEVICE), [3000, 0], 3000, [0, 0],
+  ],
+  "a ping prolongs it from the last echo that the relay has counted": [
+    ...leading, 1000, echo(1), 2000, echo(1), 2500, ping(1), [4000, 4000],
+    ping(2), [5000, 5000],
+  ],
+  "an echo of another tab prolongs nothing": [
+    ...leading, 1000, echo(2), ping(1), [3000, 3000],
+  ],
+  "a right that has lapsed goes on with the next ping": [
+    ...leading, 3500, [0, 0], echo(1), ping(1), [6500, 6500],
+  ],
+  "a revocation ends it for good": [
+    ...leading, revoke(GROUP, 0), [3000, 0], 1000, echo(1), ping(1), [4000, 0],
+  ],
+  "a hand-off ends it at the deadline, or when the page yields": [
+    ...leading, revoke(DEVICE, 2100), echo(1), ping(1), [2000, 3000],
+    give("yielded", DEVICE), [0, 0],
+  ],
+  "a grant that crosses a resignation is outdated, until that is refused": [
+    ...leading, give("resign", DEVICE), grant(DEVICE),
+    grant(GROUP, { epoch: 8 }), [0, 0], relay({ re: 5, status: 7 }),
+    grant(DEVICE), [3000, 0],
+  ],
+  "a page that names its successor leads on": [
+    ...leading, give("resign", GROUP, { to_device: "phone" }), [3000, 3000],
+  ],
+  "a page without work doesn't lead": [
+    ...leading, update({ set_idle: true, idle_group: true }), grant(GROUP),
+    [3000, 0], update({ set_idle: true }), grant(GROUP, { idle: true }),
+    [3000, 0], update({ set_observer: true, observer: true }), [0, 0],
+  ],
+  "after a goodbye, only a new session leads, counted from its open": [
+    ...leading, page({ leave: { tab: 1 } }), 5000, page({ open: { tab: 1 } }),
+    state(4), grant(DEVICE, { right_ms: 9000 }), [0, 0], 5500, state(9),
+    grant(DEVICE), [8000, 0],
+  ],
+  "it ends with the session": [...leading, state(0), ping(0), [0, 0]],
+  "a resumed session may get its grant before its state": [
+    hello(4), grant(DEVICE), state(4), [3000, 0],
+  ],
+  "a slot isn't the device": [
+    hello(), page({ open: { tab: 2, slot: "uploads/1" } }),
+    grant(DEVICE, { tab: 2 }), [0, 0],
+  ],
+};
+
+const message = (type: string, frame: object) =>
+  new Message(Buffer.from(encode(schema, type, frame)));
+
+for (const [title, steps] of Object.entries(scripts)) {
+  test(title, () => {
+    let now = 0;
+    const rights = new Rights(() => now);
+    steps.forEach((step, at) => {
+      if (typeof step == "number") {
+        now = step;
+      } else if (Array.isArray(step)) {
+        const terms = SCOPES.map((scope) => rights.term(scope));
+        const ends = terms.map((term) => (term ? now + term.right : 0));
+        assert.deepEqual(ends, step, `step ${at} gives ${ends}`);
+      } else if ("page" in step) {
+        rights.fromPage(message("TabFrame", step.page));
+      } else {
+        rights.fromRelay(message("RelayFrame", step.relay));
+      }
+    });
+  });
+}
+
+test("malformed frames are refused", () => {
+  for (const hex of [
+    "1a05",
+    "08",
+    "0b",
+    "9a8080801000",
+    "08" + "80".repeat(11),
+  ]) {
+    assert.throws(() => new Message(Buffer.from(hex, "hex")), RangeError, hex);
+  }
+});
+
+test("a replaced field leaves unknown ones as they are", () => {
+  const before = new Message(Buffer.from("1a0161f807011a0162", "hex"));
+  assert.equal(
+    before.with(3, Buffer.from("c")).toString("hex"),
+    "f807011a0163",
+  );
+});
