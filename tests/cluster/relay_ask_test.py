@@ -183,7 +183,8 @@ def pages(lab):
         'from': now['backup']['session'], 'to': now['holder']['session'],
         'epoch': now['epoch']}))
     for n in range(12):  # more than a key keeps versions
-        equal(n, ask((near, far)[n % 2], to='leader', id='id %d' % n, data=n)[0], 200)
+        relay = (near, far)[n % 2]
+        equal(n, ask(relay, to='leader', id='id %d' % n, data=n)[0], 200)
     equal('a repeat', near.ok('/v1/send', **message), dict(sent, repeated=True))
     equal('of a request', ask(near, to='leader', id='job', data='job')[0], 409)
     near.ok('/v1/send', user='alice', device='phone', to='leader', data='last')

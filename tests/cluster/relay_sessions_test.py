@@ -328,7 +328,8 @@ def slots_with_a_page(lab, cluster, one, two):
     one.ok(PATH, op='close', session=first['session'], state=1)
     grant = page.wait('the slot',
                       lambda got: got.grant and got.grant.tab == 2).grant
-    equal('its state', (grant.state, grant.epoch > first['epoch']), (b'1', True))
+    equal('its state', grant.state, b'1')
+    assert grant.epoch > first['epoch']
     second = contend('second')
     assert not second['leads'], second
     page.send(leave={'tab': 2, 'state': b'2'})
@@ -424,11 +425,11 @@ def a_dead_worker(lab):
         sock = send(relay, op='renew', session=first.session,
                     seen=first.last['seen'], **WAIT)
         dead[fate] = first, second, sent, sock
-    until('both wait, or have waited', lambda: select.select([sock], [], [], 0)[0]
+    until('both wait, or have waited',
+          lambda: select.select([sock], [], [], 0)[0]
           or relay.metric('backend_renewals_waiting') == 2)
     sock.close()
-    for future in [POOL.submit(second.lead) for _, second, _, _ in dead.values()]:
-        future.result()
+    list(POOL.map(Worker.lead, [second for _, second, _, _ in dead.values()]))
     first, _, sent, sock = dead['cut']
     answer = answer_of(sock)
     assert answer['leads'] and answer['leads_ms'] < 3600, answer
@@ -445,7 +446,8 @@ def late_answers(lab):
     cluster.start()
     (node,) = cluster
     slow = Gateway(lab, cluster, 'slow').start()
-    other = Gateway(lab, cluster, 'other', endpoints=net.targets[node.id]).start()
+    other = Gateway(lab, cluster, 'other',
+                    endpoints=net.targets[node.id]).start()
 
     def held_back(user, renew):
         net.cut(node.id, CLIENTS)
@@ -461,7 +463,8 @@ def late_answers(lab):
         sent = time.monotonic()
         future = held_back(user, lambda first=first: slow.post(
             PATH, {'op': 'renew', 'session': first.session}))
-        equal('forget', other.post('/v1/forget', {'user': user}, eraser)[0], 200)
+        equal('forget',
+              other.post('/v1/forget', {'user': user}, eraser)[0], 200)
         second = Worker(other, user, 'b', **LONG)
         net.heal()
         status, answer = future.result()
