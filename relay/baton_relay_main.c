@@ -154,10 +154,10 @@ static void reload(struct relay *r)
     tell_reloaded("keys", load_keys(r, error), error);
     tell_reloaded("certificate", edge_reload_tls(r->edge, error, sizeof error),
                   error);
-    struct webhook *webhook = backend_webhook(r->backend);
-    if (webhook != NULL) {
+    if (r->config.webhook_secret_file[0] != 0) {
         tell_reloaded("webhook_secret",
-                      webhook_read_secret(webhook, error, sizeof error), error);
+                      backend_read_secret(r->backend, error, sizeof error),
+                      error);
     }
 }
 
@@ -366,6 +366,7 @@ static bool open_edge(struct relay *r, char *error)
         .connections_wanted = c->connections_max == 0
                                   ? CONNECTIONS_FEW
                                   : (uint32_t)c->connections_max,
+        .spare_descriptors = relay_config_upcalls_max(c),
         .connects_per_second = (uint32_t)c->connects_per_second,
         .user_connects_per_second = (uint32_t)c->user_connects_per_second,
         .address_messages_per_second = (uint32_t)c->address_messages_per_second,
@@ -510,6 +511,7 @@ static void loop(struct relay *r)
         next_ms = min_u64(next_ms, feeds_turn(r->feeds, now));
         next_ms = min_u64(next_ms, reporters_turn(r->reporters, now));
         edge_flush(r->edge);
+        next_ms = backend_hurries(r->backend) ? 0 : next_ms;
         next_ms = min_u64(next_ms, edge_stream_turn(r->edge, now));
         look(r, now);
         if (stop_asked != 0 && r->drain_until_ms == 0) {
@@ -555,7 +557,8 @@ int main(int argc, char **argv)
     }
     name_label(&r);
     signals_catch(on_signal);
-    descriptors_reserve(edge_descriptors(connections_max(&r.config)));
+    descriptors_reserve(edge_descriptors(connections_max(&r.config)) +
+                        relay_config_upcalls_max(&r.config));
     if (!open_all(&r, error)) {
         log_write(LOG_ERROR, "not_started why=\"%s\"", error);
         end(&r, 1);

@@ -12,7 +12,7 @@
 
 /* --- metrics of each cluster ---------------------------------------------- */
 
-#define CLUSTER_METRICS_MAX 40
+#define CLUSTER_METRICS_MAX 48
 
 struct cluster_metrics {
     char labels[NAME_BYTES_MAX + 16]; /* empty if there's one cluster */
@@ -91,6 +91,25 @@ static void add_hub(struct cluster_metrics *m, const struct uplink *up)
     add(m, all, countof(all));
 }
 
+static void add_upcalls(struct cluster_metrics *m)
+{
+    const struct hub_counts *c = &m->hub;
+    const struct metric all[] = {
+        {"upcalls_waiting", "Pages' messages that wait for backend-url.",
+         c->upcalls_waiting},
+        {"upcalls_running", "Those whose POST is under way.",
+         c->upcalls_running},
+        {"upcalls_total", "POSTs to backend-url that have ended.", c->upcalls},
+        {"upcalls_failed_total",
+         "Those that brought neither an answer nor a refusal.",
+         c->upcalls_failed},
+        {"upcalls_busy_total",
+         "Messages for backend-url that found no room, or waited too long.",
+         c->upcalls_busy},
+    };
+    add(m, all, countof(all));
+}
+
 static void add_backplane(struct cluster_metrics *m, const struct backplane *b)
 {
     const struct backplane_counts c = backplane_count(b);
@@ -147,6 +166,7 @@ static void put_uplinks(struct exposition *x, const struct uplinks *u)
                            u->all[i].name);
         }
         add_hub(m, &u->all[i]);
+        add_upcalls(m);
         add_histograms(m, &u->all[i]);
         if (u->all[i].backplane != NULL) {
             add_backplane(m, u->all[i].backplane);

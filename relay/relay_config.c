@@ -66,9 +66,11 @@ static const struct setting table[] = {
     {"queue-kb", SET_NUMBER(queue_kb, 16, 1048576), "256", "Data that may wait for one slow device, KiB."},
     {"hello-ms", SET_NUMBER(hello_ms, 100, 600000), "5000", "Time for a new connection to send its hello."},
     {"drain-ms", SET_NUMBER(drain_ms, 0, 600000), "5000", "Time over which clients move to other relays after SIGTERM."},
+    {"backend-url", SET_TEXT(backend_url), "", "Gets a POST for each message and request that a page sends to the backend. Needs webhook-secret-file. Empty: pages can't."},
+    {"backend-timeout-ms", SET_NUMBER(backend_timeout_ms, 100, 600000), "10000", "Time for the response to such a POST. A message waits at most as long for its turn."},
     {"webhook-url", SET_TEXT(webhook_url), "", "Gets a POST for each device that is away when a message is kept for it. Empty: none."},
     {"webhook-secret-file", SET_PATH(webhook_secret_file), "", "File with the secret that signs these POSTs, at least 32 bytes."},
-    {"webhook-ca", SET_PATH(webhook_ca), "", "PEM file of the authority for webhook-url. Empty: the system's authorities."},
+    {"webhook-ca", SET_PATH(webhook_ca), "", "PEM file of the authority for webhook-url and backend-url. Empty: the system's authorities."},
     {"webhook-events", SET_LIST(webhook_events), "", "Also POST these events to webhook-url: leader, presence, state, false_claim. Empty: none."},
     {"webhook-namespaces", SET_LIST(webhook_namespaces), "", "The namespaces of webhook-events, up to 64. Empty: that of the setting namespace."},
     {"webhook-queue", SET_NUMBER(webhook_queue, 1, 1000000), "10000", "POSTs that may wait for webhook-url."},
@@ -179,8 +181,10 @@ static bool check_pairs(const struct relay_check *k)
         {"tls-cert", c->tls_cert, "tls-key", c->tls_key},
         {"cluster-tls-ca", c->cluster_tls_ca, "cluster-tls-cert-key",
          c->cluster_tls_cert_key},
-        {"webhook-url", c->webhook_url, "webhook-secret-file",
-         c->webhook_secret_file},
+        /* One secret signs the calls to both addresses. */
+        {c->backend_url[0] != 0 ? "backend-url" : "webhook-url",
+         c->backend_url[0] != 0 ? c->backend_url : c->webhook_url,
+         "webhook-secret-file", c->webhook_secret_file},
     };
     for (size_t i = 0; i < countof(pairs); i++) {
         const struct setting_pair *p = &pairs[i];
@@ -351,13 +355,17 @@ static bool check_keys(const struct relay_check *k)
 static bool check_webhook(const struct relay_check *k)
 {
     const struct relay_config *c = k->c;
-    if (c->webhook_url[0] == 0) {
-        return c->webhook_ca[0] == 0 ||
-               complain(k, "webhook-ca", "needs webhook-url");
+    const char *const urls[][2] = {{"webhook-url", c->webhook_url},
+                                   {"backend-url", c->backend_url}};
+    for (size_t i = 0; i < countof(urls); i++) {
+        if (urls[i][1][0] != 0 && !webhook_url_is_good(urls[i][1])) {
+            return complain(k, urls[i][0],
+                            "expected https://HOST/PATH or http://HOST/PATH");
+        }
     }
-    return webhook_url_is_good(c->webhook_url) ||
-           complain(k, "webhook-url",
-                    "expected https://HOST/PATH or http://HOST/PATH");
+    return c->webhook_ca[0] == 0 || c->webhook_url[0] != 0 ||
+           c->backend_url[0] != 0 ||
+           complain(k, "webhook-ca", "needs webhook-url");
 }
 
 /* Adds a namespace of webhook-namespaces, unless it is there already. */

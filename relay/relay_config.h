@@ -11,7 +11,8 @@
 #include "host/settings/settings.h"
 #include "relay/token/token.h"
 
-#define REPORTED_MAX 64 /* namespaces in webhook-namespaces */
+#define REPORTED_MAX 64  /* namespaces in webhook-namespaces */
+#define UPCALLS_MAX  256 /* POSTs to backend-url at once */
 
 struct relay_config {
     char endpoints[SETTINGS_LIST_BYTES];
@@ -65,6 +66,8 @@ struct relay_config {
     char web[SETTINGS_PATH_BYTES];
     char demo[SETTINGS_PATH_BYTES];
     uint64_t backend_requests_per_second;
+    char backend_url[SETTINGS_PATH_BYTES];
+    uint64_t backend_timeout_ms;
     char webhook_url[SETTINGS_PATH_BYTES];
     char webhook_secret_file[SETTINGS_PATH_BYTES];
     char webhook_ca[SETTINGS_PATH_BYTES];
@@ -93,6 +96,11 @@ enum settings_result relay_config_read(struct relay_config *out,
 
 /* Returns the rules for tokens; they point into *c. */
 struct token_rules relay_config_rules(const struct relay_config *c);
+
+static inline uint32_t relay_config_upcalls_max(const struct relay_config *c)
+{
+    return c->backend_url[0] == 0 ? 0 : UPCALLS_MAX;
+}
 
 /* Writes mesh-listen or advertise for the map's cluster number `at`. Each
  * cluster has a mesh of its own, at the next port; port 0 and an empty address

@@ -108,6 +108,8 @@ static bool open_hub(const struct uplink_opening *k)
         .user_connections_max = (uint32_t)c->user_connections_max,
         .ttl_ms = (uint32_t)c->ttl_ms,
         .message_bytes = (uint32_t)c->payload_kb << 10,
+        .upcalls_max = relay_config_upcalls_max(c) / c->map.clusters_n,
+        .upcall_wait_ms = (uint32_t)c->backend_timeout_ms,
         .tell_posted = c->webhook_url[0] != '\0',
         .tell_steps = c->level == LOG_DEBUG,
         .probes = true,

@@ -55,6 +55,10 @@ struct backend *backend_open(const struct uplinks *uplinks, char *error,
             list_init(&b->long_clients[i][k].sessions);
         }
     }
+    if (!upcalls_open(b, error, error_bytes)) {
+        free(b);
+        return NULL;
+    }
     return b;
 }
 
@@ -105,6 +109,7 @@ uint64_t backend_turn(struct backend *b, uint64_t now_ms)
         next_ms = min_u64(next_ms, forgotten_tick(b, now_ms));
         webhook_tell(b->webhook, now_ms);
     }
+    upcalls_turn(b, now_ms);
     next_ms = min_u64(next_ms, wait_tick(b, now_ms));
     return min_u64(next_ms, revoke_tick(b, now_ms));
 }
@@ -257,6 +262,11 @@ int backend_fd(const struct backend *b)
     return b->epoll_fd;
 }
 
+bool backend_hurries(const struct backend *b)
+{
+    return upcalls_are_due(b);
+}
+
 void backend_stop(struct backend *b, uint64_t until_ms)
 {
     b->stops = true;
@@ -268,6 +278,7 @@ void backend_stop(struct backend *b, uint64_t until_ms)
 bool backend_is_idle(struct backend *b)
 {
     return b->counts.jobs == 0 && b->lookups.n == 0 &&
+           list_first(&b->upcalls.posts) == NULL &&
            (b->webhook == NULL || webhook_is_idle(b->webhook));
 }
 
@@ -287,6 +298,18 @@ void backend_tell_lost(struct backend *b)
 struct webhook *backend_webhook(const struct backend *b)
 {
     return b->webhook;
+}
+
+bool backend_read_secret(struct backend *b, char *error, size_t error_bytes)
+{
+    struct webhook *const all[] = {b->webhook, b->upcalls.webhook};
+    for (size_t i = 0; i < countof(all); i++) {
+        if (all[i] != NULL &&
+            !webhook_read_secret(all[i], error, error_bytes)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 struct backend_counts backend_count(const struct backend *b)

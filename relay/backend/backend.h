@@ -1,10 +1,12 @@
 /* backend.h - what a relay does for the app's servers (docs/build/backend.md):
- * their requests over HTTP, and the webhook for devices that aren't connected.
+ * their requests over HTTP, the webhook for devices that aren't connected, and
+ * the pages' messages for them.
  *
  *   edge --backend_start()--------> +---------+ <--> a libbaton client for
  *        <--backend_next_answer()-- | backend |      each cluster
  *        --backend_seen()---------> |         |
- *   hubs --hub_next_posted()------> +---------+ ---> webhook.h
+ *   hubs --hub_next_posted()------> |         |
+ *        --hub_next_upcall()------> +---------+ ---> webhook.h
  *
  * The clients are its own, and open at their first use. So the hubs see its
  * sessions and messages like those of any other program. Only presence and
@@ -18,6 +20,7 @@
  *    + ask/ask_leader.c  ask/ask_verify.c  who leads and is present,
  *    + ask/ask_presence.c  ask/ask_page.c  direct messages and requests,
  *    + ask/ask_operate.c                   an operator's verbs
+ *    + backend_upcalls.c                   POSTs the pages' messages
  *    backend_message.c  ask/ask_wait.c     makes a message; lets a job wait
  *    sessions/part.c                       the calls for one session
  *    sessions/answer.c                     gives rights, and writes the answer;
@@ -55,6 +58,8 @@ struct backend *backend_open(const struct uplinks *uplinks, char *error,
 int backend_fd(const struct backend *b);
 /* Call it after uplinks_turn(). Returns the latest time for the next call. */
 uint64_t backend_turn(struct backend *b, uint64_t now_ms);
+/* True if frames that were written since have made more work for a turn. */
+bool backend_hurries(const struct backend *b);
 /* The relay stops at until_ms, so the webhook's work can't wait any longer. */
 void backend_stop(struct backend *b, uint64_t until_ms);
 /* After backend_stop(): true if exiting now would cut off no request, and no
@@ -67,6 +72,9 @@ void backend_tell_lost(struct backend *b);
 struct baton *backend_connect(const struct backend *b, uint32_t at);
 /* NULL: none is set. */
 struct webhook *backend_webhook(const struct backend *b);
+/* As webhook_read_secret(), for webhook-url and backend-url. */
+MUST_USE bool backend_read_secret(struct backend *b, char *error,
+                                  size_t error_bytes);
 
 /* The state of a caller's connection at this moment. */
 struct caller_state {

@@ -11,6 +11,8 @@
 #include "relay/backend/backend.h"
 
 #define FORGOTTEN_KEPT 256
+/* the library's word for data that it doesn't read as JSON */
+#define BYTES_KIND "bytes"
 /* A right must end before its session's lease does. So longer rights have
  * clients of their own, with longer leases. */
 #define BACKEND_LONG_LEASES  4
@@ -126,6 +128,11 @@ struct backend {
         struct webhook_subject latest[FORGOTTEN_KEPT];
         uint32_t latest_n;
     } forgotten;
+    struct {                     /* backend_upcalls.c */
+        struct webhook *webhook; /* NULL: no backend-url */
+        struct list posts;       /* under way */
+        uint64_t told_ms;        /* earliest time to log again */
+    } upcalls;
     struct backend_counts counts;
 };
 
@@ -191,6 +198,14 @@ MUST_USE bool job_prepare_message(struct backend_job *job);
 /* The results point into the job. */
 void job_message(struct backend_job *job, Pb__KeptMessage *m,
                  Pb__Delivery *delivery);
+/* Writes the field `data`, or `data_base64` unless the bytes are JSON. */
+void message_put_data(struct json_writer *w, const Pb__Delivery *d);
+
+/* --- backend_upcalls.c ---------------------------------------------------- */
+/* False: `error` has a sentence. */
+MUST_USE bool upcalls_open(struct backend *b, char *error, size_t error_bytes);
+void upcalls_turn(struct backend *b, uint64_t now_ms);
+bool upcalls_are_due(const struct backend *b);
 
 /* --- backend_shared.c ----------------------------------------------------- */
 void shared_send(struct backend_job *job);

@@ -1,11 +1,15 @@
 /* Makes the message of /v1/send, for both of its ways: through the cluster, and
- * directly. */
+ * directly. Also writes a page's data for the backend. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
 
+#include <openssl/evp.h>
+
 #include "relay/backend/backend_inner.h"
+#include "relay/json_scan.h"
 
 /* A repeat gets the correlation id of the message that the cluster has kept. */
 static void correlate(struct backend_job *job)
@@ -71,4 +75,20 @@ bool job_prepare_message(struct backend_job *job)
     }
     correlate(job);
     return true;
+}
+
+void message_put_data(struct json_writer *w, const Pb__Delivery *d)
+{
+    const struct bytes data = {d->data.data, d->data.len};
+    const bool binary = strcmp(d->kind, BYTES_KIND) == 0;
+    if (!binary && (data.n == 0 || json_scan_is_value(data))) {
+        json_key(w, "data");
+        json_raw(w, data.n == 0 ? codec_text("null") : data);
+        return;
+    }
+    uint8_t *text = malloc(data.n / 3 * 4 + 5);
+    ASSERT(text != NULL);
+    (void)EVP_EncodeBlock(text, data.data, (int)data.n);
+    json_put_text(w, "data_base64", (const char *)text);
+    free(text);
 }

@@ -5,7 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/eventfd.h>
 #include <time.h>
+#include <unistd.h>
 
 #include <curl/curl.h>
 #include <openssl/hmac.h>
@@ -23,7 +25,7 @@
 #define FIRST_RETRY_MS   1000
 #define RUNNING_MAX      16
 #define CONNECT_MS       5000L
-#define WHOLE_MS         10000L
+#define WHOLE_MS         10000
 #define IDLE_MS          60000
 #define SECRET_BYTES_MIN 32
 #define SECRET_BYTES_MAX 4096
@@ -42,6 +44,7 @@ struct hook_call {
     struct webhook_subject subject;
     const char *namespace_name; /* stored behind the body */
     struct curl_slist *headers; /* of the current attempt */
+    size_t response_bytes_max;  /* 0: its body is ignored */
     char body[];
 };
 
@@ -49,6 +52,7 @@ struct webhook {
     struct webhook_options o;
     bool local; /* the URL names this machine */
     CURLM *multi;
+    int news_fd;
     uint64_t told_ms; /* earliest time to log again */
     /* The lock guards the rest. */
     pthread_mutex_t lock;
@@ -94,6 +98,7 @@ static void end_call(struct webhook *w, struct hook_call *call)
     w->counts.untried -= call->failures == 0;
     if (call->errand != NULL) {
         call->errand->over = true;
+        (void)eventfd_write(w->news_fd, 1);
     }
     free(call);
 }
@@ -115,6 +120,9 @@ static void end_attempt(struct webhook *w, struct hook_call *call,
     if (call->errand != NULL) {
         call->errand->delivered = why == NULL;
         call->errand->retry_after_s = retry_after_s;
+        (void)snprintf(call->errand->response.failure,
+                       sizeof call->errand->response.failure, "%s",
+                       why == NULL ? "" : why);
     }
     if (why == NULL) {
         w->counts.delivered++;
@@ -162,11 +170,26 @@ static bool sign(const struct webhook *w, struct hook_call *call)
            curl_slist_append(call->headers, header) != NULL;
 }
 
-static size_t ignore_body(char *data, size_t size, size_t n, void *arg)
+/* It runs without the lock: only this thread uses an errand's response. A short
+ * count ends the attempt. */
+static size_t take_body(char *data, size_t size, size_t n, void *arg)
 {
-    (void)data;
-    (void)arg;
-    return size * n;
+    const struct hook_call *call = arg;
+    const size_t more = size * n;
+    if (call->response_bytes_max == 0 || more == 0) {
+        return more;
+    }
+    struct webhook_response *r = &call->errand->response;
+    uint8_t *body = more > call->response_bytes_max - r->body_n
+                        ? NULL
+                        : realloc(r->body, r->body_n + more);
+    if (body == NULL) {
+        return 0;
+    }
+    memcpy(body + r->body_n, data, more);
+    r->body = body;
+    r->body_n += more;
+    return more;
 }
 
 static bool set_up(const struct webhook *w, CURL *curl, struct hook_call *call)
@@ -181,13 +204,15 @@ static bool set_up(const struct webhook *w, CURL *curl, struct hook_call *call)
            curl_easy_setopt(curl, CURLOPT_SSLVERSION,
                             (long)CURL_SSLVERSION_TLSv1_2) == 0 &&
            curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS) == 0 &&
-           curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, WHOLE_MS) == 0 &&
+           curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)w->o.timeout_ms) ==
+               0 &&
            curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L) == 0 &&
            curl_easy_setopt(curl, CURLOPT_USERAGENT, "baton/" BATON_VERSION) ==
                0 &&
            curl_easy_setopt(curl, CURLOPT_HTTPHEADER, call->headers) == 0 &&
            curl_easy_setopt(curl, CURLOPT_POSTFIELDS, &call->body[0]) == 0 &&
-           curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, ignore_body) == 0 &&
+           curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_body) == 0 &&
+           curl_easy_setopt(curl, CURLOPT_WRITEDATA, (void *)call) == 0 &&
            curl_easy_setopt(curl, CURLOPT_PRIVATE, (void *)call) == 0;
 }
 
@@ -209,7 +234,7 @@ static uint64_t begin_due(struct webhook *w)
 {
     const uint64_t now_ms = client_now_ms();
     const uint32_t running_max =
-        w->stop_ms == 0 ? RUNNING_MAX : RUNNING_STOPPING_MAX;
+        w->stop_ms == 0 ? w->o.running_max : RUNNING_STOPPING_MAX;
     while (w->running < running_max) {
         struct list_node *first = list_first(&w->waiting[0]);
         struct heap_item due;
@@ -224,6 +249,21 @@ static uint64_t begin_due(struct webhook *w)
     return IDLE_MS;
 }
 
+static void note_response(CURL *curl, CURLcode code, struct webhook_response *r)
+{
+    long status = 0;
+    long sent_bytes = 0;
+    char *type = NULL;
+    (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+    (void)curl_easy_getinfo(curl, CURLINFO_REQUEST_SIZE, &sent_bytes);
+    (void)curl_easy_getinfo(curl, CURLINFO_CONTENT_TYPE, &type);
+    r->left = sent_bytes > 0 || status != 0;
+    r->status = (uint32_t)status;
+    r->whole = code == CURLE_OK;
+    (void)snprintf(r->content_type, sizeof r->content_type, "%s",
+                   type == NULL ? "" : type);
+}
+
 static void take_results(struct webhook *w)
 {
     int left = 0;
@@ -231,18 +271,22 @@ static void take_results(struct webhook *w)
          m = curl_multi_info_read(w->multi, &left)) {
         CURL *curl = m->easy_handle;
         const CURLcode code = m->data.result;
-        char *call = NULL;
+        char *owner = NULL;
         long status = 0;
         curl_off_t retry_after_s = 0; /* libcurl converts a date */
         char why[48];
-        (void)curl_easy_getinfo(curl, CURLINFO_PRIVATE, &call);
+        (void)curl_easy_getinfo(curl, CURLINFO_PRIVATE, &owner);
+        struct hook_call *call = (struct hook_call *)(void *)owner;
+        if (call->errand != NULL) {
+            note_response(curl, code, &call->errand->response);
+        }
         (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
         (void)curl_easy_getinfo(curl, CURLINFO_RETRY_AFTER, &retry_after_s);
         (void)curl_multi_remove_handle(w->multi, curl);
         curl_easy_cleanup(curl);
         (void)snprintf(why, sizeof why, "HTTP status %ld, expected 2xx",
                        status);
-        end_attempt(w, (struct hook_call *)(void *)call,
+        end_attempt(w, call,
                     status / 100 == 2 ? NULL
                     : status == 0     ? curl_easy_strerror(code)
                                       : why,
@@ -300,13 +344,16 @@ struct webhook *webhook_open(const struct webhook_options *options, char *error,
         return NULL;
     }
     w->o = *options;
+    w->o.running_max = w->o.running_max == 0 ? RUNNING_MAX : w->o.running_max;
+    w->o.timeout_ms = w->o.timeout_ms == 0 ? WHOLE_MS : w->o.timeout_ms;
+    w->news_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     w->local = token_fetch_is_local(options->url);
     (void)pthread_mutex_init(&w->lock, NULL);
     list_init(&w->under_way);
     for (size_t i = 0; i < ATTEMPTS_MAX; i++) {
         list_init(&w->waiting[i]);
     }
-    if (webhook_read_secret(w, error, error_bytes) &&
+    if (w->news_fd >= 0 && webhook_read_secret(w, error, error_bytes) &&
         curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK &&
         (w->multi = curl_multi_init()) != NULL &&
         pthread_create(&thread, NULL, run, w) == 0) {
@@ -314,6 +361,9 @@ struct webhook *webhook_open(const struct webhook_options *options, char *error,
         return w;
     }
     (void)curl_multi_cleanup(w->multi);
+    if (w->news_fd >= 0) {
+        (void)close(w->news_fd);
+    }
     file_free(&w->secret);
     free(w);
     return NULL;
@@ -365,6 +415,7 @@ void webhook_try(struct webhook *w, const char *body,
     call->namespace_name = "";
     call->subject.revision = UINT64_MAX; /* no Forget covers it */
     call->errand = errand;
+    call->response_bytes_max = w->o.response_bytes_max;
     *errand = (struct webhook_errand){.over = false};
     (void)pthread_mutex_lock(&w->lock);
     list_append(&w->waiting[0], &call->node);
@@ -380,6 +431,17 @@ bool webhook_has_tried(struct webhook *w, const struct webhook_errand *errand)
     const bool over = errand->over;
     (void)pthread_mutex_unlock(&w->lock);
     return over;
+}
+
+int webhook_fd(const struct webhook *w)
+{
+    return w->news_fd;
+}
+
+bool webhook_has_news(const struct webhook *w)
+{
+    eventfd_t ended_n = 0;
+    return eventfd_read(w->news_fd, &ended_n) == 0;
 }
 
 /* The lists of all calls, for `i` up to ATTEMPTS_MAX. */

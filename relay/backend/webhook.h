@@ -20,6 +20,10 @@ struct webhook_options {
     const char *secret_file;
     const char *ca_file; /* PEM; NULL: the system's authorities */
     uint32_t queue_max;
+    uint32_t running_max; /* attempts at once; 0: 16 */
+    uint32_t timeout_ms;  /* of an attempt; 0: 10,000 */
+    /* Not 0: errands get the response's body, up to this length. */
+    uint32_t response_bytes_max;
 };
 
 bool webhook_url_is_good(const char *url);
@@ -56,17 +60,31 @@ static inline bool webhook_covers(struct webhook_subject until,
 void webhook_post(struct webhook *w, const char *namespace_name,
                   struct webhook_subject subject, const char *body);
 
+struct webhook_response {
+    bool left;       /* a part of the call was sent */
+    uint32_t status; /* of HTTP; 0: none came */
+    bool whole;      /* the body came in time, and isn't too long */
+    uint8_t *body;   /* the sender frees it; may be NULL */
+    size_t body_n;
+    char content_type[128];
+    char failure[128]; /* for the log; empty: delivered */
+};
+
 /* The outcome of a call whose sender does the retries. */
 struct webhook_errand {
     bool over;
     bool delivered;
     int64_t retry_after_s;
+    struct webhook_response response;
 };
 /* Makes one attempt, also if the queue is full. Copies the body. *errand is the
  * webhook's until webhook_has_tried() is true. */
 void webhook_try(struct webhook *w, const char *body,
                  struct webhook_errand *errand);
 bool webhook_has_tried(struct webhook *w, const struct webhook_errand *errand);
+/* Readable from the end of an errand until webhook_has_news() has said so. */
+int webhook_fd(const struct webhook *w);
+bool webhook_has_news(const struct webhook *w);
 
 /* Ends the calls that `until` covers. An attempt under way is the last one. */
 void webhook_forget(struct webhook *w, struct webhook_subject until);

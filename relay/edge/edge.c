@@ -31,13 +31,13 @@ uint64_t edge_descriptors(uint32_t connections_max)
 }
 
 /* Returns how many descriptors the server may use. */
-static uint32_t own_descriptors(uint32_t connections)
+static uint32_t own_descriptors(const struct edge_options *o)
 {
+    const uint64_t others = OTHER_FDS + (uint64_t)o->spare_descriptors;
     struct rlimit limit = {0};
     (void)getrlimit(RLIMIT_NOFILE, &limit);
-    return (uint32_t)min_u64((uint64_t)connections + MORE_FDS,
-                             limit.rlim_cur -
-                                 min_u64(limit.rlim_cur, OTHER_FDS));
+    return (uint32_t)min_u64((uint64_t)o->connections_max + MORE_FDS,
+                             limit.rlim_cur - min_u64(limit.rlim_cur, others));
 }
 
 /* Some descriptors are reserved for pages, and for connections that are refused
@@ -53,7 +53,7 @@ static void limit_connections(struct edge *e, uint32_t descriptors)
                   "have %u descriptors\" action=\"raise its hard limit "
                   "(LimitNOFILE, ulimit -Hn), or set connections-max\"",
                   e->connections_max, e->o.connections_wanted,
-                  descriptors + OTHER_FDS);
+                  descriptors + OTHER_FDS + e->o.spare_descriptors);
     }
 }
 
@@ -65,7 +65,7 @@ static bool open_server(struct edge *e, char *error, size_t error_bytes)
     const struct httpd_options o = {
         .listen = e->o.listen,
         .certificate = &e->certificate,
-        .connections_max = own_descriptors(e->o.connections_max),
+        .connections_max = own_descriptors(&e->o),
         .address_requests_max = limits_addresses ? ADDRESS_REQUESTS_MAX : 0,
         .answer_ms = EDGE_ANSWER_MS,
         .idle_ms = e->o.idle_ms,

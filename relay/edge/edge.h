@@ -45,6 +45,7 @@ struct edge_options {
     uint32_t forwarded;
     uint32_t connections_max;
     uint32_t connections_wanted; /* the edge warns if fewer are possible */
+    uint32_t spare_descriptors;  /* for others, beyond edge_descriptors() */
     /* Rate limits; 0: unlimited. */
     uint32_t connects_per_second; /* per address */
     uint32_t user_connects_per_second;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
+#include "relay/hub/upcalls/hub_upcall.h"
 
 #define ARENA_BYTES (64u << 10)
 /* the time in which clients of a relay without the cluster spread to others */
@@ -39,6 +40,7 @@ static struct hub_options filled(const struct hub_options *options)
     take_default(&o.leave_grace_ms, 12000);
     take_default(&o.close_grace_ms, 2500);
     take_default(&o.ttl_ms, 5000);
+    take_default(&o.upcall_wait_ms, 10000);
     take_default(&o.message_bytes, HUB_DATA_BYTES_MAX);
     o.message_bytes = (uint32_t)min_u64(o.message_bytes, HUB_DATA_BYTES_MAX);
     o.close_grace_ms = (uint32_t)min_u64(o.close_grace_ms, o.leave_grace_ms);
@@ -68,6 +70,7 @@ struct hub *hub_open(const struct hub_options *options)
     }
     h->arena_memory = hub_alloc(ARENA_BYTES);
     arena_init(&h->arena, h->arena_memory, ARENA_BYTES);
+    hub_upcalls_init(h);
     return h;
 }
 
@@ -144,6 +147,7 @@ void hub_close(struct hub *h)
     free_calls(h);
     hub_writes_fini(h);
     hub_posted_fini(h);
+    hub_upcalls_fini(h);
     hub_mail_fini(h);
     free_tabs(h);
     hub_reservations_fini(h);
@@ -309,7 +313,8 @@ uint64_t hub_tick(struct hub *h, uint64_t now_ms)
         }
     }
     hub_check_stale(h);
-    uint64_t next_ms = hub_rooms_tick(h);
+    uint64_t next_ms = hub_upcalls_tick(h);
+    next_ms = min_u64(next_ms, hub_rooms_tick(h));
     next_ms = min_u64(next_ms, heap_at(&h->timers, 1));
     if (h->classes[CALLS_SESSIONS].users.members.n > 0 && h->failures > 0) {
         next_ms = min_u64(next_ms, max_u64(h->probe_ms, now_ms + 1));

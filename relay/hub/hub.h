@@ -31,7 +31,7 @@
  *    hub_lead.c  hub_slot.c  hub_presence.c       keep the state of a tab,
  *    +  shared/hub_writer.c  shared/hub_map.c     a device or a connection
  *    +  shared/hub_copies.c  shared/hub_posted.c
- *    +  visits/hub_visit.c
+ *    +  visits/hub_visit.c  upcalls/hub_upcall.c
  *    hub_mail.c  hub_offer.c  hub_stop.c          single steps: deliver, ask,
  *    +  hub_owner.c  shared/hub_order.c           check, find a room,
  *    +  shared/hub_shared.c  base/hub_room.c      mark a tab as due
@@ -83,12 +83,14 @@ struct hub_options {
     uint32_t leave_grace_ms;
     /* the same after its last tab or connection has ended; 0: 2,500 */
     uint32_t close_grace_ms;
-    uint32_t ttl_ms;        /* of the relay's lease; 0: 5,000 */
-    uint32_t message_bytes; /* data of a message; 0: 65,536, the most */
-    bool tell_posted;       /* hub_next_posted() has a reader */
-    bool tell_steps;        /* hub_next_step() has one */
-    bool probes;            /* the caller follows hub_wants_probe() */
-    uint64_t seed;          /* random */
+    uint32_t ttl_ms;         /* of the relay's lease; 0: 5,000 */
+    uint32_t message_bytes;  /* data of a message; 0: 65,536, the most */
+    uint32_t upcalls_max;    /* at once; 0: there is no backend to call */
+    uint32_t upcall_wait_ms; /* for its turn; 0: 10,000 */
+    bool tell_posted;        /* hub_next_posted() has a reader */
+    bool tell_steps;         /* hub_next_step() has one */
+    bool probes;             /* the caller follows hub_wants_probe() */
+    uint64_t seed;           /* random */
 };
 struct hub *hub_open(const struct hub_options *options);
 void hub_close(struct hub *h);
@@ -168,9 +170,12 @@ struct hub_counts {
     uint64_t messages_unkept;           /* passed on without the cluster */
     uint64_t state_writes, state_reads; /* calls to the cluster */
     uint64_t writes_late;               /* also messages */
-    uint64_t echo_ms_le[16];            /* [i]: echo round trips up to 2^i ms */
-    uint64_t echo_ms;                   /* sum of all round trips */
-    bool stale;                         /* no majority answers */
+    uint64_t upcalls_waiting, upcalls_running; /* now */
+    uint64_t upcalls, upcalls_failed; /* ended; those without 2xx or 4xx */
+    uint64_t upcalls_busy;            /* refused for lack of room or time */
+    uint64_t echo_ms_le[16];          /* [i]: echo round trips up to 2^i ms */
+    uint64_t echo_ms;                 /* sum of all round trips */
+    bool stale;                       /* no majority answers */
 };
 struct hub_counts hub_count(const struct hub *h);
 /* True if no majority of the cluster has answered for some time. */

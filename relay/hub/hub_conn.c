@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
+#include "relay/hub/upcalls/hub_upcall.h"
 
 hub_conn hub_connect(struct hub *h, uint64_t now_ms)
 {
@@ -41,6 +42,7 @@ void hub_disconnect(struct hub *h, hub_conn id, uint64_t now_ms)
         hub_tab_park(h, c->tabs);
     }
     hub_writer_leave(h, c);
+    hub_upcalls_leave(h, c);
     if (c->room != NULL) {
         struct hub_room *room = c->room;
         struct hub_device *device = c->device;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
+#include "relay/hub/upcalls/hub_upcall.h"
 
 hub_conn hub_next_ready(struct hub *h)
 {
@@ -87,6 +88,7 @@ bool hub_next_bytes(struct hub *h, hub_conn id, struct bytes *out)
     if (made_room) {
         hub_writer_wake(h, c->writer);
         hub_feed_wake(h, c);
+        hub_upcalls_wake(h, c);
     }
     if (c->spelling != NULL) {
         h->packet = respell(h, c, h->packet);

@@ -1,11 +1,13 @@
 /* Checks a tab's message, and chooses its way: through the cluster, which keeps
- * it (hub_shared.h), or directly (hub_mail.c). */
+ * it (hub_shared.h), directly (hub_mail.c), or to the backend (hub_upcall.h).
+ */
 #include <stdio.h>
 #include <string.h>
 #include <xxhash.h>
 
 #include "proto/text/utf8.h"
 #include "relay/hub/hub_inner.h"
+#include "relay/hub/upcalls/hub_upcall.h"
 #include "relay/hub/visits/hub_visit.h"
 
 #define HAD_MAX 64
@@ -21,17 +23,7 @@ static bool may_speak_for(struct hub *h, const struct tab *t,
                           const struct leader_claim *said)
 {
     const bool group = said->level == PB__LEVEL__LEVEL_GROUP;
-    const struct holder now =
-        group_holder(t->device->room->group, group ? NULL : t->device->name);
-    const struct lead *l = &t->lead[group ? HUB_GROUP : HUB_DEVICE];
-    ASSERT(t->held);
-    if (l->epoch == said->epoch && !l->given && now.epoch <= said->epoch) {
-        return true;
-    }
-    /* The tab may have led at another relay before, and its grant may be on the
-     * way to us. The view of the group may also be behind. */
-    if (now.epoch == said->epoch && now.session == t->session &&
-        l->epoch == 0 && l->over < said->epoch) {
+    if (hub_leads_under(t, group ? HUB_GROUP : HUB_DEVICE, said->epoch)) {
         return true;
     }
     h->counts.fenced++;
@@ -76,6 +68,11 @@ static bool is_kept(const Pb__TabSend *send)
             send->target == PB__TARGET__TARGET_TAB);
 }
 
+static bool is_upcall(const Pb__TabSend *send)
+{
+    return send->target == PB__TARGET__TARGET_BACKEND;
+}
+
 static const char *field_fault(struct hub *h, const Pb__TabSend *send)
 {
     if (send->epoch != 0 && send->level != PB__LEVEL__LEVEL_DEVICE &&
@@ -83,8 +80,11 @@ static const char *field_fault(struct hub *h, const Pb__TabSend *send)
         return "with an epoch, the level is 1 (device) or 2 (group)";
     }
     if (send->target < PB__TARGET__TARGET_TAB ||
-        send->target > PB__TARGET__TARGET_ALL) {
+        send->target > PB__TARGET__TARGET_BACKEND) {
         return "the message's target is unknown";
+    }
+    if (is_upcall(send) && send->answers != 0) {
+        return "an answer goes to the tab that its request names";
     }
     if ((uint32_t)send->urgency > PB__URGENCY__URGENCY_BULK) {
         return "the urgency is 0 (normal), 1 (urgent) or 2 (bulk)";
@@ -128,10 +128,15 @@ static const char *fault_of(struct hub *h, const struct browser_conn *c,
     if (fault != NULL) {
         return fault;
     }
+    *status = BATON_UNSUPPORTED;
+    if (is_upcall(send) && h->o.upcalls_max == 0) {
+        return "this relay knows no backend: give it the setting backend-url";
+    }
     *status = BATON_UNAVAILABLE;
-    /* The cluster needs no view to keep a message. */
-    const bool needs_view =
-        !is_kept(send) || send->epoch != 0 || c->early != NULL;
+    /* The cluster needs no view to keep a message, and the backend needs none.
+     */
+    const bool needs_view = !(is_kept(send) || is_upcall(send)) ||
+                            send->epoch != 0 || c->early != NULL;
     if (!c->room->ns->ready && needs_view) {
         return "this relay doesn't know the group yet: try again";
     }
@@ -157,7 +162,8 @@ static Pb__Delivery delivery_of(struct hub *h, const struct tab *t,
     d.data = send->data;
     d.level = send->epoch == 0 ? PB__LEVEL__LEVEL_NONE : send->level;
     d.epoch = send->epoch;
-    d.id = send->id == 0 && is_kept(send) ? draw_id(h) : send->id;
+    d.id = send->id == 0 && (is_kept(send) || is_upcall(send)) ? draw_id(h)
+                                                               : send->id;
     d.urgency = send->urgency;
     d.kind = send->kind;
     d.request = send->request;
@@ -204,7 +210,9 @@ static void take(struct hub *h, struct browser_conn *c, const Pb__TabSend *send,
     }
     h->counts.messages_sent++;
     hub_step(h, "sent", &d, 0);
-    if (is_kept(send)) {
+    if (is_upcall(send)) {
+        hub_upcall_add(h, t, &d, re);
+    } else if (is_kept(send)) {
         Pb__MailCopy copy = PB__MAIL_COPY__INIT;
         copy.message = &m;
         copy.after = confirmed_to(t, send);

@@ -268,6 +268,13 @@ struct hub {
     struct posted *posted_first; /* for hub_next_posted() */
     struct posted *posted_last;
     struct step_queue steps;
+    struct {                 /* upcalls/hub_upcall.c */
+        struct map users;    /* by the address of their room */
+        struct list turns;   /* of users */
+        struct list waiting; /* oldest first */
+        struct list running;
+        uint64_t waiting_bytes;
+    } upcalls;
 
     struct correlation correlation; /* of the current frame or answer */
     /* backs the pointers in the last call or frame given out */

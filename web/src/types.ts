@@ -70,7 +70,7 @@ export interface SendOptions {
   term?: Term;
   /**
    * The cluster keeps the message for devices that are away. Default: true for
-   * "all" and for a named device. Never for "leader" and "backup".
+   * "all" and for a named device. Never for "leader", "backup" and "backend".
    */
   keep?: boolean;
   /** Overtakes waiting messages of a lower urgency. Default: "normal". */
@@ -83,6 +83,8 @@ export interface RequestOptions extends Pick<SendOptions, "term" | "urgency"> {
   /** In ms, including any wait for a connection. Default: 10,000. */
   timeout?: number;
   signal?: AbortSignal;
+  /** Only for "backend": your word for the request, up to 64 bytes. */
+  kind?: string;
 }
 
 /** Returns the answer, or a promise of it. `from` names the asking tab. */
@@ -271,13 +273,14 @@ export interface Events {
 
 /**
  * "leader" and "backup" of the user; "all" tabs of the user; "device": the
- * other tabs of this device; or a device, tab or role by name.
+ * other tabs of this device; your "backend"; or a device, tab or role by name.
  */
 export type Target =
   | "leader"
   | "backup"
   | "all"
   | "device"
+  | "backend"
   | { device?: string; tab?: string; role?: "leader" | "backup" };
 
 /** This tab's messages, without requests. */
@@ -364,11 +367,15 @@ export interface Baton {
   /**
    * Sends bytes as they are, anything else as JSON; up to 65,536 bytes. With a
    * term, the message is sent as the leader, and refused if the term is over.
+   * For "backend", it resolves when the backend has accepted the message, or
+   * rejects with a BackendError.
    */
   send(to: Target, data: unknown, options?: Term | SendOptions): Promise<void>;
   /**
    * Asks one tab, and resolves with the answer of its handler. For a device,
    * that's its leader tab, or else its newest. Rejects with a RequestError.
+   * For "backend", it resolves with the body of the backend's response, or
+   * rejects with a BackendError.
    */
   request<T = unknown>(
     to: Exclude<Target, "all">,
@@ -424,4 +431,15 @@ export interface BatonError extends Error {
 export interface RequestError extends BatonError {
   /** False: no handler got the request, so it's safe to ask again. */
   maybeDone: boolean;
+}
+
+/**
+ * The error of send() and request() for "backend". `status` is "REFUSED" for a
+ * response with 4xx, and "FAILED" for another one without an answer.
+ */
+export interface BackendError extends RequestError {
+  /** Of the backend's response, if one came. */
+  httpStatus?: number;
+  /** The body of a refusal, read like an answer. */
+  data?: unknown;
 }

@@ -9,17 +9,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include <openssl/evp.h>
-
 #include "client/calls.h"
 #include "client/system.h"
 #include "relay/backend/ask/ask.h"
-#include "relay/json_scan.h"
 
 #define SENT_KEY    HUB_OWN_KEYS "sent"
 #define SENT_KEY_MS 3600000
-/* the library's word for data that it doesn't read as JSON */
-#define BYTES_KIND "bytes"
 /* of a handler's error, as the library cuts it */
 #define REASON_BYTES 1000
 
@@ -62,22 +57,6 @@ static void answer_sent(struct backend_job *job, bool repeated)
     job_answer(job, &w);
 }
 
-static void put_data(struct json_writer *w, const Pb__Delivery *d)
-{
-    const struct bytes data = {d->data.data, d->data.len};
-    const bool binary = strcmp(d->kind, BYTES_KIND) == 0;
-    if (!binary && (data.n == 0 || json_scan_is_value(data))) {
-        json_key(w, "data");
-        json_raw(w, data.n == 0 ? codec_text("null") : data);
-        return;
-    }
-    uint8_t *text = malloc(data.n / 3 * 4 + 5);
-    ASSERT(text != NULL);
-    (void)EVP_EncodeBlock(text, data.data, (int)data.n);
-    json_put_text(w, "data_base64", (const char *)text);
-    free(text);
-}
-
 /* The library sends its reason as a JSON string, other clients as any text. */
 static void answer_thrown(struct backend_job *job, const Pb__Delivery *d)
 {
@@ -102,7 +81,7 @@ static void answer_of_page(struct backend_job *job, const Pb__Delivery *d)
             job, 6 * (strlen(d->device) + strlen(d->tab)) + 2 * d->data.len);
         json_put_text(&w, "device", d->device);
         json_put_text(&w, "tab", d->tab);
-        put_data(&w, d);
+        message_put_data(&w, d);
         job_answer(job, &w);
     } else if (d->failed == PB__FAILURE__FAILURE_NO_HANDLER) {
         ask_fail(job, 502, status_name(BATON_UNSUPPORTED),

@@ -31,6 +31,9 @@ void hub_check_stale(struct hub *h);
 
 /* --- hub_right.c ---------------------------------------------------------- */
 bool hub_leads(const struct tab *t);
+/* True if the tab holds that scope under `epoch`, as far as this relay knows.
+ */
+bool hub_leads_under(const struct tab *t, enum hub_level level, uint64_t epoch);
 /* Extends the tab's right to lead and returns its length in ms, which the
  * client counts from its own last echo. */
 uint32_t hub_right_of(struct hub *h, struct tab *t);

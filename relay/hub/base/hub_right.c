@@ -30,6 +30,21 @@ bool hub_leads(const struct tab *t)
     return t->lead[HUB_DEVICE].told || t->lead[HUB_GROUP].told;
 }
 
+bool hub_leads_under(const struct tab *t, enum hub_level level, uint64_t epoch)
+{
+    const struct holder now = group_holder(
+        t->device->room->group, level == HUB_GROUP ? NULL : t->device->name);
+    const struct lead *l = &t->lead[level];
+    ASSERT(t->held);
+    if (l->epoch == epoch && !l->given && now.epoch <= epoch) {
+        return true;
+    }
+    /* The tab may have led at another relay before, and its grant may be on the
+     * way to us. The view of the group may also be behind. */
+    return now.epoch == epoch && now.session == t->session && l->epoch == 0 &&
+           l->over < epoch;
+}
+
 /* The interval of pings while the tab leads or is next. */
 static uint32_t ping_ms(const struct hub *h, const struct tab *t)
 {

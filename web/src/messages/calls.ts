@@ -1,6 +1,7 @@
-/* Requests between tabs, and their answers; loaded at the first one. Each is a
- * direct message, sent at most once. */
-import { checkTarget, letter, messageOf } from "./mail.js";
+/* Requests to tabs and to the backend, and their answers; loaded at the first
+ * one. Each is a direct message, sent at most once. */
+import { backendAnswer, backendError } from "./backend.js";
+import { checkTarget, kindOf, letter, messageOf } from "./mail.js";
 import type { Core } from "../tab/part.js";
 import type {
   Handler,
@@ -64,8 +65,6 @@ function valueOf({ data, kind }: Delivery): unknown {
     return data; // from a client in another language
   }
 }
-
-const kindOf = (data: unknown) => (data instanceof Uint8Array ? "bytes" : "");
 
 export function respond(core: Core, handler: Handler): () => void {
   const calls = callsOf(core);
@@ -143,7 +142,7 @@ function lettersOf(
           device: named.device ?? (named.role ? "" : core.device),
           role: named.role ?? "leader",
         };
-  const kind = kindOf(data);
+  const kind = to == "backend" ? options.kind : kindOf(data);
   const plain = letter(one, data, { ...options, keep: false, kind });
   const send = { ...plain, request: newNumber() };
   return typeof named == "string" || named.tab || named.role
@@ -187,8 +186,14 @@ export function request(
       }
       const { status = 0, message = "" } = answer;
       left = status != AWAY;
-      // After LOST, the answer may still come on the next connection.
-      if (status && left && status != LOST) {
+      if (to == "backend" && status == LOST) {
+        giveUp("the connection was lost");
+      } else if (to == "backend" && !status) {
+        resolve(backendAnswer(core, answer));
+      } else if (to == "backend" && left) {
+        reject(backendError(core, answer));
+      } else if (status && left && status != LOST) {
+        // After LOST, a tab's answer may still come on the next connection.
         reject(failure(core, status, message, false));
       }
     };

@@ -7,6 +7,7 @@
  *
  * Each message gets a writer and a sequence, so that the cluster and receivers
  * can drop an attempt that a relay has held for too long. */
+import { backendError } from "./backend.js";
 import type { Core } from "../tab/part.js";
 import { CLOSED, WAITING_MAX } from "../tab/requests.js";
 import {
@@ -15,6 +16,7 @@ import {
   KEPT,
   LIMIT,
   LOST,
+  TO_BACKEND,
   UNAVAILABLE,
   UNKNOWN,
   WRITERS,
@@ -31,7 +33,9 @@ interface Place {
   send: TabSend;
   /** The attempt whose answer counts. Absent: it waits for a session. */
   attempt?: TabSend;
-  end(status: number, message?: string): void;
+  /** An attempt's answer was lost. */
+  lost?: boolean;
+  end(status: number, message?: string, raw?: Uint8Array): void;
 }
 
 export class Line {
@@ -84,12 +88,15 @@ export class Line {
     return new Promise((resolve, reject) => {
       const place: Place = {
         send: this.#stamp(send),
-        end: (status, message = "") => {
+        end: (status, message = "", raw) => {
+          const core = this.#core;
           this.#places.delete(place);
-          if (status) {
-            reject(this.#core.tools.failure(status, message));
-          } else {
+          if (!status) {
             resolve();
+          } else if (send.target == TO_BACKEND) {
+            reject(backendError(core, { status, message, raw }, place.lost));
+          } else {
+            reject(core.tools.failure(status, message));
           }
         },
       };
@@ -140,19 +147,24 @@ export class Line {
   }
 
   #hear(place: Place, { status = 0, message, raw }: RelayFrame): void {
-    const { keep, first } = place.attempt!;
+    const { keep, first, target } = place.attempt!;
     if (keep && raw) {
       this.#confirmed(place.send, raw);
     }
-    // The cluster keeps a message once, however often it's sent.
-    const repeatable = keep && this.#knows(KEPT);
+    // The cluster keeps a message once, however often it's sent, and the
+    // backend can recognize its id.
+    const repeatable = target == TO_BACKEND || (keep && this.#knows(KEPT));
+    place.lost ||= status == LOST;
     // CONFLICT: the cluster refused an earlier attempt, whose answer was lost,
     // and has gone on to later messages. An early copy may have arrived.
     if (status == CONFLICT || (status == LOST && !repeatable)) {
       const text = "the connection was lost: the request may have taken effect";
       place.end(UNKNOWN, text);
     } else if (status >= 0) {
-      place.end(status, message);
+      place.end(status, message, raw);
+      if (target == TO_BACKEND && this.#core.session) {
+        this.#resume(); // a new session may have come during the backend's work
+      }
     } else if (this.#core.closed.aborted) {
       place.end(UNAVAILABLE, CLOSED);
     } else if (this.waiting.length >= WAITING_MAX) {

@@ -12,7 +12,7 @@ import {
 } from "../wire/wire.js";
 
 /* Names by enum Target and enum Urgency. */
-const TARGETS = " tab device leader backup all".split(" ");
+const TARGETS = " tab device leader backup all backend".split(" ");
 const URGENCIES = ["normal", "urgent", "bulk"];
 const DATA_BYTES = 65_536;
 
@@ -20,13 +20,17 @@ const SCOPES: Scope[] = ["device", "user"];
 
 const isObject = (value: unknown): boolean => Object(value) === value;
 
+/** Marks bytes, so that their receiver doesn't read them as JSON. */
+export const kindOf = (data: unknown): string =>
+  data instanceof Uint8Array ? "bytes" : "";
+
 export const hex = (bytes: Uint8Array = new Uint8Array()): string =>
   Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 
 /** Throws for a target that would reach other tabs than its caller means. */
 export function checkTarget(to: Target): void {
   if (!to || typeof to != "object") {
-    oneOf(["leader", "backup", "all", "device"], "target", to);
+    oneOf(["leader", "backup", "all", "device", "backend"], "target", to);
     return;
   }
   const { device, tab, role } = to;
@@ -76,10 +80,12 @@ export function letter(
     data: bytes,
     level: term && (term.scope == "device" ? DEVICE : GROUP),
     epoch: term?.epoch,
-    keep: !/leader|backup/.test(target) && (keep ?? (to == "all" || !!device)),
+    keep:
+      !/leader|backup|backend/.test(target) &&
+      (keep ?? (to == "all" || !!device)),
     id: correlation_id.reduce((id, byte) => (id % 2 ** 45) * 256 + byte, 0),
     urgency: URGENCIES.indexOf(urgency),
-    kind,
+    kind: kind || (to == "backend" ? kindOf(data) : kind),
     correlation_id,
   };
 }

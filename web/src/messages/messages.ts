@@ -77,11 +77,13 @@ export class Messages {
     }
     core.counts.last = hex(send.correlation_id);
     try {
-      // A term ends with its page, so its messages are never stored.
-      if (!options.term && this.#stored?.turn) {
+      // A term ends with its page, so its messages are never stored. Nor are
+      // the backend's, whose sender needs the verdict.
+      const storable = !options.term && to != "backend";
+      if (storable && this.#stored?.turn) {
         await this.#stored.turn;
       }
-      const waits = !options.term && core.status.state != "online";
+      const waits = storable && core.status.state != "online";
       if (!(waits && this.#queue && (await (await this.#queue)?.put(send)))) {
         await this.#line.send(send);
       }

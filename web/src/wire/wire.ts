@@ -311,6 +311,7 @@ export const TO_TAB = 1;
 export const TO_DEVICE = 2;
 export const TO_LEADER = 3;
 export const TO_ALL = 5;
+export const TO_BACKEND = 6;
 
 /* The used bits of enum Feature, and all that this library knows. */
 export const KEPT = 8;
@@ -318,4 +319,4 @@ export const REQUESTS = 16;
 export const IDLE_SCOPES = 32;
 export const SLOTS = 128;
 export const WRITERS = 256;
-export const KNOWN_FEATURES = 511;
+export const KNOWN_FEATURES = 1023;

@@ -1,0 +1,437 @@
+#include "relay/hub/upcalls/hub_upcall.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "proto/text/utf8.h"
+#include "relay/hub/base/hub_base.h"
+
+/* Memory of the upcalls that wait. Beyond the second limit, each user may still
+ * add one, so that a few users can't shut out the others. */
+#define USER_BYTES_MAX         (1u << 20)
+#define ALL_BYTES_MAX          (64u << 20)
+#define CONTENT_TYPE_BYTES_MAX 128
+/* Replies may be long, so they must not delay pings or close a slow client.
+ * This class takes any frame; an upcall starts only while it has room. */
+#define REPLY_CLASS HUB_SHARED
+
+/* It exists while it has upcalls. */
+struct upcall_user {
+    struct hub_room *room; /* a reference */
+    struct list_node turn; /* in upcalls.turns while one of them may start */
+    struct list waiting;
+    struct list running;
+    uint32_t waiting_n;
+    uint32_t running_n;
+    uint64_t waiting_bytes;
+};
+
+struct upcall {
+    struct list_node in_user;
+    struct list_node in_hub;
+    struct upcall_user *user;
+    struct packet *delivery;
+    struct asker asker;
+    uint64_t until_ms; /* the end of its wait */
+    /* Hashes the names of device and tab, which outlast a connection. So the
+     * repeat of a message waits for its first attempt. */
+    uint64_t sender;
+    uint64_t session;
+    uint64_t epochs[HUB_LEVELS]; /* when it came; 0: the tab didn't lead */
+    uint32_t tab;
+    Pb__Level term; /* the tab has sent it as the leader of this scope */
+    bool is_request;
+    bool runs;
+};
+
+/* --- users ---------------------------------------------------------------- */
+
+static struct upcall_user *user_find(const struct hub *h,
+                                     const struct hub_room *r)
+{
+    return r == NULL ? NULL : map_get(&h->upcalls.users, (uintptr_t)r);
+}
+
+static struct upcall_user *user_get(struct hub *h, struct hub_room *r)
+{
+    struct upcall_user *u = user_find(h, r);
+    if (u == NULL) {
+        u = hub_alloc(sizeof *u);
+        u->room = r;
+        hub_room_hold(r);
+        list_init(&u->waiting);
+        list_init(&u->running);
+        map_put(&h->upcalls.users, (uintptr_t)r, u);
+    }
+    return u;
+}
+
+/* Call it after each change: gives the user a turn, or frees an idle one. */
+static void user_settle(struct hub *h, struct upcall_user *u)
+{
+    if (u->waiting_n == 0) {
+        list_remove(&u->turn);
+    } else if (!list_is_in(&u->turn)) {
+        list_append(&h->upcalls.turns, &u->turn);
+    }
+    if (u->waiting_n == 0 && u->running_n == 0) {
+        (void)map_take(&h->upcalls.users, (uintptr_t)u->room, u);
+        hub_room_drop(h, u->room);
+        free(u);
+    }
+}
+
+/* --- places --------------------------------------------------------------- */
+
+static uint64_t bytes_of(const struct upcall *call)
+{
+    return sizeof *call + call->delivery->n;
+}
+
+static void enter(struct hub *h, struct upcall *call)
+{
+    struct upcall_user *u = call->user;
+    if (call->runs) {
+        list_append(&u->running, &call->in_user);
+        list_append(&h->upcalls.running, &call->in_hub);
+        u->running_n++;
+        h->counts.upcalls_running++;
+    } else {
+        list_append(&u->waiting, &call->in_user);
+        list_append(&h->upcalls.waiting, &call->in_hub);
+        u->waiting_n++;
+        u->waiting_bytes += bytes_of(call);
+        h->upcalls.waiting_bytes += bytes_of(call);
+        h->counts.upcalls_waiting++;
+    }
+}
+
+static void leave(struct hub *h, struct upcall *call)
+{
+    struct upcall_user *u = call->user;
+    list_remove(&call->in_user);
+    list_remove(&call->in_hub);
+    if (call->runs) {
+        ASSERT(u->running_n > 0);
+        u->running_n--;
+        h->counts.upcalls_running--;
+    } else {
+        ASSERT(u->waiting_n > 0);
+        u->waiting_n--;
+        u->waiting_bytes -= bytes_of(call);
+        h->upcalls.waiting_bytes -= bytes_of(call);
+        h->counts.upcalls_waiting--;
+    }
+}
+
+/* Returns the user, whom the caller settles. */
+static struct upcall_user *drop(struct hub *h, struct upcall *call)
+{
+    struct upcall_user *u = call->user;
+    leave(h, call);
+    hub_packet_drop(call->delivery);
+    free(call);
+    return u;
+}
+
+/* NULL: it has ended, or is closing. */
+static struct browser_conn *conn_of(const struct hub *h,
+                                    const struct upcall *call)
+{
+    struct browser_conn *c = hub_conn_of(h, call->asker.conn);
+    return c != NULL && c->serial == call->asker.serial &&
+                   c->closing == PB__CLOSE_CODE__CLOSE_NONE
+               ? c
+               : NULL;
+}
+
+static void refuse(struct hub *h, struct upcall *call, enum baton_status status,
+                   const char *message)
+{
+    struct browser_conn *c = conn_of(h, call);
+    if (c != NULL) {
+        hub_answer(h, c, call->asker.re, status, message);
+    }
+    user_settle(h, drop(h, call));
+}
+
+static const Pb__Delivery *delivery_of(struct hub *h, const struct upcall *call)
+{
+    return (const Pb__Delivery *)hub_unpack(
+        h, &pb__delivery__descriptor,
+        (struct bytes){call->delivery->data, call->delivery->n});
+}
+
+/* --- waiting -------------------------------------------------------------- */
+
+static bool is_full(const struct hub *h, const struct upcall_user *u)
+{
+    return u->waiting_n >= UPCALLS_USER_WAITING_MAX ||
+           u->waiting_bytes >= USER_BYTES_MAX ||
+           (u->waiting_n > 0 && h->upcalls.waiting_bytes >= ALL_BYTES_MAX);
+}
+
+/* An idle tab holds its scope without a right to work. */
+static uint64_t granted_epoch(const struct lead *l)
+{
+    return l->told && !l->idle && !l->stopped ? l->epoch : 0;
+}
+
+void hub_upcall_add(struct hub *h, const struct tab *t, const Pb__Delivery *d,
+                    uint32_t re)
+{
+    ASSERT(h->o.upcalls_max > 0);
+    struct upcall_user *u = user_get(h, t->conn->room);
+    if (is_full(h, u)) {
+        h->counts.upcalls_busy++;
+        hub_answer(h, t->conn, re, BATON_BUSY,
+                   "too many messages of this user wait for the backend: "
+                   "nothing was sent");
+        return;
+    }
+    const uint64_t device =
+        XXH3_64bits_withSeed(d->device, strlen(d->device), h->o.seed);
+    struct upcall *call = hub_alloc(sizeof *call);
+    *call = (struct upcall){
+        .user = u,
+        .delivery = hub_packet(&d->base),
+        .asker = {.conn = t->conn->id, .serial = t->conn->serial, .re = re},
+        .until_ms = h->now_ms + h->o.upcall_wait_ms,
+        .sender = XXH3_64bits_withSeed(d->tab, strlen(d->tab), device),
+        .session = d->session,
+        .epochs = {granted_epoch(&t->lead[HUB_DEVICE]),
+                   granted_epoch(&t->lead[HUB_GROUP])},
+        .tab = t->number,
+        .term = d->level,
+        .is_request = d->request != 0,
+    };
+    if (call->term != PB__LEVEL__LEVEL_NONE) {
+        call->epochs[call->term - 1] = d->epoch;
+    }
+    enter(h, call);
+    user_settle(h, u);
+}
+
+void hub_upcalls_wake(struct hub *h, const struct browser_conn *c)
+{
+    struct upcall_user *u = user_find(h, c->room);
+    if (u != NULL) {
+        user_settle(h, u);
+    }
+}
+
+void hub_upcalls_leave(struct hub *h, const struct browser_conn *c)
+{
+    struct upcall_user *u = user_find(h, c->room);
+    if (u == NULL) {
+        return;
+    }
+    struct list_node *next = NULL;
+    for (struct list_node *n = list_first(&u->waiting); n != NULL; n = next) {
+        struct upcall *call = LIST_OWNER(n, struct upcall, in_user);
+        next = list_after(&u->waiting, n);
+        if (call->asker.conn == c->id) {
+            (void)drop(h, call);
+        }
+    }
+    user_settle(h, u);
+}
+
+uint64_t hub_upcalls_tick(struct hub *h)
+{
+    struct list *waiting = &h->upcalls.waiting;
+    struct list_node *next = NULL;
+    for (struct list_node *n = list_first(waiting); n != NULL; n = next) {
+        struct upcall *call = LIST_OWNER(n, struct upcall, in_hub);
+        if (call->until_ms > h->now_ms) {
+            return call->until_ms;
+        }
+        next = list_after(waiting, n);
+        h->counts.upcalls_busy++;
+        refuse(h, call, BATON_BUSY,
+               "the backend is too slow with earlier messages: nothing was "
+               "sent");
+    }
+    return UINT64_MAX;
+}
+
+/* --- starting ------------------------------------------------------------- */
+
+static bool follows_a_message(const struct upcall *call)
+{
+    struct list *running = &call->user->running;
+    for (struct list_node *n = list_first(running); n != NULL;
+         n = list_after(running, n)) {
+        const struct upcall *other = LIST_OWNER(n, struct upcall, in_user);
+        if (!other->is_request && other->sender == call->sender) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* NULL: none may start before one of the user's ends, or a queue has room. */
+static struct upcall *first_to_start(const struct hub *h, struct upcall_user *u)
+{
+    /* Half of the places are kept for users who have none. */
+    const bool crowded = h->counts.upcalls_running >= h->o.upcalls_max / 2;
+    if (u->running_n >= (crowded ? 1 : UPCALLS_USER_RUNNING_MAX)) {
+        return NULL;
+    }
+    for (struct list_node *n = list_first(&u->waiting); n != NULL;
+         n = list_after(&u->waiting, n)) {
+        struct upcall *call = LIST_OWNER(n, struct upcall, in_user);
+        const struct browser_conn *c = conn_of(h, call);
+        if (c != NULL && hub_has_room(h, c, REPLY_CLASS) &&
+            (call->is_request || !follows_a_message(call))) {
+            return call;
+        }
+    }
+    return NULL;
+}
+
+/* Forgets the epochs that have ended during the wait. Once the relay's lease is
+ * in doubt, another tab may lead unnoticed. */
+static void check_epochs(const struct hub *h, struct upcall *call)
+{
+    const struct tab *t = hub_tab_of(conn_of(h, call), call->tab);
+    const bool known = t != NULL && t->held && t->session == call->session &&
+                       h->right_until_ms > h->now_ms;
+    for (int level = 0; level < HUB_LEVELS; level++) {
+        uint64_t *epoch = &call->epochs[level];
+        if (!known || (*epoch != 0 &&
+                       !hub_leads_under(t, (enum hub_level)level, *epoch))) {
+            *epoch = 0;
+        }
+    }
+}
+
+bool hub_upcalls_are_due(struct hub *h)
+{
+    return h->counts.upcalls_running < h->o.upcalls_max &&
+           list_first(&h->upcalls.turns) != NULL;
+}
+
+bool hub_next_upcall(struct hub *h, struct hub_upcall *out)
+{
+    while (hub_upcalls_are_due(h)) {
+        struct upcall_user *u =
+            LIST_OWNER(list_first(&h->upcalls.turns), struct upcall_user, turn);
+        list_remove(&u->turn);
+        struct upcall *call = first_to_start(h, u);
+        if (call == NULL) {
+            continue;
+        }
+        check_epochs(h, call);
+        if (call->term != PB__LEVEL__LEVEL_NONE &&
+            call->epochs[call->term - 1] == 0) {
+            refuse(h, call, BATON_STALE_EPOCH,
+                   "the tab doesn't lead under that epoch any more: nothing "
+                   "was sent");
+            continue;
+        }
+        leave(h, call);
+        call->runs = true;
+        enter(h, call);
+        *out = (struct hub_upcall){.call = call,
+                                   .namespace_name = u->room->ns->name,
+                                   .group = group_name(u->room->group),
+                                   .delivery = delivery_of(h, call),
+                                   .group_epoch = call->epochs[HUB_GROUP],
+                                   .device_epoch = call->epochs[HUB_DEVICE]};
+        user_settle(h, u);
+        return true;
+    }
+    return false;
+}
+
+/* --- results -------------------------------------------------------------- */
+
+/* Writes the message for the page into h->text. */
+static enum baton_status judge(struct hub *h, const struct upcall *call,
+                               const struct upcall_result *r)
+{
+    const uint32_t class = r->http_status / 100;
+    h->text[0] = '\0';
+    if (class == 2 && (r->whole || !call->is_request)) {
+        return BATON_OK;
+    }
+    if (class == 2) {
+        (void)snprintf(h->text, sizeof h->text,
+                       "the backend has done it, but its answer is incomplete, "
+                       "or has more than %u bytes (payload-kb)",
+                       h->o.message_bytes);
+    } else if (r->http_status != 0) {
+        (void)snprintf(h->text, sizeof h->text,
+                       "the backend %s with HTTP status %u",
+                       class == 4 ? "refused it" : "failed", r->http_status);
+    } else {
+        (void)snprintf(h->text, sizeof h->text, "%s",
+                       r->left ? "the backend didn't answer in time, or broke "
+                                 "the connection: it may have been done"
+                               : "the relay can't reach the backend: nothing "
+                                 "was sent");
+    }
+    return class == 4 ? BATON_NOT_ALLOWED
+           : r->left  ? BATON_UNKNOWN
+                      : BATON_UNAVAILABLE;
+}
+
+void hub_upcall_end(struct hub *h, struct upcall *call,
+                    const struct upcall_result *result)
+{
+    ASSERT(call->runs);
+    const enum baton_status status = judge(h, call, result);
+    Pb__BackendReply reply = PB__BACKEND_REPLY__INIT;
+    Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+    frame.re = call->asker.re;
+    frame.status = (Pb__Status)status;
+    frame.message = h->text;
+    frame.retry_ms = status == BATON_UNAVAILABLE ? HUB_RETRY_MS : 0;
+    if (result->http_status != 0) {
+        frame.body_case = PB__RELAY_FRAME__BODY_REPLY;
+        frame.reply = &reply;
+        reply.http_status = result->http_status;
+    }
+    /* The body of a failure may be a stack trace, which no user should see. */
+    const bool refused = status == BATON_NOT_ALLOWED;
+    const bool got = refused || status == BATON_OK;
+    if (result->whole && got && (refused || call->is_request)) {
+        reply.data = codec_binary(result->body);
+        if (utf8_is_text(codec_text(result->content_type),
+                         CONTENT_TYPE_BYTES_MAX)) {
+            reply.content_type = (char *)result->content_type;
+        }
+    }
+    struct browser_conn *c = conn_of(h, call);
+    if (c != NULL && frame.re != 0) {
+        (void)hub_send(h, c, REPLY_CLASS, &frame);
+    }
+    h->counts.upcalls++;
+    h->counts.upcalls_failed += !got;
+    hub_step(h, got ? "delivered" : "lost", delivery_of(h, call), 0);
+    user_settle(h, drop(h, call));
+}
+
+/* --- the rest ------------------------------------------------------------- */
+
+void hub_upcalls_init(struct hub *h)
+{
+    list_init(&h->upcalls.turns);
+    list_init(&h->upcalls.waiting);
+    list_init(&h->upcalls.running);
+}
+
+void hub_upcalls_fini(struct hub *h)
+{
+    struct list *running = &h->upcalls.running;
+    struct list_node *next = NULL;
+    ASSERT(h->counts.upcalls_waiting == 0); /* no connection is left */
+    for (struct list_node *n = list_first(running); n != NULL; n = next) {
+        next = list_after(running, n);
+        user_settle(h, drop(h, LIST_OWNER(n, struct upcall, in_hub)));
+    }
+    map_fini(&h->upcalls.users);
+}

@@ -1,0 +1,49 @@
+// A page without a browser that calls send() and request(). It takes each call
+// as a line of JSON from a file, and prints the outcome as another.
+//
+//   node calling_page.mjs RELAY TOKEN DEVICE FILE
+import { readFileSync } from "node:fs";
+
+import { connect } from "../../build/web/node.js";
+
+const LOOK_MS = 10;
+
+const [relay, token, device, file] = process.argv.slice(2);
+const say = (line) => console.log(JSON.stringify(line));
+const baton = await connect(relay, { token, device, tab: "one" });
+let term;
+
+async function call({ number, verb, to, data, bytes, as_leader, ...options }) {
+  try {
+    const answer = await baton[verb](
+      to,
+      bytes ? Uint8Array.from(bytes) : data,
+      {
+        ...options,
+        term: as_leader ? term : undefined,
+      },
+    );
+    say(
+      answer instanceof Uint8Array
+        ? { number, bytes: [...answer] }
+        : { number, answer },
+    );
+  } catch (error) {
+    say({ number, ...error, message: error.message });
+  }
+}
+
+baton.on("message", ({ data }) => say({ heard: data }));
+baton.lead("user", (given) => {
+  term = given;
+  say({ epoch: term.epoch });
+});
+await baton.update({ activity: "calling" });
+say({ ready: true });
+
+let taken = 0;
+setInterval(() => {
+  const lines = readFileSync(file, "utf8").split("\n").slice(taken, -1);
+  taken += lines.length;
+  lines.forEach((line) => void call(JSON.parse(line)));
+}, LOOK_MS);

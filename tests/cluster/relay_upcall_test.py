@@ -1,0 +1,277 @@
+"""Pages send to the backend and ask it: the real library in Node.js, real
+relays, and an app on loopback."""
+import base64
+import contextlib
+import hashlib
+import hmac
+import http.server
+import json
+import os
+import signal
+import subprocess
+import threading
+
+import ws
+from gateway import SECRET, Gateway
+from lab import BIN, PATIENCE, equal, free_port, run, until
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+JSON = 'application/json'
+# By a call's kind: status, content type and body. Others get their data back.
+RESPONSES = {
+    'empty': (204, JSON, b''),
+    'text': (200, 'text/html', b'fine'),
+    'bytes': (200, 'application/octet-stream', b'12'),
+    'longest': (200, 'text/plain', b'x' * 65536),
+    'too long': (200, 'text/plain', b'x' * 65537),
+    'refuse': (402, JSON, b'{"why": "no credit"}'),
+    'crash': (500, 'text/plain', b'a stack trace'),
+}
+
+
+class App(http.server.ThreadingHTTPServer):
+    """`calls` has the well-signed bodies. The kind `hold` waits for `go`."""
+
+    request_queue_size = 128
+
+    def __init__(self, lab):
+        super().__init__(('127.0.0.1', 0), Handler)
+        self.calls, self.go = [], threading.Event()
+        self.url = 'http://127.0.0.1:%d/baton' % self.server_port
+        self.secret_file = os.path.join(lab.folder, 'webhook-secret')
+        self.settings = {'backend_url': self.url,
+                         'webhook_secret_file': self.secret_file}
+        self.new_secret()
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def new_secret(self):
+        self.secret = os.urandom(32).hex().encode()
+        with open(self.secret_file + '.new', 'wb') as file:
+            file.write(self.secret)
+        os.replace(self.secret_file + '.new', self.secret_file)
+
+    def of(self, kind):
+        return [call for call in self.calls if call['kind'] == kind]
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        body = self.rfile.read(int(self.headers['Content-Length']))
+        said = dict(part.split('=') for part
+                    in self.headers['Baton-Signature'].split(','))
+        if said['v1'] != hmac.new(self.server.secret, said['t'].encode() + b'.' + body,
+                                  hashlib.sha256).hexdigest():
+            self.respond(401, JSON, b'')
+            return
+        call = json.loads(body)
+        self.server.calls.append(call)
+        if call['kind'] == 'hold':
+            self.server.go.wait(PATIENCE)
+        if call['kind'] != 'hang up':
+            self.respond(*RESPONSES.get(
+                call['kind'], (200, JSON, json.dumps(call.get('data')).encode())))
+
+    def respond(self, status, content_type, body):
+        with contextlib.suppress(ConnectionError):  # the relay may have given up
+            self.send_response(status)
+            self.send_header('Content-Type', content_type)
+            self.send_header('Content-Length', str(len(body)))
+            self.end_headers()
+            self.wfile.write(body)
+
+    def log_message(self, *_):
+        pass
+
+
+class Page:
+    """The real library, in Node.js."""
+
+    def __init__(self, lab, relay, device, user='alice'):
+        self.file = os.path.join(lab.folder, device + '.calls')
+        self.numbers = 0
+        open(self.file, 'w').close()
+        self.process = lab.spawn('page', [
+            'node', os.path.join(HERE, 'calling_page.mjs'),
+            'ws://' + relay.address, ws.token(SECRET, user), device, self.file],
+            os.path.join(lab.folder, device + '.log'))
+        self.first('ready')
+
+    def lines(self, field):
+        lines = [json.loads(line) for line in self.process.said().split('\n')[:-1]
+                 if line.startswith('{')]
+        return [line for line in lines if field in line]
+
+    def first(self, field):
+        until(field, lambda: self.lines(field))
+        return self.lines(field)[0][field]
+
+    def begin(self, verb, data=None, to='backend', **options):
+        self.numbers += 1
+        with open(self.file, 'a') as file:
+            print(json.dumps(dict(options, number=self.numbers, verb=verb, to=to,
+                                  data=data)), file=file)
+        return self.numbers
+
+    def outcome(self, number):
+        """Returns it without the error's message, which stays in `message`."""
+        def found():
+            return [line for line in self.lines('number') if line['number'] == number]
+        until('the call ends', found)
+        line = found()[0]
+        del line['number']
+        self.message = line.pop('message', '')
+        return line
+
+    def call(self, verb, data=None, **options):
+        return self.outcome(self.begin(verb, data, **options))
+
+
+def error(status, maybe_done, **more):
+    return dict(more, status=status, maybeDone=maybe_done)
+
+
+def check_responses(app, page):
+    for kind, expected in (
+            ('echo', {'answer': {'ü': [1]}}), ('empty', {}), ('text', {'answer': 'fine'}),
+            ('bytes', {'bytes': [49, 50]}), ('longest', {'answer': 'x' * 65536}),
+            ('too long', error('FAILED', True, httpStatus=200)),
+            ('refuse', error('REFUSED', False, httpStatus=402, data={'why': 'no credit'})),
+            ('crash', error('FAILED', True, httpStatus=500)),
+            ('hang up', error('UNKNOWN', True))):
+        equal(kind, page.call('request', {'ü': [1]}, kind=kind), expected)
+        accepted = expected.get('httpStatus') == 200 or 'status' not in expected
+        equal(kind, page.call('send', kind=kind), {} if accepted else expected)
+        equal('each once', [call['type'] for call in app.of(kind)], ['request', 'message'])
+    for verb in ('send', 'request'):
+        page.call(verb, bytes=[49, 50])
+        equal('bytes', base64.b64decode(app.calls[-1]['data_base64']), b'12')
+    many = [page.begin('request', kind='longest') for _ in range(20)]
+    equal('no long answer is dropped',
+          {len(page.outcome(number)['answer']) for number in many}, {65536})
+
+
+def check_json_protocol(app, relay):
+    device = relay.device('bob', protocol='baton.v1.json')
+    send = {'tab': 1, 'target': 'TARGET_BACKEND', 'request': 1, 'data': b'[7]',
+            'device': 'other', 'name': 'other'}
+    epoch = device.grant('LEVEL_GROUP').epoch
+    got = device.answer(send=send)
+    equal('reply', (got.status, got.reply.http_status, got.reply.data), ('OK', 200, b'[7]'))
+    equal('sender', [app.calls[-1][name] for name in ('user', 'device', 'tab', 'epoch')],
+          ['bob', 'laptop', 'one', epoch])
+    assert app.calls[-1]['id'] != '0'
+    for data in (b'1,"user":"alice"', b'"\xff"', b'1\0'):
+        device.answer(send=dict(send, data=data))
+        equal('no JSON', (app.calls[-1]['user'], base64.b64decode(app.calls[-1]['data_base64'])),
+              ('bob', data))
+    before = len(app.calls)
+    equal('a false claim', device.answer(
+        send=dict(send, level='LEVEL_GROUP', epoch=epoch + 1)).status, 'STALE_EPOCH')
+    mute = relay.device('carol', claims={'baton_scope': 'session lead'})
+    equal('permission', mute.answer(send=send).status, 'NOT_ALLOWED')
+    equal('nothing was sent', len(app.calls), before)
+
+
+def calls(lab):
+    app = App(lab)
+    relay = Gateway(lab, lab.cluster(size=1), **app.settings).start()
+    laptop = Page(lab, relay, 'laptop')
+    epoch = laptop.first('epoch')
+    namesake = Page(lab, relay, 'backend')
+    equal('answer', laptop.call('request', 7, kind='buy'), {'answer': 7})
+    call = app.calls[0]
+    leader = relay.ok('/v1/leader', user='alice')
+    equal('body', call, {
+        'type': 'request', 'namespace': 'acme', 'user': 'alice', 'device': 'laptop',
+        'tab': 'one', 'session': leader['holder']['session'], 'epoch': epoch,
+        'device_epoch': call['device_epoch'], 'kind': 'buy', 'id': call['id'],
+        'correlation': call['correlation'], 'data': 7})
+    assert relay.ok('/v1/verify', user='alice', epoch=call['epoch'])['valid']
+    namesake.call('send')
+    equal('it does not lead', app.calls[1]['epoch'], 0)
+    laptop.call('send', 'hello', to={'device': 'backend'})
+    equal('a device with that name', (namesake.first('heard'), len(app.calls)), ('hello', 2))
+    check_responses(app, laptop)
+    check_json_protocol(app, relay)
+    assert relay.said('upcall_failed')
+    equal('failures', relay.metric('upcalls_failed_total'), 5)
+
+    app.new_secret()
+    until('the new secret signs', lambda: laptop.call('send') == {})
+
+    held = laptop.begin('send', kind='hold', as_leader=True)
+    late = laptop.begin('send', kind='late', as_leader=True)
+    until('one waits', lambda: app.of('hold') and relay.metric('upcalls_waiting') == 1)
+    token = ws.token(SECRET, 'admin', baton_scope='baton:backend baton:demote')
+    equal('demoted', relay.post('/v1/demote', {'user': 'alice', 'reason': 'test'},
+                                token)[0], 200)
+    namesake.first('epoch')
+    app.go.set()
+    equal('outcomes', (laptop.outcome(held), laptop.outcome(late), app.of('late')),
+          ({}, error('STALE_EPOCH', False), []))
+    assert not relay.ok('/v1/verify', user='alice', epoch=app.of('hold')[0]['epoch'])['valid']
+
+
+def a_slow_app_and_a_lost_relay(lab):
+    app, cluster = App(lab), lab.cluster(size=1)
+    relay = Gateway(lab, cluster, backend_timeout_ms=60000, drain_ms=60000,
+                    **app.settings).start()
+    alice, bob = Page(lab, relay, 'laptop'), Page(lab, relay, 'phone', 'bob')
+    asked = [alice.begin('request', kind='hold', timeout=60000) for _ in range(12)]
+    until('eight run', lambda: len(app.calls) == 8 and relay.metric('upcalls_waiting') == 4)
+    equal('another user', bob.call('request', 1), {'answer': 1})
+    sent = [bob.begin('send', n, kind='hold' if n == 0 else '') for n in range(20)]
+    until('they wait for the first', lambda: len(app.calls) == 10
+          and relay.metric('upcalls_waiting') == 4 + 19)
+    relay.process.signal(signal.SIGKILL)
+    for number in asked:
+        equal('no repeat', alice.outcome(number), error('UNKNOWN', True))
+    app.go.set()
+    until('the relay has ended', lambda: not relay.process.running())
+    relay.log += '.again'
+    relay.start()
+    equal('all accepted', [bob.outcome(number) for number in sent], [{}] * 20)
+    got = [call for call in app.calls if call['type'] == 'message']
+    equal('in order', [call['data'] for call in got], [0] + list(range(20)))
+    equal('ids', (got[0]['id'], len({call['id'] for call in got})), (got[1]['id'], 20))
+    equal('requests', len([call for call in app.calls if call['user'] == 'alice']), 8)
+
+    app.go.clear()
+    last = bob.begin('request', 'last', kind='hold')
+    until('it runs', lambda: app.calls[-1]['data'] == 'last')
+    relay.process.signal(signal.SIGTERM)
+    until('the relay drains', lambda: relay.said('draining'))
+    app.go.set()
+    assert bob.outcome(last) in ({'answer': 'last'}, error('UNKNOWN', True))
+    until('the relay stops', lambda: not relay.process.running())
+
+
+def without_an_answer(lab):
+    app, cluster = App(lab), lab.cluster(size=1)
+    secret = {'webhook_secret_file': app.secret_file}
+    for device, settings, expected, words in (
+            ('unset', dict(secret, webhook_url=app.url), error('UNSUPPORTED', False),
+             'backend-url'),
+            ('down', dict(secret, backend_url='http://127.0.0.1:%d' % free_port()),
+             error('UNAVAILABLE', False), "can't reach"),
+            ('slow', dict(app.settings, backend_timeout_ms=1000), error('UNKNOWN', True),
+             'in time')):
+        page = Page(lab, Gateway(lab, cluster, device, **settings).start(), device, device)
+        for verb in ('send', 'request'):
+            equal(device, page.call(verb, kind='hold'), expected)
+            assert words in page.message, page.message
+    equal('the webhook got none', {call['user'] for call in app.calls}, {'slow'})
+    app.go.set()
+    for flags, words in (
+            (['--backend-url', app.url], 'needs webhook-secret-file'),
+            (['--backend-url', 'app', '--webhook-secret-file', app.secret_file],
+             'expected https://')):
+        done = subprocess.run(
+            [os.path.join(BIN, 'baton-relay'), '--secret-file', app.secret_file] + flags,
+            capture_output=True, text=True, timeout=PATIENCE)
+        assert done.returncode == 2 and 'backend-url' in done.stderr \
+            and words in done.stderr, done
+
+
+if __name__ == '__main__':
+    run([calls, a_slow_app_and_a_lost_relay, without_an_answer])
