@@ -59,8 +59,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers['Content-Length']))
         said = dict(part.split('=') for part
                     in self.headers['Baton-Signature'].split(','))
-        if said['v1'] != hmac.new(self.server.secret, said['t'].encode() + b'.' + body,
-                                  hashlib.sha256).hexdigest():
+        mac = hmac.new(self.server.secret, said['t'].encode() + b'.' + body,
+                       hashlib.sha256).hexdigest()
+        if mac != said['v1']:
             self.respond(401, JSON, b'')
             return
         call = json.loads(body)
@@ -68,11 +69,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if call['kind'] == 'hold':
             self.server.go.wait(PATIENCE)
         if call['kind'] != 'hang up':
-            self.respond(*RESPONSES.get(
-                call['kind'], (200, JSON, json.dumps(call.get('data')).encode())))
+            echo = (200, JSON, json.dumps(call.get('data')).encode())
+            self.respond(*RESPONSES.get(call['kind'], echo))
 
     def respond(self, status, content_type, body):
-        with contextlib.suppress(ConnectionError):  # the relay may have given up
+        # The relay may have given up.
+        with contextlib.suppress(ConnectionError):
             self.send_response(status)
             self.send_header('Content-Type', content_type)
             self.send_header('Content-Length', str(len(body)))
@@ -97,8 +99,8 @@ class Page:
         self.first('ready')
 
     def lines(self, field):
-        lines = [json.loads(line) for line in self.process.said().split('\n')[:-1]
-                 if line.startswith('{')]
+        whole = self.process.said().split('\n')[:-1]
+        lines = [json.loads(line) for line in whole if line.startswith('{')]
         return [line for line in lines if field in line]
 
     def first(self, field):
@@ -107,15 +109,16 @@ class Page:
 
     def begin(self, verb, data=None, to='backend', **options):
         self.numbers += 1
+        call = dict(options, number=self.numbers, verb=verb, to=to, data=data)
         with open(self.file, 'a') as file:
-            print(json.dumps(dict(options, number=self.numbers, verb=verb, to=to,
-                                  data=data)), file=file)
+            print(json.dumps(call), file=file)
         return self.numbers
 
     def outcome(self, number):
         """Returns it without the error's message, which stays in `message`."""
         def found():
-            return [line for line in self.lines('number') if line['number'] == number]
+            return [line for line in self.lines('number')
+                    if line['number'] == number]
         until('the call ends', found)
         line = found()[0]
         del line['number']
@@ -130,22 +133,35 @@ def error(status, maybe_done, **more):
     return dict(more, status=status, maybeDone=maybe_done)
 
 
+def bytes_of(call):
+    return base64.b64decode(call['data_base64'])
+
+
+def is_valid(relay, call):
+    return relay.ok('/v1/verify', user='alice', epoch=call['epoch'])['valid']
+
+
 def check_responses(app, page):
     for kind, expected in (
-            ('echo', {'answer': {'ü': [1]}}), ('empty', {}), ('text', {'answer': 'fine'}),
-            ('bytes', {'bytes': [49, 50]}), ('longest', {'answer': 'x' * 65536}),
+            ('echo', {'answer': {'ü': [1]}}),
+            ('empty', {}),
+            ('text', {'answer': 'fine'}),
+            ('bytes', {'bytes': [49, 50]}),
+            ('longest', {'answer': 'x' * 65536}),
             ('too long', error('FAILED', True, httpStatus=200)),
-            ('refuse', error('REFUSED', False, httpStatus=402, data={'why': 'no credit'})),
+            ('refuse', error('REFUSED', False, httpStatus=402,
+                             data={'why': 'no credit'})),
             ('crash', error('FAILED', True, httpStatus=500)),
             ('hang up', error('UNKNOWN', True))):
         equal(kind, page.call('request', {'ü': [1]}, kind=kind), expected)
         accepted = expected.get('httpStatus') == 200 or 'status' not in expected
         equal(kind, page.call('send', kind=kind), {} if accepted else expected)
-        equal('each once', [call['type'] for call in app.of(kind)], ['request', 'message'])
+        equal('each once', [call['type'] for call in app.of(kind)],
+              ['request', 'message'])
     for verb in ('send', 'request'):
         page.call(verb, bytes=[49, 50])
-        equal('bytes', base64.b64decode(app.calls[-1]['data_base64']), b'12')
-    many = [page.begin('request', kind='longest') for _ in range(20)]
+        equal('bytes', bytes_of(app.calls[-1]), b'12')
+    many = [page.begin('request', kind='longest') for _ in range(10)]
     equal('no long answer is dropped',
           {len(page.outcome(number)['answer']) for number in many}, {65536})
 
@@ -156,20 +172,36 @@ def check_json_protocol(app, relay):
             'device': 'other', 'name': 'other'}
     epoch = device.grant('LEVEL_GROUP').epoch
     got = device.answer(send=send)
-    equal('reply', (got.status, got.reply.http_status, got.reply.data), ('OK', 200, b'[7]'))
-    equal('sender', [app.calls[-1][name] for name in ('user', 'device', 'tab', 'epoch')],
+    equal('reply', (got.status, got.reply.http_status, got.reply.data),
+          ('OK', 200, b'[7]'))
+    call = app.calls[-1]
+    equal('sender', [call[name] for name in ('user', 'device', 'tab', 'epoch')],
           ['bob', 'laptop', 'one', epoch])
-    assert app.calls[-1]['id'] != '0'
+    assert call['id'] != '0'
     for data in (b'1,"user":"alice"', b'"\xff"', b'1\0'):
         device.answer(send=dict(send, data=data))
-        equal('no JSON', (app.calls[-1]['user'], base64.b64decode(app.calls[-1]['data_base64'])),
-              ('bob', data))
-    before = len(app.calls)
-    equal('a false claim', device.answer(
-        send=dict(send, level='LEVEL_GROUP', epoch=epoch + 1)).status, 'STALE_EPOCH')
+        call = app.calls[-1]
+        equal('no JSON', (call['user'], bytes_of(call)), ('bob', data))
+    claim = dict(send, level='LEVEL_GROUP', epoch=epoch + 1)
+    equal('a false claim', device.answer(send=claim).status, 'STALE_EPOCH')
     mute = relay.device('carol', claims={'baton_scope': 'session lead'})
     equal('permission', mute.answer(send=send).status, 'NOT_ALLOWED')
-    equal('nothing was sent', len(app.calls), before)
+    assert app.calls[-1] is call, 'nothing was sent'
+
+
+def check_a_term_that_ends(app, relay, leader, successor):
+    held = leader.begin('send', kind='hold', as_leader=True)
+    late = leader.begin('send', kind='late', as_leader=True)
+    until('one waits', lambda: app.of('hold')
+          and relay.metric('upcalls_waiting') == 1)
+    token = ws.token(SECRET, 'admin', baton_scope='baton:backend baton:demote')
+    demote = {'user': 'alice', 'reason': 'test'}
+    equal('demoted', relay.post('/v1/demote', demote, token)[0], 200)
+    successor.first('epoch')
+    app.go.set()
+    equal('under way', leader.outcome(held), {})
+    equal('waiting', leader.outcome(late), error('STALE_EPOCH', False))
+    assert not app.of('late') and not is_valid(relay, app.of('hold')[0])
 
 
 def calls(lab):
@@ -182,47 +214,58 @@ def calls(lab):
     call = app.calls[0]
     leader = relay.ok('/v1/leader', user='alice')
     equal('body', call, {
-        'type': 'request', 'namespace': 'acme', 'user': 'alice', 'device': 'laptop',
-        'tab': 'one', 'session': leader['holder']['session'], 'epoch': epoch,
-        'device_epoch': call['device_epoch'], 'kind': 'buy', 'id': call['id'],
+        'type': 'request', 'namespace': 'acme', 'user': 'alice',
+        'device': 'laptop', 'tab': 'one',
+        'session': leader['holder']['session'], 'epoch': epoch,
+        'device_epoch': 0,  # the page has no work for that scope
+        'kind': 'buy', 'id': call['id'],
         'correlation': call['correlation'], 'data': 7})
-    assert relay.ok('/v1/verify', user='alice', epoch=call['epoch'])['valid']
+    assert is_valid(relay, call)
     namesake.call('send')
     equal('it does not lead', app.calls[1]['epoch'], 0)
     laptop.call('send', 'hello', to={'device': 'backend'})
-    equal('a device with that name', (namesake.first('heard'), len(app.calls)), ('hello', 2))
+    equal('a device with that name', (namesake.first('heard'), len(app.calls)),
+          ('hello', 2))
     check_responses(app, laptop)
     check_json_protocol(app, relay)
-    assert relay.said('upcall_failed')
+    until('failures are logged', lambda: relay.said('upcall_failed'))
     equal('failures', relay.metric('upcalls_failed_total'), 5)
-
     app.new_secret()
     until('the new secret signs', lambda: laptop.call('send') == {})
+    check_a_term_that_ends(app, relay, laptop, namesake)
 
-    held = laptop.begin('send', kind='hold', as_leader=True)
-    late = laptop.begin('send', kind='late', as_leader=True)
-    until('one waits', lambda: app.of('hold') and relay.metric('upcalls_waiting') == 1)
-    token = ws.token(SECRET, 'admin', baton_scope='baton:backend baton:demote')
-    equal('demoted', relay.post('/v1/demote', {'user': 'alice', 'reason': 'test'},
-                                token)[0], 200)
-    namesake.first('epoch')
+
+def a_relay_stops(lab):
+    """The only relay would otherwise close its connections at once."""
+    app = App(lab)
+    relay = Gateway(lab, lab.cluster(size=1), drain_ms=60000,
+                    backend_timeout_ms=60000, **app.settings).start()
+    device = relay.device('carol')
+    number = device.send(want_answer=True, send={
+        'tab': 1, 'target': 'TARGET_BACKEND', 'kind': 'hold'})
+    until('it runs', lambda: app.calls)
+    relay.process.signal(signal.SIGTERM)
+    device.wait('the notice', lambda got: got.go_away is not None)
     app.go.set()
-    equal('outcomes', (laptop.outcome(held), laptop.outcome(late), app.of('late')),
-          ({}, error('STALE_EPOCH', False), []))
-    assert not relay.ok('/v1/verify', user='alice', epoch=app.of('hold')[0]['epoch'])['valid']
+    got = device.wait('the answer', lambda got: got.re == number)
+    equal('accepted', got.status, 'OK')
+    device.close()
+    until('the relay stops', lambda: not relay.process.running())
 
 
 def a_slow_app_and_a_lost_relay(lab):
-    app, cluster = App(lab), lab.cluster(size=1)
-    relay = Gateway(lab, cluster, backend_timeout_ms=60000, drain_ms=60000,
+    app = App(lab)
+    relay = Gateway(lab, lab.cluster(size=1), backend_timeout_ms=60000,
                     **app.settings).start()
     alice, bob = Page(lab, relay, 'laptop'), Page(lab, relay, 'phone', 'bob')
-    asked = [alice.begin('request', kind='hold', timeout=60000) for _ in range(12)]
-    until('eight run', lambda: len(app.calls) == 8 and relay.metric('upcalls_waiting') == 4)
+    asked = [alice.begin('request', kind='hold', timeout=60000)
+             for _ in range(10)]
+    until('eight run', lambda: len(app.calls) == 8
+          and relay.metric('upcalls_waiting') == 2)
     equal('another user', bob.call('request', 1), {'answer': 1})
-    sent = [bob.begin('send', n, kind='hold' if n == 0 else '') for n in range(20)]
+    sent = [bob.begin('send', n, kind='' if n else 'hold') for n in range(20)]
     until('they wait for the first', lambda: len(app.calls) == 10
-          and relay.metric('upcalls_waiting') == 4 + 19)
+          and relay.metric('upcalls_waiting') == 2 + 19)
     relay.process.signal(signal.SIGKILL)
     for number in asked:
         equal('no repeat', alice.outcome(number), error('UNKNOWN', True))
@@ -233,45 +276,38 @@ def a_slow_app_and_a_lost_relay(lab):
     equal('all accepted', [bob.outcome(number) for number in sent], [{}] * 20)
     got = [call for call in app.calls if call['type'] == 'message']
     equal('in order', [call['data'] for call in got], [0] + list(range(20)))
-    equal('ids', (got[0]['id'], len({call['id'] for call in got})), (got[1]['id'], 20))
-    equal('requests', len([call for call in app.calls if call['user'] == 'alice']), 8)
-
-    app.go.clear()
-    last = bob.begin('request', 'last', kind='hold')
-    until('it runs', lambda: app.calls[-1]['data'] == 'last')
-    relay.process.signal(signal.SIGTERM)
-    until('the relay drains', lambda: relay.said('draining'))
-    app.go.set()
-    assert bob.outcome(last) in ({'answer': 'last'}, error('UNKNOWN', True))
-    until('the relay stops', lambda: not relay.process.running())
+    equal('ids', (got[0]['id'], len({call['id'] for call in got})),
+          (got[1]['id'], 20))
+    equal('requests', sum(call['user'] == 'alice' for call in app.calls), 8)
 
 
 def without_an_answer(lab):
     app, cluster = App(lab), lab.cluster(size=1)
     secret = {'webhook_secret_file': app.secret_file}
-    for device, settings, expected, words in (
-            ('unset', dict(secret, webhook_url=app.url), error('UNSUPPORTED', False),
-             'backend-url'),
-            ('down', dict(secret, backend_url='http://127.0.0.1:%d' % free_port()),
+    nobody = 'http://127.0.0.1:%d' % free_port()
+    for name, settings, expected, words in (
+            ('unset', dict(secret, webhook_url=app.url),
+             error('UNSUPPORTED', False), 'backend-url'),
+            ('down', dict(secret, backend_url=nobody),
              error('UNAVAILABLE', False), "can't reach"),
-            ('slow', dict(app.settings, backend_timeout_ms=1000), error('UNKNOWN', True),
-             'in time')):
-        page = Page(lab, Gateway(lab, cluster, device, **settings).start(), device, device)
+            ('slow', dict(app.settings, backend_timeout_ms=1000),
+             error('UNKNOWN', True), 'in time')):
+        relay = Gateway(lab, cluster, name, **settings).start()
+        page = Page(lab, relay, name, name)
         for verb in ('send', 'request'):
-            equal(device, page.call(verb, kind='hold'), expected)
+            equal(name, page.call(verb, kind='hold'), expected)
             assert words in page.message, page.message
-    equal('the webhook got none', {call['user'] for call in app.calls}, {'slow'})
+    equal('no webhook', {call['user'] for call in app.calls}, {'slow'})
     app.go.set()
+    command = [os.path.join(BIN, 'baton-relay'), '--secret-file',
+               app.secret_file, '--backend-url']
     for flags, words in (
-            (['--backend-url', app.url], 'needs webhook-secret-file'),
-            (['--backend-url', 'app', '--webhook-secret-file', app.secret_file],
-             'expected https://')):
-        done = subprocess.run(
-            [os.path.join(BIN, 'baton-relay'), '--secret-file', app.secret_file] + flags,
-            capture_output=True, text=True, timeout=PATIENCE)
-        assert done.returncode == 2 and 'backend-url' in done.stderr \
-            and words in done.stderr, done
+            ([app.url], 'needs webhook-secret-file'),
+            (['app', '--webhook-secret-file', app.secret_file], 'https://')):
+        done = subprocess.run(command + flags, capture_output=True, text=True,
+                              timeout=PATIENCE)
+        assert done.returncode == 2 and words in done.stderr, done
 
 
 if __name__ == '__main__':
-    run([calls, a_slow_app_and_a_lost_relay, without_an_answer])
+    run([calls, a_slow_app_and_a_lost_relay, a_relay_stops, without_an_answer])

@@ -150,11 +150,10 @@ static struct browser_conn *conn_of(const struct hub *h,
 static void refuse(struct hub *h, struct upcall *call, enum baton_status status,
                    const char *message)
 {
-    struct browser_conn *c = conn_of(h, call);
-    if (c != NULL) {
-        hub_answer(h, c, call->asker.re, status, message);
-    }
+    /* An upcall that waits has its connection, which may be closing. */
+    const struct asker asker = call->asker;
     user_settle(h, drop(h, call));
+    hub_answer(h, hub_conn_of(h, asker.conn), asker.re, status, message);
 }
 
 static const Pb__Delivery *delivery_of(struct hub *h, const struct upcall *call)
