@@ -8,10 +8,18 @@ need_socket_io() {
     need_modules sdk/socket.io
 }
 
+need_sdk() {
+    need_packages "${SDK_PACKAGES[@]}"
+    need_modules sdk/node
+}
+
 pack_sdk() {
     (($# == 0)) || fail "sdk takes no arguments"
     need_socket_io
-    mkdir -p build/sdk
-    rm -f build/sdk/baton-socket.io-*.tgz
-    npm pack ./sdk/socket.io --loglevel=error --pack-destination build/sdk
+    need_sdk
+    rm -rf build/sdk
+    python3 sdk/pack.py build/sdk
+    npm pack ./sdk/socket.io --loglevel=error --pack-destination build/sdk \
+        >/dev/null
+    printf '%s\n' build/sdk/*
 }

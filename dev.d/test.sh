@@ -15,7 +15,7 @@ run_tests() {
     elif [[ " $* " =~ \ --(all|slow|full)\  ]]; then
         need_node "${BUILD_PACKAGES[@]}" "${TEST_PACKAGES[@]}" \
             "${BROWSER_PACKAGES[@]}" "${WEB_PACKAGES[@]}" \
-            "${FAULT_PACKAGES[@]}" "${DEPLOY_PACKAGES[@]}"
+            "${FAULT_PACKAGES[@]}" "${DEPLOY_PACKAGES[@]}" "${SDK_PACKAGES[@]}"
     else
         need_node "${BUILD_PACKAGES[@]}" "${QUICK_PACKAGES[@]}" \
             "${WEB_PACKAGES[@]}"
@@ -36,6 +36,8 @@ run_tests() {
     ! grep -q '^cluster/nng_versions_test$' <<<"$chosen" || need_nng_versions
     ! grep -Eq '^web/|^browser/' <<<"$chosen" || need_modules web
     ! grep -q '^sdk/socket.io$' <<<"$chosen" || need_socket_io
+    ! grep -Eq '^check/sdk$|^cluster/sdk_' <<<"$chosen" || need_sdk
+    ! grep -q '/sdk_install_test$' <<<"$chosen" || need_modules examples/chat
     ! grep -q '^example/' <<<"$chosen" || need_packages redis-server
     ! grep -Eq '/(deploy|packages)_test$' <<<"$chosen" ||
         need_packages "${DEPLOY_PACKAGES[@]}"
@@ -43,7 +45,7 @@ run_tests() {
     ! grep -q '/deploy_test$' <<<"$chosen" || need_modules tests/deploy
     ! grep -q '/packages_test$' <<<"$chosen" || library_is_new || build_web
     # They use the library, or run ./dev up, which would build it first.
-    ! grep -Eq '/(dev|tour|heal|faults_run)_test$' <<<"$chosen" ||
+    ! grep -Eq '/(dev|tour|heal|faults_run|sdk)_test$' <<<"$chosen" ||
         library_is_new || build_web
     ! grep -q '^browser/' <<<"$chosen" || need_modules tests/browser
     exec python3 tests/run.py "$@"

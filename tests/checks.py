@@ -210,10 +210,15 @@ def release():
     wrong = []
     for path in ('package.json', 'web/package.json',
                  'web/package-lock.json', 'sdk/socket.io/package.json',
-                 'sdk/socket.io/package-lock.json'):
+                 'sdk/socket.io/package-lock.json', 'sdk/node/package.json',
+                 'sdk/node/package-lock.json'):
         with open(os.path.join(ROOT, path), encoding='utf-8') as file:
             if json.load(file)['version'] != version.VERSION:
                 wrong.append('%s lacks version %s' % (path, version.VERSION))
+    path = 'sdk/python/pyproject.toml'
+    with open(os.path.join(ROOT, path), encoding='utf-8') as file:
+        if 'version = "%s"\n' % version.VERSION not in file:
+            wrong.append('%s lacks version %s' % (path, version.VERSION))
     for path in tidy.tree():
         if path.startswith(('deploy/', 'docs/operate/install.md')):
             with open(os.path.join(ROOT, path), 'rb') as file:

@@ -37,6 +37,7 @@ import checks
 import directions
 import mutants
 import python_checks
+import sdk_checks
 import summary
 import symbols
 import tiers
@@ -341,6 +342,7 @@ def all_tests():
         check('directions', directions.check, ['bin']),
         check('format', checks.clang_format),
         check('python', lambda: python_checks.check(checks.tidy.tree())),
+        check('sdk', sdk_checks.check),
         check('shellcheck', checks.shellcheck),
         check('mutants', mutants.check),
         lines_test('web', 'quick', ['bash', 'dev', 'web', '--test', '--quick'],

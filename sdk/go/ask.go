@@ -1,0 +1,200 @@
+package baton
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+)
+
+// How long a relay may work on these calls before it answers.
+const (
+	presenceWait = 5 * time.Second
+	revokeWait   = 2 * time.Second
+	operatorWait = 30 * time.Second
+)
+
+// Scope is a user's group, or with Device one device of it.
+type Scope struct{ User, Device string }
+
+func (s Scope) fields() fields { return fields{"user": s.User}.with(fields{"device": s.Device}) }
+
+// Tab is a page or a worker.
+type Tab struct {
+	Device  string `json:"device"`
+	Tab     string `json:"tab"`
+	Session uint64 `json:"session"`
+}
+
+// Leader describes a scope. Without a holder, Epoch is 0.
+type Leader struct {
+	User        string `json:"user"`
+	Holder      *Tab   `json:"holder"`
+	Backup      *Tab   `json:"backup"`
+	Epoch       uint64 `json:"epoch"`
+	SinceMs     int64  `json:"since_ms"`
+	HandingOver bool   `json:"handing_over"`
+	// Only stale answers have these.
+	AgeMs      int64 `json:"age_ms"`
+	AgeUnknown bool  `json:"age_unknown"`
+}
+
+// Consistency chooses how an answer is read.
+type Consistency string
+
+const (
+	Linearizable Consistency = "linearizable"
+	Stale        Consistency = "stale" // needs no majority
+)
+
+// Leader returns who leads a scope.
+func (c *Client) Leader(ctx context.Context, s Scope, how Consistency) (Leader, error) {
+	return ask[Leader](ctx, c, "/v1/leader", s.fields().with(fields{"consistency": string(how)}), 0)
+}
+
+// Leaders returns the leaders of up to 1,000 users, in their order.
+func (c *Client) Leaders(ctx context.Context, users []string, how Consistency) ([]Leader, error) {
+	body := fields{"users": append([]string{}, users...)}.with(fields{"consistency": string(how)})
+	answer, err := ask[struct{ Leaders []Leader }](ctx, c, "/v1/leader", body, 0)
+	return answer.Leaders, err
+}
+
+// Verify reports whether the scope is led under this epoch now.
+func (c *Client) Verify(ctx context.Context, s Scope, epoch uint64) (bool, error) {
+	body := s.fields()
+	body["epoch"] = epoch
+	answer, err := ask[struct{ Valid bool }](ctx, c, "/v1/verify", body, 0)
+	return answer.Valid, err
+}
+
+// Device is one of a user's devices that are online.
+type Device struct {
+	Device       string         `json:"device"`
+	Presence     string         `json:"presence"` // active, away or frozen
+	Tab          string         `json:"tab"`      // its leader
+	Epoch        uint64         `json:"epoch"`
+	Tabs         int            `json:"tabs"`
+	Sessions     []Tab          `json:"sessions"` // without Device
+	Activity     string         `json:"activity"`
+	Capabilities map[string]any `json:"capabilities"`
+	Features     []string       `json:"features"`
+}
+
+// Presence is Stale while no majority answers.
+type Presence struct {
+	Devices []Device `json:"devices"`
+	Stale   bool     `json:"stale"`
+}
+
+// Presence returns who is online.
+func (c *Client) Presence(ctx context.Context, user string) (Presence, error) {
+	return ask[Presence](ctx, c, "/v1/presence", fields{"user": user}, presenceWait)
+}
+
+// Message addresses all of a user's devices, unless it says more.
+type Message struct {
+	User, Device, Tab string
+	// To is "leader" or "backup". The cluster doesn't keep such a message.
+	To string
+	// Data is sent as JSON, or a []byte as it is.
+	Data          any
+	Kind, Urgency string
+	Order
+}
+
+// Order makes a write take effect once. The zero value draws an ID.
+type Order struct {
+	ID string
+	// These keep a writer's order also behind a proxy that delays requests.
+	Writer   string
+	Sequence uint64
+}
+
+func (o Order) fields(user string) fields {
+	if o.ID == "" {
+		o.ID = newID()
+	}
+	return fields{"user": user, "id": o.ID}.with(fields{"writer": o.Writer, "sequence": o.Sequence})
+}
+
+func (m Message) fields() fields {
+	return m.Order.fields(m.User).carrying("data", m.Data).with(fields{
+		"device": m.Device, "tab": m.Tab, "to": m.To, "kind": m.Kind, "urgency": m.Urgency,
+	})
+}
+
+// Sent confirms a message. Correlation is its id in pages.
+type Sent struct {
+	ID          string `json:"id"`
+	Correlation string `json:"correlation"`
+	Revision    uint64 `json:"revision"`
+	Repeated    bool   `json:"repeated"`
+}
+
+// Send sends a message to pages.
+func (c *Client) Send(ctx context.Context, m Message) (Sent, error) {
+	return ask[Sent](ctx, c, "/v1/send", m.fields(), 0)
+}
+
+// Request waits up to wait for the answer of a page: by default, the leader.
+func (c *Client) Request(ctx context.Context, m Message, wait time.Duration) (Payload, error) {
+	if m.To == "" && m.Device == "" {
+		m.To = "leader"
+	}
+	body := m.fields()
+	body["wait_ms"] = wait.Milliseconds()
+	answer, err := ask[struct {
+		Data   json.RawMessage `json:"data"`
+		Base64 []byte          `json:"data_base64"`
+	}](ctx, c, "/v1/send", body, wait)
+	return payloadOf(answer.Data, answer.Base64), err
+}
+
+// Move describes a hand-off or a demotion.
+type Move struct {
+	Scope
+	// Epoch names the holder that loses its baton. Default: the current one.
+	Epoch uint64
+	// To is the successor's session in a hand-off. Default: the backup.
+	To uint64
+	// Reason goes into the history of a demotion, which needs one.
+	Reason string
+}
+
+// move always names an epoch, so that a retry can't move the baton twice.
+func (c *Client) move(ctx context.Context, path string, m Move) (uint64, error) {
+	if m.Epoch == 0 {
+		leader, err := c.Leader(ctx, m.Scope, Linearizable)
+		if err != nil {
+			return 0, err
+		}
+		if m.Epoch = leader.Epoch; m.Epoch == 0 {
+			return 0, &Error{Status: "NOT_FOUND", Code: 404, Message: "this scope has no holder"}
+		}
+	}
+	body := m.fields().with(fields{"epoch": m.Epoch, "to": m.To, "reason": m.Reason})
+	answer, err := ask[struct{ Epoch uint64 }](ctx, c, path, body, operatorWait)
+	return answer.Epoch, err
+}
+
+// Handoff asks the holder to hand over, and returns the new epoch.
+func (c *Client) Handoff(ctx context.Context, m Move) (uint64, error) {
+	return c.move(ctx, "/v1/handoff", m)
+}
+
+// Demote takes the baton away without asking, and returns the new epoch.
+func (c *Client) Demote(ctx context.Context, m Move) (uint64, error) {
+	return c.move(ctx, "/v1/demote", m)
+}
+
+// Forget erases a user.
+func (c *Client) Forget(ctx context.Context, user string) error {
+	_, err := ask[struct{}](ctx, c, "/v1/forget", fields{"user": user}, operatorWait)
+	return err
+}
+
+// Revoke refuses the tokens that a user or device has got so far. A ttl of 0
+// stands for 30 days.
+func (c *Client) Revoke(ctx context.Context, s Scope, ttl time.Duration) error {
+	_, err := ask[struct{}](ctx, c, "/v1/revoke", s.fields().with(fields{"ttl_ms": ttl.Milliseconds()}), revokeWait)
+	return err
+}

@@ -1,0 +1,3 @@
+module baton.example/baton.git/sdk/go
+
+go 1.19

@@ -1,0 +1,286 @@
+package baton
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+)
+
+const sessionsPath = "/v1/sessions"
+
+// LeadOptions describe a candidate. The zero value suits most workers.
+type LeadOptions struct {
+	// TTL is the longest pause that a term survives: 1 to 240 s. A dead holder
+	// is replaced after up to 1.4 times as long. Default: 8 s.
+	TTL time.Duration
+	// Device names the worker. Default: the host's name and the process id.
+	Device string
+	// Priority, from -100 to 100, and Features count towards its score.
+	Priority int
+	Features []string
+	// Slots lets this many workers lead at once, each in a slot of Pool.
+	Slots int
+	Pool  string
+}
+
+// Lead waits until this worker leads the group, and calls work for one term.
+// The context of work ends before another worker can lead, or with ctx. When
+// work returns, the successor leads at once, and gets the term's state.
+//
+// Lead returns the error of work. If that is only the end of its context, Lead
+// returns the reason instead, which matches ErrTermEnded unless ctx has ended.
+func (c *Client) Lead(ctx context.Context, group string, o LeadOptions, work func(context.Context, *Term) error) (err error) {
+	s, err := c.newCandidate(group, o)
+	if err != nil {
+		return err
+	}
+	won, until, err := s.win(ctx)
+	if err != nil {
+		s.closeOthers(nil, nil)
+		return err
+	}
+	term := &Term{Epoch: won.Epoch, Slot: won.Slot, until: until, state: won.state()}
+	term.ctx, term.cancel = context.WithCancel(ctx)
+	// Renewals outlast ctx, because the work needs its right while it stops.
+	renewing, abort := context.WithCancel(context.Background())
+	go term.guard()
+	go s.keep(renewing, term, won)
+	defer func() {
+		term.end(ErrClosed)
+		// The close overtakes the waiting renewal, which saves its connection.
+		close(s.leaving)
+		if refused := s.leave(won.Session, term.State()); err == nil {
+			err = refused
+		}
+		abort()
+	}()
+	err = work(termContext{term.ctx, term}, term)
+	if reason := term.Check(); reason != nil && errors.Is(err, context.Canceled) {
+		return reason
+	}
+	return err
+}
+
+// role is what a relay says about one session.
+type role struct {
+	Session     string          `json:"session"`
+	Slot        int             `json:"slot"`
+	Error       string          `json:"error"`
+	Leads       bool            `json:"leads"`
+	Epoch       uint64          `json:"epoch"`
+	LeadsMs     int64           `json:"leads_ms"`
+	YieldMs     int64           `json:"yield_ms"`
+	State       json.RawMessage `json:"state"`
+	StateBase64 []byte          `json:"state_base64"`
+	Seen        string          `json:"seen"`
+	Crowded     bool            `json:"crowded"`
+	Sessions    []role          `json:"sessions"`
+}
+
+func (r *role) state() Payload { return payloadOf(r.State, r.StateBase64) }
+
+// A candidate has one session, or one in each slot until it has won one.
+type candidate struct {
+	*route
+	opening  fields
+	sessions map[int]string // by slot
+	leaving  chan struct{}
+	// The sessions' TTL is a quarter longer than the caller's, and a renewal
+	// waits for a tenth of it. So the right never falls below the caller's TTL.
+	ttl, wait, patience time.Duration
+}
+
+func (c *Client) newCandidate(group string, o LeadOptions) (*candidate, error) {
+	if o.TTL == 0 {
+		o.TTL = 8 * time.Second
+	}
+	if o.TTL < time.Second || o.TTL > 240*time.Second {
+		return nil, fmt.Errorf("baton: expected a TTL of 1 to 240 s, not %v", o.TTL)
+	}
+	if o.Device == "" && o.Slots == 0 {
+		host, _ := os.Hostname()
+		o.Device = fmt.Sprintf("%s-%d", host, os.Getpid())
+	}
+	s := &candidate{
+		route:    c.newRoute(c.relay.Load()),
+		sessions: map[int]string{},
+		leaving:  make(chan struct{}),
+		ttl:      o.TTL * 5 / 4,
+	}
+	s.wait, s.patience = s.ttl/10, shorter(s.ttl/10+time.Second/2, patience)
+	s.opening = fields{
+		"op": "open", "user": group, "id": newID(), "long_right": true,
+		"ttl_ms": s.ttl.Milliseconds(), "features": o.Features,
+	}.with(fields{"device": o.Device, "priority": o.Priority, "slots": o.Slots, "pool": o.Pool})
+	return s, nil
+}
+
+// rightUntil leaves a margin for late timers.
+func (s *candidate) rightUntil(sent time.Duration, r *role) time.Duration {
+	return sent + time.Duration(r.LeadsMs)*time.Millisecond - s.ttl/100
+}
+
+// open also renews the living sessions. It takes no context, because only its
+// answer tells which sessions to close.
+func (s *candidate) open() (answer role, err error) {
+	err = s.post(context.Background(), sessionsPath, s.opening, patience, &answer)
+	if err != nil {
+		return answer, err
+	}
+	if answer.Sessions == nil {
+		answer.Sessions = []role{answer}
+	}
+	for _, r := range answer.Sessions {
+		if r.Error == "" {
+			s.sessions[r.Slot] = r.Session
+		}
+	}
+	return answer, nil
+}
+
+// await sends no "seen", so each answer with a grant also has its state.
+func (s *candidate) await(ctx context.Context) (answer role, err error) {
+	handles := make([]string, len(s.sessions))
+	for slot := range handles {
+		handles[slot] = s.sessions[slot]
+	}
+	body := fields{"op": "renew", "sessions": handles, "wait_ms": s.wait.Milliseconds()}
+	err = s.post(ctx, sessionsPath, body, s.wait+s.patience, &answer)
+	for slot := range answer.Sessions {
+		answer.Sessions[slot].Slot = slot
+	}
+	return answer, err
+}
+
+// win returns a grant and the end of its right. Only its session is left then.
+func (s *candidate) win(ctx context.Context) (*role, time.Duration, error) {
+	for complete := false; ctx.Err() == nil; {
+		var answer role
+		var err error
+		sent, opens := now(), !complete
+		if opens {
+			answer, err = s.open()
+		} else {
+			answer, err = s.await(ctx)
+		}
+		if err != nil {
+			if err = s.retry(ctx, err); err != nil {
+				return nil, 0, err
+			}
+			continue
+		}
+		var won *role
+		complete = true
+		for i, r := range answer.Sessions {
+			complete = complete && r.Error == ""
+			if r.Leads && (won == nil || won.state() == nil && r.state() != nil) {
+				won = &answer.Sessions[i]
+			}
+		}
+		if won != nil && ctx.Err() == nil {
+			s.closeOthers(won, answer.Sessions)
+			if until := s.rightUntil(sent, won); until-now() > s.wait {
+				return won, until, nil
+			}
+			complete = false
+		}
+		if won != nil || answer.Crowded || opens && !complete {
+			sleep(ctx, shorter(s.wait, time.Second))
+		}
+	}
+	return nil, 0, ctx.Err()
+}
+
+// keep renews until the work has returned, or the baton is gone.
+func (s *candidate) keep(ctx context.Context, term *Term, last *role) {
+	// The grant's right may have begun a whole wait ago.
+	for wait := time.Duration(0); term.left() > 0; {
+		if last.YieldMs > 0 {
+			term.end(ErrHandoff)
+		}
+		var answer role
+		var e *Error
+		sent := now()
+		body := fields{"op": "renew", "session": last.Session, "seen": last.Seen}
+		err := s.post(ctx, sessionsPath, body.with(fields{"wait_ms": wait.Milliseconds()}), wait+s.patience, &answer)
+		switch {
+		case s.hasLeft():
+			return
+		case errors.As(err, &e) && e.Code == 410, err == nil && answer.Epoch != term.Epoch:
+			term.end(ErrLost)
+			return
+		case err != nil:
+			// Whatever the error, the right holds, and another relay may renew it.
+			s.moveOn(ctx, err)
+			wait = 0
+		default:
+			term.extend(s.rightUntil(sent, &answer))
+			last, wait = &answer, s.wait
+			if answer.Crowded && answer.YieldMs == 0 {
+				sleep(ctx, shorter(s.wait, time.Second))
+			}
+		}
+		if s.hasLeft() {
+			return
+		}
+	}
+	term.end(ErrExpired)
+}
+
+func (s *candidate) hasLeft() bool {
+	select {
+	case <-s.leaving:
+		return true
+	default:
+		return false
+	}
+}
+
+// close reports and returns only a refusal. Without an answer, the sessions expire.
+func (s *candidate) close(body fields) error {
+	c := s.client
+	body["op"] = "close"
+	err := c.newRoute(s.relay.Load()).call(context.Background(), sessionsPath, body,
+		patience, shorter(s.ttl, c.options.Timeout), &struct{}{})
+	if passes(err) {
+		return nil
+	}
+	if err != nil {
+		c.report(err)
+	}
+	return err
+}
+
+// leave closes a session, even if its state is refused.
+func (s *candidate) leave(session string, state Payload) error {
+	var refused error
+	if len(state) > 0 {
+		if refused = s.close(fields{"session": session}.carrying("state", state)); refused == nil {
+			return nil
+		}
+	}
+	_ = s.close(fields{"session": session})
+	return refused
+}
+
+// closeOthers passes on the states of further slots that were granted.
+func (s *candidate) closeOthers(kept *role, roles []role) {
+	var rest []string
+	for slot, session := range s.sessions {
+		if kept != nil && slot == kept.Slot {
+			continue
+		}
+		delete(s.sessions, slot)
+		if slot < len(roles) && roles[slot].state() != nil {
+			_ = s.leave(session, roles[slot].state())
+		} else {
+			rest = append(rest, session)
+		}
+	}
+	if len(rest) > 0 {
+		_ = s.close(fields{"sessions": rest})
+	}
+}

@@ -1,0 +1,144 @@
+package baton
+
+import (
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/ed25519"
+	"crypto/elliptic"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	_ "crypto/sha512" // for ES384 and ES512
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"math/big"
+	"strconv"
+	"strings"
+	"time"
+)
+
+var base64URL = base64.RawURLEncoding
+
+// Key signs tokens.
+type Key struct {
+	alg, kid string
+	sign     func(text []byte) ([]byte, error)
+}
+
+// mac reads the secret as relays read its file: without blanks or quotes around it.
+func mac(secret string, text []byte) []byte {
+	secret = strings.TrimSpace(secret)
+	if n := len(secret); n > 1 && secret[0] == secret[n-1] && strings.ContainsAny(secret[:1], `"'`) {
+		secret = secret[1 : n-1]
+	}
+	h := hmac.New(sha256.New, []byte(secret))
+	h.Write(text)
+	return h.Sum(nil)
+}
+
+// SecretKey takes the text of the relays' secret-file.
+func SecretKey(secret string) (*Key, error) {
+	if len(strings.TrimSpace(secret)) < 32 {
+		return nil, errors.New("baton: expected a secret of at least 32 bytes")
+	}
+	return &Key{alg: "HS256", sign: func(text []byte) ([]byte, error) { return mac(secret, text), nil }}, nil
+}
+
+// ParseKeys takes a file of "baton-token new-key", and returns its last key.
+// That must be for ES256, ES384, ES512 or EdDSA.
+func ParseKeys(file []byte) (*Key, error) {
+	var set struct {
+		Keys []struct{ Alg, Kid, D string }
+	}
+	if err := json.Unmarshal(file, &set); err != nil || len(set.Keys) == 0 {
+		return nil, errors.New("baton: expected a file of baton-token new-key")
+	}
+	jwk := set.Keys[len(set.Keys)-1]
+	key := &Key{alg: jwk.Alg, kid: jwk.Kid}
+	d, err := base64URL.DecodeString(jwk.D)
+	switch {
+	case err != nil:
+	case jwk.Alg == "ES256" && len(d) == 32:
+		key.sign = signerOf(elliptic.P256(), crypto.SHA256, d)
+	case jwk.Alg == "ES384" && len(d) == 48:
+		key.sign = signerOf(elliptic.P384(), crypto.SHA384, d)
+	case jwk.Alg == "ES512" && len(d) == 66:
+		key.sign = signerOf(elliptic.P521(), crypto.SHA512, d)
+	case jwk.Alg == "EdDSA" && len(d) == ed25519.SeedSize:
+		private := ed25519.NewKeyFromSeed(d)
+		key.sign = func(text []byte) ([]byte, error) { return ed25519.Sign(private, text), nil }
+	}
+	if key.sign == nil {
+		return nil, fmt.Errorf("baton: key %q is no private key for ES256, ES384, ES512 or EdDSA", jwk.Kid)
+	}
+	return key, nil
+}
+
+func signerOf(curve elliptic.Curve, hash crypto.Hash, d []byte) func([]byte) ([]byte, error) {
+	x, y := curve.ScalarBaseMult(d)
+	private := &ecdsa.PrivateKey{PublicKey: ecdsa.PublicKey{Curve: curve, X: x, Y: y}, D: new(big.Int).SetBytes(d)}
+	return func(text []byte) ([]byte, error) {
+		h := hash.New()
+		h.Write(text)
+		r, s, err := ecdsa.Sign(rand.Reader, private, h.Sum(nil))
+		if err != nil {
+			return nil, err
+		}
+		return append(r.FillBytes(make([]byte, len(d))), s.FillBytes(make([]byte, len(d)))...), nil
+	}
+}
+
+// Claims are a token's content. Only User is required.
+type Claims struct {
+	User, Namespace, Device string
+	// Permissions default to all that a page can have.
+	Permissions []string
+	// TTL defaults to ten minutes.
+	TTL time.Duration
+	// More has further claims, such as iss and aud.
+	More map[string]any
+}
+
+// SignToken returns a JSON Web Token for a page or a backend.
+func (k *Key) SignToken(c Claims) (string, error) {
+	if c.TTL == 0 {
+		c.TTL = 10 * time.Minute
+	}
+	at := time.Now()
+	claims := fields{"sub": c.User, "iat": at.Unix(), "exp": at.Add(c.TTL).Unix()}
+	claims.with(fields{"ns": c.Namespace, "dev": c.Device})
+	if c.Permissions != nil {
+		claims["baton_scope"] = c.Permissions
+	}
+	for name, value := range c.More {
+		claims[name] = value
+	}
+	head, _ := json.Marshal(fields{"alg": k.alg, "typ": "JWT"}.with(fields{"kid": k.kid}))
+	body, err := json.Marshal(claims)
+	if err != nil {
+		return "", err
+	}
+	text := base64URL.EncodeToString(head) + "." + base64URL.EncodeToString(body)
+	signature, err := k.sign([]byte(text))
+	return text + "." + base64URL.EncodeToString(signature), err
+}
+
+// CheckWebhook reports whether a relay has signed this body within five
+// minutes. It takes the header Baton-Signature, and the text of the relays'
+// webhook-secret-file.
+func CheckWebhook(secret, header string, body []byte) bool {
+	said := map[string]string{}
+	for _, part := range strings.Split(header, ",") {
+		name, value, _ := strings.Cut(part, "=")
+		said[name] = value
+	}
+	at, err := strconv.ParseInt(said["t"], 10, 64)
+	expected := hex.EncodeToString(mac(secret, append([]byte(said["t"]+"."), body...)))
+	return err == nil && strings.TrimSpace(secret) != "" &&
+		math.Abs(float64(time.Now().Unix())-float64(at)) < 300 &&
+		hmac.Equal([]byte(expected), []byte(said["v1"]))
+}

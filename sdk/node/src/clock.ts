@@ -1,0 +1,23 @@
+import { uptime } from "node:os";
+import { setTimeout } from "node:timers/promises";
+
+/** Shorter sleeps can't be told from the steps in which the uptime counts. */
+const STEP_MS = process.platform == "linux" ? 20 : 2000;
+let ahead = -Infinity;
+
+/**
+ * Monotonic ms that also count while the machine sleeps. The uptime shows a
+ * sleep. It is read first, so that a pause between the readings looks like none.
+ */
+export function now(): number {
+  const up = uptime() * 1000;
+  const awake = performance.now();
+  if (up - awake > ahead + STEP_MS) {
+    ahead = up - awake;
+  }
+  return awake + ahead;
+}
+
+/** Ends early if the signal aborts. */
+export const sleep = (ms: number, signal?: AbortSignal): Promise<void> =>
+  setTimeout(ms, undefined, { signal }).catch(() => {});

@@ -1,0 +1,96 @@
+import * as crypto from "node:crypto";
+
+/** The text of the relays' `secret-file`, or a parsed file of `baton-token new-key`. */
+export type SigningKey = string | { keys: crypto.JsonWebKey[] };
+
+export interface Claims {
+  user: string;
+  namespace?: string;
+  device?: string;
+  /** Default: all that a page can have. */
+  permissions?: readonly string[];
+  /** Default: ten minutes. */
+  ttlMs?: number;
+  /** Further claims, such as `iss` and `aud`. */
+  more?: Record<string, unknown>;
+}
+
+/** Reads a secret as relays read its file: without blanks or quotes around it. */
+const bare = (secret: string) => secret.trim().replace(/^(["'])(.*)\1$/, "$2");
+
+const part = (json: object) =>
+  Buffer.from(JSON.stringify(json)).toString("base64url");
+
+function signatureOf(text: string, jwk: crypto.JsonWebKey): Buffer {
+  const [, family, bits] = /^([EHPR]S)(256|384|512)$/.exec(`${jwk.alg}`) ?? [];
+  if (family == "HS" && jwk.k) {
+    const secret = Buffer.from(jwk.k, "base64url");
+    return crypto.createHmac(`sha${bits}`, secret).update(text).digest();
+  }
+  if (!jwk.d || !(family || jwk.alg == "EdDSA")) {
+    throw new TypeError("expected a private key of baton-token new-key");
+  }
+  return crypto.sign(bits ? `sha${bits}` : null, Buffer.from(text), {
+    key: crypto.createPrivateKey({ key: jwk, format: "jwk" }),
+    dsaEncoding: "ieee-p1363",
+    ...(family == "PS" && {
+      padding: crypto.constants.RSA_PKCS1_PSS_PADDING,
+      saltLength: crypto.constants.RSA_PSS_SALTLEN_DIGEST,
+    }),
+  });
+}
+
+function lastKeyOf(key: SigningKey): crypto.JsonWebKey {
+  if (typeof key != "string") {
+    return key.keys.at(-1) ?? {};
+  }
+  const secret = Buffer.from(bare(key));
+  // The unparsed text of keys would make tokens that every relay refuses.
+  if (secret.length < 32 || key.trim().startsWith("{")) {
+    throw new TypeError(
+      "expected a secret of 32 bytes or more, or parsed keys",
+    );
+  }
+  return { alg: "HS256", k: secret.toString("base64url") };
+}
+
+/** Returns a JSON Web Token for a page or a backend. The file's last key signs. */
+export function signToken(key: SigningKey, claims: Claims): string {
+  const jwk = lastKeyOf(key);
+  const iat = Math.floor(Date.now() / 1000);
+  const text = [
+    part({ alg: jwk.alg, kid: jwk.kid, typ: "JWT" }),
+    part({
+      sub: claims.user,
+      ns: claims.namespace,
+      dev: claims.device,
+      baton_scope: claims.permissions,
+      iat,
+      exp: iat + Math.ceil((claims.ttlMs ?? 600_000) / 1000),
+      ...claims.more,
+    }),
+  ].join(".");
+  return `${text}.${signatureOf(text, jwk).toString("base64url")}`;
+}
+
+/**
+ * True if a relay has signed this raw body within five minutes. Takes the text
+ * of the relays' `webhook-secret-file`, and the header `Baton-Signature`.
+ */
+export function checkWebhook(
+  secret: string,
+  header: string | string[] | null | undefined,
+  body: string | Uint8Array,
+): boolean {
+  const said = new URLSearchParams(`${header}`.replaceAll(",", "&"));
+  const time = said.get("t") ?? "";
+  const given = Buffer.from(said.get("v1") ?? "");
+  const mac = crypto.createHmac("sha256", bare(secret)).update(`${time}.`);
+  const expected = Buffer.from(mac.update(body).digest("hex"));
+  return (
+    bare(secret) != "" &&
+    Math.abs(Date.now() / 1000 - Number(time)) < 300 &&
+    given.length == expected.length &&
+    crypto.timingSafeEqual(given, expected)
+  );
+}

@@ -1,0 +1,196 @@
+import type { Agent } from "node:http";
+
+export interface Options {
+  /** Tried in this order. Default: `BATON_RELAYS`, with commas. */
+  relays?: string | readonly string[];
+  /**
+   * Has the permission `baton:backend`. A function is called for each request.
+   * Default: `BATON_BACKEND_TOKEN`.
+   */
+  token?: string | (() => string | Promise<string>);
+  /** A call begins no retry after this time. Default: 10,000. */
+  timeoutMs?: number;
+  /** For your own authority or proxy. It should keep connections alive. */
+  agent?: Agent;
+  /** Gets errors that the client handles. Default: the console, once in 10 s. */
+  onError?: (error: unknown) => void;
+}
+
+export interface Abortable {
+  signal?: AbortSignal;
+}
+
+export interface LeadOptions extends Abortable {
+  /**
+   * The longest pause that a term survives: 1,000 to 240,000. A dead holder is
+   * replaced after up to 1.4 times as long. Default: 8,000.
+   */
+  ttlMs?: number;
+  /** Names the worker. Default: the host's name and the process id. */
+  device?: string;
+  /** -100 to 100. Like `features`, it counts towards the worker's score. */
+  priority?: number;
+  features?: readonly string[];
+  /** Lets this many workers lead at once, each in a slot of `pool`. */
+  slots?: number;
+  pool?: string;
+}
+
+/** One time as the leader. */
+export interface Term<State = unknown> {
+  /** Rises with each leader. Let your storage refuse lower ones. */
+  readonly epoch: number;
+  /** Counts from 0, and is 0 without `slots`. */
+  readonly slot: number;
+  /** Aborts before another worker can lead. */
+  readonly signal: AbortSignal;
+  /** From the predecessor. The successor gets it when your work returns. */
+  state: State | undefined;
+  /** Throws the signal's reason once the term has ended. */
+  check(): void;
+  /** For how many ms no other worker can lead, or 0 after the end. */
+  right(): number;
+}
+
+/** Chooses one device's baton instead of the user's. */
+export interface ScopeOptions extends Abortable {
+  device?: string;
+}
+
+export interface ReadOptions extends Abortable {
+  /** A stale answer needs no majority. */
+  consistency?: "linearizable" | "stale";
+}
+
+export interface Tab {
+  device: string;
+  tab: string;
+  session: number;
+}
+
+export interface Leader {
+  user: string;
+  holder: Tab | null;
+  backup: Tab | null;
+  /** 0 without a holder. */
+  epoch: number;
+  sinceMs: number;
+  handingOver: boolean;
+  /** Only stale answers have these. */
+  ageMs?: number;
+  ageUnknown?: boolean;
+}
+
+export interface Device {
+  device: string;
+  presence: "active" | "away" | "frozen";
+  /** Its leader; empty if it has none. */
+  tab: string;
+  epoch: number;
+  tabs: number;
+  sessions: { tab: string; session: number }[];
+  activity: string;
+  capabilities: Record<string, string | number | boolean>;
+  features: string[];
+}
+
+export interface Presence {
+  devices: Device[];
+  /** True while no majority answers. */
+  stale: boolean;
+}
+
+/** Makes a write take effect once. By default, the client draws an `id`. */
+export interface Order extends Abortable {
+  id?: string;
+  /** These keep a writer's order also behind a proxy that delays requests. */
+  writer?: string;
+  sequence?: number;
+}
+
+export interface SendOptions extends Order {
+  device?: string;
+  tab?: string;
+  /** The cluster doesn't keep such a message. */
+  to?: "leader" | "backup";
+  kind?: string;
+  urgency?: "urgent" | "normal" | "bulk";
+}
+
+export interface RequestOptions extends Omit<
+  SendOptions,
+  "writer" | "sequence"
+> {
+  /** For the page's answer. Default: 10,000. */
+  waitMs?: number;
+}
+
+export interface Sent {
+  id: string;
+  /** The message's `id` in pages. */
+  correlation: string;
+  revision: number;
+  repeated: boolean;
+}
+
+export interface DeleteOptions extends Order {
+  /** Must be the key's revision, or 0 for an absent key. */
+  ifRevision?: number;
+  /** Must be that of the user's leader. */
+  epoch?: number;
+}
+
+export interface SetOptions extends DeleteOptions {
+  ttlMs?: number;
+  /** From now on, the key takes only writes with the current epoch. */
+  leaderOnly?: boolean;
+}
+
+export interface Version<Value = unknown> {
+  key: string;
+  revision: number;
+  /** A `Buffer` if it isn't JSON. */
+  value?: Value;
+  writer: string;
+  writtenMs: number;
+  ttlMs?: number;
+  leaderOnly?: boolean;
+  deleted?: boolean;
+  expired?: boolean;
+}
+
+export interface MoveOptions extends ScopeOptions {
+  /** Names the holder that loses its baton. Default: the current one. */
+  epoch?: number;
+}
+
+export interface WatchOptions extends Abortable {
+  users?: readonly string[];
+  types?: readonly ("leader" | "presence" | "state" | "false_claim")[];
+  /** The `id` of the last event of a watch with the same options. */
+  after?: string;
+}
+
+interface OfUser {
+  revision: number;
+  user: string;
+}
+
+interface OfScope extends OfUser {
+  scope: "group" | "device";
+  device: string | null;
+  tab: string | null;
+  epoch: number;
+}
+
+/** Later relays may send further types. */
+export type Change =
+  | (OfScope & { type: "leader"; session: number })
+  | (OfScope & { type: "false_claim"; currentEpoch: number })
+  | (OfUser & Tab & { type: "presence"; status: "online" | "away" | "offline" })
+  | (OfUser & { type: "state"; key: string | null; deleted: boolean })
+  | (OfUser & { type: "forgotten" })
+  | { type: "reset"; reason: string }
+  | { type: "synced"; revision: number };
+
+export type WatchEvent = Change & { id: string };

@@ -1,0 +1,48 @@
+// The relays' JSON has names like `ttl_ms`, and bytes in fields like
+// `data_base64`. Callers see `ttlMs`, and bytes in `data`.
+
+export type Fields = Record<string, unknown>;
+
+const BYTES = "_base64";
+/** An app's own values stay as they are. */
+const OPAQUE = ["data", "value", "state"];
+
+export function encode(fields: object): string {
+  const body: Fields = {};
+  for (const [name, value] of Object.entries(fields)) {
+    if (value instanceof Uint8Array) {
+      body[name + BYTES] = Buffer.from(value).toString("base64");
+    } else {
+      body[name.replace(/[A-Z]/g, (big) => `_${big.toLowerCase()}`)] = value;
+    }
+  }
+  return JSON.stringify(body);
+}
+
+function revive(json: unknown): unknown {
+  if (Array.isArray(json)) {
+    return json.map(revive);
+  }
+  if (typeof json != "object" || !json) {
+    return json;
+  }
+  return Object.fromEntries(
+    Object.entries(json).map(([name, value]) =>
+      name.endsWith(BYTES)
+        ? [name.slice(0, -BYTES.length), Buffer.from(value, "base64")]
+        : [
+            name.replace(/_(.)/g, (_, small) => small.toUpperCase()),
+            OPAQUE.includes(name) ? value : revive(value),
+          ],
+    ),
+  );
+}
+
+/** Returns undefined for a text that is no JSON. */
+export function decode<T>(text: string): T | undefined {
+  try {
+    return revive(JSON.parse(text)) as T;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,232 @@
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import secrets
+import ssl
+import sys
+from typing import Any, AsyncGenerator, AsyncIterator, Literal, Sequence, cast
+
+from ._lead import Candidate
+from ._relays import Relays, Route, Token
+from ._term import AsyncTerm
+from ._time import milliseconds
+from ._types import (BatonError, Consistency, Event, Leader, Presence, Sent,
+                     Version)
+from ._watch import watch
+
+# How long a relay may work on these calls before it answers.
+PRESENCE = 5.0
+REVOKE = 2.0
+OPERATOR = 30.0
+
+
+def _new_id() -> str:
+    return secrets.token_hex(16)
+
+
+class _Interruption:
+    """Cancels a task's block at the end of its term, as asyncio.timeout()
+    does at its deadline."""
+
+    def __init__(self, term: AsyncTerm) -> None:
+        self._term = term
+        self._task = cast('asyncio.Task[Any]', asyncio.current_task())
+        self._inside = True
+        self._cancelled = False
+        if sys.version_info >= (3, 11):
+            self._others = self._task.cancelling()
+
+    def cancel(self) -> None:
+        if self._inside and not self._cancelled:
+            self._cancelled = self._task.cancel()
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        self._inside = False
+        ours = self._cancelled
+        if sys.version_info >= (3, 11):
+            ours = ours and self._task.uncancel() <= self._others
+        if ours and kind is asyncio.CancelledError:
+            self._term.check()
+
+
+class AsyncClient:
+    """Talks to the relays of one namespace. It repeats a failed request at the
+    next relay, and gives each write an id, so that it takes effect once.
+
+    `relays` are tried in their order; the default is BATON_RELAYS, with commas.
+    `token` has the permission baton:backend, and may be a function that is
+    called for each request; the default is BATON_BACKEND_TOKEN. A call begins
+    no retry after `timeout`. All times are in seconds."""
+
+    def __init__(self, relays: str | Sequence[str] | None = None,
+                 token: Token | None = None, *, timeout: float = 10,
+                 tls: ssl.SSLContext | None = None) -> None:
+        self._relays = Relays(relays, token, timeout, tls)
+
+    async def __aenter__(self) -> AsyncClient:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.aclose()
+
+    async def aclose(self) -> None:
+        """Closes the idle connections."""
+        self._relays.close()
+
+    @contextlib.asynccontextmanager
+    async def lead(self, group: str, *, ttl: float = 8,
+                   device: str | None = None, priority: int | None = None,
+                   features: Sequence[str] | None = None,
+                   slots: int | None = None, pool: str | None = None,
+                   timeout: float | None = None) -> AsyncIterator[AsyncTerm]:
+        """Waits until this worker leads, and runs the block for one term. If
+        the term ends first, the block is cancelled and raises TermEnded.
+        Client.lead() explains the options."""
+        candidate = Candidate(self._relays, group, ttl, device, slots,
+                              pool=pool, priority=priority, features=features)
+        term = None
+        try:
+            term = AsyncTerm(*await candidate.win(timeout))
+            interruption = _Interruption(term)
+            candidate.on_end = interruption.cancel
+            with interruption:
+                yield term
+        finally:
+            refused = await candidate.leave(term.state if term else None)
+        if refused:
+            raise refused
+
+    def watch(self, *, users: Sequence[str] = (), types: Sequence[str] = (),
+              after: str = '') -> AsyncGenerator[Event, None]:
+        """Yields changes in order, and resumes at another relay without a gap.
+        `reset` voids all earlier events; the present leaders and tabs follow,
+        then `synced`. `after` is the last `id` of an equal watch."""
+        return watch(self._relays, users, types, after)
+
+    async def leader(self, user: str, *, device: str | None = None,
+                     consistency: Consistency | None = None) -> Leader:
+        """Without a holder, the epoch is 0."""
+        return cast(Leader, await self._ask(
+            'leader', user=user, device=device, consistency=consistency))
+
+    async def leaders(self, users: Sequence[str], *,
+                      consistency: Consistency | None = None) -> list[Leader]:
+        """Takes up to 1,000 users, and keeps their order."""
+        answer = await self._ask('leader', users=users, consistency=consistency)
+        return list(answer['leaders'])
+
+    async def verify(self, user: str, epoch: int, *,
+                     device: str | None = None) -> bool:
+        """True if the scope is led under this epoch now."""
+        answer = await self._ask('verify', user=user, epoch=epoch,
+                                 device=device)
+        return bool(answer['valid'])
+
+    async def presence(self, user: str) -> Presence:
+        """Returns the user's devices that are online."""
+        return cast(Presence, await self._ask('presence', PRESENCE, user=user))
+
+    async def send(self, user: str, data: Any, *, device: str | None = None,
+                   tab: str | None = None,
+                   to: Literal['leader', 'backup'] | None = None,
+                   kind: str | None = None, urgency: str | None = None,
+                   id: str | None = None, writer: str | None = None,
+                   sequence: int | None = None) -> Sent:
+        """Sends JSON or bytes: by default, to all of the user's devices."""
+        return cast(Sent, await self._ask(
+            'send', user=user, data=data, device=device, tab=tab, to=to,
+            kind=kind, urgency=urgency, id=id or _new_id(), writer=writer,
+            sequence=sequence))
+
+    async def request(self, user: str, data: Any, *, wait: float = 10,
+                      device: str | None = None, tab: str | None = None,
+                      to: Literal['leader', 'backup'] | None = None,
+                      kind: str | None = None, id: str | None = None) -> Any:
+        """Returns a page's answer: by default, the leader's."""
+        answer = await self._ask(
+            'send', wait, user=user, data=data, device=device, tab=tab,
+            to=to or (None if device else 'leader'), kind=kind,
+            id=id or _new_id(), wait_ms=milliseconds(wait))
+        return answer.get('data')
+
+    async def get_state(self, user: str, key: str) -> Version | None:
+        """Returns None for an absent key."""
+        answer = await self._ask('state', op='get', user=user, key=key)
+        return cast(Version, answer) if answer['revision'] else None
+
+    async def list_state(self, user: str, prefix: str = '') -> list[Version]:
+        """Returns the user's keys, newest first."""
+        answer = await self._ask('state', op='list', user=user,
+                                 prefix=prefix or None)
+        return list(answer['keys'])
+
+    async def state_versions(self, user: str, key: str) -> list[Version]:
+        """Returns the kept versions of a key, newest first."""
+        answer = await self._ask('state', op='versions', user=user, key=key)
+        return list(answer['versions'])
+
+    async def set_state(self, user: str, key: str, value: Any, *,
+                        if_revision: int | None = None,
+                        epoch: int | None = None, ttl: float | None = None,
+                        leader_only: bool = False, id: str | None = None,
+                        writer: str | None = None,
+                        sequence: int | None = None) -> int:
+        """Writes JSON or bytes, and returns the revision."""
+        answer = await self._ask(
+            'state', op='set', user=user, key=key, value=value,
+            if_revision=if_revision, epoch=epoch, ttl_ms=milliseconds(ttl),
+            leader_only=leader_only or None, id=id or _new_id(), writer=writer,
+            sequence=sequence)
+        return int(answer['revision'])
+
+    async def delete_state(self, user: str, key: str, *,
+                           if_revision: int | None = None,
+                           epoch: int | None = None, id: str | None = None,
+                           writer: str | None = None,
+                           sequence: int | None = None) -> int:
+        """Returns the revision of the deletion, or 0 if the key was absent."""
+        answer = await self._ask(
+            'state', op='delete', user=user, key=key, if_revision=if_revision,
+            epoch=epoch, id=id or _new_id(), writer=writer, sequence=sequence)
+        return int(answer['revision'])
+
+    async def handoff(self, user: str, *, device: str | None = None,
+                      epoch: int | None = None, to: int | None = None) -> int:
+        """Asks the holder to hand over, to a session or the backup. Returns
+        the new epoch."""
+        return await self._move('handoff', user, device, epoch, to=to)
+
+    async def demote(self, user: str, reason: str, *, device: str | None = None,
+                     epoch: int | None = None) -> int:
+        """Takes the baton away without asking. Returns the new epoch."""
+        return await self._move('demote', user, device, epoch, reason=reason)
+
+    async def forget(self, user: str) -> None:
+        """Erases a user."""
+        await self._ask('forget', OPERATOR, user=user)
+
+    async def revoke(self, user: str, *, device: str | None = None,
+                     ttl: float | None = None) -> None:
+        """Refuses the tokens that a user or device has got so far: by default,
+        for 30 days."""
+        await self._ask('revoke', REVOKE, user=user, device=device,
+                        ttl_ms=milliseconds(ttl))
+
+    async def _move(self, verb: str, user: str, device: str | None,
+                    epoch: int | None, **more: Any) -> int:
+        """Always names an epoch, so that a retry can't move the baton twice."""
+        if epoch is None:
+            epoch = (await self.leader(user, device=device))['epoch']
+        if not epoch:
+            raise BatonError('NOT_FOUND', 'this scope has no holder', 404)
+        answer = await self._ask(verb, OPERATOR, user=user, device=device,
+                                 epoch=epoch, **more)
+        return int(answer['epoch'])
+
+    async def _ask(self, route: str, wait: float = 0, **fields: Any) -> Any:
+        return await Route(self._relays).call('/v1/' + route, fields, wait,
+                                              self._relays.timeout)

@@ -1,0 +1,115 @@
+"""Errors, and the shapes of answers. Those have the HTTP API's names."""
+from __future__ import annotations
+
+from typing import Any, Literal, Optional, TypedDict
+
+Fields = dict[str, Any]
+Consistency = Literal['linearizable', 'stale']
+Reason = Literal['handoff', 'lost', 'expired', 'closed']
+
+
+class BatonError(Exception):
+    """A relay's refusal, or the lack of an answer.
+
+    `status` is a word such as CONFLICT; after UNKNOWN, the call may have taken
+    effect. `code` is the HTTP status, or 0 if no relay answered. `revision` is
+    the key's current one after a CONFLICT."""
+
+    def __init__(self, status: str, message: str, code: int = 0,
+                 revision: int | None = None) -> None:
+        super().__init__(status, message, code, revision)
+        self.status = status
+        self.message = message
+        self.code = code
+        self.revision = revision
+
+    def __str__(self) -> str:
+        return f'{self.status}: {self.message}'
+
+
+class TermEnded(Exception):
+    """The work must stop."""
+
+    def __init__(self, reason: Reason) -> None:
+        super().__init__(reason)
+        self.reason = reason
+
+    def __str__(self) -> str:
+        return {'handoff': 'a successor waits',
+                'lost': 'the baton was taken away',
+                'expired': 'the right ran out before a renewal',
+                'closed': 'the work has returned'}[self.reason]
+
+
+class Tab(TypedDict):
+    device: str
+    tab: str
+    session: int
+
+
+class _Stale(TypedDict, total=False):
+    age_ms: int
+    age_unknown: bool
+
+
+class Leader(_Stale):
+    user: str
+    holder: Optional[Tab]
+    backup: Optional[Tab]
+    epoch: int
+    since_ms: int
+    handing_over: bool
+
+
+class Device(TypedDict):
+    device: str
+    presence: Literal['active', 'away', 'frozen']
+    tab: str
+    epoch: int
+    tabs: int
+    sessions: list[Fields]
+    activity: str
+    capabilities: Fields
+    features: list[str]
+
+
+class Presence(TypedDict):
+    devices: list[Device]
+    stale: bool
+
+
+class Sent(TypedDict):
+    id: str
+    correlation: str
+    revision: int
+    repeated: bool
+
+
+class Version(TypedDict, total=False):
+    key: str
+    revision: int
+    value: Any
+    writer: str
+    written_ms: int
+    ttl_ms: int
+    leader_only: bool
+    deleted: bool
+    expired: bool
+
+
+class Event(TypedDict, total=False):
+    """Its `type` tells which fields it has. Ignore unknown types."""
+    id: str
+    type: str
+    revision: int
+    user: str
+    scope: Literal['group', 'device']
+    device: Optional[str]
+    tab: Optional[str]
+    session: int
+    epoch: int
+    current_epoch: int
+    status: Literal['online', 'away', 'offline']
+    key: Optional[str]
+    deleted: bool
+    reason: str

@@ -1,0 +1,214 @@
+"""What the scenarios share: a cluster, relays, and workers whose rights are
+judged at the end."""
+import http.client
+import http.server
+import itertools
+import os
+import threading
+import time
+
+import ws
+from gateway import SECRET, Gateway
+from lab import PATIENCE, equal
+from tls_test import Authority
+from users import rights
+from users.records import History
+from workers import LANGUAGES, Worker, now_us
+
+PERMISSIONS = 'baton:backend baton:handoff baton:demote baton:forget'
+# A renewal waits for 30 s then, longer than any scenario does. So a scenario
+# that passes with this TTL has needed neither polling nor an expiry.
+LONG_MS = 240000
+SHORT_MS = 4000
+# For a relay's lease and the grace, on a busy machine.
+EXPIRY_S = 60
+
+
+def token(user='server', **claims):
+    return ws.token(SECRET, user, baton_scope=PERMISSIONS, **claims)
+
+
+def until(what, condition, patience=PATIENCE):
+    """Polls more slowly than lab.py, because dozens of scenarios do."""
+    deadline = time.monotonic() + patience
+    while not (found := condition()):
+        assert time.monotonic() < deadline, '%s: not in time' % what
+        time.sleep(0.05)
+    return found
+
+
+def let_pass(seconds):
+    """For the length of a fault."""
+    time.sleep(seconds)
+
+
+class Lead:
+    """One order to lead."""
+
+    def __init__(self, worker, group, ttl_ms=LONG_MS, state=None, **options):
+        self.worker, self.ttl_ms = worker, ttl_ms
+        self.name = '%s in %s' % (worker.name, group)
+        self.n = worker.order('lead', group=group,
+                              options=dict(options, ttl_ms=ttl_ms),
+                              **({'state': state} if state else {}))
+
+    def has(self, what):
+        return self.worker.records(what, self.n)
+
+    def leads(self, *patience):
+        until(self.name + ' leads',
+              lambda: self.has('begins') or self.has('result'), *patience)
+        assert self.has('begins'), (self.name, self.has('result'))
+        return self.has('begins')[0]
+
+    def ends(self):
+        """Returns the error's status, or None."""
+        (result,) = until(self.name + ' ends', lambda: self.has('result'))
+        return result.get('error', {}).get('status')
+
+    def end(self, **state):
+        self.worker.order('end', of=self.n, **state)
+        return self
+
+    def lasts(self, field, at_us):
+        """Waits for a right whose `field` is later than that time."""
+        until(self.name + ' goes on', lambda: self.has('result') or any(
+            one[field] > at_us for one in self.has('right')))
+        equal('the end of ' + self.name, self.has('result'), [])
+
+    def renews(self):
+        """Waits for a right that no request so far can have brought."""
+        self.lasts('until_us', now_us() + self.ttl_ms * 1375)
+
+    def outlasts(self):
+        """Waits until all rights so far are over."""
+        self.lasts('from_us', now_us() + self.ttl_ms * 1375)
+
+
+class Hand(Worker):
+    def lead(self, group, *more, **options):
+        return Lead(self, group, *more, **options)
+
+    def result(self, n):
+        return until('%s answers order %d' % (self.name, n),
+                     lambda: self.records('result', n), 30)[0]
+
+    def value(self, do, **fields):
+        result = self.result(self.order(do, **fields))
+        assert 'error' not in result, (self.name, fields, result['error'])
+        return result.get('value')
+
+    def call(self, name, *args, **options):
+        return self.value('call', name=name, args=args, options=options)
+
+    def refusal(self, name, *args, **options):
+        return self.result(self.order(
+            'call', name=name, args=args, options=options)).get('error', {})
+
+    def events(self, n, kind):
+        return [one['event'] for one in self.records('event', n)
+                if one['event']['type'] == kind]
+
+    def watch(self, **options):
+        n = self.order('watch', options=options)
+        until(self.name + ' watches', lambda: self.events(n, 'synced'))
+        return n
+
+
+class Forwarding(http.server.BaseHTTPRequestHandler):
+    protocol_version = 'HTTP/1.1'
+
+    def do_POST(self):
+        loses = self.path.startswith('/loses/')
+        relay = http.client.HTTPConnection(self.server.relay.address)
+        relay.request('POST', self.path[self.path.index('/v1/'):],
+                      self.rfile.read(int(self.headers['Content-Length'])),
+                      {'Authorization': self.headers['Authorization']})
+        answer = relay.getresponse()
+        body = b'<h1>Bad Gateway</h1>' if loses else answer.read()
+        relay.close()
+        self.send_response(502 if loses else answer.status)
+        self.send_header('Transfer-Encoding', 'chunked')
+        self.end_headers()
+        for piece in (body[:1], body[1:], b''):
+            self.wfile.write(b'%x\r\n%s\r\n' % (len(piece), piece))
+
+    def log_message(self, *_):
+        pass
+
+
+class Proxy(http.server.ThreadingHTTPServer):
+    """Passes requests on to a relay. Below /loses, it loses the answers."""
+
+    request_queue_size = 128
+
+    def __init__(self, relay):
+        super().__init__(('127.0.0.1', 0), Forwarding)
+        self.relay = relay
+        self.url = 'http://127.0.0.1:%d' % self.server_port
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def handle_error(self, *_):
+        pass  # a worker has hung up
+
+
+class Crew:
+    def __init__(self, lab):
+        self.lab = lab
+        self.cluster = lab.cluster(size=1)
+        lab.baton(self.cluster, 'policy', 'set', 'acme', '-',
+                  stdin='{"holder_grace_ms": 1000, "state_bytes_max": 1000, '
+                        '"offer_ms": 30000, "yield_ms": 30000}')
+        self.numbers = itertools.count()
+        self.workers, self.kills = [], []
+        self.relay = self.new_relay()
+        self.proxy = Proxy(self.relay)
+        self.authority = Authority(lab.folder, 'authority')
+        own = self.authority.issue('relay')
+        self.secure = self.new_relay(tls_cert=own, tls_key=own)
+        self.secure.url = 'https://' + self.secure.address
+        self.hiring = threading.Semaphore(2)
+        # For scenarios that neither harm a worker nor need special settings.
+        self.regulars = {name: self.hire(name) for name in LANGUAGES}
+
+    def new_relay(self, **settings):
+        relay = Gateway(self.lab, self.cluster, 'r%d' % next(self.numbers),
+                        backend_requests_per_second=0, **settings)
+        relay.url = 'http://' + relay.address
+        return relay.start()
+
+    def hire(self, language, *urls, bearer=None, **env):
+        name = '%s-%d' % (language, next(self.numbers))
+        worker = Hand(self.lab, language, os.path.join(self.lab.folder, name),
+                      urls or [self.relay.url], bearer or token(), env)
+        # Many starts at once would delay the renewals of the others.
+        with self.hiring:
+            worker.start().value('hook', secret='', header='', body='')
+        self.workers.append(worker)
+        return worker
+
+    def pair(self, language):
+        """Returns regular workers of this language and of another one."""
+        return (self.regulars[language],
+                self.regulars[LANGUAGES[LANGUAGES.index(language) - 1]])
+
+    def kill(self, worker):
+        worker.process.kill()
+        self.kills.append({'what': 'killing', 'name': worker.name,
+                           'pid': worker.process.pid, 'at_us': now_us()})
+
+    def sessions(self, group):
+        return sum(device['tabs'] for device in self.relay.ok(
+            '/v1/presence', user=group)['devices'])
+
+    def joined(self, group, n):
+        until('%s has %d sessions' % (group, n),
+              lambda: self.sessions(group) == n)
+
+    def judge(self):
+        history = History(sorted(
+            sum((one.records() for one in self.workers), self.kills),
+            key=lambda one: one['at_us']))
+        assert history['right'], 'no worker has led'
+        broken = [str(one) for one in rights.check(history)]
+        assert not broken, broken[:3]

@@ -1,0 +1,262 @@
+// Takes the orders of workers.py with the library for Go.
+package main
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+	"unsafe"
+
+	baton "baton.example/baton.git/sdk/go"
+)
+
+type record = map[string]any
+
+type order struct {
+	N, Of                            int
+	Do, Group, Name                  string
+	Secret, Keys, User, Header, Body string
+	State                            any
+	HoldMs                           int64 `json:"hold_ms"`
+	Args                             []any
+	Options                          struct {
+		TTLMs                                       int64   `json:"ttl_ms"`
+		WaitMs                                      int64   `json:"wait_ms"`
+		IfRevision                                  *uint64 `json:"if_revision"`
+		LeaderOnly                                  bool    `json:"leader_only"`
+		Slots, Priority                             int
+		Epoch, Sequence                             uint64
+		Device, To, Kind, ID, Writer, Prefix, After string
+		Consistency                                 baton.Consistency
+		Users, Types, Features                      []string
+	}
+}
+
+var (
+	client *baton.Client
+	ends   sync.Map // by order: a function that takes a state
+)
+
+func nowUs() int64 {
+	var t syscall.Timespec
+	syscall.RawSyscall(syscall.SYS_CLOCK_GETTIME, 7, uintptr(unsafe.Pointer(&t)), 0)
+	return t.Nano() / 1000
+}
+
+func ms(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
+
+func (o order) note(what string, parts ...record) {
+	name := os.Getenv("WORKER")
+	all := record{"what": what, "n": o.N, "at_us": nowUs(), "page": name, "device": name, "pid": os.Getpid()}
+	for _, part := range parts {
+		for name, value := range part {
+			all[name] = value
+		}
+	}
+	if err := json.NewEncoder(os.Stdout).Encode(all); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func taken(value any) any {
+	if one, _ := value.(record); one["hex"] != nil {
+		raw, _ := hex.DecodeString(one["hex"].(string))
+		return raw
+	}
+	return value
+}
+
+func shown(p baton.Payload) (value any) {
+	if p.Decode(&value) != nil {
+		return record{"hex": hex.EncodeToString(p)}
+	}
+	return value
+}
+
+func shownVersions(versions ...baton.Version) []record {
+	all := []record{}
+	for _, v := range versions {
+		all = append(all, record{"key": v.Key, "revision": v.Revision, "value": shown(v.Value), "ttl_ms": v.TTLMs})
+	}
+	return all
+}
+
+func (o order) work(ctx context.Context, term *baton.Term) error {
+	names := record{
+		"term": fmt.Sprint(o.N, "-", term.Epoch), "epoch": term.Epoch,
+		"scope": fmt.Sprint("job/", o.Group, "/", term.Slot),
+	}
+	ended := make(chan any, 1)
+	ends.Store(o.N, func(state any) { ended <- state })
+	o.note("begins", names, record{"slot": term.Slot, "state": shown(term.State())})
+	defer o.note("right_ends", names)
+	if o.State != nil {
+		term.SetState(taken(o.State))
+	}
+	for last := nowUs() + o.HoldMs*1000; o.HoldMs == 0 || nowUs() < last; {
+		until := nowUs() + term.Right().Microseconds()
+		o.note("right", names, record{"from_us": nowUs(), "until_us": until, "by": "Right()"})
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case state := <-ended:
+			if state != nil {
+				return term.SetState(taken(state))
+			}
+			return nil
+		case <-time.After(ms(o.Options.TTLMs / 40)):
+		}
+	}
+	return nil
+}
+
+func (o order) lead(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ends.Store(o.N, func(any) { cancel() })
+	p := o.Options
+	options := baton.LeadOptions{TTL: ms(p.TTLMs), Slots: p.Slots, Priority: p.Priority, Device: p.Device, Features: p.Features}
+	for {
+		err := client.Lead(ctx, o.Group, options, o.work)
+		if o.HoldMs == 0 || err != nil && !errors.Is(err, baton.ErrTermEnded) {
+			return err
+		}
+	}
+}
+
+func (o order) call(ctx context.Context) (any, error) {
+	p, args := o.Options, append(o.Args, nil, nil)
+	user, _ := args[0].(string)
+	word, _ := args[1].(string)
+	scope := baton.Scope{User: user, Device: p.Device}
+	once := baton.Order{ID: p.ID, Writer: p.Writer, Sequence: p.Sequence}
+	message := baton.Message{User: user, Device: p.Device, To: p.To, Kind: p.Kind, Data: taken(args[1]), Order: once}
+	write := baton.WriteOptions{IfRevision: p.IfRevision, Epoch: p.Epoch, TTL: ms(p.TTLMs), LeaderOnly: p.LeaderOnly, Order: once}
+	switch o.Name {
+	case "leader":
+		return client.Leader(ctx, scope, p.Consistency)
+	case "leaders":
+		var users []string
+		for _, one := range args[0].([]any) {
+			users = append(users, one.(string))
+		}
+		return client.Leaders(ctx, users, p.Consistency)
+	case "verify":
+		return client.Verify(ctx, scope, uint64(args[1].(float64)))
+	case "presence":
+		return client.Presence(ctx, user)
+	case "send":
+		return client.Send(ctx, message)
+	case "request":
+		answer, err := client.Request(ctx, message, ms(p.WaitMs))
+		return shown(answer), err
+	case "get_state":
+		version, err := client.GetState(ctx, user, word)
+		if version.Revision == 0 {
+			return nil, err
+		}
+		return shownVersions(version)[0], err
+	case "list_state":
+		versions, err := client.ListState(ctx, user, p.Prefix)
+		return shownVersions(versions...), err
+	case "state_versions":
+		versions, err := client.StateVersions(ctx, user, word)
+		return shownVersions(versions...), err
+	case "set_state":
+		return client.SetState(ctx, user, word, taken(args[2]), write)
+	case "delete_state":
+		return client.DeleteState(ctx, user, word, write)
+	case "handoff":
+		return client.Handoff(ctx, baton.Move{Scope: scope, Epoch: p.Epoch})
+	case "demote":
+		return client.Demote(ctx, baton.Move{Scope: scope, Epoch: p.Epoch, Reason: word})
+	case "forget":
+		return nil, client.Forget(ctx, user)
+	case "revoke":
+		return nil, client.Revoke(ctx, scope, ms(p.TTLMs))
+	}
+	return nil, errors.New("no such method")
+}
+
+func (o order) sign() (any, error) {
+	key, err := baton.SecretKey(o.Secret)
+	if o.Keys != "" {
+		key, err = baton.ParseKeys([]byte(o.Keys))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return key.SignToken(baton.Claims{User: o.User, Namespace: "acme", Permissions: []string{"baton:backend"}})
+}
+
+func (o order) obey(ctx context.Context) (any, error) {
+	switch o.Do {
+	case "lead":
+		return nil, o.lead(ctx)
+	case "end":
+		end, _ := ends.Load(o.Of)
+		end.(func(any))(o.State)
+		return nil, nil
+	case "watch":
+		options := baton.WatchOptions{Users: o.Options.Users, Types: o.Options.Types, After: o.Options.After}
+		return nil, client.Watch(ctx, options, func(e baton.Event) error {
+			o.note("event", record{"event": e})
+			return nil
+		})
+	case "sign":
+		return o.sign()
+	case "hook":
+		return baton.CheckWebhook(o.Secret, o.Header, []byte(o.Body)), nil
+	}
+	return o.call(ctx)
+}
+
+func described(err error) record {
+	var e *baton.Error
+	if errors.As(err, &e) {
+		return record{"status": e.Status, "code": e.Code, "revision": e.Revision, "message": e.Message}
+	}
+	for status, known := range map[string]error{
+		"handoff": baton.ErrHandoff, "lost": baton.ErrLost,
+		"expired": baton.ErrExpired, "cancelled": context.Canceled,
+	} {
+		if errors.Is(err, known) {
+			return record{"status": status}
+		}
+	}
+	return record{"status": "other", "message": err.Error()}
+}
+
+func main() {
+	options := baton.Options{Timeout: 3 * time.Second}
+	if file := os.Getenv("TOKEN_FILE"); file != "" {
+		options.TokenFunc = func(context.Context) (string, error) {
+			token, err := os.ReadFile(file)
+			return string(token), err
+		}
+	}
+	var err error
+	if client, err = baton.New(options); err != nil {
+		log.Fatal(err)
+	}
+	for orders := json.NewDecoder(os.Stdin); ; {
+		var o order
+		if err := orders.Decode(&o); err != nil {
+			log.Fatal(err)
+		}
+		go func() {
+			if value, err := o.obey(context.Background()); err != nil {
+				o.note("result", record{"error": described(err)})
+			} else {
+				o.note("result", record{"value": value})
+			}
+		}()
+	}
+}

@@ -1,0 +1,103 @@
+// Takes the orders of workers.py with @baton/server.
+import { readFileSync } from "node:fs";
+import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { Baton, checkWebhook, signToken } from "../../sdk/node/dist/index.js";
+import { now } from "../fault/records.mjs";
+
+const { WORKER, TOKEN_FILE } = process.env;
+const baton = new Baton({
+  timeoutMs: 3000,
+  token: TOKEN_FILE && (async () => readFileSync(TOKEN_FILE, "utf8")),
+});
+const who = { page: WORKER, device: WORKER, pid: process.pid };
+const ends = new Map();
+const camel = (name) => name.replace(/_(.)/g, (_, c) => c.toUpperCase());
+
+function note(what, n, fields) {
+  const record = { what, n, at_us: now(), ...who, ...fields };
+  const hex = (_, value) =>
+    value?.type == "Buffer"
+      ? { hex: Buffer.from(value).toString("hex") }
+      : value;
+  console.log(JSON.stringify(record, hex));
+}
+
+async function work({ n, group, options, state, hold_ms }, term) {
+  const { epoch, slot } = term;
+  const names = { term: `${n}-${epoch}`, scope: `job/${group}/${slot}`, epoch };
+  const last = now() + (hold_ms ?? Infinity) * 1000;
+  let ended = false;
+  note("begins", n, { ...names, slot, state: term.state });
+  term.state = state ?? term.state;
+  const wake = new AbortController();
+  term.signal.addEventListener("abort", () => wake.abort());
+  ends.set(n, (left) => {
+    term.state = left ?? term.state;
+    ended = true;
+    wake.abort();
+  });
+  try {
+    while (!ended && now() < last) {
+      term.check();
+      const until_us = now() + Math.floor(term.right() * 1000);
+      note("right", n, { ...names, from_us: now(), until_us, by: "right()" });
+      await sleep(options.ttlMs / 40, 0, wake).catch(() => {});
+    }
+  } finally {
+    note("right_ends", n, names);
+  }
+}
+
+const orders = {
+  async lead(order) {
+    const waiting = new AbortController();
+    const options = { ...order.options, signal: waiting.signal };
+    ends.set(order.n, () => waiting.abort({ status: "cancelled" }));
+    do {
+      await baton
+        .lead(order.group, (term) => work(order, term), options)
+        .catch(
+          (error) => (order.hold_ms && error.reason) || Promise.reject(error),
+        );
+    } while (order.hold_ms);
+  },
+  end: ({ of, state }) => ends.get(of)(state),
+  async watch({ n, options }) {
+    for await (const event of baton.watch(options)) {
+      note("event", n, { event });
+    }
+  },
+  call: ({ name, args, options }) => baton[camel(name)](...args, options),
+  sign: ({ secret, keys, user }) =>
+    signToken(secret ?? JSON.parse(keys), {
+      user,
+      namespace: "acme",
+      permissions: ["baton:backend"],
+    }),
+  hook: ({ secret, header, body }) => checkWebhook(secret, header, body),
+};
+
+async function obey(line) {
+  const order = JSON.parse(line, (_, value) =>
+    value?.hex ? Buffer.from(value.hex, "hex") : value,
+  );
+  order.options = Object.fromEntries(
+    Object.entries(order.options ?? {}).map(([k, v]) => [camel(k), v]),
+  );
+  try {
+    note("result", order.n, { value: await orders[order.do](order) });
+  } catch (error) {
+    const { status, reason, code, revision, message } = error;
+    const said = {
+      status: status ?? reason ?? "other",
+      code,
+      revision,
+      message,
+    };
+    note("result", order.n, { error: said });
+  }
+}
+
+createInterface(process.stdin).on("line", obey);

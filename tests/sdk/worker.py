@@ -1,0 +1,189 @@
+"""Takes the orders of workers.py with the library for Python.
+
+    worker.py threads|asyncio"""
+import asyncio
+import concurrent.futures
+import contextlib
+import json
+import os
+import sys
+import threading
+import time
+
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), '../../sdk/python'))
+import baton  # noqa: E402
+
+NAME = os.environ['WORKER']
+CANCELLED = (asyncio.CancelledError, concurrent.futures.CancelledError)
+ends = {}
+
+
+def now_us():
+    return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1000
+
+
+def note(what, order, **fields):
+    os.write(1, json.dumps(
+        dict(fields, what=what, n=order['n'], at_us=now_us(), page=NAME,
+             device=NAME, pid=os.getpid()),
+        default=lambda raw: {'hex': raw.hex()}).encode() + b'\n')
+
+
+def token():
+    with open(os.environ['TOKEN_FILE'], encoding='ascii') as file:
+        return file.read()
+
+
+def new(kind):
+    return kind(token=token if 'TOKEN_FILE' in os.environ else None, timeout=3)
+
+
+def read(line):
+    order = json.loads(line, object_hook=lambda one: (
+        bytes.fromhex(one['hex']) if 'hex' in one else one))
+    order['options'] = dict(
+        (name[:-3], value / 1000) if name.endswith('_ms') else (name, value)
+        for name, value in order.get('options', {}).items())
+    return order
+
+
+@contextlib.contextmanager
+def result(order):
+    found = {}
+    try:
+        yield found
+    except baton.BatonError as error:
+        found['error'] = vars(error)
+    except baton.TermEnded as error:
+        found['error'] = {'status': error.reason}
+    except CANCELLED:
+        found['error'] = {'status': 'cancelled'}
+    except Exception as error:
+        found['error'] = {'status': 'other', 'message': repr(error)}
+    note('result', order, **found)
+
+
+def plain(order):
+    """Takes the orders that don't wait."""
+    if order['do'] == 'end':
+        ends[order['of']](order.get('state'))
+        return None
+    if order['do'] == 'sign':
+        return baton.sign_token(order['secret'], order['user'],
+                                namespace='acme', permissions=['baton:backend'])
+    return baton.check_webhook(order['secret'], order['header'],
+                               order['body'].encode())
+
+
+class Work:
+    """Records a term. `ended` is an event of threading or of asyncio."""
+
+    def __init__(self, order, term, ended):
+        self.order, self.term, self.ended = order, term, ended
+        self.names = {'term': '%d-%d' % (order['n'], term.epoch),
+                      'scope': 'job/%s/%d' % (order['group'], term.slot),
+                      'epoch': term.epoch}
+        self.last = now_us() + order.get('hold_ms', 1e12) * 1000
+        self.pause = order['options']['ttl'] / 40
+
+    def __enter__(self):
+        ends[self.order['n']] = self.end
+        note('begins', self.order, **self.names, slot=self.term.slot,
+             state=self.term.state)
+        self.term.state = self.order.get('state', self.term.state)
+        return self
+
+    def __exit__(self, *_):
+        note('right_ends', self.order, **self.names)
+
+    def end(self, state):
+        self.term.state = self.term.state if state is None else state
+        self.ended.set()
+
+    def goes_on(self):
+        until_us = now_us() + int(self.term.right() * 1e6)
+        note('right', self.order, **self.names, from_us=now_us(),
+             until_us=until_us, by='right()')
+        return not self.ended.is_set() and now_us() < self.last
+
+
+def survives(order):
+    return contextlib.suppress(*[baton.TermEnded] * ('hold_ms' in order))
+
+
+def lead(client, order):
+    ends[order['n']] = lambda _: client.close()
+    while True:
+        with survives(order), \
+                client.lead(order['group'], **order['options']) as term, \
+                Work(order, term, threading.Event()) as work:
+            while work.goes_on():
+                # Only a term with a state must stop in time for a hand-off.
+                (term.sleep if 'state' in order else work.ended.wait)(
+                    work.pause)
+                term.check()
+        if 'hold_ms' not in order:
+            return
+
+
+def obey(client, order):
+    with result(order) as found:
+        if order['do'] == 'lead':
+            lead(client, order)
+        elif order['do'] == 'watch':
+            for event in client.watch(**order['options']):
+                note('event', order, event=event)
+        elif order['do'] == 'call':
+            found['value'] = getattr(client, order['name'])(
+                *order['args'], **order['options'])
+        else:
+            found['value'] = plain(order)
+
+
+async def lead_async(client, order):
+    """Never calls check(), so only the cancellation can end its work."""
+    task = asyncio.current_task()
+    ends[order['n']] = lambda _: task.cancel()
+    while True:
+        with survives(order):
+            async with client.lead(order['group'], **order['options']) as term:
+                with Work(order, term, asyncio.Event()) as work:
+                    while work.goes_on():
+                        with contextlib.suppress(asyncio.TimeoutError):
+                            await asyncio.wait_for(work.ended.wait(),
+                                                   work.pause)
+        if 'hold_ms' not in order:
+            return
+
+
+async def obey_async(client, order):
+    with result(order) as found:
+        if order['do'] == 'lead':
+            await lead_async(client, order)
+        elif order['do'] == 'watch':
+            async for event in client.watch(**order['options']):
+                note('event', order, event=event)
+        elif order['do'] == 'call':
+            found['value'] = await getattr(client, order['name'])(
+                *order['args'], **order['options'])
+        else:
+            found['value'] = plain(order)
+
+
+async def serve_async():
+    client, tasks = new(baton.AsyncClient), []
+    while line := await asyncio.to_thread(sys.stdin.readline):
+        tasks.append(asyncio.create_task(obey_async(client, read(line))))
+
+
+def serve():
+    client = new(baton.Client)
+    for line in sys.stdin:
+        threading.Thread(target=obey, args=(client, read(line)),
+                         daemon=True).start()
+
+
+if sys.argv[1] == 'asyncio':
+    asyncio.run(serve_async())
+else:
+    serve()
