@@ -120,6 +120,8 @@ def options_of(arguments):
     parser.add_argument('--users', type=int, default=0, help='instead of the '
                         'clients: users with three devices each, three relays '
                         'and a backend; at least 2')
+    parser.add_argument('--workers', action='store_true', help='with --users: '
+                        'workers with the libraries for Node.js, Python and Go')
     parser.add_argument('--tabs', type=int, default=0,
                         help='devices behind two relays, in Node.js')
     parser.add_argument('--browsers', type=int, default=0,
@@ -140,6 +142,8 @@ def options_of(arguments):
             parser.error('--users needs 2 or more, and goes without --soak, '
                          '--clients, --tabs and --browsers')
         options.clients = 0
+    elif options.workers:
+        parser.error('--workers needs --users')
     options.minutes = options.minutes or (30 if options.soak else 10)
     options.period = SOAK_PERIOD_S if options.soak else schedule.PERIOD_S
     options.rate = 2 if options.soak else 6  # calls a second of each client
@@ -162,6 +166,7 @@ def command_of(options):
                           ('browsers', 0)):
         if getattr(options, name) != default:
             text += ' --%s %d' % (name, getattr(options, name))
+    text += ' --workers' if options.workers else ''
     text += ' --tls' if options.tls else ''
     return text + (' --only ' + ','.join(options.only) if options.only else '')
 

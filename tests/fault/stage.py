@@ -183,9 +183,10 @@ class Stage:
         self.tabs = [Tabs(self, options.clients + at, self.host(),
                           chromium=at >= options.tabs)
                      for at in range(devices)]
-        self.cast = Cast(self, options.users) if options.users else None
+        self.cast = Cast(self, options.users, options.workers) \
+            if options.users else None
         self.devices = self.cast.devices if self.cast else self.tabs
-        self.actors = self.cast.actors if self.cast else []
+        self.actors = self.cast.actors + self.cast.workers if self.cast else []
         self.loads = []
         self.truth = None  # a watch from the first revision
         self.hosts = {one.name: one.host for one in list(self.cluster)
@@ -198,7 +199,7 @@ class Stage:
         """Returns the features of this stage that faults may need."""
         found = {'network': self.space, 'relays': self.relays,
                  'tls': self.authority, 'clients': self.clients,
-                 'users': self.cast,
+                 'users': self.cast, 'workers': self.cast and self.cast.workers,
                  'five nodes': len(self.cluster.nodes) >= 5}
         return {name for name, there in found.items() if there}
 

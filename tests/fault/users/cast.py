@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import ws
 from gateway import SECRET
 from lab import BIN, until
-from users import views
+from users import jobs, views
 from users.records import Record
 
 if TYPE_CHECKING:
@@ -94,7 +94,7 @@ class Device(Actor):
 
 
 class Cast:
-    def __init__(self, stage: Stage, users_n: int) -> None:
+    def __init__(self, stage: Stage, users_n: int, workers: bool) -> None:
         self.stage = stage
         names = {user_of(user): ['p%d' % (user * DEVICES_EACH + place)
                                  for place in range(DEVICES_EACH)]
@@ -108,6 +108,8 @@ class Cast:
             'tokens': {user: token_of(user, baton_scope='baton:backend')
                        for user in names}})
         self.actors = self.devices + [self.backend]
+        self.workers = jobs.hire(stage, token_of(
+            'shop/worker', baton_scope='baton:backend')) if workers else []
 
     def start(self) -> None:
         stage = self.stage
@@ -120,6 +122,8 @@ class Cast:
             one.views() for one in self.devices)
             and all(self.leader(user) for user in self.users), 120)
         self.backend.start()
+        for one in self.workers:
+            one.start()
 
     def pages(self, user: str) -> list[Record]:
         """Returns the views of the user's pages that work and are online."""
@@ -176,3 +180,4 @@ class Cast:
                 break
             time.sleep(0.5)
         self.stage.write('views', views=found)
+        jobs.await_turns(self.workers)

@@ -185,3 +185,22 @@ def switch_user(stage: Stage, dice: random.Random, owner: int) -> Steps:
     stage.cut(owner, [])
     yield
     device.order('reopen', 'signOut', device.user)
+
+
+# --- workers ---
+
+@of_devices('kill-worker', 'kill -9 of the worker that leads', 'workers')
+def kill_worker(stage: Stage, _dice: random.Random, _owner: int) -> Steps:
+    worker = max(stage.cast.workers, key=lambda one: one.led_us())
+    stage.kill(worker)
+    yield
+    stage.restart(worker)
+
+
+@of_devices('pause-worker', 'the worker that leads is paused (SIGSTOP), then '
+            'resumed', 'workers')
+def pause_worker(stage: Stage, _dice: random.Random, _owner: int) -> Steps:
+    worker = max(stage.cast.workers, key=lambda one: one.led_us())
+    stage.pause(worker)
+    yield
+    stage.resume(worker)

@@ -1,0 +1,58 @@
+"""Workers with the libraries of sdk/, which take turns at one job. The rules
+for rights judge their records, too."""
+from __future__ import annotations
+
+import os
+import sys
+from typing import TYPE_CHECKING
+
+from lab import until
+
+sys.path.append(os.path.join(os.path.dirname(__file__), '..', '..', 'sdk'))
+import workers  # noqa: E402
+
+if TYPE_CHECKING:
+    from stage import Stage
+
+# Some faults are longer than the TTL, and most terms meet one.
+TTL_MS = 4000
+HOLD_MS = 2000
+# Longer than a session outlives its worker and its relay.
+TURN_S = 120.0
+
+
+class Worker(workers.Worker):
+    """Each begins at another relay."""
+
+    def __init__(self, stage: Stage, number: int, token: str) -> None:
+        language = workers.LANGUAGES[number]
+        urls = [relay.url('http') for relay in stage.relays]
+        first = number % len(urls)
+        trust = dict.fromkeys(('SSL_CERT_FILE', 'NODE_EXTRA_CA_CERTS'),
+                              stage.authority.certificate
+                              ) if stage.secure_relays else {}
+        super().__init__(stage.lab, language, stage.file(language),
+                         urls[first:] + urls[:first], token, trust,
+                         stage.host())
+
+    def start(self, env: dict[str, str] | None = None) -> None:
+        super().start(env)
+        self.order('lead', group='job', hold_ms=HOLD_MS,
+                   options={'ttl_ms': TTL_MS})
+
+    def led_us(self) -> int:
+        """Returns when its last term began, or 0."""
+        return max((one['at_us'] for one in self.records('begins')), default=0)
+
+
+def hire(stage: Stage, token: str) -> list[Worker]:
+    workers.build()
+    return [Worker(stage, number, token)
+            for number in range(len(workers.LANGUAGES))]
+
+
+def await_turns(crew: list[Worker]) -> None:
+    since_us = workers.now_us()
+    for one in crew:
+        until('the worker %s leads again' % one.name,
+              lambda: one.led_us() > since_us, TURN_S)
