@@ -1,6 +1,7 @@
 /* Checks and starts a client's requests about the group's map. */
 #include "proto/text/utf8.h"
 #include "relay/hub/hub_inner.h"
+#include "relay/hub/upcalls/hub_upcall.h"
 
 static void subscribe(struct hub *h, struct browser_conn *c,
                       const Pb__TabFrame *frame)
@@ -19,6 +20,7 @@ static void subscribe(struct hub *h, struct browser_conn *c,
     hub_answer(h, c, frame->id, BATON_OK, "");
     hub_feed_wake(h, c);
     hub_writer_wake(h, c->writer);
+    hub_upcalls_wake(h, c);
 }
 
 static const char *key_fault(const char *key, enum baton_status *status)

@@ -271,12 +271,26 @@ static bool follows_a_message(const struct upcall *call)
     return false;
 }
 
-/* NULL: none may start before one of the user's ends, or a queue has room. */
+/* Half of the places are kept for users who have none. */
+static bool is_crowded(const struct hub *h)
+{
+    return h->counts.upcalls_running >= h->o.upcalls_max / 2;
+}
+
+/* A crowd has left: users who were held to one place get their turns again. */
+static void wake_running(struct hub *h)
+{
+    struct list *running = &h->upcalls.running;
+    for (struct list_node *n = list_first(running); n != NULL;
+         n = list_after(running, n)) {
+        user_settle(h, LIST_OWNER(n, struct upcall, in_hub)->user);
+    }
+}
+
+/* NULL: none may start before another one ends, or a queue has room. */
 static struct upcall *first_to_start(const struct hub *h, struct upcall_user *u)
 {
-    /* Half of the places are kept for users who have none. */
-    const bool crowded = h->counts.upcalls_running >= h->o.upcalls_max / 2;
-    if (u->running_n >= (crowded ? 1 : UPCALLS_USER_RUNNING_MAX)) {
+    if (u->running_n >= (is_crowded(h) ? 1 : UPCALLS_USER_RUNNING_MAX)) {
         return NULL;
     }
     for (struct list_node *n = list_first(&u->waiting); n != NULL;
@@ -291,6 +305,15 @@ static struct upcall *first_to_start(const struct hub *h, struct upcall_user *u)
     return NULL;
 }
 
+/* A tab that gives up its device gives up the group, too. Its successor may
+ * begin before the cluster's event arrives here. */
+static bool still_leads(const struct tab *t, enum hub_level level,
+                        uint64_t epoch)
+{
+    return !t->lead[HUB_DEVICE].given && !t->lead[level].stopped &&
+           hub_leads_under(t, level, epoch);
+}
+
 /* Forgets the epochs that have ended during the wait. Once the relay's lease is
  * in doubt, another tab may lead unnoticed. */
 static void check_epochs(const struct hub *h, struct upcall *call)
@@ -300,8 +323,8 @@ static void check_epochs(const struct hub *h, struct upcall *call)
                        h->right_until_ms > h->now_ms;
     for (int level = 0; level < HUB_LEVELS; level++) {
         uint64_t *epoch = &call->epochs[level];
-        if (!known || (*epoch != 0 &&
-                       !hub_leads_under(t, (enum hub_level)level, *epoch))) {
+        if (!known ||
+            (*epoch != 0 && !still_leads(t, (enum hub_level)level, *epoch))) {
             *epoch = 0;
         }
     }
@@ -411,7 +434,11 @@ void hub_upcall_end(struct hub *h, struct upcall *call,
     h->counts.upcalls++;
     h->counts.upcalls_failed += !got;
     hub_step(h, got ? "delivered" : "lost", delivery_of(h, call), 0);
+    const bool crowded = is_crowded(h);
     user_settle(h, drop(h, call));
+    if (crowded && !is_crowded(h)) {
+        wake_running(h);
+    }
 }
 
 /* --- the rest ------------------------------------------------------------- */

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "relay/hub/base/hub_base.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/relay/hub/hub_say.h"
 
@@ -205,6 +206,24 @@ static void an_epoch_can_end_during_the_wait(void **state)
     say_expect(k, "1: answer re 1 STALE_EPOCH\n");
 }
 
+/* A successor may begin before the cluster's event reaches this relay. */
+static void the_users_epoch_ends_with_the_devices(void **state)
+{
+    struct kit *k = *state;
+    send(k, LAPTOP, message(1));
+    Pb__TabResign resign = PB__TAB_RESIGN__INIT;
+    resign.tab = 1;
+    resign.level = PB__LEVEL__LEVEL_DEVICE;
+    resign.epoch = kit_scope(k, "alice", "laptop")->epoch;
+    Pb__TabFrame f = PB__TAB_FRAME__INIT;
+    f.op_case = PB__TAB_FRAME__OP_RESIGN;
+    f.resign = &resign;
+    kit_send(k, LAPTOP, &f);
+    const struct hub_upcall up = start(k, 1);
+    assert_int_equal(up.device_epoch, 0);
+    assert_int_equal(up.group_epoch, 0);
+}
+
 static void no_epoch_without_a_lease(void **state)
 {
     struct kit *k = *state;
@@ -255,6 +274,23 @@ static void slow_users_leave_places_for_others(void **state)
     }
 }
 
+static void a_user_has_all_places_again_after_a_crowd(void **state)
+{
+    struct kit *k = *state;
+    struct upcall *others[PLACES / 2];
+    for (uint32_t i = 0; i < countof(others); i++) {
+        send(k, connect_user(k, i), request(1));
+        others[i] = start(k, 1).call;
+    }
+    send(k, LAPTOP, request(2));
+    send(k, LAPTOP, request(3));
+    assert_int_equal(start_all(k), 1);
+    end_with(k, others[0], accepted);
+    assert_int_equal(start_all(k), 0);
+    end_with(k, others[1], accepted);
+    assert_int_equal(start_all(k), 1);
+}
+
 static void users_take_turns(void **state)
 {
     struct kit *k = *state;
@@ -282,6 +318,37 @@ static void unread_answers_hold_later_upcalls(void **state)
     (void)start(k, 2);
 }
 
+static bool never_answer(struct kit *k, const struct hub_call *call)
+{
+    (void)k;
+    (void)call;
+    return true;
+}
+
+static void dropped_updates_make_room_for_answers(void **state)
+{
+    struct kit *k = *state;
+    static char text[HUB_DATA_BYTES_MAX + 1];
+    memset(text, 'x', sizeof text - 1);
+    Pb__Shared shared = PB__SHARED__INIT;
+    Pb__RelayFrame update = PB__RELAY_FRAME__INIT;
+    update.body_case = PB__RELAY_FRAME__BODY_SHARED;
+    update.shared = &shared;
+    update.message = text;
+    k->stuck = LAPTOP;
+    k->on_call = never_answer;
+    assert_true(
+        hub_send(k->hub, hub_conn_of(k->hub, LAPTOP), HUB_SHARED, &update));
+    send(k, LAPTOP, request(1));
+    assert_int_equal(start_all(k), 0);
+    Pb__TabSubscribe subscribe = PB__TAB_SUBSCRIBE__INIT;
+    Pb__TabFrame f = PB__TAB_FRAME__INIT;
+    f.op_case = PB__TAB_FRAME__OP_SUBSCRIBE;
+    f.subscribe = &subscribe;
+    kit_send(k, LAPTOP, &f);
+    (void)start(k, 1);
+}
+
 static void without_a_backend(void **state)
 {
     struct kit *k = *state;
@@ -299,12 +366,15 @@ int main(void)
         FLOW(only_a_tabs_messages_wait_for_each_other),
         FLOW(a_repeat_waits_for_its_first_attempt),
         FLOW(an_epoch_can_end_during_the_wait),
+        FLOW(the_users_epoch_ends_with_the_devices),
         FLOW(no_epoch_without_a_lease),
         FLOW(a_revoked_token_starts_nothing),
         FLOW(waiting_has_limits),
         FLOW(slow_users_leave_places_for_others),
+        FLOW(a_user_has_all_places_again_after_a_crowd),
         FLOW(users_take_turns),
         FLOW(unread_answers_hold_later_upcalls),
+        FLOW(dropped_updates_make_room_for_answers),
         cmocka_unit_test_setup_teardown(without_a_backend, say_set_up_two,
                                         say_tear_down),
     };
