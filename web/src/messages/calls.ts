@@ -222,11 +222,31 @@ export function request(
     .finally(() => ends.forEach((end) => end()));
 }
 
-/** Returns a function that removes the listener. */
+/* Requests share one listener for each signal, because Node.js warns of a leak
+ * at the eleventh. */
+const aborts = new WeakMap<AbortSignal, Set<() => void>>();
+
+function abortAll(this: AbortSignal): void {
+  aborts.get(this)!.forEach((act) => act());
+}
+
+/** Returns a function that ends the wait. */
 function onAbort(signal: AbortSignal | undefined, act: () => void): () => void {
-  if (signal?.aborted) {
+  if (!signal) {
+    return () => {};
+  }
+  if (signal.aborted) {
     act();
   }
-  signal?.addEventListener("abort", act);
-  return () => signal?.removeEventListener("abort", act);
+  const acts = aborts.get(signal) ?? new Set();
+  if (!acts.size) {
+    signal.addEventListener("abort", abortAll);
+  }
+  aborts.set(signal, acts.add(act));
+  return () => {
+    acts.delete(act);
+    if (!acts.size) {
+      signal.removeEventListener("abort", abortAll);
+    }
+  };
 }

@@ -1,7 +1,9 @@
 /* Messages and requests for the backend, from tabs that share a connection. */
 import assert from "node:assert/strict";
+import { getEventListeners } from "node:events";
 import { test } from "node:test";
 
+import type { Core } from "../../src/tab/part.js";
 import { encode, tables, toUtf8 } from "../../src/wire/codec.js";
 import {
   EXPIRED,
@@ -102,4 +104,25 @@ test("a message goes on that waited for a session behind a slow one", async () =
   await settle();
   reply(sends()[1].id, 204);
   await later;
+});
+
+test("requests share their listeners, of which Node.js allows ten", async () => {
+  const tab = await openTab();
+  const stop = new AbortController();
+  const { signal } = stop;
+  const ask = (n: number) => tab.request("backend", n, { signal });
+  const listeners = () =>
+    [signal, (tab as Core).closed].map(
+      (one) => getEventListeners(one, "abort").length,
+    );
+  holdSends();
+  const before = listeners();
+  const [answered, ...others] = Array.from({ length: 20 }, (_, n) => ask(n));
+  await settle();
+  assert.deepEqual(listeners(), [1, before[1] + 1]);
+  reply(sends()[0].id, 204);
+  await answered;
+  stop.abort();
+  await Promise.all(others.map((one) => assert.rejects(one, /aborted/)));
+  assert.deepEqual(listeners(), before);
 });
