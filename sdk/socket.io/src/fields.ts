@@ -2,6 +2,7 @@
 
 export const TAB_FRAME = {
   id: 1,
+  correlation: 2,
   hello: 3,
   echo: 4,
   open: 5,
@@ -16,6 +17,7 @@ export const ECHO = { tabs: 2 };
 export const OPEN = {
   observer: 4,
   session: 5,
+  secret: 6,
   idle: 7,
   device: 9,
   user: 10,

@@ -6,9 +6,15 @@ const BYTES = 2;
 const FIXED_BYTES: Record<number, number | undefined> = { 1: 8, 5: 4 };
 const VARINT_BYTES_MAX = 10;
 const KEY_MAX = 2 ** 31 - 1;
+/* A relay drops the higher bits of most numbers. */
+const NUMBER_MAX = 2 ** 32 - 1;
+/* Each costs the server's only thread some time. The library's longest message
+ * is an echo of 257 tabs and slots. */
+const FIELDS_MAX = 1024;
 
 interface Field {
   number: number;
+  wire: number;
   value: number | Buffer;
   /** With its key. */
   raw: Buffer;
@@ -52,7 +58,8 @@ class Reader {
       wire == VARINT
         ? this.varint()
         : this.take(wire == BYTES ? this.varint() : FIXED_BYTES[wire]);
-    return { number: key >> 3, value, raw: this.data.subarray(start, this.at) };
+    const raw = this.data.subarray(start, this.at);
+    return { number: key >> 3, wire, value, raw };
   }
 }
 
@@ -65,19 +72,28 @@ export class Message {
 
   constructor(data: Buffer) {
     for (const reader = new Reader(data); !reader.done;) {
-      this.#fields.push(reader.field());
+      if (this.#fields.push(reader.field()) > FIELDS_MAX) {
+        throw new RangeError("the frame has too many fields");
+      }
     }
   }
 
-  #values(number: number): Field["value"][] {
-    return this.#fields.flatMap((one) =>
-      one.number == number ? [one.value] : [],
-    );
+  /** The numbers of its fields, with repeats. */
+  get fields(): number[] {
+    return this.#fields.map(({ number }) => number);
+  }
+
+  #values(field: number, ...wires: number[]): Field["value"][] {
+    const found = this.#fields.filter(({ number }) => number == field);
+    if (!found.every(({ wire }) => wires.includes(wire))) {
+      throw new RangeError("a field of the frame has the wrong type");
+    }
+    return found.map(({ value }) => value);
   }
 
   /** Of a repeated field, packed or not. */
   numbers(field: number): number[] {
-    return this.#values(field).flatMap((value) => {
+    return this.#values(field, VARINT, BYTES).flatMap((value) => {
       if (typeof value == "number") {
         return value;
       }
@@ -89,17 +105,26 @@ export class Message {
     });
   }
 
+  /** Of a field with 64 bits. */
+  long(field: number): number {
+    return Number(this.#values(field, VARINT).at(-1) ?? 0);
+  }
+
   number(field: number): number {
-    return this.numbers(field).at(-1) ?? 0;
+    const value = this.long(field);
+    if (value > NUMBER_MAX) {
+      throw new RangeError("a number in the frame is too high");
+    }
+    return value;
   }
 
   text(field: number): string {
-    return this.#values(field).at(-1)?.toString() ?? "";
+    return this.#values(field, BYTES).at(-1)?.toString() ?? "";
   }
 
   messages(field: number): Message[] {
-    return this.#values(field).flatMap((value) =>
-      typeof value == "number" ? [] : new Message(value),
+    return this.#values(field, BYTES).map(
+      (value) => new Message(value as Buffer),
     );
   }
 

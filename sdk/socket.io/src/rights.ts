@@ -6,14 +6,16 @@
  *    relay                  \--*  and here ------------- waits until -----|
  *
  * A frame that lets a successor begin comes here before it goes to the relay.
- * So the belief ends first, also if the relay falls silent. */
+ * So the belief ends first, also if the relay falls silent. A modified page must
+ * not get such a frame past us: pings would prolong the belief for ever. */
 import * as F from "./fields.js";
 import type { Message } from "./message.js";
 import type { Scope, Term } from "./types.js";
 
 /** By enum Level, less one. */
 export const SCOPES: Scope[] = ["device", "user"];
-/* The page's own tab. Its contenders for slots have higher numbers. */
+/* The page's own tab. Higher numbers contend for slots, or say goodbye for an
+ * earlier page. */
 const TAB = 1;
 /* For a late timer; the page stops as much earlier. */
 const LEEWAY_MS = 100;
@@ -42,12 +44,15 @@ export class Rights {
   #device = "";
   #observer = false;
   #session = 0;
-  /** The tab has left that session. */
+  #secret?: string;
+  /** For good: a page that returns opens another tunnel. */
   #left = false;
   /** Rights start here: the relay has heard the tab no earlier. */
   #heard: number;
   /** When the tab first asked for its next session. */
   #opened?: number;
+  /** The highest id of the page's frames. */
+  #lastId = 0;
   #echoes = 0;
   #uncounted: { n: number; at: number }[] = [];
 
@@ -74,18 +79,20 @@ export class Rights {
 
   // --- from the page ---
 
+  /** Throws a RangeError for a frame that the library doesn't send. */
   fromPage(frame: Message): void {
+    // A relay would merge them, or take the last one.
+    if (frame.fields.filter((n) => n > F.TAB_FRAME.correlation).length > 1) {
+      throw new RangeError("the frame has several operations");
+    }
     const hello = frame.message(F.TAB_FRAME.hello);
     const echo = frame.message(F.TAB_FRAME.echo);
-    const id = frame.number(F.TAB_FRAME.id);
-    hello
-      ?.messages(F.HELLO.tabs)
-      .filter(isOwn)
-      .forEach((open) => this.#open(open));
+    const id = this.#newId(frame);
+    hello?.messages(F.HELLO.tabs).forEach((open) => this.#open(open));
     if (echo) {
       this.#echo(echo);
     }
-    own(frame, F.TAB_FRAME.open, (open) => this.#open(open));
+    frame.messages(F.TAB_FRAME.open).forEach((open) => this.#open(open));
     own(frame, F.TAB_FRAME.update, (update) => this.#update(update));
     own(frame, F.TAB_FRAME.yielded, (yielded) => this.#give(yielded, id));
     own(frame, F.TAB_FRAME.resign, (resign) => {
@@ -96,6 +103,12 @@ export class Rights {
     });
     own(frame, F.TAB_FRAME.leave, () => (this.#left = true));
     this.#each((right) => this.#rests(right) && right.end());
+  }
+
+  /** 0: an answer with the frame's id could belong to an earlier frame. */
+  #newId(frame: Message): number {
+    const id = frame.number(F.TAB_FRAME.id);
+    return id > this.#lastId ? (this.#lastId = id) : 0;
   }
 
   #rests(right: Right): boolean {
@@ -111,10 +124,22 @@ export class Rights {
   }
 
   #open(open: Message): void {
-    if (open.text(F.OPEN.slot)) {
+    const secret = open.text(F.OPEN.secret);
+    const slot = open.text(F.OPEN.slot);
+    if (!isOwn(open)) {
+      // With its secret, the tab would move to that number, and resign unseen.
+      if (!slot && secret === this.#secret) {
+        throw new RangeError("a page's own tab can't change its number");
+      }
+      return;
+    }
+    if (slot) {
       throw new RangeError("a page's own tab can't contend for a slot");
     }
-    this.#session ||= open.number(F.OPEN.session);
+    if (secret !== (this.#secret ??= secret)) {
+      throw new RangeError("a page's own tab can't change its secret");
+    }
+    this.#session ||= open.long(F.OPEN.session);
     this.#opened ??= this.#clock();
     this.#observer = !!(
       open.number(F.OPEN.observer) || open.number(F.OPEN.idle)
@@ -138,7 +163,8 @@ export class Rights {
     const right = this.#rightIn(message);
     if (right) {
       right.end();
-      right.given = { id, epoch: message.number(F.ABOUT.epoch) };
+      const epoch = right.given ? undefined : message.long(F.ABOUT.epoch);
+      right.given = { id, epoch };
     }
     if (right == this.#of.device) {
       this.#of.user.end();
@@ -181,13 +207,12 @@ export class Rights {
   }
 
   #state(state: Message): void {
-    const session = state.number(F.STATE.session);
+    const session = state.long(F.STATE.session);
     const same = session == this.#session;
     if (!same) {
       this.#session = session;
       this.#heard = Math.max(this.#heard, this.#opened ?? 0);
       this.#opened = undefined;
-      this.#left = false;
     }
     if (!same || !session) {
       this.#each((right) => right.end());
@@ -196,7 +221,7 @@ export class Rights {
 
   #grant(grant: Message): void {
     const right = this.#rightIn(grant);
-    const epoch = grant.number(F.ABOUT.epoch);
+    const epoch = grant.long(F.ABOUT.epoch);
     const until = this.#count(grant, F.GRANT);
     if (!right || (right.given && (right.given.epoch ?? epoch) == epoch)) {
       return;
@@ -212,7 +237,7 @@ export class Rights {
 
   #revoke(revoke: Message): void {
     const right = this.#rightIn(revoke);
-    if (right?.epoch == revoke.number(F.ABOUT.epoch)) {
+    if (right?.epoch == revoke.long(F.ABOUT.epoch)) {
       const deadline = this.#clock() + revoke.number(F.REVOKE.deadline);
       right.until = Math.min(right.until, deadline);
       right.renews = false;

@@ -64,14 +64,30 @@ const scripts: Record<string, Step[]> = {
     [3000, 0], update({ set_idle: true }), grant(GROUP, { idle: true }),
     [3000, 0], update({ set_observer: true, observer: true }), [0, 0],
   ],
-  "after a goodbye, only a new session leads, counted from its open": [
-    ...leading, page({ leave: { tab: 1 } }), 5000, page({ open: { tab: 1 } }),
-    state(4), grant(DEVICE, { right_ms: 9000 }), [0, 0], 5500, state(9),
+  "a new session counts from its open": [
+    ...leading, state(0), 5000, page({ open: { tab: 1 } }), 5500, state(9),
     grant(DEVICE), [8000, 0],
+  ],
+  "after a goodbye, no grant counts": [
+    ...leading, page({ leave: { tab: 1 } }), [0, 0], page({ open: { tab: 1 } }),
+    state(4), grant(DEVICE), [0, 0], state(9), grant(DEVICE), [0, 0],
+  ],
+  "the answer to an earlier frame with its id doesn't refuse a resignation": [
+    ...leading, page({ id: 5, open: { tab: 1 } }), give("resign", GROUP),
+    relay({ re: 5 }), grant(GROUP), [3000, 0],
+  ],
+  "a second resignation doesn't take back the first": [
+    ...leading, give("resign", GROUP),
+    page({ id: 6, resign: { tab: 1, level: GROUP, epoch: 99 } }), grant(GROUP),
+    [3000, 0], relay({ re: 6, status: 7 }), grant(GROUP), [3000, 3000],
   ],
   "it ends with the session": [...leading, state(0), ping(0), [0, 0]],
   "a resumed session may get its grant before its state": [
     hello(4), grant(DEVICE), state(4), [3000, 0],
+  ],
+  "a page can say goodbye for an earlier one": [
+    ...leading, page({ open: { tab: 2, secret: Uint8Array.of(1) } }),
+    page({ leave: { tab: 2 } }), [3000, 3000],
   ],
   "a slot isn't the device": [
     hello(), page({ open: { tab: 2, slot: "uploads/1" } }),
@@ -111,6 +127,24 @@ test("malformed frames are refused", () => {
     "08" + "80".repeat(11),
   ]) {
     assert.throws(() => new Message(Buffer.from(hex, "hex")), RangeError, hex);
+  }
+});
+
+test("frames that a relay would read differently are refused", () => {
+  for (const [what, hex] of Object.entries({
+    "an echo that an update replaces": "2204080110013202 0801",
+    "a resignation in two parts": "52020801 520410021807",
+    "a tab's number that wraps to 1": "520a 088180808010 10021807",
+    "a level that wraps to 2": "520a 0801 108280808010 1807",
+    "a tab's number as bytes": "5209 0801 0a0102 10021807",
+    "a successor as a number": "5208 080110021807 2001",
+    "the own tab under another number": "1a0e 2a050801320161 2a050802320161",
+    "the own tab with another secret": "1a0e 2a050801320161 2a050801320162",
+    "too many fields": "0801".repeat(2000),
+  })) {
+    const data = Buffer.from(hex.replaceAll(" ", ""), "hex");
+    const read = () => new Rights(() => 0).fromPage(new Message(data));
+    assert.throws(read, RangeError, what);
   }
 });
 

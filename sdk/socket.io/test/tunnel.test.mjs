@@ -42,7 +42,8 @@ test("the relay gets only the server's tokens, and each frame once", async (t) =
   const app = await start(t);
   const page = bare(t, app, "alice");
   await page.open("a");
-  page.send("a", 1, [...hello("for bob"), ...hello("for carol")]);
+  const tokens = ["for bob", "for carol"].map((one) => hello(one).slice(2));
+  page.send("a", 1, field(3, tokens.flat()));
   page.send("a", 2, ECHO);
   page.send("a", 2, ECHO);
   page.send("a", 3, field(13, field(1, Buffer.from("for bob"))));
@@ -61,6 +62,7 @@ test("wrong messages end their tunnel or are ignored", async (t) => {
   }
   for (const [id, n, bytes, code] of [
     ["no hello", 1, ECHO, 4202],
+    ["two hellos", 1, [...hello("for bob"), ...hello("for carol")], 4202],
     ["cut off", 1, hello("abc").slice(0, -1), 4202],
     ["long", 1, Buffer.alloc(75_777), 4204],
     ["gap", 2, hello(), 1006],
@@ -73,7 +75,7 @@ test("wrong messages end their tunnel or are ignored", async (t) => {
   assert.equal((await page.next("close", "other")).code, 4201);
   assert.deepEqual(
     app.links.map(({ frames }) => frames),
-    [[], [], [], []],
+    [[], [], [], [], []],
   );
   assert.deepEqual(app.errors, []);
 });
@@ -179,7 +181,9 @@ test("a page's status says that its socket has no user", async (t) => {
   const app = await start(t);
   const client = await connect(socketTo(t, app, undefined));
   t.after(() => client.close());
-  assert.match(client.debug.snapshot().status.reason, /knows no user/);
+  await eventually("the reason", () =>
+    /knows no user/.test(client.debug.snapshot().status.reason),
+  );
   assert.equal(app.links.length, 0);
 });
 
