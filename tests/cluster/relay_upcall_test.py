@@ -109,7 +109,8 @@ class Page:
 
     def begin(self, verb, data=None, to='backend', **options):
         self.numbers += 1
-        call = dict(options, number=self.numbers, verb=verb, to=to, data=data)
+        call = dict(options, number=self.numbers, verb=verb, to=to, data=data,
+                    timeout=60000)
         with open(self.file, 'a') as file:
             print(json.dumps(call), file=file)
         return self.numbers
@@ -161,9 +162,10 @@ def check_responses(app, page):
     for verb in ('send', 'request'):
         page.call(verb, bytes=[49, 50])
         equal('bytes', bytes_of(app.calls[-1]), b'12')
-    many = [page.begin('request', kind='longest') for _ in range(10)]
+    many = [page.begin('request', kind='longest') for _ in range(12)]
     equal('no long answer is dropped',
           {len(page.outcome(number)['answer']) for number in many}, {65536})
+    assert 'Warning' not in page.process.said()
 
 
 def check_json_protocol(app, relay):
@@ -206,7 +208,9 @@ def check_a_term_that_ends(app, relay, leader, successor):
 
 def calls(lab):
     app = App(lab)
-    relay = Gateway(lab, lab.cluster(size=1), **app.settings).start()
+    # On a busy machine, neither the lease nor a held call may run out.
+    relay = Gateway(lab, lab.cluster(size=1), ttl_ms=60000,
+                    backend_timeout_ms=60000, **app.settings).start()
     laptop = Page(lab, relay, 'laptop')
     epoch = laptop.first('epoch')
     namesake = Page(lab, relay, 'backend')
@@ -258,8 +262,7 @@ def a_slow_app_and_a_lost_relay(lab):
     relay = Gateway(lab, lab.cluster(size=1), backend_timeout_ms=60000,
                     **app.settings).start()
     alice, bob = Page(lab, relay, 'laptop'), Page(lab, relay, 'phone', 'bob')
-    asked = [alice.begin('request', kind='hold', timeout=60000)
-             for _ in range(10)]
+    asked = [alice.begin('request', kind='hold') for _ in range(10)]
     until('eight run', lambda: len(app.calls) == 8
           and relay.metric('upcalls_waiting') == 2)
     equal('another user', bob.call('request', 1), {'answer': 1})
@@ -297,6 +300,7 @@ def without_an_answer(lab):
         for verb in ('send', 'request'):
             equal(name, page.call(verb, kind='hold'), expected)
             assert words in page.message, page.message
+    until('the app has read a call', lambda: app.calls)
     equal('no webhook', {call['user'] for call in app.calls}, {'slow'})
     app.go.set()
     command = [os.path.join(BIN, 'baton-relay'), '--secret-file',

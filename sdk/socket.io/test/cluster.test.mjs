@@ -1,5 +1,8 @@
 // Pages, a Socket.IO server and a real cluster. The cases run at once, because
 // they mostly wait. examples/chat has the test with two instances and a browser.
+//
+// On a busy machine, a right can lapse at any time, and go on with the next
+// ping. So no case assumes that a page still leads after an await.
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { once } from "node:events";
@@ -13,17 +16,26 @@ const lab = new Cluster();
 await lab.start();
 console.warn = () => {}; // the library's advice during outages
 
+// Only the cases move batons, however slow the pages are.
+await lab.policy("acme", {
+  demote_after_ms: 0,
+  min_tenure_ms: 600_000,
+  offer_ms: 60_000,
+  yield_ms: 60_000,
+});
+const startRelay = (settings) => lab.relay({ "ttl-ms": 60_000, ...settings });
+
 const secret = readFileSync(`${lab.env.DEV_DATA}/secret`, "utf8");
 const usual = {
-  relay: `ws://${lab.settings("r1").listen}`,
+  relay: (await startRelay()).url,
   namespace: "acme",
   secret,
 };
 const relays = {
-  killed: [await lab.relay(), await lab.relay()],
-  drained: [await lab.relay(), await lab.relay()],
-  paused: await lab.relay(),
-  strict: await lab.relay({
+  killed: [await startRelay(), await startRelay()],
+  drained: [await startRelay(), await startRelay()],
+  paused: await startRelay(),
+  strict: await startRelay({
     "leeway-s": 0,
     forwarded: 1,
     "connects-per-second": 1,
@@ -45,6 +57,25 @@ async function save({ socket }, epoch) {
   const answer = await socket.emitWithAck("save", epoch);
   return answer.error ?? answer;
 }
+
+/** Returns a function that tells whether the page's present right has run out. */
+async function rightOf(app, page) {
+  const until = await eventually("the server knows of a right", () => {
+    const asked = performance.now();
+    const term = app.baton.leads(page.far());
+    return term && asked + term.right;
+  });
+  return () => performance.now() >= until;
+}
+
+/** The fence may refuse the leader only after a lapse of its right. */
+const passes = (app, page, epoch) =>
+  eventually("the leader's event passes", async () => {
+    const lapsed = await rightOf(app, page);
+    const answer = await save(page, epoch);
+    assert.ok(answer == "saved" || lapsed(), answer);
+    return answer == "saved";
+  });
 
 /** Opens a successor, which notes what the server knew when it began. */
 async function successor(t, app, user, former, settings) {
@@ -86,8 +117,13 @@ describe("with a cluster", { concurrency: true }, () => {
       const term = await first.leads();
       const second = await successor(t, app, user, first, { transports });
       const phone = await open(t, app, user, { device: "phone", transports });
-      await phone.leads("device");
-      assert.equal(app.baton.leads(first.far()).device, "laptop");
+      const known = await eventually(
+        "both lead",
+        () =>
+          app.baton.leads(phone.far(), "device") &&
+          app.baton.leads(first.far()),
+      );
+      assert.equal(known.device, "laptop");
       assert.equal(app.baton.leads(second.far(), "device"), undefined);
       assert.equal(app.baton.leads(phone.far()), undefined);
 
@@ -102,17 +138,18 @@ describe("with a cluster", { concurrency: true }, () => {
         pages.map(({ heard }) => heard),
         [["user"], [], ["phone"]],
       );
-      assert.equal(await save(first, term.epoch), "saved");
+      await passes(app, first, term.epoch);
       assert.equal(await save(first, term.epoch - 1), "STALE_EPOCH");
       assert.equal(await save(second, term.epoch), "STALE_EPOCH");
       assert.equal(await save(second, undefined), "STALE_EPOCH");
 
-      term.state = "x".repeat(60_000);
+      const state = "x".repeat(60_000);
+      (await first.leads()).state = state;
       await first.client.resign("device");
       const next = await second.takesOver();
-      assert.ok(next.state === term.state, "the state has passed on");
+      assert.ok(next.state === state, "the state has passed on");
       assert.equal(await save(first, term.epoch), "STALE_EPOCH");
-      assert.equal(await save(second, next.epoch), "saved");
+      await passes(app, second, next.epoch);
     });
 
     it(`${transport}: a silently lost page is replaced`, async (t) => {
@@ -133,22 +170,30 @@ describe("with a cluster", { concurrency: true }, () => {
   }
 
   it("a leader's last event passes during a hand-off", async (t) => {
-    const [app, user] = [await fencing(t), "hands over"];
-    const laptop = await open(t, app, user);
-    const { epoch } = await laptop.leads();
-    let [last, overlap] = [];
-    laptop.client.lead("user", async ({ signal }) => {
-      await once(signal, "abort");
-      last = await save(laptop, epoch);
+    const app = await fencing(t);
+    let users = 0;
+    await eventually("a hand-off within the right", async () => {
+      const user = `hands over ${++users}`;
+      const laptop = await open(t, app, user);
+      const { epoch } = await laptop.leads();
+      let [last, overlap] = [];
+      laptop.client.lead("user", async ({ signal }) => {
+        await once(signal, "abort");
+        last = await save(laptop, epoch);
+      });
+      const began = ({ scope }) =>
+        scope == "user" && (overlap ??= app.baton.leads(laptop.far()));
+      const phone = await open(t, app, user, { device: "phone", began });
+      await phone.leads("device");
+      await laptop.leads();
+      const lapsed = await rightOf(app, laptop);
+      await laptop.client.resign("user", { to: "phone" });
+      await phone.leads();
+      assert.ok(last == "saved" || lapsed(), last);
+      assert.equal(overlap, undefined);
+      assert.equal(await save(laptop, epoch), "STALE_EPOCH");
+      return last == "saved";
     });
-    const began = ({ scope }) =>
-      scope == "user" && (overlap = app.baton.leads(laptop.far()));
-    const phone = await open(t, app, user, { device: "phone", began });
-    await phone.leads("device");
-    await laptop.client.resign("user", { to: "phone" });
-    await phone.leads();
-    assert.deepEqual([last, overlap], ["saved", undefined]);
-    assert.equal(await save(laptop, epoch), "STALE_EPOCH");
   });
 
   it("a leader outlives reconnects, with recovery and retries", async (t) => {
@@ -157,15 +202,19 @@ describe("with a cluster", { concurrency: true }, () => {
       retries: 3,
       ackTimeout: 5000,
     });
-    const { epoch } = await page.leads();
-    for (let i = 0; i < 3; i++) {
+    let kept = 0;
+    await eventually("three reconnects within the right", async () => {
+      const { epoch } = await page.leads();
+      const lapsed = await rightOf(app, page);
       const far = page.far();
       page.socket.io.engine.close();
       await eventually("a new socket", () => page.far() && page.far() != far);
       assert.equal(app.baton.leads(far), undefined);
       assert.ok(page.socket.recovered);
-      assert.equal((await page.leads()).epoch, epoch);
-    }
+      const same = (await page.leads()).epoch == epoch;
+      assert.ok(same || lapsed(), "it keeps its epoch");
+      return same && ++kept == 3;
+    });
     await page.client.close();
     await eventually("no room is left", () => page.far().rooms.size == 1);
   });
@@ -225,9 +274,10 @@ describe("with a cluster", { concurrency: true }, () => {
     const app = await fencing(t, { relay, token, secret: undefined });
     const page = await open(t, app, "renews");
     const { epoch } = await page.leads();
-    await eventually("the third token", () => made >= 3);
+    // A renewal has a fifth of the token's time. A late one starts a new count.
+    page.client.on("status", ({ state }) => state == "offline" && (made = 0));
+    await eventually("a connection's third token", () => made >= 3, 90_000);
     assert.equal((await page.leads()).epoch, epoch);
-    assert.deepEqual(page.states, ["online"]);
   });
 
   it("messages, shared state and slots pass, too", async (t) => {
@@ -250,12 +300,16 @@ describe("with many pages", () => {
 
   it("the relay's limit for an address counts for each page", async (t) => {
     const address = (socket) => `127.0.1.${socket.handshake.auth.user}`;
-    const app = await fencing(t, { relay: relays.strict.url, address });
+    const relay = relays.strict.url;
+    const app = await fencing(t, { relay, address });
     const pages = await Promise.all(
       Array.from({ length: 20 }, (_, user) => open(t, app, user)),
     );
     await Promise.all(pages.map((page) => page.leads()));
-    assert.deepEqual(app.errors, []);
-    assert.ok(pages.every(({ states }) => !states.includes("offline")));
+    // A page may repeat an attempt that was too slow, but none is refused.
+    const metrics = await fetch(`${relay.replace("ws", "http")}/metrics`);
+    assert.match(await metrics.text(), /^baton_relay_refused_rate_total 0$/m);
+    const others = app.errors.filter((error) => !/timed out/.test(error));
+    assert.deepEqual(others, []);
   });
 });

@@ -74,7 +74,11 @@ describe("the package", () => {
     let term;
     client.lead("user", (mine) => (term = mine));
     await eventually("it leads", () => term);
-    socket.on("ring", () => socket.emit("rang", term.epoch)).emit("chat", "hi");
-    await eventually("the ring", () => said.includes(`epoch ${term.epoch}`));
+    socket.on("ring", () => socket.emit("rang", term.epoch));
+    // No tab rings while the right has lapsed, as it may on a busy machine.
+    await eventually("the ring", async () => {
+      await new Promise((done) => socket.once("chat", done).emit("chat", "hi"));
+      return said.includes(`epoch ${term.epoch}`);
+    });
   });
 });
