@@ -64,8 +64,9 @@ static void answer_thrown(struct backend_job *job, const Pb__Delivery *d)
     struct bytes said = {d->data.data, d->data.len};
     json_t *text =
         json_loadb((const char *)said.data, said.n, JSON_DECODE_ANY, NULL);
-    if (json_is_string(text) || said.n == 0) {
-        said = codec_text(said.n == 0 ? "" : json_string_value(text));
+    const char *string = said.n == 0 ? "" : json_string_value(text);
+    if (string != NULL) {
+        said = codec_text(string);
     }
     (void)snprintf(why, sizeof why, "the page's handler failed: %.*s",
                    (int)min_u64(said.n, REASON_BYTES), (const char *)said.data);
