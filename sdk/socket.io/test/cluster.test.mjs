@@ -21,7 +21,7 @@ await lab.policy("acme", {
   demote_after_ms: 0,
   min_tenure_ms: 600_000,
   offer_ms: 60_000,
-  yield_ms: 60_000,
+  yield_ms: 15_000, // a page's timer for it keeps this process alive
 });
 const startRelay = (settings) => lab.relay({ "ttl-ms": 60_000, ...settings });
 
