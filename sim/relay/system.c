@@ -52,7 +52,8 @@ void log_write(enum log_level level, const char *format, ...)
 
 /* --- the webhook ---------------------------------------------------------- */
 
-/* Simulated relays have no webhook-url, so the backend calls none of these. */
+/* Simulated relays have no webhook-url and no backend-url, so the backend calls
+ * none of these. */
 static void no_webhook(const struct webhook *w)
 {
     ASSERT(w == NULL);
@@ -74,6 +75,40 @@ void webhook_post(struct webhook *w, const char *namespace_name,
     (void)subject;
     (void)body;
     no_webhook(w);
+}
+
+bool webhook_read_secret(struct webhook *w, char *error, size_t error_bytes)
+{
+    (void)snprintf(error, error_bytes, "the simulator has no secret");
+    no_webhook(w);
+    return false;
+}
+
+void webhook_try(struct webhook *w, const char *body,
+                 struct webhook_errand *errand)
+{
+    (void)body;
+    (void)errand;
+    no_webhook(w);
+}
+
+bool webhook_has_tried(struct webhook *w, const struct webhook_errand *errand)
+{
+    (void)errand;
+    no_webhook(w);
+    return false;
+}
+
+int webhook_fd(const struct webhook *w)
+{
+    no_webhook(w);
+    return -1;
+}
+
+bool webhook_has_news(const struct webhook *w)
+{
+    no_webhook(w);
+    return false;
 }
 
 void webhook_forget(struct webhook *w, struct webhook_subject until)
