@@ -218,11 +218,16 @@ def pages(lab):
         caller.close()
     until('callers that left take no place', lambda: presence()[0] == 200)
 
+    def placed(token):
+        """The crowd's places come free one by one."""
+        answer = refusal(far, '/v1/send', token, user='alice', device='laptop',
+                         wait_ms=60000, data='hang')
+        return answer != (503, 'BUSY') and answer
+
     with concurrent.futures.ThreadPoolExecutor() as pool:
         def waiting(token):
             before = laptop.data('request').count('hang')
-            future = pool.submit(refusal, far, '/v1/send', token, user='alice',
-                                 device='laptop', wait_ms=60000, data='hang')
+            future = pool.submit(until, 'a place', lambda: placed(token))
             until('it waits',
                   lambda: laptop.data('request').count('hang') > before)
             return future

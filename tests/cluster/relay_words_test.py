@@ -5,6 +5,7 @@ import signal
 import wire
 from gateway import Gateway
 from lab import equal, run, until
+from relay_upcall_test import App
 
 TAB = {'tab': 1}
 GROUP = dict(TAB, level='LEVEL_GROUP')
@@ -53,6 +54,9 @@ CONVERSATION = (
                              data=b'later', keep=True, kind='chat')},
      (('laptop', 'sent', {}), ('laptop', 'kept', {'current': False}),
       ('phone', 'delivery', {'data': b'later', 'kind': 'chat'}))),
+    ('phone', {'send': dict(TAB, target='TARGET_BACKEND', data=b'7',
+                            request=1, id=1)},
+     (('phone', 'reply', {'http_status': 200, 'data': b'7'}),)),
     ('laptop', {'put': {'key': 'prefs/größe', 'value': b'\x00\xff', 'id': 1}},
      (('laptop', 'written', {}),)),
     ('phone', {'subscribe': {'stream': 0}},
@@ -143,7 +147,8 @@ class Talk:
 
 def same_conversation(lab):
     cluster = lab.cluster(size=1)
-    relay = Gateway(lab, cluster, 'words', drain_ms=500).start()
+    relay = Gateway(lab, cluster, 'words', drain_ms=500,
+                    **App(lab).settings).start()
     talks = [Talk(relay, protocol)
              for protocol in ('baton.v1', 'baton.v1.json')]
     for talk in talks:
