@@ -6,6 +6,8 @@ Lab, ends the processes that the test started, and prints `ok NAME` or
 
 Tests never sleep for a fixed time: until() polls a condition up to a
 deadline."""
+import fcntl
+import functools
 import http.client
 import json
 import os
@@ -56,6 +58,15 @@ def equal(what, found, expected):
 TAKEN = set()
 
 
+@functools.cache
+def claims() -> int:
+    """Returns a file with a byte for each port. Its lock keeps the test's other
+    processes away, also while no server listens there yet."""
+    return os.open(
+        os.path.join(tempfile.gettempdir(), 'baton-ports-%d' % os.getuid()),
+        os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
+
+
 def free_port():
     """Returns a port below the range for outgoing connections, because it
     must still be free when the node restarts. Of two tests that run at once,
@@ -65,8 +76,10 @@ def free_port():
             10000 + int(os.environ.get('TEST_LANE', 0)), 30000, 2)
         if port in TAKEN:
             continue
+        file = claims()
         with socket.socket() as probe:
             try:
+                fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, port)
                 probe.bind(('127.0.0.1', port))
             except OSError:
                 continue

@@ -10,7 +10,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
 import compare
 import pages
 from contestants import Sizes, output_of, own_counters
-from lab import Lab, equal, run
+from lab import Lab, equal, free_port, run
 
 
 # No figure counts here, so these groups run at the same time. They leave out
@@ -30,6 +30,16 @@ def run_briefly(lab: Lab, works: tuple[str, ...]) -> list[compare.Result]:
         rows = json.load(file)['rows']
     assert all(one['work'] in said for one in rows), said
     return rows
+
+
+def processes_share_no_port(_):
+    ours = {free_port() for _ in range(300)}
+    theirs = output_of([
+        sys.executable, '-B', '-c',
+        'import sys; sys.path.append(%r); import lab; '
+        'print(*(lab.free_port() for _ in range(300)))'
+        % os.path.dirname(os.path.abspath(__file__))])
+    equal('shared', ours & set(map(int, theirs.split())), set())
 
 
 def compares_with_redis(lab):
@@ -150,6 +160,7 @@ def quotes_are_current(_lab: Lab) -> None:
 
 
 if __name__ == '__main__':
-    run([compares_with_redis, counts_rounds, more_can_be_better, judges_limits,
+    run([processes_share_no_port, compares_with_redis, counts_rounds,
+         more_can_be_better, judges_limits,
          leaves_out_unusable_figures, fewer_sessions_meet_no_limit,
          keeps_other_results, replaces_only_measured_works, quotes_are_current])
