@@ -79,7 +79,8 @@ test("no request makes a frame that is too long for the relay", async () => {
 test("errors have a status and list the valid values", async () => {
   await open();
   const refused = (message: RegExp) => ({ status: "INVALID", message });
-  const targets = /"boss" isn't a target: leader, backup, all, device$/;
+  const targets =
+    /"boss" isn't a target: leader, backup, all, device, backend$/;
   await assert.rejects(baton.send("boss" as "all", 1), refused(targets));
   await assert.rejects(
     baton.update({ foo: 1 } as object),
