@@ -27,7 +27,7 @@ enum session_trait {
     TRAITS_ALL = 15,
 };
 
-/* What a handle says. */
+/* The parts of a handle. */
 struct session_key {
     uint64_t id;
     uint8_t secret[BATON_SECRET_BYTES];

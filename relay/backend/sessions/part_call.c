@@ -1,4 +1,4 @@
-/* What all calls for a session share: its secret, its tab, and their ends. */
+/* A session's secret and tab, and the ends of the calls for it. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

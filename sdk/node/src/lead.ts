@@ -10,7 +10,7 @@ import type { LeadOptions, Term } from "./types.js";
 
 const PATH = "/v1/sessions";
 
-/** What a relay says about one session. */
+/** A relay's answer about one session. */
 interface Role {
   session: string;
   slot?: number;

@@ -29,7 +29,7 @@ export const passes = (error: unknown): boolean =>
 export const hasCode = (error: unknown, code: number): boolean =>
   error instanceof BatonError && error.code == code;
 
-/** What all calls of a client share. */
+/** The shared state of a client's calls. */
 export class Relays {
   readonly urls: string[];
   readonly timeoutMs: number;

@@ -7,7 +7,7 @@ import ssl
 from urllib.parse import SplitResult
 
 PIECE_BYTES = 65536
-# What a broken connection or a malformed answer raises.
+# The errors of a broken connection or a malformed answer.
 BROKEN = (OSError, EOFError, ValueError, asyncio.LimitOverrunError)
 
 

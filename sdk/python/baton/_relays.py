@@ -62,7 +62,7 @@ def _refusal(relay: str, code: int, body: bytes) -> Exception:
 
 
 class Relays:
-    """What all calls of a client share."""
+    """The shared state of a client's calls."""
 
     def __init__(self, relays: str | Sequence[str] | None, token: Token | None,
                  timeout: float, tls: ssl.SSLContext | None) -> None:

@@ -8,7 +8,7 @@ from ._types import Reason, TermEnded
 
 
 class Right:
-    """What the renewals and the work share. Any thread may use it."""
+    """The renewals and the work share this. Any thread may use it."""
 
     def __init__(self, until: float) -> None:
         self.until = until

@@ -28,7 +28,7 @@ export class Refusal extends Error {
   }
 }
 
-/** What a tunnel needs from its socket. */
+/** The parts of a socket that a tunnel needs. */
 export interface Owner {
   /** May throw a Refusal. */
   token(): Promise<string>;
