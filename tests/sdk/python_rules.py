@@ -87,9 +87,10 @@ async def tasks():
             with raises(kind):
                 await task
             assert (await client.leader(GROUP))['holder'] is None
-        events = client.watch(users=[GROUP])
-        assert (await events.__anext__())['type'] == 'reset'
-    return events  # the loop's end must close it quietly
+        watches = [client.watch(users=[GROUP]) for _ in range(16)]
+        for events in watches:
+            assert (await events.__anext__())['type'] == 'reset'
+    return watches  # the loop's end closes them in any order, and quietly
 
 
 logging.getLogger('baton').disabled = True

@@ -3,13 +3,12 @@ from __future__ import annotations
 
 import asyncio
 import base64
-import contextlib
 import json
 import logging
 import os
 import random
 import ssl
-from typing import Any, AsyncIterator, Awaitable, Callable, Sequence, Union
+from typing import Any, Awaitable, Callable, Sequence, Union
 from urllib.parse import urlsplit
 
 from ._http import BROKEN, Connection
@@ -101,7 +100,12 @@ class Relays:
     def _place(self, relay: int) -> tuple[object, int]:
         return asyncio.get_running_loop(), relay
 
-    async def _connect(self, relay: int) -> Connection:
+    async def authorization(self) -> str:
+        token = self._token if isinstance(self._token, str) else self._token()
+        return 'Bearer ' + (token if isinstance(token, str)
+                            else await token).strip()
+
+    async def connect(self, relay: int) -> Connection:
         idle = self._idle.get(self._place(relay))
         while idle:
             connection = idle.pop()
@@ -110,37 +114,55 @@ class Relays:
             connection.close()
         return await Connection.open(self.urls[relay], self._tls)
 
-    @contextlib.asynccontextmanager
-    async def exchange(self, relay: int, path: str, headers: dict[str, str],
-                       body: bytes | None,
-                       limit: float) -> AsyncIterator[Connection]:
-        """Yields an answer with the code 200. Also the block's failures to
-        read it become a BatonError."""
-        token = self._token if isinstance(self._token, str) else self._token()
-        token = (token if isinstance(token, str) else await token).strip()
-        headers = dict(headers, Authorization='Bearer ' + token)
+    def release(self, relay: int, connection: Connection) -> None:
+        if connection.is_idle():
+            self._idle.setdefault(self._place(relay), []).append(connection)
+        else:
+            connection.close()
+
+
+class Exchange:
+    """One request and its answer. In its block, a failure of the connection
+    becomes a BatonError.
+
+    It must not be an asynchronous generator. The end of an event loop closes
+    those in any order, also one that a watch is still using."""
+
+    def __init__(self, relays: Relays, relay: int) -> None:
+        self._relays = relays
+        self._relay = relay
+        self._name = relays.urls[relay].geturl()
+        self._begun = False  # before that, errors come from the app's token
+        self._connection: Connection | None = None
+
+    def __enter__(self) -> Exchange:
+        return self
+
+    def __exit__(self, _: object, error: BaseException | None,
+                 __: object) -> None:
+        if self._connection:
+            self._relays.release(self._relay, self._connection)
+        if self._begun and isinstance(error, BROKEN):
+            raise BatonError('UNKNOWN' if self._connection else 'UNAVAILABLE',
+                             f'no answer from {self._name}: {error}') from error
+
+    async def ask(self, path: str, headers: dict[str, str], body: bytes | None,
+                  limit: float) -> Connection:
+        """Returns an answer with the code 200."""
+        headers = dict(headers,
+                       Authorization=await self._relays.authorization())
         if not all(value.isprintable() for value in headers.values()):
             raise ValueError('a token or id has a control character')
-        name = self.urls[relay].geturl()
+        self._begun = True
         deadline = now() + limit
-        connection = None
-        try:
-            connection = await within(min(limit, PATIENCE),
-                                      self._connect(relay))
-            code = await within(deadline - now(),
-                                connection.request(path, headers, body))
-            if code != 200:
-                raise _refusal(name, code,
-                               await within(PATIENCE, connection.rest()))
-            yield connection
-        except BROKEN as error:
-            raise BatonError('UNKNOWN' if connection else 'UNAVAILABLE',
-                             f'no answer from {name}: {error}') from error
-        finally:
-            if connection and connection.is_idle():
-                self._idle.setdefault(self._place(relay), []).append(connection)
-            elif connection:
-                connection.close()
+        self._connection = connection = await within(
+            min(limit, PATIENCE), self._relays.connect(self._relay))
+        code = await within(deadline - now(),
+                            connection.request(path, headers, body))
+        if code != 200:
+            raise _refusal(self._name, code,
+                           await within(PATIENCE, connection.rest()))
+        return connection
 
 
 class Route:
@@ -162,8 +184,8 @@ class Route:
         """Makes one attempt."""
         sent = now()
         try:
-            async with self.relays.exchange(
-                    self.relay, path, {}, encode(fields), limit) as connection:
+            with Exchange(self.relays, self.relay) as exchange:
+                connection = await exchange.ask(path, {}, encode(fields), limit)
                 answer = json.loads(await within(PATIENCE, connection.rest()))
         finally:
             self._we_paused = now() - sent > 1.5 * limit

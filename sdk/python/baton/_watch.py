@@ -4,7 +4,7 @@ import json
 from typing import AsyncGenerator, Sequence, cast
 from urllib.parse import urlencode
 
-from ._relays import Relays, Route
+from ._relays import Exchange, Relays, Route
 from ._time import within
 from ._types import BatonError, Event
 
@@ -28,9 +28,9 @@ async def watch(relays: Relays, users: Sequence[str], types: Sequence[str],
     while True:
         headers = {'Last-Event-ID': last_id} if last_id else {}
         try:
-            async with relays.exchange(
-                    route.relay, '/v1/watch?' + urlencode(query), headers, None,
-                    START) as stream:
+            with Exchange(relays, route.relay) as exchange:
+                stream = await exchange.ask('/v1/watch?' + urlencode(query),
+                                            headers, None, START)
                 rest = b''
                 while piece := await within(SILENCE, stream.read()):
                     *blocks, rest = (rest + piece).split(b'\n\n')
