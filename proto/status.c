@@ -404,6 +404,27 @@ static const struct status_message by_reason[] = {
     {BATON_LIMIT, REASON_REVOCATIONS,
      "The cluster has all the {} revocations that it can keep: let them last "
      "only as long as your tokens, or replace the signing key."},
+    {BATON_INVALID, REASON_PARTITIONS,
+     "The number of partitions is out of range: give 1 to 4096."},
+    {BATON_INVALID, REASON_WEIGHT,
+     "The weight is out of range, or the session isn't a worker: give a "
+     "worker 0 to 1000."},
+    {BATON_INVALID, REASON_WORKER,
+     "A worker has no device, and can't be an observer or idle: give it the "
+     "weight 0 to take its partitions away."},
+    {BATON_INVALID, REASON_PARTITION_NAME,
+     "In a group with workers, no device can be named \"partitions\" or like "
+     "a partition (\"partition-0\"): use another group, or rename the "
+     "device."},
+    {BATON_CONFLICT, REASON_PARTITION_COUNT,
+     "The group's workers share {} partitions: give that number, or end all "
+     "their sessions first."},
+    {BATON_CONFLICT, REASON_PARTITION_PLACED,
+     "The cluster places partitions by the workers' weights: change a weight, "
+     "or demote the holder."},
+    {BATON_LIMIT, REASON_PARTITIONS_CLUSTER,
+     "The cluster can keep {} partitions in all: give fewer, or end the "
+     "workers of another group."},
     {BATON_UNSUPPORTED, REASON_UPGRADE,
      "The request needs command version {}, which not all nodes know yet: "
      "finish upgrading the cluster (`baton status` shows the nodes' "

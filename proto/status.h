@@ -172,6 +172,15 @@ enum baton_reason {
     REASON_SUPERSEDED,  /* detail: the writer's highest sequence */
     REASON_REVOKE_KEEP, /* INVALID */
     REASON_REVOCATIONS, /* LIMIT */
+    /* Partitions. INVALID: */
+    REASON_PARTITIONS,
+    REASON_WEIGHT,
+    REASON_WORKER,         /* with a device, as an observer, or idle */
+    REASON_PARTITION_NAME, /* a device and the partitions need the same name */
+    /* CONFLICT */
+    REASON_PARTITION_COUNT,    /* detail: that of the group's workers */
+    REASON_PARTITION_PLACED,   /* only the cluster moves partitions */
+    REASON_PARTITIONS_CLUSTER, /* LIMIT */
     REASON_END,
 };
 

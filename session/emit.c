@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "session/apply.h"
+#include "session/partition/partitions.h"
 #include "session/table/features.h"
 #include "session/table/find.h"
 #include "session/table/state.h"
@@ -48,10 +49,21 @@ struct event *emit_session(struct apply *a, enum event_kind kind, slot session)
     }
     e->score = s->score;
     e->attachment = s->attachment;
+    e->worker = session_worker(r, s);
     e->role =
         (s->object.flags & FLAG_OBSERVER) != 0 ? ROLE_OBSERVER : ROLE_CANDIDATE;
     ASSERT(e->session != 0 && e->lease != 0);
     return e;
+}
+
+/* Older clients take a GRANTED for one of the two batons of a session. */
+static enum event_kind kind_for_partition(enum event_kind kind)
+{
+    if (kind == EVENT_CLAIM_REJECTED) {
+        return kind;
+    }
+    return kind == EVENT_GRANTED ? EVENT_PARTITION_GRANTED
+                                 : EVENT_PARTITION_CHANGED;
 }
 
 struct event *emit_scope(struct apply *a, enum event_kind kind,
@@ -59,7 +71,8 @@ struct event *emit_scope(struct apply *a, enum event_kind kind,
 {
     const struct registry *r = a->r;
     const struct scope *scope = scope_at(r, ref);
-    struct event *e = emit(a, kind);
+    struct event *e =
+        emit(a, scope_is_partition(r, ref) ? kind_for_partition(kind) : kind);
     fill_group(r, e, ref.group);
     e->group_scope = ref.device == 0;
     slot holder = find_holder(r, ref);
@@ -69,7 +82,7 @@ struct event *emit_scope(struct apply *a, enum event_kind kind,
         e->tab = name_get(&r->names, s->tab);
         e->lease = lease_at(r, s->lease)->id;
         e->score = s->score;
-        device = s->device;
+        device = device != 0 ? device : s->device;
     }
     if (device != 0) {
         e->device = name_get(&r->names, device_at(r, device)->name);

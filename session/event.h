@@ -61,6 +61,8 @@ enum event_kind {
     EVENT_LIMITS_SET = 23,
     EVENT_CLUSTER_CHANGED = 24,
     EVENT_FORMER_STOPPED = 30,
+    EVENT_PARTITION_GRANTED = 31,
+    EVENT_PARTITION_CHANGED = 32,
 };
 
 enum cause {
@@ -115,6 +117,12 @@ struct capabilities {
 /* Returns the value of a capability; 0 if it is unknown. */
 int32_t capability_value(const struct capabilities *caps, enum capability key);
 
+/* What makes a session a worker (session/partition/partitions.h). */
+struct worker {
+    uint16_t partitions_n; /* 0: it isn't one */
+    uint16_t weight;
+};
+
 /* One side of a disputed claim, kept as evidence. */
 struct claim {
     uint64_t session;
@@ -154,6 +162,7 @@ struct event {
     int32_t score;
     uint32_t attachment;
     uint32_t state_bytes;
+    struct worker worker;
     uint32_t namespace_slot;
     uint32_t group_slot;
     struct claim claims[2]; /* CLAIM_REJECTED: stale, valid */

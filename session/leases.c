@@ -128,6 +128,34 @@ void lease_close(struct apply *a, const Pb__Command *command)
     end_lease(a, a->lease, CAUSE_CLOSED);
 }
 
+/* Only ended leases have detached sessions, so it gets one of its own. Its
+ * secret is as unique as a nonce. */
+bool lease_part_with(struct apply *a, slot session)
+{
+    struct registry *r = a->r;
+    const struct session *s = session_at(r, session);
+    const struct lease *old = lease_at(r, s->lease);
+    if (r->objects_n[OBJECT_LEASE] >= r->leases_max ||
+        find_nonce(r, s->secret) != 0) {
+        return false;
+    }
+    const slot own =
+        make_lease(r, a->index, s->secret, name_get(&r->names, old->label));
+    struct lease *l = lease_at(r, own);
+    l->object.flags |= FLAG_ENDED;
+    l->end_cause = CAUSE_CLOSED;
+    l->ttl_ms = old->ttl_ms;
+    l->owner = old->owner;
+    l->opened_ms = a->time_ms;
+    l->touched_ms = a->time_ms;
+    l->ended_ms = a->time_ms;
+    move_session(r, session, own, false);
+    sessions_detach(a, &session, 1, a->time_ms, CAUSE_CLOSED);
+    ASSERT(a->out->events_n == 1);
+    a->out->events[0].previous_lease = old->id;
+    return true;
+}
+
 void lease_expire(struct apply *a, const Pb__Command *command)
 {
     const Pb__ExpireLease *c = command->expire_lease;

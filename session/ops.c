@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "proto/partition.h"
 #include "proto/text/utf8.h"
 #include "session/access/records.h"
 #include "session/access/revoked.h"
@@ -211,12 +212,40 @@ static enum baton_status check_parent(const Pb__OpenSession *c,
     return BATON_OK;
 }
 
+bool op_opens_worker(const Pb__Command *c)
+{
+    return c->version >= COMMAND_VERSION_PARTITIONS &&
+           c->open_session->partitions != 0;
+}
+
+static enum baton_status check_worker(const Pb__OpenSession *c,
+                                      uint32_t *out_reason)
+{
+    const enum baton_status status =
+        check_path(c->path, CHECK_SCOPE, out_reason);
+    if (status != BATON_OK) {
+        return status;
+    }
+    if (c->partitions > PARTITIONS_MAX) {
+        return invalid(REASON_PARTITIONS, out_reason);
+    }
+    if (c->weight > WORKER_WEIGHT_MAX) {
+        return invalid(REASON_WEIGHT, out_reason);
+    }
+    return c->path->device[0] != '\0' || c->observer
+               ? invalid(REASON_WORKER, out_reason)
+               : BATON_OK;
+}
+
 static enum baton_status check_open_session(const Pb__Command *command,
                                             uint32_t *out_reason,
                                             int64_t *out_detail)
 {
     const Pb__OpenSession *c = command->open_session;
-    enum baton_status status = check_path(c->path, CHECK_DEVICE, out_reason);
+    enum baton_status status =
+        op_opens_worker(command)
+            ? check_worker(c, out_reason)
+            : check_path(c->path, CHECK_DEVICE, out_reason);
     if (status != BATON_OK) {
         return status;
     }
@@ -239,6 +268,12 @@ bool op_sets_features(const Pb__Command *c)
            c->update_session->set_features;
 }
 
+bool op_sets_weight(const Pb__Command *c)
+{
+    return c->version >= COMMAND_VERSION_PARTITIONS &&
+           c->update_session->set_weight;
+}
+
 static enum baton_status check_update_session(const Pb__Command *command,
                                               uint32_t *out_reason,
                                               int64_t *out_detail)
@@ -248,6 +283,9 @@ static enum baton_status check_update_session(const Pb__Command *command,
     if (op_sets_features(command) &&
         !features_are_valid(c->features, c->n_features)) {
         return invalid(REASON_FEATURES, out_reason);
+    }
+    if (op_sets_weight(command) && c->weight > WORKER_WEIGHT_MAX) {
+        return invalid(REASON_WEIGHT, out_reason);
     }
     return status != BATON_OK
                ? status
@@ -460,6 +498,17 @@ static bool needs_version_4(const Pb__Command *c)
            ops[at].since == COMMAND_VERSION_SHARED;
 }
 
+static bool is_about_workers(const Pb__Command *c)
+{
+    if (c->open_lease == NULL) {
+        return false;
+    }
+    return (c->op_case == PB__COMMAND__OP_OPEN_SESSION &&
+            c->open_session->partitions != 0) ||
+           (c->op_case == PB__COMMAND__OP_UPDATE_SESSION &&
+            c->update_session->set_weight);
+}
+
 enum baton_status registry_check_command(const Pb__Command *command,
                                          uint32_t *out_reason,
                                          int64_t *out_detail)
@@ -478,6 +527,12 @@ enum baton_status registry_check_command(const Pb__Command *command,
         command->op_case == PB__COMMAND__OP_REVOKE) {
         *out_reason = REASON_UPGRADE;
         *out_detail = COMMAND_VERSION_REVOKE;
+        return BATON_UNSUPPORTED;
+    }
+    if (command->version < COMMAND_VERSION_PARTITIONS &&
+        is_about_workers(command)) {
+        *out_reason = REASON_UPGRADE;
+        *out_detail = COMMAND_VERSION_PARTITIONS;
         return BATON_UNSUPPORTED;
     }
     if (command->version < COMMAND_VERSION_SHARED && needs_version_4(command)) {

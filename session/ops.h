@@ -60,5 +60,8 @@ const char *op_actor(const Pb__Command *c);
 bool op_sets_features(const Pb__Command *c);
 /* The same for an OpenSession with a parent. */
 bool op_has_parent(const Pb__Command *c);
+/* For an OpenSession of a worker, and an UpdateSession with a weight. */
+bool op_opens_worker(const Pb__Command *c);
+bool op_sets_weight(const Pb__Command *c);
 
 #endif

@@ -3,6 +3,7 @@
 #include "session/apply.h"
 #include "session/commands.h"
 #include "session/election/election.h"
+#include "session/partition/partitions.h"
 #include "session/table/extras.h"
 
 /* Each step counts as an entry, because a scope grants only once in one. */
@@ -58,6 +59,7 @@ static void end_holder_grace(struct apply *a, slot s)
     ASSERT((session->object.flags & FLAG_DETACHED) != 0);
     session->object.flags |= FLAG_HOLDER_GRACE_OVER;
     dirty_mark(a->r, OBJECT_SESSION, s);
+    partitions_leave(a, &s, 1);
     election_session_changed(a, s);
 }
 

@@ -170,7 +170,8 @@ const char *registry_outgrown(const struct registry *r)
         }
     }
     if (r->room.groups_n < r->limits.groups_n &&
-        r->scope_extras.live + EVENTS_MAX > r->scope_extras.capacity) {
+        r->scope_extras.live + EVENTS_MAX + r->partitions_n >
+            r->scope_extras.capacity) {
         return "scopes with a past";
     }
     return r->shared.bytes >

@@ -7,6 +7,7 @@
 #include "session/election/former.h"
 #include "session/emit.h"
 #include "session/ops.h"
+#include "session/partition/partitions.h"
 #include "session/shared/digest.h"
 #include "session/table/extras.h"
 #include "session/table/features.h"
@@ -21,7 +22,14 @@ struct session_place {
     slot device;
     uint64_t tab_session; /* session that has the tab's name; 0: none */
     uint32_t compared_n;
+    uint32_t partitions_n; /* of a worker; else 0 */
 };
+
+/* Only a worker's path has no device. */
+static struct bytes device_of(const Pb__Path *path)
+{
+    return check_bytes(path->device[0] != '\0' ? path->device : WORKERS_DEVICE);
+}
 
 static void find_place(const struct registry *r, const Pb__OpenSession *c,
                        struct session_place *out)
@@ -30,7 +38,7 @@ static void find_place(const struct registry *r, const Pb__OpenSession *c,
         .namespace_ = find_namespace(r, check_bytes(c->path->namespace_)),
     };
     out->group = find_group(r, out->namespace_, check_bytes(c->path->group));
-    out->device = find_device(r, out->group, check_bytes(c->path->device));
+    out->device = find_device(r, out->group, device_of(c->path));
     const slot s =
         out->device == 0
             ? 0
@@ -73,6 +81,12 @@ static bool has_room(struct apply *a, const struct session_place *p)
          policy->devices_per_group_max, REASON_DEVICES_GROUP},
         {p->device == 0 ? 0 : device_at(r, p->device)->sessions_n,
          policy->tabs_per_device_max, REASON_TABS_DEVICE},
+        {p->device == 0 || p->partitions_n == 0
+             ? 0
+             : device_at(r, p->device)->sessions_n,
+         WORKERS_MAX, REASON_TABS_DEVICE},
+        {p->device != 0 || p->partitions_n == 0 ? 0 : p->partitions_n - 1,
+         policy->devices_per_group_max, REASON_DEVICES_GROUP},
     };
     for (size_t i = 0; i < countof(ceilings); i++) {
         if (ceilings[i].n >= ceilings[i].max) {
@@ -97,8 +111,7 @@ static void make_place(struct apply *a, const Pb__Path *path,
             make_group(r, a->index, p->namespace_, check_bytes(path->group));
     }
     if (p->device == 0) {
-        p->device =
-            make_device(r, a->index, p->group, check_bytes(path->device));
+        p->device = make_device(r, a->index, p->group, device_of(path));
     }
 }
 
@@ -134,6 +147,57 @@ static uint64_t parent_asked(const Pb__OpenSession *c)
     return digest_parent(check_bytes(namespace_name), check_bytes(c->parent));
 }
 
+/* An idle session loses its batons at once, but a worker's move in steps. */
+static bool is_idle(const struct capabilities *caps)
+{
+    return caps->idle_device != 0 || caps->idle_group != 0;
+}
+
+/* Refuses the command unless the session can open there. */
+static bool may_open(struct apply *a, const Pb__OpenSession *c,
+                     const struct session_place *p)
+{
+    const struct registry *r = a->r;
+    const struct reply refusal = partitions_refusal(
+        r, (struct scope_ref){p->group, p->device}, p->partitions_n);
+    if (refusal.status != BATON_OK) {
+        apply_refuse(a, refusal.status, refusal.reason, refusal.detail);
+        return false;
+    }
+    if (p->tab_session == 0) {
+        return has_room(a, p);
+    }
+    const struct session *old = session_at(r, find_session(r, p->tab_session));
+    if (p->partitions_n == 0 || !c->replace ||
+        (old->object.flags & FLAG_DETACHED) == 0) {
+        apply_refuse(a, BATON_CONFLICT, REASON_TAB_IN_USE,
+                     (int64_t)p->tab_session);
+        return false;
+    }
+    /* A worker that replaces another adds only to its lease. */
+    const uint32_t max =
+        namespace_at(r, p->namespace_)->policy.sessions_per_lease_max;
+    if (lease_at(r, a->lease)->sessions_n >= max) {
+        apply_refuse(a, BATON_LIMIT, REASON_SESSIONS_LEASE, max);
+        return false;
+    }
+    return true;
+}
+
+/* A worker with the same name ends only now, so that the partitions stay. */
+static void open_worker(struct apply *a, const Pb__OpenSession *c, slot s,
+                        uint64_t replaced)
+{
+    partitions_join(
+        a->r, s, (struct worker){(uint16_t)c->partitions, (uint16_t)c->weight});
+    a->out->compared_n += c->partitions;
+    if (replaced != 0) {
+        const slot old = find_session(a->r, replaced);
+        partitions_bequeath(a, old, s);
+        sessions_close(a, &old, 1, CAUSE_REPLACED);
+    }
+}
+
 void session_open(struct apply *a, const Pb__Command *command)
 {
     const Pb__OpenSession *c = command->open_session;
@@ -148,12 +212,12 @@ void session_open(struct apply *a, const Pb__Command *command)
     struct session_place place;
     find_place(r, c, &place);
     a->out->compared_n += place.compared_n;
-    if (place.tab_session != 0) {
-        apply_refuse(a, BATON_CONFLICT, REASON_TAB_IN_USE,
-                     (int64_t)place.tab_session);
+    place.partitions_n = op_opens_worker(command) ? c->partitions : 0;
+    if (place.partitions_n != 0 && is_idle(&caps)) {
+        apply_refuse(a, BATON_INVALID, REASON_WORKER, 0);
         return;
     }
-    if (!has_room(a, &place)) {
+    if (!may_open(a, c, &place)) {
         return;
     }
     make_place(a, c->path, &place);
@@ -169,6 +233,9 @@ void session_open(struct apply *a, const Pb__Command *command)
     memcpy(session->secret, c->secret.data, sizeof session->secret);
     if (op_has_parent(command)) {
         parents_add(r, s, parent_asked(c));
+    }
+    if (place.partitions_n != 0) {
+        open_worker(a, c, s, place.tab_session);
     }
     set_capabilities(r, s, caps);
     a->out->reply.id = session->id;
@@ -201,7 +268,23 @@ static bool update_changes(const struct registry *r, const struct session *s,
     return (c->set_observer && (c->observer != 0) != observer) ||
            (op_sets_features(command) &&
             !features_same(r, s, c->features, c->n_features)) ||
+           (op_sets_weight(command) &&
+            (!session_is_worker(s) ||
+             session_worker(r, s).weight != c->weight)) ||
            !same_capabilities(&s->caps, &quantised);
+}
+
+/* Returns the reason why the update doesn't suit this kind of session. */
+static uint32_t update_misfit(const struct session *s,
+                              const struct capabilities *caps,
+                              const Pb__Command *command)
+{
+    const Pb__UpdateSession *c = command->update_session;
+    if (!session_is_worker(s)) {
+        return op_sets_weight(command) ? REASON_WEIGHT : REASON_NONE;
+    }
+    return is_idle(caps) || (c->set_observer && c->observer) ? REASON_WORKER
+                                                             : REASON_NONE;
 }
 
 bool registry_update_is_noop(const struct registry *r,
@@ -247,6 +330,11 @@ void session_update(struct apply *a, const Pb__Command *command)
         apply_refuse(a, status, reason, detail);
         return;
     }
+    reason = update_misfit(session, &caps, command);
+    if (reason != REASON_NONE) {
+        apply_refuse(a, BATON_INVALID, reason, 0);
+        return;
+    }
     a->out->reply.id = session->id;
     a->out->reply.detail = session->attachment;
     if (!update_changes(r, session, &caps, command)) {
@@ -254,6 +342,9 @@ void session_update(struct apply *a, const Pb__Command *command)
     }
     if (c->set_observer) {
         set_observer(r, s, c->observer);
+    }
+    if (op_sets_weight(command)) {
+        session_extra_need(r, session)->worker.weight = (uint16_t)c->weight;
     }
     if (op_sets_features(command)) {
         features_set(r, session, c->features, c->n_features);
@@ -310,6 +401,7 @@ void sessions_close(struct apply *a, const slot *sessions, uint32_t n,
     for (uint32_t i = 0; i < n; i++) {
         mark_deleted(a->r, sessions[i]);
     }
+    partitions_leave(a, sessions, n);
     if (n == 1 || a->version < COMMAND_VERSION_GROUPS_LAST) {
         for (uint32_t i = 0; i < n; i++) {
             close_one(a, sessions[i], cause, (struct bytes){NULL, 0});
@@ -355,10 +447,15 @@ void session_close(struct apply *a, const Pb__Command *command)
         return;
     }
     a->out->reply.id = c->session;
+    if (c->detach && session_is_worker(session_at(a->r, s)) &&
+        lease_part_with(a, s)) {
+        return;
+    }
     a->gave_up_device = c->session;
     a->gave_up_group = c->session;
     former_closes(a, s);
     mark_deleted(a->r, s);
+    partitions_leave(a, &s, 1);
     close_one(a, s, CAUSE_CLOSED, (struct bytes){c->state.data, c->state.len});
 }
 
@@ -411,7 +508,8 @@ bool registry_name_left(const struct registry *r, const Pb__OpenSession *c,
 {
     struct session_place place;
     find_place(r, c, &place);
-    return place.tab_session != 0 &&
+    /* A worker replaces the other one in its own entry. */
+    return place.tab_session != 0 && c->partitions == 0 &&
            registry_session(r, place.tab_session, out) == BATON_OK &&
            out->detached;
 }

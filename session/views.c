@@ -4,6 +4,7 @@
 
 #include "session/election/election.h"
 #include "session/election/former.h"
+#include "session/partition/partitions.h"
 #include "session/table/extras.h"
 #include "session/table/features.h"
 #include "session/table/find.h"
@@ -100,13 +101,6 @@ static const struct state_blob *state_of(const struct registry *r,
                : pool_at(&r->states, e->state);
 }
 
-static uint32_t state_bytes_of(const struct registry *r,
-                               const struct scope *scope)
-{
-    const struct state_blob *blob = state_of(r, scope);
-    return blob == NULL ? 0 : blob->n;
-}
-
 static void view_session(const struct registry *r, slot s,
                          struct session_view *out)
 {
@@ -131,19 +125,20 @@ static void view_session(const struct registry *r, slot s,
         .observer = (session->object.flags & FLAG_OBSERVER) != 0,
         .detached = (session->object.flags & FLAG_DETACHED) != 0,
         .opened_ms = session->opened_ms,
+        .worker = session_worker(r, session),
     };
     const struct scope_ref of_group = {.group = d->group};
     if (d->scope.holder_session == session->id) {
         out->device_epoch = d->scope.epoch;
         out->device_yield_ms = yield_ms_of(r, &d->scope);
-        out->device_state_bytes = state_bytes_of(r, &d->scope);
+        out->device_state_bytes = scope_state_bytes(r, &d->scope);
         out->device_waits = former_runs(r, &d->scope);
     }
     if (g->scope.holder_session == session->id) {
         out->group_leader = true;
         out->group_epoch = g->scope.epoch;
         out->group_yield_ms = yield_ms_of(r, &g->scope);
-        out->group_state_bytes = state_bytes_of(r, &g->scope);
+        out->group_state_bytes = scope_state_bytes(r, &g->scope);
         out->group_waits = former_runs(r, &g->scope);
     }
     out->group_backup =
@@ -454,6 +449,28 @@ bool registry_session_leads(const struct registry *r, uint32_t at, bool group,
     ref.device = group ? 0 : s->device;
     view_scope(r, ref, out);
     return out->session == s->id;
+}
+
+bool registry_worker_holds(const struct registry *r,
+                           const struct session_view *worker, uint32_t *cursor,
+                           struct held_view *out)
+{
+    slot p = *cursor == 0 ? partitions_first(r, worker->group_slot)
+                          : device_at(r, *cursor)->next;
+    while (p != 0 && device_at(r, p)->scope.holder_session != worker->id) {
+        p = device_at(r, p)->next;
+    }
+    if (p == 0) {
+        return false;
+    }
+    const struct scope *scope = &device_at(r, p)->scope;
+    *out = (struct held_view){.partition = device_at(r, p)->number,
+                              .state_bytes = scope_state_bytes(r, scope),
+                              .epoch = scope->epoch,
+                              .yield_ms = yield_ms_of(r, scope),
+                              .waits = former_runs(r, scope)};
+    *cursor = p;
+    return true;
 }
 
 bool registry_lease_at(const struct registry *r, uint32_t at,

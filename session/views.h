@@ -63,6 +63,16 @@ struct session_view {
     uint32_t group_state_bytes;
     bool device_waits; /* for the former holder */
     bool group_waits;
+    struct worker worker;
+};
+
+/* A partition, for its holder. The fields are as in struct session_view. */
+struct held_view {
+    uint32_t partition;
+    uint32_t state_bytes;
+    uint64_t epoch;
+    uint64_t yield_ms;
+    bool waits;
 };
 
 struct lease_view {
@@ -178,6 +188,11 @@ uint32_t registry_lease_next(const struct registry *r, uint64_t lease,
  * it doesn't. */
 bool registry_session_leads(const struct registry *r, uint32_t slot, bool group,
                             struct scope_view *out);
+/* Walks over the partitions that a worker holds, by their numbers. *cursor is
+ * first 0; false at the end. The whole walk looks at all of the group's. */
+bool registry_worker_holds(const struct registry *r,
+                           const struct session_view *worker, uint32_t *cursor,
+                           struct held_view *out);
 bool registry_lease_at(const struct registry *r, uint32_t slot,
                        struct lease_view *out);
 

@@ -26,7 +26,7 @@ PATIENT = '''
     unit/registry_random_test unit/rows_test unit/views_random_test
     unit/hub_random_test unit/turn_bounds_test unit/sim_linear_test
     unit/store_bundle_test unit/store_crash_test unit/store_fault_test
-    unit/store_images_test
+    unit/store_images_test unit/partitions_test
 '''.split()
 
 # The others take ten seconds or more, too, or start Redis.

@@ -107,6 +107,34 @@ void answer_session(const struct session_view *session, uint64_t time_ms,
     out->group_state_bytes = session->group_state_bytes;
     out->device_waits = session->device_waits;
     out->group_waits = session->group_waits;
+    out->partitions = session->worker.partitions_n;
+    out->weight = session->worker.weight;
+}
+
+bool answer_held(const struct registry *r, uint64_t time_ms, struct arena *a,
+                 Pb__SessionInfo *worker)
+{
+    struct session_view view;
+    struct held_view held;
+    if (worker->partitions == 0 ||
+        registry_session(r, worker->session, &view) != BATON_OK) {
+        return true;
+    }
+    worker->held = arena_alloc(a, worker->partitions * sizeof(void *));
+    for (uint32_t at = 0; registry_worker_holds(r, &view, &at, &held);) {
+        Pb__HeldPartition *m = arena_alloc(a, sizeof *m);
+        if (worker->held == NULL || m == NULL) {
+            return false;
+        }
+        pb__held_partition__init(m);
+        m->partition = held.partition;
+        m->epoch = held.epoch;
+        m->yield_ms = left_until(held.yield_ms, time_ms);
+        m->state_bytes = held.state_bytes;
+        m->waits = held.waits;
+        worker->held[worker->n_held++] = m;
+    }
+    return true;
 }
 
 void answer_init(struct node *n, Pb__ClientMessage *m, uint64_t id)

@@ -47,6 +47,10 @@ void answer_scope(const struct scope_view *scope, uint64_t time_ms,
                   Pb__LeaderResult *out, Pb__Path *out_path);
 void answer_session(const struct session_view *session, uint64_t time_ms,
                     struct arena *a, Pb__SessionInfo *out);
+/* Adds a worker's partitions to its message. That looks at all of its group's.
+ * False: `a` is full. */
+MUST_USE bool answer_held(const struct registry *r, uint64_t time_ms,
+                          struct arena *a, Pb__SessionInfo *worker);
 size_t answer_features(struct bytes features, struct arena *a, char ***out);
 size_t answer_caps(const struct capabilities *caps, struct arena *a,
                    Pb__Capability ***out);

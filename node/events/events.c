@@ -61,6 +61,8 @@ static bool event_to_message(const struct event *e, struct arena *a,
     m->score = e->score;
     m->attachment = e->attachment;
     m->state_bytes = e->state_bytes;
+    m->partitions = e->worker.partitions_n;
+    m->weight = e->worker.weight;
     m->n_capabilities = answer_caps(&e->caps, a, &m->capabilities);
     if (e->features.n > 0) {
         m->n_features = answer_features(e->features, a, &m->features);

@@ -2,6 +2,7 @@
 
 #include "node/events/watch_state.h"
 #include "node/node_state.h"
+#include "proto/partition.h"
 
 #define PART_ROWS_MAX 128u
 #define SEARCH_EVERY  16u /* slots of groups */
@@ -50,13 +51,15 @@ struct rows {
     Pb__LeaderResult *scopes[PART_ROWS_MAX];
     uint32_t sessions_n;
     uint32_t scopes_n;
+    uint32_t partitions_n; /* looked at; at least those that its workers hold */
 };
 
 static bool is_full(const struct rows *rows)
 {
     /* A session adds at most two scopes, and its group's comes before it. */
     return rows->sessions_n == PART_ROWS_MAX ||
-           rows->scopes_n + 2 >= PART_ROWS_MAX;
+           rows->scopes_n + 2 >= PART_ROWS_MAX ||
+           rows->partitions_n >= PARTITIONS_MAX / 4;
 }
 
 static void add_scope(struct rows *rows, const struct watch_env *env,
@@ -75,6 +78,10 @@ static void add_session(struct rows *rows, const struct watch_env *env,
     Pb__SessionInfo *m = arena_alloc(env->arena, sizeof *m);
     ASSERT(m != NULL);
     answer_session(view, env->cluster_ms, env->arena, m);
+    const bool fits =
+        answer_held(env->registry, env->cluster_ms, env->arena, m);
+    ASSERT(fits);
+    rows->partitions_n += m->partitions;
     rows->sessions[rows->sessions_n++] = m;
 }
 
@@ -98,6 +105,7 @@ static bool send_rows(const struct watch_env *env, struct watch *w,
     w->tell_reset = false;
     rows->sessions_n = 0;
     rows->scopes_n = 0;
+    rows->partitions_n = 0;
     arena_reset(env->arena);
     return true;
 }
@@ -158,6 +166,7 @@ static enum walk walk_group(struct watches *ws, const struct watch_env *env,
             add_scope(rows, env, &row.device);
         }
         add_session(rows, env, &row.session);
+        (void)work_spend(&ws->left, WORK_LOOK, row.session.worker.partitions_n);
         w->walking = group;
         w->told_session = row.session.id;
         w->told_cursor = cursor;
@@ -249,6 +258,8 @@ static enum walk walk_lease(struct watches *ws, const struct watch_env *env,
         }
         w->told_session = add_own(env, session, rows);
         w->walking = session;
+        (void)work_spend(&ws->left, WORK_LOOK,
+                         rows->sessions[rows->sessions_n - 1]->partitions);
         enum walk sent = send_full(env, w, rows);
         if (sent != WALK_DONE) {
             return sent;
@@ -265,6 +276,7 @@ static bool walk(struct watches *ws, const struct watch_env *env, uint32_t slot)
     struct rows rows;
     rows.sessions_n = 0;
     rows.scopes_n = 0;
+    rows.partitions_n = 0;
     arena_reset(env->arena);
     if (env->applied < w->seen || !has_room(env, w)) {
         return false;

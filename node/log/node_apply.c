@@ -112,7 +112,8 @@ static uint64_t count_events(struct node *n)
     for (uint32_t i = 0; i < n->result.events_n; i++) {
         const enum event_kind kind = n->result.events[i].kind;
         kinds |= FEED_KIND(kind);
-        n->counters.grants += kind == EVENT_GRANTED;
+        n->counters.grants +=
+            kind == EVENT_GRANTED || kind == EVENT_PARTITION_GRANTED;
         n->counters.claims_rejected += kind == EVENT_CLAIM_REJECTED;
     }
     return kinds;

@@ -88,6 +88,10 @@ static enum baton_status build_sessions(struct node *n, const struct read *read,
     Pb__SessionInfo *info = arena_alloc(&n->answer, sizeof *info);
     ASSERT(info != NULL);
     answer_session(&view, node_cluster_ms(n), &n->answer, info);
+    const bool fits =
+        answer_held(n->registry, node_cluster_ms(n), &n->answer, info);
+    ASSERT(fits);
+    turn_charge(n, WORK_LOOK, info->partitions);
     struct lease_view lease;
     if (!view.detached &&
         registry_lease(n->registry, view.lease, &lease) == BATON_OK) {

@@ -4,9 +4,10 @@
 
 /* A cursor has the group's slot in its upper half. Below are the number of a
  * bookmark, and how many of the group's sessions were sent. */
-#define CURSOR_GROUP    (1ull << 32)
-#define CURSOR_BOOKMARK (CURSOR_GROUP / BOOKMARKS_N)
-#define GROUPS_A_PAGE   65536u /* groups searched for one page */
+#define CURSOR_GROUP      (1ull << 32)
+#define CURSOR_BOOKMARK   (CURSOR_GROUP / BOOKMARKS_N)
+#define GROUPS_A_PAGE     65536u /* groups searched for one page */
+#define PARTITIONS_A_PAGE 65536u /* likewise, for the workers of one group */
 
 /* Returns the cursor of the next page. */
 static uint64_t leave(struct node *n, const struct bookmark *at)
@@ -45,6 +46,19 @@ static struct bookmark resume(struct node *n, uint64_t cursor)
     return at;
 }
 
+/* False: the answer has no room for it. */
+static bool fill(struct node *n, const struct session_view *view,
+                 struct session_page *page, Pb__SessionInfo *out)
+{
+    answer_session(view, node_cluster_ms(n), &n->answer, out);
+    if (!page->with_held) {
+        return true;
+    }
+    page->partitions_n += out->partitions;
+    turn_charge(n, WORK_LOOK, out->partitions);
+    return answer_held(n->registry, node_cluster_ms(n), &n->answer, out);
+}
+
 /* Adds a group's sessions. False: the page is full. */
 static bool page_group(struct node *n, struct bookmark at,
                        struct session_page *page)
@@ -52,15 +66,15 @@ static bool page_group(struct node *n, struct bookmark at,
     struct session_view view;
     uint64_t walk = at.walk;
     while (registry_group_session(n->registry, at.group, &walk, &view)) {
-        Pb__SessionInfo *info = page->out->n_sessions == page->limit
-                                    ? NULL
-                                    : arena_alloc(&n->answer, sizeof *info);
+        const bool full = page->out->n_sessions == page->limit ||
+                          page->partitions_n >= PARTITIONS_A_PAGE;
+        Pb__SessionInfo *info =
+            full ? NULL : arena_alloc(&n->answer, sizeof *info);
         turn_charge(n, WORK_ROW, 1);
-        if (info == NULL) {
+        if (info == NULL || !fill(n, &view, page, info)) {
             page->out->next = leave(n, &at);
             return false;
         }
-        answer_session(&view, node_cluster_ms(n), &n->answer, info);
         page->out->sessions[page->out->n_sessions++] = info;
         at = (struct bookmark){at.group, at.sent_n + 1, walk, view.id};
     }
@@ -75,6 +89,7 @@ void node_sessions_page(struct node *n, uint64_t cursor,
     const struct bytes group_name = asked->keys[ASKED_GROUP];
     const uint32_t resumed = (uint32_t)(cursor / CURSOR_GROUP);
     uint32_t group = resumed == 0 ? 1 : resumed;
+    page->with_held = group_name.n > 0;
     if (namespace_name.n > 0 && !registry_has_alike(r, namespace_name)) {
         return;
     }

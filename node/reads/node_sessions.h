@@ -30,6 +30,8 @@ struct bookmarks {
 struct session_page {
     Pb__SessionsResult *out; /* has room for `limit` sessions */
     uint32_t limit;
+    bool with_held;        /* workers come with their partitions */
+    uint32_t partitions_n; /* looked at for that */
 };
 
 /* Fills the page at `cursor` with sessions of the asked namespace and group,

@@ -1,14 +1,14 @@
 #include "session/election/former.h"
 #include "session/election/ranking.h"
 #include "session/election/settle.h"
+#include "session/partition/partitions.h"
 #include "session/table/extras.h"
 #include "session/table/find.h"
 
 static bool session_may_stay(const struct session *s)
 {
-    uint16_t flags = s->object.flags;
-    return (flags & (FLAG_OBSERVER | FLAG_DELETED | FLAG_HOLDER_GRACE_OVER)) ==
-           0;
+    return (s->object.flags & (FLAG_OBSERVER | FLAG_DELETED | FLAG_WORKER |
+                               FLAG_HOLDER_GRACE_OVER)) == 0;
 }
 
 static bool session_may_lead(const struct registry *r, const struct session *s)
@@ -232,7 +232,9 @@ uint64_t scope_own_due_ms(const struct registry *r, struct scope_ref ref)
     if (scope->holder != 0 && scope->backup != 0) {
         at_ms = scope_move_ms(r, ref);
     }
-    if (e != NULL && e->state != 0) {
+    /* of a kept state, or of the workers' next balancing */
+    if (e != NULL && e->deadline_ms != 0 &&
+        (e->state != 0 || scope_is_workers(r, ref))) {
         at_ms = min_u64(at_ms, e->deadline_ms);
     }
     return at_ms;
@@ -256,6 +258,9 @@ enum role election_role(const struct registry *r, slot session)
     }
     if (scope->backup == session) {
         return ROLE_BACKUP;
+    }
+    if (session_is_worker(s) && (s->object.flags & FLAG_DETACHED) == 0) {
+        return ROLE_CANDIDATE;
     }
     return session_may_lead(r, s) ? ROLE_CANDIDATE : ROLE_NONE;
 }

@@ -13,6 +13,7 @@
 #include "session/due.h"
 #include "session/election/settle.h"
 #include "session/emit.h"
+#include "session/partition/partitions.h"
 #include "session/table/extras.h"
 #include "session/table/find.h"
 
@@ -207,14 +208,18 @@ void election_demote(struct apply *a, const Pb__Command *command)
     }
     slot session = scope_session_slot(r, ref, scope->holder);
     const struct scope_ref device = {ref.group, session_at(r, session)->device};
-    if (successor_on_request(r, ref) == 0 &&
-        (ref.device != 0 || next_delegate(r, device) == 0)) {
+    const bool of_partition = scope_is_partition(r, ref);
+    if (of_partition ? !partition_has_successor(r, ref)
+                     : successor_on_request(r, ref) == 0 &&
+                           (ref.device != 0 || next_delegate(r, device) == 0)) {
         /* A demotion never leaves the scope vacant. */
         apply_refuse(a, BATON_CONFLICT, REASON_NO_SUCCESSOR, 0);
         return;
     }
     start_demotion(a, session, check_bytes(c->reason));
-    if (ref.device != 0) {
+    if (of_partition) {
+        partition_take(a, ref);
+    } else if (ref.device != 0) {
         demote_tab(a, ref);
     } else {
         demote_device(a, ref, device);

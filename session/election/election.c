@@ -7,6 +7,7 @@
 #include "session/election/ranking.h"
 #include "session/election/settle.h"
 #include "session/emit.h"
+#include "session/partition/partitions.h"
 #include "session/table/extras.h"
 #include "session/table/find.h"
 
@@ -57,7 +58,7 @@ static slot find_backup(struct apply *a, struct scope_ref ref, slot holder)
  * remains the delegate, it needs a new epoch there. */
 static void follow_holder(struct apply *a, struct scope_ref ref, slot gave_up)
 {
-    if (ref.device == 0) {
+    if (ref.device == 0 || scope_is_partition(a->r, ref)) {
         return;
     }
     delegate_settle(a, ref, 0);
@@ -81,7 +82,8 @@ void scope_grant(struct apply *a, struct scope_ref ref, const struct grant *g)
     struct registry *r = a->r;
     struct scope *scope = scope_at(r, ref);
     const slot was = scope->holder;
-    ASSERT(contender_may_lead(r, ref, g->to) || g->to == was);
+    ASSERT(contender_may_lead(r, ref, g->to) || g->to == was ||
+           scope_is_partition(r, ref));
     ASSERT(scope->epoch < a->index); /* S1, S2: one grant in an entry */
     if (scope->phase != PHASE_IDLE) {
         if (scope_extra(r, scope)->offer_to == g->to) {
@@ -120,7 +122,8 @@ void scope_grant(struct apply *a, struct scope_ref ref, const struct grant *g)
     ASSERT(scope->holder_session != 0);
 }
 
-void scope_vacate(struct apply *a, struct scope_ref ref, const struct grant *g)
+uint32_t scope_release(struct apply *a, struct scope_ref ref,
+                       const struct grant *g)
 {
     struct registry *r = a->r;
     struct scope *scope = scope_at(r, ref);
@@ -141,9 +144,15 @@ void scope_vacate(struct apply *a, struct scope_ref ref, const struct grant *g)
     uint32_t state_bytes = handoff_keep_state(a, ref, g->state);
     scope_extra_trim(r, scope);
     dirty_scope(r, ref);
+    return state_bytes;
+}
+
+void scope_vacate(struct apply *a, struct scope_ref ref, const struct grant *g)
+{
+    const uint32_t state_bytes = scope_release(a, ref, g);
     struct event *e = emit_scope(a, EVENT_VACATED, ref);
     e->cause = g->cause;
-    e->waits = former_runs(r, scope);
+    e->waits = former_runs(a->r, scope_at(a->r, ref));
     e->state_bytes = state_bytes;
 }
 
@@ -362,6 +371,10 @@ void session_settle(struct apply *a, slot session, const struct change *c)
     const slot holder = scope->holder;
     const slot delegate = device_delegate(r, ref.device);
     election_session_rank(a->r, session);
+    if (scope_is_workers(r, ref)) {
+        partitions_unsettle(a, ref.group);
+        return;
+    }
     scope_settle(a, ref, c);
     delegate_settle(a, ref, session);
     struct change of_device = *c;

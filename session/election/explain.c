@@ -6,6 +6,7 @@
 
 #include "session/election/ranking.h"
 #include "session/election/settle.h"
+#include "session/partition/partitions.h"
 #include "session/table/extras.h"
 #include "session/table/features.h"
 #include "session/table/find.h"
@@ -334,6 +335,10 @@ static char *why_of(const struct registry *r, struct scope_ref ref,
                     struct arena *arena)
 {
     const struct scope *scope = scope_at(r, ref);
+    if (scope_is_workers(r, ref) || scope_is_partition(r, ref)) {
+        return format(arena, "The cluster shares out this group's partitions "
+                             "by the workers' weights, not by scores.");
+    }
     if (scope->holder == 0) {
         return why_vacant(scope, arena);
     }

@@ -90,14 +90,10 @@ static void end(struct apply *a, struct scope_ref ref, enum cause cause)
     if (scope->holder == 0) {
         return;
     }
-    const struct scope_extra *extra = scope_extra(r, scope);
     struct event *e = emit_scope(a, EVENT_FORMER_STOPPED, ref);
     e->cause = cause;
     e->idle = scope->idle;
-    if (extra != NULL && extra->state_epoch == scope->epoch) {
-        const struct state_blob *blob = pool_at(&r->states, extra->state);
-        e->state_bytes = blob->n;
-    }
+    e->state_bytes = scope_state_bytes(r, scope);
     if (scope->phase == PHASE_YIELDING) {
         e->deadline_ms = scope_extra(r, scope)->deadline_ms;
     }
@@ -132,19 +128,35 @@ void former_closes(struct apply *a, slot session)
 }
 
 /* A ScopeDue ends the wait, because a sweep has no room for more events. */
-void former_outlives_lease(struct apply *a, slot session)
+void former_shorten(struct apply *a, struct scope_ref ref)
 {
     struct registry *r = a->r;
-    const struct lease *l = lease_at(r, session_at(r, session)->lease);
+    if (!former_runs(r, scope_at(r, ref))) {
+        return;
+    }
+    const struct former *known = &scope_extra(r, scope_at(r, ref))->former;
+    const slot s = known->session == 0 ? 0 : find_session(r, known->session);
+    if (s == 0) {
+        return;
+    }
+    const struct lease *l = lease_at(r, session_at(r, s)->lease);
+    const bool closes = known->session == a->gave_up_device;
+    if (closes ||
+        (known->lease == l->id && (l->object.flags & FLAG_ENDED) != 0)) {
+        const uint64_t end_ms = closes ? a->time_ms : rights_end_ms(l);
+        struct former *f = former_of(r, ref);
+        f->until_ms = max_u64(min_u64(f->until_ms, end_ms), 1);
+        f->ttl_ms = 0;
+        scope_schedule(r, ref);
+    }
+}
+
+void former_outlives_lease(struct apply *a, slot session)
+{
     struct scope_ref refs[2];
-    const uint32_t n = waiting_for(r, session, refs);
+    const uint32_t n = waiting_for(a->r, session, refs);
     for (uint32_t i = 0; i < n; i++) {
-        struct former *f = former_of(r, refs[i]);
-        if (f->lease == l->id) {
-            f->until_ms = max_u64(min_u64(f->until_ms, rights_end_ms(l)), 1);
-            f->ttl_ms = 0;
-            scope_schedule(r, refs[i]);
-        }
+        former_shorten(a, refs[i]);
     }
 }
 

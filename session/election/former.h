@@ -34,6 +34,8 @@ void former_note(struct apply *a, struct scope_ref ref, uint64_t to);
 void former_closes(struct apply *a, slot session);
 /* The session's lease has ended, which bounds its rights. */
 void former_outlives_lease(struct apply *a, slot session);
+/* Those two find no partitions. This checks one scope for both cases. */
+void former_shorten(struct apply *a, struct scope_ref ref);
 
 /* Returns when the wait needs its next ScopeDue; UINT64_MAX: there is none. */
 uint64_t former_due_ms(const struct registry *r, const struct scope *scope);

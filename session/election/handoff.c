@@ -4,6 +4,7 @@
 #include "session/election/former.h"
 #include "session/election/settle.h"
 #include "session/emit.h"
+#include "session/partition/partitions.h"
 #include "session/table/extras.h"
 #include "session/table/find.h"
 
@@ -177,6 +178,16 @@ static bool state_fits(struct apply *a, struct scope_ref ref, size_t n)
     return true;
 }
 
+/* A partition that was moved on request would upset the shares. */
+static bool moves_on_request(struct apply *a, struct scope_ref ref)
+{
+    if (scope_is_partition(a->r, ref)) {
+        apply_refuse(a, BATON_CONFLICT, REASON_PARTITION_PLACED, 0);
+        return false;
+    }
+    return true;
+}
+
 static void answer_holder(struct apply *a, struct scope_ref ref)
 {
     const struct scope *scope = scope_at(a->r, ref);
@@ -253,7 +264,8 @@ void election_handoff(struct apply *a, const Pb__Command *command)
 {
     const Pb__Handoff *c = command->handoff;
     struct scope_ref ref = {0, 0};
-    if (!held_scope_any(a, c->scope, c->epoch, &ref)) {
+    if (!held_scope_any(a, c->scope, c->epoch, &ref) ||
+        !moves_on_request(a, ref)) {
         return;
     }
     const struct scope *scope = scope_at(a->r, ref);
@@ -322,6 +334,10 @@ void election_answer(struct apply *a, const Pb__Command *command)
 static void complete(struct apply *a, struct scope_ref ref, enum cause cause,
                      struct bytes state)
 {
+    if (scope_is_partition(a->r, ref)) {
+        partition_pass(a, ref, cause, state);
+        return;
+    }
     const struct scope_extra *e = scope_extra(a->r, scope_at(a->r, ref));
     ASSERT(scope_at(a->r, ref)->phase == PHASE_YIELDING);
     const struct grant g = {.to = e->offer_to,
@@ -372,7 +388,7 @@ void election_resign(struct apply *a, const Pb__Command *command)
     const Pb__Resign *c = command->resign;
     struct registry *r = a->r;
     struct scope_ref ref = {0, 0};
-    if (!held_scope(a, c->scope, c->epoch, &ref) ||
+    if (!held_scope(a, c->scope, c->epoch, &ref) || !moves_on_request(a, ref) ||
         !state_fits(a, ref, c->state.len)) {
         return;
     }
@@ -444,6 +460,10 @@ void election_due(struct apply *a, const Pb__Command *command)
         if (!waited) {
             apply_refuse(a, BATON_CONFLICT, REASON_NOT_DUE, 0);
         }
+        return;
+    }
+    if (scope_is_workers(r, ref)) {
+        partitions_balance(a, ref);
         return;
     }
     bool done = true;

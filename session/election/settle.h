@@ -91,6 +91,9 @@ struct grant {
 };
 void scope_grant(struct apply *a, struct scope_ref ref, const struct grant *g);
 void scope_vacate(struct apply *a, struct scope_ref ref, const struct grant *g);
+/* The same without an event. Returns the size of the state that it keeps. */
+uint32_t scope_release(struct apply *a, struct scope_ref ref,
+                       const struct grant *g);
 
 /* A change of one contender of a scope. */
 struct change {

@@ -4,6 +4,7 @@
 #include "session/access/revoked.h"
 #include "session/due.h"
 #include "session/election/election.h"
+#include "session/partition/partitions.h"
 #include "session/shared/shared.h"
 #include "session/shared/shelf.h"
 #include "session/table/alike.h"
@@ -122,6 +123,15 @@ static void check_device(const struct registry *r, slot s)
     const struct device *d = device_at(r, s);
     ASSERT(find_device(r, d->group, name_get(&r->names, d->name)) == s);
     ASSERT(d->born != 0 && d->born <= r->applied);
+    const struct scope_ref ref = {.group = d->group, .device = s};
+    check_due(r, d->scope.heap_at, DUE_DEVICE, s);
+    if (scope_is_partition(r, ref)) {
+        partition_check(r, ref);
+        return;
+    }
+    if (scope_is_workers(r, ref)) {
+        partitions_check(r, ref);
+    }
     uint32_t n = 0;
     slot prev = 0;
     for (slot t = d->sessions; t != 0; t = session_at(r, t)->next) {
@@ -132,8 +142,7 @@ static void check_device(const struct registry *r, slot s)
         ASSERT(n <= d->sessions_n);
     }
     ASSERT(n == d->sessions_n && n > 0);
-    check_due(r, d->scope.heap_at, DUE_DEVICE, s);
-    check_scope_fields(r, (struct scope_ref){.group = d->group, .device = s});
+    check_scope_fields(r, ref);
     if (d->scope.holder != 0) {
         ASSERT(session_at(r, d->scope.holder)->device == s);
     }
@@ -386,7 +395,7 @@ static void check_sums(const struct registry *r, const struct sums *sums)
     ASSERT(sums->sessions_in_namespaces == n[OBJECT_SESSION]);
     ASSERT(sums->sessions_on_leases == n[OBJECT_SESSION]);
     ASSERT(sums->groups_in_namespaces == n[OBJECT_GROUP]);
-    ASSERT(sums->devices_in_groups == n[OBJECT_DEVICE]);
+    ASSERT(sums->devices_in_groups + r->partitions_n == n[OBJECT_DEVICE]);
 }
 
 static void check_tables(const struct registry *r)

@@ -5,18 +5,25 @@ bool devices_are_listed(const struct registry *r, slot group)
     return (group_at(r, group)->object.flags & FLAG_LISTED) != 0;
 }
 
-void devices_add(struct registry *r, slot device)
+void devices_list(struct registry *r, slot group)
 {
-    const struct pool *p = &r->pools[OBJECT_DEVICE];
-    const slot group = device_at(r, device)->group;
     struct group *g = group_at(r, group);
     if (devices_are_listed(r, group)) {
-        table_add(&r->devices, p, device);
-    } else if (g->devices_n > DEVICES_WALKED_MAX) {
-        g->object.flags |= FLAG_LISTED;
-        for (slot d = g->devices; d != 0; d = device_at(r, d)->next) {
-            table_add(&r->devices, p, d);
-        }
+        return;
+    }
+    g->object.flags |= FLAG_LISTED;
+    for (slot d = g->devices; d != 0; d = device_at(r, d)->next) {
+        table_add(&r->devices, &r->pools[OBJECT_DEVICE], d);
+    }
+}
+
+void devices_add(struct registry *r, slot device)
+{
+    const slot group = device_at(r, device)->group;
+    if (devices_are_listed(r, group)) {
+        table_add(&r->devices, &r->pools[OBJECT_DEVICE], device);
+    } else if (group_at(r, group)->devices_n > DEVICES_WALKED_MAX) {
+        devices_list(r, group);
     }
 }
 

@@ -14,6 +14,8 @@
 void devices_add(struct registry *r, slot device);
 void devices_remove(struct registry *r, slot device);
 bool devices_are_listed(const struct registry *r, slot group);
+/* Uses the table for the group from now on. Only the table has partitions. */
+void devices_list(struct registry *r, slot group);
 
 /* Returns the next device after `after` (0: the first) that may be the group's
  * and have this hash; 0: none. Compare group, hash and name. */

@@ -16,6 +16,15 @@ const struct scope_extra *scope_extra(const struct registry *r,
     return scope->extra == 0 ? NULL : pool_at(&r->scope_extras, scope->extra);
 }
 
+uint32_t scope_state_bytes(const struct registry *r, const struct scope *scope)
+{
+    const struct scope_extra *e = scope_extra(r, scope);
+    if (e == NULL || e->state == 0 || e->state_epoch != scope->epoch) {
+        return 0;
+    }
+    return ((const struct state_blob *)pool_at(&r->states, e->state))->n;
+}
+
 struct session_extra *session_extra_need(struct registry *r, struct session *s)
 {
     if (s->extra == 0) {
@@ -37,7 +46,7 @@ void session_extra_trim(struct registry *r, struct session *s)
     const struct session_extra *e = session_extra(r, s);
     if (e != NULL && e->detached_ms == 0 && e->cooldown_until_ms == 0 &&
         e->demoted_until_ms == 0 && e->slow_since_ms == 0 && e->features == 0 &&
-        e->parent == 0) {
+        e->parent == 0 && e->worker.partitions_n == 0) {
         session_extra_drop(r, s);
     }
 }

@@ -63,6 +63,8 @@ struct session_extra {
     slot parent_next;
     slot parent_prev;
     slot features; /* struct feature_list; 0: none */
+    struct worker worker;
+    uint32_t share_at; /* in struct shares, within one entry */
 };
 
 /* NULL: none, which means the same as all zero. */
@@ -70,6 +72,8 @@ const struct session_extra *session_extra(const struct registry *r,
                                           const struct session *s);
 const struct scope_extra *scope_extra(const struct registry *r,
                                       const struct scope *scope);
+/* Returns the size of the state that the scope's holder can fetch. */
+uint32_t scope_state_bytes(const struct registry *r, const struct scope *scope);
 /* Returns the extra, creating a zeroed one if needed. */
 struct session_extra *session_extra_need(struct registry *r, struct session *s);
 struct scope_extra *scope_extra_need(struct registry *r, struct scope *scope);

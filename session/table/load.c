@@ -11,6 +11,7 @@
 #include "session/commands.h"
 #include "session/due.h"
 #include "session/election/election.h"
+#include "session/partition/partitions.h"
 #include "session/shared/shared.h"
 #include "session/table/extras.h"
 #include "session/table/features.h"
@@ -257,6 +258,28 @@ static void load_session_fields(struct registry *r, slot s,
     if (row->n_features > 0) {
         features_set(r, session, row->features, row->n_features);
     }
+    if (row->partitions != 0) {
+        partitions_join(
+            r, s,
+            (struct worker){(uint16_t)row->partitions, (uint16_t)row->weight});
+    }
+}
+
+static bool may_join(const struct registry *r, slot device,
+                     const Pb__SessionRow *row)
+{
+    const struct device *d = device_at(r, device);
+    const struct scope_ref place = {d->group, device};
+    const struct pool *devices = &r->pools[OBJECT_DEVICE];
+    if (row->partitions != 0 &&
+        (row->partitions > PARTITIONS_MAX || row->weight > WORKER_WEIGHT_MAX ||
+         d->sessions_n == WORKERS_MAX ||
+         !name_is(&r->names, d->name, check_bytes(WORKERS_DEVICE)) ||
+         (d->sessions_n == 0 &&
+          devices->live + row->partitions > devices->capacity))) {
+        return false;
+    }
+    return partitions_refusal(r, place, row->partitions).status == BATON_OK;
 }
 
 static bool load_session(struct registry *r, const Pb__SessionRow *row,
@@ -276,7 +299,7 @@ static bool load_session(struct registry *r, const Pb__SessionRow *row,
     }
     slot lease = find_lease(r, row->lease);
     slot device = load_place(r, row->path);
-    if (lease == 0 || device == 0) {
+    if (lease == 0 || device == 0 || !may_join(r, device, row)) {
         return false;
     }
     slot s = make_session(r, &(struct session_seed){
@@ -309,6 +332,9 @@ static bool load_contender(const struct registry *r, struct scope_ref ref,
     }
     slot device = session_at(r, s)->device;
     *out = ref.device != 0 ? s : device;
+    if (scope_is_partition(r, ref)) {
+        return device == partitions_workers(r, ref.group).device;
+    }
     return ref.device != 0 ? device == ref.device
                            : device_at(r, device)->group == ref.group;
 }
@@ -357,7 +383,8 @@ static bool find_row_scope(const struct registry *r, const Pb__ScopeRow *row,
     uint32_t reason = REASON_NONE;
     const Pb__Path *path = row->path;
     const slot holder = row->holder == 0 ? 0 : find_session(r, row->holder);
-    if (holder == 0 || path == NULL) {
+    if (holder == 0 || path == NULL ||
+        session_is_worker(session_at(r, holder))) {
         return find_scope(r, path, out, &reason) == BATON_OK;
     }
     const slot device = session_at(r, holder)->device;

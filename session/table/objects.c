@@ -5,6 +5,7 @@
 #include "session/apply.h"
 #include "session/due.h"
 #include "session/election/election.h"
+#include "session/partition/partitions.h"
 #include "session/shared/shared.h"
 #include "session/table/alike.h"
 #include "session/table/devices.h"
@@ -73,16 +74,38 @@ slot make_group(struct registry *r, uint64_t born, slot namespace_,
     return s;
 }
 
-slot make_device(struct registry *r, uint64_t born, slot group,
-                 struct bytes name)
+static slot make_unlinked_device(struct registry *r, uint64_t born, slot group,
+                                 struct bytes name)
 {
     slot s = 0;
-    struct group *g = group_at(r, group);
     struct device *d = make(r, OBJECT_DEVICE, &s);
     d->born = born;
     d->group = group;
     d->name = put_name(r, name);
     d->object.hash = alike_hash(r, name, group);
+    return s;
+}
+
+slot make_partition(struct registry *r, slot workers, uint32_t number)
+{
+    char name[PARTITION_NAME_BYTES];
+    const struct device *of = device_at(r, workers);
+    const slot s = make_unlinked_device(r, of->born, of->group,
+                                        partition_name(number, name));
+    device_at(r, s)->object.flags |= FLAG_PARTITION;
+    device_at(r, s)->number = number;
+    r->partitions_n++;
+    devices_list(r, of->group);
+    devices_add(r, s);
+    return s;
+}
+
+slot make_device(struct registry *r, uint64_t born, slot group,
+                 struct bytes name)
+{
+    const slot s = make_unlinked_device(r, born, group, name);
+    struct group *g = group_at(r, group);
+    struct device *d = device_at(r, s);
     d->next = g->devices;
     if (d->next != 0) {
         device_at(r, d->next)->prev = s;
@@ -230,6 +253,14 @@ static void remove_group_if_empty(struct apply *a, slot group)
     remove_namespace_if_empty(r, g->namespace_);
 }
 
+void remove_partition(struct registry *r, slot partition)
+{
+    ASSERT(r->partitions_n > 0);
+    r->partitions_n--;
+    devices_remove(r, partition);
+    dirty_delete(r, OBJECT_DEVICE, partition);
+}
+
 static void remove_device_if_empty(struct apply *a, slot device)
 {
     struct registry *r = a->r;
@@ -239,6 +270,9 @@ static void remove_device_if_empty(struct apply *a, slot device)
     }
     ASSERT(d->sessions == 0);
     struct scope_ref ref = {.group = d->group, .device = device};
+    if (scope_is_workers(r, ref)) {
+        partitions_remove(a, ref);
+    }
     election_scope_drop(a, ref);
     ASSERT(d->scope.heap_at == 0 && d->scope.extra == 0);
     ASSERT(d->scope.holder == 0 && d->scope.backup == 0);

@@ -40,6 +40,10 @@ struct object {
 #define FLAG_LISTED 128u
 /* lease: it ended early, and its holders may act for one more TTL */
 #define FLAG_RUNNING 256u
+/* session: it holds partitions. device: its sessions do */
+#define FLAG_WORKER 512u
+/* device: it is a partition (session/partition/partitions.h) */
+#define FLAG_PARTITION 1024u
 
 enum scope_phase {
     PHASE_IDLE = 0,     /* vacant or held */
@@ -182,8 +186,11 @@ struct device {
     struct scope scope;
     slot group;
     name_ref name;
-    slot next; /* in the group */
-    slot prev;
+    slot next; /* in the group; of a partition: the next partition */
+    union {
+        slot prev;
+        uint32_t number; /* of a partition */
+    };
     slot sessions; /* head of the list */
     uint32_t sessions_n;
 };
@@ -252,6 +259,8 @@ slot make_group(struct registry *r, uint64_t born, slot namespace_,
                 struct bytes name);
 slot make_device(struct registry *r, uint64_t born, slot group,
                  struct bytes name);
+/* `workers`: their device. */
+slot make_partition(struct registry *r, slot workers, uint32_t number);
 /* A new session on its device and lease. */
 struct session_seed {
     uint64_t id;
@@ -270,6 +279,7 @@ slot make_lease(struct registry *r, uint64_t id, const uint8_t nonce[16],
 void remove_session(struct apply *a, slot session);
 void remove_namespace_if_empty(struct registry *r, slot namespace_);
 void remove_lease(struct registry *r, slot lease);
+void remove_partition(struct registry *r, slot partition);
 /* Moves a session to a lease, which may be its own. Sets FLAG_DETACHED, but no
  * times. */
 void move_session(struct registry *r, slot session, slot lease, bool detached);

@@ -1,6 +1,7 @@
 #include "session/table/remnants.h"
 
 #include "session/check.h"
+#include "session/partition/partitions.h"
 #include "session/table/hash.h"
 #include "session/table/state.h"
 
@@ -18,7 +19,9 @@ static uint64_t hash_of_scope(const struct registry *r, struct scope_ref ref)
     struct bytes names[3] = {
         name_get(&r->names, namespace_at(r, g->namespace_)->name),
         name_get(&r->names, g->name)};
-    if (ref.device != 0) {
+    if (scope_is_partition(r, ref)) {
+        names[2] = check_bytes(WORKERS_DEVICE); /* they share one remnant */
+    } else if (ref.device != 0) {
         names[2] = name_get(&r->names, device_at(r, ref.device)->name);
     }
     return hash_of(names);
@@ -36,6 +39,14 @@ static uint64_t lasts_ms(const struct registry *r, const struct former *f)
                           : f->until_ms - min_u64(f->until_ms, r->time_ms);
 }
 
+void remnants_cover(const struct registry *r, struct former *all,
+                    const struct former *one)
+{
+    *all =
+        (struct former){.until_ms = max_u64(all->until_ms, one->until_ms),
+                        .ttl_ms = max_u64(lasts_ms(r, all), lasts_ms(r, one))};
+}
+
 /* Returns a wait that covers both. For two holders, only time can end it. */
 static struct former both(const struct registry *r, const struct former *x,
                           const struct former *y)
@@ -43,8 +54,9 @@ static struct former both(const struct registry *r, const struct former *x,
     if (x->until_ms == 0 || (x->session != 0 && former_is(x, y))) {
         return x->until_ms != 0 && x->until_ms < y->until_ms ? *x : *y;
     }
-    return (struct former){.until_ms = max_u64(x->until_ms, y->until_ms),
-                           .ttl_ms = max_u64(lasts_ms(r, x), lasts_ms(r, y))};
+    struct former all = *x;
+    remnants_cover(r, &all, y);
+    return all;
 }
 
 static void drop_past(struct registry *r)

@@ -28,6 +28,9 @@ struct remnants {
 /* Keeps the former holder of a scope that is about to be removed. */
 void remnants_add(struct registry *r, struct scope_ref ref,
                   const struct former *former);
+/* Extends *all, a wait that only time can end, to cover `one`. */
+void remnants_cover(const struct registry *r, struct former *all,
+                    const struct former *one);
 /* Returns the former holder that a new scope waits for; until_ms 0: none. */
 struct former remnants_find(struct registry *r, struct scope_ref ref);
 /* The right of that former holder is over. The named scope needn't exist. */

@@ -45,6 +45,9 @@ static struct row_key key_of(const struct registry *r, enum object_kind kind,
     case OBJECT_DEVICE:
         key = row_key_begin(ROW_DEVICE);
         row_key_add(&key, device_at(r, s)->born);
+        if ((device_at(r, s)->object.flags & FLAG_PARTITION) != 0) {
+            row_key_add(&key, device_at(r, s)->number);
+        }
         break;
     case OBJECT_RECORD:
         key = shared_row_key(r, s);
@@ -271,6 +274,8 @@ static struct bytes encode_session(const struct registry *r, slot s,
         row.demoted_until_ms = extra->demoted_until_ms;
         row.slow_since_ms = extra->slow_since_ms;
         row.parent = extra->parent;
+        row.partitions = extra->worker.partitions_n;
+        row.weight = extra->worker.weight;
         row.n_features = features_split(features_of(r, session), features);
         row.features = features;
     }

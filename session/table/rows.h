@@ -25,7 +25,7 @@ enum row_kind {
     ROW_WINDOW = 4,    /* id of the lease, block */
     ROW_SESSION = 5,   /* id */
     ROW_GROUP = 6,     /* born */
-    ROW_DEVICE = 7,    /* born */
+    ROW_DEVICE = 7,    /* born; of a partition, then its number */
     ROW_SHARED = 8, /* born of the shelf or trace; of an item, its revision */
     ROW_ROLE = 9,   /* born */
     ROW_IDENTITY = 10, /* born */

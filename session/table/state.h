@@ -115,6 +115,7 @@ struct registry {
     uint64_t detached_n;
     uint64_t leases_live;
     uint64_t batons_n;
+    uint64_t partitions_n; /* among the devices */
     struct remnants remnants;
 
     struct shared_data shared;

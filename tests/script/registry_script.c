@@ -10,8 +10,9 @@
  *   touched leases=(1,4)
  *   open lease=1 path=ns/g/d/t secret=7 priority=5 battery=80 observer=1
  *        [parent=g [parent_namespace=ns]] [version=5]
- *   update lease=1 session=2 attachment=1 battery=20 observer=0
- *   close lease=1 session=2 attachment=1 state=TEXT
+ *   open lease=1 path=ns/g//worker partitions=8 weight=1 [replace=1]
+ *   update lease=1 session=2 attachment=1 battery=20 observer=0 weight=2
+ *   close lease=1 session=2 attachment=1 state=TEXT [detach=1]
  *   attach lease=4 session=2 secret=7 attachment=1
  *   end-grace session=2 attachment=1
  *   handoff lease=1 scope=ns/g to=5 epoch=3
@@ -255,6 +256,9 @@ static void run_open(struct world *w, struct build *b, FILE *f)
     m.observer = num(b, "observer") != 0;
     m.parent = text(b, "parent");
     m.parent_namespace = text(b, "parent_namespace");
+    m.replace = num(b, "replace") != 0;
+    m.partitions = (uint32_t)num(b, "partitions");
+    m.weight = (uint32_t)num(b, "weight");
     b->command.op_case = PB__COMMAND__OP_OPEN_SESSION;
     b->command.open_session = &m;
     from_client(w, b, f);
@@ -269,6 +273,8 @@ static void run_update(struct world *w, struct build *b, FILE *f)
     m.capabilities = b->cap_list;
     m.set_observer = datadriven_value(b->text, "observer") != NULL;
     m.observer = num(b, "observer") != 0;
+    m.set_weight = datadriven_value(b->text, "weight") != NULL;
+    m.weight = (uint32_t)num(b, "weight");
     b->command.op_case = PB__COMMAND__OP_UPDATE_SESSION;
     b->command.update_session = &m;
     from_client(w, b, f);
@@ -280,6 +286,7 @@ static void run_close(struct world *w, struct build *b, FILE *f)
     m.session = num(b, "session");
     m.attachment = (uint32_t)num(b, "attachment");
     m.state = state_of(b);
+    m.detach = num(b, "detach") != 0;
     b->command.op_case = PB__COMMAND__OP_CLOSE_SESSION;
     b->command.close_session = &m;
     from_client(w, b, f);

@@ -114,6 +114,13 @@ static const char *const reasons[REASON_END] = {
     NAME(WRITE_LATE),
     NAME(SUPERSEDED),
     NAME(EXPIRING),
+    NAME(PARTITIONS),
+    NAME(WEIGHT),
+    NAME(WORKER),
+    NAME(PARTITION_NAME),
+    NAME(PARTITION_COUNT),
+    NAME(PARTITION_PLACED),
+    NAME(PARTITIONS_CLUSTER),
 };
 
 const char *text_reason(uint32_t reason)
@@ -167,7 +174,7 @@ static void text_claims(FILE *f, const struct claim *claims)
 static bool is_about_scope(enum event_kind kind)
 {
     return (kind >= EVENT_GRANTED && kind <= EVENT_CLAIM_REJECTED) ||
-           kind == EVENT_FORMER_STOPPED;
+           kind >= EVENT_FORMER_STOPPED;
 }
 
 static void text_event(FILE *f, const struct event *e)

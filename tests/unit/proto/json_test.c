@@ -132,7 +132,8 @@ static void test_a_whole_message(void **state)
              "\"secret\":\"dead00ef\",\"capabilities\":["
              "{\"key\":\"BATTERY\",\"value\":80},{\"key\":77,\"value\":-5}],"
              "\"observer\":false,\"replace\":false,"
-             "\"parent\":\"\",\"parent_namespace\":\"\"}}");
+             "\"parent\":\"\",\"parent_namespace\":\"\","
+             "\"partitions\":0,\"weight\":0}}");
     assert_true(json_write(&command.base, JSON_SKIP_DEFAULTS, out, sizeof out) >
                 0);
     assert_string_equal(

@@ -69,6 +69,9 @@ const struct reply *kit_apply(struct kit *k, const Pb__Command *command)
     if (!k->unchecked) {
         registry_check(k->r);
     }
+    if (k->after != NULL) {
+        k->after(k, command);
+    }
     return &k->out->reply;
 }
 
@@ -359,7 +362,7 @@ void kit_restore(const struct kit *from, struct kit_rows *rows, struct kit *out)
     uint8_t *memory = must_alloc(SCRATCH_BYTES);
     arena_init(&arena, memory, SCRATCH_BYTES);
     /* Even small scopes have indexes here, to compare them with the walks. */
-    struct registry_limits limits = KIT_LIMITS;
+    struct registry_limits limits = from->r->limits;
     limits.large_from = 1 + (uint32_t)(from->index % 3);
     kit_init_limits(out, &limits);
     out->index = from->index;

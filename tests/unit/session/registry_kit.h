@@ -17,6 +17,8 @@ struct kit {
     /* last sequence number; all clients share one count */
     uint64_t sequence;
     bool unchecked; /* skip registry_check(), for tests with many objects */
+    /* called after each entry; NULL: none */
+    void (*after)(struct kit *k, const Pb__Command *command);
 };
 
 #define KIT_LIMITS                                                             \
