@@ -78,6 +78,7 @@ int cli_forget(struct cli *c);
 int cli_revoke(struct cli *c);
 int cli_elect(struct cli *c);
 int cli_slots(struct cli *c);
+int cli_partitions(struct cli *c);
 int cli_limits(struct cli *c);
 int cli_transfer(struct cli *c);
 int cli_member(struct cli *c);

@@ -231,8 +231,8 @@ const struct verb cli_verbs[] = {
      "  baton revoke acme/alice --device phone --ttl 1h\n",
      cli_revoke},
     {"elect",
-     "NS/G [--slots N [--pool NAME]] [--feature NAME]... [--tab NAME] [--ttl "
-     "10s] -- COMMAND...",
+     "NS/G [--slots N [--pool NAME]] [--partitions N [--weight N]] [--feature "
+     "NAME]... [--tab NAME] [--ttl 10s] -- COMMAND...",
      "runs COMMAND only while it leads",
      "Waits until it leads the group, with a device of its own, and starts "
      "COMMAND with\n"
@@ -249,6 +249,19 @@ const struct verb cli_verbs[] = {
      "  --pool     one of the group's pools, as pages name it in lead(); "
      "default: slots\n"
      "  --feature  as in baton session open\n"
+     "\n"
+     "With --partitions, all workers share N partitions, 1 to 4096; give all "
+     "the same N.\n"
+     "Shares follow --weight, 1 to 1000; the default is 1. COMMAND runs once "
+     "for each\n"
+     "partition that this worker holds, without the keyboard. It also gets\n"
+     "BATON_PARTITION, from 0, and BATON_PARTITIONS; BATON_SCOPE and "
+     "BATON_EPOCH are the\n"
+     "partition's. If one COMMAND exits by itself, baton elect ends the others "
+     "and exits.\n"
+     "A worker with --tab keeps its partitions if it restarts on this host "
+     "within the\n"
+     "grace, 5 s by default.\n"
      "\n"
      "Before the right to lead ends, COMMAND's process group gets SIGTERM, and "
      "then all\n"
@@ -279,7 +292,8 @@ const struct verb cli_verbs[] = {
      "    COMMAND (systemd-run, at, docker).\n"
      "\n"
      "  baton elect jobs/nightly -- ./run-the-nightly-job\n"
-     "  baton elect jobs/video --slots 5 -- ./encode\n",
+     "  baton elect jobs/video --slots 5 -- ./encode\n"
+     "  baton elect jobs/mail --partitions 64 -- ./deliver\n",
      cli_elect},
     {"slots", "NS/G --slots N [--pool NAME]",
      "lists the holders of a pool's slots",
@@ -290,6 +304,16 @@ const struct verb cli_verbs[] = {
      "\n"
      "  baton slots jobs/video --slots 5\n",
      cli_slots},
+    {"partitions", "NS/G", "lists the holders of a group's partitions",
+     "Each partition is a scope, which leader, verify and demote take. Its "
+     "state is held,\n"
+     "yielding (it is being handed over), waiting (for the former holder to "
+     "stop),\n"
+     "detached (its worker may restart) or vacant. baton sessions NS/G lists "
+     "the workers.\n"
+     "\n"
+     "  baton partitions jobs/mail\n",
+     cli_partitions},
     {"limits", "[set NAME=VALUE...]",
      "shows or changes the limits of the whole cluster",
      "The names are sessions_max, leases_max, namespaces_max and "

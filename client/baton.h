@@ -501,6 +501,9 @@ enum baton_status baton_cluster(struct baton *b, const struct baton_call *call,
 /* --- slots: at most N workers at once ------------------------------------- */
 #include "client/baton_slots.h"
 
+/* --- partitions: N scopes over M workers ---------------------------------- */
+#include "client/baton_partitions.h"
+
 /* --- operator's commands -------------------------------------------------- */
 /* Offers the baton to session `to` (0: the backup). OK: id is the offer; a
  * watch reports the outcome. NOT_FOUND, CONFLICT. */

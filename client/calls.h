@@ -136,6 +136,8 @@ struct ops_opening {
     bool replace;
     const char *parent;           /* NULL: none */
     const char *parent_namespace; /* NULL: the session's */
+    uint32_t partitions;          /* not 0: a worker */
+    uint32_t weight;
 };
 enum baton_status ops_open(struct baton *b, const struct baton_call *call,
                            const struct baton_session_options *o,

@@ -13,11 +13,14 @@
  * A file calls only files in the rows below its own:
  *
  *    api.c  shared.c  slots.c          open and close, shared data, pools
+ *    + workers.c                       and partitions
  *    ops.c  poll.c  threads.c          the program's calls and events; threads
  *    loop.c                            a turn: hands each input to its owner
  *    leases.c                          the lease, and the right to lead
  *    watches.c                         streams of events from nodes
  *    roles.c                           the roles of the lease's sessions
+ *    held.c                            their partitions
+ *    news.c                            tells the program of a changed role
  *    attempts.c  losses.c              send and retry calls; report lost batons
  *    calls.c  links.c  token.c         open calls, connections, the token,
  *    + cluster_map.c  slot_names.c     and where a name belongs

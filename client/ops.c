@@ -138,6 +138,8 @@ enum baton_status ops_open(struct baton *b, const struct baton_call *call,
     op.capabilities = list.pointers;
     op.observer = o->observer;
     op.replace = more.replace;
+    op.partitions = more.partitions;
+    op.weight = more.weight;
     if (more.parent != NULL) {
         op.parent = (char *)more.parent;
     }

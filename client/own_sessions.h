@@ -12,7 +12,13 @@ struct own_session {
     struct client_role group;
     uint32_t attachment;
     uint32_t state_seen; /* the last state transfer that contained it */
-    char path[];         /* NS\0GROUP\0DEVICE\0TAB\0 */
+    /* Of a worker (held.h): what it holds, by number. A partition's
+     * `state_seen` is the last of the worker's rows that had it. */
+    struct map partitions;
+    uint64_t row_revision;
+    uint32_t rows_n;
+    uint32_t number; /* of a partition */
+    char path[];     /* NS\0GROUP\0DEVICE\0TAB\0 */
 };
 
 struct own_sessions {
@@ -36,6 +42,14 @@ struct own_session *own_session_find(const struct own_sessions *m,
 struct own_session *own_session_add(struct own_sessions *m, uint64_t id,
                                     const char *const names[4]);
 void own_session_remove(struct own_sessions *m, struct own_session *gone);
+/* Returns the session or, if it holds partitions, the one with that name; NULL:
+ * none. */
+struct own_session *own_session_on(const struct own_sessions *m, uint64_t id,
+                                   const char *device);
+/* Returns an existing partition unchanged. */
+struct own_session *own_partition_add(struct own_session *worker,
+                                      uint32_t number);
+void own_partition_remove(struct own_session *worker, struct own_session *gone);
 void own_sessions_fini(struct own_sessions *m);
 /* The name at index `at`. */
 const char *own_session_name(const struct own_session *m, int at);

@@ -33,25 +33,13 @@ static void event_free(struct event_node *n)
     free(n);
 }
 
-/* True if the grant has ended in the meantime. on_lost may have been called for
- * it already, so it must not be delivered. */
-static bool is_over(const struct baton *b, const struct event_node *n)
-{
-    return n->event.type == BATON_GRANTED &&
-           !roles_leads(b, n->event.session, n->event.group_scope,
-                        n->event.epoch);
-}
-
 /* Returns the first event that still applies; NULL: none. */
 static struct event_node *take(struct baton *b)
 {
     struct event_node *n = pop(&b->events);
-    while (n != NULL && is_over(b, n)) {
+    while (n != NULL && n->event.type == BATON_GRANTED && !roles_fetch(b, n)) {
         event_free(n);
         n = pop(&b->events);
-    }
-    if (n != NULL && n->event.type == BATON_GRANTED) {
-        roles_fetched(b, &n->event);
     }
     return n;
 }

@@ -1,12 +1,13 @@
 /* roles.h - the roles of the client's sessions, from the rows and events of
  * its own watch. Reports each change to the application.
  *
- * client/logic/logic_role.h decides what a piece of news means. */
+ * news.h applies each piece of news, and held.h has a worker's partitions. */
 #ifndef CLIENT_ROLES_H
 #define CLIENT_ROLES_H
 
 #include "client/baton.h"
 #include "client/calls.h"
+#include "client/events.h"
 #include "proto/codec.h"
 
 void roles_row(struct baton *b, const Pb__SessionInfo *row);
@@ -33,14 +34,13 @@ void roles_drop_all(struct baton *b);
  * never wait. */
 void roles_opened(struct baton *b, uint64_t id);
 bool roles_any_leads(const struct baton *b);
-/* True if the application knows that the session leads under that epoch, and
- * not yet that this ended. */
-bool roles_leads(const struct baton *b, uint64_t session, bool group,
-                 uint64_t epoch);
-/* The application fetches this event now. After a lapse it already has the
- * previous leader's state, and has changed it since. */
-void roles_fetched(struct baton *b, struct baton_event *granted);
-/* Like roles_leads(), for the scope of `h`. */
+/* The application is about to fetch this BATON_GRANTED. False: the grant has
+ * ended meanwhile, and on_lost may have been called for it, so drop the event.
+ * After a lapse the application already has the previous leader's state, and
+ * has changed it since. */
+bool roles_fetch(struct baton *b, struct event_node *granted);
+/* True if the application knows that the session leads that scope under that
+ * epoch, and not yet that this ended. */
 bool roles_leads_scope(const struct baton *b, const struct baton_handover *h);
 
 #endif

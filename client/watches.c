@@ -1,6 +1,7 @@
 #include "client/watches.h"
 
 #include "client/client.h"
+#include "client/held.h"
 #include "client/names.h"
 #include "client/roles.h"
 #include "proto/backoff.h"
@@ -280,6 +281,7 @@ static void deliver_session(struct baton *b, const struct watcher *w,
 {
     if (w->of_lease) {
         roles_row(b, row);
+        held_row(b, row, revision);
         return;
     }
     struct event_node *n = watch_event(w, BATON_WATCH_SESSION, revision);

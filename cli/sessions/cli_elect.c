@@ -11,7 +11,8 @@
  * from another thread.
  *
  * With --slots, the baton is a slot (baton_slots.h). elect's session in the
- * group is then an observer: it keeps the name, and shows the worker. */
+ * group is then an observer: it keeps the name, and shows the worker.
+ * cli_worker.c takes over for --partitions. */
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
@@ -24,6 +25,7 @@
 #include "cli/sessions/cli_features.h"
 #include "cli/sessions/cli_guard.h"
 #include "cli/sessions/cli_name.h"
+#include "cli/sessions/cli_worker.h"
 #include "client/baton.h"
 #include "client/names.h"
 #include "client/system.h"
@@ -40,6 +42,9 @@ struct election {
     struct cli_list features;
     uint64_t slots_n; /* 0: the baton is the group's */
     struct baton_pool pool;
+    uint64_t partitions_n; /* 0: none */
+    uint64_t weight;
+    bool named; /* by --tab */
     uint32_t ttl_ms;
     uint32_t warn_ms; /* SIGTERM is sent this long before the right ends */
     uint8_t secret[BATON_SECRET_BYTES]; /* for all sessions that we open */
@@ -180,15 +185,6 @@ static void look_at_guard(struct election *e)
     }
 }
 
-/* True if the failure is temporary: the cluster is unreachable, or our lease or
- * session has just ended. */
-static bool may_pass(enum baton_status status)
-{
-    return status == BATON_UNKNOWN || status == BATON_NO_QUORUM ||
-           status == BATON_UNAVAILABLE || status == BATON_BUSY ||
-           status == BATON_EXPIRED || status == BATON_NOT_FOUND;
-}
-
 /* Doesn't wait for the answer, because the session may lead by now. */
 static void retry_features(struct election *e, enum baton_status last)
 {
@@ -202,7 +198,8 @@ static void retry_features(struct election *e, enum baton_status last)
 /* Handles what only a worker of a pool gets. */
 static void take_pool_event(struct election *e, const struct baton_event *ev)
 {
-    if (ev->tag == BATON_SLOTS_TAG && !e->running && !may_pass(ev->status)) {
+    if (ev->tag == BATON_SLOTS_TAG && !e->running &&
+        !cli_may_pass(ev->status)) {
         e->over = true;
         e->code = cli_fail(e->c, ev->status, ev->message);
     } else if (ev->type == BATON_SESSION_CLOSED && ev->session == e->session) {
@@ -279,11 +276,11 @@ static int campaign(struct election *e)
         e->campaigned = true;
         status = cli_features_set(e->c, &e->features, &r);
         retry_features(e, status);
-        if (status != BATON_OK && !may_pass(status)) {
+        if (status != BATON_OK && !cli_may_pass(status)) {
             rc = cli_fail(e->c, status, r.message);
         }
     } else if (status != BATON_CONFLICT &&
-               (!e->campaigned || !may_pass(status))) {
+               (!e->campaigned || !cli_may_pass(status))) {
         rc = cli_fail(e->c, status, r.message);
     }
     baton_reply_free(&r);
@@ -368,12 +365,15 @@ static int run(struct election *e)
 static int take_args(struct cli *c, struct election *e, char ***out_command)
 {
     const char *tab = NULL;
-    const struct option_row options[] = {{"--tab", CLI_NAME, &tab},
-                                         {"--ttl", CLI_TTL, &e->ttl_ms},
-                                         {"--feature", CLI_LIST, &e->features},
-                                         {"--slots", CLI_ID, &e->slots_n},
-                                         {"--pool", OPTION_TEXT, &e->pool.name},
-                                         {NULL, OPTION_FLAG, NULL}};
+    const struct option_row options[] = {
+        {"--tab", CLI_NAME, &tab},
+        {"--ttl", CLI_TTL, &e->ttl_ms},
+        {"--feature", CLI_LIST, &e->features},
+        {"--slots", CLI_ID, &e->slots_n},
+        {"--pool", OPTION_TEXT, &e->pool.name},
+        {"--partitions", CLI_ID, &e->partitions_n},
+        {"--weight", CLI_ID, &e->weight},
+        {NULL, OPTION_FLAG, NULL}};
     const char *args[CLI_POSITIONAL_MAX];
     int n = 0;
     int rc = cli_parse(c, options, CLI_POSITIONAL_MAX, args, &n);
@@ -401,7 +401,8 @@ static int take_args(struct cli *c, struct election *e, char ***out_command)
         e->device[0] == '\0') {
         (void)snprintf(e->device, sizeof e->device, "localhost");
     }
-    if (tab != NULL) {
+    e->named = tab != NULL;
+    if (e->named) {
         const bool kept = names_keep(tab, e->tab);
         ASSERT(kept); /* checked when the option was read */
     } else {
@@ -458,6 +459,35 @@ static int elect(struct election *e)
     return rc == CLI_DONE ? run(e) : rc;
 }
 
+static int elect_partitions(const struct election *e, char **command)
+{
+    char name[2 * NAME_BYTES_MAX + 2];
+    if (e->partitions_n == 0) {
+        return cli_usage(e->c, "--weight needs --partitions N");
+    }
+    if (e->partitions_n > BATON_PARTITIONS_MAX) {
+        return cli_usage(e->c, "--partitions must be from 1 to %d, not %llu",
+                         BATON_PARTITIONS_MAX,
+                         (unsigned long long)e->partitions_n);
+    }
+    if (e->weight > BATON_WEIGHT_MAX) {
+        return cli_usage(e->c, "--weight must be from 1 to %d, not %llu",
+                         BATON_WEIGHT_MAX, (unsigned long long)e->weight);
+    }
+    if (e->slots_n != 0 || e->features.n != 0) {
+        return cli_usage(e->c, "--partitions takes no --slots or --feature");
+    }
+    (void)snprintf(name, sizeof name, "%s@%s", e->tab, e->device);
+    const struct cli_worker worker = {.group = &e->scope,
+                                      .name = name,
+                                      .named = e->named,
+                                      .partitions_n = (uint32_t)e->partitions_n,
+                                      .weight = (uint32_t)max_u64(e->weight, 1),
+                                      .ttl_ms = e->ttl_ms,
+                                      .command = command};
+    return cli_worker_run(e->c, &worker);
+}
+
 int cli_elect(struct cli *c)
 {
     struct election e = {.c = c, .ttl_ms = 10000};
@@ -467,6 +497,9 @@ int cli_elect(struct cli *c)
         return rc;
     }
     ASSERT(command != NULL);
+    if (e.partitions_n != 0 || e.weight != 0) {
+        return elect_partitions(&e, command);
+    }
     e.warn_ms = e.ttl_ms / 3;
     if (!guard_open(&e.guard, cli_scope_text(&e.scope), command)) {
         return cli_fail(c, BATON_UNAVAILABLE, strerror(errno));

@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
@@ -16,14 +15,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cli/sessions/cli_descendants.h"
 #include "client/events.h"
 #include "client/system.h"
-
-/* interval of checks for remaining processes */
-#define SWEEP_MS 10
-/* checks in a row without a process that we may kill; the rest belongs to other
- * users */
-#define SWEEP_IDLE_MAX 100
 
 enum order_kind {
     ORDER_START = 1,
@@ -52,7 +46,8 @@ struct ward {
     int fd;
     int timer_fd;
     char scope[SCOPE_BYTES];
-    int slot; /* -1: none */
+    int slot;                         /* -1: none */
+    struct guard_partition partition; /* of_n 0: none */
     char **command;
     pid_t elect;
     pid_t job;    /* COMMAND's process group; 0: its own */
@@ -62,142 +57,6 @@ struct ward {
     struct guard_until until;
     uint64_t stop_ms; /* time of SIGKILL by an order to stop; 0: none */
 };
-
-/* --- all our descendants -------------------------------------------------- */
-
-struct process {
-    pid_t pid;
-    pid_t parent;
-    pid_t group;
-};
-
-struct processes {
-    struct process *all;
-    size_t n;
-    size_t max;
-};
-
-/* Reads "PID (NAME) STATE PARENT GROUP ..."; NAME may hold any character.
- * False: the process is gone. */
-static bool read_process(const char *pid, struct process *out)
-{
-    char path[64];
-    char text[512];
-    (void)snprintf(path, sizeof path, "/proc/%.20s/stat", pid);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return false;
-    }
-    ssize_t n = read(fd, text, sizeof text - 1);
-    (void)close(fd);
-    text[n > 0 ? n : 0] = '\0';
-    const char *name_end = strrchr(text, ')');
-    if (name_end == NULL || strlen(name_end) < 5) {
-        return false;
-    }
-    char *rest = NULL;
-    out->pid = (pid_t)strtol(pid, NULL, 10);
-    out->parent = (pid_t)strtol(name_end + 4, &rest, 10);
-    out->group = (pid_t)strtol(rest, NULL, 10);
-    return true;
-}
-
-static void list_processes(struct processes *p)
-{
-    p->n = 0;
-    DIR *dir = opendir("/proc");
-    if (dir == NULL) {
-        return;
-    }
-    for (struct dirent *e = readdir(dir); e != NULL; e = readdir(dir)) {
-        struct process one;
-        if (e->d_name[0] < '1' || e->d_name[0] > '9' ||
-            !read_process(e->d_name, &one)) {
-            continue;
-        }
-        if (p->n == p->max) {
-            p->max = p->max == 0 ? 512 : p->max * 2;
-            p->all = realloc(p->all, p->max * sizeof *p->all);
-            ASSERT(p->all != NULL);
-        }
-        p->all[p->n++] = one;
-    }
-    (void)closedir(dir);
-}
-
-/* Signals a process through a pidfd, after checking that the pid still belongs
- * to it. A process with a new parent is found in the next round. True: signal
- * sent; the process may take time to end. */
-static bool signal_process(const struct process *p, int signo)
-{
-    char pid[16];
-    struct process now;
-    bool sent = false;
-    int fd = pidfd_open(p->pid, 0);
-    (void)snprintf(pid, sizeof pid, "%d", (int)p->pid);
-    if (fd >= 0 && read_process(pid, &now) && now.parent == p->parent) {
-        sent = pidfd_send_signal(fd, signo, NULL, 0) == 0;
-    }
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    return sent;
-}
-
-struct hit {
-    int signo;
-    pid_t groups[2]; /* only processes in these groups; 0: in all */
-};
-
-/* Signals the descendants of `root`. True: at least one got the signal. */
-static bool signal_below(const struct processes *p, pid_t root,
-                         const struct hit *hit, int depth)
-{
-    bool any = false;
-    for (size_t i = 0; i < p->n && depth < 64; i++) {
-        if (p->all[i].parent != root) {
-            continue;
-        }
-        if (hit->groups[0] == 0 || hit->groups[0] == p->all[i].group ||
-            hit->groups[1] == p->all[i].group) {
-            any |= signal_process(&p->all[i], hit->signo);
-        }
-        any |= signal_below(p, p->all[i].pid, hit, depth + 1);
-    }
-    return any;
-}
-
-static void signal_all(const struct hit *hit)
-{
-    struct processes p = {NULL, 0, 0};
-    list_processes(&p);
-    (void)signal_below(&p, getpid(), hit, 0);
-    free(p.all);
-}
-
-/* Kills our descendants until none is left that we may kill. Orphans become our
- * children, so each round reaches further down, and processes that are being
- * killed can't fork. */
-static void sweep(void)
-{
-    const struct hit kill_it = {.signo = SIGKILL};
-    struct processes p = {NULL, 0, 0};
-    for (int idle = 0; idle < SWEEP_IDLE_MAX; idle++) {
-        list_processes(&p);
-        if (signal_below(&p, getpid(), &kill_it, 0)) {
-            idle = 0;
-        }
-        pid_t reaped = 0;
-        do {
-            reaped = waitpid(-1, NULL, WNOHANG);
-        } while (reaped > 0);
-        if (reaped < 0 && errno == ECHILD) {
-            break;
-        }
-        (void)poll(NULL, 0, SWEEP_MS);
-    }
-    free(p.all);
-}
 
 /* --- the guard ------------------------------------------------------------ */
 
@@ -219,6 +78,12 @@ static _Noreturn void child_exec(const struct ward *w, uint64_t epoch,
     if (w->slot >= 0) {
         (void)snprintf(text, sizeof text, "%d", w->slot);
         (void)setenv("BATON_SLOT", text, 1);
+    }
+    if (w->partition.of_n != 0) {
+        (void)snprintf(text, sizeof text, "%u", w->partition.number);
+        (void)setenv("BATON_PARTITION", text, 1);
+        (void)snprintf(text, sizeof text, "%u", w->partition.of_n);
+        (void)setenv("BATON_PARTITIONS", text, 1);
     }
     (void)signal(SIGPIPE, SIG_DFL);
     sigset_t none;
@@ -276,7 +141,8 @@ static void signal_command(const struct ward *w, int signo)
     if (w->child != 0 && w->job == 0) {
         (void)kill(-w->child, signo);
     } else if (w->child != 0) {
-        signal_all(&(struct hit){.signo = signo, .groups = {w->job, w->child}});
+        descendants_signal(
+            &(struct hit){.signo = signo, .groups = {w->job, w->child}});
     }
 }
 
@@ -371,7 +237,7 @@ static void reap(struct ward *w)
         }
         (void)waitpid(pid, &state, 0);
         if (pid == w->child) {
-            sweep();
+            descendants_sweep();
             w->child = 0;
             report_end(w, state);
             wake_elect(w);
@@ -386,7 +252,7 @@ static void kill_all(struct ward *w)
     if (w->job == 0) {
         (void)kill(-w->child, SIGKILL);
     }
-    signal_all(&(struct hit){.signo = SIGKILL});
+    descendants_signal(&(struct hit){.signo = SIGKILL});
 }
 
 static void look_at_clock(struct ward *w)
@@ -403,7 +269,7 @@ static void look_at_clock(struct ward *w)
     if (now_ms >= kill_ms) {
         kill_all(w);
         /* again, for processes forked in the meantime */
-        kill_ms = now_ms + SWEEP_MS;
+        kill_ms = now_ms + DESCENDANTS_SWEEP_MS;
     }
     uint64_t at_ms = w->asked ? kill_ms : min_u64(kill_ms, w->until.term_ms);
     /* client_now_ms() has the same clock, which runs while the machine
@@ -448,7 +314,7 @@ static _Noreturn void guard_run(struct ward *w)
     if (w->child != 0 && w->job == 0) {
         (void)kill(-w->child, SIGKILL);
     }
-    sweep();
+    descendants_sweep();
     _exit(0);
 }
 
@@ -463,7 +329,23 @@ static bool has_terminal(void)
     return fd >= 0;
 }
 
-bool guard_open(struct guard *g, const char *scope, char **command)
+/* A guard that kept elect's other sockets open would hide elect's end from the
+ * other guards. Descriptors that COMMAND inherits stay. */
+static void close_elects_own(int keep)
+{
+    DIR *dir = opendir("/proc/self/fd");
+    ASSERT(dir != NULL);
+    for (struct dirent *e = readdir(dir); e != NULL; e = readdir(dir)) {
+        const int fd = (int)strtol(e->d_name, NULL, 10);
+        if (fd > STDERR_FILENO && fd != keep && fd != dirfd(dir) &&
+            (fcntl(fd, F_GETFD) & FD_CLOEXEC) != 0) {
+            (void)close(fd);
+        }
+    }
+    (void)closedir(dir);
+}
+
+static bool fork_guard(struct guard *g, const char *scope, struct ward *w)
 {
     int fds[2];
     *g = (struct guard){.fd = -1};
@@ -471,22 +353,18 @@ bool guard_open(struct guard *g, const char *scope, char **command)
                    fds) != 0) {
         return false;
     }
-    siginfo_t info;
-    bool alone = waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) != 0 &&
-                 errno == ECHILD;
     (void)fflush(stdout);
-    const bool in_job = has_terminal();
-    const pid_t elect = getpid();
+    w->fd = fds[1];
+    w->slot = -1;
+    w->elect = getpid();
+    (void)snprintf(w->scope, sizeof w->scope, "%s", scope);
     pid_t pid = fork();
     if (pid == 0) {
         (void)close(fds[0]);
-        struct ward w = {.fd = fds[1],
-                         .slot = -1,
-                         .command = command,
-                         .elect = elect,
-                         .job = in_job ? getpgrp() : 0};
-        (void)snprintf(w.scope, sizeof w.scope, "%s", scope);
-        guard_run(&w);
+        if (w->partition.of_n != 0) {
+            close_elects_own(w->fd);
+        }
+        guard_run(w);
     }
     int error = errno;
     (void)close(fds[1]);
@@ -495,14 +373,25 @@ bool guard_open(struct guard *g, const char *scope, char **command)
         errno = error;
         return false;
     }
-    /* If the guard is killed, COMMAND's processes become our children. Not if
-     * this process had children before: they would look like COMMAND's. */
-    if (alone) {
-        (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
-    }
-    *g = (struct guard){
-        .pid = pid, .fd = fds[0], .alone = alone, .in_job = in_job};
+    *g = (struct guard){.pid = pid, .fd = fds[0], .in_job = w->job != 0};
     return true;
+}
+
+bool guard_open(struct guard *g, const char *scope, char **command)
+{
+    struct ward w = {.command = command, .job = has_terminal() ? getpgrp() : 0};
+    /* If the guard is killed, COMMAND's processes become our children. */
+    const bool alone = descendants_adopt();
+    const bool forked = fork_guard(g, scope, &w);
+    g->alone = alone;
+    return forked;
+}
+
+bool guard_open_for(struct guard *g, const char *scope, char **command,
+                    struct guard_partition partition)
+{
+    struct ward w = {.command = command, .partition = partition};
+    return fork_guard(g, scope, &w);
 }
 
 /* Doesn't wait for a stuck guard, which knows how long COMMAND may run. */
@@ -572,6 +461,6 @@ void guard_close(struct guard *g)
     (void)waitpid(g->pid, NULL, 0);
     *g = (struct guard){.fd = -1};
     if (alone) {
-        sweep();
+        descendants_sweep();
     }
 }

@@ -38,6 +38,15 @@ struct guard_until {
 /* Forks the guard; call it before starting threads. `scope` and `command` are
  * for COMMAND. False: failed, see errno. */
 MUST_USE bool guard_open(struct guard *g, const char *scope, char **command);
+/* The same for one of many partitions, at any time. COMMAND has its own process
+ * group, also in a terminal. If this guard is killed, the caller must end
+ * COMMAND's processes (cli_descendants.h). */
+struct guard_partition {
+    uint32_t number;
+    uint32_t of_n;
+};
+MUST_USE bool guard_open_for(struct guard *g, const char *scope, char **command,
+                             struct guard_partition partition);
 /* Starts COMMAND; call it once. */
 void guard_start(const struct guard *g, uint64_t epoch, struct guard_until u);
 /* Gives COMMAND a slot, whose scope replaces that of guard_open(). Call it

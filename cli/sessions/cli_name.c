@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "cli/cli_signals.h"
-#include "client/calls.h"
 
 #define LOOK_MS 500
 /* an expired lease may exist this much longer, until the leader has checked
@@ -60,8 +59,9 @@ static void tell(const struct cli *c, const struct baton_session_options *o,
     (void)snprintf(text, sizeof text,
                    "waiting for the name %s on %s, which session %llu has: "
                    "free%s if its process was killed, else once that ends",
-                   o->tab, o->scope.device, (unsigned long long)session,
-                   within);
+                   o->tab,
+                   o->scope.device != NULL ? o->scope.device : o->scope.group,
+                   (unsigned long long)session, within);
     cli_say(c, text);
 }
 
@@ -112,25 +112,46 @@ static bool await_name(struct cli *c, const struct baton_session_options *o,
     return true;
 }
 
-enum baton_status cli_open_session(struct cli *c,
-                                   const struct baton_session_options *o,
-                                   struct baton_reply *out)
+static bool is_in_use(const struct baton_reply *r)
 {
-    enum baton_status status = baton_session_open(c->b, NULL, o, out);
-    if (status != BATON_CONFLICT) {
+    return r->status == BATON_CONFLICT && r->reason != REASON_PARTITION_COUNT;
+}
+
+enum baton_status cli_open_with(struct cli *c,
+                                const struct baton_session_options *o,
+                                struct ops_opening more,
+                                struct baton_reply *out)
+{
+    enum baton_status status = ops_open(c->b, NULL, o, more, out);
+    if (!is_in_use(out)) {
         return status;
     }
     struct wait w = {.session = (uint64_t)out->detail};
     if (is_ours(c, o, w.session, out, &status)) {
         return status;
     }
+    more.replace = true;
     do {
         if (!await_name(c, o, &w)) {
             return BATON_CONFLICT;
         }
         baton_reply_free(out);
-        status = baton_session_replace(c->b, NULL, o, out);
+        status = ops_open(c->b, NULL, o, more, out);
         w.session = (uint64_t)out->detail;
-    } while (status == BATON_CONFLICT);
+    } while (is_in_use(out));
     return status;
+}
+
+enum baton_status cli_open_session(struct cli *c,
+                                   const struct baton_session_options *o,
+                                   struct baton_reply *out)
+{
+    return cli_open_with(c, o, (struct ops_opening){.replace = false}, out);
+}
+
+bool cli_may_pass(enum baton_status status)
+{
+    return status == BATON_UNKNOWN || status == BATON_NO_QUORUM ||
+           status == BATON_UNAVAILABLE || status == BATON_BUSY ||
+           status == BATON_EXPIRED || status == BATON_NOT_FOUND;
 }

@@ -4,6 +4,7 @@
 #define CLI_SESSIONS_CLI_NAME_H
 
 #include "cli/cli.h"
+#include "client/calls.h"
 
 /* Like baton_session_replace(). If the name is in use, prints to
  * stderr which session has it and for how long, and waits until it's free, even
@@ -11,5 +12,13 @@
 enum baton_status cli_open_session(struct cli *c,
                                    const struct baton_session_options *o,
                                    struct baton_reply *out);
+/* The same with further fields. CONFLICT can have other reasons then. */
+enum baton_status cli_open_with(struct cli *c,
+                                const struct baton_session_options *o,
+                                struct ops_opening more,
+                                struct baton_reply *out);
+/* True if the failure is temporary: the cluster is unreachable, or our lease or
+ * session has just ended. */
+bool cli_may_pass(enum baton_status status);
 
 #endif

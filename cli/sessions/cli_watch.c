@@ -201,6 +201,27 @@ static void print_scope(const struct cli *c, const Pb__LeaderResult *l,
     cli_json_end();
 }
 
+static void print_held(const struct cli *c, const Pb__SessionInfo *worker,
+                       const struct baton_event *e)
+{
+    char name[BATON_PARTITION_NAME_BYTES];
+    char scope[SCOPE_BYTES];
+    struct baton_event about = *e;
+    Pb__LeaderResult l = PB__LEADER_RESULT__INIT;
+    about.scope = scope;
+    l.session = worker->session;
+    l.device = worker->device;
+    l.tab = worker->tab;
+    for (size_t i = 0; i < worker->n_held; i++) {
+        if (baton_partition_name(worker->held[i]->partition, name) != NULL) {
+            (void)snprintf(scope, sizeof scope, "%s/%s/%s", worker->namespace_,
+                           worker->group, name);
+            l.epoch = worker->held[i]->epoch;
+            print_scope(c, &l, &about);
+        }
+    }
+}
+
 static void print_mark(const struct cli *c, const char *what, uint64_t revision)
 {
     if (!c->json) {
@@ -228,6 +249,7 @@ static bool take(struct cli *c, const struct baton_event *e, int *out_code)
         break;
     case BATON_WATCH_SESSION:
         print_session(c, (const Pb__SessionInfo *)raw, e);
+        print_held(c, (const Pb__SessionInfo *)raw, e);
         break;
     case BATON_WATCH_SCOPE:
         print_scope(c, (const Pb__LeaderResult *)raw, e);

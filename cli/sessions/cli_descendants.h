@@ -1,0 +1,24 @@
+/* cli_descendants.h - finds and ends the processes below this one, by /proc. */
+#ifndef CLI_SESSIONS_CLI_DESCENDANTS_H
+#define CLI_SESSIONS_CLI_DESCENDANTS_H
+
+#include <sys/types.h>
+
+#include "proto/base.h"
+
+/* interval of checks for remaining processes */
+#define DESCENDANTS_SWEEP_MS 10
+
+struct hit {
+    int signo;
+    pid_t groups[2]; /* only processes in these groups; 0: in all */
+};
+
+/* Makes orphans below this process its children. False: it doesn't, because it
+ * has children already, which would look like such orphans. */
+bool descendants_adopt(void);
+void descendants_signal(const struct hit *hit);
+/* Kills them until none is left that we may kill, and reaps our children. */
+void descendants_sweep(void);
+
+#endif

@@ -1,0 +1,334 @@
+/*   granted --> COMMAND runs --asked to yield--> SIGTERM .. SIGKILL --> yield
+ *                   |  '-------lost-----------> SIGKILL --> stopped
+ *                   '--exits by itself--> all others are ended, and we exit
+ *
+ * Each COMMAND has a guard of its own (cli_guard.h). Events only note what is
+ * wanted. settle() does it, once the partition's last COMMAND has ended. */
+#include "cli/sessions/cli_worker.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/cli_signals.h"
+#include "cli/sessions/cli_descendants.h"
+#include "cli/sessions/cli_guard.h"
+#include "cli/sessions/cli_name.h"
+#include "client/events.h"
+#include "client/system.h"
+
+#define LEAVE_MS 2000
+/* No answer is needed: if a yield or a confirmation is lost, time decides. */
+static const struct baton_call unawaited = {.tag = 1};
+
+struct partition {
+    char name[BATON_PARTITION_NAME_BYTES];
+    uint64_t epoch;    /* under which we hold it; 0: we don't */
+    uint64_t given_up; /* the last epoch that we were asked to yield */
+    bool owes_yield;
+    uint64_t owes_stopped;    /* a lost epoch that a successor waits for */
+    struct guard guard;       /* pid 0: COMMAND doesn't run */
+    struct guard_until until; /* as the guard knows it */
+    bool ending;              /* COMMAND's end is our doing */
+};
+
+struct working {
+    struct cli *c;
+    const struct cli_worker *o;
+    uint32_t warn_ms; /* SIGTERM is sent this long before the right ends */
+    uint8_t secret[BATON_SECRET_BYTES];
+    uint64_t session; /* the last one; 0: none yet */
+    bool joined;      /* that session is open */
+    bool leaving;     /* `code` is set */
+    int code;
+    bool adopts; /* the processes of a killed guard become our children */
+    uint32_t running_n;
+    uint64_t extended_ms;
+    struct partition *all;
+    struct pollfd *fds; /* events, signals, and one for each running COMMAND */
+};
+
+static struct baton_handover held(const struct working *w,
+                                  const struct partition *p, uint64_t epoch)
+{
+    return (struct baton_handover){
+        .scope = {w->o->group->namespace_name, w->o->group->group, p->name},
+        .session = w->session,
+        .epoch = epoch};
+}
+
+/* Leaves a quarter of the warning time for SIGKILL to take effect. */
+static struct guard_until right_until(const struct working *w,
+                                      const struct partition *p)
+{
+    const struct baton_handover h = held(w, p, p->epoch);
+    /* Read the clock first, so that a delay can only move the end forward. */
+    const uint64_t now_ms = client_now_ms();
+    const uint64_t end_ms = now_ms + baton_leads_ms(w->c->b, &h);
+    return (struct guard_until){.term_ms = end_ms - min_u64(end_ms, w->warn_ms),
+                                .kill_ms =
+                                    end_ms - min_u64(end_ms, w->warn_ms / 4)};
+}
+
+/* Sends SIGTERM now and SIGKILL within `within_ms`. */
+static void stop(struct partition *p, uint64_t within_ms)
+{
+    if (p->guard.pid != 0) {
+        p->ending = true;
+        guard_stop(&p->guard, client_now_ms() + within_ms);
+    }
+}
+
+static void leave(struct working *w, int code)
+{
+    if (w->leaving) {
+        return;
+    }
+    w->leaving = true;
+    w->code = code;
+    for (uint32_t i = 0; i < w->o->partitions_n; i++) {
+        stop(&w->all[i], w->warn_ms);
+    }
+}
+
+/* --- one partition -------------------------------------------------------- */
+
+static void start(struct working *w, struct partition *p)
+{
+    char scope[SCOPE_BYTES];
+    p->until = right_until(w, p);
+    if (client_now_ms() >= p->until.term_ms) {
+        return; /* until the lease is renewed */
+    }
+    (void)snprintf(scope, sizeof scope, "%s/%s", cli_scope_text(w->o->group),
+                   p->name);
+    const struct guard_partition which = {(uint32_t)(p - w->all),
+                                          w->o->partitions_n};
+    if (!guard_open_for(&p->guard, scope, w->o->command, which)) {
+        leave(w, cli_fail(w->c, BATON_UNAVAILABLE, strerror(errno)));
+        return;
+    }
+    p->ending = false;
+    w->running_n++;
+    guard_start(&p->guard, p->epoch, p->until);
+}
+
+static void settle(struct working *w, struct partition *p)
+{
+    if (p->guard.pid != 0) {
+        return;
+    }
+    if (p->owes_stopped != 0) {
+        const struct baton_handover h = held(w, p, p->owes_stopped);
+        (void)baton_stopped(w->c->b, &unawaited, &h);
+        p->owes_stopped = 0;
+    }
+    if (p->owes_yield) {
+        const struct baton_handover h = held(w, p, p->given_up);
+        (void)baton_yield(w->c->b, &unawaited, &h, NULL);
+        p->owes_yield = false;
+    }
+    if (p->epoch > p->given_up && !w->leaving) {
+        start(w, p);
+    }
+}
+
+static void look_at_guard(struct working *w, struct partition *p)
+{
+    struct guard_end end;
+    if (p->guard.pid == 0 || guard_hear(&p->guard, &end) != GUARD_ENDED) {
+        return;
+    }
+    w->running_n--;
+    if (p->guard.pid == 0) {
+        /* The guard was killed. Nothing tells its COMMAND's processes from
+         * those of the others, so all must end before a successor begins. */
+        leave(w, end.code);
+        if (w->adopts) {
+            descendants_sweep();
+        }
+        return;
+    }
+    guard_close(&p->guard);
+    if (end.error != 0) {
+        leave(w, cli_fail(w->c, BATON_UNAVAILABLE, strerror(end.error)));
+    } else if (!p->ending && client_now_ms() < p->until.term_ms) {
+        leave(w, end.code);
+    }
+}
+
+static void extend(struct working *w, struct partition *p, uint64_t now_ms)
+{
+    if (now_ms >= p->until.kill_ms + w->warn_ms / 4) {
+        /* The right is over, and the guard hasn't ended COMMAND. */
+        (void)kill(p->guard.pid, SIGKILL);
+    } else if (now_ms >= p->until.term_ms) {
+        p->ending = true; /* the guard has sent SIGTERM */
+    } else if (p->epoch != 0) {
+        p->until = right_until(w, p);
+        guard_extend(&p->guard, p->until);
+    }
+}
+
+/* --- the worker ----------------------------------------------------------- */
+
+static void take_event(struct working *w, const struct baton_event *e)
+{
+    const int number = baton_partition_of(e);
+    if (e->type == BATON_LEASE_ENDED ||
+        (e->type == BATON_SESSION_CLOSED && e->session == w->session)) {
+        w->joined = false; /* each partition had its BATON_LOST */
+    }
+    if (number < 0 || (uint32_t)number >= w->o->partitions_n) {
+        return;
+    }
+    struct partition *p = &w->all[number];
+    if (e->type == BATON_GRANTED) {
+        p->epoch = e->epoch;
+    } else if (e->type == BATON_YIELD) {
+        p->given_up = e->epoch;
+        p->owes_yield = true;
+        stop(p, e->deadline_ms * 3 / 4);
+    } else if (e->type == BATON_LOST) {
+        p->epoch = 0;
+        p->owes_yield = false;
+        if (p->guard.pid != 0 && baton_stopping(w->c->b)) {
+            p->owes_stopped = e->epoch;
+        }
+        /* The right may have run out, so there's no time for SIGTERM. */
+        stop(p, 0);
+    }
+}
+
+/* COMMAND gets the signal instead of SIGTERM, and all the time that it needs.
+ */
+static void take_signal(struct working *w)
+{
+    const int signo = cli_signalled();
+    if (!w->leaving) {
+        w->leaving = true;
+        w->code = 128 + signo;
+        w->c->end_by = cli_signalled_by_terminal() ? signo : 0;
+    }
+    for (uint32_t i = 0; i < w->o->partitions_n; i++) {
+        if (w->all[i].guard.pid != 0) {
+            guard_signal(&w->all[i].guard, signo);
+        }
+    }
+}
+
+/* Opens the session, unless a signal comes or the cluster is away. */
+static void join(struct working *w)
+{
+    const struct baton_session_options o = {
+        .scope = {w->o->group->namespace_name, w->o->group->group, NULL},
+        .tab = w->o->name,
+        .secret = w->secret};
+    const struct ops_opening more = {.partitions = w->o->partitions_n,
+                                     .weight = w->o->weight};
+    struct baton_reply r = {0};
+    const enum baton_status status = cli_open_with(w->c, &o, more, &r);
+    if (status == BATON_OK) {
+        w->session = r.id;
+        w->joined = true;
+    } else if (status == BATON_INVALID && r.reason == REASON_DEVICE) {
+        leave(w, cli_fail(w->c, BATON_UNSUPPORTED,
+                          "the cluster doesn't know partitions: upgrade all "
+                          "its nodes"));
+    } else if (status == BATON_CONFLICT
+                   ? r.reason == REASON_PARTITION_COUNT
+                   : w->session == 0 || !cli_may_pass(status)) {
+        leave(w, cli_fail(w->c, status, r.message));
+    }
+    baton_reply_free(&r);
+}
+
+static void wait_for_input(struct working *w, uint32_t tick_ms)
+{
+    nfds_t n = 0;
+    w->fds[n++] = (struct pollfd){.fd = cli_signal_fd(), .events = POLLIN};
+    w->fds[n++] = (struct pollfd){.fd = baton_fd(w->c->b), .events = POLLIN};
+    for (uint32_t i = 0; i < w->o->partitions_n; i++) {
+        if (w->all[i].guard.pid != 0) {
+            w->fds[n++] =
+                (struct pollfd){.fd = w->all[i].guard.fd, .events = POLLIN};
+        }
+    }
+    (void)poll(w->fds, n, (int)tick_ms);
+    if (w->fds[0].revents != 0) {
+        take_signal(w);
+    }
+}
+
+/* Starting many commands takes a while, so one turn does it for at most a tick:
+ * the running ones need their extensions. */
+static void turn(struct working *w)
+{
+    const uint32_t tick_ms = w->o->ttl_ms / 20;
+    struct baton_event e;
+    wait_for_input(w, tick_ms);
+    while (baton_poll(w->c->b, 0, &e)) {
+        take_event(w, &e);
+    }
+    const uint64_t now_ms = client_now_ms();
+    const bool extends = now_ms >= w->extended_ms + tick_ms;
+    w->extended_ms = extends ? now_ms : w->extended_ms;
+    for (struct partition *p = w->all; p < w->all + w->o->partitions_n; p++) {
+        look_at_guard(w, p);
+        if (extends && p->guard.pid != 0) {
+            extend(w, p, now_ms);
+        }
+    }
+    for (uint32_t i = 0; i < w->o->partitions_n &&
+                         client_now_ms() < w->extended_ms + 2 * tick_ms;
+         i++) {
+        settle(w, &w->all[i]);
+    }
+}
+
+static int run(struct working *w)
+{
+    const struct baton_options options = {
+        .ttl_ms = w->o->ttl_ms, .label = "baton elect", .warn_ms = w->warn_ms};
+    cli_signals_quit();
+    if (!client_fill_random(w->secret, sizeof w->secret)) {
+        return cli_fail(w->c, BATON_UNAVAILABLE, "out of random numbers");
+    }
+    const int rc = cli_connect(w->c, &options);
+    if (rc != CLI_DONE) {
+        return rc;
+    }
+    while (!w->leaving || w->running_n > 0) {
+        if (!w->joined && !w->leaving && w->running_n == 0) {
+            join(w);
+        }
+        turn(w);
+    }
+    if (w->o->named) {
+        (void)baton_close(w->c->b, BATON_LEAVE_DETACH, LEAVE_MS);
+        w->c->b = NULL;
+    }
+    return w->code;
+}
+
+int cli_worker_run(struct cli *c, const struct cli_worker *options)
+{
+    struct working w = {
+        .c = c,
+        .o = options,
+        .warn_ms = options->ttl_ms / 3,
+        .all = calloc(options->partitions_n, sizeof *w.all),
+        .fds = calloc(options->partitions_n + 2, sizeof *w.fds),
+    };
+    ASSERT(w.all != NULL && w.fds != NULL);
+    for (uint32_t i = 0; i < options->partitions_n; i++) {
+        (void)baton_partition_name(i, w.all[i].name);
+    }
+    w.adopts = descendants_adopt();
+    const int rc = run(&w);
+    free(w.fds);
+    free(w.all);
+    return rc;
+}

@@ -1,0 +1,23 @@
+/* cli_worker.h - elect --partitions: runs COMMAND once for each partition that
+ * this worker holds. */
+#ifndef CLI_SESSIONS_CLI_WORKER_H
+#define CLI_SESSIONS_CLI_WORKER_H
+
+#include "cli/cli.h"
+
+struct cli_worker {
+    const struct cli_scope *group;
+    const char *name;
+    /* The user chose the name, so the worker may restart under it. */
+    bool named;
+    uint32_t partitions_n;
+    uint32_t weight;
+    uint32_t ttl_ms;
+    char **command;
+};
+
+/* Runs until a signal comes, or a COMMAND ends by itself. Returns the exit
+ * code. */
+int cli_worker_run(struct cli *c, const struct cli_worker *options);
+
+#endif
