@@ -12,7 +12,6 @@
 #include "sim/chaos/chaos.h"
 #include "sim/history/history.h"
 #include "sim/recovery/disaster.h"
-#include "sim/relay/page_oracle.h"
 #include "sim/relay/relay_chaos.h"
 #include "sim/relay/relay_world.h"
 #include "sim/report/trace.h"
@@ -333,13 +332,12 @@ static bool await_change(struct sim_world *w, struct changes *changes)
     return true;
 }
 
-/* P6. A cooldown of 30 s may begin just before the load ends, and TCP may
+/* P6, W4. A cooldown of 30 s may begin just before the load ends, and TCP may
  * still bring frames that a page sent to its last relay. */
 static bool await_pages(struct sim_world *w)
 {
     const uint64_t until = w->now_us + 60 * SIM_S;
-    while (w->relays != NULL &&
-           !page_oracle_converged(w->relays->oracle, w->now_us >= until)) {
+    while (!relay_world_converged(w->relays, w->now_us >= until)) {
         if (w->now_us >= until || !go_on(w, 500 * SIM_MS)) {
             return w->failure.verdict == SIM_PASS;
         }

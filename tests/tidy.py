@@ -321,13 +321,13 @@ def rule_invariants(sources):
     """RULES_PAGE defines all rules that comments cite and the simulator
     checks. Each rule names a mutant that it has killed (./dev mutants)."""
     c_sources = [source for source in sources if source.is_c]
-    checked = {name for name, path, _ in rules_named(c_sources, r'"([RSLP]\d+)"')
+    checked = {name for name, path, _ in rules_named(c_sources, r'"([RSLPW]\d+)"')
                if path.startswith('sim/')}
     kills = {killer.split()[0] for mutant in mutants.all_mutants()
              for killer in sum(mutant.hides, mutant.killers)}
     defined = set()
     for number, line in enumerate(Source(RULES_PAGE).lines, 1):
-        row = re.match(r'\| ([RSLP]\d+) \| ', line)
+        row = re.match(r'\| ([RSLPW]\d+) \| ', line)
         if row is None:
             continue
         name = row[1]
@@ -337,7 +337,7 @@ def rule_invariants(sources):
         if name not in kills:
             yield RULES_PAGE, number, 'no mutant names %s as its killer' % name
     for name, path, number in rules_named(c_sources,
-                                          r'\b[RSLP]\d\d?\b(?=[:,)"])'):
+                                          r'\b[RSLPW]\d\d?\b(?=[:,)"])'):
         if name not in defined:
             yield path, number, 'cites %s: no such rule in %s' % (name,
                                                                   RULES_PAGE)

@@ -513,8 +513,7 @@ static void begin(struct disaster *d, uint32_t nodes)
     for (uint32_t i = 0; i < w->clients_n; i++) {
         sim_client_kill(w->clients[i]);
     }
-    for (uint32_t host = SIM_HOST_OF_RELAY(0); host <= SIM_HOST_OF_ADMIN;
-         host++) {
+    for (uint32_t host = SIM_HOST_OF_RELAY(0); host < SIM_HOSTS_END; host++) {
         if (relay_world_at(w->relays, host) != NULL) {
             process_act(relay_world_at(w->relays, host), SIM_CRASH);
         }

@@ -1,6 +1,6 @@
-/* process.h - what relays, pages, servers and the admin have in common: a
- * process on a host of its own, which starts, ends and pauses, and takes its
- * input in turns.
+/* process.h - what relays, pages, servers, workers and the admin have in
+ * common: a process on a host of its own, which starts, ends and pauses, and
+ * takes its input in turns.
  *
  *   net --process_input()--> inbox --> take() for each input, then turn()
  *

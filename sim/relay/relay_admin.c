@@ -4,6 +4,7 @@
 
 #include "sim/relay/page.h"
 #include "sim/relay/relay_world.h"
+#include "sim/workers/worker.h"
 
 /* Keys of falling sizes leave no room for the smallest write. */
 #define FILL_BYTES_MAX   8192u
@@ -45,11 +46,31 @@ void relay_admin_order_text(int64_t order, char *out, size_t out_bytes)
                    named ? name.text : "");
 }
 
+/* Returns the first partition that the worker leads, or else the last one. */
+static uint32_t partition_at(const struct sim_world *w, uint32_t host)
+{
+    const struct sim_worker *k =
+        (const struct sim_worker *)relay_world_at(w->relays, host);
+    uint32_t partition = 0;
+    while (k != NULL && partition + 1 < w->options.partitions_n &&
+           !k->tasks[partition].leads) {
+        partition++;
+    }
+    return partition;
+}
+
 /* `out` points into itself. */
 static void name_scope(const struct sim_process *p, int64_t order,
                        struct relay_admin_scope *out)
 {
     const uint32_t whom = whom_of(order);
+    if (whom >= SIM_HOST_OF_WORKER(0)) {
+        (void)baton_partition_name(partition_at(p->world, whom), out->device);
+        out->scope = (struct baton_scope){
+            RELAY_NAMESPACE, WORKER_GROUP,
+            verb_of(order) == ADMIN_FORGET ? "" : out->device};
+        return;
+    }
     const struct sim_page *page =
         (const struct sim_page *)relay_world_at(p->world->relays, whom);
     out->user = relay_user_name(page == NULL ? whom : page->user);

@@ -9,15 +9,15 @@ enum relay_admin_verb {
     ADMIN_DEMOTE,
     ADMIN_HANDOFF,
     ADMIN_RESIGN,
-    ADMIN_FORGET, /* only of a user */
+    ADMIN_FORGET, /* of a user, or of the workers' group */
     /* writes keys that take all room of a tight cluster for some seconds */
     ADMIN_FILL,
     ADMIN_VERBS_N,
 };
 extern const char *const relay_admin_words[ADMIN_VERBS_N];
 
-/* The `v` of SIM_OPERATE. `whom` is a user's number for that group, or a page's
- * host for its device. */
+/* The `v` of SIM_OPERATE. `whom` is a user's number for that group, a page's
+ * host for its device, or a worker's for a partition that it has. */
 #define ADMIN_ORDER(verb, whom) ((int64_t)(verb) << 8 | (int64_t)(whom))
 
 extern const struct process_kind relay_admin_kind;

@@ -48,6 +48,10 @@ void relay_chaos_options(struct sim_options *o)
     o->clients_n = (uint32_t)min_u64(o->clients_n, CLIENTS_MAX);
     o->rate = (uint32_t)min_u64(o->rate, RATE_MAX);
     o->crowd_n = 0;
+    if (o->seed > SIM_MUTANT_SEEDS && sim_chance(&r, 600)) {
+        o->workers_n = (uint32_t)sim_between(&r, 2, SIM_WORKERS_MAX);
+        o->partitions_n = (uint32_t)sim_magnitude(&r, 1, SIM_PARTITIONS_MAX);
+    }
 }
 
 /* --- faults --------------------------------------------------------------- */
@@ -189,6 +193,36 @@ static void hit(struct relay_chaos *c, enum relay_fault fault)
     }
 }
 
+/* The faults of relays, for a worker. */
+static void hit_worker(struct relay_chaos *c, enum relay_fault fault)
+{
+    const uint32_t worker =
+        SIM_HOST_OF_WORKER(draw_below(c, c->world->options.workers_n));
+    const uint64_t us = 10 * SIM_MS + sim_seldom(&c->random, c->hold_us);
+    const struct fan to_nodes = {worker, 1, c->world->nodes_n};
+    if (fault == RELAY_FAULT_PAUSE) {
+        hold(c, (struct sim_action){.verb = SIM_PAUSE, .a = worker}, SIM_RESUME,
+             us);
+    } else if (fault == RELAY_FAULT_KILL) {
+        hold(c, (struct sim_action){.verb = SIM_CRASH, .a = worker}, SIM_START,
+             us);
+    } else if (fault == RELAY_FAULT_DRAIN) {
+        hold(c, (struct sim_action){.verb = SIM_STOP, .a = worker}, SIM_START,
+             us);
+    } else if (fault == RELAY_FAULT_CLUSTER) {
+        hit_links(c, to_nodes, 0, us);
+    } else if (fault == RELAY_FAULT_CLOG) {
+        hit_links(c, to_nodes,
+                  sim_magnitude(&c->random, 10 * SIM_MS, 2 * SIM_S), us);
+    } else if (fault == RELAY_FAULT_OPERATOR) {
+        const uint32_t verb =
+            sim_chance(&c->random, 300) ? ADMIN_FORGET : ADMIN_DEMOTE;
+        act(c, (struct sim_action){.verb = SIM_OPERATE,
+                                   .a = SIM_HOST_OF_ADMIN,
+                                   .v = ADMIN_ORDER(verb, worker)});
+    }
+}
+
 static void next(void *arg, uint64_t a, uint64_t b)
 {
     struct relay_chaos *c = arg;
@@ -200,6 +234,9 @@ static void next(void *arg, uint64_t a, uint64_t b)
     const uint32_t fault = draw_below(c, RELAY_FAULTS_N);
     if ((c->used >> fault & 1) != 0) {
         hit(c, (enum relay_fault)fault);
+        if (c->world->options.workers_n > 0) {
+            hit_worker(c, (enum relay_fault)fault);
+        }
     }
     sim_world_later(c->world, 1 + sim_seldom(&c->random, c->mean_us),
                     &(struct sim_event){.happen = next, .arg = c});

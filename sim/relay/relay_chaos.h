@@ -1,5 +1,5 @@
-/* relay_chaos.h - draws the relays, pages and servers of a seed, and their
- * faults. These come on top of the cluster's (sim/chaos/chaos.h). */
+/* relay_chaos.h - draws the relays, pages, servers and workers of a seed, and
+ * their faults. These come on top of the cluster's (sim/chaos/chaos.h). */
 #ifndef SIM_RELAY_RELAY_CHAOS_H
 #define SIM_RELAY_RELAY_CHAOS_H
 

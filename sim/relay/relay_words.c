@@ -5,22 +5,26 @@
 
 bool relay_words_line(struct sentence *p)
 {
-    static const char *const words[] = {"pages", "servers", "users"};
-    static const uint32_t least[] = {1, 0, 1};
+    static const char *const words[] = {"pages", "servers", "users", "workers",
+                                        "partitions"};
+    static const uint32_t least[] = {1, 0, 1, 0, 1};
     static const uint32_t most[] = {SIM_PAGES_MAX, SIM_SERVERS_MAX,
-                                    SIM_USERS_MAX};
+                                    SIM_USERS_MAX, SIM_WORKERS_MAX,
+                                    SIM_PARTITIONS_MAX};
     struct sim_options *o = &p->s->options;
-    uint32_t *const numbers[] = {&o->pages_n, &o->servers_n, &o->users_n};
+    uint32_t *const numbers[] = {&o->pages_n, &o->servers_n, &o->users_n,
+                                 &o->workers_n, &o->partitions_n};
     uint32_t which = 0;
     p->relays = words_place(p);
     o->pages_n = 4;
     o->users_n = 1;
+    o->partitions_n = 12;
     if (!words_u32(p, 1, SIM_RELAYS_MAX, &o->relays_n)) {
         return false;
     }
     while (p->at < p->n) {
-        if (!words_word(p, "pages, servers or users", words, countof(words),
-                        &which) ||
+        if (!words_word(p, "pages, servers, users, workers or partitions",
+                        words, countof(words), &which) ||
             !words_u32(p, least[which], most[which], numbers[which])) {
             return false;
         }
@@ -61,6 +65,11 @@ static bool accept_page(struct sentence *p, struct target *out)
     return accept_host(p, SIM_HOST_OF_PAGE(0), p->s->options.pages_n, out);
 }
 
+static bool accept_worker(struct sentence *p, struct target *out)
+{
+    return accept_host(p, SIM_HOST_OF_WORKER(0), p->s->options.workers_n, out);
+}
+
 static bool read_user(struct sentence *p, uint32_t *out)
 {
     const uint32_t n = p->s->options.users_n;
@@ -85,7 +94,7 @@ bool relay_words_target(struct sentence *p, struct target *out)
         return true;
     }
     return accept_host(p, SIM_HOST_OF_RELAY(0), o->relays_n, out) ||
-           accept_page(p, out) ||
+           accept_page(p, out) || accept_worker(p, out) ||
            accept_host(p, SIM_HOST_OF_SERVER(0), o->servers_n, out);
 }
 
@@ -127,8 +136,8 @@ bool relay_words_operator(struct sentence *p, struct step *s)
                     relay_admin_words, ADMIN_VERBS_N, &verb)) {
         return false;
     }
-    const bool named =
-        verb == ADMIN_FILL || (verb != ADMIN_FORGET && accept_page(p, &whom));
+    const bool named = verb == ADMIN_FILL || accept_worker(p, &whom) ||
+                       (verb != ADMIN_FORGET && accept_page(p, &whom));
     if (!named && !read_user(p, &whom.index)) {
         return false;
     }

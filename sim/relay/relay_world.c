@@ -11,6 +11,7 @@
 #include "sim/relay/relay_admin.h"
 #include "sim/relay/server.h"
 #include "sim/rules/facts.h"
+#include "sim/workers/worker_oracle.h"
 
 struct user_name relay_user_name(uint32_t user)
 {
@@ -38,10 +39,13 @@ struct relay_world *relay_world_new(struct sim_world *w)
     }
     ASSERT(o->relays_n <= SIM_RELAYS_MAX && o->pages_n <= SIM_PAGES_MAX);
     ASSERT(o->servers_n <= SIM_SERVERS_MAX && o->users_n <= SIM_USERS_MAX);
+    ASSERT(o->workers_n <= SIM_WORKERS_MAX &&
+           o->partitions_n <= SIM_PARTITIONS_MAX);
     struct relay_world *r = calloc(1, sizeof *r);
     ASSERT(r != NULL);
     r->world = w;
     r->oracle = page_oracle_new(w);
+    r->workers = worker_oracle_new(w);
     r->arena_memory = malloc(PROCESS_ARENA_BYTES);
     ASSERT(r->arena_memory != NULL);
     arena_init(&r->arena, r->arena_memory, PROCESS_ARENA_BYTES);
@@ -49,6 +53,7 @@ struct relay_world *relay_world_new(struct sim_world *w)
     add(r, &page_kind, SIM_HOST_OF_PAGE(0), o->pages_n);
     add(r, &server_kind, SIM_HOST_OF_SERVER(0), o->servers_n);
     add(r, &relay_admin_kind, SIM_HOST_OF_ADMIN, 1);
+    add(r, &worker_kind, SIM_HOST_OF_WORKER(0), o->workers_n);
     return r;
 }
 
@@ -63,6 +68,7 @@ void relay_world_free(struct relay_world *r)
         }
     }
     page_oracle_free(r->oracle);
+    worker_oracle_free(r->workers);
     map_fini(&r->leases);
     free(r->arena_memory);
     free(r);
@@ -97,6 +103,12 @@ void relay_world_act(struct relay_world *r, const struct sim_action *x)
         relay_admin_order(p, x->v);
     }
     sim_client_wake(p->client, r->world->now_us);
+}
+
+bool relay_world_converged(struct relay_world *r, bool last)
+{
+    return r == NULL || (worker_oracle_converged(r->workers, last) &&
+                         page_oracle_converged(r->oracle, last));
 }
 
 /* --- the log -------------------------------------------------------------- */

@@ -3,6 +3,7 @@
  *   page.c ---relay protocol---> relay.c <--mesh.c--> relay.c
  *   server.c -------HTTP------->    |                    |
  *   relay_admin.c -----------> libbaton --> the simulated nodes
+ *   sim/workers/ ----------------^
  *
  * A relay runs the product's uplinks, hub, views and backend, on the real
  * libbaton. Only its sockets are simulated: relay.c replaces the edge, mesh.c
@@ -21,12 +22,14 @@
 #define RELAY_LABEL "relay-"
 
 struct page_oracle;
+struct worker_oracle;
 
 struct relay_world {
     struct sim_world *world;
     /* by host, from the first relay's on; NULL: this run lacks it */
     struct sim_process *processes[SIM_PROCESSES_MAX];
     struct page_oracle *oracle;
+    struct worker_oracle *workers;
     struct map leases; /* of these processes */
     uint8_t *arena_memory;
     struct arena arena;
@@ -41,6 +44,9 @@ void relay_world_start(struct relay_world *r);
 struct sim_process *relay_world_at(const struct relay_world *r, uint32_t host);
 /* Applies SIM_LOGIN or SIM_OPERATE. */
 void relay_world_act(struct relay_world *r, const struct sim_action *x);
+/* True if pages and workers have all that they must get in the end. With
+ * `last`, the first thing missing fails the run. */
+bool relay_world_converged(struct relay_world *r, bool last);
 
 /* Removes the events of this part from the batch. */
 void relay_world_take_events(struct relay_world *r, Pb__EventBatch *batch);

@@ -330,10 +330,10 @@ static void heal_client(struct sim_world *w, struct sim_client *c)
     (void)sim_client_start(c);
 }
 
-/* Repairs all links of relays, pages and servers, and starts them. */
+/* Repairs all links of relays, pages, servers and workers, and starts them. */
 static void heal_relays(struct sim_world *w)
 {
-    for (uint32_t a = SIM_HOST_OF_RELAY(0); a <= SIM_HOST_OF_ADMIN; a++) {
+    for (uint32_t a = SIM_HOST_OF_RELAY(0); a < SIM_HOSTS_END; a++) {
         for (uint32_t b = 1; relay_world_at(w->relays, a) != NULL && b < a;
              b++) {
             heal_links(w, a, b);

@@ -76,7 +76,11 @@ static const char *of_link(const struct sim_world *w,
 {
     const bool is_cut = sim_net_is_cut(w->net, x->a, x->b);
     const bool relayed = is_relay(x->a) || is_relay(x->b);
-    if (!relayed && max_u64(x->a, x->b) >= SIM_HOST_OF_PAGE(0)) {
+    const bool of_worker = max_u64(x->a, x->b) >= SIM_HOST_OF_WORKER(0);
+    if (of_worker && min_u64(x->a, x->b) >= SIM_HOST_OF_CLIENT(0)) {
+        return "workers talk only to nodes";
+    }
+    if (!relayed && !of_worker && max_u64(x->a, x->b) >= SIM_HOST_OF_PAGE(0)) {
         return "pages and servers talk only to relays";
     }
     if (min_u64(x->a, x->b) >= SIM_HOST_OF_CLIENT(0) &&

@@ -24,11 +24,9 @@ void sim_host_text(uint32_t host, char *out, size_t out_bytes)
     static const struct {
         char letter;
         uint32_t first;
-    } kinds[] = {{'s', SIM_HOST_OF_SERVER(0)},
-                 {'p', SIM_HOST_OF_PAGE(0)},
-                 {'r', SIM_HOST_OF_RELAY(0)},
-                 {'c', SIM_HOST_OF_CLIENT(0)},
-                 {'n', 0}};
+    } kinds[] = {{'w', SIM_HOST_OF_WORKER(0)}, {'s', SIM_HOST_OF_SERVER(0)},
+                 {'p', SIM_HOST_OF_PAGE(0)},   {'r', SIM_HOST_OF_RELAY(0)},
+                 {'c', SIM_HOST_OF_CLIENT(0)}, {'n', 0}};
     size_t i = 0;
     while (host < kinds[i].first) {
         i++;

@@ -196,6 +196,11 @@
     X(server_leads)                                                            \
     X(server_writes)                                                           \
     X(operator_orders)                                                         \
+    X(partition_moves)                                                         \
+    X(partition_states)                                                        \
+    X(partition_stops_awaited)                                                 \
+    X(partitions_inherited)                                                    \
+    X(workers_converged)                                                       \
     X(members_removed)                                                         \
     X(leader_removed)
 

@@ -21,7 +21,7 @@
 #include "sim/world/queue.h"
 #include "sim/world/random.h"
 
-#define SIM_HOSTS_MAX 80u
+#define SIM_HOSTS_MAX 84u
 
 enum sim_stream_kind {
     SIM_PEERS,

@@ -16,6 +16,9 @@
 #define SIM_MS          1000u
 #define SIM_S           1000000u
 
+#define SIM_WORKERS_MAX    6u
+#define SIM_PARTITIONS_MAX 64u
+
 /* The oldest command version that a run can start with. */
 #define SIM_COMMANDS_MIN 3u
 
@@ -31,7 +34,9 @@
 #define SIM_HOST_OF_PAGE(p)   (SIM_HOST_OF_RELAY(SIM_RELAYS_MAX) + (p))
 #define SIM_HOST_OF_SERVER(s) (SIM_HOST_OF_PAGE(SIM_PAGES_MAX) + (s))
 #define SIM_HOST_OF_ADMIN     SIM_HOST_OF_SERVER(SIM_SERVERS_MAX)
-#define SIM_PROCESSES_MAX     (SIM_HOST_OF_ADMIN + 1u - SIM_HOST_OF_RELAY(0))
+#define SIM_HOST_OF_WORKER(w) (SIM_HOST_OF_ADMIN + 1u + (w))
+#define SIM_HOSTS_END         SIM_HOST_OF_WORKER(SIM_WORKERS_MAX)
+#define SIM_PROCESSES_MAX     (SIM_HOSTS_END - SIM_HOST_OF_RELAY(0))
 
 /* The cluster's id in generation 0. */
 #define SIM_CLUSTER 7u
@@ -53,11 +58,13 @@ struct sim_options {
     uint32_t nodes_n;  /* founders of the cluster */
     uint32_t spares_n; /* nodes that may be added */
     uint32_t clients_n;
-    uint32_t relays_n; /* 0: no pages and servers either */
+    uint32_t relays_n; /* 0: no pages, servers and workers either */
     uint32_t pages_n;
     uint32_t servers_n;
     uint32_t users_n;
-    uint64_t chaos_us; /* how long faults occur */
+    uint32_t workers_n;
+    uint32_t partitions_n; /* that they share */
+    uint64_t chaos_us;     /* how long faults occur */
     uint64_t election_ms;
     uint64_t heartbeat_ms;
     uint32_t ttl_ms;

@@ -61,7 +61,8 @@ enum sim_extra {
 /* Seeds up to this one have no tenants, ambush, relays or disaster. Tests
  * expect their runs. */
 #define SIM_PLAIN_SEEDS 20u
-/* Seeds up to this one have no HTTP. Planted bugs are found among them. */
+/* Seeds up to this one have no HTTP and no workers. Planted bugs are found
+ * among them. */
 #define SIM_MUTANT_SEEDS 10000u
 uint64_t sim_random(struct sim_random *r);
 /* 0 .. n - 1; n > 0. */

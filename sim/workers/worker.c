@@ -1,0 +1,250 @@
+#include "sim/workers/worker.h"
+
+#include <string.h>
+
+#include "client/calls.h"
+#include "sim/relay/relay_world.h"
+#include "sim/workers/worker_oracle.h"
+
+#define WEIGHT_MAX     4u
+#define CHANGE_MEAN_MS 20000u
+#define RETRY_MS       500u
+#define STOP_MEAN_MS   150u
+#define DRAIN_MS       4000u
+/* It asks for its rights at least this often. */
+#define TURN_MS 100u
+
+enum worker_tag {
+    TAG_UNAWAITED = 1,
+    TAG_OPEN,
+    TAG_WEIGHT,
+    TAG_LEAVE,
+    TAG_STATE, /* + epoch * SIM_PARTITIONS_MAX + partition */
+};
+
+const struct sim_worker *worker_at(const struct sim_world *w, uint32_t number)
+{
+    ASSERT(number < w->options.workers_n);
+    return (const struct sim_worker *)relay_world_at(
+        w->relays, SIM_HOST_OF_WORKER(number));
+}
+
+uint64_t worker_works_ms(const struct sim_worker *k, uint32_t partition)
+{
+    const struct sim_process *p = &k->process;
+    const uint64_t now_ms = sim_clock_ms(&p->client->clock, p->world->now_us);
+    const uint64_t until_ms = k->tasks[partition].until_ms;
+    return p->client->up && until_ms > now_ms ? until_ms - now_ms : 0;
+}
+
+static struct sim_random *random_of(struct sim_worker *k)
+{
+    return &k->process.client->random;
+}
+
+/* --- one partition -------------------------------------------------------- */
+
+static struct baton_handover handover_of(const struct sim_worker *k,
+                                         uint32_t partition,
+                                         char name[BATON_PARTITION_NAME_BYTES])
+{
+    return (struct baton_handover){
+        .scope = {RELAY_NAMESPACE, WORKER_GROUP,
+                  baton_partition_name(partition, name)},
+        .session = k->tasks[partition].session,
+        .epoch = k->tasks[partition].epoch};
+}
+
+static void begin(struct sim_worker *k, uint32_t partition,
+                  const struct baton_event *granted)
+{
+    char name[BATON_PARTITION_NAME_BYTES];
+    k->tasks[partition] = (struct worker_task){
+        .session = granted->session, .epoch = granted->epoch, .leads = true};
+    if (granted->state_bytes > 0) {
+        const struct baton_call call = {
+            .tag = TAG_STATE + granted->epoch * SIM_PARTITIONS_MAX + partition};
+        const struct baton_handover h = handover_of(k, partition, name);
+        (void)baton_state(k->process.batons[0], &call, &h, NULL);
+    }
+}
+
+static void take_news(struct sim_worker *k, uint32_t partition,
+                      const struct baton_event *e)
+{
+    struct sim_process *p = &k->process;
+    struct worker_task *t = &k->tasks[partition];
+    if (e->type == BATON_GRANTED) {
+        process_log(p, "gets %s under %llu", e->device,
+                    (unsigned long long)e->epoch);
+        begin(k, partition, e);
+    } else if (e->type == BATON_YIELD && sim_chance(random_of(k), 930)) {
+        t->ends_ms = process_sometime_ms(p, STOP_MEAN_MS);
+    } else if (e->type == BATON_LOST && t->leads) {
+        const bool lingers =
+            sim_chance(random_of(k), 300) && baton_stopping(p->batons[0]);
+        process_log(p, "loses %s", e->device);
+        t->leads = false;
+        t->until_ms = lingers ? t->until_ms : 0;
+        t->ends_ms = lingers ? process_sometime_ms(p, STOP_MEAN_MS) : 0;
+        p->world->coverage.partition_stops_awaited += lingers;
+    }
+}
+
+static void work(struct sim_worker *k, uint32_t partition)
+{
+    struct sim_process *p = &k->process;
+    struct worker_task *t = &k->tasks[partition];
+    const struct baton_call call = {.tag = TAG_UNAWAITED};
+    const struct worker_state state = {partition, t->epoch};
+    char name[BATON_PARTITION_NAME_BYTES];
+    struct baton_handover h = handover_of(k, partition, name);
+    if (t->ends_ms != 0 && p->now_ms >= t->ends_ms) {
+        h.state = &state;
+        h.state_n = sizeof state;
+        (void)(t->leads ? baton_yield(p->batons[0], &call, &h, NULL)
+                        : baton_stopped(p->batons[0], &call, &h));
+        *t = (struct worker_task){0};
+    } else if (t->leads) {
+        t->until_ms = p->now_ms + baton_leads_ms(p->batons[0], &h);
+        worker_oracle_works(p->world->relays->workers, k, partition);
+    }
+}
+
+/* --- the session ---------------------------------------------------------- */
+
+static void call_if_due(struct sim_worker *k)
+{
+    struct sim_process *p = &k->process;
+    char name[16];
+    if (k->calls || p->now_ms < k->call_ms || k->has_left) {
+        return;
+    }
+    sim_host_text(p->client->host, name, sizeof name);
+    const struct baton_worker_options o = {.namespace_name = RELAY_NAMESPACE,
+                                           .group = WORKER_GROUP,
+                                           .name = name,
+                                           .partitions =
+                                               p->world->options.partitions_n,
+                                           .weight = k->weight,
+                                           .secret = k->secret};
+    if (k->session == 0) {
+        const struct baton_call call = {.tag = TAG_OPEN};
+        k->calls = baton_worker_open(p->batons[0], &call, &o, NULL) == BATON_OK;
+    } else if (!k->weight_is_set) {
+        const struct baton_call call = {.tag = TAG_WEIGHT};
+        k->calls = baton_worker_weight(p->batons[0], &call, k->session,
+                                       k->weight) == BATON_OK;
+        k->weight_is_set = k->calls;
+    }
+}
+
+static void take_answer(struct sim_worker *k, const struct baton_event *e)
+{
+    struct sim_process *p = &k->process;
+    const bool ok = e->status == BATON_OK;
+    if (e->tag == TAG_OPEN || e->tag == TAG_WEIGHT) {
+        k->calls = false;
+        k->call_ms = ok ? 0 : p->now_ms + RETRY_MS;
+        /* An opening may have found the session of an earlier one. */
+        k->weight_is_set = k->weight_is_set && ok && e->tag == TAG_WEIGHT;
+    }
+    if (e->tag == TAG_OPEN && ok) {
+        k->session = e->reply->id;
+    } else if (e->tag == TAG_WEIGHT &&
+               (e->status == BATON_NOT_FOUND || e->status == BATON_EXPIRED)) {
+        k->session = 0;
+    } else if (e->tag == TAG_LEAVE) {
+        p->exits = true;
+    } else if (e->tag >= TAG_STATE && ok) {
+        const struct worker_state taker = {
+            (e->tag - TAG_STATE) % SIM_PARTITIONS_MAX,
+            (e->tag - TAG_STATE) / SIM_PARTITIONS_MAX};
+        worker_oracle_state(p->world->relays->workers, taker,
+                            (struct bytes){e->reply->state, e->reply->state_n});
+    }
+}
+
+/* Like baton_close(), but without waiting for the answer. */
+static void leave(struct sim_worker *k, bool detach)
+{
+    struct baton *b = k->process.batons[0];
+    const struct baton_call call = {.tag = TAG_LEAVE};
+    Pb__CloseLease close = PB__CLOSE_LEASE__INIT;
+    close.detach = detach;
+    memset(k->tasks, 0, sizeof k->tasks);
+    k->has_left = true;
+    k->process.exits = b->lease.phase != LEASE_LIVE ||
+                       ops_command(b, &call, &close.base, NULL) != BATON_OK;
+}
+
+static void stop(struct sim_process *p)
+{
+    struct sim_worker *k = (struct sim_worker *)p;
+    bool leads = false;
+    for (uint32_t i = 0; i < SIM_PARTITIONS_MAX; i++) {
+        leads = leads || k->tasks[i].leads;
+    }
+    if (k->leave_ms == 0) {
+        k->leave_ms = p->now_ms + DRAIN_MS;
+        k->weight = 0;
+        k->weight_is_set = false;
+        if (sim_chance(random_of(k), 500)) {
+            leave(k, true);
+        }
+    } else if (!k->has_left && (!leads || p->now_ms >= k->leave_ms)) {
+        leave(k, false);
+    }
+}
+
+static void start(struct sim_process *p)
+{
+    struct sim_worker *k = (struct sim_worker *)p;
+    const struct baton_options options = {.endpoints = p->client->endpoints,
+                                          .label = RELAY_LABEL "worker",
+                                          .ttl_ms = p->world->options.ttl_ms,
+                                          .timeout_ms = SIM_CALL_MS};
+    struct baton *b = NULL;
+    *k = (struct sim_worker){.process = *p,
+                             .weight = 1 + p->number % 2,
+                             .change_ms =
+                                 process_sometime_ms(p, CHANGE_MEAN_MS)};
+    for (size_t i = 0; i < sizeof k->secret; i++) {
+        k->secret[i] = (uint8_t)sim_random(random_of(k));
+    }
+    const enum baton_status status = baton_open(&options, &b, NULL, 0);
+    ASSERT(status == BATON_OK);
+}
+
+static uint64_t turn(struct sim_process *p)
+{
+    struct sim_worker *k = (struct sim_worker *)p;
+    struct baton_event e;
+    while (baton_poll(p->batons[0], 0, &e)) {
+        if (e.type == BATON_DONE) {
+            take_answer(k, &e);
+        } else if (baton_partition_of(&e) >= 0 && !k->has_left) {
+            take_news(k, (uint32_t)baton_partition_of(&e), &e);
+        } else if (e.type == BATON_LEASE_ENDED ||
+                   (e.type == BATON_SESSION_CLOSED &&
+                    e.session == k->session)) {
+            k->session = 0;
+        }
+    }
+    if (p->now_ms >= k->change_ms && process_has_load(p) && k->leave_ms == 0) {
+        k->change_ms = process_sometime_ms(p, CHANGE_MEAN_MS);
+        k->weight = (uint32_t)sim_between(random_of(k), 1, WEIGHT_MAX);
+        k->weight_is_set = false;
+    }
+    call_if_due(k);
+    for (uint32_t i = 0; i < p->world->options.partitions_n; i++) {
+        work(k, i);
+    }
+    return p->now_ms + TURN_MS;
+}
+
+/* It has no streams but libbaton's. */
+const struct process_kind worker_kind = {.bytes = sizeof(struct sim_worker),
+                                         .start = start,
+                                         .stop = stop,
+                                         .turn = turn};

@@ -1,0 +1,43 @@
+/* worker.h - programs that share the partitions of one group with libbaton.
+ * They are processes of the part in sim/relay/, and talk only to nodes.
+ *
+ * A worker asks for its right in each turn, and works until that ends. It
+ * yields late or not at all, stops slowly, and changes its weight. After
+ * SIGTERM it hands over all that it has and closes, or it detaches. */
+#ifndef SIM_WORKERS_WORKER_H
+#define SIM_WORKERS_WORKER_H
+
+#include "sim/relay/process.h"
+
+#define WORKER_GROUP "jobs"
+
+/* What a worker does with one partition. Times are by its clock. */
+struct worker_task {
+    uint64_t session;
+    uint64_t epoch;
+    uint64_t until_ms; /* it works until then */
+    uint64_t ends_ms;  /* it yields or confirms its stop then; 0: never */
+    bool leads;        /* from the grant to its yield or loss */
+};
+
+struct sim_worker {
+    struct sim_process process;
+    uint8_t secret[BATON_SECRET_BYTES];
+    uint64_t session; /* 0: none */
+    uint32_t weight;
+    bool weight_is_set; /* the cluster has it */
+    bool calls;         /* an opening or a change of weight is under way */
+    uint64_t call_ms;   /* none begins earlier */
+    uint64_t change_ms; /* of its weight */
+    uint64_t leave_ms;  /* after SIGTERM: it leaves then at the latest */
+    bool has_left;
+    struct worker_task tasks[SIM_PARTITIONS_MAX];
+};
+
+extern const struct process_kind worker_kind;
+
+const struct sim_worker *worker_at(const struct sim_world *w, uint32_t number);
+/* Returns for how many ms of its clock it still works on the partition. */
+uint64_t worker_works_ms(const struct sim_worker *k, uint32_t partition);
+
+#endif
