@@ -162,8 +162,7 @@ static bool refreshes(struct session_job *request, bool has_news)
     bool any = false;
     for (uint32_t i = 0; i < request->parts_n; i++) {
         struct session_part *p = &request->parts[i];
-        if (p->stage == PART_READY &&
-            (part_epoch(p, OF_GROUP) != 0 || part_epoch(p, OF_DEVICE) != 0) &&
+        if (p->stage == PART_READY && part_leads(p) &&
             (!has_news || now_ms > p->read_ms + part_right_ms(p) / 2)) {
             p->stage = PART_READ;
             part_step(p);

@@ -24,7 +24,8 @@ enum session_trait {
     TRAIT_LONG_RIGHT = 2,
     TRAIT_DEVICE_BATON = 4,
     TRAIT_SLOT = 8,
-    TRAITS_ALL = 15,
+    TRAIT_WORKER = 16,
+    TRAITS_ALL = 31,
 };
 
 /* The parts of a handle. */
@@ -41,7 +42,8 @@ enum session_baton {
     BATONS_N
 };
 
-/* The roles that an answer has shown. All 0: it led nothing. */
+/* The roles that an answer has shown. All 0: it led nothing. A worker has a
+ * hash of all its partitions as its group's epoch. */
 struct seen_roles {
     uint64_t epochs[BATONS_N];
     uint64_t yields; /* a bit for each baton */
@@ -62,6 +64,12 @@ struct session_request {
     uint32_t traits;
     uint32_t slots;
     char pool[NAME_BYTES_MAX + 1];
+    uint32_t partitions;
+    bool set_weight;
+    uint32_t weight;
+    uint32_t partition;
+    char partition_name[BATON_PARTITION_NAME_BYTES]; /* "": it names none */
+    bool detach;
     struct baton_capability capabilities[BATON_IDLE_GROUP];
     size_t capabilities_n;
     bool set_observer;

@@ -6,7 +6,7 @@ import re
 
 import ws
 from gateway import SECRET
-from lab import equal, run
+from lab import equal, run, until
 from openapi import DescribedGateway
 from sse import Stream
 
@@ -128,6 +128,10 @@ def what_it_answers(lab):
         plain['session']])['sessions']
     equal('both kinds of rows', ['error' in row for row in rows], [True, False])
     sessions('open', user='bob', slots=2, id='slots')
+    worker = sessions('open', user='jobs', partitions=2, weight=3)['session']
+    until('it has partitions',
+          lambda: sessions('renew', session=worker, partition=1)['partitions'])
+    sessions('close', session=worker, detach=True)
     relay.ok('/v1/verify', user='alice', epoch=first['epoch'])
     stream.until('false_claim')
     relay.post('/v1/forget', {'user': 'alice'},

@@ -47,8 +47,9 @@ static uint64_t holder_in(const struct backend_job *job,
     for (size_t i = 0; i < history->n_batches; i++) {
         for (size_t j = 0; j < history->batches[i]->n_events; j++) {
             const Pb__Event *e = history->batches[i]->events[j];
-            if (e->kind == PB__EVENT_KIND__GRANTED && ask_is_about(job, e) &&
-                e->epoch == job->request.epoch) {
+            if ((e->kind == PB__EVENT_KIND__GRANTED ||
+                 e->kind == PB__EVENT_KIND__PARTITION_GRANTED) &&
+                ask_is_about(job, e) && e->epoch == job->request.epoch) {
                 return e->session;
             }
         }

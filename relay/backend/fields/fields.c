@@ -62,6 +62,10 @@ static const struct {
     [F_DEVICE_EPOCH] = {"device_epoch", BIT(OP_YIELD), 0},
     [F_SLOTS] = {"slots", BIT(OP_OPEN), 0},
     [F_POOL] = {"pool", BIT(OP_OPEN), 0},
+    [F_PARTITIONS] = {"partitions", BIT(OP_OPEN), 0},
+    [F_WEIGHT] = {"weight", DESCRIBED, 0},
+    [F_PARTITION] = {"partition", BIT(OP_RENEW) | BIT(OP_YIELD), 0},
+    [F_DETACH] = {"detach", BIT(OP_CLOSE), 0},
     [F_STATE] = {"state", HANDED, 0},
     [F_STATE_BASE64] = {"state_base64", HANDED, 0},
 };

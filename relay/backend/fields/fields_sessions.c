@@ -260,6 +260,36 @@ static bool read_slots(const struct request_reading *g, struct api_request *r)
             fields_wrong(g, "pool: expected a name that isn't empty"));
 }
 
+static bool read_up_to(const struct request_reading *g, enum field f,
+                       uint32_t max, uint32_t *out)
+{
+    uint64_t n = *out;
+    if (field_given(g, f) && (!value_is_number(g->values[f], &n) || n > max)) {
+        return fields_wrong(g, "%s: expected a whole number up to %u",
+                            field_word(f), max);
+    }
+    *out = (uint32_t)n;
+    return true;
+}
+
+static bool read_partitions(const struct request_reading *g,
+                            struct session_request *s)
+{
+    if (!field_given(g, F_PARTITIONS)) {
+        return !s->set_weight || fields_wrong(g, "weight needs partitions");
+    }
+    if (!read_up_to(g, F_PARTITIONS, BATON_PARTITIONS_MAX, &s->partitions) ||
+        s->partitions == 0) {
+        return fields_wrong(g, "partitions: expected 1 to %d",
+                            BATON_PARTITIONS_MAX);
+    }
+    s->traits |= TRAIT_WORKER;
+    return (!field_given(g, F_DEVICE) && !s->observer &&
+            (s->traits & (TRAIT_DEVICE_BATON | TRAIT_SLOT)) == 0) ||
+           fields_wrong(g, "partitions takes no device, device_baton, observer "
+                           "or slots");
+}
+
 static bool read_open(const struct request_reading *g, struct api_request *r)
 {
     struct session_request *s = &r->sessions;
@@ -290,7 +320,7 @@ static bool read_open(const struct request_reading *g, struct api_request *r)
         s->capabilities[s->capabilities_n++] =
             (struct baton_capability){BATON_PRIORITY, 0};
     }
-    return read_slots(g, r);
+    return read_slots(g, r) && read_partitions(g, s);
 }
 
 static bool read_handover(const struct request_reading *g,
@@ -315,6 +345,36 @@ static bool read_handover(const struct request_reading *g,
            fields_wrong(g, "yield needs epoch or device_epoch");
 }
 
+/* A list of workers could make an answer of any size. */
+static bool read_of_worker(const struct request_reading *g,
+                           struct api_request *r)
+{
+    struct session_request *s = &r->sessions;
+    bool is_worker = false;
+    for (uint32_t i = 0; i < s->named_n; i++) {
+        is_worker |= (s->named[i].key.traits & TRAIT_WORKER) != 0;
+    }
+    if (!read_flag(g, F_DETACH, &s->detach) ||
+        !read_up_to(g, F_PARTITION, BATON_PARTITIONS_MAX - 1, &s->partition)) {
+        return false;
+    }
+    if (!is_worker) {
+        return (!s->detach && !s->set_weight && !field_given(g, F_PARTITION)) ||
+               fields_wrong(g, "partition, weight and detach are for a session "
+                               "that was opened with partitions");
+    }
+    if (s->many) {
+        return fields_wrong(g, "sessions: a session with partitions needs a "
+                               "request of its own");
+    }
+    if (field_given(g, F_PARTITION)) {
+        (void)baton_partition_name(s->partition, s->partition_name);
+    }
+    return r->op != OP_YIELD ||
+           (field_given(g, F_PARTITION) && r->epoch != 0) ||
+           fields_wrong(g, "yield needs partition and epoch for this session");
+}
+
 static bool is_detailed(const struct request_reading *g, enum request_op op)
 {
     for (enum field f = 0; f < F_END; f++) {
@@ -332,13 +392,16 @@ bool fields_of_session(const struct request_reading *g, struct api_request *r)
     s->body_bytes = g->body.n;
     s->detailed = is_detailed(g, r->op);
     s->set_observer = field_given(g, F_OBSERVER);
+    s->set_weight = field_given(g, F_WEIGHT);
+    s->weight = 1;
     if (!read_capabilities(g, s) || !read_features(g, s) ||
-        !read_flag(g, F_OBSERVER, &s->observer)) {
+        !read_flag(g, F_OBSERVER, &s->observer) ||
+        !read_up_to(g, F_WEIGHT, BATON_WEIGHT_MAX, &s->weight)) {
         return false;
     }
     if (r->op == OP_OPEN) {
         return read_open(g, r);
     }
     return read_named(g, r) && field_number(g, F_WAIT_MS, &r->wait_ms) &&
-           read_handover(g, r);
+           read_handover(g, r) && read_of_worker(g, r);
 }

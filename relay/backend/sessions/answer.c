@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include <openssl/evp.h>
+#include <xxhash.h>
 
 #include "client/system.h"
 #include "relay/backend/sessions/part.h"
@@ -11,7 +12,8 @@
 /* Two clocks may each be off by 1 %. */
 #define CERTAIN_PERCENT 98
 /* for a session's names and numbers */
-#define PART_BYTES 512
+#define PART_BYTES      512
+#define PARTITION_BYTES 112
 
 /* --- rights --------------------------------------------------------------- */
 
@@ -34,15 +36,41 @@ uint64_t part_right_ms(const struct session_part *p)
                               : right_ms;
 }
 
+static bool lease_holds(const struct session_part *p)
+{
+    return p->lease == p->client->lease && baton_right_ms(p->client->baton) > 0;
+}
+
 uint64_t part_epoch(const struct session_part *p, enum session_baton baton)
 {
-    const uint64_t epoch = p->watch.session->roles[baton].epoch;
+    const uint64_t epoch = part_role(p, baton)->epoch;
     const struct part_state *state = &p->states[baton];
-    return key_uses(&p->key, baton) && p->lease == p->client->lease &&
-                   !(state->withheld && state->epoch == epoch) &&
-                   baton_right_ms(p->client->baton) > 0
+    return key_uses(&p->key, baton) && lease_holds(p) &&
+                   !(state->withheld && state->epoch == epoch)
                ? epoch
                : 0;
+}
+
+/* Returns a hash of the partitions that a worker gets a right to; 0: none. */
+static uint64_t hash_partitions(const struct session_part *p)
+{
+    const struct map *all = &p->watch.session->partitions;
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < all->size; i++) {
+        const struct held_role *role = all->entries[i].value;
+        if (role != NULL && role->epoch != 0) {
+            const uint64_t words[] = {all->entries[i].key, role->epoch,
+                                      role->yield_until_ms != 0};
+            sum += XXH3_64bits(words, sizeof words);
+        }
+    }
+    return sum != 0 && lease_holds(p) ? sum : 0;
+}
+
+bool part_leads(const struct session_part *p)
+{
+    return part_epoch(p, OF_GROUP) != 0 || part_epoch(p, OF_DEVICE) != 0 ||
+           hash_partitions(p) != 0;
 }
 
 /* Returns the right in the caller's time, from when it sent the request. */
@@ -86,8 +114,12 @@ bool part_has_news(const struct session_part *p)
     if (p->stage != PART_READY) {
         return true;
     }
-    see(p, OF_GROUP, part_epoch(p, OF_GROUP), &now);
-    see(p, OF_DEVICE, part_epoch(p, OF_DEVICE), &now);
+    if (key_is_worker(&p->key)) {
+        now.epochs[OF_GROUP] = hash_partitions(p);
+    } else {
+        see(p, OF_GROUP, part_epoch(p, OF_GROUP), &now);
+        see(p, OF_DEVICE, part_epoch(p, OF_DEVICE), &now);
+    }
     return memcmp(&now, &p->seen, sizeof now) != 0;
 }
 
@@ -105,6 +137,12 @@ static void put_state(struct json_writer *w, struct bytes state)
     (void)EVP_EncodeBlock(text, state.data, (int)state.n);
     json_put_text(w, "state_base64", (const char *)text);
     free(text);
+}
+
+static void put_yield(struct json_writer *w, uint64_t until_ms)
+{
+    const uint64_t now_ms = client_now_ms();
+    json_put_number(w, "yield_ms", max_u64(until_ms, now_ms + 1) - now_ms);
 }
 
 static bool is_detailed(const struct session_part *p)
@@ -129,13 +167,53 @@ static void put_role(struct json_writer *w, const struct session_part *p,
     json_put_number(w, "epoch", epoch);
     json_put_number(w, "leads_ms", leads_ms);
     if (is_detailed(p) && (seen->yields & (1u << baton)) != 0) {
-        const uint64_t now_ms = client_now_ms();
-        const uint64_t until_ms = yield_until_ms(p->watch.session, baton);
-        json_put_number(w, "yield_ms", max_u64(until_ms, now_ms + 1) - now_ms);
+        put_yield(w, yield_until_ms(p->watch.session, baton));
     }
     if (state->n > 0 && state->epoch == epoch) {
         put_state(w, (struct bytes){state->data, state->n});
     }
+}
+
+static void put_partition(struct json_writer *w, const struct session_part *p,
+                          const struct map_entry *entry)
+{
+    const struct held_role *role = entry->value;
+    const struct part_state *state = &p->states[OF_DEVICE];
+    json_object_begin(w);
+    json_put_number(w, "partition", entry->key);
+    json_put_number(w, "epoch", role->epoch);
+    if (role->yield_until_ms != 0) {
+        put_yield(w, role->yield_until_ms);
+    }
+    if (role->state_bytes != 0) {
+        json_put_number(w, "state_bytes", role->state_bytes);
+    }
+    if (role == part_role(p, OF_DEVICE) && state->n > 0 &&
+        state->epoch == role->epoch) {
+        put_state(w, (struct bytes){state->data, state->n});
+    }
+    json_object_end(w);
+}
+
+static void put_worker(struct json_writer *w, const struct session_part *p,
+                       struct seen_roles *seen)
+{
+    const struct map *all = &p->watch.session->partitions;
+    const uint64_t hash = hash_partitions(p);
+    const uint64_t leads_ms = hash != 0 ? give_right(p, OF_DEVICE) : 0;
+    seen->epochs[OF_GROUP] = leads_ms > 0 ? hash : 0;
+    json_put_flag(w, "leads", leads_ms > 0);
+    json_put_number(w, "epoch", 0);
+    json_put_number(w, "leads_ms", leads_ms);
+    json_key(w, "partitions");
+    json_array_begin(w);
+    for (uint32_t i = 0; leads_ms > 0 && i < all->size; i++) {
+        const struct held_role *role = all->entries[i].value;
+        if (role != NULL && role->epoch != 0) {
+            put_partition(w, p, &all->entries[i]);
+        }
+    }
+    json_array_end(w);
 }
 
 static struct baton_reply failure_of(const struct session_part *p)
@@ -166,7 +244,11 @@ static void put_part(struct json_writer *w, const struct session_part *p)
         return;
     }
     json_put_number(w, "ttl_ms", p->key.ttl_ms);
-    put_role(w, p, key_baton(&p->key), &seen);
+    if (key_is_worker(&p->key)) {
+        put_worker(w, p, &seen);
+    } else {
+        put_role(w, p, key_baton(&p->key), &seen);
+    }
     if ((p->key.traits & TRAIT_DEVICE_BATON) != 0) {
         json_key(w, "device");
         json_object_begin(w);
@@ -187,6 +269,9 @@ static size_t bytes_of(const struct session_job *request)
         const struct session_part *p = &request->parts[i];
         n += PART_BYTES + 2 * (p->states[0].n + p->states[1].n) +
              (p->failure != NULL ? 6 * strlen(p->failure->message) : 0);
+        if (p->watch.session != NULL) {
+            n += (size_t)PARTITION_BYTES * p->watch.session->partitions.n;
+        }
     }
     return n;
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/calls.h"
 #include "client/system.h"
 
 /* the shortest time between two looks at all sessions */
@@ -135,6 +136,10 @@ static void release(struct held_session *s)
     }
     (void)map_take(&c->choices, worker_of(s), s);
     (void)map_take(&c->sessions_by_id, s->key.id, s);
+    for (uint32_t i = 0; i < s->partitions.size; i++) {
+        free(s->partitions.entries[i].value);
+    }
+    map_fini(&s->partitions);
     list_remove(&s->node);
     c->backend->counts.sessions--;
     free(s);
@@ -163,6 +168,15 @@ static uint64_t end_ms(const struct held_session *s)
                ? s->ends_ms
                : min_u64(s->ends_ms,
                          max_u64(s->lapse_ms, rights_end_ms(s, OF_DEVICE)));
+}
+
+enum baton_status held_detach(const struct held_session *s,
+                              const struct baton_call *call)
+{
+    Pb__CloseSession op = PB__CLOSE_SESSION__INIT;
+    op.session = s->key.id;
+    op.detach = true;
+    return ops_command(s->client->baton, call, &op.base, NULL);
 }
 
 static void on_expired(struct waiter *w, const struct baton_reply *reply)
@@ -203,8 +217,10 @@ uint64_t sessions_tick(struct backend_client *c, uint64_t now_ms)
         }
         const struct baton_call call = waiter_call(&s->waiter, on_expired);
         s->closing = true;
-        waiter_asked(&s->waiter,
-                     baton_session_close(c->baton, &call, s->key.id, NULL, 0));
+        waiter_asked(&s->waiter, key_is_worker(&s->key)
+                                     ? held_detach(s, &call)
+                                     : baton_session_close(c->baton, &call,
+                                                           s->key.id, NULL, 0));
     }
     c->sessions_look_ms = max_u64(c->sessions_look_ms, now_ms + LOOK_MS);
     return c->sessions_look_ms;
@@ -251,10 +267,9 @@ static void take_offer(struct held_session *s, const struct baton_event *e)
 
 /* --- roles ---------------------------------------------------------------- */
 
-static void set_epoch(struct held_session *s, enum session_baton baton,
+static void set_epoch(struct held_session *s, struct held_role *role,
                       uint64_t epoch)
 {
-    struct held_role *role = &s->roles[baton];
     /* Once a loss is confirmed, a successor leads. */
     role->epoch = epoch > role->lost_epoch ? epoch : 0;
     role->yield_until_ms = 0;
@@ -279,6 +294,64 @@ static bool row_may_work(const Pb__SessionInfo *row, bool group)
     return !(group ? row->group_waits : row->device_waits);
 }
 
+/* Takes what a row says about one baton. Returns true if that is news. */
+static bool take_said(struct held_session *s, struct held_role *role,
+                      struct held_role said)
+{
+    const struct held_role before = *role;
+    if (said.revision < role->revision) {
+        return false;
+    }
+    role->revision = said.revision;
+    set_epoch(s, role, said.epoch);
+    role->yield_until_ms = said.yield_until_ms;
+    role->state_bytes = said.state_bytes;
+    return role->epoch != before.epoch ||
+           (role->yield_until_ms != 0) != (before.yield_until_ms != 0);
+}
+
+static struct held_role *partition_need(struct held_session *s, uint32_t number)
+{
+    struct held_role *role = map_get(&s->partitions, number);
+    if (role == NULL) {
+        role = calloc(1, sizeof *role);
+        ASSERT(role != NULL);
+        map_put(&s->partitions, number, role);
+    }
+    return role;
+}
+
+/* Takes the newest row. One that lacks a partition replaces what we knew of it
+ * up to that revision, because older rows and events count no more. */
+static bool take_partitions(struct held_session *s, const Pb__SessionInfo *row,
+                            uint64_t asked_ms)
+{
+    struct map *all = &s->partitions;
+    bool changed = false;
+    for (size_t i = 0; i < row->n_held; i++) {
+        const Pb__HeldPartition *held = row->held[i];
+        changed |= take_said(
+            s, partition_need(s, held->partition),
+            (struct held_role){.epoch = held->waits ? 0 : held->epoch,
+                               .revision = s->read_revision,
+                               .yield_until_ms = held->yield_ms != 0
+                                                     ? asked_ms + held->yield_ms
+                                                     : 0,
+                               .state_bytes = held->state_bytes});
+    }
+    for (uint32_t i = 0; i < all->size; i++) {
+        /* A removal moves another entry here, so check the place again. */
+        struct held_role *role;
+        while ((role = all->entries[i].value) != NULL &&
+               role->revision < s->read_revision) {
+            changed |= role->epoch != 0;
+            (void)map_take(all, all->entries[i].key, role);
+            free(role);
+        }
+    }
+    return changed;
+}
+
 void held_take_row(struct held_session *s, const Pb__SessionInfo *row,
                    uint64_t revision, uint64_t asked_ms)
 {
@@ -287,22 +360,21 @@ void held_take_row(struct held_session *s, const Pb__SessionInfo *row,
     memcpy(s->names[2], row->device, strnlen(row->device, NAME_BYTES_MAX));
     s->read_revision = max_u64(s->read_revision, revision);
     for (enum session_baton baton = 0; baton < BATONS_N; baton++) {
-        struct held_role *role = &s->roles[baton];
         const bool group = baton == OF_GROUP;
         const uint64_t epoch = group ? row->group_epoch : row->device_epoch;
         const uint64_t yield_ms =
             group ? row->group_yield_ms : row->device_yield_ms;
-        if (revision < role->revision) {
-            continue;
-        }
-        const struct held_role before = *role;
-        role->revision = revision;
-        set_epoch(s, baton, row_may_work(row, group) ? epoch : 0);
-        role->yield_until_ms = yield_ms != 0 ? asked_ms + yield_ms : 0;
-        role->state_bytes =
-            group ? row->group_state_bytes : row->device_state_bytes;
-        changed |= role->epoch != before.epoch ||
-                   (yield_ms != 0) != (before.yield_until_ms != 0);
+        changed |= take_said(
+            s, &s->roles[baton],
+            (struct held_role){.epoch = row_may_work(row, group) ? epoch : 0,
+                               .revision = revision,
+                               .yield_until_ms =
+                                   yield_ms != 0 ? asked_ms + yield_ms : 0,
+                               .state_bytes = group ? row->group_state_bytes
+                                                    : row->device_state_bytes});
+    }
+    if (revision == s->read_revision) {
+        changed |= take_partitions(s, row, asked_ms);
     }
     /* Otherwise each of N waiting renewals would wake all N with its read. */
     if (changed) {
@@ -313,7 +385,10 @@ void held_take_row(struct held_session *s, const Pb__SessionInfo *row,
 static void take_role(struct held_session *s, const struct baton_event *e)
 {
     const enum session_baton baton = e->group_scope ? OF_GROUP : OF_DEVICE;
-    struct held_role *role = &s->roles[baton];
+    const int partition = key_is_worker(&s->key) ? baton_partition_of(e) : -1;
+    struct held_role *role = partition >= 0
+                                 ? partition_need(s, (uint32_t)partition)
+                                 : &s->roles[baton];
     /* libbaton confirms the loss of a baton that gave the caller no right. */
     if (e->type == BATON_LOST && key_uses(&s->key, baton) &&
         baton_stopping(s->client->baton)) {
@@ -321,7 +396,7 @@ static void take_role(struct held_session *s, const struct baton_event *e)
         stops_add(s->client, e, rights_end_ms(s, baton));
     }
     if (role->epoch != 0 && role->epoch <= role->lost_epoch) {
-        set_epoch(s, baton, 0);
+        set_epoch(s, role, 0);
     }
     if (e->revision == 0) {
         s->doubts++;
@@ -330,10 +405,10 @@ static void take_role(struct held_session *s, const struct baton_event *e)
         if (e->type == BATON_YIELD) {
             role->yield_until_ms = client_now_ms() + e->deadline_ms;
         } else if (e->type == BATON_GRANTED && strcmp(e->kind, "IDLE") != 0) {
-            set_epoch(s, baton, e->epoch);
+            set_epoch(s, role, e->epoch);
             role->state_bytes = e->state_bytes;
         } else {
-            set_epoch(s, baton, 0);
+            set_epoch(s, role, 0);
         }
     }
     wake(s);

@@ -39,6 +39,9 @@ struct held_session {
     bool closing;  /* a close is under way */
     bool doomed;   /* an earlier close may still take effect */
     struct held_role roles[BATONS_N];
+    /* Of a worker: a struct held_role for each number that it has, or has lost
+     * since its last row. Their one right counts in roles[OF_DEVICE]. */
+    struct map partitions;
     uint64_t read_revision;
     uint32_t doubts; /* counts the news that only a read can put in order */
     /* A contender for a slot: when its last offer is over. 0: it had none. */
@@ -55,10 +58,15 @@ struct held_watch {
     struct list_node *wakes;
 };
 
+static inline bool key_is_worker(const struct session_key *key)
+{
+    return (key->traits & TRAIT_WORKER) != 0;
+}
 /* The baton that an answer's `leads` is about. */
 static inline enum session_baton key_baton(const struct session_key *key)
 {
-    return (key->traits & TRAIT_SLOT) != 0 ? OF_DEVICE : OF_GROUP;
+    return (key->traits & (TRAIT_SLOT | TRAIT_WORKER)) != 0 ? OF_DEVICE
+                                                            : OF_GROUP;
 }
 /* False: the caller gets no right to that baton. */
 static inline bool key_uses(const struct session_key *key,
@@ -86,6 +94,9 @@ void held_bring(struct held_session *s);
 /* An attach had no effect. Frees a session that was held only for its sake,
  * because the key, and so its TTL, may be wrong. */
 void held_not_attached(struct held_session *s);
+/* Ends a worker's session, but lets another one with its name inherit. */
+enum baton_status held_detach(const struct held_session *s,
+                              const struct baton_call *call);
 /* Takes a row that was asked for at asked_ms. */
 void held_take_row(struct held_session *s, const Pb__SessionInfo *row,
                    uint64_t revision, uint64_t asked_ms);

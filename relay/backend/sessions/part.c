@@ -55,6 +55,9 @@ static void on_opened(struct waiter *w, const struct baton_reply *reply)
     if (reply->reason == REASON_TAB_IN_USE) {
         p->key.id = (uint64_t)reply->detail;
         p->stage = PART_READ;
+    } else if (key_is_worker(&p->key) && reply->reason == REASON_DEVICE) {
+        part_fail(p, BATON_UNSUPPORTED,
+                  "the cluster doesn't know partitions: upgrade all its nodes");
     } else if (!part_refused(p, reply)) {
         p->key.id = reply->id;
         p->stage = PART_READ;
@@ -94,6 +97,10 @@ static void open_session(struct session_part *p)
             return;
         }
         more.parent = r->user;
+    } else if (key_is_worker(&p->key)) {
+        o.scope.device = NULL;
+        more.partitions = r->sessions.partitions;
+        more.weight = r->sessions.weight;
     }
     part_tab(p, tab);
     part_secret(p, secret);
@@ -247,9 +254,11 @@ static struct baton_handover handover_of(const struct session_part *p,
                                          uint64_t epoch)
 {
     const struct held_session *s = p->watch.session;
+    const char *device = key_is_worker(&p->key)
+                             ? part_asked(p)->sessions.partition_name
+                             : s->names[2];
     return (struct baton_handover){
-        .scope = {s->names[0], s->names[1],
-                  baton == OF_DEVICE ? s->names[2] : NULL},
+        .scope = {s->names[0], s->names[1], baton == OF_DEVICE ? device : NULL},
         .session = p->key.id,
         .epoch = epoch,
         .state = part_asked(p)->data.data,
@@ -270,12 +279,13 @@ static uint64_t stopped_epoch(const struct session_part *p,
 /* A caller without a right to its device's baton yields it with the group's. */
 static bool may_yield(const struct session_part *p, enum session_baton baton)
 {
-    const struct held_role *roles = p->watch.session->roles;
+    const struct held_role *role = part_role(p, baton);
     const enum session_baton named =
         key_uses(&p->key, baton) ? baton : key_baton(&p->key);
-    return roles[baton].epoch != 0 && roles[baton].yield_until_ms != 0 &&
+    return role->epoch != 0 && role->yield_until_ms != 0 &&
            stopped_epoch(p, named) != 0 &&
-           (p->yielded[named] || stopped_epoch(p, named) == roles[named].epoch);
+           (p->yielded[named] ||
+            stopped_epoch(p, named) == part_role(p, named)->epoch);
 }
 
 static enum session_baton baton_of(enum part_action action)
@@ -297,6 +307,8 @@ static bool is_wanted(const struct session_part *p)
     case ACT_FEATURES:
         return r->sessions.set_features &&
                (r->op == OP_UPDATE || r->sessions.features_bytes > 0);
+    case ACT_WEIGHT:
+        return r->op == OP_UPDATE && r->sessions.set_weight;
     case ACT_YIELD_GROUP:
     case ACT_YIELD_DEVICE:
         return may_yield(p, baton);
@@ -341,7 +353,12 @@ static enum baton_status command(const struct session_part *p,
     const enum session_baton baton = baton_of(p->action);
     struct baton *b = p->client->baton;
     if (p->action == ACT_CLOSE) {
-        return baton_session_close(b, call, p->key.id, r->data.data, r->data.n);
+        return s->detach ? held_detach(p->watch.session, call)
+                         : baton_session_close(b, call, p->key.id, r->data.data,
+                                               r->data.n);
+    }
+    if (p->action == ACT_WEIGHT) {
+        return baton_worker_weight(b, call, p->key.id, s->weight);
     }
     if (p->action == ACT_UPDATE) {
         const struct baton_session_changes changes = {
@@ -358,7 +375,7 @@ static enum baton_status command(const struct session_part *p,
     }
     if (p->action == ACT_YIELD_GROUP || p->action == ACT_YIELD_DEVICE) {
         const struct baton_handover h =
-            handover_of(p, baton, p->watch.session->roles[baton].epoch);
+            handover_of(p, baton, part_role(p, baton)->epoch);
         return baton_yield(b, call, &h, NULL);
     }
     const struct baton_handover h =
@@ -402,7 +419,7 @@ static void on_state(struct waiter *w, const struct baton_reply *reply)
 static bool fetches_state(struct session_part *p, enum session_baton baton)
 {
     struct part_state *state = &p->states[baton];
-    const uint32_t bytes = p->watch.session->roles[baton].state_bytes;
+    const uint32_t bytes = part_role(p, baton)->state_bytes;
     const uint64_t epoch = part_epoch(p, baton);
     if (bytes == 0 || epoch == 0 || epoch == p->seen.epochs[baton] ||
         epoch == state->epoch ||

@@ -37,6 +37,7 @@ enum part_action {
     ACT_CLOSE,
     ACT_UPDATE,
     ACT_FEATURES,
+    ACT_WEIGHT,
     ACT_YIELD_GROUP,
     ACT_YIELD_DEVICE,
     ACT_CONFIRM_GROUP,
@@ -100,6 +101,22 @@ static inline const char *part_namespace(const struct session_part *p)
     return p->request->job->namespace_name;
 }
 
+/* In a worker's request, the partition that it names stands for the device. */
+static inline const struct held_role *part_role(const struct session_part *p,
+                                                enum session_baton baton)
+{
+    const struct held_session *s = p->watch.session;
+    const struct session_request *r = &part_asked(p)->sessions;
+    const struct held_role *named =
+        baton == OF_DEVICE && r->partition_name[0] != 0
+            ? map_get(&s->partitions, r->partition)
+            : NULL;
+    static const struct held_role none;
+    return !key_is_worker(&p->key) ? &s->roles[baton]
+           : named != NULL         ? named
+                                   : &none;
+}
+
 /* --- part.c --------------------------------------------------------------- */
 /* Sets the first stage of a part that has its key and client. */
 void part_begin(struct session_part *p);
@@ -128,6 +145,8 @@ void part_foreign(struct session_part *p);
 /* --- answer.c ------------------------------------------------------------- */
 /* Returns the epoch under which a ready part gets a right; 0: none. */
 uint64_t part_epoch(const struct session_part *p, enum session_baton baton);
+/* True if it gets any right. */
+bool part_leads(const struct session_part *p);
 /* How long after the part's read its rights end at the latest. */
 uint64_t part_right_ms(const struct session_part *p);
 /* True if the answer would tell the caller something new. */
