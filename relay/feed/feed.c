@@ -9,9 +9,10 @@
 #include "relay/feed/feed_inner.h"
 
 /* of one client, so that browsers get their turn */
-#define EVENTS_A_TURN 512
-#define FREED_A_TURN  4096
-#define LOOK_MS       100
+#define EVENTS_A_TURN     512
+#define PARTITIONS_A_TURN (4 * PARTITIONS_MAX)
+#define FREED_A_TURN      4096
+#define LOOK_MS           100
 /* A reader that reconnects finds the rows still loaded. */
 #define LINGER_MS 10000
 /* A backlog may have the first size while all together stay below the second,
@@ -72,6 +73,7 @@ static struct feed_change *put_row(struct namespace_feed *f,
     if (c->is_row) {
         map_put(&f->rows_by_key, key, c);
         list_append(&f->rows, &c->node);
+        feed_partitions_add(f, c);
         f->all->counts.rows++;
     }
     return old;
@@ -89,6 +91,7 @@ static void free_row(struct namespace_feed *f, struct feed_change *row)
             READER_OF(n)->row = list_after(&f->rows, &row->node);
         }
     }
+    feed_partitions_remove(f, row);
     list_remove(&row->node);
     free(row);
 }
@@ -107,6 +110,7 @@ static void discard_rows(struct namespace_feed *f)
     }
     f->all->counts.rows -= f->rows_by_key.n;
     map_fini(&f->rows_by_key);
+    map_fini(&f->partition_rows);
 }
 
 static void empty_trash(struct feeds *all)
@@ -123,6 +127,14 @@ static size_t bytes_of(const struct feed_change *c)
     return sizeof *c + c->n;
 }
 
+/* One revision can vacate all partitions of the cluster, before any reader has
+ * had its turn. So those vacancies don't count against a backlog's limit. Each
+ * replaces a row, which bounds their number. */
+static size_t counted_bytes_of(const struct feed_change *c)
+{
+    return c->place.part == 0 ? bytes_of(c) : 0;
+}
+
 /* Drops the changes up to a number, which no reader needs any more. */
 static void drop_until(struct namespace_feed *f, uint64_t number)
 {
@@ -131,7 +143,7 @@ static void drop_until(struct namespace_feed *f, uint64_t number)
         struct feed_change *c = map_get(&f->backlog.by_number, next);
         ASSERT(c != NULL);
         (void)map_take(&f->backlog.by_number, next, c);
-        f->backlog.bytes -= bytes_of(c);
+        f->backlog.bytes -= counted_bytes_of(c);
         f->all->counts.backlog_bytes -= bytes_of(c);
         free_row(f, c->replaced);
         c->replaced = NULL;
@@ -242,12 +254,22 @@ static void load(struct namespace_feed *f, struct feed_change *c)
     }
 }
 
+static void load_session(struct namespace_feed *f, const Pb__SessionInfo *row,
+                         uint64_t revision)
+{
+    load(f, feed_change_of_session(row, revision));
+    for (size_t i = 0; i < row->n_held; i++) {
+        load(f, feed_change_of_held(row, row->held[i]));
+    }
+    f->all->partitions_n += (uint32_t)row->n_held;
+}
+
 static void append(struct namespace_feed *f, struct feed_change *c)
 {
     c->number = ++f->backlog.last;
     c->replaced = put_row(f, c);
     map_put(&f->backlog.by_number, c->number, c);
-    f->backlog.bytes += bytes_of(c);
+    f->backlog.bytes += counted_bytes_of(c);
     f->all->counts.backlog_bytes += bytes_of(c);
     if (c->type == FEED_FORGOTTEN) {
         f->forgotten.revision = c->place.revision;
@@ -255,17 +277,35 @@ static void append(struct namespace_feed *f, struct feed_change *c)
     }
 }
 
+/* Takes a change, and the vacancies that follow from it. */
+static void put_change(struct namespace_feed *f, struct feed_change *c)
+{
+    if (f->synced) {
+        append(f, c);
+    }
+    for (uint32_t i = 0; i < c->partitions_n; i++) {
+        struct feed_change *vacancy = feed_partitions_vacate(f, c, i);
+        if (vacancy != NULL) {
+            (f->synced ? append : load)(f, vacancy);
+        }
+    }
+    f->all->partitions_n += c->partitions_n;
+    if (!f->synced) {
+        load(f, c); /* last, because it may free the change */
+    }
+}
+
 static void take_change(struct namespace_feed *f, const struct baton_event *e,
                         const Pb__Event *event)
 {
-    const struct event_place place = {f->place.cluster, e->revision, f->index};
+    const struct event_place place = {f->place.cluster, e->revision, f->index,
+                                      0};
     struct feed_change *c = feed_change_of_event(event, place);
-    if (!f->synced) {
-        load(f, c);
-        return;
-    }
     if (c != NULL) {
-        append(f, c);
+        put_change(f, c);
+    }
+    if (!f->synced) {
+        return;
     }
     f->index = e->more ? f->index + 1 : 0;
     if (!e->more) {
@@ -284,7 +324,7 @@ static void take_event(struct namespace_feed *f, const struct baton_event *e)
     f->accepted = true;
     switch ((int)e->type) {
     case BATON_WATCH_SESSION:
-        load(f, feed_change_of_session(m, e->revision));
+        load_session(f, m, e->revision);
         break;
     case BATON_WATCH_SCOPE:
         load(f, feed_change_of_scope(m));
@@ -294,7 +334,7 @@ static void take_event(struct namespace_feed *f, const struct baton_event *e)
         break;
     case BATON_WATCH_SYNCED:
         f->place = (struct event_place){client_cluster(f->baton), e->revision,
-                                        FEED_WHOLE};
+                                        FEED_WHOLE, 0};
         f->forgotten.revision = e->revision;
         f->synced = true;
         break;
@@ -370,7 +410,11 @@ struct feed_reader *feed_reader_open(struct feeds *all,
 static void take_events(struct feeds *all, struct baton *baton)
 {
     struct baton_event e;
-    for (int n = 0; n < EVENTS_A_TURN && baton_poll(baton, 0, &e); n++) {
+    all->partitions_n = 0;
+    for (int n = 0;
+         n < EVENTS_A_TURN && all->partitions_n < PARTITIONS_A_TURN &&
+         baton_poll(baton, 0, &e);
+         n++) {
         struct namespace_feed *f = map_get(&all->by_tag, e.tag);
         if (e.type == BATON_DONE) {
             feed_reader_page(all, &e,

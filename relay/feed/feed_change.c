@@ -16,6 +16,11 @@ struct draft {
     uint64_t user;
     size_t key_n;
     bool is_row;
+    bool is_partition;
+    uint32_t partition;
+    uint32_t partitions_n;
+    uint64_t session;
+    const char *name; /* to keep behind the frame; else empty */
     char json[FEED_FRAME_BYTES_MAX - AROUND_BYTES];
 };
 
@@ -26,6 +31,11 @@ static void begin(struct draft *d, enum feed_type type, const char *user)
     d->user = user != NULL ? feed_user(user) : 0;
     d->key_n = 0;
     d->is_row = false;
+    d->is_partition = false;
+    d->partition = 0;
+    d->partitions_n = 0;
+    d->session = 0;
+    d->name = "";
     json_init(&d->w, d->json, sizeof d->json);
     json_object_begin(&d->w);
     json_put_text(&d->w, "type", feed_type_name(type));
@@ -48,13 +58,18 @@ static struct feed_change *finish(struct draft *d, struct event_place place)
     const size_t head_n =
         (size_t)snprintf(head, sizeof head, "id: %s\nevent: %s\ndata: ", id,
                          feed_type_name(d->type));
-    struct feed_change *c = malloc(sizeof *c + head_n + json_n + 2);
+    const size_t name_n = strlen(d->name) + 1;
+    struct feed_change *c = malloc(sizeof *c + head_n + json_n + 2 + name_n);
     ASSERT(c != NULL);
     *c = (struct feed_change){
         .place = place,
         .user = d->user,
+        .session = d->session,
         .type = d->type,
         .is_row = d->is_row,
+        .is_partition = d->is_partition,
+        .partition = (uint16_t)d->partition,
+        .partitions_n = (uint16_t)d->partitions_n,
         .id_n = (uint16_t)(strcspn(head, "\n") + 1),
         .json_at = (uint16_t)head_n,
         .key_n = (uint16_t)d->key_n,
@@ -63,6 +78,7 @@ static struct feed_change *finish(struct draft *d, struct event_place place)
     memcpy(c->frame, head, head_n);
     memcpy(c->frame + head_n, d->json, json_n);
     memset(c->frame + head_n + json_n, '\n', 2);
+    memcpy(c->frame + c->n, d->name, name_n);
     return c;
 }
 
@@ -109,6 +125,15 @@ static void draft_leader(struct draft *d, struct who who, uint64_t epoch)
     d->is_row = epoch != 0;
 }
 
+/* The device is the partition's name, unless the history has erased it. */
+static void draft_partition(struct draft *d, struct who who, uint64_t epoch)
+{
+    draft_leader(d, who, epoch);
+    d->is_partition = partition_number(who.device, &d->partition);
+    d->session = who.session;
+    json_put_number(&d->w, "partition", d->partition);
+}
+
 static void draft_presence(struct draft *d, struct who who, const char *status)
 {
     begin(d, FEED_PRESENCE, who.user);
@@ -118,6 +143,16 @@ static void draft_presence(struct draft *d, struct who who, const char *status)
     json_put_number(&d->w, "session", who.session);
     json_put_text(&d->w, "status", status);
     d->is_row = strcmp(status, "offline") != 0;
+}
+
+static void draft_end(struct draft *d, struct who who, uint32_t partitions_n)
+{
+    draft_presence(d, who, "offline");
+    if (partitions_n != 0) {
+        d->partitions_n = (uint32_t)min_u64(partitions_n, PARTITIONS_MAX);
+        d->session = who.session;
+        d->name = who.user;
+    }
 }
 
 static void draft_state(struct draft *d, const Pb__Event *e)
@@ -147,6 +182,13 @@ static bool draft_event(struct draft *d, const Pb__Event *e)
     case PB__EVENT_KIND__VACATED:
         draft_leader(d, who, 0);
         return true;
+    case PB__EVENT_KIND__PARTITION_GRANTED:
+        draft_partition(d, who, e->epoch);
+        return true;
+    case PB__EVENT_KIND__PARTITION_CHANGED:
+        /* With a holder, it is a request to yield or the end of a wait. */
+        draft_partition(d, who, 0);
+        return e->session == 0;
     case PB__EVENT_KIND__SESSION_OPENED:
     case PB__EVENT_KIND__SESSION_ATTACHED:
         draft_presence(d, who, "online");
@@ -155,7 +197,7 @@ static bool draft_event(struct draft *d, const Pb__Event *e)
         draft_presence(d, who, "away");
         return true;
     case PB__EVENT_KIND__SESSION_CLOSED:
-        draft_presence(d, who, "offline");
+        draft_end(d, who, e->partitions);
         return true;
     case PB__EVENT_KIND__KEY_SET:
     case PB__EVENT_KIND__KEY_DELETED:
@@ -219,6 +261,36 @@ struct feed_change *feed_change_of_scope(const Pb__LeaderResult *row)
     draft_leader(&d, who, row->session != 0 ? row->epoch : 0);
     /* An epoch is the revision of its grant. */
     return finish(&d, (struct event_place){.revision = row->epoch});
+}
+
+struct feed_change *feed_change_of_held(const Pb__SessionInfo *worker,
+                                        const Pb__HeldPartition *held)
+{
+    struct draft d;
+    char name[PARTITION_NAME_BYTES];
+    if (!is_user(worker->group) || held->partition >= PARTITIONS_MAX) {
+        return NULL;
+    }
+    (void)partition_name(held->partition, name);
+    draft_partition(
+        &d,
+        (struct who){worker->group, name, worker->tab, worker->session, false},
+        held->epoch);
+    return finish(&d, (struct event_place){.revision = held->epoch});
+}
+
+struct feed_change *feed_change_vacancy(const struct feed_change *end,
+                                        uint32_t partition)
+{
+    struct draft d;
+    char name[PARTITION_NAME_BYTES];
+    struct event_place place = end->place;
+    ASSERT(partition < end->partitions_n);
+    place.part = partition + 1;
+    (void)partition_name(partition, name);
+    draft_partition(&d, (struct who){end->frame + end->n, name, "", 0, false},
+                    0);
+    return finish(&d, place);
 }
 
 struct feed_change *feed_change_reset(const char *reason)

@@ -7,6 +7,7 @@
 #include <xxhash.h>
 
 #include "proto/codec.h"
+#include "proto/partition.h"
 #include "proto/text/canon.h"
 #include "proto/text/digits.h"
 #include "transport/http/http_request.h"
@@ -52,9 +53,13 @@ void event_place_write(struct event_place place, char out[FEED_ID_BYTES])
     } else if (place.index == FEED_WHOLE) {
         (void)snprintf(out, FEED_ID_BYTES, "%" PRIu64 "-%" PRIu64,
                        place.cluster, place.revision);
-    } else {
+    } else if (place.part == 0) {
         (void)snprintf(out, FEED_ID_BYTES, "%" PRIu64 "-%" PRIu64 "-%" PRIu32,
                        place.cluster, place.revision, place.index);
+    } else {
+        (void)snprintf(out, FEED_ID_BYTES,
+                       "%" PRIu64 "-%" PRIu64 "-%" PRIu32 "-%" PRIu32,
+                       place.cluster, place.revision, place.index, place.part);
     }
 }
 
@@ -63,12 +68,17 @@ struct event_place event_place_read(struct bytes id)
     uint64_t cluster = 0;
     uint64_t revision = 0;
     uint64_t index = FEED_WHOLE;
+    uint64_t part = 0;
     const bool good =
         id.n > 0 &&
         decimal_read_bytes(http_take_item(&id, '-'), UINT64_MAX, &cluster) &&
         decimal_read_bytes(http_take_item(&id, '-'), INT64_MAX, &revision) &&
-        (id.n == 0 || decimal_read_bytes(id, FEED_WHOLE, &index));
-    return good ? (struct event_place){cluster, revision, (uint32_t)index}
+        (id.n == 0 ||
+         decimal_read_bytes(http_take_item(&id, '-'), FEED_WHOLE, &index)) &&
+        (id.n == 0 || (index != FEED_WHOLE &&
+                       decimal_read_bytes(id, PARTITIONS_MAX, &part)));
+    return good ? (struct event_place){cluster, revision, (uint32_t)index,
+                                       (uint32_t)part}
                 : (struct event_place){0};
 }
 

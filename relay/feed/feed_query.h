@@ -29,6 +29,8 @@ struct event_place {
     uint64_t revision;
     /* among the namespace's events of that revision, hidden ones included */
     uint32_t index;
+    /* for a vacancy that follows from that event: the partition's number + 1 */
+    uint32_t part;
 };
 #define FEED_WHOLE UINT32_MAX /* the index behind a revision's last event */
 
@@ -36,7 +38,8 @@ static inline bool event_place_is_before(struct event_place a,
                                          struct event_place b)
 {
     return a.revision != b.revision ? a.revision < b.revision
-                                    : a.index < b.index;
+           : a.index != b.index     ? a.index < b.index
+                                    : a.part < b.part;
 }
 /* Writes the place as an event's id. */
 void event_place_write(struct event_place place, char out[FEED_ID_BYTES]);

@@ -35,6 +35,7 @@ void feed_reader_restart(struct feed_reader *r, const char *reason)
         free(LIST_OWNER(n, struct feed_change, node));
     }
     list_init(&r->past.page);
+    r->past.told = (struct told_vacancies){0};
     if (r->past.read != NULL) {
         r->past.read->reader = NULL;
         r->past.read = NULL;
@@ -102,8 +103,13 @@ static void ask_page(struct feed_reader *r)
 static bool take_batch(struct feed_reader *r, const Pb__EventBatch *batch)
 {
     for (uint32_t i = 0; i < batch->n_events; i++) {
-        const struct event_place place = {r->began.cluster, batch->revision, i};
-        if (!event_place_is_before(r->query.after, place)) {
+        const struct event_place place = {r->began.cluster, batch->revision, i,
+                                          0};
+        struct event_place last = place;
+        if (batch->events[i]->kind == PB__EVENT_KIND__SESSION_CLOSED) {
+            last.part = batch->events[i]->partitions;
+        }
+        if (!event_place_is_before(r->query.after, last)) {
             continue;
         }
         if (feed_change_is_erased(batch->events[i])) {
@@ -216,15 +222,38 @@ static bool step_picture(struct feed_reader *r, struct feed_event *out)
         return go_live(r, out);
     }
     r->row = list_after(&r->feed->rows, r->row);
-    if ((c->ended == 0 || c->ended > r->taken) && wants(r, c)) {
+    if (feed_row_holds_at(c, r->taken) && wants(r, c)) {
         show(c, c->id_n, out);
     }
     return true;
 }
 
+/* Passes the page's first change, or one of its vacancies. These are made one
+ * at a time, because a page can have the ends of thousands of workers. */
+static void step_page(struct feed_reader *r, struct feed_change *c,
+                      struct feed_event *out)
+{
+    const struct feed_change *next = NULL;
+    if (event_place_is_before(r->query.after, c->place)) {
+        feed_partitions_pass(&r->past.told, c);
+        pass(r, c->place);
+        next = c;
+    } else if (r->query.after.part < c->partitions_n &&
+               feed_query_wants(&r->query, FEED_LEADER, c->user)) {
+        lend(r, feed_partitions_recall(r, c, r->query.after.part++));
+        next = r->lent;
+    } else {
+        (void)feed_list_take(&r->past.page);
+        free(c);
+    }
+    if (next != NULL && wants(r, next)) {
+        show(next, 0, out);
+    }
+}
+
 static bool step_past(struct feed_reader *r, struct feed_event *out)
 {
-    struct list_node *first = feed_list_take(&r->past.page);
+    struct list_node *first = list_first(&r->past.page);
     if (first == NULL && r->past.from == 0) {
         return go_live(r, out);
     }
@@ -232,11 +261,7 @@ static bool step_past(struct feed_reader *r, struct feed_event *out)
         ask_page(r);
         return false;
     }
-    lend(r, LIST_OWNER(first, struct feed_change, node));
-    pass(r, r->lent->place);
-    if (wants(r, r->lent)) {
-        show(r->lent, 0, out);
-    }
+    step_page(r, LIST_OWNER(first, struct feed_change, node), out);
     return true;
 }
 

@@ -39,6 +39,7 @@ static void check_place(struct bytes given)
     ASSERT(again.revision == place.revision);
     ASSERT_IMPLIES(place.revision != 0, again.cluster == place.cluster);
     ASSERT_IMPLIES(place.revision != 0, again.index == place.index);
+    ASSERT_IMPLIES(place.revision != 0, again.part == place.part);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
