@@ -32,6 +32,8 @@ type Event struct {
 	Key          string `json:"key"`
 	Deleted      bool   `json:"deleted"`
 	Reason       string `json:"reason"`
+	// Partition is its number if Device names a partition, and else nil.
+	Partition *int `json:"partition"`
 	// ID lets another watch go on after this event.
 	ID string `json:"id"`
 }

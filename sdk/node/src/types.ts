@@ -185,7 +185,7 @@ interface OfScope extends OfUser {
 
 /** Later relays may send further types. */
 export type Change =
-  | (OfScope & { type: "leader"; session: number })
+  | (OfScope & { type: "leader"; session: number; partition?: number })
   | (OfScope & { type: "false_claim"; currentEpoch: number })
   | (OfUser & Tab & { type: "presence"; status: "online" | "away" | "offline" })
   | (OfUser & { type: "state"; key: string | null; deleted: boolean })

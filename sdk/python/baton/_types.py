@@ -108,6 +108,7 @@ class Event(TypedDict, total=False):
     tab: Optional[str]
     session: int
     epoch: int
+    partition: int
     current_epoch: int
     status: Literal['online', 'away', 'offline']
     key: Optional[str]
