@@ -4,19 +4,20 @@
 
 readonly PEERS=build/peers
 
-# build_load NAME PACKAGE: builds a load generator in Go, with Debian's package
-# of the client library.
+# build_load NAME PACKAGE [FILE...]: builds a load generator in Go, with Debian's
+# package of the client library.
 build_load() {
-    local sources=("tests/bench/peers/$1.go" tests/bench/peers/load.go)
+    local sources=("$1.go" load.go "${@:3}")
+    sources=("${sources[@]/#/tests/bench/peers/}")
     need_packages golang-go "$2"
-    [[ $PEERS/$1 -nt ${sources[0]} && $PEERS/$1 -nt ${sources[1]} ]] ||
+    [[ -x $PEERS/$1 && -z $(find "${sources[@]}" -newer "$PEERS/$1") ]] ||
         GO111MODULE=off GOPATH=/usr/share/gocode GOCACHE=$PWD/$PEERS/go \
             go build -o "$PEERS/$1" "${sources[@]}"
 }
 
 need_etcd() {
     [[ -x $PEERS/usr/bin/etcd ]] || unpack_package etcd-server "$PEERS"
-    build_load etcd_load golang-etcd-server-dev
+    build_load etcd_load golang-etcd-server-dev servers.go etcd_servers.go
 }
 
 # Debian 12's NATS can't sync each write, and conda-forge has none. Debian 13's
@@ -42,6 +43,11 @@ need_zookeeper() {
     gcc -std=c11 -D_GNU_SOURCE -DTHREADED -O2 -Wall -Wextra -Werror \
         -o "$PEERS/zookeeper_load" tests/bench/peers/zookeeper_load.c \
         -lzookeeper_mt -lpthread
+}
+
+need_servers() {
+    need_packages openssl golang-go
+    (need_etcd) || say "dev: without etcd"
 }
 
 # Where one can't be had, the comparison leaves it out and says so.

@@ -2,7 +2,8 @@
 # run.sh [OP ...] - measures the figures of tests/bench/README.md: three nodes and
 # the load on this machine, release build, default durability. `run.sh relay` is
 # about relays (relay.py), `run.sh peers` compares with other services
-# (peers/compare.py), `run.sh growth` measures large clusters (growth.py).
+# (peers/compare.py), `run.sh servers` compares the Go library with etcd's
+# (peers/servers.py), `run.sh growth` measures large clusters (growth.py).
 # TMPDIR sets the disk for the nodes' data.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -13,6 +14,10 @@ fi
 if [[ ${1:-} == peers ]]; then
     shift
     exec python3 tests/bench/peers/compare.py "$@"
+fi
+if [[ ${1:-} == servers ]]; then
+    shift
+    exec python3 tests/bench/peers/servers.py "$@"
 fi
 if [[ ${1:-} == growth ]]; then
     shift

@@ -9,8 +9,9 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 '..', 'bench', 'peers'))
 import compare
 import pages
+import servers
 from contestants import Sizes, output_of, own_counters
-from lab import Lab, equal, free_port, run
+from lab import BIN, Lab, equal, free_port, run
 
 
 # No figure counts here, so these groups run at the same time. They leave out
@@ -63,6 +64,27 @@ def compares_with_redis(lab):
         if one['peer']:
             assert one['other'] > 0, one
             equal('ratio', one['ratio'], one['baton'] / one['other'])
+
+
+def measures_servers(lab: Lab) -> None:
+    """The load itself fails unless each watcher gets each change once."""
+    out = os.path.join(lab.folder, 'servers.json')
+    said = output_of(['env', 'BATON_BIN=' + BIN, sys.executable,
+                      servers.__file__, '--alone', '--rounds', '1', '--turns',
+                      '2', '--scopes', '4', '--watchers', '3', '--out', out])
+    with open(out, encoding='utf-8') as file:
+        rows = json.load(file)
+    equal('samples', [(row['work'], row['rounds'][0]['total']) for row in rows],
+          [('succession', 8), ('watching', 12), ('watching', 12)])
+    assert all('| Baton | %s |' % row['how'] in said for row in rows), said
+
+
+def servers_face_etcds_faster_way(_lab: Lab) -> None:
+    found = {run: [{'p99_us': p99} for p99 in rounds] for run, rounds in (
+        (servers.LEAD, (1, 3)), (servers.RESIGN, (4, 9)),
+        (servers.CLOSE, (8, 6)))}
+    equal('ratios', servers.ratios(found, servers.RESIGN, servers.CLOSE),
+          [0.25, 0.5])
 
 
 def counts_rounds(_lab):
@@ -160,7 +182,8 @@ def quotes_are_current(_lab: Lab) -> None:
 
 
 if __name__ == '__main__':
-    run([processes_share_no_port, compares_with_redis, counts_rounds,
+    run([processes_share_no_port, compares_with_redis, measures_servers,
+         servers_face_etcds_faster_way, counts_rounds,
          more_can_be_better, judges_limits,
          leaves_out_unusable_figures, fewer_sessions_meet_no_limit,
          keeps_other_results, replaces_only_measured_works, quotes_are_current])

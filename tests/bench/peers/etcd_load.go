@@ -9,6 +9,7 @@
 //	etcd_load -endpoints H:P,... -clients N -watches N -rounds N watchers
 //	etcd_load -endpoints H:P,... -clients 1 gap|leads
 //	etcd_load -endpoints H:P -clients 1 -total N serves
+//	etcd_load -endpoints H:P -clients 1 -scopes N -rounds N -way WAY succeed|stream
 package main
 
 import (
@@ -33,21 +34,11 @@ import (
 var (
 	leases  = flag.Int("leases", 10000, "renew: leases of each connection")
 	seconds = flag.Int("seconds", 10, "renew: duration")
-	scopes  = flag.Int("scopes", 100, "succession: elections")
 	watches = flag.Int("watches", 100, "watchers: watches of each connection")
-	rounds  = flag.Int("rounds", 100, "succession, watchers: repetitions")
 )
 
-const (
-	// Keys in a transaction that fills the store (Etcd.batch in contestants.py).
-	batch = 25
-	// A watch from a past revision gets events only when the server has synced
-	// it, which happens every 100 ms. A successor that has waited for long isn't
-	// delayed by that, so each round of successions begins with a rest.
-	rest = 150 * time.Millisecond
-)
-
-var background = context.Background()
+// Keys in a transaction that fills the store (Etcd.batch in contestants.py).
+const batch = 25
 
 // For `serves`, connect retries every 10 ms, so that the client's backoff adds
 // nothing to the server's start.
@@ -385,10 +376,12 @@ func main() {
 		"serves":     serves,
 		"gap":        gap,
 		"leads":      leads,
+		"succeed":    func() { succeed(etcdService{}) },
+		"stream":     func() { stream(etcdService{}) },
 	}
 	work, known := works[flag.Arg(0)]
 	if !known {
-		log.Fatal("which work? open, leader, fill, renew, succession, relay, leases, watchers, serves, gap or leads")
+		log.Fatal("which work? open, leader, fill, renew, succession, relay, leases, watchers, serves, gap, leads, succeed or stream")
 	}
 	for i := 0; i < *clients; i++ {
 		connections = append(connections, connect())

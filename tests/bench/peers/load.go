@@ -1,4 +1,4 @@
-// The flags and measurements that etcd_load and nats_load share.
+// The flags and measurements that the load generators in Go share.
 package main
 
 import (
