@@ -53,6 +53,7 @@ type Client struct {
 	options Options
 	relay   atomic.Int32 // where new requests begin
 	quiet   atomic.Int64 // the log's next line waits for this reading of now()
+	closes  []closeQueue // by relay
 }
 
 // New returns a client. It connects at its first call.
@@ -92,7 +93,7 @@ func New(o Options) (*Client, error) {
 			},
 		}
 	}
-	return &Client{options: o}, nil
+	return &Client{options: o, closes: make([]closeQueue, len(o.Relays))}, nil
 }
 
 // Close closes the idle connections. Contexts end the calls.

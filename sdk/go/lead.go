@@ -37,6 +37,9 @@ func (c *Client) Lead(ctx context.Context, group string, o LeadOptions, work fun
 	if err != nil {
 		return err
 	}
+	running, abort := context.WithCancel(context.Background())
+	defer abort()
+	go s.keepSpare(running)
 	won, until, err := s.win(ctx)
 	if err != nil {
 		s.closeOthers(nil, nil)
@@ -44,10 +47,9 @@ func (c *Client) Lead(ctx context.Context, group string, o LeadOptions, work fun
 	}
 	term := &Term{Epoch: won.Epoch, Slot: won.Slot, until: until, state: won.state()}
 	term.ctx, term.cancel = context.WithCancel(ctx)
-	// Renewals outlast ctx, because the work needs its right while it stops.
-	renewing, abort := context.WithCancel(context.Background())
 	go term.guard()
-	go s.keep(renewing, term, won)
+	// Renewals outlast ctx, because the work needs its right while it stops.
+	go s.keep(running, term, won)
 	defer func() {
 		term.end(ErrClosed)
 		// The close overtakes the waiting renewal, which saves its connection.
@@ -55,7 +57,6 @@ func (c *Client) Lead(ctx context.Context, group string, o LeadOptions, work fun
 		if refused := s.leave(won.Session, term.State()); err == nil {
 			err = refused
 		}
-		abort()
 	}()
 	err = work(termContext{term.ctx, term}, term)
 	if reason := term.Check(); reason != nil && errors.Is(err, context.Canceled) {
@@ -194,10 +195,16 @@ func (s *candidate) win(ctx context.Context) (*role, time.Duration, error) {
 	return nil, 0, ctx.Err()
 }
 
+// firstWait is what the grant has left of a wait: its right may have begun a
+// whole wait ago. A new right has 97 % of the TTL, after both margins.
+func (s *candidate) firstWait(right time.Duration) time.Duration {
+	age := s.ttl*97/100 - right
+	return shorter(s.wait-shorter(age, s.wait), s.wait)
+}
+
 // keep renews until the work has returned, or the baton is gone.
 func (s *candidate) keep(ctx context.Context, term *Term, last *role) {
-	// The grant's right may have begun a whole wait ago.
-	for wait := time.Duration(0); term.left() > 0; {
+	for wait := s.firstWait(term.left()); term.left() > 0; {
 		if last.YieldMs > 0 {
 			term.end(ErrHandoff)
 		}
@@ -262,7 +269,7 @@ func (s *candidate) leave(session string, state Payload) error {
 			return nil
 		}
 	}
-	_ = s.close(fields{"session": session})
+	s.closeWithOthers(session)
 	return refused
 }
 
