@@ -29,9 +29,6 @@ var (
 // isn't delayed by that, so each round of successions begins with a rest.
 const rest = 150 * time.Millisecond
 
-// A candidate in etcd needs this time after its key exists to begin its watch.
-const watchStart = 100 * time.Millisecond
-
 var background = context.Background()
 
 // A service is Baton or etcd.
@@ -127,7 +124,8 @@ type turn struct {
 func (r *rota) replace(settle func()) turn {
 	next := r.newShift()
 	r.awaitSuccessors(r.scopes)
-	time.Sleep(watchStart + rest)
+	awaitCalm()
+	time.Sleep(rest)
 	t := turn{began: next.began, frontCPU: -cpu(*front), restCPU: -cpu(*behind)}
 	start := time.Now()
 	for i, stop := range r.holders.stops {
@@ -173,6 +171,20 @@ func cpu(pids string) (total time.Duration) {
 		}
 	}
 	return total
+}
+
+// awaitCalm lets new candidates finish their handshakes and begin to wait. It
+// returns when this process and its server use less than a tenth of a core.
+func awaitCalm() {
+	const look = 50 * time.Millisecond
+	pids := fmt.Sprint(*front, ",", os.Getpid())
+	for i := 0; i < 40; i++ {
+		before := cpu(pids)
+		time.Sleep(look)
+		if cpu(pids)-before < look/10 {
+			return
+		}
+	}
 }
 
 // A tally sums up the turns after the first, which warms up.
