@@ -188,7 +188,7 @@ def options_of(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument('--alone', action='store_true', help='without etcd')
     for name, default, meaning in (
             ('rounds', 3, 'runs of each row'),
-            ('turns', 15, 'times that a run of successions replaces all '
+            ('turns', 12, 'times that a run of successions replaces all '
              'holders; watching takes fewer'),
             ('scopes', SCOPES, 'elections'),
             ('hosts', 1, 'clients that the holders are spread over'),
