@@ -37,3 +37,13 @@ bool partition_number(const char *name, uint32_t *out)
     *out = (uint32_t)number;
     return true;
 }
+
+uint32_t partition_set_next(struct bytes set, uint32_t from)
+{
+    for (uint32_t p = from; p < PARTITIONS_MAX && p / 8 < set.n; p++) {
+        if ((set.data[p / 8] >> p % 8 & 1) != 0) {
+            return p;
+        }
+    }
+    return PARTITIONS_MAX;
+}

@@ -20,4 +20,9 @@ struct bytes partition_name(uint32_t number, char out[PARTITION_NAME_BYTES]);
 /* The reverse. False: no partition has this name. */
 MUST_USE bool partition_number(const char *name, uint32_t *out);
 
+/* In a set of partitions, bit p % 8 of byte p / 8 stands for partition p. */
+#define PARTITION_SET_BYTES (PARTITIONS_MAX / 8)
+/* Returns the set's first partition from `from` on; PARTITIONS_MAX: none. */
+uint32_t partition_set_next(struct bytes set, uint32_t from);
+
 #endif

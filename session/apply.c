@@ -164,6 +164,7 @@ void registry_apply(struct registry *r, const struct registry_entry *entry,
     out->reply = (struct reply){.revision = entry->index};
     out->compared_n = 0;
     out->events_n = 0;
+    out->vacated_n = 0;
     revoked_expire(r);
     if (entry->command != NULL) {
         struct apply a = {

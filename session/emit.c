@@ -47,6 +47,9 @@ struct event *emit_session(struct apply *a, enum event_kind kind, slot session)
     if (kind == EVENT_SESSION_UPDATED || kind == EVENT_SESSION_ATTACHED) {
         e->features = features_of(r, s);
     }
+    if (kind == EVENT_SESSION_CLOSED && session_is_worker(s)) {
+        e->vacated = partitions_vacated(a, s->id);
+    }
     e->score = s->score;
     e->attachment = s->attachment;
     e->worker = session_worker(r, s);

@@ -3,8 +3,8 @@
  * Applying an entry appends events to its output. node/ encodes those of one
  * entry as one EventBatch, for the history and for watches. It finds the
  * watches by `group_slot`, `namespace_slot` and the leases. Views point into
- * the registry and are valid until the next apply. The enums have the numbers
- * of types.proto. */
+ * the registry or that output, and are valid until the next apply. The enums
+ * have the numbers of types.proto. */
 #ifndef SESSION_EVENT_H
 #define SESSION_EVENT_H
 
@@ -148,6 +148,7 @@ struct event {
     struct bytes tab;
     struct bytes text;
     struct bytes features; /* SESSION_UPDATED, _ATTACHED: see proto/feature.h */
+    struct bytes vacated;  /* SESSION_CLOSED: see proto/partition.h */
     uint64_t session;
     uint64_t lease;
     uint64_t previous_lease;

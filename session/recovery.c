@@ -12,6 +12,7 @@ static void next_step(struct apply *a)
     a->index++;
     a->r->applied = a->index;
     a->out->events_n = 0;
+    a->out->vacated_n = 0;
 }
 
 static bool is_lease(const struct lease *l)

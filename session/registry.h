@@ -29,6 +29,7 @@
 #include "baton/v1/command.pb-c.h"
 #include "proto/arena.h"
 #include "proto/lineage.h"
+#include "proto/partition.h"
 #include "proto/status.h"
 #include "session/event.h"
 
@@ -103,6 +104,13 @@ struct reply {
     int64_t detail;
 };
 
+/* The partitions that a worker lost by its end. Its event points to the set. */
+struct vacated {
+    uint64_t session;
+    uint32_t set_n; /* bytes, without zeros at the end */
+    uint8_t set[PARTITION_SET_BYTES];
+};
+
 /* The results of one entry. Views in events are valid until the next apply. */
 struct registry_out {
     bool has_reply; /* the entry had a command */
@@ -110,7 +118,9 @@ struct registry_out {
     struct reply reply;
     uint32_t compared_n; /* contenders or sessions that a search looked at */
     uint32_t events_n;
+    uint32_t vacated_n;
     struct event events[EVENTS_MAX];
+    struct vacated vacated[SWEEP_MAX];
 };
 
 size_t registry_bytes(const struct registry_limits *limits);

@@ -6,6 +6,7 @@
 #include "cli/cli.h"
 #include "cli/cli_signals.h"
 #include "client/events.h"
+#include "proto/partition.h"
 
 #define WATCH_TAG 1
 
@@ -43,6 +44,33 @@ static void claims_json(struct json_writer *w, const Pb__Event *e)
         json_object_end(w);
     }
     json_array_end(w);
+}
+
+static uint32_t next_vacated(const Pb__Event *e, uint32_t from)
+{
+    return partition_set_next((struct bytes){e->vacated.data, e->vacated.len},
+                              from);
+}
+
+static void vacated_json(struct json_writer *w, const Pb__Event *e)
+{
+    json_key(w, "vacated");
+    json_array_begin(w);
+    for (uint32_t p = next_vacated(e, 0); p < PARTITIONS_MAX;
+         p = next_vacated(e, p + 1)) {
+        json_u64(w, p);
+    }
+    json_array_end(w);
+}
+
+static void vacated_text(const Pb__Event *e)
+{
+    unsigned n = 0;
+    for (uint32_t p = next_vacated(e, 0); p < PARTITIONS_MAX;
+         p = next_vacated(e, p + 1)) {
+        n++;
+    }
+    (void)printf("  vacates %u partition%s", n, n == 1 ? "" : "s");
 }
 
 static void policy_object(struct json_writer *w, const Pb__Policy *policy)
@@ -92,6 +120,9 @@ static void event_json(const Pb__Event *e, uint64_t revision)
     if (e->n_claims > 0) {
         claims_json(w, e);
     }
+    if (e->vacated.len > 0) {
+        vacated_json(w, e);
+    }
     cli_json_end();
 }
 
@@ -123,6 +154,9 @@ static void event_text(const Pb__Event *e, uint64_t revision)
     }
     if (e->cause != PB__CAUSE__CAUSE_NONE) {
         (void)printf("  (%s)", cli_enum(&pb__cause__descriptor, (int)e->cause));
+    }
+    if (e->vacated.len > 0) {
+        vacated_text(e);
     }
     if (e->waits && e->session != 0) {
         (void)printf("  waits for the former holder");

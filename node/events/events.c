@@ -63,6 +63,8 @@ static bool event_to_message(const struct event *e, struct arena *a,
     m->state_bytes = e->state_bytes;
     m->partitions = e->worker.partitions_n;
     m->weight = e->worker.weight;
+    m->vacated.data = (uint8_t *)(uintptr_t)e->vacated.data;
+    m->vacated.len = e->vacated.n;
     m->n_capabilities = answer_caps(&e->caps, a, &m->capabilities);
     if (e->features.n > 0) {
         m->n_features = answer_features(e->features, a, &m->features);

@@ -218,6 +218,40 @@ static bool is_gone(const struct registry *r, slot worker, uint16_t flag)
     return worker != 0 && (session_at(r, worker)->object.flags & flag) != 0;
 }
 
+/* Searches from the end, where the workers of the current group are. */
+static struct vacated *find_vacated(struct registry_out *out, uint64_t session)
+{
+    for (uint32_t i = out->vacated_n; i > 0; i--) {
+        if (out->vacated[i - 1].session == session) {
+            return &out->vacated[i - 1];
+        }
+    }
+    return NULL;
+}
+
+/* A worker's partitions come in the order of their numbers. */
+static void note_vacated(struct registry_out *out, uint64_t session,
+                         uint32_t number)
+{
+    struct vacated *v = find_vacated(out, session);
+    if (v == NULL) {
+        ASSERT(out->vacated_n < SWEEP_MAX); /* an entry ends no more sessions */
+        v = &out->vacated[out->vacated_n++];
+        *v = (struct vacated){.session = session};
+    }
+    ASSERT(number < PARTITIONS_MAX);
+    ASSERT(v->set_n <= number / 8 + 1);
+    v->set[number / 8] |= (uint8_t)(1u << number % 8);
+    v->set_n = number / 8 + 1;
+}
+
+struct bytes partitions_vacated(const struct apply *a, uint64_t session)
+{
+    const struct vacated *v = find_vacated(a->out, session);
+    return v != NULL ? (struct bytes){v->set, v->set_n}
+                     : (struct bytes){NULL, 0};
+}
+
 /* Vacates the group's partitions whose holders have the flag. */
 static void release(struct apply *a, slot group, uint16_t flag)
 {
@@ -229,6 +263,8 @@ static void release(struct apply *a, slot group, uint16_t flag)
         struct scope *scope = scope_at(r, ref);
         const slot meant = is_gone(r, scope->backup, flag) ? 0 : scope->backup;
         if (is_gone(r, scope->holder, flag)) {
+            note_vacated(a->out, scope->holder_session,
+                         device_at(r, p)->number);
             if (scope->phase != PHASE_IDLE) {
                 handoff_clear(a, ref);
             }

@@ -93,6 +93,8 @@ void partition_take(struct apply *a, struct scope_ref ref);
  * as deleted or beyond their holder's grace. It emits no events, because one
  * worker can have thousands. */
 void partitions_leave(struct apply *a, const slot *sessions, uint32_t n);
+/* Returns the set that this took from one worker, for its SESSION_CLOSED. */
+struct bytes partitions_vacated(const struct apply *a, uint64_t session);
 /* The new worker `heir` is to get what `old` has. Call it before `old` ends. */
 void partitions_bequeath(struct apply *a, slot old, slot heir);
 

@@ -215,6 +215,12 @@ static void text_event(FILE *f, const struct event *e)
     if (e->score != 0) {
         (void)fprintf(f, " score=%d", (int)e->score);
     }
+    const char *before = " vacated=";
+    for (uint32_t p = partition_set_next(e->vacated, 0); p < PARTITIONS_MAX;
+         p = partition_set_next(e->vacated, p + 1)) {
+        (void)fprintf(f, "%s%" PRIu32, before, p);
+        before = ",";
+    }
     word(f, "text", e->text);
     text_claims(f, e->claims);
     (void)fprintf(f, "%s\n", e->waits ? " waits" : "");

@@ -9,6 +9,7 @@
 
 #include "node/events/events.h"
 #include "proto/codec.h"
+#include "session/registry.h"
 #include "tests/unit/assert_stub.h"
 
 #define ARENA_BYTES (4u << 20)
@@ -51,6 +52,7 @@ static struct event full_event(enum event_kind kind)
         .device = text("device"),
         .tab = text("tab"),
         .text = text("why"),
+        .vacated = text("set"),
         .session = 101,
         .lease = 102,
         .previous_lease = 103,
@@ -98,6 +100,8 @@ static void assert_full(const Pb__Event *e, enum event_kind kind)
     assert_string_equal(e->device, "device");
     assert_string_equal(e->tab, "tab");
     assert_string_equal(e->text, "why");
+    assert_int_equal(e->vacated.len, 3);
+    assert_memory_equal(e->vacated.data, "set", 3);
     assert_int_equal(e->session, 101);
     assert_int_equal(e->lease, 102);
     assert_int_equal(e->previous_lease, 103);
@@ -178,6 +182,7 @@ static void test_most_events(void **state)
 {
     (void)state;
     static char name[NAME_BYTES_MAX + 1];
+    static const uint8_t set[PARTITION_SET_BYTES];
     struct event *all = calloc(512, sizeof *all);
     uint8_t *bytes = malloc(1u << 20);
     assert_non_null(all);
@@ -188,6 +193,7 @@ static void test_most_events(void **state)
         all[i].group = all[i].device = all[i].tab = text(name);
         all[i].namespace_name = text(name);
         all[i].session = i + 1;
+        all[i].vacated = (struct bytes){set, i < SWEEP_MAX ? sizeof set : 0};
     }
     arena_reset(&arena);
     Pb__EventBatch *batch = events_to_batch(all, 512, stamp, &arena);

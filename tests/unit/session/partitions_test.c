@@ -140,13 +140,18 @@ static void see_partition(const struct event *e)
         w.names[p->name].lease == e->lease ? UINT64_MAX : w.k.time_ms;
 }
 
-static void see_closed(uint64_t session)
+static void see_closed(uint64_t session, struct bytes vacated)
 {
-    for (struct partition *p = w.all; p < w.all + w.n; p++) {
-        if (p->holder == session) {
-            lose(p);
+    uint32_t next = partition_set_next(vacated, 0);
+    for (uint32_t i = 0; i < w.n; i++) {
+        if (w.all[i].holder == session) {
+            assert_int_equal(next, i);
+            next = partition_set_next(vacated, i + 1);
+            lose(&w.all[i]);
         }
     }
+    assert_int_equal(next, PARTITIONS_MAX);
+    assert_true(vacated.n == 0 || vacated.data[vacated.n - 1] != 0);
     if (name_of(session) < NAMES_MAX) {
         w.names[name_of(session)].session = 0;
     }
@@ -176,7 +181,7 @@ static void see(struct kit *k, const Pb__Command *command)
     for (uint32_t i = 0; i < k->out->events_n; i++) {
         const struct event *e = &k->out->events[i];
         if (e->kind == EVENT_SESSION_CLOSED) {
-            see_closed(e->session);
+            see_closed(e->session, e->vacated);
         } else if (e->kind >= EVENT_PARTITION_GRANTED) {
             see_partition(e);
         }

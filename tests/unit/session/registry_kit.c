@@ -516,7 +516,7 @@ static bool same_event(const struct event *x, const struct event *y)
            same_text(x->namespace_name, y->namespace_name) &&
            same_text(x->group, y->group) && same_text(x->device, y->device) &&
            same_text(x->tab, y->tab) && same_text(x->text, y->text) &&
-           same_caps(&x->caps, &y->caps) &&
+           same_text(x->vacated, y->vacated) && same_caps(&x->caps, &y->caps) &&
            same_claim(&x->claims[0], &y->claims[0]) &&
            same_claim(&x->claims[1], &y->claims[1]);
 }
