@@ -73,7 +73,6 @@ static struct feed_change *put_row(struct namespace_feed *f,
     if (c->is_row) {
         map_put(&f->rows_by_key, key, c);
         list_append(&f->rows, &c->node);
-        feed_partitions_add(f, c);
         f->all->counts.rows++;
     }
     return old;
@@ -91,7 +90,6 @@ static void free_row(struct namespace_feed *f, struct feed_change *row)
             READER_OF(n)->row = list_after(&f->rows, &row->node);
         }
     }
-    feed_partitions_remove(f, row);
     list_remove(&row->node);
     free(row);
 }
@@ -110,7 +108,6 @@ static void discard_rows(struct namespace_feed *f)
     }
     f->all->counts.rows -= f->rows_by_key.n;
     map_fini(&f->rows_by_key);
-    map_fini(&f->partition_rows);
 }
 
 static void empty_trash(struct feeds *all)
@@ -283,13 +280,13 @@ static void put_change(struct namespace_feed *f, struct feed_change *c)
     if (f->synced) {
         append(f, c);
     }
-    for (uint32_t i = 0; i < c->partitions_n; i++) {
-        struct feed_change *vacancy = feed_partitions_vacate(f, c, i);
-        if (vacancy != NULL) {
-            (f->synced ? append : load)(f, vacancy);
-        }
+    struct feed_change *vacancy = feed_change_vacancy(c, 0);
+    while (vacancy != NULL) {
+        const uint32_t part = vacancy->place.part;
+        (f->synced ? append : load)(f, vacancy);
+        f->all->partitions_n++;
+        vacancy = feed_change_vacancy(c, part);
     }
-    f->all->partitions_n += c->partitions_n;
     if (!f->synced) {
         load(f, c); /* last, because it may free the change */
     }

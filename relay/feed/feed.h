@@ -8,9 +8,7 @@
  * A reader begins at the feed's newest revision. It gets the picture at that
  * revision, or the past from its place up to there, and then the backlog. Each
  * event follows from one event of the cluster alone, so all relays agree on
- * events and places. Only the vacancies of an ended worker's partitions need
- * the rows, too (feed_partitions.h). An event is formatted once, and readers
- * only point at it.
+ * events and places. An event is formatted once, and readers only point at it.
  *
  * The libbaton clients are its own, so no answer waits behind a namespace's
  * state. No function blocks. */

@@ -16,11 +16,8 @@ struct draft {
     uint64_t user;
     size_t key_n;
     bool is_row;
-    bool is_partition;
-    uint32_t partition;
-    uint32_t partitions_n;
-    uint64_t session;
-    const char *name; /* to keep behind the frame; else empty */
+    struct bytes vacated; /* by a worker's end */
+    const char *name;     /* of its user; only with `vacated` */
     char json[FEED_FRAME_BYTES_MAX - AROUND_BYTES];
 };
 
@@ -31,11 +28,7 @@ static void begin(struct draft *d, enum feed_type type, const char *user)
     d->user = user != NULL ? feed_user(user) : 0;
     d->key_n = 0;
     d->is_row = false;
-    d->is_partition = false;
-    d->partition = 0;
-    d->partitions_n = 0;
-    d->session = 0;
-    d->name = "";
+    d->vacated = (struct bytes){NULL, 0};
     json_init(&d->w, d->json, sizeof d->json);
     json_object_begin(&d->w);
     json_put_text(&d->w, "type", feed_type_name(type));
@@ -58,18 +51,16 @@ static struct feed_change *finish(struct draft *d, struct event_place place)
     const size_t head_n =
         (size_t)snprintf(head, sizeof head, "id: %s\nevent: %s\ndata: ", id,
                          feed_type_name(d->type));
-    const size_t name_n = strlen(d->name) + 1;
-    struct feed_change *c = malloc(sizeof *c + head_n + json_n + 2 + name_n);
+    const size_t name_n = d->vacated.n > 0 ? strlen(d->name) + 1 : 0;
+    struct feed_change *c =
+        malloc(sizeof *c + head_n + json_n + 2 + d->vacated.n + name_n);
     ASSERT(c != NULL);
     *c = (struct feed_change){
         .place = place,
         .user = d->user,
-        .session = d->session,
         .type = d->type,
         .is_row = d->is_row,
-        .is_partition = d->is_partition,
-        .partition = (uint16_t)d->partition,
-        .partitions_n = (uint16_t)d->partitions_n,
+        .vacated_n = (uint16_t)d->vacated.n,
         .id_n = (uint16_t)(strcspn(head, "\n") + 1),
         .json_at = (uint16_t)head_n,
         .key_n = (uint16_t)d->key_n,
@@ -78,7 +69,10 @@ static struct feed_change *finish(struct draft *d, struct event_place place)
     memcpy(c->frame, head, head_n);
     memcpy(c->frame + head_n, d->json, json_n);
     memset(c->frame + head_n + json_n, '\n', 2);
-    memcpy(c->frame + c->n, d->name, name_n);
+    if (d->vacated.n > 0) {
+        memcpy(c->frame + c->n, d->vacated.data, d->vacated.n);
+        memcpy(c->frame + c->n + d->vacated.n, d->name, name_n);
+    }
     return c;
 }
 
@@ -128,10 +122,11 @@ static void draft_leader(struct draft *d, struct who who, uint64_t epoch)
 /* The device is the partition's name, unless the history has erased it. */
 static void draft_partition(struct draft *d, struct who who, uint64_t epoch)
 {
+    uint32_t partition = 0;
     draft_leader(d, who, epoch);
-    d->is_partition = partition_number(who.device, &d->partition);
-    d->session = who.session;
-    json_put_number(&d->w, "partition", d->partition);
+    if (partition_number(who.device, &partition)) {
+        json_put_number(&d->w, "partition", partition);
+    }
 }
 
 static void draft_presence(struct draft *d, struct who who, const char *status)
@@ -145,14 +140,12 @@ static void draft_presence(struct draft *d, struct who who, const char *status)
     d->is_row = strcmp(status, "offline") != 0;
 }
 
-static void draft_end(struct draft *d, struct who who, uint32_t partitions_n)
+static void draft_end(struct draft *d, struct who who, const Pb__Event *e)
 {
     draft_presence(d, who, "offline");
-    if (partitions_n != 0) {
-        d->partitions_n = (uint32_t)min_u64(partitions_n, PARTITIONS_MAX);
-        d->session = who.session;
-        d->name = who.user;
-    }
+    d->vacated.data = e->vacated.data;
+    d->vacated.n = min_u64(e->vacated.len, PARTITION_SET_BYTES);
+    d->name = who.user;
 }
 
 static void draft_state(struct draft *d, const Pb__Event *e)
@@ -197,7 +190,7 @@ static bool draft_event(struct draft *d, const Pb__Event *e)
         draft_presence(d, who, "away");
         return true;
     case PB__EVENT_KIND__SESSION_CLOSED:
-        draft_end(d, who, e->partitions);
+        draft_end(d, who, e);
         return true;
     case PB__EVENT_KIND__KEY_SET:
     case PB__EVENT_KIND__KEY_DELETED:
@@ -280,15 +273,20 @@ struct feed_change *feed_change_of_held(const Pb__SessionInfo *worker,
 }
 
 struct feed_change *feed_change_vacancy(const struct feed_change *end,
-                                        uint32_t partition)
+                                        uint32_t part)
 {
     struct draft d;
     char name[PARTITION_NAME_BYTES];
+    const char *set = end->frame + end->n;
+    const uint32_t partition = partition_set_next(
+        (struct bytes){(const uint8_t *)set, end->vacated_n}, part);
+    if (partition == PARTITIONS_MAX) {
+        return NULL;
+    }
     struct event_place place = end->place;
-    ASSERT(partition < end->partitions_n);
     place.part = partition + 1;
     (void)partition_name(partition, name);
-    draft_partition(&d, (struct who){end->frame + end->n, name, "", 0, false},
+    draft_partition(&d, (struct who){set + end->vacated_n, name, "", 0, false},
                     0);
     return finish(&d, place);
 }

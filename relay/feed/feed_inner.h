@@ -1,9 +1,8 @@
 /* feed_inner.h - state and functions that the feeds' files share.
  *
- *   feed.c             the watches, their rows and backlogs; the turn
- *   feed_reader.c      a reader's way through picture, past and backlog
- *   feed_change.c      turns the cluster's events into ours
- *   feed_partitions.c  finds the partitions that a worker's end vacates
+ *   feed.c         the watches, their rows and backlogs; the turn
+ *   feed_reader.c  a reader's way through picture, past and backlog
+ *   feed_change.c  turns the cluster's events into ours
  *
  * A row that was replaced stays until its replacement leaves the backlog. So a
  * reader gets the exact picture of its revision, however slowly it reads, and
@@ -14,8 +13,8 @@
 #include "baton/v1/client.pb-c.h"
 #include "host/growing.h"
 #include "proto/list.h"
+#include "proto/partition.h"
 #include "relay/feed/feed.h"
-#include "relay/feed/feed_partitions.h"
 
 /* reads of the history at once; a node has room for 64 of all clients */
 #define FEED_READS_MAX 8
@@ -25,29 +24,20 @@ struct feed_change {
     struct list_node node; /* in the feed's rows, or in a reader's past */
     struct event_place place;
     uint64_t user;
-    uint64_t session; /* of a partition's holder, or of a worker that ended */
-    uint64_t number;  /* counts the feed's changes; 0: from the watch's state */
-    uint64_t ended;   /* the number of the change that replaced this row */
+    uint64_t number; /* counts the feed's changes; 0: from the watch's state */
+    uint64_t ended;  /* the number of the change that replaced this row */
     struct feed_change *replaced; /* freed when this one leaves the backlog */
     enum feed_type type;
     bool is_row; /* it belongs to the picture until it is replaced */
-    bool is_partition;
-    uint16_t partition;
-    /* Not 0: a worker of so many ended. The user's name follows the frame. */
-    uint16_t partitions_n;
+    /* Not 0: a worker ended. The set of partitions that it vacated follows the
+     * frame with so many bytes, and then the user's name. */
+    uint16_t vacated_n;
     uint16_t id_n;    /* length of the first line, which a picture leaves out */
     uint16_t json_at; /* the JSON ends two bytes before the frame */
     uint16_t key_n;   /* so much of the JSON names the row; 0: there is none */
     uint16_t n;
     char frame[];
 };
-
-/* True if the row is in the picture behind the change with that number. */
-static inline bool feed_row_holds_at(const struct feed_change *row,
-                                     uint64_t number)
-{
-    return row->number <= number && (row->ended == 0 || row->ended > number);
-}
 
 struct namespace_feed {
     struct list_node node;
@@ -59,11 +49,10 @@ struct namespace_feed {
     bool synced;
     enum baton_status status;
     char message[BATON_MESSAGE_BYTES];
-    struct event_place place;  /* behind the last complete revision */
-    uint32_t index;            /* of the next event in its revision */
-    struct list rows;          /* in the order of their numbers */
-    struct map rows_by_key;    /* those that weren't replaced */
-    struct map partition_rows; /* replaced ones included */
+    struct event_place place; /* behind the last complete revision */
+    uint32_t index;           /* of the next event in its revision */
+    struct list rows;         /* in the order of their numbers */
+    struct map rows_by_key;   /* those that weren't replaced */
     struct {
         struct map by_number; /* those after `dropped`, up to `last` */
         uint64_t dropped;
@@ -104,7 +93,6 @@ struct feed_reader {
         uint64_t from; /* of the next page; 0: there is none */
         uint64_t retry_ms;
         struct page_read *read; /* NULL: none is under way */
-        struct told_vacancies told;
     } past;
     struct feed_change *lent; /* its own last event; freed at the next read */
 };
@@ -124,7 +112,7 @@ struct feeds {
     uint64_t tags; /* the last watch's */
     struct page_read reads[FEED_READS_MAX];
     struct list trash;     /* rows, which are freed over several turns */
-    uint32_t partitions_n; /* looked at for one client's events in this turn */
+    uint32_t partitions_n; /* changed by one client's events in this turn */
     uint64_t now_ms;
     uint64_t look_ms;
     struct feed_counts counts;
@@ -151,9 +139,10 @@ struct feed_change *feed_change_of_session(const Pb__SessionInfo *row,
 struct feed_change *feed_change_of_scope(const Pb__LeaderResult *row);
 struct feed_change *feed_change_of_held(const Pb__SessionInfo *worker,
                                         const Pb__HeldPartition *held);
-/* `end` has partitions_n. */
+/* Returns the first vacancy behind `part` that follows from the change; NULL:
+ * none. Its place is the change's, with a part of its own. */
 struct feed_change *feed_change_vacancy(const struct feed_change *end,
-                                        uint32_t partition);
+                                        uint32_t part);
 struct feed_change *feed_change_reset(const char *reason);
 struct feed_change *feed_change_synced(struct event_place place);
 /* True for a forgotten user's event in the history, which has no names. */

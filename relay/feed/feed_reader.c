@@ -35,7 +35,6 @@ void feed_reader_restart(struct feed_reader *r, const char *reason)
         free(LIST_OWNER(n, struct feed_change, node));
     }
     list_init(&r->past.page);
-    r->past.told = (struct told_vacancies){0};
     if (r->past.read != NULL) {
         r->past.read->reader = NULL;
         r->past.read = NULL;
@@ -106,9 +105,7 @@ static bool take_batch(struct feed_reader *r, const Pb__EventBatch *batch)
         const struct event_place place = {r->began.cluster, batch->revision, i,
                                           0};
         struct event_place last = place;
-        if (batch->events[i]->kind == PB__EVENT_KIND__SESSION_CLOSED) {
-            last.part = batch->events[i]->partitions;
-        }
+        last.part = batch->events[i]->vacated.len > 0 ? PARTITIONS_MAX : 0;
         if (!event_place_is_before(r->query.after, last)) {
             continue;
         }
@@ -222,7 +219,7 @@ static bool step_picture(struct feed_reader *r, struct feed_event *out)
         return go_live(r, out);
     }
     r->row = list_after(&r->feed->rows, r->row);
-    if (feed_row_holds_at(c, r->taken) && wants(r, c)) {
+    if ((c->ended == 0 || c->ended > r->taken) && wants(r, c)) {
         show(c, c->id_n, out);
     }
     return true;
@@ -235,18 +232,18 @@ static void step_page(struct feed_reader *r, struct feed_change *c,
 {
     const struct feed_change *next = NULL;
     if (event_place_is_before(r->query.after, c->place)) {
-        feed_partitions_pass(&r->past.told, c);
-        pass(r, c->place);
         next = c;
-    } else if (r->query.after.part < c->partitions_n &&
-               feed_query_wants(&r->query, FEED_LEADER, c->user)) {
-        lend(r, feed_partitions_recall(r, c, r->query.after.part++));
+    } else if (feed_query_wants(&r->query, FEED_LEADER, c->user)) {
+        lend(r, feed_change_vacancy(c, r->query.after.part));
         next = r->lent;
-    } else {
+    }
+    if (next == NULL) {
         (void)feed_list_take(&r->past.page);
         free(c);
+        return;
     }
-    if (next != NULL && wants(r, next)) {
+    pass(r, next->place);
+    if (wants(r, next)) {
         show(next, 0, out);
     }
 }

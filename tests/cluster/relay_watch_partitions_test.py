@@ -9,8 +9,9 @@ from sse import Stream, table_of
 N = 8
 
 
-def join(client, user, tab, partitions=N):
-    return client.open('acme/' + user, tab, partitions=partitions, weight=1).id
+def join(client, user, tab, partitions=N, **more):
+    return client.open('acme/' + user, tab, partitions=partitions, weight=1,
+                       **more).id
 
 
 def holders(events, user):
@@ -46,6 +47,14 @@ def catch_up(relay, stream):
     return stream.until('state', key=key)
 
 
+def resume_from_each_id(relay, live):
+    """`live` began with an empty picture."""
+    for cut in range(2, len(live.events)):
+        rest, n = read(relay, after=live.ids[cut - 1]), len(live.events) - cut
+        equal('after ' + live.ids[cut - 1], (rest.events[:n], rest.ids[:n]),
+              (live.events[cut:], live.ids[cut:]))
+
+
 def agrees_with_the_leaders(lab):
     cluster, receiver = lab.cluster(size=1), Reports(lab)
     lab.baton(cluster, 'policy', 'set', 'acme', '-',
@@ -54,8 +63,7 @@ def agrees_with_the_leaders(lab):
     one = Gateway(lab, cluster, namespace='acme', backend_requests_per_second=0,
                   **receiver.settings).start()
     two = Gateway(lab, cluster, backend_requests_per_second=0).start()
-    live, twin = (Stream(relay.address, '?types=leader,state')
-                  for relay in (one, two))
+    live, twin = Stream(one.address), Stream(two.address)
     for stream in (live, twin):
         stream.until('synced')
 
@@ -69,11 +77,6 @@ def agrees_with_the_leaders(lab):
         equal('picture', holders(read(two).events, 'mail'), expected)
         until('the reports',
               lambda: holders(receiver.events(), 'mail') == expected)
-        for cut in range(1, len(live.events)):
-            rest = read(two, '?types=leader,state', after=live.ids[cut]).events
-            assert all(event['type'] != 'reset' for event in rest), rest
-            equal('after ' + live.ids[cut],
-                  holders(live.events[:cut + 1] + rest, 'mail'), expected)
 
     # No worker yields or confirms a stop, so the grants to b and c still wait.
     client, doomed = Relay(cluster), Relay(cluster)
@@ -88,19 +91,36 @@ def agrees_with_the_leaders(lab):
     held, start = leaders(one, 'mail'), len(live.events)
     client.command('close_session', {'session': a})
     check('cccccccc')
+    vacated = [number for number in held if held[number][0] == 'a']
     equal('vacancies', [event['partition'] for event in live.events[start:]
-                        if event.get('epoch') == 0],
-          [number for number in held if held[number][0] == 'a'])
+                        if event.get('epoch') == 0], vacated)
+    history = lab.baton(cluster, 'events', 'acme/mail', '--from', 1)
+    equal('baton events',
+          [event['vacated'] for event in history if 'vacated' in event],
+          [vacated])
     client.command('close_session', {'session': c, 'detach': True})
     check('')
     d = join(client, 'mail', 'd')
     check('dddddddd')
-    client.command('close_session', {'session': d})
+    client.command('close_session', {'session': d, 'detach': True})
+    swept = Relay(cluster)
+    heir = join(swept, 'mail', 'd', replace=True)
+    live.until('leader', partition=N - 1, session=heir)
+    check('dddddddd')
+
+    # One entry ends the last workers of two groups.
+    join(swept, 'jobs', 'x', 20)
+    live.until('leader', user='jobs', partition=19)
+    join(swept, 'mail', 'y')
+    check('ddddyyyy')
+    swept.command('close_lease', {})
     check('')
+    equal('jobs', holders(live.events, 'jobs'), {})
     catch_up(one, twin)
     shared = len(live.events)
     equal('the other relay', (twin.events[2:shared], twin.ids[2:shared]),
           (live.events[2:], live.ids[2:]))
+    resume_from_each_id(two, live)
 
     # A silent worker, and then an erasure.
     one.ok('/v1/sessions', op='open', user='news', tab='e', partitions=N,
@@ -136,12 +156,16 @@ def one_revision_beyond_the_backlog(lab):
     until('the vacancies wait',
           lambda: relay.metric('watch_backlog_bytes') > 16 << 20)
     vacancies = catch_up(relay, stream)[:-1]
+    cut = stream.ids[-5002]
     equal('vacancies', len(vacancies), 8 * 4096)
     equal('table', table_of(stream.events), {})
     equal('overruns', relay.metric('watch_overruns_total'), 0)
+    join(Relay(cluster), users[-1], 'b', 4096)
+    stream.until('leader', tab='b')
     equal('the last ones',
-          read(relay, '?types=leader', after=stream.ids[-5002]).events[:-1],
+          read(relay, '?types=leader', after=cut).events[:5000],
           vacancies[-5000:])
+    stream.close()
     until('all is freed', lambda: relay.metric('watch_backlog_bytes') == 0)
 
 
