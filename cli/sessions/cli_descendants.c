@@ -122,25 +122,31 @@ void descendants_signal(const struct hit *hit)
     free(p.all);
 }
 
+/* Reaps the children that have ended. Returns false if none is left. */
+static bool has_children(void)
+{
+    pid_t reaped = 0;
+    do {
+        reaped = waitpid(-1, NULL, WNOHANG);
+    } while (reaped > 0);
+    return reaped == 0 || errno != ECHILD;
+}
+
 /* Orphans become our children, so each round reaches further down, and
- * processes that are being killed can't fork. */
+ * processes that are being killed can't fork. Without children it reads no
+ * process, because a worker's thousands of guards may all end at once. */
 void descendants_sweep(void)
 {
     const struct hit kill_it = {.signo = SIGKILL};
     struct processes p = {NULL, 0, 0};
-    for (int idle = 0; idle < SWEEP_IDLE_MAX; idle++) {
+    for (int idle = 0; idle < SWEEP_IDLE_MAX && has_children(); idle++) {
         list_processes(&p);
         if (signal_below(&p, getpid(), &kill_it, 0)) {
             idle = 0;
         }
-        pid_t reaped = 0;
-        do {
-            reaped = waitpid(-1, NULL, WNOHANG);
-        } while (reaped > 0);
-        if (reaped < 0 && errno == ECHILD) {
-            break;
+        if (has_children()) {
+            (void)poll(NULL, 0, DESCENDANTS_SWEEP_MS);
         }
-        (void)poll(NULL, 0, DESCENDANTS_SWEEP_MS);
     }
     free(p.all);
 }

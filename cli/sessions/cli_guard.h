@@ -18,6 +18,7 @@
 #ifndef CLI_SESSIONS_CLI_GUARD_H
 #define CLI_SESSIONS_CLI_GUARD_H
 
+#include <sys/resource.h>
 #include <sys/types.h>
 
 #include "proto/base.h"
@@ -44,6 +45,7 @@ MUST_USE bool guard_open(struct guard *g, const char *scope, char **command);
 struct guard_partition {
     uint32_t number;
     uint32_t of_n;
+    struct rlimit files; /* COMMAND's RLIMIT_NOFILE */
 };
 MUST_USE bool guard_open_for(struct guard *g, const char *scope, char **command,
                              struct guard_partition partition);

@@ -18,6 +18,7 @@
 #include "cli/sessions/cli_name.h"
 #include "client/events.h"
 #include "client/system.h"
+#include "host/descriptors.h"
 
 #define LEAVE_MS 2000
 /* No answer is needed: if a yield or a confirmation is lost, time decides. */
@@ -44,6 +45,7 @@ struct working {
     bool leaving;     /* `code` is set */
     int code;
     bool adopts; /* the processes of a killed guard become our children */
+    struct rlimit files; /* before we raised it */
     uint32_t running_n;
     uint64_t extended_ms;
     struct partition *all;
@@ -95,6 +97,22 @@ static void leave(struct working *w, int code)
 
 /* --- one partition -------------------------------------------------------- */
 
+static void fail_to_start(struct working *w, const struct partition *p,
+                          int error)
+{
+    char text[256];
+    if (w->leaving) {
+        return;
+    }
+    (void)snprintf(text, sizeof text,
+                   "can't start the command for %s: %s. Each partition takes a "
+                   "descriptor and two processes, and a worker that is alone "
+                   "gets all: raise the limits (ulimit -n, -u), or use a "
+                   "library",
+                   p->name, strerror(error));
+    leave(w, cli_fail(w->c, BATON_UNAVAILABLE, text));
+}
+
 static void start(struct working *w, struct partition *p)
 {
     char scope[SCOPE_BYTES];
@@ -105,9 +123,9 @@ static void start(struct working *w, struct partition *p)
     (void)snprintf(scope, sizeof scope, "%s/%s", cli_scope_text(w->o->group),
                    p->name);
     const struct guard_partition which = {(uint32_t)(p - w->all),
-                                          w->o->partitions_n};
+                                          w->o->partitions_n, w->files};
     if (!guard_open_for(&p->guard, scope, w->o->command, which)) {
-        leave(w, cli_fail(w->c, BATON_UNAVAILABLE, strerror(errno)));
+        fail_to_start(w, p, errno);
         return;
     }
     p->ending = false;
@@ -153,7 +171,7 @@ static void look_at_guard(struct working *w, struct partition *p)
     }
     guard_close(&p->guard);
     if (end.error != 0) {
-        leave(w, cli_fail(w->c, BATON_UNAVAILABLE, strerror(end.error)));
+        fail_to_start(w, p, end.error);
     } else if (!p->ending && client_now_ms() < p->until.term_ms) {
         leave(w, end.code);
     }
@@ -326,6 +344,11 @@ int cli_worker_run(struct cli *c, const struct cli_worker *options)
     for (uint32_t i = 0; i < options->partitions_n; i++) {
         (void)baton_partition_name(i, w.all[i].name);
     }
+    /* The first worker gets all partitions, which can exceed the usual 1,024
+     * descriptors. */
+    const int known = getrlimit(RLIMIT_NOFILE, &w.files);
+    ASSERT(known == 0);
+    descriptors_reserve(options->partitions_n);
     w.adopts = descendants_adopt();
     const int rc = run(&w);
     free(w.fds);

@@ -2,6 +2,7 @@
 import collections
 import json
 import os
+import resource
 import signal
 import time
 
@@ -144,6 +145,34 @@ def successors_wait_for_a_stopped_worker(lab):
     workers.processes['a'].kill()
 
 
+def a_worker_needs_many_descriptors(lab):
+    cluster = lab.cluster(1)
+    limits = os.path.join(lab.folder, 'limits')
+
+    def elect(hard):
+        return lab.spawn('baton elect', lab.command(cluster, (
+            'elect', GROUP, '--partitions', 40, '--', 'sh', '-c',
+            'ulimit -n >> "$0"; exec sleep 600', limits)),
+            os.path.join(lab.folder, 'elect.log'),
+            limits=lambda: resource.setrlimit(resource.RLIMIT_NOFILE,
+                                              (32, hard)))
+
+    def seen():
+        with open(limits, 'a+', encoding='ascii') as file:
+            file.seek(0)
+            return file.read().split()
+
+    worker = elect(128)
+    until('all commands run',
+          lambda: len(seen()) == 40 or not worker.running())
+    equal('their limits', seen(), ['32'] * 40)
+    worker.signal(signal.SIGTERM)
+    worker.ended()
+    worker = elect(32)
+    assert worker.ended() != 0
+    assert 'raise the limits' in worker.said(), worker.said()
+
+
 def a_hundred_workers_share_4096(lab):
     cluster = lab.cluster(1)
     client = Relay(cluster)
@@ -215,5 +244,5 @@ def wrong_workers_are_refused(lab):
 
 
 run([workers_join_and_die, a_restart_moves_nothing,
-     successors_wait_for_a_stopped_worker, a_hundred_workers_share_4096,
-     wrong_workers_are_refused])
+     successors_wait_for_a_stopped_worker, a_worker_needs_many_descriptors,
+     a_hundred_workers_share_4096, wrong_workers_are_refused])
