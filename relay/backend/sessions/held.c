@@ -124,6 +124,14 @@ static void count_end(const struct held_session *s)
     s->client->ends[s->key.id % countof(s->client->ends)]++;
 }
 
+static void drop_partitions(struct held_session *s)
+{
+    for (uint32_t i = 0; i < s->partitions.size; i++) {
+        free(s->partitions.entries[i].value);
+    }
+    map_fini(&s->partitions);
+}
+
 static void release(struct held_session *s)
 {
     struct backend_client *c = s->client;
@@ -136,10 +144,7 @@ static void release(struct held_session *s)
     }
     (void)map_take(&c->choices, worker_of(s), s);
     (void)map_take(&c->sessions_by_id, s->key.id, s);
-    for (uint32_t i = 0; i < s->partitions.size; i++) {
-        free(s->partitions.entries[i].value);
-    }
-    map_fini(&s->partitions);
+    drop_partitions(s);
     list_remove(&s->node);
     c->backend->counts.sessions--;
     free(s);
@@ -459,6 +464,9 @@ void sessions_event(struct backend_client *c, const struct baton_event *e)
         release(s);
     } else if (e->type == BATON_SESSION_CLOSED ||
                e->type == BATON_SESSION_TAKEN) {
+        /* It stays until its TTL, but the cluster's limit no longer covers its
+         * partitions. If it is still ours, the next read restores them. */
+        drop_partitions(s);
         s->doubts++;
         wake(s);
     }
