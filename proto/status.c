@@ -187,13 +187,13 @@ static const struct status_message by_reason[] = {
 
     {BATON_LIMIT, REASON_SESSIONS_NAMESPACE,
      "The namespace has all the {} sessions that its policy allows: close "
-     "some, or raise sessions_max."},
+     "some, or raise sessions_max. Each partition counts as one."},
     {BATON_LIMIT, REASON_SESSIONS_LEASE,
      "The lease carries all the {} sessions that the namespace's policy "
      "allows: open another lease, or raise sessions_per_lease_max."},
     {BATON_LIMIT, REASON_SESSIONS_CLUSTER,
      "The cluster has all the {} sessions that it may have: close some, or "
-     "raise the cluster's sessions_max."},
+     "raise the cluster's sessions_max. Each partition counts as one."},
     {BATON_LIMIT, REASON_LEASES_CLUSTER,
      "The cluster has all the {} leases that it may have: close some, or "
      "raise the cluster's leases_max."},
@@ -417,8 +417,9 @@ static const struct status_message by_reason[] = {
      "a partition (\"partition-0\"): use another group, or rename the "
      "device."},
     {BATON_CONFLICT, REASON_PARTITION_COUNT,
-     "The group's workers share {} partitions: give that number, or end all "
-     "their sessions first."},
+     "The group's workers share {} partitions: give that number, or stop all "
+     "workers and wait until their sessions have ended, which can take "
+     "session_grace_ms."},
     {BATON_CONFLICT, REASON_PARTITION_PLACED,
      "The cluster places partitions by the workers' weights: change a weight, "
      "or demote the holder."},

@@ -129,13 +129,14 @@ void lease_close(struct apply *a, const Pb__Command *command)
 }
 
 /* Only ended leases have detached sessions, so it gets one of its own. Its
- * secret is as unique as a nonce. */
+ * secret is as unique as a nonce. A quarter of the leases stays for clients,
+ * because a relay's callers can detach any number of workers. */
 bool lease_part_with(struct apply *a, slot session)
 {
     struct registry *r = a->r;
     const struct session *s = session_at(r, session);
     const struct lease *old = lease_at(r, s->lease);
-    if (r->objects_n[OBJECT_LEASE] >= r->leases_max ||
+    if (r->objects_n[OBJECT_LEASE] >= r->leases_max - r->leases_max / 4 ||
         find_nonce(r, s->secret) != 0) {
         return false;
     }

@@ -53,7 +53,9 @@ struct ceiling {
     uint32_t reason;
 };
 
-/* Half of each pool is for deleted objects that wait for a checkpoint. */
+/* Half of each pool is for deleted objects that wait for a checkpoint.
+ * Partitions count as sessions, because operators bound a tenant and a node's
+ * memory by those. */
 static bool has_room(struct apply *a, const struct session_place *p)
 {
     const struct registry *r = a->r;
@@ -62,20 +64,25 @@ static bool has_room(struct apply *a, const struct session_place *p)
     uint64_t in_namespace = 0;
     if (p->namespace_ != 0) {
         policy = &namespace_at(r, p->namespace_)->policy;
-        in_namespace = namespace_at(r, p->namespace_)->sessions_n;
+        in_namespace = namespace_at(r, p->namespace_)->sessions_n +
+                       namespace_at(r, p->namespace_)->partitions_n;
     } else {
         policy_default(&none);
     }
+    /* The first worker makes the partitions. */
+    const uint32_t made_n = p->device == 0 ? p->partitions_n : 0;
     const struct ceiling ceilings[] = {
-        {r->sessions_live, r->sessions_max, REASON_SESSIONS_CLUSTER},
-        {in_namespace, policy->sessions_max, REASON_SESSIONS_NAMESPACE},
+        {r->sessions_live + r->partitions_n + made_n, r->sessions_max,
+         REASON_SESSIONS_CLUSTER},
+        {in_namespace + made_n, policy->sessions_max,
+         REASON_SESSIONS_NAMESPACE},
         {lease_at(r, a->lease)->sessions_n, policy->sessions_per_lease_max,
          REASON_SESSIONS_LEASE},
         {p->namespace_ != 0 ? 0 : r->objects_n[OBJECT_NAMESPACE],
          r->namespaces_max, REASON_NAMESPACES_CLUSTER},
         {p->group != 0 ? 0 : r->objects_n[OBJECT_GROUP], r->limits.groups_n / 2,
          REASON_GROUPS_CLUSTER},
-        {p->device != 0 ? 0 : r->objects_n[OBJECT_DEVICE],
+        {p->device != 0 ? 0 : r->objects_n[OBJECT_DEVICE] + made_n,
          r->limits.devices_n / 2, REASON_DEVICES_CLUSTER},
         {p->group == 0 || p->device != 0 ? 0 : group_at(r, p->group)->devices_n,
          policy->devices_per_group_max, REASON_DEVICES_GROUP},
@@ -85,8 +92,10 @@ static bool has_room(struct apply *a, const struct session_place *p)
              ? 0
              : device_at(r, p->device)->sessions_n,
          WORKERS_MAX, REASON_TABS_DEVICE},
-        {p->device != 0 || p->partitions_n == 0 ? 0 : p->partitions_n - 1,
-         policy->devices_per_group_max, REASON_DEVICES_GROUP},
+        {made_n == 0 ? 0 : made_n - 1, policy->devices_per_group_max,
+         REASON_DEVICES_GROUP},
+        {made_n == 0 ? 0 : r->partitions_n + made_n - 1, partitions_max(r),
+         REASON_PARTITIONS_CLUSTER},
     };
     for (size_t i = 0; i < countof(ceilings); i++) {
         if (ceilings[i].n >= ceilings[i].max) {

@@ -90,6 +90,15 @@ static void drop_state(struct registry *r, struct scope_extra *e)
     e->deadline_ms = 0;
 }
 
+void handoff_drop_state(struct registry *r, struct scope_ref ref)
+{
+    struct scope *scope = scope_at(r, ref);
+    ASSERT(scope->phase == PHASE_IDLE); /* or the deadline is the hand-off's */
+    drop_state(r, scope_extra_need(r, scope));
+    scope_extra_trim(r, scope);
+    dirty_scope(r, ref);
+}
+
 static bool has_room(const struct registry *r, struct scope_ref ref)
 {
     const struct scope_extra *e = scope_extra(r, scope_at(r, ref));
@@ -429,9 +438,7 @@ static bool due_idle(struct apply *a, struct scope_ref ref)
     const struct scope_extra *e = scope_extra(r, scope);
     bool dropped = e != NULL && e->state != 0 && a->time_ms >= e->deadline_ms;
     if (dropped) {
-        drop_state(r, scope_extra_need(r, scope));
-        scope_extra_trim(r, scope);
-        dirty_scope(r, ref);
+        handoff_drop_state(r, ref);
     }
     if (settled_and_followed(a, ref)) {
         return true;

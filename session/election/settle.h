@@ -156,6 +156,8 @@ bool handoff_is_sound(const struct registry *r, struct scope_ref ref);
  * the policy, or the cluster keeps too many. */
 uint32_t handoff_keep_state(struct apply *a, struct scope_ref ref,
                             struct bytes state);
+/* Drops the state that the scope keeps. The caller schedules the scope. */
+void handoff_drop_state(struct registry *r, struct scope_ref ref);
 /* Ends the hand-off without an event. */
 void handoff_clear(struct apply *a, struct scope_ref ref);
 

@@ -10,9 +10,8 @@
  * A newcomer among 64 or more workers then gets its share in one round. */
 #define MOVING_MIN          4u
 #define PARTITIONS_PER_MOVE 64u
-/* One group's hand-offs could use up the cluster's states. So beyond a quarter
- * of them, a partition's is kept only briefly, and beyond three quarters new
- * hand-offs pause. */
+/* While the cluster's states are scarce, a successor has this long to fetch its
+ * own. The group's further hand-offs pause for that. */
 #define STATE_BRIEF_MS 3000u
 #define STATE_PAUSE_MS 250u
 
@@ -38,18 +37,13 @@ void partitions_unsettle(struct apply *a, slot group)
 static void give(struct apply *a, struct scope_ref ref, const struct grant *g)
 {
     struct registry *r = a->r;
-    struct scope *scope = scope_at(r, ref);
-    if (scope->phase != PHASE_IDLE) {
+    if (scope_at(r, ref)->phase != PHASE_IDLE) {
         handoff_clear(a, ref);
     }
     if (g->to != 0) {
         scope_grant(a, ref, g);
     } else {
         scope_vacate(a, ref, g);
-    }
-    if (scope_state_bytes(r, scope) > 0 &&
-        r->states.live > r->limits.states_n / 4) {
-        scope_extra_need(r, scope)->deadline_ms = a->time_ms + STATE_BRIEF_MS;
     }
     scope_schedule(r, ref);
 }
@@ -155,6 +149,36 @@ static struct share *surplus_of(const struct apply *a, struct shares *shares,
     return s->attached && s->n > s->target ? s : NULL;
 }
 
+static bool states_are_scarce(const struct registry *r)
+{
+    return r->states.live > r->limits.states_n - r->limits.states_n / 4;
+}
+
+/* One group could use up the cluster's states, so its older ones give way to
+ * its next hand-offs. Returns false if those must pause. The states of other
+ * groups never cause that, or a tenant could stop everybody's hand-offs. */
+static bool make_room(struct apply *a, slot group)
+{
+    struct registry *r = a->r;
+    bool keeps_any = false;
+    for (slot p = partitions_first(r, group); p != 0 && states_are_scarce(r);
+         p = device_at(r, p)->next) {
+        const struct scope_ref ref = {group, p};
+        const struct scope *scope = scope_at(r, ref);
+        if (scope_state_bytes(r, scope) == 0) {
+            continue;
+        }
+        if (scope->phase == PHASE_IDLE &&
+            scope->granted_ms + STATE_BRIEF_MS <= a->time_ms) {
+            handoff_drop_state(r, ref);
+            scope_schedule(r, ref);
+        } else {
+            keeps_any = true;
+        }
+    }
+    return !keeps_any || !states_are_scarce(r);
+}
+
 /* Begins hand-offs. Returns when to go on; 0: after the next change. */
 static uint64_t even_out(struct apply *a, struct shares *shares, slot group,
                          uint32_t steps_n)
@@ -162,6 +186,7 @@ static uint64_t even_out(struct apply *a, struct shares *shares, slot group,
     const struct registry *r = a->r;
     const uint64_t moving_max =
         max_u64(MOVING_MIN, shares->partitions_n / PARTITIONS_PER_MOVE);
+    bool has_room = false;
     for (slot p = partitions_first(r, group);
          p != 0 && shares->moving_n < moving_max; p = device_at(r, p)->next) {
         const struct scope_ref ref = {group, p};
@@ -176,7 +201,8 @@ static uint64_t even_out(struct apply *a, struct shares *shares, slot group,
         if (steps_n++ == STEPS_MAX) {
             return a->time_ms;
         }
-        if (r->states.live > r->limits.states_n - r->limits.states_n / 4) {
+        has_room = has_room || make_room(a, group);
+        if (!has_room) {
             return a->time_ms + STATE_PAUSE_MS;
         }
         from->n--;

@@ -32,6 +32,13 @@
 /* Bounds the work of an entry that ends the workers of many groups. */
 #define PARTITIONS_CLUSTER_MAX 65536u
 
+/* One entry makes all of a group's partitions. They must fit into the part of
+ * the pool that registry_needs_checkpoint() keeps free. */
+static inline uint64_t partitions_max(const struct registry *r)
+{
+    return min_u64(PARTITIONS_CLUSTER_MAX, (r->limits.devices_n + 15) / 16);
+}
+
 static inline bool session_is_worker(const struct session *s)
 {
     return (s->object.flags & FLAG_WORKER) != 0;
@@ -66,7 +73,8 @@ slot partitions_first(const struct registry *r, slot group);
 /* Returns the scope of the workers' device. The group has workers. */
 struct scope_ref partitions_workers(const struct registry *r, slot group);
 /* Returns why a session can't join this device, as a worker for `n` partitions
- * or, with 0, as any other; OK if it can. Slots of 0 don't exist yet. */
+ * or, with 0, as any other; OK if it can, limits apart. Slots of 0 don't exist
+ * yet. */
 struct reply partitions_refusal(const struct registry *r,
                                 struct scope_ref place, uint32_t n);
 /* Makes the new session a worker. The first one makes the partitions. */

@@ -34,27 +34,14 @@ static struct reply refusal(enum baton_status status, uint32_t reason,
         .status = status, .reason = reason, .detail = (int64_t)detail};
 }
 
-/* One entry makes all of a group's partitions. They must fit into the part of
- * the pool that registry_needs_checkpoint() keeps free. */
-static struct reply refusal_of_first(const struct registry *r,
-                                     struct scope_ref place, uint32_t n)
+/* True if a device has the name of one of the first `n` partitions. */
+static bool has_namesake(const struct registry *r, slot group, uint32_t n)
 {
-    const uint64_t max =
-        min_u64(PARTITIONS_CLUSTER_MAX, r->limits.devices_n / 16);
-    const uint64_t devices_n = r->objects_n[OBJECT_DEVICE] + n;
-    if (r->partitions_n + n > max) {
-        return refusal(BATON_LIMIT, REASON_PARTITIONS_CLUSTER, max);
+    uint32_t i = 0;
+    while (i < n && find_partition(r, group, i) == 0) {
+        i++;
     }
-    if (devices_n + (place.device == 0) > r->limits.devices_n / 2) {
-        return refusal(BATON_LIMIT, REASON_DEVICES_CLUSTER,
-                       r->limits.devices_n / 2);
-    }
-    for (uint32_t i = 0; i < n; i++) {
-        if (find_partition(r, place.group, i) != 0) {
-            return refusal(BATON_INVALID, REASON_PARTITION_NAME, 0);
-        }
-    }
-    return refusal(BATON_OK, REASON_NONE, 0);
+    return i < n;
 }
 
 struct reply partitions_refusal(const struct registry *r,
@@ -63,14 +50,12 @@ struct reply partitions_refusal(const struct registry *r,
     const slot other =
         place.device == 0 ? 0 : device_at(r, place.device)->sessions;
     if (scope_is_partition(r, place) ||
-        (other != 0 && scope_is_workers(r, place) != (n != 0))) {
+        (other != 0 ? scope_is_workers(r, place) != (n != 0)
+                    : has_namesake(r, place.group, n))) {
         return refusal(BATON_INVALID, REASON_PARTITION_NAME, 0);
     }
-    if (n == 0) {
+    if (n == 0 || other == 0) {
         return refusal(BATON_OK, REASON_NONE, 0);
-    }
-    if (other == 0) {
-        return refusal_of_first(r, place, n);
     }
     const uint32_t agreed =
         session_extra(r, session_at(r, other))->worker.partitions_n;

@@ -310,6 +310,7 @@ struct sums {
     uint64_t leases_live;
     uint64_t batons;
     uint32_t sessions_in_namespaces;
+    uint32_t partitions;
     uint32_t groups_in_namespaces;
     uint32_t devices_in_groups;
     uint32_t sessions_on_leases;
@@ -338,6 +339,7 @@ static void sum_object(const struct registry *r, enum object_kind kind, slot s,
         sums->odd += odd(r, namespace_at(r, s)->name);
         sums->due_n += namespace_at(r, s)->heap_at != 0;
         sums->sessions_in_namespaces += namespace_at(r, s)->sessions_n;
+        sums->partitions += namespace_at(r, s)->partitions_n;
         sums->groups_in_namespaces += namespace_at(r, s)->groups_n;
         break;
     case OBJECT_GROUP:
@@ -393,6 +395,7 @@ static void check_sums(const struct registry *r, const struct sums *sums)
     ASSERT(sums->batons == r->batons_n);
     ASSERT(r->sessions_live == n[OBJECT_SESSION]);
     ASSERT(sums->sessions_in_namespaces == n[OBJECT_SESSION]);
+    ASSERT(sums->partitions == r->partitions_n);
     ASSERT(sums->sessions_on_leases == n[OBJECT_SESSION]);
     ASSERT(sums->groups_in_namespaces == n[OBJECT_GROUP]);
     ASSERT(sums->devices_in_groups + r->partitions_n == n[OBJECT_DEVICE]);

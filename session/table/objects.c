@@ -95,6 +95,7 @@ slot make_partition(struct registry *r, slot workers, uint32_t number)
     device_at(r, s)->object.flags |= FLAG_PARTITION;
     device_at(r, s)->number = number;
     r->partitions_n++;
+    group_namespace(r, of->group)->partitions_n++;
     devices_list(r, of->group);
     devices_add(r, s);
     return s;
@@ -257,6 +258,7 @@ void remove_partition(struct registry *r, slot partition)
 {
     ASSERT(r->partitions_n > 0);
     r->partitions_n--;
+    group_namespace(r, device_at(r, partition)->group)->partitions_n--;
     devices_remove(r, partition);
     dirty_delete(r, OBJECT_DEVICE, partition);
 }

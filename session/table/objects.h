@@ -127,6 +127,7 @@ struct namespace_ {
     uint64_t policy_version;
     name_ref name;
     uint32_t sessions_n;
+    uint32_t partitions_n;
     uint32_t groups_n;
     uint32_t heap_at; /* position in the due heap while rescoring */
     slot groups;      /* head of the list */

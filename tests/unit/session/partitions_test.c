@@ -382,6 +382,8 @@ static void begin(uint64_t seed, uint32_t n, uint32_t states_n)
     struct registry_limits limits = KIT_LIMITS;
     limits.devices_n = (uint32_t)max_u64(256, 16 * n);
     limits.scope_extras_n = limits.devices_n + limits.groups_n;
+    limits.sessions_n += 2 * n;
+    limits.session_extras_n = limits.sessions_n;
     limits.leases_n = 512;
     limits.states_n = states_n;
     limits.large_from = 3;
