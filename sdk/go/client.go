@@ -131,6 +131,13 @@ func passes(err error) bool {
 		(e.Code == 0 || e.Code == 503 || e.Code == 429 && e.Status == "BUSY")
 }
 
+// codeOf returns the HTTP status of an error, or 0.
+func codeOf(err error) int {
+	e := &Error{}
+	errors.As(err, &e)
+	return e.Code
+}
+
 func noAnswer(relay string, err error) *Error {
 	status := "UNKNOWN"
 	var op *net.OpError
@@ -222,11 +229,10 @@ func (r *route) post(ctx context.Context, path string, body fields, limit time.D
 
 // retry prepares the next attempt, or returns the error that forbids one.
 func (r *route) retry(ctx context.Context, err error) error {
-	var e *Error
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case errors.As(err, &e) && e.Code == 401 && !r.refused:
+	case codeOf(err) == 401 && !r.refused:
 		r.refused = true // the token may have expired on its way
 	case passes(err):
 		r.moveOn(ctx, err)

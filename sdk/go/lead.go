@@ -2,14 +2,12 @@ package baton
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
+	"sync/atomic"
 	"time"
 )
-
-const sessionsPath = "/v1/sessions"
 
 // LeadOptions describe a candidate. The zero value suits most workers.
 type LeadOptions struct {
@@ -33,7 +31,14 @@ type LeadOptions struct {
 // Lead returns the error of work. If that is only the end of its context, Lead
 // returns the reason instead, which matches ErrTermEnded unless ctx has ended.
 func (c *Client) Lead(ctx context.Context, group string, o LeadOptions, work func(context.Context, *Term) error) (err error) {
-	s, err := c.newCandidate(group, o)
+	if o.Device == "" && o.Slots == 0 {
+		host, _ := os.Hostname()
+		o.Device = fmt.Sprintf("%s-%d", host, os.Getpid())
+	}
+	s := &candidate{sessions: map[int]string{}}
+	s.session, err = c.newSession(group, o.TTL, fields{
+		"device": o.Device, "priority": o.Priority, "features": o.Features, "slots": o.Slots, "pool": o.Pool,
+	})
 	if err != nil {
 		return err
 	}
@@ -46,82 +51,29 @@ func (c *Client) Lead(ctx context.Context, group string, o LeadOptions, work fun
 		return err
 	}
 	term := &Term{Epoch: won.Epoch, Slot: won.Slot, until: until, state: won.state()}
-	term.ctx, term.cancel = context.WithCancel(ctx)
-	go term.guard()
+	ctx = term.begin(ctx)
 	// Renewals outlast ctx, because the work needs its right while it stops.
 	go s.keep(running, term, won)
 	defer func() {
 		term.end(ErrClosed)
 		// The close overtakes the waiting renewal, which saves its connection.
-		close(s.leaving)
+		s.leaving.Store(true)
 		if refused := s.leave(won.Session, term.State()); err == nil {
 			err = refused
 		}
 	}()
-	err = work(termContext{term.ctx, term}, term)
+	err = work(ctx, term)
 	if reason := term.Check(); reason != nil && errors.Is(err, context.Canceled) {
 		return reason
 	}
 	return err
 }
 
-// role is what a relay says about one session.
-type role struct {
-	Session     string          `json:"session"`
-	Slot        int             `json:"slot"`
-	Error       string          `json:"error"`
-	Leads       bool            `json:"leads"`
-	Epoch       uint64          `json:"epoch"`
-	LeadsMs     int64           `json:"leads_ms"`
-	YieldMs     int64           `json:"yield_ms"`
-	State       json.RawMessage `json:"state"`
-	StateBase64 []byte          `json:"state_base64"`
-	Seen        string          `json:"seen"`
-	Crowded     bool            `json:"crowded"`
-	Sessions    []role          `json:"sessions"`
-}
-
-func (r *role) state() Payload { return payloadOf(r.State, r.StateBase64) }
-
 // A candidate has one session, or one in each slot until it has won one.
 type candidate struct {
-	*route
-	opening  fields
+	*session
 	sessions map[int]string // by slot
-	leaving  chan struct{}
-	// The sessions' TTL is a quarter longer than the caller's, and a renewal
-	// waits for a tenth of it. So the right never falls below the caller's TTL.
-	ttl, wait, patience time.Duration
-}
-
-func (c *Client) newCandidate(group string, o LeadOptions) (*candidate, error) {
-	if o.TTL == 0 {
-		o.TTL = 8 * time.Second
-	}
-	if o.TTL < time.Second || o.TTL > 240*time.Second {
-		return nil, fmt.Errorf("baton: expected a TTL of 1 to 240 s, not %v", o.TTL)
-	}
-	if o.Device == "" && o.Slots == 0 {
-		host, _ := os.Hostname()
-		o.Device = fmt.Sprintf("%s-%d", host, os.Getpid())
-	}
-	s := &candidate{
-		route:    c.newRoute(c.relay.Load()),
-		sessions: map[int]string{},
-		leaving:  make(chan struct{}),
-		ttl:      o.TTL * 5 / 4,
-	}
-	s.wait, s.patience = s.ttl/10, shorter(s.ttl/10+time.Second/2, patience)
-	s.opening = fields{
-		"op": "open", "user": group, "id": newID(), "long_right": true,
-		"ttl_ms": s.ttl.Milliseconds(), "features": o.Features,
-	}.with(fields{"device": o.Device, "priority": o.Priority, "slots": o.Slots, "pool": o.Pool})
-	return s, nil
-}
-
-// rightUntil leaves a margin for late timers.
-func (s *candidate) rightUntil(sent time.Duration, r *role) time.Duration {
-	return sent + time.Duration(r.LeadsMs)*time.Millisecond - s.ttl/100
+	leaving  atomic.Bool
 }
 
 // open also renews the living sessions. It takes no context, because only its
@@ -189,7 +141,7 @@ func (s *candidate) win(ctx context.Context) (*role, time.Duration, error) {
 			complete = false
 		}
 		if won != nil || answer.Crowded || opens && !complete {
-			sleep(ctx, shorter(s.wait, time.Second))
+			s.pause(ctx)
 		}
 	}
 	return nil, 0, ctx.Err()
@@ -204,19 +156,18 @@ func (s *candidate) firstWait(right time.Duration) time.Duration {
 
 // keep renews until the work has returned, or the baton is gone.
 func (s *candidate) keep(ctx context.Context, term *Term, last *role) {
-	for wait := s.firstWait(term.left()); term.left() > 0; {
+	for wait := s.firstWait(term.left()); !s.leaving.Load() && term.left() > 0; {
 		if last.YieldMs > 0 {
 			term.end(ErrHandoff)
 		}
 		var answer role
-		var e *Error
 		sent := now()
 		body := fields{"op": "renew", "session": last.Session, "seen": last.Seen}
 		err := s.post(ctx, sessionsPath, body.with(fields{"wait_ms": wait.Milliseconds()}), wait+s.patience, &answer)
 		switch {
-		case s.hasLeft():
+		case s.leaving.Load():
 			return
-		case errors.As(err, &e) && e.Code == 410, err == nil && answer.Epoch != term.Epoch:
+		case codeOf(err) == 410, err == nil && answer.Epoch != term.Epoch:
 			term.end(ErrLost)
 			return
 		case err != nil:
@@ -227,38 +178,11 @@ func (s *candidate) keep(ctx context.Context, term *Term, last *role) {
 			term.extend(s.rightUntil(sent, &answer))
 			last, wait = &answer, s.wait
 			if answer.Crowded && answer.YieldMs == 0 {
-				sleep(ctx, shorter(s.wait, time.Second))
+				s.pause(ctx)
 			}
-		}
-		if s.hasLeft() {
-			return
 		}
 	}
 	term.end(ErrExpired)
-}
-
-func (s *candidate) hasLeft() bool {
-	select {
-	case <-s.leaving:
-		return true
-	default:
-		return false
-	}
-}
-
-// close reports and returns only a refusal. Without an answer, the sessions expire.
-func (s *candidate) close(body fields) error {
-	c := s.client
-	body["op"] = "close"
-	err := c.newRoute(s.relay.Load()).call(context.Background(), sessionsPath, body,
-		patience, shorter(s.ttl, c.options.Timeout), &struct{}{})
-	if passes(err) {
-		return nil
-	}
-	if err != nil {
-		c.report(err)
-	}
-	return err
 }
 
 // leave closes a session, even if its state is refused.

@@ -29,6 +29,8 @@ type Term struct {
 	Epoch uint64
 	// Slot counts from 0, and is 0 without LeadOptions.Slots.
 	Slot int
+	// Partition counts from 0, and is 0 outside of LeadPartitions.
+	Partition int
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -112,14 +114,18 @@ func (t *Term) end(reason error) {
 	}
 }
 
-// guard ends the term in time, whatever the renewals wait for.
-func (t *Term) guard() {
-	for t.Check() == nil {
-		sleep(t.ctx, shorter(t.left(), lookEvery))
-	}
+// begin returns the work's context, and ends it in time, whatever the renewals wait for.
+func (t *Term) begin(ctx context.Context) context.Context {
+	t.ctx, t.cancel = context.WithCancel(ctx)
+	go func() {
+		for t.Check() == nil {
+			sleep(t.ctx, shorter(t.left(), lookEvery))
+		}
+	}()
+	return termContext{t.ctx, t}
 }
 
-// termContext reads the clock, because the work may resume before guard does.
+// termContext reads the clock, because the work may resume before a timer.
 type termContext struct {
 	context.Context
 	term *Term

@@ -3,6 +3,7 @@ judged at the end."""
 import http.client
 import http.server
 import itertools
+import json
 import os
 import threading
 import time
@@ -85,7 +86,33 @@ class Lead:
         self.lasts('from_us', now_us() + self.ttl_ms * 1375)
 
 
+class Share(Lead):
+    """One order to share partitions."""
+
+    def __init__(self, worker, group, count, ttl_ms=LONG_MS, **options):
+        self.worker, self.ttl_ms = worker, ttl_ms
+        self.name = '%s in %s' % (worker.name, group)
+        work = {name: options.pop(name) for name in
+                ('state', 'stop_ms', 'returns', 'fails') if name in options}
+        self.n = worker.order('share', group=group, count=count, **work,
+                              options=dict(options, ttl_ms=ttl_ms))
+
+    def held(self):
+        """Returns the terms whose work runs, by partition."""
+        taken = self.has('takes')
+        ended = {one['term'] for one in self.has('right_ends')}
+        return {one['partition']: one for one in taken
+                if one['term'] not in ended}
+
+    def stop(self):
+        equal('the end of ' + self.name, self.end().ends(), None)
+        equal('its work', self.held(), {})
+
+
 class Hand(Worker):
+    def share(self, group, *more, **options):
+        return Share(self, group, *more, **options)
+
     def lead(self, group, *more, **options):
         return Lead(self, group, *more, **options)
 
@@ -121,12 +148,18 @@ class Forwarding(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         loses = self.path.startswith('/loses/')
         relay = http.client.HTTPConnection(self.server.relay.address)
-        relay.request('POST', self.path[self.path.index('/v1/'):],
-                      self.rfile.read(int(self.headers['Content-Length'])),
+        place, _, path = self.path.partition('/v1/')
+        asked = self.rfile.read(int(self.headers['Content-Length']))
+        relay.request('POST', '/v1/' + path, asked,
                       {'Authorization': self.headers['Authorization']})
         answer = relay.getresponse()
         body = b'<h1>Bad Gateway</h1>' if loses else answer.read()
         relay.close()
+        if b'"yield"' in asked:
+            self.server.forgets.discard(place)
+        if place in self.server.forgets and answer.status == 200:
+            body = json.dumps(dict(json.loads(body), leads=False, leads_ms=0,
+                                   partitions=[], seen='0.0.0')).encode()
         self.send_response(502 if loses else answer.status)
         self.send_header('Transfer-Encoding', 'chunked')
         self.end_headers()
@@ -138,13 +171,15 @@ class Forwarding(http.server.BaseHTTPRequestHandler):
 
 
 class Proxy(http.server.ThreadingHTTPServer):
-    """Passes requests on to a relay. Below /loses, it loses the answers."""
+    """Passes requests on to a relay. Below /loses, it loses the answers.
+    Below each path in `forgets`, answers have no partitions until a yield, as
+    if the relay had lost the cluster."""
 
     request_queue_size = 128
 
     def __init__(self, relay):
         super().__init__(('127.0.0.1', 0), Forwarding)
-        self.relay = relay
+        self.relay, self.forgets = relay, set()
         self.url = 'http://127.0.0.1:%d' % self.server_port
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -159,6 +194,9 @@ class Crew:
         lab.baton(self.cluster, 'policy', 'set', 'acme', '-',
                   stdin='{"holder_grace_ms": 1000, "state_bytes_max": 1000, '
                         '"offer_ms": 30000, "yield_ms": 30000}')
+        lab.baton(self.cluster, 'policy', 'set', 'patient', '-',
+                  stdin='{"holder_grace_ms": 120000, "yield_ms": 30000, '
+                        '"session_grace_ms": 120000}')
         self.numbers = itertools.count()
         self.workers, self.kills = [], []
         self.relay = self.new_relay()

@@ -13,6 +13,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), '../../sdk/python'))
 import baton  # noqa: E402
 
 GROUP = 'python-rules'
+ABANDONED = ['%s-%d' % (GROUP, n) for n in range(12)]
 LONG = {'ttl': 240}
 
 
@@ -93,9 +94,62 @@ async def tasks():
     return watches  # the loop's end closes them in any order, and quietly
 
 
+def exits(client):
+    """Neither error of a partition's thread may reach the shared loop."""
+    for kind, work in ((SystemExit, sys.exit),
+                       (RuntimeError, lambda _: next(iter(())))):
+        with raises(kind):
+            client.lead_partitions(GROUP + '-parts', 2, work, **LONG)
+
+
+async def abandons(tidied):
+    """The loop's end cancels all tasks, in any order. Each work still gets to
+    tidy up, and each session is closed."""
+    async def work(_):
+        try:
+            began.release()
+            await asyncio.Event().wait()
+        finally:
+            await asyncio.sleep(0.01)
+            tidied.append(True)
+
+    async def lead(group):
+        async with baton.AsyncClient() as client:
+            async with client.lead(group, **LONG) as term:
+                await work(term)
+
+    async def share(group):
+        async with baton.AsyncClient() as client:
+            await client.lead_partitions(group, 2, work, **LONG)
+
+    began = asyncio.Semaphore(0)
+    tasks = [asyncio.create_task(one(group))
+             for group in ABANDONED for one in (lead, share)]
+    for _ in range(3 * len(ABANDONED)):
+        await began.acquire()
+    return tasks
+
+
+def outlives_main():
+    """Python shuts its pools of threads down when the main thread ends."""
+    threading.main_thread().join()
+    with baton.Client(token=lambda: os.environ['BATON_BACKEND_TOKEN']) as own:
+        own.leader(GROUP)
+
+
 logging.getLogger('baton').disabled = True
+# A busy machine makes it warn of slow callbacks.
+logging.getLogger('asyncio').setLevel(logging.ERROR)
 signal.signal(signal.SIGINT, signal.default_int_handler)
 with baton.Client() as shared:
     threads(shared)
     forks(shared)
+    exits(shared)
+    ends = []
+    asyncio.run(abandons(ends))
+    assert len(ends) == 3 * len(ABANDONED), len(ends)
+    for name in ABANDONED:
+        assert not shared.leader(name)['epoch']
+        assert not shared.leader(name, device='partition-0')['epoch']
 asyncio.run(tasks())
+threading.Thread(target=outlives_main).start()

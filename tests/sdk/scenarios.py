@@ -7,6 +7,7 @@ import signal
 import subprocess
 import time
 
+import partitions
 from crew import EXPIRY_S, SHORT_MS, let_pass, token, until
 from gateway import SECRET
 from lab import BIN, equal, free_port
@@ -260,13 +261,16 @@ def a_short_pause(crew, language, group):
         leads.append(worker.lead('%s-%d' % (group, n), ttl_s * 1000))
         leads[-1].leads()
         let_pass(ttl_s / 80)
+    share = worker.share(group, 2, ttl_s * 1000)
+    held = partitions.settle([share], [2])
     leads[-1].renews()
     worker.process.signal(signal.SIGSTOP)
     let_pass(ttl_s)
     worker.process.signal(signal.SIGCONT)
     resumed_us = now_us()
-    for lead in leads:
+    for lead in leads + [share]:
         lead.lasts('until_us', resumed_us + ttl_s * 1000000)
+    equal('its partitions', [share.held()], held)
 
 
 def a_long_pause(crew, language, group):
@@ -324,7 +328,7 @@ def python_rules(crew):
 
 
 def failing_relays(crew):
-    """Terms, waits, writes and watches go on at the next relay."""
+    """Terms, waits, partitions, writes and watches go on at the next relay."""
     relays = [crew.new_relay() for _ in range(3)]
     urls = [relay.url for relay in relays + [crew.relay]]
     workers = [crew.hire(language, *urls) for language in LANGUAGES]
@@ -333,6 +337,10 @@ def failing_relays(crew):
         lead.leads()
     waiters = [one.lead(one.name, SHORT_MS) for one in workers]
     watches = [one.watch(users=['failing'], types=['state']) for one in workers]
+    shares = []
+    for n, one in enumerate(workers, 1):
+        shares.append(one.share('failing', 12, SHORT_MS))
+        held = partitions.settle(shares, [12 // n] * n)
     keys = []
     for relay, fault in zip(relays, (signal.SIGKILL, signal.SIGSTOP,
                                      signal.SIGTERM)):
@@ -349,6 +357,9 @@ def failing_relays(crew):
     # It still has requests, and deadlines for the sessions that have left it.
     relays[1].process.signal(signal.SIGCONT)
     holders[0].outlasts()
+    equal('partitions', [share.held() for share in shares], held)
+    shares[0].stop()
+    partitions.check_moves(held, partitions.settle(shares[1:], [4] * 3), 3)
     for one, watch, holder, waiter in zip(workers, watches, holders, waiters):
         equal('resets', len(one.events(watch, 'reset')), 1)
         equal('keys',
@@ -385,7 +396,13 @@ def taking_turns(crew):
 
 
 # The first ones need the processor, and would delay the others' renewals.
-BUSY = (a_hundred_scopes, succession, operators, slots, questions, state,
-        signatures, refusals, new_tokens, lost_answers, tls)
-WAITING = (a_short_pause, a_long_pause, a_killed_worker)
-ALL = (failing_relays, no_relay, taking_turns, pages, python_rules)
+BUSY = (partitions.most_partitions, a_hundred_scopes, succession, operators,
+        slots, questions, state, signatures, refusals, new_tokens, lost_answers,
+        tls, partitions.shares, partitions.work_that_ends,
+        partitions.a_refused_state, partitions.a_demotion)
+WAITING = (a_short_pause, a_long_pause, a_killed_worker,
+           partitions.lost_workers, partitions.restarts,
+           partitions.a_pause_within_the_grace, partitions.an_erasure,
+           partitions.epochs_that_return)
+ALL = (failing_relays, no_relay, taking_turns, pages, python_rules,
+       partitions.all_languages)

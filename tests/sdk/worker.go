@@ -20,18 +20,22 @@ import (
 type record = map[string]any
 
 type order struct {
-	N, Of                            int
+	N, Of, Count                     int
 	Do, Group, Name                  string
 	Secret, Keys, User, Header, Body string
 	State                            any
 	HoldMs                           int64 `json:"hold_ms"`
+	StopMs                           int64 `json:"stop_ms"`
+	Returns, Fails                   bool
 	Args                             []any
 	Options                          struct {
 		TTLMs                                       int64   `json:"ttl_ms"`
 		WaitMs                                      int64   `json:"wait_ms"`
 		IfRevision                                  *uint64 `json:"if_revision"`
 		LeaderOnly                                  bool    `json:"leader_only"`
-		Slots, Priority                             int
+		Keep                                        bool
+		Name                                        string
+		Slots, Priority, Weight                     int
 		Epoch, Sequence                             uint64
 		Device, To, Kind, ID, Writer, Prefix, After string
 		Consistency                                 baton.Consistency
@@ -131,6 +135,42 @@ func (o order) lead(ctx context.Context) error {
 	}
 }
 
+func (o order) serve(ctx context.Context, term *baton.Term) error {
+	names := record{
+		"term": fmt.Sprint(o.N, "-", term.Partition, "-", nowUs()), "epoch": term.Epoch,
+		"scope": fmt.Sprint("part/", o.Group, "/", term.Partition),
+	}
+	o.note("takes", names, record{"partition": term.Partition, "state": shown(term.State())})
+	defer o.note("right_ends", names)
+	if o.State == nil {
+		o.State = []any{os.Getenv("WORKER"), term.Partition, term.Epoch}
+	}
+	term.SetState(o.State)
+	if o.Fails {
+		return errors.New("the work fails")
+	}
+	for !o.Returns {
+		until := nowUs() + term.Right().Microseconds()
+		o.note("right", names, record{"from_us": nowUs(), "until_us": until, "by": "Right()"})
+		select {
+		case <-ctx.Done():
+			time.Sleep(ms(o.StopMs))
+			return ctx.Err()
+		case <-time.After(ms(o.Options.TTLMs / 4)):
+		}
+	}
+	return nil
+}
+
+func (o order) share(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ends.Store(o.N, func(any) { cancel() })
+	p := o.Options
+	options := baton.PartitionOptions{TTL: ms(p.TTLMs), Weight: p.Weight, Name: p.Name, Keep: p.Keep}
+	return client.LeadPartitions(ctx, o.Group, o.Count, options, o.serve)
+}
+
 func (o order) call(ctx context.Context) (any, error) {
 	p, args := o.Options, append(o.Args, nil, nil)
 	user, _ := args[0].(string)
@@ -200,6 +240,8 @@ func (o order) obey(ctx context.Context) (any, error) {
 	switch o.Do {
 	case "lead":
 		return nil, o.lead(ctx)
+	case "share":
+		return nil, o.share(ctx)
 	case "end":
 		end, _ := ends.Load(o.Of)
 		end.(func(any))(o.State)

@@ -50,7 +50,38 @@ async function work({ n, group, options, state, hold_ms }, term) {
   }
 }
 
+async function serve(order, term) {
+  const { n, group, options, state, stop_ms = 0 } = order;
+  const { epoch, partition, signal } = term;
+  const scope = `part/${group}/${partition}`;
+  const names = { term: `${n}-${partition}-${now()}`, scope, epoch };
+  note("takes", n, { ...names, partition, state: term.state });
+  term.state = state ?? [WORKER, partition, epoch];
+  try {
+    if (order.fails) {
+      throw new Error("the work fails");
+    }
+    while (!order.returns) {
+      const until_us = now() + Math.floor(term.right() * 1000);
+      note("right", n, { ...names, from_us: now(), until_us, by: "right()" });
+      await sleep(options.ttlMs / 4, 0, { signal });
+    }
+  } finally {
+    if (stop_ms) {
+      await sleep(stop_ms);
+    }
+    note("right_ends", n, names);
+  }
+}
+
 const orders = {
+  share(order) {
+    const stopping = new AbortController();
+    const options = { ...order.options, signal: stopping.signal };
+    ends.set(order.n, () => stopping.abort());
+    const each = (term) => serve(order, term);
+    return baton.leadPartitions(order.group, order.count, each, options);
+  },
   async lead(order) {
     const waiting = new AbortController();
     const options = { ...order.options, signal: waiting.signal };

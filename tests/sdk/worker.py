@@ -107,6 +107,59 @@ class Work:
         return not self.ended.is_set() and now_us() < self.last
 
 
+@contextlib.contextmanager
+def serving(order, term):
+    """Yields the pauses of the work on a partition."""
+    def pauses():
+        while not order.get('returns'):
+            until_us = now_us() + int(term.right() * 1e6)
+            note('right', order, **names, from_us=now_us(), until_us=until_us,
+                 by='right()')
+            yield order['options']['ttl'] / 4
+
+    names = {'term': '%d-%d-%d' % (order['n'], term.partition, now_us()),
+             'scope': 'part/%s/%d' % (order['group'], term.partition),
+             'epoch': term.epoch}
+    note('takes', order, **names, partition=term.partition, state=term.state)
+    term.state = order.get('state', [NAME, term.partition, term.epoch])
+    try:
+        assert not order.get('fails'), 'the work fails'
+        yield pauses()
+    finally:
+        note('right_ends', order, **names)
+
+
+def share(order):
+    def work(term):
+        with serving(order, term) as pauses:
+            try:
+                for pause in pauses:
+                    term.sleep(pause)
+            finally:
+                time.sleep(order.get('stop_ms', 0) / 1000)
+
+    with new(baton.Client) as client, contextlib.suppress(*CANCELLED):
+        ends[order['n']] = lambda _: client.close()
+        client.lead_partitions(order['group'], order['count'], work,
+                               **order['options'])
+
+
+async def share_async(client, order):
+    async def work(term):
+        with serving(order, term) as pauses:
+            try:
+                for pause in pauses:
+                    await asyncio.sleep(pause)
+            finally:
+                await asyncio.sleep(order.get('stop_ms', 0) / 1000)
+
+    task = asyncio.current_task()
+    ends[order['n']] = lambda _: task.cancel()
+    with contextlib.suppress(*CANCELLED):
+        await client.lead_partitions(order['group'], order['count'], work,
+                                     **order['options'])
+
+
 def survives(order):
     return contextlib.suppress(*[baton.TermEnded] * ('hold_ms' in order))
 
@@ -130,6 +183,8 @@ def obey(client, order):
     with result(order) as found:
         if order['do'] == 'lead':
             lead(client, order)
+        elif order['do'] == 'share':
+            share(order)
         elif order['do'] == 'watch':
             for event in client.watch(**order['options']):
                 note('event', order, event=event)
@@ -160,6 +215,8 @@ async def obey_async(client, order):
     with result(order) as found:
         if order['do'] == 'lead':
             await lead_async(client, order)
+        elif order['do'] == 'share':
+            await share_async(client, order)
         elif order['do'] == 'watch':
             async for event in client.watch(**order['options']):
                 note('event', order, event=event)

@@ -7,14 +7,18 @@ its `error`. Bytes are {"hex": TEXT}, and times are ms.
     do      fields
     lead    group, options. It sets `state` when it begins. With `hold_ms`, it
             leaves after that time, and contends again
-    end     ends the lead `of`, whether that waits or leads; optional: `state`
+    share   group, count, options. The work on each partition sets `state`, or
+            its worker, partition and epoch. Then it `returns`, `fails`, or
+            goes on until `stop_ms` after its term
+    end     ends the order `of`, whether that waits or leads; optional: `state`
     watch   options
     call    name, args and options of a method, as Python has them
     sign    secret or keys (a file's text), user
     hook    secret, header, body
 
-A lead records `begins`, and `right` and `right_ends` for the judge of
-tests/fault/users/rights.py. A watch records each `event`."""
+A lead records `begins`, and a share `takes`. Both record `right` and
+`right_ends` for the judge of tests/fault/users/rights.py. A watch records each
+`event`."""
 import collections
 import functools
 import itertools

@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 
 import { BatonError } from "./errors.js";
 import { Candidate } from "./lead.js";
+import { Worker } from "./partitions.js";
 import { Relays, Route } from "./relays.js";
 import type * as t from "./types.js";
 import { watch } from "./watch.js";
@@ -35,6 +36,26 @@ export class Baton {
     options: t.LeadOptions = {},
   ): Promise<T> {
     return new Candidate(this.#relays, group, options).lead(work);
+  }
+
+  /**
+   * Shares `count` partitions with the group's other workers, and calls `work`
+   * for each one that this worker gets. The partition moves when that settles.
+   *
+   * When `signal` aborts, it stops all work, hands the partitions over with their
+   * states, and returns. If `work` throws while its term lasts, it does the same
+   * and throws that error. If `work` just returns, its partition rests.
+   */
+  async leadPartitions<State = unknown>(
+    group: string,
+    count: number,
+    work: (term: t.Term<State>) => unknown,
+    options: t.PartitionOptions = {},
+  ): Promise<void> {
+    const each = work as (term: t.Term) => unknown;
+    while (!options.signal?.aborted) {
+      await new Worker(this.#relays, group, count, each, options).run();
+    }
   }
 
   leader(

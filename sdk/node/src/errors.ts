@@ -19,6 +19,7 @@ const REASONS = {
   handoff: "a successor waits",
   lost: "the baton was taken away",
   expired: "the right ran out before a renewal",
+  stopped: "the worker stops",
   closed: "the work has returned",
 };
 

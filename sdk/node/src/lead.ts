@@ -1,28 +1,12 @@
 // A candidate waits for a grant, renews its right, and closes its session.
-import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 
-import { now, sleep } from "./clock.js";
+import { now } from "./clock.js";
 import { TermEnded } from "./errors.js";
-import { hasCode, passes, PATIENCE_MS, type Relays, Route } from "./relays.js";
-import { HeldTerm } from "./term.js";
+import { hasCode, PATIENCE_MS, type Relays, Route } from "./relays.js";
+import { PATH, type Role, Session } from "./session.js";
+import { guard, HeldTerm, unwrapped } from "./term.js";
 import type { LeadOptions, Term } from "./types.js";
-
-const PATH = "/v1/sessions";
-
-/** A relay's answer about one session. */
-interface Role {
-  session: string;
-  slot?: number;
-  error?: string;
-  leads: boolean;
-  epoch: number;
-  leadsMs: number;
-  yieldMs?: number;
-  state?: unknown;
-  seen: string;
-  crowded?: boolean;
-}
 
 interface Roles {
   sessions: Role[];
@@ -30,38 +14,17 @@ interface Roles {
 }
 
 /** Has one session, or one in each slot until it has won one. */
-export class Candidate {
+export class Candidate extends Session {
   readonly #signal?: AbortSignal;
-  readonly #opening: object;
   readonly #sessions = new Map<number, string>();
-  readonly #ttlMs: number;
-  readonly #waitMs: number;
-  readonly #patienceMs: number;
-  #route: Route;
   #leaving = false;
 
   constructor(relays: Relays, user: string, options: LeadOptions) {
-    const { signal, ttlMs = 8000, ...rest } = options;
-    if (!(ttlMs >= 1000 && ttlMs <= 240_000)) {
-      throw new RangeError(`expected a ttlMs of 1000 to 240000, not ${ttlMs}`);
-    }
-    // The session's TTL is a quarter longer than the caller's, and a renewal
-    // waits for a tenth of it. So the right never falls below the caller's TTL.
-    this.#ttlMs = Math.round(ttlMs * 1.25);
-    this.#waitMs = Math.floor(this.#ttlMs / 10);
-    this.#patienceMs = Math.min(this.#waitMs + 500, PATIENCE_MS);
-    this.#signal = signal;
-    this.#route = new Route(relays, signal);
+    const { signal, ttlMs, ...rest } = options;
     const ours = rest.slots ? undefined : `${hostname()}-${process.pid}`;
-    this.#opening = {
-      ...rest,
-      op: "open",
-      user,
-      device: rest.device ?? ours,
-      id: randomUUID(),
-      ttlMs: this.#ttlMs,
-      longRight: true,
-    };
+    const device = rest.device ?? ours;
+    super(new Route(relays, signal), { ...rest, user, device }, ttlMs);
+    this.#signal = signal;
   }
 
   async lead<T, State>(work: (term: Term<State>) => T | Promise<T>) {
@@ -69,14 +32,14 @@ export class Candidate {
       await this.#closeOthers();
       throw error;
     });
-    const state = won.state as State | undefined;
-    const term = new HeldTerm(won.epoch, won.slot ?? 0, state, until);
+    const term = new HeldTerm<State>(won, until);
+    void guard(() => [term], term.signal);
     const stop = () => term.end(this.#signal?.reason);
     this.#signal?.addEventListener("abort", stop);
     // Renewals outlast that signal, because the work needs its right while it stops.
     const renewing = new AbortController();
-    const { relays, relay } = this.#route;
-    this.#route = new Route(relays, renewing.signal, relay);
+    const { relays, relay } = this.route;
+    this.route = new Route(relays, renewing.signal, relay);
     void this.#keep(term, won);
     let result: T;
     let refused: unknown;
@@ -84,10 +47,7 @@ export class Candidate {
       this.#signal?.throwIfAborted();
       result = await work(term);
     } catch (error) {
-      // Node's own functions wrap the signal's reason.
-      const cause =
-        error instanceof Error && error.name == "AbortError" && error.cause;
-      throw cause && cause === term.signal.reason ? cause : error;
+      throw unwrapped(error, term);
     } finally {
       this.#signal?.removeEventListener("abort", stop);
       term.end(new TermEnded("closed"));
@@ -102,23 +62,14 @@ export class Candidate {
     return result;
   }
 
-  /** Leaves a margin for late timers. */
-  #rightUntil(sent: number, role: Role): number {
-    return sent + role.leadsMs - this.#ttlMs / 100;
-  }
-
-  #pause(): Promise<void> {
-    return sleep(Math.min(this.#waitMs, 1000), this.#route.signal);
-  }
-
   /**
    * Also renews the living sessions. No signal aborts it, because only its
    * answer tells which sessions to close.
    */
   async #open(): Promise<Roles> {
-    const answer = await this.#route.post<Role | Roles>(
+    const answer = await this.route.post<Role | Roles>(
       PATH,
-      this.#opening,
+      this.opening,
       PATIENCE_MS,
       { signal: undefined },
     );
@@ -136,10 +87,10 @@ export class Candidate {
     const sessions = Array.from({ length: this.#sessions.size }, (_, slot) =>
       this.#sessions.get(slot),
     );
-    return this.#route.post(
+    return this.route.post(
       PATH,
-      { op: "renew", sessions, waitMs: this.#waitMs },
-      this.#waitMs + this.#patienceMs,
+      { op: "renew", sessions, waitMs: this.waitMs },
+      this.waitMs + this.patienceMs,
     );
   }
 
@@ -153,7 +104,7 @@ export class Candidate {
       try {
         answer = await (opens ? this.#open() : this.#await());
       } catch (error) {
-        await this.#route.retry(error);
+        await this.route.retry(error);
         continue;
       }
       const roles = answer.sessions.map((role, slot) => ({ ...role, slot }));
@@ -161,14 +112,14 @@ export class Candidate {
       const won = grants.find((role) => "state" in role) ?? grants.at(0);
       if (won) {
         await this.#closeOthers(won, roles);
-        const until = this.#rightUntil(sent, won);
-        if (until - now() > this.#waitMs) {
+        const until = this.rightUntil(sent, won);
+        if (until - now() > this.waitMs) {
           return [won, until];
         }
       }
       complete = !won && !roles.some((role) => role.error);
       if (won || answer.crowded || (opens && !complete)) {
-        await this.#pause();
+        await this.pause();
       }
     }
   }
@@ -183,54 +134,36 @@ export class Candidate {
       const sent = now();
       const { session, seen } = last;
       try {
-        last = await this.#route.post<Role>(
+        last = await this.route.post<Role>(
           PATH,
           { op: "renew", session, seen, waitMs: waitMs || undefined },
-          waitMs + this.#patienceMs,
+          waitMs + this.patienceMs,
         );
       } catch (error) {
         if (this.#leaving || hasCode(error, 410)) {
           return term.end(new TermEnded("lost"));
         }
         // Whatever the error, the right holds, and another relay may renew it.
-        await this.#route.moveOn(error);
+        await this.route.moveOn(error);
         waitMs = 0;
         continue;
       }
       if (last.epoch != term.epoch) {
         return term.end(new TermEnded("lost"));
       }
-      term.extend(this.#rightUntil(sent, last));
-      waitMs = this.#waitMs;
+      term.extend(this.rightUntil(sent, last));
+      waitMs = this.waitMs;
       if (last.crowded && !last.yieldMs) {
-        await this.#pause();
-      }
-    }
-  }
-
-  /** Returns a refusal. Without an answer, the sessions expire. */
-  async #close(fields: object): Promise<unknown> {
-    const { relays, relay } = this.#route;
-    try {
-      await new Route(relays, undefined, relay).call(
-        PATH,
-        { op: "close", ...fields },
-        0,
-        Math.min(this.#ttlMs, relays.timeoutMs),
-      );
-    } catch (error) {
-      if (!passes(error)) {
-        relays.report(error);
-        return error;
+        await this.pause();
       }
     }
   }
 
   /** Closes a session even if its state is refused, and returns that error. */
   async #leave(session: string, state: unknown): Promise<unknown> {
-    const refused = await this.#close({ session, state });
+    const refused = await this.close({ session, state });
     if (refused && state != undefined) {
-      await this.#close({ session });
+      await this.close({ session });
       return refused;
     }
   }
@@ -249,7 +182,7 @@ export class Candidate {
       }
     }
     if (sessions.length) {
-      await this.#close({ sessions });
+      await this.close({ sessions });
     }
   }
 }

@@ -36,12 +36,29 @@ export interface LeadOptions extends Abortable {
   pool?: string;
 }
 
+export interface PartitionOptions extends Pick<
+  LeadOptions,
+  "signal" | "ttlMs"
+> {
+  /** Sets the worker's share: up to 1,000. Default: 1. */
+  weight?: number;
+  /**
+   * Unique in the group. A worker that returns under it after a crash gets the
+   * same partitions, unless the others have them by then.
+   */
+  name?: string;
+  /** The partitions wait for a restart under `name` also after a stop, and lose their states. */
+  keep?: boolean;
+}
+
 /** One time as the leader. */
 export interface Term<State = unknown> {
   /** Rises with each leader. Let your storage refuse lower ones. */
   readonly epoch: number;
   /** Counts from 0, and is 0 without `slots`. */
   readonly slot: number;
+  /** Counts from 0, and is 0 outside of `leadPartitions`. */
+  readonly partition: number;
   /** Aborts before another worker can lead. */
   readonly signal: AbortSignal;
   /** From the predecessor. The successor gets it when your work returns. */

@@ -19,23 +19,28 @@ export function encode(fields: object): string {
   return JSON.stringify(body);
 }
 
+/** Works in place, because an answer may list thousands of partitions. */
 function revive(json: unknown): unknown {
   if (Array.isArray(json)) {
-    return json.map(revive);
+    json.forEach(revive);
+  } else if (typeof json == "object" && json) {
+    const fields = json as Fields;
+    for (const name of Object.keys(fields)) {
+      const value = OPAQUE.includes(name) ? fields[name] : revive(fields[name]);
+      if (name.endsWith(BYTES)) {
+        fields[name.slice(0, -BYTES.length)] = Buffer.from(
+          `${value}`,
+          "base64",
+        );
+        delete fields[name];
+      } else if (name.includes("_")) {
+        fields[name.replace(/_(.)/g, (_, small) => small.toUpperCase())] =
+          value;
+        delete fields[name];
+      }
+    }
   }
-  if (typeof json != "object" || !json) {
-    return json;
-  }
-  return Object.fromEntries(
-    Object.entries(json).map(([name, value]) =>
-      name.endsWith(BYTES)
-        ? [name.slice(0, -BYTES.length), Buffer.from(value, "base64")]
-        : [
-            name.replace(/_(.)/g, (_, small) => small.toUpperCase()),
-            OPAQUE.includes(name) ? value : revive(value),
-          ],
-    ),
-  );
+  return json;
 }
 
 /** Returns undefined for a text that is no JSON. */

@@ -5,9 +5,11 @@ import contextlib
 import secrets
 import ssl
 import sys
-from typing import Any, AsyncGenerator, AsyncIterator, Literal, Sequence, cast
+from typing import (Any, AsyncGenerator, AsyncIterator, Callable, Coroutine,
+                    Literal, Sequence, cast)
 
 from ._lead import Candidate
+from ._partitions import Worker
 from ._relays import Relays, Route, Token
 from ._term import AsyncTerm
 from ._time import milliseconds
@@ -99,6 +101,21 @@ class AsyncClient:
             refused = await candidate.leave(term.state if term else None)
         if refused:
             raise refused
+
+    async def lead_partitions(
+            self, group: str, count: int,
+            work: Callable[[AsyncTerm], Coroutine[Any, Any, object]], *,
+            ttl: float = 8, weight: int = 1, name: str | None = None,
+            keep: bool = False) -> None:
+        """Runs `work` in a task for each partition that this worker gets, and
+        cancels that when its term ends. Cancel this call to stop the worker.
+        Client.lead_partitions() explains the rest."""
+        failure = await Worker(
+            self._relays, group, ttl, keep, AsyncTerm,
+            lambda term: asyncio.create_task(work(term)),
+            partitions=count, weight=weight, tab=name).run()
+        if failure:
+            raise failure
 
     def watch(self, *, users: Sequence[str] = (), types: Sequence[str] = (),
               after: str = '') -> AsyncGenerator[Event, None]:

@@ -3,45 +3,29 @@ from __future__ import annotations
 
 import asyncio
 import os
-import secrets
 import socket
 from typing import Any, Callable, Sequence
 
-from ._relays import PATIENCE, Relays, Route, passes
+from ._relays import PATIENCE, Relays
+from ._session import LOOK, PATH, Session
 from ._term import Right
 from ._time import milliseconds, now, start, within
 from ._types import BatonError, Fields
 
-PATH = '/v1/sessions'
-# Timers stand still while the machine sleeps, so we read the clock this often.
-LOOK = 0.25
 
-
-class Candidate:
+class Candidate(Session):
     """Has one session, or one in each slot until it has won one. Call win(),
     and then in any case leave()."""
 
     def __init__(self, relays: Relays, group: str, ttl: float,
                  device: str | None, slots: int | None, **more: Any) -> None:
-        if not 1 <= ttl <= 240:
-            raise ValueError(f'expected a ttl of 1 to 240 seconds, not {ttl}')
         if device is None and not slots:
             device = f'{socket.gethostname()}-{os.getpid()}'
-        # The session's TTL is a quarter longer than the caller's, and a renewal
-        # waits for a tenth of it. So the right never falls below the caller's.
-        self._ttl = ttl * 1.25
-        self._wait = self._ttl / 10
-        self._patience = min(self._wait + 0.5, PATIENCE)
-        self._opening = dict(
-            more, op='open', user=group, device=device, slots=slots,
-            id=secrets.token_hex(16), ttl_ms=milliseconds(self._ttl),
-            long_right=True)
-        self._route = Route(relays)
+        super().__init__(relays, group, ttl, device=device, slots=slots, **more)
         self._sessions: dict[int, str] = {}  # by slot
         self._opened: asyncio.Future[Fields] | None = None
-        self._tasks: list[asyncio.Future[None]] = []
+        self._keeping: asyncio.Future[None] | None = None
         self._right = Right(0)
-        self._leaving = False
         # Is called in the event loop, once the term has ended.
         self.on_end: Callable[[], object] = lambda: None
 
@@ -49,7 +33,8 @@ class Candidate:
         """Returns the parts of a term, and renews it from now on."""
         won = await within(timeout, self._contend())
         self._right.until = won['until']
-        self._tasks = [start(self._keep(won)), start(self._guard())]
+        self._keeping = start(self._keep(won))
+        asyncio.get_running_loop().call_soon(self._guard)
         return won['epoch'], won['slot'], won.get('state'), self._right
 
     async def leave(self, state: Any) -> Exception | None:
@@ -65,13 +50,9 @@ class Candidate:
             await self._close_others(None, [])
             return None
         finally:
-            for task in self._tasks:
-                task.cancel()
-            await asyncio.gather(*self._tasks, return_exceptions=True)
-
-    def _right_until(self, sent: float, leads_ms: int) -> float:
-        """Leaves a margin for late timers."""
-        return sent + leads_ms / 1000 - self._ttl / 100
+            if self._keeping:
+                self._keeping.cancel()
+                await asyncio.wait([self._keeping])
 
     async def _open(self) -> Fields:
         """Also renews the living sessions."""
@@ -115,12 +96,12 @@ class Candidate:
             if grants or answer.get('crowded') or (opens and not complete):
                 await asyncio.sleep(min(self._wait, 1))
 
-    async def _guard(self) -> None:
-        """Ends the term in time, whatever the renewals wait for."""
-        try:
-            while left := self._right.left():
-                await asyncio.sleep(min(left, LOOK))
-        finally:
+    def _guard(self) -> None:
+        """Ends the term in time, whatever the renewals wait for. It is no
+        task, because the loop's end cancels those in any order."""
+        if left := self._right.left():
+            asyncio.get_running_loop().call_later(min(left, LOOK), self._guard)
+        else:
             self.on_end()
 
     async def _keep(self, last: Fields) -> None:
@@ -155,19 +136,6 @@ class Candidate:
                 await asyncio.sleep(min(wait, 1))
         right.end('lost' if right.left() else 'expired')
         self.on_end()
-
-    async def _close(self, **fields: Any) -> Exception | None:
-        """Returns a refusal. Without an answer, the sessions expire."""
-        relays = self._route.relays
-        try:
-            await Route(relays, self._route.relay).call(
-                PATH, dict(fields, op='close'), 0,
-                min(self._ttl, relays.timeout))
-        except Exception as error:
-            if not passes(error):
-                relays.report(error)
-                return error
-        return None
 
     async def _hand_over(self, session: str, state: Any) -> Exception | None:
         """Closes a session even if its state is refused."""

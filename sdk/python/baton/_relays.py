@@ -37,7 +37,7 @@ def with_bytes(answer: Fields) -> Fields:
     for name in ('data', 'value', 'state'):
         if name + BYTES in answer:
             answer[name] = base64.b64decode(answer.pop(name + BYTES))
-    for name in ('sessions', 'keys', 'versions'):
+    for name in ('sessions', 'partitions', 'keys', 'versions'):
         for item in answer.get(name, ()):
             with_bytes(item)
     return answer
@@ -155,14 +155,18 @@ class Exchange:
             raise ValueError('a token or id has a control character')
         self._begun = True
         deadline = now() + limit
-        self._connection = connection = await within(
-            min(limit, PATIENCE), self._relays.connect(self._relay))
+        connection = await within(min(limit, PATIENCE), self._connect())
         code = await within(deadline - now(),
                             connection.request(path, headers, body))
         if code != 200:
             raise _refusal(self._name, code,
                            await within(PATIENCE, connection.rest()))
         return connection
+
+    async def _connect(self) -> Connection:
+        """Keeps the connection even if a cancellation drops the result."""
+        self._connection = await self._relays.connect(self._relay)
+        return self._connection
 
 
 class Route:

@@ -33,12 +33,15 @@ class AsyncTerm:
     """One time as the leader.
 
     `epoch` rises with each leader; let your storage refuse lower ones. `slot`
-    counts from 0, and is 0 without slots. `state` comes from the predecessor,
-    or is None. The successor gets it when the block ends."""
+    and `partition` count from 0, and are 0 if they don't apply. `state` comes
+    from the predecessor, or is None. The successor gets it when the work
+    ends."""
 
-    def __init__(self, epoch: int, slot: int, state: Any, right: Right) -> None:
+    def __init__(self, epoch: int, slot: int, state: Any, right: Right,
+                 partition: int = 0) -> None:
         self.epoch = epoch
         self.slot = slot
+        self.partition = partition
         self.state = state
         self._right = right
 

@@ -16,6 +16,7 @@ from typing import (TYPE_CHECKING, Any, Awaitable, Callable, Coroutine,
 
 from ._asyncio import AsyncClient
 from ._lead import Candidate
+from ._partitions import Worker
 from ._term import Term
 from ._types import Event
 
@@ -28,6 +29,26 @@ T = TypeVar('T')
 _loops: dict[int, asyncio.AbstractEventLoop] = {}
 
 
+class _Threads(concurrent.futures.ThreadPoolExecutor):
+    """Gives each job a thread. A real pool would limit the partitions, and
+    refuse names to resolve and tokens once the main thread has ended."""
+
+    def submit(self, job: Callable[..., T], /, *args: Any,
+               **kwargs: Any) -> concurrent.futures.Future[T]:
+        def run() -> None:
+            try:
+                future.set_result(job(*args, **kwargs))
+            except StopIteration as error:  # asyncio's futures refuse it
+                future.set_exception(RuntimeError(error))
+            except BaseException as error:
+                future.set_exception(error)
+
+        future: concurrent.futures.Future[T] = concurrent.futures.Future()
+        future.set_running_or_notify_cancel()
+        threading.Thread(target=run, daemon=True).start()
+        return future
+
+
 def _submit(work: Awaitable[T]) -> concurrent.futures.Future[T]:
     async def run() -> T:
         return await work
@@ -36,6 +57,7 @@ def _submit(work: Awaitable[T]) -> concurrent.futures.Future[T]:
     if loop is None:
         # Without a lock, which a fork could leave held.
         new = asyncio.new_event_loop()
+        new.set_default_executor(_Threads())
         loop = _loops.setdefault(os.getpid(), new)
         if loop is new:
             threading.Thread(target=loop.run_forever, name='baton',
@@ -111,6 +133,38 @@ class Client:
         if refused:
             raise refused
 
+    def lead_partitions(self, group: str, count: int,
+                        work: Callable[[Term], object], *, ttl: float = 8,
+                        weight: int = 1, name: str | None = None,
+                        keep: bool = False) -> None:
+        """Shares `count` partitions with the group's other workers, by their
+        weights. Runs `work` in a thread for each one that this worker gets.
+        The partition moves when `work` has ended; if that returns earlier, the
+        partition rests.
+
+        Ctrl-C, SystemExit, close() or an error of `work` stops all work, hands
+        the partitions over with their states, and is raised. With `keep`, they
+        wait for a restart under `name` instead, and lose their states."""
+        def begin(term: Term) -> asyncio.Future[object]:
+            return asyncio.get_running_loop().run_in_executor(None, work, term)
+
+        async def has_left() -> None:
+            await asyncio.wait([asyncio.wrap_future(running)])
+
+        async def leave() -> None:
+            worker.leave()
+
+        worker = Worker(self._client._relays, group, ttl, keep, Term, begin,
+                        partitions=count, weight=weight, tab=name)
+        running = _submit(worker.run())
+        try:
+            self._run(has_left())
+        finally:
+            _submit(leave())
+            failure = running.result()
+        if failure:
+            raise failure
+
     def watch(self, *, users: Sequence[str] = (), types: Sequence[str] = (),
               after: str = '') -> Generator[Event, None, None]:
         """Yields changes, as AsyncClient.watch() does."""
@@ -168,3 +222,4 @@ def _of_default(method: Callable[Concatenate[Client, P], T]) -> Callable[P, T]:
 
 # With the relays and the token of the environment.
 lead = _of_default(Client.lead)
+lead_partitions = _of_default(Client.lead_partitions)

@@ -5,7 +5,7 @@ from typing import Any, Literal, Optional, TypedDict
 
 Fields = dict[str, Any]
 Consistency = Literal['linearizable', 'stale']
-Reason = Literal['handoff', 'lost', 'expired', 'closed']
+Reason = Literal['handoff', 'lost', 'expired', 'stopped', 'closed']
 
 
 class BatonError(Exception):
@@ -38,6 +38,7 @@ class TermEnded(Exception):
         return {'handoff': 'a successor waits',
                 'lost': 'the baton was taken away',
                 'expired': 'the right ran out before a renewal',
+                'stopped': 'the worker stops',
                 'closed': 'the work has returned'}[self.reason]
 
 

@@ -1,5 +1,5 @@
-"""Workers with the libraries of sdk/, which take turns at one job. The rules
-for rights judge their records, too."""
+"""Workers with the libraries of sdk/, which take turns at one job and share
+partitions. The rules for rights judge their records, too."""
 from __future__ import annotations
 
 import os
@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 # Some faults are longer than the TTL, and most terms meet one.
 TTL_MS = 4000
 HOLD_MS = 2000
+PARTITIONS = 8
 # Longer than a session outlives its worker and its relay.
 TURN_S = 120.0
 
@@ -39,10 +40,17 @@ class Worker(workers.Worker):
         super().start(env)
         self.order('lead', group='job', hold_ms=HOLD_MS,
                    options={'ttl_ms': TTL_MS})
+        self.order('share', group='parts', count=PARTITIONS,
+                   options={'ttl_ms': TTL_MS, 'name': self.name})
 
     def led_us(self) -> int:
         """Returns when its last term began, or 0."""
         return max((one['at_us'] for one in self.records('begins')), default=0)
+
+    def has_partition(self, since_us: int) -> bool:
+        return any(one['scope'].startswith('part/')
+                   and since_us < one['from_us'] < one['until_us']
+                   for one in self.records('right'))
 
 
 def hire(stage: Stage, token: str) -> list[Worker]:
@@ -56,3 +64,5 @@ def await_turns(crew: list[Worker]) -> None:
     for one in crew:
         until('the worker %s leads again' % one.name,
               lambda: one.led_us() > since_us, TURN_S)
+        until('the worker %s has a partition again' % one.name,
+              lambda: one.has_partition(since_us), TURN_S)

@@ -1,0 +1,262 @@
+"""A worker sends one request at a time, because each renews its session and
+lists all its partitions: so the last answer is the truth."""
+from __future__ import annotations
+
+import asyncio
+import dataclasses
+import secrets
+from typing import Any, Callable
+
+from ._relays import Relays, passes
+from ._session import LOOK, PATH, Session
+from ._term import AsyncTerm, Right
+from ._time import milliseconds, now, start
+from ._types import BatonError, Fields, Reason, TermEnded
+
+# A worker that leaves waits this long for each request to yield. Other
+# hand-offs can delay one by the policy's yield_ms, and the last worker gets
+# none.
+LEAVE = 5.0
+
+
+@dataclasses.dataclass(eq=False)
+class Part:
+    """One partition under one epoch, from its grant to its yield."""
+    number: int
+    epoch: int
+    unread: bool  # the predecessor's state is still in the cluster
+    state: Any = None
+    right: Right | None = None  # while the work runs
+    task: asyncio.Task[Any] | None = None  # until it is cancelled
+    done: bool = False  # the work has returned, and not because it expired
+    over: bool = False  # asked for or gone, so a yield is due
+
+    def end(self, reason: Reason) -> None:
+        self.over = self.over or reason in ('handoff', 'lost')
+        if self.right:
+            self.right.end(reason)
+        if self.task:
+            self.task.cancel()
+            self.task = None
+
+
+class Worker(Session):
+    """`begin` starts the work for a term of the class `kind`. If it returns a
+    task, the term's end cancels that."""
+
+    def __init__(self, relays: Relays, group: str, ttl: float, keep: bool,
+                 kind: type[AsyncTerm],
+                 begin: Callable[[Any], asyncio.Future[Any]],
+                 **more: Any) -> None:
+        super().__init__(relays, group, ttl, **more)
+        if keep and not more['tab']:
+            raise ValueError('keep needs a name')
+        self._keep, self._kind, self._begin = keep, kind, begin
+        self._parts: dict[int, Part] = {}
+        self._yielded: dict[int, int] = {}  # each partition's last such epoch
+        self._last: Fields = {}
+        self._calm = False  # the last answer had no news, so a renewal may wait
+        self._unanswered = False  # a cancellation has cut a request short
+        self._until = 0.0
+        self._weightless = False
+        self._give_up: float | None = None
+        self._failure: BaseException | None = None
+        self._woken: asyncio.Future[None] | None = None
+
+    async def run(self) -> BaseException | None:
+        """Returns why the worker has left. It runs in the caller's task, so it
+        can hand over also when the loop's end cancels all tasks at once."""
+        guard = start(self._guard())
+        try:
+            try:
+                while not self._leaving:
+                    await self._serve()
+            except asyncio.CancelledError as error:
+                await asyncio.sleep(0)  # the guard may be cancelled, too
+                self.leave(error)
+                await self._serve()
+        finally:
+            guard.cancel()
+        return self._failure
+
+    def leave(self, failure: BaseException | None = None) -> None:
+        self._failure = self._failure or failure
+        self._leaving = True
+        for part in self._parts.values():
+            part.end('stopped')
+        self._wake()
+
+    def _wake(self) -> None:
+        if self._woken and not self._woken.done():
+            self._woken.set_result(None)
+
+    async def _guard(self) -> None:
+        """Ends the terms in time, whatever the renewals wait for."""
+        while True:
+            at = now()
+            look = at + min(LOOK, self._wait)
+            for part in self._parts.values():
+                if part.right and part.right.until <= at:
+                    part.end('expired')
+                elif part.right:
+                    look = min(look, part.right.until)
+            try:
+                await asyncio.sleep(look - now())
+            except asyncio.CancelledError:
+                # The loop's end has cancelled the work, too. A second
+                # cancellation would break into its clean-up.
+                for part in self._parts.values():
+                    part.task = None
+                raise
+
+    async def _serve(self) -> None:
+        """Lasts for one session."""
+        try:
+            while await self._step():
+                pass
+        except Exception as error:
+            self.leave(error)
+        for part in self._parts.values():
+            part.end('lost')
+        while any(part.right for part in self._parts.values()):
+            self._woken = asyncio.Future()
+            await self._woken
+        if self._last:
+            await self._close(session=self._last['session'],
+                              detach=self._keep and self._leaving)
+        self._parts, self._yielded, self._last, self._until = {}, {}, {}, 0
+        self._opening['id'] = secrets.token_hex(16)
+
+    async def _step(self) -> bool:
+        """Makes one request. False: the session is of no more use."""
+        self._woken = woken = asyncio.get_running_loop().create_future()
+        fields, part = self._next()
+        if not fields:
+            return False
+        waits = self._calm and fields['op'] == 'renew' and not part
+        wait = min(self._wait, 1) if self._leaving else self._wait
+        if waits:
+            fields.update(seen=self._last['seen'], wait_ms=milliseconds(wait))
+        sent, self._calm, self._unanswered = now(), False, True
+        request = start(self._route.post(
+            PATH, dict(fields, session=self._last.get('session')),
+            self._patience + (wait if waits else 0)))
+        try:
+            await asyncio.wait([request, woken] if waits else [request],
+                               return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            request.cancel()
+        self._unanswered = False
+        if not request.done():
+            return True
+        try:
+            answer = request.result()
+        except Exception as error:
+            return await self._survives(
+                error, None if fields.get('state') is None else part)
+        self._calm = answer['seen'] == self._last.get('seen')
+        self._last = answer
+        self._until = self._right_until(sent, answer['leads_ms'])
+        self._weightless |= fields['op'] == 'update'
+        if part and fields['op'] == 'yield':
+            del self._parts[part.number]
+            self._yielded[part.number], self._give_up = part.epoch, None
+        usable = self._take(answer['partitions'], part)
+        if answer.get('crowded') and self._calm:
+            await asyncio.wait([woken], timeout=min(wait, 1))
+        return usable
+
+    def _next(self) -> tuple[Fields, Part | None]:
+        """Returns the most urgent request and its part. The request is empty
+        if the worker can close."""
+        parts = self._parts.values()
+        if self._leaving and not any(part.right for part in parts):
+            self._give_up = self._give_up or now() + LEAVE
+            owes = self._unanswered or any(
+                (part.unread or part.state is not None)
+                and (part.over or not self._keep) for part in parts)
+            if not owes or now() > self._give_up:
+                return {}, None
+        if not self._last:
+            return self._opening, None
+        if self._leaving and not self._keep and not self._weightless:
+            return {'op': 'update', 'weight': 0}, None
+        due = ([part for part in parts if part.over and not part.right]
+               or [part for part in parts if part.unread])
+        if not due:
+            return {'op': 'renew'}, None
+        if (part := due[0]).unread:
+            return {'op': 'renew', 'partition': part.number}, part
+        return {'op': 'yield', 'partition': part.number, 'epoch': part.epoch,
+                'state': part.state}, part
+
+    async def _survives(self, error: Exception, carrier: Part | None) -> bool:
+        """Prepares the next attempt. `carrier` has sent its state."""
+        code = error.code if isinstance(error, BatonError) else None
+        if code == 410:
+            return False
+        # Only the message tells a name in use from a wrong number.
+        if code == 409 and 'has this tab' in str(error):
+            self._route.relays.report(error)
+            await asyncio.sleep(min(self._wait, 1))
+        elif carrier and not passes(error) and code != 401:
+            self._route.relays.report(error)
+            carrier.state = None
+        elif now() < self._until:
+            # Whatever the error, the right holds, and another relay may renew.
+            await self._route.move_on(error)
+        elif isinstance(error, BatonError):
+            await self._route.retry(error)
+        else:
+            raise error
+        return True
+
+    def _take(self, items: list[Fields], asked: Part | None) -> bool:
+        """Follows the answer to a request that named the part `asked`."""
+        fresh = self._until - now() > self._wait and not self._leaving
+        gone = set(self._parts.values())
+        for item in items:
+            number, epoch = item['partition'], item['epoch']
+            if self._yielded.get(number) == epoch:
+                # A relay had lost the cluster. An earlier attempt to yield may
+                # still take effect, so only a new session can work safely.
+                return False
+            if number not in self._parts:
+                self._parts[number] = Part(number, epoch, 'state_bytes' in item)
+            if (part := self._parts[number]).epoch != epoch:
+                continue
+            gone.discard(part)
+            if part is asked:
+                part.state, part.unread = item.get('state'), False
+            if 'yield_ms' in item:
+                part.end('handoff')
+            elif part.right:
+                part.right.until = max(part.right.until, self._until)
+            elif fresh and not (part.unread or part.done or part.over):
+                self._start(part)
+        for part in gone:
+            part.end('lost')
+            part.state, part.unread = None, False
+        return True
+
+    def _start(self, part: Part) -> None:
+        def returned(work: asyncio.Future[Any]) -> None:
+            error = (asyncio.CancelledError() if work.cancelled()
+                     else work.exception())
+            lasted = right.left() > 0
+            right.end('closed')
+            part.right = part.task = None
+            part.state, part.done = term.state, right.reason != 'expired'
+            if error and lasted:
+                self.leave(error)
+            elif (isinstance(error, Exception)
+                  and not isinstance(error, TermEnded)):
+                self._route.relays.report(error)
+            self._wake()
+
+        right = Right(self._until)
+        term = self._kind(part.epoch, 0, part.state, right, part.number)
+        work = self._begin(term)
+        work.add_done_callback(returned)
+        part.right = right
+        part.task = work if isinstance(work, asyncio.Task) else None
