@@ -6,6 +6,7 @@ import json
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 import sys
 
@@ -111,7 +112,7 @@ def follow_manual(desk):
     for name, text in zip(('server.mjs', 'worker.py', 'main.go'),
                           blocks(page, 'js', 'python', 'go')):
         (folder / name).write_text(text.replace('3000', str(port)))
-    _, node, _, go, hand_off, _ = blocks(page, 'sh')
+    _, node, _, go, hand_off, *_ = blocks(page, 'sh')
     desk.shell(folder, '\n'.join([
         node.splitlines()[0].replace(' express', ''),
         'ln -s %s/examples/chat/node_modules/express node_modules/' % ROOT,
@@ -148,10 +149,45 @@ def follow_manual(desk):
     sys.stdout.write('ok manual\n')
 
 
+def follow_partitions(desk):
+    """The manual's last programs, in a namespace with a short grace."""
+    page, folder = 'docs/build/servers.md', desk.folder / 'mail'
+    *_, install, steps = blocks(page, 'sh')
+    build, *starts = [line.partition(' &')[0] for line in steps.splitlines()]
+    folder.mkdir()
+    (folder / 'mail.py').write_text(blocks(page, 'python')[-1])
+    (folder / 'mail.go').write_text(blocks(page, 'go')[-1])
+    desk.shell(folder, '\n'.join([
+        STARTS['python'], blocks('sdk/python/README.md', 'sh')[0],
+        *install.splitlines()[2:], build]))
+    desk.lab.baton(desk.cluster, 'policy', 'set', 'mail', '-',
+                   stdin='{"holder_grace_ms": 100, "yield_ms": 30000}')
+
+    def taken(worker, n):
+        def lines():
+            found = re.findall(r'takes partition (\d) at message \d+\n',
+                               worker.said())
+            return len(found) >= n and sorted(found[n - 4:n])
+        return until('%d partitions are taken' % n, lines, 60)
+
+    first = desk.start(folder, starts[0])
+    taken(first, 8)
+    second = desk.start(folder, starts[1])
+    moved = taken(second, 4)
+    second.signal(signal.SIGTERM)
+    equal('handed back', taken(first, 12), moved)
+    second = desk.start(folder, starts[1] + ' two')  # with a log of its own
+    moved = taken(second, 4)
+    second.kill()
+    equal('taken over', taken(first, 16), moved)
+    sys.stdout.write('ok partitions\n')
+
+
 def from_empty_folders(lab):
     desk = Desk(lab)
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
-        for done in [pool.submit(follow_manual, desk)] + [
+        for done in [pool.submit(follow_manual, desk),
+                     pool.submit(follow_partitions, desk)] + [
                 pool.submit(follow_readme, desk, name, way)
                 for name in STARTS for way in (0, 1)]:
             done.result()
