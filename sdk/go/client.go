@@ -202,7 +202,7 @@ func (r *route) begin(ctx context.Context, method, path string, header http.Head
 	return answer, nil
 }
 
-// post makes one attempt.
+// post makes one attempt. With a nil out, it doesn't decode the answer.
 func (r *route) post(ctx context.Context, path string, body fields, limit time.Duration, out any) error {
 	text, err := json.Marshal(body)
 	if err != nil {
@@ -217,7 +217,7 @@ func (r *route) post(ctx context.Context, path string, body fields, limit time.D
 		return err
 	}
 	defer answer.Body.Close()
-	if text, err = io.ReadAll(answer.Body); err == nil {
+	if text, err = io.ReadAll(answer.Body); err == nil && out != nil {
 		err = json.Unmarshal(text, out)
 	}
 	if err != nil {

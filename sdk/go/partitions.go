@@ -79,11 +79,12 @@ type worker struct {
 	handle, seen  string
 	calm          bool // the last answer had no news, so the next renewal may wait
 	weightless    bool
-	until, giveUp time.Duration  // by now()
+	listed, until time.Duration // by now(): the last list's request, and the end of its right
+	giveUp        time.Duration
+	parts         map[int]*part
 	yielded       map[int]uint64 // the last such epoch of each partition
 
-	mu      sync.Mutex // for what the work's goroutines use, too
-	parts   map[int]*part
+	mu      sync.Mutex         // also for the fields of a part whose work runs
 	wake    context.CancelFunc // ends the waiting renewal
 	failure error
 }
@@ -124,12 +125,21 @@ func (w *worker) step() bool {
 		ctx, limit = woken, limit+wait
 	}
 	var answer role
-	sent := now()
-	if err := w.post(ctx, sessionsPath, body, limit, &answer); err != nil {
-		w.calm = false
+	var out any = &answer
+	sent, yields := now(), body["op"] == "yield"
+	if yields && sent-w.listed < w.wait/2 {
+		out = nil // thousands of partitions in each answer would make the next yields late
+	}
+	w.calm = false
+	if err := w.post(ctx, sessionsPath, body, limit, out); err != nil {
 		return ctx.Err() != nil || w.survives(woken, err, body, p)
 	}
-	if !w.take(&answer, w.rightUntil(sent, &answer), body["op"], p) {
+	w.weightless = w.weightless || body["op"] == "update"
+	if yields {
+		delete(w.parts, p.number)
+		w.yielded[p.number], w.giveUp = p.epoch, 0
+	}
+	if out != nil && !w.take(&answer, sent, p) {
 		return false
 	}
 	if answer.Crowded && w.calm {
@@ -203,17 +213,13 @@ func (w *worker) survives(woken context.Context, err error, body fields, p *part
 	return true
 }
 
-// take follows the answer to the operation op, which named the part asked.
-func (w *worker) take(answer *role, until time.Duration, op any, asked *part) bool {
+// take follows the answer to a request that named the part asked.
+func (w *worker) take(answer *role, sent time.Duration, asked *part) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	until := w.rightUntil(sent, answer)
 	w.calm = answer.Seen == w.seen
-	w.handle, w.seen, w.until = answer.Session, answer.Seen, until
-	w.weightless = w.weightless || op == "update"
-	if op == "yield" {
-		delete(w.parts, asked.number)
-		w.yielded[asked.number], w.giveUp = asked.epoch, 0
-	}
+	w.handle, w.seen, w.listed, w.until = answer.Session, answer.Seen, sent, until
 	fresh := until-now() > w.wait && w.ctx.Err() == nil
 	listed := make(map[*part]bool, len(w.parts))
 	for _, item := range answer.Partitions {

@@ -44,6 +44,8 @@ export class Worker extends Session {
   #last?: Answer;
   /** The last answer had no news, so the next renewal may wait. */
   #calm = false;
+  /** When its request was sent, and when its right ends. */
+  #listed = 0;
   #until = -Infinity;
   #leaving = false;
   #weightless = false;
@@ -109,28 +111,34 @@ export class Worker extends Session {
     const waitMs = Math.min(this.waitMs, this.#leaving ? 1000 : Infinity);
     const { session, seen } = this.#last ?? {};
     const sent = now();
+    // Thousands of partitions in each answer would make the next yields late.
+    const skips = fields.op == "yield" && sent - this.#listed < this.waitMs / 2;
     let answer: Answer;
+    this.#calm = false;
     try {
       answer = await this.route.post(
         PATH,
         { ...fields, session, ...(waits && { seen, waitMs }) },
         this.patienceMs + (waits ? waitMs : 0),
-        { signal: waits ? woken : undefined },
+        { signal: waits ? woken : undefined, skips },
       );
     } catch (error) {
-      this.#calm = false;
       const carrier = fields.state == undefined ? undefined : part;
       return (waits && woken.aborted) || this.#survives(error, carrier);
     }
-    this.#calm = answer.seen == seen;
-    this.#last = answer;
-    this.#until = this.rightUntil(sent, answer);
     this.#weightless ||= fields.op == "update";
     if (part && fields.op == "yield") {
       this.#parts.delete(part.partition);
       this.#yielded.set(part.partition, part.epoch);
       this.#giveUp = undefined;
     }
+    if (skips) {
+      return true;
+    }
+    this.#calm = answer.seen == seen;
+    this.#last = answer;
+    this.#until = this.rightUntil(sent, answer);
+    this.#listed = sent;
     const usable = this.#take(answer, part);
     if (answer.crowded && this.#calm) {
       await this.pause(woken);

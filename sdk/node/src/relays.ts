@@ -5,7 +5,7 @@ import * as https from "node:https";
 
 import { now, sleep } from "./clock.js";
 import { BatonError } from "./errors.js";
-import type { Options } from "./types.js";
+import type { Abortable, Options } from "./types.js";
 import { decode, encode } from "./wire.js";
 
 /** A relay that adds this much to a request's own waiting counts as failed. */
@@ -191,12 +191,12 @@ export class Route {
     return new Exchange(url, request.end(body));
   }
 
-  /** Makes one attempt. */
+  /** Makes one attempt. With `skips`, it returns an empty answer. */
   async post<T>(
     path: string,
     fields: object,
     limitMs: number,
-    options: http.RequestOptions = {},
+    { skips, ...options }: Abortable & { skips?: boolean } = {},
   ): Promise<T> {
     const sent = now();
     const headers = { "Content-Type": "application/json" };
@@ -208,7 +208,8 @@ export class Route {
     );
     try {
       await exchange.begin(limitMs);
-      const answer = decode<T>(await exchange.rest());
+      const text = await exchange.rest();
+      const answer = decode<T>(skips ? "{}" : text);
       if (!answer) {
         throw exchange.failure("the body is no JSON");
       }

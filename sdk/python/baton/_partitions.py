@@ -57,6 +57,7 @@ class Worker(Session):
         self._last: Fields = {}
         self._calm = False  # the last answer had no news, so a renewal may wait
         self._unanswered = False  # a cancellation has cut a request short
+        self._listed = 0.0  # when the last answer's request was sent
         self._until = 0.0
         self._weightless = False
         self._give_up: float | None = None
@@ -138,9 +139,11 @@ class Worker(Session):
         if waits:
             fields.update(seen=self._last['seen'], wait_ms=milliseconds(wait))
         sent, self._calm, self._unanswered = now(), False, True
+        # Thousands of partitions in each answer would make later yields late.
+        skips = fields['op'] == 'yield' and sent - self._listed < self._wait / 2
         request = start(self._route.post(
             PATH, dict(fields, session=self._last.get('session')),
-            self._patience + (wait if waits else 0)))
+            self._patience + (wait if waits else 0), skips))
         try:
             await asyncio.wait([request, woken] if waits else [request],
                                return_when=asyncio.FIRST_COMPLETED)
@@ -154,13 +157,15 @@ class Worker(Session):
         except Exception as error:
             return await self._survives(
                 error, None if fields.get('state') is None else part)
-        self._calm = answer['seen'] == self._last.get('seen')
-        self._last = answer
-        self._until = self._right_until(sent, answer['leads_ms'])
         self._weightless |= fields['op'] == 'update'
         if part and fields['op'] == 'yield':
             del self._parts[part.number]
             self._yielded[part.number], self._give_up = part.epoch, None
+        if skips:
+            return True
+        self._calm = answer['seen'] == self._last.get('seen')
+        self._last, self._listed = answer, sent
+        self._until = self._right_until(sent, answer['leads_ms'])
         usable = self._take(answer['partitions'], part)
         if answer.get('crowded') and self._calm:
             await asyncio.wait([woken], timeout=min(wait, 1))

@@ -184,13 +184,15 @@ class Route:
         self._failures = 0
         self._token_refused = False
 
-    async def post(self, path: str, fields: Fields, limit: float) -> Fields:
-        """Makes one attempt."""
+    async def post(self, path: str, fields: Fields, limit: float,
+                   skips: bool = False) -> Fields:
+        """Makes one attempt. With `skips`, it returns an empty answer."""
         sent = now()
         try:
             with Exchange(self.relays, self.relay) as exchange:
                 connection = await exchange.ask(path, {}, encode(fields), limit)
-                answer = json.loads(await within(PATIENCE, connection.rest()))
+                text = await within(PATIENCE, connection.rest())
+                answer = {} if skips else json.loads(text)
         finally:
             self._we_paused = now() - sent > 1.5 * limit
         self.succeeded()
