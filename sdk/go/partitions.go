@@ -3,7 +3,6 @@ package baton
 import (
 	"context"
 	"errors"
-	"strings"
 	"sync"
 	"time"
 )
@@ -192,8 +191,7 @@ func (w *worker) survives(woken context.Context, err error, body fields, p *part
 	switch code := codeOf(err); {
 	case code == 410:
 		return false
-	case code == 409 && strings.Contains(err.Error(), "has this tab"):
-		// Only the message tells a name in use from a wrong number of partitions.
+	case code == 409 && w.handle == "": // another worker has our name
 		w.client.report(err)
 		w.pause(woken)
 	case body["state_base64"] != nil && !passes(err) && code != 401:

@@ -148,8 +148,9 @@ def bad_requests(lab, cluster, one, two):
             {'op': 'update', 'session': other, 'weight': 1},
             {'op': 'close', 'session': other, 'detach': True}):
         equal(body, one.post(PATH, body)[0], 400)
-    for body in (dict(opened, partitions=N + 1), dict(opened, tab='a')):
-        equal(body, two.post(PATH, body)[0], 409)
+    for body, code in ((dict(opened, partitions=N + 1), 400),
+                       (dict(opened, tab='a'), 409)):
+        equal(body, two.post(PATH, body)[0], code)
 
 
 def workers_over_http(lab):

@@ -43,7 +43,9 @@ def rights_never_overlap(lab):
     for threads, plays in (
             (12, in_each_language(scenarios.BUSY)),
             (64, [(scenario,) for scenario in scenarios.ALL]
-             + in_each_language(scenarios.WAITING))):
+             + in_each_language(scenarios.WAITING)),
+            (12, [(scenarios.python_rules,)]
+             + in_each_language(scenarios.ERASING))):
         with concurrent.futures.ThreadPoolExecutor(threads) as pool:
             good += pool.map(lambda one: play(crew, *one), [
                 one for one in plays

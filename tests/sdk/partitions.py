@@ -44,7 +44,7 @@ def shares(crew, language, group):
     three = settle([first, second, third], [2, 4, 6])
     check_moves(both, three, 6)
     equal('another number', one.share(group, N + 1, name='x').ends(),
-          'CONFLICT')
+          'INVALID')
     equal('no number', one.share(group, 0).ends(), 'INVALID')
     equal('no name', one.share(group, N, keep=True).ends(), 'other')
     third.stop()

@@ -396,13 +396,13 @@ def taking_turns(crew):
 
 
 # The first ones need the processor, and would delay the others' renewals.
-BUSY = (partitions.most_partitions, a_hundred_scopes, succession, operators,
-        slots, questions, state, signatures, refusals, new_tokens, lost_answers,
-        tls, partitions.shares, partitions.work_that_ends,
+BUSY = (partitions.most_partitions, a_hundred_scopes, succession, slots,
+        questions, state, signatures, refusals, new_tokens, lost_answers, tls,
+        partitions.shares, partitions.work_that_ends,
         partitions.a_refused_state, partitions.a_demotion)
 WAITING = (a_short_pause, a_long_pause, a_killed_worker,
            partitions.lost_workers, partitions.restarts,
-           partitions.a_pause_within_the_grace, partitions.an_erasure,
-           partitions.epochs_that_return)
-ALL = (failing_relays, no_relay, taking_turns, pages, python_rules,
-       partitions.all_languages)
+           partitions.a_pause_within_the_grace, partitions.epochs_that_return)
+ALL = (failing_relays, no_relay, taking_turns, pages, partitions.all_languages)
+# An erasure resets each watch that resumes across it, so these come last.
+ERASING = (operators, partitions.an_erasure)

@@ -117,6 +117,9 @@ bool part_refused(struct session_part *p, const struct baton_reply *reply)
         p->stage = PART_ENDED;
     } else if (reply->reason == REASON_OTHER_LEASE) {
         part_moved(p);
+    } else if (reply->reason == REASON_PARTITION_COUNT) {
+        /* After a CONFLICT, a worker waits for its name. */
+        part_fail(p, BATON_INVALID, reply->message);
     } else if (reply->status == BATON_EXPIRED ||
                reply->reason == REASON_NO_LEASE) {
         /* The end of this relay's lease isn't the caller's matter. */

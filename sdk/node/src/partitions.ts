@@ -179,8 +179,8 @@ export class Worker extends Session {
     if (hasCode(error, 410)) {
       return false;
     }
-    if (hasCode(error, 409) && `${error}`.includes("has this tab")) {
-      // Only the message tells a name in use from a wrong number of partitions.
+    if (hasCode(error, 409) && !this.#last) {
+      // Another worker has our name.
       this.route.relays.report(error);
       await this.pause(this.#wake.signal);
     } else if (carrier && !passes(error) && !hasCode(error, 401)) {

@@ -200,8 +200,7 @@ class Worker(Session):
         code = error.code if isinstance(error, BatonError) else None
         if code == 410:
             return False
-        # Only the message tells a name in use from a wrong number.
-        if code == 409 and 'has this tab' in str(error):
+        if code == 409 and not self._last:  # another worker has our name
             self._route.relays.report(error)
             await asyncio.sleep(min(self._wait, 1))
         elif carrier and not passes(error) and code != 401:
