@@ -122,6 +122,10 @@ static int take(struct tool_asked *asked, const struct option_row *o,
                                 "not \"%s\"",
                                 o->name, value);
     default:
+        if (o->out == &asked->scope && asked->scope != NULL) {
+            (void)fprintf(stderr, "baton-token: only the last --scope counts; "
+                                  "give several as --scope \"ONE TWO\"\n");
+        }
         *(const char **)o->out = value;
         return TOOL_DONE;
     }

@@ -377,7 +377,8 @@ static const char *fault_of(const struct mail_outcome *o,
     }
     if (o->cut > 0) {
         *status = BATON_UNAVAILABLE;
-        return "the recipient's relay can't be reached now: try again later";
+        return "the recipient's relay can't be reached now: try again later. "
+               "Workers get no messages";
     }
     *status = BATON_NOT_FOUND;
     return o->apart > 0 ? "the recipient is at another relay, and this one has "

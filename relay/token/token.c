@@ -149,7 +149,7 @@ static enum token_verdict refuse_key(const json_t *header, bool tried,
             named ? "a signature by that key"
             : kid != NULL
                 ? "a key that this relay has, or a signature by its secret"
-                : "the name of the key that signed");
+                : "a signature by this relay's secret, or a key's name");
     } else if (kid != NULL) {
         (void)token_refuse(why, TOKEN_UNKNOWN_KEY, "kid", kid,
                            "a key that this relay has, for the token's alg");

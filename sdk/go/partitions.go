@@ -3,6 +3,8 @@ package baton
 import (
 	"context"
 	"errors"
+	"fmt"
+	"os"
 	"sync"
 	"time"
 )
@@ -35,6 +37,10 @@ type PartitionOptions struct {
 func (c *Client) LeadPartitions(ctx context.Context, group string, n int, o PartitionOptions, work func(context.Context, *Term) error) error {
 	if o.Keep && o.Name == "" {
 		return errors.New("baton: Keep needs a Name")
+	}
+	if o.Name == "" {
+		host, _ := os.Hostname()
+		o.Name = fmt.Sprintf("%d@%s.%.6s", os.Getpid(), host, newID())
 	}
 	s, err := c.newSession(group, o.TTL, fields{"tab": o.Name, "weight": o.Weight})
 	if err != nil {

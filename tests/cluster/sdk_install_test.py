@@ -42,7 +42,8 @@ class Desk:
                                 'node_modules', 'dist', '__pycache__'))
         shutil.copy(ROOT / 'package.json', self.repository)
         self.shell(self.repository,
-                   'git init && git add . && git commit -m all')
+                   'git init && git add . && '
+                   'git -c user.name=test -c user.email= commit -m all')
         subprocess.run([sys.executable, ROOT / 'sdk/pack.py',
                         self.repository / 'build/sdk'], check=True)
 
@@ -60,8 +61,6 @@ class Desk:
             'GIT_CONFIG_KEY_0': 'protocol.allow', 'GIT_CONFIG_VALUE_0': 'never',
             'GIT_CONFIG_KEY_1': 'protocol.file.allow',
             'GIT_CONFIG_VALUE_1': 'always',
-            'GIT_AUTHOR_NAME': 'test', 'GIT_COMMITTER_NAME': 'test',
-            'EMAIL': 'test@example.org',
             'GOMODCACHE': '%s.modules' % folder, 'GOFLAGS': '-modcacherw',
             'GOPROXY': 'off', 'npm_config_offline': 'true',
             # pip reads this 0 as "no isolation", and uses Debian's setuptools.

@@ -135,7 +135,8 @@ void part_foreign(struct session_part *p)
 {
     if (part_asked(p)->op == OP_OPEN) {
         part_fail(p, BATON_CONFLICT,
-                  "another session of this device has this tab");
+                  "another session of this device has this tab; after a crash, "
+                  "the name is free within that session's TTL");
     } else {
         p->stage = PART_ENDED;
     }

@@ -1,5 +1,8 @@
 // A worker sends one request at a time, because each renews its session and
 // lists all its partitions: so the last answer is the truth.
+import { randomBytes } from "node:crypto";
+import { hostname } from "node:os";
+
 import { now } from "./clock.js";
 import { TermEnded } from "./errors.js";
 import { hasCode, passes, type Relays, Route } from "./relays.js";
@@ -59,9 +62,11 @@ export class Worker extends Session {
     private readonly work: (term: Term) => unknown,
     private readonly options: PartitionOptions,
   ) {
-    const { name: tab, weight, keep, ttlMs } = options;
+    const { name, weight, keep, ttlMs } = options;
+    const tab =
+      name || `${process.pid}@${hostname()}.${randomBytes(3).toString("hex")}`;
     super(new Route(relays), { user, partitions, tab, weight }, ttlMs);
-    if (keep && !tab) {
+    if (keep && !name) {
       throw new TypeError("keep needs a name");
     }
   }

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import dataclasses
+import os
 import secrets
+import socket
 from typing import Any, Callable
 
 from ._relays import Relays, passes
@@ -48,9 +50,11 @@ class Worker(Session):
                  kind: type[AsyncTerm],
                  begin: Callable[[Any], asyncio.Future[Any]],
                  **more: Any) -> None:
-        super().__init__(relays, group, ttl, **more)
         if keep and not more['tab']:
             raise ValueError('keep needs a name')
+        more['tab'] = more['tab'] or (
+            f'{os.getpid()}@{socket.gethostname()}.{secrets.token_hex(3)}')
+        super().__init__(relays, group, ttl, **more)
         self._keep, self._kind, self._begin = keep, kind, begin
         self._parts: dict[int, Part] = {}
         self._yielded: dict[int, int] = {}  # each partition's last such epoch

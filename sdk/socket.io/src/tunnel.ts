@@ -126,7 +126,13 @@ export class Tunnel {
     this.#token = token;
     relay.on("open", () => this.#owner.opened());
     relay.on("message", (data: Buffer) => this.#over || this.#receive(data));
-    relay.on("close", (code, reason) => this.close(code, reason.toString()));
+    relay.on("close", (code, reason) => {
+      // The token is the server's, so only its developer can correct it.
+      if (!this.#over && (code == CLOSE.token || code == CLOSE.forbidden)) {
+        this.#owner.failed(new Error(`relay ${url}: ${reason.toString()}`));
+      }
+      this.close(code, reason.toString());
+    });
     relay.on("error", (cause) =>
       this.#fail(new Error(`relay ${url}: ${cause.message}`, { cause })),
     );

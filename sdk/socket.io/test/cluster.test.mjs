@@ -280,6 +280,12 @@ describe("with a cluster", { concurrency: true }, () => {
     assert.equal((await page.leads()).epoch, epoch);
   });
 
+  it("the server learns that its secret is wrong", async (t) => {
+    const app = await fencing(t, { secret: secret.toUpperCase() + "x" });
+    await assert.rejects(open(t, app, "refused"), /secret/);
+    assert.match(app.errors[0].message, /^relay ws:.*secret/);
+  });
+
   it("messages, shared state and slots pass, too", async (t) => {
     const app = await fencing(t);
     const [one, two] = [await open(t, app, "more"), await open(t, app, "more")];
