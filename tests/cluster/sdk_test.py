@@ -41,6 +41,7 @@ def rights_never_overlap(lab):
     crew = Crew(lab)
     good = []
     for threads, plays in (
+            (1, in_each_language(scenarios.ALONE)),
             (12, in_each_language(scenarios.BUSY)),
             (64, [(scenario,) for scenario in scenarios.ALL]
              + in_each_language(scenarios.WAITING)),

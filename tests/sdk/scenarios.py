@@ -167,8 +167,8 @@ def lost_answers(crew, language, group):
     crew.hire(language, *urls).lead(group).leads()
     crew.joined(group, 1)
     nowhere = 'http://127.0.0.1:%d' % free_port()
-    part(crew.hire(language, urls[0], nowhere).refusal('send', group, 1),
-         status='UNKNOWN', code=0)
+    sender = crew.hire(language, urls[0], nowhere, IMPATIENT='1')
+    part(sender.refusal('send', group, 1), status='UNKNOWN', code=0)
 
 
 def refusals(crew, language, group):
@@ -189,7 +189,7 @@ def tls(crew, language, group):
     lead = worker.lead(group)
     lead.leads()
     equal('its end', lead.end().ends(), None)
-    doubter = crew.hire(language, crew.secure.url)
+    doubter = crew.hire(language, crew.secure.url, IMPATIENT='1')
     assert 'certificate' in doubter.refusal('leader', group)['message']
 
 
@@ -395,11 +395,13 @@ def taking_turns(crew):
         crew.kill(one)
 
 
-# The first ones need the processor, and would delay the others' renewals.
-BUSY = (partitions.most_partitions, a_hundred_scopes, succession, slots,
-        questions, state, signatures, refusals, new_tokens, lost_answers, tls,
-        partitions.shares, partitions.work_that_ends,
-        partitions.a_refused_state, partitions.a_demotion)
+# Thousands of Python's threads can take both cores for seconds.
+ALONE = (partitions.most_partitions,)
+# These need the processor, and would delay the others' renewals.
+BUSY = (a_hundred_scopes, succession, slots, questions, state, signatures,
+        refusals, new_tokens, lost_answers, tls, partitions.shares,
+        partitions.work_that_ends, partitions.a_refused_state,
+        partitions.a_demotion)
 WAITING = (a_short_pause, a_long_pause, a_killed_worker,
            partitions.lost_workers, partitions.restarts,
            partitions.a_pause_within_the_grace, partitions.epochs_that_return)

@@ -277,7 +277,10 @@ func described(err error) record {
 }
 
 func main() {
-	options := baton.Options{Timeout: 3 * time.Second}
+	var options baton.Options
+	if os.Getenv("IMPATIENT") != "" {
+		options.Timeout = 3 * time.Second
+	}
 	if file := os.Getenv("TOKEN_FILE"); file != "" {
 		options.TokenFunc = func(context.Context) (string, error) {
 			token, err := os.ReadFile(file)

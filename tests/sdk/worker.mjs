@@ -6,9 +6,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Baton, checkWebhook, signToken } from "../../sdk/node/dist/index.js";
 import { now } from "../fault/records.mjs";
 
-const { WORKER, TOKEN_FILE } = process.env;
+const { WORKER, TOKEN_FILE, IMPATIENT } = process.env;
 const baton = new Baton({
-  timeoutMs: 3000,
+  timeoutMs: IMPATIENT && 3000,
   token: TOKEN_FILE && (async () => readFileSync(TOKEN_FILE, "utf8")),
 });
 const who = { page: WORKER, device: WORKER, pid: process.pid };

@@ -35,7 +35,8 @@ def token():
 
 
 def new(kind):
-    return kind(token=token if 'TOKEN_FILE' in os.environ else None, timeout=3)
+    return kind(token=token if 'TOKEN_FILE' in os.environ else None,
+                **{'timeout': 3} if 'IMPATIENT' in os.environ else {})
 
 
 def read(line):
