@@ -117,7 +117,7 @@ struct capabilities {
 /* Returns the value of a capability; 0 if it is unknown. */
 int32_t capability_value(const struct capabilities *caps, enum capability key);
 
-/* What makes a session a worker (session/partition/partitions.h). */
+/* The settings of a worker (session/partition/partitions.h). */
 struct worker {
     uint16_t partitions_n; /* 0: it isn't one */
     uint16_t weight;

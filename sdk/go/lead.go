@@ -171,7 +171,7 @@ func (s *candidate) keep(ctx context.Context, term *Term, last *role) {
 			term.end(ErrLost)
 			return
 		case err != nil:
-			// Whatever the error, the right holds, and another relay may renew it.
+			// The right outlasts any error, and another relay may renew it.
 			s.moveOn(ctx, err)
 			wait = 0
 		default:

@@ -204,7 +204,7 @@ func (w *worker) survives(woken context.Context, err error, body fields, p *part
 		w.client.report(err)
 		p.state = nil
 	case now() < w.until:
-		// Whatever the error, the right holds, and another relay may renew it.
+		// The right outlasts any error, and another relay may renew it.
 		w.moveOn(woken, err)
 	default:
 		if err = w.retry(context.Background(), err); err != nil {

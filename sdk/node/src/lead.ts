@@ -143,7 +143,7 @@ export class Candidate extends Session {
         if (this.#leaving || hasCode(error, 410)) {
           return term.end(new TermEnded("lost"));
         }
-        // Whatever the error, the right holds, and another relay may renew it.
+        // The right outlasts any error, and another relay may renew it.
         await this.route.moveOn(error);
         waitMs = 0;
         continue;

@@ -192,7 +192,7 @@ export class Worker extends Session {
       this.route.relays.report(error);
       carrier.state = undefined;
     } else if (now() < this.#until) {
-      // Whatever the error, the right holds, and another relay may renew it.
+      // The right outlasts any error, and another relay may renew it.
       await this.route.moveOn(error);
     } else {
       await this.route.retry(error);

@@ -1,4 +1,4 @@
-// What candidates and the workers of partitions share.
+// The common base of candidates and of the workers of partitions.
 import { randomUUID } from "node:crypto";
 
 import { sleep } from "./clock.js";

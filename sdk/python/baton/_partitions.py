@@ -211,7 +211,7 @@ class Worker(Session):
             self._route.relays.report(error)
             carrier.state = None
         elif now() < self._until:
-            # Whatever the error, the right holds, and another relay may renew.
+            # The right outlasts any error, and another relay may renew it.
             await self._route.move_on(error)
         elif isinstance(error, BatonError):
             await self._route.retry(error)

@@ -1,4 +1,4 @@
-"""What candidates and the workers of partitions share."""
+"""The common base of candidates and of the workers of partitions."""
 from __future__ import annotations
 
 import secrets
