@@ -84,6 +84,7 @@ static _Noreturn void child_exec(const struct ward *w, uint64_t epoch,
         (void)setenv("BATON_PARTITION", text, 1);
         (void)snprintf(text, sizeof text, "%u", w->partition.of_n);
         (void)setenv("BATON_PARTITIONS", text, 1);
+        (void)setenv("BATON_STATE_FILE", w->partition.state_file, 1);
         (void)setrlimit(RLIMIT_NOFILE, &w->partition.files);
     }
     (void)signal(SIGPIPE, SIG_DFL);

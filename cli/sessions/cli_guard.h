@@ -46,6 +46,7 @@ struct guard_partition {
     uint32_t number;
     uint32_t of_n;
     struct rlimit files; /* COMMAND's RLIMIT_NOFILE */
+    const char *state_file;
 };
 MUST_USE bool guard_open_for(struct guard *g, const char *scope, char **command,
                              struct guard_partition partition);

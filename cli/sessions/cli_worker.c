@@ -1,4 +1,6 @@
-/*   granted --> COMMAND runs --asked to yield--> SIGTERM .. SIGKILL --> yield
+/*   granted, and its state is in the file
+ *                   v
+ *               COMMAND runs --asked to yield--> SIGTERM .. SIGKILL --> yield
  *                   |  '-------lost-----------> SIGKILL --> stopped
  *                   '--exits by itself--> all others are ended, and we exit
  *
@@ -16,11 +18,16 @@
 #include "cli/sessions/cli_descendants.h"
 #include "cli/sessions/cli_guard.h"
 #include "cli/sessions/cli_name.h"
+#include "cli/sessions/cli_state_files.h"
 #include "client/events.h"
 #include "client/system.h"
 #include "host/descriptors.h"
+#include "proto/partition.h"
 
 #define LEAVE_MS 2000
+/* A worker that leaves waits this long for each request to yield. Other
+ * hand-offs can delay one by the policy's yield_ms. */
+#define HAND_OVER_MS 5000
 /* No answer is needed: if a yield or a confirmation is lost, time decides. */
 static const struct baton_call unawaited = {.tag = 1};
 
@@ -28,6 +35,10 @@ struct partition {
     char name[BATON_PARTITION_NAME_BYTES];
     uint64_t epoch;    /* under which we hold it; 0: we don't */
     uint64_t given_up; /* the last epoch that we were asked to yield */
+    uint64_t granted;  /* the last epoch that we got */
+    uint64_t filed;    /* the epoch to which the state's file belongs */
+    bool has_state;    /* `granted` came with one */
+    bool asking;       /* a call to fetch or yield a state is under way */
     bool owes_yield;
     uint64_t owes_stopped;    /* a lost epoch that a successor waits for */
     struct guard guard;       /* pid 0: COMMAND doesn't run */
@@ -44,8 +55,10 @@ struct working {
     bool joined;      /* that session is open */
     bool leaving;     /* `code` is set */
     int code;
+    uint32_t signals_n;
     bool adopts; /* the processes of a killed guard become our children */
     struct rlimit files; /* before we raised it */
+    struct state_files states;
     uint32_t running_n;
     uint64_t extended_ms;
     struct partition *all;
@@ -122,8 +135,9 @@ static void start(struct working *w, struct partition *p)
     }
     (void)snprintf(scope, sizeof scope, "%s/%s", cli_scope_text(w->o->group),
                    p->name);
-    const struct guard_partition which = {(uint32_t)(p - w->all),
-                                          w->o->partitions_n, w->files};
+    const struct guard_partition which = {
+        (uint32_t)(p - w->all), w->o->partitions_n, w->files,
+        state_files_path(&w->states, p->name)};
     if (!guard_open_for(&p->guard, scope, w->o->command, which)) {
         fail_to_start(w, p, errno);
         return;
@@ -131,6 +145,86 @@ static void start(struct working *w, struct partition *p)
     p->ending = false;
     w->running_n++;
     guard_start(&p->guard, p->epoch, p->until);
+}
+
+/* The tag of a call about a state names its epoch and its partition. */
+static struct baton_call call_about(const struct working *w,
+                                    struct partition *p, uint64_t epoch)
+{
+    p->asking = true;
+    return (struct baton_call){.tag = epoch * BATON_PARTITIONS_MAX +
+                                      (uint64_t)(p - w->all)};
+}
+
+static void file_state(struct working *w, struct partition *p,
+                       struct bytes state)
+{
+    char text[PATH_MAX + 128];
+    p->filed = p->granted;
+    if (!state_files_write(&w->states, p->name, state) && !w->leaving) {
+        (void)snprintf(text, sizeof text, "can't write %s: %s", w->states.path,
+                       strerror(errno));
+        leave(w, cli_fail(w->c, BATON_UNAVAILABLE, text));
+    }
+}
+
+static void fetch_state(struct working *w, struct partition *p)
+{
+    if (!p->has_state) {
+        file_state(w, p, (struct bytes){NULL, 0});
+        return;
+    }
+    const struct baton_handover h = held(w, p, p->epoch);
+    const struct baton_call call = call_about(w, p, p->epoch);
+    p->asking = baton_state(w->c->b, &call, &h, NULL) == BATON_OK;
+}
+
+static void yield_without_state(struct working *w, const struct partition *p,
+                                uint64_t epoch, const char *why)
+{
+    const struct baton_handover h = held(w, p, epoch);
+    (void)fprintf(stderr, "baton: %s moves without its state: %s\n", p->name,
+                  why);
+    (void)baton_yield(w->c->b, &unawaited, &h, NULL);
+}
+
+static void yield(struct working *w, struct partition *p)
+{
+    uint8_t state[BATON_STATE_BYTES_MAX + 1];
+    struct baton_handover h = held(w, p, p->given_up);
+    h.state = state;
+    if (p->filed == h.epoch) {
+        h.state_n = state_files_read(&w->states, p->name, state, sizeof state);
+    }
+    p->owes_yield = false;
+    if (h.state_n > BATON_STATE_BYTES_MAX) {
+        yield_without_state(w, p, h.epoch, "the file has more than 64 KiB");
+        return;
+    }
+    const struct baton_call call = call_about(w, p, h.epoch);
+    p->asking = baton_yield(w->c->b, &call, &h, NULL) == BATON_OK;
+}
+
+/* Takes the answer to a fetch or a yield. */
+static void take_answer(struct working *w, const struct baton_event *e)
+{
+    const uint64_t epoch = e->tag / BATON_PARTITIONS_MAX;
+    struct partition *p = &w->all[e->tag % BATON_PARTITIONS_MAX];
+    const struct baton_reply *r = e->reply;
+    p->asking = false;
+    if (epoch != p->epoch) {
+        return;
+    }
+    if (p->filed != epoch && r->status == BATON_OK) {
+        file_state(w, p, (struct bytes){r->state, r->state_n});
+    } else if (p->filed != epoch && !cli_may_pass(r->status)) {
+        (void)fprintf(stderr, "baton: %s begins without its state: %s\n",
+                      p->name, r->message);
+        p->has_state = false;
+    } else if (r->reason == REASON_STATE_BYTES ||
+               r->reason == REASON_STATES_CLUSTER) {
+        yield_without_state(w, p, epoch, r->message);
+    }
 }
 
 static void settle(struct working *w, struct partition *p)
@@ -143,10 +237,15 @@ static void settle(struct working *w, struct partition *p)
         (void)baton_stopped(w->c->b, &unawaited, &h);
         p->owes_stopped = 0;
     }
+    if (!p->asking && p->epoch > p->filed) {
+        fetch_state(w, p);
+    }
+    /* A state that COMMAND never saw is fetched, too, and handed on. */
+    if (p->asking || p->epoch > p->filed) {
+        return;
+    }
     if (p->owes_yield) {
-        const struct baton_handover h = held(w, p, p->given_up);
-        (void)baton_yield(w->c->b, &unawaited, &h, NULL);
-        p->owes_yield = false;
+        yield(w, p);
     }
     if (p->epoch > p->given_up && !w->leaving) {
         start(w, p);
@@ -199,12 +298,18 @@ static void take_event(struct working *w, const struct baton_event *e)
         (e->type == BATON_SESSION_CLOSED && e->session == w->session)) {
         w->joined = false; /* each partition had its BATON_LOST */
     }
+    if (e->type == BATON_DONE && e->tag >= BATON_PARTITIONS_MAX) {
+        take_answer(w, e);
+    }
     if (number < 0 || (uint32_t)number >= w->o->partitions_n) {
         return;
     }
     struct partition *p = &w->all[number];
     if (e->type == BATON_GRANTED) {
-        p->epoch = e->epoch;
+        /* The same epoch again, after a late lease, names no state. */
+        p->has_state =
+            e->epoch == p->granted ? p->has_state : e->state_bytes > 0;
+        p->epoch = p->granted = e->epoch;
     } else if (e->type == BATON_YIELD) {
         p->given_up = e->epoch;
         p->owes_yield = true;
@@ -225,6 +330,7 @@ static void take_event(struct working *w, const struct baton_event *e)
 static void take_signal(struct working *w)
 {
     const int signo = cli_signalled();
+    w->signals_n++;
     if (!w->leaving) {
         w->leaving = true;
         w->code = 128 + signo;
@@ -306,6 +412,60 @@ static void turn(struct working *w)
     }
 }
 
+/* Counts the partitions that we hold and that have a state. */
+static uint32_t count_states(struct working *w)
+{
+    uint32_t n = 0;
+    uint8_t byte;
+    for (struct partition *p = w->all; p < w->all + w->o->partitions_n; p++) {
+        n += p->epoch != 0 &&
+             (p->filed == p->epoch
+                  ? state_files_read(&w->states, p->name, &byte, 1) > 0
+                  : p->has_state);
+    }
+    return n;
+}
+
+static bool has_successor(const struct working *w)
+{
+    const struct baton_call call = {.timeout_ms = LEAVE_MS};
+    struct baton_query q = {
+        .scope = {w->o->group->namespace_name, w->o->group->group, NULL}};
+    bool found = false;
+    do {
+        struct baton_reply r = {0};
+        (void)baton_sessions(w->c->b, &call, &q, &r);
+        for (size_t i = 0; i < r.sessions_n; i++) {
+            const struct baton_session *s = &r.sessions[i];
+            found |= s->session != w->session && !s->detached &&
+                     strcmp(s->device, WORKERS_DEVICE) == 0;
+        }
+        q.from = r.next;
+        baton_reply_free(&r);
+    } while (!found && q.from != 0);
+    return found;
+}
+
+/* A close would pass the partitions on without their states. With the weight 0,
+ * the cluster asks for each of them. Another signal ends the wait. */
+static void hand_over(struct working *w)
+{
+    uint32_t left_n = w->joined ? count_states(w) : 0;
+    if (left_n == 0 || !has_successor(w)) {
+        return;
+    }
+    (void)baton_worker_weight(w->c->b, &unawaited, w->session, 0);
+    const uint32_t signals_n = w->signals_n;
+    uint64_t until_ms = client_now_ms() + HAND_OVER_MS;
+    while (left_n > 0 && w->signals_n == signals_n &&
+           client_now_ms() < until_ms) {
+        turn(w);
+        const uint32_t now_n = count_states(w);
+        until_ms = now_n < left_n ? client_now_ms() + HAND_OVER_MS : until_ms;
+        left_n = now_n;
+    }
+}
+
 static int run(struct working *w)
 {
     const struct baton_options options = {
@@ -327,6 +487,8 @@ static int run(struct working *w)
     if (w->o->named) {
         (void)baton_close(w->c->b, BATON_LEAVE_DETACH, LEAVE_MS);
         w->c->b = NULL;
+    } else {
+        hand_over(w);
     }
     return w->code;
 }
@@ -350,7 +512,15 @@ int cli_worker_run(struct cli *c, const struct cli_worker *options)
     ASSERT(known == 0);
     descriptors_reserve(options->partitions_n);
     w.adopts = descendants_adopt();
-    const int rc = run(&w);
+    int rc = CLI_DONE;
+    if (state_files_open(&w.states)) {
+        rc = run(&w);
+        state_files_close(&w.states);
+    } else {
+        rc = cli_fail(c, BATON_UNAVAILABLE,
+                      "can't make a folder for the commands' states: set "
+                      "TMPDIR to one that this user may write to");
+    }
     free(w.fds);
     free(w.all);
     return rc;

@@ -2,6 +2,7 @@
 import collections
 import json
 import os
+import pathlib
 import resource
 import signal
 import time
@@ -173,6 +174,56 @@ def a_worker_needs_many_descriptors(lab):
     assert 'raise the limits' in worker.said(), worker.said()
 
 
+# Each command adds its worker's name to the state, when it is asked to stop.
+RELAY_RACE = '''
+trap 'printf %s "$1" >> "$BATON_STATE_FILE"; exit' TERM
+echo "$BATON_PARTITION $1 -$(head -c 9 "$BATON_STATE_FILE")" >> "$0/states"
+sleep 600 & wait
+'''
+
+
+def commands_hand_their_states_on(lab):
+    cluster = lab.cluster(1)
+    lab.baton(cluster, 'policy', 'set', 'jobs', '-',
+              stdin='{"state_bytes_max": 100}')
+    temporary = os.path.join(lab.folder, 'tmp')
+    os.mkdir(temporary)
+
+    def add(name):
+        return lab.background(
+            cluster, 'elect', GROUP, '--partitions', 12, '--', 'sh', '-c',
+            RELAY_RACE, lab.folder, name, env={'TMPDIR': temporary}).process
+
+    def settled(expected):
+        def last():
+            with open(os.path.join(lab.folder, 'states'), 'a+') as file:
+                file.seek(0)
+                starts = dict(line.strip().split(' ', 1) for line in file)
+            return collections.Counter(starts.values()) == expected
+        until('the states %r' % expected, last, 30)
+
+    def stop(worker):
+        worker.signal(signal.SIGTERM)
+        worker.ended()
+
+    a = add('a')
+    settled({'a -': 12})
+    b = add('b')
+    settled({'a -': 6, 'b -a': 6})
+    stop(b)
+    settled({'a -': 6, 'a -ab': 6})
+    for name, size, why in (('c', 101, '100'), ('d', 70000, '64 KiB')):
+        large = add(name * size)
+        until('it has its share', lambda: pathlib.Path(
+            lab.folder, 'states').read_text().count(' %s -' % (name * size)) == 6)
+        stop(large)
+        warnings = [line for line in large.said().splitlines()
+                    if 'moves without its state' in line and why in line]
+        equal('warnings', len(warnings), 6)
+    stop(a)
+    equal('files left', os.listdir(temporary), [])
+
+
 def a_hundred_workers_share_4096(lab):
     cluster = lab.cluster(1)
     client = Relay(cluster)
@@ -245,4 +296,5 @@ def wrong_workers_are_refused(lab):
 
 run([workers_join_and_die, a_restart_moves_nothing,
      successors_wait_for_a_stopped_worker, a_worker_needs_many_descriptors,
-     a_hundred_workers_share_4096, wrong_workers_are_refused])
+     commands_hand_their_states_on, a_hundred_workers_share_4096,
+     wrong_workers_are_refused])
