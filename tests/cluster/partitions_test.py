@@ -188,6 +188,8 @@ def commands_hand_their_states_on(lab):
               stdin='{"state_bytes_max": 100}')
     temporary = os.path.join(lab.folder, 'tmp')
     os.mkdir(temporary)
+    starts = pathlib.Path(lab.folder, 'states')
+    starts.touch()
 
     def add(name):
         return lab.background(
@@ -196,10 +198,9 @@ def commands_hand_their_states_on(lab):
 
     def settled(expected):
         def last():
-            with open(os.path.join(lab.folder, 'states'), 'a+') as file:
-                file.seek(0)
-                starts = dict(line.strip().split(' ', 1) for line in file)
-            return collections.Counter(starts.values()) == expected
+            states = dict(line.split(' ', 1)
+                          for line in starts.read_text().splitlines())
+            return collections.Counter(states.values()) == expected
         until('the states %r' % expected, last, 30)
 
     def stop(worker):
@@ -214,8 +215,8 @@ def commands_hand_their_states_on(lab):
     settled({'a -': 6, 'a -ab': 6})
     for name, size, why in (('c', 101, '100'), ('d', 70000, '64 KiB')):
         large = add(name * size)
-        until('it has its share', lambda: pathlib.Path(
-            lab.folder, 'states').read_text().count(' %s -' % (name * size)) == 6)
+        until('it has its share',
+              lambda: starts.read_text().count(' %s -' % (name * size)) == 6)
         stop(large)
         warnings = [line for line in large.said().splitlines()
                     if 'moves without its state' in line and why in line]
