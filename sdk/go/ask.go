@@ -6,12 +6,8 @@ import (
 	"time"
 )
 
-// How long a relay may work on these calls before it answers.
-const (
-	presenceWait = 5 * time.Second
-	revokeWait   = 2 * time.Second
-	operatorWait = 30 * time.Second
-)
+// A relay may work this long on an operator's verb before it answers.
+const operatorWait = 30 * time.Second
 
 // Scope is a user's group, or with Device one device of it.
 type Scope struct{ User, Device string }
@@ -60,8 +56,7 @@ func (c *Client) Leaders(ctx context.Context, users []string, how Consistency) (
 
 // Verify reports whether the scope is led under this epoch now.
 func (c *Client) Verify(ctx context.Context, s Scope, epoch uint64) (bool, error) {
-	body := s.fields()
-	body["epoch"] = epoch
+	body := fields{"user": s.User, "epoch": epoch}.with(fields{"device": s.Device})
 	answer, err := ask[struct{ Valid bool }](ctx, c, "/v1/verify", body, 0)
 	return answer.Valid, err
 }
@@ -87,7 +82,7 @@ type Presence struct {
 
 // Presence returns who is online.
 func (c *Client) Presence(ctx context.Context, user string) (Presence, error) {
-	return ask[Presence](ctx, c, "/v1/presence", fields{"user": user}, presenceWait)
+	return ask[Presence](ctx, c, "/v1/presence", fields{"user": user}, 5*time.Second)
 }
 
 // Message addresses all of a user's devices, unless it says more.
@@ -109,17 +104,16 @@ type Order struct {
 	Sequence uint64
 }
 
-func (o Order) fields(user string) fields {
+func (o Order) stamp(body fields) fields {
 	if o.ID == "" {
 		o.ID = newID()
 	}
-	return fields{"user": user, "id": o.ID}.with(fields{"writer": o.Writer, "sequence": o.Sequence})
+	return body.with(fields{"id": o.ID, "writer": o.Writer, "sequence": o.Sequence})
 }
 
 func (m Message) fields() fields {
-	return m.Order.fields(m.User).carrying("data", m.Data).with(fields{
-		"device": m.Device, "tab": m.Tab, "to": m.To, "kind": m.Kind, "urgency": m.Urgency,
-	})
+	body := m.stamp(fields{"user": m.User}).carrying("data", m.Data)
+	return body.with(fields{"device": m.Device, "tab": m.Tab, "to": m.To, "kind": m.Kind, "urgency": m.Urgency})
 }
 
 // Sent confirms a message. Correlation is its id in pages.
@@ -143,8 +137,8 @@ func (c *Client) Request(ctx context.Context, m Message, wait time.Duration) (Pa
 	body := m.fields()
 	body["wait_ms"] = wait.Milliseconds()
 	answer, err := ask[struct {
-		Data   json.RawMessage `json:"data"`
-		Base64 []byte          `json:"data_base64"`
+		Data   json.RawMessage
+		Base64 []byte `json:"data_base64"`
 	}](ctx, c, "/v1/send", body, wait)
 	return payloadOf(answer.Data, answer.Base64), err
 }
@@ -188,13 +182,89 @@ func (c *Client) Demote(ctx context.Context, m Move) (uint64, error) {
 
 // Forget erases a user.
 func (c *Client) Forget(ctx context.Context, user string) error {
-	_, err := ask[struct{}](ctx, c, "/v1/forget", fields{"user": user}, operatorWait)
-	return err
+	return c.call(ctx, "/v1/forget", fields{"user": user}, operatorWait, c.options.Timeout, &struct{}{})
 }
 
 // Revoke refuses the tokens that a user or device has got so far. A ttl of 0
 // stands for 30 days.
 func (c *Client) Revoke(ctx context.Context, s Scope, ttl time.Duration) error {
-	_, err := ask[struct{}](ctx, c, "/v1/revoke", s.fields().with(fields{"ttl_ms": ttl.Milliseconds()}), revokeWait)
+	body := s.fields().with(fields{"ttl_ms": ttl.Milliseconds()})
+	return c.call(ctx, "/v1/revoke", body, 2*time.Second, c.options.Timeout, &struct{}{})
+}
+
+const statePath = "/v1/state"
+
+// Version is one value of a key in a user's shared state.
+type Version struct {
+	Key        string  `json:"key"`
+	Revision   uint64  `json:"revision"`
+	Value      Payload `json:"-"`
+	Writer     string  `json:"writer"`
+	WrittenMs  int64   `json:"written_ms"`
+	TTLMs      int64   `json:"ttl_ms"`
+	LeaderOnly bool    `json:"leader_only"`
+	Deleted    bool    `json:"deleted"`
+	Expired    bool    `json:"expired"`
+}
+
+// UnmarshalJSON reads a version as relays write it.
+func (v *Version) UnmarshalJSON(text []byte) error {
+	type plain Version
+	wire := struct {
+		*plain
+		Text   json.RawMessage `json:"value"`
+		Base64 []byte          `json:"value_base64"`
+	}{plain: (*plain)(v)}
+	err := json.Unmarshal(text, &wire)
+	v.Value = payloadOf(wire.Text, wire.Base64)
 	return err
+}
+
+// GetState returns a key's version, whose Revision is 0 if the key is absent.
+func (c *Client) GetState(ctx context.Context, user, key string) (Version, error) {
+	return ask[Version](ctx, c, statePath, fields{"op": "get", "user": user, "key": key}, 0)
+}
+
+// ListState returns the keys that begin with prefix, newest first.
+func (c *Client) ListState(ctx context.Context, user, prefix string) ([]Version, error) {
+	body := fields{"op": "list", "user": user}.with(fields{"prefix": prefix})
+	answer, err := ask[struct{ Keys []Version }](ctx, c, statePath, body, 0)
+	return answer.Keys, err
+}
+
+// StateVersions returns the kept versions of a key, newest first.
+func (c *Client) StateVersions(ctx context.Context, user, key string) ([]Version, error) {
+	body := fields{"op": "versions", "user": user, "key": key}
+	answer, err := ask[struct{ Versions []Version }](ctx, c, statePath, body, 0)
+	return answer.Versions, err
+}
+
+// WriteOptions are the conditions of a write. The zero value has none.
+type WriteOptions struct {
+	// IfRevision must be the key's revision, or 0 for an absent key.
+	IfRevision *uint64
+	// Epoch must be that of the user's leader.
+	Epoch uint64
+	// TTL lets the key expire.
+	TTL time.Duration
+	// LeaderOnly lets the key take only writes with the current epoch.
+	LeaderOnly bool
+	Order
+}
+
+func (c *Client) write(ctx context.Context, body fields, o WriteOptions) (uint64, error) {
+	body.with(fields{"if_revision": o.IfRevision, "epoch": o.Epoch, "leader_only": o.LeaderOnly})
+	body.with(fields{"ttl_ms": o.TTL.Milliseconds()})
+	answer, err := ask[Version](ctx, c, statePath, o.stamp(body), 0)
+	return answer.Revision, err
+}
+
+// SetState writes a value as JSON, or a []byte as it is, and returns its revision.
+func (c *Client) SetState(ctx context.Context, user, key string, value any, o WriteOptions) (uint64, error) {
+	return c.write(ctx, fields{"op": "set", "user": user, "key": key}.carrying("value", value), o)
+}
+
+// DeleteState returns the revision of the deletion, or 0 if the key was absent.
+func (c *Client) DeleteState(ctx context.Context, user, key string, o WriteOptions) (uint64, error) {
+	return c.write(ctx, fields{"op": "delete", "user": user, "key": key}, o)
 }

@@ -9,7 +9,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,19 +16,14 @@ import (
 	"log"
 	"net"
 	"net/http"
-	"net/url"
 	"os"
 	"strings"
 	"sync/atomic"
 	"time"
 )
 
-const (
-	// A relay that adds this much to a request's own waiting counts as failed.
-	patience = 2 * time.Second
-	// Each call of Lead keeps a connection, and needs another one to close.
-	idleConnectionsMax = 1024
-)
+// A relay that adds this much to a request's own waiting counts as failed.
+const patience = 2 * time.Second
 
 // Options configure a Client.
 type Options struct {
@@ -53,22 +47,20 @@ type Client struct {
 	options Options
 	relay   atomic.Int32 // where new requests begin
 	quiet   atomic.Int64 // the log's next line waits for this reading of now()
-	closes  []closeQueue // by relay
+	closer  closer
 }
 
 // New returns a client. It connects at its first call.
 func New(o Options) (*Client, error) {
-	relays := o.Relays
-	if len(relays) == 0 {
-		relays = strings.Split(os.Getenv("BATON_RELAYS"), ",")
+	if len(o.Relays) == 0 {
+		o.Relays = strings.Split(os.Getenv("BATON_RELAYS"), ",")
 	}
-	o.Relays = nil
-	for _, relay := range relays {
-		u, err := url.Parse(strings.TrimSpace(relay))
-		if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
+	o.Relays = append([]string{}, o.Relays...)
+	for i, relay := range o.Relays {
+		o.Relays[i] = strings.TrimRight(strings.TrimSpace(relay), "/")
+		if scheme, _, ok := strings.Cut(o.Relays[i], "://"); !ok || scheme != "http" && scheme != "https" {
 			return nil, fmt.Errorf("baton: expected http(s) URLs in Relays or BATON_RELAYS, not %q", relay)
 		}
-		o.Relays = append(o.Relays, strings.TrimRight(u.String(), "/"))
 	}
 	if o.Token == "" {
 		o.Token = os.Getenv("BATON_BACKEND_TOKEN")
@@ -84,16 +76,12 @@ func New(o Options) (*Client, error) {
 	}
 	if o.HTTPClient == nil {
 		o.HTTPClient = &http.Client{
-			Transport: &http.Transport{
-				MaxIdleConnsPerHost: idleConnectionsMax,
-				IdleConnTimeout:     time.Minute,
-			},
-			CheckRedirect: func(*http.Request, []*http.Request) error {
-				return http.ErrUseLastResponse
-			},
+			// Each call of Lead keeps a connection.
+			Transport:     &http.Transport{MaxIdleConnsPerHost: 1024, IdleConnTimeout: time.Minute},
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		}
 	}
-	return &Client{options: o, closes: make([]closeQueue, len(o.Relays))}, nil
+	return &Client{options: o}, nil
 }
 
 // Close closes the idle connections. Contexts end the calls.
@@ -102,12 +90,15 @@ func (c *Client) Close() { c.options.HTTPClient.CloseIdleConnections() }
 func (c *Client) report(err error) {
 	if c.options.OnError != nil {
 		c.options.OnError(err)
-		return
-	}
-	at, quiet := now(), c.quiet.Load()
-	if int64(at) >= quiet && c.quiet.CompareAndSwap(quiet, int64(at+10*time.Second)) {
+	} else if due(&c.quiet, 10*time.Second) {
 		log.Print(err)
 	}
+}
+
+// due is true for one caller in each interval. next is a reading of now().
+func due(next *atomic.Int64, interval time.Duration) bool {
+	at, was := now(), next.Load()
+	return int64(at) >= was && next.CompareAndSwap(was, int64(at+interval))
 }
 
 // Error is a relay's refusal, or the lack of an answer.
@@ -125,62 +116,43 @@ type Error struct {
 func (e *Error) Error() string { return "baton: " + e.Status + ": " + e.Message }
 
 // passes reports whether a repeat can succeed.
-func passes(err error) bool {
-	var e *Error
-	return errors.As(err, &e) &&
-		(e.Code == 0 || e.Code == 503 || e.Code == 429 && e.Status == "BUSY")
+func (e *Error) passes() bool {
+	return e.Code == 0 || e.Code == 503 || e.Code == 429 && e.Status == "BUSY"
 }
 
-// codeOf returns the HTTP status of an error, or 0.
-func codeOf(err error) int {
-	e := &Error{}
+// asError gives the code -1 to nil, and to errors that come from no relay.
+func asError(err error) *Error {
+	e := &Error{Code: -1}
 	errors.As(err, &e)
-	return e.Code
+	return e
 }
 
-func noAnswer(relay string, err error) *Error {
-	status := "UNKNOWN"
-	var op *net.OpError
-	if errors.As(err, &op) && op.Op == "dial" {
-		status = "UNAVAILABLE"
-	}
-	return &Error{Status: status, Message: fmt.Sprintf("no answer from %s: %v", relay, err)}
-}
-
-// refusal reads an error, which may also come from a proxy.
-func refusal(relay string, answer *http.Response) *Error {
-	e := &Error{Code: answer.StatusCode}
-	if json.NewDecoder(answer.Body).Decode(e) == nil && e.Status != "" {
-		return e
-	}
-	if answer.StatusCode >= 500 || answer.StatusCode == 429 {
-		return noAnswer(relay, errors.New(answer.Status))
-	}
-	return &Error{Status: "INVALID", Code: answer.StatusCode, Message: relay + " says " + answer.Status}
-}
-
-// A route is one caller's way through the relays. It stays at a relay while
+// A route is one goroutine's way through the relays. It stays at a relay while
 // that answers, because moving a session costs a write in the cluster.
 type route struct {
 	client   *Client
-	relay    atomic.Int32
+	relay    int32
 	failures int  // in a row
 	refused  bool // a token, since the last success
 	paused   bool // this process, during the last attempt
 }
 
-func (c *Client) newRoute(relay int32) *route {
-	r := &route{client: c}
-	r.relay.Store(relay)
-	return r
-}
+func (c *Client) newRoute() *route { return &route{client: c, relay: c.relay.Load()} }
 
-func (r *route) url() string { return r.client.options.Relays[r.relay.Load()] }
+func (r *route) url() string { return r.client.options.Relays[r.relay] }
 
 func (r *route) succeeded() { r.failures, r.refused = 0, false }
 
-// begin returns an answer with the code 200, whose body the caller closes.
-func (r *route) begin(ctx context.Context, method, path string, header http.Header, body []byte) (*http.Response, error) {
+func (r *route) noAnswer(err error) *Error {
+	status := "UNKNOWN"
+	if op := new(net.OpError); errors.As(err, &op) && op.Op == "dial" {
+		status = "UNAVAILABLE"
+	}
+	return &Error{Status: status, Message: fmt.Sprintf("no answer from %s: %v", r.url(), err)}
+}
+
+// begin returns the body of an answer with the code 200, which the caller closes.
+func (r *route) begin(ctx context.Context, method, path string, header http.Header, body []byte) (io.ReadCloser, error) {
 	token, err := r.client.options.TokenFunc(ctx)
 	if err != nil {
 		return nil, err
@@ -193,13 +165,20 @@ func (r *route) begin(ctx context.Context, method, path string, header http.Head
 	header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
 	answer, err := r.client.options.HTTPClient.Do(request)
 	if err != nil {
-		return nil, noAnswer(r.url(), err)
+		return nil, r.noAnswer(err)
 	}
-	if answer.StatusCode != http.StatusOK {
-		defer answer.Body.Close()
-		return nil, refusal(r.url(), answer)
+	code := answer.StatusCode
+	if code == http.StatusOK {
+		return answer.Body, nil
 	}
-	return answer, nil
+	defer answer.Body.Close()
+	if e := (&Error{Code: code}); json.NewDecoder(answer.Body).Decode(e) == nil && e.Status != "" {
+		return nil, e
+	}
+	if code >= 500 || code == 429 { // from a proxy
+		return nil, r.noAnswer(errors.New(answer.Status))
+	}
+	return nil, &Error{Status: "INVALID", Code: code, Message: r.url() + " says " + answer.Status}
 }
 
 // post makes one attempt. With a nil out, it doesn't decode the answer.
@@ -208,20 +187,19 @@ func (r *route) post(ctx context.Context, path string, body fields, limit time.D
 	if err != nil {
 		return err
 	}
-	sent := now()
-	defer func() { r.paused = now()-sent > limit*3/2 }()
+	defer func(sent time.Duration) { r.paused = now()-sent > limit*3/2 }(now())
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	answer, err := r.begin(ctx, "POST", path, http.Header{"Content-Type": {"application/json"}}, text)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	if text, err = io.ReadAll(answer.Body); err == nil && out != nil {
+	defer answer.Close()
+	if text, err = io.ReadAll(answer); err == nil && out != nil {
 		err = json.Unmarshal(text, out)
 	}
 	if err != nil {
-		return noAnswer(r.url(), err)
+		return r.noAnswer(err)
 	}
 	r.succeeded()
 	return nil
@@ -229,12 +207,11 @@ func (r *route) post(ctx context.Context, path string, body fields, limit time.D
 
 // retry prepares the next attempt, or returns the error that forbids one.
 func (r *route) retry(ctx context.Context, err error) error {
-	switch {
+	switch e := asError(err); {
 	case ctx.Err() != nil:
-		return ctx.Err()
-	case codeOf(err) == 401 && !r.refused:
+	case e.Code == 401 && !r.refused:
 		r.refused = true // the token may have expired on its way
-	case passes(err):
+	case e.passes():
 		r.moveOn(ctx, err)
 	default:
 		return err
@@ -247,44 +224,39 @@ func (r *route) moveOn(ctx context.Context, err error) {
 	if r.paused {
 		return // the timeout says nothing about the relay
 	}
-	c := r.client
+	c, n := r.client, len(r.client.options.Relays)
 	c.report(err)
-	failed, n := r.relay.Load(), len(c.options.Relays)
-	c.relay.CompareAndSwap(failed, (failed+1)%int32(n))
-	r.relay.Store(c.relay.Load())
+	c.relay.CompareAndSwap(r.relay, (r.relay+1)%int32(n))
+	r.relay = c.relay.Load()
 	if r.failures++; r.failures >= n {
 		pause := shorter(time.Duration(r.failures)*50*time.Millisecond, 500*time.Millisecond)
 		sleep(ctx, pause/2+time.Duration(time.Now().UnixNano())%(pause/2))
 	}
 }
 
-// call repeats a request until it is answered, or the time is over.
-func (r *route) call(ctx context.Context, path string, body fields, limit, timeout time.Duration, out any) error {
-	deadline := now() + timeout
-	unknown := false
-	for {
-		err := r.post(ctx, path, body, limit, out)
+// call repeats a request until it is answered, or the timeout is over. The
+// relay itself may need the time wait.
+func (c *Client) call(ctx context.Context, path string, body fields, wait, timeout time.Duration, out any) error {
+	r, deadline := c.newRoute(), now()+wait+timeout
+	for unknown := false; ; {
+		err := r.post(ctx, path, body, wait+patience, out)
 		if err == nil {
 			return nil
 		}
-		var e *Error
-		unknown = unknown || errors.As(err, &e) && e.Status == "UNKNOWN"
 		if final := r.retry(ctx, err); final != nil {
 			return final
 		}
+		if e := asError(err); unknown || e.Status == "UNKNOWN" {
+			unknown, e.Status = true, "UNKNOWN" // an earlier attempt may have taken effect
+		}
 		if now() >= deadline {
-			if unknown && errors.As(err, &e) {
-				e.Status = "UNKNOWN"
-			}
 			return err
 		}
 	}
 }
 
-// ask makes a call for which the relay itself may need the time wait.
-func ask[T any](ctx context.Context, c *Client, path string, body fields, wait time.Duration) (T, error) {
-	var out T
-	err := c.newRoute(c.relay.Load()).call(ctx, path, body, wait+patience, wait+c.options.Timeout, &out)
+func ask[T any](ctx context.Context, c *Client, path string, body fields, wait time.Duration) (out T, err error) {
+	err = c.call(ctx, path, body, wait, c.options.Timeout, &out)
 	return out, err
 }
 
@@ -325,19 +297,15 @@ func (p Payload) Decode(v any) error {
 	return json.Unmarshal(p, v)
 }
 
-func payloadOf(text json.RawMessage, raw []byte) Payload {
-	if raw != nil {
-		return raw
-	}
-	return Payload(text)
-}
+// payloadOf joins the two forms of a value, of which an answer has at most one.
+func payloadOf(text json.RawMessage, raw []byte) Payload { return append(Payload(text), raw...) }
 
 func newID() string {
 	var id [16]byte
 	if _, err := rand.Read(id[:]); err != nil {
 		panic(err)
 	}
-	return hex.EncodeToString(id[:])
+	return fmt.Sprintf("%x", id)
 }
 
 func shorter(a, b time.Duration) time.Duration {
@@ -348,10 +316,7 @@ func shorter(a, b time.Duration) time.Duration {
 }
 
 func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
+	ctx, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+	<-ctx.Done()
 }

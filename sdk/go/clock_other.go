@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-var clock struct {
-	sync.Mutex
-	last   time.Time
-	passed time.Duration
-}
+var (
+	clock    sync.Mutex
+	lastRead = time.Now()
+	passed   time.Duration
+)
 
 // now also counts while the machine sleeps. Only the wall clock shows that
 // here, so setting it forward by over a second shortens a right, too.
@@ -19,13 +19,10 @@ func now() time.Duration {
 	clock.Lock()
 	defer clock.Unlock()
 	t := time.Now()
-	if !clock.last.IsZero() {
-		step := t.Sub(clock.last)
-		if wall := t.Round(0).Sub(clock.last.Round(0)); wall > step+time.Second {
-			step = wall
-		}
-		clock.passed += step
+	step := t.Sub(lastRead)
+	if wall := t.Round(0).Sub(lastRead.Round(0)); wall > step+time.Second {
+		step = wall
 	}
-	clock.last = t
-	return clock.passed
+	lastRead, passed = t, passed+step
+	return passed
 }

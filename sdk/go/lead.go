@@ -2,7 +2,6 @@ package baton
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"sync/atomic"
@@ -30,80 +29,62 @@ type LeadOptions struct {
 //
 // Lead returns the error of work. If that is only the end of its context, Lead
 // returns the reason instead, which matches ErrTermEnded unless ctx has ended.
-func (c *Client) Lead(ctx context.Context, group string, o LeadOptions, work func(context.Context, *Term) error) (err error) {
+func (c *Client) Lead(ctx context.Context, group string, o LeadOptions, work Work) (err error) {
 	if o.Device == "" && o.Slots == 0 {
 		host, _ := os.Hostname()
 		o.Device = fmt.Sprintf("%s-%d", host, os.Getpid())
 	}
-	s := &candidate{sessions: map[int]string{}}
-	s.session, err = c.newSession(group, o.TTL, fields{
-		"device": o.Device, "priority": o.Priority, "features": o.Features, "slots": o.Slots, "pool": o.Pool,
-	})
-	if err != nil {
+	s := &candidate{roles: map[int]*role{}}
+	options := fields{"device": o.Device, "priority": o.Priority, "features": o.Features, "slots": o.Slots, "pool": o.Pool}
+	if s.session, err = c.newSession(group, o.TTL, options); err != nil {
 		return err
 	}
+	// Renewals outlast ctx, because the work needs its right while it stops.
 	running, abort := context.WithCancel(context.Background())
 	defer abort()
-	go s.keepSpare(running)
+	go c.keepSpare(running)
 	won, until, err := s.win(ctx)
 	if err != nil {
-		s.closeOthers(nil, nil)
+		s.closeOthers(nil)
 		return err
 	}
-	term := &Term{Epoch: won.Epoch, Slot: won.Slot, until: until, state: won.state()}
-	ctx = term.begin(ctx)
-	// Renewals outlast ctx, because the work needs its right while it stops.
+	term := newTerm(ctx, won, won.state())
+	term.extend(until)
 	go s.keep(running, term, won)
 	defer func() {
-		term.end(ErrClosed)
 		// The close overtakes the waiting renewal, which saves its connection.
 		s.leaving.Store(true)
 		if refused := s.leave(won.Session, term.State()); err == nil {
 			err = refused
 		}
 	}()
-	err = work(ctx, term)
-	if reason := term.Check(); reason != nil && errors.Is(err, context.Canceled) {
-		return reason
-	}
+	_, err = term.run(work)
 	return err
 }
 
 // A candidate has one session, or one in each slot until it has won one.
 type candidate struct {
 	*session
-	sessions map[int]string // by slot
-	leaving  atomic.Bool
+	roles   map[int]*role // the last one of each slot's session
+	leaving atomic.Bool
 }
 
-// open also renews the living sessions. It takes no context, because only its
-// answer tells which sessions to close.
-func (s *candidate) open() (answer role, err error) {
-	err = s.post(context.Background(), sessionsPath, s.opening, patience, &answer)
-	if err != nil {
-		return answer, err
+// poll opens the missing sessions and renews the others, or else waits for news.
+func (s *candidate) poll(ctx context.Context, opens bool) (answer role, err error) {
+	if opens {
+		// Only the answer tells which sessions to close, so ctx can't end this request.
+		err = s.post(context.Background(), sessionsPath, s.opening, patience, &answer)
+	} else {
+		handles := make([]string, len(s.roles))
+		for slot := range handles {
+			handles[slot] = s.roles[slot].Session
+		}
+		// Without "seen", each answer with a grant also has its state.
+		body := fields{"op": "renew", "sessions": handles, "wait_ms": s.wait.Milliseconds()}
+		err = s.post(ctx, sessionsPath, body, s.wait+s.patience, &answer)
 	}
 	if answer.Sessions == nil {
 		answer.Sessions = []role{answer}
-	}
-	for _, r := range answer.Sessions {
-		if r.Error == "" {
-			s.sessions[r.Slot] = r.Session
-		}
-	}
-	return answer, nil
-}
-
-// await sends no "seen", so each answer with a grant also has its state.
-func (s *candidate) await(ctx context.Context) (answer role, err error) {
-	handles := make([]string, len(s.sessions))
-	for slot := range handles {
-		handles[slot] = s.sessions[slot]
-	}
-	body := fields{"op": "renew", "sessions": handles, "wait_ms": s.wait.Milliseconds()}
-	err = s.post(ctx, sessionsPath, body, s.wait+s.patience, &answer)
-	for slot := range answer.Sessions {
-		answer.Sessions[slot].Slot = slot
 	}
 	return answer, err
 }
@@ -111,14 +92,8 @@ func (s *candidate) await(ctx context.Context) (answer role, err error) {
 // win returns a grant and the end of its right. Only its session is left then.
 func (s *candidate) win(ctx context.Context) (*role, time.Duration, error) {
 	for complete := false; ctx.Err() == nil; {
-		var answer role
-		var err error
 		sent, opens := now(), !complete
-		if opens {
-			answer, err = s.open()
-		} else {
-			answer, err = s.await(ctx)
-		}
+		answer, err := s.poll(ctx, opens)
 		if err != nil {
 			if err = s.retry(ctx, err); err != nil {
 				return nil, 0, err
@@ -127,14 +102,19 @@ func (s *candidate) win(ctx context.Context) (*role, time.Duration, error) {
 		}
 		var won *role
 		complete = true
-		for i, r := range answer.Sessions {
-			complete = complete && r.Error == ""
+		for slot := range answer.Sessions {
+			r := &answer.Sessions[slot]
+			if r.Error != "" {
+				complete = false
+				continue
+			}
+			r.Slot, s.roles[slot] = slot, r
 			if r.Leads && (won == nil || won.state() == nil && r.state() != nil) {
-				won = &answer.Sessions[i]
+				won = r
 			}
 		}
 		if won != nil && ctx.Err() == nil {
-			s.closeOthers(won, answer.Sessions)
+			s.closeOthers(won)
 			if until := s.rightUntil(sent, won); until-now() > s.wait {
 				return won, until, nil
 			}
@@ -147,27 +127,20 @@ func (s *candidate) win(ctx context.Context) (*role, time.Duration, error) {
 	return nil, 0, ctx.Err()
 }
 
-// firstWait is what the grant has left of a wait: its right may have begun a
-// whole wait ago. A new right has 97 % of the TTL, after both margins.
-func (s *candidate) firstWait(right time.Duration) time.Duration {
-	age := s.ttl*97/100 - right
-	return shorter(s.wait-shorter(age, s.wait), s.wait)
-}
-
 // keep renews until the work has returned, or the baton is gone.
 func (s *candidate) keep(ctx context.Context, term *Term, last *role) {
-	for wait := s.firstWait(term.left()); !s.leaving.Load() && term.left() > 0; {
+	// The grant's right may have begun a whole wait ago, so its age shortens the
+	// first wait. A new right has 97 % of the TTL, after both margins.
+	age := s.ttl*97/100 - term.left()
+	for wait := shorter(s.wait-shorter(age, s.wait), s.wait); !s.leaving.Load() && term.left() > 0; {
 		if last.YieldMs > 0 {
 			term.end(ErrHandoff)
 		}
-		var answer role
-		sent := now()
+		answer, sent := &role{}, now()
 		body := fields{"op": "renew", "session": last.Session, "seen": last.Seen}
-		err := s.post(ctx, sessionsPath, body.with(fields{"wait_ms": wait.Milliseconds()}), wait+s.patience, &answer)
+		err := s.post(ctx, sessionsPath, body.with(fields{"wait_ms": wait.Milliseconds()}), wait+s.patience, answer)
 		switch {
-		case s.leaving.Load():
-			return
-		case codeOf(err) == 410, err == nil && answer.Epoch != term.Epoch:
+		case s.leaving.Load(), asError(err).Code == 410, err == nil && answer.Epoch != term.Epoch:
 			term.end(ErrLost)
 			return
 		case err != nil:
@@ -175,8 +148,8 @@ func (s *candidate) keep(ctx context.Context, term *Term, last *role) {
 			s.moveOn(ctx, err)
 			wait = 0
 		default:
-			term.extend(s.rightUntil(sent, &answer))
-			last, wait = &answer, s.wait
+			term.extend(s.rightUntil(sent, answer))
+			last, wait = answer, s.wait
 			if answer.Crowded && answer.YieldMs == 0 {
 				s.pause(ctx)
 			}
@@ -186,29 +159,30 @@ func (s *candidate) keep(ctx context.Context, term *Term, last *role) {
 }
 
 // leave closes a session, even if its state is refused.
-func (s *candidate) leave(session string, state Payload) error {
-	var refused error
+func (s *candidate) leave(session string, state Payload) (refused error) {
 	if len(state) > 0 {
-		if refused = s.close(fields{"session": session}.carrying("state", state)); refused == nil {
+		if refused = s.close(fields{"session": session, "state_base64": state}); refused == nil {
 			return nil
 		}
 	}
-	s.closeWithOthers(session)
+	if s.client.closeWithOthers(session) != nil {
+		_ = s.close(fields{"session": session})
+	}
 	return refused
 }
 
-// closeOthers passes on the states of further slots that were granted.
-func (s *candidate) closeOthers(kept *role, roles []role) {
+// closeOthers passes on the states of the grants that no work will use.
+func (s *candidate) closeOthers(kept *role) {
 	var rest []string
-	for slot, session := range s.sessions {
-		if kept != nil && slot == kept.Slot {
+	for slot, r := range s.roles {
+		if r == kept {
 			continue
 		}
-		delete(s.sessions, slot)
-		if slot < len(roles) && roles[slot].state() != nil {
-			_ = s.leave(session, roles[slot].state())
+		delete(s.roles, slot)
+		if r.state() != nil {
+			_ = s.leave(r.Session, r.state())
 		} else {
-			rest = append(rest, session)
+			rest = append(rest, r.Session)
 		}
 	}
 	if len(rest) > 0 {

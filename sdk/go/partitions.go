@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -34,7 +35,7 @@ type PartitionOptions struct {
 // When ctx ends, LeadPartitions stops all work, hands the partitions over with
 // their states, and returns nil. If work fails while its term lasts, it does
 // the same and returns that error. If work returns nil, its partition rests.
-func (c *Client) LeadPartitions(ctx context.Context, group string, n int, o PartitionOptions, work func(context.Context, *Term) error) error {
+func (c *Client) LeadPartitions(ctx context.Context, group string, n int, o PartitionOptions, work Work) error {
 	if o.Keep && o.Name == "" {
 		return errors.New("baton: Keep needs a Name")
 	}
@@ -47,39 +48,38 @@ func (c *Client) LeadPartitions(ctx context.Context, group string, n int, o Part
 		return err
 	}
 	s.opening["partitions"] = n
+	// Work may fail in any goroutine, and the first failure stops the worker.
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	for err == nil && ctx.Err() == nil {
+	var first sync.Once
+	fail := func(failure error) { first.Do(func() { err = failure; stop() }) }
+	for ctx.Err() == nil {
 		s.opening["id"] = newID()
-		w := worker{
-			session: s, work: work, keep: o.Keep, ctx: ctx, stop: stop,
-			parts: map[int]*part{}, yielded: map[int]uint64{},
-		}
-		err = w.run()
+		w := worker{session: s, ctx: ctx, work: work, fail: fail, keep: o.Keep}
+		w.run()
 	}
 	return err
 }
 
-// A part is one partition under one epoch, from its grant to its yield.
+// A part is one partition under one epoch, from its grant to its yield. Its
+// first term has no right, so work begins as it does after an expiry.
 type part struct {
-	number int
-	epoch  uint64
-	state  Payload
-	term   *Term // while the work runs
-	unread bool  // the predecessor's state is still in the cluster
-	done   bool  // the work has returned, and not because its right ran out
-	over   bool  // asked for or gone, so a yield is due
+	*Term
+	busy   atomic.Bool // the work runs
+	unread bool        // the predecessor's state is still in the cluster
+	over   bool        // asked for or gone, so a yield is due
 }
 
 // A worker lasts for one session. It sends one request at a time, because each
 // renews the session and lists all partitions: so the last answer is the truth.
 type worker struct {
 	*session
-	work    func(context.Context, *Term) error
-	keep    bool
 	ctx     context.Context // ends when the worker begins to leave
-	stop    context.CancelFunc
+	work    Work
+	fail    func(error)
+	keep    bool
 	running sync.WaitGroup
+	wake    atomic.Pointer[context.CancelFunc] // ends the waiting renewal
 
 	handle, seen  string
 	calm          bool // the last answer had no news, so the next renewal may wait
@@ -88,25 +88,19 @@ type worker struct {
 	giveUp        time.Duration
 	parts         map[int]*part
 	yielded       map[int]uint64 // the last such epoch of each partition
-
-	mu      sync.Mutex         // also for the fields of a part whose work runs
-	wake    context.CancelFunc // ends the waiting renewal
-	failure error
 }
 
-func (w *worker) run() error {
+func (w *worker) run() {
+	w.parts, w.yielded = map[int]*part{}, map[int]uint64{}
 	for w.step() {
 	}
-	w.mu.Lock()
 	for _, p := range w.parts {
 		p.end(ErrLost)
 	}
-	w.mu.Unlock()
 	w.running.Wait()
 	if w.handle != "" {
 		_ = w.close(fields{"session": w.handle, "detach": w.keep && w.ctx.Err() != nil})
 	}
-	return w.failure
 }
 
 // step makes one request. It returns false when the session is of no more use.
@@ -117,10 +111,8 @@ func (w *worker) step() bool {
 	}
 	woken, wake := context.WithCancel(parent)
 	defer wake()
-	w.mu.Lock()
-	w.wake = wake
+	w.wake.Store(&wake) // before next looks at the parts, so that no work returns unnoticed
 	body, p := w.next()
-	w.mu.Unlock()
 	if body == nil {
 		return false
 	}
@@ -141,8 +133,8 @@ func (w *worker) step() bool {
 	}
 	w.weightless = w.weightless || body["op"] == "update"
 	if yields {
-		delete(w.parts, p.number)
-		w.yielded[p.number], w.giveUp = p.epoch, 0
+		delete(w.parts, p.Partition)
+		w.yielded[p.Partition], w.giveUp = p.Epoch, 0
 	}
 	if out != nil && !w.take(&answer, sent, p) {
 		return false
@@ -158,75 +150,67 @@ func (w *worker) next() (fields, *part) {
 	var due, unread *part
 	var busy, owes bool
 	for _, p := range w.parts {
-		busy = busy || p.term != nil
-		owes = owes || (p.unread || len(p.state) > 0) && (p.over || !w.keep)
+		works := p.busy.Load() // before the state, which is final once the work has returned
+		busy = busy || works
+		owes = owes || (p.unread || len(p.State()) > 0) && (p.over || !w.keep)
 		if p.unread && (unread == nil || p.over) {
 			unread = p
-		} else if p.over && p.term == nil && !p.unread {
+		} else if p.over && !works && !p.unread {
 			due = p
 		}
 	}
 	leaving := w.ctx.Err() != nil
-	if leaving && !busy {
-		if w.giveUp == 0 {
-			w.giveUp = now() + leaveWait
-		}
-		if !owes || now() > w.giveUp {
-			return nil, nil
-		}
+	if leaving && !busy && w.giveUp == 0 {
+		w.giveUp = now() + leaveWait
 	}
 	switch {
+	case leaving && !busy && (!owes || now() > w.giveUp):
+		return nil, nil
 	case w.handle == "":
 		return w.opening, nil
 	case leaving && !w.keep && !w.weightless:
 		return fields{"op": "update", "session": w.handle, "weight": 0}, nil
 	case due != nil:
-		body := fields{"op": "yield", "session": w.handle, "partition": due.number, "epoch": due.epoch}
-		if len(due.state) > 0 {
-			body.carrying("state", due.state)
+		body := fields{"op": "yield", "session": w.handle, "partition": due.Partition, "epoch": due.Epoch}
+		if state := due.State(); len(state) > 0 {
+			body["state_base64"] = state
 		}
 		return body, due
 	case unread != nil:
-		return fields{"op": "renew", "session": w.handle, "partition": unread.number}, unread
+		return fields{"op": "renew", "session": w.handle, "partition": unread.Partition}, unread
 	}
 	return fields{"op": "renew", "session": w.handle}, nil
 }
 
 // survives prepares the next attempt, unless the session or the worker must end.
 func (w *worker) survives(woken context.Context, err error, body fields, p *part) bool {
-	switch code := codeOf(err); {
-	case code == 410:
+	switch e := asError(err); {
+	case e.Code == 410:
 		return false
-	case code == 409 && w.handle == "": // another worker has our name
+	case e.Code == 409 && w.handle == "": // another worker has our name
 		w.client.report(err)
 		w.pause(woken)
-	case body["state_base64"] != nil && !passes(err) && code != 401:
+	case body["state_base64"] != nil && !e.passes() && e.Code != 401:
 		w.client.report(err)
-		p.state = nil
+		_ = p.SetState(nil)
 	case now() < w.until:
 		// The right outlasts any error, and another relay may renew it.
 		w.moveOn(woken, err)
-	default:
-		if err = w.retry(context.Background(), err); err != nil {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			w.fail(err)
-			return false
-		}
+	case w.retry(context.Background(), err) != nil:
+		w.fail(err)
+		return false
 	}
 	return true
 }
 
 // take follows the answer to a request that named the part asked.
 func (w *worker) take(answer *role, sent time.Duration, asked *part) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	until := w.rightUntil(sent, answer)
 	w.calm = answer.Seen == w.seen
-	w.handle, w.seen, w.listed, w.until = answer.Session, answer.Seen, sent, until
-	fresh := until-now() > w.wait && w.ctx.Err() == nil
+	w.handle, w.seen, w.listed, w.until = answer.Session, answer.Seen, sent, w.rightUntil(sent, answer)
+	fresh := w.until-now() > w.wait && w.ctx.Err() == nil
 	listed := make(map[*part]bool, len(w.parts))
-	for _, item := range answer.Partitions {
+	for i := range answer.Partitions {
+		item := &answer.Partitions[i]
 		if w.yielded[item.Partition] == item.Epoch {
 			// A relay had lost the cluster. An earlier attempt to yield may
 			// still take effect, so only a new session can work safely.
@@ -234,67 +218,47 @@ func (w *worker) take(answer *role, sent time.Duration, asked *part) bool {
 		}
 		p := w.parts[item.Partition]
 		if p == nil {
-			p = &part{number: item.Partition, epoch: item.Epoch, unread: item.StateBytes > 0}
-			w.parts[p.number] = p
+			p = &part{Term: newTerm(w.ctx, item, nil), unread: item.StateBytes > 0}
+			w.parts[p.Partition] = p
 		}
-		if p.epoch != item.Epoch {
+		if p.Epoch != item.Epoch {
 			continue
 		}
 		listed[p] = true
 		if p == asked {
-			p.state, p.unread = item.state(), false
+			_ = p.SetState(item.state())
+			p.unread = false
 		}
 		switch {
 		case item.YieldMs > 0:
+			p.over = true
 			p.end(ErrHandoff)
-		case p.term != nil:
-			p.term.extend(until)
-		case fresh && !p.unread && !p.done && !p.over:
-			w.begin(p, until)
+		case p.busy.Load():
+			p.extend(w.until)
+		case fresh && !p.unread && !p.over && p.Check() == ErrExpired:
+			p.Term = newTerm(w.ctx, item, p.State())
+			p.extend(w.until)
+			p.busy.Store(true)
+			w.running.Add(1)
+			go w.serve(p)
 		}
 	}
 	for _, p := range w.parts {
 		if !listed[p] {
+			p.over, p.unread = true, false
 			p.end(ErrLost)
-			p.state, p.unread = nil, false
 		}
 	}
 	return true
 }
 
-func (w *worker) begin(p *part, until time.Duration) {
-	term := &Term{Epoch: p.epoch, Partition: p.number, until: until, state: p.state}
-	ctx := term.begin(w.ctx)
-	p.term = term
-	w.running.Add(1)
-	go func() {
-		defer w.running.Done()
-		err := w.work(ctx, term)
-		reason := term.Check()
-		term.end(ErrClosed)
-		if err != nil && reason != nil && !errors.Is(err, reason) && !errors.Is(err, ctx.Err()) {
-			w.client.report(err)
-		}
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		p.term, p.state, p.done = nil, term.State(), reason != ErrExpired
-		if err != nil && reason == nil {
-			w.fail(err)
-		}
-		w.wake()
-	}()
-}
-
-func (w *worker) fail(err error) {
-	if w.failure == nil {
-		w.failure = err
+func (w *worker) serve(p *part) {
+	defer w.running.Done()
+	if reason, err := p.run(w.work); err != nil && reason == nil {
+		w.fail(err)
+	} else if err != nil && !errors.Is(err, reason) {
+		w.client.report(err)
 	}
-	w.stop()
-}
-
-func (p *part) end(reason error) {
-	p.over = true
-	if p.term != nil {
-		p.term.end(reason)
-	}
+	p.busy.Store(false)
+	(*w.wake.Load())()
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -11,21 +13,16 @@ const sessionsPath = "/v1/sessions"
 
 // role is what a relay says about one session, or about one of its partitions.
 type role struct {
-	Session     string          `json:"session"`
-	Slot        int             `json:"slot"`
-	Partition   int             `json:"partition"`
-	Error       string          `json:"error"`
-	Leads       bool            `json:"leads"`
-	Epoch       uint64          `json:"epoch"`
-	LeadsMs     int64           `json:"leads_ms"`
-	YieldMs     int64           `json:"yield_ms"`
-	State       json.RawMessage `json:"state"`
-	StateBase64 []byte          `json:"state_base64"`
-	StateBytes  int             `json:"state_bytes"`
-	Seen        string          `json:"seen"`
-	Crowded     bool            `json:"crowded"`
-	Sessions    []role          `json:"sessions"`
-	Partitions  []role          `json:"partitions"`
+	Session, Error, Seen string
+	Slot, Partition      int
+	Leads, Crowded       bool
+	Epoch                uint64
+	LeadsMs              int64 `json:"leads_ms"`
+	YieldMs              int64 `json:"yield_ms"`
+	State                json.RawMessage
+	StateBase64          []byte `json:"state_base64"`
+	StateBytes           int    `json:"state_bytes"`
+	Sessions, Partitions []role
 }
 
 func (r *role) state() Payload { return payloadOf(r.State, r.StateBase64) }
@@ -46,11 +43,10 @@ func (c *Client) newSession(group string, ttl time.Duration, options fields) (*s
 	if ttl < time.Second || ttl > 240*time.Second {
 		return nil, fmt.Errorf("baton: expected a TTL of 1 to 240 s, not %v", ttl)
 	}
-	s := &session{route: c.newRoute(c.relay.Load()), ttl: ttl * 5 / 4}
+	s := &session{route: c.newRoute(), ttl: ttl * 5 / 4}
 	s.wait, s.patience = s.ttl/10, shorter(s.ttl/10+time.Second/2, patience)
-	s.opening = fields{
-		"op": "open", "user": group, "id": newID(), "long_right": true, "ttl_ms": s.ttl.Milliseconds(),
-	}.with(options)
+	s.opening = fields{"op": "open", "user": group, "id": newID(), "long_right": true}
+	s.opening.with(options)["ttl_ms"] = s.ttl.Milliseconds()
 	return s, nil
 }
 
@@ -65,13 +61,61 @@ func (s *session) pause(ctx context.Context) { sleep(ctx, shorter(s.wait, time.S
 func (s *session) close(body fields) error {
 	c := s.client
 	body["op"] = "close"
-	err := c.newRoute(s.relay.Load()).call(context.Background(), sessionsPath, body,
-		patience, shorter(s.ttl, c.options.Timeout), &struct{}{})
-	if passes(err) {
+	err := c.call(context.Background(), sessionsPath, body, 0, shorter(s.ttl, c.options.Timeout), &struct{}{})
+	if err == nil || asError(err).passes() {
 		return nil
 	}
-	if err != nil {
-		c.report(err)
-	}
+	c.report(err)
 	return err
+}
+
+// A successor waits for the holder's close, and the holder's own connection is
+// busy with a waiting renewal. A new one would cost more than the succession
+// itself. So a client keeps one spare connection, and its closes share that.
+type closer struct {
+	spareDue  atomic.Int64 // by now()
+	spare, mu sync.Mutex   // held by the batch that uses the connection; guards next
+	next      *closeBatch
+}
+
+type closeBatch struct {
+	sessions []string
+	once     sync.Once
+	err      error
+}
+
+// keepSpare asks about no users, which costs the cluster nothing. One candidate
+// asks for all, once the newest has taken an idle connection for itself.
+func (c *Client) keepSpare(ctx context.Context) {
+	// Two intervals may pass, and idle connections commonly last for a minute.
+	const delay, interval = 100 * time.Millisecond, 25 * time.Second
+	c.closer.spareDue.Store(int64(now() + delay))
+	for sleep(ctx, delay); ctx.Err() == nil; sleep(ctx, interval) {
+		if due(&c.closer.spareDue, interval) {
+			_ = c.newRoute().post(ctx, "/v1/leader", fields{"users": []string{}}, patience, nil)
+		}
+	}
+}
+
+// closeWithOthers makes one attempt, for all closes that arrive while the one
+// before it is under way.
+func (c *Client) closeWithOthers(session string) error {
+	q := &c.closer
+	q.mu.Lock()
+	if q.next == nil || len(q.next.sessions) == 1024 { // the relay's limit
+		q.next = &closeBatch{}
+	}
+	batch := q.next
+	batch.sessions = append(batch.sessions, session)
+	q.mu.Unlock()
+	batch.once.Do(func() {
+		q.spare.Lock()
+		defer q.spare.Unlock()
+		q.mu.Lock()
+		q.next = nil
+		q.mu.Unlock()
+		body := fields{"op": "close", "sessions": batch.sessions}
+		batch.err = c.call(context.Background(), sessionsPath, body, 0, 0, &struct{}{})
+	})
+	return batch.err
 }

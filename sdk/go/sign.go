@@ -10,12 +10,11 @@ import (
 	"crypto/sha256"
 	_ "crypto/sha512" // for ES384 and ES512
 	"encoding/base64"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"math/big"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -51,31 +50,26 @@ func SecretKey(secret string) (*Key, error) {
 // ParseKeys takes a file of "baton-token new-key", and returns its last key.
 // That must be for ES256, ES384, ES512 or EdDSA.
 func ParseKeys(file []byte) (*Key, error) {
-	var set struct {
-		Keys []struct{ Alg, Kid, D string }
-	}
+	type webKey struct{ Alg, Kid, D string }
+	var set struct{ Keys []webKey }
 	if err := json.Unmarshal(file, &set); err != nil || len(set.Keys) == 0 {
 		return nil, errors.New("baton: expected a file of baton-token new-key")
 	}
 	jwk := set.Keys[len(set.Keys)-1]
-	key := &Key{alg: jwk.Alg, kid: jwk.Kid}
 	d, err := base64URL.DecodeString(jwk.D)
 	switch {
 	case err != nil:
 	case jwk.Alg == "ES256" && len(d) == 32:
-		key.sign = signerOf(elliptic.P256(), crypto.SHA256, d)
+		return &Key{jwk.Alg, jwk.Kid, signerOf(elliptic.P256(), crypto.SHA256, d)}, nil
 	case jwk.Alg == "ES384" && len(d) == 48:
-		key.sign = signerOf(elliptic.P384(), crypto.SHA384, d)
+		return &Key{jwk.Alg, jwk.Kid, signerOf(elliptic.P384(), crypto.SHA384, d)}, nil
 	case jwk.Alg == "ES512" && len(d) == 66:
-		key.sign = signerOf(elliptic.P521(), crypto.SHA512, d)
+		return &Key{jwk.Alg, jwk.Kid, signerOf(elliptic.P521(), crypto.SHA512, d)}, nil
 	case jwk.Alg == "EdDSA" && len(d) == ed25519.SeedSize:
 		private := ed25519.NewKeyFromSeed(d)
-		key.sign = func(text []byte) ([]byte, error) { return ed25519.Sign(private, text), nil }
+		return &Key{jwk.Alg, jwk.Kid, func(text []byte) ([]byte, error) { return ed25519.Sign(private, text), nil }}, nil
 	}
-	if key.sign == nil {
-		return nil, fmt.Errorf("baton: key %q is no private key for ES256, ES384, ES512 or EdDSA", jwk.Kid)
-	}
-	return key, nil
+	return nil, fmt.Errorf("baton: key %q is no private key for ES256, ES384, ES512 or EdDSA", jwk.Kid)
 }
 
 func signerOf(curve elliptic.Curve, hash crypto.Hash, d []byte) func([]byte) ([]byte, error) {
@@ -131,14 +125,9 @@ func (k *Key) SignToken(c Claims) (string, error) {
 // minutes. It takes the header Baton-Signature, and the text of the relays'
 // webhook-secret-file.
 func CheckWebhook(secret, header string, body []byte) bool {
-	said := map[string]string{}
-	for _, part := range strings.Split(header, ",") {
-		name, value, _ := strings.Cut(part, "=")
-		said[name] = value
-	}
-	at, err := strconv.ParseInt(said["t"], 10, 64)
-	expected := hex.EncodeToString(mac(secret, append([]byte(said["t"]+"."), body...)))
-	return err == nil && strings.TrimSpace(secret) != "" &&
-		math.Abs(float64(time.Now().Unix())-float64(at)) < 300 &&
-		hmac.Equal([]byte(expected), []byte(said["v1"]))
+	said, _ := url.ParseQuery(strings.ReplaceAll(header, ",", "&"))
+	at, err := strconv.ParseInt(said.Get("t"), 10, 64)
+	expected := fmt.Appendf(nil, "%x", mac(secret, append([]byte(said.Get("t")+"."), body...)))
+	recent := err == nil && time.Since(time.Unix(at, 0)).Abs() < 5*time.Minute
+	return recent && strings.TrimSpace(secret) != "" && hmac.Equal(expected, []byte(said.Get("v1")))
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -34,23 +35,29 @@ type Term struct {
 
 	ctx    context.Context
 	cancel context.CancelFunc
-	mu     sync.Mutex
-	until  time.Duration // by now()
+	until  atomic.Int64 // by now()
+	state  atomic.Pointer[Payload]
+	ending sync.Once
 	reason error
-	state  Payload
+}
+
+// Work runs for one term. Its context ends before another worker can lead.
+type Work = func(context.Context, *Term) error
+
+// newTerm returns a term without a right.
+func newTerm(ctx context.Context, grant *role, state Payload) *Term {
+	t := &Term{Epoch: grant.Epoch, Slot: grant.Slot, Partition: grant.Partition}
+	t.ctx, t.cancel = context.WithCancel(ctx)
+	t.state.Store(&state)
+	return t
 }
 
 // Check returns nil while the term lasts, and then the reason of its end.
 func (t *Term) Check() error {
-	if t.left() <= 0 {
-		t.end(ErrExpired)
+	if t.left() > 0 && t.ctx.Err() == nil {
+		return nil
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.reason != nil {
-		return t.reason
-	}
-	return t.ctx.Err()
+	return t.end(ErrExpired)
 }
 
 // Right returns for how long no other worker can lead, or 0 after the end.
@@ -63,11 +70,7 @@ func (t *Term) Right() time.Duration {
 
 // State returns what the successor will get. At first that is what the
 // predecessor left, or nil.
-func (t *Term) State() Payload {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.state
-}
+func (t *Term) State() Payload { return *t.state.Load() }
 
 // SetState replaces it by bytes, by another value as JSON, or by nothing for
 // nil. Baton gets it when the work returns, so a crash loses it.
@@ -84,45 +87,44 @@ func (t *Term) SetState(value any) (err error) {
 			return err
 		}
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.state = state
+	t.state.Store(&state)
 	return nil
 }
 
-func (t *Term) left() time.Duration {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.until - now()
-}
+func (t *Term) left() time.Duration { return time.Duration(t.until.Load()) - now() }
 
-// An earlier right holds even if a later answer gives less.
+// extend has one caller at a time. An earlier right holds even if a later answer gives less.
 func (t *Term) extend(until time.Duration) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if until > t.until {
-		t.until = until
+	if int64(until) > t.until.Load() {
+		t.until.Store(int64(until))
 	}
 }
 
-func (t *Term) end(reason error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.ctx.Err() == nil {
-		t.reason = reason
+// end returns the first reason, which may be the end of the caller's context.
+func (t *Term) end(reason error) error {
+	t.ending.Do(func() {
+		if t.reason = t.ctx.Err(); t.reason == nil {
+			t.reason = reason
+		}
 		t.cancel()
-	}
+	})
+	return t.reason
 }
 
-// begin returns the work's context, and ends it in time, whatever the renewals wait for.
-func (t *Term) begin(ctx context.Context) context.Context {
-	t.ctx, t.cancel = context.WithCancel(ctx)
+// run ends the work's context in time, whatever the renewals wait for. The
+// reason is nil if the work returned while its term lasted.
+func (t *Term) run(work Work) (reason, err error) {
 	go func() {
 		for t.Check() == nil {
 			sleep(t.ctx, shorter(t.left(), lookEvery))
 		}
 	}()
-	return termContext{t.ctx, t}
+	defer t.end(ErrClosed)
+	err = work(termContext{t.ctx, t}, t)
+	if reason = t.Check(); reason != nil && errors.Is(err, context.Canceled) {
+		err = reason
+	}
+	return reason, err
 }
 
 // termContext reads the clock, because the work may resume before a timer.

@@ -11,10 +11,7 @@ import (
 )
 
 // A relay sends a line each second, and refuses a stream within 6 s.
-const (
-	streamSilence = 5 * time.Second
-	streamStart   = 7 * time.Second
-)
+const streamSilence, streamStart = 5 * time.Second, 7 * time.Second
 
 // Event is a change. Its Type tells which fields it has: leader, presence,
 // state, false_claim, forgotten, reset or synced. Ignore other types.
@@ -54,71 +51,58 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions, handle func(Event) e
 	if len(o.Types) > 0 {
 		query.Set("types", strings.Join(o.Types, ","))
 	}
-	w := watch{route: c.newRoute(c.relay.Load()), path: "/v1/watch?" + query.Encode(), id: o.After}
-	for {
-		var stopped error
-		err := w.follow(ctx, func(e Event) bool {
-			stopped = handle(e)
-			return stopped == nil
-		})
-		if stopped != nil {
-			return stopped
+	for r := c.newRoute(); ; {
+		byHandle, err := r.follow(ctx, "/v1/watch?"+query.Encode(), &o.After, handle)
+		if !byHandle {
+			err = r.retry(ctx, err)
 		}
-		if err = w.retry(ctx, err); err != nil {
+		if err != nil {
 			return err
 		}
 	}
 }
 
-type watch struct {
-	*route
-	path, id string
-}
-
-// follow reads one stream until it fails, or yield returns false.
-func (w *watch) follow(ctx context.Context, yield func(Event) bool) error {
+// follow reads one stream until that or handle fails, and advances after.
+func (r *route) follow(ctx context.Context, path string, after *string, handle func(Event) error) (byHandle bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	silence := time.AfterFunc(streamStart, cancel)
 	defer silence.Stop()
 	header := http.Header{}
-	if w.id != "" {
-		header.Set("Last-Event-ID", w.id)
+	if *after != "" {
+		header.Set("Last-Event-ID", *after)
 	}
-	answer, err := w.begin(ctx, "GET", w.path, header, nil)
+	answer, err := r.begin(ctx, "GET", path, header, nil)
 	if err != nil {
-		return err
+		return false, err
 	}
-	defer answer.Body.Close()
-	lines := bufio.NewReader(answer.Body)
-	for id, data := w.id, ""; ; {
+	defer answer.Close()
+	for lines, id, data := bufio.NewReader(answer), *after, ""; ; {
 		silence.Reset(streamSilence)
 		line, err := lines.ReadString('\n')
 		silence.Stop()
-		if err != nil {
-			return noAnswer(w.url(), err)
-		}
 		switch name, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), ": "); {
+		case err != nil:
+			return false, r.noAnswer(err)
 		case name == "id":
 			id = value
 		case name == "data":
 			data = value
 		case line == "\n" && data == "":
-			w.id = id
+			*after = id
 		case line == "\n":
-			event := Event{ID: id}
+			event, end := Event{ID: id}, &Error{}
 			if err := json.Unmarshal([]byte(data), &event); err != nil {
-				return noAnswer(w.url(), err)
+				return false, r.noAnswer(err)
 			}
 			if event.Type == "end" {
-				end := &Error{}
 				_ = json.Unmarshal([]byte(data), end)
-				return end
+				return false, end
 			}
-			w.id, data = id, ""
-			w.succeeded()
-			if !yield(event) {
-				return nil
+			*after, data = id, ""
+			r.succeeded()
+			if err := handle(event); err != nil {
+				return true, err
 			}
 		}
 	}
