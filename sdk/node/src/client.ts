@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 
-import { BatonError } from "./errors.js";
+import { BatonError, TermEnded } from "./errors.js";
 import { Candidate } from "./lead.js";
 import { Worker } from "./partitions.js";
 import { Relays, Route } from "./relays.js";
@@ -9,9 +9,13 @@ import { watch } from "./watch.js";
 import type { Fields } from "./wire.js";
 
 /** How long a relay may work on these calls before it answers. */
-const PRESENCE_MS = 5000;
-const REVOKE_MS = 2000;
-const OPERATOR_MS = 30_000;
+const WAIT_MS: Record<string, number | undefined> = {
+  presence: 5000,
+  revoke: 2000,
+  handoff: 30_000,
+  demote: 30_000,
+  forget: 30_000,
+};
 
 /**
  * Talks to the relays of one namespace. It repeats a failed request at the next
@@ -32,10 +36,16 @@ export class Baton {
    */
   async lead<T, State = unknown>(
     group: string,
-    work: (term: t.Term<State>) => T | Promise<T>,
+    work: t.Work<State, T | Promise<T>>,
     options: t.LeadOptions = {},
   ): Promise<T> {
-    return new Candidate(this.#relays, group, options).lead(work);
+    const job = { ...options, user: group, work: work as t.Work };
+    let outcome;
+    while (!outcome) {
+      options.signal?.throwIfAborted();
+      outcome = await new Candidate(this.#relays, job).run(options.signal);
+    }
+    return outcome.value as T;
   }
 
   /**
@@ -49,41 +59,32 @@ export class Baton {
   async leadPartitions<State = unknown>(
     group: string,
     count: number,
-    work: (term: t.Term<State>) => unknown,
+    work: t.Work<State>,
     options: t.PartitionOptions = {},
   ): Promise<void> {
-    const each = work as (term: t.Term) => unknown;
+    const fields = { user: group, partitions: count, work: work as t.Work };
     while (!options.signal?.aborted) {
-      await new Worker(this.#relays, group, count, each, options).run();
+      const worker = new Worker(this.#relays, { ...options, ...fields });
+      await worker.run(options.signal, new TermEnded("stopped"));
     }
   }
 
-  leader(
-    user: string,
-    options?: t.ScopeOptions & t.ReadOptions,
-  ): Promise<t.Leader> {
-    return this.#ask("leader", { ...options, user });
+  leader(user: string, options?: t.ScopeOptions & t.ReadOptions) {
+    return this.#ask<t.Leader>("leader", { ...options, user });
   }
 
   /** Takes up to 1,000 users, and keeps their order. */
-  async leaders(
-    users: readonly string[],
-    options?: t.ReadOptions,
-  ): Promise<t.Leader[]> {
-    return this.#field("leaders", "leader", { ...options, users });
+  leaders(users: readonly string[], options?: t.ReadOptions) {
+    return this.#ask<t.Leader[]>("leader", { ...options, users }, "leaders");
   }
 
   /** True if the scope is led under this epoch now. */
-  verify(
-    user: string,
-    epoch: number,
-    options?: t.ScopeOptions,
-  ): Promise<boolean> {
-    return this.#field("valid", "verify", { ...options, user, epoch });
+  verify(user: string, epoch: number, options?: t.ScopeOptions) {
+    return this.#ask<boolean>("verify", { ...options, user, epoch }, "valid");
   }
 
-  presence(user: string, options?: t.Abortable): Promise<t.Presence> {
-    return this.#ask("presence", { ...options, user }, PRESENCE_MS);
+  presence(user: string, options?: t.Abortable) {
+    return this.#ask<t.Presence>("presence", { ...options, user });
   }
 
   /**
@@ -91,140 +92,92 @@ export class Baton {
    * voids all earlier events; the present leaders and tabs follow, then `synced`.
    */
   watch(options: t.WatchOptions = {}): AsyncGenerator<t.WatchEvent, void> {
-    return watch(this.#relays, options);
+    return watch(new Route(this.#relays, options.signal), options);
   }
 
   /** Sends JSON or bytes: by default, to all of the user's devices. */
-  send(user: string, data: unknown, options?: t.SendOptions): Promise<t.Sent> {
-    return this.#ask("send", { ...withId(options), user, data });
+  send(user: string, data: unknown, options?: t.SendOptions) {
+    return this.#ask<t.Sent>("send", { ...withId(options), user, data });
   }
 
   /** Returns a page's answer: by default, the leader's. */
-  request<T = unknown>(
-    user: string,
-    data: unknown,
-    options: t.RequestOptions = {},
-  ): Promise<T> {
-    const { waitMs = 10_000, to = options.device ? undefined : "leader" } =
-      options;
+  request<T>(user: string, data: unknown, options?: t.RequestOptions) {
+    const to = options?.to ?? (options?.device ? undefined : "leader");
+    const waitMs = options?.waitMs ?? 10_000;
     const fields = { ...withId(options), user, data, to, waitMs };
-    return this.#field("data", "send", fields, waitMs);
+    return this.#ask<T>("send", fields, "data");
   }
 
   /** Returns undefined for an absent key. */
-  async getState<T = unknown>(
-    user: string,
-    key: string,
-    options?: t.Abortable,
-  ): Promise<t.Version<T> | undefined> {
+  async getState<T>(user: string, key: string, options?: t.Abortable) {
     const fields = { ...options, op: "get", user, key };
     const version = await this.#ask<t.Version<T>>("state", fields);
     return version.revision ? version : undefined;
   }
 
   /** Returns the user's keys, newest first. */
-  listState(
-    user: string,
-    options?: t.Abortable & { prefix?: string },
-  ): Promise<t.Version[]> {
-    return this.#field("keys", "state", { ...options, op: "list", user });
+  listState(user: string, options?: t.Abortable & { prefix?: string }) {
+    const fields = { ...options, op: "list", user };
+    return this.#ask<t.Version[]>("state", fields, "keys");
   }
 
   /** Returns the kept versions of a key, newest first. */
-  stateVersions(
-    user: string,
-    key: string,
-    options?: t.Abortable,
-  ): Promise<t.Version[]> {
+  stateVersions(user: string, key: string, options?: t.Abortable) {
     const fields = { ...options, op: "versions", user, key };
-    return this.#field("versions", "state", fields);
+    return this.#ask<t.Version[]>("state", fields, "versions");
   }
 
   /** Writes JSON or bytes, and returns the revision. */
-  setState(
-    user: string,
-    key: string,
-    value: unknown,
-    options?: t.SetOptions,
-  ): Promise<number> {
+  setState(user: string, key: string, value: unknown, options?: t.SetOptions) {
     const fields = { ...withId(options), op: "set", user, key, value };
-    return this.#field("revision", "state", fields);
+    return this.#ask<number>("state", fields, "revision");
   }
 
   /** Returns the revision of the deletion, or 0 if the key was absent. */
-  deleteState(
-    user: string,
-    key: string,
-    options?: t.DeleteOptions,
-  ): Promise<number> {
+  deleteState(user: string, key: string, options?: t.DeleteOptions) {
     const fields = { ...withId(options), op: "delete", user, key };
-    return this.#field("revision", "state", fields);
+    return this.#ask<number>("state", fields, "revision");
   }
 
   /** Asks the holder to hand over, to a session or the backup. Returns the new epoch. */
-  handoff(
-    user: string,
-    options?: t.MoveOptions & { to?: number },
-  ): Promise<number> {
+  handoff(user: string, options?: t.MoveOptions & { to?: number }) {
     return this.#move("handoff", user, { ...options });
   }
 
   /** Takes the baton away without asking. Returns the new epoch. */
-  demote(
-    user: string,
-    reason: string,
-    options?: t.MoveOptions,
-  ): Promise<number> {
+  demote(user: string, reason: string, options?: t.MoveOptions) {
     return this.#move("demote", user, { ...options, reason });
   }
 
   /** Erases a user. */
-  async forget(user: string, options?: t.Abortable): Promise<void> {
-    await this.#ask("forget", { ...options, user }, OPERATOR_MS);
+  async forget(user: string, options?: t.Abortable) {
+    await this.#ask("forget", { ...options, user });
   }
 
   /** Refuses the tokens that a user or device has got so far: by default, for 30 days. */
-  async revoke(
-    user: string,
-    options?: t.ScopeOptions & { ttlMs?: number },
-  ): Promise<void> {
-    await this.#ask("revoke", { ...options, user }, REVOKE_MS);
+  async revoke(user: string, options?: t.ScopeOptions & { ttlMs?: number }) {
+    await this.#ask("revoke", { ...options, user });
   }
 
   /** Always names an epoch, so that a retry can't move the baton twice. */
-  async #move(
-    verb: string,
-    user: string,
-    options: t.MoveOptions & Fields,
-  ): Promise<number> {
-    const { device, signal } = options;
-    const epoch =
-      options.epoch ?? (await this.leader(user, { device, signal })).epoch;
+  async #move(verb: string, user: string, options: t.MoveOptions & Fields) {
+    const scope = { device: options.device, signal: options.signal };
+    const epoch = options.epoch ?? (await this.leader(user, scope)).epoch;
     if (!epoch) {
       throw new BatonError("NOT_FOUND", "this scope has no holder", 404);
     }
-    return this.#field("epoch", verb, { ...options, user, epoch }, OPERATOR_MS);
+    return this.#ask<number>(verb, { ...options, user, epoch }, "epoch");
   }
 
-  #ask<T>(
-    route: string,
-    { signal, ...fields }: t.Abortable & Fields,
-    waitMs = 0,
-  ): Promise<T> {
-    return new Route(this.#relays, signal).call(`/v1/${route}`, fields, waitMs);
-  }
-
-  async #field<T>(
-    name: string,
-    route: string,
-    fields: t.Abortable & Fields,
-    waitMs = 0,
-  ): Promise<T> {
-    return (await this.#ask<Record<string, T>>(route, fields, waitMs))[name];
+  /** Returns the answer, or its field `name`. */
+  async #ask<T>(path: string, { signal, ...fields }: Call, name?: string) {
+    const route = new Route(this.#relays, signal);
+    const waitMs = fields.waitMs ?? WAIT_MS[path];
+    const answer = await route.call<Fields>(`/v1/${path}`, fields, waitMs);
+    return (name ? answer[name] : answer) as T;
   }
 }
 
-const withId = (options?: t.Order) => ({
-  ...options,
-  id: options?.id ?? randomUUID(),
-});
+type Call = Fields & t.Abortable & { waitMs?: number };
+
+const withId = (how?: t.Order) => ({ ...how, id: how?.id ?? randomUUID() });

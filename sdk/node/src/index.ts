@@ -1,5 +1,4 @@
 export { Baton } from "./client.js";
-export { BatonError, TermEnded } from "./errors.js";
-export { checkWebhook, signToken } from "./sign.js";
-export type { Claims, SigningKey } from "./sign.js";
+export * from "./errors.js";
+export * from "./sign.js";
 export type * from "./types.js";

@@ -1,7 +1,8 @@
 // Requests to several relays, and the rules for repeating them.
-import { setMaxListeners } from "node:events";
+import { once, setMaxListeners } from "node:events";
 import * as http from "node:http";
 import * as https from "node:https";
+import { text } from "node:stream/consumers";
 
 import { now, sleep } from "./clock.js";
 import { BatonError } from "./errors.js";
@@ -12,22 +13,28 @@ import { decode, encode } from "./wire.js";
 export const PATIENCE_MS = 2000;
 const NOT_SENT = ["connect", "getaddrinfo"];
 
-export interface Refusal {
-  error?: string;
-  message: string;
-  code: number;
-  revision?: number;
+/** An error as a relay sends it. */
+export type Refusal = Omit<BatonError, "status"> & { error: string };
+
+interface Attempt extends Abortable {
+  /** For how long the relay may be silent before the body's first piece. */
+  firstMs: number;
+  /** The same after each piece. */
+  nextMs?: number;
+  headers?: http.OutgoingHttpHeaders;
+  /** `post` returns an empty answer, without parsing the real one. */
+  skips?: boolean;
 }
 
 /** True if a repeat can succeed. */
 export const passes = (error: unknown): boolean =>
-  error instanceof BatonError &&
-  (error.code == 0 ||
-    error.code == 503 ||
-    (error.code == 429 && error.status == "BUSY"));
+  hasCode(error, 0, 503) ||
+  (hasCode(error, 429) && (error as BatonError).status == "BUSY");
 
-export const hasCode = (error: unknown, code: number): boolean =>
-  error instanceof BatonError && error.code == code;
+export const hasCode = (error: unknown, ...codes: number[]): boolean =>
+  error instanceof BatonError && codes.includes(error.code);
+
+const isHttp = (url: string) => /^https?:\/\//.test(url) && URL.canParse(url);
 
 /** The shared state of a client's calls. */
 export class Relays {
@@ -42,16 +49,11 @@ export class Relays {
   #quietUntil = -Infinity;
 
   constructor(options: Options) {
-    const {
-      relays = process.env.BATON_RELAYS ?? "",
-      token = process.env.BATON_BACKEND_TOKEN,
-    } = options;
-    this.urls = (typeof relays == "string" ? relays.split(",") : relays).map(
-      (url) => url.trim().replace(/\/+$/, ""),
-    );
-    const isGood = (url: string) =>
-      /^https?:\/\//.test(url) && URL.canParse(url);
-    if (!this.urls.length || !this.urls.every(isGood)) {
+    const relays = options.relays ?? process.env.BATON_RELAYS ?? "";
+    const token = options.token ?? process.env.BATON_BACKEND_TOKEN;
+    const list = typeof relays == "string" ? relays.split(",") : relays;
+    this.urls = list.map((url) => url.trim().replace(/\/+$/, ""));
+    if (!list.length || !this.urls.every(isHttp)) {
       throw new TypeError(
         `expected http(s) URLs in relays or BATON_RELAYS, not "${relays}"`,
       );
@@ -82,85 +84,13 @@ export class Relays {
   }
 }
 
-/** One request and its answer. It fails if the relay is silent for too long. */
-export class Exchange {
-  readonly #request: http.ClientRequest;
-  readonly #answer: Promise<http.IncomingMessage>;
-  #pieces?: AsyncIterator<string>;
-
-  constructor(
-    readonly relay: string,
-    request: http.ClientRequest,
-  ) {
-    this.#request = request;
-    this.#answer = new Promise((resolve, reject) =>
-      request.on("response", resolve).on("error", reject),
-    );
-  }
-
-  /** Resolves once the relay has answered with 200. */
-  async begin(limitMs: number): Promise<void> {
-    const answer = await this.#within(limitMs, this.#answer);
-    this.#pieces = answer.setEncoding("utf8")[Symbol.asyncIterator]();
-    const code = answer.statusCode ?? 0;
-    if (code == 200) {
-      return;
-    }
-    const said = decode<Refusal>(await this.rest());
-    if (typeof said?.error == "string") {
-      throw new BatonError(said.error, said.message, code, said.revision);
-    }
-    // A proxy has answered.
-    throw code >= 500 || code == 429
-      ? this.failure(`HTTP ${code}`)
-      : new BatonError("INVALID", `${this.relay} says HTTP ${code}`, code);
-  }
-
-  /** Returns the next piece of the body, or undefined at its end. */
-  async read(limitMs: number): Promise<string | undefined> {
-    return (await this.#within(limitMs, this.#pieces!.next())).value;
-  }
-
-  async rest(): Promise<string> {
-    let text = "";
-    for (let piece; (piece = await this.read(PATIENCE_MS));) {
-      text += piece;
-    }
-    return text;
-  }
-
-  close(): void {
-    this.#request.destroy();
-  }
-
-  failure(why: string, status = "UNKNOWN"): BatonError {
-    return new BatonError(status, `no answer from ${this.relay}: ${why}`);
-  }
-
-  async #within<T>(limitMs: number, step: Promise<T>): Promise<T> {
-    const late = () => this.#request.destroy(new Error("timeout"));
-    const timer = setTimeout(late, limitMs);
-    try {
-      return await step;
-    } catch (error) {
-      // A name with several addresses fails with a list.
-      const { syscall = "", message } = (
-        error instanceof AggregateError ? error.errors[0] : error
-      ) as NodeJS.ErrnoException;
-      throw NOT_SENT.includes(syscall)
-        ? this.failure(message, "UNAVAILABLE")
-        : this.failure(message);
-    } finally {
-      clearTimeout(timer);
-    }
-  }
-}
-
 /**
  * One caller's way through the relays. It stays at a relay while that answers,
  * because moving a session costs a write in the cluster.
  */
 export class Route {
+  /** Of the last attempt. */
+  #url = "";
   #failures = 0;
   #tokenRefused = false;
   #wePaused = false;
@@ -176,68 +106,89 @@ export class Route {
     }
   }
 
-  async send(
-    path: string,
-    options: http.RequestOptions,
-    body?: string,
-  ): Promise<Exchange> {
+  /** Makes one attempt, and yields the body of an answer with 200. */
+  async *stream(path: string, attempt: Attempt, body?: string) {
+    const { firstMs, nextMs = PATIENCE_MS, signal = this.signal } = attempt;
+    signal?.throwIfAborted();
     const Authorization = `Bearer ${(await this.relays.token()).trim()}`;
-    const url = this.relays.urls[this.relay];
-    const request = this.relays.request(url + path, {
-      signal: this.signal,
-      ...options,
-      headers: { ...options.headers, Authorization },
-    });
-    return new Exchange(url, request.end(body));
-  }
-
-  /** Makes one attempt. With `skips`, it returns an empty answer. */
-  async post<T>(
-    path: string,
-    fields: object,
-    limitMs: number,
-    { skips, ...options }: Abortable & { skips?: boolean } = {},
-  ): Promise<T> {
-    const sent = now();
-    const headers = { "Content-Type": "application/json" };
-    this.#wePaused = false;
-    const exchange = await this.send(
-      path,
-      { method: "POST", headers, ...options },
-      encode(fields),
-    );
+    const headers = { ...attempt.headers, Authorization };
+    const options = { method: body ? "POST" : "GET", headers, signal };
+    this.#url = this.relays.urls[this.relay];
+    const request = this.relays.request(this.#url + path, options).end(body);
+    const late = () => request.destroy(new Error("timeout"));
+    let timer = setTimeout(late, firstMs);
+    let answer: http.IncomingMessage;
+    let refusal = "";
     try {
-      await exchange.begin(limitMs);
-      const text = await exchange.rest();
-      const answer = decode<T>(skips ? "{}" : text);
-      if (!answer) {
-        throw exchange.failure("the body is no JSON");
+      // After the answer has begun, its body reports the errors.
+      request.on("error", () => {});
+      [answer] = await once(request, "response");
+      for await (const piece of answer.setEncoding("utf8")) {
+        clearTimeout(timer); // a slow reader is no silent relay
+        if (answer.statusCode == 200) {
+          yield piece as string;
+        } else {
+          refusal += piece;
+        }
+        timer = setTimeout(late, nextMs);
       }
-      this.succeeded();
-      return answer;
+    } catch (error) {
+      signal?.throwIfAborted();
+      // A name with several addresses fails with a list.
+      const cause = error instanceof AggregateError ? error.errors[0] : error;
+      throw this.failure(cause.message, NOT_SENT.includes(cause.syscall));
     } finally {
-      this.#wePaused = now() - sent > 1.5 * limitMs;
+      clearTimeout(timer);
+    }
+    if (answer.statusCode != 200) {
+      throw this.#refusal(answer.statusCode!, decode<Refusal>(refusal));
     }
   }
 
+  #refusal(code: number, said?: Refusal): BatonError {
+    if (typeof said?.error == "string") {
+      return new BatonError(said.error, said.message, code, said.revision);
+    }
+    // A proxy has answered.
+    return code >= 500 || code == 429
+      ? this.failure(`HTTP ${code}`)
+      : new BatonError("INVALID", `${this.#url} says HTTP ${code}`, code);
+  }
+
+  failure(why: string, unsent = false): BatonError {
+    const status = unsent ? "UNAVAILABLE" : "UNKNOWN";
+    return new BatonError(status, `no answer from ${this.#url}: ${why}`);
+  }
+
+  /** Makes one attempt, and returns the answer. */
+  async post<T>(path: string, fields: object, attempt: Attempt): Promise<T> {
+    const lateAt = now() + 1.5 * attempt.firstMs;
+    const headers = { "Content-Type": "application/json" };
+    const pieces = this.stream(path, { ...attempt, headers }, encode(fields));
+    const json = await text(pieces).finally(() => {
+      this.#wePaused = now() > lateAt;
+    });
+    const answer = decode<T>(attempt.skips ? "{}" : json);
+    if (!answer) {
+      throw this.failure("the body is no JSON");
+    }
+    this.succeeded();
+    return answer;
+  }
+
   /** Repeats a request until it is answered, or the time is over. */
-  async call<T>(
-    path: string,
-    fields: object,
-    waitMs = 0,
-    timeoutMs = this.relays.timeoutMs,
-  ): Promise<T> {
-    const deadline = now() + waitMs + timeoutMs;
+  async call<T>(path: string, fields: object, waitMs = 0, mostMs = Infinity) {
+    const deadline = now() + waitMs + Math.min(mostMs, this.relays.timeoutMs);
+    const firstMs = waitMs + PATIENCE_MS;
     for (let unknown: BatonError | undefined; ;) {
       try {
-        this.signal?.throwIfAborted();
-        return await this.post<T>(path, fields, waitMs + PATIENCE_MS);
+        return await this.post<T>(path, fields, { firstMs });
       } catch (error) {
         if (error instanceof BatonError && error.status == "UNKNOWN") {
           unknown = error;
         }
         await this.retry(error);
-        if (now() >= deadline) {
+        if (now() >= deadline && !this.signal?.aborted) {
           throw unknown ?? error;
         }
       }
@@ -249,22 +200,20 @@ export class Route {
     this.#tokenRefused = false;
   }
 
-  /** Prepares the next attempt, or throws the error that forbids one. */
-  async retry(error: unknown): Promise<void> {
-    this.signal?.throwIfAborted();
-    if (hasCode(error, 401) && !this.#tokenRefused) {
-      this.#tokenRefused = true; // it may have expired on its way
-    } else if (passes(error)) {
-      await this.moveOn(error);
-    } else {
-      throw error;
-    }
-    this.signal?.throwIfAborted();
-  }
-
-  /** Takes the next relay, and pauses once all of them have failed. */
-  async moveOn(error: unknown): Promise<void> {
+  /**
+   * Takes the next relay, and pauses once all of them have failed. Throws an
+   * error that a repeat can't cure, unless the caller `insists`.
+   */
+  async retry(error: unknown, insists = false): Promise<void> {
     const { relays } = this;
+    this.signal?.throwIfAborted();
+    if (!insists && !passes(error)) {
+      if (this.#tokenRefused || !hasCode(error, 401)) {
+        throw error;
+      }
+      this.#tokenRefused = true; // it may have expired on its way
+      return;
+    }
     if (this.#wePaused) {
       return; // the timeout says nothing about the relay
     }

@@ -1,36 +1,71 @@
-// The common base of candidates and of the workers of partitions.
+// The loop behind `lead` and `leadPartitions`. A session holds parts: many
+// partitions, or one baton. It sends one request at a time, because each renews
+// it and lists all its parts: so the last answer is the truth.
 import { randomUUID } from "node:crypto";
 
-import { sleep } from "./clock.js";
-import { passes, PATIENCE_MS, Route } from "./relays.js";
+import { now, sleep } from "./clock.js";
+import { TermEnded } from "./errors.js";
+import { hasCode, passes, PATIENCE_MS, type Relays, Route } from "./relays.js";
+import { type Grant, HeldTerm } from "./term.js";
+import type { LeadOptions, PartitionOptions, Work } from "./types.js";
+import type { Fields } from "./wire.js";
 
-export const PATH = "/v1/sessions";
+const PATH = "/v1/sessions";
+/** Timers stand still while the machine sleeps, so we read the clock this often. */
+const LOOK_MS = 250;
+
+/** A caller's work and options, and further fields for the `open`. */
+export type Job = LeadOptions & PartitionOptions & Fields & { work: Work };
 
 /** A relay's answer about one session. */
-export interface Role {
+export interface Role extends Grant {
   session: string;
-  slot?: number;
   error?: string;
   leads: boolean;
-  epoch: number;
   leadsMs: number;
-  yieldMs?: number;
-  state?: unknown;
+  partitions?: Grant[];
   seen: string;
   crowded?: boolean;
 }
 
-export class Session {
-  protected readonly opening: Record<string, unknown>;
-  protected readonly waitMs: number;
-  protected readonly patienceMs: number;
-  readonly #ttlMs: number;
+/** A baton or partition under one epoch, from its grant until it is passed on. */
+export interface Part extends Grant {
+  /** Only while the work runs. */
+  term?: HeldTerm;
+  returned?: Promise<void>;
+  /** The predecessor's state is still in the cluster. */
+  unread?: boolean;
+  /** The work has returned, and not because its right ran out. */
+  done?: boolean;
+  /** Asked for, or gone. */
+  over?: "handoff" | "lost";
+}
 
-  constructor(
-    protected route: Route,
-    fields: object,
-    ttlMs = 8000,
-  ) {
+export abstract class Session {
+  protected readonly route: Route;
+  protected readonly work: Work;
+  protected readonly opening: Fields;
+  protected readonly waitMs: number;
+  /** By partition. A baton is part 0. */
+  protected readonly parts = new Map<number, Part>();
+  protected session?: string;
+  /** The end of the longest right so far. */
+  protected until = -Infinity;
+  /** No more work may begin. */
+  protected leaving = false;
+  /** The session is of no more use, so no request follows but its close. */
+  protected spent = false;
+  /** Ends the caller's call. Without one, the caller may begin another session. */
+  protected outcome?: { value?: unknown; error?: unknown };
+  readonly #ttlMs: number;
+  /** Ends a pause or the waiting renewal. */
+  #wake = new AbortController();
+  #seen?: string;
+  /** The last answer had no news, so the next renewal may wait. */
+  #calm = false;
+  #timer?: NodeJS.Timeout;
+
+  constructor(relays: Relays, { work, ttlMs = 8000, ...fields }: Job) {
     if (!(ttlMs >= 1000 && ttlMs <= 240_000)) {
       throw new RangeError(`expected a ttlMs of 1000 to 240000, not ${ttlMs}`);
     }
@@ -38,35 +73,179 @@ export class Session {
     // waits for a tenth of it. So the right never falls below the caller's TTL.
     this.#ttlMs = Math.round(ttlMs * 1.25);
     this.waitMs = Math.floor(this.#ttlMs / 10);
-    this.patienceMs = Math.min(this.waitMs + 500, PATIENCE_MS);
     const ours = { id: randomUUID(), ttlMs: this.#ttlMs, longRight: true };
-    this.opening = { ...fields, ...ours, op: "open" };
+    this.opening = { ...fields, ...ours, op: "open", signal: undefined };
+    this.route = new Route(relays);
+    this.work = work;
   }
 
-  /** Leaves a margin for late timers. */
-  protected rightUntil(sent: number, role: Role): number {
-    return sent + role.leadsMs - this.#ttlMs / 100;
-  }
+  /** Makes the most urgent request, or sets `spent`. */
+  protected abstract step(): Promise<void>;
+  /** Runs the caller's work, and doesn't throw. */
+  protected abstract serve(term: HeldTerm): Promise<void>;
+  /** Closes the session. All work has returned. */
+  protected abstract finish(): Promise<unknown>;
 
-  protected pause(signal = this.route.signal): Promise<void> {
-    return sleep(Math.min(this.waitMs, 1000), signal);
-  }
-
-  /** Returns a refusal. Without an answer, the sessions expire. */
-  protected async close(fields: object): Promise<unknown> {
-    const { relays, relay } = this.route;
+  /** The signal ends the terms, with `reason` or its own. */
+  async run(signal?: AbortSignal, reason?: TermEnded) {
+    const leave = () => this.#leave(reason ?? signal?.reason);
+    signal?.addEventListener("abort", leave);
     try {
-      await new Route(relays, undefined, relay).call(
-        PATH,
-        { op: "close", ...fields },
-        0,
-        Math.min(this.#ttlMs, relays.timeoutMs),
-      );
+      while (!this.spent) {
+        this.#wake = new AbortController();
+        await this.step().catch((error) => this.recover(error));
+      }
     } catch (error) {
-      if (!passes(error)) {
-        relays.report(error);
+      this.fail(error);
+    }
+    this.parts.forEach((part) => end(part, "lost"));
+    await Promise.all([...this.parts.values()].map((part) => part.returned));
+    signal?.removeEventListener("abort", leave);
+    await this.finish();
+    if (this.outcome && "error" in this.outcome) {
+      throw this.outcome.error;
+    }
+    return this.outcome;
+  }
+
+  /** Leaves in order. Then `run` throws the first error. */
+  protected fail(error: unknown): void {
+    this.outcome ??= { error };
+    this.#leave(new TermEnded("stopped"));
+  }
+
+  /** Renewals go on, because the work needs its right while it stops. */
+  #leave(reason: unknown): void {
+    this.leaving = true;
+    this.parts.forEach((part) => part.term?.end(reason));
+    this.#wake.abort();
+  }
+
+  /**
+   * Makes one attempt. Only one that waits can be aborted: the answer to an
+   * `open`, for example, tells which sessions to close.
+   */
+  protected post<T>(fields: Fields, waits = false): Promise<T> {
+    const longest = Math.min(this.waitMs, this.leaving ? 1000 : Infinity);
+    const waitMs = waits ? longest : undefined;
+    const patienceMs = fields.op == "open" ? Infinity : this.waitMs + 500;
+    const firstMs = (waitMs ?? 0) + Math.min(patienceMs, PATIENCE_MS);
+    const body = { ...fields, session: this.session, waitMs };
+    const signal = waits ? this.#wake.signal : undefined;
+    // Thousands of partitions in each answer would make the next yields late.
+    const skips = fields.op == "yield";
+    this.#calm = false;
+    return this.route.post(PATH, body, { firstMs, signal, skips });
+  }
+
+  /** Opens or renews, and follows the answer. `fields` make it a request that doesn't wait. */
+  protected async renew(fields?: Fields): Promise<void> {
+    const waits = this.#calm && !fields;
+    const seen = waits ? this.#seen : undefined;
+    const base = this.session ? { op: "renew", seen } : this.opening;
+    const sent = now();
+    const answer = await this.post<Role>({ ...base, ...fields }, waits);
+    this.session = answer.session;
+    this.#calm = answer.seen == this.#seen;
+    this.#seen = answer.seen;
+    // The right counts from the request, and leaves a margin for late timers.
+    const until = sent + answer.leadsMs - this.#ttlMs / 100;
+    this.until = Math.max(this.until, until);
+    const grants = answer.partitions ?? (answer.leads ? [answer] : []);
+    this.take(grants, until, fields?.partition);
+    this.#guard();
+    if (answer.crowded && this.#calm) {
+      await this.pause();
+    }
+  }
+
+  /** Begins, extends and ends terms. The request has asked for the state of `read`. */
+  protected take(grants: Grant[], until: number, read: unknown): void {
+    const fresh = until - now() > this.waitMs;
+    const gone = new Set(this.parts.values());
+    for (const grant of grants) {
+      const { partition = 0, epoch, state } = grant;
+      const unread = Boolean(grant.stateBytes);
+      const part: Part = this.parts.get(partition) ?? { ...grant, unread };
+      this.parts.set(partition, part);
+      if (part.epoch != epoch) {
+        continue;
+      }
+      gone.delete(part);
+      if (partition === read) {
+        Object.assign(part, { state, unread: false });
+      }
+      part.term?.extend(until);
+      const idle = !(part.term || part.unread || part.done || part.over);
+      if (grant.yieldMs) {
+        end(part, "handoff");
+      } else if (idle && fresh && !this.leaving) {
+        part.returned = this.#begin(part, until);
+      }
+    }
+    gone.forEach((part) => end(part, "lost"));
+  }
+
+  async #begin(part: Part, until: number): Promise<void> {
+    const term = (part.term = new HeldTerm(part, until));
+    await this.serve(term);
+    part.done = term.signal.reason?.reason != "expired";
+    term.end(new TermEnded("closed"));
+    Object.assign(part, { term: undefined, state: term.state });
+    this.#wake.abort();
+  }
+
+  /** Ends terms in time, however long a renewal takes. */
+  #guard(): void {
+    const time = now();
+    const parts = [...this.parts.values()];
+    const rights = parts.flatMap((part) => part.term?.right(time) || []);
+    clearTimeout(this.#timer);
+    if (rights.length) {
+      const nextMs = Math.min(LOOK_MS, ...rights);
+      this.#timer = setTimeout(() => this.#guard(), nextMs).unref();
+    }
+  }
+
+  /** Prepares the next attempt, or throws the error that forbids one. */
+  protected async recover(error: unknown): Promise<void> {
+    const { aborted, reason } = this.#wake.signal;
+    if (hasCode(error, 410)) {
+      this.spent = true;
+    } else if (!aborted || error !== reason) {
+      // A right outlasts any error, and another relay may renew it.
+      await this.route.retry(error, now() < this.until);
+    }
+  }
+
+  protected pause(): Promise<void> {
+    return sleep(Math.min(this.waitMs, 1000), this.#wake.signal);
+  }
+
+  /**
+   * Closes a session even if its state is refused, and returns that error.
+   * Without an answer, the sessions expire.
+   */
+  protected async close(fields: Fields): Promise<unknown> {
+    const route = new Route(this.route.relays, undefined, this.route.relay);
+    try {
+      await route.call(PATH, { op: "close", ...fields }, 0, this.#ttlMs);
+    } catch (error) {
+      if (passes(error)) {
+        return;
+      }
+      route.relays.report(error);
+      if (fields.state != undefined) {
+        await this.close({ session: fields.session });
         return error;
       }
     }
+  }
+}
+
+function end(part: Part, reason: "handoff" | "lost"): void {
+  if (part.over != reason) {
+    part.over = reason;
+    part.term?.end(new TermEnded(reason));
   }
 }

@@ -56,20 +56,13 @@ function lastKeyOf(key: SigningKey): crypto.JsonWebKey {
 
 /** Returns a JSON Web Token for a page or a backend. The file's last key signs. */
 export function signToken(key: SigningKey, claims: Claims): string {
+  const { user: sub, namespace: ns, device: dev, ttlMs = 600_000 } = claims;
   const jwk = lastKeyOf(key);
   const iat = Math.floor(Date.now() / 1000);
-  const text = [
-    part({ alg: jwk.alg, kid: jwk.kid, typ: "JWT" }),
-    part({
-      sub: claims.user,
-      ns: claims.namespace,
-      dev: claims.device,
-      baton_scope: claims.permissions,
-      iat,
-      exp: iat + Math.ceil((claims.ttlMs ?? 600_000) / 1000),
-      ...claims.more,
-    }),
-  ].join(".");
+  const exp = iat + Math.ceil(ttlMs / 1000);
+  const head = { alg: jwk.alg, kid: jwk.kid, typ: "JWT" };
+  const body = { sub, ns, dev, baton_scope: claims.permissions, iat, exp };
+  const text = `${part(head)}.${part({ ...body, ...claims.more })}`;
   return `${text}.${signatureOf(text, jwk).toString("base64url")}`;
 }
 

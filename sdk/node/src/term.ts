@@ -1,26 +1,29 @@
-import { now, sleep } from "./clock.js";
+import { now } from "./clock.js";
 import { TermEnded } from "./errors.js";
 import type { Term } from "./types.js";
 
-/** Timers stand still while the machine sleeps, so we read the clock this often. */
-const LOOK_MS = 250;
-
-type Grant = Pick<Term, "epoch"> & Partial<Term>;
+/** A baton or a partition in a relay's answer. */
+export interface Grant extends Partial<Pick<Term, "slot" | "partition">> {
+  epoch: number;
+  state?: unknown;
+  stateBytes?: number;
+  yieldMs?: number;
+}
 
 /** Each look at the term reads the clock, because work may resume before a timer. */
-export class HeldTerm<State> implements Term<State> {
+export class HeldTerm implements Term {
   readonly #controller = new AbortController();
   readonly epoch: number;
   readonly slot: number;
   readonly partition: number;
-  state: State | undefined;
+  state: unknown;
   #until: number;
 
   constructor(grant: Grant, until: number) {
     this.epoch = grant.epoch;
     this.slot = grant.slot ?? 0;
     this.partition = grant.partition ?? 0;
-    this.state = grant.state as State | undefined;
+    this.state = grant.state;
     this.#until = until;
   }
 
@@ -33,21 +36,13 @@ export class HeldTerm<State> implements Term<State> {
     this.signal.throwIfAborted();
   }
 
-  right(): number {
-    return this.rightAt(now());
-  }
-
-  rightAt(time: number): number {
+  /** `time` lets thousands of terms share one reading of the clock. */
+  right(time = now()): number {
     const left = this.#until - time;
     if (left <= 0 && !this.#controller.signal.aborted) {
-      this.end(new TermEnded("expired"));
+      this.#controller.abort(new TermEnded("expired"));
     }
     return this.#controller.signal.aborted ? 0 : left;
-  }
-
-  /** The right also lasts while the work stops. */
-  left(): number {
-    return this.#until - now();
   }
 
   /** An earlier right holds even if a later answer gives less. */
@@ -55,24 +50,10 @@ export class HeldTerm<State> implements Term<State> {
     this.#until = Math.max(this.#until, until);
   }
 
+  /** An expiry that no timer has noticed yet stays the reason. */
   end(reason: unknown): void {
+    this.right();
     this.#controller.abort(reason);
-  }
-}
-
-/**
- * Ends terms in time, whatever the renewals wait for. A term that joins them
- * must have a right of at least `shortestMs`.
- */
-export async function guard(
-  terms: () => HeldTerm<unknown>[],
-  signal: AbortSignal,
-  shortestMs = LOOK_MS,
-): Promise<void> {
-  while (!signal.aborted) {
-    const time = now();
-    const rights = terms().map((term) => term.rightAt(time) || LOOK_MS);
-    await sleep(Math.min(LOOK_MS, shortestMs, ...rights), signal);
   }
 }
 

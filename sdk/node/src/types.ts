@@ -20,12 +20,15 @@ export interface Abortable {
   signal?: AbortSignal;
 }
 
-export interface LeadOptions extends Abortable {
+interface WorkOptions extends Abortable {
   /**
    * The longest pause that a term survives: 1,000 to 240,000. A dead holder is
    * replaced after up to 1.4 times as long. Default: 8,000.
    */
   ttlMs?: number;
+}
+
+export interface LeadOptions extends WorkOptions {
   /** Names the worker. Default: the host's name and the process id. */
   device?: string;
   /** -100 to 100. Like `features`, it counts towards the worker's score. */
@@ -36,10 +39,7 @@ export interface LeadOptions extends Abortable {
   pool?: string;
 }
 
-export interface PartitionOptions extends Pick<
-  LeadOptions,
-  "signal" | "ttlMs"
-> {
+export interface PartitionOptions extends WorkOptions {
   /** Sets the worker's share: up to 1,000. Default: 1. */
   weight?: number;
   /**
@@ -68,6 +68,9 @@ export interface Term<State = unknown> {
   /** For how many ms no other worker can lead, or 0 after the end. */
   right(): number;
 }
+
+/** Runs for one term. */
+export type Work<State = unknown, T = unknown> = (term: Term<State>) => T;
 
 /** Chooses one device's baton instead of the user's. */
 export interface ScopeOptions extends Abortable {
@@ -134,13 +137,10 @@ export interface SendOptions extends Order {
   urgency?: "urgent" | "normal" | "bulk";
 }
 
-export interface RequestOptions extends Omit<
-  SendOptions,
-  "writer" | "sequence"
-> {
+export type RequestOptions = Omit<SendOptions, "writer" | "sequence"> & {
   /** For the page's answer. Default: 10,000. */
   waitMs?: number;
-}
+};
 
 export interface Sent {
   id: string;

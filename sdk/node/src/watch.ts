@@ -1,62 +1,55 @@
 import { BatonError } from "./errors.js";
-import { type Exchange, type Refusal, type Relays, Route } from "./relays.js";
-import type { Change, WatchEvent, WatchOptions } from "./types.js";
+import type { Refusal, Route } from "./relays.js";
+import type { Change, WatchOptions } from "./types.js";
 import { decode } from "./wire.js";
 
-/** A relay sends a line each second, and refuses a stream within 6 s. */
-const SILENCE_MS = 5000;
-const START_MS = 7000;
+/** A relay refuses a stream within 6 s, and sends a line each second. */
+const SILENCE = { firstMs: 7000, nextMs: 5000 };
 
-/** Yields the fields of each complete block, until the stream fails. */
-async function* blocks(stream: Exchange): AsyncGenerator<Map<string, string>> {
-  for (let rest = "", piece; (piece = await stream.read(SILENCE_MS));) {
+type Said = Change | (Refusal & { type: "end" });
+
+const fieldsOf = (block: string): { id?: string; data?: string } =>
+  Object.fromEntries(block.split("\n").map((line) => line.split(/: (.*)/s)));
+
+/** Yields the fields of each complete block. */
+async function* blocks(pieces: AsyncIterable<string>) {
+  let rest = "";
+  for await (const piece of pieces) {
     const texts = (rest + piece).split("\n\n");
     rest = texts.pop()!;
-    for (const text of texts) {
-      const lines = text.split("\n").map((line) => line.split(/: (.*)/s));
-      yield new Map(lines.map(([name, value]) => [name, value]));
-    }
+    yield* texts.map(fieldsOf);
   }
-  throw stream.failure("the stream has ended");
 }
 
-export async function* watch(
-  relays: Relays,
-  { users = [], types = [], after: id = "", signal }: WatchOptions,
-): AsyncGenerator<WatchEvent, void> {
+export async function* watch(route: Route, options: WatchOptions) {
+  const { users = [], types = [], after = "" } = options;
   const query = new URLSearchParams();
   users.forEach((user) => query.append("user", user));
   if (types.length) {
     query.set("types", types.join());
   }
-  for (const route = new Route(relays, signal); ;) {
-    let stream: Exchange | undefined;
+  for (let id = after; ;) {
+    const headers = id ? { "Last-Event-ID": id } : {};
+    const pieces = route.stream(`/v1/watch?${query}`, { ...SILENCE, headers });
     try {
-      const headers = id ? { "Last-Event-ID": id } : {};
-      stream = await route.send(`/v1/watch?${query}`, { headers });
-      await stream.begin(START_MS);
-      for await (const block of blocks(stream)) {
-        const data = block.get("data");
-        const event = decode<Change | (Refusal & { type: "end" })>(
-          data ?? "null",
-        );
-        if (data && !event) {
-          throw stream.failure("an event is no JSON");
+      for await (const block of blocks(pieces)) {
+        const event = decode<Said>(block.data ?? "null");
+        if (block.data && !event) {
+          throw route.failure("an event is no JSON");
         }
         if (event?.type == "end") {
-          throw new BatonError(event.error!, event.message, event.code);
+          throw new BatonError(event.error, event.message, event.code);
         }
-        id = block.get("id") ?? id;
+        id = block.id ?? id;
         if (event) {
           route.succeeded();
-          signal?.throwIfAborted();
+          route.signal?.throwIfAborted();
           yield { ...event, id };
         }
       }
+      throw route.failure("the stream has ended");
     } catch (error) {
       await route.retry(error);
-    } finally {
-      stream?.close();
     }
   }
 }

@@ -21,23 +21,15 @@ export function encode(fields: object): string {
 
 /** Works in place, because an answer may list thousands of partitions. */
 function revive(json: unknown): unknown {
-  if (Array.isArray(json)) {
-    json.forEach(revive);
-  } else if (typeof json == "object" && json) {
-    const fields = json as Fields;
-    for (const name of Object.keys(fields)) {
-      const value = OPAQUE.includes(name) ? fields[name] : revive(fields[name]);
-      if (name.endsWith(BYTES)) {
-        fields[name.slice(0, -BYTES.length)] = Buffer.from(
-          `${value}`,
-          "base64",
-        );
-        delete fields[name];
-      } else if (name.includes("_")) {
-        fields[name.replace(/_(.)/g, (_, small) => small.toUpperCase())] =
-          value;
-        delete fields[name];
-      }
+  const fields = (typeof json == "object" && json ? json : {}) as Fields;
+  for (const name of Object.keys(fields)) {
+    const value = OPAQUE.includes(name) ? fields[name] : revive(fields[name]);
+    if (name.includes("_")) {
+      const bytes = name.endsWith(BYTES);
+      const stem = bytes ? name.slice(0, -BYTES.length) : name;
+      const camel = stem.replace(/_(.)/g, (_, small) => small.toUpperCase());
+      fields[camel] = bytes ? Buffer.from(`${value}`, "base64") : value;
+      delete fields[name];
     }
   }
   return json;
