@@ -1,58 +1,42 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
+import json
 import secrets
 import ssl
-import sys
-from typing import (Any, AsyncGenerator, AsyncIterator, Callable, Coroutine,
-                    Literal, Sequence, cast)
+from typing import (Any, AsyncGenerator, Callable, Coroutine, Literal, Sequence,
+                    cast)
+from urllib.parse import urlencode
 
+from ._http import fields_of
 from ._lead import Candidate
 from ._partitions import Worker
 from ._relays import Relays, Route, Token
 from ._term import AsyncTerm
-from ._time import milliseconds
+from ._time import milliseconds, within
 from ._types import (BatonError, Consistency, Event, Leader, Presence, Sent,
                      Version)
-from ._watch import watch
 
 # How long a relay may work on these calls before it answers.
 PRESENCE = 5.0
 REVOKE = 2.0
 OPERATOR = 30.0
+# A relay sends a watch a line each second, and refuses it within 6 s.
+SILENCE = 5.0
+START = 7.0
 
 
 def _new_id() -> str:
     return secrets.token_hex(16)
 
 
-class _Interruption:
-    """Cancels a task's block at the end of its term, as asyncio.timeout()
-    does at its deadline."""
-
-    def __init__(self, term: AsyncTerm) -> None:
-        self._term = term
-        self._task = cast('asyncio.Task[Any]', asyncio.current_task())
-        self._inside = True
-        self._cancelled = False
-        if sys.version_info >= (3, 11):
-            self._others = self._task.cancelling()
-
-    def cancel(self) -> None:
-        if self._inside and not self._cancelled:
-            self._cancelled = self._task.cancel()
-
-    def __enter__(self) -> None:
-        pass
-
-    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        self._inside = False
-        ours = self._cancelled
-        if sys.version_info >= (3, 11):
-            ours = ours and self._task.uncancel() <= self._others
-        if ours and kind is asyncio.CancelledError:
-            self._term.check()
+def _event_of(block: bytes, last_id: str) -> tuple[Any, str]:
+    """Returns a watch's event, which may be empty, and the id to resume at."""
+    said = fields_of(block.decode().split('\n'), ':')
+    event = json.loads(said.get('data', '{}'))
+    if event.get('type') == 'end':
+        raise BatonError(event['error'], event['message'], event['code'])
+    return event, said.get('id', last_id)
 
 
 class AsyncClient:
@@ -79,28 +63,23 @@ class AsyncClient:
         """Closes the idle connections."""
         self._relays.close()
 
-    @contextlib.asynccontextmanager
-    async def lead(self, group: str, *, ttl: float = 8,
-                   device: str | None = None, priority: int | None = None,
-                   features: Sequence[str] | None = None,
-                   slots: int | None = None, pool: str | None = None,
-                   timeout: float | None = None) -> AsyncIterator[AsyncTerm]:
-        """Waits until this worker leads, and runs the block for one term. If
-        the term ends first, the block is cancelled and raises TermEnded.
-        Client.lead() explains the options."""
-        candidate = Candidate(self._relays, group, ttl, device, slots,
-                              pool=pool, priority=priority, features=features)
-        term = None
-        try:
-            term = AsyncTerm(*await candidate.win(timeout))
-            interruption = _Interruption(term)
-            candidate.on_end = interruption.cancel
-            with interruption:
-                yield term
-        finally:
-            refused = await candidate.leave(term.state if term else None)
-        if refused:
-            raise refused
+    def lead(self, group: str, *, ttl: float = 8, device: str | None = None,
+             priority: int | None = None, features: Sequence[str] | None = None,
+             slots: int | None = None, pool: str | None = None,
+             timeout: float | None = None) -> Candidate:
+        """A context manager that waits until this worker leads, and runs its
+        block for one term. When the block ends, the successor leads at once,
+        and gets term.state. With asyncio, the term's end cancels the block,
+        which then raises TermEnded.
+
+        `ttl` is the longest pause that a term survives, from 1 to 240. A dead
+        holder is replaced after up to 1.4 times as long. `device` names the
+        worker; `priority` and `features` count towards its score. `slots` lets
+        that many workers of `pool` lead at once. After `timeout` without a
+        turn, it raises TimeoutError."""
+        return Candidate(self._relays, group, ttl, timeout, device=device,
+                         priority=priority, features=features, slots=slots,
+                         pool=pool)
 
     async def lead_partitions(
             self, group: str, count: int,
@@ -117,12 +96,32 @@ class AsyncClient:
         if failure:
             raise failure
 
-    def watch(self, *, users: Sequence[str] = (), types: Sequence[str] = (),
-              after: str = '') -> AsyncGenerator[Event, None]:
+    async def watch(self, *, users: Sequence[str] = (),
+                    types: Sequence[str] = (),
+                    after: str = '') -> AsyncGenerator[Event, None]:
         """Yields changes in order, and resumes at another relay without a gap.
         `reset` voids all earlier events; the present leaders and tabs follow,
         then `synced`. `after` is the last `id` of an equal watch."""
-        return watch(self._relays, users, types, after)
+        if isinstance(users, str) or isinstance(types, str):
+            raise TypeError('expected lists as users and types')
+        path = '/v1/watch?' + urlencode(
+            {'user': users, 'types': ','.join(types) or ()}, doseq=True)
+        route = Route(relays := self._relays)
+        while True:
+            headers, rest = {'Last-Event-ID': after} if after else {}, b''
+            try:
+                with await relays.exchange(route.relay, headers) as stream:
+                    await stream.ask(path, b'', START)
+                    while piece := await within(SILENCE, stream.read()):
+                        *blocks, rest = (rest + piece).split(b'\n\n')
+                        for block in blocks:
+                            event, after = _event_of(block, after)
+                            if event:
+                                route.succeeded()
+                                yield cast(Event, dict(event, id=after))
+                    raise EOFError('the stream has ended')
+            except BatonError as error:
+                await route.retry(error)
 
     async def leader(self, user: str, *, device: str | None = None,
                      consistency: Consistency | None = None) -> Leader:

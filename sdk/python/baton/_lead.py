@@ -4,154 +4,155 @@ from __future__ import annotations
 import asyncio
 import os
 import socket
-from typing import Any, Callable, Sequence
+import sys
+from typing import Any, TypeVar, cast
 
-from ._relays import PATIENCE, Relays
-from ._session import LOOK, PATH, Session
-from ._term import Right
+from ._http import PATIENCE
+from ._relays import Relays
+from ._session import PATH, Part, Session
+from ._term import AsyncTerm
 from ._time import milliseconds, now, start, within
 from ._types import BatonError, Fields
+
+T = TypeVar('T', bound=AsyncTerm)
 
 
 class Candidate(Session):
     """Has one session, or one in each slot until it has won one. Call win(),
-    and then in any case leave()."""
+    and then in any case leave(). `async with` does both, and cancels its block
+    at the term's end, as asyncio.timeout() does at its deadline."""
 
     def __init__(self, relays: Relays, group: str, ttl: float,
-                 device: str | None, slots: int | None, **more: Any) -> None:
-        if device is None and not slots:
-            device = f'{socket.gethostname()}-{os.getpid()}'
-        super().__init__(relays, group, ttl, device=device, slots=slots, **more)
-        self._sessions: dict[int, str] = {}  # by slot
+                 timeout: float | None, **more: Any) -> None:
+        if more['device'] is None and not more['slots']:
+            more['device'] = f'{socket.gethostname()}-{os.getpid()}'
+        super().__init__(relays, group, ttl, **more)
+        self._timeout = timeout
+        self._roles: dict[int, Fields] = {}  # of the living sessions, by slot
         self._opened: asyncio.Future[Fields] | None = None
         self._keeping: asyncio.Future[None] | None = None
-        self._right = Right(0)
-        # Is called in the event loop, once the term has ended.
-        self.on_end: Callable[[], object] = lambda: None
 
-    async def win(self, timeout: float | None) -> tuple[int, int, Any, Right]:
-        """Returns the parts of a term, and renews it from now on."""
-        won = await within(timeout, self._contend())
-        self._right.until = won['until']
-        self._keeping = start(self._keep(won))
-        asyncio.get_running_loop().call_soon(self._guard)
-        return won['epoch'], won['slot'], won.get('state'), self._right
+    async def __aenter__(self) -> AsyncTerm:
+        try:
+            term = await self.win(AsyncTerm)
+        except BaseException:
+            await self.leave()
+            raise
+        self._task = cast('asyncio.Task[Any]', asyncio.current_task())
+        if sys.version_info >= (3, 11):
+            self._others = self._task.cancelling()
+        self._parts[0].cancel = self._task.cancel
+        return term
 
-    async def leave(self, state: Any) -> Exception | None:
+    async def __aexit__(self, kind: object, *_: object) -> None:
+        ours, self._parts[0].cancel = not self._parts[0].cancel, None
+        if sys.version_info >= (3, 11):
+            ours = ours and self._task.uncancel() <= self._others
+        refused = await self.leave()
+        if ours and kind is asyncio.CancelledError:
+            self._term.check()
+        if refused and not kind:
+            raise refused
+
+    async def win(self, kind: type[T]) -> T:
+        """Returns a term, and renews it from now on."""
+        await within(self._timeout, self._contend())
+        term = kind(self._last['epoch'], self._last.get('state'), self._until(),
+                    slot=self._last['slot'])
+        self._term: AsyncTerm = term
+        self._parts[0] = Part(term.slot, term.epoch, term=term)
+        self._keeping = start(self._keep(self._parts[0], term))
+        self._timer = asyncio.get_running_loop().call_later(0, self._guard)
+        return term
+
+    async def leave(self) -> Exception | None:
         """Closes all sessions. Returns the error if the state was refused."""
-        self._right.end('closed')
         # The close overtakes the waiting renewal, which saves its connection.
         self._leaving = True
+        if self._keeping:
+            self._timer.cancel()
+            self._parts[0].end('closed')
+            self._roles[self._term.slot]['state'] = self._term.state
         try:
             if self._opened and not self._opened.done():
                 await asyncio.wait([self._opened])
-            if state is not None:
-                return await self._hand_over(self._sessions.popitem()[1], state)
-            await self._close_others(None, [])
-            return None
+            return await self._close_all_but(None)
         finally:
             if self._keeping:
                 self._keeping.cancel()
                 await asyncio.wait([self._keeping])
 
-    async def _open(self) -> Fields:
-        """Also renews the living sessions."""
-        answer = await self._route.post(PATH, self._opening, PATIENCE)
-        roles = answer.get('sessions', [answer])
-        self._sessions.update((slot, role['session']) for slot, role
-                              in enumerate(roles) if 'error' not in role)
-        return {'sessions': roles}
+    async def _ask(self, fields: Fields, limit: float) -> Fields:
+        answer = await self._route.post(PATH, fields, limit)
+        roles = answer.setdefault('sessions', [dict(answer)])
+        self._roles.update((slot, role) for slot, role in enumerate(roles)
+                           if 'error' not in role)
+        return answer
 
-    async def _ask(self, opens: bool) -> Fields:
-        if opens:
-            # Only its answer tells which sessions to close.
-            self._opened = start(self._open())
-            return await asyncio.shield(self._opened)
-        # Without `seen`, each answer with a grant also has its state.
-        return await self._route.post(PATH, {
-            'op': 'renew', 'wait_ms': milliseconds(self._wait),
-            'sessions': [one for _, one in sorted(self._sessions.items())],
-        }, self._wait + self._patience)
-
-    async def _contend(self) -> Fields:
-        """Returns a grant. Only its session is left then."""
+    async def _contend(self) -> None:
+        """Ends with a fresh grant as the last answer, and only its session."""
         complete = False
         while True:
-            sent, opens = now(), not complete
+            self._sent, opens = now(), not complete
             try:
-                answer = await self._ask(opens)
+                if opens:
+                    # This also renews the living sessions. Only its answer
+                    # tells which sessions to close.
+                    self._opened = start(self._ask(self._opening, PATIENCE))
+                    answer = await asyncio.shield(self._opened)
+                else:
+                    # Without `seen`, each grant comes with its state.
+                    answer = await self._ask({
+                        'op': 'renew', 'wait_ms': milliseconds(self._wait),
+                        'sessions': [self._roles[slot]['session']
+                                     for slot in sorted(self._roles)],
+                    }, self._wait + self._patience)
             except BatonError as error:
                 await self._route.retry(error)
                 continue
-            roles = [dict(role, slot=slot)
-                     for slot, role in enumerate(answer['sessions'])]
-            grants = [role for role in roles if role.get('leads')]
+            roles = answer['sessions']
+            grants = [dict(role, slot=slot) for slot, role in enumerate(roles)
+                      if role.get('leads')]
             if grants:
-                won = max(grants, key=lambda role: 'state' in role)
-                await self._close_others(won['slot'], roles)
-                until = self._right_until(sent, won['leads_ms'])
-                if until - now() > self._wait:
-                    return dict(won, until=until)
+                self._last = max(grants, key=lambda role: 'state' in role)
+                await self._close_all_but(self._last['slot'])
+                if self._is_fresh():
+                    return
             complete = not grants and not any('error' in role for role in roles)
             if grants or answer.get('crowded') or (opens and not complete):
-                await asyncio.sleep(min(self._wait, 1))
+                await asyncio.sleep(self._pause)
 
-    def _guard(self) -> None:
-        """Ends the term in time, whatever the renewals wait for. It is no
-        task, because the loop's end cancels those in any order."""
-        if left := self._right.left():
-            asyncio.get_running_loop().call_later(min(left, LOOK), self._guard)
-        else:
-            self.on_end()
-
-    async def _keep(self, last: Fields) -> None:
+    async def _keep(self, part: Part, term: AsyncTerm) -> None:
         """Renews until the work has returned, or the baton is gone."""
-        right, epoch = self._right, last['epoch']
-        wait = 0.0  # the grant's right may have begun a whole wait ago
-        while not self._leaving and now() < right.until:
-            if 'yield_ms' in last:
-                right.end('handoff')
-                self.on_end()
-            sent = now()
+        part.follow(self._last, term._until)
+        while not self._leaving and now() < term._until:
             try:
-                last = await self._route.post(PATH, {
-                    'op': 'renew', 'session': last['session'],
-                    'seen': last['seen'], 'wait_ms': milliseconds(wait) or None,
-                }, wait + self._patience)
+                await self._post({'op': 'renew', 'seen': self._last['seen']},
+                                 self._calm)
             except Exception as error:
-                if self._leaving or (isinstance(error, BatonError)
-                                     and error.code == 410):
+                if self._leaving or getattr(error, 'code', None) == 410:
                     break
                 # The right holds, and another relay may renew it.
                 await self._route.move_on(error)
-                wait = 0
                 continue
-            if last['epoch'] != epoch:
+            if self._last['epoch'] != part.epoch:
                 break
-            # An earlier right holds even if a later answer gives less.
-            right.until = max(right.until,
-                              self._right_until(sent, last['leads_ms']))
-            wait = self._wait
-            if last.get('crowded') and 'yield_ms' not in last:
-                await asyncio.sleep(min(wait, 1))
-        right.end('lost' if right.left() else 'expired')
-        self.on_end()
+            part.follow(self._last, self._until())
+        part.end('lost' if term.right() else 'expired')
 
-    async def _hand_over(self, session: str, state: Any) -> Exception | None:
-        """Closes a session even if its state is refused."""
-        refused = await self._close(session=session, state=state)
-        if refused:
-            await self._close(session=session)
+    async def _close_all_but(self, slot: int | None) -> Exception | None:
+        """Passes on each granted state. A session is closed even if its state
+        is refused; then this returns the error."""
+        refused = None
+        others = {n: role for n, role in self._roles.items() if n != slot}
+        for n, role in others.items():
+            if role.get('state') is not None:
+                refused = await self._close(session=role['session'],
+                                            state=role['state'])
+                if not refused:
+                    del self._roles[n]
+        if rest := [n for n in self._roles if n != slot]:
+            await self._close(
+                sessions=[self._roles[n]['session'] for n in rest])
+        self._roles = {} if slot is None else {slot: self._roles[slot]}
         return refused
-
-    async def _close_others(self, kept: int | None,
-                            roles: Sequence[Fields]) -> None:
-        """Passes on the states of further slots that were granted."""
-        for role in roles:
-            if role['slot'] != kept and 'state' in role:
-                await self._hand_over(role['session'], role['state'])
-        others = [slot for slot in self._sessions if slot != kept]
-        if others:
-            await self._close(sessions=[self._sessions[n] for n in others])
-        for slot in others:
-            self._sessions.pop(slot, None)

@@ -3,43 +3,21 @@ lists all its partitions: so the last answer is the truth."""
 from __future__ import annotations
 
 import asyncio
-import dataclasses
 import os
 import secrets
 import socket
 from typing import Any, Callable
 
 from ._relays import Relays, passes
-from ._session import LOOK, PATH, Session
-from ._term import AsyncTerm, Right
-from ._time import milliseconds, now, start
-from ._types import BatonError, Fields, Reason, TermEnded
+from ._session import Part, Session
+from ._term import AsyncTerm
+from ._time import now, start
+from ._types import BatonError, Fields, TermEnded
 
 # A worker that leaves waits this long for each request to yield. Other
 # hand-offs can delay one by the policy's yield_ms, and the last worker gets
 # none.
 LEAVE = 5.0
-
-
-@dataclasses.dataclass(eq=False)
-class Part:
-    """One partition under one epoch, from its grant to its yield."""
-    number: int
-    epoch: int
-    unread: bool  # the predecessor's state is still in the cluster
-    state: Any = None
-    right: Right | None = None  # while the work runs
-    task: asyncio.Task[Any] | None = None  # until it is cancelled
-    done: bool = False  # the work has returned, and not because it expired
-    over: bool = False  # asked for or gone, so a yield is due
-
-    def end(self, reason: Reason) -> None:
-        self.over = self.over or reason in ('handoff', 'lost')
-        if self.right:
-            self.right.end(reason)
-        if self.task:
-            self.task.cancel()
-            self.task = None
 
 
 class Worker(Session):
@@ -56,13 +34,8 @@ class Worker(Session):
             f'{os.getpid()}@{socket.gethostname()}.{secrets.token_hex(3)}')
         super().__init__(relays, group, ttl, **more)
         self._keep, self._kind, self._begin = keep, kind, begin
-        self._parts: dict[int, Part] = {}
         self._yielded: dict[int, int] = {}  # each partition's last such epoch
-        self._last: Fields = {}
-        self._calm = False  # the last answer had no news, so a renewal may wait
         self._unanswered = False  # a cancellation has cut a request short
-        self._listed = 0.0  # when the last answer's request was sent
-        self._until = 0.0
         self._weightless = False
         self._give_up: float | None = None
         self._failure: BaseException | None = None
@@ -71,17 +44,24 @@ class Worker(Session):
     async def run(self) -> BaseException | None:
         """Returns why the worker has left. It runs in the caller's task, so it
         can hand over also when the loop's end cancels all tasks at once."""
-        guard = start(self._guard())
+        self._guard()
+        # Nothing but the loop's end cancels this task.
+        witness = start(asyncio.Event().wait())
         try:
-            try:
-                while not self._leaving:
-                    await self._serve()
-            except asyncio.CancelledError as error:
-                await asyncio.sleep(0)  # the guard may be cancelled, too
-                self.leave(error)
+            while not self._leaving:
                 await self._serve()
+        except asyncio.CancelledError as error:
+            await asyncio.sleep(0)
+            if witness.done():
+                # The work is cancelled already. A second cancellation would
+                # break into its clean-up.
+                for part in self._parts.values():
+                    part.cancel = None
+            self.leave(error)
+            await self._serve()
         finally:
-            guard.cancel()
+            witness.cancel()
+            self._timer.cancel()
         return self._failure
 
     def leave(self, failure: BaseException | None = None) -> None:
@@ -95,25 +75,6 @@ class Worker(Session):
         if self._woken and not self._woken.done():
             self._woken.set_result(None)
 
-    async def _guard(self) -> None:
-        """Ends the terms in time, whatever the renewals wait for."""
-        while True:
-            at = now()
-            look = at + min(LOOK, self._wait)
-            for part in self._parts.values():
-                if part.right and part.right.until <= at:
-                    part.end('expired')
-                elif part.right:
-                    look = min(look, part.right.until)
-            try:
-                await asyncio.sleep(look - now())
-            except asyncio.CancelledError:
-                # The loop's end has cancelled the work, too. A second
-                # cancellation would break into its clean-up.
-                for part in self._parts.values():
-                    part.task = None
-                raise
-
     async def _serve(self) -> None:
         """Lasts for one session."""
         try:
@@ -123,13 +84,13 @@ class Worker(Session):
             self.leave(error)
         for part in self._parts.values():
             part.end('lost')
-        while any(part.right for part in self._parts.values()):
+        while any(part.term for part in self._parts.values()):
             self._woken = asyncio.Future()
             await self._woken
         if self._last:
             await self._close(session=self._last['session'],
                               detach=self._keep and self._leaving)
-        self._parts, self._yielded, self._last, self._until = {}, {}, {}, 0
+        self._parts, self._yielded, self._last = {}, {}, {}
         self._opening['id'] = secrets.token_hex(16)
 
     async def _step(self) -> bool:
@@ -139,15 +100,10 @@ class Worker(Session):
         if not fields:
             return False
         waits = self._calm and fields['op'] == 'renew' and not part
-        wait = min(self._wait, 1) if self._leaving else self._wait
-        if waits:
-            fields.update(seen=self._last['seen'], wait_ms=milliseconds(wait))
-        sent, self._calm, self._unanswered = now(), False, True
         # Thousands of partitions in each answer would make later yields late.
-        skips = fields['op'] == 'yield' and sent - self._listed < self._wait / 2
-        request = start(self._route.post(
-            PATH, dict(fields, session=self._last.get('session')),
-            self._patience + (wait if waits else 0), skips))
+        skips = fields['op'] == 'yield' and now() - self._sent < self._wait / 2
+        request = start(self._post(fields, waits, skips))
+        self._unanswered = True
         try:
             await asyncio.wait([request, woken] if waits else [request],
                                return_when=asyncio.FIRST_COMPLETED)
@@ -157,7 +113,7 @@ class Worker(Session):
         if not request.done():
             return True
         try:
-            answer = request.result()
+            request.result()
         except Exception as error:
             return await self._survives(
                 error, None if fields.get('state') is None else part)
@@ -165,21 +121,13 @@ class Worker(Session):
         if part and fields['op'] == 'yield':
             del self._parts[part.number]
             self._yielded[part.number], self._give_up = part.epoch, None
-        if skips:
-            return True
-        self._calm = answer['seen'] == self._last.get('seen')
-        self._last, self._listed = answer, sent
-        self._until = self._right_until(sent, answer['leads_ms'])
-        usable = self._take(answer['partitions'], part)
-        if answer.get('crowded') and self._calm:
-            await asyncio.wait([woken], timeout=min(wait, 1))
-        return usable
+        return skips or self._take(part)
 
     def _next(self) -> tuple[Fields, Part | None]:
         """Returns the most urgent request and its part. The request is empty
         if the worker can close."""
         parts = self._parts.values()
-        if self._leaving and not any(part.right for part in parts):
+        if self._leaving and not any(part.term for part in parts):
             self._give_up = self._give_up or now() + LEAVE
             owes = self._unanswered or any(
                 (part.unread or part.state is not None)
@@ -190,7 +138,7 @@ class Worker(Session):
             return self._opening, None
         if self._leaving and not self._keep and not self._weightless:
             return {'op': 'update', 'weight': 0}, None
-        due = ([part for part in parts if part.over and not part.right]
+        due = ([part for part in parts if part.over and not part.term]
                or [part for part in parts if part.unread])
         if not due:
             return {'op': 'renew'}, None
@@ -206,11 +154,11 @@ class Worker(Session):
             return False
         if code == 409 and not self._last:  # another worker has our name
             self._route.relays.report(error)
-            await asyncio.sleep(min(self._wait, 1))
+            await asyncio.sleep(self._pause)
         elif carrier and not passes(error) and code != 401:
             self._route.relays.report(error)
             carrier.state = None
-        elif now() < self._until:
+        elif now() < self._until():
             # The right outlasts any error, and another relay may renew it.
             await self._route.move_on(error)
         elif isinstance(error, BatonError):
@@ -219,11 +167,11 @@ class Worker(Session):
             raise error
         return True
 
-    def _take(self, items: list[Fields], asked: Part | None) -> bool:
+    def _take(self, asked: Part | None) -> bool:
         """Follows the answer to a request that named the part `asked`."""
-        fresh = self._until - now() > self._wait and not self._leaving
+        until, fresh = self._until(), self._is_fresh() and not self._leaving
         gone = set(self._parts.values())
-        for item in items:
+        for item in self._last['partitions']:
             number, epoch = item['partition'], item['epoch']
             if self._yielded.get(number) == epoch:
                 # A relay had lost the cluster. An earlier attempt to yield may
@@ -236,25 +184,23 @@ class Worker(Session):
             gone.discard(part)
             if part is asked:
                 part.state, part.unread = item.get('state'), False
-            if 'yield_ms' in item:
-                part.end('handoff')
-            elif part.right:
-                part.right.until = max(part.right.until, self._until)
-            elif fresh and not (part.unread or part.done or part.over):
-                self._start(part)
+            part.follow(item, until)
+            if fresh and not (part.term or part.unread or part.done
+                              or part.over):
+                self._start(part, until)
         for part in gone:
             part.end('lost')
             part.state, part.unread = None, False
         return True
 
-    def _start(self, part: Part) -> None:
+    def _start(self, part: Part, until: float) -> None:
         def returned(work: asyncio.Future[Any]) -> None:
             error = (asyncio.CancelledError() if work.cancelled()
                      else work.exception())
-            lasted = right.left() > 0
-            right.end('closed')
-            part.right = part.task = None
-            part.state, part.done = term.state, right.reason != 'expired'
+            lasted = term.right() > 0
+            term._end('closed')
+            part.term = part.cancel = None
+            part.state, part.done = term.state, term._reasons[0] != 'expired'
             if error and lasted:
                 self.leave(error)
             elif (isinstance(error, Exception)
@@ -262,9 +208,8 @@ class Worker(Session):
                 self._route.relays.report(error)
             self._wake()
 
-        right = Right(self._until)
-        term = self._kind(part.epoch, 0, part.state, right, part.number)
+        term = self._kind(part.epoch, part.state, until, partition=part.number)
         work = self._begin(term)
         work.add_done_callback(returned)
-        part.right = right
-        part.task = work if isinstance(work, asyncio.Task) else None
+        part.term = term
+        part.cancel = work.cancel if isinstance(work, asyncio.Task) else None

@@ -11,14 +11,12 @@ import ssl
 from typing import Any, Awaitable, Callable, Sequence, Union
 from urllib.parse import urlsplit
 
-from ._http import BROKEN, Connection
+from ._http import PATIENCE, Exchange, Idle
 from ._time import now, within
 from ._types import BatonError, Fields
 
 Token = Union[str, Callable[[], Union[str, Awaitable[str]]]]
 
-# A relay that adds this much to a request's own waiting counts as failed.
-PATIENCE = 2.0
 BYTES = '_base64'
 
 
@@ -49,24 +47,12 @@ def passes(error: Exception) -> bool:
         error.code in (0, 503) or (error.code, error.status) == (429, 'BUSY'))
 
 
-def _refusal(relay: str, code: int, body: bytes) -> Exception:
-    try:
-        said = json.loads(body)
-        return BatonError(said['error'], said['message'], code,
-                          said.get('revision'))
-    except (ValueError, KeyError, TypeError):  # a proxy has answered
-        if code >= 500 or code == 429:
-            return ConnectionError(f'HTTP {code}')
-        return BatonError('INVALID', f'{relay} says HTTP {code}', code)
-
-
 class Relays:
     """The shared state of a client's calls."""
 
     def __init__(self, relays: str | Sequence[str] | None, token: Token | None,
                  timeout: float, tls: ssl.SSLContext | None) -> None:
-        if not relays:
-            relays = os.environ.get('BATON_RELAYS', '')
+        relays = relays or os.getenv('BATON_RELAYS') or ''
         self.urls = [urlsplit(url.strip().rstrip('/')) for url in (
             relays.split(',') if isinstance(relays, str) else relays)]
         if not all(url.scheme in ('http', 'https') and url.hostname
@@ -82,8 +68,7 @@ class Relays:
         self.timeout = timeout
         self.current = 0  # where new requests begin
         self._quiet_until = 0.0
-        # By event loop, so that a forked child leaves its parent's alone.
-        self._idle: dict[tuple[object, int], list[Connection]] = {}
+        self._idle: Idle = {}
 
     def report(self, error: Exception) -> None:
         loud = now() >= self._quiet_until
@@ -93,80 +78,18 @@ class Relays:
             logging.WARNING if loud else logging.DEBUG, 'baton: %s', error)
 
     def close(self) -> None:
-        for relay in range(len(self.urls)):
-            for connection in self._idle.pop(self._place(relay), []):
-                connection.close()
+        for url in self.urls:
+            for _, one in self._idle.pop((asyncio.get_running_loop(), url), []):
+                one.transport.abort()
 
-    def _place(self, relay: int) -> tuple[object, int]:
-        return asyncio.get_running_loop(), relay
-
-    async def authorization(self) -> str:
+    async def exchange(self, relay: int, headers: dict[str, str]) -> Exchange:
+        """An error of the app's token is no fault of the relay."""
         token = self._token if isinstance(self._token, str) else self._token()
-        return 'Bearer ' + (token if isinstance(token, str)
-                            else await token).strip()
-
-    async def connect(self, relay: int) -> Connection:
-        idle = self._idle.get(self._place(relay))
-        while idle:
-            connection = idle.pop()
-            if connection.is_idle():
-                return connection
-            connection.close()
-        return await Connection.open(self.urls[relay], self._tls)
-
-    def release(self, relay: int, connection: Connection) -> None:
-        if connection.is_idle():
-            self._idle.setdefault(self._place(relay), []).append(connection)
-        else:
-            connection.close()
-
-
-class Exchange:
-    """One request and its answer. In its block, a failure of the connection
-    becomes a BatonError.
-
-    It must not be an asynchronous generator. The end of an event loop closes
-    those in any order, also one that a watch is still using."""
-
-    def __init__(self, relays: Relays, relay: int) -> None:
-        self._relays = relays
-        self._relay = relay
-        self._name = relays.urls[relay].geturl()
-        self._begun = False  # before that, errors come from the app's token
-        self._connection: Connection | None = None
-
-    def __enter__(self) -> Exchange:
-        return self
-
-    def __exit__(self, _: object, error: BaseException | None,
-                 __: object) -> None:
-        if self._connection:
-            self._relays.release(self._relay, self._connection)
-        if self._begun and isinstance(error, BROKEN):
-            raise BatonError('UNKNOWN' if self._connection else 'UNAVAILABLE',
-                             f'no answer from {self._name}: {error}') from error
-
-    async def ask(self, path: str, headers: dict[str, str], body: bytes | None,
-                  limit: float) -> Connection:
-        """Returns an answer with the code 200."""
-        headers = dict(headers,
-                       Authorization=await self._relays.authorization())
+        token = token if isinstance(token, str) else await token
+        headers = dict(headers, Authorization='Bearer ' + token.strip())
         if not all(value.isprintable() for value in headers.values()):
             raise ValueError('a token or id has a control character')
-        self._begun = True
-        deadline = now() + limit
-        connection = await within(min(limit, PATIENCE), self._connect())
-        code = await within(deadline - now(),
-                            connection.request(path, headers, body))
-        if code != 200:
-            raise _refusal(self._name, code,
-                           await within(PATIENCE, connection.rest()))
-        return connection
-
-    async def _connect(self) -> Connection:
-        """Keeps the connection even if a cancellation drops the result."""
-        self._connection = await self._relays.connect(self._relay)
-        return self._connection
+        return Exchange(self.urls[relay], self._tls, self._idle, headers)
 
 
 class Route:
@@ -176,9 +99,8 @@ class Route:
     def __init__(self, relays: Relays, relay: int | None = None) -> None:
         self.relays = relays
         self.relay = relays.current if relay is None else relay
-        self._failures = 0
-        self._token_refused = False
         self._we_paused = False
+        self.succeeded()
 
     def succeeded(self) -> None:
         self._failures = 0
@@ -187,11 +109,11 @@ class Route:
     async def post(self, path: str, fields: Fields, limit: float,
                    skips: bool = False) -> Fields:
         """Makes one attempt. With `skips`, it returns an empty answer."""
-        sent = now()
+        sent, body = now(), encode(fields)
         try:
-            with Exchange(self.relays, self.relay) as exchange:
-                connection = await exchange.ask(path, {}, encode(fields), limit)
-                text = await within(PATIENCE, connection.rest())
+            with await self.relays.exchange(self.relay, {}) as exchange:
+                await exchange.ask(path, body, limit)
+                text = await within(PATIENCE, exchange.rest())
                 answer = {} if skips else json.loads(text)
         finally:
             self._we_paused = now() - sent > 1.5 * limit

@@ -1,15 +1,50 @@
-"""The common base of candidates and of the workers of partitions."""
+"""A session renews the right to its parts, and ends their terms in time. A
+candidate has one part, and a worker has one for each of its partitions."""
 from __future__ import annotations
 
+import asyncio
+import dataclasses
 import secrets
-from typing import Any
+from typing import Any, Callable
 
-from ._relays import PATIENCE, Relays, Route, passes
-from ._time import milliseconds
+from ._http import PATIENCE
+from ._relays import Relays, Route, passes
+from ._term import AsyncTerm
+from ._time import milliseconds, now
+from ._types import Fields, Reason
 
 PATH = '/v1/sessions'
 # Timers stand still while the machine sleeps, so we read the clock this often.
 LOOK = 0.25
+
+
+@dataclasses.dataclass(eq=False)
+class Part:
+    """One slot or partition under one epoch, from its grant to its yield."""
+    number: int
+    epoch: int
+    unread: bool = False  # the predecessor's state is still in the cluster
+    state: Any = None
+    term: AsyncTerm | None = None  # while the work runs
+    cancel: Callable[[], object] | None = None  # interrupts the work, once
+    done: bool = False  # the work has returned, and not because it expired
+    over: bool = False  # asked for or gone, so a yield is due
+
+    def end(self, reason: Reason) -> None:
+        self.over = self.over or reason in ('handoff', 'lost')
+        if self.term:
+            self.term._end(reason)
+        if self.cancel:
+            self.cancel()
+            self.cancel = None
+
+    def follow(self, role: Fields, until: float) -> None:
+        """Takes an answer that still has this part under its epoch."""
+        if self.term:
+            # An earlier right holds even if a later answer gives less.
+            self.term._until = max(self.term._until, until)
+        if 'yield_ms' in role:
+            self.end('handoff')
 
 
 class Session:
@@ -21,16 +56,54 @@ class Session:
         # waits for a tenth of it. So the right never falls below the caller's.
         self._ttl = ttl * 1.25
         self._wait = self._ttl / 10
+        self._pause = min(self._wait, 1)
         self._patience = min(self._wait + 0.5, PATIENCE)
         self._opening = dict(
             more, op='open', user=group, id=secrets.token_hex(16),
             ttl_ms=milliseconds(self._ttl), long_right=True)
         self._route = Route(relays)
+        self._parts: dict[int, Part] = {}
+        self._last: Fields = {}  # the last answer
+        self._sent = 0.0  # its request's time
+        self._calm = False  # it had no news, so a renewal may wait
         self._leaving = False
 
-    def _right_until(self, sent: float, leads_ms: int) -> float:
-        """Leaves a margin for late timers."""
-        return sent + leads_ms / 1000 - self._ttl / 100
+    def _until(self) -> float:
+        """The end of the last answer's right, less a margin for late timers."""
+        leads_ms: int = self._last.get('leads_ms', 0)
+        return self._sent + leads_ms / 1000 - self._ttl / 100
+
+    def _is_fresh(self) -> bool:
+        """True if that right is long enough to begin a term."""
+        return self._until() - now() > self._wait
+
+    def _guard(self) -> None:
+        """Ends the terms in time, whatever the renewals wait for, until _timer
+        is cancelled. It is no task, because the loop's end cancels those."""
+        look = min(LOOK, self._wait)
+        for part in self._parts.values():
+            if part.term and (left := part.term.right()):
+                look = min(look, left)
+            elif part.term:
+                part.end('expired')
+        self._timer = asyncio.get_running_loop().call_later(look, self._guard)
+
+    async def _post(self, fields: Fields, waits: bool,
+                    skips: bool = False) -> None:
+        """Makes one attempt, which renews the session. With `skips`, its answer
+        isn't read."""
+        wait = (self._pause if self._leaving else self._wait) if waits else 0
+        fields = dict(fields, session=self._last.get('session'))
+        if waits:
+            fields.update(seen=self._last['seen'], wait_ms=milliseconds(wait))
+            if self._last.get('crowded'):
+                await asyncio.sleep(self._pause)
+        sent, self._calm = now(), False
+        answer = await self._route.post(PATH, fields, self._patience + wait,
+                                        skips)
+        if not skips:
+            self._calm = answer['seen'] == self._last.get('seen')
+            self._last, self._sent = answer, sent
 
     async def _close(self, **fields: Any) -> Exception | None:
         """Returns a refusal. Without an answer, the sessions expire."""

@@ -7,6 +7,8 @@ import re
 import time
 from typing import Any, Mapping, Sequence
 
+from ._http import fields_of
+
 
 def _bare(secret: str | bytes) -> bytes:
     """Reads a secret as relays read its file: without blanks or quotes around
@@ -43,8 +45,7 @@ def sign_token(secret: str | bytes, user: str, *, namespace: str | None = None,
 def check_webhook(secret: str | bytes, header: str | None, body: bytes) -> bool:
     """True if a relay has signed this raw body within five minutes. Takes the
     text of the relays' webhook-secret-file, and the header Baton-Signature."""
-    said = {name: value for name, _, value
-            in (part.partition('=') for part in (header or '').split(','))}
+    said = fields_of((header or '').split(','), '=')
     key, at, given = _bare(secret), said.get('t', ''), said.get('v1', '')
     if not key or not re.fullmatch('[0-9]{1,12}', at) or not given.isascii():
         return False

@@ -11,7 +11,7 @@ import os
 import ssl
 import sys
 import threading
-from typing import (TYPE_CHECKING, Any, Awaitable, Callable, Coroutine,
+from typing import (TYPE_CHECKING, Any, AsyncGenerator, Callable, Coroutine,
                     Generator, Iterator, Sequence, TypeVar)
 
 from ._asyncio import AsyncClient
@@ -23,6 +23,7 @@ from ._types import Event
 if TYPE_CHECKING:
     from typing_extensions import Concatenate, ParamSpec
     P = ParamSpec('P')
+A = TypeVar('A')
 T = TypeVar('T')
 
 # By process id: a forked child has no thread for its parent's loop.
@@ -49,10 +50,7 @@ class _Threads(concurrent.futures.ThreadPoolExecutor):
         return future
 
 
-def _submit(work: Awaitable[T]) -> concurrent.futures.Future[T]:
-    async def run() -> T:
-        return await work
-
+def _loop() -> asyncio.AbstractEventLoop:
     loop = _loops.get(os.getpid())
     if loop is None:
         # Without a lock, which a fork could leave held.
@@ -64,20 +62,28 @@ def _submit(work: Awaitable[T]) -> concurrent.futures.Future[T]:
                              daemon=True).start()
         else:
             new.close()
-    return asyncio.run_coroutine_threadsafe(run(), loop)
+    return loop
 
 
-def _in_a_thread(function: Callable[[], str]) -> Callable[[], Awaitable[str]]:
-    return lambda: asyncio.to_thread(function)
+def _submit(work: Coroutine[Any, Any, T]) -> concurrent.futures.Future[T]:
+    return asyncio.run_coroutine_threadsafe(work, _loop())
+
+
+def _adapted(
+    method: Callable[Concatenate[AsyncClient, P], A],
+    adapt: Callable[[Client, A], T],
+) -> Callable[Concatenate[Client, P], T]:
+    """Gives Client a method of AsyncClient, with its signature and text."""
+    def call(self: Client, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return adapt(self, method(self._client, *args, **kwargs))
+    functools.update_wrapper(call, method)
+    return call
 
 
 def _blocking(
     method: Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]],
 ) -> Callable[Concatenate[Client, P], T]:
-    def call(self: Client, /, *args: P.args, **kwargs: P.kwargs) -> T:
-        return self._run(method(self._client, *args, **kwargs))
-    functools.update_wrapper(call, method)
-    return call
+    return _adapted(method, lambda client, work: client._run(work))
 
 
 class Client:
@@ -89,8 +95,8 @@ class Client:
                  timeout: float = 10,
                  tls: ssl.SSLContext | None = None) -> None:
         self._client = AsyncClient(
-            relays, _in_a_thread(token) if callable(token) else token,
-            timeout=timeout, tls=tls)
+            relays, (lambda: asyncio.to_thread(token)) if callable(token)
+            else token, timeout=timeout, tls=tls)
         self._waiting: set[concurrent.futures.Future[Any]] = set()
 
     def __enter__(self) -> Client:
@@ -105,33 +111,6 @@ class Client:
         for future in self._waiting.copy():
             future.cancel()
         self._close_idle()
-
-    @contextlib.contextmanager
-    def lead(self, group: str, *, ttl: float = 8, device: str | None = None,
-             priority: int | None = None,
-             features: Sequence[str] | None = None, slots: int | None = None,
-             pool: str | None = None,
-             timeout: float | None = None) -> Iterator[Term]:
-        """Waits until this worker leads, and runs the block for one term. When
-        the block ends, the successor leads at once, and gets term.state.
-
-        `ttl` is the longest pause that a term survives, from 1 to 240. A dead
-        holder is replaced after up to 1.4 times as long. `device` names the
-        worker; `priority` and `features` count towards its score. `slots` lets
-        that many workers of `pool` lead at once. After `timeout` without a
-        turn, it raises TimeoutError."""
-        candidate = Candidate(self._client._relays, group, ttl, device, slots,
-                              pool=pool, priority=priority, features=features)
-        term, refused, owner = None, None, os.getpid()
-        try:
-            term = Term(*self._run(candidate.win(timeout)))
-            yield term
-        finally:
-            if os.getpid() == owner and not sys.is_finalizing():
-                refused = _submit(
-                    candidate.leave(term.state if term else None)).result()
-        if refused:
-            raise refused
 
     def lead_partitions(self, group: str, count: int,
                         work: Callable[[Term], object], *, ttl: float = 8,
@@ -151,31 +130,47 @@ class Client:
         async def has_left() -> None:
             await asyncio.wait([asyncio.wrap_future(running)])
 
-        async def leave() -> None:
-            worker.leave()
-
         worker = Worker(self._client._relays, group, ttl, keep, Term, begin,
                         partitions=count, weight=weight, tab=name)
         running = _submit(worker.run())
         try:
             self._run(has_left())
         finally:
-            _submit(leave())
+            _loop().call_soon_threadsafe(worker.leave)
             failure = running.result()
         if failure:
             raise failure
 
-    def watch(self, *, users: Sequence[str] = (), types: Sequence[str] = (),
-              after: str = '') -> Generator[Event, None, None]:
-        """Yields changes, as AsyncClient.watch() does."""
-        events = self._client.watch(users=users, types=types, after=after)
+    def _run(self, work: Coroutine[Any, Any, T]) -> T:
+        future = _submit(work)
+        self._waiting.add(future)
+        try:
+            return future.result()
+        finally:
+            self._waiting.discard(future)
+            future.cancel()  # after Ctrl-C
 
+    @contextlib.contextmanager
+    def _hold(self, candidate: Candidate) -> Iterator[Term]:
+        refused, owner = None, os.getpid()
+        try:
+            yield self._run(candidate.win(Term))
+        finally:
+            if os.getpid() == owner and not sys.is_finalizing():
+                refused = _submit(candidate.leave()).result()
+        if refused:
+            raise refused
+
+    def _iterate(self, events: AsyncGenerator[Event, None]
+                 ) -> Generator[Event, None, None]:
         # The loop that begins a generator also closes it once it is dropped.
         async def step() -> Event:
             return await events.__anext__()
         while True:
             yield self._run(step())
 
+    lead = _adapted(AsyncClient.lead, _hold)
+    watch = _adapted(AsyncClient.watch, _iterate)
     leader = _blocking(AsyncClient.leader)
     leaders = _blocking(AsyncClient.leaders)
     verify = _blocking(AsyncClient.verify)
@@ -195,15 +190,6 @@ class Client:
     def _close_idle(self) -> None:
         if os.getpid() in _loops:
             _submit(self._client.aclose()).result()
-
-    def _run(self, work: Awaitable[T]) -> T:
-        future = _submit(work)
-        self._waiting.add(future)
-        try:
-            return future.result()
-        finally:
-            self._waiting.discard(future)
-            future.cancel()  # after Ctrl-C
 
 
 @functools.cache

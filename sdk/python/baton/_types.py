@@ -1,6 +1,7 @@
 """Errors, and the shapes of answers. Those have the HTTP API's names."""
 from __future__ import annotations
 
+import dataclasses
 from typing import Any, Literal, Optional, TypedDict
 
 Fields = dict[str, Any]
@@ -8,31 +9,26 @@ Consistency = Literal['linearizable', 'stale']
 Reason = Literal['handoff', 'lost', 'expired', 'stopped', 'closed']
 
 
+@dataclasses.dataclass(eq=False)
 class BatonError(Exception):
     """A relay's refusal, or the lack of an answer.
 
     `status` is a word such as CONFLICT; after UNKNOWN, the call may have taken
     effect. `code` is the HTTP status, or 0 if no relay answered. `revision` is
     the key's current one after a CONFLICT."""
-
-    def __init__(self, status: str, message: str, code: int = 0,
-                 revision: int | None = None) -> None:
-        super().__init__(status, message, code, revision)
-        self.status = status
-        self.message = message
-        self.code = code
-        self.revision = revision
+    status: str
+    message: str
+    code: int = 0
+    revision: int | None = None
 
     def __str__(self) -> str:
         return f'{self.status}: {self.message}'
 
 
+@dataclasses.dataclass(eq=False)
 class TermEnded(Exception):
     """The work must stop."""
-
-    def __init__(self, reason: Reason) -> None:
-        super().__init__(reason)
-        self.reason = reason
+    reason: Reason
 
     def __str__(self) -> str:
         return {'handoff': 'a successor waits',
