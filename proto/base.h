@@ -57,7 +57,7 @@ static inline bool bytes_same(struct bytes a, struct bytes b)
 /* Versions of the wire protocol and of the commands in the log. They change
  * independently. */
 #define PROTOCOL_VERSION 1
-#define COMMAND_VERSION  8
+#define COMMAND_VERSION  9
 /* The first command version with: */
 /* EndGrace.wanted. Without it, a detached session keeps its name for its whole
  * grace. */
@@ -92,6 +92,9 @@ static inline bool bytes_same(struct bytes a, struct bytes b)
 #define COMMAND_VERSION_WALL 7
 /* Workers that share partitions. */
 #define COMMAND_VERSION_PARTITIONS 8
+/* Tenants: shares and quotas, the costs of shared data, the nodes' room,
+ * forgetting a namespace, and the cluster map. */
+#define COMMAND_VERSION_TENANTS 9
 /* An upgraded node in the simulator: a new version number with the same
  * commands. */
 #define COMMAND_VERSION_NEXT (COMMAND_VERSION + 1)
