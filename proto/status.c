@@ -455,6 +455,10 @@ static const struct status_message by_reason[] = {
     {BATON_LIMIT, REASON_SHARED_CLUSTER,
      "The shared data of all groups would take more than the {} bytes that the "
      "cluster allows: delete some, or raise the cluster's shared_bytes_max."},
+    {BATON_LIMIT, REASON_SHARED_SHARE,
+     "The namespace's shared data would take more than its share of the "
+     "cluster, {} bytes: delete some, or raise the cluster's "
+     "shared_bytes_max."},
     {BATON_INVALID, REASON_SHARED_CLUSTER,
      "The cluster's shared_bytes_max is out of range: give 1 to {}, or 0 to "
      "leave it."},

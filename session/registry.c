@@ -112,6 +112,11 @@ static void carve_shared(struct carve *c, struct registry *r)
     carve_table(c, &r->shared.table, records_n, offsetof(struct object, hash),
                 offsetof(struct object, hash_next));
     carve_heap(c, &r->shared.due, records_n);
+    carve_pool(c, &r->shared.tallies, sizeof(struct shared_tally),
+               bytes / SHELF_COST);
+    carve_table(c, &r->shared.tally_table, bytes / SHELF_COST,
+                offsetof(struct shared_tally, hash),
+                offsetof(struct shared_tally, hash_next));
 }
 
 /* Its size is a limit, so it can't follow this node's room. */

@@ -4,7 +4,7 @@
 #include "session/shared/blob.h"
 #include "session/shared/family.h"
 #include "session/shared/shared.h"
-#include "session/shared/shelf.h"
+#include "session/shared/tally.h"
 
 /* Sums over all records. */
 struct shared_sums {
@@ -45,8 +45,9 @@ static void check_list(const struct registry *r, const struct record_list *list,
     uint64_t before = 0;
     for (slot s = list->first; s != 0; s = record_at(r, s)->next) {
         const struct shared_record *record = record_at(r, s);
-        const uint64_t index =
-            kind == RECORD_TRACE ? record->born : record->item.revision;
+        const uint64_t index = kind == RECORD_TRACE || kind == RECORD_SHELF
+                                   ? record->born
+                                   : record->item.revision;
         ASSERT(record->kind == kind);
         ASSERT(record->prev == seen.last);
         ASSERT(index > before && index <= r->applied);
@@ -173,6 +174,46 @@ static void check_shelf(const struct registry *r, slot s,
     sums->bytes += SHELF_COST;
 }
 
+static void check_tally(const struct registry *r, slot tally)
+{
+    const struct shared_tally *t = tally_at(r, tally);
+    struct shared_tally seen = {.bytes = 0};
+    check_list(r, &t->shelves, RECORD_SHELF);
+    for (slot s = t->shelves.first; s != 0; s = record_at(r, s)->next) {
+        char names[SHELF_NAME_BYTES_MAX + 1];
+        (void)shelf_names(r, s, names);
+        ASSERT(tally_of(r, check_bytes(names)) == t);
+        ASSERT(shelf_at(r, s)->tally == tally);
+        seen.bytes += shelf_kept_bytes(r, s);
+        seen.keys_n += shelf_at(r, s)->keys_n;
+    }
+    ASSERT(seen.bytes == t->bytes);
+    ASSERT(seen.keys_n == t->keys_n);
+}
+
+static void check_tallies(const struct registry *r, struct shared_sums *sums)
+{
+    const struct shared_data *shared = &r->shared;
+    uint64_t kept_bytes = 0;
+    uint32_t n = 0;
+    table_check(&shared->tally_table, &shared->tallies);
+    for (slot tally = 1; tally <= shared->tallies.high; tally++) {
+        const struct shared_tally *t = tally_at(r, tally);
+        if (t->shelves.n == 0) {
+            continue;
+        }
+        check_tally(r, tally);
+        for (slot s = t->shelves.first; s != 0; s = record_at(r, s)->next) {
+            check_shelf(r, s, sums);
+        }
+        kept_bytes += t->bytes;
+        n++;
+    }
+    ASSERT(kept_bytes == shared->kept_bytes);
+    ASSERT(n == shared->tallies.live);
+    ASSERT(n == shared->tally_table.n);
+}
+
 static void check_traces(const struct registry *r, struct shared_sums *sums)
 {
     const struct record_list *traces = &r->shared.traces;
@@ -222,13 +263,7 @@ void shared_check(const struct registry *r)
     struct shared_sums sums = {.bytes = 0};
     heap_check(&shared->due);
     table_check(&shared->table, &r->pools[OBJECT_RECORD]);
-    for (slot s = 1; s <= r->pools[OBJECT_RECORD].high; s++) {
-        const struct shared_record *record = record_at(r, s);
-        if (record->kind == RECORD_SHELF &&
-            (record->object.flags & FLAG_DELETED) == 0) {
-            check_shelf(r, s, &sums);
-        }
-    }
+    check_tallies(r, &sums);
     check_traces(r, &sums);
     check_marks(r, &sums);
     ASSERT(sums.records == r->objects_n[OBJECT_RECORD]);

@@ -82,6 +82,7 @@ struct shelf {
     uint32_t keys_n;     /* keys whose newest version isn't a deletion */
     uint32_t keys_bytes; /* cost of those versions */
     uint32_t deleted_n;  /* the other keys */
+    slot tally;
 };
 
 /* A version or a message. Its blob has key, writer and value. */
@@ -123,7 +124,7 @@ struct shared_record {
     /* Index of the entry that made the shelf, trace or mark; of an item: its
      * shelf's. */
     uint64_t born;
-    slot next; /* in its list; shelves are in none */
+    slot next; /* in its list; that of a shelf is its tally's */
     slot prev;
     slot blob;
     uint32_t blob_n;
@@ -138,9 +139,19 @@ struct shared_record {
 _Static_assert(sizeof(struct shared_record) + 64 <= ITEM_COST,
                "covers a last chunk");
 
+/* The sums of a namespace's shelves: see tally.h. */
+struct shared_tally {
+    uint64_t bytes;             /* cost of the data that can't give way */
+    struct record_list shelves; /* oldest first */
+    uint32_t keys_n;
+    uint32_t hash;
+    slot hash_next;
+};
+
 struct shared_data {
-    uint64_t bytes;     /* cost of all shelves and items */
-    uint64_t bytes_max; /* replicated: SetLimits; 0: the default */
+    uint64_t bytes;      /* cost of all shelves and items */
+    uint64_t kept_bytes; /* sum of the tallies */
+    uint64_t bytes_max;  /* replicated: SetLimits; 0: the default */
     uint64_t horizon;
     uint64_t marks_horizon;   /* revision of the newest mark that gave way */
     uint64_t unwritten_bytes; /* cost of the items that have no row yet */
@@ -153,6 +164,8 @@ struct shared_data {
     struct pool chunks;
     struct table table;
     struct heap due;
+    struct pool tallies;
+    struct table tally_table;
     /* The views of the last event: chunks aren't contiguous. */
     char told_namespace[NAME_BYTES_MAX + 1];
     char told_group[NAME_BYTES_MAX + 1];

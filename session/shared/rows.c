@@ -156,6 +156,7 @@ static slot load_shelf(struct registry *r, const Pb__ShelfRow *row)
         .idle_ms = row->idle_ms,
         .until_ms = row->until_ms,
         .forgetting = row->forgetting,
+        .tally = shelf_at(r, s)->tally,
     };
     r->shared.loading = row->trace ? 0 : s;
     return s;

@@ -6,6 +6,7 @@
 #include "session/due.h"
 #include "session/election/election.h"
 #include "session/shared/blob.h"
+#include "session/shared/tally.h"
 #include "session/table/find.h"
 #include "session/table/hash.h"
 
@@ -170,6 +171,15 @@ slot shelf_find(const struct registry *r, enum record_kind kind,
     return s;
 }
 
+static struct bytes namespace_in(struct bytes shelf_name)
+{
+    size_t n = 0;
+    while (shelf_name.data[n] != '/') {
+        n++;
+    }
+    return (struct bytes){shelf_name.data, n};
+}
+
 slot shelf_add(struct registry *r, enum record_kind kind, uint64_t born,
                struct bytes name)
 {
@@ -182,6 +192,10 @@ slot shelf_add(struct registry *r, enum record_kind kind, uint64_t born,
     if (kind == RECORD_TRACE) {
         list_append(r, &r->shared.traces, s);
     } else {
+        const slot tally = tally_need(r, namespace_in(name));
+        shelf_at(r, s)->tally = tally;
+        list_append(r, &tally_at(r, tally)->shelves, s);
+        tally_count(r, tally, SHELF_COST);
         r->shared.shelves_n++;
         r->shared.bytes += SHELF_COST;
     }
@@ -237,6 +251,9 @@ void shelf_remove(struct apply *a, struct shared_place *p)
     const struct shelf *shelf = shelf_at(r, p->shelf);
     ASSERT(shelf->versions.n == 0 && shelf->messages.n == 0);
     ASSERT(p->group == 0);
+    list_remove(r, &tally_at(r, shelf->tally)->shelves, p->shelf);
+    tally_count(r, shelf->tally, -(int64_t)SHELF_COST);
+    tally_trim(r, shelf->tally);
     index_remove(r, p->shelf);
     record_delete(r, p->shelf);
     r->shared.shelves_n--;
@@ -260,6 +277,12 @@ char *shelf_names(const struct registry *r, slot shelf,
     }
     out[at] = '\0';
     return out + at + 1;
+}
+
+uint64_t shelf_kept_bytes(const struct registry *r, slot shelf)
+{
+    const struct shelf *s = shelf_at(r, shelf);
+    return SHELF_COST + s->keys_bytes + s->messages.bytes;
 }
 
 uint64_t shelf_due_ms(const struct registry *r, slot shelf)
@@ -334,6 +357,8 @@ static void newest_begins(struct registry *r, slot s)
     shelf->keys_n++;
     shelf->keys_bytes += item_cost(r, s);
     r->shared.keys_n++;
+    tally_at(r, shelf->tally)->keys_n++;
+    tally_count(r, shelf->tally, item_cost(r, s));
     if (item->expires_ms != 0) {
         due_set(r, DUE_RECORD, s, item->expires_ms);
     }
@@ -352,6 +377,8 @@ static void newest_ends(struct registry *r, slot s)
     shelf->keys_n--;
     shelf->keys_bytes -= item_cost(r, s);
     r->shared.keys_n--;
+    tally_at(r, shelf->tally)->keys_n--;
+    tally_count(r, shelf->tally, -(int64_t)item_cost(r, s));
     due_set(r, DUE_RECORD, s, UINT64_MAX);
 }
 
@@ -390,6 +417,7 @@ static void message_link(struct registry *r, slot s)
     const struct shared_item *item = item_at(r, s);
     list_append(r, &shelf_at(r, item->shelf)->messages, s);
     r->shared.messages_n++;
+    tally_count(r, shelf_at(r, item->shelf)->tally, item_cost(r, s));
     if (item->write_id != 0) {
         record_at(r, s)->object.hash =
             hash_write_id(r, item->shelf, item->write_id);
@@ -402,6 +430,7 @@ static void message_unlink(struct registry *r, slot s)
     const struct shared_item *item = item_at(r, s);
     list_remove(r, &shelf_at(r, item->shelf)->messages, s);
     r->shared.messages_n--;
+    tally_count(r, shelf_at(r, item->shelf)->tally, -(int64_t)item_cost(r, s));
     if (item->write_id != 0) {
         index_remove(r, s);
     }

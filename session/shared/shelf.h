@@ -41,6 +41,13 @@ static inline bool item_is_over(const struct shared_item *item, uint64_t now_ms)
     return item->expires_ms != 0 && item->expires_ms <= now_ms;
 }
 
+/* True once namespaces have shares. The registry's version decides, because a
+ * new leader's first commands may have an older one than its log. */
+static inline bool shared_has_shares(const struct registry *r)
+{
+    return r->commands >= COMMAND_VERSION_TENANTS;
+}
+
 /* --- a group, and what the registry has under its name -------------------- */
 struct shared_place {
     struct bytes namespace_name; /* the caller's memory */
@@ -74,6 +81,8 @@ void shelf_remove(struct apply *a, struct shared_place *p);
 /* Writes "NAMESPACE\0GROUP\0". Returns the group's name. */
 char *shelf_names(const struct registry *r, slot shelf,
                   char out[SHELF_NAME_BYTES_MAX + 1]);
+/* Returns the shelf's part of its tally. */
+uint64_t shelf_kept_bytes(const struct registry *r, slot shelf);
 /* Returns the shelf's next deadline, or UINT64_MAX. */
 uint64_t shelf_due_ms(const struct registry *r, slot shelf);
 /* Call this after changing a shelf or its lists: marks its row, and schedules

@@ -5,6 +5,7 @@
 #include "session/shared/change.h"
 #include "session/shared/order.h"
 #include "session/shared/shared.h"
+#include "session/shared/tally.h"
 
 static bool refuse_limit(struct apply *a, uint32_t reason, uint64_t limit)
 {
@@ -17,6 +18,16 @@ struct shared_growth {
     uint64_t added;
     uint64_t freed;
 };
+
+static bool fits_namespace(struct apply *a, const struct shared_place *p,
+                           struct shared_growth g)
+{
+    const struct registry *r = a->r;
+    const uint64_t max = tally_bytes_max(r, p->namespace_name);
+    const uint64_t bytes = tally_of(r, p->namespace_name)->bytes + g.added -
+                           g.freed + (p->shelf == 0 ? SHELF_COST : 0);
+    return bytes <= max || refuse_limit(a, REASON_SHARED_SHARE, max);
+}
 
 /* The group's old versions count as free. A write that doesn't grow passes even
  * if the limit was lowered. */
@@ -31,8 +42,13 @@ static bool fits_cluster(struct apply *a, const struct shared_place *p,
         const struct shelf *shelf = shelf_at(r, p->shelf);
         bytes -= shelf->versions.bytes - shelf->keys_bytes;
     }
-    return g.added <= g.freed || bytes <= shelf_bytes_max(r) ||
-           refuse_limit(a, REASON_SHARED_CLUSTER, shelf_bytes_max(r));
+    if (g.added <= g.freed) {
+        return true;
+    }
+    if (bytes > shelf_bytes_max(r)) {
+        return refuse_limit(a, REASON_SHARED_CLUSTER, shelf_bytes_max(r));
+    }
+    return !shared_has_shares(r) || fits_namespace(a, p, g);
 }
 
 /* --- keys ----------------------------------------------------------------- */

@@ -74,6 +74,18 @@ uint64_t ledger_cluster_bytes(const struct ledger *l)
     return l->bytes + l->groups_n * LEDGER_GROUP_BYTES;
 }
 
+uint64_t ledger_firm_bytes(const struct ledger_group *g)
+{
+    uint64_t bytes = g->counted ? LEDGER_GROUP_BYTES : 0;
+    for (uint32_t i = g->first; i < g->n; i++) {
+        const struct ledger_item *item = &g->items[i];
+        if (item->dropped == 0 && item->replaced == 0 && !item->deleted) {
+            bytes += ledger_bytes(item);
+        }
+    }
+    return bytes;
+}
+
 void ledger_add(struct ledger *l, struct ledger_group *g,
                 const struct ledger_item *item)
 {

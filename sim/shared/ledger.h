@@ -68,6 +68,7 @@ struct ledger_group {
     uint32_t doomed_n;   /* live sessions that are older than that */
     uint64_t used_ms;    /* of the last write, or the last session's end */
     uint64_t keep_ms;    /* the longest that a policy has kept it since then */
+    bool counted;        /* by the registry, which may keep an empty group */
 };
 
 /* The results that a command must have. */
@@ -111,9 +112,9 @@ struct ledger {
     uint64_t cluster_bytes_max;
     uint64_t revision;
     uint64_t time_ms;
-    uint64_t bytes; /* of all kept items */
-    /* The groups that the registry counts. It may keep an empty one. */
-    uint64_t groups_n;
+    uint64_t bytes;    /* of all kept items */
+    uint64_t groups_n; /* that the registry counts */
+    bool has_shares;   /* the log has a command of COMMAND_VERSION_TENANTS */
     uint64_t cluster_bytes_before; /* the current entry */
     struct ledger_marks marks;
     uint32_t marks_max;
@@ -159,6 +160,8 @@ bool ledger_replaced(const struct ledger_item *item, uint64_t revision);
 bool ledger_over(const struct ledger_item *item, uint64_t time_ms);
 uint64_t ledger_bytes(const struct ledger_item *item);
 uint64_t ledger_cluster_bytes(const struct ledger *l);
+/* Returns the group's bytes that can't give way. */
+uint64_t ledger_firm_bytes(const struct ledger_group *g);
 
 /* --- ledger_take.c: commands ---------------------------------------------- */
 /* Returns the group that a command names; SHARED_GROUPS_N: none. Accepts

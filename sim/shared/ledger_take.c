@@ -72,40 +72,77 @@ struct need {
     uint64_t keys;
     uint64_t group_bytes;
     uint64_t cluster_bytes;
+    uint64_t namespace_bytes;
+    uint64_t share; /* of its namespace */
 };
+
+/* A namespace may hold 32 times the room that is then still free. */
+static void need_share(const struct ledger *l, const struct ledger_group *g,
+                       struct need *need)
+{
+    const uint32_t space = shared_group_space((uint32_t)(g - l->groups));
+    uint64_t room = l->cluster_bytes_max;
+    for (uint32_t i = 0; i < SHARED_GROUPS_N; i++) {
+        const uint64_t bytes = ledger_firm_bytes(&l->groups[i]);
+        if (shared_group_space(i) == space) {
+            need->namespace_bytes += bytes;
+        } else {
+            room -= min_u64(bytes, room);
+        }
+    }
+    need->share = l->has_shares ? (room * 32 + 32) / 33 : UINT64_MAX;
+}
 
 /* A key counts until an entry records its expiry. */
 static struct need need_of(const struct ledger *l, const struct ledger_group *g,
-                           const struct ledger_item *next, uint32_t told_reason)
+                           const struct ledger_item *next)
 {
-    struct need need = {1, ledger_bytes(next), ledger_cluster_bytes(l)};
+    const uint64_t new_group = g->counted ? 0 : LEDGER_GROUP_BYTES;
+    struct need need = {.keys = 1,
+                        .group_bytes = ledger_bytes(next),
+                        .cluster_bytes = ledger_cluster_bytes(l) + new_group,
+                        .namespace_bytes = ledger_bytes(next) + new_group};
+    need_share(l, g, &need);
     for (uint32_t i = g->first; i < g->n; i++) {
         const struct ledger_item *item = &g->items[i];
         if (item->dropped != 0 || item->key == SHARED_MESSAGE) {
             continue;
         }
         need.cluster_bytes -= ledger_bytes(item);
-        if (item->replaced == 0 && !item->deleted && item->key != next->key) {
+        if (item->replaced != 0 || item->deleted) {
+            continue;
+        }
+        if (item->key == next->key) {
+            need.namespace_bytes -= ledger_bytes(item);
+        } else {
             need.keys++;
             need.group_bytes += ledger_bytes(item);
         }
     }
     need.cluster_bytes += need.group_bytes;
-    /* Only the registry knows whether it counts an empty group already. */
-    if (g->first == g->n && told_reason == REASON_SHARED_CLUSTER) {
-        need.cluster_bytes += LEDGER_GROUP_BYTES;
-    }
     return need;
+}
+
+static struct ledger_outcome room_in_cluster(const struct ledger *l,
+                                             const struct need *need)
+{
+    if (need->cluster_bytes > l->cluster_bytes_max) {
+        return refusal("S27", BATON_LIMIT, REASON_SHARED_CLUSTER,
+                       l->cluster_bytes_max);
+    }
+    if (need->namespace_bytes > need->share) {
+        return refusal("S27", BATON_LIMIT, REASON_SHARED_SHARE, need->share);
+    }
+    return (struct ledger_outcome){.status = BATON_OK};
 }
 
 /* S27: returns the refusal of a new value, or OK. */
 static struct ledger_outcome room_for(const struct ledger *l,
                                       const struct ledger_group *g,
-                                      const struct ledger_item *next,
-                                      uint32_t told_reason)
+                                      const struct ledger_item *next)
 {
     const struct ledger_limits *most = &g->limits;
-    const struct need need = need_of(l, g, next, told_reason);
+    const struct need need = need_of(l, g, next);
     const struct ledger_item *now = ledger_newest(g, next->key, l->revision);
     if (next->value.n > most->value_bytes) {
         return refusal("S27", BATON_LIMIT, REASON_VALUE_BYTES,
@@ -118,11 +155,8 @@ static struct ledger_outcome room_for(const struct ledger *l,
         return refusal("S27", BATON_LIMIT, REASON_SHARED_GROUP,
                        most->group_bytes);
     }
-    if (next->grew && need.cluster_bytes > l->cluster_bytes_max) {
-        return refusal("S27", BATON_LIMIT, REASON_SHARED_CLUSTER,
-                       l->cluster_bytes_max);
-    }
-    return (struct ledger_outcome){.status = BATON_OK};
+    return next->grew ? room_in_cluster(l, &need)
+                      : (struct ledger_outcome){.status = BATON_OK};
 }
 
 static struct ledger_outcome written(struct ledger *l, struct ledger_group *g,
@@ -179,7 +213,7 @@ static struct ledger_outcome put_key(struct ledger *l, struct ledger_group *g,
     }
     next.grew =
         now == NULL || now->deleted || ledger_bytes(&next) > ledger_bytes(now);
-    const struct ledger_outcome room = room_for(l, g, &next, e->reason);
+    const struct ledger_outcome room = room_for(l, g, &next);
     next.leader_only = next.leader_only || (present && now->leader_only);
     return room.status == BATON_OK
                ? written(l, g, &next, PB__EVENT_KIND__KEY_SET)
@@ -205,10 +239,13 @@ static struct ledger_outcome post_message(struct ledger *l,
                        most->message_bytes - LEDGER_ITEM_BYTES);
     }
     /* Older messages may give way instead. */
+    const struct need need = need_of(l, g, &next);
     if (e->reason == REASON_SHARED_CLUSTER &&
-        need_of(l, g, &next, e->reason).cluster_bytes > l->cluster_bytes_max) {
-        return refusal("S27", BATON_LIMIT, REASON_SHARED_CLUSTER,
-                       l->cluster_bytes_max);
+        need.cluster_bytes > l->cluster_bytes_max) {
+        return room_in_cluster(l, &need);
+    }
+    if (e->reason == REASON_SHARED_SHARE && need.namespace_bytes > need.share) {
+        return refusal("S27", BATON_LIMIT, REASON_SHARED_SHARE, need.share);
     }
     return written(l, g, &next, PB__EVENT_KIND__MESSAGE_KEPT);
 }
@@ -402,6 +439,8 @@ struct ledger_outcome ledger_take(struct ledger *l,
     ASSERT(e->entry->revision == l->revision + 1);
     l->revision = e->entry->revision;
     l->time_ms = e->entry->time_ms;
+    l->has_shares |= e->entry->command != NULL &&
+                     e->entry->command->version >= COMMAND_VERSION_TENANTS;
     l->cluster_bytes_before = ledger_cluster_bytes(l);
     if (e->counts && group < SHARED_GROUPS_N) {
         o = on_group(l, &l->groups[group], e);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "session/shared/read.h"
+#include "session/shared/usage.h"
 #include "sim/rules/session_seen.h"
 
 #define ARENA_BYTES    (SHARED_PAGE_ARENA_BYTES + ROW_BYTES_MAX)
@@ -77,6 +78,7 @@ static void count_refusal(struct sim_coverage *c, uint32_t reason)
     c->shared_limit_keys += reason == REASON_KEYS_GROUP;
     c->shared_limit_group += reason == REASON_SHARED_GROUP;
     c->shared_limit_cluster += reason == REASON_SHARED_CLUSTER;
+    c->shared_limit_share += reason == REASON_SHARED_SHARE;
     c->shared_limit_message += reason == REASON_MESSAGE_BYTES;
 }
 
@@ -174,6 +176,20 @@ static void compare_group(struct shared_oracle *o, uint32_t group)
         ask.cursor = page.next;
     } while (ask.cursor != 0);
     ledger_compared(&o->ledger, group);
+}
+
+static bool is_counted(const struct shared_oracle *o, uint32_t group)
+{
+    const struct bytes space =
+        codec_text(sim_space_name(shared_group_space(group)));
+    struct shared_cursor cursor = {.born = 0};
+    struct shared_group found;
+    while (registry_shared_next(o->registry, space, &cursor, &found)) {
+        if (strcmp(found.name, shared_group_name(group)) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* S27: the registry counts the bytes that it has. Different sums also show that
@@ -325,6 +341,9 @@ void shared_oracle_take(struct shared_oracle *o, const struct model_entry *e,
     struct shared_counts stock;
     registry_shared_counts(o->registry, &stock);
     l->groups_n = stock.groups;
+    if (named) {
+        l->groups[group].counted = is_counted(o, group);
+    }
     (void)facts_first(&o->times, e->revision, e->time_ms);
     o->ready = registry_command_version(o->registry) >= COMMAND_VERSION_SHARED;
     if (due.rule != NULL) {

@@ -149,6 +149,7 @@
     X(shared_limit_keys)                                                       \
     X(shared_limit_group)                                                      \
     X(shared_limit_cluster)                                                    \
+    X(shared_limit_share)                                                      \
     X(shared_limit_message)                                                    \
     X(shared_versions_gave_way)                                                \
     X(shared_keys_expired)                                                     \

@@ -108,6 +108,7 @@ static const char *const reasons[REASON_END] = {
     NAME(KEYS_GROUP),
     NAME(SHARED_GROUP),
     NAME(SHARED_CLUSTER),
+    NAME(SHARED_SHARE),
     NAME(MESSAGE_BYTES),
     NAME(KEY_REVISION),
     NAME(LEADERS_KEY),

@@ -228,7 +228,8 @@ void hub_writer_answer(struct hub *h, const struct writer *w,
         frame->message =
             r->status == BATON_OK ? (char *)"" : (char *)r->message;
         const bool full = write_job_is_message(w->first) &&
-                          r->reason == REASON_SHARED_CLUSTER;
+                          (r->reason == REASON_SHARED_CLUSTER ||
+                           r->reason == REASON_SHARED_SHARE);
         frame->retry_ms =
             status_is_temporary(r->status) || full ? HUB_RETRY_MS : 0;
         (void)hub_send(h, w->conn, HUB_CONTROL, frame);

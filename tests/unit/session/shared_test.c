@@ -12,6 +12,7 @@
 #include "proto/frame.h"
 #include "session/shared/digest.h"
 #include "session/shared/read.h"
+#include "session/shared/usage.h"
 #include "session/views.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/session/registry_kit.h"
@@ -203,10 +204,11 @@ static void test_a_full_cluster_refuses(void **state)
             reply = put(&k, group, key, bytes);
             (void)checkpoint_if_wanted(&k);
         }
-        assert_int_equal(reply->reason, REASON_SHARED_CLUSTER);
+        assert_true(reply->reason == REASON_SHARED_CLUSTER ||
+                    reply->reason == REASON_SHARED_SHARE);
         assert_int_equal(put(&k, "ns/0", "0", bytes)->status, BATON_OK);
         registry_shared_counts(k.r, &counts);
-        assert_in_range(counts.bytes, counts.bytes_max - bytes - 800,
+        assert_in_range(counts.bytes, counts.bytes_max / 33 * 32 - bytes - 800,
                         counts.bytes_max);
         registry_check(k.r);
         for (int i = 0; i < 8; i++) {
@@ -217,6 +219,68 @@ static void test_a_full_cluster_refuses(void **state)
     }
     registry_shared_counts(k.r, &counts);
     assert_int_equal(counts.bytes, 0);
+    kit_fini(&k);
+}
+
+static void test_a_full_namespace_leaves_room(void **state)
+{
+    (void)state;
+    struct kit k;
+    char group[16];
+    const struct reply *reply = NULL;
+    uint32_t n = 0;
+    begin(&k, 64u << 10);
+    for (; reply == NULL || reply->status == BATON_OK; n++) {
+        (void)snprintf(group, sizeof group, "full/%u", n);
+        reply = put(&k, group, "k", 1);
+    }
+    const struct shared_use use = registry_shared_use(k.r, codec_text("full"));
+    assert_int_equal(reply->reason, REASON_SHARED_SHARE);
+    assert_int_equal(reply->detail, use.bytes_max);
+    assert_int_equal(use.bytes_max, 63551);
+    assert_true(use.groups_n == n - 1 && use.keys_n == n - 1);
+    assert_int_equal(post(&k, "full/0", 800)->reason, REASON_SHARED_SHARE);
+    assert_int_equal(put(&k, "full/0", "k", 1)->status, BATON_OK);
+    assert_int_equal(put(&k, "ful/0", "k", 1)->status, BATON_OK);
+    kit_fini(&k);
+}
+
+static const char *next_group(const struct kit *k, struct shared_cursor *cursor)
+{
+    static struct shared_group group;
+    return registry_shared_next(k->r, codec_text("ns"), cursor, &group)
+               ? group.name
+               : "(end)";
+}
+
+static void test_a_walk_outlasts_changes(void **state)
+{
+    (void)state;
+    static const char *const groups[] = {"ns/d", "other/x", "ns/c", "ns/b",
+                                         "ns/a"};
+    struct kit k;
+    struct kit_rows rows = {.rows = NULL};
+    struct shared_cursor cursor = {.born = 0};
+    struct shared_namespace found = {.name = ""};
+    begin(&k, 0);
+    for (size_t i = 0; i < countof(groups); i++) {
+        assert_int_equal(put(&k, groups[i], "k", 1)->status, BATON_OK);
+    }
+    assert_string_equal(next_group(&k, &cursor), "d");
+    assert_string_equal(next_group(&k, &cursor), "c");
+    assert_int_equal(forget(&k, "ns/c")->status, BATON_OK);
+    assert_string_equal(next_group(&k, &cursor), "b");
+    restart(&k, &rows);
+    assert_string_equal(next_group(&k, &cursor), "a");
+    assert_string_equal(next_group(&k, &cursor), "(end)");
+    assert_int_equal(forget(&k, "other/x")->status, BATON_OK);
+    uint32_t found_n = 0;
+    for (uint32_t at = 1; at <= registry_shared_slots(k.r); at++) {
+        found_n += registry_shared_at(k.r, at, &found);
+    }
+    assert_int_equal(found_n, 1);
+    assert_string_equal(found.name, "ns");
+    assert_int_equal(found.use.groups_n, 3);
     kit_fini(&k);
 }
 
@@ -534,6 +598,8 @@ int main(void)
         cmocka_unit_test(test_largest_items_survive_a_restart),
         cmocka_unit_test(test_pages_fit_arena_and_frame),
         cmocka_unit_test(test_a_full_cluster_refuses),
+        cmocka_unit_test(test_a_full_namespace_leaves_room),
+        cmocka_unit_test(test_a_walk_outlasts_changes),
         cmocka_unit_test(test_large_values_ask_for_checkpoints),
         cmocka_unit_test(test_gaps_outlast_their_traces),
         cmocka_unit_test(test_late_writes_outlast_their_marks),

@@ -1,0 +1,52 @@
+/* usage.h - how much shared data each namespace has. Reads change nothing.
+ *
+ * `bytes` are the costs of the data that can't give way: shelves, current
+ * values and kept messages. Old versions and deletions count for no namespace,
+ * because they give way to any write. */
+#ifndef SESSION_SHARED_USAGE_H
+#define SESSION_SHARED_USAGE_H
+
+#include "session/registry.h"
+
+struct shared_use {
+    uint64_t bytes;
+    uint64_t bytes_max; /* it may be less than `bytes` */
+    uint32_t groups_n;
+    uint32_t keys_n; /* present ones */
+};
+
+/* Also for a namespace without data. */
+struct shared_use registry_shared_use(const struct registry *r,
+                                      struct bytes namespace_name);
+
+struct shared_namespace {
+    char name[NAME_BYTES_MAX + 1];
+    struct shared_use use;
+};
+
+/* Walks the namespaces with data, in an order that differs between nodes. Slots
+ * go from 1 to this number. False: the slot is empty. */
+uint32_t registry_shared_slots(const struct registry *r);
+bool registry_shared_at(const struct registry *r, uint32_t at,
+                        struct shared_namespace *out);
+
+struct shared_group {
+    char name[NAME_BYTES_MAX + 1];
+    uint64_t bytes;
+    uint32_t keys_n;
+};
+
+/* Zero at first. Entries may be applied between two steps, and the registry may
+ * be replaced. */
+struct shared_cursor {
+    uint64_t born; /* of the last shelf */
+    uint32_t hint; /* where that shelf was */
+};
+
+/* Walks a namespace's groups with data, oldest first, as on all nodes. False:
+ * the end. If the last group has gone, the step passes all older ones. */
+bool registry_shared_next(const struct registry *r, struct bytes namespace_name,
+                          struct shared_cursor *cursor,
+                          struct shared_group *out);
+
+#endif
