@@ -46,6 +46,8 @@ static inline bool bytes_same(struct bytes a, struct bytes b)
 #define KEY_VALUE_BYTES_MAX 65536u
 #define PAYLOAD_BYTES_MAX   (KEY_VALUE_BYTES_MAX + 4096u)
 #define KEY_TTL_MAX_MS      (3650ull * 86400000)
+/* A client's command in the log: the longest payload, with its names. */
+#define COMMAND_BYTES_MAX (PAYLOAD_BYTES_MAX + 4096u)
 
 /* Limits for a lease's TTL. */
 #define LEASE_TTL_MIN_MS 1000u

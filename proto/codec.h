@@ -60,6 +60,9 @@ MUST_USE Pb__ClusterRow *codec_decode_cluster_row(struct bytes in,
 MUST_USE Pb__EventBatch *codec_decode_event_batch(struct bytes in,
                                                   struct arena *a);
 
+/* Drops the unknown fields, at every depth. The build writes it. */
+void codec_strip_command(Pb__Command *command);
+
 /* Returns the encoded size; 0 if every field is at its default. */
 size_t codec_size(const ProtobufCMessage *m);
 

@@ -230,7 +230,48 @@ def decoder(messages: list[Message]) -> list[str]:
             messages, 'return (ProtobufCMessage *)decode_{m.name}(NULL, in, a);'))
 
 
-def write(sources: list[str], encoder_path: str, decoder_path: str) -> None:
+# --- dropping unknown fields --------------------------------------------------
+
+def strip_field(f: Field) -> list[str]:
+    if f.count:
+        return block('for (size_t i = 0; i < m->%s; i++)' % f.count,
+                     ['strip_%s(m->%s[i]);' % (f.inner, f.member)])
+    return ['strip_%s(m->%s);' % (f.inner, f.member)]
+
+
+def strip_message(m: Message) -> list[str]:
+    lines = ['if (m == NULL) return;', 'm->base.n_unknown_fields = 0;']
+    inner = (f for f in m.fields if f.kind == 'MESSAGE')
+    for choice, fields in itertools.groupby(inner, lambda f: f.choice):
+        if choice:
+            lines += block('switch ((uint32_t)m->%s)' % choice, [
+                line for f in fields for line in
+                block('case %d:' % f.number, strip_field(f) + ['break;'])])
+        else:
+            lines += [line for f in fields for line in strip_field(f)]
+    return lines
+
+
+def inner_first(by_name: dict[str, Message], name: str) -> Iterator[str]:
+    """Yields the type after all that it contains, some more than once."""
+    for f in by_name[name].fields:
+        if f.kind == 'MESSAGE':
+            yield from inner_first(by_name, f.inner)
+    yield name
+
+
+def stripper(messages: list[Message]) -> list[str]:
+    by_name = {m.name: m for m in messages}
+    lines = ['#include "proto/codec.h"']
+    for name in dict.fromkeys(inner_first(by_name, 'pb__command')):
+        m = by_name[name]
+        lines += block('static void strip_%s(%s *m)' % (m.name, m.struct),
+                       strip_message(m))
+    return lines + block('void codec_strip_command(Pb__Command *command)',
+                         ['strip_pb__command(command);'])
+
+
+def write(sources: list[str], *targets: str) -> None:
     """`sources` are the .c files of protoc-c."""
     messages: list[Message] = []
     head = ['/* Made by the build, see site_scons/codec_types.py. */']
@@ -238,6 +279,6 @@ def write(sources: list[str], encoder_path: str, decoder_path: str) -> None:
         with open(path, encoding='utf-8') as file:
             messages += messages_of(file.read())
         head.append('#include "baton/v1/%sh"' % os.path.basename(path)[:-1])
-    for path, make in ((encoder_path, encoder), (decoder_path, decoder)):
+    for path, make in zip(targets, (encoder, decoder, stripper)):
         with open(path, 'w', encoding='utf-8') as file:
             file.write('\n'.join(head + make(messages)) + '\n')

@@ -141,6 +141,7 @@ static void request_command(struct node *n, uint64_t conn,
         return;
     }
     command->proposer_term = 0;
+    codec_strip_command(command);
     node_access_sign(n, command, actor);
     if (node_names_command(n, command, &refusal)) {
         refusal.status = check_command(n, command, &refusal);

@@ -425,9 +425,10 @@ enum baton_status node_propose_command(struct node *n,
 {
     Pb__Command stamped = *command;
     wall_stamp(n->registry, node_cluster_ms(n), n->wall_ms, &stamped);
-    size_t len =
-        codec_encode(&stamped.base, n->command, FRAME_CLIENT_BYTES_MAX);
-    /* A client's command may fill a frame before it gets its actor. */
+    /* No check bounds the fields that a client's operation ignores. */
+    const size_t room = command->proposer_term == 0 ? COMMAND_BYTES_MAX
+                                                    : FRAME_CLIENT_BYTES_MAX;
+    size_t len = codec_encode(&stamped.base, n->command, room);
     struct bytes data = {n->command, len};
     return len > 0 && fits_apply(n, data)
                ? node_propose(n, RAFT_NORMAL, data, out_index)

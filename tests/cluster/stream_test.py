@@ -278,8 +278,50 @@ def command_blown_up_with_unknown_fields(lab):
     cluster.level()
 
 
+def only_known_fields_reach_the_log(lab):
+    """No limit counts the others, and no reader sees them."""
+    cluster = lab.cluster()
+    relay = Relay(cluster)
+    session = relay.open('acme/alice/desk', 'mail').id
+
+    def field(number, body):
+        return wire.varint(number << 3 | 2) + wire.varint(len(body)) + body
+
+    def send(node, op, body):
+        relay.sequence += 1
+        command = wire.encode('Command', dict(
+            lease=relay.lease, sequence=relay.sequence)) + extra + field(
+                wire.MESSAGES['Command'][op][0], body + extra)
+        stream = relay.stream(node)
+        stream.frames.send(wire.encode('ClientRequest', dict(
+            version=wire.VERSION, id=relay.sequence + 1000, pass_on=True,
+            correlation_id=os.urandom(16))) + field(10, command))
+        return stream.next(relay.sequence + 1000).status
+
+    unwanted, wanted = os.urandom(32), os.urandom(32)
+    extra = field(999, unwanted)
+    group = wire.encode('Path', dict(namespace='acme', group='alice')) + extra
+    battery = wire.encode('Capability', dict(key='BATTERY', value=7)) + extra
+    own = wire.encode('UpdateSession', dict(session=session))
+    for node in (cluster.leader(), cluster.followers()[0]):
+        equal('put', send(node, 'put_key', field(1, group) + field(2, b'k')
+                          + field(3, unwanted) + field(3, wanted)), 'OK')
+        equal('update', send(node, 'update_session', own + field(3, battery)),
+              'OK')
+        # The operation ignores features without set_features.
+        equal('too long', send(node, 'update_session', b'\x09' + b'\x01' * 8
+                               + field(61, unwanted.hex().encode() * 2000)),
+              'INVALID')
+    cluster.level()
+    for node in cluster:
+        with open(os.path.join(node.data, 'journal'), 'rb') as file:
+            journal = file.read()
+        assert wanted in journal and unwanted not in journal, node.id
+
+
 if __name__ == '__main__':
     run([command_blown_up_with_unknown_fields, undecodable_frame,
+         only_known_fields_reach_the_log,
          undecodable_hello, frame_too_long, another_version, another_cluster,
          request_before_hello, never_says_hello, stranger_on_the_peer_port,
          peers_prove_the_secret, too_many_connections, floods_of_connections])
