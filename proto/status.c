@@ -426,6 +426,8 @@ static const struct status_message by_reason[] = {
     {BATON_LIMIT, REASON_PARTITIONS_CLUSTER,
      "The cluster can keep {} partitions in all: give fewer, or end the "
      "workers of another group."},
+    {BATON_LIMIT, REASON_FORGETTING,
+     "The namespace is being erased, and takes nothing new until that ends."},
     {BATON_UNSUPPORTED, REASON_UPGRADE,
      "The request needs command version {}, which not all nodes know yet: "
      "finish upgrading the cluster (`baton status` shows the nodes' "

@@ -182,6 +182,7 @@ enum baton_reason {
     REASON_PARTITION_PLACED,   /* only the cluster moves partitions */
     REASON_PARTITIONS_CLUSTER, /* LIMIT */
     REASON_SHARED_SHARE,       /* LIMIT; detail: the namespace's share */
+    REASON_FORGETTING,         /* LIMIT */
     REASON_END,
 };
 

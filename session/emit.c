@@ -107,6 +107,7 @@ struct event *emit_scope(struct apply *a, enum event_kind kind,
         e->backup_lease = lease_at(r, session_at(r, backup)->lease)->id;
     }
     const slot about = holder != 0 ? holder : previous != 0 ? previous : backup;
-    e->parent = about == 0 ? 0 : parents_of(r, session_at(r, about));
+    e->parent =
+        about == 0 ? (struct parent){0} : parents_of(r, session_at(r, about));
     return e;
 }

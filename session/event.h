@@ -63,6 +63,7 @@ enum event_kind {
     EVENT_FORMER_STOPPED = 30,
     EVENT_PARTITION_GRANTED = 31,
     EVENT_PARTITION_CHANGED = 32,
+    EVENT_NAMESPACE_FORGOTTEN = 115,
 };
 
 enum cause {
@@ -134,6 +135,13 @@ struct claim {
 
 /* Fields as in Event (types.proto). The leases are those of `session`,
  * `previous_session` and `backup`, 0 if none: they receive the event. */
+/* The group whose Forget also reaches a session: see Event in types.proto. */
+struct parent {
+    uint64_t head; /* 0: none */
+    uint64_t rest; /* 0: unknown */
+    uint64_t namespace_;
+};
+
 struct event {
     enum event_kind kind;
     enum grant_reason reason;
@@ -158,7 +166,7 @@ struct event {
     uint64_t previous_session;
     uint64_t backup;
     uint64_t deadline_ms;
-    uint64_t parent;
+    struct parent parent;
     struct capabilities caps; /* SESSION_OPENED, _UPDATED, _ATTACHED */
     int32_t score;
     uint32_t attachment;

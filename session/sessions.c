@@ -148,12 +148,18 @@ static void set_observer(struct registry *r, slot session, bool observer)
     stakes_add(r, session);
 }
 
-static uint64_t parent_asked(const Pb__OpenSession *c)
+static struct parent parent_asked(const Pb__OpenSession *c, uint32_t version)
 {
-    const char *namespace_name = c->parent_namespace[0] != '\0'
-                                     ? c->parent_namespace
-                                     : c->path->namespace_;
-    return digest_parent(check_bytes(namespace_name), check_bytes(c->parent));
+    const bool outside = c->parent_namespace[0] != '\0';
+    const struct bytes namespace_name =
+        check_bytes(outside ? c->parent_namespace : c->path->namespace_);
+    const struct short_digest d =
+        digest_short(namespace_name, check_bytes(c->parent));
+    if (version < COMMAND_VERSION_TENANTS) {
+        return (struct parent){.head = d.head};
+    }
+    return (struct parent){d.head, d.rest,
+                           outside ? digest_namespace(namespace_name) : 0};
 }
 
 /* An idle session loses its batons at once, but a worker's move in steps. */
@@ -241,7 +247,7 @@ void session_open(struct apply *a, const Pb__Command *command)
     session->opened_ms = a->time_ms;
     memcpy(session->secret, c->secret.data, sizeof session->secret);
     if (op_has_parent(command)) {
-        parents_add(r, s, parent_asked(c));
+        parents_add(r, s, parent_asked(c, a->version));
     }
     if (place.partitions_n != 0) {
         open_worker(a, c, s, place.tab_session);

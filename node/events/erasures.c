@@ -7,13 +7,33 @@
 #include "session/shared/digest.h"
 #include "session/table/alike.h"
 
-uint64_t erasures_hash(const char *namespace_name, const char *group)
+/* A note without checks has only the first two words of each erasure. Another
+ * one begins with an erasure of zeros. */
+#define UNCHECKED_BYTES offsetof(struct erasure, checks)
+
+/* --- names ---------------------------------------------------------------- */
+
+/* Names that look the same have the same hash and digest. */
+static uint64_t hash_of(const char *namespace_name, const char *group)
 {
     uint8_t rooms[2][NAME_BYTES_MAX + 1];
     const struct bytes first = alike_key(codec_text(namespace_name), rooms[0]);
     const struct bytes second = alike_key(codec_text(group), rooms[1]);
     return XXH3_64bits_withSeed(second.data, second.n,
                                 XXH3_64bits(first.data, first.n));
+}
+
+static struct short_digest digest_of(const char *namespace_name,
+                                     const char *group)
+{
+    uint8_t rooms[2][NAME_BYTES_MAX + 1];
+    return digest_short(alike_key(codec_text(namespace_name), rooms[0]),
+                        alike_key(codec_text(group), rooms[1]));
+}
+
+bool erasures_is_record(const Pb__Event *event)
+{
+    return event->kind == PB__EVENT_KIND__GROUP_FORGOTTEN;
 }
 
 bool erasures_is_record_of(const Pb__Event *event, const char *namespace_name,
@@ -27,14 +47,43 @@ bool erasures_is_record_of(const Pb__Event *event, const char *namespace_name,
     return strcmp(event->text, digest) == 0;
 }
 
+/* Returns how many keys the record has, in their order. */
+static uint32_t keys_of(const Pb__Event *record, struct erasure out[2])
+{
+    const char *name = record->namespace_;
+    const struct short_digest own = digest_of(name, record->group);
+    const uint64_t hash = hash_of(name, record->group);
+    const uint64_t revision = record->revision;
+    ASSERT(revision <= INT64_MAX);
+    const bool parent_first = record->parent != 0 && record->parent < hash;
+    out[parent_first] = (struct erasure){
+        hash, revision & INT64_MAX, false, {own.head, own.rest}};
+    out[!parent_first] = (struct erasure){
+        record->parent,
+        revision & INT64_MAX,
+        true,
+        {digest_of(name, "").head,
+         digest_short(codec_text(name), codec_text(record->group)).rest}};
+    return record->parent != 0 ? 2 : 1;
+}
+
+/* --- the list ------------------------------------------------------------- */
+
+/* The erasures that reach `revision`. */
+struct span {
+    const struct erasure *all;
+    uint32_t n;
+    uint64_t revision;
+};
+
 /* Returns the first place whose key isn't below this one. */
-static uint32_t place_of(const struct erasures *list, uint64_t key)
+static uint32_t place_of(struct span list, uint64_t key)
 {
     uint32_t low = 0;
-    uint32_t high = list->n;
+    uint32_t high = list.n;
     while (low < high) {
         const uint32_t middle = low + (high - low) / 2;
-        if (list->all[middle].key < key) {
+        if (list.all[middle].key < key) {
             low = middle + 1;
         } else {
             high = middle;
@@ -49,32 +98,30 @@ bool erasures_is_full(const struct erasures *list)
            list->n - list->groups_n == ERASURES_MAX;
 }
 
-static void add_key(struct erasures *list, struct erasure erasure)
+static void add_key(struct erasures *list, const struct erasure *erasure)
 {
-    const uint32_t at = place_of(list, erasure.key);
-    struct erasure *place = &list->all[at];
-    if (at < list->n && place->key == erasure.key) {
-        if (erasure.revision > place->revision) {
-            place->revision = erasure.revision;
+    uint32_t at = place_of((struct span){list->all, list->n, 0}, erasure->key);
+    for (; at < list->n && list->all[at].key == erasure->key; at++) {
+        struct erasure *known = &list->all[at];
+        if (memcmp(known->checks, erasure->checks, sizeof known->checks) == 0) {
+            *known = erasure->revision > known->revision ? *erasure : *known;
+            return;
         }
-        return;
     }
+    struct erasure *place = &list->all[at];
     memmove(place + 1, place, (list->n - at) * sizeof *place);
-    *place = erasure;
+    *place = *erasure;
     list->n++;
-    list->groups_n += !erasure.of_parent;
+    list->groups_n += !erasure->of_parent;
 }
 
 void erasures_add(struct erasures *list, const Pb__Event *event)
 {
-    const uint64_t hash = erasures_hash(event->namespace_, event->group);
-    const uint64_t revision = event->revision;
+    struct erasure keys[2];
+    const uint32_t n = keys_of(event, keys);
     ASSERT(!erasures_is_full(list));
-    ASSERT(revision <= INT64_MAX);
-    add_key(list, (struct erasure){hash, revision & INT64_MAX, false});
-    if (event->parent != 0) {
-        add_key(list,
-                (struct erasure){event->parent, revision & INT64_MAX, true});
+    for (uint32_t i = 0; i < n; i++) {
+        add_key(list, &keys[i]);
     }
 }
 
@@ -107,24 +154,72 @@ uint64_t erasures_oldest(const struct erasures *list)
     return oldest;
 }
 
-/* Little-endian, as proto/encode.h asserts. */
-struct bytes erasures_note(const struct erasures *list)
+/* --- the note ------------------------------------------------------------- */
+
+/* Older releases need each key once. */
+static size_t write_unchecked(const struct erasures *list, uint8_t *room)
 {
-    return (struct bytes){(const uint8_t *)list->all,
-                          list->n * sizeof list->all[0]};
+    size_t n = 0;
+    for (uint32_t i = 0; i < list->n;) {
+        const struct erasure *newest = &list->all[i];
+        for (; i < list->n && list->all[i].key == newest->key; i++) {
+            newest = list->all[i].revision > newest->revision ? &list->all[i]
+                                                              : newest;
+        }
+        memcpy(room + n, newest, UNCHECKED_BYTES);
+        n += UNCHECKED_BYTES;
+    }
+    return n;
 }
 
-void erasures_load(struct erasures *list, struct bytes note)
+/* Little-endian, as proto/encode.h asserts. */
+struct bytes erasures_note(const struct erasures *list, bool checked,
+                           uint8_t room[ERASURES_NOTE_BYTES])
 {
+    const size_t each = sizeof list->all[0];
+    if (!checked || list->n == 0) {
+        return (struct bytes){room, write_unchecked(list, room)};
+    }
+    memset(room, 0, each);
+    memcpy(room + each, list->all, list->n * each);
+    return (struct bytes){room, (list->n + 1) * each};
+}
+
+/* Since version 6, each group is listed as a parent, too, with the same
+ * revision. That key is from another hash, so it can serve as a check. The
+ * second check of such a group becomes 1. */
+static void find_twins(struct erasures *list)
+{
+    for (struct erasure *e = list->all; e < list->all + list->n; e++) {
+        for (uint32_t i = 0; !e->of_parent && i < list->n; i++) {
+            e->checks[1] |=
+                list->all[i].of_parent && list->all[i].revision == e->revision;
+        }
+    }
+}
+
+bool erasures_load(struct erasures *list, struct bytes note)
+{
+    static const uint8_t zeros[sizeof(struct erasure)] = {0};
+    const bool checked =
+        note.n > sizeof zeros && memcmp(note.data, zeros, sizeof zeros) == 0;
+    const size_t each = checked ? sizeof zeros : UNCHECKED_BYTES;
     /* The store has verified its checksum. */
-    ASSERT(note.n % sizeof list->all[0] == 0);
-    ASSERT(note.n <= sizeof list->all);
-    list->n = (uint32_t)(note.n / sizeof list->all[0]);
-    if (note.n > 0) {
-        memcpy(list->all, note.data, note.n);
+    ASSERT(note.n % each == 0);
+    ASSERT(note.n / each - checked <= countof(list->all));
+    list->n = (uint32_t)(note.n / each - checked);
+    for (uint32_t i = 0; i < list->n; i++) {
+        list->all[i] = (struct erasure){0};
+        memcpy(&list->all[i], note.data + (i + checked) * each, each);
+    }
+    if (!checked) {
+        find_twins(list);
     }
     count_groups(list);
+    return checked;
 }
+
+/* --- events --------------------------------------------------------------- */
 
 /* Goes by the descriptor, so that it also erases a text that is added to Event
  * later. */
@@ -148,29 +243,87 @@ static void erase(Pb__Event *event)
     }
     event->n_capabilities = 0;
     event->parent = 0;
+    event->parent_rest = 0;
+    event->parent_namespace = 0;
     if (event->kind == PB__EVENT_KIND__GROUP_FORGOTTEN) {
         event->text = text;
         event->actor = actor;
     }
 }
 
-static bool has_key(const struct erasures *list, uint64_t key,
-                    uint64_t revision)
+/* Returns the erasure after `after` (NULL: the first) that has this key;
+ * NULL: none. */
+static const struct erasure *next_of(struct span list, uint64_t key,
+                                     const struct erasure *after)
 {
-    const uint32_t at = place_of(list, key);
-    return at < list->n && list->all[at].key == key &&
-           revision <= list->all[at].revision;
+    const struct erasure *e =
+        after != NULL ? after + 1 : list.all + place_of(list, key);
+    for (; e < list.all + list.n && e->key == key; e++) {
+        if (list.revision <= e->revision) {
+            return e;
+        }
+    }
+    return NULL;
 }
 
-static bool is_listed(const struct erasures *list, const Pb__Event *event,
-                      uint64_t revision)
+/* A twin has the digest of only one spelling. */
+static bool has_twin(struct span list, const Pb__Event *event)
 {
-    if (event->group[0] == '\0') {
-        return false;
+    const struct bytes first = codec_text(event->namespace_);
+    const struct bytes second = codec_text(event->group);
+    return alike_is_odd(first) || alike_is_odd(second) ||
+           next_of(list, digest_parent(first, second), NULL) != NULL;
+}
+
+static bool has_names(struct span list, const Pb__Event *event,
+                      const char *group)
+{
+    const uint64_t key = hash_of(event->namespace_, group);
+    const struct erasure *e = NULL;
+    while ((e = next_of(list, key, e)) != NULL) {
+        const struct short_digest own = digest_of(event->namespace_, group);
+        if (e->checks[0] == 0
+                ? e->checks[1] == 0 || has_twin(list, event)
+                : e->checks[0] == own.head && e->checks[1] == own.rest) {
+            return true;
+        }
     }
-    const uint64_t hash = erasures_hash(event->namespace_, event->group);
-    return has_key(list, hash, revision) ||
-           (event->parent != 0 && has_key(list, event->parent, revision));
+    return false;
+}
+
+/* An older session has no rest. Its parent is in its own namespace, unless it
+ * is a reservation. */
+static bool is_parent(const struct erasure *e, const Pb__Event *event)
+{
+    if (e->checks[0] == 0) {
+        return true;
+    }
+    return event->parent_rest != 0
+               ? e->checks[1] == event->parent_rest
+               : strcmp(event->namespace_, CLAIMS_NAMESPACE) == 0 ||
+                     e->checks[0] == digest_of(event->namespace_, "").head;
+}
+
+static bool has_parent(struct span list, const Pb__Event *event)
+{
+    const struct erasure *e = NULL;
+    do {
+        e = next_of(list, event->parent, e);
+    } while (e != NULL && !is_parent(e, event));
+    return e != NULL;
+}
+
+static bool is_listed(struct span list, const Pb__Event *event)
+{
+    return event->group[0] != '\0' &&
+           (has_names(list, event, event->group) ||
+            (event->parent != 0 && has_parent(list, event)));
+}
+
+bool erasures_covers(const Pb__Event *record, const Pb__Event *event)
+{
+    struct erasure keys[2];
+    return is_listed((struct span){keys, keys_of(record, keys), 0}, event);
 }
 
 bool erasures_apply(const struct erasures *list, Pb__EventBatch *batch)
@@ -178,7 +331,8 @@ bool erasures_apply(const struct erasures *list, Pb__EventBatch *batch)
     bool changed = false;
     for (size_t i = 0; list != NULL && list->n > 0 && i < batch->n_events;
          i++) {
-        if (is_listed(list, batch->events[i], batch->revision)) {
+        const struct span later = {list->all, list->n, batch->revision};
+        if (is_listed(later, batch->events[i])) {
             erase(batch->events[i]);
             changed = true;
         }

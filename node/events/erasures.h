@@ -8,9 +8,10 @@
  * (node/log/node_erase.h).
  *
  * A group is listed under two keys: the hash of its name for its own events,
- * and its digest for the events that have it as their parent.
+ * and its digest for the events that have it as their parent. A key only finds
+ * candidates, because names can be made to share one. The checks decide.
  *
- * Owns no memory. Invariant: `all` is sorted by key, each key once. */
+ * Owns no memory. Invariant: `all` is sorted by key. */
 #ifndef NODE_EVENTS_ERASURES_H
 #define NODE_EVENTS_ERASURES_H
 
@@ -20,9 +21,12 @@
 #define ERASURES_MAX 4096u /* groups */
 
 struct erasure {
-    uint64_t key;           /* erasures_hash(), or Event.parent */
+    uint64_t key;           /* a hash of the names, or Event.parent */
     uint64_t revision : 63; /* its events up to this one are erased */
     uint64_t of_parent : 1;
+    /* The names' short_digest. Of a parent: its namespace's digest, then its
+     * own rest. The first is 0 if the erasure is from a note without checks. */
+    uint64_t checks[2];
 };
 
 struct erasures {
@@ -31,11 +35,13 @@ struct erasures {
     struct erasure all[2 * ERASURES_MAX];
 };
 
-/* Names that look the same have the same hash. */
-uint64_t erasures_hash(const char *namespace_name, const char *group);
+/* True for an event that erases earlier ones: a record. */
+bool erasures_is_record(const Pb__Event *event);
+/* True if the record erases that earlier event. */
+bool erasures_covers(const Pb__Event *record, const Pb__Event *event);
 
 bool erasures_is_full(const struct erasures *list);
-/* Adds the group of a GROUP_FORGOTTEN, or raises its revision. The list isn't
+/* Adds the group of a record, or raises its revision. The list isn't
  * full. */
 void erasures_add(struct erasures *list, const Pb__Event *event);
 /* Removes those up to this revision. */
@@ -43,9 +49,13 @@ void erasures_remove(struct erasures *list, uint64_t revision);
 /* Returns the lowest revision; UINT64_MAX: the list is empty. */
 uint64_t erasures_oldest(const struct erasures *list);
 
-/* The list as it is stored, valid until it changes, and the reverse. */
-struct bytes erasures_note(const struct erasures *list);
-void erasures_load(struct erasures *list, struct bytes note);
+/* Writes the list as it is stored. Releases up to 0.3.0 read only a note that
+ * isn't `checked`. */
+#define ERASURES_NOTE_BYTES ((2 * ERASURES_MAX + 1) * sizeof(struct erasure))
+struct bytes erasures_note(const struct erasures *list, bool checked,
+                           uint8_t room[ERASURES_NOTE_BYTES]);
+/* The reverse. Returns `checked`. */
+bool erasures_load(struct erasures *list, struct bytes note);
 
 /* Erases the events of listed groups. Returns true if it changed any. `list`
  * may be NULL. */

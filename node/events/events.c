@@ -57,7 +57,9 @@ static bool event_to_message(const struct event *e, struct arena *a,
     m->previous_session = e->previous_session;
     m->backup = e->backup;
     m->deadline_ms = e->deadline_ms;
-    m->parent = e->parent;
+    m->parent = e->parent.head;
+    m->parent_rest = e->parent.rest;
+    m->parent_namespace = e->parent.namespace_;
     m->score = e->score;
     m->attachment = e->attachment;
     m->state_bytes = e->state_bytes;

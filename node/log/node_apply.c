@@ -145,7 +145,7 @@ static void publish(struct node *n, const Pb__Command *command,
         return;
     }
     for (size_t i = 0; i < batch->n_events; i++) {
-        if (batch->events[i]->kind == PB__EVENT_KIND__GROUP_FORGOTTEN) {
+        if (erasures_is_record(batch->events[i])) {
             node_erase_group(n, batch->events[i]);
         }
     }

@@ -12,7 +12,7 @@
 
 void node_erase_init(struct node *n, struct bytes note)
 {
-    erasures_load(&n->erasing.list, note);
+    n->erasing.checked = erasures_load(&n->erasing.list, note);
 }
 
 const struct erasures *node_erasures(const struct node *n)
@@ -71,12 +71,16 @@ void node_erase_group(struct node *n, const Pb__Event *event)
 
 static void put_note(struct node *n)
 {
-    store_put_erasures(n->store, erasures_note(&n->erasing.list));
+    _Static_assert(ERASURES_NOTE_BYTES <= FRAME_SCRATCH_BYTES, "it fits");
+    store_put_erasures(n->store, erasures_note(&n->erasing.list,
+                                               n->erasing.checked, n->frame));
     node_batch_urgent(n);
 }
 
 void node_erase_save(struct node *n)
 {
+    n->erasing.checked =
+        registry_command_version(n->registry) >= COMMAND_VERSION_TENANTS;
     if (n->erasing.unsaved) {
         n->erasing.unsaved = false;
         put_note(n);

@@ -20,6 +20,7 @@ struct erasing {
     struct erasures list;
     bool unsaved;      /* a group was added since the last checkpoint */
     bool reading;      /* the pass waits for the disk */
+    bool checked;      /* no release up to 0.3.0 can open the last checkpoint */
     raft_index from;   /* where the pass continues */
     raft_index to;     /* its last revision; 0: there is no pass */
     uint64_t began_ms; /* of the pass */
@@ -37,7 +38,7 @@ const struct erasures *node_erasures(const struct node *n);
 /* False: the passes can't keep up, so a Forget has to wait. */
 bool node_erase_has_room(const struct node *n);
 void node_erase_proposed(struct node *n, raft_index index);
-/* The entry that was just applied has this GROUP_FORGOTTEN. */
+/* The entry that was just applied has this record. */
 void node_erase_group(struct node *n, const Pb__Event *event);
 /* Adds the note to the batch of a checkpoint. */
 void node_erase_save(struct node *n);

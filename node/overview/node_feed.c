@@ -17,32 +17,39 @@ static const uint64_t shown =
 static void keep_claim(struct event_feed *f, const Pb__Event *e)
 {
     struct feed_claim *c = &f->claims[f->claims_n++ % FEED_CLAIMS];
-    c->group = erasures_hash(e->namespace_, e->group);
-    c->parent = e->parent;
     c->n = codec_encode(&e->base, c->encoded, sizeof c->encoded);
 }
 
-static void forget_claims(struct event_feed *f, const Pb__Event *e)
+/* Returns NULL if there is none, or the arena is full. */
+static Pb__Event *decode_claim(const struct feed_claim *c, struct arena *a)
 {
-    const uint64_t group = erasures_hash(e->namespace_, e->group);
+    const struct bytes encoded = {c->encoded, c->n};
+    return c->n == 0
+               ? NULL
+               : (Pb__Event *)codec_decode(&pb__event__descriptor, encoded, a);
+}
+
+static void forget_claims(struct node *n, const Pb__Event *record)
+{
     for (size_t i = 0; i < FEED_CLAIMS; i++) {
-        if (f->claims[i].group == group ||
-            (e->parent != 0 && f->claims[i].parent == e->parent)) {
-            memset(&f->claims[i], 0, sizeof f->claims[i]);
+        struct feed_claim *c = &n->feed.claims[i];
+        const Pb__Event *claim = decode_claim(c, &n->apply);
+        if (c->n > 0 && (claim == NULL || erasures_covers(record, claim))) {
+            memset(c, 0, sizeof *c);
         }
     }
 }
 
 /* Not inlined, so that other entries don't pay for its registers. */
-__attribute__((noinline)) static void follow_claims(struct event_feed *f,
+__attribute__((noinline)) static void follow_claims(struct node *n,
                                                     const Pb__EventBatch *batch)
 {
     for (size_t i = 0; i < batch->n_events; i++) {
         const Pb__Event *e = batch->events[i];
         if (e->kind == PB__EVENT_KIND__CLAIM_REJECTED) {
-            keep_claim(f, e);
-        } else if (e->kind == PB__EVENT_KIND__GROUP_FORGOTTEN) {
-            forget_claims(f, e);
+            keep_claim(&n->feed, e);
+        } else if (erasures_is_record(e)) {
+            forget_claims(n, e);
         }
     }
 }
@@ -55,7 +62,7 @@ void node_feed_put(struct node *n, const Pb__EventBatch *batch, uint64_t kinds)
     }
     if ((kinds & (FEED_KIND(EVENT_CLAIM_REJECTED) |
                   FEED_KIND(EVENT_GROUP_FORGOTTEN))) != 0) {
-        follow_claims(f, batch);
+        follow_claims(n, batch);
     }
 }
 
@@ -112,14 +119,10 @@ void node_feed_fill(struct node *n, struct arena *a, Pb__Overview *out)
     ASSERT(out->events != NULL && out->claims != NULL);
     fill_events(n, a, out);
     for (uint64_t i = 1; i <= min_u64(f->claims_n, FEED_CLAIMS); i++) {
-        const struct feed_claim *c =
-            &f->claims[(f->claims_n - i) % FEED_CLAIMS];
-        ProtobufCMessage *e =
-            c->n == 0 ? NULL
-                      : codec_decode(&pb__event__descriptor,
-                                     (struct bytes){c->encoded, c->n}, a);
+        Pb__Event *e =
+            decode_claim(&f->claims[(f->claims_n - i) % FEED_CLAIMS], a);
         if (e != NULL) {
-            out->claims[out->n_claims++] = (Pb__Event *)e;
+            out->claims[out->n_claims++] = e;
         }
     }
 }

@@ -18,9 +18,7 @@
 #define FEED_KIND(kind) (UINT64_C(1) << ((uint32_t)(kind) & 63))
 
 struct feed_claim {
-    uint64_t group;  /* erasures_hash() */
-    uint64_t parent; /* as in Event */
-    size_t n;        /* 0: none */
+    size_t n; /* 0: none */
     uint8_t encoded[2048];
 };
 

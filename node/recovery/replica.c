@@ -117,7 +117,7 @@ static bool take_result(struct replica *r, const struct registry_entry *entry)
     ASSERT(batch != NULL);
     actions_annotate(r->registry, entry->command, batch, &r->arena);
     for (size_t i = 0; r->seed == NULL && i < batch->n_events; i++) {
-        if (batch->events[i]->kind == PB__EVENT_KIND__GROUP_FORGOTTEN) {
+        if (erasures_is_record(batch->events[i])) {
             note_forgotten(r, batch->events[i]);
         }
     }

@@ -4,14 +4,15 @@
  * for a retry, the backend watches each namespace that has calls, from its
  * oldest call's message on. The history thus also shows a Forget that came
  * before the watch. */
+#include <openssl/sha.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
 
 #include "client/events.h"
+#include "proto/text/digits.h"
 #include "relay/backend/backend_inner.h"
-#include "relay/token/token_revoked.h"
 
 /* less than the wait before the first retry */
 #define LOOK_MS 400
@@ -27,11 +28,34 @@ struct namespace_watch {
 
 /* --- users ---------------------------------------------------------------- */
 
+/* `digest`: in hex, as in the event GROUP_FORGOTTEN. */
+static struct webhook_subject subject_of(const char *digest, uint64_t revision)
+{
+    struct webhook_subject subject = {.revision = revision};
+    char hex[2 * sizeof(uint64_t) + 1];
+    for (size_t i = 0; i < countof(subject.user); i++) {
+        digest += snprintf(hex, sizeof hex, "%.16s", digest);
+        subject.user[i] = strtoull(hex, NULL, 16);
+    }
+    return subject;
+}
+
+static struct webhook_subject subject_of_user(struct baton_scope user,
+                                              uint64_t revision)
+{
+    char path[2 * NAME_BYTES_MAX + 2];
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    char hex[2 * sizeof digest + 1];
+    (void)snprintf(path, sizeof path, "%s/%s", user.namespace_name, user.group);
+    (void)SHA256((const uint8_t *)path, strlen(path), digest);
+    hex_write(hex, digest, sizeof digest);
+    return subject_of(hex, revision);
+}
+
 void forgotten_post(struct backend *b, struct baton_scope user,
                     uint64_t revision, const char *body)
 {
-    const struct webhook_subject subject = {
-        token_digest(user.namespace_name, user.group), revision};
+    const struct webhook_subject subject = subject_of_user(user, revision);
     for (size_t i = 0; i < countof(b->forgotten.latest); i++) {
         if (webhook_covers(b->forgotten.latest[i], subject)) {
             return;
@@ -42,10 +66,8 @@ void forgotten_post(struct backend *b, struct baton_scope user,
 
 static void take_record(struct backend *b, const Pb__Event *record)
 {
-    char hex[2 * sizeof(uint64_t) + 1];
-    (void)snprintf(hex, sizeof hex, "%.16s", record->text);
-    const struct webhook_subject until = {strtoull(hex, NULL, 16),
-                                          record->revision};
+    const struct webhook_subject until =
+        subject_of(record->text, record->revision);
     b->forgotten.latest[b->forgotten.latest_n++ % FORGOTTEN_KEPT] = until;
     webhook_forget(b->webhook, until);
 }

@@ -46,14 +46,15 @@ MUST_USE bool webhook_read_secret(struct webhook *w, char *error,
 
 /* The message that a call is about. */
 struct webhook_subject {
-    uint64_t user; /* a digest of the namespace and the name */
+    uint64_t user[2]; /* 16 bytes of the SHA-256 of "NAMESPACE/USER" */
     uint64_t revision;
 };
 /* True for the same user's messages before `until`. */
 static inline bool webhook_covers(struct webhook_subject until,
                                   struct webhook_subject one)
 {
-    return one.user == until.user && one.revision < until.revision;
+    return one.user[0] == until.user[0] && one.user[1] == until.user[1] &&
+           one.revision < until.revision;
 }
 
 /* Copies the texts. */

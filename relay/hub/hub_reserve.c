@@ -415,11 +415,10 @@ void hub_reservation_due(struct hub *h, uint32_t *timer)
 void hub_reservations_forget(struct hub *h, const char *namespace_name,
                              const char *group)
 {
-    char name[NAME_BYTES_MAX + 1];
-    name_group(namespace_name, group, name);
     for (struct reservation *r = h->reservations_first; r != NULL;
          r = r->next) {
-        if (strcmp(r->group, name) != 0) {
+        if (strcmp(r->parent, group) != 0 ||
+            strcmp(r->parent_namespace, namespace_name) != 0) {
             continue;
         }
         r->forgotten = true;

@@ -246,7 +246,7 @@ static void check_marks(const struct registry *r, struct shared_sums *sums)
         born = record->born;
         kind = record->mark.kind;
         ASSERT(record->mark.result <= born);
-        ASSERT(mark_find(r, (enum mark_kind)kind, record->mark.name) == s);
+        ASSERT(mark_find(r, &record->mark) == s);
         check_record(r, s, UINT64_MAX, sums);
         seen.last = s;
         seen.n++;

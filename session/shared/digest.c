@@ -112,13 +112,25 @@ void digest_group_text(struct bytes namespace_name, struct bytes group,
     hex_write(out, digest, DIGEST_BYTES);
 }
 
-uint64_t digest_parent(struct bytes namespace_name, struct bytes group)
+struct short_digest digest_short(struct bytes namespace_name,
+                                 struct bytes group)
 {
     uint8_t digest[DIGEST_BYTES];
-    uint64_t parent = 0;
+    struct short_digest d = {0, 0};
     digest_group(namespace_name, group, digest);
-    for (size_t i = 0; i < sizeof parent; i++) {
-        parent = parent << 8 | digest[i];
+    for (size_t i = 0; i < sizeof d.head; i++) {
+        d.head = d.head << 8 | digest[i];
+        d.rest = d.rest << 8 | digest[sizeof d.head + i];
     }
-    return max_u64(parent, 1);
+    return (struct short_digest){max_u64(d.head, 1), max_u64(d.rest, 1)};
+}
+
+uint64_t digest_parent(struct bytes namespace_name, struct bytes group)
+{
+    return digest_short(namespace_name, group).head;
+}
+
+uint64_t digest_namespace(struct bytes name)
+{
+    return digest_parent(name, (struct bytes){NULL, 0});
 }

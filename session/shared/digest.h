@@ -18,7 +18,17 @@ void digest_group(struct bytes namespace_name, struct bytes group,
 /* The same in hex with a NUL, as in the event GROUP_FORGOTTEN. */
 void digest_group_text(struct bytes namespace_name, struct bytes group,
                        char out[DIGEST_TEXT_BYTES]);
-/* Its first 8 bytes, as sessions and events name their parent. Never 0. */
+/* Its first 16 bytes; neither half is 0. A search can find a name that matches
+ * the head of some user's digest, so the head alone must erase nothing. With an
+ * empty group, it stands for the namespace. */
+struct short_digest {
+    uint64_t head;
+    uint64_t rest;
+};
+struct short_digest digest_short(struct bytes namespace_name,
+                                 struct bytes group);
+/* The head, as sessions and events name their parent. */
 uint64_t digest_parent(struct bytes namespace_name, struct bytes group);
+uint64_t digest_namespace(struct bytes name);
 
 #endif

@@ -190,7 +190,7 @@ static void forget_data(struct apply *a, const Pb__Path *path)
         change_emit(a, &p, EVENT_GROUP_FORGOTTEN, check_bytes(digest));
     /* Until then no event has a parent, and older nodes can't erase by one. */
     if (registry_command_version(a->r) >= COMMAND_VERSION_PARENT) {
-        e->parent = family_of(&p).parent;
+        e->parent.head = family_of(&p).parent.head;
     }
 }
 

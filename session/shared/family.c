@@ -6,7 +6,7 @@
 struct family family_of(const struct shared_place *p)
 {
     return (struct family){p->group,
-                           digest_parent(p->namespace_name, p->group_name),
+                           digest_short(p->namespace_name, p->group_name),
                            p->namespace_name};
 }
 
@@ -15,8 +15,8 @@ static bool is_in_group(const struct registry *r, struct family f, slot s)
     return device_at(r, session_at(r, s)->device)->group == f.group;
 }
 
-/* 64 bits of a digest can be matched by search, so they alone must not reach
- * into another tenant's namespace. */
+/* Older sessions have only the head of the digest, which must not reach into
+ * another tenant's namespace. */
 static bool is_child(const struct registry *r, struct family f, slot s)
 {
     static const char claims[] = CLAIMS_NAMESPACE;
@@ -24,7 +24,9 @@ static bool is_child(const struct registry *r, struct family f, slot s)
         group_at(r, device_at(r, session_at(r, s)->device)->group);
     const struct bytes name =
         name_get(&r->names, namespace_at(r, g->namespace_)->name);
-    return parents_of(r, session_at(r, s)) == f.parent &&
+    const struct parent own = parents_of(r, session_at(r, s));
+    return own.head == f.parent.head &&
+           (own.rest == 0 || own.rest == f.parent.rest) &&
            (bytes_same(name, f.namespace_name) ||
             bytes_same(name, (struct bytes){(const uint8_t *)claims,
                                             sizeof claims - 1}));
@@ -32,7 +34,7 @@ static bool is_child(const struct registry *r, struct family f, slot s)
 
 bool family_has(const struct registry *r, struct family f, slot session)
 {
-    ASSERT(f.parent != 0);
+    ASSERT(f.parent.head != 0);
     return is_in_group(r, f, session) || is_child(r, f, session);
 }
 
@@ -59,7 +61,7 @@ slot family_next(const struct registry *r, struct family f, slot after)
     }
     /* A session may have its own group as its parent. */
     do {
-        s = parents_next(r, f.parent, s);
+        s = parents_next(r, f.parent.head, s);
     } while (s != 0 && (is_in_group(r, f, s) || !is_child(r, f, s)));
     return s;
 }

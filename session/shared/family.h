@@ -8,7 +8,7 @@
 /* Valid until a session ends. */
 struct family {
     slot group; /* 0: it has no session */
-    uint64_t parent;
+    struct short_digest parent;
     struct bytes namespace_name;
 };
 

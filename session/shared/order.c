@@ -31,10 +31,28 @@ static uint64_t id_number(const struct ordered_write *w)
 
 /* --- reading marks -------------------------------------------------------- */
 
-/* Returns the revision of the group's last Forget; 0: none is known. */
-static uint64_t forgotten_at(const struct registry *r, uint64_t group)
+/* Older commands know only the head. */
+static struct short_digest digest_of(const struct apply *a,
+                                     struct bytes namespace_name,
+                                     struct bytes group)
 {
-    const slot s = mark_find(r, MARK_FORGET, group);
+    struct short_digest d = digest_short(namespace_name, group);
+    d.rest = a->version < COMMAND_VERSION_TENANTS ? 0 : d.rest;
+    return d;
+}
+
+static slot find(const struct registry *r, enum mark_kind kind, uint64_t name,
+                 uint64_t rest)
+{
+    return mark_find(r, &(struct shared_mark){
+                            .kind = (uint8_t)kind, .name = name, .rest = rest});
+}
+
+/* Returns the revision of the group's last Forget; 0: none is known. */
+static uint64_t forgotten_at(const struct registry *r,
+                             struct short_digest group)
+{
+    const slot s = find(r, MARK_FORGET, group.head, group.rest);
     return s == 0 ? 0 : record_at(r, s)->born;
 }
 
@@ -101,13 +119,13 @@ bool order_admit(struct apply *a, struct ordered_write *w)
         (!ordered && (w->write_id == 0 || r->shared.marks.n == 0))) {
         return true;
     }
-    const uint64_t group =
-        digest_parent(w->place->namespace_name, w->place->group_name);
+    const struct short_digest group =
+        digest_of(a, w->place->namespace_name, w->place->group_name);
     const uint64_t forgotten = forgotten_at(r, group);
     const uint64_t id_name =
-        w->write_id == 0 ? 0 : name_of(group, id_number(w));
+        w->write_id == 0 ? 0 : name_of(group.head, id_number(w));
     const struct shared_record *first =
-        valid_mark(r, mark_find(r, MARK_ID, id_name), forgotten);
+        valid_mark(r, find(r, MARK_ID, id_name, group.rest), forgotten);
     if (first != NULL) {
         order_repeat(a, first->mark.result);
         return false;
@@ -116,9 +134,10 @@ bool order_admit(struct apply *a, struct ordered_write *w)
         return true;
     }
     w->id_name = id_name;
-    w->writer_name = name_of(group, w->order->writer);
-    const struct shared_record *last =
-        valid_mark(r, mark_find(r, MARK_WRITER, w->writer_name), forgotten);
+    w->rest = group.rest;
+    w->writer_name = name_of(group.head, w->order->writer);
+    const struct shared_record *last = valid_mark(
+        r, find(r, MARK_WRITER, w->writer_name, group.rest), forgotten);
     if (last != NULL) {
         return admit_after(a, w->order, last);
     }
@@ -133,7 +152,7 @@ bool order_admit(struct apply *a, struct ordered_write *w)
 static void leave(struct apply *a, const struct shared_mark *mark)
 {
     struct registry *r = a->r;
-    slot old = mark_find(r, (enum mark_kind)mark->kind, mark->name);
+    slot old = mark_find(r, mark);
     if (old == 0 && r->shared.marks.n == marks_max(r->limits.shared_bytes)) {
         old = r->shared.marks.first;
         r->shared.marks_horizon = record_at(r, old)->born;
@@ -151,12 +170,14 @@ void order_note(struct apply *a, const struct ordered_write *w)
     if (w->id_name != 0 && applied) {
         leave(a, &(struct shared_mark){.kind = MARK_ID,
                                        .name = w->id_name,
+                                       .rest = w->rest,
                                        .result = reply->id,
                                        .applied = true});
     }
     if (w->writer_name != 0) {
         leave(a, &(struct shared_mark){.kind = MARK_WRITER,
                                        .name = w->writer_name,
+                                       .rest = w->rest,
                                        .source = w->order->source,
                                        .sequence = w->order->sequence,
                                        .result = reply->id,
@@ -164,13 +185,17 @@ void order_note(struct apply *a, const struct ordered_write *w)
     }
 }
 
+static void leave_forget(struct apply *a, struct short_digest d)
+{
+    leave(a, &(struct shared_mark){
+                 .kind = MARK_FORGET, .name = d.head, .rest = d.rest});
+}
+
 /* A mark doesn't tell its group, so this can't remove the group's marks. They
  * are older than the new one, and so give way before it does. */
 void order_forget(struct apply *a, const struct shared_place *p)
 {
     if (a->r->shared.marks.n > 0) {
-        leave(a, &(struct shared_mark){
-                     .kind = MARK_FORGET,
-                     .name = digest_parent(p->namespace_name, p->group_name)});
+        leave_forget(a, digest_of(a, p->namespace_name, p->group_name));
     }
 }

@@ -19,6 +19,7 @@ struct ordered_write {
     /* order_admit() sets the names of its marks; 0: it leaves no such mark */
     uint64_t id_name;
     uint64_t writer_name;
+    uint64_t rest; /* as in those marks */
 };
 
 /* Returns false if the write must change nothing. The reply is then set. */

@@ -112,6 +112,7 @@ enum mark_kind {
 
 struct shared_mark {
     uint64_t name; /* never 0 */
+    uint64_t rest; /* of its group's short_digest; 0: unknown */
     uint64_t source;
     uint64_t sequence;
     uint64_t result; /* Reply.id of the write */
@@ -153,8 +154,9 @@ struct shared_data {
     uint64_t kept_bytes; /* sum of the tallies */
     uint64_t bytes_max;  /* replicated: SetLimits; 0: the default */
     uint64_t horizon;
-    uint64_t marks_horizon;   /* revision of the newest mark that gave way */
-    uint64_t unwritten_bytes; /* cost of the items that have no row yet */
+    uint64_t marks_horizon; /* revision of the newest mark that gave way */
+    uint64_t namespace_forgotten; /* revision of the last such event */
+    uint64_t unwritten_bytes;     /* cost of the items that have no row yet */
     uint32_t shelves_n;
     uint32_t keys_n;
     uint32_t messages_n;

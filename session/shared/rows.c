@@ -95,6 +95,7 @@ static const ProtobufCMessage *mark_row(const struct shared_record *record,
     row->revision = record->born;
     row->kind = record->mark.kind;
     row->name = record->mark.name;
+    row->rest = record->mark.rest;
     row->source = record->mark.source;
     row->sequence = record->mark.sequence;
     row->result = record->mark.result;
@@ -197,17 +198,17 @@ static slot load_mark(struct registry *r, const Pb__MarkRow *row)
 {
     if (row == NULL || row->revision == 0 || row->name == 0 ||
         row->kind < MARK_ID || row->kind > MARK_FORGET ||
-        r->shared.marks.n == marks_max(r->limits.shared_bytes) ||
-        mark_find(r, (enum mark_kind)row->kind, row->name) != 0) {
+        r->shared.marks.n == marks_max(r->limits.shared_bytes)) {
         return 0;
     }
-    return mark_add(r, row->revision,
-                    &(struct shared_mark){.kind = (uint8_t)row->kind,
-                                          .name = row->name,
-                                          .source = row->source,
-                                          .sequence = row->sequence,
-                                          .result = row->result,
-                                          .applied = row->applied != 0});
+    const struct shared_mark mark = {.kind = (uint8_t)row->kind,
+                                     .name = row->name,
+                                     .rest = row->rest,
+                                     .source = row->source,
+                                     .sequence = row->sequence,
+                                     .result = row->result,
+                                     .applied = row->applied != 0};
+    return mark_find(r, &mark) != 0 ? 0 : mark_add(r, row->revision, &mark);
 }
 
 slot shared_load_row(struct registry *r, struct bytes key, struct bytes value,

@@ -484,12 +484,18 @@ static uint32_t hash_mark(const struct registry *r, uint64_t name)
     return hash_write_id(r, 0, name);
 }
 
-slot mark_find(const struct registry *r, enum mark_kind kind, uint64_t name)
+static bool mark_is_like(const struct shared_mark *x,
+                         const struct shared_mark *y)
 {
-    const uint32_t hash = hash_mark(r, name);
+    return x->kind == y->kind && x->name == y->name &&
+           (x->rest == y->rest || x->rest == 0 || y->rest == 0);
+}
+
+slot mark_find(const struct registry *r, const struct shared_mark *like)
+{
+    const uint32_t hash = hash_mark(r, like->name);
     slot s = index_next(r, hash, RECORD_MARK, 0);
-    while (s != 0 && (record_at(r, s)->mark.kind != kind ||
-                      record_at(r, s)->mark.name != name)) {
+    while (s != 0 && !mark_is_like(&record_at(r, s)->mark, like)) {
         s = index_next(r, hash, RECORD_MARK, s);
     }
     return s;

@@ -108,8 +108,9 @@ slot item_add(struct registry *r, slot shelf, const struct item_seed *seed);
 void item_remove(struct registry *r, slot item);
 
 /* --- marks ---------------------------------------------------------------- */
-/* 0: none. */
-slot mark_find(const struct registry *r, enum mark_kind kind, uint64_t name);
+/* Finds a mark by its kind, name and rest; 0: none. An unknown rest matches
+ * any. */
+slot mark_find(const struct registry *r, const struct shared_mark *like);
 /* Adds the newest mark. Its kind and name are new. */
 slot mark_add(struct registry *r, uint64_t born,
               const struct shared_mark *mark);

@@ -46,7 +46,7 @@ void session_extra_trim(struct registry *r, struct session *s)
     const struct session_extra *e = session_extra(r, s);
     if (e != NULL && e->detached_ms == 0 && e->cooldown_until_ms == 0 &&
         e->demoted_until_ms == 0 && e->slow_since_ms == 0 && e->features == 0 &&
-        e->parent == 0 && e->worker.partitions_n == 0) {
+        e->parent.head == 0 && e->worker.partitions_n == 0) {
         session_extra_drop(r, s);
     }
 }
@@ -68,7 +68,7 @@ void session_extra_drop(struct registry *r, struct session *s)
     if (e == NULL) {
         return;
     }
-    ASSERT(e->parent == 0);
+    ASSERT(e->parent.head == 0);
     if (e->features != 0) {
         pool_give(&r->feature_lists, e->features);
     }

@@ -59,7 +59,7 @@ struct session_extra {
     uint64_t demoted_until_ms; /* ranks last until then; 0: not demoted */
     /* Since when the rtt has been too high; 0: not slow. */
     uint64_t slow_since_ms;
-    uint64_t parent; /* see parents.h; 0: none */
+    struct parent parent; /* see parents.h */
     slot parent_next;
     slot parent_prev;
     slot features; /* struct feature_list; 0: none */

@@ -93,7 +93,7 @@ static bool load_cluster(struct registry *r, const Pb__ClusterRow *row,
     for (size_t i = 0; i < row->n_remnants; i++) {
         const Pb__FormerRow *m = row->remnants[i];
         r->remnants.all[r->remnants.n++] =
-            (struct remnant){m->low, m->high, former_in(m)};
+            (struct remnant){m->low, m->high, former_in(m), m->namespace_};
     }
     r->cluster_row_hash = hash;
     r->hash += hash;
@@ -253,7 +253,9 @@ static void load_session_fields(struct registry *r, slot s,
         };
     }
     if (row->parent != 0) {
-        parents_add(r, s, row->parent);
+        parents_add(r, s,
+                    (struct parent){row->parent, row->parent_rest,
+                                    row->parent_namespace});
     }
     if (row->n_features > 0) {
         features_set(r, session, row->features, row->n_features);

@@ -302,7 +302,7 @@ void remove_session(struct apply *a, slot session)
     struct device *d = device_at(r, s->device);
     bool detached = (s->object.flags & FLAG_DETACHED) != 0;
     due_set(r, DUE_SESSION, session, UINT64_MAX);
-    if (parents_of(r, s) != 0) {
+    if (parents_of(r, s).head != 0) {
         parents_remove(r, session);
     }
     session_extra_drop(r, s);

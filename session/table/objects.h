@@ -136,6 +136,14 @@ struct namespace_ {
     slot rescore_from;
     bool rescore_backups; /* only backups are left: see due_rescore() */
     bool rescoring;
+    /* see session/forget/namespace.h */
+    struct forgetting {
+        uint64_t began; /* index of the running ForgetNamespace; 0: none */
+        uint32_t heap_at;
+        /* No reservation of its users is in a lower slot. A hint, as above. */
+        slot search_from;
+        bool keep_quota;
+    } forgetting;
     struct policy {
         struct feature_weight {
             char name[FEATURE_BYTES_MAX + 4]; /* empty: the end of the list */

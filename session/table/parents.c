@@ -12,12 +12,12 @@ static struct session_extra *links_of(const struct registry *r, slot session)
     return pool_at(&r->session_extras, session_at(r, session)->extra);
 }
 
-void parents_add(struct registry *r, slot session, uint64_t parent)
+void parents_add(struct registry *r, slot session, struct parent parent)
 {
     struct session_extra *own = session_extra_need(r, session_at(r, session));
-    slot *head = head_of(r, parent);
-    ASSERT(parent != 0);
-    ASSERT(own->parent == 0);
+    slot *head = head_of(r, parent.head);
+    ASSERT(parent.head != 0);
+    ASSERT(own->parent.head == 0);
     own->parent = parent;
     own->parent_next = *head;
     if (*head != 0) {
@@ -30,15 +30,15 @@ void parents_remove(struct registry *r, slot session)
 {
     struct session_extra *own = links_of(r, session);
     slot *before = own->parent_prev == 0
-                       ? head_of(r, own->parent)
+                       ? head_of(r, own->parent.head)
                        : &links_of(r, own->parent_prev)->parent_next;
-    ASSERT(own->parent != 0);
+    ASSERT(own->parent.head != 0);
     ASSERT(*before == session);
     *before = own->parent_next;
     if (own->parent_next != 0) {
         links_of(r, own->parent_next)->parent_prev = own->parent_prev;
     }
-    own->parent = 0;
+    own->parent = (struct parent){0};
     own->parent_next = 0;
     own->parent_prev = 0;
 }
@@ -47,7 +47,7 @@ slot parents_next(const struct registry *r, uint64_t parent, slot after)
 {
     ASSERT(parent != 0);
     slot s = after == 0 ? *head_of(r, parent) : links_of(r, after)->parent_next;
-    while (s != 0 && links_of(r, s)->parent != parent) {
+    while (s != 0 && links_of(r, s)->parent.head != parent) {
         s = links_of(r, s)->parent_next;
     }
     return s;
@@ -59,18 +59,18 @@ void parents_check(const struct registry *r, slot session)
     if (own == NULL) {
         return;
     }
-    if (own->parent == 0) {
+    if (own->parent.head == 0) {
         ASSERT(own->parent_next == 0);
         ASSERT(own->parent_prev == 0);
         return;
     }
-    const slot *head = head_of(r, own->parent);
+    const slot *head = head_of(r, own->parent.head);
     if (own->parent_prev == 0) {
         ASSERT(*head == session);
     } else {
         const struct session_extra *prev = links_of(r, own->parent_prev);
         ASSERT(prev->parent_next == session);
-        ASSERT(head_of(r, prev->parent) == head);
+        ASSERT(head_of(r, prev->parent.head) == head);
     }
     ASSERT_IMPLIES(own->parent_next != 0,
                    links_of(r, own->parent_next)->parent_prev == session);

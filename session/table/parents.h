@@ -1,7 +1,7 @@
 /* parents.h - finds the sessions that belong to a group outside their own: a
  * user's contenders for slots, and reservations. That group is their parent,
  * and they end with its Forget. A parent needn't exist, and is known only by
- * its digest (digest_parent()).
+ * its digest (digest_short()).
  *
  *     heads  [ 0 | 1 | 2 | 3 ]     by the digest's low bits
  *              '-> session <-> session <-> session
@@ -21,18 +21,19 @@ struct parents {
     uint32_t heads_n; /* a power of two */
 };
 
-/* Returns the session's parent; 0: none. */
-static inline uint64_t parents_of(const struct registry *r,
-                                  const struct session *s)
+/* Returns the session's parent; all zero: none. */
+static inline struct parent parents_of(const struct registry *r,
+                                       const struct session *s)
 {
-    return s->extra == 0 ? 0 : session_extra(r, s)->parent;
+    return s->extra == 0 ? (struct parent){0} : session_extra(r, s)->parent;
 }
 
-/* The session has no parent yet. `parent` isn't 0. */
-void parents_add(struct registry *r, slot session, uint64_t parent);
+/* The session has no parent yet. `parent.head` isn't 0. */
+void parents_add(struct registry *r, slot session, struct parent parent);
 /* The session has a parent. */
 void parents_remove(struct registry *r, slot session);
-/* Returns the parent's next session; `after` 0: its first. 0: the end. */
+/* Returns the next session whose parent has that head; `after` 0: the first. 0:
+ * the end. */
 slot parents_next(const struct registry *r, uint64_t parent, slot after);
 
 /* Asserts that the session is linked in its parent's chain, or in none. */

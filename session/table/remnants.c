@@ -2,6 +2,7 @@
 
 #include "session/check.h"
 #include "session/partition/partitions.h"
+#include "session/shared/digest.h"
 #include "session/table/hash.h"
 #include "session/table/state.h"
 
@@ -25,6 +26,15 @@ static uint64_t hash_of_scope(const struct registry *r, struct scope_ref ref)
         names[2] = name_get(&r->names, device_at(r, ref.device)->name);
     }
     return hash_of(names);
+}
+
+static uint64_t namespace_of(const struct registry *r, struct scope_ref ref)
+{
+    const slot ns = group_at(r, ref.group)->namespace_;
+    return registry_command_version(r) < COMMAND_VERSION_TENANTS
+               ? 0
+               : digest_namespace(
+                     name_get(&r->names, namespace_at(r, ns)->name));
 }
 
 static uint64_t distance(const struct remnant *m, uint64_t hash)
@@ -71,29 +81,67 @@ static void drop_past(struct registry *r)
     ms->n = n;
 }
 
+static void widen(const struct registry *r, struct remnant *m,
+                  const struct remnant *by)
+{
+    m->former = both(r, &m->former, &by->former);
+    m->low = min_u64(m->low, by->low);
+    m->high = max_u64(m->high, by->high);
+    m->namespace_ = m->namespace_ == by->namespace_ ? m->namespace_ : 0;
+    if (m->low != m->high) {
+        /* A session that held both scopes may have stopped in only one. */
+        m->former.session = 0;
+    }
+}
+
+/* Returns the other remnant that is nearest to `to`, in its namespace unless
+ * `anywhere`; NULL: none. */
+static struct remnant *nearest(struct remnants *ms, const struct remnant *to,
+                               bool anywhere)
+{
+    struct remnant *near = NULL;
+    for (struct remnant *m = ms->all; m < ms->all + ms->n; m++) {
+        if (m != to && (anywhere || m->namespace_ == to->namespace_) &&
+            (near == NULL || distance(m, to->low) < distance(near, to->low))) {
+            near = m;
+        }
+    }
+    return near;
+}
+
+/* Joins two remnants of one namespace. Returns the free place; NULL: each
+ * namespace has only one. */
+static struct remnant *join_two(struct registry *r)
+{
+    struct remnants *ms = &r->remnants;
+    for (struct remnant *m = ms->all; m < ms->all + ms->n; m++) {
+        struct remnant *near = nearest(ms, m, false);
+        if (near != NULL) {
+            widen(r, near, m);
+            return m;
+        }
+    }
+    return NULL;
+}
+
 void remnants_add(struct registry *r, struct scope_ref ref,
                   const struct former *former)
 {
     struct remnants *ms = &r->remnants;
     const uint64_t hash = hash_of_scope(r, ref);
+    const struct remnant one = {hash, hash, *former, namespace_of(r, ref)};
     ASSERT(former->until_ms != 0);
     drop_past(r);
-    struct remnant *near = &ms->all[0];
-    for (uint32_t i = 1; i < ms->n; i++) {
-        if (distance(&ms->all[i], hash) < distance(near, hash)) {
-            near = &ms->all[i];
-        }
-    }
-    if (ms->n == 0 || (ms->n < REMNANTS_MAX && distance(near, hash) > 0)) {
-        ms->all[ms->n++] = (struct remnant){hash, hash, *former};
+    struct remnant *near = nearest(ms, &one, false);
+    if (ms->n < REMNANTS_MAX && (near == NULL || distance(near, hash) > 0)) {
+        ms->all[ms->n++] = one;
         return;
     }
-    near->former = both(r, &near->former, former);
-    near->low = min_u64(near->low, hash);
-    near->high = max_u64(near->high, hash);
-    if (near->low != near->high) {
-        /* A session that held both scopes may have stopped in only one. */
-        near->former.session = 0;
+    struct remnant *place = near == NULL ? join_two(r) : NULL;
+    if (place != NULL) {
+        *place = one;
+    } else {
+        widen(r, near != NULL ? near : nearest(ms, &one, true), &one);
     }
 }
 
@@ -107,7 +155,9 @@ struct former remnants_find(struct registry *r, struct scope_ref ref)
     drop_past(r);
     const uint64_t hash = hash_of_scope(r, ref);
     for (uint32_t i = 0; i < ms->n; i++) {
-        if (distance(&ms->all[i], hash) == 0) {
+        const uint64_t only = ms->all[i].namespace_;
+        if (distance(&ms->all[i], hash) == 0 &&
+            (only == 0 || only == namespace_of(r, ref))) {
             found = both(r, &found, &ms->all[i].former);
         }
     }

@@ -5,6 +5,8 @@
  * full, a new remnant widens the nearest one: that can make another new scope
  * wait, but never lets one begin early. A hash begins with that of the
  * namespace, then that of the group, so the nearest remnant is a related one.
+ * Since version 9 a remnant also has its namespace's digest, and holds up no
+ * other namespace, unless more than REMNANTS_MAX of them have remnants.
  *
  * The list is part of the cluster's row, in its order. */
 #ifndef SESSION_TABLE_REMNANTS_H
@@ -18,6 +20,7 @@ struct remnant {
     uint64_t low;
     uint64_t high;
     struct former former;
+    uint64_t namespace_; /* digest_namespace(); 0: any */
 };
 
 struct remnants {

@@ -132,6 +132,7 @@ static struct bytes encode_cluster(const struct registry *r,
         remnants[i] = former_row(&r->remnants.all[i].former, arena);
         remnants[i]->low = r->remnants.all[i].low;
         remnants[i]->high = r->remnants.all[i].high;
+        remnants[i]->namespace_ = r->remnants.all[i].namespace_;
     }
     row.n_remnants = r->remnants.n;
     row.remnants = remnants;
@@ -273,7 +274,9 @@ static struct bytes encode_session(const struct registry *r, slot s,
         row.cooldown_until_ms = extra->cooldown_until_ms;
         row.demoted_until_ms = extra->demoted_until_ms;
         row.slow_since_ms = extra->slow_since_ms;
-        row.parent = extra->parent;
+        row.parent = extra->parent.head;
+        row.parent_rest = extra->parent.rest;
+        row.parent_namespace = extra->parent.namespace_;
         row.partitions = extra->worker.partitions_n;
         row.weight = extra->worker.weight;
         row.n_features = features_split(features_of(r, session), features);

@@ -172,7 +172,7 @@ static void take_events(struct replaying *r, const struct registry_entry *e,
     ASSERT(batch != NULL);
     actions_annotate(r->registry, e->command, batch, &r->arena);
     for (size_t i = 0; i < batch->n_events; i++) {
-        if (batch->events[i]->kind == PB__EVENT_KIND__GROUP_FORGOTTEN) {
+        if (erasures_is_record(batch->events[i])) {
             erasures_add(&r->forgotten, batch->events[i]);
         }
     }

@@ -122,6 +122,7 @@ static const char *const reasons[REASON_END] = {
     NAME(PARTITION_COUNT),
     NAME(PARTITION_PLACED),
     NAME(PARTITIONS_CLUSTER),
+    NAME(FORGETTING),
 };
 
 const char *text_reason(uint32_t reason)

@@ -7,7 +7,9 @@
 
 #include <cmocka.h>
 
+#include "proto/codec.h"
 #include "session/recovery.h"
+#include "session/table/hash.h"
 #include "session/table/remnants.h"
 #include "session/views.h"
 #include "tests/unit/assert_stub.h"
@@ -71,6 +73,49 @@ static void more_forgotten_leaders_than_remnants(void **state)
     assert_false(newcomer_waits(&loaded, lease, "other/user-1/laptop/t"));
     kit_wait(&loaded, 60000);
     assert_false(newcomer_waits(&loaded, lease, "ns/user-1/laptop/t"));
+    kit_rows_fini(&rows);
+    kit_fini(&loaded);
+}
+
+/* A remnant's hash has only 16 bits for the namespace. */
+static void another_namespace_never_waits(void **state)
+{
+    struct kit k;
+    struct kit loaded;
+    struct kit_rows rows = {.rows = NULL};
+    char twin[16];
+    char name[48];
+    uint32_t tried_n = 0;
+    (void)state;
+    do {
+        (void)snprintf(twin, sizeof twin, "n%u", tried_n++);
+    } while ((uint16_t)hash_name(0, codec_text(twin), 0) !=
+             (uint16_t)hash_name(0, codec_text("ns"), 0));
+    kit_init(&k);
+    k.unchecked = true;
+    const uint64_t lease = kit_lease(&k, 1, "relay");
+    /* The last one finds the list full. */
+    for (uint32_t i = 0; i <= USERS_N; i++) {
+        const char *own = i < USERS_N ? "ns" : "late";
+        (void)snprintf(name, sizeof name, "%s/user-%u/laptop/t", own, i);
+        (void)kit_session(&k, lease, name, 0);
+        (void)snprintf(name, sizeof name, "%s/user-%u", own, i);
+        forget(&k, lease, name);
+        kit_checkpoint(&k, &rows);
+    }
+    kit_restore(&k, &rows, &loaded);
+    kit_fini(&k);
+    for (uint32_t i = 0; i < USERS_N; i++) {
+        (void)snprintf(name, sizeof name, "ns/user-%u/laptop/t", i);
+        assert_true(newcomer_waits(&loaded, lease, name));
+        (void)snprintf(name, sizeof name, "%s/user-%u/laptop/t", twin, i);
+        assert_false(newcomer_waits(&loaded, lease, name));
+        (void)snprintf(name, sizeof name, "n%u/user-1/laptop/t", i);
+        assert_false(newcomer_waits(&loaded, lease, name));
+        kit_checkpoint(&loaded, &rows);
+    }
+    (void)snprintf(name, sizeof name, "late/user-%u/laptop/t", USERS_N);
+    assert_true(newcomer_waits(&loaded, lease, name));
     kit_rows_fini(&rows);
     kit_fini(&loaded);
 }
@@ -143,6 +188,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(more_forgotten_leaders_than_remnants),
+        cmocka_unit_test(another_namespace_never_waits),
         cmocka_unit_test(no_wait_lasts_longer_than_a_ttl),
         cmocka_unit_test(a_right_outlasts_its_cluster),
         cmocka_unit_test(older_entries_make_nobody_wait),
