@@ -95,7 +95,7 @@ uint64_t process_use_group_limit(const char *root, const char *groups)
     return UINT64_MAX;
 }
 
-static uint64_t memory_limit(void)
+uint64_t process_use_memory_limit(void)
 {
     char text[TEXT_BYTES];
     read_text("/proc/meminfo", text);
@@ -135,7 +135,7 @@ void process_use_metrics(struct exposition *x)
          bytes_after(status, "\nVmSize:")},
         {"process_memory_limit_bytes",
          "The limit of the control group, or the machine's memory.",
-         memory_limit()},
+         process_use_memory_limit()},
         {"process_open_fds", "Open descriptors.", open_descriptors()},
         {"process_max_fds", "The limit for descriptors.", descriptors_max()},
     };

@@ -11,6 +11,9 @@
 void process_use_start(void);
 void process_use_metrics(struct exposition *x);
 
+/* Returns the memory of the machine, or a lower limit of this process's control
+ * group, in bytes; 0: unknown. */
+uint64_t process_use_memory_limit(void);
 /* Returns the lowest memory limit of a control group and the groups above it,
  * in bytes; UINT64_MAX: none. `root` is /sys/fs/cgroup, and `groups` the text
  * of /proc/self/cgroup. */

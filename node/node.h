@@ -67,6 +67,11 @@ struct node_options {
     bool lease_reads;
     bool has_secret; /* peers must prove the cluster's secret */
     struct registry_limits registry_limits;
+    /* Memory for the registry: see node_room.h. 0: no end. */
+    uint64_t registry_bytes_max;
+    /* The size to which the database's map can grow. Log and history give way
+     * to stay within it. 0: no end. */
+    uint64_t database_bytes_max;
     /* A checkpoint is taken at each multiple of this. Equal on all nodes. */
     uint32_t checkpoint_entries;
     /* entries kept before a checkpoint for slow peers */

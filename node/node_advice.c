@@ -2,11 +2,13 @@
 
 #include "node/node_state.h"
 #include "raft/config.h"
+#include "session/room/offer.h"
 #include "session/shared/read.h"
 
 #define LOOK_MS 250u
 /* A refused node dials again within a second. */
-#define TWIN_GONE_MS 5000u
+#define TWIN_GONE_MS     5000u
+#define VERSION_KNOWN_MS 10000u
 
 /* --- a node without data -------------------------------------------------- */
 
@@ -114,6 +116,15 @@ bool node_has_capacity(struct node *n)
     return what == NULL;
 }
 
+/* A new cluster takes a moment to learn that all its nodes know SetRoom. */
+static bool knows_room(const struct node *n)
+{
+    return registry_command_version(n->registry) >= COMMAND_VERSION_TENANTS ||
+           (node_commands_offered(n) >= COMMAND_VERSION_TENANTS &&
+            n->now_ms < n->started_ms + VERSION_KNOWN_MS);
+}
+
+/* Older commands can't lower the limits to this node's room. */
 static void compare_limits(struct node *n, uint64_t until_ms)
 {
     const struct registry_limits room =
@@ -181,8 +192,16 @@ void node_advice_tick(struct node *n)
     /* Before that, the node may not know the cluster's limits. */
     n->advice.caught_up |=
         raft_contacted(n->raft) && n->applied == raft_commit(n->raft);
-    if (has_less_room(n) && n->advice.caught_up) {
+    if (has_less_room(n) && n->advice.caught_up && !knows_room(n)) {
         compare_limits(n, until_ms);
+    }
+    const struct room_size memory = {.bytes = n->options.registry_bytes_max};
+    if (!offer_holds_data(n->registry, memory)) {
+        node_alarm_until(n, 0, until_ms,
+                         "the cluster has more data than node %u has memory "
+                         "for, so the system may end it: give it more memory "
+                         "(memory-mb), or delete data",
+                         n->options.id);
     }
     node_alarms_expire(n);
 }

@@ -486,6 +486,7 @@ void node_duties(struct node *n)
     if (!node_leads(n) || n->stopping) {
         return;
     }
+    node_room_keep(n);
     propose_due(n);
     if (expires_more(n)) {
         expire_leases(n);

@@ -33,6 +33,7 @@
 #include "node/node_boot.h"
 #include "node/node_duty.h"
 #include "node/node_member.h"
+#include "node/node_room.h"
 #include "node/node_status.h"
 #include "node/overview/node_overview.h"
 #include "node/reads/node_read.h"
@@ -154,6 +155,7 @@ struct node {
     struct gate gate;                    /* node_access.c */
     struct duties duties;                /* node_duty.c */
     struct member_changes changes;       /* node_member.c */
+    struct rooms rooms;                  /* node_room.c */
     struct advice advice;                /* node_advice.c */
     struct alarms alarms;                /* node_alarms.c */
     struct trend trend;                  /* node_trend.c */

@@ -162,6 +162,29 @@ static void fill_batons(struct node *n, struct arena *a, Pb__StatusResult *out)
     }
 }
 
+static void fill_lowered(const struct registry *r, struct arena *a,
+                         Pb__StatusResult *out)
+{
+    struct room binding = {.sizes_n = 0};
+    for (enum room_kind kind = 0; kind < ROOM_KINDS; kind++) {
+        if (room_binding(r, kind) != NULL) {
+            binding.limits[kind] = *room_binding(r, kind);
+        }
+    }
+    struct room_message *memory = arena_alloc(a, sizeof *memory);
+    Pb__SetLimits *set = arena_alloc(a, sizeof *set);
+    ASSERT(memory != NULL && set != NULL);
+    const Pb__Room *m = room_encode(&binding, memory);
+    pb__set_limits__init(set);
+    set->sessions_max = room_configured(r, ROOM_SESSIONS);
+    set->leases_max = room_configured(r, ROOM_LEASES);
+    set->namespaces_max = room_configured(r, ROOM_NAMESPACES);
+    set->shared_bytes_max = room_configured(r, ROOM_SHARED);
+    out->lowered = m->limits;
+    out->n_lowered = m->n_limits;
+    out->limits_set = m->n_limits > 0 ? set : NULL;
+}
+
 static void fill_limits(struct node *n, struct arena *a,
                         const struct registry_counts *counts,
                         Pb__StatusResult *out)
@@ -177,6 +200,7 @@ static void fill_limits(struct node *n, struct arena *a,
     out->limits->leases_max = counts->leases_max;
     out->limits->namespaces_max = counts->namespaces_max;
     out->limits->shared_bytes_max = shared.bytes_max;
+    fill_lowered(n->registry, a, out);
 }
 
 void status_fill(struct node *n, struct arena *a, Pb__StatusResult *out)

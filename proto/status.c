@@ -224,6 +224,9 @@ static const struct status_message by_reason[] = {
     {BATON_LIMIT, REASON_WINDOW_REPLIES,
      "This client has {} requests whose replies it hasn't acknowledged, the "
      "most there may be: raise first_outstanding as replies arrive."},
+    {BATON_BUSY, REASON_WINDOW_REPLIES,
+     "A node is short of room for replies, so each client may have only {} "
+     "requests under way: try again when earlier ones are answered."},
     {BATON_LIMIT, REASON_STATES_CLUSTER,
      "The cluster keeps all the {} states for successors that it can hold: "
      "try again shortly, or hand over without one."},

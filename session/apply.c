@@ -84,6 +84,8 @@ static bool admit(struct apply *a, const Pb__Command *c)
         window_admit(r, a->lease, c->sequence, c->first_outstanding);
     if (status == BATON_LIMIT) {
         apply_refuse(a, status, REASON_WINDOW_REPLIES, WINDOW_REPLIES_MAX);
+    } else if (status == BATON_BUSY) {
+        apply_refuse(a, status, REASON_WINDOW_REPLIES, WINDOW_BLOCK);
     } else if (status != BATON_OK) {
         apply_refuse(a, status, REASON_SEQUENCE, (int64_t)l->sequence_min);
     }

@@ -60,7 +60,7 @@ bool policy_trim_shared(Pb__Policy *message);
 const struct reply *window_find(const struct registry *r, slot lease,
                                 uint64_t sequence);
 /* Drops replies below first_outstanding. Returns OK if a reply to `sequence`
- * can be kept, else WINDOW or LIMIT. */
+ * can be kept, else WINDOW, LIMIT or BUSY. */
 MUST_USE enum baton_status window_admit(struct registry *r, slot lease,
                                         uint64_t sequence,
                                         uint64_t first_outstanding);

@@ -27,9 +27,9 @@ void lease_open(struct apply *a, const Pb__Command *command)
         a->out->reply.revision = l->id;
         return;
     }
-    if (r->objects_n[OBJECT_LEASE] >= r->leases_max) {
-        apply_refuse(a, BATON_LIMIT, REASON_LEASES_CLUSTER,
-                     (int64_t)r->leases_max);
+    const uint64_t max = room_max(r, ROOM_LEASES);
+    if (r->objects_n[OBJECT_LEASE] >= max) {
+        apply_refuse(a, BATON_LIMIT, REASON_LEASES_CLUSTER, (int64_t)max);
         return;
     }
     s = make_lease(r, a->index, c->nonce.data, check_bytes(c->label));
@@ -136,7 +136,8 @@ bool lease_part_with(struct apply *a, slot session)
     struct registry *r = a->r;
     const struct session *s = session_at(r, session);
     const struct lease *old = lease_at(r, s->lease);
-    if (r->objects_n[OBJECT_LEASE] >= r->leases_max - r->leases_max / 4 ||
+    const uint64_t max = room_max(r, ROOM_LEASES);
+    if (r->objects_n[OBJECT_LEASE] >= max - max / 4 ||
         find_nonce(r, s->secret) != 0) {
         return false;
     }

@@ -424,6 +424,8 @@ static const struct op ops[] = {
     OP(SET_POLICY) = {OP_CLIENT, set_policy_names, check_set_policy,
                       settings_policy, 1, 0},
     OP(SET_LIMITS) = {OP_EITHER, NULL, NULL, settings_limits, 1, 0},
+    OP(SET_ROOM) = {OP_LEADER, NULL, NULL, room_apply, COMMAND_VERSION_TENANTS,
+                    0},
     OP(TERM_START) = {OP_LEADER, NULL, NULL, settings_term_start, 1, 0},
     OP(NODE_SEEN) = {OP_LEADER, NULL, NULL, settings_node_seen, 1, 0},
     OP(TOUCHED) = {OP_LEADER, NULL, NULL, lease_touch, 1, 0},

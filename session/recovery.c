@@ -104,6 +104,7 @@ void registry_recover(struct registry *r, struct registry_jump jump,
     r->applied = jump.index;
     r->commands = COMMAND_VERSION;
     r->nodes_n = 0;
+    room_load(r, NULL);
     wall_settle(r, r->wall.undated_offset_ms);
     wall_set(r, jump.wall_ms);
     r->cluster_dirty = true;

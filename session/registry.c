@@ -147,7 +147,7 @@ struct registry_limits registry_room(const struct registry_limits *limits)
     }
     /* No limit that an operator can lower covers states, traces and marks, so
      * they keep their size. Windows keep enough for a few thousand leases with
-     * many requests under way. */
+     * many requests under way, beside the blocks of each lease. */
     uint32_t *const scaled[] = {&room.namespaces_n,     &room.groups_n,
                                 &room.devices_n,        &room.sessions_n,
                                 &room.leases_n,         &room.scope_extras_n,
@@ -157,8 +157,11 @@ struct registry_limits registry_room(const struct registry_limits *limits)
     }
     /* One entry can take an extra for each of its events. */
     room.scope_extras_n += percent < 100 ? EVENTS_MAX : 0;
-    room.window_blocks_n = share(
-        room.window_blocks_n, (uint32_t)max_u64(percent, WINDOW_PERCENT_MIN));
+    room.window_blocks_n = (uint32_t)min_u64(
+        room.window_blocks_n,
+        share(room.window_blocks_n,
+              (uint32_t)max_u64(percent, WINDOW_PERCENT_MIN)) +
+            ROOM_BLOCKS_A_LEASE * room.leases_n);
     return room;
 }
 
@@ -302,9 +305,9 @@ void registry_counts(const struct registry *r, struct registry_counts *out)
         .detached = r->detached_n,
         .leases = r->leases_live,
         .batons = r->batons_n,
-        .sessions_max = r->sessions_max,
-        .leases_max = r->leases_max,
-        .namespaces_max = r->namespaces_max,
+        .sessions_max = room_max(r, ROOM_SESSIONS),
+        .leases_max = room_max(r, ROOM_LEASES),
+        .namespaces_max = room_max(r, ROOM_NAMESPACES),
     };
 }
 

@@ -55,8 +55,8 @@ struct registry_limits {
     /* Contenders from which a scope gets indexes; 0: the default. No result
      * depends on it, so tests give replicas different ones. */
     uint32_t large_from;
-    /* Share of all this for which there is memory; 0: all. No result depends on
-     * it: the owner stops when registry_outgrown() says so. */
+    /* Share of all this for which there is memory; 0: all. Results depend on
+     * it only through SetRoom. The owner stops if registry_outgrown(). */
     uint32_t room_percent;
 };
 #define REGISTRY_LIMITS_DEFAULT                                                \
@@ -212,7 +212,7 @@ struct registry_counts {
     uint64_t detached;
     uint64_t leases; /* not ended */
     uint64_t batons; /* scopes that are held */
-    /* the limits that SetLimits changes */
+    /* in force: see room/room.h */
     uint64_t sessions_max;
     uint64_t leases_max;
     uint64_t namespaces_max;

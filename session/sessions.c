@@ -72,14 +72,14 @@ static bool has_room(struct apply *a, const struct session_place *p)
     /* The first worker makes the partitions. */
     const uint32_t made_n = p->device == 0 ? p->partitions_n : 0;
     const struct ceiling ceilings[] = {
-        {r->sessions_live + r->partitions_n + made_n, r->sessions_max,
-         REASON_SESSIONS_CLUSTER},
+        {r->sessions_live + r->partitions_n + made_n,
+         room_max(r, ROOM_SESSIONS), REASON_SESSIONS_CLUSTER},
         {in_namespace + made_n, policy->sessions_max,
          REASON_SESSIONS_NAMESPACE},
         {lease_at(r, a->lease)->sessions_n, policy->sessions_per_lease_max,
          REASON_SESSIONS_LEASE},
         {p->namespace_ != 0 ? 0 : r->objects_n[OBJECT_NAMESPACE],
-         r->namespaces_max, REASON_NAMESPACES_CLUSTER},
+         room_max(r, ROOM_NAMESPACES), REASON_NAMESPACES_CLUSTER},
         {p->group != 0 ? 0 : r->objects_n[OBJECT_GROUP], r->limits.groups_n / 2,
          REASON_GROUPS_CLUSTER},
         {p->device != 0 ? 0 : r->objects_n[OBJECT_DEVICE] + made_n,

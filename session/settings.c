@@ -92,9 +92,9 @@ void settings_policy(struct apply *a, const Pb__Command *command)
     if (s == 0 && policy_is_default(&policy)) {
         return; /* a namespace without sessions exists only for its policy */
     }
-    if (s == 0 && r->objects_n[OBJECT_NAMESPACE] >= r->namespaces_max) {
-        apply_refuse(a, BATON_LIMIT, REASON_NAMESPACES_CLUSTER,
-                     (int64_t)r->namespaces_max);
+    const uint64_t max = room_max(r, ROOM_NAMESPACES);
+    if (s == 0 && r->objects_n[OBJECT_NAMESPACE] >= max) {
+        apply_refuse(a, BATON_LIMIT, REASON_NAMESPACES_CLUSTER, (int64_t)max);
         return;
     }
     if (s == 0) {

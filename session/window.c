@@ -102,6 +102,11 @@ enum baton_status window_admit(struct registry *r, slot lease,
         r->objects_n[OBJECT_WINDOW] >= r->limits.window_blocks_n / 2) {
         return BATON_LIMIT;
     }
+    /* On a small node, only clients with many requests under way wait. */
+    if (sequence - l->sequence_min >= WINDOW_BLOCK &&
+        r->objects_n[OBJECT_WINDOW] >= room_max(r, ROOM_REPLIES)) {
+        return BATON_BUSY;
+    }
     return BATON_OK;
 }
 

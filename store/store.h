@@ -45,6 +45,8 @@ struct store_options {
     /* initial size of LMDB's map, in virtual memory; the writer doubles it when
      * it is 3/4 full */
     uint64_t map_bytes;
+    /* Beyond this size, the map grows only when it's full; 0: no such size. */
+    uint64_t map_bytes_wanted_max;
     /* size of a file that is deleted to free space on a full disk; 0: none */
     uint64_t reserve_bytes;
     /* Share of the largest registry whose rows must fit into one batch; 0:
@@ -289,9 +291,13 @@ struct store_stats {
     uint64_t oldest_wait_us; /* age of the oldest batch not yet stored */
     uint64_t map_bytes;
     uint64_t used_bytes;
+    uint64_t log_bytes; /* of the tables' pages, as of the last transaction */
+    uint64_t events_bytes;
     /* counts of < 100, 200, 400, ... us; the last one has all others */
     uint64_t commit_us_buckets[16];
 };
 void store_stats(const struct store *s, struct store_stats *out);
+/* Returns the address space that the queues of such a store reserve. */
+uint64_t store_queues_bytes(const struct store_options *options);
 
 #endif

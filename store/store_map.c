@@ -78,6 +78,12 @@ int store_map_grow(struct store *s, uint64_t more)
     while (bytes < MAP_BYTES_MAX && used + more > bytes / 4 * 3) {
         bytes *= 2;
     }
+    const uint64_t wanted_max = s->options.map_bytes_wanted_max;
+    if (wanted_max != 0 && bytes > wanted_max && used + more <= wanted_max) {
+        /* The heap needs the rest of the address space. */
+        bytes =
+            max_u64(s->map_bytes, wanted_max / MAP_STEP_BYTES * MAP_STEP_BYTES);
+    }
     return bytes == s->map_bytes ? 0 : store_map_set(s, bytes);
 }
 

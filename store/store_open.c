@@ -69,6 +69,11 @@ static uint64_t slack_bytes(const struct store_options *options)
                                       STORE_SLACK_BYTES / 100 * percent);
 }
 
+uint64_t store_queues_bytes(const struct store_options *options)
+{
+    return 2 * (options->queue_bytes_max * 2 + slack_bytes(options));
+}
+
 static struct store *make(const struct store_options *options)
 {
     struct store *s = calloc(1, sizeof(*s));
@@ -95,7 +100,7 @@ static struct store *make(const struct store_options *options)
     }
     (void)pthread_condattr_destroy(&attr);
     s->dir = strdup(options->dir);
-    uint64_t tape = options->queue_bytes_max * 2 + slack_bytes(options);
+    uint64_t tape = store_queues_bytes(options) / countof(s->tapes);
     if (s->dir == NULL || store_tape_init(&s->tapes[0], tape) != 0 ||
         store_tape_init(&s->tapes[1], tape) != 0) {
         destroy(s);

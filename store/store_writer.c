@@ -209,6 +209,26 @@ static void moved(struct store *s, const struct move *m)
 
 /* --- transactions --------------------------------------------------------- */
 
+static uint64_t table_bytes(const struct store_txn *t, MDB_dbi table)
+{
+    MDB_stat stat = {0};
+    (void)mdb_stat(t->txn, table, &stat);
+    return (stat.ms_branch_pages + stat.ms_leaf_pages +
+            stat.ms_overflow_pages) *
+           (uint64_t)stat.ms_psize;
+}
+
+static void measure_tables(const struct store_txn *t)
+{
+    struct store *s = t->s;
+    const uint64_t log_bytes = table_bytes(t, s->db.log);
+    const uint64_t events_bytes = table_bytes(t, s->db.events);
+    (void)pthread_mutex_lock(s->lock);
+    s->stats.log_bytes = log_bytes;
+    s->stats.events_bytes = events_bytes;
+    (void)pthread_mutex_unlock(s->lock);
+}
+
 static int apply_move(struct store_txn *t, const struct move *m)
 {
     for (uint32_t i = 0; i < m->parts_n; i++) {
@@ -248,6 +268,7 @@ static int transact(struct store *s, const struct move *m, uint32_t tidy_keys)
         mdb_txn_abort(t.txn);
         return rc;
     }
+    measure_tables(&t);
     rc = mdb_txn_commit(t.txn);
     if (rc == 0) {
         s->state = t.state;

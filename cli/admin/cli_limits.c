@@ -11,35 +11,91 @@
 static const char *const names[LIMITS_N] = {
     "sessions_max", "leases_max", "namespaces_max", "shared_bytes_max"};
 
+/* One limit, in the order of RoomKind. */
+struct limit_row {
+    uint64_t value; /* in force */
+    uint64_t used;
+    uint64_t set;
+    const Pb__RoomLimit *lowered; /* NULL: `value` is `set` */
+};
+
+static void take_rows(const Pb__StatusResult *s,
+                      const uint64_t changed[LIMITS_N],
+                      struct limit_row out[LIMITS_N])
+{
+    const Pb__SetLimits *l = s->limits_set != NULL ? s->limits_set : s->limits;
+    const uint64_t used[LIMITS_N] = {s->sessions, s->leases, s->namespaces,
+                                     s->shared_bytes};
+    const uint64_t set[LIMITS_N] = {l->sessions_max, l->leases_max,
+                                    l->namespaces_max, l->shared_bytes_max};
+    for (size_t i = 0; i < LIMITS_N; i++) {
+        /* The node that answers may not have applied our change yet. */
+        const uint64_t value = changed[i] != 0 ? changed[i] : set[i];
+        out[i] = (struct limit_row){value, used[i], value, NULL};
+    }
+    for (size_t i = 0; i < s->n_lowered; i++) {
+        const size_t kind = (size_t)s->lowered[i]->kind;
+        if (kind < LIMITS_N && s->lowered[i]->max < out[kind].value) {
+            out[kind].value = s->lowered[i]->max;
+            out[kind].lowered = s->lowered[i];
+        }
+    }
+}
+
+static const char *setting_of(const Pb__RoomLimit *lowered)
+{
+    return lowered->by_memory ? "memory-mb" : "capacity-percent";
+}
+
+static void print_json(const struct limit_row rows[LIMITS_N])
+{
+    static const char *const counts[LIMITS_N] = {"sessions", "leases",
+                                                 "namespaces", "shared_bytes"};
+    struct json_writer *w = cli_json_begin();
+    for (size_t i = 0; i < LIMITS_N; i++) {
+        json_put_number(w, names[i], rows[i].value);
+        json_put_number(w, counts[i], rows[i].used);
+        if (rows[i].lowered == NULL) {
+            continue;
+        }
+        char name[64];
+        (void)snprintf(name, sizeof name, "%s_lowered", names[i]);
+        json_key(w, name);
+        json_object_begin(w);
+        json_put_number(w, "from", rows[i].set);
+        json_put_number(w, "node", rows[i].lowered->node);
+        json_put_text(w, "setting", setting_of(rows[i].lowered));
+        json_object_end(w);
+    }
+    cli_json_end();
+}
+
 static void print_limits(const struct cli *c, const Pb__StatusResult *s,
                          const uint64_t changed[LIMITS_N])
 {
-    static const char *const heads[] = {"LIMIT", "VALUE", "USED"};
-    static const char *const counts[LIMITS_N] = {"sessions", "leases",
-                                                 "namespaces", "shared_bytes"};
-    const uint64_t used[LIMITS_N] = {s->sessions, s->leases, s->namespaces,
-                                     s->shared_bytes};
-    uint64_t values[LIMITS_N] = {s->limits->sessions_max, s->limits->leases_max,
-                                 s->limits->namespaces_max,
-                                 s->limits->shared_bytes_max};
-    /* The node that answers may not have applied our change yet. */
-    for (size_t i = 0; i < LIMITS_N; i++) {
-        values[i] = changed[i] != 0 ? changed[i] : values[i];
-    }
+    static const char *const heads[] = {"LIMIT", "VALUE", "USED", "LOWERED"};
+    struct limit_row rows[LIMITS_N];
+    bool lowered = false;
+    take_rows(s, changed, rows);
     if (c->json) {
-        struct json_writer *w = cli_json_begin();
-        for (size_t i = 0; i < LIMITS_N; i++) {
-            json_put_number(w, names[i], values[i]);
-            json_put_number(w, counts[i], used[i]);
-        }
-        cli_json_end();
+        print_json(rows);
         return;
     }
-    struct cli_table *t = cli_table_make(heads, (int)countof(heads));
+    for (size_t i = 0; i < LIMITS_N; i++) {
+        lowered = lowered || rows[i].lowered != NULL;
+    }
+    struct cli_table *t = cli_table_make(heads, (int)countof(heads) - !lowered);
     for (size_t i = 0; i < LIMITS_N; i++) {
         cli_table_add(t, "%s", names[i]);
-        cli_table_add(t, "%llu", (unsigned long long)values[i]);
-        cli_table_add(t, "%llu", (unsigned long long)used[i]);
+        cli_table_add(t, "%llu", (unsigned long long)rows[i].value);
+        cli_table_add(t, "%llu", (unsigned long long)rows[i].used);
+        if (rows[i].lowered != NULL) {
+            cli_table_add(t, "from %llu, by %s of node %u",
+                          (unsigned long long)rows[i].set,
+                          setting_of(rows[i].lowered), rows[i].lowered->node);
+        } else if (lowered) {
+            cli_table_add(t, "-");
+        }
     }
     cli_table_print(t, stdout);
     cli_table_free(t);

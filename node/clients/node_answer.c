@@ -271,6 +271,7 @@ void answer_reply(struct node *n, uint64_t conn, uint64_t id,
     if (reply->status != BATON_OK) {
         (void)status_text(reply->status, reply->reason, reply->detail, text,
                           sizeof text);
+        node_room_explain(n, reply, text, sizeof text);
         m.message = text;
     }
     (void)answer_send(n, conn, &m);

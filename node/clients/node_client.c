@@ -173,6 +173,7 @@ static void request_command(struct node *n, uint64_t conn,
         node_read_request(n, &read, NULL);
         return;
     }
+    node_room_keep(n);
     node_clear_name(n, command);
     propose_for_client(n, conn, request);
 }

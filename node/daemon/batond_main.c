@@ -18,6 +18,7 @@
 #include "host/version.h"
 #include "node/daemon/config.h"
 #include "node/daemon/http_server.h"
+#include "node/daemon/sizing.h"
 #include "node/recovery/recovery.h"
 #include "proto/codec.h"
 #include "proto/generation.h"
@@ -84,6 +85,7 @@ static uint64_t clock_ms(clockid_t id)
 
 struct batond {
     struct config config;
+    struct sizing sizing;
     uint64_t shrink_ms;
     uint64_t looking_since_us; /* 0: no answer is due */
     struct store *store;
@@ -171,6 +173,7 @@ static bool open_store(struct batond *b, char *error, size_t error_bytes)
         .cluster = c->cluster_id,
         .node = (raft_id)c->id,
         .map_bytes = c->map_mb << 20,
+        .map_bytes_wanted_max = b->sizing.database_bytes_max,
         .reserve_bytes = c->reserve_mb << 20,
         .rows_percent = (uint32_t)c->capacity_percent,
         .warm_bytes = STORE_WARM_BYTES,
@@ -216,6 +219,8 @@ static bool open_node(struct batond *b, char *error, size_t error_bytes)
     o.http_guarded = c->http_token_file[0] != 0;
     o.commands_held = c->commands_held;
     o.registry_limits.room_percent = (uint32_t)c->capacity_percent;
+    o.registry_bytes_max = b->sizing.registry_bytes_max;
+    o.database_bytes_max = b->sizing.database_bytes_max;
     o.election_ms = c->election_ms;
     o.heartbeat_ms = c->heartbeat_ms;
     o.clock_drift_ppm = (uint32_t)c->clock_drift_ppm;
@@ -538,6 +543,7 @@ int main(int argc, char **argv)
     log_set(who, batond.config.level);
     signals_catch(on_signal);
     descriptors_reserve(batond.config.connections_max + OTHER_DESCRIPTORS);
+    batond.sizing = sizing_fit(&batond.config, sizing_limits());
     int code = open_all(&batond);
     if (code == 0) {
         log_write(
@@ -550,6 +556,11 @@ int main(int argc, char **argv)
             (unsigned long long)batond.boot.first,
             (unsigned long long)batond.boot.last.index,
             (unsigned long long)batond.boot.checkpoint.index, version_build());
+        log_write(LOG_INFO,
+                  "sized memory_mb=%llu registry_mb=%llu capacity_percent=%u",
+                  (unsigned long long)(batond.sizing.memory_bytes >> 20),
+                  (unsigned long long)(batond.sizing.registry_bytes_max >> 20),
+                  (uint32_t)batond.config.capacity_percent);
         log_start();
         code = loop(&batond);
     }

@@ -44,6 +44,7 @@ struct config {
     uint64_t heartbeat_ms;
     uint64_t clock_drift_ppm;
     uint64_t lease_reads;
+    uint64_t memory_mb;
     uint64_t capacity_percent;
     uint64_t map_mb;
     uint64_t reserve_mb;

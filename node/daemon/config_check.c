@@ -41,7 +41,7 @@ static bool complain(const struct checking *k, const char *name,
     return false;
 }
 
-static bool is_given(const struct config *c, const char *name)
+bool config_is_given(const struct config *c, const char *name)
 {
     const struct setting *s = settings_find(&config_settings, name);
     ASSERT(s != NULL);
@@ -301,7 +301,7 @@ static bool check_pairs(const struct checking *k)
 {
     struct config *c = k->c;
     if (c->heartbeat_ms * RAFT_HEARTBEATS_MIN > c->election_ms) {
-        return is_given(c, "heartbeat-ms")
+        return config_is_given(c, "heartbeat-ms")
                    ? complain(k, "heartbeat-ms",
                               "expected at most a third of election-ms, which "
                               "is %llu",

@@ -9,4 +9,7 @@
 
 extern const struct settings config_settings;
 
+/* False if the setting has its default because nobody named it. */
+bool config_is_given(const struct config *c, const char *name);
+
 #endif

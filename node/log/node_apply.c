@@ -205,6 +205,7 @@ static bool apply_entry(struct node *n, const struct store_entry *entry)
         }
     }
     apply_command(n, entry, command);
+    node_checkpoint_count(n, entry);
     bool at_mark = entry->index % n->options.checkpoint_entries == 0;
     /* The core keeps a few dozen configurations. If a long log has more, its
      * first entries are applied without a checkpoint. */

@@ -8,6 +8,11 @@
 #define AGE_READ_BYTES (1u << 20)
 /* Such a read costs a transaction, so not each checkpoint of a peak has one. */
 #define AGE_EVERY_MS 250u
+/* Divisors of a database whose size is limited: for the log, for its entries
+ * after the last checkpoint, and for the history. */
+#define LOG_SHARE    8u
+#define TAIL_SHARE   16u
+#define EVENTS_SHARE 8u
 
 static void remember_hash(struct node *n, raft_index index, uint64_t hash)
 {
@@ -45,6 +50,19 @@ static void put_checkpoint(struct node *n, struct store_checkpoint c)
     node_batch_changed(n);
 }
 
+static bool exceeds_share(const struct node *n, uint64_t bytes, uint32_t share)
+{
+    return n->options.database_bytes_max != 0 &&
+           bytes > n->options.database_bytes_max / share;
+}
+
+static struct store_stats stats_of(const struct node *n)
+{
+    struct store_stats stats;
+    store_stats(n->store, &stats);
+    return stats;
+}
+
 /* Drops the log before the stored checkpoint, except for what slow peers may
  * need. If a crash takes the checkpoint, the disk still has that log. */
 static void trim_log(struct node *n)
@@ -53,10 +71,11 @@ static void trim_log(struct node *n)
     raft_index first =
         min_u64(n->checkpoints.stored, node_checkpoint_offered(n)->pos.index) +
         1;
-    /* A log with too many terms prevents elections. Then peers that were away
-     * get a snapshot instead. */
-    raft_index keep_n =
-        raft_terms_crowded(n->raft) ? 0 : n->options.log_keep_entries;
+    /* A log with too many terms prevents elections, and one with too many bytes
+     * fills the database. Then peers that were away get a snapshot instead. */
+    const bool too_long = raft_terms_crowded(n->raft) ||
+                          exceeds_share(n, stats_of(n).log_bytes, LOG_SHARE);
+    raft_index keep_n = too_long ? 0 : n->options.log_keep_entries;
     first = first > keep_n ? first - keep_n : 1;
     n->checkpoints.log_kept =
         !raft_terms_crowded(n->raft) && node_snapshots_need_log(n, first);
@@ -179,6 +198,7 @@ void node_checkpoint(struct node *n, const struct store_entry *entry)
         pin_last(n);
     }
     put_rows(n);
+    k->tail_bytes = 0;
     const struct store_checkpoint c = describe(n, entry, config);
     node_erase_save(n);
     put_checkpoint(n, c);
@@ -242,6 +262,22 @@ void node_events_aged(struct node *n, const struct store_event *event)
     }
 }
 
+/* Drops the oldest quarter of a history that is too large. The disk must show
+ * the effect before the next one goes. */
+static void fit_events(struct node *n)
+{
+    const uint64_t bytes = stats_of(n).events_bytes;
+    const raft_index from = max_u64(n->kept.from, n->options.floor);
+    if (bytes < n->kept.cut_bytes) {
+        n->kept.cut_bytes = 0;
+    }
+    if (exceeds_share(n, bytes, EVENTS_SHARE) && n->applied > from &&
+        bytes > n->kept.cut_bytes + n->kept.cut_bytes / 8) {
+        n->kept.cut_bytes = bytes;
+        node_events_trim(n, from + (n->applied - from) / 4);
+    }
+}
+
 void node_checkpoint_stored(struct node *n)
 {
     if (n->checkpoints.batch == 0 ||
@@ -255,12 +291,18 @@ void node_checkpoint_stored(struct node *n)
     if (n->applied > n->options.floor + n->options.events_keep_n) {
         node_events_trim(n, n->applied - n->options.events_keep_n);
     }
+    fit_events(n);
     if (!n->kept.age_reading && n->now_ms >= n->kept.age_ms) {
         n->kept.age_ms = n->now_ms + AGE_EVERY_MS;
         ask_age(n, 1); /* only the oldest event, which usually isn't too old */
     }
     struct watch_env env = node_watch_env(n);
     watches_tell_quiet(n->watches, &env);
+}
+
+void node_checkpoint_count(struct node *n, const struct store_entry *entry)
+{
+    n->checkpoints.tail_bytes += entry->data.n;
 }
 
 /* For a log with too many terms, one checkpoint at a time may suffice. While
@@ -272,6 +314,7 @@ bool node_checkpoint_wanted(const struct node *n, bool at_mark)
         return registry_needs_checkpoint(n->registry);
     }
     return at_mark || registry_wants_checkpoint(n->registry) ||
+           exceeds_share(n, n->checkpoints.tail_bytes, TAIL_SHARE) ||
            (raft_terms_crowded(n->raft) && n->checkpoints.batch == 0 &&
             !node_snapshots_sent(n));
 }

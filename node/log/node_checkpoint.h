@@ -31,6 +31,7 @@ struct checkpoints {
     uint64_t batch;                   /* batch that contains it; 0: on disk */
     raft_index stored;                /* index of the last one on disk */
     struct state_hash hashes[HASHES_MAX]; /* oldest first */
+    uint64_t tail_bytes; /* of the entries applied since the last one */
     uint32_t hashes_n;
     uint32_t rows_n; /* of the last one that was made */
     bool log_kept;   /* a peer or a pin has delayed the log's trim */
@@ -40,12 +41,15 @@ struct checkpoints {
 };
 
 struct kept_events {
-    bool age_reading; /* the disk is reading the oldest ones */
-    uint64_t age_ms;  /* they aren't read again before this time */
-    raft_index last;  /* last revision given to the store */
-    raft_index from;  /* oldest revision on disk; 0: none */
+    bool age_reading;   /* the disk is reading the oldest ones */
+    uint64_t age_ms;    /* they aren't read again before this time */
+    uint64_t cut_bytes; /* their size at a cut that the disk doesn't show yet */
+    raft_index last;    /* last revision given to the store */
+    raft_index from;    /* oldest revision on disk; 0: none */
 };
 
+/* Call it for each applied entry. */
+void node_checkpoint_count(struct node *n, const struct store_entry *entry);
 /* True if it is time for a checkpoint after this entry. `at_mark`: its index is
  * a multiple of checkpoint-entries. */
 bool node_checkpoint_wanted(const struct node *n, bool at_mark);

@@ -538,6 +538,7 @@ void node_peer_frame(struct node *n, raft_id from, struct bytes body)
         c->answers = c->answers || c->greeted;
         c->spoke = node_is_member(n, from);
         c->empty = frame->term == 0;
+        node_room_heard(n, c, frame);
     }
     if (c != NULL && c->elder && frame->term == 0) {
         node_founding_heard(n, c, false);

@@ -54,6 +54,9 @@ void node_send_peer(struct node *n, raft_id to, Pb__PeerFrame *frame)
         /* encoding only reads it */
         frame->verdict = (char *)(uintptr_t)c->verdict;
     }
+    if (c != NULL) {
+        node_room_send(n, c, frame);
+    }
     node_outlook_send(n, to, frame);
     const struct state_hash *h = node_hash_last(n);
     if (h != NULL) {

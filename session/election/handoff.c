@@ -102,7 +102,8 @@ void handoff_drop_state(struct registry *r, struct scope_ref ref)
 static bool has_room(const struct registry *r, struct scope_ref ref)
 {
     const struct scope_extra *e = scope_extra(r, scope_at(r, ref));
-    return (e != NULL && e->state != 0) || r->states.live < r->limits.states_n;
+    return (e != NULL && e->state != 0) ||
+           r->states.live < room_max(r, ROOM_STATES);
 }
 
 uint32_t handoff_keep_state(struct apply *a, struct scope_ref ref,
@@ -181,7 +182,7 @@ static bool state_fits(struct apply *a, struct scope_ref ref, size_t n)
     }
     if (n > 0 && !has_room(a->r, ref)) {
         apply_refuse(a, BATON_LIMIT, REASON_STATES_CLUSTER,
-                     a->r->limits.states_n);
+                     (int64_t)room_max(a->r, ROOM_STATES));
         return false;
     }
     return true;

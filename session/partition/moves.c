@@ -151,7 +151,8 @@ static struct share *surplus_of(const struct apply *a, struct shares *shares,
 
 static bool states_are_scarce(const struct registry *r)
 {
-    return r->states.live > r->limits.states_n - r->limits.states_n / 4;
+    const uint64_t max = room_max(r, ROOM_STATES);
+    return r->states.live > max - max / 4;
 }
 
 /* One group could use up the cluster's states, so its older ones give way to

@@ -198,7 +198,7 @@ static void forget_data(struct apply *a, const Pb__Path *path)
 static void forget_in_parts(struct apply *a, struct shared_place *p)
 {
     struct registry *r = a->r;
-    const uint64_t max = (uint64_t)r->limits.shared_bytes + SHARED_FORGET_BYTES;
+    const uint64_t max = room_shared_pools_bytes(r) + SHARED_FORGET_BYTES;
     if (p->shelf == 0 && r->shared.bytes + SHELF_COST > max) {
         apply_refuse(a, BATON_LIMIT, REASON_SHARED_CLUSTER,
                      (int64_t)shelf_bytes_max(r));

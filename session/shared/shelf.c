@@ -151,6 +151,11 @@ uint64_t place_dropped(const struct registry *r, const struct shared_place *p)
 
 uint64_t shelf_bytes_max(const struct registry *r)
 {
+    return room_max(r, ROOM_SHARED);
+}
+
+uint64_t shelf_bytes_configured(const struct registry *r)
+{
     return r->shared.bytes_max != 0
                ? r->shared.bytes_max
                : min_u64(SHARED_BYTES_DEFAULT, r->limits.shared_bytes);

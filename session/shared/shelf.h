@@ -66,8 +66,9 @@ void place_of_path(const struct registry *r, const Pb__Path *path,
 uint64_t place_dropped(const struct registry *r, const struct shared_place *p);
 
 /* --- shelves and traces --------------------------------------------------- */
-/* Returns the cluster's limit. */
+/* Return the cluster's limit: the one in force, and the one that was set. */
 uint64_t shelf_bytes_max(const struct registry *r);
+uint64_t shelf_bytes_configured(const struct registry *r);
 /* Finds a shelf by its name, or a trace by its digest. */
 slot shelf_find(const struct registry *r, enum record_kind kind,
                 struct bytes name);

@@ -80,6 +80,7 @@ static bool load_cluster(struct registry *r, const Pb__ClusterRow *row,
     r->shared.bytes_max = row->shared_bytes_max;
     r->shared.horizon = row->shared_horizon;
     r->shared.marks_horizon = row->marks_horizon;
+    room_load(r, row->room);
     r->access_on = row->access_on;
     r->access_rules = row->access_rules;
     for (size_t i = 0; i < row->n_nodes; i++) {

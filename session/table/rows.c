@@ -150,6 +150,8 @@ static struct bytes encode_cluster(const struct registry *r,
     row.marks_horizon = r->shared.marks_horizon;
     row.access_on = r->access_on;
     row.access_rules = r->access_rules;
+    struct room_message room;
+    row.room = room_row(r, &room);
     row.n_nodes = r->nodes_n;
     row.nodes = pointers;
     return encode(arena, &row.base);

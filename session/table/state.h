@@ -22,6 +22,7 @@
 
 #include "proto/heap.h"
 #include "session/registry.h"
+#include "session/room/room.h"
 #include "session/shared/records.h"
 #include "session/table/names.h"
 #include "session/table/objects.h"
@@ -65,9 +66,10 @@ struct registry {
     uint64_t cluster_row_hash;
     uint64_t hash;         /* sum of row hashes */
     uint32_t commands;     /* newest command version applied; 0: the first */
-    uint64_t sessions_max; /* replicated: SetLimits */
+    uint64_t sessions_max; /* as set; room_max() has the limits in force */
     uint64_t leases_max;
     uint64_t namespaces_max;
+    struct room members_room;
     uint64_t access_rules; /* see session/access/access.h */
     bool access_on;
 

@@ -125,6 +125,7 @@ static const char *cluster_fault(struct comparing *c,
     c->time_ms = was->time_ms;
     was->applied = c->got->checkpoint.pos.index;
     was->n_nodes = 0;
+    was->room = NULL;
     was->commands = COMMAND_VERSION;
     was->wall_known = true;
     was->wall_offset_ms = is->wall_offset_ms;

@@ -127,6 +127,7 @@ enum scenario_setting {
     SET_NAMESPACES,
     SET_ACCESS,
     SET_HTTP,
+    SET_MEMORY,
     SETTINGS_N,
 };
 
@@ -232,6 +233,8 @@ static bool parse_setting(struct sentence *p, enum scenario_setting which)
         return words_span(p, 1, &o->access_us);
     case SET_HTTP:
         return words_u32(p, 0, 1000, &o->http_rate);
+    case SET_MEMORY:
+        return words_u32(p, 0, 1u << 30, &o->small_bytes);
     case SETTINGS_N:
         break;
     }
@@ -246,7 +249,7 @@ static bool parse_set(struct sentence *p)
         "chunk",      "lease-reads", "queue",  "events",     "sessions",
         "changes",    "inflight",    "jitter", "crowd",      "choosy",
         "commands",   "shared",      "tight",  "idle",       "features",
-        "namespaces", "access",      "http"};
+        "namespaces", "access",      "http",   "memory"};
     uint32_t which = 0;
     do {
         if (!words_word(p, "a setting", words, countof(words), &which) ||

@@ -44,6 +44,11 @@ void scenario_write_options(const struct sim_options *o, char *out,
                                disaster_words[o->disaster]);
         ASSERT(at < out_bytes);
     }
+    if (o->small_bytes > 0) {
+        at += (size_t)snprintf(out + at, out_bytes - at, "set memory %u\n",
+                               o->small_bytes);
+        ASSERT(at < out_bytes);
+    }
     if (o->http_rate > 0) {
         at += (size_t)snprintf(out + at, out_bytes - at, "set http %u\n",
                                o->http_rate);

@@ -36,6 +36,8 @@ void ledger_init(struct ledger *l, uint64_t cluster_bytes,
 {
     const Pb__Policy defaults = PB__POLICY__INIT;
     *l = (struct ledger){.cluster_bytes_max = cluster_bytes,
+                         .cluster_bytes_set = cluster_bytes,
+                         .cluster_bytes_room = UINT64_MAX,
                          .coverage = coverage};
     for (uint32_t i = 0; i < SHARED_GROUPS_N; i++) {
         ledger_set_policy(l, shared_group_space(i), &defaults);

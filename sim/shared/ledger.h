@@ -109,7 +109,9 @@ struct ledger_marks {
 
 struct ledger {
     struct ledger_group groups[SHARED_GROUPS_N];
-    uint64_t cluster_bytes_max;
+    uint64_t cluster_bytes_max; /* the lower of the next two */
+    uint64_t cluster_bytes_set;
+    uint64_t cluster_bytes_room;
     uint64_t revision;
     uint64_t time_ms;
     uint64_t bytes;    /* of all kept items */

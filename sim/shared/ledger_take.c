@@ -394,6 +394,16 @@ static struct ledger_outcome on_group(struct ledger *l, struct ledger_group *g,
     return o;
 }
 
+static uint64_t shared_room_of(const Pb__Room *room)
+{
+    for (size_t i = 0; i < room->n_limits; i++) {
+        if (room->limits[i]->kind == PB__ROOM_KIND__ROOM_SHARED_BYTES) {
+            return room->limits[i]->max;
+        }
+    }
+    return UINT64_MAX;
+}
+
 static void on_settings(struct ledger *l, const struct ledger_entry *e)
 {
     const Pb__Command *c = e->entry->command;
@@ -404,8 +414,12 @@ static void on_settings(struct ledger *l, const struct ledger_entry *e)
     } else if (c->op_case == PB__COMMAND__OP_SET_LIMITS &&
                c->version >= COMMAND_VERSION_SHARED &&
                c->set_limits->shared_bytes_max != 0) {
-        l->cluster_bytes_max = c->set_limits->shared_bytes_max;
+        l->cluster_bytes_set = c->set_limits->shared_bytes_max;
+    } else if (c->op_case == PB__COMMAND__OP_SET_ROOM &&
+               c->proposer_term == e->entry->term) {
+        l->cluster_bytes_room = shared_room_of(c->set_room);
     }
+    l->cluster_bytes_max = min_u64(l->cluster_bytes_set, l->cluster_bytes_room);
 }
 
 static void on_session(struct ledger *l, const Pb__Event *e)

@@ -125,6 +125,7 @@ static void set_options(const struct sim_node *n, struct node_options *out)
     out->registry_limits = sim_node_registry_limits(o);
     /* Nodes index scopes from different sizes on, and must still agree. */
     out->registry_limits.large_from = n->id;
+    out->registry_bytes_max = n->id == 2 ? o->small_bytes : 0;
     out->entries_bytes = 8u << 20;
     out->entries_n = 4096;
     out->append_entries_max = 1024; /* a larger batch might never fit */

@@ -92,6 +92,7 @@ struct sim_options {
     uint64_t client_queue_bytes; /* limit of a client's stream, each way */
     uint32_t events_keep;        /* revisions of history kept, at least */
     uint32_t sessions_max;       /* in the cluster */
+    uint32_t small_bytes;        /* of node 2's registry; 0: no end */
     /* the newest command version that nodes know until they are upgraded */
     uint32_t commands;
     enum sim_disaster disaster;

@@ -31,7 +31,7 @@ def refusal_names_the_setting(lab):
     node = cluster.nodes[1]
     for kind in (resource.RLIMIT_DATA, resource.RLIMIT_AS):
         for mib in (1024, 8192):  # too little for the store, for the registry
-            node.start(limits=limited(kind, mib))
+            node.start(limits=limited(kind, mib), capacity_percent=100)
             equal('exit code', node.process.ended(), 1)
             failure = re.findall('start_failed.*', node.said())[-1]
             assert 'capacity-percent' in failure, failure
@@ -41,7 +41,6 @@ def refusal_names_the_setting(lab):
 
 
 def small_node_runs(lab):
-    lab.alarms_expected = ('capacity-percent',)
     cluster = lab.cluster(size=1, start=False)
     node = cluster.nodes[1]
     for count, kind in enumerate((resource.RLIMIT_DATA, resource.RLIMIT_AS), 1):
@@ -79,29 +78,114 @@ def full_map_ends_with_a_sentence(lab):
     assert int(kept['revision']) >= written, (kept['revision'], written)
 
 
-def unequal_nodes(lab):
-    """Returns a cluster, and its one small node."""
-    lab.alarms_expected = ('capacity-percent',)
+def unequal_nodes(lab, **small):
+    """Returns a cluster, and its one small node, which follows."""
     cluster = lab.cluster(start=False, checkpoint_entries=64)
-    cluster.nodes[3].settings['capacity-percent'] = 1
-    return cluster.start(), cluster.nodes[3]
+    node = cluster.nodes[3]
+    node.settings.update({key.replace('_', '-'): value for key, value
+                          in (small or {'capacity_percent': 1}).items()})
+    if cluster.start().leader() is node:
+        lab.baton(cluster, 'transfer', 1)
+    return cluster, node
 
 
-def open_namespaces(relay, count):
-    return [relay.command('open_session', {
-        'path': path_of('n%d/g/d' % at), 'tab': 'tab',
-        'secret': os.urandom(16)}).status for at in range(count)]
+def flood(relay, op, fields_of, most, at_once=8):
+    """Sends up to `most` commands, and stops after a refusal. Returns how many
+    were accepted, and the first refusal or None."""
+    stream = relay.stream(relay.cluster.leader())
+    accepted = 0
+    for first in range(0, most, at_once):
+        oldest = relay.sequence + 1
+        commands = [{'lease': relay.lease, 'sequence': oldest + at,
+                     'first_outstanding': oldest, op: fields_of(first + at)}
+                    for at in range(min(at_once, most - first))]
+        relay.sequence += len(commands)
+        sent = [stream.send(command=command) for command in commands]
+        answers = [stream.next(one, 30) for one in sent]
+        answers = [answer if answer.status in ('OK', 'LIMIT')
+                   else relay.ask(command=command)
+                   for answer, command in zip(answers, commands)]
+        refused = [answer for answer in answers if answer.status != 'OK']
+        accepted += len(answers) - len(refused)
+        if refused:
+            equal('status', refused[0].status, 'LIMIT')
+            return accepted, refused[0]
+    return accepted, None
 
 
-def limits_protect_a_small_node(lab):
+def large_value(at):
+    return {'group': path_of('acme/u%d' % (at // 8)), 'key': 'k%d' % (at % 8),
+            'value': os.urandom(64000)}
+
+
+def in_own_namespace(at):
+    return {'path': path_of('n%d/g/d' % at), 'tab': 'tab',
+            'secret': os.urandom(16)}
+
+
+def lowered(lab, cluster, limit):
+    return lab.baton(cluster, 'limits', nodes=[cluster.leader()]).get(
+        limit + '_lowered')
+
+
+def check_refusal(refusal, node, limit, setting):
+    assert refusal is not None, 'nothing was refused'
+    for words in ('Node %d has room' % node.id, limit, setting):
+        assert words in refusal.message, refusal.message
+
+
+def check_serves(lab, cluster, group):
+    """Reads, elections and deletions work, and a deletion makes room."""
+    relay = Relay(cluster)
+    session = relay.open('acme/%s/d' % group, 'tab').id
+    equal('leader', relay.leader('acme/%s/d' % group).session, session)
+    lab.baton(cluster, 'state', 'get', 'acme/' + group, 'k0')
+    lab.baton(cluster, 'forget', 'acme/' + group)
+    lab.baton(cluster, 'state', 'set', 'acme/' + group, 'k', 'x' * 60000)
+
+
+def small_follower_lowers_the_limits(lab):
     cluster, small = unequal_nodes(lab)
+    equal('why', until('a lower limit', lambda: lowered(
+        lab, cluster, 'namespaces_max')),
+        {'from': 32768, 'node': 3, 'setting': 'capacity-percent'})
+    assert 'by capacity-percent of node 3' in lab.plain(
+        cluster, 'limits', nodes=[cluster.leader()])[0]
+    relay = Relay(cluster)
+    _, refusal = flood(relay, 'put_key', large_value, 400)
+    check_refusal(refusal, small, 'shared_bytes_max', 'capacity-percent')
+    check_serves(lab, cluster, 'u0')
+    # A leader that has never heard the small node keeps to its room.
+    small.kill()
+    for node in cluster.running():
+        node.kill()
+        node.start()
+    count, refusal = flood(relay, 'open_session', in_own_namespace, 400)
+    equal('namespaces', count, NAMESPACES_FIT)
+    check_refusal(refusal, small, 'namespaces_max', 'capacity-percent')
+    small.start()
+    cluster.level(list(cluster))
+    cluster.same_state(list(cluster))
+    small.kill()
+    small.start(capacity_percent=2)
+    until('the limit has risen', lambda: lab.baton(cluster, 'limits')[
+        'namespaces_max'] == 2 * NAMESPACES_FIT + 1)
+    lab.baton(cluster, 'member', 'remove', 3)
+    until('the limit is as set', lambda: not lowered(
+        lab, cluster, 'namespaces_max'))
+
+
+def older_commands_get_advice(lab):
+    lab.alarms_expected = ('capacity-percent',)
+    cluster, small = unequal_nodes(lab, capacity_percent=1,
+                                   compatible_with='0.3.0')
     alarm = until('advice on all four limits', lambda: next(
         (text for text in small.status().alarms if 'shared_bytes' in text),
         None))
     lab.baton(cluster, *alarm.split('run baton ')[1].split())
     until('the alarm is over', lambda: not small.status().alarms)
-    equal('answers', open_namespaces(Relay(cluster), NAMESPACES_FIT + 1),
-          ['OK'] * NAMESPACES_FIT + ['LIMIT'])
+    equal('namespaces', flood(Relay(cluster), 'open_session', in_own_namespace,
+                              400)[0], NAMESPACES_FIT)
     cluster.level(list(cluster))
     cluster.same_state(list(cluster))
 
@@ -110,31 +194,65 @@ def identities_have_one_limit(lab):
     cluster, _ = unequal_nodes(lab)
     for at in range(40):
         lab.baton(cluster, 'auth', 'role', 'r%d' % at, '--allow', 'shop=read')
-    open_namespaces(Relay(cluster), 64)  # past a checkpoint
+    # past a checkpoint
+    flood(Relay(cluster), 'open_session', in_own_namespace, 64)
     cluster.level(list(cluster))
     cluster.same_state(list(cluster))
 
 
 def outgrown_node_stops_and_returns(lab):
-    """Its setting changes no result: the others go on."""
-    cluster, small = unequal_nodes(lab)
+    """A node that restarts too small for the data doesn't block the others."""
+    cluster, small = unequal_nodes(lab, capacity_percent=2)
+    relay = Relay(cluster)
     count = NAMESPACES_FIT + 70
-    equal('answers', open_namespaces(Relay(cluster), count), ['OK'] * count)
-    equal('exit code', small.process.ended(), 1)
-    sentence = 'more namespaces than capacity-percent = 1'
-    assert sentence in small.said(), small.said()
-    small.start(capacity_percent=2)
+    equal('namespaces',
+          flood(relay, 'open_session', in_own_namespace, count), (count, None))
     cluster.level(list(cluster))
     cluster.same_state(list(cluster))
-    # Now the checkpoint is too large, not only the log.
     small.signal(signal.SIGTERM)
     small.process.ended()
-    before = len(small.said())
-    equal('exit code', small.start().process.ended(), 1)
-    assert sentence in small.said()[before:], small.said()
+    equal('exit code', small.start(capacity_percent=1).process.ended(), 1)
+    assert 'more namespaces than capacity-percent = 1' in small.said()
+    more = flood(relay, 'open_session',
+                 lambda at: in_own_namespace(count + at), 64)
+    equal('past a checkpoint', more, (64, None))
+    small.start()
+    cluster.level(list(cluster))
+    cluster.same_state(list(cluster))
+
+
+def peak_mib(node):
+    with open('/proc/%d/status' % node.process.pid, encoding='utf-8') as file:
+        return int(re.findall(r'VmHWM:\s*(\d+)', file.read())[0]) // 1024
+
+
+def memory_limits_the_data(lab):
+    limited(resource.RLIMIT_AS, 0)
+    cluster = lab.cluster(size=1, memory_mb=128)
+    node = cluster.nodes[1]
+    count, refusal = flood(Relay(cluster), 'put_key', large_value, 4000)
+    check_refusal(refusal, node, 'shared_bytes_max', 'memory-mb')
+    assert count * 64000 > 16 * MIB, count
+    assert peak_mib(node) < 128, peak_mib(node)
+    check_serves(lab, cluster, 'u0')
+    node.kill()
+    cluster.start()
+    check_serves(lab, cluster, 'u1')
+
+
+def defaults_fit_the_address_space(lab):
+    cluster = lab.cluster(size=1, start=False)
+    node = cluster.nodes[1]
+    node.start(limits=limited(resource.RLIMIT_AS, SMALL_MIB))
+    relay = Relay(cluster)
+    _, refusal = flood(relay, 'put_key', large_value, 4000)
+    check_refusal(refusal, node, 'shared_bytes_max', 'capacity-percent')
+    check_serves(lab, cluster, 'u0')
 
 
 if __name__ == '__main__':
     run([refusal_names_the_setting, small_node_runs,
-         full_map_ends_with_a_sentence, limits_protect_a_small_node,
-         identities_have_one_limit, outgrown_node_stops_and_returns])
+         full_map_ends_with_a_sentence, small_follower_lowers_the_limits,
+         older_commands_get_advice, identities_have_one_limit,
+         outgrown_node_stops_and_returns, memory_limits_the_data,
+         defaults_fit_the_address_space])

@@ -1,0 +1,290 @@
+#include "session/room/offer.h"
+
+#include "session/access/records.h"
+#include "session/access/revoked.h"
+#include "session/shared/blob.h"
+#include "session/table/extras.h"
+#include "session/table/state.h"
+
+#define PARTS_MAX 16
+/* Divisors of a node's bytes. */
+#define SPARE_SHARE 8u
+#define KEPT_SHARE  16u
+#define LEASE_SHARE 64u /* the end of the kept part */
+/* Each part has this much for itself, whatever the others have touched. */
+#define FLOOR_SHARE 512u
+/* The most that waits for marks and revocations, which no offer limits. */
+#define UNLIMITED_SHARE 16u
+/* An object's entries in a hash table and a heap. */
+#define INDEX_BYTES (2 * sizeof(slot) + sizeof(struct heap_item))
+/* A lease in the node's table of deadlines. */
+#define DEADLINE_BYTES 64u
+/* The least step of a limit, in units of its kind. */
+#define STEP_OBJECTS 8u
+#define STEP_BYTES   (64u << 10)
+
+/* A pool, with all that its objects may need later: an election can't be
+ * refused an extra. */
+struct offer_part {
+    enum room_kind kind;
+    uint64_t slot_bytes;
+    uint64_t live;
+    uint64_t high;
+    /* So many units of the kind take so many slots. */
+    uint32_t units_n;
+    uint32_t slots_n;
+    bool either; /* a unit takes only one of its kind's parts with this mark */
+};
+
+struct offer_parts {
+    struct offer_part all[PARTS_MAX];
+    uint32_t n;
+};
+
+/* A way to count the parts against a budget. */
+struct offer_tally {
+    const struct offer_parts *parts;
+    uint64_t floor_bytes;
+    bool touched; /* slots count up to `high` */
+};
+
+static struct offer_part *add_part(struct offer_parts *parts,
+                                   enum room_kind kind, const struct pool *pool,
+                                   size_t more_bytes)
+{
+    ASSERT(parts->n < PARTS_MAX);
+    struct offer_part *p = &parts->all[parts->n++];
+    *p = (struct offer_part){.kind = kind,
+                             .slot_bytes = pool->item_bytes + more_bytes,
+                             .live = pool->live,
+                             .high = pool->high,
+                             .units_n = 1,
+                             .slots_n = 1};
+    return p;
+}
+
+/* Deleted objects don't count as live: the next checkpoint frees them. */
+static struct offer_part *
+add_objects(struct offer_parts *parts, const struct registry *r,
+            enum room_kind kind, enum object_kind object, size_t more_bytes)
+{
+    struct offer_part *p =
+        add_part(parts, kind, &r->pools[object], INDEX_BYTES + more_bytes);
+    p->live = r->objects_n[object];
+    return p;
+}
+
+static void list_parts(const struct registry *r, struct offer_parts *out)
+{
+    const size_t scope_bytes = sizeof(struct scope_extra) + sizeof(struct rank);
+    const size_t name_bytes =
+        r->names.classes[countof(r->names.classes) - 1].item_bytes;
+    out->n = 0;
+    (void)add_objects(out, r, ROOM_SESSIONS, OBJECT_SESSION,
+                      sizeof(struct session_extra) +
+                          sizeof(struct feature_list) + sizeof(struct rank) +
+                          sizeof(struct tab_link) + sizeof(struct stake));
+    (void)add_objects(out, r, ROOM_SESSIONS, OBJECT_DEVICE, scope_bytes);
+    (void)add_objects(out, r, ROOM_SESSIONS, OBJECT_GROUP, scope_bytes);
+    for (size_t i = 0; i < countof(r->names.classes); i++) {
+        struct offer_part *p =
+            add_part(out, ROOM_SESSIONS, &r->names.classes[i], 0);
+        p->slots_n = 3; /* tab, device and group */
+        p->either = true;
+    }
+    (void)add_objects(out, r, ROOM_LEASES, OBJECT_LEASE,
+                      name_bytes + DEADLINE_BYTES +
+                          ROOM_BLOCKS_A_LEASE * sizeof(struct window));
+    (void)add_objects(out, r, ROOM_NAMESPACES, OBJECT_NAMESPACE, name_bytes);
+    (void)add_objects(out, r, ROOM_REPLIES, OBJECT_WINDOW, 0);
+    (void)add_part(out, ROOM_STATES, &r->states, 0);
+    struct offer_part *p = add_objects(out, r, ROOM_SHARED, OBJECT_RECORD, 0);
+    p->units_n = ITEM_COST;
+    p->either = true;
+    p = add_part(out, ROOM_SHARED, &r->shared.chunks, 0);
+    p->units_n = CHUNK_DATA_BYTES;
+    p->either = true;
+    p = add_part(out, ROOM_SHARED, &r->shared.tallies, INDEX_BYTES);
+    p->units_n = SHELF_COST;
+    p->either = true;
+}
+
+/* Returns the memory of revocations, identities and roles, and of the marks
+ * that may still come. */
+static uint64_t unlimited_bytes(const struct registry *r, uint64_t budget)
+{
+    static const enum object_kind kinds[] = {OBJECT_REVOKED, OBJECT_ACCESS};
+    uint64_t taken = 0;
+    uint64_t coming =
+        (uint64_t)(marks_max(r->limits.shared_bytes) - r->shared.marks.n) *
+        (r->pools[OBJECT_RECORD].item_bytes + INDEX_BYTES);
+    for (size_t i = 0; i < countof(kinds); i++) {
+        const struct pool *p = &r->pools[kinds[i]];
+        const uint64_t slot_bytes = p->item_bytes + INDEX_BYTES;
+        taken += p->high * slot_bytes;
+        coming += (max_u64(p->capacity / 2, p->high) - p->high) * slot_bytes;
+    }
+    return taken + min_u64(coming, budget / UNLIMITED_SHARE);
+}
+
+/* --- counting ------------------------------------------------------------- */
+
+static uint64_t part_bytes(const struct offer_tally *t,
+                           const struct offer_part *p, uint64_t more_units)
+{
+    const uint64_t slots =
+        p->live + (more_units * p->slots_n + p->units_n - 1) / p->units_n;
+    return max_u64(max_u64(slots, t->touched ? p->high : 0) * p->slot_bytes,
+                   t->floor_bytes);
+}
+
+static uint64_t tally_bytes(const struct offer_tally *t)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < t->parts->n; i++) {
+        bytes += part_bytes(t, &t->parts->all[i], 0);
+    }
+    return bytes;
+}
+
+/* Returns the most memory that so many more units can take. */
+static uint64_t growth_bytes(const struct offer_tally *t, enum room_kind kind,
+                             uint64_t units)
+{
+    uint64_t all = 0;
+    uint64_t either = 0;
+    for (uint32_t i = 0; i < t->parts->n; i++) {
+        const struct offer_part *p = &t->parts->all[i];
+        if (p->kind == kind) {
+            const uint64_t more = part_bytes(t, p, units) - part_bytes(t, p, 0);
+            all += p->either ? 0 : more;
+            either = max_u64(either, p->either ? more : 0);
+        }
+    }
+    return all + either;
+}
+
+/* Returns how many more units, up to `most`, keep the tally within the budget
+ * or don't raise it. */
+static uint64_t units_within(const struct offer_tally *t, enum room_kind kind,
+                             uint64_t budget, uint64_t most)
+{
+    const uint64_t free_bytes = budget - min_u64(budget, tally_bytes(t));
+    uint64_t fits = growth_bytes(t, kind, most) <= free_bytes ? most : 0;
+    while (fits < most) {
+        const uint64_t middle = most - (most - fits) / 2;
+        if (growth_bytes(t, kind, middle) <= free_bytes) {
+            fits = middle;
+        } else {
+            most = middle - 1;
+        }
+    }
+    return fits;
+}
+
+/* --- the two ends of a node's room ---------------------------------------- */
+
+/* Returns the limit that pools of this share hold; with 0, the highest one. */
+static uint64_t pools_max(const struct registry *r, enum room_kind kind,
+                          uint32_t percent)
+{
+    struct registry_limits limits = r->limits;
+    limits.room_percent = percent;
+    const struct registry_limits l = registry_room(&limits);
+    const uint64_t for_leases = l.window_blocks_n == limits.window_blocks_n
+                                    ? 0
+                                    : l.leases_n / 2 * ROOM_BLOCKS_A_LEASE;
+    const uint64_t all[ROOM_KINDS] = {
+        [ROOM_SESSIONS] =
+            min_u64(l.sessions_n, min_u64(l.devices_n, l.groups_n)) / 2,
+        [ROOM_LEASES] = l.leases_n / 2,
+        [ROOM_NAMESPACES] = l.namespaces_n / 2,
+        [ROOM_SHARED] = l.shared_bytes,
+        [ROOM_REPLIES] = l.window_blocks_n / 2 - for_leases,
+        [ROOM_STATES] = l.states_n,
+    };
+    return all[kind];
+}
+
+static uint64_t denied_bytes(enum room_kind kind, uint64_t bytes)
+{
+    if (kind == ROOM_LEASES) {
+        return 0;
+    }
+    return kind == ROOM_SESSIONS || kind == ROOM_NAMESPACES
+               ? bytes / LEASE_SHARE
+               : bytes / KEPT_SHARE;
+}
+
+/* Returns the limit that a node's memory holds, up to the highest one. */
+static uint64_t memory_max(const struct registry *r,
+                           const struct offer_tally *t, enum room_kind kind,
+                           uint64_t bytes)
+{
+    const uint64_t used = room_used(r, kind);
+    const uint64_t highest = max_u64(pools_max(r, kind, 0), used);
+    const uint64_t budget =
+        bytes - min_u64(bytes - bytes / SPARE_SHARE,
+                        unlimited_bytes(r, bytes) + denied_bytes(kind, bytes));
+    const struct offer_tally live = {t->parts, t->floor_bytes, false};
+    const uint64_t more =
+        units_within(t, kind, budget,
+                     units_within(&live, kind, budget - bytes / SPARE_SHARE,
+                                  highest - used));
+    /* Even at a steady count, new objects may need other pools than the old
+     * ones freed. So some must go before any comes. */
+    const bool overdrawn =
+        tally_bytes(t) > budget && growth_bytes(t, kind, 1) > 0;
+    return t->touched && overdrawn ? used - used / KEPT_SHARE : used + more;
+}
+
+bool offer_lower(const struct registry *r, struct room_size size,
+                 enum offer_for whom, struct room_limit limits[ROOM_KINDS])
+{
+    struct offer_parts parts;
+    const struct offer_tally t = {&parts, size.bytes / FLOOR_SHARE,
+                                  whom == OFFER_FOR_THIS};
+    bool lacks = false;
+    ASSERT(size.node != 0);
+    list_parts(r, &parts);
+    for (enum room_kind kind = 0; kind < ROOM_KINDS; kind++) {
+        const uint64_t by_pools = pools_max(r, kind, size.percent);
+        const uint64_t max =
+            size.bytes == 0
+                ? by_pools
+                : min_u64(by_pools, memory_max(r, &t, kind, size.bytes));
+        if (max == pools_max(r, kind, 0)) {
+            continue;
+        }
+        lacks = true;
+        if (limits[kind].node == 0 || max < limits[kind].max) {
+            limits[kind] = (struct room_limit){max, size.node, max < by_pools};
+        }
+    }
+    return lacks;
+}
+
+bool offer_holds_data(const struct registry *r, struct room_size size)
+{
+    struct offer_parts parts;
+    const struct offer_tally live = {&parts, 0, false};
+    list_parts(r, &parts);
+    for (enum room_kind kind = 0; kind < ROOM_REPLIES; kind++) {
+        const uint64_t beyond = kind == ROOM_SHARED ? SHARED_FORGET_BYTES : 0;
+        if (room_used(r, kind) > pools_max(r, kind, size.percent) + beyond) {
+            return false;
+        }
+    }
+    return size.bytes == 0 || tally_bytes(&live) <= size.bytes;
+}
+
+bool offer_has_moved(const struct registry *r, enum room_kind kind,
+                     uint64_t max)
+{
+    const uint64_t old = room_of(r)->limits[kind].max;
+    const uint64_t low = min_u64(old, max);
+    const uint64_t high = max_u64(old, max);
+    const uint64_t left = high - min_u64(high, room_used(r, kind));
+    const uint64_t least = kind == ROOM_SHARED ? STEP_BYTES : STEP_OBJECTS;
+    return high - low >= max_u64(least, left / KEPT_SHARE);
+}
