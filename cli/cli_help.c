@@ -202,11 +202,18 @@ const struct verb cli_verbs[] = {
      "  baton state set jobs/nightly cursor - --epoch $BATON_EPOCH < "
      "cursor.json\n",
      cli_state},
-    {"forget", "NS/G", "erases a group: sessions, state, messages, names",
+    {"forget", "NS/G | NS [--yes]",
+     "erases a group or a namespace, with its names",
      "Closes the group's sessions, also in slots, and ends its reservations.\n"
      "Deletes its keys with all versions and its kept messages, and removes\n"
      "its names from the history. You can't undo it. The event\n"
      "group_forgotten stays, with the SHA-256 of NS/G instead of the name.\n"
+     "\n"
+     "With NS alone, it erases all groups and the policy, and for an admin "
+     "the\n"
+     "quota. It asks first, shows its progress, and waits until the end.\n"
+     "\n"
+     "  --yes   doesn't ask\n"
      "\n"
      "The user's tokens stay valid, so a client may open a new session. baton\n"
      "revoke prevents that, before or after this command.\n"
@@ -214,6 +221,7 @@ const struct verb cli_verbs[] = {
      "long.\n"
      "\n"
      "  baton forget acme/alice\n"
+     "  baton forget acme\n"
      "  baton events acme/alice --from 1\n",
      cli_forget},
     {"revoke", "NS/G [--device D] [--ttl 30d]",

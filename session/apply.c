@@ -2,6 +2,7 @@
 
 #include "session/access/revoked.h"
 #include "session/commands.h"
+#include "session/forgetting.h"
 #include "session/ops.h"
 #include "session/table/find.h"
 
@@ -99,7 +100,7 @@ static void check_and_run(struct apply *a, const Pb__Command *c)
     const enum baton_status status = op_check(c, &reason, &detail);
     if (status != BATON_OK) {
         apply_refuse(a, status, reason, detail);
-    } else {
+    } else if (a->r->forgetting_n == 0 || !forgetting_refuses(a, c)) {
         op_of(c)->apply(a, c);
     }
 }

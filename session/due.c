@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "session/election/election.h"
+#include "session/forgetting.h"
 #include "session/shared/shared.h"
 #include "session/shared/shelf.h"
 #include "session/table/extras.h"
@@ -25,6 +26,8 @@ static uint32_t *heap_at_of(struct registry *r, enum due_kind kind, slot s)
         return &group_at(r, s)->scope.heap_at;
     case DUE_NAMESPACE:
         return &namespace_at(r, s)->heap_at;
+    case DUE_FORGETTING:
+        return &namespace_at(r, s)->forgetting.heap_at;
     case DUE_RECORD:
         return &record_at(r, s)->heap_at;
     }
@@ -326,6 +329,7 @@ static bool due_command(const struct registry *r, enum due_kind kind, slot s,
         return due_grace(r, s, out, arena);
     case DUE_LEASE:
     case DUE_NAMESPACE:
+    case DUE_FORGETTING:
     case DUE_RECORD:
         break; /* these name many sessions or records */
     case DUE_DEVICE:
@@ -374,6 +378,14 @@ static bool batch_add(struct due_batch *b, const struct registry *r,
         more = shared_due(r, s, room, &work);
     } else if (kind == DUE_NAMESPACE) {
         more = due_namespace(r, s, room, &work);
+    } else if (kind == DUE_FORGETTING) {
+        /* Half of what is left, so that a batch has room for all others. */
+        work = (b->named_max - b->named + 1) / 2;
+        more = forgetting_due(r, s,
+                              (struct due_room){room.commands,
+                                                (b->room.max - b->n + 1) / 2,
+                                                room.arena},
+                              &work);
     } else if (kind == DUE_LEASE) {
         more = due_sweeps(r, s, room, b->named_max);
         work = sessions_named(room.commands, more);

@@ -21,8 +21,9 @@ enum due_kind {
     /* the device's scope: offer, yield, tenure, rotation, kept state */
     DUE_DEVICE = 3,
     DUE_GROUP = 4,
-    DUE_NAMESPACE = 5, /* sessions to rescore under a new policy */
-    DUE_RECORD = 6,    /* shared data: a key's time to live, or a shelf */
+    DUE_NAMESPACE = 5,  /* sessions to rescore under a new policy */
+    DUE_RECORD = 6,     /* shared data: a key's time to live, or a shelf */
+    DUE_FORGETTING = 7, /* a namespace that is being erased */
 };
 
 const struct heap *due_heap(const struct registry *r, enum due_kind kind);

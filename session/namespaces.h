@@ -18,4 +18,8 @@ uint32_t registry_namespace_slots(const struct registry *r);
 bool registry_namespace_at(const struct registry *r, uint32_t at,
                            struct namespace_summary *out);
 
+/* Fills the fields about a running ForgetNamespace, if there is one. */
+void registry_forgetting(const struct registry *r, const char *namespace_name,
+                         Pb__PolicyRow *out);
+
 #endif

@@ -10,6 +10,7 @@
 #include "session/commands.h"
 #include "session/election/election.h"
 #include "session/election/former.h"
+#include "session/forgetting.h"
 #include "session/shared/shared.h"
 #include "session/table/alike.h"
 
@@ -106,6 +107,12 @@ static Pb__Path *post_names(const Pb__Command *c, struct asked *out)
 static Pb__Path *forget_names(const Pb__Command *c, struct asked *out)
 {
     return scope_names(out, c->forget->group, 0, 0);
+}
+
+static Pb__Path *forget_namespace_names(const Pb__Command *c, struct asked *out)
+{
+    out->parts[ASKED_NAMESPACE] = c->forget_namespace->namespace_;
+    return NULL;
 }
 
 static Pb__Path *revoke_names(const Pb__Command *c, struct asked *out)
@@ -443,6 +450,11 @@ static const struct op ops[] = {
                   4, 0},
     OP(EXPIRE_SHARED) = {OP_LEADER, NULL, NULL, shared_expire, 4, 0},
     OP(SWEEP_GROUP) = {OP_LEADER, NULL, NULL, shared_sweep, 4, 0},
+    OP(FORGET_NAMESPACE) = {OP_CLIENT, forget_namespace_names,
+                            forgetting_check_command, forgetting_begin,
+                            COMMAND_VERSION_TENANTS, OP_TAKES_ROOM},
+    OP(SWEEP_NAMESPACE) = {OP_LEADER, NULL, NULL, forgetting_sweep,
+                           COMMAND_VERSION_TENANTS, 0},
     OP(CHANGE_ACCESS) = {OP_EITHER, NULL, access_check_change, access_change, 5,
                          0},
     OP(RECORD_ACTION) = {OP_LEADER, NULL, NULL, access_record_action, 5, 0},
@@ -529,6 +541,12 @@ enum baton_status registry_check_command(const Pb__Command *command,
         command->op_case == PB__COMMAND__OP_REVOKE) {
         *out_reason = REASON_UPGRADE;
         *out_detail = COMMAND_VERSION_REVOKE;
+        return BATON_UNSUPPORTED;
+    }
+    if (command->version < COMMAND_VERSION_TENANTS &&
+        command->op_case == PB__COMMAND__OP_FORGET_NAMESPACE) {
+        *out_reason = REASON_UPGRADE;
+        *out_detail = COMMAND_VERSION_TENANTS;
         return BATON_UNSUPPORTED;
     }
     if (command->version < COMMAND_VERSION_PARTITIONS &&

@@ -228,7 +228,7 @@ static void carve_all(struct carve *c, struct registry *r)
     carve_indexes(c, r);
     carve_shared(c, r);
     carve_revoked(c, r);
-    carve_heap(c, &r->due, l->namespaces_n + l->sessions_n + l->leases_n);
+    carve_heap(c, &r->due, 2 * l->namespaces_n + l->sessions_n + l->leases_n);
     carve_heap(c, &r->scopes_due, l->groups_n + l->devices_n);
 }
 

@@ -1,16 +1,13 @@
-/* cli_state.c - baton state with its actions that write, and baton forget. */
+/* cli_state.c - baton state with its actions that write. */
 #include <errno.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cli/state/cli_keys.h"
-#include "client/system.h"
 #include "proto/text/digits.h"
 
-#define LABEL          "baton command line"
-#define ANY_REVISION   UINT64_MAX
-#define FORGET_LOOK_MS 20
+#define LABEL        "baton command line"
+#define ANY_REVISION UINT64_MAX
 
 static int connect_writing(struct cli *c)
 {
@@ -183,58 +180,4 @@ int cli_state(struct cli *c)
     }
     return cli_usage(c, "expected get, set, delete, watch, history or restore "
                         "after state");
-}
-
-/* --- forget --------------------------------------------------------------- */
-
-/* The cluster closes a large group's sessions in parts. */
-static int await_forgotten(struct cli *c, struct baton_scope group)
-{
-    const struct baton_read read = {.scope = group, .limit_bytes = 1};
-    const uint64_t until_ms = client_now_ms() + c->timeout_ms;
-    do {
-        struct baton_reply r = {0};
-        const bool done = baton_changes(c->b, NULL, &read, &r) == BATON_OK &&
-                          !baton_shared_of(&r)->forgetting;
-        baton_reply_free(&r);
-        if (done) {
-            return CLI_DONE;
-        }
-        (void)poll(NULL, 0, FORGET_LOOK_MS);
-    } while (client_now_ms() < until_ms);
-    return cli_fail(c, BATON_UNKNOWN,
-                    "the cluster has begun, and will finish by itself: baton "
-                    "events then shows group_forgotten");
-}
-
-int cli_forget(struct cli *c)
-{
-    const char *args[CLI_POSITIONAL_MAX] = {NULL};
-    struct cli_scope scope;
-    int n = 0;
-    int rc = cli_parse(c, NULL, 1, args, &n);
-    rc = rc == CLI_DONE ? cli_parse_group(c, args[0], 2, &scope) : rc;
-    rc = rc == CLI_DONE ? connect_writing(c) : rc;
-    if (rc != CLI_DONE) {
-        return rc;
-    }
-    const struct baton_scope group = cli_scope_view(&scope);
-    struct baton_reply r = {0};
-    const enum baton_status status = baton_forget(c->b, NULL, &group, &r);
-    if (status != BATON_OK) {
-        rc = cli_fail_shared(c, &r);
-    } else if (r.detail != 0) {
-        rc = await_forgotten(c, group);
-    }
-    if (rc == CLI_DONE && c->json) {
-        struct json_writer *w = cli_json_begin();
-        json_put_text(w, "group", cli_scope_text(&scope));
-        json_put_id(w, "revision", r.revision);
-        cli_json_end();
-    } else if (rc == CLI_DONE) {
-        (void)printf("%s is forgotten, revision %llu\n", cli_scope_text(&scope),
-                     (unsigned long long)r.revision);
-    }
-    baton_reply_free(&r);
-    return rc;
 }

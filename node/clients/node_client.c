@@ -54,7 +54,7 @@ static void propose_for_client(struct node *n, uint64_t conn,
     if (status == BATON_OK) {
         n->counters.commands++;
         node_names_proposed(n, request->command, p.index);
-        if (request->command->op_case == PB__COMMAND__OP_FORGET) {
+        if (node_erase_is_asked(request->command)) {
             node_erase_proposed(n, p.index);
         }
         p.share = node_queue_logged(n, conn, request->command);
@@ -83,8 +83,8 @@ static bool changes_nothing(const struct node *n, const Pb__Command *command)
  * deleted ones. A Forget waits while many groups are left to erase. */
 static bool has_no_room_yet(const struct node *n, const Pb__Command *command)
 {
-    if (command->op_case == PB__COMMAND__OP_FORGET) {
-        return !node_erase_has_room(n);
+    if (node_erase_is_asked(command) && !node_erase_has_room(n)) {
+        return true;
     }
     return node_checkpoint_delayed(n) && registry_is_nearly_full(n->registry) &&
            (op_of(command)->traits & OP_TAKES_ROOM) != 0;

@@ -75,6 +75,8 @@ bool node_names_command(struct node *n, Pb__Command *c, struct refusal *out)
             return false;
         }
         c->open_session->tab = asked->parts[ASKED_TAB];
+    } else if (c->op_case == PB__COMMAND__OP_FORGET_NAMESPACE) {
+        c->forget_namespace->namespace_ = asked->parts[ASKED_NAMESPACE];
     } else if (c->op_case == PB__COMMAND__OP_SET_POLICY) {
         c->set_policy->namespace_ = asked->parts[ASKED_NAMESPACE];
     }

@@ -33,13 +33,20 @@ static struct short_digest digest_of(const char *namespace_name,
 
 bool erasures_is_record(const Pb__Event *event)
 {
-    return event->kind == PB__EVENT_KIND__GROUP_FORGOTTEN;
+    return event->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN ||
+           (event->kind == PB__EVENT_KIND__GROUP_FORGOTTEN &&
+            event->cause != PB__CAUSE__CAUSE_FORGOTTEN);
 }
 
 bool erasures_is_record_of(const Pb__Event *event, const char *namespace_name,
                            const char *group)
 {
     char digest[DIGEST_TEXT_BYTES];
+    if (event->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN) {
+        uint8_t room[NAME_BYTES_MAX + 1];
+        return bytes_same(alike_key(codec_text(event->namespace_), room),
+                          codec_text(namespace_name));
+    }
     if (event->kind != PB__EVENT_KIND__GROUP_FORGOTTEN) {
         return false;
     }
@@ -313,10 +320,23 @@ static bool has_parent(struct span list, const Pb__Event *event)
     return e != NULL;
 }
 
+/* Only a namespace has its own digest as its first check. */
+static bool has_parent_namespace(struct span list, uint64_t key)
+{
+    const struct erasure *e = NULL;
+    do {
+        e = next_of(list, key, e);
+    } while (e != NULL && e->checks[0] != key);
+    return e != NULL;
+}
+
 static bool is_listed(struct span list, const Pb__Event *event)
 {
     return event->group[0] != '\0' &&
            (has_names(list, event, event->group) ||
+            has_names(list, event, "") ||
+            (event->parent_namespace != 0 &&
+             has_parent_namespace(list, event->parent_namespace)) ||
             (event->parent != 0 && has_parent(list, event)));
 }
 

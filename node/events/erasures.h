@@ -9,7 +9,8 @@
  *
  * A group is listed under two keys: the hash of its name for its own events,
  * and its digest for the events that have it as their parent. A key only finds
- * candidates, because names can be made to share one. The checks decide.
+ * candidates, because names can be made to share one. The checks decide. A
+ * namespace is listed like a group with an empty name.
  *
  * Owns no memory. Invariant: `all` is sorted by key. */
 #ifndef NODE_EVENTS_ERASURES_H
@@ -61,7 +62,8 @@ bool erasures_load(struct erasures *list, struct bytes note);
  * may be NULL. */
 bool erasures_apply(const struct erasures *list, Pb__EventBatch *batch);
 bool erasures_is_erased(const Pb__Event *event);
-/* True for the GROUP_FORGOTTEN of these keys (session/table/alike.h). */
+/* True for the GROUP_FORGOTTEN or NAMESPACE_FORGOTTEN of these keys
+ * (session/table/alike.h). */
 bool erasures_is_record_of(const Pb__Event *event, const char *namespace_name,
                            const char *group);
 

@@ -123,12 +123,24 @@ uint32_t watches_audience(const struct watches *ws, struct bytes namespace_name,
             ws->lengths[chains[2]]);
 }
 
+/* No chain has the watches of all groups of a namespace. */
+static void hit_everyone(struct watches *ws, const uint32_t *heads, uint32_t i,
+                         const struct event *e, const Pb__EventBatch *batch)
+{
+    for (uint32_t chain = 0; chain < countof(ws->heads); chain++) {
+        ws->looked_n += hit_chain(ws, heads[chain], i, e, batch);
+    }
+}
+
 void watch_hit(struct watches *ws, const uint32_t *heads, uint32_t i,
                const struct event *e, const Pb__EventBatch *batch)
 {
     uint32_t chains[GROUP_CHAINS_N + 3];
     uint32_t n = GROUP_CHAINS_N;
     chains_of_group(e->namespace_name, e->group, chains);
+    if (batch->events[i]->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN) {
+        hit_everyone(ws, heads, i, e, batch);
+    }
     const uint64_t leases[] = {e->lease, e->previous_lease, e->backup_lease};
     for (uint32_t l = 0; l < countof(leases); l++) {
         if (leases[l] != 0) {

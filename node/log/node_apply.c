@@ -141,7 +141,7 @@ static void publish(struct node *n, const Pb__Command *command,
     node_feed_put(n, batch, kinds);
     struct watch_env env = node_watch_env(n);
     watches_publish(n->watches, &env, n->result.events, batch);
-    if ((kinds & FEED_KIND(EVENT_GROUP_FORGOTTEN)) == 0) {
+    if ((kinds & FEED_RECORDS) == 0) {
         return;
     }
     for (size_t i = 0; i < batch->n_events; i++) {

@@ -32,6 +32,12 @@ static uint32_t proposed_n(const struct node *n)
                : (uint32_t)min_u64(e->proposed_n, last - n->applied);
 }
 
+bool node_erase_is_asked(const Pb__Command *command)
+{
+    return command->op_case == PB__COMMAND__OP_FORGET ||
+           command->op_case == PB__COMMAND__OP_FORGET_NAMESPACE;
+}
+
 /* Half of the list is left for followers whose passes are slower. */
 bool node_erase_has_room(const struct node *n)
 {

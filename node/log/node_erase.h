@@ -35,6 +35,8 @@ struct erasing {
 void node_erase_init(struct node *n, struct bytes note);
 const struct erasures *node_erasures(const struct node *n);
 
+/* True for a client's command that will add to the list. */
+bool node_erase_is_asked(const Pb__Command *command);
 /* False: the passes can't keep up, so a Forget has to wait. */
 bool node_erase_has_room(const struct node *n);
 void node_erase_proposed(struct node *n, raft_index index);

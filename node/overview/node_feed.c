@@ -60,8 +60,7 @@ void node_feed_put(struct node *n, const Pb__EventBatch *batch, uint64_t kinds)
     if ((kinds & shown) != 0) {
         f->revisions[f->revisions_n++ % FEED_EVENTS] = batch->revision;
     }
-    if ((kinds & (FEED_KIND(EVENT_CLAIM_REJECTED) |
-                  FEED_KIND(EVENT_GROUP_FORGOTTEN))) != 0) {
+    if ((kinds & (FEED_KIND(EVENT_CLAIM_REJECTED) | FEED_RECORDS)) != 0) {
         follow_claims(n, batch);
     }
 }

@@ -16,6 +16,9 @@
 #define FEED_CLAIMS 12u
 
 #define FEED_KIND(kind) (UINT64_C(1) << ((uint32_t)(kind) & 63))
+/* The kinds that erasures_is_record() may accept. */
+#define FEED_RECORDS                                                           \
+    (FEED_KIND(EVENT_GROUP_FORGOTTEN) | FEED_KIND(EVENT_NAMESPACE_FORGOTTEN))
 
 struct feed_claim {
     size_t n; /* 0: none */

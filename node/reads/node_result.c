@@ -5,6 +5,7 @@
 #include "node/node_state.h"
 #include "node/reads/node_policies.h"
 #include "session/access/revoked.h"
+#include "session/namespaces.h"
 
 #define SESSIONS_PAGE_DEFAULT 1000u
 #define SESSIONS_PAGE_MAX     5000u
@@ -171,6 +172,7 @@ static enum baton_status build_policy(struct node *n, struct building *b)
         pb__policy_row__init(&b->result.policy);
         b->result.policy.namespace_ = b->path.namespace_;
         b->result.policy.policy = &b->policy;
+        registry_forgetting(n->registry, b->path.namespace_, &b->result.policy);
         b->message.result_case = PB__CLIENT_MESSAGE__RESULT_POLICY;
         b->message.policy = &b->result.policy;
     } else {

@@ -11,7 +11,6 @@
 #include <xxhash.h>
 
 #include "client/events.h"
-#include "proto/text/digits.h"
 #include "relay/backend/backend_inner.h"
 
 /* less than the wait before the first retry */
@@ -28,34 +27,21 @@ struct namespace_watch {
 
 /* --- users ---------------------------------------------------------------- */
 
-/* `digest`: in hex, as in the event GROUP_FORGOTTEN. */
-static struct webhook_subject subject_of(const char *digest, uint64_t revision)
-{
-    struct webhook_subject subject = {.revision = revision};
-    char hex[2 * sizeof(uint64_t) + 1];
-    for (size_t i = 0; i < countof(subject.user); i++) {
-        digest += snprintf(hex, sizeof hex, "%.16s", digest);
-        subject.user[i] = strtoull(hex, NULL, 16);
-    }
-    return subject;
-}
-
-static struct webhook_subject subject_of_user(struct baton_scope user,
-                                              uint64_t revision)
+static void digest_names(const char *namespace_name, const char *group,
+                         uint8_t out[16])
 {
     char path[2 * NAME_BYTES_MAX + 2];
     uint8_t digest[SHA256_DIGEST_LENGTH];
-    char hex[2 * sizeof digest + 1];
-    (void)snprintf(path, sizeof path, "%s/%s", user.namespace_name, user.group);
-    (void)SHA256((const uint8_t *)path, strlen(path), digest);
-    hex_write(hex, digest, sizeof digest);
-    return subject_of(hex, revision);
+    (void)snprintf(path, sizeof path, "%s/%s", namespace_name, group);
+    memcpy(out, SHA256((const uint8_t *)path, strlen(path), digest), 16);
 }
 
 void forgotten_post(struct backend *b, struct baton_scope user,
                     uint64_t revision, const char *body)
 {
-    const struct webhook_subject subject = subject_of_user(user, revision);
+    struct webhook_subject subject = {.revision = revision};
+    digest_names(user.namespace_name, user.group, subject.user);
+    digest_names(user.namespace_name, "", subject.namespace_);
     for (size_t i = 0; i < countof(b->forgotten.latest); i++) {
         if (webhook_covers(b->forgotten.latest[i], subject)) {
             return;
@@ -66,8 +52,16 @@ void forgotten_post(struct backend *b, struct baton_scope user,
 
 static void take_record(struct backend *b, const Pb__Event *record)
 {
-    const struct webhook_subject until =
-        subject_of(record->text, record->revision);
+    struct webhook_subject until = {.revision = record->revision};
+    if (record->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN) {
+        digest_names(record->namespace_, "", until.user);
+    }
+    /* Of a group, the history has only the digest. */
+    const size_t n = min_u64(strlen(record->text) / 2, sizeof until.user);
+    for (size_t i = 0; i < n; i++) {
+        const char pair[] = {record->text[2 * i], record->text[2 * i + 1], 0};
+        until.user[i] = (uint8_t)strtoul(pair, NULL, 16);
+    }
     b->forgotten.latest[b->forgotten.latest_n++ % FORGOTTEN_KEPT] = until;
     webhook_forget(b->webhook, until);
 }
@@ -77,7 +71,8 @@ void forgotten_event(struct backend_client *c, const struct baton_event *e)
     struct backend *b = c->backend;
     if (e->type == BATON_WATCH_EVENT) {
         const Pb__Event *event = (const Pb__Event *)client_polled(c->baton);
-        if (event->kind == PB__EVENT_KIND__GROUP_FORGOTTEN) {
+        if (event->kind == PB__EVENT_KIND__GROUP_FORGOTTEN ||
+            event->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN) {
             take_record(b, event);
         }
         return;

@@ -10,6 +10,8 @@
 #ifndef RELAY_BACKEND_WEBHOOK_H
 #define RELAY_BACKEND_WEBHOOK_H
 
+#include <string.h>
+
 #include "proto/base.h"
 
 struct webhook;
@@ -46,15 +48,19 @@ MUST_USE bool webhook_read_secret(struct webhook *w, char *error,
 
 /* The message that a call is about. */
 struct webhook_subject {
-    uint64_t user[2]; /* 16 bytes of the SHA-256 of "NAMESPACE/USER" */
+    /* 16 bytes of the SHA-256 of "NAMESPACE/USER", and of "NAMESPACE/" */
+    uint8_t user[16];
+    uint8_t namespace_[16];
     uint64_t revision;
 };
-/* True for the same user's messages before `until`. */
+/* True for the same user's messages before `until`. Its `user` may be a
+ * namespace. */
 static inline bool webhook_covers(struct webhook_subject until,
                                   struct webhook_subject one)
 {
-    return one.user[0] == until.user[0] && one.user[1] == until.user[1] &&
-           one.revision < until.revision;
+    return one.revision < until.revision &&
+           (memcmp(until.user, one.user, sizeof one.user) == 0 ||
+            memcmp(until.user, one.namespace_, sizeof one.user) == 0);
 }
 
 /* Copies the texts. */

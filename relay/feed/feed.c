@@ -304,6 +304,11 @@ static void take_change(struct namespace_feed *f, const struct baton_event *e,
     if (!f->synced) {
         return;
     }
+    if (event->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN) {
+        /* The backlog may name users who had neither sessions nor data left. */
+        f->forgotten.revision = e->revision;
+        f->forgotten.number = f->backlog.last;
+    }
     f->index = e->more ? f->index + 1 : 0;
     if (!e->more) {
         f->all->counts.news += f->backlog.whole != f->backlog.last;

@@ -203,6 +203,15 @@ static struct access_verdict attach_session(const struct judging *j,
     return need(j, session_verbs(session.observer), session.namespace_name);
 }
 
+/* Otherwise a tenant could lift its own quota. */
+static struct access_verdict forget_namespace(const struct judging *j,
+                                              Pb__ForgetNamespace *forget)
+{
+    forget->keep_quota = forget->keep_quota || need_admin(j).status != BATON_OK;
+    return need(j, VERB_READ | VERB_WRITE | VERB_PASS | VERB_POLICY,
+                codec_text(forget->namespace_));
+}
+
 static struct access_verdict operation(const struct judging *j, Pb__Command *c)
 {
     struct session_view session;
@@ -244,6 +253,8 @@ static struct access_verdict operation(const struct judging *j, Pb__Command *c)
         return need_in(j, VERB_WRITE, c->post_message->group);
     case PB__COMMAND__OP_FORGET:
         return need_in(j, VERB_WRITE | VERB_PASS, c->forget->group);
+    case PB__COMMAND__OP_FORGET_NAMESPACE:
+        return forget_namespace(j, c->forget_namespace);
     case PB__COMMAND__OP_REVOKE:
         return need_in(j, VERB_WRITE | VERB_PASS, c->revoke->whose);
     default:

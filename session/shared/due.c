@@ -82,6 +82,12 @@ static uint32_t due_sweeps(const struct registry *r, Pb__Path *path,
     return n;
 }
 
+uint32_t shared_erase_work(const struct registry *r, slot shelf)
+{
+    const struct shelf *s = shelf_at(r, shelf);
+    return (s->versions.n + s->messages.n) / ITEMS_PER_SESSION;
+}
+
 uint32_t shared_due(const struct registry *r, slot record, struct due_room room,
                     uint32_t *out_work)
 {
@@ -90,9 +96,7 @@ uint32_t shared_due(const struct registry *r, slot record, struct due_room room,
     const struct shelf *shelf = shelf_at(r, s);
     Pb__Path *path = path_of(r, s, room.arena);
     ASSERT(room.max > 0);
-    *out_work =
-        of_key ? 0
-               : (shelf->versions.n + shelf->messages.n) / ITEMS_PER_SESSION;
+    *out_work = of_key ? 0 : shared_erase_work(r, s);
     if (path == NULL) {
         return 0;
     }

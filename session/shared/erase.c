@@ -176,21 +176,36 @@ static uint32_t sessions_before(const struct registry *r, struct family f,
 
 /* Comes after the sessions' events, so that it is the last to name the
  * group. */
-static void forget_data(struct apply *a, const Pb__Path *path)
+static struct event *erase_group(struct apply *a, struct shared_place *p)
 {
     char digest[DIGEST_TEXT_BYTES];
+    if (p->shelf != 0) {
+        erase_shelf(a, p);
+    }
+    digest_group_text(p->namespace_name, p->group_name, digest);
+    return change_emit(a, p, EVENT_GROUP_FORGOTTEN, check_bytes(digest));
+}
+
+static void forget_data(struct apply *a, const Pb__Path *path)
+{
     struct shared_place p;
     place_of_path(a->r, path, &p);
-    if (p.shelf != 0) {
-        erase_shelf(a, &p);
-    }
+    struct event *e = erase_group(a, &p);
     order_forget(a, &p);
-    digest_group_text(p.namespace_name, p.group_name, digest);
-    struct event *e =
-        change_emit(a, &p, EVENT_GROUP_FORGOTTEN, check_bytes(digest));
     /* Until then no event has a parent, and older nodes can't erase by one. */
     if (registry_command_version(a->r) >= COMMAND_VERSION_PARENT) {
         e->parent.head = family_of(&p).parent.head;
+    }
+}
+
+void shared_forget_part(struct apply *a, struct bytes namespace_name,
+                        struct bytes group)
+{
+    struct shared_place p;
+    place_find(a->r, namespace_name, group, &p);
+    if (p.group == 0 &&
+        (p.shelf == 0 || shelf_at(a->r, p.shelf)->forgetting == 0)) {
+        erase_group(a, &p)->cause = CAUSE_FORGOTTEN;
     }
 }
 

@@ -38,7 +38,7 @@ bool family_has(const struct registry *r, struct family f, slot session)
     return is_in_group(r, f, session) || is_child(r, f, session);
 }
 
-static slot next_in_group(const struct registry *r, slot group, slot after)
+slot family_next_own(const struct registry *r, slot group, slot after)
 {
     if (after != 0 && session_at(r, after)->next != 0) {
         return session_at(r, after)->next;
@@ -54,7 +54,7 @@ slot family_next(const struct registry *r, struct family f, slot after)
     ASSERT_IMPLIES(after != 0, family_has(r, f, after));
     slot s = after;
     if (f.group != 0 && (after == 0 || is_in_group(r, f, after))) {
-        s = next_in_group(r, f.group, after);
+        s = family_next_own(r, f.group, after);
         if (s != 0) {
             return s;
         }

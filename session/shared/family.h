@@ -18,6 +18,8 @@ bool family_has(const struct registry *r, struct family f, slot session);
  * sessions come first: their end makes relays drop the user's pages, which
  * would otherwise open the other ones again. */
 slot family_next(const struct registry *r, struct family f, slot after);
+/* The same for the group's own sessions. */
+slot family_next_own(const struct registry *r, slot group, slot after);
 /* Returns the shelf's `spared` session; 0: none, or it has ended. */
 slot family_spared(const struct registry *r, const struct shared_place *p);
 

@@ -56,6 +56,15 @@ static uint64_t forgotten_at(const struct registry *r,
     return s == 0 ? 0 : record_at(r, s)->born;
 }
 
+/* Most clusters have no such mark, and save the digest. */
+static uint64_t namespace_forgotten_at(const struct apply *a, struct bytes name)
+{
+    const struct shared_data *shared = &a->r->shared;
+    return shared->namespace_forgotten <= shared->marks_horizon
+               ? 0
+               : forgotten_at(a->r, digest_of(a, name, (struct bytes){0}));
+}
+
 /* Returns the mark if it is newer than that Forget; else NULL. */
 static const struct shared_record *valid_mark(const struct registry *r, slot s,
                                               uint64_t forgotten)
@@ -121,7 +130,9 @@ bool order_admit(struct apply *a, struct ordered_write *w)
     }
     const struct short_digest group =
         digest_of(a, w->place->namespace_name, w->place->group_name);
-    const uint64_t forgotten = forgotten_at(r, group);
+    const uint64_t forgotten =
+        max_u64(forgotten_at(r, group),
+                namespace_forgotten_at(a, w->place->namespace_name));
     const uint64_t id_name =
         w->write_id == 0 ? 0 : name_of(group.head, id_number(w));
     const struct shared_record *first =
@@ -198,4 +209,10 @@ void order_forget(struct apply *a, const struct shared_place *p)
     if (a->r->shared.marks.n > 0) {
         leave_forget(a, digest_of(a, p->namespace_name, p->group_name));
     }
+}
+
+void order_forget_namespace(struct apply *a, struct bytes name)
+{
+    leave_forget(a, digest_of(a, name, (struct bytes){0}));
+    a->r->shared.namespace_forgotten = a->index;
 }

@@ -1,6 +1,6 @@
 /* order.h - keeps a late write from undoing a later one. WriteOrder in
  * command.proto has the rules, and records.h the marks. For the files of
- * session/shared/ alone.
+ * session/ alone.
  *
  *   order_admit() --true--> the write is judged --> order_note()
  *        '--false: answered as a repeat, late or superseded
@@ -28,6 +28,8 @@ bool order_admit(struct apply *a, struct ordered_write *w);
 void order_note(struct apply *a, const struct ordered_write *w);
 /* Voids the group's marks. Writes from before this entry are late. */
 void order_forget(struct apply *a, const struct shared_place *p);
+/* The same for all groups of a namespace, by one mark. */
+void order_forget_namespace(struct apply *a, struct bytes name);
 
 /* Answers that the write was applied before, with that revision. */
 void order_repeat(struct apply *a, uint64_t revision);

@@ -27,6 +27,10 @@ void shared_post(struct apply *a, const Pb__Command *command);
 void shared_forget(struct apply *a, const Pb__Command *command);
 void shared_sweep(struct apply *a, const Pb__Command *command);
 void shared_expire(struct apply *a, const Pb__Command *command);
+/* Erases a group's data as a part of its namespace, unless it has sessions or
+ * its own Forget runs. */
+void shared_forget_part(struct apply *a, struct bytes namespace_name,
+                        struct bytes group);
 /* The group's last session ended. Call this once the group can't be found, and
  * before its namespace is removed. */
 void shared_group_left(struct apply *a, slot group);
@@ -36,6 +40,8 @@ void shared_group_left(struct apply *a, slot group);
  * *out_work: what applying them costs, counted in sessions. */
 uint32_t shared_due(const struct registry *r, slot record, struct due_room room,
                     uint32_t *out_work);
+/* Returns the cost of erasing the shelf, likewise. */
+uint32_t shared_erase_work(const struct registry *r, slot shelf);
 
 /* --- rows.c --------------------------------------------------------------- */
 /* The key of a record's row; also of a deleted one. */

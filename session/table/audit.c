@@ -62,7 +62,8 @@ static void check_namespace(const struct registry *r, slot s)
     const struct namespace_ *ns = namespace_at(r, s);
     ASSERT(find_namespace(r, name_get(&r->names, ns->name)) == s);
     ASSERT(ns->born != 0 && ns->born <= r->applied);
-    ASSERT(ns->groups_n > 0 || !policy_is_default(&ns->policy));
+    ASSERT(ns->groups_n > 0 || ns->forgetting.began != 0 ||
+           !policy_is_default(&ns->policy));
     ASSERT(policy_is_default(&ns->policy) || ns->policy_version != 0);
     ASSERT(ns->policy_version == 0 || ns->policy_version >= ns->born);
     ASSERT(ns->rescoring == (ns->heap_at != 0));
@@ -73,6 +74,8 @@ static void check_namespace(const struct registry *r, slot s)
     }
     ASSERT(groups_n == ns->groups_n);
     check_due(r, ns->heap_at, DUE_NAMESPACE, s);
+    ASSERT((ns->forgetting.began != 0) == (ns->forgetting.heap_at != 0));
+    check_due(r, ns->forgetting.heap_at, DUE_FORGETTING, s);
 }
 
 static void check_scope_fields(const struct registry *r, struct scope_ref ref)
@@ -338,6 +341,7 @@ static void sum_object(const struct registry *r, enum object_kind kind, slot s,
     case OBJECT_NAMESPACE:
         sums->odd += odd(r, namespace_at(r, s)->name);
         sums->due_n += namespace_at(r, s)->heap_at != 0;
+        sums->due_n += namespace_at(r, s)->forgetting.heap_at != 0;
         sums->sessions_in_namespaces += namespace_at(r, s)->sessions_n;
         sums->partitions += namespace_at(r, s)->partitions_n;
         sums->groups_in_namespaces += namespace_at(r, s)->groups_n;

@@ -11,6 +11,7 @@
 #include "session/commands.h"
 #include "session/due.h"
 #include "session/election/election.h"
+#include "session/forgetting.h"
 #include "session/partition/partitions.h"
 #include "session/shared/shared.h"
 #include "session/table/extras.h"
@@ -81,6 +82,7 @@ static bool load_cluster(struct registry *r, const Pb__ClusterRow *row,
     r->shared.horizon = row->shared_horizon;
     r->shared.marks_horizon = row->marks_horizon;
     room_load(r, row->room);
+    r->shared.namespace_forgotten = row->namespace_forgotten;
     r->access_on = row->access_on;
     r->access_rules = row->access_rules;
     for (size_t i = 0; i < row->n_nodes; i++) {
@@ -123,6 +125,8 @@ static bool load_namespace(struct registry *r, const Pb__PolicyRow *row,
     ns->policy = policy;
     ns->policy_version = row->policy_version;
     ns->rescoring = row->rescoring;
+    ns->forgetting.began = row->forgetting;
+    ns->forgetting.keep_quota = row->keep_quota;
     loaded(r, OBJECT_NAMESPACE, s, hash);
     return true;
 }
@@ -585,6 +589,9 @@ static void schedule_rest(struct registry *r)
     for (slot s = 1; s <= r->pools[OBJECT_NAMESPACE].high; s++) {
         if (namespace_at(r, s)->rescoring) {
             due_rescore_begin(r, s, r->time_ms);
+        }
+        if (namespace_at(r, s)->forgetting.began != 0) {
+            forgetting_loaded(r, s);
         }
     }
     for (slot s = 1; s <= r->pools[OBJECT_LEASE].high; s++) {

@@ -213,7 +213,8 @@ slot make_lease(struct registry *r, uint64_t id, const uint8_t nonce[16],
 void remove_namespace_if_empty(struct registry *r, slot namespace_)
 {
     struct namespace_ *ns = namespace_at(r, namespace_);
-    if (ns->groups_n > 0 || !policy_is_default(&ns->policy)) {
+    if (ns->groups_n > 0 || ns->forgetting.began != 0 ||
+        !policy_is_default(&ns->policy)) {
         return;
     }
     ASSERT(ns->sessions_n == 0);

@@ -136,7 +136,7 @@ struct namespace_ {
     slot rescore_from;
     bool rescore_backups; /* only backups are left: see due_rescore() */
     bool rescoring;
-    /* see session/forget/namespace.h */
+    /* see session/forgetting.h */
     struct forgetting {
         uint64_t began; /* index of the running ForgetNamespace; 0: none */
         uint32_t heap_at;

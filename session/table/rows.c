@@ -148,6 +148,7 @@ static struct bytes encode_cluster(const struct registry *r,
     row.shared_bytes_max = r->shared.bytes_max;
     row.shared_horizon = r->shared.horizon;
     row.marks_horizon = r->shared.marks_horizon;
+    row.namespace_forgotten = r->shared.namespace_forgotten;
     row.access_on = r->access_on;
     row.access_rules = r->access_rules;
     struct room_message room;
@@ -166,6 +167,8 @@ static struct bytes encode_namespace(const struct registry *r, slot s,
     row.namespace_ = text_of(r, ns->name);
     row.policy_version = ns->policy_version;
     row.rescoring = ns->rescoring;
+    row.forgetting = ns->forgetting.began;
+    row.keep_quota = ns->forgetting.keep_quota;
     row.born = ns->born;
     if (!policy_is_default(&ns->policy)) {
         policy_to_message(&ns->policy, arena, &policy);

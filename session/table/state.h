@@ -109,7 +109,8 @@ struct registry {
 
     struct heap due; /* sessions, leases, namespaces */
     struct heap scopes_due;
-    uint32_t sweeps_n; /* leases in `due` */
+    uint32_t sweeps_n;     /* leases in `due` */
+    uint32_t forgetting_n; /* namespaces that are being erased */
 
     struct seen_node nodes[REGISTRY_NODES_MAX];
     uint32_t nodes_n;

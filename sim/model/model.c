@@ -364,6 +364,29 @@ static void end_grace(struct model *m, const Pb__EndGrace *c)
     }
 }
 
+/* S29: it ends without sessions, and with the default policy. */
+static void sweep_namespace(struct model *m, const struct model_entry *e)
+{
+    struct model_policy p = m->policies[0];
+    p.revision = e->revision;
+    p.erased = true;
+    p.space = sim_space_named(e->command->sweep_namespace->namespace_);
+    if (told(e, PB__EVENT_KIND__NAMESPACE_FORGOTTEN, 0) == NULL) {
+        return;
+    }
+    for (uint32_t i = 0; i < m->sessions_n; i++) {
+        const struct model_session *s = &m->sessions[i];
+        if (s->live && sim_space_of(s->group) == p.space) {
+            model_wrong(m, "S29", "session %llu outlives its namespace",
+                        (unsigned long long)s->id);
+        }
+    }
+    m->erasing[p.space] = false;
+    m->policies = model_grown(m->policies, m->policies_n, &m->policies_capacity,
+                              sizeof *m->policies);
+    m->policies[m->policies_n++] = p;
+}
+
 static void carry_out(struct model *m, const struct model_entry *e)
 {
     const Pb__Command *c = e->command;
@@ -388,7 +411,16 @@ static void carry_out(struct model *m, const struct model_entry *e)
     case PB__COMMAND__OP_ATTACH_SESSION:
         attach(m, e, its_turn);
         break;
+    case PB__COMMAND__OP_FORGET_NAMESPACE:
+        m->erasing[sim_space_named(c->forget_namespace->namespace_)] |=
+            its_turn;
+        break;
+    case PB__COMMAND__OP_SWEEP_NAMESPACE:
+        sweep_namespace(m, e);
+        break;
     case PB__COMMAND__OP_SET_POLICY:
+        its_turn =
+            its_turn && !m->erasing[sim_space_named(c->set_policy->namespace_)];
         check_done(m, e, PB__EVENT_KIND__POLICY_SET, 0, its_turn);
         if (its_turn) {
             set_policy(m, e);

@@ -66,6 +66,7 @@ struct model_session_then {
 struct model_policy {
     uint64_t revision; /* of the last change; 0: none */
     uint32_t space;
+    bool erased; /* with its namespace, so it counts as never set */
     int32_t weight_of_priority;
     int32_t feature_weights[MODEL_FEATURES];
     uint32_t margin;

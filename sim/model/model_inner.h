@@ -67,6 +67,7 @@ struct model {
     uint64_t revision;
     uint64_t time_ms;
     uint64_t rules; /* revision of the last change of access control */
+    bool erasing[SIM_SPACES_MAX];   /* a ForgetNamespace runs */
     struct model_session *sessions; /* by id */
     uint32_t sessions_n;
     uint32_t sessions_capacity;

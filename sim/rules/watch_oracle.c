@@ -237,12 +237,19 @@ static void check_late(const struct sim_client *c, uint64_t at_us)
     }
 }
 
+static bool is_for(const struct sim_client *c, const struct told *t)
+{
+    return sim_filter_has(c->watched, t->about) ||
+           (t->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN &&
+            t->about.space == c->watched.space);
+}
+
 /* Returns the index of the next event for this watch; told_n: none yet. */
 static uint32_t next_told(const struct sim_client *c)
 {
     const struct session_oracle *o = c->world->sessions;
     uint32_t at = o->watch_at[c->number];
-    while (at < o->told_n && !sim_filter_has(c->watched, o->told[at].about)) {
+    while (at < o->told_n && !is_for(c, &o->told[at])) {
         at++;
     }
     return at;
@@ -261,7 +268,7 @@ static void fail_watch(struct sim_client *c, uint32_t next, const Pb__Event *e)
     uint32_t at = next;
     uint32_t missing_n = 0;
     while (at < o->told_n && !is_told(&o->told[at], e)) {
-        missing_n += sim_filter_has(c->watched, o->told[at].about);
+        missing_n += is_for(c, &o->told[at]);
         at++;
     }
     if (at < o->told_n) {

@@ -128,6 +128,7 @@ enum scenario_setting {
     SET_ACCESS,
     SET_HTTP,
     SET_MEMORY,
+    SET_ERASURES,
     SETTINGS_N,
 };
 
@@ -223,6 +224,8 @@ static bool parse_setting(struct sentence *p, enum scenario_setting which)
         return words_u32(p, 0, 1000, &o->shared_rate);
     case SET_TIGHT:
         return words_switch(p, &o->shared_tight);
+    case SET_ERASURES:
+        return words_switch(p, &o->erasures);
     case SET_IDLE:
         return words_switch(p, &o->idle);
     case SET_FEATURES:
@@ -249,7 +252,7 @@ static bool parse_set(struct sentence *p)
         "chunk",      "lease-reads", "queue",  "events",     "sessions",
         "changes",    "inflight",    "jitter", "crowd",      "choosy",
         "commands",   "shared",      "tight",  "idle",       "features",
-        "namespaces", "access",      "http",   "memory"};
+        "namespaces", "access",      "http",   "memory",     "erasures"};
     uint32_t which = 0;
     do {
         if (!words_word(p, "a setting", words, countof(words), &which) ||

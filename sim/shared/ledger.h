@@ -80,6 +80,7 @@ struct ledger_outcome {
     uint64_t id;
     int64_t detail;
     Pb__EventKind event; /* 0: none */
+    bool of_namespace;   /* the event is a part of a ForgetNamespace */
     const char *rule;    /* the rule that decides it; NULL: no reply is due */
 };
 
@@ -89,9 +90,12 @@ enum ledger_mark_kind {
     LEDGER_FORGET
 };
 
+/* Stands for all groups of a namespace. */
+#define LEDGER_SPACE(space) (SHARED_GROUPS_N + (space))
+
 struct ledger_mark {
     enum ledger_mark_kind kind;
-    uint32_t group;
+    uint32_t group;  /* or LEDGER_SPACE() */
     uint32_t key;    /* of an id */
     uint64_t number; /* the id, or the writer */
     uint64_t revision;
@@ -112,6 +116,8 @@ struct ledger {
     uint64_t cluster_bytes_max; /* the lower of the next two */
     uint64_t cluster_bytes_set;
     uint64_t cluster_bytes_room;
+    /* revision of each namespace's unfinished ForgetNamespace; 0: none */
+    uint64_t erasing[SIM_SPACES_MAX];
     uint64_t revision;
     uint64_t time_ms;
     uint64_t bytes;    /* of all kept items */
@@ -188,6 +194,11 @@ struct ledger_outcome ledger_order_admit(struct ledger *l,
 void ledger_order_note(struct ledger *l, const struct ledger_write *w,
                        const struct ledger_outcome *o);
 void ledger_order_forget(struct ledger *l, uint32_t group);
+
+/* --- ledger_erase.c: whole namespaces ------------------------------------- */
+/* Takes a ForgetNamespace or SweepNamespace that counts, after its sessions. */
+struct ledger_outcome ledger_erase(struct ledger *l,
+                                   const struct model_entry *e);
 
 /* --- ledger_compare.c: the registry's items ------------------------------- */
 /* Returns the rule that `told` breaks as a description of the item at that

@@ -54,12 +54,18 @@ static void leave(struct ledger *l, struct ledger_mark mark)
     }
 }
 
-static uint64_t forgotten_at(const struct ledger *l, uint32_t group)
+static uint64_t forget_mark(const struct ledger *l, uint32_t group)
 {
     const struct ledger_mark *mark =
         find(&l->marks,
              &(struct ledger_mark){.kind = LEDGER_FORGET, .group = group});
     return mark == NULL ? 0 : mark->revision;
+}
+
+static uint64_t forgotten_at(const struct ledger *l, uint32_t group)
+{
+    return max_u64(forget_mark(l, group),
+                   forget_mark(l, LEDGER_SPACE(shared_group_space(group))));
 }
 
 static const struct ledger_mark *valid(const struct ledger *l,
@@ -72,7 +78,7 @@ static const struct ledger_mark *valid(const struct ledger *l,
 
 void ledger_order_forget(struct ledger *l, uint32_t group)
 {
-    if (l->marks.n > 0) {
+    if (l->marks.n > 0 || group >= LEDGER_SPACE(0)) {
         leave(l, (struct ledger_mark){.kind = LEDGER_FORGET, .group = group});
     }
 }

@@ -262,6 +262,14 @@ static struct ledger_outcome write_in_order(struct ledger *l,
         .key = is_put ? shared_key_named(c->put_key->key) : SHARED_MESSAGE,
         .write_id = is_put ? c->put_key->write_id : c->post_message->write_id,
         .order = is_put ? c->put_key->order : c->post_message->order};
+    if (l->erasing[shared_group_space(w.group)] != 0 &&
+        !(is_put && c->put_key->erase)) {
+        l->coverage->namespaces_refused_writes++;
+        return (struct ledger_outcome){.rule = "S29",
+                                       .write_id = w.write_id,
+                                       .status = BATON_LIMIT,
+                                       .reason = REASON_FORGETTING};
+    }
     const uint64_t first = first_time(l, g, &w, c->lease);
     struct ledger_outcome o =
         first != 0
@@ -433,7 +441,8 @@ static void on_session(struct ledger *l, const Pb__Event *e)
         g->sessions_n++;
     } else if (e->kind == PB__EVENT_KIND__SESSION_CLOSED) {
         const bool doomed = e->session < g->forgetting;
-        if (e->cause == PB__CAUSE__CAUSE_FORGOTTEN && !doomed) {
+        if (e->cause == PB__CAUSE__CAUSE_FORGOTTEN && !doomed &&
+            l->erasing[shared_group_space(group)] == 0) {
             ledger_wrong(l, "S29",
                          "session %llu is forgotten, but no Forget came after "
                          "it opened",
@@ -467,6 +476,11 @@ struct ledger_outcome ledger_take(struct ledger *l,
     if (o.event == PB__EVENT_KIND__GROUP_FORGOTTEN) {
         forgotten(l, &l->groups[group]);
         ledger_order_forget(l, group);
+    }
+    const Pb__Command *c = e->entry->command;
+    if (e->counts && (c->op_case == PB__COMMAND__OP_FORGET_NAMESPACE ||
+                      c->op_case == PB__COMMAND__OP_SWEEP_NAMESPACE)) {
+        o = ledger_erase(l, e->entry);
     }
     o.revision = l->revision;
     return o;

@@ -112,7 +112,8 @@ static bool is_shared(Pb__EventKind kind)
     return kind == PB__EVENT_KIND__KEY_SET ||
            kind == PB__EVENT_KIND__KEY_DELETED ||
            kind == PB__EVENT_KIND__MESSAGE_KEPT ||
-           kind == PB__EVENT_KIND__GROUP_FORGOTTEN;
+           kind == PB__EVENT_KIND__GROUP_FORGOTTEN ||
+           kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN;
 }
 
 /* True if the event names the group, and the key of this entry's item. */
@@ -120,8 +121,10 @@ static bool names_change(const struct ledger *l, uint32_t group,
                          const Pb__Event *e)
 {
     const struct ledger_item *item =
-        ledger_find(&l->groups[group], l->revision);
+        group == SHARED_GROUPS_N ? NULL
+                                 : ledger_find(&l->groups[group], l->revision);
     return e->kind == PB__EVENT_KIND__GROUP_FORGOTTEN ||
+           e->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN ||
            (shared_group_named(e->namespace_, e->group) == group &&
             strcmp(e->text, item == NULL ? "" : shared_key_name(item->key)) ==
                 0);
@@ -248,6 +251,24 @@ static void check_change(struct shared_oracle *o, uint32_t group,
     o->changed_us[group] = event != 0 ? w->now_us : o->changed_us[group];
 }
 
+static void check_erasure(struct shared_oracle *o, const char *name,
+                          Pb__EventKind event)
+{
+    const uint32_t space = sim_space_named(name);
+    const bool ends = event == PB__EVENT_KIND__NAMESPACE_FORGOTTEN;
+    if (ends) {
+        (void)facts_first(&o->forgets, o->ledger.revision, LEDGER_SPACE(space));
+    }
+    for (uint32_t group = 0; group < SHARED_GROUPS_N; group++) {
+        if (shared_group_space(group) == space) {
+            compare_group(o, group);
+            o->changed_us[group] = o->world->now_us;
+            o->forgotten[group] =
+                ends ? o->ledger.revision : o->forgotten[group];
+        }
+    }
+}
+
 /* --- deadlines ------------------------------------------------------------ */
 
 /* Returns the revision of the oldest thing that should be gone by the last
@@ -282,16 +303,18 @@ static void check_overdue(struct shared_oracle *o, uint32_t group)
     const struct served *served = &o->world->sessions->served;
     const struct ledger_group *g = &o->ledger.groups[group];
     struct shared_overdue *late = &o->overdue[group];
-    const uint64_t what = first_overdue(&o->ledger, g);
+    const uint64_t erasing = o->ledger.erasing[shared_group_space(group)];
+    const uint64_t what = erasing != 0 ? erasing : first_overdue(&o->ledger, g);
+    const bool forgets = g->forgetting != 0 || erasing != 0;
     if (what != late->what) {
         *late = (struct shared_overdue){what, served->us};
     }
     if (what != 0 &&
         served->us > max_u64(late->served_us, served->term_us) + SLACK_US) {
         sim_world_fail(
-            o->world, SIM_NOT_LIVE, g->forgetting != 0 ? "S29" : "S25",
+            o->world, SIM_NOT_LIVE, forgets ? "S29" : "S25",
             "%s %llu of %s is overdue after %llu ms with a leader",
-            g->forgetting != 0 ? "the Forget at" : "the expiry of item",
+            forgets ? "the Forget at" : "the expiry of item",
             (unsigned long long)what, shared_group_name(group),
             (unsigned long long)((served->us - late->served_us) / SIM_MS));
     }
@@ -356,6 +379,8 @@ void shared_oracle_take(struct shared_oracle *o, const struct model_entry *e,
     check_event(o, e, due.event);
     if (named) {
         check_change(o, group, due.event);
+    } else if (due.of_namespace) {
+        check_erasure(o, e->command->sweep_namespace->namespace_, due.event);
     }
     compare_bytes(o, stock.bytes);
     if (l->fault.rule[0] != 0) {

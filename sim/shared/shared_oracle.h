@@ -35,7 +35,7 @@ struct shared_oracle {
     struct map times; /* revision -> cluster time */
     struct map bases; /* write id -> the revision that its program had seen */
     struct map late;  /* sim_mix(lease, sequence, 0) of each late write */
-    /* revision -> its group, if a Forget ended there */
+    /* revision -> its group or LEDGER_SPACE(), if a Forget ended there */
     struct map forgets;
     uint64_t forgotten[SHARED_GROUPS_N]; /* the last such revision */
     uint64_t changed_us[SHARED_GROUPS_N];

@@ -294,7 +294,9 @@ static uint64_t forgotten_at(const struct shared_oracle *o, uint32_t group,
 {
     uint64_t at = min_u64(revision, o->forgotten[group]);
     uint64_t which = 0;
-    while (at > 0 && !(facts_get(&o->forgets, at, &which) && which == group)) {
+    while (at > 0 && !(facts_get(&o->forgets, at, &which) &&
+                       (which == group ||
+                        which == LEDGER_SPACE(shared_group_space(group))))) {
         at--;
     }
     return at;

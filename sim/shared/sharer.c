@@ -135,6 +135,19 @@ static void forget(struct sim_client *c, uint32_t group)
     }
 }
 
+static void forget_namespace(struct sim_client *c, uint32_t group)
+{
+    Pb__ForgetNamespace op = PB__FORGET_NAMESPACE__INIT;
+    const struct sharer_call *call = sharer_call(c, SHARER_ERASE, group);
+    op.namespace_ =
+        (char *)(uintptr_t)sim_space_name(shared_group_space(group));
+    if (call != NULL) {
+        const enum baton_status status = ops_command(
+            c->baton, &(struct baton_call){.tag = call->tag}, &op.base, NULL);
+        ASSERT(status == BATON_OK);
+    }
+}
+
 /* Reads events from shortly before the group was last forgotten. */
 static void read_history(struct sim_client *c, uint32_t group)
 {
@@ -168,6 +181,7 @@ static void done(struct sim_client *c, const struct sharer_call *call,
         (void)shared_oracle_wrote(c, call, reply);
         break;
     case SHARER_LIMIT:
+    case SHARER_ERASE: /* the ledger checks the reply in the log */
         break;
     case SHARER_HISTORY:
         if (reply->status == BATON_OK) {
@@ -245,6 +259,8 @@ static void one_op(struct sim_client *c)
             w->now_us + sim_magnitude(&s->random, 300, 8000) * SIM_MS;
     } else if (dice < 475) {
         forget(c, group);
+    } else if (dice < 480 && w->options.erasures) {
+        forget_namespace(c, group);
     } else if (dice < 490) {
         read_history(c, group);
     } else if (dice < 590) {

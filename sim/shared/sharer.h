@@ -21,6 +21,7 @@
 enum sharer_kind {
     SHARER_WRITE,
     SHARER_FORGET,
+    SHARER_ERASE, /* ForgetNamespace */
     SHARER_LIMIT,
     SHARER_HISTORY,
     SHARER_GET,

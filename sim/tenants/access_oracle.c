@@ -349,8 +349,9 @@ static void check_policies(struct tenants *t, const struct tenant_answer *a)
     }
     for (uint32_t space = 0; space < t->world->options.spaces_n; space++) {
         const bool is_listed = (listed >> space & 1) != 0;
-        const bool is_set =
-            model_policy_at(model, space, a->message->revision)->revision != 0;
+        const struct model_policy *policy =
+            model_policy_at(model, space, a->message->revision);
+        const bool is_set = policy->revision != 0 && !policy->erased;
         if (is_listed && hides(t, a, NEED_LEAST, space) != NULL) {
             fail_answer(t, a, "S32", "it may not read a listed namespace");
         } else if (!is_listed && is_set &&

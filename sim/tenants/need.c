@@ -102,6 +102,9 @@ static struct tenant_need of_operation(struct sim_world *w,
         return on_path(c->post_message->group, VERB_WRITE);
     case PB__COMMAND__OP_FORGET:
         return on_path(c->forget->group, VERB_WRITE | VERB_PASS);
+    case PB__COMMAND__OP_FORGET_NAMESPACE:
+        return on_names(c->forget_namespace->namespace_, "",
+                        VERB_READ | VERB_WRITE | VERB_PASS | VERB_POLICY);
     case PB__COMMAND__OP_REVOKE:
         /* In the log, a digest has replaced the names. */
         return c->revoke->user != 0
@@ -118,6 +121,8 @@ static struct tenant_need of_operation(struct sim_world *w,
         return on_names(c->rescore->namespace_, "", VERB_ADMIN);
     case PB__COMMAND__OP_EXPIRE_SHARED:
         return on_path(c->expire_shared->group, VERB_ADMIN);
+    case PB__COMMAND__OP_SWEEP_NAMESPACE:
+        return on_names(c->sweep_namespace->namespace_, "", VERB_ADMIN);
     case PB__COMMAND__OP_SWEEP_GROUP:
         return on_path(c->sweep_group->group, VERB_ADMIN);
     default:

@@ -16,6 +16,13 @@ void space_oracle_entry(struct tenants *t, const struct model_entry *e)
     for (size_t i = 0; i < e->events_n; i++) {
         const Pb__Event *x = e->events[i];
         const struct sim_filter its = sim_filter_named(x->namespace_, x->group);
+        for (uint32_t g = 0; x->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN &&
+                             g < SIM_GROUPS_MAX;
+             g++) {
+            if (sim_space_of(g) == its.space) {
+                t->forgotten[g] = e->revision;
+            }
+        }
         /* The history keeps that event without the group's name. */
         const bool nameless = x->kind == PB__EVENT_KIND__GROUP_FORGOTTEN &&
                               its.space == about.space;
@@ -153,7 +160,8 @@ static void check_event(const struct tenants *t, const struct tenant_answer *a,
     if (its.space < SIM_SPACES_MAX && !is_in_history(t, revision, e)) {
         wrong(a, "has other names than the event of revision", revision);
     }
-    if (e->kind == PB__EVENT_KIND__GROUP_FORGOTTEN && e->group[0] == 0) {
+    if (e->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN ||
+        (e->kind == PB__EVENT_KIND__GROUP_FORGOTTEN && e->group[0] == 0)) {
         its.group = need->about.group;
     }
     if (!sim_filter_has(need->about, its) ||

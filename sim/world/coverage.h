@@ -162,6 +162,8 @@
     X(shared_messages_heard)                                                   \
     X(shared_gaps)                                                             \
     X(shared_forgotten)                                                        \
+    X(namespaces_forgotten)                                                    \
+    X(namespaces_refused_writes)                                               \
     X(shared_forgotten_in_parts)                                               \
     X(shared_history_erased)                                                   \
     X(shared_before_upgrade)                                                   \

@@ -98,6 +98,7 @@ struct sim_options {
     enum sim_disaster disaster;
     bool lease_reads;
     bool shared_tight; /* clients set small limits for shared data */
+    bool erasures;     /* clients forget whole namespaces, too */
     bool choosy;       /* every third client declines some offers */
     bool idle;         /* sessions report that they have no work for a scope */
     bool features;     /* sessions report features, and policies weigh them */

@@ -1,4 +1,4 @@
-"""`baton forget` erases a group on every node, and leaves a record."""
+"""`baton forget` erases a group or a namespace on every node, and leaves a record."""
 import hashlib
 import json
 import os
@@ -200,7 +200,98 @@ def a_tenant_reaches_only_its_own_reservations(lab):
         equal(group, refusal['error'], 'NOT_ALLOWED')
     events = json.dumps(lab.baton(cluster, *tenants.root, 'events', '--from', 1))
     assert 'key-of-games' in events and 'key-of-acme' not in events, events
+    tenants.add('owner', {'games': ('read', 'write', 'pass', 'policy')})
+    as_owner = ('--token-file', tenants.file('owner'))
+    for caller in (as_acme, as_owner):
+        refusal = lab.baton(cluster, *caller, 'forget', 'acme', '--yes', code=4)
+        equal('a namespace', refusal['error'], 'NOT_ALLOWED')
+    lab.baton(cluster, *as_owner, 'forget', 'games', '--yes')
+    equal('left', lab.baton(cluster, *tenants.root, 'sessions',
+                            'baton-claims'), [])
+
+
+def equal_hashes_stay_apart(lab):
+    cluster = lab.cluster(1)
+    Relay(cluster).open('shop/ulaap4ac/desk', 'mail')
+    lab.baton(cluster, 'forget', 'games4027/_-3s__f_')
+    has_finished(cluster.nodes[1])
+    assert 'ulaap4ac' in json.dumps(lab.baton(cluster, 'events', '--from', 1))
+
+
+def write_for_many(cluster, groups_n):
+    relay = Relay(cluster)
+    stream = relay.stream(cluster.leader())
+    for first in range(1, groups_n, 500):
+        asked = [stream.send(command={
+            'lease': relay.lease, 'sequence': at, 'first_outstanding': first,
+            'put_key': {'group': path_of('acme/secret-%d' % at), 'key': 'k'}})
+            for at in range(first, first + 500)]
+        equal('answers', {stream.next(one).status for one in asked}, {'OK'})
+
+
+def the_next_leader_finishes_a_namespace(lab):
+    """It has more groups than the history's list has room."""
+    cluster = lab.cluster()
+    relay = populate(lab, cluster, 70)
+    relay.open('acme2/kept-user/desk', 'mail')
+    lab.baton(cluster, 'state', 'set', 'acme2/kept-user', 'kept-key', '1')
+    relay.command('set_policy', {'namespace': 'acme', 'policy': {'margin': 7}})
+    write_for_many(cluster, 4500)
+    assert '--yes' in lab.baton(cluster, 'forget', 'acme', code=1)
+    lab.baton(cluster, 'forget', 'acme/', '--yes', code=1)
+    equal('sessions', len(lab.sessions(cluster, 'acme')), 71)
+    leader = cluster.leader()
+    equal('begun', relay.command('forget_namespace',
+                                 {'namespace': 'acme'}).status, 'OK')
+    leader.kill()
+    until('the next leader finishes it', lambda: not relay.ask(
+        get_policy={'namespace': 'acme'}).policy.forgetting)
+    leader.start()
+    cluster.level()
+    for node in cluster:
+        has_finished(node)
+        metrics = node.metrics()
+        equal('left', (metrics['baton_sessions'], metrics['baton_shared_keys']),
+              (1, 1))
+    events = json.dumps(lab.baton(cluster, 'events', '--from', 1,
+                                  nodes=[leader]))
+    assert 'secret' not in events and 'bob' not in events, events[:2000]
+    assert 'kept-key' in events and 'namespace_forgotten' in events
+    equal('policy', lab.baton(cluster, 'policy', 'get', 'acme'),
+          lab.baton(cluster, 'policy', 'get', 'unused'))
+    relay.open(GROUP + '/new', 'tab')
+
+
+def a_namespace_leaves_relays_and_watches(lab):
+    cluster, receiver = lab.cluster(1), Receiver(lab)
+    receiver.status = 500
+    pages, dead = (Gateway(lab, cluster, name).start()
+                   for name in ('pages', 'dead'))
+    pushing = Gateway(lab, cluster, 'pushing', **receiver.settings).start()
+    page, worker = use_everything(lab, cluster, pages, 'secret')
+    gone = dead.device('secret-too', 'secret-phone')
+    gone.grant()
+    assert gone.answer(claim={'tab': 1, 'key': 'secret-orphan',
+                              'ttl_ms': 600000}).claimed.won
+    dead.process.kill()
+    pushing.ok('/v1/send', user='secret', device='secret-away', data=1)
+    until('the call waits', lambda: pushing.metric('webhook_queued') == 1)
+    idle = lab.background(cluster, 'watch', 'acme/nobody')
+    idle.wait(event='synced')
+    done = lab.baton(cluster, 'forget', 'acme', '--yes')
+    equal('answer', done['namespace'], 'acme')
+    equal('reservations', lab.sessions(cluster, 'baton-claims'), [])
+    history = lab.baton(cluster, 'events', '--from', 1)
+    assert 'secret' not in json.dumps(history), history
+    equal('hashes in the history', hashed_groups(history), set())
+    idle.wait(event='namespace_forgotten')
+    page.socket.until_closed()
+    worker.ended()
+    until('the call is dropped', lambda: pushing.metric('webhook_queued') == 0)
+    pages.device('secret', 'secret-device').grant()
 
 
 run([names_leave_every_node, a_group_can_come_back, one_command_is_enough,
-     a_large_pool_ends_in_parts, a_tenant_reaches_only_its_own_reservations])
+     a_large_pool_ends_in_parts, a_tenant_reaches_only_its_own_reservations,
+     equal_hashes_stay_apart, the_next_leader_finishes_a_namespace,
+     a_namespace_leaves_relays_and_watches])
