@@ -96,6 +96,19 @@ static void erase(struct hub *h, struct hub_room *r)
     hub_room_drop(h, r);
 }
 
+/* A group without sessions and data got no event of its own. */
+static void erase_namespace(struct hub *h, const struct hub_namespace *s,
+                            uint64_t revision)
+{
+    views_erase(h->views, s->name, revision);
+    for (hub_conn i = 1; i <= h->o.connections_max; i++) {
+        const struct browser_conn *c = h->conns[i];
+        if (c != NULL && c->room != NULL && c->room->ns == s) {
+            erase(h, c->room);
+        }
+    }
+}
+
 /* Disconnected tabs of an erased group make no calls, and end by their timers
  * unless their client returns. */
 static void take_event(struct hub *h, const struct hub_namespace *s,
@@ -111,6 +124,8 @@ static void take_event(struct hub *h, const struct hub_namespace *s,
         erased || shared ? hub_room_find(h, s->name, e->group) : NULL;
     if (e->kind == PB__EVENT_KIND__GROUP_FORGOTTEN) {
         hub_reservations_forget(h, s->name, e->group);
+    } else if (e->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN) {
+        erase_namespace(h, s, e->revision);
     }
     if (r != NULL && erased) {
         erase(h, r);

@@ -71,6 +71,9 @@ void views_set_stream(struct views *v, uint64_t stream);
 void views_event(struct views *v, const char *namespace_name,
                  const struct baton_event *event, const ProtobufCMessage *raw,
                  uint64_t now_ms);
+/* Treats each group of the namespace as forgotten at that revision. */
+void views_erase(struct views *v, const char *namespace_name,
+                 uint64_t revision);
 /* Drops a namespace that isn't watched any more. None of its groups may be
  * held. Later calls of views_tick() free its rows, some at a time. */
 void views_forget(struct views *v, const char *namespace_name);

@@ -170,6 +170,16 @@ void group_erase(struct view_group *g, uint64_t revision)
     (void)group_drop_unused(g);
 }
 
+void views_erase(struct views *v, const char *namespace_name, uint64_t revision)
+{
+    struct list *groups = &namespace_need(v, namespace_name)->groups;
+    struct list_node *next = NULL;
+    for (struct list_node *n = list_first(groups); n != NULL; n = next) {
+        next = list_after(groups, n);
+        group_erase(LIST_OWNER(n, struct view_group, in_namespace), revision);
+    }
+}
+
 uint64_t away_tick(struct views *v, uint64_t now_ms)
 {
     uint64_t next_ms = UINT64_MAX;

@@ -1,4 +1,4 @@
-"""`baton forget` erases a group or a namespace on every node, and leaves a record."""
+"""`baton forget` erases a group or a namespace on every node."""
 import hashlib
 import json
 import os
@@ -202,8 +202,8 @@ def a_tenant_reaches_only_its_own_reservations(lab):
     assert 'key-of-games' in events and 'key-of-acme' not in events, events
     tenants.add('owner', {'games': ('read', 'write', 'pass', 'policy')})
     as_owner = ('--token-file', tenants.file('owner'))
-    for caller in (as_acme, as_owner):
-        refusal = lab.baton(cluster, *caller, 'forget', 'acme', '--yes', code=4)
+    for one in (as_acme, as_owner):
+        refusal = lab.baton(cluster, *one, 'forget', 'acme', '--yes', code=4)
         equal('a namespace', refusal['error'], 'NOT_ALLOWED')
     lab.baton(cluster, *as_owner, 'forget', 'games', '--yes')
     equal('left', lab.baton(cluster, *tenants.root, 'sessions',
@@ -276,6 +276,8 @@ def a_namespace_leaves_relays_and_watches(lab):
     dead.process.kill()
     pushing.ok('/v1/send', user='secret', device='secret-away', data=1)
     until('the call waits', lambda: pushing.metric('webhook_queued') == 1)
+    without_session = pages.device('secret-reader', 'secret-device', ())
+    without_session.wait('a view', lambda got: got.view)
     idle = lab.background(cluster, 'watch', 'acme/nobody')
     idle.wait(event='synced')
     done = lab.baton(cluster, 'forget', 'acme', '--yes')
@@ -286,6 +288,7 @@ def a_namespace_leaves_relays_and_watches(lab):
     equal('hashes in the history', hashed_groups(history), set())
     idle.wait(event='namespace_forgotten')
     page.socket.until_closed()
+    without_session.socket.until_closed()
     worker.ended()
     until('the call is dropped', lambda: pushing.metric('webhook_queued') == 0)
     pages.device('secret', 'secret-device').grant()
