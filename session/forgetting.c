@@ -8,6 +8,7 @@
 #include "session/election/election.h"
 #include "session/emit.h"
 #include "session/namespaces.h"
+#include "session/room/room.h"
 #include "session/shared/family.h"
 #include "session/shared/order.h"
 #include "session/shared/shared.h"
@@ -59,15 +60,15 @@ void forgetting_loaded(struct registry *r, slot namespace_)
 }
 
 /* Shared data and the history need no namespace object, but the erasure does.
- * It may exceed the cluster's limit, since it makes room. */
+ */
 void forgetting_begin(struct apply *a, const Pb__Command *command)
 {
     const Pb__ForgetNamespace *c = command->forget_namespace;
     struct registry *r = a->r;
-    const uint32_t max = r->limits.namespaces_n / 2;
+    const uint64_t max = room_max(r, ROOM_NAMESPACES);
     slot s = find_namespace(r, check_bytes(c->namespace_));
     if (s == 0 && r->objects_n[OBJECT_NAMESPACE] >= max) {
-        apply_refuse(a, BATON_LIMIT, REASON_NAMESPACES_CLUSTER, max);
+        apply_refuse(a, BATON_LIMIT, REASON_NAMESPACES_CLUSTER, (int64_t)max);
         return;
     }
     s = s != 0 ? s : make_namespace(r, a->index, check_bytes(c->namespace_));
