@@ -10,11 +10,12 @@
 /* Divisors of a node's bytes. */
 #define SPARE_SHARE 8u
 #define KEPT_SHARE  16u
-#define LEASE_SHARE 64u /* the end of the kept part */
 /* Each part has this much for itself, whatever the others have touched. */
 #define FLOOR_SHARE 512u
 /* The most that waits for marks and revocations, which no offer limits. */
 #define UNLIMITED_SHARE 16u
+/* Hand-offs keep their states on the fullest node. These few fit its margin. */
+#define STATES_MIN 64u
 /* An object's entries in a hash table and a heap. */
 #define INDEX_BYTES (2 * sizeof(slot) + sizeof(struct heap_item))
 /* A lease in the node's table of deadlines. */
@@ -97,7 +98,9 @@ static void list_parts(const struct registry *r, struct offer_parts *out)
                           ROOM_BLOCKS_A_LEASE * sizeof(struct window));
     (void)add_objects(out, r, ROOM_NAMESPACES, OBJECT_NAMESPACE, name_bytes);
     (void)add_objects(out, r, ROOM_REPLIES, OBJECT_WINDOW, 0);
-    (void)add_part(out, ROOM_STATES, &r->states, 0);
+    struct offer_part *states = add_part(out, ROOM_STATES, &r->states, 0);
+    states->live -= min_u64(states->live, STATES_MIN);
+    states->high -= min_u64(states->high, STATES_MIN);
     struct offer_part *p = add_objects(out, r, ROOM_SHARED, OBJECT_RECORD, 0);
     p->units_n = ITEM_COST;
     p->either = true;
@@ -206,14 +209,13 @@ static uint64_t pools_max(const struct registry *r, enum room_kind kind,
     return all[kind];
 }
 
+/* Returns the end of the kept part that a kind can't take. */
 static uint64_t denied_bytes(enum room_kind kind, uint64_t bytes)
 {
-    if (kind == ROOM_LEASES) {
-        return 0;
-    }
-    return kind == ROOM_SESSIONS || kind == ROOM_NAMESPACES
-               ? bytes / LEASE_SHARE
-               : bytes / KEPT_SHARE;
+    static const uint64_t quarters[ROOM_KINDS] = {
+        [ROOM_SHARED] = 4,   [ROOM_STATES] = 2,     [ROOM_REPLIES] = 2,
+        [ROOM_SESSIONS] = 1, [ROOM_NAMESPACES] = 1, [ROOM_LEASES] = 0};
+    return bytes / KEPT_SHARE / 4 * quarters[kind];
 }
 
 /* Returns the limit that a node's memory holds, up to the highest one. */
@@ -235,7 +237,9 @@ static uint64_t memory_max(const struct registry *r,
      * ones freed. So some must go before any comes. */
     const bool overdrawn =
         tally_bytes(t) > budget && growth_bytes(t, kind, 1) > 0;
-    return t->touched && overdrawn ? used - used / KEPT_SHARE : used + more;
+    const uint64_t max =
+        t->touched && overdrawn ? used - used / KEPT_SHARE : used + more;
+    return kind == ROOM_STATES ? max_u64(max, STATES_MIN) : max;
 }
 
 bool offer_lower(const struct registry *r, struct room_size size,

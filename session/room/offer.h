@@ -5,8 +5,8 @@
  *
  *   |-- live data --|------- offered -------|- kept -|- spare -|  size.bytes
  *
- * The *kept* part is denied to shared data, states and replies, and most of it
- * to leases alone. So users who fill the node leave room for new sessions, and
+ * Shared data can't take the *kept* part, and only leases can take all of it.
+ * So users who fill the node leave room for hand-offs, for new sessions, and
  * for the lease that a deletion needs.
  *
  * A pool keeps the pages that it has touched, until the node restarts. The

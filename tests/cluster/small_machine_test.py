@@ -8,7 +8,7 @@ import signal
 from lab import BIN, Relay, Skip, equal, path_of, run, until
 
 MIB = 1 << 20
-# The settings and the size that docs/reference/settings.md gives for a small machine.
+# The settings and the size of a small machine in docs/reference/settings.md.
 SMALL = {'capacity_percent': 1, 'map_mb': 64, 'queue_mb': 16, 'entries_mb': 8,
          'events_mb': 4, 'pending_max': 4096}
 SMALL_MIB = 2048
@@ -250,9 +250,39 @@ def defaults_fit_the_address_space(lab):
     check_serves(lab, cluster, 'u0')
 
 
+def log_and_history_give_way(lab):
+    """Each alone would outgrow the database's map."""
+    limited(resource.RLIMIT_AS, 0)
+    cluster = lab.cluster(size=1, **dict(SMALL, map_mb=16))
+    node = cluster.nodes[1]
+    most_mib = mapped_bytes(node) // MIB + 40
+    node.kill()
+    node.start(limits=limited(resource.RLIMIT_AS, most_mib))
+    relay = Relay(cluster)
+    equal('values', flood(relay, 'put_key', lambda at: large_value(0), 1000),
+          (1000, None))
+    equal('the history', relay.ask(get_events={'from': 5}).status, 'OK')
+    names = [os.urandom(60).hex() for _ in range(256)]
+    equal('keys', flood(relay, 'put_key', lambda at: {
+        'group': path_of('acme/' + names[at % 16]), 'value': b'1',
+        'key': names[at % 256] + names[at % 256 - 1]}, 10000, 128),
+        (10000, None))
+    until('old events are gone',
+          lambda: relay.ask(get_events={'from': 5}).status == 'COMPACTED')
+
+
+def two_gib_hold_a_million_users(lab):
+    """Their settings take 0.9 GiB, beside 50,000 sessions."""
+    cluster = lab.cluster(size=1, memory_mb=2048)
+    limits = lab.baton(cluster, 'limits', 'set', 'shared_bytes_max=1GiB')
+    equal('shared data', limits['shared_bytes_max'], 1024 * MIB)
+    assert limits['sessions_max'] > 800000, limits  # with the longest names
+
+
 if __name__ == '__main__':
     run([refusal_names_the_setting, small_node_runs,
          full_map_ends_with_a_sentence, small_follower_lowers_the_limits,
          older_commands_get_advice, identities_have_one_limit,
          outgrown_node_stops_and_returns, memory_limits_the_data,
-         defaults_fit_the_address_space])
+         defaults_fit_the_address_space, log_and_history_give_way,
+         two_gib_hold_a_million_users])
