@@ -156,6 +156,7 @@ def small_follower_lowers_the_limits(lab):
     check_refusal(refusal, small, 'shared_bytes_max', 'capacity-percent')
     check_serves(lab, cluster, 'u0')
     # A leader that has never heard the small node keeps to its room.
+    relay.close()
     small.kill()
     for node in cluster.running():
         node.kill()
@@ -248,6 +249,12 @@ def defaults_fit_the_address_space(lab):
     _, refusal = flood(relay, 'put_key', large_value, 4000)
     check_refusal(refusal, node, 'shared_bytes_max', 'capacity-percent')
     check_serves(lab, cluster, 'u0')
+    relay.close()
+    node.kill()
+    node.start(limits=limited(resource.RLIMIT_DATA, SMALL_MIB))
+    _, refusal = flood(relay, 'put_key', large_value, 4000)
+    check_refusal(refusal, node, 'shared_bytes_max', 'capacity-percent')
+    check_serves(lab, cluster, 'u1')
 
 
 def log_and_history_give_way(lab):
