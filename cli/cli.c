@@ -4,18 +4,18 @@
 
 #include "client/calls.h"
 #include "client/cluster_map.h"
+#include "client/locate.h"
 #include "client/logic/logic_route.h"
+#include "client/token.h"
 
 #define OLD_HISTORY_MS 2000u
 
-/* Sets *out to the endpoints of the cluster that the arguments select; NULL:
- * the default ones. Returns like cli_connect(). */
-static int choose_cluster(const struct cli *c, const char **out)
+/* Reads the program's own map, and checks the arguments against it. Returns
+ * like cli_connect(). */
+static int read_map(const struct cli *c, const char *name,
+                    struct cluster_map *map)
 {
-    static struct cluster_map map;
     char error[1024];
-    const char *name =
-        c->namespace_name[0] != '\0' ? c->namespace_name : c->cluster_of;
     struct cluster_settings from = {
         .map = cluster_map_setting(
             (struct cluster_setting){c->cluster_map, "--cluster-map"})};
@@ -24,35 +24,71 @@ static int choose_cluster(const struct cli *c, const char **out)
         from.endpoints = cluster_map_endpoints(
             (struct cluster_setting){c->endpoints, "--endpoints"});
     }
-    if (!cluster_map_read(&map, &from, error, sizeof error)) {
+    if (!cluster_map_read(map, &from, error, sizeof error)) {
         return cli_usage(c, "%s", error);
     }
-    const uint32_t at = cluster_map_find(&map, name);
-    if (c->cluster_of != NULL && map.patterns_n == 0) {
-        return cli_usage(c, "--cluster-of needs a map: set --cluster-map or "
-                            "BATON_CLUSTER_MAP");
-    }
-    if (c->cluster_of != NULL && cluster_map_find(&map, c->cluster_of) != at) {
+    if (c->cluster_of != NULL &&
+        cluster_map_find(map, c->cluster_of) != cluster_map_find(map, name)) {
         return cli_usage(c,
                          "\"%s\" isn't in the cluster of \"%s\": leave out "
                          "--cluster-of",
                          name, c->cluster_of);
     }
-    if (name == NULL && map.patterns_n > 0 && c->endpoints == NULL) {
+    if (name == NULL && map->patterns_n > 0 && c->endpoints == NULL) {
         cli_say(c, "this asks only the default cluster; --cluster-of "
                    "NAMESPACE selects another one");
     }
-    *out =
-        at == CLUSTER_MAP_DEFAULT ? c->endpoints : map.clusters[at].endpoints;
     return CLI_DONE;
+}
+
+enum baton_status cli_open_beside(const struct cli *c, const char *endpoints,
+                                  struct baton **out, char *error,
+                                  size_t error_bytes)
+{
+    const struct baton_place plain = {.cluster_map = "", .token_file = ""};
+    struct baton_options options = c->options;
+    options.endpoints = endpoints;
+    const enum baton_status status =
+        baton_open_for(&options, &plain, out, error, error_bytes);
+    if (status == BATON_OK) {
+        client_share_token(c->b, *out);
+    }
+    return status;
+}
+
+/* Replaces c->b by a client of the cluster that --cluster-of selects. Verbs
+ * such as status ask single nodes, so they need the addresses at once. */
+static int follow_cluster_of(struct cli *c)
+{
+    char error[256];
+    struct baton *other = NULL;
+    void *memory = NULL;
+    int rc = CLI_DONE;
+    Pb__GetClusterMap op = PB__GET_CLUSTER_MAP__INIT;
+    op.namespace_ = (char *)(uintptr_t)c->cluster_of;
+    const Pb__ClientMessage *m = cli_ask(
+        c, &op.base, PB__CLIENT_MESSAGE__RESULT_CLUSTER_MAP, &memory, &rc);
+    if (m != NULL && !m->cluster_map->stored) {
+        rc = cli_usage(c, "--cluster-of needs a map: store one with `baton "
+                          "clusters set MAP`");
+    } else if (m != NULL && m->cluster_map->owner != m->cluster_map->own) {
+        const enum baton_status status = cli_open_beside(
+            c, m->cluster_map->endpoints, &other, error, sizeof error);
+        rc = status == BATON_OK ? CLI_DONE : cli_fail(c, status, error);
+    }
+    if (other != NULL) {
+        (void)baton_close(c->b, BATON_LEAVE_ABANDON, 0);
+        c->b = other;
+    }
+    free(memory);
+    return rc;
 }
 
 int cli_connect(struct cli *c, const struct baton_options *extra)
 {
-    struct baton_options options = {0};
-    if (extra != NULL) {
-        options = *extra;
-    }
+    const char *name =
+        c->namespace_name[0] != '\0' ? c->namespace_name : c->cluster_of;
+    static struct cluster_map map;
     char error[256];
     struct route route;
     if (c->endpoints != NULL && route_init(&route, c->endpoints, "--endpoints",
@@ -65,22 +101,33 @@ int cli_connect(struct cli *c, const struct baton_options *extra)
                          "BATON_TLS_CERT_KEY) go together: %s is missing",
                          c->tls_ca == NULL ? "--tls-ca" : "--tls-cert-key");
     }
-    const int rc = choose_cluster(c, &options.endpoints);
+    const int rc = read_map(c, name, &map);
     if (rc != CLI_DONE) {
         return rc;
     }
-    options.timeout_ms = c->timeout_ms;
-    options.tls_ca_file = c->tls_ca;
-    options.tls_cert_key_file = c->tls_cert_key;
-    const struct baton_place without_map = {
-        .cluster_map = "",
+    c->options = extra != NULL ? *extra : (struct baton_options){0};
+    c->options.endpoints = c->endpoints;
+    c->options.timeout_ms = c->timeout_ms;
+    c->options.tls_ca_file = c->tls_ca;
+    c->options.tls_cert_key_file = c->tls_cert_key;
+    /* With --cluster-of, the client may not change its cluster by itself. */
+    const bool placed = c->cluster_of == NULL ||
+                        cluster_map_find(&map, name) != CLUSTER_MAP_DEFAULT;
+    const struct baton_place place = {
+        .cluster_map = name != NULL ? c->cluster_map : "",
+        .namespace_name = placed ? name : NULL,
         .token_file = c->token_file != NULL ? c->token_file : ""};
     enum baton_status status =
-        baton_open_for(&options, &without_map, &c->b, error, sizeof error);
-    if (status == BATON_INVALID) {
-        return cli_usage(c, "%s", error);
+        baton_open_for(&c->options, &place, &c->b, error, sizeof error);
+    if (status != BATON_OK) {
+        return status == BATON_INVALID ? cli_usage(c, "%s", error)
+                                       : cli_fail(c, status, error);
     }
-    return status == BATON_OK ? CLI_DONE : cli_fail(c, status, error);
+    if (c->json) {
+        locate_warn_in_json(c->b);
+    }
+    return c->cluster_of != NULL && map.patterns_n == 0 ? follow_cluster_of(c)
+                                                        : CLI_DONE;
 }
 
 bool cli_next_event(const struct cli *c, struct baton_event *out)

@@ -31,7 +31,8 @@ struct cli {
     bool json;
     uint32_t timeout_ms;
     struct baton *b;
-    struct baton_slots *slots; /* of elect --slots; else NULL */
+    struct baton_options options; /* with which `b` was opened */
+    struct baton_slots *slots;    /* of elect --slots; else NULL */
     bool one_view_told; /* it was reported, so further pages don't repeat it */
     const struct verb *verb;
     const char *action; /* of the verb, if it has options of its own; or NULL */
@@ -80,6 +81,7 @@ int cli_elect(struct cli *c);
 int cli_slots(struct cli *c);
 int cli_partitions(struct cli *c);
 int cli_limits(struct cli *c);
+int cli_clusters(struct cli *c);
 int cli_transfer(struct cli *c);
 int cli_member(struct cli *c);
 int cli_admin(struct cli *c);
@@ -230,6 +232,11 @@ MUST_USE int cli_connect(struct cli *c, const struct baton_options *extra);
 /* cli_act.c: the same for commands. They need a lease, whose id and sequence
  * number identify the request. The lease is closed at exit. */
 MUST_USE int cli_connect_acting(struct cli *c);
+/* Opens a further client like c->b, with its token, at other endpoints. */
+MUST_USE enum baton_status cli_open_beside(const struct cli *c,
+                                           const char *endpoints,
+                                           struct baton **out, char *error,
+                                           size_t error_bytes);
 /* Sends a request and waits for a result of type `want`. Reports if that's one
  * node's view. The result lies in *out_memory, which the caller frees. NULL:
  * failed and reported; *out_exit is the exit code. */

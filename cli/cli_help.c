@@ -343,6 +343,29 @@ const struct verb cli_verbs[] = {
      "  baton limits\n"
      "  baton limits set shared_bytes_max=512MiB sessions_max=100000\n",
      cli_limits},
+    {"clusters", "[set MAP [--force]]",
+     "shows or stores the map of namespaces to clusters",
+     "MAP gives namespaces or prefixes to other clusters than that of "
+     "--endpoints,\n"
+     "the default cluster. `set` stores it in all of them, and needs the verb "
+     "admin\n"
+     "in each. A cluster then refuses the namespaces of the others. If `set` "
+     "is\n"
+     "interrupted, run it again.\n"
+     "\n"
+     "  --force  moves a namespace that has sessions or shared data: closes "
+     "its\n"
+     "           sessions, and leaves its data behind. Also drops a cluster "
+     "that\n"
+     "           doesn't answer, or takes one from another map\n"
+     "\n"
+     "Without `set`, it asks each cluster, and fails unless all have the same "
+     "map.\n"
+     "\n"
+     "  baton clusters\n"
+     "  baton clusters set "
+     "'shop|team-*=10.0.1.1:7201,10.0.1.2:7201,games=10.0.2.1:7201'\n",
+     cli_clusters},
     {"transfer", "NODE", "makes a node the Raft leader (0: the best one)",
      "  baton transfer 2\n", cli_transfer},
     {"member",
@@ -491,8 +514,8 @@ static void help_all(void)
         "  --endpoints  nodes to ask; default: BATON_ENDPOINTS, or "
         "127.0.0.1:7201 "
         "to 7203\n"
-        "  --cluster-map  namespaces in other clusters: "
-        "'shop|team-*=HOST:PORT,...,games=HOST:PORT,...';\n"
+        "  --cluster-map  instead of the stored map (`baton clusters`): "
+        "'shop|team-*=HOST:PORT,...';\n"
         "               default: BATON_CLUSTER_MAP. The namespace in the "
         "arguments selects the cluster\n"
         "  --cluster-of NS  selects the cluster for a verb without a "

@@ -173,6 +173,7 @@ enum baton_status baton_open_for(const struct baton_options *options,
         free(b);
         return BATON_INVALID;
     }
+    locate_init(b, place->namespace_name);
     if (!prepare(b)) {
         release(b);
         return complain(error, error_bytes, BATON_UNAVAILABLE,

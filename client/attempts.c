@@ -202,6 +202,9 @@ static uint64_t try_send(struct baton *b, struct call *c, uint64_t now_ms)
         finish(b, c);
         return UINT64_MAX;
     }
+    if (b->locate.phase == LOCATE_ASKS && c->purpose != FOR_LOCATE) {
+        return c->state.deadline_ms;
+    }
     uint32_t at = choose(b, c, now_ms);
     if (at == ROUTE_NONE) {
         return min_u64(c->state.deadline_ms, route_wake_ms(&b->route, now_ms));

@@ -148,8 +148,10 @@ enum baton_status baton_open(const struct baton_options *options,
  * it.
  */
 struct baton_place {
-    /* "shop|team-*=HOST:PORT,...,games=HOST:PORT,...". NULL:
-     * $BATON_CLUSTER_MAP; "": none. */
+    /* The program's own map, which a stored one makes unnecessary:
+     * "shop|team-*=HOST:PORT,...,games=HOST:PORT,...". NULL:
+     * $BATON_CLUSTER_MAP; "": none. If the clusters store none, or another one,
+     * a line on stderr or a refusal says so. */
     const char *cluster_map;
     /* NULL, or not in the map: the cluster of options->endpoints. */
     const char *namespace_name;
@@ -166,20 +168,23 @@ struct baton_place {
     const char *token_file;
 };
 /* Like baton_open(), but opens a client of the cluster that has the namespace.
+ * Unless its own map names another, the client asks the cluster of
+ * options->endpoints for the stored map, once, before its first call.
  * BATON_INVALID also for a wrong or ambiguous map.
  *
  * A client has one cluster, with its own lease, session ids, epochs and
  * revisions: never pass these to a client of another cluster. Calls and watches
- * that name a namespace of another cluster get BATON_INVALID; "all namespaces"
- * means those of this cluster. baton_open() is this function with a zeroed
- * place, so the map in the environment guards its clients, too. */
+ * that name a namespace of another cluster get BATON_NOT_ALLOWED by the stored
+ * map (REASON_OTHER_CLUSTER), or BATON_INVALID by the program's own. "All
+ * namespaces" means those of this cluster. baton_open() is this function with a
+ * zeroed place, so the map in the environment guards its clients, too. */
 enum baton_status baton_open_for(const struct baton_options *options,
                                  const struct baton_place *place,
                                  struct baton **out, char *error,
                                  size_t error_bytes);
-/* True if the client's map puts the namespace into the client's cluster; always
- * true without a map. One client is enough for all such namespaces. Asks no
- * node. */
+/* True if the program's own map puts the namespace into the client's cluster;
+ * always true without one. One client is enough for all such namespaces. Asks
+ * no node, so it doesn't know the stored map. */
 bool baton_serves(const struct baton *b, const char *namespace_name);
 
 enum baton_leave {

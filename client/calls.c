@@ -76,6 +76,9 @@ struct ask ask_of(const Pb__ClientRequest *request)
     case PB__CLIENT_REQUEST__OP_GET_REVOCATIONS:
         ask.place = place_of(request->get_revocations->consistency);
         break;
+    case PB__CLIENT_REQUEST__OP_GET_CLUSTER_MAP:
+        ask.place = place_of(request->get_cluster_map->consistency);
+        break;
     case PB__CLIENT_REQUEST__OP_GET_SHARED:
         ask.place = place_of(request->get_shared->consistency);
         break;

@@ -48,6 +48,7 @@ enum call_purpose {
     FOR_TAG,        /* BATON_DONE */
     FOR_OPEN_LEASE, /* the client's own */
     FOR_SESSION,    /* GetSessions for an attached session */
+    FOR_LOCATE,     /* GetClusterMap: see locate.h */
     FOR_NOBODY,     /* sent by a setting of the caller (accepts an offer) */
 };
 

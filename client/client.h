@@ -16,7 +16,7 @@
  *    + workers.c                       and partitions
  *    ops.c  poll.c  threads.c          the program's calls and events; threads
  *    loop.c                            a turn: hands each input to its owner
- *    leases.c                          the lease, and the right to lead
+ *    leases.c  locate.c                the lease and its right; the cluster
  *    watches.c                         streams of events from nodes
  *    roles.c                           the roles of the lease's sessions
  *    held.c                            their partitions
@@ -47,6 +47,7 @@
 #include "client/calls.h"
 #include "client/events.h"
 #include "client/links.h"
+#include "client/locate.h"
 #include "client/logic/logic_call.h"
 #include "client/logic/logic_lease.h"
 #include "client/logic/logic_route.h"
@@ -82,6 +83,7 @@ struct baton {
     /* Both are constant, so they need no lock. NULL: there's one cluster. */
     struct cluster_map *map;
     uint32_t mapped; /* this client's cluster in `map` */
+    struct locate locate;
     struct route route;
     struct client_link links[ROUTE_ENDPOINTS_MAX];
     route_set links_lost; /* closed, but calls and watches don't know yet */

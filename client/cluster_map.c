@@ -186,12 +186,7 @@ static bool add_cluster(const struct map_reading *r,
     struct mapped_cluster *c = &r->map->clusters[r->map->clusters_n++];
     (void)snprintf(c->name, sizeof c->name, "%s%s", first->name,
                    star_of(first));
-    size_t n = 0;
-    for (uint32_t i = 0; i < route->endpoints_n; i++) {
-        n += (size_t)snprintf(c->endpoints + n, sizeof c->endpoints - n, "%s%s",
-                              i == 0 ? "" : ",", route->endpoints[i].address);
-        ASSERT(n < sizeof c->endpoints);
-    }
+    cluster_map_addresses(route, c->endpoints);
     return true;
 }
 
@@ -321,6 +316,56 @@ bool cluster_map_read(struct cluster_map *out,
     return true;
 }
 
+/* --- writing -------------------------------------------------------------- */
+
+void cluster_map_addresses(const struct route *route,
+                           char out[CLUSTER_MAP_ENDPOINTS_BYTES])
+{
+    size_t n = 0;
+    for (uint32_t i = 0; i < route->endpoints_n; i++) {
+        n += (size_t)snprintf(out + n, CLUSTER_MAP_ENDPOINTS_BYTES - n, "%s%s",
+                              i == 0 ? "" : ",", route->endpoints[i].address);
+        ASSERT(n < CLUSTER_MAP_ENDPOINTS_BYTES);
+    }
+}
+
+size_t cluster_map_patterns(const struct cluster_map *map, uint32_t cluster,
+                            char *out, size_t out_bytes)
+{
+    size_t n = 0;
+    out[0] = '\0';
+    for (uint32_t i = 0; i < map->patterns_n && n < out_bytes; i++) {
+        const struct cluster_pattern *p = &map->patterns[i];
+        if (p->cluster == cluster) {
+            n += (size_t)snprintf(out + n, out_bytes - n, "%s%s%s",
+                                  n == 0 ? "" : "|", p->name, star_of(p));
+        }
+    }
+    return n;
+}
+
+bool cluster_map_write(const struct cluster_map *map, const char *home,
+                       char *out, size_t out_bytes)
+{
+    size_t n = 0;
+    /* The default cluster comes last, so an entry's number is its index. */
+    for (uint32_t i = 1; i <= map->clusters_n && n < out_bytes; i++) {
+        const uint32_t at = i % map->clusters_n;
+        const size_t patterns_n =
+            cluster_map_patterns(map, at, out + n, out_bytes - n);
+        n += patterns_n;
+        if (patterns_n > 0 && n < out_bytes) {
+            n += (size_t)snprintf(
+                out + n, out_bytes - n, "=%s,",
+                at == CLUSTER_MAP_DEFAULT ? home : map->clusters[at].endpoints);
+        }
+    }
+    if (n > 0 && n < out_bytes) {
+        out[n - 1] = '\0';
+    }
+    return n < out_bytes;
+}
+
 /* --- looking up ----------------------------------------------------------- */
 
 uint32_t cluster_map_find(const struct cluster_map *map,
@@ -346,4 +391,13 @@ uint32_t cluster_map_find(const struct cluster_map *map,
         }
     }
     return cluster;
+}
+
+bool cluster_map_overlap(const char *endpoints, const char *others)
+{
+    struct route a;
+    struct route b;
+    return route_init(&a, endpoints, "", NULL, 0) == 0 &&
+           route_init(&b, others, "", NULL, 0) == 0 &&
+           first_address(&a, &b, true) != NULL;
 }

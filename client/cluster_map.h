@@ -1,5 +1,5 @@
-/* cluster_map.h - which cluster has which namespace: the setting `cluster-map`
- * of libbaton, `baton` and `baton-relay` (docs/operate/clusters.md).
+/* cluster_map.h - which cluster has which namespace: the stored map, and the
+ * setting `cluster-map` of clients (docs/operate/clusters.md).
  *
  *    shop|team-*=10.0.1.1:7201,10.0.1.2:7201,games=10.0.2.1:7201
  *    '-patterns-' '-------endpoints--------' '---next entry----'
@@ -16,8 +16,9 @@
 #include "client/logic/logic_route.h"
 #include "proto/base.h"
 
-#define CLUSTER_MAP_CLUSTERS_MAX 16 /* with the default one */
-#define CLUSTER_MAP_PATTERNS_MAX 256
+#define CLUSTER_MAP_CLUSTERS_MAX    16 /* with the default one */
+#define CLUSTER_MAP_PATTERNS_MAX    256
+#define CLUSTER_MAP_ENDPOINTS_BYTES (ROUTE_ENDPOINTS_MAX * ROUTE_ADDRESS_BYTES)
 /* the index of the default cluster */
 #define CLUSTER_MAP_DEFAULT 0
 
@@ -33,7 +34,7 @@ struct mapped_cluster {
     char name[NAME_BYTES_MAX + 2];
     /* HOST:PORT,... Empty for the default cluster, whose list the caller
      * has. */
-    char endpoints[ROUTE_ENDPOINTS_MAX * ROUTE_ADDRESS_BYTES];
+    char endpoints[CLUSTER_MAP_ENDPOINTS_BYTES];
 };
 
 struct cluster_map {
@@ -67,6 +68,21 @@ struct cluster_settings {
 MUST_USE bool cluster_map_read(struct cluster_map *out,
                                const struct cluster_settings *from, char *error,
                                size_t error_bytes);
+
+/* Writes the map as clusters store it (session/placement.h). `home` has the
+ * default cluster's addresses. False: it doesn't fit. */
+MUST_USE bool cluster_map_write(const struct cluster_map *map, const char *home,
+                                char *out, size_t out_bytes);
+/* Writes a cluster's patterns with | between them. Returns their length, which
+ * is out_bytes or more if they were cut. */
+size_t cluster_map_patterns(const struct cluster_map *map, uint32_t cluster,
+                            char *out, size_t out_bytes);
+/* Writes HOST:PORT,... */
+void cluster_map_addresses(const struct route *route,
+                           char out[CLUSTER_MAP_ENDPOINTS_BYTES]);
+
+/* True if both lists are valid, and share an address. */
+bool cluster_map_overlap(const char *endpoints, const char *others);
 
 /* Returns the index of the namespace's cluster, for any spelling of the name.
  * NULL or "": the default cluster. */

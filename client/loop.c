@@ -56,6 +56,9 @@ static void hand_out(struct baton *b, struct call *c)
     case FOR_SESSION:
         roles_answered(b, c->tag, &c->answer, watches_lease_seen(b));
         break;
+    case FOR_LOCATE:
+        locate_answered(b, &c->answer);
+        break;
     case FOR_TAG:
     case FOR_NOBODY:
         break;
@@ -169,6 +172,7 @@ static void take_event(struct baton *b, const struct link_event *e,
         l->up = true;
         links_heard(l, now_ms);
         route_up(&b->route, at, link_peer(e->link)->node);
+        locate_greeted(b, link_peer(e->link)->mapped);
         b->calls.changed = true;
         break;
     case LINK_FRAME:
@@ -190,7 +194,9 @@ static int next_wait_ms(const struct baton *b, uint64_t now_ms)
 {
     uint64_t wake = b->calls.changed ? now_ms : b->calls.wake_ms;
     wake = min_u64(wake, lease_next_ms(b));
-    wake = min_u64(wake, watches_next_ms(b));
+    if (b->locate.phase != LOCATE_ASKS) {
+        wake = min_u64(wake, watches_next_ms(b));
+    }
     wake = min_u64(wake, token_next_ms(b));
     if (wake == UINT64_MAX) {
         return -1;
@@ -207,11 +213,14 @@ int loop_work(struct baton *b)
 {
     uint64_t now_ms = client_now_ms();
     token_step(b, now_ms);
+    locate_step(b);
     attempts_step(b, now_ms);
     settle(b, now_ms);
     lease_step(b, now_ms);
     settle(b, now_ms);
-    watches_step(b, now_ms);
+    if (b->locate.phase != LOCATE_ASKS) {
+        watches_step(b, now_ms);
+    }
     settle(b, now_ms);
     return next_wait_ms(b, now_ms);
 }

@@ -89,6 +89,16 @@ bool client_token(struct baton *b, char out[BEARER_BYTES_MAX + 1])
     return out[0] != '\0';
 }
 
+void client_share_token(struct baton *from, struct baton *to)
+{
+    (void)pthread_mutex_lock(&from->lock);
+    (void)pthread_mutex_lock(&to->lock);
+    to->token = from->token;
+    to->token.unsent = to->token.text[0] != '\0';
+    (void)pthread_mutex_unlock(&to->lock);
+    (void)pthread_mutex_unlock(&from->lock);
+}
+
 bool client_forbidden(struct baton *b, char out[BATON_MESSAGE_BYTES])
 {
     (void)pthread_mutex_lock(&b->lock);
@@ -138,6 +148,9 @@ uint64_t token_next_ms(const struct baton *b)
 bool token_asks_again(struct baton *b, const Pb__ClientMessage *m,
                       uint64_t sent_ms, bool at_leader)
 {
+    if (m->reason == REASON_OTHER_CLUSTER || m->reason == REASON_MOVING) {
+        return !at_leader && m->leader != 0;
+    }
     if (m->status != PB__STATUS__NOT_ALLOWED || !token_is_refusal(m->reason)) {
         return false;
     }

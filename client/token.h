@@ -33,6 +33,9 @@ MUST_USE bool token_file_open(struct cluster_token *t, const char *path,
 
 /* Copies the client's token; false: it has none. Any thread may call it. */
 bool client_token(struct baton *b, char out[BEARER_BYTES_MAX + 1]);
+/* Gives a new client, before its first call, the token of another: a pipe can't
+ * be read twice. */
+void client_share_token(struct baton *from, struct baton *to);
 /* Copies why access control refuses the lease's renewals; false: it doesn't.
  * Any thread may call it. */
 bool client_forbidden(struct baton *b, char out[BATON_MESSAGE_BYTES]);
@@ -45,8 +48,8 @@ void token_step(struct baton *b, uint64_t now_ms);
 uint64_t token_next_ms(const struct baton *b);
 /* True if a request that was sent at `sent_ms`, and got this answer, should be
  * repeated at the leader: we have a newer token, or another node refused it
- * that may lack the newest rules. `at_leader`: it went to the leader already.
- */
+ * that may lack the newest rules or cluster map. `at_leader`: it went to the
+ * leader already. */
 bool token_asks_again(struct baton *b, const Pb__ClientMessage *m,
                       uint64_t sent_ms, bool at_leader);
 

@@ -157,6 +157,9 @@ void node_shrink(struct node *n);
  * goodbye to the clients. */
 void node_stop(struct node *n);
 bool node_stopped(const struct node *n);
+/* True if the cluster has a cluster map. Its clients learn that by the Hello.
+ */
+bool node_is_mapped(const struct node *n);
 /* Returns the log level set through the admin socket; false: none. */
 bool node_log_level(const struct node *n, uint32_t *out_level);
 /* Returns why this node can't continue, or NULL. The caller logs it, closes the

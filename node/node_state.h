@@ -10,6 +10,7 @@
 #include "node/clients/node_actions.h"
 #include "node/clients/node_answer.h"
 #include "node/clients/node_client.h"
+#include "node/clients/node_map.h"
 #include "node/clients/node_names.h"
 #include "node/clients/node_pass_on.h"
 #include "node/clients/node_pending.h"

@@ -431,6 +431,20 @@ static const struct status_message by_reason[] = {
      "workers of another group."},
     {BATON_LIMIT, REASON_FORGETTING,
      "The namespace is being erased, and takes nothing new until that ends."},
+    {BATON_NOT_ALLOWED, REASON_OTHER_CLUSTER,
+     "The cluster map gives this namespace to another cluster: `baton "
+     "clusters` shows which."},
+    {BATON_NOT_ALLOWED, REASON_MOVING,
+     "This namespace is moving to another cluster: try again, or finish an "
+     "interrupted `baton clusters set` by repeating it."},
+    {BATON_INVALID, REASON_CLUSTER_MAP,
+     "The cluster map is malformed: give at most 4096 " A_TEXT},
+    {BATON_CONFLICT, REASON_MAP_CHANGED,
+     "The cluster map changed meanwhile, at revision {}: look at `baton "
+     "clusters`, and try again."},
+    {BATON_CONFLICT, REASON_NAMESPACE_IN_USE,
+     "A namespace that would leave this cluster has sessions or shared data "
+     "here: stop its programs and erase its data, or use --force."},
     {BATON_UNSUPPORTED, REASON_UPGRADE,
      "The request needs command version {}, which not all nodes know yet: "
      "finish upgrading the cluster (`baton status` shows the nodes' "

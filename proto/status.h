@@ -183,6 +183,13 @@ enum baton_reason {
     REASON_PARTITIONS_CLUSTER, /* LIMIT */
     REASON_SHARED_SHARE,       /* LIMIT; detail: the namespace's share */
     REASON_FORGETTING,         /* LIMIT */
+    /* The cluster map. NOT_ALLOWED: */
+    REASON_OTHER_CLUSTER, /* detail: its number; the message has its address */
+    REASON_MOVING,
+    REASON_CLUSTER_MAP, /* INVALID */
+    /* CONFLICT */
+    REASON_MAP_CHANGED, /* detail: the map's revision */
+    REASON_NAMESPACE_IN_USE,
     REASON_END,
 };
 

@@ -21,6 +21,7 @@
 #include "proto/text/utf8.h"
 #include "relay/edge/edge.h"
 #include "relay/feed/reporter.h"
+#include "relay/mapping.h"
 #include "relay/relay_config.h"
 #include "relay/uplinks.h"
 #include "transport/http/http_guard.h"
@@ -45,6 +46,8 @@ struct relay {
     char label[NAME_BYTES_MAX + 1];
     char web[SETTINGS_PATH_BYTES];
     struct uplinks uplinks;
+    struct mapping mapping;
+    uint32_t watched_n; /* uplinks whose descriptors wake the loop */
     struct backend *backend;
     struct feeds *feeds;
     struct reporters *reporters;
@@ -334,21 +337,29 @@ static bool open_uplinks(struct relay *r, char *error)
     return true;
 }
 
-/* Lets each source of input wake the loop. */
-static bool watch_fds(const struct relay *r)
+/* Lets each uplink wake the loop, once. */
+static bool watch_uplinks(struct relay *r)
 {
     struct httpd *server = edge_server(r->edge);
-    const int keys_fd = token_source_fd(r->source);
-    bool good = (keys_fd < 0 || httpd_watch(server, keys_fd)) &&
-                httpd_watch(server, backend_fd(r->backend));
-    for (uint32_t i = 0; good && i < r->uplinks.n; i++) {
-        const struct uplink *up = &r->uplinks.all[i];
+    bool good = true;
+    while (r->watched_n < r->uplinks.n) {
+        const struct uplink *up = &r->uplinks.all[r->watched_n++];
         good = httpd_watch(server, baton_fd(up->baton)) &&
                httpd_watch(server, baton_fd(up->watcher)) &&
                (up->backplane == NULL ||
-                httpd_watch(server, backplane_fd(up->backplane)));
+                httpd_watch(server, backplane_fd(up->backplane))) &&
+               good;
     }
     return good;
+}
+
+/* Lets each source of input wake the loop. */
+static bool watch_fds(struct relay *r)
+{
+    struct httpd *server = edge_server(r->edge);
+    const int keys_fd = token_source_fd(r->source);
+    return (keys_fd < 0 || httpd_watch(server, keys_fd)) &&
+           httpd_watch(server, backend_fd(r->backend)) && watch_uplinks(r);
 }
 
 static bool open_edge(struct relay *r, char *error)
@@ -493,6 +504,22 @@ static void notify_if_due(struct relay *r, uint64_t now_ms)
     notify_send(&r->notify, now_ms, status);
 }
 
+/* Returns true if the uplinks need another turn at once. */
+static bool follow_map(struct relay *r, uint64_t now_ms)
+{
+    if (stop_asked != 0 || !mapping_turn(&r->mapping, &r->uplinks, now_ms)) {
+        return false;
+    }
+    if (!watch_uplinks(r)) {
+        log_write(LOG_ERROR, "cluster_not_opened why=\"out of memory\" "
+                             "action=\"restart this relay\"");
+    }
+    r->wall_ms = 0;
+    tell_wall(r, now_ms);
+    edge_close_moved(r->edge);
+    return true;
+}
+
 static void loop(struct relay *r)
 {
     uint64_t next_ms = 0;
@@ -506,6 +533,7 @@ static void loop(struct relay *r)
             use_keys(r);
         }
         next_ms = uplinks_turn(&r->uplinks, slice);
+        next_ms = follow_map(r, now) ? 0 : next_ms;
         edge_revoke_turn(r->edge, now);
         next_ms = min_u64(next_ms, backend_turn(r->backend, now));
         next_ms = min_u64(next_ms, feeds_turn(r->feeds, now));

@@ -73,7 +73,7 @@ uint32_t readiness_write(const struct readiness_question *q,
     }
     const uint32_t only = uplinks_find(u, q->namespace_name);
     for (uint32_t i = 0; i < u->n; i++) {
-        if (q->namespace_name == NULL || i == only) {
+        if (q->namespace_name == NULL ? !u->all[i].retired : i == only) {
             each[i] = verdict_of(q, &u->all[i]);
         }
         all.ready = all.ready || each[i].ready;

@@ -27,7 +27,7 @@
 /* clang-format off */
 static const struct setting table[] = {
     {"endpoints", SET_LIST(endpoints), "", "The nodes' addresses for clients: HOST:PORT,... Empty: BATON_ENDPOINTS, or 127.0.0.1:7201 to 7203."},
-    {"cluster-map", SET_MAP(cluster_map), "", "Namespaces in other clusters than that of endpoints: NAMESPACE=HOST:PORT,...,PREFIX*=HOST:PORT,... Empty: BATON_CLUSTER_MAP, or none."},
+    {"cluster-map", SET_MAP(cluster_map), "", "Unless the clusters store a map: namespaces in other clusters than that of endpoints, as NAMESPACE=HOST:PORT,...,PREFIX*=HOST:PORT,... Empty: BATON_CLUSTER_MAP, or none."},
     {"listen", SET_TEXT(listen), "127.0.0.1:7401", "HOST:PORT for browsers: WebSocket, library, /metrics."},
     {"keys", SET_PATH(keys), "", "JWKS file with the keys that sign your users' tokens. This, keys-url or secret-file is required."},
     {"keys-url", SET_TEXT(keys_url), "", "Address of your login service's JWKS: https://..., or http:// on this machine."},

@@ -13,9 +13,8 @@
 
 #include "baton/v1/relay.pb-c.h"
 #include "client/baton.h"
+#include "proto/placement.h"
 #include "relay/backplane/backplane.h"
-
-#define RELAYS_NAMESPACE "baton-relays"
 
 struct relays;
 

@@ -1,5 +1,8 @@
 #include "relay/revocations.h"
 
+#include <stdio.h>
+#include <string.h>
+
 #include "client/calls.h"
 #include "client/client.h"
 #include "client/events.h"
@@ -23,6 +26,8 @@ static void ask(struct revocations *r, struct baton *b, uint64_t now_ms)
     const struct baton_call call = {.tag = TAG_READ, .timeout_ms = READ_MS};
     Pb__GetRevocations op = PB__GET_REVOCATIONS__INIT;
     op.since = r->since;
+    op.with_map = true;
+    op.map_known = r->map.revision;
     op.consistency =
         r->confirms ? PB__CONSISTENCY__LINEARIZABLE : PB__CONSISTENCY__STALE;
     r->next_ms =
@@ -51,11 +56,35 @@ uint64_t revocations_next_ms(const struct revocations *r, uint64_t now_ms)
                    r->asked_ms == 0 ? r->next_ms : UINT64_MAX);
 }
 
+/* Only the default cluster's map counts: a relay with the endpoints of another
+ * serves that one alone. */
+static void take_map(struct revocations *r, const Pb__Placement *p)
+{
+    /* A single node may have an older map than we do. */
+    if (p == NULL || p->current == NULL ||
+        (!r->confirms && r->map.read_n != 0)) {
+        return;
+    }
+    struct revocations_map *map = &r->map;
+    const char *text = p->current->own == 0 ? p->current->map : "";
+    map->revision = p->revision;
+    if (p->revision == 0) {
+        return; /* it has lost its data, but the others keep their namespaces */
+    }
+    map->read_n += strcmp(map->text, text) != 0;
+    (void)snprintf(map->text, sizeof map->text, "%s", text);
+    (void)snprintf(map->home, sizeof map->home, "%s", p->current->home);
+}
+
 static void take_page(struct revocations *r, const Pb__RevocationsResult *page,
                       uint64_t cluster)
 {
     /* Another cluster counts other revisions, so the page may lack some. */
     const bool misread = cluster != r->cluster && r->since != 0;
+    if (cluster != r->cluster && r->cluster != 0) {
+        r->map.revision = UINT64_MAX - 1; /* no cluster has this one */
+    }
+    take_map(r, page->map);
     for (size_t i = 0; i < page->n_revocations; i++) {
         token_revoked_add(&r->set, page->revocations[i]);
         r->since = max_u64(r->since, page->revocations[i]->revision);

@@ -12,7 +12,16 @@
 #define RELAY_REVOCATIONS_H
 
 #include "client/baton.h"
+#include "proto/placement.h"
 #include "relay/token/token_revoked.h"
+
+/* The stored cluster map, which comes with the revocations (mapping.h). */
+struct revocations_map {
+    uint64_t revision;
+    uint64_t read_n;                        /* how often it has changed */
+    char text[PLACEMENT_MAP_BYTES_MAX + 1]; /* "": none */
+    char home[PLACEMENT_HOME_BYTES_MAX + 1];
+};
 
 struct revocations {
     struct token_revoked set;
@@ -29,6 +38,7 @@ struct revocations {
      * came before it have been judged. */
     bool in_force;
     bool unsupported; /* the nodes are too old to have any */
+    struct revocations_map map;
 };
 
 /* Reads from the cluster if that is due. Returns true if the list has just come

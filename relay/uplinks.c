@@ -33,6 +33,7 @@ static void log_as(const struct uplinks *u, const struct uplink *up)
 
 struct uplink_opening {
     const struct uplinks_options *o;
+    const struct cluster_map *map;
     uint32_t at; /* the cluster's index in the map */
     struct uplink *up;
     char *error;
@@ -50,7 +51,7 @@ static bool open_baton(const struct uplink_opening *k, struct baton **out)
     const struct baton_options o = {
         .endpoints = k->at == CLUSTER_MAP_DEFAULT
                          ? given(c->endpoints)
-                         : c->map.clusters[k->at].endpoints,
+                         : k->map->clusters[k->at].endpoints,
         .label = k->o->label,
         .ttl_ms = (uint32_t)c->ttl_ms,
         .answer_offers = true,
@@ -108,7 +109,7 @@ static bool open_hub(const struct uplink_opening *k)
         .user_connections_max = (uint32_t)c->user_connections_max,
         .ttl_ms = (uint32_t)c->ttl_ms,
         .message_bytes = (uint32_t)c->payload_kb << 10,
-        .upcalls_max = relay_config_upcalls_max(c) / c->map.clusters_n,
+        .upcalls_max = relay_config_upcalls_max(c) / k->map->clusters_n,
         .upcall_wait_ms = (uint32_t)c->backend_timeout_ms,
         .tell_posted = c->webhook_url[0] != '\0',
         .tell_steps = c->level == LOG_DEBUG,
@@ -129,19 +130,25 @@ static bool open_hub(const struct uplink_opening *k)
     return up->cluster != NULL;
 }
 
+static bool open_uplink(struct uplinks *u, uint32_t at, char *error,
+                        size_t error_bytes)
+{
+    const struct uplink_opening k = {&u->o,       &u->map, at,
+                                     &u->all[at], error,   error_bytes};
+    k.up->name = u->map.clusters[at].name;
+    log_as(u, k.up);
+    return open_baton(&k, &k.up->baton) && open_baton(&k, &k.up->watcher) &&
+           open_backplane(&k) && open_hub(&k);
+}
+
 bool uplinks_open(struct uplinks *u, const struct uplinks_options *options,
                   char *error, size_t error_bytes)
 {
     const struct cluster_map *map = &options->config->map;
-    *u = (struct uplinks){.o = *options, .n = map->clusters_n};
+    *u = (struct uplinks){.o = *options, .n = map->clusters_n, .map = *map};
     for (uint32_t i = 0; i < u->n; i++) {
-        const struct uplink_opening k = {&u->o, i, &u->all[i], error,
-                                         error_bytes};
-        u->all[i].name = map->clusters[i].name;
         /* After a failure, the caller's line names this cluster. */
-        log_as(u, &u->all[i]);
-        if (!open_baton(&k, &k.up->baton) || !open_baton(&k, &k.up->watcher) ||
-            !open_backplane(&k) || !open_hub(&k)) {
+        if (!open_uplink(u, i, error, error_bytes)) {
             return false;
         }
     }
@@ -149,27 +156,63 @@ bool uplinks_open(struct uplinks *u, const struct uplinks_options *options,
     return true;
 }
 
-void uplinks_tell_start(const struct uplinks *u)
+static void tell_mapped(const struct uplinks *u, uint32_t at)
 {
-    const struct relay_config *c = u->o.config;
     const struct cluster_setting fallback = cluster_map_endpoints(
-        (struct cluster_setting){given(c->endpoints), "endpoints"});
-    for (uint32_t i = 0; u->n > 1 && i < u->n; i++) {
-        const struct backplane *b = u->all[i].backplane;
-        log_as(u, &u->all[i]);
-        log_write(LOG_INFO, "cluster_mapped mesh_address=%s endpoints=\"%s\"",
-                  b == NULL ? "" : backplane_address(b),
-                  i == CLUSTER_MAP_DEFAULT ? fallback.text
-                                           : c->map.clusters[i].endpoints);
+        (struct cluster_setting){given(u->o.config->endpoints), "endpoints"});
+    const struct backplane *b = u->all[at].backplane;
+    log_as(u, &u->all[at]);
+    log_write(LOG_INFO, "cluster_mapped mesh_address=%s endpoints=\"%s\"",
+              b == NULL ? "" : backplane_address(b),
+              at == CLUSTER_MAP_DEFAULT ? fallback.text
+                                        : u->map.clusters[at].endpoints);
+    log_as(u, NULL);
+}
+
+bool uplinks_add(struct uplinks *u, const struct mapped_cluster *c, char *error,
+                 size_t error_bytes)
+{
+    const uint32_t at = u->n;
+    if (at == CLUSTER_MAP_CLUSTERS_MAX) {
+        (void)snprintf(error, error_bytes,
+                       "this relay has had %u clusters: restart it", at);
+        return false;
+    }
+    struct uplink *up = &u->all[at];
+    u->map.clusters[at] = *c;
+    u->map.clusters_n = ++u->n;
+    if (open_uplink(u, at, error, error_bytes)) {
+        for (uint32_t i = 0; i < at; i++) {
+            hub_limit_upcalls(u->all[i].hub,
+                              relay_config_upcalls_max(u->o.config) / u->n);
+        }
+        tell_mapped(u, at);
+        return true;
     }
     log_as(u, NULL);
+    hub_close(up->hub);
+    if (up->backplane != NULL) {
+        backplane_close(up->backplane);
+    }
+    (void)baton_close(up->watcher, BATON_LEAVE_ABANDON, 0);
+    (void)baton_close(up->baton, BATON_LEAVE_ABANDON, 0);
+    *up = (struct uplink){0};
+    u->map.clusters_n = --u->n;
+    return false;
+}
+
+void uplinks_tell_start(const struct uplinks *u)
+{
+    for (uint32_t i = 0; u->n > 1 && i < u->n; i++) {
+        tell_mapped(u, i);
+    }
 }
 
 /* --- running -------------------------------------------------------------- */
 
 uint32_t uplinks_find(const struct uplinks *u, const char *namespace_name)
 {
-    return cluster_map_find(&u->o.config->map, namespace_name);
+    return cluster_map_find(&u->map, namespace_name);
 }
 
 static void tell_stale(struct uplink *up)

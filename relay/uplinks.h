@@ -35,7 +35,8 @@ struct uplink {
     struct hub *hub;
     struct cluster *cluster;
     struct revocations revocations;
-    bool stale; /* the log says that the cluster is away */
+    bool stale;   /* the log says that the cluster is away */
+    bool retired; /* the map no longer has its cluster; set by mapping.h */
 };
 
 struct uplinks_options {
@@ -48,7 +49,9 @@ struct uplinks_options {
 struct uplinks {
     struct uplinks_options o;
     uint32_t n;
-    struct uplink all[CLUSTER_MAP_CLUSTERS_MAX]; /* in the order of the map */
+    struct uplink all[CLUSTER_MAP_CLUSTERS_MAX];
+    /* Its clusters are those of `all`. mapping.h changes it. */
+    struct cluster_map map;
 };
 
 /* Waits for no cluster. False: `error` has a sentence; call uplinks_leave()
@@ -56,6 +59,9 @@ struct uplinks {
 MUST_USE bool uplinks_open(struct uplinks *u,
                            const struct uplinks_options *options, char *error,
                            size_t error_bytes);
+/* Opens one more uplink. False: nothing changed, and `error` has a sentence. */
+MUST_USE bool uplinks_add(struct uplinks *u, const struct mapped_cluster *c,
+                          char *error, size_t error_bytes);
 /* With several clusters, logs the addresses of each. */
 void uplinks_tell_start(const struct uplinks *u);
 

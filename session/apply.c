@@ -1,9 +1,11 @@
 #include "session/apply.h"
 
 #include "session/access/revoked.h"
+#include "session/check.h"
 #include "session/commands.h"
 #include "session/forgetting.h"
 #include "session/ops.h"
+#include "session/placement.h"
 #include "session/table/find.h"
 
 void apply_refuse(struct apply *a, enum baton_status status, uint32_t reason,
@@ -93,11 +95,30 @@ static bool admit(struct apply *a, const Pb__Command *c)
     return status == BATON_OK;
 }
 
+/* NOT_ALLOWED if a checked command names a namespace of another cluster. */
+static enum baton_status check_cluster(const struct registry *r,
+                                       const Pb__Command *c,
+                                       uint32_t *out_reason,
+                                       int64_t *out_detail)
+{
+    struct asked asked;
+    if (!placement_is_stored(r)) {
+        return BATON_OK;
+    }
+    (void)asked_of_command(c, &asked);
+    *out_reason = placement_judge(r, check_bytes(asked.parts[ASKED_NAMESPACE]),
+                                  out_detail);
+    return *out_reason == REASON_NONE ? BATON_OK : BATON_NOT_ALLOWED;
+}
+
 static void check_and_run(struct apply *a, const Pb__Command *c)
 {
     uint32_t reason = REASON_NONE;
     int64_t detail = 0;
-    const enum baton_status status = op_check(c, &reason, &detail);
+    enum baton_status status = op_check(c, &reason, &detail);
+    if (status == BATON_OK) {
+        status = check_cluster(a->r, c, &reason, &detail);
+    }
     if (status != BATON_OK) {
         apply_refuse(a, status, reason, detail);
     } else if (a->r->forgetting_n == 0 || !forgetting_refuses(a, c)) {

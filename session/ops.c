@@ -11,6 +11,7 @@
 #include "session/election/election.h"
 #include "session/election/former.h"
 #include "session/forgetting.h"
+#include "session/placement.h"
 #include "session/shared/shared.h"
 #include "session/table/alike.h"
 
@@ -460,6 +461,8 @@ static const struct op ops[] = {
     OP(RECORD_ACTION) = {OP_LEADER, NULL, NULL, access_record_action, 5, 0},
     OP(REVOKE) = {OP_CLIENT, revoke_names, revoked_check_command, revoked_apply,
                   COMMAND_VERSION_REVOKE, OP_TAKES_ROOM},
+    OP(SET_CLUSTER_MAP) = {OP_CLIENT, NULL, placement_check, placement_set,
+                           COMMAND_VERSION_TENANTS, 0},
 };
 
 const struct op *op_of(const Pb__Command *c)
@@ -544,7 +547,8 @@ enum baton_status registry_check_command(const Pb__Command *command,
         return BATON_UNSUPPORTED;
     }
     if (command->version < COMMAND_VERSION_TENANTS &&
-        command->op_case == PB__COMMAND__OP_FORGET_NAMESPACE) {
+        (command->op_case == PB__COMMAND__OP_FORGET_NAMESPACE ||
+         command->op_case == PB__COMMAND__OP_SET_CLUSTER_MAP)) {
         *out_reason = REASON_UPGRADE;
         *out_detail = COMMAND_VERSION_TENANTS;
         return BATON_UNSUPPORTED;

@@ -308,6 +308,7 @@ static void greet(struct link *l, struct bytes body)
         .node = h.node,
         .incarnation = h.incarnation,
         .boot = h.boot,
+        .mapped = h.mapped,
     };
     memcpy(l->peer.endpoint, h.endpoint, sizeof l->peer.endpoint);
     memcpy(l->peer.http, h.http, sizeof l->peer.http);

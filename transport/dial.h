@@ -75,6 +75,7 @@ struct link_peer {
     uint64_t boot;
     char endpoint[128]; /* its address for clients */
     char http[128];
+    bool mapped; /* its cluster has a cluster map */
 };
 
 /* Returns NULL and a message on failure. */

@@ -165,6 +165,7 @@ static void to_message(const struct hello *h, Pb__Hello *out)
     out->commands = h->commands;
     out->answer_ms = h->answer_ms;
     out->checks = h->checks;
+    out->mapped = h->mapped;
 }
 
 static size_t encode(const ProtobufCMessage *m, uint8_t *out)
@@ -294,6 +295,7 @@ static bool from_message(const Pb__Hello *m, struct hello *out)
         .commands = m->commands,
         .answer_ms = m->answer_ms,
         .checks = m->checks,
+        .mapped = m->mapped,
     };
     for (size_t i = 0; i < m->n_before; i++) {
         out->lineage.before[i] = m->before[i];

@@ -51,6 +51,7 @@ struct hello {
      * them */
     uint32_t answer_ms;
     bool checks; /* it knows checksums behind frames */
+    bool mapped; /* its cluster has a cluster map */
     char endpoint[128];
     char http[128];
     char settings[HELLO_SETTINGS_BYTES];

@@ -383,6 +383,11 @@ void transport_conn_close(struct transport *t, uint64_t conn,
     conn_goodbye(c, BATON_OK, reason, false);
 }
 
+void transport_set_mapped(struct transport *t, bool mapped)
+{
+    t->self.mapped = mapped;
+}
+
 void transport_clients_pause(struct transport *t, bool pause)
 {
     t->paused = pause;

@@ -144,6 +144,9 @@ struct tls_identity *transport_tls(struct transport *t);
 void transport_set_peers(struct transport *t,
                          const struct transport_peer *peers, size_t peers_n);
 
+/* Sets Hello.mapped for new clients. */
+void transport_set_mapped(struct transport *t, bool mapped);
+
 /* Waits for an input, at most timeout_ms (-1: no limit). May return early. Call
  * it before each turn: it also takes some of the new connections. */
 void transport_wait(struct transport *t, int timeout_ms);

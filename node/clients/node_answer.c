@@ -207,9 +207,12 @@ void answer_refuse(struct node *n, uint64_t conn, uint64_t id,
     answer_init(n, &m, id);
     m.status = (Pb__Status)refusal.status;
     m.reason = refusal.reason;
-    (void)status_text(refusal.status, refusal.reason, refusal.detail, text,
-                      sizeof text);
+    node_map_text(n, refusal, text, sizeof text);
     m.message = text;
+    if (refusal.reason == REASON_OTHER_CLUSTER ||
+        refusal.reason == REASON_MOVING) {
+        answer_name_leader(n, &m); /* it may have a newer map */
+    }
     if (refusal.status == BATON_BUSY || refusal.reason == REASON_BEHIND) {
         m.retry_ms = 20;
     }
@@ -269,8 +272,9 @@ void answer_reply(struct node *n, uint64_t conn, uint64_t id,
     m.result_case = PB__CLIENT_MESSAGE__RESULT_REPLY;
     m.reply = &r;
     if (reply->status != BATON_OK) {
-        (void)status_text(reply->status, reply->reason, reply->detail, text,
-                          sizeof text);
+        node_map_text(
+            n, (struct refusal){reply->status, reply->reason, reply->detail},
+            text, sizeof text);
         node_room_explain(n, reply, text, sizeof text);
         m.message = text;
     }

@@ -97,10 +97,16 @@ static enum baton_status check_revoke(const struct node *n,
     command->revoke->user = 0;
     const enum baton_status status =
         registry_check_command(command, &out->reason, &out->detail);
-    if (status == BATON_OK) {
-        revoked_seal(command->revoke, n->wall_ms);
+    if (status != BATON_OK) {
+        return status;
     }
-    return status;
+    /* Its entry has no names, so applying it can't check the cluster map. */
+    if (!node_map_serves(n, codec_text(command->revoke->whose->namespace_),
+                         out)) {
+        return out->status;
+    }
+    revoked_seal(command->revoke, n->wall_ms);
+    return BATON_OK;
 }
 
 /* A cluster at leases_max opens no lease, but must still let an operator raise
@@ -157,6 +163,10 @@ static void request_command(struct node *n, uint64_t conn,
     if (has_no_room_yet(n, command)) {
         answer_refuse(n, conn, request->id,
                       (struct refusal){BATON_BUSY, REASON_NONE, 0});
+        return;
+    }
+    if (command->op_case == PB__COMMAND__OP_SET_CLUSTER_MAP &&
+        !node_map_admits(n, conn, request)) {
         return;
     }
     if (changes_nothing(n, command)) {
@@ -311,6 +321,14 @@ static const Pb__Path *read_of(const Pb__ClientRequest *request,
         read->kind = READ_REVOCATIONS;
         read->consistency = (uint8_t)request->get_revocations->consistency;
         read->cursor = request->get_revocations->since;
+        read->seen = request->get_revocations->with_map
+                         ? request->get_revocations->map_known
+                         : UINT64_MAX;
+        return scratch;
+    case PB__CLIENT_REQUEST__OP_GET_CLUSTER_MAP:
+        read->kind = READ_CLUSTER_MAP;
+        read->consistency = (uint8_t)request->get_cluster_map->consistency;
+        scratch->namespace_ = request->get_cluster_map->namespace_;
         return scratch;
     case PB__CLIENT_REQUEST__OP_GET_STATE:
         read->kind = READ_STATE;
@@ -355,6 +373,12 @@ static void request_watch(struct node *n, uint64_t conn,
     struct watch_env env = node_watch_env(n);
     struct watch_asker asker = {conn, request->id};
     struct watch_refusal why = {REASON_NONE, 0};
+    struct refusal elsewhere;
+    if (!node_map_serves(n, codec_text(request->watch->namespace_),
+                         &elsewhere)) {
+        answer_refuse(n, conn, request->id, elsewhere);
+        return;
+    }
     enum baton_status status =
         watches_open(n->watches, &env, asker, request->watch, &why);
     if (status != BATON_OK) {

@@ -377,6 +377,7 @@ static void one_turn(struct batond *b)
     }
     bool room = turn_has_room(b->node);
     transport_clients_pause(b->transport, !room);
+    transport_set_mapped(b->transport, node_is_mapped(b->node));
     while (turn_takes_more(b->node) && transport_next(b->transport, &input)) {
         if (!input.with_last) {
             turn_clock(b->node, clock_ms(CLOCK_BOOTTIME));

@@ -146,7 +146,8 @@ void node_http_refuse(struct node *n, uint64_t ticket, enum baton_status status,
                       uint32_t reason, int64_t detail)
 {
     char text[400];
-    (void)status_text(status, reason, detail, text, sizeof text);
+    node_map_text(n, (struct refusal){status, reason, detail}, text,
+                  sizeof text);
     refuse(n, ticket, status, text);
 }
 

@@ -120,7 +120,8 @@ void node_history_request(struct node *n, uint64_t conn,
     struct refusal refusal = {BATON_OK, REASON_NONE, 0};
     refusal.status =
         registry_ask(n->registry, &asked, &refusal.reason, &refusal.detail);
-    if (refusal.status != BATON_OK) {
+    if (refusal.status != BATON_OK ||
+        !node_map_serves(n, asked.keys[ASKED_NAMESPACE], &refusal)) {
         answer_refuse(n, conn, request->id, refusal);
         return;
     }

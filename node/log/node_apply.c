@@ -176,6 +176,9 @@ static void apply_command(struct node *n, const struct store_entry *entry,
         node_access_changed(n);
     }
     publish(n, command, entry->time_ms);
+    if (placement_revision(n->registry) == entry->index) {
+        node_map_changed(n);
+    }
     node_pending_applied(n, entry->index, entry->term,
                          n->result.has_reply ? &n->result.reply : NULL);
     if (command != NULL && command->lease == 0) {
@@ -404,6 +407,7 @@ bool node_load_rows(struct node *n, const struct census *census)
     load_deadlines(n);
     history_reset(n->history, applied + 1);
     node_access_changed(n);
+    node_map_changed(n);
     watches_reset(n->watches);
     node_feed_reset(n);
     return good;

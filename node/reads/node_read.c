@@ -385,9 +385,12 @@ static bool serve_lookup(struct node *n, const struct named_read *named,
 {
     const struct read *read = &named->read;
     struct scope_view scope;
+    struct refusal elsewhere;
     if (read->kind != READ_LEADER || group == 0 || read->http ||
         node_of_conn(read->conn) != 0 || !named->names.plain ||
         !node_access_still(n, read->viewer) ||
+        !node_map_serves(n, name_of(&named->names, ASKED_NAMESPACE),
+                         &elsewhere) ||
         !registry_scope_in(n->registry, group,
                            name_of(&named->names, ASKED_DEVICE), &scope)) {
         return false;

@@ -33,6 +33,7 @@ enum read_kind {
     READ_POLICY,
     READ_POLICIES,
     READ_REVOCATIONS,
+    READ_CLUSTER_MAP,
     READ_STATE,
     READ_SHARED,
     READ_REVISION, /* answered with nothing else */
@@ -58,9 +59,9 @@ struct read {
         uint64_t leader_ms;
     };
     uint64_t lease;
-    uint64_t cursor; /* RENEW: its number */
-    uint64_t since;  /* SHARED, like the last four: see GetShared */
-    uint64_t seen;
+    uint64_t cursor;      /* RENEW: its number */
+    uint64_t since;       /* SHARED, like the last four: see GetShared */
+    uint64_t seen;        /* REVOCATIONS: map_known, or UINT64_MAX for no map */
     struct viewer viewer; /* unless `http` */
     uint32_t limit;
     uint8_t kind;

@@ -207,6 +207,21 @@ build_shared(struct node *n, const struct named_read *named, struct building *b)
     return result.status;
 }
 
+static enum baton_status
+build_revocations(struct node *n, const struct read *read, struct building *b)
+{
+    Pb__RevocationsResult *out = &b->result.revocations;
+    turn_charge(n, WORK_ROW,
+                revoked_read(n->registry, read->cursor, &n->answer, out));
+    if (read->seen != UINT64_MAX &&
+        read->seen != placement_revision(n->registry)) {
+        out->map = node_map_whole(n);
+    }
+    b->message.result_case = PB__CLIENT_MESSAGE__RESULT_REVOCATIONS;
+    b->message.revocations = out;
+    return BATON_OK;
+}
+
 static enum baton_status build(struct node *n, const struct named_read *named,
                                struct building *b)
 {
@@ -230,11 +245,11 @@ static enum baton_status build(struct node *n, const struct named_read *named,
         b->message.policies = &b->result.policies;
         return BATON_OK;
     case READ_REVOCATIONS:
-        turn_charge(n, WORK_ROW,
-                    revoked_read(n->registry, read->cursor, &n->answer,
-                                 &b->result.revocations));
-        b->message.result_case = PB__CLIENT_MESSAGE__RESULT_REVOCATIONS;
-        b->message.revocations = &b->result.revocations;
+        return build_revocations(n, read, b);
+    case READ_CLUSTER_MAP:
+        b->message.result_case = PB__CLIENT_MESSAGE__RESULT_CLUSTER_MAP;
+        b->message.cluster_map =
+            node_map_result(n, codec_text(b->path.namespace_));
         return BATON_OK;
     case READ_STATE:
         return build_state(n, read, b);
@@ -257,7 +272,9 @@ struct refusal node_result_send(struct node *n, struct named_read *named)
     b.reason = REASON_NONE;
     b.detail = 0;
     arena_reset(&n->answer);
-    if (!node_names_read(n, named, &b.asked, &refusal)) {
+    if (!node_names_read(n, named, &b.asked, &refusal) ||
+        (read->kind != READ_CLUSTER_MAP &&
+         !node_map_serves(n, b.asked.keys[ASKED_NAMESPACE], &refusal))) {
         return refusal;
     }
     pb__path__init(&b.path);

@@ -21,8 +21,9 @@ static struct baton *open_baton(const struct backend *b, uint32_t at,
 {
     const struct relay_config *c = b->config;
     const struct baton_options o = {
-        .endpoints = at == CLUSTER_MAP_DEFAULT ? setting_given(c->endpoints)
-                                               : c->map.clusters[at].endpoints,
+        .endpoints = at == CLUSTER_MAP_DEFAULT
+                         ? setting_given(c->endpoints)
+                         : b->uplinks->map.clusters[at].endpoints,
         .label = b->uplinks->o.label,
         .ttl_ms = (uint32_t)max_u64(c->ttl_ms, ttl_ms),
         .without_json = true,

@@ -80,8 +80,9 @@ static bool open_server(struct edge *e, char *error, size_t error_bytes)
 struct edge *edge_open(const struct edge_options *options, char *error,
                        size_t error_bytes)
 {
+    /* The map may gain clusters. Unused places take no memory. */
     const size_t places_n =
-        ((size_t)options->connections_max + 1) * options->uplinks->n;
+        ((size_t)options->connections_max + 1) * CLUSTER_MAP_CLUSTERS_MAX;
     struct edge *e = calloc(1, sizeof *e + places_n * sizeof *e->sockets);
     if (e == NULL) {
         (void)snprintf(error, error_bytes, "out of memory");
@@ -206,6 +207,21 @@ void edge_close_all(struct edge *e)
                 hub_close_connection(e->o.uplinks->all[i].hub, c,
                                      PB__CLOSE_CODE__CLOSE_DRAINING,
                                      "this relay stops");
+            }
+        }
+    }
+}
+
+void edge_close_moved(struct edge *e)
+{
+    for (uint32_t i = 0; i < e->o.uplinks->n; i++) {
+        struct hub *h = e->o.uplinks->all[i].hub;
+        for (hub_conn c = 1; c <= e->o.connections_max; c++) {
+            const char *name = hub_connection_namespace(h, c);
+            if (name != NULL && uplinks_find(e->o.uplinks, name) != i) {
+                hub_close_connection(h, c, PB__CLOSE_CODE__CLOSE_BUSY,
+                                     "the namespace has moved to another "
+                                     "cluster: connect again");
             }
         }
     }

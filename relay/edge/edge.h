@@ -106,6 +106,8 @@ void edge_flush(struct edge *e);
 void edge_drain(struct edge *e);
 /* Closes all connections with CLOSE_DRAINING. */
 void edge_close_all(struct edge *e);
+/* Closes the connections whose namespace has another uplink now. */
+void edge_close_moved(struct edge *e);
 /* True if all WebSockets are gone, closed clients have acknowledged it, and no
  * request of the backend or answer waits. */
 bool edge_is_empty(const struct edge *e);

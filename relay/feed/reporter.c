@@ -220,12 +220,15 @@ static enum reporter_ask next_ask(const struct reporters *all,
 
 static void ask(struct reporters *all, struct reporter *r)
 {
-    struct baton **client = &all->clients[r->uplink];
     const enum reporter_ask what = next_ask(all, r);
     if (what == ASK_NONE || r->asking != ASK_NONE ||
         (all->now_ms < r->ask_ms && !all->stops)) {
         return;
     }
+    if (what == ASK_OPEN) {
+        r->uplink = uplinks_find(all->uplinks, r->name);
+    }
+    struct baton **client = &all->clients[r->uplink];
     if (*client == NULL) {
         *client = backend_connect(all->backend, r->uplink);
     }
@@ -248,6 +251,9 @@ static void take_answer(struct reporters *all, struct reporter *r,
     if (what == ASK_OPEN && reply->status == BATON_CONFLICT) {
         /* An earlier attempt opened it, but its answer was lost. */
         r->session = (uint64_t)reply->detail;
+    } else if (reply->status != BATON_OK &&
+               r->uplink != uplinks_find(all->uplinks, r->name)) {
+        lose_session(r); /* the cluster map has come or changed meanwhile */
     } else if (reply->status != BATON_OK) {
         r->unsaved = r->unsaved || (what == ASK_SAVE && same_tenure);
         fail(all, r, reply->message);

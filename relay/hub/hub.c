@@ -136,6 +136,11 @@ static void free_rooms(struct hub *h)
     }
 }
 
+void hub_limit_upcalls(struct hub *h, uint32_t upcalls_max)
+{
+    h->o.upcalls_max = upcalls_max;
+}
+
 void hub_close(struct hub *h)
 {
     if (h == NULL) {

@@ -94,6 +94,8 @@ struct hub_options {
 };
 struct hub *hub_open(const struct hub_options *options);
 void hub_close(struct hub *h);
+/* Replaces the option upcalls_max. Upcalls that run go on. */
+void hub_limit_upcalls(struct hub *h, uint32_t upcalls_max);
 
 /* --- browsers ------------------------------------------------------------- */
 /* Returns 0 if the hub is full; close the connection with CLOSE_BUSY. */
@@ -123,6 +125,8 @@ bool hub_next_bytes(struct hub *h, hub_conn c, struct bytes *out);
  * depends on them. All other frames also count against the limits of user and
  * address. */
 bool hub_is_work(const Pb__TabFrame *frame);
+/* NULL: there is no such connection, or it has sent no hello. */
+const char *hub_connection_namespace(const struct hub *h, hub_conn c);
 /* Says why to close the connection once its frames are written; CLOSE_NONE:
  * keep it open. */
 Pb__CloseCode hub_closing(const struct hub *h, hub_conn c, const char **reason);

@@ -93,6 +93,12 @@ void hub_revoke_connection(struct hub *h, hub_conn id, const char *reason)
     hub_close_connection(h, id, PB__CLOSE_CODE__CLOSE_TOKEN, reason);
 }
 
+const char *hub_connection_namespace(const struct hub *h, hub_conn id)
+{
+    const struct browser_conn *c = hub_conn_of(h, id);
+    return c == NULL || c->room == NULL ? NULL : c->room->ns->name;
+}
+
 Pb__CloseCode hub_closing(const struct hub *h, hub_conn id, const char **reason)
 {
     const struct browser_conn *c = hub_conn_of(h, id);

@@ -356,6 +356,10 @@ static struct access_verdict of_identity(const struct judging *j,
     /* Relays read this namespace, which has such digests of all users, too. */
     case PB__CLIENT_REQUEST__OP_GET_REVOCATIONS:
         return need(j, VERB_READ, codec_text(CLAIMS_NAMESPACE));
+    case PB__CLIENT_REQUEST__OP_GET_CLUSTER_MAP:
+        return q->get_cluster_map->namespace_[0] != '\0'
+                   ? allowed
+                   : need(j, VERB_READ, codec_text(CLAIMS_NAMESPACE));
     case PB__CLIENT_REQUEST__OP_WATCH:
         return watch(j, q->watch);
     /* These two answers leave out what the identity may not read. */

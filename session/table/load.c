@@ -13,6 +13,7 @@
 #include "session/election/election.h"
 #include "session/forgetting.h"
 #include "session/partition/partitions.h"
+#include "session/placement.h"
 #include "session/shared/shared.h"
 #include "session/table/extras.h"
 #include "session/table/features.h"
@@ -65,7 +66,8 @@ static bool load_cluster(struct registry *r, const Pb__ClusterRow *row,
 {
     if (row == NULL || r->cluster_row_hash != 0 ||
         row->n_nodes > REGISTRY_NODES_MAX || row->n_remnants > REMNANTS_MAX ||
-        row->shared_bytes_max > r->limits.shared_bytes) {
+        row->shared_bytes_max > r->limits.shared_bytes ||
+        !placement_load(r, row->placement)) {
         return false;
     }
     r->time_ms = row->time_ms;

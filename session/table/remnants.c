@@ -164,6 +164,18 @@ struct former remnants_find(struct registry *r, struct scope_ref ref)
     return found;
 }
 
+uint64_t remnants_last_ms(const struct registry *r)
+{
+    uint64_t most_ms = 0;
+    for (uint32_t i = 0; i < r->remnants.n; i++) {
+        const struct former *f = &r->remnants.all[i].former;
+        if (f->until_ms > r->time_ms) {
+            most_ms = max_u64(most_ms, lasts_ms(r, f));
+        }
+    }
+    return most_ms;
+}
+
 static void drop(struct registry *r, uint64_t hash, const struct former *over)
 {
     struct remnants *ms = &r->remnants;

@@ -36,6 +36,8 @@ void remnants_cover(const struct registry *r, struct former *all,
                     const struct former *one);
 /* Returns the former holder that a new scope waits for; until_ms 0: none. */
 struct former remnants_find(struct registry *r, struct scope_ref ref);
+/* Returns how long any of their rights may last, counted from now. */
+uint64_t remnants_last_ms(const struct registry *r);
 /* The right of that former holder is over. The named scope needn't exist. */
 void remnants_drop(struct registry *r, struct scope_ref ref,
                    const struct former *over);

@@ -8,6 +8,7 @@
 #include "session/access/revoked.h"
 #include "session/commands.h"
 #include "session/election/election.h"
+#include "session/placement.h"
 #include "session/shared/shared.h"
 #include "session/table/extras.h"
 #include "session/table/features.h"
@@ -153,6 +154,10 @@ static struct bytes encode_cluster(const struct registry *r,
     row.access_rules = r->access_rules;
     struct room_message room;
     row.room = room_row(r, &room);
+    struct placement_message placement;
+    if (placement_revision(r) != 0) {
+        row.placement = placement_describe(r, &placement);
+    }
     row.n_nodes = r->nodes_n;
     row.nodes = pointers;
     return encode(arena, &row.base);

@@ -30,6 +30,7 @@
 #include "session/table/pool.h"
 #include "session/table/remnants.h"
 #include "session/table/stakes.h"
+#include "session/table/stored_map.h"
 #include "session/table/table.h"
 #include "session/wall.h"
 
@@ -127,6 +128,7 @@ struct registry {
         struct table table;
         struct heap expiries;
     } revoked;
+    struct placement placement;
 };
 
 static inline struct namespace_ *namespace_at(const struct registry *r, slot s)

@@ -123,6 +123,11 @@ static const char *const reasons[REASON_END] = {
     NAME(PARTITION_PLACED),
     NAME(PARTITIONS_CLUSTER),
     NAME(FORGETTING),
+    NAME(OTHER_CLUSTER),
+    NAME(MOVING),
+    NAME(CLUSTER_MAP),
+    NAME(MAP_CHANGED),
+    NAME(NAMESPACE_IN_USE),
 };
 
 const char *text_reason(uint32_t reason)
