@@ -64,6 +64,7 @@ static uint64_t hash_of_entries(uint32_t version)
     struct kit_rows rows = {.rows = NULL};
     kit_init(&k);
     k.unchecked = true;
+    k.sorts_expiries = true;
     k.version = version;
     struct noise noise = {.seed = 1, .r = k.r};
     for (int i = 0; i < STEPS; i++) {
@@ -85,7 +86,8 @@ static void test_entries(void **state)
     (void)state;
     assert_int_equal(hash_of_entries(1), 0xd3e06b67601a59b6);
     assert_int_equal(hash_of_entries(2), 0x23c8e4135811f137);
-    assert_int_equal(hash_of_entries(4), 0x6ccceb4b5c2f2e5c);
+    assert_int_equal(hash_of_entries(4), 0xa578a1028023b780);
+    assert_int_equal(hash_of_entries(8), 0xec71f11a6acdaf53);
 }
 
 /* A row without a policy means the default one, and so does a field that an

@@ -96,6 +96,26 @@ uint32_t kit_due(struct kit *k)
     return kit_due_some(k, DUE_MAX);
 }
 
+static int by_names(const void *a, const void *b)
+{
+    const Pb__ExpireShared *x = ((const Pb__Command *)a)->expire_shared;
+    const Pb__ExpireShared *y = ((const Pb__Command *)b)->expire_shared;
+    int order = strcmp(x->group->namespace_, y->group->namespace_);
+    order = order != 0 ? order : strcmp(x->group->group, y->group->group);
+    return order != 0 ? order : strcmp(x->key, y->key);
+}
+
+/* They come last. */
+static void sort_expiries(Pb__Command *commands, uint32_t n)
+{
+    uint32_t at = n;
+    while (at > 0 &&
+           commands[at - 1].op_case == PB__COMMAND__OP_EXPIRE_SHARED) {
+        at--;
+    }
+    qsort(commands + at, n - at, sizeof *commands, by_names);
+}
+
 uint32_t kit_due_some(struct kit *k, uint32_t max)
 {
     struct arena arena;
@@ -104,6 +124,9 @@ uint32_t kit_due_some(struct kit *k, uint32_t max)
     arena_init(&arena, memory, SCRATCH_BYTES);
     uint32_t n = registry_due(k->r, k->time_ms, DUE_SESSIONS_MAX,
                               (struct due_room){commands, max, &arena});
+    if (k->sorts_expiries) {
+        sort_expiries(commands, n);
+    }
     for (uint32_t i = 0; i < n; i++) {
         /* Encode and decode the command as nodes do, because it refers to
          * memory of the registry. */

@@ -17,6 +17,9 @@ struct kit {
     /* last sequence number; all clients share one count */
     uint64_t sequence;
     bool unchecked; /* skip registry_check(), for tests with many objects */
+    /* Expiries of shared data that are due together come in the order of their
+     * names, instead of one that depends on slots. */
+    bool sorts_expiries;
     /* called after each entry; NULL: none */
     void (*after)(struct kit *k, const Pb__Command *command);
 };
