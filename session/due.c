@@ -29,7 +29,7 @@ static uint32_t *heap_at_of(struct registry *r, enum due_kind kind, slot s)
     case DUE_FORGETTING:
         return &namespace_at(r, s)->forgetting.heap_at;
     case DUE_RECORD:
-        return &record_at(r, s)->heap_at;
+        return record_due_at(r, s);
     }
     ASSERT(kind == DUE_SESSION); /* no other kinds */
     return NULL;

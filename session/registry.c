@@ -4,7 +4,7 @@
 
 #include "session/access/records.h"
 #include "session/access/revoked.h"
-#include "session/shared/blob.h"
+#include "session/shared/layout.h"
 #include "session/table/extras.h"
 #include "session/table/state.h"
 #include "session/table/table.h"
@@ -94,27 +94,48 @@ static void carve_indexes(struct carve *c, struct registry *r)
                 offsetof(struct stake, hash_next));
 }
 
+/* Returns the pages for the data, and for the records that cost nothing. */
+static uint32_t shared_pages(const struct registry *r, uint64_t bytes)
+{
+    /* A new trace is added before the oldest one gives way. */
+    const uint64_t free_bytes =
+        (traces_max(r->limits.shared_bytes) + 1ull) * TRACE_BYTES +
+        marks_max(r->limits.shared_bytes) * (uint64_t)MARK_BYTES +
+        deleted_bytes_max(r->room.shared_bytes);
+    return (uint32_t)((bytes + free_bytes + free_bytes / 16) / CELL_PAGE_BYTES +
+                      CELL_BINS);
+}
+
 static void carve_shared(struct carve *c, struct registry *r)
 {
+    struct shared_data *shared = &r->shared;
     /* The last entry before registry_outgrown() may exceed a smaller room. */
     const uint32_t spares_n =
         r->room.shared_bytes < r->limits.shared_bytes ? 2 : 1;
-    const uint32_t bytes = r->room.shared_bytes + spares_n * SHARED_SPARE_BYTES;
-    /* A new trace is added before the oldest one gives way. */
-    const uint32_t traces_n =
-        r->limits.shared_bytes / SHARED_BYTES_PER_TRACE + 1;
-    const uint32_t records_n =
-        bytes / ITEM_COST + traces_n + marks_max(r->limits.shared_bytes);
-    carve_pool(c, &r->pools[OBJECT_RECORD], sizeof(struct shared_record),
-               2 * records_n);
-    carve_pool(c, &r->shared.chunks, sizeof(struct chunk),
-               bytes / CHUNK_DATA_BYTES + traces_n);
-    carve_table(c, &r->shared.table, records_n, offsetof(struct object, hash),
+    const uint64_t bytes =
+        cost_max(r->room.shared_bytes) + spares_n * SHARED_SPARE_BYTES;
+    const uint32_t items_n = (uint32_t)(bytes / ITEM_COST);
+    const uint32_t shelves_n = (uint32_t)(bytes / SHELF_COST);
+    carve_pool(c, &shared->cells.pages, CELL_PAGE_BYTES,
+               shared_pages(r, bytes));
+    r->pools[OBJECT_RECORD] = (struct pool){
+        .base = shared->cells.pages.base,
+        .item_bytes = CELL_BYTES,
+        .capacity = (shared->cells.pages.capacity + 1) * CELLS_PER_PAGE,
+    };
+    carve_table(c, &shared->table,
+                items_n + traces_max(r->limits.shared_bytes) +
+                    marks_max(r->limits.shared_bytes),
+                offsetof(struct object, hash),
                 offsetof(struct object, hash_next));
-    carve_heap(c, &r->shared.due, records_n);
-    carve_pool(c, &r->shared.tallies, sizeof(struct shared_tally),
-               bytes / SHELF_COST);
-    carve_table(c, &r->shared.tally_table, bytes / SHELF_COST,
+    carve_heap(c, &shared->due, (uint32_t)(bytes / (ITEM_COST + EXPIRY_COST)));
+    carve_heap(c, &shared->old, shelves_n);
+    /* A deleted shelf keeps its id. Any number may come before a checkpoint. */
+    carve_pool(c, &shared->shelf_ids, sizeof(struct shelf_id),
+               (uint32_t)(shared->cells.pages.capacity *
+                          (CELL_PAGE_BYTES / sizeof(struct shelf))));
+    carve_pool(c, &shared->tallies, sizeof(struct shared_tally), shelves_n);
+    carve_table(c, &shared->tally_table, shelves_n,
                 offsetof(struct shared_tally, hash),
                 offsetof(struct shared_tally, hash_next));
 }
@@ -182,10 +203,8 @@ const char *registry_outgrown(const struct registry *r)
             r->scope_extras.capacity) {
         return "scopes with a past";
     }
-    return r->shared.bytes >
-                   (uint64_t)r->room.shared_bytes + SHARED_FORGET_BYTES
-               ? "shared data"
-               : NULL;
+    return r->shared.bytes > cost_max(r->room.shared_bytes) ? "shared data"
+                                                            : NULL;
 }
 
 static void carve_all(struct carve *c, struct registry *r)
@@ -319,7 +338,7 @@ bool registry_needs_checkpoint(const struct registry *r)
             return true;
         }
     }
-    return false;
+    return r->shared.deleted_bytes > deleted_bytes_max(r->room.shared_bytes);
 }
 
 bool registry_wants_checkpoint(const struct registry *r)
@@ -341,5 +360,6 @@ bool registry_is_nearly_full(const struct registry *r)
             return true;
         }
     }
-    return false;
+    return r->shared.deleted_bytes >
+           deleted_bytes_max(r->room.shared_bytes) / 2;
 }

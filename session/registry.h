@@ -49,8 +49,8 @@ struct registry_limits {
     /* sessions that are detached, cooling down, demoted or slow */
     uint32_t session_extras_n;
     uint32_t states_n; /* states kept for a successor, 64 KiB each */
-    /* Highest limit for all shared data; 0: 2 MiB. It reserves a little more
-     * than twice as much address space. */
+    /* Highest limit for all shared data; 0: 2 MiB. It reserves 1.7 times as
+     * much address space. Older commands have a lower one: shared/cost.h. */
     uint32_t shared_bytes;
     /* Contenders from which a scope gets indexes; 0: the default. No result
      * depends on it, so tests give replicas different ones. */
@@ -70,7 +70,7 @@ struct registry_limits {
         .scope_extras_n = 1u << 22,                                            \
         .session_extras_n = 1u << 22,                                          \
         .states_n = 1u << 12,                                                  \
-        .shared_bytes = 1u << 30,                                              \
+        .shared_bytes = 1u << 31,                                              \
     }
 
 /* Limits for one entry. */

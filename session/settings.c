@@ -5,6 +5,7 @@
 #include "session/commands.h"
 #include "session/election/election.h"
 #include "session/emit.h"
+#include "session/shared/shelf.h"
 #include "session/table/find.h"
 
 void settings_term_start(struct apply *a, const Pb__Command *command)
@@ -135,9 +136,9 @@ void settings_limits(struct apply *a, const Pb__Command *command)
         return;
     }
     if (a->version >= COMMAND_VERSION_SHARED && c->shared_bytes_max != 0) {
-        if (c->shared_bytes_max > r->limits.shared_bytes) {
+        if (c->shared_bytes_max > shelf_bytes_highest(r)) {
             apply_refuse(a, BATON_INVALID, REASON_SHARED_CLUSTER,
-                         r->limits.shared_bytes);
+                         (int64_t)shelf_bytes_highest(r));
             return;
         }
         r->shared.bytes_max = c->shared_bytes_max;

@@ -1,6 +1,6 @@
 #include "session/wall.h"
 
-#include "session/table/state.h"
+#include "session/shared/layout.h"
 
 /* Smaller differences aren't worth their bytes in the log. NTP sets a clock
  * from 128 ms on. */
@@ -71,7 +71,7 @@ void wall_note_undated(struct registry *r)
     }
 }
 
-uint64_t wall_of_item(const struct registry *r, const struct shared_item *item)
+uint64_t wall_of_item(const struct registry *r, const struct item_facts *item)
 {
     if (item->wall_ms != 0 || r->wall.undated_offset_ms == 0) {
         return item->wall_ms;

@@ -14,7 +14,7 @@
 #include "proto/codec.h"
 
 struct registry;
-struct shared_item;
+struct item_facts;
 
 /* Offsets are the wall clock minus cluster time. */
 struct wall {
@@ -38,11 +38,11 @@ void wall_set(struct registry *r, uint64_t wall_ms);
 /* 0 has no effect, nor has any call after the first. */
 void wall_settle(struct registry *r, int64_t undated_offset_ms);
 
-/* Returns shared_item.wall_ms for an item of the entry that is applied. */
+/* Returns item_facts.wall_ms for an item of the entry that is applied. */
 uint64_t wall_date_item(struct registry *r);
 /* Call it for each undated item that is loaded, after the cluster's row. */
 void wall_note_undated(struct registry *r);
 /* Returns when the item was written, in Unix ms; 0: unknown. */
-uint64_t wall_of_item(const struct registry *r, const struct shared_item *item);
+uint64_t wall_of_item(const struct registry *r, const struct item_facts *item);
 
 #endif

@@ -2,7 +2,8 @@
 
 #include "session/access/records.h"
 #include "session/access/revoked.h"
-#include "session/shared/blob.h"
+#include "session/shared/layout.h"
+#include "session/shared/usage.h"
 #include "session/table/extras.h"
 #include "session/table/state.h"
 
@@ -75,6 +76,25 @@ add_objects(struct offer_parts *parts, const struct registry *r,
     return p;
 }
 
+/* Its slots are bytes. A cost covers both parts together. */
+static void add_shared(struct offer_parts *parts, const struct registry *r)
+{
+    const struct shared_memory m = registry_shared_memory(r);
+    struct offer_part part = {.kind = ROOM_SHARED,
+                              .slot_bytes = 1,
+                              .live = m.records_max,
+                              .high = m.records_touched,
+                              .units_n = 1,
+                              .slots_n = 1,
+                              .either = true};
+    ASSERT(parts->n + 2 <= PARTS_MAX);
+    parts->all[parts->n++] = part;
+    part.live = m.indexes;
+    part.high = m.indexes_touched;
+    part.units_n = SHARED_COST_PER_INDEX_BYTE;
+    parts->all[parts->n++] = part;
+}
+
 static void list_parts(const struct registry *r, struct offer_parts *out)
 {
     const size_t scope_bytes = sizeof(struct scope_extra) + sizeof(struct rank);
@@ -101,15 +121,7 @@ static void list_parts(const struct registry *r, struct offer_parts *out)
     struct offer_part *states = add_part(out, ROOM_STATES, &r->states, 0);
     states->live -= min_u64(states->live, STATES_MIN);
     states->high -= min_u64(states->high, STATES_MIN);
-    struct offer_part *p = add_objects(out, r, ROOM_SHARED, OBJECT_RECORD, 0);
-    p->units_n = ITEM_COST;
-    p->either = true;
-    p = add_part(out, ROOM_SHARED, &r->shared.chunks, 0);
-    p->units_n = CHUNK_DATA_BYTES;
-    p->either = true;
-    p = add_part(out, ROOM_SHARED, &r->shared.tallies, INDEX_BYTES);
-    p->units_n = SHELF_COST;
-    p->either = true;
+    add_shared(out, r);
 }
 
 /* Returns the memory of revocations, identities and roles, and of the marks
@@ -120,7 +132,7 @@ static uint64_t unlimited_bytes(const struct registry *r, uint64_t budget)
     uint64_t taken = 0;
     uint64_t coming =
         (uint64_t)(marks_max(r->limits.shared_bytes) - r->shared.marks.n) *
-        (r->pools[OBJECT_RECORD].item_bytes + INDEX_BYTES);
+        (MARK_BYTES + sizeof(slot));
     for (size_t i = 0; i < countof(kinds); i++) {
         const struct pool *p = &r->pools[kinds[i]];
         const uint64_t slot_bytes = p->item_bytes + INDEX_BYTES;

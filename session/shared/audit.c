@@ -1,7 +1,6 @@
 /* The invariants of shared data, for registry_check(). */
 #include "session/check.h"
 #include "session/due.h"
-#include "session/shared/blob.h"
 #include "session/shared/family.h"
 #include "session/shared/shared.h"
 #include "session/shared/tally.h"
@@ -9,6 +8,7 @@
 /* Sums over all records. */
 struct shared_sums {
     uint64_t bytes;
+    uint64_t sizes;
     uint64_t unwritten_bytes;
     uint32_t records;
     uint32_t shelves;
@@ -17,24 +17,23 @@ struct shared_sums {
     uint32_t indexed;
     uint32_t chunks;
     uint32_t due;
+    uint32_t old; /* shelves with old versions */
 };
 
 static void check_record(const struct registry *r, slot s, uint64_t due_ms,
                          struct shared_sums *sums)
 {
     const struct shared_record *record = record_at(r, s);
-    const uint32_t chunks = blob_chunks(&r->shared.chunks, record->blob);
+    const uint32_t *place = record_due_at(r, s);
+    const uint32_t due_at = place == NULL ? 0 : *place;
     ASSERT((record->object.flags & FLAG_DELETED) == 0);
     ASSERT(record->born != 0 && record->born <= r->applied);
-    ASSERT(chunks ==
-           (record->blob_n + CHUNK_DATA_BYTES - 1) / CHUNK_DATA_BYTES);
-    ASSERT(heap_at(&r->shared.due, record->heap_at) == due_ms);
-    ASSERT_IMPLIES(record->heap_at != 0,
-                   r->shared.due.items[record->heap_at].id ==
-                       ((uint64_t)DUE_RECORD << 32 | s));
+    ASSERT(heap_at(&r->shared.due, due_at) == due_ms);
+    ASSERT_IMPLIES(due_at != 0, r->shared.due.items[due_at].id ==
+                                    ((uint64_t)DUE_RECORD << 32 | s));
     sums->records++;
-    sums->chunks += chunks;
-    sums->due += record->heap_at != 0;
+    sums->chunks += blob_check(&r->shared.cells, record_blob(r, s));
+    sums->due += due_at != 0;
 }
 
 /* Its records have that kind, and are in the order in which rows load. */
@@ -45,16 +44,15 @@ static void check_list(const struct registry *r, const struct record_list *list,
     uint64_t before = 0;
     for (slot s = list->first; s != 0; s = record_at(r, s)->next) {
         const struct shared_record *record = record_at(r, s);
-        const uint64_t index = kind == RECORD_TRACE || kind == RECORD_SHELF
-                                   ? record->born
-                                   : record->item.revision;
-        ASSERT(record->kind == kind);
+        const uint64_t index =
+            record_is_item(r, s) ? record->item.revision : record->born;
+        ASSERT(record->object.kind == kind);
         ASSERT(record->prev == seen.last);
         ASSERT(index > before && index <= r->applied);
         before = index;
         seen.last = s;
         seen.n++;
-        seen.bytes += item_cost(r, s);
+        seen.bytes += record_is_item(r, s) ? item_size(r, s) : 0;
     }
     ASSERT(seen.last == list->last);
     ASSERT(seen.n == list->n);
@@ -66,38 +64,39 @@ static void check_item(const struct registry *r, slot shelf, slot s,
 {
     const struct shared_record *record = record_at(r, s);
     const struct shared_item *item = &record->item;
-    const bool expires = record->kind == RECORD_VERSION &&
-                         item_is_current(item) && item->expires_ms != 0;
-    check_record(r, s, expires ? item->expires_ms : UINT64_MAX, sums);
-    ASSERT(item->shelf == shelf);
-    ASSERT(record->born == record_at(r, shelf)->born);
-    ASSERT(item->revision >= record->born);
-    ASSERT(item->written_ms <= r->time_ms);
+    const struct item_facts facts = item_facts(item);
+    const bool expires = record->object.kind == RECORD_VERSION &&
+                         item_is_current(item) && facts.expires_ms != 0;
+    check_record(r, s, expires ? facts.expires_ms : UINT64_MAX, sums);
+    ASSERT(item_shelf(r, s) == shelf);
+    ASSERT(item->revision >= record_at(r, shelf)->born);
+    ASSERT(facts.written_ms <= r->time_ms);
     sums->bytes += item_cost(r, s);
-    sums->unwritten_bytes += record->object.row_hash == 0 ? item_cost(r, s) : 0;
+    sums->sizes += item_size(r, s);
+    sums->unwritten_bytes += record->object.row_hash == 0 ? item_size(r, s) : 0;
 }
 
 static void check_version(const struct registry *r, slot s)
 {
-    const struct shared_record *record = record_at(r, s);
-    const struct shared_item *item = &record->item;
+    const struct shared_item *item = item_at(r, s);
     uint8_t room[KEY_BYTES_MAX];
     const struct bytes key = {room, item->key_n};
-    blob_get(&r->shared.chunks, record->blob, room, key.n);
+    record_get(r, s, room, key.n);
     ASSERT(key.n > 0);
     ASSERT_IMPLIES(item->expired, item->deleted);
-    ASSERT_IMPLIES(item->deleted, item->expires_ms == 0 && !item->leader_only);
-    ASSERT_IMPLIES(item->deleted, record->blob_n == key.n + item->writer_n);
+    ASSERT_IMPLIES(item->deleted,
+                   item_expires_ms(item) == 0 && !item->leader_only);
+    ASSERT_IMPLIES(item->deleted, item->blob_n == key.n + item->writer_n);
     ASSERT_IMPLIES(item->older != 0, item_at(r, item->older)->newer == s);
     if (item->newer == 0) {
-        ASSERT(item_find_key(r, item->shelf, key) == s);
+        ASSERT(item_find_key(r, item_shelf(r, s), key) == s);
         return;
     }
     const struct shared_record *newer = record_at(r, item->newer);
     ASSERT(newer->item.older == s);
     ASSERT(newer->item.revision > item->revision);
     ASSERT(newer->item.key_n == key.n);
-    ASSERT(blob_begins(&r->shared.chunks, newer->blob, key));
+    ASSERT(record_begins(r, item->newer, key));
 }
 
 static void check_versions(const struct registry *r, slot of,
@@ -111,7 +110,7 @@ static void check_versions(const struct registry *r, slot of,
         check_item(r, of, s, sums);
         check_version(r, s);
         seen.keys_n += item_is_current(item);
-        seen.keys_bytes += item_is_current(item) ? item_cost(r, s) : 0;
+        seen.keys_bytes += item_is_current(item) ? item_size(r, s) : 0;
         seen.deleted_n += item->newer == 0 && item->deleted;
     }
     ASSERT(seen.keys_n == shelf->keys_n);
@@ -127,14 +126,41 @@ static void check_messages(const struct registry *r, slot of,
     const struct shelf *shelf = shelf_at(r, of);
     check_list(r, &shelf->messages, RECORD_MESSAGE);
     for (slot s = shelf->messages.first; s != 0; s = record_at(r, s)->next) {
-        const struct shared_item *item = item_at(r, s);
+        const struct item_facts facts = item_facts(item_at(r, s));
         check_item(r, of, s, sums);
-        ASSERT(item->revision > shelf->dropped);
-        ASSERT(item->expires_ms > item->written_ms);
-        ASSERT_IMPLIES(item->write_id != 0,
-                       item_find_message(r, of, item->write_id) == s);
-        sums->indexed += item->write_id != 0;
+        ASSERT(item_at(r, s)->revision > shelf->dropped);
+        ASSERT(facts.expires_ms > facts.written_ms);
+        ASSERT_IMPLIES(facts.write_id != 0,
+                       item_find_message(r, of, facts.write_id) == s);
+        sums->indexed += facts.write_id != 0;
         sums->messages++;
+    }
+}
+
+/* The shelf's oldest old version is in the heap, and the others are counted as
+ * kept. */
+static void check_old(const struct registry *r, slot of)
+{
+    const struct shelf *shelf = shelf_at(r, of);
+    const struct heap *old = &r->shared.old;
+    uint32_t kept_bytes = cost_of(SHELF_COST, shelf->name_n);
+    slot oldest = 0;
+    for (slot s = shelf->versions.last; s != 0; s = record_at(r, s)->prev) {
+        if (item_is_current(item_at(r, s))) {
+            kept_bytes += item_cost(r, s);
+        } else {
+            oldest = s;
+        }
+    }
+    for (slot s = shelf->messages.first; s != 0; s = record_at(r, s)->next) {
+        kept_bytes += item_cost(r, s);
+    }
+    ASSERT(kept_bytes == shelf->kept_bytes);
+    ASSERT((oldest == 0) == (shelf->old_at == 0));
+    if (oldest != 0) {
+        ASSERT(old->items[shelf->old_at].id == oldest);
+        ASSERT(old->items[shelf->old_at].at == item_at(r, oldest)->revision);
+        ASSERT(old->items[shelf->old_at].place == &shelf->old_at);
     }
 }
 
@@ -166,12 +192,16 @@ static void check_shelf(const struct registry *r, slot s,
     ASSERT(shelf->purged <= r->applied);
     ASSERT(shelf->dropped <= r->applied);
     check_record(r, s, shelf_due_ms(r, s), sums);
+    ASSERT(shelf_id_at(r, shelf->id)->shelf == s);
+    check_old(r, s);
     check_spared(r, &p);
     check_versions(r, s, sums);
     check_messages(r, s, sums);
     sums->shelves++;
     sums->indexed++;
-    sums->bytes += SHELF_COST;
+    sums->old += shelf->old_at != 0;
+    sums->bytes += cost_of(SHELF_COST, shelf->name_n);
+    sums->sizes += SHELF_SIZE;
 }
 
 static void check_tally(const struct registry *r, slot tally)
@@ -184,7 +214,7 @@ static void check_tally(const struct registry *r, slot tally)
         (void)shelf_names(r, s, names);
         ASSERT(tally_of(r, check_bytes(names)) == t);
         ASSERT(shelf_at(r, s)->tally == tally);
-        seen.bytes += shelf_kept_bytes(r, s);
+        seen.bytes += shelf_at(r, s)->kept_bytes;
         seen.keys_n += shelf_at(r, s)->keys_n;
     }
     ASSERT(seen.bytes == t->bytes);
@@ -218,11 +248,10 @@ static void check_traces(const struct registry *r, struct shared_sums *sums)
 {
     const struct record_list *traces = &r->shared.traces;
     check_list(r, traces, RECORD_TRACE);
-    ASSERT(traces->n <= r->limits.shared_bytes / SHARED_BYTES_PER_TRACE);
+    ASSERT(traces->n <= traces_max(r->limits.shared_bytes));
     for (slot s = traces->first; s != 0; s = record_at(r, s)->next) {
         uint8_t digest[DIGEST_BYTES];
-        blob_get(&r->shared.chunks, record_at(r, s)->blob, digest,
-                 sizeof digest);
+        record_get(r, s, digest, sizeof digest);
         ASSERT(shelf_find(r, RECORD_TRACE,
                           (struct bytes){digest, sizeof digest}) == s);
         check_record(r, s, UINT64_MAX, sums);
@@ -239,7 +268,7 @@ static void check_marks(const struct registry *r, struct shared_sums *sums)
     uint8_t kind = 0;
     for (slot s = marks->first; s != 0; s = record_at(r, s)->next) {
         const struct shared_record *record = record_at(r, s);
-        ASSERT(record->kind == RECORD_MARK);
+        ASSERT(record->object.kind == RECORD_MARK);
         ASSERT(record->prev == seen.last);
         ASSERT(record->born >= born);
         ASSERT_IMPLIES(record->born == born, record->mark.kind > kind);
@@ -262,6 +291,7 @@ void shared_check(const struct registry *r)
     const struct shared_data *shared = &r->shared;
     struct shared_sums sums = {.bytes = 0};
     heap_check(&shared->due);
+    heap_check(&shared->old);
     table_check(&shared->table, &r->pools[OBJECT_RECORD]);
     check_tallies(r, &sums);
     check_traces(r, &sums);
@@ -271,10 +301,12 @@ void shared_check(const struct registry *r)
     ASSERT(sums.keys == shared->keys_n);
     ASSERT(sums.messages == shared->messages_n);
     ASSERT(sums.indexed == shared->table.n);
-    ASSERT(sums.chunks == shared->chunks.live);
+    ASSERT(sums.records + shared->deleted.n + sums.chunks ==
+           cells_check(&shared->cells));
+    ASSERT(sums.old == shared->old.n);
+    ASSERT(sums.sizes == shared->sizes);
     ASSERT(sums.bytes == shared->bytes);
     ASSERT(sums.unwritten_bytes == shared->unwritten_bytes);
-    ASSERT(sums.bytes <=
-           (uint64_t)r->limits.shared_bytes + SHARED_FORGET_BYTES);
+    ASSERT(sums.bytes <= cost_max(r->limits.shared_bytes));
     ASSERT(sums.due == shared->due.n);
 }

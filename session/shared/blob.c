@@ -2,67 +2,133 @@
 
 #include <string.h>
 
-slot blob_put(struct pool *chunks, const struct bytes *parts, size_t parts_n)
+struct chunk {
+    uint32_t link; /* position of the slot that leads here: see link_of() */
+    slot next;
+    uint8_t data[CHUNK_DATA_BYTES];
+};
+
+static struct chunk *chunk_at(const struct cells *cells, slot s)
 {
-    slot first = 0;
-    struct chunk *last = NULL;
-    size_t used = 0;
+    return cells_at(cells, s);
+}
+
+static slot *links(const struct cells *cells)
+{
+    return (slot *)(void *)cells->pages.base;
+}
+
+static uint32_t link_of(const struct cells *cells, const slot *at)
+{
+    return (uint32_t)(at - links(cells));
+}
+
+static void link_to(struct cells *cells, slot *at, slot chunk)
+{
+    *at = chunk;
+    if (chunk != 0) {
+        chunk_at(cells, chunk)->link = link_of(cells, at);
+    }
+}
+
+/* The head or a chunk, and the link to the next piece. */
+struct piece {
+    uint8_t *data;
+    size_t n;
+    slot *next;
+};
+
+static struct piece piece_first(struct blob b)
+{
+    return (struct piece){b.head, b.n % CHUNK_DATA_BYTES, b.chunks};
+}
+
+static struct piece piece_next(const struct cells *cells, struct piece p)
+{
+    ASSERT(p.next != NULL);
+    struct chunk *c = chunk_at(cells, *p.next);
+    return (struct piece){c->data, CHUNK_DATA_BYTES, &c->next};
+}
+
+void blob_put(struct cells *cells, struct blob b, const struct bytes *parts,
+              size_t parts_n)
+{
+    struct piece p = piece_first(b);
     for (const struct bytes *part = parts; part < parts + parts_n; part++) {
         for (size_t at = 0; at < part->n;) {
-            if (last == NULL || used == CHUNK_DATA_BYTES) {
-                slot *link = last == NULL ? &first : &last->next;
-                *link = pool_take(chunks);
-                last = pool_at(chunks, *link);
-                used = 0;
+            if (p.n == 0) {
+                ASSERT(p.next != NULL);
+                link_to(cells, p.next,
+                        cells_push(cells, CHUNK_BIN,
+                                   sizeof(struct chunk) / CELL_BYTES));
+                p = piece_next(cells, p);
             }
-            const size_t n = min_u64(part->n - at, CHUNK_DATA_BYTES - used);
-            memcpy(last->data + used, part->data + at, n);
-            used += n;
+            const size_t n = min_u64(part->n - at, p.n);
+            memcpy(p.data, part->data + at, n);
+            p.data += n;
+            p.n -= n;
             at += n;
         }
     }
-    return first;
+    ASSERT(p.n == 0);
 }
 
-void blob_get(const struct pool *chunks, slot blob, uint8_t *out, size_t n)
+void blob_get(const struct cells *cells, struct blob b, uint8_t *out, size_t n)
 {
-    for (size_t at = 0; at < n; at += CHUNK_DATA_BYTES) {
-        const struct chunk *c = pool_at(chunks, blob);
-        memcpy(out + at, c->data, min_u64(n - at, CHUNK_DATA_BYTES));
-        blob = c->next;
+    ASSERT(n <= b.n);
+    struct piece p = piece_first(b);
+    for (; n > p.n; p = piece_next(cells, p)) {
+        memcpy(out, p.data, p.n);
+        out += p.n;
+        n -= p.n;
     }
+    memcpy(out, p.data, n);
 }
 
-bool blob_begins(const struct pool *chunks, slot blob, struct bytes start)
+bool blob_begins(const struct cells *cells, struct blob b, struct bytes start)
 {
-    for (size_t at = 0; at < start.n; at += CHUNK_DATA_BYTES) {
-        const struct chunk *c = pool_at(chunks, blob);
-        const size_t n = min_u64(start.n - at, CHUNK_DATA_BYTES);
-        if (memcmp(start.data + at, c->data, n) != 0) {
+    ASSERT(start.n <= b.n);
+    struct piece p = piece_first(b);
+    for (; start.n > p.n; p = piece_next(cells, p)) {
+        if (memcmp(start.data, p.data, p.n) != 0) {
             return false;
         }
-        blob = c->next;
+        start = (struct bytes){start.data + p.n, start.n - p.n};
     }
-    return true;
+    return bytes_same(start, (struct bytes){p.data, start.n});
 }
 
-void blob_drop(struct pool *chunks, slot blob)
+void blob_drop(struct cells *cells, struct blob b)
 {
-    while (blob != 0) {
-        const struct chunk *c = pool_at(chunks, blob);
-        const slot next = c->next;
-        pool_give(chunks, blob);
-        blob = next;
+    memset(b.head, 0, piece_first(b).n);
+    while (b.chunks != NULL && *b.chunks != 0) {
+        const slot hole = *b.chunks;
+        const slot last = cells_last(cells, CHUNK_BIN);
+        struct chunk *c = chunk_at(cells, hole);
+        link_to(cells, b.chunks, c->next);
+        if (last != hole) {
+            *c = *chunk_at(cells, last);
+            links(cells)[c->link] = hole;
+            link_to(cells, &c->next, c->next);
+        }
+        cells_pop(cells, CHUNK_BIN);
     }
 }
 
-uint32_t blob_chunks(const struct pool *chunks, slot blob)
+void blob_moved(struct cells *cells, struct blob b)
+{
+    if (b.chunks != NULL) {
+        link_to(cells, b.chunks, *b.chunks);
+    }
+}
+
+uint32_t blob_check(const struct cells *cells, struct blob b)
 {
     uint32_t n = 0;
-    for (; blob != 0; n++) {
-        const struct chunk *c = pool_at(chunks, blob);
-        ASSERT(n < chunks->live);
-        blob = c->next;
+    for (const slot *at = b.chunks; at != NULL && *at != 0; n++) {
+        ASSERT(chunk_at(cells, *at)->link == link_of(cells, at));
+        at = &chunk_at(cells, *at)->next;
     }
+    ASSERT(n == b.n / CHUNK_DATA_BYTES);
     return n;
 }

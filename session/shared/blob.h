@@ -1,29 +1,37 @@
-/* blob.h - byte strings of any length, as chains of equal chunks.
+/* blob.h - byte strings of any length, without slack.
  *
- *     blob --> [ next | 60 bytes ] --> [ next | 60 bytes ] --> [ 0 | rest ]
+ *     record: [ ... | head: n % 256 bytes | chunks ]
+ *                                              '--> [ 256 bytes ] --> [ 256 ]
  *
- * Any free chunk fits anywhere, so the pool can't fragment: whether a string
- * fits depends only on the lengths of the others, which all replicas know. The
- * owner of a blob keeps its length. Freed chunks are zeroed. */
+ * The first bytes lie in the owner's record, so a short string needs no chunk.
+ * Chunks have a bin of their own (cells.h), and move when others are freed. */
 #ifndef SESSION_SHARED_BLOB_H
 #define SESSION_SHARED_BLOB_H
 
-#include "session/table/pool.h"
+#include "session/table/cells.h"
 
-#define CHUNK_DATA_BYTES 60u
+#define CHUNK_DATA_BYTES 256u
+#define CHUNK_BIN        0u
 
-struct chunk {
-    slot next;
-    uint8_t data[CHUNK_DATA_BYTES];
+/* A view of the owner's fields, which lie in the same cells. */
+struct blob {
+    uint8_t *head;
+    slot *chunks; /* NULL: it is shorter than a chunk */
+    uint32_t n;
 };
 
-/* Stores the parts one after another. Returns 0 if all are empty. */
-slot blob_put(struct pool *chunks, const struct bytes *parts, size_t parts_n);
+/* Stores the parts one after another. They have `n` bytes together. */
+void blob_put(struct cells *cells, struct blob b, const struct bytes *parts,
+              size_t parts_n);
 /* Copies the first `n` bytes. */
-void blob_get(const struct pool *chunks, slot blob, uint8_t *out, size_t n);
+void blob_get(const struct cells *cells, struct blob b, uint8_t *out, size_t n);
 /* True if the blob begins with `start`. It must be at least as long. */
-bool blob_begins(const struct pool *chunks, slot blob, struct bytes start);
-void blob_drop(struct pool *chunks, slot blob);
-uint32_t blob_chunks(const struct pool *chunks, slot blob);
+bool blob_begins(const struct cells *cells, struct blob b, struct bytes start);
+/* Zeroes the bytes, and frees the chunks. */
+void blob_drop(struct cells *cells, struct blob b);
+/* Call this after the owner has moved. */
+void blob_moved(struct cells *cells, struct blob b);
+/* Asserts the links of the chunks, and returns their number. */
+uint32_t blob_check(const struct cells *cells, struct blob b);
 
 #endif

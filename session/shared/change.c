@@ -4,6 +4,9 @@
 
 #include "session/emit.h"
 
+/* After the limit was lowered, each write frees so much more than it takes. */
+#define SHRINK_BYTES 4096u
+
 void change_used(struct apply *a, const struct shared_place *p)
 {
     struct shelf *shelf = shelf_at(a->r, p->shelf);
@@ -23,7 +26,7 @@ static void drop_older(struct registry *r, slot version)
 static void purge(struct registry *r, slot deletion)
 {
     const struct shared_item *item = item_at(r, deletion);
-    struct shelf *shelf = shelf_at(r, item->shelf);
+    struct shelf *shelf = shelf_at(r, item_shelf(r, deletion));
     ASSERT(item->deleted);
     ASSERT(item->newer == 0);
     shelf->purged = max_u64(shelf->purged, item->revision);
@@ -55,11 +58,12 @@ static void trim_deleted(struct registry *r, const struct shared_place *p)
 static void trim_bytes(struct registry *r, const struct shared_place *p)
 {
     const struct shelf *shelf = shelf_at(r, p->shelf);
-    const uint64_t cluster_max = shelf_bytes_max(r);
+    const uint64_t cluster_max =
+        shared_has_shares(r) ? UINT64_MAX : shelf_bytes_max(r);
     slot s = shelf->versions.first;
     while (shelf->versions.bytes > shelf->keys_bytes &&
            (shelf->versions.bytes > p->policy.shared_bytes_max ||
-            r->shared.bytes > cluster_max)) {
+            r->shared.sizes > cluster_max)) {
         const slot next = record_at(r, s)->next;
         if (item_at(r, s)->newer != 0) {
             item_remove(r, s);
@@ -77,6 +81,23 @@ void change_trim(struct registry *r, const struct shared_place *p, slot newest)
     }
     trim_deleted(r, p);
     trim_bytes(r, p);
+}
+
+void change_make_room(struct registry *r, uint64_t before_bytes)
+{
+    const struct heap *old = &r->shared.old;
+    const uint64_t goal = max_u64(
+        shelf_bytes_max(r), before_bytes - min_u64(before_bytes, SHRINK_BYTES));
+    while (shared_has_shares(r) && r->shared.bytes > goal && old->n > 0) {
+        const slot s = (slot)old->items[1].id;
+        const slot shelf = item_shelf(r, s);
+        if (item_at(r, s)->newer != 0) {
+            item_remove(r, s);
+        } else {
+            purge(r, s);
+            shelf_changed(r, shelf);
+        }
+    }
 }
 
 void change_drop_oldest_message(struct registry *r, slot shelf)

@@ -11,9 +11,14 @@ void change_used(struct apply *a, const struct shared_place *p);
 /* Drops, in this order and each from the oldest on:
  *   1. versions of the key of `newest` (0: none) beyond versions_kept;
  *   2. deleted keys beyond keys_max, with all their versions;
- *   3. the group's replaced versions and deletions, while the group or the
- *      cluster is over its bytes. */
+ *   3. the group's replaced versions and deletions, while the group is over its
+ *      bytes; before COMMAND_VERSION_TENANTS also while the cluster is. */
 void change_trim(struct registry *r, const struct shared_place *p, slot newest);
+
+/* Drops the oldest replaced versions and deletions of all groups, while the
+ * cluster is over its limit. The data cost `before_bytes` before this entry. It
+ * ends at most a little below that, so the largest write drops about 700. */
+void change_make_room(struct registry *r, uint64_t before_bytes);
 
 void change_drop_oldest_message(struct registry *r, slot shelf);
 

@@ -1,5 +1,4 @@
 /* The commands that the Raft leader proposes for shared data. */
-#include "session/shared/blob.h"
 #include "session/shared/family.h"
 #include "session/shared/shared.h"
 #include "session/shared/shelf.h"
@@ -33,13 +32,13 @@ static bool due_expire(const struct registry *r, slot s, Pb__Path *path,
 {
     const struct shared_record *record = record_at(r, s);
     const size_t key_n =
-        record->kind == RECORD_VERSION ? record->item.key_n : 0;
+        record->object.kind == RECORD_VERSION ? record->item.key_n : 0;
     Pb__ExpireShared *m = arena_alloc(room.arena, sizeof *m);
     char *key = arena_alloc(room.arena, key_n + 1);
     if (m == NULL || key == NULL) {
         return false;
     }
-    blob_get(&r->shared.chunks, record->blob, (uint8_t *)key, key_n);
+    record_get(r, s, (uint8_t *)key, key_n);
     key[key_n] = '\0';
     pb__expire_shared__init(m);
     m->group = path;
@@ -91,8 +90,8 @@ uint32_t shared_erase_work(const struct registry *r, slot shelf)
 uint32_t shared_due(const struct registry *r, slot record, struct due_room room,
                     uint32_t *out_work)
 {
-    const bool of_key = record_at(r, record)->kind == RECORD_VERSION;
-    const slot s = of_key ? item_at(r, record)->shelf : record;
+    const bool of_key = record_kind(r, record) == RECORD_VERSION;
+    const slot s = of_key ? item_shelf(r, record) : record;
     const struct shelf *shelf = shelf_at(r, s);
     Pb__Path *path = path_of(r, s, room.arena);
     ASSERT(room.max > 0);

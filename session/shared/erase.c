@@ -2,7 +2,6 @@
  * SweepGroup). The Raft leader's commands are checked again here. */
 #include "session/check.h"
 #include "session/commands.h"
-#include "session/shared/blob.h"
 #include "session/shared/change.h"
 #include "session/shared/family.h"
 #include "session/shared/order.h"
@@ -61,16 +60,15 @@ static bool expire_key(struct apply *a, const struct shared_place *p,
     }
     const struct shared_item *old = item_at(r, s);
     ASSERT(item_is_current(old));
-    blob_get(&r->shared.chunks, record_at(r, s)->blob, names,
-             key.n + old->writer_n);
+    record_get(r, s, names, key.n + old->writer_n);
     const struct item_seed seed = {
-        .item = {.revision = a->index,
-                 .base = old->revision,
-                 .write_id = old->write_id,
-                 .written_ms = a->time_ms,
-                 .wall_ms = wall_date_item(r),
-                 .deleted = true,
-                 .expired = true},
+        .revision = a->index,
+        .facts = {.base = old->revision,
+                  .write_id = item_facts(old).write_id,
+                  .written_ms = a->time_ms,
+                  .wall_ms = wall_date_item(r)},
+        .deleted = true,
+        .expired = true,
         .key = key,
         .writer = {names + key.n, old->writer_n},
     };
@@ -213,13 +211,20 @@ void shared_forget_part(struct apply *a, struct bytes namespace_name,
 static void forget_in_parts(struct apply *a, struct shared_place *p)
 {
     struct registry *r = a->r;
-    const uint64_t max = room_shared_pools_bytes(r) + SHARED_FORGET_BYTES;
-    if (p->shelf == 0 && r->shared.bytes + SHELF_COST > max) {
+    const uint64_t max =
+        min_u64(room_shared_pools_bytes(r), shelf_bytes_highest(r)) +
+        SHARED_FORGET_BYTES;
+    const uint64_t before_bytes = r->shared.bytes;
+    const uint64_t bytes = shared_has_shares(r)
+                               ? r->shared.kept_bytes + place_cost(p)
+                               : r->shared.sizes + SHELF_SIZE;
+    if (p->shelf == 0 && bytes > max) {
         apply_refuse(a, BATON_LIMIT, REASON_SHARED_CLUSTER,
                      (int64_t)shelf_bytes_max(r));
         return;
     }
     shelf_need(a, p);
+    change_make_room(r, before_bytes);
     shelf_at(r, p->shelf)->forgetting = a->index;
     shelf_at(r, p->shelf)->spared = 0;
     change_used(a, p);

@@ -4,7 +4,6 @@
 
 #include "proto/codec.h"
 #include "session/check.h"
-#include "session/shared/blob.h"
 #include "session/shared/shared.h"
 #include "session/shared/shelf.h"
 
@@ -24,9 +23,8 @@ struct shared_walk {
 
 static bool key_matches(const struct shared_walk *w, slot s)
 {
-    const struct shared_record *record = record_at(w->r, s);
-    return record->item.key_n >= w->key.n &&
-           blob_begins(&w->r->shared.chunks, record->blob, w->key);
+    return item_at(w->r, s)->key_n >= w->key.n &&
+           record_begins(w->r, s, w->key);
 }
 
 /* Most readers miss little, so it searches from the end. */
@@ -120,13 +118,13 @@ static struct shared_page page_measure(struct shared_walk w, uint64_t bytes_max,
     uint64_t last = 0;
     for (slot s = walk_next(&w); s != 0; s = walk_next(&w)) {
         const struct shared_item *item = item_at(w.r, s);
-        bytes += item_cost(w.r, s);
+        bytes += item_size(w.r, s);
         if (last != 0 && bytes > bytes_max) {
             page.next = last;
             break;
         }
         last = item->revision;
-        if (record_at(w.r, s)->kind == RECORD_MESSAGE) {
+        if (record_kind(w.r, s) == RECORD_MESSAGE) {
             page.messages_n++;
         } else {
             page.versions_n++;
@@ -139,18 +137,18 @@ static struct shared_page page_measure(struct shared_walk w, uint64_t bytes_max,
 static Pb__KeyVersion *version_message(const struct registry *r, slot s,
                                        uint64_t now_ms, struct arena *arena)
 {
-    const struct shared_record *record = record_at(r, s);
-    const struct shared_item *item = &record->item;
+    const struct shared_item *item = item_at(r, s);
+    const struct item_facts facts = item_facts(item);
     const bool over = item_is_over(item, now_ms);
     const size_t names_n = (size_t)item->key_n + item->writer_n;
-    const size_t n = over ? names_n : record->blob_n;
+    const size_t n = over ? names_n : item->blob_n;
     Pb__KeyVersion *m = arena_alloc(arena, sizeof *m);
     uint8_t *room = arena_alloc(arena, n + 2);
     if (m == NULL || room == NULL) {
         return NULL;
     }
     /* Key and writer move to the front, to make room for their NULs. */
-    blob_get(&r->shared.chunks, record->blob, room + 2, n);
+    record_get(r, s, room + 2, n);
     memmove(room, room + 2, item->key_n);
     memmove(room + item->key_n + 1, room + item->key_n + 2, item->writer_n);
     room[item->key_n] = 0;
@@ -162,11 +160,11 @@ static Pb__KeyVersion *version_message(const struct registry *r, slot s,
     m->revision = item->revision;
     m->deleted = item->deleted || over;
     m->expired = item->expired || over;
-    m->base_revision = item->base;
-    m->write_id = item->write_id;
-    m->ttl_ms = item->expires_ms > now_ms ? item->expires_ms - now_ms : 0;
+    m->base_revision = facts.base;
+    m->write_id = facts.write_id;
+    m->ttl_ms = facts.expires_ms > now_ms ? facts.expires_ms - now_ms : 0;
     m->leader_only = item->leader_only && !over;
-    m->wall_ms = wall_of_item(r, item);
+    m->wall_ms = wall_of_item(r, &facts);
     m->replaced = item->newer != 0;
     return m;
 }
@@ -174,18 +172,19 @@ static Pb__KeyVersion *version_message(const struct registry *r, slot s,
 static Pb__SharedMessage *kept_message(const struct registry *r, slot s,
                                        struct arena *arena)
 {
-    const struct shared_record *record = record_at(r, s);
+    const struct shared_item *item = item_at(r, s);
+    const struct item_facts facts = item_facts(item);
     Pb__SharedMessage *m = arena_alloc(arena, sizeof *m);
-    uint8_t *room = arena_alloc(arena, record->blob_n);
+    uint8_t *room = arena_alloc(arena, item->blob_n);
     if (m == NULL || room == NULL) {
         return NULL;
     }
-    blob_get(&r->shared.chunks, record->blob, room, record->blob_n);
+    record_get(r, s, room, item->blob_n);
     pb__shared_message__init(m);
-    m->revision = record->item.revision;
-    m->payload = codec_binary((struct bytes){room, record->blob_n});
-    m->write_id = record->item.write_id;
-    m->wall_ms = wall_of_item(r, &record->item);
+    m->revision = item->revision;
+    m->payload = codec_binary((struct bytes){room, item->blob_n});
+    m->write_id = facts.write_id;
+    m->wall_ms = wall_of_item(r, &facts);
     return m;
 }
 
@@ -200,7 +199,7 @@ static bool page_fill(struct shared_walk w, const struct shared_page *page,
     bool good = out->keys != NULL && out->messages != NULL;
     for (uint32_t i = 0; good && i < page->versions_n + page->messages_n; i++) {
         const slot s = walk_next(&w);
-        if (record_at(w.r, s)->kind == RECORD_MESSAGE) {
+        if (record_kind(w.r, s) == RECORD_MESSAGE) {
             out->messages[out->n_messages] = kept_message(w.r, s, arena);
             good = out->messages[out->n_messages++] != NULL;
         } else {
@@ -303,7 +302,9 @@ void registry_shared_counts(const struct registry *r, struct shared_counts *out)
         .groups = r->shared.shelves_n,
         .keys = r->shared.keys_n,
         .messages = r->shared.messages_n,
-        .bytes = r->shared.bytes,
+        .bytes = shared_has_shares(r) ? r->shared.kept_bytes : r->shared.sizes,
+        .old_bytes =
+            shared_has_shares(r) ? r->shared.bytes - r->shared.kept_bytes : 0,
         .bytes_max = shelf_bytes_max(r),
     };
 }

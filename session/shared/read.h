@@ -33,7 +33,8 @@ struct shared_counts {
     uint64_t groups;
     uint64_t keys; /* present ones */
     uint64_t messages;
-    uint64_t bytes; /* as the limit counts them */
+    uint64_t bytes;     /* those for which the limit refuses a write */
+    uint64_t old_bytes; /* further ones, which give way to any write */
     uint64_t bytes_max;
 };
 void registry_shared_counts(const struct registry *r,

@@ -16,36 +16,24 @@
  * Marks belong to no shelf, so they outlive its items and need none of its
  * room. They hold only digests and numbers. order.h uses them.
  *
- * Limits count costs, which cover a record and its chunks. So the pools can't
- * run out before the replicated limit does. */
+ * Replaced versions and deletions are *old*: they give way when the cluster is
+ * full. A heap has each shelf's oldest one, so its top is the oldest of all.
+ *
+ * Records differ in size (layout.h), and lie in cells without holes. So they
+ * move when a checkpoint frees deleted ones: a slot is valid only until then.
+ * Items name their shelf by an id, so that a shelf moves without them. */
 #ifndef SESSION_SHARED_RECORDS_H
 #define SESSION_SHARED_RECORDS_H
 
 #include "proto/heap.h"
+#include "session/shared/cost.h"
 #include "session/shared/digest.h"
+#include "session/table/cells.h"
 #include "session/table/objects.h"
 #include "session/table/table.h"
 
-#define ITEM_COST  256u /* besides its key, writer and value */
-#define SHELF_COST 512u
 /* "NAMESPACE/GROUP" */
 #define SHELF_NAME_BYTES_MAX (2 * NAME_BYTES_MAX + 1)
-
-#define SHARED_BYTES_DEFAULT (256u << 20) /* the cluster's limit */
-#define SHARED_BYTES_SMALL   (2u << 20)   /* see registry_limits */
-/* Beyond the highest limit: room for shelves that only mark a Forget, and for
- * a new item until old ones have given way. */
-#define SHARED_FORGET_BYTES (32u << 10)
-#define SHARED_SPARE_BYTES  (SHARED_FORGET_BYTES + (72u << 10))
-/* Bytes of the highest limit for each trace that is kept. */
-#define SHARED_BYTES_PER_TRACE 4096u
-
-/* Returns how many marks are kept under that highest limit: 131,072 at a node.
- * The least number leaves room for those of one entry. */
-static inline uint32_t marks_max(uint32_t shared_bytes)
-{
-    return (uint32_t)max_u64(shared_bytes / 8192, 4);
-}
 
 enum record_kind {
     RECORD_NONE = 0, /* a free slot */
@@ -60,7 +48,7 @@ struct record_list {
     slot first;
     slot last;
     uint32_t n;
-    uint32_t bytes; /* sum of costs */
+    uint32_t bytes; /* sum of its items' sizes */
 };
 
 /* Of a trace, only `dropped` is used. */
@@ -80,27 +68,29 @@ struct shelf {
     struct record_list versions;
     struct record_list messages;
     uint32_t keys_n;     /* keys whose newest version isn't a deletion */
-    uint32_t keys_bytes; /* cost of those versions */
+    uint32_t keys_bytes; /* size of those versions */
     uint32_t deleted_n;  /* the other keys */
+    uint32_t kept_bytes; /* its part of the tally */
     slot tally;
+    uint32_t id;
+    uint32_t due_at; /* places in the heaps; 0: none */
+    uint32_t old_at;
+    uint16_t name_n; /* the last field: the name follows */
 };
 
-/* A version or a message. Its blob has key, writer and value. */
+/* A version or a message. Its facts and its blob follow the flags. */
 struct shared_item {
     uint64_t revision;
-    uint64_t base;
-    uint64_t write_id;
-    uint64_t written_ms;
-    uint64_t wall_ms;    /* the same in Unix ms; 0: undated (session/wall.h) */
-    uint64_t expires_ms; /* 0: never */
-    slot shelf;
+    uint32_t shelf_id;
     slot older; /* versions of the same key */
     slot newer;
+    uint32_t blob_n : 17; /* key, writer and value */
+    uint32_t widths : 15; /* of its facts */
     uint8_t key_n;
     uint8_t writer_n;
-    bool deleted;
-    bool expired;
-    bool leader_only;
+    bool deleted : 1;
+    bool expired : 1;
+    bool leader_only : 1;
 };
 
 /* The marks of one entry are made in this order. */
@@ -120,25 +110,28 @@ struct shared_mark {
     bool applied;
 };
 
+/* Never assign it, its shelf or its item as a whole: their padding holds the
+ * next part. */
 struct shared_record {
     struct object object;
-    /* Index of the entry that made the shelf, trace or mark; of an item: its
-     * shelf's. */
-    uint64_t born;
     slot next; /* in its list; that of a shelf is its tally's */
     slot prev;
-    slot blob;
-    uint32_t blob_n;
-    uint32_t heap_at;
-    uint8_t kind;
     union {
-        struct shelf shelf;
         struct shared_item item;
-        struct shared_mark mark;
+        struct {
+            uint64_t born; /* index of the entry that made it */
+            union {
+                struct shelf shelf;
+                struct shared_mark mark;
+            };
+        };
     };
 };
-_Static_assert(sizeof(struct shared_record) + 64 <= ITEM_COST,
-               "covers a last chunk");
+
+struct shelf_id {
+    slot free_next; /* the pool's */
+    slot shelf;     /* 0: the id is free */
+};
 
 /* The sums of a namespace's shelves: see tally.h. */
 struct shared_tally {
@@ -151,21 +144,28 @@ struct shared_tally {
 
 struct shared_data {
     uint64_t bytes;      /* cost of all shelves and items */
+    uint64_t sizes;      /* the same by their sizes: see cost.h */
     uint64_t kept_bytes; /* sum of the tallies */
     uint64_t bytes_max;  /* replicated: SetLimits; 0: the default */
     uint64_t horizon;
     uint64_t marks_horizon; /* revision of the newest mark that gave way */
     uint64_t namespace_forgotten; /* revision of the last such event */
-    uint64_t unwritten_bytes;     /* cost of the items that have no row yet */
+    uint64_t unwritten_bytes;     /* size of the items that have no row yet */
     uint32_t shelves_n;
     uint32_t keys_n;
     uint32_t messages_n;
     slot loading; /* the shelf of the rows that are being loaded */
     struct record_list traces;
     struct record_list marks;
-    struct pool chunks;
+    struct record_list deleted; /* they wait for a checkpoint */
+    uint64_t deleted_bytes;
+    struct cells cells; /* pools[OBJECT_RECORD] is a view of them */
+    struct pool shelf_ids;
+    struct heap old; /* at: the version's revision; id: its slot */
     struct table table;
     struct heap due;
+    uint32_t due_high; /* the most items that the two heaps have had */
+    uint32_t old_high;
     struct pool tallies;
     struct table tally_table;
     /* The views of the last event: chunks aren't contiguous. */

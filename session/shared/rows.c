@@ -5,26 +5,26 @@
 #include "proto/codec.h"
 #include "proto/text/utf8.h"
 #include "session/due.h"
-#include "session/shared/blob.h"
 #include "session/shared/shared.h"
 #include "session/shared/shelf.h"
 
 #define SHELF_KEY_BYTES 9
 
-static bool is_item(const struct shared_record *record)
+/* Also after the record was deleted. */
+static uint64_t first_number(const struct registry *r, slot s)
 {
-    return record->kind == RECORD_VERSION || record->kind == RECORD_MESSAGE;
+    return record_at(r, record_is_item(r, s) ? item_shelf(r, s) : s)->born;
 }
 
 struct row_key shared_row_key(const struct registry *r, slot record)
 {
     const struct shared_record *of = record_at(r, record);
-    const bool is_mark = of->kind == RECORD_MARK;
+    const bool is_mark = of->object.kind == RECORD_MARK;
     struct row_key key = row_key_begin(is_mark ? ROW_MARK : ROW_SHARED);
-    row_key_add(&key, of->born);
+    row_key_add(&key, first_number(r, record));
     if (is_mark) {
         row_key_add(&key, of->mark.kind);
-    } else if (is_item(of)) {
+    } else if (record_is_item(r, record)) {
         row_key_add(&key, of->item.revision);
     }
     return key;
@@ -54,7 +54,7 @@ static const ProtobufCMessage *shelf_row(const struct shared_record *record,
     pb__shelf_row__init(row);
     row->born = record->born;
     row->name = codec_binary(blob);
-    row->trace = record->kind == RECORD_TRACE;
+    row->trace = record->object.kind == RECORD_TRACE;
     row->purged = record->shelf.purged;
     row->dropped = record->shelf.dropped;
     row->idle_ms = record->shelf.idle_ms;
@@ -63,24 +63,25 @@ static const ProtobufCMessage *shelf_row(const struct shared_record *record,
     return &row->base;
 }
 
-static const ProtobufCMessage *item_row(const struct shared_record *record,
+static const ProtobufCMessage *item_row(const struct registry *r, slot s,
                                         struct bytes blob, struct arena *arena)
 {
-    const struct shared_item *item = &record->item;
+    const struct shared_item *item = item_at(r, s);
+    const struct item_facts facts = item_facts(item);
     const size_t names_n = (size_t)item->key_n + item->writer_n;
     Pb__ItemRow *row = take(arena, sizeof *row);
     pb__item_row__init(row);
-    row->shelf = record->born;
+    row->shelf = first_number(r, s);
     row->revision = item->revision;
     row->key = take_text(arena, blob.data, item->key_n);
     row->writer = take_text(arena, blob.data + item->key_n, item->writer_n);
     row->value =
         codec_binary((struct bytes){blob.data + names_n, blob.n - names_n});
-    row->base_revision = item->base;
-    row->write_id = item->write_id;
-    row->written_ms = item->written_ms;
-    row->wall_ms = item->wall_ms;
-    row->expires_ms = item->expires_ms;
+    row->base_revision = facts.base;
+    row->write_id = facts.write_id;
+    row->written_ms = facts.written_ms;
+    row->wall_ms = facts.wall_ms;
+    row->expires_ms = facts.expires_ms;
     row->deleted = item->deleted;
     row->expired = item->expired;
     row->leader_only = item->leader_only;
@@ -107,21 +108,22 @@ const ProtobufCMessage *shared_row(const struct registry *r, slot record,
                                    struct arena *arena)
 {
     const struct shared_record *of = record_at(r, record);
-    if (of->kind == RECORD_MARK) {
+    if (of->object.kind == RECORD_MARK) {
         return mark_row(of, arena);
     }
-    uint8_t *data = take(arena, of->blob_n);
-    const struct bytes blob = {data, of->blob_n};
-    blob_get(&r->shared.chunks, of->blob, data, of->blob_n);
-    return is_item(of) ? item_row(of, blob, arena) : shelf_row(of, blob, arena);
+    const size_t n = record_blob(r, record).n;
+    uint8_t *data = take(arena, n);
+    const struct bytes blob = {data, n};
+    record_get(r, record, data, n);
+    return record_is_item(r, record) ? item_row(r, record, blob, arena)
+                                     : shelf_row(of, blob, arena);
 }
 
 /* --- loading -------------------------------------------------------------- */
 
-static bool has_room(const struct registry *r, size_t cost)
+static bool has_room(const struct registry *r, uint32_t cost)
 {
-    return r->shared.bytes + cost <=
-           (uint64_t)r->limits.shared_bytes + SHARED_FORGET_BYTES;
+    return r->shared.bytes + cost <= cost_max(r->limits.shared_bytes);
 }
 
 static bool is_shelf_name(struct bytes name)
@@ -143,22 +145,21 @@ static slot load_shelf(struct registry *r, const Pb__ShelfRow *row)
     }
     const struct bytes name = codec_bytes(row->name);
     const enum record_kind kind = row->trace ? RECORD_TRACE : RECORD_SHELF;
-    const uint32_t traces_max = r->limits.shared_bytes / SHARED_BYTES_PER_TRACE;
+    const uint32_t traces_n = traces_max(r->limits.shared_bytes);
     const bool good =
-        row->trace ? name.n == DIGEST_BYTES && r->shared.traces.n < traces_max
-                   : is_shelf_name(name) && has_room(r, SHELF_COST);
+        row->trace
+            ? name.n == DIGEST_BYTES && r->shared.traces.n < traces_n
+            : is_shelf_name(name) && has_room(r, cost_of(SHELF_COST, name.n));
     if (!good || shelf_find(r, kind, name) != 0) {
         return 0;
     }
     const slot s = shelf_add(r, kind, row->born, name);
-    *shelf_at(r, s) = (struct shelf){
-        .purged = row->purged,
-        .dropped = row->dropped,
-        .idle_ms = row->idle_ms,
-        .until_ms = row->until_ms,
-        .forgetting = row->forgetting,
-        .tally = shelf_at(r, s)->tally,
-    };
+    struct shelf *shelf = shelf_at(r, s);
+    shelf->purged = row->purged;
+    shelf->dropped = row->dropped;
+    shelf->idle_ms = row->idle_ms;
+    shelf->until_ms = row->until_ms;
+    shelf->forgetting = row->forgetting;
     r->shared.loading = row->trace ? 0 : s;
     return s;
 }
@@ -170,22 +171,21 @@ static slot load_item(struct registry *r, const Pb__ItemRow *row)
         return 0;
     }
     const struct item_seed seed = {
-        .item = {.revision = row->revision,
-                 .base = row->base_revision,
-                 .write_id = row->write_id,
-                 .written_ms = row->written_ms,
-                 .wall_ms = row->wall_ms,
-                 .expires_ms = row->expires_ms,
-                 .deleted = row->deleted != 0,
-                 .expired = row->expired != 0,
-                 .leader_only = row->leader_only != 0},
+        .revision = row->revision,
+        .facts = {.base = row->base_revision,
+                  .write_id = row->write_id,
+                  .written_ms = row->written_ms,
+                  .wall_ms = row->wall_ms,
+                  .expires_ms = row->expires_ms},
+        .deleted = row->deleted != 0,
+        .expired = row->expired != 0,
+        .leader_only = row->leader_only != 0,
         .key = codec_text(row->key),
         .writer = codec_text(row->writer),
         .value = codec_bytes(row->value),
     };
     if (seed.key.n > KEY_BYTES_MAX || seed.writer.n > NAME_BYTES_MAX ||
-        seed.value.n > PAYLOAD_BYTES_MAX ||
-        !has_room(r, ITEM_COST + seed.key.n + seed.writer.n + seed.value.n)) {
+        seed.value.n > PAYLOAD_BYTES_MAX || !has_room(r, seed_cost(&seed))) {
         return 0;
     }
     if (row->wall_ms == 0) {
@@ -230,9 +230,8 @@ void shared_load_end(struct registry *r)
 {
     r->shared.loading = 0;
     r->shared.unwritten_bytes = 0;
-    for (slot s = 1; s <= r->pools[OBJECT_RECORD].high; s++) {
-        if (record_at(r, s)->kind == RECORD_SHELF) {
-            due_set(r, DUE_RECORD, s, shelf_due_ms(r, s));
-        }
+    for (uint32_t id = 1; id <= r->shared.shelf_ids.high; id++) {
+        const slot s = shelf_id_at(r, id)->shelf;
+        due_set(r, DUE_RECORD, s, shelf_due_ms(r, s));
     }
 }

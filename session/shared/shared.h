@@ -54,6 +54,13 @@ slot shared_load_row(struct registry *r, struct bytes key, struct bytes value,
                      struct arena *scratch);
 void shared_load_end(struct registry *r);
 
+/* --- shelf.c -------------------------------------------------------------- */
+/* Frees the deleted records, once a checkpoint has walked all rows of records.
+ * Other records move. */
+void shared_free_deleted(struct registry *r);
+/* Walks all records, also deleted ones; 0 starts and ends the walk. */
+slot shared_record_after(const struct registry *r, slot record);
+
 /* --- audit.c -------------------------------------------------------------- */
 /* Its part of registry_check(). */
 void shared_check(const struct registry *r);

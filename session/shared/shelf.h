@@ -4,30 +4,52 @@
 #define SESSION_SHARED_SHELF_H
 
 #include "session/apply.h"
-#include "session/table/state.h"
-
-static inline struct shared_record *record_at(const struct registry *r, slot s)
-{
-    return pool_at(&r->pools[OBJECT_RECORD], s);
-}
+#include "session/shared/layout.h"
 
 static inline struct shelf *shelf_at(const struct registry *r, slot s)
 {
     struct shared_record *record = record_at(r, s);
-    ASSERT(record->kind == RECORD_SHELF || record->kind == RECORD_TRACE);
+    ASSERT(record->object.kind == RECORD_SHELF ||
+           record->object.kind == RECORD_TRACE);
     return &record->shelf;
 }
 
 static inline struct shared_item *item_at(const struct registry *r, slot s)
 {
     struct shared_record *record = record_at(r, s);
-    ASSERT(record->kind == RECORD_VERSION || record->kind == RECORD_MESSAGE);
+    ASSERT(record->object.kind == RECORD_VERSION ||
+           record->object.kind == RECORD_MESSAGE);
     return &record->item;
+}
+
+static inline struct shelf_id *shelf_id_at(const struct registry *r,
+                                           uint32_t id)
+{
+    return pool_at(&r->shared.shelf_ids, id);
+}
+
+static inline slot item_shelf(const struct registry *r, slot s)
+{
+    return shelf_id_at(r, item_at(r, s)->shelf_id)->shelf;
+}
+
+static inline uint32_t item_size(const struct registry *r, slot s)
+{
+    return ITEM_SIZE + item_at(r, s)->blob_n;
 }
 
 static inline uint32_t item_cost(const struct registry *r, slot s)
 {
-    return ITEM_COST + record_at(r, s)->blob_n;
+    const struct shared_item *item = item_at(r, s);
+    const bool expires = item->key_n > 0 && item_expires_ms(item) != 0;
+    return cost_of(ITEM_COST + (expires ? EXPIRY_COST : 0), item->blob_n);
+}
+
+static inline uint32_t seed_cost(const struct item_seed *seed)
+{
+    const bool expires = seed->key.n > 0 && seed->facts.expires_ms != 0;
+    return cost_of(ITEM_COST + (expires ? EXPIRY_COST : 0),
+                   seed->key.n + seed->writer.n + seed->value.n);
 }
 
 /* True for a key's newest version, unless that is a deletion. */
@@ -38,11 +60,13 @@ static inline bool item_is_current(const struct shared_item *item)
 
 static inline bool item_is_over(const struct shared_item *item, uint64_t now_ms)
 {
-    return item->expires_ms != 0 && item->expires_ms <= now_ms;
+    const uint64_t expires_ms = item_expires_ms(item);
+    return expires_ms != 0 && expires_ms <= now_ms;
 }
 
-/* True once namespaces have shares. The registry's version decides, because a
- * new leader's first commands may have an older one than its log. */
+/* True once the cluster counts costs, and namespaces have shares. The
+ * registry's version decides, because a new leader's first commands may have an
+ * older one than its log. */
 static inline bool shared_has_shares(const struct registry *r)
 {
     return r->commands >= COMMAND_VERSION_TENANTS;
@@ -62,6 +86,8 @@ void place_find(const struct registry *r, struct bytes namespace_name,
                 struct bytes group, struct shared_place *out);
 void place_of_path(const struct registry *r, const Pb__Path *path,
                    struct shared_place *out);
+/* Returns the cost of the shelf that the place lacks; 0: it has one. */
+uint32_t place_cost(const struct shared_place *p);
 /* Returns a revision that no dropped message of the group exceeds. */
 uint64_t place_dropped(const struct registry *r, const struct shared_place *p);
 
@@ -69,6 +95,8 @@ uint64_t place_dropped(const struct registry *r, const struct shared_place *p);
 /* Return the cluster's limit: the one in force, and the one that was set. */
 uint64_t shelf_bytes_max(const struct registry *r);
 uint64_t shelf_bytes_configured(const struct registry *r);
+/* Returns the highest one that can be set. */
+uint64_t shelf_bytes_highest(const struct registry *r);
 /* Finds a shelf by its name, or a trace by its digest. */
 slot shelf_find(const struct registry *r, enum record_kind kind,
                 struct bytes name);
@@ -82,8 +110,6 @@ void shelf_remove(struct apply *a, struct shared_place *p);
 /* Writes "NAMESPACE\0GROUP\0". Returns the group's name. */
 char *shelf_names(const struct registry *r, slot shelf,
                   char out[SHELF_NAME_BYTES_MAX + 1]);
-/* Returns the shelf's part of its tally. */
-uint64_t shelf_kept_bytes(const struct registry *r, slot shelf);
 /* Returns the shelf's next deadline, or UINT64_MAX. */
 uint64_t shelf_due_ms(const struct registry *r, slot shelf);
 /* Call this after changing a shelf or its lists: marks its row, and schedules
@@ -96,16 +122,9 @@ void shelf_changed(struct registry *r, slot shelf);
 slot item_find_key(const struct registry *r, slot shelf, struct bytes key);
 slot item_find_message(const struct registry *r, slot shelf, uint64_t write_id);
 
-struct item_seed {
-    struct shared_item item; /* without its links and lengths */
-    struct bytes key;        /* empty: a message */
-    struct bytes writer;
-    struct bytes value;
-};
 /* Adds an item, whose revision is the shelf's highest. */
 slot item_add(struct registry *r, slot shelf, const struct item_seed *seed);
-/* Removes any item. If it is a key's newest version, the one before it becomes
- * that. */
+/* A key's newest version goes only as its last one. */
 void item_remove(struct registry *r, slot item);
 
 /* --- marks ---------------------------------------------------------------- */

@@ -38,12 +38,12 @@ bool registry_shared_at(const struct registry *r, uint32_t at,
 static slot shelf_after(const struct registry *r, const struct shared_tally *t,
                         struct shared_cursor cursor)
 {
-    if (cursor.hint != 0 && cursor.hint <= r->pools[OBJECT_RECORD].high) {
-        const struct shared_record *last = record_at(r, cursor.hint);
-        if (last->kind == RECORD_SHELF && last->born == cursor.born &&
-            (last->object.flags & FLAG_DELETED) == 0) {
-            return last->next;
-        }
+    const slot hint = cursor.hint == 0 || cursor.hint > r->shared.shelf_ids.high
+                          ? 0
+                          : shelf_id_at(r, cursor.hint)->shelf;
+    if (hint != 0 && record_at(r, hint)->born == cursor.born &&
+        (record_at(r, hint)->object.flags & FLAG_DELETED) == 0) {
+        return record_at(r, hint)->next;
     }
     slot s = t->shelves.first;
     while (s != 0 && record_at(r, s)->born <= cursor.born) {
@@ -63,8 +63,39 @@ bool registry_shared_next(const struct registry *r, struct bytes namespace_name,
     }
     const char *group = shelf_names(r, s, names);
     memcpy(out->name, group, strlen(group) + 1);
-    out->bytes = shelf_kept_bytes(r, s);
+    out->bytes = shelf_at(r, s)->kept_bytes;
     out->keys_n = shelf_at(r, s)->keys_n;
-    *cursor = (struct shared_cursor){record_at(r, s)->born, s};
+    *cursor = (struct shared_cursor){record_at(r, s)->born, shelf_at(r, s)->id};
     return true;
+}
+
+static uint64_t heads_bytes(const struct table *t)
+{
+    return ((1ull << t->level) + t->split) * sizeof(slot);
+}
+
+struct shared_memory registry_shared_memory(const struct registry *r)
+{
+    const struct shared_data *s = &r->shared;
+    const uint64_t indexes =
+        ((uint64_t)s->table.n + s->tally_table.n) * sizeof(slot) +
+        ((uint64_t)s->due.n + s->old.n) * sizeof(struct heap_item) +
+        s->shelves_n * sizeof(struct shelf_id) +
+        s->tallies.live * sizeof(struct shared_tally);
+    uint64_t pages_n = s->cells.pages.high;
+    for (uint32_t bin = 0; bin < CELL_BINS; bin++) {
+        pages_n -= s->cells.tops[bin] != 0;
+    }
+    return (struct shared_memory){
+        .records_max = s->bytes + s->marks.n * (MARK_BYTES + sizeof(slot)) +
+                       s->traces.n * (TRACE_BYTES + sizeof(slot)) - indexes,
+        .records_touched = pages_n * CELL_PAGE_BYTES,
+        .indexes = indexes,
+        .indexes_touched =
+            heads_bytes(&s->table) + heads_bytes(&s->tally_table) +
+            (max_u64(s->due.n, s->due_high) + max_u64(s->old.n, s->old_high)) *
+                sizeof(struct heap_item) +
+            s->shelf_ids.high * sizeof(struct shelf_id) +
+            s->tallies.high * sizeof(struct shared_tally),
+    };
 }

@@ -49,4 +49,17 @@ bool registry_shared_next(const struct registry *r, struct bytes namespace_name,
                           struct shared_cursor *cursor,
                           struct shared_group *out);
 
+/* This node's memory for shared data, in bytes. Each part keeps the pages that
+ * it has touched. Each bin may have one page beyond these numbers. */
+struct shared_memory {
+    uint64_t records_max; /* the costs allow them this much at present */
+    uint64_t records_touched;
+    uint64_t indexes; /* tables, heaps, ids and tallies */
+    uint64_t indexes_touched;
+};
+/* The most of a cost that goes to indexes is one part in so many. */
+#define SHARED_COST_PER_INDEX_BYTE 2u
+
+struct shared_memory registry_shared_memory(const struct registry *r);
+
 #endif

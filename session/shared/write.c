@@ -13,11 +13,20 @@ static bool refuse_limit(struct apply *a, uint32_t reason, uint64_t limit)
     return false;
 }
 
-/* What a write adds, and what it replaces, as costs. */
+/* What a write adds, and what it replaces: see cost.h. */
 struct shared_growth {
+    uint64_t added_size;
+    uint64_t freed_size;
     uint64_t added;
     uint64_t freed;
 };
+
+static void growth_frees(const struct registry *r, slot item,
+                         struct shared_growth *g)
+{
+    g->freed_size += item_size(r, item);
+    g->freed += item_cost(r, item);
+}
 
 static bool fits_namespace(struct apply *a, const struct shared_place *p,
                            struct shared_growth g)
@@ -25,30 +34,43 @@ static bool fits_namespace(struct apply *a, const struct shared_place *p,
     const struct registry *r = a->r;
     const uint64_t max = tally_bytes_max(r, p->namespace_name);
     const uint64_t bytes = tally_of(r, p->namespace_name)->bytes + g.added -
-                           g.freed + (p->shelf == 0 ? SHELF_COST : 0);
+                           g.freed + place_cost(p);
     return bytes <= max || refuse_limit(a, REASON_SHARED_SHARE, max);
 }
 
-/* The group's old versions count as free. A write that doesn't grow passes even
- * if the limit was lowered. */
-static bool fits_cluster(struct apply *a, const struct shared_place *p,
+/* The rule before COMMAND_VERSION_TENANTS: only the group's own old versions
+ * count as free. */
+static bool fits_by_size(const struct registry *r, const struct shared_place *p,
                          struct shared_growth g)
 {
-    const struct registry *r = a->r;
-    uint64_t bytes = r->shared.bytes + g.added - g.freed;
+    uint64_t bytes = r->shared.sizes + g.added_size - g.freed_size;
     if (p->shelf == 0) {
-        bytes += SHELF_COST;
+        bytes += SHELF_SIZE;
     } else {
         const struct shelf *shelf = shelf_at(r, p->shelf);
         bytes -= shelf->versions.bytes - shelf->keys_bytes;
     }
+    return g.added_size <= g.freed_size || bytes <= shelf_bytes_max(r);
+}
+
+/* All old versions count as free. A write that doesn't grow passes even if the
+ * limit was lowered. */
+static bool fits_cluster(struct apply *a, const struct shared_place *p,
+                         struct shared_growth g)
+{
+    const struct registry *r = a->r;
+    const uint64_t max = shelf_bytes_max(r);
+    if (!shared_has_shares(r)) {
+        return fits_by_size(r, p, g) ||
+               refuse_limit(a, REASON_SHARED_CLUSTER, max);
+    }
     if (g.added <= g.freed) {
         return true;
     }
-    if (bytes > shelf_bytes_max(r)) {
-        return refuse_limit(a, REASON_SHARED_CLUSTER, shelf_bytes_max(r));
+    if (r->shared.kept_bytes + g.added - g.freed + place_cost(p) > max) {
+        return refuse_limit(a, REASON_SHARED_CLUSTER, max);
     }
-    return !shared_has_shares(r) || fits_namespace(a, p, g);
+    return fits_namespace(a, p, g);
 }
 
 /* --- keys ----------------------------------------------------------------- */
@@ -59,8 +81,9 @@ static uint64_t first_revision(const struct registry *r, slot newest,
 {
     for (slot s = newest; s != 0 && write_id != 0; s = item_at(r, s)->older) {
         const struct shared_item *item = item_at(r, s);
-        if (item->write_id == write_id) {
-            return item->expired ? item->base : item->revision;
+        const struct item_facts facts = item_facts(item);
+        if (facts.write_id == write_id) {
+            return item->expired ? facts.base : item->revision;
         }
     }
     return 0;
@@ -107,18 +130,21 @@ static bool value_fits(struct apply *a, const struct shared_place *p,
     const struct registry *r = a->r;
     const struct shelf *shelf = p->shelf == 0 ? &none : shelf_at(r, p->shelf);
     const bool replaces = newest != 0 && !item_at(r, newest)->deleted;
-    const struct shared_growth g = {
-        .added = ITEM_COST + seed->key.n + seed->writer.n + seed->value.n,
-        .freed = replaces ? item_cost(r, newest) : 0,
-    };
+    struct shared_growth g = {.added_size = ITEM_SIZE + seed->key.n +
+                                            seed->writer.n + seed->value.n,
+                              .added = seed_cost(seed)};
+    if (replaces) {
+        growth_frees(r, newest, &g);
+    }
     if (seed->value.n > p->policy.value_bytes_max) {
         return refuse_limit(a, REASON_VALUE_BYTES, p->policy.value_bytes_max);
     }
     if (!replaces && shelf->keys_n >= p->policy.keys_max) {
         return refuse_limit(a, REASON_KEYS_GROUP, p->policy.keys_max);
     }
-    if (g.added > g.freed &&
-        shelf->keys_bytes + g.added - g.freed > p->policy.shared_bytes_max) {
+    if (g.added_size > g.freed_size &&
+        shelf->keys_bytes + g.added_size - g.freed_size >
+            p->policy.shared_bytes_max) {
         return refuse_limit(a, REASON_SHARED_GROUP, p->policy.shared_bytes_max);
     }
     return fits_cluster(a, p, g);
@@ -130,14 +156,14 @@ static struct item_seed version_of(const struct apply *a, const Pb__PutKey *c,
     const bool marked =
         c->leader_only || (present != NULL && present->leader_only);
     return (struct item_seed){
-        .item = {.revision = a->index,
-                 .base = c->base_revision,
-                 .write_id = c->write_id,
-                 .written_ms = a->time_ms,
-                 .wall_ms = wall_date_item(a->r),
-                 .expires_ms = c->ttl_ms == 0 ? 0 : a->time_ms + c->ttl_ms,
-                 .deleted = c->erase != 0,
-                 .leader_only = marked && !c->erase},
+        .revision = a->index,
+        .facts = {.base = c->base_revision,
+                  .write_id = c->write_id,
+                  .written_ms = a->time_ms,
+                  .wall_ms = wall_date_item(a->r),
+                  .expires_ms = c->ttl_ms == 0 ? 0 : a->time_ms + c->ttl_ms},
+        .deleted = c->erase != 0,
+        .leader_only = marked && !c->erase,
         .key = check_bytes(c->key),
         .writer = check_bytes(c->writer),
         .value = codec_bytes(c->value),
@@ -161,8 +187,10 @@ static void put(struct apply *a, struct shared_place *p, const Pb__PutKey *c,
     if (!c->erase && !value_fits(a, p, &seed, newest)) {
         return;
     }
+    const uint64_t before_bytes = r->shared.bytes;
     shelf_need(a, p);
     change_trim(r, p, item_add(r, p->shelf, &seed));
+    change_make_room(r, before_bytes);
     change_used(a, p);
     a->out->reply.id = a->index;
     change_emit(a, p, c->erase ? EVENT_KEY_DELETED : EVENT_KEY_SET, seed.key)
@@ -191,7 +219,7 @@ void shared_put(struct apply *a, const Pb__Command *command)
 /* --- messages ------------------------------------------------------------- */
 
 /* Returns how many of the oldest messages give way to the new one, and adds
- * their cost to `g`. */
+ * them to `g`. */
 static uint32_t messages_displaced(const struct registry *r,
                                    const struct shared_place *p,
                                    struct shared_growth *g)
@@ -203,8 +231,9 @@ static uint32_t messages_displaced(const struct registry *r,
     uint32_t n = 0;
     slot s = list->first;
     while (list->n - n >= p->policy.messages_kept ||
-           list->bytes - g->freed + g->added > p->policy.message_bytes_kept) {
-        g->freed += item_cost(r, s);
+           list->bytes - g->freed_size + g->added_size >
+               p->policy.message_bytes_kept) {
+        growth_frees(r, s, g);
         n++;
         s = record_at(r, s)->next;
     }
@@ -215,30 +244,33 @@ static void post(struct apply *a, struct shared_place *p,
                  const Pb__PostMessage *c)
 {
     struct registry *r = a->r;
-    struct shared_growth g = {.added = ITEM_COST + c->payload.len};
-    if (g.added > p->policy.message_bytes_kept) {
+    struct shared_growth g = {.added_size = ITEM_SIZE + c->payload.len,
+                              .added = cost_of(ITEM_COST, c->payload.len)};
+    if (g.added_size > p->policy.message_bytes_kept) {
         (void)refuse_limit(a, REASON_MESSAGE_BYTES,
-                           p->policy.message_bytes_kept - ITEM_COST);
+                           p->policy.message_bytes_kept - ITEM_SIZE);
         return;
     }
     const uint32_t displaced_n = messages_displaced(r, p, &g);
     if (!fits_cluster(a, p, g)) {
         return;
     }
+    const uint64_t before_bytes = r->shared.bytes;
     shelf_need(a, p);
     for (uint32_t i = 0; i < displaced_n; i++) {
         change_drop_oldest_message(r, p->shelf);
     }
     const struct item_seed seed = {
-        .item = {.revision = a->index,
-                 .write_id = c->write_id,
-                 .written_ms = a->time_ms,
-                 .wall_ms = wall_date_item(a->r),
-                 .expires_ms = a->time_ms + p->policy.message_keep_ms},
+        .revision = a->index,
+        .facts = {.write_id = c->write_id,
+                  .written_ms = a->time_ms,
+                  .wall_ms = wall_date_item(a->r),
+                  .expires_ms = a->time_ms + p->policy.message_keep_ms},
         .value = codec_bytes(c->payload),
     };
     (void)item_add(r, p->shelf, &seed);
     change_trim(r, p, 0);
+    change_make_room(r, before_bytes);
     change_used(a, p);
     a->out->reply.id = a->index;
     (void)change_emit(a, p, EVENT_MESSAGE_KEPT, check_bytes(NULL));

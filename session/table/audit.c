@@ -256,8 +256,7 @@ static bool live_object(const struct registry *r, enum object_kind kind, slot s)
         return is_live(&window_at(r, s)->object,
                        window_at(r, s)->lease_id != 0);
     case OBJECT_RECORD:
-        return is_live(&record_at(r, s)->object,
-                       record_at(r, s)->kind != RECORD_NONE);
+        return is_live(&record_at(r, s)->object, true);
     case OBJECT_ACCESS:
         return is_live(&access_at(r, s)->object,
                        access_at(r, s)->kind != ACCESS_FREE);
@@ -423,6 +422,14 @@ static void check_tables(const struct registry *r)
     ASSERT(r->nonces.n == n[OBJECT_LEASE]);
 }
 
+static slot slot_after(const struct registry *r, enum object_kind kind, slot s)
+{
+    if (kind == OBJECT_RECORD) {
+        return shared_record_after(r, s);
+    }
+    return s < r->pools[kind].high ? s + 1 : 0;
+}
+
 void registry_check(const struct registry *r)
 {
     struct sums sums = {.hash = 0};
@@ -437,7 +444,8 @@ void registry_check(const struct registry *r)
         enum object_kind kind = (enum object_kind)k;
         struct tally tally = tally_kind(r, kind);
         uint32_t live = 0;
-        for (slot s = 1; s <= r->pools[kind].high; s++) {
+        for (slot s = slot_after(r, kind, 0); s != 0;
+             s = slot_after(r, kind, s)) {
             const struct object *o = pool_at(&r->pools[kind], s);
             if (live_object(r, kind, s)) {
                 check_object(r, kind, s);

@@ -10,6 +10,7 @@ enum census_part {
     CENSUS_SESSIONS,
     CENSUS_DEVICES,
     CENSUS_GROUPS,
+    CENSUS_RECORDS, /* of shared data */
     CENSUS_PARTS,
 };
 

@@ -24,7 +24,8 @@ struct object {
     uint32_t hash;
     slot dirty_next; /* next dirty object of its pool; valid if FLAG_DIRTY */
     uint16_t flags;
-    uint16_t reserved;
+    uint8_t kind; /* these two only in a record of shared data */
+    uint8_t cells_n;
 };
 #define FLAG_DIRTY    1u
 #define FLAG_DELETED  2u /* unlinked; freed when its row is deleted */

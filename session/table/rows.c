@@ -457,6 +457,10 @@ static bool walk_object(struct registry *r, enum object_kind kind,
  * order, which keeps neighbours together. */
 static void free_walked(struct registry *r, enum object_kind kind)
 {
+    if (kind == OBJECT_RECORD) {
+        r->walked_deleted = 0;
+        shared_free_deleted(r);
+    }
     while (r->walked_deleted != 0) {
         const slot s = r->walked_deleted;
         const struct object *o = pool_at(&r->pools[kind], s);

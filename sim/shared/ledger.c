@@ -71,18 +71,42 @@ uint64_t ledger_bytes(const struct ledger_item *item)
            strlen(shared_key_name(item->key)) + strlen(item->writer);
 }
 
-uint64_t ledger_cluster_bytes(const struct ledger *l)
+static uint64_t cost_of_item(const struct ledger_item *item)
 {
-    return l->bytes + l->groups_n * LEDGER_GROUP_BYTES;
+    return LEDGER_ITEM_COST + (item->ttl_ms != 0 ? LEDGER_TTL_COST : 0) +
+           (ledger_bytes(item) - LEDGER_ITEM_BYTES) * 17 / 16;
 }
 
-uint64_t ledger_firm_bytes(const struct ledger_group *g)
+uint64_t ledger_cost(const struct ledger *l, const struct ledger_item *item)
 {
-    uint64_t bytes = g->counted ? LEDGER_GROUP_BYTES : 0;
+    return l->has_shares ? cost_of_item(item) : ledger_bytes(item);
+}
+
+uint64_t ledger_group_cost(const struct ledger *l, uint32_t group)
+{
+    const size_t name_n = strlen(sim_space_name(shared_group_space(group))) +
+                          1 + strlen(shared_group_name(group));
+    return l->has_shares ? LEDGER_GROUP_COST + name_n * 17 / 16
+                         : LEDGER_GROUP_BYTES;
+}
+
+uint64_t ledger_cluster_bytes(const struct ledger *l)
+{
+    uint64_t bytes = l->has_shares ? l->cost : l->bytes;
+    for (uint32_t i = 0; i < SHARED_GROUPS_N; i++) {
+        bytes += l->groups[i].counted ? ledger_group_cost(l, i) : 0;
+    }
+    return bytes;
+}
+
+uint64_t ledger_firm_bytes(const struct ledger *l, uint32_t group)
+{
+    const struct ledger_group *g = &l->groups[group];
+    uint64_t bytes = g->counted ? ledger_group_cost(l, group) : 0;
     for (uint32_t i = g->first; i < g->n; i++) {
         const struct ledger_item *item = &g->items[i];
         if (item->dropped == 0 && item->replaced == 0 && !item->deleted) {
-            bytes += ledger_bytes(item);
+            bytes += ledger_cost(l, item);
         }
     }
     return bytes;
@@ -107,6 +131,7 @@ void ledger_add(struct ledger *l, struct ledger_group *g,
     added->revision = l->revision;
     added->written_ms = l->time_ms;
     l->bytes += ledger_bytes(added);
+    l->cost += cost_of_item(added);
 }
 
 void ledger_drop(struct ledger *l, struct ledger_group *g,
@@ -116,6 +141,7 @@ void ledger_drop(struct ledger *l, struct ledger_group *g,
     item->dropped = l->revision;
     item->drop_rule = rule;
     l->bytes -= ledger_bytes(item);
+    l->cost -= cost_of_item(item);
     while (g->first < g->n && g->items[g->first].dropped != 0) {
         g->first++;
     }

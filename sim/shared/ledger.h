@@ -21,6 +21,10 @@
 
 #define LEDGER_ITEM_BYTES  256u /* counted beside value, key and writer */
 #define LEDGER_GROUP_BYTES 512u /* counted in the cluster's limit */
+/* The same two for the cluster and a namespace, once these have shares. */
+#define LEDGER_ITEM_COST  112u
+#define LEDGER_TTL_COST   32u
+#define LEDGER_GROUP_COST 272u
 
 /* A version of a key, or a message. */
 struct ledger_item {
@@ -120,9 +124,10 @@ struct ledger {
     uint64_t erasing[SIM_SPACES_MAX];
     uint64_t revision;
     uint64_t time_ms;
-    uint64_t bytes;    /* of all kept items */
-    uint64_t groups_n; /* that the registry counts */
-    bool has_shares;   /* the log has a command of COMMAND_VERSION_TENANTS */
+    uint64_t bytes;  /* of all kept items */
+    uint64_t cost;   /* the same, once namespaces have shares */
+    bool has_shares; /* the log has a command of COMMAND_VERSION_TENANTS */
+    uint32_t written_group;        /* by the current entry */
     uint64_t cluster_bytes_before; /* the current entry */
     struct ledger_marks marks;
     uint32_t marks_max;
@@ -166,10 +171,13 @@ bool ledger_kept(const struct ledger_item *item, uint64_t revision);
 bool ledger_replaced(const struct ledger_item *item, uint64_t revision);
 /* True if its time to live is over at that cluster time. */
 bool ledger_over(const struct ledger_item *item, uint64_t time_ms);
+/* Return how an item counts in its group, and in the cluster. */
 uint64_t ledger_bytes(const struct ledger_item *item);
+uint64_t ledger_cost(const struct ledger *l, const struct ledger_item *item);
+uint64_t ledger_group_cost(const struct ledger *l, uint32_t group);
 uint64_t ledger_cluster_bytes(const struct ledger *l);
 /* Returns the group's bytes that can't give way. */
-uint64_t ledger_firm_bytes(const struct ledger_group *g);
+uint64_t ledger_firm_bytes(const struct ledger *l, uint32_t group);
 
 /* --- ledger_take.c: commands ---------------------------------------------- */
 /* Returns the group that a command names; SHARED_GROUPS_N: none. Accepts
@@ -208,9 +216,9 @@ const char *ledger_differs(const struct ledger_item *item,
                            bool over);
 /* Takes a page of all versions and messages at the current revision. */
 void ledger_shown(struct ledger *l, uint32_t group, const Pb__SharedResult *r);
-/* After the last page: drops the items that no page had, and checks that they
- * may go. */
-void ledger_compared(struct ledger *l, uint32_t group);
+/* After the last page of each group in `groups`, a set of bits: drops the items
+ * that no page had, and checks that they may go. */
+void ledger_compared(struct ledger *l, uint32_t groups);
 /* Checks the limits after the group got a new value or message. */
 void ledger_check_limits(struct ledger *l, uint32_t group);
 

@@ -98,9 +98,10 @@ struct stock {
     uint64_t key_bytes;
     uint64_t message_bytes;
     uint64_t oldest_message; /* UINT64_MAX: none */
-    /* of those that it lacks since this entry */
-    uint64_t lost_bytes;
-    uint64_t largest_lost;
+    uint64_t largest_lost;   /* of those that it lacks since this entry */
+    bool cluster_is_full;    /* it would exceed its limit with one lost item */
+    /* Of all groups, the oldest replaced version or deletion that it has. */
+    uint64_t oldest_old;
 };
 
 static struct stock stock_of(const struct ledger *l,
@@ -114,7 +115,6 @@ static struct stock stock_of(const struct ledger *l,
         }
         const uint64_t bytes = ledger_bytes(item);
         if (item->shown != l->revision) {
-            s.lost_bytes += bytes;
             s.largest_lost = max_u64(s.largest_lost, bytes);
         } else if (item->key == SHARED_MESSAGE) {
             s.versions[item->key]++;
@@ -129,13 +129,6 @@ static struct stock stock_of(const struct ledger *l,
     return s;
 }
 
-/* True if the cluster would exceed its limit with the largest lost item. */
-static bool cluster_is_full(const struct ledger *l, const struct stock *s)
-{
-    return ledger_cluster_bytes(l) - s->lost_bytes + s->largest_lost >
-           l->cluster_bytes_max;
-}
-
 /* Returns the rule that the loss of the message breaks; NULL: none. */
 static const char *message_lost(struct ledger *l, const struct stock *s,
                                 const struct ledger_item *item)
@@ -145,7 +138,7 @@ static const char *message_lost(struct ledger *l, const struct stock *s,
     const bool full =
         s->versions[SHARED_MESSAGE] >= most->messages ||
         s->message_bytes + s->largest_lost > most->message_bytes ||
-        cluster_is_full(l, s);
+        (s->cluster_is_full && !l->has_shares);
     l->coverage->shared_messages_aged += old && !full;
     if (item->revision > s->oldest_message || item->revision == l->revision) {
         return "S28";
@@ -158,8 +151,9 @@ static const char *version_lost(struct ledger *l, const struct stock *s,
                                 const struct ledger_item *item)
 {
     const struct ledger_limits *most = s->limits;
+    const bool in_turn = !l->has_shares || item->revision < s->oldest_old;
     const bool full = s->key_bytes + s->largest_lost > most->group_bytes ||
-                      cluster_is_full(l, s);
+                      (s->cluster_is_full && in_turn);
     if (item->replaced == 0 && !item->deleted) {
         return "S22";
     }
@@ -171,13 +165,41 @@ static const char *version_lost(struct ledger *l, const struct stock *s,
     return full || surplus || ledger_over(item, l->time_ms) ? NULL : "S24";
 }
 
-void ledger_compared(struct ledger *l, uint32_t group)
+/* Notes what the losses of this entry mean for the cluster. */
+static void stock_of_cluster(const struct ledger *l, uint32_t groups,
+                             struct stock *out)
 {
-    struct ledger_group *g = &l->groups[group];
-    const struct stock s = stock_of(l, g);
-    if (s.lost_bytes == 0) {
+    uint64_t lost = 0;
+    uint64_t largest = 0;
+    out->oldest_old = UINT64_MAX;
+    for (uint32_t group = 0; group < SHARED_GROUPS_N; group++) {
+        const struct ledger_group *g = &l->groups[group];
+        for (uint32_t i = g->first; i < g->n; i++) {
+            const struct ledger_item *item = &g->items[i];
+            if (item->dropped != 0) {
+                continue;
+            }
+            if ((groups >> group & 1) != 0 && item->shown != l->revision) {
+                lost += ledger_cost(l, item);
+                largest = max_u64(largest, ledger_cost(l, item));
+            } else if (item->replaced != 0 || item->deleted) {
+                out->oldest_old = min_u64(out->oldest_old, item->revision);
+            }
+        }
+    }
+    out->cluster_is_full =
+        ledger_cluster_bytes(l) - lost + largest > l->cluster_bytes_max;
+}
+
+static void check_losses(struct ledger *l, uint32_t group, uint32_t groups)
+{
+    const struct ledger_group *g = &l->groups[group];
+    struct stock s = stock_of(l, g);
+    if (s.largest_lost == 0) {
         return;
     }
+    stock_of_cluster(l, groups, &s);
+    l->coverage->shared_gave_way_to_others += group != l->written_group;
     for (uint32_t i = g->first; i < g->n; i++) {
         const struct ledger_item *item = &g->items[i];
         if (item->dropped != 0 || item->shown == l->revision) {
@@ -194,10 +216,23 @@ void ledger_compared(struct ledger *l, uint32_t group)
                          shared_key_name(item->key), shared_group_name(group));
         }
     }
+}
+
+void ledger_compared(struct ledger *l, uint32_t groups)
+{
+    for (uint32_t group = 0; group < SHARED_GROUPS_N; group++) {
+        if ((groups >> group & 1) != 0) {
+            check_losses(l, group, groups);
+        }
+    }
     /* Only now, since the checks above need the bytes from before. */
-    for (uint32_t i = g->first; i < g->n; i++) {
-        if (g->items[i].dropped == 0 && g->items[i].shown != l->revision) {
-            ledger_drop(l, g, &g->items[i], "S27");
+    for (uint32_t group = 0; group < SHARED_GROUPS_N; group++) {
+        struct ledger_group *g = &l->groups[group];
+        for (uint32_t i = g->first; (groups >> group & 1) != 0 && i < g->n;
+             i++) {
+            if (g->items[i].dropped == 0 && g->items[i].shown != l->revision) {
+                ledger_drop(l, g, &g->items[i], "S27");
+            }
         }
     }
 }

@@ -67,7 +67,8 @@ static uint64_t first_time(struct ledger *l, const struct ledger_group *g,
     return 0;
 }
 
-/* The room that a write needs if the group's old versions give way. */
+/* The room that a write needs if old versions give way: those of all groups,
+ * or only its own group's before namespaces have shares. */
 struct need {
     uint64_t keys;
     uint64_t group_bytes;
@@ -77,32 +78,34 @@ struct need {
 };
 
 /* A namespace may hold 32 times the room that is then still free. */
-static void need_share(const struct ledger *l, const struct ledger_group *g,
+static void need_share(const struct ledger *l, uint32_t group,
                        struct need *need)
 {
-    const uint32_t space = shared_group_space((uint32_t)(g - l->groups));
-    uint64_t room = l->cluster_bytes_max;
+    uint64_t others = 0;
     for (uint32_t i = 0; i < SHARED_GROUPS_N; i++) {
-        const uint64_t bytes = ledger_firm_bytes(&l->groups[i]);
-        if (shared_group_space(i) == space) {
-            need->namespace_bytes += bytes;
+        if (shared_group_space(i) == shared_group_space(group)) {
+            need->namespace_bytes += ledger_firm_bytes(l, i);
         } else {
-            room -= min_u64(bytes, room);
+            others += ledger_firm_bytes(l, i);
         }
     }
-    need->share = l->has_shares ? (room * 32 + 32) / 33 : UINT64_MAX;
+    const uint64_t room =
+        l->cluster_bytes_max - min_u64(others, l->cluster_bytes_max);
+    need->cluster_bytes = need->namespace_bytes + others;
+    need->share = (room * 32 + 32) / 33;
 }
 
 /* A key counts until an entry records its expiry. */
 static struct need need_of(const struct ledger *l, const struct ledger_group *g,
                            const struct ledger_item *next)
 {
-    const uint64_t new_group = g->counted ? 0 : LEDGER_GROUP_BYTES;
+    const uint32_t group = (uint32_t)(g - l->groups);
+    const uint64_t new_group = g->counted ? 0 : ledger_group_cost(l, group);
     struct need need = {.keys = 1,
                         .group_bytes = ledger_bytes(next),
                         .cluster_bytes = ledger_cluster_bytes(l) + new_group,
-                        .namespace_bytes = ledger_bytes(next) + new_group};
-    need_share(l, g, &need);
+                        .namespace_bytes = ledger_cost(l, next) + new_group,
+                        .share = UINT64_MAX};
     for (uint32_t i = g->first; i < g->n; i++) {
         const struct ledger_item *item = &g->items[i];
         if (item->dropped != 0 || item->key == SHARED_MESSAGE) {
@@ -113,13 +116,16 @@ static struct need need_of(const struct ledger *l, const struct ledger_group *g,
             continue;
         }
         if (item->key == next->key) {
-            need.namespace_bytes -= ledger_bytes(item);
+            need.namespace_bytes -= ledger_cost(l, item);
         } else {
             need.keys++;
             need.group_bytes += ledger_bytes(item);
         }
     }
     need.cluster_bytes += need.group_bytes;
+    if (l->has_shares) {
+        need_share(l, group, &need);
+    }
     return need;
 }
 
@@ -155,7 +161,9 @@ static struct ledger_outcome room_for(const struct ledger *l,
         return refusal("S27", BATON_LIMIT, REASON_SHARED_GROUP,
                        most->group_bytes);
     }
-    return next->grew ? room_in_cluster(l, &need)
+    const bool costs_more = now == NULL || now->deleted ||
+                            ledger_cost(l, next) > ledger_cost(l, now);
+    return costs_more ? room_in_cluster(l, &need)
                       : (struct ledger_outcome){.status = BATON_OK};
 }
 
@@ -464,6 +472,7 @@ struct ledger_outcome ledger_take(struct ledger *l,
     l->time_ms = e->entry->time_ms;
     l->has_shares |= e->entry->command != NULL &&
                      e->entry->command->version >= COMMAND_VERSION_TENANTS;
+    l->written_group = group;
     l->cluster_bytes_before = ledger_cluster_bytes(l);
     if (e->counts && group < SHARED_GROUPS_N) {
         o = on_group(l, &l->groups[group], e);

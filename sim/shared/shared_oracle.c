@@ -13,6 +13,7 @@
  * links */
 #define SLACK_US      (3 * SIM_S)
 #define LOOK_EVERY_MS 250u
+#define ALL_GROUPS    ((1u << SHARED_GROUPS_N) - 1)
 /* of the highest limit for shared data (docs/reference/protocol.md) */
 #define BYTES_PER_MARK 8192u
 
@@ -156,7 +157,7 @@ static void check_event(struct shared_oracle *o, const struct model_entry *e,
 
 /* --- the state ------------------------------------------------------------ */
 
-static void compare_group(struct shared_oracle *o, uint32_t group)
+static void show_group(struct shared_oracle *o, uint32_t group)
 {
     Pb__Path path = PB__PATH__INIT;
     Pb__GetShared ask = PB__GET_SHARED__INIT;
@@ -178,7 +179,17 @@ static void compare_group(struct shared_oracle *o, uint32_t group)
         ledger_shown(&o->ledger, group, &page);
         ask.cursor = page.next;
     } while (ask.cursor != 0);
-    ledger_compared(&o->ledger, group);
+}
+
+/* `groups`: a set of bits. */
+static void compare_groups(struct shared_oracle *o, uint32_t groups)
+{
+    for (uint32_t group = 0; group < SHARED_GROUPS_N; group++) {
+        if ((groups >> group & 1) != 0) {
+            show_group(o, group);
+        }
+    }
+    ledger_compared(&o->ledger, groups);
 }
 
 static bool is_counted(const struct shared_oracle *o, uint32_t group)
@@ -197,18 +208,20 @@ static bool is_counted(const struct shared_oracle *o, uint32_t group)
 
 /* S27: the registry counts the bytes that it has. Different sums also show that
  * an entry changed a group that it doesn't name. */
-static void compare_bytes(struct shared_oracle *o, uint64_t bytes)
+static void compare_bytes(struct shared_oracle *o,
+                          const struct shared_counts *stock)
 {
     struct ledger *l = &o->ledger;
-    for (uint32_t group = 0;
-         group < SHARED_GROUPS_N && bytes != ledger_cluster_bytes(l); group++) {
-        compare_group(o, group);
+    const uint64_t bytes = stock->bytes + stock->old_bytes;
+    if (bytes != ledger_cluster_bytes(l)) {
+        compare_groups(o, ALL_GROUPS);
     }
-    if (bytes != ledger_cluster_bytes(l) || l->groups_n > SHARED_GROUPS_N) {
+    if (bytes != ledger_cluster_bytes(l) || stock->groups > SHARED_GROUPS_N) {
         ledger_wrong(l, "S27",
                      "the registry counts %llu shared bytes in %llu groups, "
                      "but has %llu",
-                     (unsigned long long)bytes, (unsigned long long)l->groups_n,
+                     (unsigned long long)bytes,
+                     (unsigned long long)stock->groups,
                      (unsigned long long)ledger_cluster_bytes(l));
     }
 }
@@ -236,7 +249,9 @@ static void check_change(struct shared_oracle *o, uint32_t group,
 {
     struct sim_world *w = o->world;
     struct ledger *l = &o->ledger;
-    compare_group(o, group);
+    /* In a full cluster, other groups' old versions give way. */
+    const bool full = ledger_cluster_bytes(l) > l->cluster_bytes_max;
+    compare_groups(o, l->has_shares && full ? ALL_GROUPS : 1u << group);
     check_counter(l, &l->groups[group]);
     if (event == PB__EVENT_KIND__KEY_SET ||
         event == PB__EVENT_KIND__MESSAGE_KEPT) {
@@ -261,7 +276,7 @@ static void check_erasure(struct shared_oracle *o, const char *name,
     }
     for (uint32_t group = 0; group < SHARED_GROUPS_N; group++) {
         if (shared_group_space(group) == space) {
-            compare_group(o, group);
+            compare_groups(o, 1u << group);
             o->changed_us[group] = o->world->now_us;
             o->forgotten[group] =
                 ends ? o->ledger.revision : o->forgotten[group];
@@ -363,9 +378,10 @@ void shared_oracle_take(struct shared_oracle *o, const struct model_entry *e,
                .reason = o->applied->reply.reason});
     struct shared_counts stock;
     registry_shared_counts(o->registry, &stock);
-    l->groups_n = stock.groups;
-    if (named) {
-        l->groups[group].counted = is_counted(o, group);
+    for (uint32_t i = 0; i < SHARED_GROUPS_N; i++) {
+        if (i == group || due.of_namespace) {
+            l->groups[i].counted = is_counted(o, i);
+        }
     }
     (void)facts_first(&o->times, e->revision, e->time_ms);
     o->ready = registry_command_version(o->registry) >= COMMAND_VERSION_SHARED;
@@ -382,7 +398,7 @@ void shared_oracle_take(struct shared_oracle *o, const struct model_entry *e,
     } else if (due.of_namespace) {
         check_erasure(o, e->command->sweep_namespace->namespace_, due.event);
     }
-    compare_bytes(o, stock.bytes);
+    compare_bytes(o, &stock);
     if (l->fault.rule[0] != 0) {
         sim_world_fail(o->world, SIM_UNSAFE, l->fault.rule,
                        "at revision %llu, %s", (unsigned long long)e->revision,

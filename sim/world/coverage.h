@@ -152,6 +152,7 @@
     X(shared_limit_share)                                                      \
     X(shared_limit_message)                                                    \
     X(shared_versions_gave_way)                                                \
+    X(shared_gave_way_to_others)                                               \
     X(shared_keys_expired)                                                     \
     X(shared_messages_aged)                                                    \
     X(shared_groups_expired)                                                   \

@@ -155,11 +155,11 @@ def features_are_shown(lab):
 def limits_are_shown_and_changed(lab):
     cluster = lab.cluster(1)
     first = lab.baton(cluster, 'limits')
-    equal('at first', first['shared_bytes_max'], 256 << 20)
+    equal('at first', first['shared_bytes_max'], 1280 << 20)
     lab.baton(cluster, 'limits', 'set', 'sessions_max=2',
               'shared_bytes_max=1MiB')
     refusal = lab.baton(cluster, 'limits', 'set', 'sessions_max=5',
-                        'shared_bytes_max=2GiB', code=4)
+                        'shared_bytes_max=3GiB', code=4)
     assert 'shared_bytes_max' in refusal['message'], refusal
     equal('after a refusal', lab.baton(cluster, 'limits'),
           dict(first, sessions_max=2, shared_bytes_max=1 << 20))

@@ -117,6 +117,32 @@ def refusals_name_the_limit(lab):
     assert metrics['baton_shared_bytes'] > 1000
 
 
+def old_versions_give_way_to_others(lab):
+    cluster = lab.cluster(1)
+    node = cluster.leader()
+    lab.baton(cluster, 'limits', 'set', 'shared_bytes_max=64KiB')
+    relay = Relay(cluster)
+
+    def write(user, value):
+        return relay.command('put_key', {'group': path_of('notes/u%d' % user),
+                                         'key': 'k', 'value': value})
+    for value in range(10):
+        for user in range(20):
+            equal('a change', write(user, b'%d' % value * 500).status, 'OK')
+    assert node.metrics()['baton_shared_old_bytes'] > 40000
+    node.kill()
+    cluster.start()
+    State(lab, cluster).set('theme', 'x' * 2000)
+    refusal = next(answer for answer in (write(user, b'x' * 500)
+                                         for user in range(20, 100))
+                   if answer.status != 'OK')
+    assert "namespace's" in refusal.message and 'share' in refusal.message
+    State(lab, cluster).set('font', 'x' * 500)
+    equal('a current value',
+          lab.baton(cluster, 'state', 'get', 'notes/u0', 'k')['value'],
+          '9' * 500)
+
+
 def a_watch_outlives_the_leader(lab):
     """It prints each change once, and the next leader ends a time to live."""
     cluster = lab.cluster()
@@ -243,5 +269,6 @@ def reads_by_http(lab):
 
 
 run([versions_and_conditions, keys_of_the_leader, refusals_name_the_limit,
-     a_watch_outlives_the_leader, an_expiry_fails_no_read,
-     state_outlives_the_nodes, reads_by_the_protocol, reads_by_http])
+     old_versions_give_way_to_others, a_watch_outlives_the_leader,
+     an_expiry_fails_no_read, state_outlives_the_nodes, reads_by_the_protocol,
+     reads_by_http])

@@ -179,7 +179,8 @@ static void from_client(struct world *w, struct build *b, FILE *f)
 
 static void from_leader(struct world *w, struct build *b, FILE *f)
 {
-    b->command.version = COMMAND_VERSION;
+    b->command.version =
+        (uint32_t)datadriven_number(b->text, "version", COMMAND_VERSION);
     b->command.proposer_term = datadriven_number(b->text, "term", w->kit.term);
     apply_built(w, b, f);
 }
@@ -191,7 +192,8 @@ static void run_lease(struct world *w, struct build *b, FILE *f)
     m.nonce = secret_of(b, "nonce");
     m.ttl_ms = (uint32_t)datadriven_number(b->text, "ttl", 10000);
     m.label = text(b, "label");
-    b->command.version = COMMAND_VERSION;
+    b->command.version =
+        (uint32_t)datadriven_number(b->text, "version", COMMAND_VERSION);
     b->command.op_case = PB__COMMAND__OP_OPEN_LEASE;
     b->command.open_lease = &m;
     apply_built(w, b, f);

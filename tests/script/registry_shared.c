@@ -204,7 +204,11 @@ bool script_shared_show(const struct kit *k,
     registry_shared_counts(k->r, &n);
     (void)fprintf(f,
                   "groups=%" PRIu64 " keys=%" PRIu64 " messages=%" PRIu64
-                  " bytes=%" PRIu64 " of %" PRIu64 "\n",
+                  " bytes=%" PRIu64 " of %" PRIu64,
                   n.groups, n.keys, n.messages, n.bytes, n.bytes_max);
+    if (n.old_bytes != 0) {
+        (void)fprintf(f, " old=%" PRIu64, n.old_bytes);
+    }
+    (void)fputc('\n', f);
     return true;
 }

@@ -152,9 +152,12 @@ static void test_capacities(void **state)
         .scope_extras_n = 4194304,
         .session_extras_n = 4194304,
         .states_n = 4096,
-        .shared_bytes = 1073741824,
+        .shared_bytes = 2147483648,
     };
     assert_memory_equal(&limits, &expected, sizeof limits);
+    assert_int_equal(old_bytes_highest(limits.shared_bytes), 1073741824);
+    assert_int_equal(traces_max(limits.shared_bytes), 262144);
+    assert_int_equal(marks_max(limits.shared_bytes), 131072);
 }
 
 int main(void)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "session/shared/shared.h"
 #include "session/table/state.h"
 #include "session/views.h"
 
@@ -367,9 +368,13 @@ static void rewrite_all(struct kit *k)
     uint8_t *memory = must_alloc(ROW_BYTES_MAX);
     struct row_change change;
     for (int kind = 0; kind < OBJECT_KINDS; kind++) {
-        for (slot s = 1; s <= k->r->pools[kind].high; s++) {
+        for (slot s = 1; kind != OBJECT_RECORD && s <= k->r->pools[kind].high;
+             s++) {
             dirty_mark(k->r, (enum object_kind)kind, s);
         }
+    }
+    for (slot s = 0; (s = shared_record_after(k->r, s)) != 0;) {
+        dirty_mark(k->r, OBJECT_RECORD, s);
     }
     arena_init(&arena, memory, ROW_BYTES_MAX);
     while (registry_rows_next(k->r, &arena, &change)) {

@@ -199,7 +199,7 @@ static void test_a_full_cluster_refuses(void **state)
         const size_t bytes = sizes[round % countof(sizes)];
         const struct reply *reply = NULL;
         for (int i = 0; reply == NULL || reply->status == BATON_OK; i++) {
-            (void)snprintf(group, sizeof group, "ns/%d", i % 8);
+            (void)snprintf(group, sizeof group, "ns/%d", i % 12);
             (void)snprintf(key, sizeof key, "%d", i);
             reply = put(&k, group, key, bytes);
             (void)checkpoint_if_wanted(&k);
@@ -211,7 +211,7 @@ static void test_a_full_cluster_refuses(void **state)
         assert_in_range(counts.bytes, counts.bytes_max / 33 * 32 - bytes - 800,
                         counts.bytes_max);
         registry_check(k.r);
-        for (int i = 0; i < 8; i++) {
+        for (int i = 0; i < 12; i++) {
             (void)snprintf(group, sizeof group, "ns/%d", i);
             assert_int_equal(forget(&k, group)->status, BATON_OK);
             (void)checkpoint_if_wanted(&k);
