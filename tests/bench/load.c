@@ -50,11 +50,12 @@ int main(int argc, char **argv)
     } verbs[] = {{"growth", growth_run},
                  {"relay", relay_run},
                  {"group", group_run},
+                 {"fill", fill_run},
                  {"notice", notice_run}};
     for (size_t i = 0; argc > 1 && i < countof(verbs); i++) {
         if (strcmp(argv[1], verbs[i].name) == 0) {
             return verbs[i].run(argc - 1, argv + 1);
         }
     }
-    load_fail("usage", "load growth|relay|group|notice ...");
+    load_fail("usage", "load growth|relay|group|fill|notice ...");
 }

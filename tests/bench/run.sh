@@ -3,7 +3,8 @@
 # the load on this machine, release build, default durability. `run.sh relay` is
 # about relays (relay.py), `run.sh peers` compares with other services
 # (peers/compare.py), `run.sh servers` compares the Go library with etcd's
-# (peers/servers.py), `run.sh growth` measures large clusters (growth.py).
+# (peers/servers.py), `run.sh growth` measures large clusters (growth.py),
+# `run.sh users` the shared data of a million users (users.py).
 # TMPDIR sets the disk for the nodes' data.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -22,5 +23,9 @@ fi
 if [[ ${1:-} == growth ]]; then
     shift
     exec python3 tests/bench/growth.py "$@"
+fi
+if [[ ${1:-} == users ]]; then
+    shift
+    exec python3 tests/bench/users.py "$@"
 fi
 exec python3 tests/bench/figures.py "$@"

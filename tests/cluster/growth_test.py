@@ -8,6 +8,7 @@ from xml.etree import ElementTree
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 '..', 'bench'))
 import growth
+import users
 from lab import Lab, equal, run
 
 
@@ -34,6 +35,11 @@ def measures_and_draws(lab: Lab) -> None:
     equal('panels', len(picture.findall('{*}g')), len(growth.PANELS) + 1)
 
 
+def measures_users(lab: Lab) -> None:
+    row = users.measure(lab, 1000)
+    assert row['restart_s'] > 0 and row['peak_mib'] > 0, row
+
+
 def a_stall_in_one_round_is_shown_apart(_lab: Lab) -> None:
     def figures(us: int) -> dict[str, int]:
         return {'p99_us': 1000, 'longest_us': us, 'loop_us': 500}
@@ -46,4 +52,5 @@ def a_stall_in_one_round_is_shown_apart(_lab: Lab) -> None:
 
 
 if __name__ == '__main__':
-    run([measures_and_draws, a_stall_in_one_round_is_shown_apart])
+    run([measures_and_draws, measures_users,
+         a_stall_in_one_round_is_shown_apart])
