@@ -151,6 +151,10 @@ static struct cli_age age_of(const Pb__ClientMessage *m)
         return cli_age(m->sessions->age_ms, m->sessions->age_unknown);
     case PB__CLIENT_MESSAGE__RESULT_POLICIES:
         return cli_age(m->policies->age_ms, m->policies->age_unknown);
+    case PB__CLIENT_MESSAGE__RESULT_NAMESPACES:
+        return cli_age(m->namespaces->age_ms, m->namespaces->age_unknown);
+    case PB__CLIENT_MESSAGE__RESULT_USAGE:
+        return cli_age(m->usage->age_ms, m->usage->age_unknown);
     case PB__CLIENT_MESSAGE__RESULT_EVENTS:
         return cli_age(m->events->age_ms, m->events->age_unknown);
     default:

@@ -82,6 +82,9 @@ int cli_slots(struct cli *c);
 int cli_partitions(struct cli *c);
 int cli_limits(struct cli *c);
 int cli_clusters(struct cli *c);
+int cli_quota(struct cli *c);
+int cli_namespaces(struct cli *c);
+int cli_usage_of(struct cli *c);
 int cli_transfer(struct cli *c);
 int cli_member(struct cli *c);
 int cli_admin(struct cli *c);
@@ -134,6 +137,8 @@ MUST_USE int cli_parse_globals(struct cli *c, int *argc, char **argv,
 /* Reads a whole number with a unit (ms, s, m, h), or 0. False: invalid, or over
  * 24 h. */
 bool cli_duration(const char *text, uint32_t *out_ms);
+/* cli_limits.c: reads a number from 1; `in_bytes` allows a unit behind it. */
+bool cli_amount(const char *text, bool in_bytes, uint64_t *out);
 /* Reads NS/G, NS/G/D, or NS/G with a separate `device` (or NULL). `parts_min` 1
  * also allows NS alone, 0 also nothing. Notes the namespace in *c, where it
  * selects the cluster. Returns like cli_parse(). */

@@ -366,6 +366,38 @@ const struct verb cli_verbs[] = {
      "  baton clusters set "
      "'shop|team-*=10.0.1.1:7201,10.0.1.2:7201,games=10.0.2.1:7201'\n",
      cli_clusters},
+    {"quota", "set NS NAME=VALUE...", "changes the quotas of a namespace",
+     "The names are sessions, shared_bytes, watches and writes_per_second.\n"
+     "shared_bytes also takes KiB, MiB or GiB. The value none removes a "
+     "quota.\n"
+     "Quotas that you leave out stay. Only an admin may change them.\n"
+     "\n"
+     "A quota replaces the namespace's share of the cluster's limit. One below "
+     "the\n"
+     "present use ends nothing, but refuses what is new.\n"
+     "\n"
+     "  baton quota set shop sessions=50000 shared_bytes=64MiB\n"
+     "  baton quota set shop writes_per_second=none\n",
+     cli_quota},
+    {"namespaces", "[--stale]", "lists the namespaces, with use and limits",
+     "Each cell has the use and the limit. ~ marks a share of the cluster's "
+     "limit,\n"
+     "which a namespace has without a quota. Watches are those of one node.\n"
+     "\n"
+     "  --stale            any node answers, also without a majority\n"
+     "\n"
+     "  baton namespaces\n",
+     cli_namespaces},
+    {"usage", "NS [--stale]",
+     "shows a namespace's use and limits, and its largest users",
+     "It lists the ten groups with the most sessions, and the ten with the "
+     "most\n"
+     "shared data. Watches are those of one node.\n"
+     "\n"
+     "  --stale            any node answers, also without a majority\n"
+     "\n"
+     "  baton usage shop\n",
+     cli_usage_of},
     {"transfer", "NODE", "makes a node the Raft leader (0: the best one)",
      "  baton transfer 2\n", cli_transfer},
     {"member",

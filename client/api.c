@@ -259,6 +259,13 @@ uint64_t client_cluster(struct baton *b)
     return cluster;
 }
 
+void client_share(struct baton *b)
+{
+    (void)pthread_mutex_lock(&b->lock);
+    b->shared = true;
+    (void)pthread_mutex_unlock(&b->lock);
+}
+
 void client_last_why(struct baton *b, char out[192])
 {
     (void)pthread_mutex_lock(&b->lock);

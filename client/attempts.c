@@ -383,6 +383,15 @@ bool attempts_answer(struct baton *b, uint32_t from, const Pb__ClientMessage *m,
         }
         return false;
     }
+    /* After an attempt with an unknown result, only the log can end the call.
+     */
+    if (b->shared && m->reason == REASON_WRITES_QUOTA && !c->state.maybe_done) {
+        keep_answer(c, m, body);
+        c->answer.status = BATON_LIMIT;
+        finish(b, c);
+        b->calls.changed = true;
+        return false;
+    }
     bool wants_leader = c->place == PLACE_LEADER;
     if (status == BATON_OK && wants_leader && m->leader != 0) {
         route_passed_on(&b->route, from, m->leader, m->leader_endpoint);

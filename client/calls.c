@@ -73,6 +73,12 @@ struct ask ask_of(const Pb__ClientRequest *request)
     case PB__CLIENT_REQUEST__OP_GET_POLICIES:
         ask.place = place_of(request->get_policies->consistency);
         break;
+    case PB__CLIENT_REQUEST__OP_GET_NAMESPACES:
+        ask.place = place_of(request->get_namespaces->consistency);
+        break;
+    case PB__CLIENT_REQUEST__OP_GET_USAGE:
+        ask.place = place_of(request->get_usage->consistency);
+        break;
     case PB__CLIENT_REQUEST__OP_GET_REVOCATIONS:
         ask.place = place_of(request->get_revocations->consistency);
         break;

@@ -96,6 +96,7 @@ struct baton {
     char last_why[192]; /* why a link last failed */
     bool leads;         /* lease_leads() as last reported to the sessions */
     bool ending_told;
+    bool shared;                  /* see client_share() */
     _Atomic uint64_t deadline_ms; /* lease.deadline_ms, for baton_right_ms() */
     uint64_t renew_ids[LEASE_SENT_MAX];
     /* when to retry a renewal that had no node to go to */
@@ -151,6 +152,10 @@ static inline uint32_t client_random(struct baton *b)
 /* Why a connection to a node last failed; "": none has. Any thread may call
  * it. */
 void client_last_why(struct baton *b, char out[192]);
+/* For a client that carries many tenants, before its first call. A call beyond
+ * its namespace's writes a second then ends with LIMIT instead of waiting, so
+ * it holds up neither the window nor the caller's other calls. */
+void client_share(struct baton *b);
 /* The id of the nodes' cluster; 0: none has answered. Any thread may call
  * it. */
 uint64_t client_cluster(struct baton *b);

@@ -46,6 +46,7 @@ struct node_options {
     raft_index floor;
     char cluster_name[NAME_BYTES_MAX + 1]; /* for display */
     bool http_guarded; /* HTTP requests have shown a token */
+    bool metrics_open; /* except those for /metrics */
     char version[64];
     /* The newest command version that this node knows; a newer one in the log
      * stops it. COMMAND_VERSION, except in a simulated upgrade. */

@@ -29,6 +29,7 @@ static bool take_memory(struct node *n)
     n->frame = reserve_take(FRAME_SCRATCH_BYTES);
     n->command = reserve_take(FRAME_CLIENT_BYTES_MAX);
     node_queue_init(n);
+    node_meters_init(n);
     return n->registry_memory != NULL && n->deadlines_memory != NULL &&
            n->raft_memory != NULL && n->entries != NULL && n->history != NULL &&
            n->watches != NULL && n->frame != NULL && n->command != NULL &&
@@ -481,6 +482,7 @@ void node_close(struct node *n)
     node_reads_fini(n);
     node_pending_fini(n);
     node_queue_fini(n);
+    node_meters_fini(n);
     node_duties_fini(n);
     reserve_release(n->input.base, ARENA_INPUT_BYTES);
     reserve_release(n->apply.base, ARENA_APPLY_BYTES);

@@ -31,7 +31,9 @@ static void put_raft(struct node *n, struct exposition *x)
          n->counters.snapshots_sent},
         {"snapshots_installed_total", "Snapshots received and installed.",
          n->counters.snapshots_installed},
-        {"alarms", "Alarms that aren't over.", node_alarms_n(n)},
+        /* One tenant's use is no reason to wake an operator. */
+        {"alarms", "Alarms that aren't over, except that about quotas.",
+         node_alarms_n(n) - node_fullest_alarms(n)},
         {"loop_stalls_total",
          "Times that the node's loop was blocked for half an election timeout.",
          n->counters.stalls},
@@ -105,6 +107,9 @@ static void put_requests(struct node *n, struct exposition *x)
          n->counters.commands},
         {"commands_refused_total", "Commands refused.",
          n->counters.commands_refused},
+        {"commands_throttled_total",
+         "Commands beyond their namespace's writes a second.",
+         n->counters.commands_throttled},
         {"access_refused_total",
          "Requests and watches that access control refused.",
          n->counters.access_refused},
@@ -272,6 +277,64 @@ static void put_followers(struct node *n, struct exposition *x)
     }
 }
 
+/* --- the fullest namespaces ----------------------------------------------- */
+
+#define NAME_LABEL_BYTES (2 * NAME_BYTES_MAX + 1)
+
+/* A reader without a token gets a rank instead of the name. */
+static void label_of(const struct node *n, struct bytes name, uint32_t rank,
+                     char out[NAME_LABEL_BYTES])
+{
+    if (node_access_is_on(n) &&
+        (!n->options.http_guarded || n->options.metrics_open)) {
+        (void)snprintf(out, NAME_LABEL_BYTES, "hidden/%u", rank);
+        return;
+    }
+    for (size_t i = 0; i < name.n; i++) {
+        if (name.data[i] == '"' || name.data[i] == '\\') {
+            *out++ = '\\';
+        }
+        *out++ = (char)name.data[i];
+    }
+    *out = '\0';
+}
+
+/* `m` has the name and the help. */
+static void put_fullest(const struct node *n, struct metric m, bool limits,
+                        struct exposition *x)
+{
+    struct usage fullest[FULLEST_N];
+    const uint32_t count = node_fullest(n, fullest);
+    if (count > 0) {
+        exposition_head(x, &m);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        char name[NAME_LABEL_BYTES];
+        label_of(n, fullest[i].name, i + 1, name);
+        for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++) {
+            char labels[NAME_LABEL_BYTES + 64];
+            (void)snprintf(labels, sizeof labels,
+                           "baton_namespace=\"%s\",quota=\"%s\"", name,
+                           quota_name(kind));
+            m.value = (limits ? fullest[i].limit : fullest[i].used).of[kind];
+            if (!limits || m.value != 0) {
+                exposition_sample(x, &m, labels);
+            }
+        }
+    }
+}
+
+static void put_namespaces(const struct node *n, struct exposition *x)
+{
+    const struct metric used = {
+        "namespace_used",
+        "Use of the 16 namespaces that are nearest to a limit.", 0};
+    const struct metric limit = {
+        "namespace_limit", "Their quota, or else their present share.", 0};
+    put_fullest(n, used, false, x);
+    put_fullest(n, limit, true, x);
+}
+
 /* --- all metrics ---------------------------------------------------------- */
 
 static void put_info(const struct node *n, struct exposition *x)
@@ -294,6 +357,7 @@ size_t node_metrics(struct node *n, enum metrics_names names,
     put_followers(n, &x);
     put_registry(n, &x);
     put_shared(n, &x);
+    put_namespaces(n, &x);
     put_requests(n, &x);
     put_streams(n, &x);
     put_store(n, names, &x);

@@ -7,8 +7,9 @@
 
 #include "node/node.h"
 
-/* Enough for the metrics of a leader with the most peers. */
-#define NODE_METRICS_BYTES (128u << 10)
+/* Enough for the metrics of a leader with the most peers, and for the longest
+ * names of namespaces. */
+#define NODE_METRICS_BYTES (192u << 10)
 
 enum metrics_names {
     METRICS_ALL,

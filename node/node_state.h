@@ -11,6 +11,7 @@
 #include "node/clients/node_answer.h"
 #include "node/clients/node_client.h"
 #include "node/clients/node_map.h"
+#include "node/clients/node_meters.h"
 #include "node/clients/node_names.h"
 #include "node/clients/node_pass_on.h"
 #include "node/clients/node_pending.h"
@@ -148,6 +149,7 @@ struct node {
     struct installing install;           /* node_install.c */
     struct pending_commands pending;     /* node_pending.c */
     struct queues queues;                /* node_queue.c */
+    struct meters meters;                /* node_meters.c */
     struct reads reads;                  /* node_read.c */
     struct bookmarks bookmarks;          /* node_sessions.c */
     struct past_reads past;              /* node_past.c */
@@ -161,6 +163,7 @@ struct node {
     struct alarms alarms;                /* node_alarms.c */
     struct trend trend;                  /* node_trend.c */
     struct event_feed feed;              /* node_feed.c */
+    struct survey survey;                /* node_fullest.c */
     struct outlooks outlooks;            /* node_outlook.c */
 };
 

@@ -13,6 +13,7 @@ struct counters {
     uint64_t requests_bad;
     uint64_t commands;
     uint64_t commands_refused;
+    uint64_t commands_throttled;
     uint64_t access_refused; /* by identities and roles */
     uint64_t passed_on;
     uint64_t duplicates;

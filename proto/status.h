@@ -190,6 +190,18 @@ enum baton_reason {
     /* CONFLICT */
     REASON_MAP_CHANGED, /* detail: the map's revision */
     REASON_NAMESPACE_IN_USE,
+    /* Quotas and shares. LIMIT: `detail` is the limit. */
+    REASON_SESSIONS_QUOTA,
+    REASON_SESSIONS_SHARE,
+    REASON_SHARED_QUOTA,
+    REASON_WATCHES_QUOTA,
+    REASON_WATCHES_SHARE,
+    REASON_PARTITIONS_SHARE,
+    REASON_STATES_SHARE,
+    REASON_REVOCATIONS_SHARE,
+    REASON_LEASES_SHARE,
+    REASON_WRITES_QUOTA, /* also BUSY */
+    REASON_QUOTA,        /* INVALID; detail: the highest value */
     REASON_END,
 };
 

@@ -62,8 +62,12 @@ static bool open_baton(const struct uplink_opening *k, struct baton **out)
     /* No map, because each cluster has the relays' own namespaces. */
     const struct baton_place without_map = {
         .cluster_map = "", .token_file = c->cluster_token_file};
-    return baton_open_for(&o, &without_map, out, k->error, k->error_bytes) ==
-           BATON_OK;
+    if (baton_open_for(&o, &without_map, out, k->error, k->error_bytes) !=
+        BATON_OK) {
+        return false;
+    }
+    client_share(*out);
+    return true;
 }
 
 static bool open_backplane(const struct uplink_opening *k)

@@ -85,6 +85,10 @@ static bool admit(struct apply *a, const Pb__Command *c)
     }
     enum baton_status status =
         window_admit(r, a->lease, c->sequence, c->first_outstanding);
+    if (status == BATON_OK && a->version >= COMMAND_VERSION_TENANTS &&
+        window_exceeds_share(r, a->lease)) {
+        status = BATON_LIMIT;
+    }
     if (status == BATON_LIMIT) {
         apply_refuse(a, status, REASON_WINDOW_REPLIES, WINDOW_REPLIES_MAX);
     } else if (status == BATON_BUSY) {

@@ -47,6 +47,7 @@ void settings_term_start(struct apply *a, const Pb__Command *command);
 void settings_node_seen(struct apply *a, const Pb__Command *command);
 void settings_policy(struct apply *a, const Pb__Command *command);
 void settings_limits(struct apply *a, const Pb__Command *command);
+void settings_quota(struct apply *a, const Pb__Command *command);
 
 /* --- policy.c: fields that older versions lack ---------------------------- */
 /* Returns the policy as nodes of that command version read it. */
@@ -64,6 +65,8 @@ const struct reply *window_find(const struct registry *r, slot lease,
 MUST_USE enum baton_status window_admit(struct registry *r, slot lease,
                                         uint64_t sequence,
                                         uint64_t first_outstanding);
+/* True if the lease's identity has its share of all kept replies. */
+bool window_exceeds_share(const struct registry *r, slot lease);
 void window_keep(struct registry *r, slot lease, uint64_t sequence,
                  const struct reply *reply);
 void window_drop(struct registry *r, slot lease);

@@ -165,6 +165,9 @@ static void end(struct apply *a, slot s)
     due_set(r, DUE_FORGETTING, s, UINT64_MAX);
     due_set(r, DUE_NAMESPACE, s, UINT64_MAX);
     policy_default(&ns->policy);
+    if (!ns->forgetting.keep_quota) {
+        ns->quota = (struct quota){{0}};
+    }
     ns->policy_version = 0;
     ns->rescoring = false;
     ns->forgetting = (struct forgetting){.began = 0};

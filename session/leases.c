@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "proto/share.h"
 #include "session/access/access.h"
 #include "session/apply.h"
 #include "session/check.h"
@@ -32,10 +33,19 @@ void lease_open(struct apply *a, const Pb__Command *command)
         apply_refuse(a, BATON_LIMIT, REASON_LEASES_CLUSTER, (int64_t)max);
         return;
     }
+    const uint64_t owner = access_owner_of(op_actor(command));
+    const struct share_use use = {r->accounts[account_of(owner)].leases_n,
+                                  r->objects_n[OBJECT_LEASE], max};
+    if (a->version >= COMMAND_VERSION_TENANTS && owner != 0 &&
+        use.own >= share_max(use)) {
+        apply_refuse(a, BATON_LIMIT, REASON_LEASES_SHARE,
+                     (int64_t)share_max(use));
+        return;
+    }
     s = make_lease(r, a->index, c->nonce.data, check_bytes(c->label));
     struct lease *l = lease_at(r, s);
     l->ttl_ms = c->ttl_ms;
-    l->owner = access_owner_of(op_actor(command));
+    own_lease(r, s, owner);
     l->opened_ms = a->time_ms;
     l->touched_ms = a->time_ms;
     r->leases_live++;
@@ -147,7 +157,7 @@ bool lease_part_with(struct apply *a, slot session)
     l->object.flags |= FLAG_ENDED;
     l->end_cause = CAUSE_CLOSED;
     l->ttl_ms = old->ttl_ms;
-    l->owner = old->owner;
+    own_lease(r, own, old->owner);
     l->opened_ms = a->time_ms;
     l->touched_ms = a->time_ms;
     l->ended_ms = a->time_ms;

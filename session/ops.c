@@ -56,6 +56,13 @@ static Pb__Path *set_policy_names(const Pb__Command *c, struct asked *out)
     return NULL;
 }
 
+static Pb__Path *set_quota_names(const Pb__Command *c, struct asked *out)
+{
+    out->parts[ASKED_NAMESPACE] = c->set_quota->namespace_;
+    out->makes = true;
+    return NULL;
+}
+
 static Pb__Path *handoff_names(const Pb__Command *c, struct asked *out)
 {
     return scope_names(out, c->handoff->scope, c->handoff->to,
@@ -402,6 +409,26 @@ static enum baton_status check_set_policy(const Pb__Command *command,
     return policy_from_message(&known, &policy, out_reason, out_detail);
 }
 
+static enum baton_status check_set_quota(const Pb__Command *command,
+                                         uint32_t *out_reason,
+                                         int64_t *out_detail)
+{
+    const Pb__SetQuota *c = command->set_quota;
+    const struct quota quota = quota_from_message(c->quota);
+    bool fits = c->fields != 0 && c->fields < 1u << QUOTA_KINDS;
+    if (!check_name(c->namespace_)) {
+        return invalid(REASON_NAMESPACE, out_reason);
+    }
+    for (size_t kind = 0; kind < QUOTA_KINDS; kind++) {
+        fits = fits && quota.of[kind] <= QUOTA_MAX;
+    }
+    if (!fits) {
+        *out_detail = QUOTA_MAX;
+        return invalid(REASON_QUOTA, out_reason);
+    }
+    return BATON_OK;
+}
+
 /* --- the table ------------------------------------------------------------ */
 
 #define OP(name) [PB__COMMAND__OP_##name]
@@ -412,15 +439,16 @@ static const struct op ops[] = {
                       OP_TAKES_ROOM},
     OP(CLOSE_LEASE) = {OP_CLIENT, NULL, NULL, lease_close, 1, 0},
     OP(OPEN_SESSION) = {OP_CLIENT, open_session_names, check_open_session,
-                        session_open, 1, OP_TAKES_ROOM | OP_ROUTINE},
+                        session_open, 1,
+                        OP_TAKES_ROOM | OP_ROUTINE | OP_METERED},
     OP(UPDATE_SESSION) = {OP_CLIENT, update_names, check_update_session,
-                          session_update, 1, OP_ROUTINE},
+                          session_update, 1, OP_ROUTINE | OP_METERED},
     OP(CLOSE_SESSION) = {OP_CLIENT, close_names, check_close_session,
                          session_close, 1, OP_ROUTINE},
     OP(ATTACH_SESSION) = {OP_CLIENT, attach_names, check_attach_session,
                           session_attach, 1, OP_ROUTINE},
     OP(HANDOFF) = {OP_CLIENT, handoff_names, check_handoff, election_handoff, 1,
-                   0},
+                   OP_METERED},
     OP(ANSWER_OFFER) = {OP_CLIENT, answer_names, check_answer_offer,
                         election_answer, 1, OP_ROUTINE},
     OP(YIELD) = {OP_CLIENT, yield_names, check_yield, election_yield, 1,
@@ -430,10 +458,12 @@ static const struct op ops[] = {
     OP(STOPPED) = {OP_CLIENT, stopped_names, check_stopped, former_stopped, 7,
                    OP_ROUTINE},
     OP(SET_POLICY) = {OP_CLIENT, set_policy_names, check_set_policy,
-                      settings_policy, 1, 0},
+                      settings_policy, 1, OP_METERED},
     OP(SET_LIMITS) = {OP_EITHER, NULL, NULL, settings_limits, 1, 0},
     OP(SET_ROOM) = {OP_LEADER, NULL, NULL, room_apply, COMMAND_VERSION_TENANTS,
                     0},
+    OP(SET_QUOTA) = {OP_CLIENT, set_quota_names, check_set_quota,
+                     settings_quota, COMMAND_VERSION_TENANTS, 0},
     OP(TERM_START) = {OP_LEADER, NULL, NULL, settings_term_start, 1, 0},
     OP(NODE_SEEN) = {OP_LEADER, NULL, NULL, settings_node_seen, 1, 0},
     OP(TOUCHED) = {OP_LEADER, NULL, NULL, lease_touch, 1, 0},
@@ -444,9 +474,9 @@ static const struct op ops[] = {
     OP(RECORD_CLAIM) = {OP_LEADER, NULL, NULL, election_record_claim, 1, 0},
     OP(RESCORE) = {OP_LEADER, NULL, NULL, election_rescore, 1, 0},
     OP(PUT_KEY) = {OP_CLIENT, put_key_names, shared_check_put, shared_put, 4,
-                   OP_TAKES_ROOM},
+                   OP_TAKES_ROOM | OP_METERED},
     OP(POST_MESSAGE) = {OP_CLIENT, post_names, shared_check_post, shared_post,
-                        4, OP_TAKES_ROOM},
+                        4, OP_TAKES_ROOM | OP_METERED},
     OP(FORGET) = {OP_CLIENT, forget_names, shared_check_forget, shared_forget,
                   4, 0},
     OP(EXPIRE_SHARED) = {OP_LEADER, NULL, NULL, shared_expire, 4, 0},
@@ -548,7 +578,8 @@ enum baton_status registry_check_command(const Pb__Command *command,
     }
     if (command->version < COMMAND_VERSION_TENANTS &&
         (command->op_case == PB__COMMAND__OP_FORGET_NAMESPACE ||
-         command->op_case == PB__COMMAND__OP_SET_CLUSTER_MAP)) {
+         command->op_case == PB__COMMAND__OP_SET_CLUSTER_MAP ||
+         command->op_case == PB__COMMAND__OP_SET_QUOTA)) {
         *out_reason = REASON_UPGRADE;
         *out_detail = COMMAND_VERSION_TENANTS;
         return BATON_UNSUPPORTED;

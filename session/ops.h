@@ -25,6 +25,9 @@ enum op_trait {
     /* It is frequent. For a client without an identity, it doesn't repeat the
      * certificate's name as its actor: the lease has that name. */
     OP_ROUTINE = 2,
+    /* It counts against its namespace's writes a second. A command that gives
+     * something up, or keeps it alive, must not have to wait. */
+    OP_METERED = 4,
 };
 
 struct op {

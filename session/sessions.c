@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "proto/share.h"
 #include "session/apply.h"
 #include "session/check.h"
 #include "session/commands.h"
@@ -13,6 +14,7 @@
 #include "session/table/features.h"
 #include "session/table/find.h"
 #include "session/table/tabs.h"
+#include "session/usage.h"
 #include "session/views.h"
 
 /* Where a new session goes; 0 for objects that don't exist yet. */
@@ -52,6 +54,39 @@ struct ceiling {
     uint64_t max;
     uint32_t reason;
 };
+
+static bool is_below(struct apply *a, const struct ceiling *ceilings, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (ceilings[i].n >= ceilings[i].max) {
+            apply_refuse(a, BATON_LIMIT, ceilings[i].reason,
+                         (int64_t)ceilings[i].max);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* `made_n`: the partitions that come with the session. */
+static bool is_within_quota(struct apply *a, slot namespace_, uint32_t made_n)
+{
+    const struct registry *r = a->r;
+    static const struct namespace_ none;
+    const struct namespace_ *ns =
+        namespace_ == 0 ? &none : namespace_at(r, namespace_);
+    const struct share_use partitions = {ns->partitions_n, r->partitions_n,
+                                         partitions_max(r)};
+    const struct ceiling ceilings[] = {
+        {ns->sessions_n + ns->partitions_n + made_n,
+         usage_sessions_max(r, namespace_),
+         ns->quota.of[QUOTA_SESSIONS] != 0 ? REASON_SESSIONS_QUOTA
+                                           : REASON_SESSIONS_SHARE},
+        {partitions.own + made_n - 1, share_max(partitions),
+         REASON_PARTITIONS_SHARE},
+    };
+    return a->version < COMMAND_VERSION_TENANTS ||
+           is_below(a, ceilings, made_n == 0 ? 1 : 2);
+}
 
 /* Half of each pool is for deleted objects that wait for a checkpoint.
  * Partitions count as sessions, because operators bound a tenant and a node's
@@ -97,14 +132,8 @@ static bool has_room(struct apply *a, const struct session_place *p)
         {made_n == 0 ? 0 : r->partitions_n + made_n - 1, partitions_max(r),
          REASON_PARTITIONS_CLUSTER},
     };
-    for (size_t i = 0; i < countof(ceilings); i++) {
-        if (ceilings[i].n >= ceilings[i].max) {
-            apply_refuse(a, BATON_LIMIT, ceilings[i].reason,
-                         (int64_t)ceilings[i].max);
-            return false;
-        }
-    }
-    return true;
+    return is_below(a, ceilings, countof(ceilings)) &&
+           is_within_quota(a, p->namespace_, made_n);
 }
 
 static void make_place(struct apply *a, const Pb__Path *path,

@@ -74,6 +74,18 @@ bool registry_node(const struct registry *r, uint32_t node,
     return true;
 }
 
+/* 0: the command is refused. */
+static slot add_namespace(struct apply *a, const char *name)
+{
+    struct registry *r = a->r;
+    const uint64_t max = room_max(r, ROOM_NAMESPACES);
+    if (r->objects_n[OBJECT_NAMESPACE] >= max) {
+        apply_refuse(a, BATON_LIMIT, REASON_NAMESPACES_CLUSTER, (int64_t)max);
+        return 0;
+    }
+    return make_namespace(r, a->index, check_bytes(name));
+}
+
 void settings_policy(struct apply *a, const Pb__Command *command)
 {
     const Pb__SetPolicy *c = command->set_policy;
@@ -93,13 +105,9 @@ void settings_policy(struct apply *a, const Pb__Command *command)
     if (s == 0 && policy_is_default(&policy)) {
         return; /* a namespace without sessions exists only for its policy */
     }
-    const uint64_t max = room_max(r, ROOM_NAMESPACES);
-    if (s == 0 && r->objects_n[OBJECT_NAMESPACE] >= max) {
-        apply_refuse(a, BATON_LIMIT, REASON_NAMESPACES_CLUSTER, (int64_t)max);
-        return;
-    }
+    s = s != 0 ? s : add_namespace(a, c->namespace_);
     if (s == 0) {
-        s = make_namespace(r, a->index, check_bytes(c->namespace_));
+        return;
     }
     struct namespace_ *ns = namespace_at(r, s);
     ns->policy = policy;
@@ -109,6 +117,34 @@ void settings_policy(struct apply *a, const Pb__Command *command)
     e->namespace_name = name_get(&r->names, ns->name);
     e->namespace_slot = s;
     election_policy_changed(a, s);
+    remove_namespace_if_empty(r, s);
+}
+
+void settings_quota(struct apply *a, const Pb__Command *command)
+{
+    const Pb__SetQuota *c = command->set_quota;
+    struct registry *r = a->r;
+    const struct quota asked = quota_from_message(c->quota);
+    slot s = find_namespace(r, check_bytes(c->namespace_));
+    struct quota quota =
+        s != 0 ? namespace_at(r, s)->quota : (struct quota){{0}};
+    for (uint32_t kind = 0; kind < QUOTA_KINDS; kind++) {
+        if ((c->fields >> kind & 1) != 0) {
+            quota.of[kind] = asked.of[kind];
+        }
+    }
+    if (s == 0 && !quota_is_set(&quota)) {
+        return;
+    }
+    s = s != 0 ? s : add_namespace(a, c->namespace_);
+    if (s == 0) {
+        return;
+    }
+    namespace_at(r, s)->quota = quota;
+    dirty_mark(r, OBJECT_NAMESPACE, s);
+    struct event *e = emit_session(a, EVENT_LIMITS_SET, 0);
+    e->namespace_name = name_get(&r->names, namespace_at(r, s)->name);
+    e->namespace_slot = s;
     remove_namespace_if_empty(r, s);
 }
 

@@ -1,3 +1,4 @@
+#include "proto/share.h"
 #include "session/commands.h"
 
 /* A lease's blocks form a list, newest first: new sequences are near its
@@ -9,6 +10,7 @@ static slot make_block(struct registry *r, slot lease, uint64_t block,
     slot s = pool_take(&r->pools[OBJECT_WINDOW]);
     struct window *w = window_at(r, s);
     r->objects_n[OBJECT_WINDOW]++;
+    r->accounts[account_of(lease_at(r, lease)->owner)].blocks_n++;
     w->lease_id = lease_at(r, lease)->id;
     w->lease = lease;
     w->block = block;
@@ -56,6 +58,7 @@ static void drop_from(struct registry *r, slot lease, slot *link)
         uint32_t n = (uint32_t)__builtin_popcount(w->present);
         ASSERT(l->window_n >= n);
         l->window_n -= n;
+        r->accounts[account_of(l->owner)].blocks_n--;
         dirty_delete(r, OBJECT_WINDOW, s);
         s = next;
     }
@@ -108,6 +111,15 @@ enum baton_status window_admit(struct registry *r, slot lease,
         return BATON_BUSY;
     }
     return BATON_OK;
+}
+
+bool window_exceeds_share(const struct registry *r, slot lease)
+{
+    const uint64_t owner = lease_at(r, lease)->owner;
+    const struct share_use use = {r->accounts[account_of(owner)].blocks_n,
+                                  r->objects_n[OBJECT_WINDOW],
+                                  r->limits.window_blocks_n / 2};
+    return owner != 0 && use.own >= share_max(use);
 }
 
 void window_keep(struct registry *r, slot lease, uint64_t sequence,

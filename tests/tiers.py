@@ -14,7 +14,7 @@ QUICK = '''
     web/quick
     cluster/access_test cluster/admin_test cluster/catchup_test
     cluster/client_test cluster/doctor_test cluster/format_test
-    cluster/http_rules_test
+    cluster/http_rules_test cluster/quota_test
     cluster/relay_edge_test cluster/relay_replay_test cluster/relay_shared_test
     cluster/slots_test cluster/snapshot_test cluster/state_test
 '''.split()

@@ -153,8 +153,7 @@ static int set(struct cli *c, const uint64_t values[LIMITS_N])
     return rc;
 }
 
-/* Reads a number from 1; `in_bytes` allows a unit behind it. */
-static bool take_value(const char *text, bool in_bytes, uint64_t *out)
+bool cli_amount(const char *text, bool in_bytes, uint64_t *out)
 {
     static const struct decimal_unit units[] = {
         {"KiB", 1u << 10}, {"MiB", 1u << 20}, {"GiB", 1u << 30}, {NULL, 0}};
@@ -176,7 +175,7 @@ static int take_limit(const struct cli *c, const char *arg,
         if (values[i] != 0) {
             return cli_usage(c, "%s is given twice", names[i]);
         }
-        if (!take_value(arg + n + 1, in_bytes, &values[i])) {
+        if (!cli_amount(arg + n + 1, in_bytes, &values[i])) {
             return cli_usage(
                 c, "%s must be a whole number from 1%s, not \"%s\"", names[i],
                 in_bytes ? ", such as 512MiB" : "", arg + n + 1);

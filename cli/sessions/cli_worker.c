@@ -222,7 +222,8 @@ static void take_answer(struct working *w, const struct baton_event *e)
                       p->name, r->message);
         p->has_state = false;
     } else if (r->reason == REASON_STATE_BYTES ||
-               r->reason == REASON_STATES_CLUSTER) {
+               r->reason == REASON_STATES_CLUSTER ||
+               r->reason == REASON_STATES_SHARE) {
         yield_without_state(w, p, epoch, r->message);
     }
 }

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "proto/quota.h"
+
 static const struct {
     const char *word;
     const char *name; /* in JSON */
@@ -117,12 +119,18 @@ static bool answers_are_good(const struct view *v)
     return good;
 }
 
+static bool has_grave_alarm(const Pb__StatusResult *s)
+{
+    return s->n_alarms > 1 ||
+           (s->n_alarms == 1 && strcmp(s->alarms[0], QUOTA_ALARM) != 0);
+}
+
 static bool is_alarmed(const struct view *v)
 {
     for (size_t i = 0; i < v->nodes_n; i++) {
         const Pb__StatusResult *s = v->nodes[i].status;
         if (s != NULL &&
-            (s->n_alarms > 0 || s->self->disk_ms > HEALTH_DISK_MS_MAX)) {
+            (has_grave_alarm(s) || s->self->disk_ms > HEALTH_DISK_MS_MAX)) {
             return true;
         }
     }

@@ -88,6 +88,16 @@ groups:
           summary: '{{ $labels.baton_cluster }} uses {{ $value | humanizePercentage }} of {{ $labels.limit }}.'
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonlimitnear
 
+      - alert: BatonQuotaNear
+        expr: |
+          max by (baton_cluster, baton_namespace, quota) (baton_namespace_used / baton_namespace_limit) > 0.8
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.baton_namespace }} in {{ $labels.baton_cluster }} uses {{ $value | humanizePercentage }} of its {{ $labels.quota }}.'
+          runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonquotanear
+
       - alert: BatonFalseClaims
         expr: |
           max by (baton_cluster) (increase(baton_claims_rejected_total[10m])) > 0

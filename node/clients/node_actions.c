@@ -25,6 +25,19 @@ static void *take(struct arena *a, size_t bytes_n)
     return at;
 }
 
+static void describe_quota(const Pb__SetQuota *c, char text[TEXT_BYTES_MAX])
+{
+    const struct quota quota = quota_from_message(c->quota);
+    int n = snprintf(text, TEXT_BYTES_MAX, "quota");
+    for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++) {
+        if ((c->fields >> kind & 1) != 0) {
+            n += snprintf(text + n, TEXT_BYTES_MAX - (size_t)n,
+                          quota.of[kind] == 0 ? " %s=none" : " %s=%llu",
+                          quota_name(kind), (unsigned long long)quota.of[kind]);
+        }
+    }
+}
+
 static void add_content(const struct registry *r, const Pb__Command *command,
                         Pb__Event *event, struct arena *a)
 {
@@ -33,6 +46,10 @@ static void add_content(const struct registry *r, const Pb__Command *command,
         const enum baton_status status =
             registry_policy(r, codec_text(event->namespace_), a, event->policy);
         ASSERT(status == BATON_OK);
+    } else if (event->kind == PB__EVENT_KIND__LIMITS_SET &&
+               command->op_case == PB__COMMAND__OP_SET_QUOTA) {
+        event->text = take(a, TEXT_BYTES_MAX);
+        describe_quota(command->set_quota, event->text);
     } else if (event->kind == PB__EVENT_KIND__LIMITS_SET) {
         const Pb__SetLimits *limits = command->set_limits;
         event->text = take(a, TEXT_BYTES_MAX);

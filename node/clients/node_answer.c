@@ -216,6 +216,11 @@ void answer_refuse(struct node *n, uint64_t conn, uint64_t id,
     if (refusal.status == BATON_BUSY || refusal.reason == REASON_BEHIND) {
         m.retry_ms = 20;
     }
+    if (refusal.reason == REASON_WRITES_QUOTA) {
+        /* The time for which the bucket needs to gain one write. */
+        m.retry_ms =
+            (uint32_t)max_u64(m.retry_ms, 1000 / (uint64_t)refusal.detail);
+    }
     (void)answer_send(n, conn, &m);
 }
 

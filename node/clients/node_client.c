@@ -105,7 +105,7 @@ static enum baton_status check_revoke(const struct node *n,
                          out)) {
         return out->status;
     }
-    revoked_seal(command->revoke, n->wall_ms);
+    revoked_seal(command, n->wall_ms);
     return BATON_OK;
 }
 
@@ -181,6 +181,10 @@ static void request_command(struct node *n, uint64_t conn,
             .epoch = command->update_session->attachment,
         };
         node_read_request(n, &read, NULL);
+        return;
+    }
+    if (!node_meters_admit(n, command, &refusal)) {
+        answer_refuse(n, conn, request->id, refusal);
         return;
     }
     node_room_keep(n);
@@ -273,6 +277,51 @@ static void request_renew(struct node *n, uint64_t conn,
 
 /* --- reads ---------------------------------------------------------------- */
 
+static const Pb__Path *read_without_group(const Pb__ClientRequest *request,
+                                          struct read *read, Pb__Path *scratch)
+{
+    switch (request->op_case) {
+    case PB__CLIENT_REQUEST__OP_GET_POLICY:
+        read->kind = READ_POLICY;
+        read->consistency = (uint8_t)request->get_policy->consistency;
+        scratch->namespace_ = request->get_policy->namespace_;
+        return scratch;
+    case PB__CLIENT_REQUEST__OP_GET_POLICIES:
+        read->kind = READ_POLICIES;
+        read->consistency = (uint8_t)request->get_policies->consistency;
+        read->cursor = request->get_policies->cursor;
+        read->limit = request->get_policies->limit;
+        return scratch;
+    case PB__CLIENT_REQUEST__OP_GET_NAMESPACES:
+        read->kind = READ_NAMESPACES;
+        read->consistency = (uint8_t)request->get_namespaces->consistency;
+        read->cursor = request->get_namespaces->cursor;
+        return scratch;
+    case PB__CLIENT_REQUEST__OP_GET_USAGE:
+        read->kind = READ_USAGE;
+        read->consistency = (uint8_t)request->get_usage->consistency;
+        read->cursor = request->get_usage->cursor;
+        read->since = request->get_usage->place;
+        scratch->namespace_ = request->get_usage->namespace_;
+        return scratch;
+    case PB__CLIENT_REQUEST__OP_GET_REVOCATIONS:
+        read->kind = READ_REVOCATIONS;
+        read->consistency = (uint8_t)request->get_revocations->consistency;
+        read->cursor = request->get_revocations->since;
+        read->seen = request->get_revocations->with_map
+                         ? request->get_revocations->map_known
+                         : UINT64_MAX;
+        return scratch;
+    case PB__CLIENT_REQUEST__OP_GET_CLUSTER_MAP:
+        read->kind = READ_CLUSTER_MAP;
+        read->consistency = (uint8_t)request->get_cluster_map->consistency;
+        scratch->namespace_ = request->get_cluster_map->namespace_;
+        return scratch;
+    default:
+        return NULL;
+    }
+}
+
 static const Pb__Path *read_of(const Pb__ClientRequest *request,
                                struct read *read, Pb__Path *scratch)
 {
@@ -306,30 +355,6 @@ static const Pb__Path *read_of(const Pb__ClientRequest *request,
         read->epoch = request->claim->epoch;
         read->lease = request->claim->lease;
         return request->claim->scope;
-    case PB__CLIENT_REQUEST__OP_GET_POLICY:
-        read->kind = READ_POLICY;
-        read->consistency = (uint8_t)request->get_policy->consistency;
-        scratch->namespace_ = request->get_policy->namespace_;
-        return scratch;
-    case PB__CLIENT_REQUEST__OP_GET_POLICIES:
-        read->kind = READ_POLICIES;
-        read->consistency = (uint8_t)request->get_policies->consistency;
-        read->cursor = request->get_policies->cursor;
-        read->limit = request->get_policies->limit;
-        return scratch;
-    case PB__CLIENT_REQUEST__OP_GET_REVOCATIONS:
-        read->kind = READ_REVOCATIONS;
-        read->consistency = (uint8_t)request->get_revocations->consistency;
-        read->cursor = request->get_revocations->since;
-        read->seen = request->get_revocations->with_map
-                         ? request->get_revocations->map_known
-                         : UINT64_MAX;
-        return scratch;
-    case PB__CLIENT_REQUEST__OP_GET_CLUSTER_MAP:
-        read->kind = READ_CLUSTER_MAP;
-        read->consistency = (uint8_t)request->get_cluster_map->consistency;
-        scratch->namespace_ = request->get_cluster_map->namespace_;
-        return scratch;
     case PB__CLIENT_REQUEST__OP_GET_STATE:
         read->kind = READ_STATE;
         read->session = request->get_state->session;
@@ -339,7 +364,7 @@ static const Pb__Path *read_of(const Pb__ClientRequest *request,
         node_shared_of(request->get_shared, read);
         return request->get_shared->group;
     default:
-        return NULL;
+        return read_without_group(request, read, scratch);
     }
 }
 

@@ -79,6 +79,8 @@ bool node_names_command(struct node *n, Pb__Command *c, struct refusal *out)
         c->forget_namespace->namespace_ = asked->parts[ASKED_NAMESPACE];
     } else if (c->op_case == PB__COMMAND__OP_SET_POLICY) {
         c->set_policy->namespace_ = asked->parts[ASKED_NAMESPACE];
+    } else if (c->op_case == PB__COMMAND__OP_SET_QUOTA) {
+        c->set_quota->namespace_ = asked->parts[ASKED_NAMESPACE];
     }
     return true;
 }

@@ -59,6 +59,12 @@ bool node_is_for_leader(const Pb__ClientRequest *request)
     case PB__CLIENT_REQUEST__OP_GET_POLICIES:
         how = request->get_policies->consistency;
         break;
+    case PB__CLIENT_REQUEST__OP_GET_NAMESPACES:
+        how = request->get_namespaces->consistency;
+        break;
+    case PB__CLIENT_REQUEST__OP_GET_USAGE:
+        how = request->get_usage->consistency;
+        break;
     case PB__CLIENT_REQUEST__OP_GET_REVOCATIONS:
         how = request->get_revocations->consistency;
         break;

@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include "node/node_state.h"
+#include "proto/share.h"
 
 /* So many commands of a connection in the log aren't bulk. */
 #define FEW_N 8u
@@ -47,6 +48,7 @@ struct request_queue {
     struct queue_item *first;
     struct queue_item *last;
     uint32_t items_n;
+    size_t bytes_n;
     struct list_node in_ring; /* while it has items */
     uint64_t began_ms;        /* when it was last empty */
     uint64_t moved_ms;        /* when an item last left it, or it began */
@@ -130,6 +132,7 @@ static struct queue_item *push(struct node *n, struct request_queue *q,
     }
     ring->items_n++;
     ring->bytes_n += body.n;
+    q->bytes_n += body.n;
     return item;
 }
 
@@ -148,6 +151,7 @@ static void drop_first(struct node *n, struct request_queue *q)
     q->moved_ms = n->now_ms;
     ring->items_n--;
     ring->bytes_n -= item->n;
+    q->bytes_n -= item->n;
     free(item);
 }
 
@@ -305,11 +309,16 @@ bool node_queue_takes(struct node *n, uint64_t conn,
     if (map_get(&n->queues.commands, key) != NULL) {
         return true;
     }
+    struct request_queue *q = &s->queues[QUEUE_COMMANDS];
+    /* One connection must leave room for the others' commands. */
+    const struct share_use items = {q->items_n + s->logged_n,
+                                    ring->items_n + node_pending_n(n),
+                                    n->options.pending_max};
+    const struct share_use bytes = {q->bytes_n, ring->bytes_n,
+                                    QUEUED_BYTES_MAX};
     const bool fits =
-        ring->items_n + node_pending_n(n) < n->options.pending_max &&
-        ring->bytes_n + body.n <= QUEUED_BYTES_MAX;
-    struct queue_item *item =
-        fits ? push(n, &s->queues[QUEUE_COMMANDS], body) : NULL;
+        items.own < share_max(items) && bytes.own + body.n <= share_max(bytes);
+    struct queue_item *item = fits ? push(n, q, body) : NULL;
     if (item == NULL) {
         n->counters.requests++;
         answer_refuse(n, conn, request->id,

@@ -217,6 +217,7 @@ static bool open_node(struct batond *b, char *error, size_t error_bytes)
     (void)snprintf(o.cluster_name, sizeof o.cluster_name, "%.*s",
                    NAME_BYTES_MAX, c->cluster);
     o.http_guarded = c->http_token_file[0] != 0;
+    o.metrics_open = c->http_open_metrics != 0;
     o.commands_held = c->commands_held;
     o.registry_limits.room_percent = (uint32_t)c->capacity_percent;
     o.registry_bytes_max = b->sizing.registry_bytes_max;

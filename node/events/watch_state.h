@@ -4,6 +4,7 @@
 #ifndef NODE_EVENTS_WATCH_STATE_H
 #define NODE_EVENTS_WATCH_STATE_H
 
+#include "node/events/watch_quota.h"
 #include "node/events/watches.h"
 #include "node/work.h"
 #include "proto/list.h"
@@ -45,6 +46,7 @@ struct watch {
     uint64_t conn;
     uint64_t id;
     uint64_t lease;
+    uint64_t account; /* see watch_quota.h */
     /* all earlier events were sent; LIVE: a lower bound */
     uint64_t next_revision;
     uint64_t asked_to; /* READING: last revision requested from the disk */
@@ -99,6 +101,7 @@ struct watches {
     uint32_t free_head;
     uint32_t n;
     uint64_t serials;
+    struct watch_counts counts;
     uint32_t heads[WATCH_CHAINS];
     struct convoy convoys[CONVOYS_N];
     uint64_t spent_n; /* looks since the node last had applied everything */

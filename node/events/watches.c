@@ -38,6 +38,7 @@ void watches_free(struct watches *ws)
     if (ws == NULL) {
         return;
     }
+    watch_counts_fini(&ws->counts);
     free(ws->slots);
     free(ws->hits);
     free(ws);
@@ -247,6 +248,11 @@ enum baton_status watches_open(struct watches *ws, const struct watch_env *env,
     if (status == BATON_OK) {
         status = check_open(ws, asker, out);
     }
+    uint64_t account = 0;
+    if (status == BATON_OK) {
+        status =
+            watch_count(ws, env->registry, &asked, watch->lease, &account, out);
+    }
     if (status != BATON_OK) {
         return status;
     }
@@ -254,6 +260,7 @@ enum baton_status watches_open(struct watches *ws, const struct watch_env *env,
     struct watch *w = &ws->slots[slot];
     w->conn = asker.conn;
     w->id = asker.id;
+    w->account = account;
     set_filter(w, &asked, watch->lease);
     link_slot(ws, slot);
     w->next_revision = watch->from;
@@ -280,6 +287,7 @@ static void close_slot(struct watches *ws, uint32_t slot)
 {
     struct watch *w = &ws->slots[slot];
     unlink_slot(ws, slot);
+    watch_uncount(ws, w->account);
     watch_phase_set(ws, slot, WATCH_FREE);
     w->next = ws->free_head;
     ws->free_head = slot;

@@ -36,6 +36,7 @@
 #include "node/events/erasures.h"
 #include "node/events/history.h"
 #include "proto/arena.h"
+#include "proto/share.h"
 #include "session/registry.h"
 #include "store/store.h"
 #include "transport/transport.h"
@@ -95,6 +96,8 @@ MUST_USE enum baton_status watches_open(struct watches *ws,
                                         struct watch_refusal *out);
 void watches_close(struct watches *ws, uint64_t conn, uint64_t id);
 void watches_close_conn(struct watches *ws, uint64_t conn);
+struct share_use watches_use(const struct watches *ws,
+                             struct bytes namespace_name);
 
 /* Sends the events of a revision, right after it was applied. `batch` has them
  * as messages, in the same order. */

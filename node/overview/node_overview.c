@@ -1,4 +1,16 @@
 #include "node/node_state.h"
+#include "node/reads/node_usage.h"
+
+static void fill_fullest(const struct node *n, struct arena *a, Pb__Overview *o)
+{
+    struct usage fullest[FULLEST_N];
+    o->n_fullest = node_fullest(n, fullest);
+    o->fullest = arena_alloc(a, FULLEST_N * sizeof(void *));
+    ASSERT(o->fullest != NULL);
+    for (size_t i = 0; i < o->n_fullest; i++) {
+        o->fullest[i] = node_usage_message(&fullest[i], a);
+    }
+}
 
 void node_overview(struct node *n, struct overview_question question,
                    struct arena *a, Pb__StatusResult *out)
@@ -19,6 +31,7 @@ void node_overview(struct node *n, struct overview_question question,
     node_trend_fill(n, question.samples_max, a, o);
     if (question.names) {
         node_feed_fill(n, a, o);
+        fill_fullest(n, a, o);
     }
     turn_charge(n, WORK_BYTE, o->n_samples * sizeof(Pb__Sample));
     out->overview = o;

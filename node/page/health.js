@@ -65,7 +65,7 @@ function alarms({ alarms, node, overview }) {
     ];
     const by = alarms.includes(text) ? node : overview.seen_by;
     return problem(
-      "bad",
+      text.includes("of a quota") ? "warn" : "bad",
       `Alarm on node ${by}: ${what}`,
       actions.join(" ").trim(),
     );

@@ -94,6 +94,7 @@ function draw() {
   show($("about"), panels.about(answer.status));
   show($("members"), panels.members(answer.status));
   show($("batons"), panels.batons(answer));
+  show($("namespaces"), panels.namespaces(answer));
   show($("claims"), panels.claims(answer));
   show($("elections"), panels.elections(answer.status));
   show($("totals"), panels.totals(answer.status));

@@ -118,6 +118,57 @@ function member(m, status) {
 export const members = (status) =>
   status.overview.members.map((m) => member(m, status));
 
+// --- namespaces --------------------------------------------------------------
+
+function usage({ used, quota, limit }, key) {
+  const [value, max] = [Number(used[key]), Number(limit[key])];
+  if (max === 0) {
+    return count(value);
+  }
+  const level = value >= max ? "bad" : value > 0.8 * max ? "warn" : "good";
+  return [
+    count(value),
+    h("span.dim", ` of ${Number(quota[key]) ? "" : "~"}${count(max)}`),
+    h(`progress.${level}`, { value, max }),
+  ];
+}
+
+export function namespaces({ status, names }) {
+  if (!names) {
+    return hidden();
+  }
+  if (status.overview.fullest.length === 0) {
+    return empty("No namespace is in use.");
+  }
+  return [
+    table(
+      [
+        "Namespace",
+        ">Sessions",
+        ">Shared bytes",
+        ">Watches here",
+        ">Writes a second",
+      ],
+      status.overview.fullest.map((n) =>
+        [
+          name(n.namespace),
+          ["sessions", "shared_bytes", "watches"].map((key) => usage(n, key)),
+          [
+            status.leader === status.node
+              ? usage(n, "writes_per_second")
+              : "on the leader",
+          ],
+        ].flat(),
+      ),
+    ),
+    empty(
+      prose(
+        "`baton namespaces` lists all, and `baton usage` their largest users.",
+      ),
+    ),
+  ];
+}
+
 // --- batons ------------------------------------------------------------------
 
 export function batons({ status, names }) {
@@ -221,7 +272,11 @@ const KINDS = {
   CLAIM_REJECTED: ["bad", "false claim", inGroup],
   POLICY_SET: ["plain", "policy", (e) => name(e.namespace)],
   ACCESS_CHANGED: ["plain", "access", (e) => name(e.text)],
-  LIMITS_SET: ["plain", "limits", (e) => name(e.text)],
+  LIMITS_SET: [
+    "plain",
+    "limits",
+    (e) => [e.namespace && [name(e.namespace), ": "], name(e.text)],
+  ],
   CLUSTER_CHANGED: ["plain", "cluster", (e) => name(e.text)],
 };
 

@@ -67,7 +67,8 @@ static bool is_costly(const struct read *read)
     return (read->kind == READ_SESSIONS && read->session == 0) ||
            read->kind == READ_EXPLAIN || read->kind == READ_POLICIES ||
            read->kind == READ_STATE || read->kind == READ_SHARED ||
-           read->kind == READ_REVOCATIONS;
+           read->kind == READ_REVOCATIONS || read->kind == READ_NAMESPACES ||
+           read->kind == READ_USAGE;
 }
 
 /* The read needs no round, or has had it. */

@@ -32,6 +32,8 @@ enum read_kind {
     READ_CLAIM,
     READ_POLICY,
     READ_POLICIES,
+    READ_NAMESPACES,
+    READ_USAGE,
     READ_REVOCATIONS,
     READ_CLUSTER_MAP,
     READ_STATE,
@@ -59,8 +61,9 @@ struct read {
         uint64_t leader_ms;
     };
     uint64_t lease;
-    uint64_t cursor;      /* RENEW: its number */
-    uint64_t since;       /* SHARED, like the last four: see GetShared */
+    uint64_t cursor; /* RENEW: its number */
+    /* SHARED, like the last four: see GetShared. USAGE: its `place` */
+    uint64_t since;
     uint64_t seen;        /* REVOCATIONS: map_known, or UINT64_MAX for no map */
     struct viewer viewer; /* unless `http` */
     uint32_t limit;

@@ -4,6 +4,7 @@
 
 #include "node/node_state.h"
 #include "node/reads/node_policies.h"
+#include "node/reads/node_usage.h"
 #include "session/access/revoked.h"
 #include "session/namespaces.h"
 
@@ -23,6 +24,8 @@ struct building {
         Pb__VerifyResult verify;
         Pb__PolicyRow policy;
         Pb__PoliciesResult policies;
+        Pb__NamespacesResult namespaces;
+        Pb__UsageResult usage;
         Pb__RevocationsResult revocations;
         Pb__StateResult state;
         Pb__SharedResult shared;
@@ -181,6 +184,19 @@ static enum baton_status build_policy(struct node *n, struct building *b)
     return status;
 }
 
+static enum baton_status build_usage(struct node *n, const struct read *read,
+                                     struct building *b)
+{
+    if (b->path.namespace_[0] == '\0') {
+        b->reason = REASON_NAMESPACE;
+        return BATON_INVALID;
+    }
+    node_usage_page(n, read, codec_text(b->path.namespace_), &b->result.usage);
+    b->message.result_case = PB__CLIENT_MESSAGE__RESULT_USAGE;
+    b->message.usage = &b->result.usage;
+    return BATON_OK;
+}
+
 static enum baton_status build_explain(struct node *n, struct building *b)
 {
     Pb__ExplainResult *out = &b->result.explain;
@@ -244,6 +260,13 @@ static enum baton_status build(struct node *n, const struct named_read *named,
         b->message.result_case = PB__CLIENT_MESSAGE__RESULT_POLICIES;
         b->message.policies = &b->result.policies;
         return BATON_OK;
+    case READ_NAMESPACES:
+        node_usage_list(n, read, &b->result.namespaces);
+        b->message.result_case = PB__CLIENT_MESSAGE__RESULT_NAMESPACES;
+        b->message.namespaces = &b->result.namespaces;
+        return BATON_OK;
+    case READ_USAGE:
+        return build_usage(n, read, b);
     case READ_REVOCATIONS:
         return build_revocations(n, read, b);
     case READ_CLUSTER_MAP:

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/epoll.h>
 
+#include "client/client.h"
 #include "proto/text/digits.h"
 #include "relay/backend/backend_inner.h"
 
@@ -37,6 +38,7 @@ static struct baton *open_baton(const struct backend *b, uint32_t at,
     if (baton_open_for(&o, &without_map, &baton, NULL, 0) != BATON_OK) {
         return NULL;
     }
+    client_share(baton);
     if (epoll_ctl(b->epoll_fd, EPOLL_CTL_ADD, baton_fd(baton), &readable) !=
         0) {
         (void)baton_close(baton, BATON_LEAVE_ABANDON, 0);

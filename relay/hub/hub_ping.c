@@ -79,7 +79,8 @@ static void echoed(struct hub *h, const struct browser_conn *c, struct tab *t,
     if (seq + HUB_PINGS > c->pings) {
         t->alive_ms = max_u64(t->alive_ms, c->ping_ms[seq % HUB_PINGS]);
     }
-    if (!t->held || t->since == 0) {
+    if (!t->held || t->since == 0 || t->throttled) {
+        t->throttled = false;
         hub_job(h, t); /* its call may have waited for a sign of life */
     }
     hub_work_again(h, t);

@@ -205,12 +205,38 @@ static void note_attachment(struct hub *h, struct tab *t,
     }
 }
 
+/* The namespace is beyond its writes a second, and the call had no effect. It
+ * says nothing about earlier calls. No retry waits in a queue, where it would
+ * hold up the tab's CLOSE. */
+static void throttled(struct hub *h, struct tab *t,
+                      const struct pending_call *call,
+                      const struct baton_reply *r)
+{
+    static const struct baton_reply busy = {.status = BATON_BUSY};
+    (void)hub_work_done(h, call, &busy);
+    t->changed = t->known;
+    if (t->wanted && call->type == HUB_OPEN && !t->held) {
+        hub_tab_end(h, t, r->status, r->message);
+    } else if (t->wanted) {
+        t->throttled = true;
+    } else if (call->type == HUB_OPEN && t->unsure && t->timer == 0) {
+        heap_put(&h->timers, (struct heap_item){h->now_ms + HUB_AGAIN_MS,
+                                                HUB_TIMER_TAB, &t->timer});
+    } else {
+        hub_tab_free_if_idle(h, t);
+    }
+}
+
 void hub_session_done(struct hub *h, struct tab *t,
                       const struct pending_call *call,
                       const struct baton_reply *r)
 {
     if (call->type == HUB_SESSION) {
         checked(h, t, r);
+        return;
+    }
+    if (r->status == BATON_LIMIT && r->reason == REASON_WRITES_QUOTA) {
+        throttled(h, t, call, r);
         return;
     }
     if (r->status == BATON_UNKNOWN) {

@@ -101,9 +101,10 @@ struct tab {
     bool idle[HUB_LEVELS];   /* it has no work for that scope */
     bool paused[HUB_LEVELS]; /* it was idle, and the cluster may not know */
     bool features_changed;
-    bool plain; /* the cluster has refused its idle scopes or features */
-    bool slot;  /* a contender; its device isn't the connection's */
-    bool late;  /* its browser's timers run late */
+    bool plain;     /* the cluster has refused its idle scopes or features */
+    bool slot;      /* a contender; its device isn't the connection's */
+    bool throttled; /* its refused update waits for its next echo */
+    bool late;      /* its browser's timers run late */
     /* its token doesn't let it lead, so it takes over no existing session,
      * which might lead */
     bool restricted;

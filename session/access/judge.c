@@ -349,6 +349,8 @@ static struct access_verdict of_identity(const struct judging *j,
         return need_in(j, VERB_READ, q->get_verify->scope);
     case PB__CLIENT_REQUEST__OP_GET_POLICY:
         return need(j, VERB_READ, codec_text(q->get_policy->namespace_));
+    case PB__CLIENT_REQUEST__OP_GET_USAGE:
+        return need(j, VERB_READ, codec_text(q->get_usage->namespace_));
     case PB__CLIENT_REQUEST__OP_GET_EVENTS:
         return need(j, VERB_READ, codec_text(q->get_events->namespace_));
     case PB__CLIENT_REQUEST__OP_GET_SHARED:
@@ -362,9 +364,10 @@ static struct access_verdict of_identity(const struct judging *j,
                    : need(j, VERB_READ, codec_text(CLAIMS_NAMESPACE));
     case PB__CLIENT_REQUEST__OP_WATCH:
         return watch(j, q->watch);
-    /* These two answers leave out what the identity may not read. */
+    /* These answers leave out what the identity may not read. */
     case PB__CLIENT_REQUEST__OP_GET_STATUS:
     case PB__CLIENT_REQUEST__OP_GET_POLICIES:
+    case PB__CLIENT_REQUEST__OP_GET_NAMESPACES:
         return allowed;
     default:
         return need_admin(j);

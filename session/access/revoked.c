@@ -4,6 +4,7 @@
 
 #include "proto/codec.h"
 #include "proto/revocation.h"
+#include "proto/share.h"
 #include "session/check.h"
 #include "session/emit.h"
 #include "session/table/alike.h"
@@ -56,6 +57,8 @@ static slot add(struct registry *r, const Pb__Revocation *m)
     record->device = m->device;
     record->before_ms = m->before_ms;
     record->until_ms = m->until_ms;
+    record->account = m->account;
+    r->accounts[account_of(m->account)].revocations_n++;
     record->older = r->revoked.newest;
     if (record->older != 0) {
         revoked_at(r, record->older)->newer = s;
@@ -80,6 +83,7 @@ static void drop(struct registry *r, slot s)
         record->older;
     table_remove(&r->revoked.table, &r->pools[OBJECT_REVOKED], s);
     heap_drop(&r->revoked.expiries, &record->heap_at);
+    r->accounts[account_of(record->account)].revocations_n--;
     dirty_delete(r, OBJECT_REVOKED, s);
 }
 
@@ -123,16 +127,22 @@ enum baton_status revoked_check_command(const Pb__Command *command,
                         : check_path(c->whose, CHECK_SCOPE, out_reason);
 }
 
-void revoked_seal(Pb__RevokeTokens *c, uint64_t wall_ms)
+void revoked_seal(Pb__Command *command, uint64_t wall_ms)
 {
+    Pb__RevokeTokens *c = command->revoke;
     uint8_t rooms[2][NAME_BYTES_MAX + 1];
     uint8_t hex[16];
     ASSERT(c->user == 0);
     ASSERT(c->whose != NULL);
     /* The registry may have an older spelling, which no token has. */
+    const struct bytes space =
+        alike_key(check_bytes(c->whose->namespace_), rooms[0]);
     c->user =
-        digest_parent(alike_key(check_bytes(c->whose->namespace_), rooms[0]),
-                      alike_key(check_bytes(c->whose->group), rooms[1]));
+        digest_parent(space, alike_key(check_bytes(c->whose->group), rooms[1]));
+    /* Ten bits, which don't betray the name. */
+    c->account = command->version < COMMAND_VERSION_TENANTS
+                     ? 0
+                     : account_of(digest_parent(space, codec_text("")));
     for (size_t i = 0; i < sizeof hex; i++) {
         hex[i] = (uint8_t)"0123456789abcdef"[c->user >> (60 - 4 * i) & 15];
     }
@@ -142,6 +152,24 @@ void revoked_seal(Pb__RevokeTokens *c, uint64_t wall_ms)
                                               alike_key(device, rooms[0]));
     c->before_ms = wall_ms + REVOKE_AHEAD_MS;
     c->whose = NULL;
+}
+
+static bool has_room(struct apply *a, uint32_t account)
+{
+    const struct registry *r = a->r;
+    const struct share_use use = {
+        r->accounts[account_of(account)].revocations_n,
+        r->objects_n[OBJECT_REVOKED], records_max(r)};
+    if (use.all == use.limit) {
+        apply_refuse(a, BATON_LIMIT, REASON_REVOCATIONS, records_max(r));
+        return false;
+    }
+    if (account != 0 && use.own >= share_max(use)) {
+        apply_refuse(a, BATON_LIMIT, REASON_REVOCATIONS_SHARE,
+                     (int64_t)share_max(use));
+        return false;
+    }
+    return true;
 }
 
 void revoked_apply(struct apply *a, const Pb__Command *command)
@@ -158,6 +186,7 @@ void revoked_apply(struct apply *a, const Pb__Command *command)
     m.revision = a->index;
     m.user = c->user;
     m.device = c->device;
+    m.account = a->version >= COMMAND_VERSION_TENANTS ? c->account : 0;
     m.before_ms = c->before_ms;
     m.until_ms = c->before_ms + keep_ms;
     m.expires_ms = a->time_ms + keep_ms + REVOKE_LEEWAY_MS;
@@ -169,8 +198,7 @@ void revoked_apply(struct apply *a, const Pb__Command *command)
         m.expires_ms = max_u64(m.expires_ms,
                                heap_at(&r->revoked.expiries, record->heap_at));
         drop(r, old);
-    } else if (r->objects_n[OBJECT_REVOKED] == records_max(r)) {
-        apply_refuse(a, BATON_LIMIT, REASON_REVOCATIONS, records_max(r));
+    } else if (!has_room(a, m.account)) {
         return;
     }
     (void)add(r, &m);
@@ -221,6 +249,7 @@ const ProtobufCMessage *revoked_row(const struct registry *r, slot s,
 {
     Pb__Revocation *row = take(arena, sizeof *row);
     *row = message_of(revoked_at(r, s));
+    row->account = revoked_at(r, s)->account;
     row->expires_ms = heap_at(&r->revoked.expiries, revoked_at(r, s)->heap_at);
     return &row->base;
 }

@@ -24,6 +24,7 @@ struct revoked_record {
     uint64_t device;
     uint64_t before_ms;
     uint64_t until_ms;
+    uint32_t account;
     slot older;
     slot newer;
     uint32_t heap_at; /* the heap has its expires_ms */
@@ -41,7 +42,7 @@ MUST_USE enum baton_status revoked_check_command(const Pb__Command *command,
                                                  int64_t *out_detail);
 /* For the Raft leader, before it logs a checked command that has names.
  * Replaces them by digests, and sets the time. */
-void revoked_seal(Pb__RevokeTokens *c, uint64_t wall_ms);
+void revoked_seal(Pb__Command *command, uint64_t wall_ms);
 void revoked_apply(struct apply *a, const Pb__Command *command);
 /* Removes a few that are over at the registry's time. */
 void revoked_expire(struct registry *r);

@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "proto/share.h"
 #include "session/apply.h"
 #include "session/election/former.h"
 #include "session/election/settle.h"
@@ -84,7 +85,7 @@ void handoff_fail(struct apply *a, struct scope_ref ref, enum cause cause)
 
 static void drop_state(struct registry *r, struct scope_extra *e)
 {
-    pool_give(&r->states, e->state);
+    state_give(r, e->state);
     e->state = 0;
     e->state_epoch = 0;
     e->deadline_ms = 0;
@@ -99,11 +100,25 @@ void handoff_drop_state(struct registry *r, struct scope_ref ref)
     dirty_scope(r, ref);
 }
 
-static bool has_room(const struct registry *r, struct scope_ref ref)
+/* Returns the limit that leaves no room for a state of the scope, or OK. */
+static struct reply state_refusal(const struct apply *a, struct scope_ref ref)
 {
+    const struct registry *r = a->r;
     const struct scope_extra *e = scope_extra(r, scope_at(r, ref));
-    return (e != NULL && e->state != 0) ||
-           r->states.live < room_max(r, ROOM_STATES);
+    const struct share_use use = {group_namespace(r, ref.group)->states_n,
+                                  r->states.live, room_max(r, ROOM_STATES)};
+    if (e != NULL && e->state != 0) {
+        return (struct reply){.status = BATON_OK};
+    }
+    if (use.all >= use.limit) {
+        return (struct reply){BATON_LIMIT, REASON_STATES_CLUSTER,
+                              .detail = (int64_t)use.limit};
+    }
+    if (a->version >= COMMAND_VERSION_TENANTS && use.own >= share_max(use)) {
+        return (struct reply){BATON_LIMIT, REASON_STATES_SHARE,
+                              .detail = (int64_t)share_max(use)};
+    }
+    return (struct reply){.status = BATON_OK};
 }
 
 uint32_t handoff_keep_state(struct apply *a, struct scope_ref ref,
@@ -114,13 +129,15 @@ uint32_t handoff_keep_state(struct apply *a, struct scope_ref ref,
     ASSERT(scope->phase == PHASE_IDLE);
     bool keep = state.n > 0 && state.n <= STATE_BYTES_MAX &&
                 state.n <= policy_of(r, ref.group)->state_bytes_max &&
-                has_room(r, ref);
+                state_refusal(a, ref).status == BATON_OK;
     if (!keep && scope->extra == 0) {
         return 0;
     }
     struct scope_extra *e = scope_extra_need(r, scope);
     if (keep) {
-        e->state = e->state == 0 ? pool_take(&r->states) : e->state;
+        if (e->state == 0) {
+            state_take(r, e, group_at(r, ref.group)->namespace_);
+        }
         struct state_blob *blob = pool_at(&r->states, e->state);
         memcpy(blob->data, state.data, state.n);
         blob->n = (uint32_t)state.n;
@@ -180,9 +197,9 @@ static bool state_fits(struct apply *a, struct scope_ref ref, size_t n)
         apply_refuse(a, BATON_INVALID, REASON_STATE_BYTES, max);
         return false;
     }
-    if (n > 0 && !has_room(a->r, ref)) {
-        apply_refuse(a, BATON_LIMIT, REASON_STATES_CLUSTER,
-                     (int64_t)room_max(a->r, ROOM_STATES));
+    const struct reply refusal = state_refusal(a, ref);
+    if (n > 0 && refusal.status != BATON_OK) {
+        apply_refuse(a, refusal.status, refusal.reason, refusal.detail);
         return false;
     }
     return true;

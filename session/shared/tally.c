@@ -2,6 +2,7 @@
 
 #include "proto/share.h"
 #include "session/table/hash.h"
+#include "session/usage.h"
 
 static bool has_name(const struct registry *r, slot tally, struct bytes name)
 {
@@ -35,6 +36,10 @@ uint64_t tally_bytes_max(const struct registry *r, struct bytes namespace_name)
 {
     if (!shared_has_shares(r)) {
         return shelf_bytes_max(r);
+    }
+    const struct quota quota = registry_quota(r, namespace_name);
+    if (quota.of[QUOTA_SHARED_BYTES] != 0) {
+        return quota.of[QUOTA_SHARED_BYTES];
     }
     return share_max((struct share_use){
         .own = tally_of(r, namespace_name)->bytes,

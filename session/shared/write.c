@@ -35,7 +35,12 @@ static bool fits_namespace(struct apply *a, const struct shared_place *p,
     const uint64_t max = tally_bytes_max(r, p->namespace_name);
     const uint64_t bytes = tally_of(r, p->namespace_name)->bytes + g.added -
                            g.freed + place_cost(p);
-    return bytes <= max || refuse_limit(a, REASON_SHARED_SHARE, max);
+    const bool has_quota =
+        p->namespace_ != 0 &&
+        namespace_at(r, p->namespace_)->quota.of[QUOTA_SHARED_BYTES] != 0;
+    return bytes <= max ||
+           refuse_limit(
+               a, has_quota ? REASON_SHARED_QUOTA : REASON_SHARED_SHARE, max);
 }
 
 /* The rule before COMMAND_VERSION_TENANTS: only the group's own old versions

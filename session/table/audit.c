@@ -1,5 +1,7 @@
 /* registry_check(): every invariant that holds between two entries. Slow and
  * simple on purpose; tests and the simulator call it after each step. */
+#include <string.h>
+
 #include "session/access/records.h"
 #include "session/access/revoked.h"
 #include "session/due.h"
@@ -63,7 +65,7 @@ static void check_namespace(const struct registry *r, slot s)
     ASSERT(find_namespace(r, name_get(&r->names, ns->name)) == s);
     ASSERT(ns->born != 0 && ns->born <= r->applied);
     ASSERT(ns->groups_n > 0 || ns->forgetting.began != 0 ||
-           !policy_is_default(&ns->policy));
+           !policy_is_default(&ns->policy) || quota_is_set(&ns->quota));
     ASSERT(policy_is_default(&ns->policy) || ns->policy_version != 0);
     ASSERT(ns->policy_version == 0 || ns->policy_version >= ns->born);
     ASSERT(ns->rescoring == (ns->heap_at != 0));
@@ -95,6 +97,8 @@ static void check_scope_fields(const struct registry *r, struct scope_ref ref)
     ASSERT_IMPLIES(scope->phase != PHASE_IDLE, extra != NULL);
     if (extra != NULL && extra->state != 0) {
         ASSERT(extra->state <= r->states.high);
+        const struct state_blob *blob = pool_at(&r->states, extra->state);
+        ASSERT(blob->namespace_ == group_at(r, ref.group)->namespace_);
     }
     election_check_scope(r, ref);
 }
@@ -319,6 +323,8 @@ struct sums {
     uint32_t tabs_listed;
     uint32_t devices_listed;
     uint32_t odd;
+    uint32_t states;
+    struct account accounts[ACCOUNTS_N];
 };
 
 static uint32_t odd(const struct registry *r, name_ref name)
@@ -333,6 +339,16 @@ static void sum_scope(const struct scope *scope, struct sums *sums)
     sums->batons += scope->holder != 0;
 }
 
+static void sum_lease(const struct registry *r, slot s, struct sums *sums)
+{
+    struct account *account =
+        &sums->accounts[account_of(lease_at(r, s)->owner)];
+    const uint32_t blocks = check_windows(r, s);
+    sums->blocks += blocks;
+    account->blocks_n += blocks;
+    account->leases_n++;
+}
+
 static void sum_object(const struct registry *r, enum object_kind kind, slot s,
                        struct sums *sums)
 {
@@ -343,6 +359,7 @@ static void sum_object(const struct registry *r, enum object_kind kind, slot s,
         sums->due_n += namespace_at(r, s)->forgetting.heap_at != 0;
         sums->sessions_in_namespaces += namespace_at(r, s)->sessions_n;
         sums->partitions += namespace_at(r, s)->partitions_n;
+        sums->states += namespace_at(r, s)->states_n;
         sums->groups_in_namespaces += namespace_at(r, s)->groups_n;
         break;
     case OBJECT_GROUP:
@@ -367,14 +384,16 @@ static void sum_object(const struct registry *r, enum object_kind kind, slot s,
         break;
     case OBJECT_LEASE:
         sums->sweeps_n += lease_at(r, s)->heap_at != 0;
-        sums->blocks += check_windows(r, s);
+        sum_lease(r, s, sums);
         sums->sessions_on_leases += lease_at(r, s)->sessions_n;
         sums->leases_live += (lease_at(r, s)->object.flags & FLAG_ENDED) == 0;
+        break;
+    case OBJECT_REVOKED:
+        sums->accounts[account_of(revoked_at(r, s)->account)].revocations_n++;
         break;
     case OBJECT_WINDOW:
     case OBJECT_RECORD:
     case OBJECT_ACCESS:
-    case OBJECT_REVOKED:
     case OBJECT_KINDS:
         break;
     }
@@ -399,6 +418,8 @@ static void check_sums(const struct registry *r, const struct sums *sums)
     ASSERT(r->sessions_live == n[OBJECT_SESSION]);
     ASSERT(sums->sessions_in_namespaces == n[OBJECT_SESSION]);
     ASSERT(sums->partitions == r->partitions_n);
+    ASSERT(sums->states == r->states.live);
+    ASSERT(memcmp(sums->accounts, r->accounts, sizeof r->accounts) == 0);
     ASSERT(sums->sessions_on_leases == n[OBJECT_SESSION]);
     ASSERT(sums->groups_in_namespaces == n[OBJECT_GROUP]);
     ASSERT(sums->devices_in_groups + r->partitions_n == n[OBJECT_DEVICE]);

@@ -76,6 +76,23 @@ void session_extra_drop(struct registry *r, struct session *s)
     s->extra = 0;
 }
 
+void state_take(struct registry *r, struct scope_extra *e, slot namespace_)
+{
+    ASSERT(e->state == 0);
+    e->state = pool_take(&r->states);
+    struct state_blob *blob = pool_at(&r->states, e->state);
+    blob->namespace_ = namespace_;
+    namespace_at(r, namespace_)->states_n++;
+}
+
+void state_give(struct registry *r, slot state)
+{
+    const struct state_blob *blob = pool_at(&r->states, state);
+    ASSERT(namespace_at(r, blob->namespace_)->states_n > 0);
+    namespace_at(r, blob->namespace_)->states_n--;
+    pool_give(&r->states, state);
+}
+
 void scope_extra_drop(struct registry *r, struct scope *scope)
 {
     const struct scope_extra *e = scope_extra(r, scope);
@@ -83,7 +100,7 @@ void scope_extra_drop(struct registry *r, struct scope *scope)
         return;
     }
     if (e->state != 0) {
-        pool_give(&r->states, e->state);
+        state_give(r, e->state);
     }
     pool_give(&r->scope_extras, scope->extra);
     scope->extra = 0;

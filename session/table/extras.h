@@ -44,6 +44,7 @@ struct scope_extra {
 
 struct state_blob {
     uint32_t n;
+    slot namespace_; /* which counts it */
     uint8_t data[STATE_BYTES_MAX];
 };
 
@@ -77,6 +78,9 @@ uint32_t scope_state_bytes(const struct registry *r, const struct scope *scope);
 /* Returns the extra, creating a zeroed one if needed. */
 struct session_extra *session_extra_need(struct registry *r, struct session *s);
 struct scope_extra *scope_extra_need(struct registry *r, struct scope *scope);
+/* Give the extra a blob for a state, and take it away. */
+void state_take(struct registry *r, struct scope_extra *e, slot namespace_);
+void state_give(struct registry *r, slot state);
 /* Free the extra if it is all zero. */
 void session_extra_trim(struct registry *r, struct session *s);
 void scope_extra_trim(struct registry *r, struct scope *scope);

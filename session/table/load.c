@@ -125,6 +125,7 @@ static bool load_namespace(struct registry *r, const Pb__PolicyRow *row,
     slot s = make_namespace(r, row->born, check_bytes(row->namespace_));
     struct namespace_ *ns = namespace_at(r, s);
     ns->policy = policy;
+    ns->quota = quota_from_message(row->quota);
     ns->policy_version = row->policy_version;
     ns->rescoring = row->rescoring;
     ns->forgetting.began = row->forgetting;
@@ -150,7 +151,7 @@ static bool load_lease(struct registry *r, const Pb__LeaseRow *row,
     l->ended_ms = row->ended_ms;
     l->end_cause = (uint8_t)row->cause;
     l->sequence_min = row->sequence_min;
-    l->owner = row->owner;
+    own_lease(r, s, row->owner);
     l->object.flags |= row->ended ? FLAG_ENDED : 0;
     l->object.flags |= row->closing ? FLAG_CLOSING : 0;
     l->object.flags |= row->running ? FLAG_RUNNING : 0;
@@ -371,7 +372,7 @@ static bool load_scope_extra(struct registry *r, struct scope_ref ref,
         extra->former = former_in(row->former);
     }
     if (row->state.len > 0) {
-        extra->state = pool_take(&r->states);
+        state_take(r, extra, group_at(r, ref.group)->namespace_);
         struct state_blob *blob = pool_at(&r->states, extra->state);
         blob->n = (uint32_t)row->state.len;
         memcpy(blob->data, row->state.data, row->state.len);

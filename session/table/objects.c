@@ -210,11 +210,18 @@ slot make_lease(struct registry *r, uint64_t id, const uint8_t nonce[16],
     return s;
 }
 
+void own_lease(struct registry *r, slot lease, uint64_t owner)
+{
+    ASSERT(lease_at(r, lease)->window == 0);
+    lease_at(r, lease)->owner = owner;
+    r->accounts[account_of(owner)].leases_n++;
+}
+
 void remove_namespace_if_empty(struct registry *r, slot namespace_)
 {
     struct namespace_ *ns = namespace_at(r, namespace_);
     if (ns->groups_n > 0 || ns->forgetting.began != 0 ||
-        !policy_is_default(&ns->policy)) {
+        !policy_is_default(&ns->policy) || quota_is_set(&ns->quota)) {
         return;
     }
     ASSERT(ns->sessions_n == 0);
@@ -336,6 +343,7 @@ void remove_lease(struct registry *r, slot lease)
     due_set(r, DUE_LEASE, lease, UINT64_MAX);
     table_remove(&r->leases, &r->pools[OBJECT_LEASE], lease);
     table_remove(&r->nonces, &r->pools[OBJECT_LEASE], lease);
+    r->accounts[account_of(l->owner)].leases_n--;
     dirty_delete(r, OBJECT_LEASE, lease);
 }
 

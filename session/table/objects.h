@@ -10,6 +10,7 @@
 #define SESSION_TABLE_OBJECTS_H
 
 #include "proto/feature.h"
+#include "proto/quota.h"
 #include "session/event.h"
 #include "session/registry.h"
 #include "session/table/names.h"
@@ -129,6 +130,7 @@ struct namespace_ {
     name_ref name;
     uint32_t sessions_n;
     uint32_t partitions_n;
+    uint32_t states_n; /* for successors */
     uint32_t groups_n;
     uint32_t heap_at; /* position in the due heap while rescoring */
     slot groups;      /* head of the list */
@@ -145,6 +147,7 @@ struct namespace_ {
         slot search_from;
         bool keep_quota;
     } forgetting;
+    struct quota quota;
     struct policy {
         struct feature_weight {
             char name[FEATURE_BYTES_MAX + 4]; /* empty: the end of the list */
@@ -283,9 +286,12 @@ struct session_seed {
 slot make_session(struct registry *r, const struct session_seed *seed);
 slot make_lease(struct registry *r, uint64_t id, const uint8_t nonce[16],
                 struct bytes label);
+/* Call it once for each new lease. */
+void own_lease(struct registry *r, slot lease, uint64_t owner);
 /* Unlink the object at once; a checkpoint frees its slot later. Nothing may
  * refer to it any more. With the last session, its device and group are
- * removed, too, and its namespace if that has the default policy. */
+ * removed, too, and its namespace if that has the default policy and no quota.
+ */
 void remove_session(struct apply *a, slot session);
 void remove_namespace_if_empty(struct registry *r, slot namespace_);
 void remove_lease(struct registry *r, slot lease);

@@ -180,6 +180,8 @@ static struct bytes encode_namespace(const struct registry *r, slot s,
         (void)policy_trim_shared(&policy);
         row.policy = &policy;
     }
+    Pb__Quota quota = quota_to_message(&ns->quota);
+    row.quota = quota_is_set(&ns->quota) ? &quota : NULL;
     return encode(arena, &row.base);
 }
 

@@ -6,6 +6,7 @@
  *   tabs.h     finds a device's session by its tab
  *   parents.h  finds sessions by their parent
  *   stakes.h   finds the namespaces of a lease
+ *   accounts.h counts leases and revocations by their owners
  *   remnants.h former holders of removed scopes
  *   names.h    names
  *   pool.h     arrays of objects
@@ -24,6 +25,7 @@
 #include "session/registry.h"
 #include "session/room/room.h"
 #include "session/shared/records.h"
+#include "session/table/accounts.h"
 #include "session/table/names.h"
 #include "session/table/objects.h"
 #include "session/table/parents.h"
@@ -121,6 +123,7 @@ struct registry {
     uint64_t batons_n;
     uint64_t partitions_n; /* among the devices */
     struct remnants remnants;
+    struct account accounts[ACCOUNTS_N];
 
     struct shared_data shared;
     struct { /* see session/access/revoked.h */

@@ -395,7 +395,7 @@ void oracle_log(struct sim_node *n, int level, const char *line)
     struct sim_world *w = n->world;
     cover_log(n, line);
     if (level == 0 && strncmp(line, "alarm ", 6) == 0 &&
-        strstr(line, "deposed leader") == NULL &&
+        !strstr(line, "deposed leader") && !strstr(line, "of a quota") &&
         strstr(line, "founded yet") == NULL &&
         (strstr(line, "settings differ") == NULL || !w->settings_vary) &&
         !n->forgot && !is_about_who_forgot(w, line)) {

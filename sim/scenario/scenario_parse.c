@@ -126,6 +126,7 @@ enum scenario_setting {
     SET_FEATURES,
     SET_NAMESPACES,
     SET_ACCESS,
+    SET_QUOTAS,
     SET_HTTP,
     SET_MEMORY,
     SET_ERASURES,
@@ -234,6 +235,8 @@ static bool parse_setting(struct sentence *p, enum scenario_setting which)
         return words_u32(p, 1, SIM_SPACES_MAX, &o->spaces_n);
     case SET_ACCESS:
         return words_span(p, 1, &o->access_us);
+    case SET_QUOTAS:
+        return words_span(p, 1, &o->quotas_us);
     case SET_HTTP:
         return words_u32(p, 0, 1000, &o->http_rate);
     case SET_MEMORY:
@@ -252,7 +255,8 @@ static bool parse_set(struct sentence *p)
         "chunk",      "lease-reads", "queue",  "events",     "sessions",
         "changes",    "inflight",    "jitter", "crowd",      "choosy",
         "commands",   "shared",      "tight",  "idle",       "features",
-        "namespaces", "access",      "http",   "memory",     "erasures"};
+        "namespaces", "access",      "quotas", "http",       "memory",
+        "erasures"};
     uint32_t which = 0;
     do {
         if (!words_word(p, "a setting", words, countof(words), &which) ||

@@ -50,6 +50,11 @@ void scenario_write_options(const struct sim_options *o, char *out,
                                o->small_bytes);
         ASSERT(at < out_bytes);
     }
+    if (o->quotas_us > 0) {
+        at += (size_t)snprintf(out + at, out_bytes - at, "set quotas %lluus\n",
+                               (unsigned long long)o->quotas_us);
+        ASSERT(at < out_bytes);
+    }
     if (o->http_rate > 0) {
         at += (size_t)snprintf(out + at, out_bytes - at, "set http %u\n",
                                o->http_rate);

@@ -122,6 +122,7 @@ struct ledger {
     uint64_t cluster_bytes_room;
     /* revision of each namespace's unfinished ForgetNamespace; 0: none */
     uint64_t erasing[SIM_SPACES_MAX];
+    uint64_t quotas[SIM_SPACES_MAX]; /* of bytes; 0: none */
     uint64_t revision;
     uint64_t time_ms;
     uint64_t bytes;  /* of all kept items */

@@ -74,7 +74,8 @@ struct need {
     uint64_t group_bytes;
     uint64_t cluster_bytes;
     uint64_t namespace_bytes;
-    uint64_t share; /* of its namespace */
+    uint64_t share;  /* of its namespace, or its quota */
+    uint32_t reason; /* for a write beyond that */
 };
 
 /* A namespace may hold 32 times the room that is then still free. */
@@ -93,6 +94,11 @@ static void need_share(const struct ledger *l, uint32_t group,
         l->cluster_bytes_max - min_u64(others, l->cluster_bytes_max);
     need->cluster_bytes = need->namespace_bytes + others;
     need->share = (room * 32 + 32) / 33;
+    need->reason = REASON_SHARED_SHARE;
+    if (l->quotas[shared_group_space(group)] != 0) {
+        need->share = l->quotas[shared_group_space(group)];
+        need->reason = REASON_SHARED_QUOTA;
+    }
 }
 
 /* A key counts until an entry records its expiry. */
@@ -137,7 +143,7 @@ static struct ledger_outcome room_in_cluster(const struct ledger *l,
                        l->cluster_bytes_max);
     }
     if (need->namespace_bytes > need->share) {
-        return refusal("S27", BATON_LIMIT, REASON_SHARED_SHARE, need->share);
+        return refusal("S27", BATON_LIMIT, need->reason, need->share);
     }
     return (struct ledger_outcome){.status = BATON_OK};
 }
@@ -252,8 +258,8 @@ static struct ledger_outcome post_message(struct ledger *l,
         need.cluster_bytes > l->cluster_bytes_max) {
         return room_in_cluster(l, &need);
     }
-    if (e->reason == REASON_SHARED_SHARE && need.namespace_bytes > need.share) {
-        return refusal("S27", BATON_LIMIT, REASON_SHARED_SHARE, need.share);
+    if (e->reason == need.reason && need.namespace_bytes > need.share) {
+        return refusal("S27", BATON_LIMIT, need.reason, need.share);
     }
     return written(l, g, &next, PB__EVENT_KIND__MESSAGE_KEPT);
 }
@@ -427,6 +433,10 @@ static void on_settings(struct ledger *l, const struct ledger_entry *e)
         has_event(e, PB__EVENT_KIND__POLICY_SET)) {
         ledger_set_policy(l, sim_space_named(c->set_policy->namespace_),
                           c->set_policy->policy);
+    } else if (c->op_case == PB__COMMAND__OP_SET_QUOTA &&
+               (c->set_quota->fields & 2) != 0) {
+        l->quotas[sim_space_named(c->set_quota->namespace_)] =
+            c->set_quota->quota->shared_bytes;
     } else if (c->op_case == PB__COMMAND__OP_SET_LIMITS &&
                c->version >= COMMAND_VERSION_SHARED &&
                c->set_limits->shared_bytes_max != 0) {

@@ -67,7 +67,8 @@ bool shared_oracle_wrote(struct sim_client *c, const struct sharer_call *call,
         check_unsupported(c, call);
         return true;
     }
-    if (is_undecided(reply->status) || token_is_refusal(reply->reason)) {
+    if (is_undecided(reply->status) || token_is_refusal(reply->reason) ||
+        reply->reason == REASON_WRITES_QUOTA) {
         return false;
     }
     const struct ledger_outcome *due = outcome_at(o, reply->revision);

@@ -96,6 +96,8 @@ static struct tenant_need of_operation(struct sim_world *w,
         return to_move(c->demote->scope, c->demote->epoch);
     case PB__COMMAND__OP_SET_POLICY:
         return on_names(c->set_policy->namespace_, "", VERB_POLICY);
+    case PB__COMMAND__OP_SET_QUOTA:
+        return on_names(c->set_quota->namespace_, "", VERB_ADMIN);
     case PB__COMMAND__OP_PUT_KEY:
         return on_path(c->put_key->group, VERB_WRITE);
     case PB__COMMAND__OP_POST_MESSAGE:

@@ -12,7 +12,8 @@
 
 struct tenants *tenants_new(struct sim_world *w)
 {
-    if (w->options.spaces_n == 1 && w->options.access_us == 0) {
+    if (w->options.spaces_n == 1 && w->options.access_us == 0 &&
+        w->options.quotas_us == 0) {
         return NULL;
     }
     struct tenants *t = calloc(1, sizeof *t);
@@ -23,6 +24,7 @@ struct tenants *tenants_new(struct sim_world *w)
     arena_init(&t->arena, t->memory, ARENA_BYTES);
     access_oracle_init(t);
     prober_start(t);
+    quotas_start(t);
     if (w->options.access_us > 0) {
         admin_start(t);
     }
@@ -60,16 +62,21 @@ void tenants_started(struct tenants *t, struct sim_client *c)
     if (t != NULL) {
         t->prober.watches[c->number].id = 0;
         admin_hand_token(t, c);
+        if (t->world->options.quotas_us > 0 && c->number % 2 == 0) {
+            client_share(c->baton); /* like a relay */
+        }
     }
 }
 
 bool tenants_event(struct tenants *t, const struct baton_event *e)
 {
-    if (t == NULL || e->type != BATON_DONE || e->tag != TENANT_ADMIN_TAG) {
+    if (t == NULL || e->type != BATON_DONE) {
         return false;
     }
-    t->admin.busy_us = 0;
-    return true;
+    if (e->tag == TENANT_ADMIN_TAG) {
+        t->admin.busy_us = 0;
+    }
+    return e->tag == TENANT_ADMIN_TAG || e->tag == TENANT_QUOTA_TAG;
 }
 
 static uint32_t certificate_of(const struct tenants *t, uint32_t host)
@@ -215,6 +222,7 @@ void tenants_answer(struct tenants *t, const struct sim_node *n, uint64_t conn,
                            : shown_since(t, r->host, r->at_us)};
     space_oracle_answer(t, &a);
     access_oracle_answer(t, &a);
+    quotas_answer(t, &a);
 }
 
 void tenants_entry(struct tenants *t, const struct model_entry *e, bool counts)
@@ -229,6 +237,7 @@ void tenants_entry(struct tenants *t, const struct model_entry *e, bool counts)
             shown_since(t, first & ((1u << HOST_BITS) - 1), first >> HOST_BITS);
     }
     space_oracle_entry(t, e);
+    quotas_entry(t, e, counts);
     if (e->command->proposer_term == 0) {
         access_oracle_entry(t, e, counts, credentials);
     }

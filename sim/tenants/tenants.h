@@ -3,6 +3,7 @@
  *
  *   admin.c    keeps changing identities, roles and the clients' tokens
  *   prober.c   asks any node about any namespace, session or lease
+ *   quotas.c   keeps changing quotas, and checks that they hold
  *
  *   requests, as nodes take them --.    .--> space_oracle.c   S31
  *   answers, as nodes send them ---+----+

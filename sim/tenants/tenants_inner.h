@@ -2,6 +2,7 @@
 #ifndef SIM_TENANTS_TENANTS_INNER_H
 #define SIM_TENANTS_TENANTS_INNER_H
 
+#include "proto/quota.h"
 #include "sim/tenants/access_model.h"
 #include "sim/tenants/need.h"
 #include "sim/tenants/tenants.h"
@@ -9,6 +10,7 @@
 /* Far from the tags of program.c and sharer.c. */
 #define TENANT_ADMIN_TAG (1ull << 61)
 #define TENANT_PROBE_TAG (TENANT_ADMIN_TAG + 1)
+#define TENANT_QUOTA_TAG (TENANT_ADMIN_TAG - 1)
 
 /* A request that a node took. */
 struct tenant_request {
@@ -51,10 +53,16 @@ struct tenant_prober {
     struct tenant_watch watches[SIM_CLIENTS_MAX];
 };
 
+struct tenant_quotas {
+    struct sim_random random;
+    struct quota committed[SIM_SPACES_MAX];
+};
+
 struct tenants {
     struct sim_world *world;
     struct tenant_admin admin;   /* admin.c's */
     struct tenant_prober prober; /* prober.c's */
+    struct tenant_quotas quotas; /* quotas.c's */
     /* tenants.c's */
     struct map requests; /* (stream, id) -> struct tenant_request */
     struct map tokens;   /* stream -> the token that its node has taken */
@@ -80,6 +88,11 @@ uint32_t admin_certificate(const struct tenants *t, uint32_t client);
 /* Gives the running client the token in its file. */
 void admin_hand_token(struct tenants *t, struct sim_client *c);
 void prober_start(struct tenants *t);
+
+/* --- quotas.c ------------------------------------------------------------- */
+void quotas_start(struct tenants *t);
+void quotas_entry(struct tenants *t, const struct model_entry *e, bool counts);
+void quotas_answer(struct tenants *t, const struct tenant_answer *a);
 
 /* --- access_oracle.c ------------------------------------------------------ */
 void access_oracle_init(struct tenants *t);

@@ -170,6 +170,8 @@
     X(shared_before_upgrade)                                                   \
     X(shared_after_upgrade)                                                    \
     X(namespace_answers)                                                       \
+    X(quota_refused)                                                           \
+    X(quota_throttled)                                                         \
     X(access_changes)                                                          \
     X(access_disabled)                                                         \
     X(access_commands)                                                         \

@@ -74,6 +74,7 @@ struct sim_options {
     uint32_t spaces_n;    /* namespaces (spaces.h) */
     /* mean time between two changes of access rules; 0: no access control */
     uint64_t access_us;
+    uint64_t quotas_us; /* the same for quotas; 0: none */
     uint32_t groups_n;
     uint32_t devices_n; /* per group */
     uint32_t tabs_n;    /* per client */

@@ -98,7 +98,7 @@ struct sim_world {
     struct sim_trace *trace;   /* NULL: not traced */
     /* since when nothing is broken; UINT64_MAX: something is */
     uint64_t whole_us;
-    uint64_t refused_us; /* when access control last refused; 0: never */
+    uint64_t refused_us; /* by access control or a throttle; 0: never */
     uint32_t instant_n;  /* events at the current time */
     bool quiet;          /* nothing is broken, and the load has ended */
     /* a scenario turned the load off: clients only renew what they have */

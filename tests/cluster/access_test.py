@@ -25,6 +25,7 @@ def requests(session, epoch):
         (read, 'get_explain', {'scope': GROUP}),
         (read, 'get_verify', {'scope': GROUP, 'epoch': epoch}),
         (read, 'get_policy', {'namespace': 'acme'}),
+        (read, 'get_usage', {'namespace': 'acme'}),
         (read, 'get_events', {'namespace': 'acme'}),
         (read, 'get_shared', {'group': GROUP, 'keys': True}),
         (read, 'watch', {'namespace': 'acme', 'group': 'g'}),
@@ -37,6 +38,7 @@ def requests(session, epoch):
         (set(), 'renew', {'number': 1}),
         (set(), 'get_status', {}),
         (set(), 'get_policies', {}),
+        (set(), 'get_namespaces', {}),
         (set(), 'get_access', {}),
         (ADMIN, 'get_access', {'all': True}),
         (ADMIN, 'get_snapshot', {'confirm': True}),
@@ -71,6 +73,7 @@ def requests(session, epoch):
         (ADMIN, 'set_cluster_map', {'current': {}, 'expected': 1 << 40}),
         ({'policy'}, 'set_policy', {'namespace': 'acme', 'policy': {}}),
         (ADMIN, 'set_limits', {'leases_max': 1000}),
+        (ADMIN, 'set_quota', {'namespace': 'acme', 'fields': 1}),
         (ADMIN, 'change_access', {'change': 'ACCESS_REMOVE_ROLE', 'name': 'x'}),
         (set(), 'close_lease', {}),
     ]

@@ -23,6 +23,7 @@ def histogram(name, bound):
         (bound / 2, 0), (bound, 60), ('+Inf', 60))}
 
 
+SHOP = '{baton_namespace="shop",quota="sessions"}'
 # What Prometheus gets from a node or a relay, by default on a good day.
 NODE = {
     'up': 1, 'raft_has_leader': 1, 'alarms': 0, 'raft_quarantined': 0,
@@ -31,6 +32,7 @@ NODE = {
     'sessions': 70, 'sessions_max': 100, 'leases': 70, 'leases_max': 100,
     'namespaces': 70, 'namespaces_max': 100,
     'shared_bytes': 70, 'shared_bytes_max': 100,
+    'namespace_used' + SHOP: 70, 'namespace_limit' + SHOP: 100,
     'peers_connected': 2, 'raft_voters': 3, 'raft_learners': 0,
     'follower_lag_entries{follower="3"}': 900,
     'raft_commit_index': 50000, 'raft_applied_index': 49000,
@@ -91,6 +93,7 @@ CASES = [
     ('BatonLimitNear', one_node(leases=81)),
     ('BatonLimitNear', one_node(namespaces=81)),
     ('BatonLimitNear', one_node(shared_bytes=81)),
+    ('BatonQuotaNear', one_node(**{'namespace_used' + SHOP: 81})),
     ('BatonFalseClaims', one_node(claims_rejected_total='0x65 1x4')),
     ('BatonNodeRestarts', one_node(process_start_time_seconds=rising(60))),
     ('BatonPeerMissing', one_node(raft_learners=1)),

@@ -32,6 +32,8 @@ SETTINGS = {'cluster': 'lab', 'election-ms': ELECTION_MS, 'heartbeat-ms': 50,
             'map-mb': 64, 'reserve-mb': 1}
 # Each election timeout is random, from one to two times ELECTION_MS.
 ELECTION_S = 2 * ELECTION_MS / 1000
+# This alarm comes whenever a test fills a limit, and reports no fault.
+FULL = 'four fifths of a quota'
 
 
 class Skip(Exception):
@@ -452,7 +454,7 @@ class Lab:
                     or node.process.told_to_end, 'node %d ended' % node.id
                 alarms = node.status().alarms if node.running() else []
                 strange = [text for text in alarms if not any(
-                    words in text for words in self.alarms_expected)]
+                    words in text for words in (*self.alarms_expected, FULL))]
                 assert not strange, 'node %d: alarms %r' % (node.id, strange)
 
     def end(self):

@@ -39,7 +39,9 @@ def promtool_finds_nothing_and_no_name_is_lost(lab):
     cluster = lab.cluster()
     relay = relay_with_everything(lab, cluster)
     leader = cluster.leader()
+    lab.baton(cluster, 'quota', 'set', 'a"\\b', 'sessions=10')
     until('the disk answers', lambda: 'baton_disk_free_bytes' in leader.metrics())
+    until('a namespace', lambda: 'namespace_used{' in leader.get('/metrics')[2])
     current = leader.get('/metrics?a=b&deprecated=0')[2]
     relayed = relay.get('/metrics')[2].decode()
     for text in (current, relayed,
@@ -186,6 +188,7 @@ def prometheus_feeds_all_alerts_and_panels(lab):
     until('the relay has timed a command', lambda: of_relay(relay)[
         'baton_relay_command_duration_seconds_count'] > 0)
     device.close()
+    lab.baton(cluster, 'quota', 'set', 'shop', 'sessions=10')
     server = Prometheus(lab, [node.http for node in cluster], [relay.address])
     rules = server.rules()
     equal('rules', len(rules), shipped('alerts.yml').count('- alert: '))
@@ -193,7 +196,7 @@ def prometheus_feeds_all_alerts_and_panels(lab):
         board_queries() + [rule['query'] for rule in rules.values()])}
     # `or` would hide a wrong name.
     wanted |= {name for one in wanted for name in re.findall(
-        r'\bbaton_(?!cluster\b)\w+', one)}
+        r'\bbaton_(?!cluster\b|namespace\b)\w+', one)}
     for expression in sorted(wanted):
         until(expression, lambda one=expression: server.query(one), 60)
     equal("the board's clusters", server.get('label/baton_cluster/values'),

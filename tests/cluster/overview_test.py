@@ -79,6 +79,8 @@ def the_page(lab):
     page.wait('#verdict', '3 of 3 voters')
     page.wait('#members', 'leader')
     page.wait('#claims', '987654')
+    lab.baton(cluster, 'quota', 'set', 'acme', 'watches=4321')
+    page.wait('#namespaces', '0 of 4,321')
     page.enter('#scope', 'acme/alice')
     for part in ('#batons', '#events', '#claims', '#found'):
         page.wait(part, 'laptop/' + MARKUP)

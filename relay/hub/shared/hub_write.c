@@ -80,6 +80,13 @@ static void put_done(struct hub *h, struct writer *w,
 {
     Pb__Written written = PB__WRITTEN__INIT;
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+    struct baton_reply busy;
+    if (r->reason == REASON_WRITES_QUOTA) {
+        /* So the page keeps its write, and the relay needn't. */
+        busy = *r;
+        busy.status = BATON_BUSY;
+        r = &busy;
+    }
     if (r->status == BATON_OK ||
         (r->status == BATON_CONFLICT && r->reason != REASON_SUPERSEDED)) {
         written.revision = r->status == BATON_OK ? r->id : (uint64_t)r->detail;

@@ -294,12 +294,15 @@ static void test_a_costly_read_passes_its_connections_bulk(void **state)
 static void test_queued_commands_count_as_pending(void **state)
 {
     (void)state;
+    /* One connection leaves a 33rd for the others. */
     open_sessions(1, 1024);
-    open_sessions(1, 5);
-    assert_int_equal(clients[1].refused_n, 5);
-    open_sessions(2, 1);
+    assert_int_equal(clients[1].refused_n, 31);
+    open_sessions(2, 31 + 5);
+    assert_int_equal(clients[2].refused_n, 5);
+    open_sessions(3, 1);
     lab_settle(&lab);
-    assert_int_equal(clients[2].done_n, 1);
+    assert_int_equal(clients[2].done_n, 31);
+    assert_int_equal(clients[3].done_n, 1);
 }
 
 static void test_a_closed_connection_loses_its_queue(void **state)

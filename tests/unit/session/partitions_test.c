@@ -380,7 +380,8 @@ static void take_away(uint64_t lease, bool forget)
 static void begin(uint64_t seed, uint32_t n, uint32_t states_n)
 {
     struct registry_limits limits = KIT_LIMITS;
-    limits.devices_n = (uint32_t)max_u64(256, 16 * n);
+    limits.devices_n =
+        (uint32_t)max_u64(256, 17 * n); /* n is within the share */
     limits.scope_extras_n = limits.devices_n + limits.groups_n;
     limits.sessions_n += 2 * n;
     limits.session_extras_n = limits.sessions_n;

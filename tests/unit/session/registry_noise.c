@@ -330,6 +330,19 @@ static void make_policy(struct noise *noise, struct message *m)
     set_op(m, PB__COMMAND__OP_SET_POLICY, &m->set_policy);
 }
 
+static void make_quota(struct noise *noise, struct message *m)
+{
+    struct scope_view v;
+    pick_scope(noise, m, &v);
+    pb__quota__init(&m->quota);
+    m->quota.sessions = noise_one_in(noise, 2) ? 0 : noise_below(noise, 300);
+    pb__set_quota__init(&m->set_quota);
+    m->set_quota.namespace_ = m->path.namespace_;
+    m->set_quota.quota = &m->quota;
+    m->set_quota.fields = noise_below(noise, 17);
+    set_op(m, PB__COMMAND__OP_SET_QUOTA, &m->set_quota);
+}
+
 /* Commands that follow from a deadline or a claim. */
 static void make_due_op(struct noise *noise, struct message *m)
 {
@@ -470,6 +483,9 @@ void noise_command(struct noise *noise, struct message *m)
         pb__set_limits__init(&m->set_limits);
         m->set_limits.sessions_max = 20 + noise_below(noise, 600);
         set_op(m, PB__COMMAND__OP_SET_LIMITS, &m->set_limits);
+    } else if (kind < 28 &&
+               registry_command_version(noise->r) >= COMMAND_VERSION_TENANTS) {
+        make_quota(noise, m);
     } else if (kind < 60) {
         make_scope_op(noise, m);
     } else {

@@ -51,6 +51,8 @@ struct message {
     Pb__Rescore rescore;
     Pb__SetPolicy set_policy;
     Pb__SetLimits set_limits;
+    Pb__Quota quota;
+    Pb__SetQuota set_quota;
 };
 
 uint64_t noise_draw(struct noise *noise);

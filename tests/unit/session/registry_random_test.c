@@ -36,7 +36,7 @@ struct run {
     struct noise noise;
     struct sent sent[HISTORY];
     uint32_t sent_n;
-    uint32_t ops[64]; /* number of successful commands, by operation */
+    uint32_t ops[128]; /* number of successful commands, by operation */
     uint32_t duplicates;
     uint32_t restores;
     uint32_t events_most;
@@ -277,6 +277,7 @@ static void random_run(uint64_t seed)
         PB__COMMAND__OP_DEMOTE,         PB__COMMAND__OP_SCOPE_DUE,
         PB__COMMAND__OP_RECORD_CLAIM,   PB__COMMAND__OP_RESCORE,
         PB__COMMAND__OP_SET_POLICY,     PB__COMMAND__OP_TOUCHED,
+        PB__COMMAND__OP_SET_QUOTA,
     };
     for (size_t i = 0; i < countof(some); i++) {
         if (run.ops[some[i]] == 0) {

@@ -25,9 +25,10 @@ static const struct reply *revoke_of(struct kit *k, uint64_t lease,
     kit_path(&path, whose);
     op.whose = &path.path;
     op.keep_ms = keep_ms;
-    revoked_seal(&op, WALL_MS);
+    c.version = COMMAND_VERSION;
     c.op_case = PB__COMMAND__OP_REVOKE;
     c.revoke = &op;
+    revoked_seal(&c, WALL_MS);
     return kit_client(k, lease, &c);
 }
 
@@ -35,7 +36,7 @@ static const struct reply *revoke_nth(struct kit *k, uint64_t lease, uint32_t n,
                                       uint64_t keep_ms)
 {
     char whose[32];
-    (void)snprintf(whose, sizeof whose, "acme/user-%u", n);
+    (void)snprintf(whose, sizeof whose, "acme-%u/user", n);
     return revoke_of(k, lease, whose, keep_ms);
 }
 

@@ -1,0 +1,132 @@
+#include "node/clients/node_meters.h"
+
+#include <xxhash.h>
+
+#include "node/node_state.h"
+#include "session/ops.h"
+#include "session/usage.h"
+
+/* A write takes so many tokens, so that the quota is the refill of each ms. */
+#define WRITE_TOKENS 1000u
+/* After this time without a write, a meter equals a new one. */
+#define IDLE_MS 2000u
+
+struct meter {
+    uint64_t key;
+    struct list_node in_age;
+    uint64_t used_ms;
+    uint64_t spent;    /* tokens that the bucket lacked then */
+    uint64_t now_n;    /* writes in the second of used_ms */
+    uint64_t before_n; /* and in the second before it */
+};
+
+static uint64_t key_of(const struct node *n, struct bytes name)
+{
+    return XXH3_64bits_withSeed(name.data, name.n, n->options.seed);
+}
+
+void node_meters_init(struct node *n)
+{
+    list_init(&n->meters.by_age);
+}
+
+static void drop_unused_since(struct node *n, uint64_t since_ms)
+{
+    while (n->meters.by_name.n > 0) {
+        struct meter *m =
+            LIST_OWNER(list_first(&n->meters.by_age), struct meter, in_age);
+        if (m->used_ms >= since_ms) {
+            return;
+        }
+        (void)map_take(&n->meters.by_name, m->key, m);
+        list_remove(&m->in_age);
+        free(m);
+    }
+}
+
+void node_meters_fini(struct node *n)
+{
+    drop_unused_since(n, UINT64_MAX);
+    map_fini(&n->meters.by_name);
+}
+
+void node_meters_tick(struct node *n)
+{
+    drop_unused_since(n, n->now_ms - min_u64(n->now_ms, IDLE_MS));
+}
+
+static uint64_t last_second_of(const struct meter *m, uint64_t now_ms)
+{
+    const uint64_t seconds = now_ms / 1000 - m->used_ms / 1000;
+    return seconds == 0 ? m->before_n : seconds == 1 ? m->now_n : 0;
+}
+
+/* Returns the namespace's meter, as of now. */
+static struct meter *meter_need(struct node *n, struct bytes name,
+                                uint64_t quota)
+{
+    const uint64_t key = key_of(n, name);
+    struct meter *m = map_get(&n->meters.by_name, key);
+    if (m == NULL) {
+        m = malloc(sizeof *m);
+        ASSERT(m != NULL);
+        *m = (struct meter){.key = key, .used_ms = n->now_ms};
+        map_put(&n->meters.by_name, key, m);
+    }
+    list_remove(&m->in_age);
+    list_append(&n->meters.by_age, &m->in_age);
+    m->before_n = last_second_of(m, n->now_ms);
+    m->now_n = n->now_ms / 1000 == m->used_ms / 1000 ? m->now_n : 0;
+    /* The quota may be new, or lower than before. */
+    m->spent = min_u64(m->spent, quota * WRITE_TOKENS);
+    m->spent -=
+        min_u64(m->spent, min_u64(n->now_ms - m->used_ms, IDLE_MS) * quota);
+    m->used_ms = n->now_ms;
+    return m;
+}
+
+/* Empty: the command is about a session that doesn't exist. */
+static struct bytes namespace_of(const struct node *n, const Pb__Command *c)
+{
+    struct session_view session;
+    struct asked asked;
+    if (c->op_case == PB__COMMAND__OP_UPDATE_SESSION) {
+        const enum baton_status status =
+            registry_session(n->registry, c->update_session->session, &session);
+        return status == BATON_OK ? session.namespace_name : codec_text("");
+    }
+    /* A relay's reservation counts for its user's namespace. */
+    if (c->op_case == PB__COMMAND__OP_OPEN_SESSION && op_has_parent(c) &&
+        c->open_session->parent_namespace[0] != '\0') {
+        return codec_text(c->open_session->parent_namespace);
+    }
+    (void)asked_of_command(c, &asked);
+    return codec_text(asked.parts[ASKED_NAMESPACE]);
+}
+
+bool node_meters_admit(struct node *n, const Pb__Command *command,
+                       struct refusal *out)
+{
+    if ((op_of(command)->traits & OP_METERED) == 0) {
+        return true;
+    }
+    const struct bytes name = namespace_of(n, command);
+    const uint64_t quota = registry_quota(n->registry, name).of[QUOTA_WRITES];
+    struct meter *m = meter_need(n, name, quota);
+    if (quota != 0 && m->spent + WRITE_TOKENS > quota * WRITE_TOKENS) {
+        n->counters.commands_throttled++;
+        *out =
+            (struct refusal){BATON_BUSY, REASON_WRITES_QUOTA, (int64_t)quota};
+        return false;
+    }
+    m->spent += quota != 0 ? WRITE_TOKENS : 0;
+    m->now_n++;
+    return true;
+}
+
+uint64_t node_meters_rate(const struct node *n, struct bytes namespace_name)
+{
+    const struct meter *m =
+        map_get(&n->meters.by_name, key_of(n, namespace_name));
+    return m == NULL ? 0 : last_second_of(m, n->now_ms);
+}

@@ -1,0 +1,33 @@
+/* node_meters.h - the Raft leader counts each namespace's writes, and refuses
+ * those beyond its quota before they reach the log.
+ *
+ * A meter is a token bucket that holds the writes of one second. A new leader
+ * begins with full ones. A refusal is BUSY, because the leader can't know
+ * whether an earlier attempt of the command has taken effect, or still will.
+ * Only the client knows that (docs/internals/adr/0046-quotas.md).
+ *
+ * Owner of `struct meters`. A namespace has a meter on the heap until two
+ * seconds after its last write. */
+#ifndef NODE_CLIENTS_NODE_METERS_H
+#define NODE_CLIENTS_NODE_METERS_H
+
+#include "host/growing.h"
+#include "node/clients/node_answer.h"
+#include "proto/list.h"
+
+struct meters {
+    struct map by_name; /* by a hash of the namespace's name */
+    struct list by_age; /* the least recently used first */
+};
+
+void node_meters_init(struct node *n);
+void node_meters_fini(struct node *n);
+void node_meters_tick(struct node *n);
+
+/* Counts a checked command of a client. False: it exceeds the quota. */
+MUST_USE bool node_meters_admit(struct node *n, const Pb__Command *command,
+                                struct refusal *out);
+/* Returns the writes that were admitted in the last whole second. */
+uint64_t node_meters_rate(const struct node *n, struct bytes namespace_name);
+
+#endif

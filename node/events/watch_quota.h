@@ -1,0 +1,26 @@
+/* watch_quota.h - counts a node's watches by their namespace, and those of
+ * leases by their identity. For watches.c.
+ *
+ * An *account* is a hash of either. Owner of `struct watch_counts`. */
+#ifndef NODE_EVENTS_WATCH_QUOTA_H
+#define NODE_EVENTS_WATCH_QUOTA_H
+
+#include "host/growing.h"
+#include "node/events/watches.h"
+#include "session/table/alike.h"
+
+struct watch_counts {
+    struct map by_account; /* to a uint32_t on the heap, which isn't 0 */
+};
+
+void watch_counts_fini(struct watch_counts *counts);
+/* Counts a new watch, and returns its account. LIMIT: it would exceed a quota
+ * or a share. `asked` has its filter, after registry_ask(). */
+MUST_USE enum baton_status watch_count(struct watches *ws,
+                                       const struct registry *r,
+                                       const struct asked *asked,
+                                       uint64_t lease, uint64_t *out_account,
+                                       struct watch_refusal *out);
+void watch_uncount(struct watches *ws, uint64_t account);
+
+#endif

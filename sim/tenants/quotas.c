@@ -1,0 +1,127 @@
+/* The last client, who is the admin, keeps changing the namespaces' quotas, and
+ * removes them after the faults. S19: sessions stay within their quota. The
+ * other rules show whether a throttled call has a true result. */
+#include "client/system.h"
+#include "sim/rules/session_seen.h"
+#include "sim/tenants/tenants_inner.h"
+
+#define CALM_STEP_US (50 * SIM_MS)
+
+/* --- the load ------------------------------------------------------------- */
+
+static void set_quota(struct sim_client *c, uint32_t space,
+                      const struct quota *quota, uint32_t fields)
+{
+    Pb__Quota message = quota_to_message(quota);
+    Pb__SetQuota op = PB__SET_QUOTA__INIT;
+    op.namespace_ = (char *)(uintptr_t)sim_space_name(space);
+    op.quota = &message;
+    op.fields = fields;
+    sim_system_of(c);
+    const enum baton_status status =
+        ops_command(c->baton, &(struct baton_call){.tag = TENANT_QUOTA_TAG},
+                    &op.base, NULL);
+    ASSERT(status == BATON_OK);
+    sim_client_wake(c, c->world->now_us);
+}
+
+static void change(struct tenants *t, struct sim_client *c)
+{
+    struct sim_random *r = &t->quotas.random;
+    struct quota quota = {{0}};
+    if (sim_chance(r, 800)) {
+        quota.of[QUOTA_SESSIONS] = sim_magnitude(r, 1, 30);
+        quota.of[QUOTA_SHARED_BYTES] = sim_magnitude(r, 1000, 20000);
+        quota.of[QUOTA_WRITES] = sim_magnitude(r, 2, 40);
+    }
+    set_quota(c, (uint32_t)sim_below(r, t->world->options.spaces_n), &quota,
+              (uint32_t)sim_between(r, 1, (1u << QUOTA_KINDS) - 1));
+}
+
+static void step(void *arg, uint64_t a, uint64_t b)
+{
+    static const struct quota none;
+    struct tenants *t = arg;
+    struct sim_world *w = t->world;
+    struct sim_client *c = w->clients[w->clients_n - 1];
+    const bool acts = c->up && !c->paused && !c->leaves;
+    (void)a;
+    (void)b;
+    if (acts && !t->admin.calm && !w->load_off) {
+        change(t, c);
+    }
+    for (uint32_t i = 0; acts && t->admin.calm && i < SIM_SPACES_MAX; i++) {
+        if (quota_is_set(&t->quotas.committed[i])) {
+            set_quota(c, i, &none, (1u << QUOTA_KINDS) - 1);
+        }
+    }
+    if (!w->quiet) {
+        const uint64_t us =
+            t->admin.calm
+                ? CALM_STEP_US
+                : 1 + sim_seldom(&t->quotas.random, w->options.quotas_us);
+        sim_world_later(w, us, &(struct sim_event){.happen = step, .arg = t});
+    }
+}
+
+void quotas_start(struct tenants *t)
+{
+    const struct sim_options *o = &t->world->options;
+    if (o->quotas_us > 0 && o->clients_n > 0) {
+        t->quotas.random = sim_random_of(o->seed, SIM_FOR_TENANTS, 2);
+        sim_world_later(t->world, o->quotas_us,
+                        &(struct sim_event){.happen = step, .arg = t});
+    }
+}
+
+/* --- the rule ------------------------------------------------------------- */
+
+/* Counts those that were open before the entry. */
+static uint64_t sessions_in(const struct tenants *t, uint32_t space,
+                            uint64_t revision)
+{
+    const struct session_oracle *o = t->world->sessions;
+    uint64_t n = 0;
+    for (uint32_t i = 0; i < o->sessions_n; i++) {
+        n += sim_space_of(o->sessions[i].group) == space &&
+             session_seen_there(&o->sessions[i], revision - 1);
+    }
+    return n;
+}
+
+void quotas_entry(struct tenants *t, const struct model_entry *e, bool counts)
+{
+    const Pb__Command *c = e->command;
+    if (counts && c->op_case == PB__COMMAND__OP_SET_QUOTA) {
+        const struct quota asked = quota_from_message(c->set_quota->quota);
+        struct quota *quota =
+            &t->quotas.committed[sim_space_named(c->set_quota->namespace_)];
+        for (uint32_t kind = 0; kind < QUOTA_KINDS; kind++) {
+            if ((c->set_quota->fields & 1u << kind) != 0) {
+                quota->of[kind] = asked.of[kind];
+            }
+        }
+    }
+    if (c->op_case != PB__COMMAND__OP_OPEN_SESSION || e->events_n == 0) {
+        return;
+    }
+    const uint32_t space = sim_space_named(c->open_session->path->namespace_);
+    const uint64_t max = t->quotas.committed[space].of[QUOTA_SESSIONS];
+    if (max != 0 && sessions_in(t, space, e->revision) >= max) {
+        sim_world_fail(t->world, SIM_UNSAFE, "S19",
+                       "session %llu is opened beyond its quota of %llu",
+                       (unsigned long long)e->revision,
+                       (unsigned long long)max);
+    }
+}
+
+void quotas_answer(struct tenants *t, const struct tenant_answer *a)
+{
+    const uint32_t reason = a->message->reason;
+    if (reason == REASON_WRITES_QUOTA) {
+        t->world->coverage.quota_throttled++;
+        t->world->refused_us = t->world->now_us; /* its call may take long */
+    }
+    t->world->coverage.quota_refused +=
+        reason == REASON_SESSIONS_QUOTA || reason == REASON_SHARED_QUOTA;
+}
