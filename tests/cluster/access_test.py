@@ -65,6 +65,8 @@ def requests(session, epoch):
         ({'write'}, 'put_key', {'group': GROUP, 'key': 'k'}),
         ({'write'}, 'post_message', {'group': GROUP, 'payload': b'x'}),
         ({'write', 'pass'}, 'forget', {'group': path_of('acme/gone')}),
+        ({'read', 'write', 'pass', 'policy'}, 'forget_namespace',
+         {'namespace': 'gone'}),
         ({'write', 'pass'}, 'revoke', {'whose': path_of('acme/gone')}),
         (ADMIN, 'revoke', {'user': 1}),
         (ADMIN, 'get_revocations', {}),
@@ -108,7 +110,7 @@ def every_request_against_every_verb(lab):
     for number, verbs in enumerate(sets + [set(ALL), ADMIN]):
         name = 'i%d' % number
         client = tenants.add(name, {'*': ADMIN} if verbs == ADMIN else {
-            'acme': verbs, 'elsewhere': ALL})
+            'acme': verbs, 'gone': verbs, 'elsewhere': ALL})
         for needs, op, fields in table:
             message = send(client, op, fields)
             allowed = verbs == ADMIN or needs <= verbs
@@ -116,8 +118,9 @@ def every_request_against_every_verb(lab):
             if not allowed and needs != ADMIN:
                 lacks = ','.join(verb for verb in ALL if verb in needs - verbs)
                 assert re.match(
-                    'Identity "%s" lacks the verbs? %s on namespace "acme"'
-                    % (name, lacks), message.message), (verbs, op, message)
+                    'Identity "%s" lacks the verbs? %s on namespace "%s"'
+                    % (name, lacks, fields.get('namespace', 'acme')),
+                    message.message), (verbs, op, message)
     leader = tenants.cluster.leader()
     for stranger in Client(leader), Client(leader, token_of('nobody')), \
             Client(leader, token_of('root') + 'x' * 300):
