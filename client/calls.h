@@ -143,6 +143,13 @@ struct ops_opening {
 enum baton_status ops_open(struct baton *b, const struct baton_call *call,
                            const struct baton_session_options *o,
                            struct ops_opening more, struct baton_reply *out);
+/* baton_watch() for some groups of a namespace (watches.h). */
+struct watch_groups;
+enum baton_status ops_watch(struct baton *b, const struct baton_watch *w,
+                            const struct watch_groups *groups);
+/* As group_set_put(), for the watch with that tag, unless it has ended. */
+void ops_watch_group(struct baton *b, uint64_t tag, const char *group,
+                     uint64_t number);
 /* Refuses a call without asking a node. `out` may be NULL. */
 enum baton_status ops_refuse(struct baton_reply *out, enum baton_status status,
                              const char *message);

@@ -18,9 +18,10 @@
  *    loop.c                            a turn: hands each input to its owner
  *    leases.c  locate.c                the lease and its right; the cluster
  *    watches.c                         streams of events from nodes
- *    roles.c                           the roles of the lease's sessions
+ *    roles.c  group_set.c              the roles of the lease's sessions; the
+ *                                      groups of a watch
  *    held.c                            their partitions
- *    news.c                            tells the program of a changed role
+ *    news.c  watch_events.c            tell the program of roles and events
  *    attempts.c  losses.c              send and retry calls; report lost batons
  *    calls.c  links.c  token.c         open calls, connections, the token,
  *    + cluster_map.c  slot_names.c     and where a name belongs

@@ -22,7 +22,8 @@ enum raw_type {
     RAW_ANSWER,
     RAW_EVENT,
     RAW_SESSION,
-    RAW_SCOPE
+    RAW_SCOPE,
+    RAW_MARK
 };
 
 struct event_node {

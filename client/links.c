@@ -131,7 +131,7 @@ void links_unanswered(struct baton *b, uint32_t at, uint64_t sent_ms,
 bool links_request(struct baton *b, uint32_t at, Pb__ClientRequest *op,
                    uint64_t id)
 {
-    uint8_t out[1024];
+    uint8_t small[1024];
     uint8_t correlation[CORRELATION_N];
     bool filled = client_fill_random(correlation, sizeof correlation);
     ASSERT(filled);
@@ -139,7 +139,11 @@ bool links_request(struct baton *b, uint32_t at, Pb__ClientRequest *op,
     op->id = id;
     op->correlation_id =
         codec_binary((struct bytes){correlation, CORRELATION_N});
-    size_t n = codec_encode(&op->base, out, sizeof out);
+    const size_t room = codec_size(&op->base) + 1;
+    uint8_t *out = room <= sizeof small ? small : client_alloc(room);
+    const size_t n = codec_encode(&op->base, out, room);
     ASSERT(n > 0);
-    return links_send(b, at, (struct bytes){out, n});
+    const bool sent = links_send(b, at, (struct bytes){out, n});
+    free(out != small ? out : NULL);
+    return sent;
 }

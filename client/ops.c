@@ -5,6 +5,7 @@
 #include "client/client.h"
 #include "client/cluster_map.h"
 #include "client/events.h"
+#include "client/group_set.h"
 #include "client/logic/logic_call.h"
 #include "client/system.h"
 #include "client/watches.h"
@@ -468,7 +469,8 @@ enum baton_status baton_transfer(struct baton *b, const struct baton_call *call,
     return ops_query(b, call, &op.base, out);
 }
 
-enum baton_status baton_watch(struct baton *b, const struct baton_watch *w)
+enum baton_status ops_watch(struct baton *b, const struct baton_watch *w,
+                            const struct watch_groups *groups)
 {
     if (w->tag == 0 || client_is_inherited(b) ||
         is_elsewhere(b, w->namespace_name)) {
@@ -476,9 +478,29 @@ enum baton_status baton_watch(struct baton *b, const struct baton_watch *w)
     }
     (void)pthread_mutex_lock(&b->lock);
     enum baton_status status = watch_add(b, w, false);
+    if (status == BATON_OK && groups != NULL) {
+        watch_narrow(b, watch_of_tag(b, w->tag), *groups);
+    }
     (void)pthread_mutex_unlock(&b->lock);
     link_loop_wake(b->loop);
     return status;
+}
+
+enum baton_status baton_watch(struct baton *b, const struct baton_watch *w)
+{
+    return ops_watch(b, w, NULL);
+}
+
+void ops_watch_group(struct baton *b, uint64_t tag, const char *group,
+                     uint64_t number)
+{
+    (void)pthread_mutex_lock(&b->lock);
+    const struct watcher *w = watch_of_tag(b, tag);
+    const bool wakes = w != NULL && group_set_put(w->set, group, number);
+    (void)pthread_mutex_unlock(&b->lock);
+    if (wakes) {
+        link_loop_wake(b->loop);
+    }
 }
 
 enum baton_status baton_unwatch(struct baton *b, uint64_t tag)
@@ -487,10 +509,7 @@ enum baton_status baton_unwatch(struct baton *b, uint64_t tag)
         return BATON_INVALID;
     }
     (void)pthread_mutex_lock(&b->lock);
-    struct watcher *w = b->watchers;
-    while (w != NULL && (w->of_lease || w->tag != tag)) {
-        w = w->after;
-    }
+    struct watcher *w = watch_of_tag(b, tag);
     if (w != NULL) {
         /* the loop's thread will end the stream */
         w->removed = true;

@@ -1,9 +1,13 @@
 #include "client/watches.h"
 
+#include <string.h>
+
 #include "client/client.h"
+#include "client/group_set.h"
 #include "client/held.h"
 #include "client/names.h"
 #include "client/roles.h"
+#include "client/watch_events.h"
 #include "proto/backoff.h"
 
 /* A watch may be silent for long because nothing changes, or because its node
@@ -35,8 +39,44 @@ enum baton_status watch_add(struct baton *b, const struct baton_watch *w,
     return BATON_OK;
 }
 
+void watch_narrow(struct baton *b, struct watcher *w, struct watch_groups to)
+{
+    ASSERT(w->id == 0);
+    if (to.set) {
+        w->set = group_set_open(client_random(b));
+        return;
+    }
+    for (size_t i = 0; i < to.names.n; i++) {
+        w->groups_n += to.names.data[i] == '\0';
+    }
+    w->groups = client_alloc(w->groups_n * sizeof *w->groups + to.names.n);
+    char *name = memcpy(w->groups + w->groups_n, to.names.data, to.names.n);
+    for (size_t i = 0; i < w->groups_n; i++, name += strlen(name) + 1) {
+        w->groups[i] = name;
+    }
+}
+
+struct watcher *watch_of_tag(const struct baton *b, uint64_t tag)
+{
+    struct watcher *w = b->watchers;
+    while (w != NULL && (w->of_lease || w->tag != tag)) {
+        w = w->after;
+    }
+    return w;
+}
+
+static void free_watcher(struct watcher *w)
+{
+    group_set_close(w->set);
+    free((void *)w->groups);
+    free(w);
+}
+
 static void forget_stream(struct baton *b, struct watcher *w)
 {
+    if (w->set != NULL) {
+        group_set_end(b, w);
+    }
     if (w->id != 0) {
         const bool known = map_take(&b->streams, w->id, w);
         ASSERT(known);
@@ -65,7 +105,7 @@ bool watch_remove(struct baton *b, uint64_t tag, bool of_lease)
         if (w->of_lease == of_lease && w->tag == tag) {
             stop_stream(b, w);
             *at = w->after;
-            free(w);
+            free_watcher(w);
             b->watchers_n -= !of_lease;
             return true;
         }
@@ -78,7 +118,7 @@ void watches_fini(struct baton *b)
     while (b->watchers != NULL) {
         struct watcher *w = b->watchers;
         b->watchers = w->after;
-        free(w);
+        free_watcher(w);
     }
     map_fini(&b->streams);
 }
@@ -87,10 +127,7 @@ static struct event_node *watch_event(const struct watcher *w,
                                       enum baton_event_type type,
                                       uint64_t revision)
 {
-    struct event_node *n = event_make(type);
-    n->event.tag = w->tag;
-    n->event.revision = revision;
-    return n;
+    return watch_event_make(type, (struct watch_place){w->tag, revision});
 }
 
 static void begin_again(struct baton *b, struct watcher *w, uint64_t now_ms,
@@ -98,6 +135,19 @@ static void begin_again(struct baton *b, struct watcher *w, uint64_t now_ms,
 {
     forget_stream(b, w);
     w->not_before_ms = now_ms + wait_ms;
+}
+
+/* Moves a watch to another node that hears the leader and may keep the next
+ * revision. A lease's watch stays at the node that answers renewals. */
+static bool move(struct baton *b, struct watcher *w, uint64_t now_ms)
+{
+    if (w->of_lease || !route_has_other(&b->route, w->without, now_ms)) {
+        w->without = 0;
+        return false;
+    }
+    stop_stream(b, w);
+    begin_again(b, w, now_ms, 0);
+    return true;
 }
 
 /* Any answer will do. Returns the request's id, or 0 if it couldn't be sent. */
@@ -128,6 +178,9 @@ static void open_stream(struct baton *b, struct watcher *w, uint64_t now_ms)
     op.lease = w->of_lease ? b->lease.id : 0;
     op.from = watch_start(&w->state, &reset);
     op.seen = w->seen;
+    op.set = w->set != NULL;
+    op.groups = w->groups;
+    op.n_groups = w->groups_n;
     Pb__ClientRequest request = request_of(&op.base);
     uint64_t id = b->next_stream_id++;
     if (!links_request(b, at, &request, id)) {
@@ -140,6 +193,9 @@ static void open_stream(struct baton *b, struct watcher *w, uint64_t now_ms)
     w->endpoint = at;
     w->opened_ms = now_ms;
     w->question = w->of_lease ? 0 : ask_status(b, at);
+    if (w->set != NULL) {
+        group_set_begin(w->set, op.from != 0);
+    }
     if (w->of_lease) {
         w->renewed = b->lease.number;
         b->renew_now = true;
@@ -163,7 +219,7 @@ static void end_removed(struct baton *b)
         }
         stop_stream(b, w);
         *at = w->after;
-        free(w);
+        free_watcher(w);
         b->watchers_n--;
     }
 }
@@ -209,7 +265,8 @@ void watches_step(struct baton *b, uint64_t now_ms)
         if (w->id == 0 && !paused && now_ms >= w->not_before_ms) {
             open_stream(b, w, now_ms);
         } else if (w->id != 0 && !w->of_lease && w->state.synced &&
-                   b->events.n >= EVENTS_HELD_MAX) {
+                   b->events.n >= EVENTS_HELD_MAX &&
+                   (w->set == NULL || !group_set_loads(w->set))) {
             /* Only a synced watch stops here: one that stops within the state
              * transfer would restart it from the beginning, again and again. */
             stop_stream(b, w);
@@ -217,6 +274,10 @@ void watches_step(struct baton *b, uint64_t now_ms)
             links_suspect(b, w->endpoint, now_ms);
         } else if (w->id != 0) {
             ping(b, w->endpoint, now_ms);
+        }
+        if (w->id != 0 && w->set != NULL && !group_set_step(b, w, now_ms)) {
+            w->without |= 1u << w->endpoint;
+            (void)move(b, w, now_ms);
         }
     }
 }
@@ -231,83 +292,11 @@ uint64_t watches_next_ms(const struct baton *b)
         } else if (w->id != 0 && b->links[w->endpoint].up) {
             wake = min_u64(wake, ping_due_ms(b, w->endpoint));
             wake = min_u64(wake, unheard_ms(b, w));
+            wake = w->set == NULL ? wake
+                                  : min_u64(wake, group_set_next_ms(w->set));
         }
     }
     return wake;
-}
-
-static const char *kind_name(const Pb__Event *e)
-{
-    const ProtobufCEnumValue *v = protobuf_c_enum_descriptor_get_value(
-        &pb__event_kind__descriptor, (int)e->kind);
-    return v != NULL ? v->name : "UNKNOWN";
-}
-
-static const char *device_of(const Pb__Event *e)
-{
-    /* The event of a group scope also names the device of its holder. */
-    return e->group_scope ? "" : e->device;
-}
-
-/* Delivers the event at index `at` of a batch. */
-static void deliver_event(struct baton *b, const struct watcher *w,
-                          const Pb__EventBatch *batch, size_t at)
-{
-    const Pb__Event *e = batch->events[at];
-    if (w->of_lease) {
-        Pb__Event copy = *e;
-        copy.revision = batch->revision;
-        roles_event(b, &copy);
-        return;
-    }
-    struct event_node *n = watch_event(w, BATON_WATCH_EVENT, batch->revision);
-    n->event.more = at + 1 < batch->n_events;
-    n->event.session = e->session;
-    n->event.epoch = e->epoch;
-    n->event.previous_session = e->previous_session;
-    n->event.state_bytes = e->state_bytes;
-    n->event.role = (enum baton_role)e->role;
-    if (e->namespace_[0] != '\0') {
-        event_set_scope(n, e->namespace_, e->group, device_of(e));
-    }
-    event_set_names(n, e->device, e->tab);
-    n->event.kind = kind_name(e);
-    event_set_raw(n, RAW_EVENT, &e->base);
-    event_push(b, n);
-}
-
-static void deliver_session(struct baton *b, const struct watcher *w,
-                            const Pb__SessionInfo *row, uint64_t revision)
-{
-    if (w->of_lease) {
-        roles_row(b, row);
-        held_row(b, row, revision);
-        return;
-    }
-    struct event_node *n = watch_event(w, BATON_WATCH_SESSION, revision);
-    n->event.session = row->session;
-    n->event.role = (enum baton_role)row->role;
-    n->event.epoch = row->device_epoch;
-    event_set_scope(n, row->namespace_, row->group, row->device);
-    event_set_names(n, row->device, row->tab);
-    event_set_raw(n, RAW_SESSION, &row->base);
-    event_push(b, n);
-}
-
-static void deliver_scope(struct baton *b, const struct watcher *w,
-                          const Pb__LeaderResult *row, uint64_t revision)
-{
-    if (w->of_lease || row->scope == NULL) {
-        return; /* the session rows say which one leads */
-    }
-    struct event_node *n = watch_event(w, BATON_WATCH_SCOPE, revision);
-    n->event.session = row->session;
-    n->event.epoch = row->epoch;
-    event_set_scope(n, row->scope->namespace_, row->scope->group,
-                    row->scope->device);
-    event_set_names(n, row->device, row->tab);
-    event_set_raw(n, RAW_SCOPE, &row->base);
-    event_push(b, n);
 }
 
 static const char *end_of(const struct baton *b, const struct watcher *w,
@@ -324,23 +313,82 @@ static const char *end_of(const struct baton *b, const struct watcher *w,
 }
 
 /* Stops at the end of the client's lease, and returns its cause; else NULL. */
+static const char *deliver_own(struct baton *b, const struct watcher *w,
+                               const Pb__EventBatch *batch)
+{
+    for (size_t i = 0; i < batch->n_events; i++) {
+        const char *ended = end_of(b, w, batch->events[i]);
+        if (ended != NULL) {
+            return ended;
+        }
+        Pb__Event copy = *batch->events[i];
+        copy.revision = batch->revision;
+        roles_event(b, &copy);
+    }
+    return NULL;
+}
+
+static void deliver_batch(struct baton *b, const struct watcher *w,
+                          const Pb__EventBatch *batch)
+{
+    const struct watch_place at = {w->tag, batch->revision};
+    const Pb__Event *last = NULL;
+    for (size_t i = 0; i < batch->n_events; i++) {
+        if (w->set != NULL &&
+            !group_set_wants(w->set, batch->events[i], batch->revision)) {
+            continue;
+        }
+        if (last != NULL) {
+            watch_event_push(b, at, last, true);
+        }
+        last = batch->events[i];
+    }
+    if (last != NULL) {
+        watch_event_push(b, at, last, false);
+    } else if (batch->n_events == 0 && (w->set != NULL || w->groups_n > 0)) {
+        event_push(b, watch_event_make(BATON_WATCH_SYNCED, at));
+    }
+}
+
+/* Returns why the client's lease has ended, if the part tells; else NULL. */
 static const char *deliver_batches(struct baton *b, struct watcher *w,
                                    const Pb__WatchPart *part)
 {
-    for (size_t i = 0; i < part->n_batches; i++) {
+    const char *ended = NULL;
+    for (size_t i = 0; i < part->n_batches && ended == NULL; i++) {
         const Pb__EventBatch *batch = part->batches[i];
         if (watch_batch(&w->state, batch->revision) != WATCH_DELIVER) {
             continue;
         }
-        for (size_t j = 0; j < batch->n_events; j++) {
-            const char *ended = end_of(b, w, batch->events[j]);
-            if (ended != NULL) {
-                return ended;
-            }
-            deliver_event(b, w, batch, j);
+        if (w->of_lease) {
+            ended = deliver_own(b, w, batch);
+        } else {
+            deliver_batch(b, w, batch);
         }
     }
-    return NULL;
+    return ended;
+}
+
+static void deliver_rows(struct baton *b, struct watcher *w,
+                         const Pb__WatchPart *part)
+{
+    if (w->set != NULL) {
+        group_set_rows(b, w, part);
+        return;
+    }
+    if (part->n_sessions + part->n_scopes == 0 ||
+        watch_row(&w->state) != WATCH_DELIVER) {
+        return;
+    }
+    if (!w->of_lease) {
+        watch_rows_push(b, w->tag, part);
+        return;
+    }
+    /* The sessions' rows say which one leads. */
+    for (size_t i = 0; i < part->n_sessions; i++) {
+        roles_row(b, part->sessions[i]);
+        held_row(b, part->sessions[i], part->revision);
+    }
 }
 
 static void reset(struct baton *b, struct watcher *w)
@@ -353,19 +401,6 @@ static void reset(struct baton *b, struct watcher *w)
     }
     bool again = false;
     (void)watch_start(&w->state, &again);
-}
-
-/* Moves a watch to another node that hears the leader and may keep the next
- * revision. A lease's watch stays at the node that answers renewals. */
-static bool move(struct baton *b, struct watcher *w, uint64_t now_ms)
-{
-    if (w->of_lease || !route_has_other(&b->route, w->without, now_ms)) {
-        w->without = 0;
-        return false;
-    }
-    stop_stream(b, w);
-    begin_again(b, w, now_ms, 0);
-    return true;
 }
 
 static const char *take_part(struct baton *b, struct watcher *w,
@@ -387,16 +422,13 @@ static const char *take_part(struct baton *b, struct watcher *w,
     if (part->reset) {
         reset(b, w);
     }
-    for (size_t i = 0; i < part->n_sessions; i++) {
-        if (watch_row(&w->state) == WATCH_DELIVER) {
-            deliver_session(b, w, part->sessions[i], part->revision);
-        }
+    if (part->reset && w->set != NULL) {
+        /* The node's set now depends on which changes were under way. */
+        stop_stream(b, w);
+        begin_again(b, w, now_ms, 0);
+        return NULL;
     }
-    for (size_t i = 0; i < part->n_scopes; i++) {
-        if (watch_row(&w->state) == WATCH_DELIVER) {
-            deliver_scope(b, w, part->scopes[i], part->revision);
-        }
-    }
+    deliver_rows(b, w, part);
     const char *ended = deliver_batches(b, w, part);
     if (ended != NULL) {
         return ended;
@@ -429,6 +461,9 @@ static void refused(struct baton *b, struct watcher *w,
     /* This node won't give us the next revision. If it still counted as one
      * that may, a leader without that revision would send us back for ever. */
     w->without |= 1u << w->endpoint;
+    if (w->set != NULL) {
+        stop_stream(b, w); /* the node may have refused only a change */
+    }
     if (token_asks_again(b, m, w->opened_ms, at_leader)) {
         begin_again(b, w, now_ms, 0);
         return;
@@ -467,6 +502,9 @@ static void refused(struct baton *b, struct watcher *w,
 static void question_answered(struct baton *b, uint64_t id)
 {
     for (struct watcher *w = b->watchers; w != NULL; w = w->after) {
+        if (w->question == id && w->set != NULL) {
+            group_set_heard(w->set);
+        }
         w->question = w->question == id ? 0 : w->question;
     }
 }
@@ -482,14 +520,20 @@ const char *watches_message(struct baton *b, uint32_t from,
         return NULL; /* not for a watch, or that has ended meanwhile */
     }
     ASSERT(w->endpoint == from);
+    const bool is_part = m->result_case == PB__CLIENT_MESSAGE__RESULT_WATCH;
+    if (w->set != NULL && (m->id != w->id || (is_part && m->watch->taken))) {
+        group_set_answer(b, w, m, now_ms);
+        return NULL;
+    }
     if (m->status != PB__STATUS__OK) {
         refused(b, w, m, now_ms);
         return NULL;
     }
     w->failures = 0;
-    return m->result_case == PB__CLIENT_MESSAGE__RESULT_WATCH
-               ? take_part(b, w, m->watch, now_ms)
-               : NULL;
+    if (w->set != NULL) {
+        group_set_heard(w->set);
+    }
+    return is_part ? take_part(b, w, m->watch, now_ms) : NULL;
 }
 
 bool watches_hear(const struct baton *b, uint32_t from, uint64_t renewal)

@@ -37,6 +37,17 @@ struct watcher {
     struct client_watch state;
     char namespace_name[NAME_BYTES_MAX + 1];
     char group[NAME_BYTES_MAX + 1];
+    struct group_set *set; /* NULL: none */
+    char **groups;         /* as in Watch; one allocation with the names */
+    size_t groups_n;
+};
+
+/* Narrows a watch of a namespace, by one of the fields. */
+struct watch_groups {
+    bool set; /* see group_set.h */
+    /* As Watch.groups. The watch is BATON_WATCH_SYNCED again when it has
+     * passed revisions without events. */
+    struct bytes names; /* each with its NUL */
 };
 
 void watches_step(struct baton *b, uint64_t now_ms);
@@ -65,6 +76,10 @@ void watches_lease_anew(struct baton *b, uint64_t now_ms);
 void watches_other_cluster(struct baton *b);
 enum baton_status watch_add(struct baton *b, const struct baton_watch *w,
                             bool of_lease);
+/* For a watch that has no stream yet. */
+void watch_narrow(struct baton *b, struct watcher *w, struct watch_groups to);
+/* Returns the program's watch; NULL: none. */
+struct watcher *watch_of_tag(const struct baton *b, uint64_t tag);
 bool watch_remove(struct baton *b, uint64_t tag, bool of_lease);
 void watches_fini(struct baton *b);
 

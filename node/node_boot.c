@@ -25,6 +25,7 @@ static bool take_memory(struct node *n)
     n->raft_memory = reserve_take(raft_bytes());
     n->entries = entries_new(o->entries_n, o->entries_bytes);
     n->history = history_new(o->events_bytes);
+    n->holders = holders_new(o->events_bytes / 4, o->seed);
     n->watches = watches_new(o->watches_max, o->watches_per_connection_max);
     n->frame = reserve_take(FRAME_SCRATCH_BYTES);
     n->command = reserve_take(FRAME_CLIENT_BYTES_MAX);
@@ -32,8 +33,8 @@ static bool take_memory(struct node *n)
     node_meters_init(n);
     return n->registry_memory != NULL && n->deadlines_memory != NULL &&
            n->raft_memory != NULL && n->entries != NULL && n->history != NULL &&
-           n->watches != NULL && n->frame != NULL && n->command != NULL &&
-           reserve_arena(&n->input, ARENA_INPUT_BYTES) &&
+           n->holders != NULL && n->watches != NULL && n->frame != NULL &&
+           n->command != NULL && reserve_arena(&n->input, ARENA_INPUT_BYTES) &&
            reserve_arena(&n->apply, ARENA_APPLY_BYTES) &&
            reserve_arena(&n->answer, ARENA_ANSWER_BYTES) &&
            node_pending_init(n) && node_reads_init(n) && node_duties_init(n);
@@ -489,6 +490,7 @@ void node_close(struct node *n)
     reserve_release(n->answer.base, ARENA_ANSWER_BYTES);
     entries_free(n->entries);
     history_free(n->history);
+    holders_free(n->holders);
     watches_free(n->watches);
     free(n);
 }

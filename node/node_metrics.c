@@ -59,6 +59,8 @@ static void put_registry(struct node *n, struct exposition *x)
          counts.namespaces_max},
         {"batons_held", "Scopes that have a leader.", counts.batons},
         {"watches", "Open watches on this node.", watches_count(n->watches)},
+        {"watched_groups", "Groups in the sets of these watches.",
+         watches_groups(n->watches)},
         {"entries_applied_total", "Log entries applied.",
          n->counters.entries_applied},
         {"events_total", "Events of applied entries.", n->counters.events},

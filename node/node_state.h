@@ -80,6 +80,7 @@ struct node {
     struct raft *raft;
     struct entries *entries;
     struct history *history;
+    struct holders *holders;
     struct watches *watches;
     void *raft_memory;
     void *registry_memory;

@@ -200,8 +200,9 @@ enum baton_reason {
     REASON_STATES_SHARE,
     REASON_REVOCATIONS_SHARE,
     REASON_LEASES_SHARE,
-    REASON_WRITES_QUOTA, /* also BUSY */
-    REASON_QUOTA,        /* INVALID; detail: the highest value */
+    REASON_WRITES_QUOTA,   /* also BUSY */
+    REASON_QUOTA,          /* INVALID; detail: the highest value */
+    REASON_WATCHED_GROUPS, /* LIMIT */
     REASON_END,
 };
 

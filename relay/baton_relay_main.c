@@ -345,7 +345,6 @@ static bool watch_uplinks(struct relay *r)
     while (r->watched_n < r->uplinks.n) {
         const struct uplink *up = &r->uplinks.all[r->watched_n++];
         good = httpd_watch(server, baton_fd(up->baton)) &&
-               httpd_watch(server, baton_fd(up->watcher)) &&
                (up->backplane == NULL ||
                 httpd_watch(server, backplane_fd(up->backplane))) &&
                good;

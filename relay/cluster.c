@@ -8,6 +8,7 @@
 #include "client/calls.h"
 #include "client/events.h"
 #include "client/token.h"
+#include "client/watches.h"
 #include "host/log/log.h"
 #include "proto/text/digits.h"
 #include "relay/forms.h"
@@ -129,6 +130,7 @@ static bool is_command(enum hub_call_type type)
     case HUB_SESSION:
     case HUB_CLUSTER:
     case HUB_READ:
+    case HUB_GROUP_SET:
     case HUB_WATCH:
     case HUB_UNWATCH:
         break;
@@ -224,7 +226,7 @@ static enum baton_status watch(struct baton *b, const struct hub_call *h)
 {
     const struct baton_watch w = {.tag = h->tag,
                                   .namespace_name = h->scope.namespace_name};
-    return baton_watch(b, &w);
+    return ops_watch(b, &w, &(struct watch_groups){.set = true});
 }
 
 static enum baton_status carry_out(struct baton *b, const struct hub_call *h)
@@ -274,6 +276,9 @@ static enum baton_status carry_out(struct baton *b, const struct hub_call *h)
         return ops_query(b, &call, h->op, NULL);
     case HUB_WRITE:
         return ops_command(b, &call, h->op, NULL);
+    case HUB_GROUP_SET:
+        ops_watch_group(b, h->session, h->scope.group, h->epoch);
+        return BATON_OK;
     case HUB_UNWATCH:
         /* the watch may have ended already */
         (void)baton_unwatch(b, h->session);
@@ -308,15 +313,6 @@ static void refuse(const struct cluster *c, const struct hub_call *h,
     hub_event(c->o.hub, &e, NULL, now_ms);
 }
 
-/* The cluster's id must be that of the nodes which number the watches. */
-static struct baton *client_for(const struct cluster *c,
-                                enum hub_call_type type)
-{
-    const bool watches =
-        type == HUB_WATCH || type == HUB_UNWATCH || type == HUB_CLUSTER;
-    return watches ? c->o.watcher : c->o.baton;
-}
-
 static bool give_calls(struct cluster *c, uint64_t now_ms)
 {
     struct hub_call call;
@@ -325,7 +321,7 @@ static bool give_calls(struct cluster *c, uint64_t now_ms)
     while ((c->o.revocations == NULL || c->o.revocations->in_force) &&
            hub_next_call(c->o.hub, &call)) {
         ASSERT(call.tag < CLUSTER_TAG_OWN);
-        enum baton_status status = carry_out(client_for(c, call.type), &call);
+        enum baton_status status = carry_out(c->o.baton, &call);
         if (status != BATON_OK) {
             refuse(c, &call, status, now_ms);
         } else {
@@ -424,14 +420,15 @@ static const ProtobufCMessage *message_of(struct baton *b,
     return tells ? client_polled(b) : NULL;
 }
 
-/* Logs a refusal by access control. One that is about the relay's own token or
- * lease isn't the page's fault, and may pass: the hub gets it as an outage, in
- * `scratch`, so that its pages wait instead of giving up. */
+/* Logs a refusal by access control, or of a group for a watch. One that is
+ * about the relay's own token or lease isn't the page's fault, and may pass:
+ * the hub gets it as an outage, in `scratch`, so that its pages wait instead of
+ * giving up. */
 static void take_refusal(struct cluster *c, struct baton_event *e,
                          struct baton_reply *scratch, uint64_t now_ms)
 {
     const bool of_call = e->reply != NULL && token_is_refusal(e->reply->reason);
-    if (!of_call && e->type != BATON_WATCH_FAILED) {
+    if (!of_call && e->type < BATON_WATCH_SESSION) {
         return;
     }
     if (now_ms >= c->refusal_ms) {
@@ -457,8 +454,9 @@ static bool has_time(uint32_t n, uint64_t until_us)
     return n == 0 || host_now_us() < until_us;
 }
 
-static void take_events(struct cluster *c, struct baton *b, struct slice slice)
+static void take_events(struct cluster *c, struct slice slice)
 {
+    struct baton *b = c->o.baton;
     struct baton_event e;
     struct baton_reply scratch;
     const uint64_t now_ms = slice.now_ms;
@@ -480,7 +478,8 @@ static void take_events(struct cluster *c, struct baton *b, struct slice slice)
         } else {
             ASSERT(e.tag < CLUSTER_TAG_OWN);
             time_answer(c, &e, now_ms);
-            if (e.status == BATON_NOT_ALLOWED) {
+            if (e.status == BATON_NOT_ALLOWED ||
+                (e.type == BATON_WATCH_RESET && e.status != BATON_OK)) {
                 take_refusal(c, &e, &scratch, now_ms);
             }
             arena_reset(&c->arena);
@@ -565,9 +564,7 @@ void cluster_take(struct cluster *c, struct slice slice)
 {
     const bool behind =
         client_event_counts(c->o.baton).fetched_n < c->reading.events_n;
-    take_events(c, c->o.baton,
-                behind ? slice_for(slice, c->reading.at_ms) : slice);
-    take_events(c, c->o.watcher, slice);
+    take_events(c, behind ? slice_for(slice, c->reading.at_ms) : slice);
     if (c->o.backplane != NULL) {
         take_mail(c, slice);
     }

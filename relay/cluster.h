@@ -6,9 +6,8 @@
  *   hub_next_mail() --> backplane_send()
  *   hub_mail()      <-- backplane_next()
  *
- * One libbaton client with one lease serves all tabs. A second one watches
- * their namespaces: a client has one queue of events, and answers and grants
- * must not wait there behind a namespace's whole state. No function blocks. */
+ * One libbaton client with one lease serves all tabs, and watches their groups.
+ * No function blocks. */
 #ifndef RELAY_CLUSTER_H
 #define RELAY_CLUSTER_H
 
@@ -24,7 +23,6 @@ struct cluster;
 
 struct cluster_options {
     struct baton *baton;
-    struct baton *watcher; /* for the hub's watches; it opens no lease */
     struct hub *hub;
     struct backplane *backplane; /* NULL: no other relays */
     /* gets its answers from `baton`; NULL: none */

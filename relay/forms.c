@@ -157,6 +157,14 @@ static void leader(Pb__LeaderResult *l, struct arena *a)
     }
 }
 
+static void mark(Pb__GroupMark *m, struct arena *a)
+{
+    for (size_t i = 0; i < m->n_holders; i++) {
+        name(&m->holders[i]->device, a);
+        name(&m->holders[i]->tab, a);
+    }
+}
+
 void forms_event(struct baton_event *e, ProtobufCMessage *m, struct arena *a)
 {
     if (e->scope[0] != '\0') {
@@ -173,5 +181,7 @@ void forms_event(struct baton_event *e, ProtobufCMessage *m, struct arena *a)
         session((Pb__SessionInfo *)m, a);
     } else if (m->descriptor == &pb__leader_result__descriptor) {
         leader((Pb__LeaderResult *)m, a);
+    } else if (m->descriptor == &pb__group_mark__descriptor) {
+        mark((Pb__GroupMark *)m, a);
     }
 }

@@ -239,7 +239,9 @@ static void put_feeds(struct exposition *x, const struct metrics_from *from)
     const struct feed_counts c = feeds_count(from->feeds);
     const struct metric all[] = {
         {"watch_namespaces",
-         "Namespaces followed for /v1/watch and webhook-events.", c.feeds},
+         "Namespaces and lists of users followed for /v1/watch and "
+         "webhook-events.",
+         c.feeds},
         {"watch_rows", "Leaders and tabs in their pictures.", c.rows},
         {"watch_backlog_bytes", "Events that a reader has yet to get.",
          c.backlog_bytes},

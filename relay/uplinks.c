@@ -45,7 +45,7 @@ static const char *given(const char *text)
     return text[0] == 0 ? NULL : text;
 }
 
-static bool open_baton(const struct uplink_opening *k, struct baton **out)
+static bool open_baton(const struct uplink_opening *k)
 {
     const struct relay_config *c = k->o->config;
     const struct baton_options o = {
@@ -62,11 +62,11 @@ static bool open_baton(const struct uplink_opening *k, struct baton **out)
     /* No map, because each cluster has the relays' own namespaces. */
     const struct baton_place without_map = {
         .cluster_map = "", .token_file = c->cluster_token_file};
-    if (baton_open_for(&o, &without_map, out, k->error, k->error_bytes) !=
-        BATON_OK) {
+    if (baton_open_for(&o, &without_map, &k->up->baton, k->error,
+                       k->error_bytes) != BATON_OK) {
         return false;
     }
-    client_share(*out);
+    client_share(k->up->baton);
     return true;
 }
 
@@ -122,7 +122,6 @@ static bool open_hub(const struct uplink_opening *k)
     };
     up->hub = hub_open(&o);
     const struct cluster_options parts = {.baton = up->baton,
-                                          .watcher = up->watcher,
                                           .hub = up->hub,
                                           .backplane = up->backplane,
                                           .revocations = &up->revocations,
@@ -141,8 +140,7 @@ static bool open_uplink(struct uplinks *u, uint32_t at, char *error,
                                      &u->all[at], error,   error_bytes};
     k.up->name = u->map.clusters[at].name;
     log_as(u, k.up);
-    return open_baton(&k, &k.up->baton) && open_baton(&k, &k.up->watcher) &&
-           open_backplane(&k) && open_hub(&k);
+    return open_baton(&k) && open_backplane(&k) && open_hub(&k);
 }
 
 bool uplinks_open(struct uplinks *u, const struct uplinks_options *options,
@@ -198,7 +196,6 @@ bool uplinks_add(struct uplinks *u, const struct mapped_cluster *c, char *error,
     if (up->backplane != NULL) {
         backplane_close(up->backplane);
     }
-    (void)baton_close(up->watcher, BATON_LEAVE_ABANDON, 0);
     (void)baton_close(up->baton, BATON_LEAVE_ABANDON, 0);
     *up = (struct uplink){0};
     u->map.clusters_n = --u->n;
@@ -360,7 +357,6 @@ const char *uplinks_leave(struct uplinks *u, uint32_t timeout_ms)
         if (all[i].threaded) {
             (void)pthread_join(all[i].thread, NULL);
         }
-        (void)baton_close(up->watcher, BATON_LEAVE_ABANDON, 0);
         if (up->cluster == NULL || cluster_lease(up->cluster) == 0) {
             continue;
         }

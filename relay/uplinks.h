@@ -30,7 +30,6 @@
 struct uplink {
     const char *name; /* of the cluster, as the map has it */
     struct baton *baton;
-    struct baton *watcher;       /* see cluster.h */
     struct backplane *backplane; /* NULL: none */
     struct hub *hub;
     struct cluster *cluster;

@@ -11,7 +11,7 @@ struct partition_row {
     uint64_t epoch;
 };
 
-struct holders {
+struct partition_holders {
     uint32_t n; /* 0: the group has no workers */
     struct partition_row all[BATON_PARTITIONS_MAX];
 };
@@ -29,7 +29,8 @@ static const char *state_of(const Pb__SessionInfo *worker,
 }
 
 /* A partition that moves between two pages can appear in both. */
-static void take_worker(struct holders *out, const Pb__SessionInfo *worker)
+static void take_worker(struct partition_holders *out,
+                        const Pb__SessionInfo *worker)
 {
     if (worker->partitions != 0) {
         out->n = (uint32_t)min_u64(worker->partitions, countof(out->all));
@@ -48,7 +49,7 @@ static void take_worker(struct holders *out, const Pb__SessionInfo *worker)
 }
 
 static int read_holders(struct cli *c, struct cli_scope *group,
-                        struct holders *out)
+                        struct partition_holders *out)
 {
     Pb__GetSessions op = PB__GET_SESSIONS__INIT;
     int rc = CLI_DONE;
@@ -104,7 +105,7 @@ int cli_partitions(struct cli *c)
 {
     static const char *const heads[] = {"PARTITION", "WORKER", "EPOCH", "STATE",
                                         "SCOPE"};
-    static struct holders holders;
+    static struct partition_holders holders;
     const struct option_row options[] = {{NULL, OPTION_FLAG, NULL}};
     struct cli_target target;
     int rc = cli_take_scope(c, options, false, &target);

@@ -57,7 +57,7 @@ static void propose_for_client(struct node *n, uint64_t conn,
         if (node_erase_is_asked(request->command)) {
             node_erase_proposed(n, p.index);
         }
-        p.share = node_queue_logged(n, conn, request->command);
+        p.share = node_queue_logged(n, conn);
         node_pending_put(n, &p);
     } else if (status == BATON_NOT_LEADER) {
         answer_not_leader(n, conn, request->id);
@@ -404,8 +404,15 @@ static void request_watch(struct node *n, uint64_t conn,
         answer_refuse(n, conn, request->id, elsewhere);
         return;
     }
-    enum baton_status status =
-        watches_open(n->watches, &env, asker, request->watch, &why);
+    const Pb__Watch *watch = request->watch;
+    const Pb__SetChange *change = watch->change;
+    turn_charge(n, WORK_STEP,
+                change == NULL
+                    ? watch->n_groups
+                    : change->n_keep + change->n_add + change->n_drop);
+    const enum baton_status status =
+        change == NULL ? watches_open(n->watches, &env, asker, watch, &why)
+                       : watches_change(n->watches, &env, asker, watch, &why);
     if (status != BATON_OK) {
         answer_refuse(n, conn, request->id,
                       (struct refusal){status, why.reason, why.detail});

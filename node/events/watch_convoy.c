@@ -16,8 +16,10 @@
 /* A watch catches up alone if it is this many times closer to the newest
  * revision than to the convoy, which would take longer to reach it. */
 #define FAR_TIMES 16u
-/* A resumed watch of a crowd gets so many batches. Then it continues alone: a
- * busy crowd's messages would hold up the convoy. */
+/* So many watches with one filter are a crowd. Each of them gets so many
+ * batches, and then continues alone: their messages would hold up the convoy.
+ */
+#define CROWD_N        64u
 #define CROWD_TOLD_MAX 16u
 
 static uint32_t slot_of(const struct watches *ws, struct list_node *node)
@@ -31,17 +33,6 @@ static bool is_passing(struct convoy *c)
 }
 
 /* --- joining and leaving -------------------------------------------------- */
-
-void convoy_hold(struct watches *ws, uint32_t slot, uint64_t revision)
-{
-    struct convoy *c = &ws->convoys[CONVOY_HELD];
-    struct watch *w = &ws->slots[slot];
-    c->from = is_passing(c) ? c->from : revision;
-    w->next_revision = revision;
-    w->alone_to = UINT64_MAX;
-    w->convoy = CONVOY_HELD;
-    watch_phase_set(ws, slot, WATCH_CONVOY);
-}
 
 bool convoy_join(struct watches *ws, const struct watch_env *env, uint32_t slot)
 {
@@ -84,9 +75,6 @@ static void end_pass(struct watches *ws, struct convoy *c,
         w->next_revision = max_u64(w->next_revision, c->from);
         w->alone_to = max_u64(w->alone_to, c->from);
         watch_phase_set(ws, slot, phase);
-    }
-    if (c == &ws->convoys[CONVOY_HELD]) {
-        watch_forget_spent(ws);
     }
 }
 
@@ -143,8 +131,8 @@ static bool gets_erased(const struct watch *w, const Pb__EventBatch *batch)
 static bool keeps_up(const struct watches *ws, const struct watch_env *env,
                      struct watch *w)
 {
-    if (w->convoy == CONVOY_OTHERS && watch_is_crowded(ws, w) &&
-        w->told_n++ == CROWD_TOLD_MAX) {
+    if (w->convoy == CONVOY_OTHERS && w->set == NULL &&
+        ws->lengths[w->chain] >= CROWD_N && w->told_n++ == CROWD_TOLD_MAX) {
         return false;
     }
     return transport_room(env->transport, w->conn) >= env->room_bytes;
@@ -192,12 +180,11 @@ static bool pass(struct watches *ws, const struct watch_env *env,
 
 /* --- a pass --------------------------------------------------------------- */
 
-/* A held crowd would use only a few batches of each read. */
 static void ask_disk(struct watches *ws, const struct watch_env *env,
                      enum convoy_kind kind)
 {
     struct convoy *c = &ws->convoys[kind];
-    if (kind == CONVOY_HELD || c->from < env->horizon) {
+    if (c->from < env->horizon) {
         end_pass(ws, c, WATCH_LAGGING);
         return;
     }

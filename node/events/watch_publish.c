@@ -1,18 +1,10 @@
-/* Sends the events of an entry to the watches that get them: at once, or to
- * crowds later, if that would hold up the log. */
+/* Sends the events of an entry to the watches that get them. */
 #include <string.h>
 
 #include "node/events/watch_state.h"
 #include "proto/codec.h"
 #include "proto/frame.h"
 #include "session/table/alike.h"
-
-/* While crowds are held, their commands in bulk count so many times as much. */
-#define HELD_TIMES 8u
-/* A crowd is held only if its own watches used one in so many of `looks_max`.
- * A quieter crowd didn't delay the log, and in the convoy its events would wait
- * behind those of the busy crowd. */
-#define GUILTY_SHARE 16u
 
 /* The field's number in client.proto. */
 #define WATCH_PART_BATCHES 3u
@@ -44,13 +36,26 @@ bool watch_matches(const char *namespace_name, const char *group,
            (group[0] == 0 || is_alike(event->group, group));
 }
 
+bool watch_wants(const struct watches *ws, const struct watch *w,
+                 const Pb__Event *event)
+{
+    if (!watch_matches(w->namespace_name, w->group, w->lease, event)) {
+        return false;
+    }
+    if (w->set == NULL || event->group[0] == 0) {
+        return true;
+    }
+    const struct set_member *m = set_find(&ws->sets, w->set, event->group);
+    return m != NULL && m->begun;
+}
+
 /* True if the watch gets event `e`, the i-th of the batch. */
-static bool watch_takes(const struct watch *w, const struct event *e,
-                        const Pb__EventBatch *batch, uint32_t i)
+static bool watch_takes(const struct watches *ws, const struct watch *w,
+                        const struct event *e, const Pb__EventBatch *batch,
+                        uint32_t i)
 {
     if ((w->phase == WATCH_CONVOY && batch->revision < w->next_revision) ||
-        !watch_matches(w->namespace_name, w->group, w->lease,
-                       batch->events[i])) {
+        !watch_wants(ws, w, batch->events[i])) {
         return false;
     }
     if (w->phase != WATCH_STATE) {
@@ -65,21 +70,35 @@ static bool watch_takes(const struct watch *w, const struct event *e,
      * state. */
     return w->kind == WATCH_LEASE
                ? w->walking > 0
-               : e->group_slot == 0 || e->group_slot <= w->walked ||
-                     e->group_slot == w->walking;
+               : w->set != NULL || e->group_slot == 0 ||
+                     e->group_slot <= w->walked || e->group_slot == w->walking;
+}
+
+static void hit_namespace(struct watches *ws, struct watch *w,
+                          const Pb__EventBatch *batch)
+{
+    for (size_t i = 0; i < batch->n_events; i++) {
+        if (watch_matches(w->namespace_name, "", 0, batch->events[i])) {
+            w->hits[i / 64] |= 1ull << (i % 64);
+        }
+    }
+    ws->looked_n += batch->n_events;
 }
 
 void watch_hit_one(struct watches *ws, uint32_t slot, uint32_t i,
                    const struct event *e, const Pb__EventBatch *batch)
 {
     struct watch *w = &ws->slots[slot];
-    if (!watch_takes(w, e, batch, i)) {
+    if (!watch_takes(ws, w, e, batch, i)) {
         return;
     }
     if (!w->hit) {
         w->hit = true;
         memset(w->hits, 0, sizeof w->hits);
         ws->hits[ws->hits_n++] = slot;
+        if (w->kind == WATCH_NAMED && w->phase != WATCH_STATE) {
+            hit_namespace(ws, w, batch);
+        }
     }
     w->hits[i / 64] |= 1ull << (i % 64);
 }
@@ -96,31 +115,22 @@ static uint32_t hit_chain(struct watches *ws, uint32_t head, uint32_t i,
     return n;
 }
 
-/* The chains of the watches that get all events of a group. */
-#define GROUP_CHAINS_N 3u
-static void chains_of_group(struct bytes namespace_name, struct bytes group,
-                            uint32_t out[GROUP_CHAINS_N])
+/* Returns how many sets have the group. */
+static uint32_t hit_sets(struct watches *ws, const uint32_t *heads,
+                         const struct set_member *first, uint32_t i,
+                         const struct event *e, const Pb__EventBatch *batch)
 {
-    uint8_t rooms[2][NAME_BYTES_MAX + 1];
-    const struct bytes key = alike_key(namespace_name, rooms[0]);
-    out[0] = watch_chain_of(WATCH_ALL, nothing, nothing, 0);
-    out[1] = watch_chain_of(WATCH_NAMESPACE, key, nothing, 0);
-    out[2] = watch_chain_of(WATCH_GROUP, key, alike_key(group, rooms[1]), 0);
-}
-
-bool watches_are_crowded(const struct watches *ws)
-{
-    return ws->crowds_n > 0;
-}
-
-uint32_t watches_audience(const struct watches *ws, struct bytes namespace_name,
-                          struct bytes group)
-{
-    uint32_t chains[GROUP_CHAINS_N];
-    chains_of_group(namespace_name, group, chains);
-    return (ws->convoys[CONVOY_HELD].n > 0 ? HELD_TIMES : 1) *
-           (ws->lengths[chains[0]] + ws->lengths[chains[1]] +
-            ws->lengths[chains[2]]);
+    uint32_t n = 0;
+    for (const struct set_member *m = first; m != NULL; m = m->next) {
+        const struct watch *w = &ws->slots[m->set->slot];
+        const uint32_t *own =
+            w->phase == WATCH_CONVOY ? ws->convoys[w->convoy].heads : ws->heads;
+        if (m->set->slot != 0 && own == heads) {
+            watch_hit_one(ws, m->set->slot, i, e, batch);
+        }
+        n++;
+    }
+    return n;
 }
 
 /* No chain has the watches of all groups of a namespace. */
@@ -135,9 +145,20 @@ static void hit_everyone(struct watches *ws, const uint32_t *heads, uint32_t i,
 void watch_hit(struct watches *ws, const uint32_t *heads, uint32_t i,
                const struct event *e, const Pb__EventBatch *batch)
 {
-    uint32_t chains[GROUP_CHAINS_N + 3];
-    uint32_t n = GROUP_CHAINS_N;
-    chains_of_group(e->namespace_name, e->group, chains);
+    uint8_t rooms[2][NAME_BYTES_MAX + 1];
+    const struct bytes name = alike_key(e->namespace_name, rooms[0]);
+    const struct bytes group = alike_key(e->group, rooms[1]);
+    /* An event without a group may concern any set of its namespace. */
+    uint32_t chains[6] = {
+        watch_chain_of(WATCH_ALL, nothing, nothing, 0),
+        watch_chain_of(WATCH_NAMESPACE, name, nothing, 0),
+        watch_chain_of(group.n > 0 ? WATCH_GROUP : WATCH_SET, name, group, 0)};
+    uint32_t n = 3;
+    if (group.n > 0 && ws->sets.n > 0) {
+        const uint32_t looked_n = hit_sets(
+            ws, heads, sets_first(&ws->sets, name, group), i, e, batch);
+        ws->looked_n += looked_n;
+    }
     if (batch->events[i]->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN) {
         hit_everyone(ws, heads, i, e, batch);
     }
@@ -157,7 +178,6 @@ void watch_hit(struct watches *ws, const uint32_t *heads, uint32_t i,
             const uint32_t looked_n =
                 hit_chain(ws, heads[chains[c]], i, e, batch);
             ws->looked_n += looked_n;
-            ws->spent[chains[c]] += heads == ws->heads ? looked_n : 0;
         }
     }
 }
@@ -252,23 +272,6 @@ void watch_tell(struct watches *ws, const struct watch_env *env, uint32_t slot,
     }
 }
 
-static bool is_to_hold(const struct watches *ws, const struct watch_env *env,
-                       const struct watch *w)
-{
-    return ws->spent_n > env->looks_max && w->phase == WATCH_LIVE &&
-           watch_is_crowded(ws, w) &&
-           ws->spent[w->chain] > env->looks_max / GUILTY_SHARE;
-}
-
-void watch_forget_spent(struct watches *ws)
-{
-    /* Without crowds, nobody reads them. */
-    if (ws->spent_n > 0 && ws->crowds_n > 0) {
-        memset(ws->spent, 0, sizeof ws->spent);
-    }
-    ws->spent_n = 0;
-}
-
 void watches_publish(struct watches *ws, const struct watch_env *env,
                      const struct event *events, const Pb__EventBatch *batch)
 {
@@ -282,15 +285,9 @@ void watches_publish(struct watches *ws, const struct watch_env *env,
     for (uint32_t i = 0; i < batch->n_events; i++) {
         watch_hit(ws, ws->heads, i, &events[i], batch);
     }
-    ws->spent_n += ws->looked_n;
     for (uint32_t h = 0; h < ws->hits_n; h++) {
-        struct watch *w = &ws->slots[ws->hits[h]];
-        w->hit = false;
-        if (is_to_hold(ws, env, w)) {
-            convoy_hold(ws, ws->hits[h], batch->revision);
-        } else {
-            watch_tell(ws, env, ws->hits[h], batch, &encoded);
-        }
+        ws->slots[ws->hits[h]].hit = false;
+        watch_tell(ws, env, ws->hits[h], batch, &encoded);
     }
 }
 

@@ -1,12 +1,17 @@
 /* Shares the work of a turn among the watches that aren't LIVE. */
 #include "node/events/watch_state.h"
 
+/* A set gets few of its namespace's events, so it learns its position this
+ * often. Its client's own readers resume from there. */
+#define SET_QUIET_MS 1000u
+
 static void tell_some_quiet(struct watches *ws, const struct watch_env *env)
 {
     for (uint64_t left = BUDGET_BACKGROUND; ws->quiet_n > 0 && left > 0;) {
         struct watch *w = &ws->slots[ws->quiet_n--];
+        const uint64_t quiet_max = w->set != NULL ? 0 : WATCH_QUIET_MAX;
         if (w->phase != WATCH_LIVE ||
-            env->applied < w->next_revision + WATCH_QUIET_MAX) {
+            env->applied < w->next_revision + quiet_max) {
             continue;
         }
         Pb__EventBatch nothing_new = PB__EVENT_BATCH__INIT;
@@ -63,11 +68,14 @@ static bool advance_alone(struct watches *ws, const struct watch_env *env)
 
 bool watches_pump(struct watches *ws, const struct watch_env *env)
 {
-    tell_some_quiet(ws, env);
-    if (!env->behind) {
-        watch_forget_spent(ws);
+    if (ws->sets.n > 0 && ws->quiet_n == 0 &&
+        env->cluster_ms / SET_QUIET_MS != ws->quiet_period) {
+        ws->quiet_period = env->cluster_ms / SET_QUIET_MS;
+        ws->quiet_n = ws->high;
     }
-    bool more = advance_alone(ws, env) || ws->quiet_n > 0;
+    tell_some_quiet(ws, env);
+    bool more = sets_trim(&ws->sets, BUDGET_BACKGROUND / WORK_STEP);
+    more = advance_alone(ws, env) || ws->quiet_n > 0 || more;
     for (int kind = 0; kind < CONVOYS_N; kind++) {
         const uint32_t alone_n = ws->active_n;
         ws->left = BUDGET_CONVOY;

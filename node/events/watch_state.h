@@ -1,10 +1,12 @@
 /* watch_state.h - the internal state of watches.h, for watches.c (the table),
  * watch_publish.c (new events), watch_walk.c (state and catching up alone),
- * watch_convoy.c (catching up together) and watch_pump.c (whose turn it is). */
+ * watch_convoy.c (catching up together), watch_change.c (a client's groups) and
+ * watch_pump.c (whose turn it is). */
 #ifndef NODE_EVENTS_WATCH_STATE_H
 #define NODE_EVENTS_WATCH_STATE_H
 
 #include "node/events/watch_quota.h"
+#include "node/events/watch_set.h"
 #include "node/events/watches.h"
 #include "node/work.h"
 #include "proto/list.h"
@@ -14,6 +16,8 @@ enum watch_kind {
     WATCH_NAMESPACE,
     WATCH_GROUP,
     WATCH_LEASE,
+    WATCH_SET,   /* Watch.set */
+    WATCH_NAMED, /* Watch.groups */
 };
 
 enum watch_phase {
@@ -24,17 +28,16 @@ enum watch_phase {
     WATCH_READING,
     WATCH_CONVOY,
     WATCH_WAITING, /* for its convoy's next pass */
+    WATCH_FILLING, /* for the groups that its client keeps */
 };
 
 enum convoy_kind {
-    CONVOY_HELD = 0,
-    CONVOY_LEASES, /* resumed; heartbeats wait for them, so they go apart */
+    CONVOY_LEASES = 0, /* heartbeats wait for them, so they go apart */
     CONVOY_OTHERS,
     CONVOYS_N,
 };
 
-#define WATCH_CHAINS  4096u
-#define WATCH_CROWD_N 64u /* so many in one chain are a crowd */
+#define WATCH_CHAINS 4096u
 /* Disk reads that may be pending. All answers are handled in one turn, and the
  * store keeps their memory. */
 #define WATCH_READS_MAX 16u
@@ -46,7 +49,8 @@ struct watch {
     uint64_t conn;
     uint64_t id;
     uint64_t lease;
-    uint64_t account; /* see watch_quota.h */
+    uint64_t account;      /* see watch_quota.h */
+    struct watch_set *set; /* of WATCH_SET and WATCH_NAMED; else NULL */
     /* all earlier events were sent; LIVE: a lower bound */
     uint64_t next_revision;
     uint64_t asked_to; /* READING: last revision requested from the disk */
@@ -54,7 +58,8 @@ struct watch {
      * sent */
     uint64_t seen;
     uint64_t serial; /* number of its read, to recognize late answers */
-    uint32_t walked; /* STATE: group slots 1 .. walked were sent */
+    /* STATE, or for a set's due member: group slots 1 .. walked were sent */
+    uint32_t walked;
     /* STATE: a group that was sent in part; for a lease: the slot of the last
      * session sent */
     uint32_t walking;
@@ -100,14 +105,13 @@ struct watches {
     uint32_t high; /* slots 1 .. high have been used */
     uint32_t free_head;
     uint32_t n;
+    uint32_t live_n;
     uint64_t serials;
     struct watch_counts counts;
     uint32_t heads[WATCH_CHAINS];
     struct convoy convoys[CONVOYS_N];
-    uint64_t spent_n; /* looks since the node last had applied everything */
-    uint64_t spent[WATCH_CHAINS]; /* the same for each chain */
+    struct sets sets;
     uint32_t lengths[WATCH_CHAINS];
-    uint32_t crowds_n;
     uint32_t conns[WATCH_CHAINS]; /* chains by connection */
     struct watch *slots;
     /* The watches that continue one by one, in the order of their turns. */
@@ -115,10 +119,11 @@ struct watches {
     struct list active;
     uint32_t active_n; /* in both lists */
     uint32_t quiet_n;  /* slots 1 .. quiet_n may still need their position */
-    uint32_t idle_n;   /* watches in a row that couldn't continue */
-    uint64_t left;     /* of the running budget */
-    uint32_t reads_n;  /* pending disk reads */
-    uint32_t *hits;    /* during publish: slots with events */
+    uint64_t quiet_period; /* in which sets last got theirs */
+    uint32_t idle_n;       /* watches in a row that couldn't continue */
+    uint64_t left;         /* of the running budget */
+    uint32_t reads_n;      /* pending disk reads */
+    uint32_t *hits;        /* during publish: slots with events */
     uint32_t hits_n;
     uint64_t looked_n; /* see watches_looked() */
 };
@@ -126,6 +131,10 @@ struct watches {
 /* Returns the hash chain of watches with the same filter. */
 uint32_t watch_chain_of(enum watch_kind kind, struct bytes namespace_name,
                         struct bytes group, uint64_t lease);
+/* Returns the slot of that watch; 0: none. */
+uint32_t watch_find(const struct watches *ws, struct watch_asker asker);
+/* Gives the watch the next turn, if it needs one. */
+void watch_hurry(struct watches *ws, uint32_t slot);
 /* Changes the phase, and updates `active` and the chains. */
 void watch_phase_set(struct watches *ws, uint32_t slot, enum watch_phase phase);
 /* Sends one part. Returns false if there is no room; then nothing was sent. */
@@ -136,6 +145,16 @@ bool watch_advance(struct watches *ws, const struct watch_env *env,
                    uint32_t slot);
 void watch_begin_state(struct watches *ws, uint32_t slot, bool reset);
 
+/* Gives a new watch of WATCH_SET or WATCH_NAMED its set. LIMIT or INVALID: the
+ * caller closes the watch. */
+MUST_USE enum baton_status watch_open_set(struct watches *ws,
+                                          const struct watch_env *env,
+                                          uint32_t slot, const Pb__Watch *watch,
+                                          struct watch_refusal *out);
+
+/* True if the event matches the watch's filter, and its set if it has one. */
+bool watch_wants(const struct watches *ws, const struct watch *w,
+                 const Pb__Event *event);
 /* Adds the watches of these chains that get event `e`, the i-th of the batch,
  * to `hits`. */
 void watch_hit(struct watches *ws, const uint32_t *heads, uint32_t i,
@@ -149,15 +168,7 @@ void watch_tell(struct watches *ws, const struct watch_env *env, uint32_t slot,
                 const Pb__EventBatch *batch, struct bytes *encoded);
 /* The watch continues at this batch, alone. */
 void watch_lag(struct watches *ws, uint32_t slot, const Pb__EventBatch *batch);
-void watch_forget_spent(struct watches *ws);
-static inline bool watch_is_crowded(const struct watches *ws,
-                                    const struct watch *w)
-{
-    return w->kind != WATCH_LEASE && ws->lengths[w->chain] >= WATCH_CROWD_N;
-}
 
-/* The watch continues at this revision, with the other held ones. */
-void convoy_hold(struct watches *ws, uint32_t slot, uint64_t revision);
 /* Returns false if the lagging watch has to continue alone. */
 bool convoy_join(struct watches *ws, const struct watch_env *env,
                  uint32_t slot);

@@ -13,6 +13,13 @@ void watch_begin_state(struct watches *ws, uint32_t slot, bool reset)
     w->walked = 0;
     w->walking = 0;
     w->tell_reset = reset;
+    if (reset && w->kind == WATCH_SET) {
+        /* Its client adds the groups again, at its own pace. */
+        set_end(&ws->sets, w->set);
+        w->set = set_open(&ws->sets, slot, codec_text(w->namespace_name));
+    } else if (w->kind == WATCH_NAMED) {
+        set_unload(w->set);
+    }
     watch_phase_set(ws, slot, WATCH_STATE);
 }
 
@@ -49,16 +56,33 @@ static bool send_ahead(const struct watch_env *env, struct watch *w,
 struct rows {
     Pb__SessionInfo *sessions[PART_ROWS_MAX];
     Pb__LeaderResult *scopes[PART_ROWS_MAX];
+    Pb__GroupMark *begun[PART_ROWS_MAX];
+    Pb__GroupMark *loaded[PART_ROWS_MAX];
     uint32_t sessions_n;
     uint32_t scopes_n;
+    uint32_t begun_n;
+    uint32_t loaded_n;
+    uint32_t holders_n;    /* in `loaded` */
     uint32_t partitions_n; /* looked at; at least those that its workers hold */
 };
+
+static void clear(struct rows *rows, const struct watch_env *env)
+{
+    rows->sessions_n = 0;
+    rows->scopes_n = 0;
+    rows->begun_n = 0;
+    rows->loaded_n = 0;
+    rows->holders_n = 0;
+    rows->partitions_n = 0;
+    arena_reset(env->arena);
+}
 
 static bool is_full(const struct rows *rows)
 {
     /* A session adds at most two scopes, and its group's comes before it. */
     return rows->sessions_n == PART_ROWS_MAX ||
            rows->scopes_n + 2 >= PART_ROWS_MAX ||
+           rows->begun_n + rows->loaded_n + rows->holders_n >= PART_ROWS_MAX ||
            rows->partitions_n >= PARTITIONS_MAX / 4;
 }
 
@@ -88,8 +112,8 @@ static void add_session(struct rows *rows, const struct watch_env *env,
 static bool send_rows(const struct watch_env *env, struct watch *w,
                       struct rows *rows, bool synced)
 {
-    if (rows->sessions_n == 0 && rows->scopes_n == 0 && !synced &&
-        !w->tell_reset) {
+    if (rows->sessions_n == 0 && rows->scopes_n == 0 && rows->begun_n == 0 &&
+        rows->loaded_n == 0 && !synced && !w->tell_reset) {
         return true;
     }
     Pb__WatchPart part = PB__WATCH_PART__INIT;
@@ -97,16 +121,17 @@ static bool send_rows(const struct watch_env *env, struct watch *w,
     part.n_sessions = rows->sessions_n;
     part.scopes = rows->scopes;
     part.n_scopes = rows->scopes_n;
+    part.begun = rows->begun;
+    part.n_begun = rows->begun_n;
+    part.loaded = rows->loaded;
+    part.n_loaded = rows->loaded_n;
     part.synced = synced;
     part.reset = w->tell_reset;
     if (!send_ahead(env, w, &part, env->applied)) {
         return false;
     }
     w->tell_reset = false;
-    rows->sessions_n = 0;
-    rows->scopes_n = 0;
-    rows->partitions_n = 0;
-    arena_reset(env->arena);
+    clear(rows, env);
     return true;
 }
 
@@ -187,8 +212,9 @@ static uint32_t next_group(struct watches *ws, const struct watch_env *env,
                            const struct watch *w)
 {
     const struct bytes name = codec_text(w->namespace_name);
-    if (w->kind == WATCH_GROUP) {
-        return registry_next_alike(env->registry, name, codec_text(w->group),
+    if (w->kind == WATCH_GROUP || w->set != NULL) {
+        const char *group = w->set != NULL ? set_due(w->set)->name : w->group;
+        return registry_next_alike(env->registry, name, codec_text(group),
                                    w->walked);
     }
     /* The search by name costs as much as a few slots, so it isn't repeated for
@@ -224,6 +250,77 @@ static enum walk walk_groups(struct watches *ws, const struct watch_env *env,
         w->walking = 0;
         if (!work_spend(&ws->left, wanted ? WORK_STEP : WORK_LOOK, 1)) {
             return w->walked < end ? WALK_WAITS : WALK_DONE;
+        }
+    }
+    return WALK_DONE;
+}
+
+static Pb__GroupMark *mark_of(const struct watch_env *env, struct set_member *m)
+{
+    Pb__GroupMark *mark = arena_alloc(env->arena, sizeof *mark);
+    ASSERT(mark != NULL);
+    pb__group_mark__init(mark);
+    mark->group = m->name;
+    mark->number = m->number;
+    return mark;
+}
+
+/* Returns how many records it looked at. */
+static uint32_t add_loaded(struct rows *rows, const struct watch_env *env,
+                           const struct watch *w, struct set_member *m)
+{
+    struct holders_of_group known = {.since = env->applied};
+    const uint32_t looked_n =
+        env->holders == NULL
+            ? 0
+            : holders_get(env->holders, codec_text(w->namespace_name),
+                          codec_text(m->name), &known);
+    Pb__GroupMark *mark = mark_of(env, m);
+    mark->holders_since = known.since;
+    mark->holders = arena_alloc(env->arena, (known.n + 1) * sizeof(void *));
+    ASSERT(mark->holders != NULL);
+    for (uint32_t i = known.n; i-- > 0;) {
+        Pb__PastHolder *past = arena_alloc(env->arena, sizeof *past);
+        ASSERT(past != NULL);
+        pb__past_holder__init(past);
+        past->session = known.newest_first[i].session;
+        past->epoch = known.newest_first[i].epoch;
+        past->device = (char *)(uintptr_t)known.newest_first[i].device;
+        past->tab = (char *)(uintptr_t)known.newest_first[i].tab;
+        mark->holders[mark->n_holders++] = past;
+    }
+    rows->holders_n += known.n;
+    rows->loaded[rows->loaded_n++] = mark;
+    return looked_n;
+}
+
+/* Sends the state of the members that wait for it, one after the other. */
+static enum walk walk_set(struct watches *ws, const struct watch_env *env,
+                          struct watch *w, struct rows *rows)
+{
+    const bool marks = w->kind == WATCH_SET;
+    for (struct set_member *m; (m = set_due(w->set)) != NULL;) {
+        if (!m->begun && marks) {
+            rows->begun[rows->begun_n++] = mark_of(env, m);
+        }
+        if (!m->begun) {
+            m->begun = true;
+            w->walked = 0;
+            w->walking = 0;
+        }
+        enum walk walk = walk_groups(ws, env, w, rows);
+        if (walk != WALK_DONE) {
+            return walk;
+        }
+        const uint32_t looked_n = marks ? add_loaded(rows, env, w, m) : 0;
+        (void)work_spend(&ws->left, WORK_ROW, looked_n);
+        set_loaded(m);
+        walk = send_full(env, w, rows);
+        if (walk != WALK_DONE) {
+            return walk;
+        }
+        if (!work_spend(&ws->left, WORK_STEP, 1)) {
+            return WALK_WAITS;
         }
     }
     return WALK_DONE;
@@ -270,32 +367,51 @@ static enum walk walk_lease(struct watches *ws, const struct watch_env *env,
     }
 }
 
+static enum walk walk_any(struct watches *ws, const struct watch_env *env,
+                          struct watch *w, struct rows *rows)
+{
+    if (w->kind == WATCH_SET && w->phase == WATCH_STATE) {
+        return WALK_DONE; /* its groups follow, each with its own end */
+    }
+    return w->set != NULL           ? walk_set(ws, env, w, rows)
+           : w->kind == WATCH_LEASE ? walk_lease(ws, env, w, rows)
+                                    : walk_groups(ws, env, w, rows);
+}
+
 static bool walk(struct watches *ws, const struct watch_env *env, uint32_t slot)
 {
     struct watch *w = &ws->slots[slot];
     struct rows rows;
-    rows.sessions_n = 0;
-    rows.scopes_n = 0;
-    rows.partitions_n = 0;
-    arena_reset(env->arena);
+    clear(&rows, env);
     if (env->applied < w->seen || !has_room(env, w)) {
         return false;
     }
-    enum walk walk = w->kind == WATCH_LEASE ? walk_lease(ws, env, w, &rows)
-                                            : walk_groups(ws, env, w, &rows);
-    if (walk == WALK_BROKEN || !send_rows(env, w, &rows, walk == WALK_DONE)) {
+    const enum walk walk = walk_any(ws, env, w, &rows);
+    const bool synced = walk == WALK_DONE && w->phase == WATCH_STATE;
+    if (walk == WALK_BROKEN || !send_rows(env, w, &rows, synced)) {
         watch_begin_state(ws, slot, true);
         return false;
     }
     if (walk == WALK_DONE) {
         w->next_revision = env->applied + 1;
         watch_phase_set(ws, slot, WATCH_LIVE);
-        return false;
+        return set_due(w->set) != NULL;
     }
     return has_room(env, w);
 }
 
 /* --- catching up ---------------------------------------------------------- */
+
+static bool wants_any(const struct watches *ws, const struct watch *w,
+                      const Pb__EventBatch *batch)
+{
+    for (size_t i = 0; i < batch->n_events; i++) {
+        if (watch_wants(ws, w, batch->events[i])) {
+            return true;
+        }
+    }
+    return false;
+}
 
 /* Sends the events of an encoded batch that match this watch. Returns false if
  * there is no room, or if the watch starts again with the state. */
@@ -307,10 +423,12 @@ static bool pass_on(struct watches *ws, const struct watch_env *env,
     Pb__EventBatch *batch = codec_decode_event_batch(encoded, env->arena);
     ASSERT(batch != NULL);
     (void)erasures_apply(env->erasures, batch);
+    const bool whole = w->kind == WATCH_NAMED && wants_any(ws, w, batch);
     size_t n = 0;
     for (size_t i = 0; i < batch->n_events; i++) {
         Pb__Event *event = batch->events[i];
-        if (!watch_matches(w->namespace_name, w->group, w->lease, event)) {
+        if (whole ? !watch_matches(w->namespace_name, "", 0, event)
+                  : !watch_wants(ws, w, event)) {
             continue;
         }
         if (w->has_state && erasures_is_erased(event)) {
@@ -364,7 +482,7 @@ static bool catch_up(struct watches *ws, const struct watch_env *env,
                 w->next_revision = env->applied + 1;
                 watch_phase_set(ws, slot, WATCH_LIVE);
             }
-            return false;
+            return w->phase == WATCH_LIVE && set_due(w->set) != NULL;
         }
         (void)work_spend(&ws->left, WORK_STEP, 1);
         (void)work_spend(&ws->left, WORK_REPLAYED, encoded.n);
@@ -385,12 +503,14 @@ bool watch_advance(struct watches *ws, const struct watch_env *env,
     switch ((enum watch_phase)ws->slots[slot].phase) {
     case WATCH_STATE:
         return walk(ws, env, slot);
+    case WATCH_LIVE:
+        return set_due(ws->slots[slot].set) != NULL && walk(ws, env, slot);
     case WATCH_LAGGING:
         return catch_up(ws, env, slot);
     case WATCH_READING:
     case WATCH_CONVOY:
     case WATCH_WAITING:
-    case WATCH_LIVE:
+    case WATCH_FILLING:
     case WATCH_FREE:
         break;
     }

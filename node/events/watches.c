@@ -18,6 +18,7 @@ struct watches *watches_new(uint32_t watches_max, uint32_t per_connection_max)
     }
     list_init(&ws->fresh);
     list_init(&ws->active);
+    sets_init(&ws->sets, (uint64_t)watches_max * WATCH_GROUPS_EACH);
     for (size_t i = 0; i < countof(ws->convoys); i++) {
         list_init(&ws->convoys[i].members);
         list_init(&ws->convoys[i].waiting);
@@ -39,6 +40,12 @@ void watches_free(struct watches *ws)
         return;
     }
     watch_counts_fini(&ws->counts);
+    for (uint32_t s = 1; s <= ws->high; s++) {
+        if (ws->slots[s].set != NULL) {
+            set_end(&ws->sets, ws->slots[s].set);
+        }
+    }
+    sets_fini(&ws->sets);
     free(ws->slots);
     free(ws->hits);
     free(ws);
@@ -49,10 +56,14 @@ uint32_t watches_count(const struct watches *ws)
     return ws->n;
 }
 
+uint64_t watches_groups(const struct watches *ws)
+{
+    return ws->sets.n;
+}
+
 bool watches_lag(const struct watches *ws)
 {
-    return ws->active_n > 0 || ws->convoys[CONVOY_HELD].n > 0 ||
-           ws->convoys[CONVOY_LEASES].n > 0 || ws->convoys[CONVOY_OTHERS].n > 0;
+    return ws->live_n < ws->n;
 }
 
 uint32_t watch_chain_of(enum watch_kind kind, struct bytes namespace_name,
@@ -91,6 +102,12 @@ static uint32_t find_watch(const struct watches *ws, uint64_t conn, uint64_t id,
     return found;
 }
 
+uint32_t watch_find(const struct watches *ws, struct watch_asker asker)
+{
+    uint32_t conn_n = 0;
+    return find_watch(ws, asker.conn, asker.id, &conn_n);
+}
+
 /* Converts the filter's names to keys (session/table/alike.h), which are
  * compared with events. */
 static enum baton_status check_filter(const struct registry *r,
@@ -102,8 +119,11 @@ static enum baton_status check_filter(const struct registry *r,
     out->parts[ASKED_GROUP] = watch->group;
     enum baton_status status =
         registry_ask(r, out, &refusal->reason, &refusal->detail);
-    if (status == BATON_OK && out->keys[ASKED_GROUP].n > 0 &&
-        out->keys[ASKED_NAMESPACE].n == 0) {
+    const int filters_n =
+        (watch->group[0] != '\0') + watch->set + (watch->n_groups > 0);
+    const bool has_set = watch->set || watch->n_groups > 0;
+    if (status == BATON_OK && (filters_n > (out->keys[ASKED_NAMESPACE].n > 0) ||
+                               (has_set && watch->lease != 0))) {
         refusal->reason = REASON_GROUP;
         return BATON_INVALID;
     }
@@ -147,13 +167,13 @@ static uint32_t take_slot(struct watches *ws)
 }
 
 static void set_filter(struct watch *w, const struct asked *asked,
-                       uint64_t lease)
+                       const Pb__Watch *watch)
 {
     const struct bytes namespace_name = asked->keys[ASKED_NAMESPACE];
     const struct bytes group = asked->keys[ASKED_GROUP];
     alike_copy(namespace_name, w->namespace_name);
     alike_copy(group, w->group);
-    w->lease = lease;
+    w->lease = watch->lease;
     if (w->lease != 0) {
         w->kind = WATCH_LEASE;
         w->chain = watch_chain_of(WATCH_LEASE, nothing, nothing, w->lease);
@@ -163,6 +183,9 @@ static void set_filter(struct watch *w, const struct asked *asked,
         memcpy(w->digest, digest, sizeof w->digest);
         w->kind = WATCH_GROUP;
         w->chain = watch_chain_of(WATCH_GROUP, namespace_name, group, 0);
+    } else if (watch->set || watch->n_groups > 0) {
+        w->kind = watch->set ? WATCH_SET : WATCH_NAMED;
+        w->chain = watch_chain_of(WATCH_SET, namespace_name, nothing, 0);
     } else if (namespace_name.n > 0) {
         w->kind = WATCH_NAMESPACE;
         w->chain = watch_chain_of(WATCH_NAMESPACE, namespace_name, nothing, 0);
@@ -178,7 +201,7 @@ static void link_slot(struct watches *ws, uint32_t slot)
     uint32_t *conn_head = &ws->conns[conn_chain(w->conn)];
     w->conn_next = *conn_head;
     *conn_head = slot;
-    ws->crowds_n += ++ws->lengths[w->chain] == WATCH_CROWD_N;
+    ws->lengths[w->chain]++;
 }
 
 /* Few connections share a hash. */
@@ -191,7 +214,7 @@ static void unlink_slot(struct watches *ws, uint32_t slot)
         at = &ws->slots[*at].conn_next;
     }
     *at = w->conn_next;
-    ws->crowds_n -= ws->lengths[w->chain]-- == WATCH_CROWD_N;
+    ws->lengths[w->chain]--;
 }
 
 static bool is_in_convoy(const struct watch *w)
@@ -239,6 +262,30 @@ static void tell_alone(const struct watch_env *env, const struct watch *w)
     (void)watch_send(env, w, &part, 0);
 }
 
+static void close_slot(struct watches *ws, uint32_t slot)
+{
+    struct watch *w = &ws->slots[slot];
+    unlink_slot(ws, slot);
+    watch_uncount(ws, w->account);
+    watch_phase_set(ws, slot, WATCH_FREE);
+    if (w->set != NULL) {
+        set_end(&ws->sets, w->set);
+        w->set = NULL;
+    }
+    w->next = ws->free_head;
+    ws->free_head = slot;
+    ws->n--;
+}
+
+void watch_hurry(struct watches *ws, uint32_t slot)
+{
+    struct watch *w = &ws->slots[slot];
+    if (list_is_in(&w->in_turns)) {
+        list_remove(&w->in_turns);
+        list_append(&ws->fresh, &w->in_turns);
+    }
+}
+
 enum baton_status watches_open(struct watches *ws, const struct watch_env *env,
                                struct watch_asker asker, const Pb__Watch *watch,
                                struct watch_refusal *out)
@@ -261,8 +308,15 @@ enum baton_status watches_open(struct watches *ws, const struct watch_env *env,
     w->conn = asker.conn;
     w->id = asker.id;
     w->account = account;
-    set_filter(w, &asked, watch->lease);
+    set_filter(w, &asked, watch);
     link_slot(ws, slot);
+    if (w->kind == WATCH_SET || w->kind == WATCH_NAMED) {
+        status = watch_open_set(ws, env, slot, watch, out);
+    }
+    if (status != BATON_OK) {
+        close_slot(ws, slot);
+        return status;
+    }
     w->next_revision = watch->from;
     w->has_state = watch->from == 0 || watch->seen != 0 || watch->lease != 0;
     w->seen = max_u64(watch->seen, watch->from == 0 ? 0 : watch->from - 1);
@@ -273,31 +327,18 @@ enum baton_status watches_open(struct watches *ws, const struct watch_env *env,
     } else {
         /* This node may lag behind the one that reported the revision: wait for
          * it. */
-        watch_phase_set(ws, slot, WATCH_LAGGING);
+        watch_phase_set(ws, slot, watch->set ? WATCH_FILLING : WATCH_LAGGING);
     }
-    list_remove(&w->in_turns);
-    list_append(&ws->fresh, &w->in_turns);
+    watch_hurry(ws, slot);
     if (env->alone) {
         tell_alone(env, w);
     }
     return BATON_OK;
 }
 
-static void close_slot(struct watches *ws, uint32_t slot)
-{
-    struct watch *w = &ws->slots[slot];
-    unlink_slot(ws, slot);
-    watch_uncount(ws, w->account);
-    watch_phase_set(ws, slot, WATCH_FREE);
-    w->next = ws->free_head;
-    ws->free_head = slot;
-    ws->n--;
-}
-
 void watches_close(struct watches *ws, uint64_t conn, uint64_t id)
 {
-    uint32_t conn_n = 0;
-    uint32_t slot = find_watch(ws, conn, id, &conn_n);
+    const uint32_t slot = watch_find(ws, (struct watch_asker){conn, id});
     if (slot != 0) {
         close_slot(ws, slot);
     }
@@ -321,6 +362,8 @@ void watch_phase_set(struct watches *ws, uint32_t slot, enum watch_phase phase)
     struct convoy *convoy = &ws->convoys[w->convoy];
     convoy->n -= is_in_convoy(w);
     list_remove(&w->in_convoy);
+    ws->live_n -= w->phase == WATCH_LIVE;
+    ws->live_n += phase == WATCH_LIVE;
     w->phase = (uint8_t)phase;
     w->has_state = w->has_state || phase == WATCH_LIVE;
     if (is_in_convoy(w)) {
@@ -336,7 +379,8 @@ void watch_phase_set(struct watches *ws, uint32_t slot, enum watch_phase phase)
         join_chain(ws, head, slot);
     }
     const bool active = phase == WATCH_STATE || phase == WATCH_LAGGING ||
-                        phase == WATCH_READING;
+                        phase == WATCH_READING ||
+                        (phase == WATCH_LIVE && set_due(w->set) != NULL);
     if (!active && list_is_in(&w->in_turns)) {
         list_remove(&w->in_turns);
         ws->active_n--;

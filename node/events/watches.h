@@ -2,8 +2,8 @@
  * or duplicates, from any node.
  *
  *    open(from 0) --> STATE --> LIVE --output full--> LAGGING --> LIVE
- *    LIVE --a crowd, too much work--> CONVOY --> LIVE, or LAGGING
- *    open(revision) --> LAGGING --> WAITING --> CONVOY
+ *    open(revision) --> LAGGING --> WAITING --> CONVOY --> LIVE, or LAGGING
+ *    open(revision) of a set --> FILLING --it has its groups--> LAGGING
  *    LAGGING --older than memory--> READING (disk)
  *    READING, LAGGING --revision no longer kept--> STATE, with `reset`
  *
@@ -15,17 +15,20 @@
  *
  * The watches of a convoy catch up together, so that each batch is read and
  * decoded once (watch_convoy.c). Resumed watches do that, because thousands
- * come when a node fails. Dozens of watches with one filter are a crowd. If its
- * events would hold up the log, as when a large lease ends, it is held in
- * another convoy.
+ * come when a node fails.
+ *
+ * A watch can have a set of groups (watch_set.h), which its client changes. The
+ * state of an added group is sent only while the watch is LIVE, so it fits into
+ * the stream at the newest revision.
  *
  * Events of a forgotten group have lost their names (erasures.h), so a client
  * can't apply them to its state. A watch that would catch up over one gets
  * `reset` instead, unless its client only asked for past events.
  *
  * Owns its memory; struct watch_env lends everything else for the call. Limits:
- * watches_max in total, per_connection_max each. Invariant: a LIVE watch has
- * received every matching event up to the last published revision.
+ * watches_max in total, per_connection_max each, and WATCH_GROUPS_EACH times
+ * watches_max groups in sets. Invariant: a LIVE watch has received every
+ * matching event up to the last published revision.
  *
  * A connection's output is full at client-queue-mb. history.h has the events
  * in memory. */
@@ -35,6 +38,7 @@
 #include "baton/v1/client.pb-c.h"
 #include "node/events/erasures.h"
 #include "node/events/history.h"
+#include "node/events/holders.h"
 #include "proto/arena.h"
 #include "proto/share.h"
 #include "session/registry.h"
@@ -51,12 +55,18 @@ struct watches;
  * the connection has written it. More would cost the node memory and time, and
  * delay the connection's answers and other watches. */
 #define WATCH_AHEAD_BYTES (256u << 10)
+/* A group in a set takes less memory than a watch, and a relay has thousands.
+ */
+#define WATCH_GROUPS_EACH 16u
+#define WATCH_GROUPS_MAX  100u  /* in Watch.groups */
+#define WATCH_CHANGE_MAX  1024u /* names in a SetChange */
 
 struct watch_env {
     struct transport *transport;
     struct store *store;
     const struct registry *registry;
     const struct history *history;
+    const struct holders *holders;   /* NULL: none */
     const struct erasures *erasures; /* NULL: none */
     struct arena *arena;             /* scratch; the functions reset it */
     /* scratch for one encoded message and a batch after it: more than
@@ -69,10 +79,8 @@ struct watch_env {
     uint64_t read_tag; /* tag for store reads; the watch's slot is added */
     /* WATCH_ROOM_BYTES, unless names are known to be short */
     uint64_t room_bytes;
-    /* Crowds are held after so many looks (watches_looked) while `behind`. */
-    uint64_t looks_max;
-    bool behind; /* committed entries wait to be applied */
-    bool alone;  /* we hear no leader: a new watch is told at once */
+    uint64_t seed; /* random and constant, for hashes of names */
+    bool alone;    /* we hear no leader: a new watch is told at once */
 };
 
 /* Returns NULL if memory is short. */
@@ -94,6 +102,13 @@ MUST_USE enum baton_status watches_open(struct watches *ws,
                                         struct watch_asker asker,
                                         const Pb__Watch *watch,
                                         struct watch_refusal *out);
+/* Carries out `watch->change`, and answers. NOT_FOUND, or INVALID, which closes
+ * the watch. */
+MUST_USE enum baton_status watches_change(struct watches *ws,
+                                          const struct watch_env *env,
+                                          struct watch_asker asker,
+                                          const Pb__Watch *watch,
+                                          struct watch_refusal *out);
 void watches_close(struct watches *ws, uint64_t conn, uint64_t id);
 void watches_close_conn(struct watches *ws, uint64_t conn);
 struct share_use watches_use(const struct watches *ws,
@@ -105,12 +120,6 @@ void watches_publish(struct watches *ws, const struct watch_env *env,
                      const struct event *events, const Pb__EventBatch *batch);
 /* Returns how often a watch was compared with an event of the last batch. */
 uint64_t watches_looked(const struct watches *ws);
-/* True if dozens of watches may have the same filter. */
-bool watches_are_crowded(const struct watches *ws);
-/* Returns a little more than the number of watches that get a group's events,
- * without those of leases. */
-uint32_t watches_audience(const struct watches *ws, struct bytes namespace_name,
-                          struct bytes group);
 
 /* Continues watches that aren't LIVE, for their budgets, new ones first.
  * Returns true if some could continue at once. */
@@ -146,6 +155,8 @@ void watches_send_away(const struct watches *ws, struct transport *transport,
 bool watches_next(struct watches *ws, uint32_t *cursor,
                   struct watch_asker *out_asker, Pb__Watch *out_filter);
 uint32_t watches_count(const struct watches *ws);
+/* Returns the number of groups in all sets. */
+uint64_t watches_groups(const struct watches *ws);
 /* True if a watch isn't LIVE. */
 bool watches_lag(const struct watches *ws);
 

@@ -6,8 +6,6 @@
 #include "node/node_state.h"
 
 #define APPLY_READ_BYTES (1u << 20)
-/* Bulk is limited by its watches (node_queue.h), and stays below this. */
-#define LOOKS_A_BULK_ENTRY 48u
 
 struct watch_env node_watch_env(struct node *n)
 {
@@ -16,6 +14,7 @@ struct watch_env node_watch_env(struct node *n)
         .store = n->store,
         .registry = n->registry,
         .history = n->history,
+        .holders = n->holders,
         .erasures = node_erasures(n),
         .arena = &n->answer,
         .frame = n->frame,
@@ -26,8 +25,7 @@ struct watch_env node_watch_env(struct node *n)
         .horizon = max_u64(node_events_from(n), n->options.floor + 1),
         .read_tag = TAG(TAG_WATCH, 0),
         .room_bytes = n->options.watch_room_bytes,
-        .looks_max = LOOKS_A_BULK_ENTRY * (uint64_t)n->options.bulk_entries,
-        .behind = n->applied < raft_commit(n->raft),
+        .seed = n->options.seed,
         .alone = turn_is_alone(n),
     };
 }
@@ -137,6 +135,7 @@ static void publish(struct node *n, const Pb__Command *command,
     ASSERT(len > 0);
     struct bytes encoded = {n->frame, len};
     history_put(n->history, n->applied, encoded, watches_lag(n->watches));
+    holders_put(n->holders, n->applied, n->result.events, n->result.events_n);
     node_events_put(n, encoded);
     node_feed_put(n, batch, kinds);
     struct watch_env env = node_watch_env(n);
@@ -406,6 +405,7 @@ bool node_load_rows(struct node *n, const struct census *census)
     node_pending_unknown(n, applied);
     load_deadlines(n);
     history_reset(n->history, applied + 1);
+    holders_reset(n->holders, applied);
     node_access_changed(n);
     node_map_changed(n);
     watches_reset(n->watches);

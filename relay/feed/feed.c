@@ -6,6 +6,7 @@
 
 #include "client/client.h"
 #include "client/events.h"
+#include "client/watches.h"
 #include "relay/feed/feed_inner.h"
 
 /* of one client, so that browsers get their turn */
@@ -13,7 +14,8 @@
 #define PARTITIONS_A_TURN (4 * PARTITIONS_MAX)
 #define FREED_A_TURN      4096
 #define LOOK_MS           100
-/* A reader that reconnects finds the rows still loaded. */
+/* A reader that reconnects finds a namespace's rows still loaded. Feeds of a
+ * few users don't linger, because watches are limited. */
 #define LINGER_MS 10000
 /* A backlog may have the first size while all together stay below the second,
  * and always the third. */
@@ -238,10 +240,21 @@ static void fail(struct namespace_feed *f, enum baton_status status,
     (void)snprintf(f->message, sizeof f->message, "%s", message);
 }
 
+/* The watch also reports other users. Accepts NULL. */
+static struct feed_change *if_wanted(const struct namespace_feed *f,
+                                     struct feed_change *c)
+{
+    if (c != NULL && !feed_query_wants(&f->users, c->type, c->user)) {
+        free(c);
+        return NULL;
+    }
+    return c;
+}
+
 /* Takes a part of the watch's state. Accepts NULL. */
 static void load(struct namespace_feed *f, struct feed_change *c)
 {
-    if (c == NULL) {
+    if (if_wanted(f, c) == NULL) {
         return;
     }
     const bool is_row = c->is_row;
@@ -297,7 +310,7 @@ static void take_change(struct namespace_feed *f, const struct baton_event *e,
 {
     const struct event_place place = {f->place.cluster, e->revision, f->index,
                                       0};
-    struct feed_change *c = feed_change_of_event(event, place);
+    struct feed_change *c = if_wanted(f, feed_change_of_event(event, place));
     if (c != NULL) {
         put_change(f, c);
     }
@@ -337,7 +350,7 @@ static void take_event(struct namespace_feed *f, const struct baton_event *e)
     case BATON_WATCH_SYNCED:
         f->place = (struct event_place){client_cluster(f->baton), e->revision,
                                         FEED_WHOLE, 0};
-        f->forgotten.revision = e->revision;
+        f->forgotten.revision = f->synced ? f->forgotten.revision : e->revision;
         f->synced = true;
         break;
     case BATON_WATCH_RESET:
@@ -353,7 +366,8 @@ static void take_event(struct namespace_feed *f, const struct baton_event *e)
 
 /* --- feeds ---------------------------------------------------------------- */
 
-static struct namespace_feed *open_feed(struct feeds *all, const char *name)
+static struct namespace_feed *open_feed(struct feeds *all, const char *name,
+                                        const struct feed_query *query)
 {
     const uint32_t at = uplinks_find(all->uplinks, name);
     struct namespace_feed *f = calloc(1, sizeof *f);
@@ -365,13 +379,21 @@ static struct namespace_feed *open_feed(struct feeds *all, const char *name)
     f->baton = all->clients[at];
     f->tag = ++all->tags;
     (void)snprintf(f->name, sizeof f->name, "%s", name);
+    if (query->names_n > 0) {
+        f->users = *query;
+    }
+    f->users.types = UINT32_MAX;
     list_init(&f->rows);
     list_init(&f->readers);
     list_append(&all->feeds, &f->node);
     map_put(&all->by_tag, f->tag, f);
     all->counts.feeds++;
     const struct baton_watch watch = {.tag = f->tag, .namespace_name = name};
-    if (f->baton == NULL || baton_watch(f->baton, &watch) != BATON_OK) {
+    const struct watch_groups users = {
+        .names = {(const uint8_t *)query->names, query->names_n}};
+    if (f->baton == NULL ||
+        ops_watch(f->baton, &watch, users.names.n > 0 ? &users : NULL) !=
+            BATON_OK) {
         fail(f, BATON_UNAVAILABLE,
              "this relay can't watch another namespace: try another one");
     }
@@ -390,6 +412,14 @@ static void close_feed(struct namespace_feed *f)
     free(f);
 }
 
+static bool serves(const struct namespace_feed *f, const char *namespace_name,
+                   const struct feed_query *q)
+{
+    return f->status == BATON_OK && strcmp(f->name, namespace_name) == 0 &&
+           f->users.names_n == q->names_n &&
+           memcmp(f->users.names, q->names, q->names_n) == 0;
+}
+
 struct feed_reader *feed_reader_open(struct feeds *all,
                                      const char *namespace_name,
                                      const struct feed_query *query)
@@ -398,11 +428,11 @@ struct feed_reader *feed_reader_open(struct feeds *all,
     for (struct list_node *n = list_first(&all->feeds);
          n != NULL && found == NULL; n = list_after(&all->feeds, n)) {
         struct namespace_feed *f = LIST_OWNER(n, struct namespace_feed, node);
-        if (f->status == BATON_OK && strcmp(f->name, namespace_name) == 0) {
+        if (serves(f, namespace_name, query)) {
             found = f;
         }
     }
-    found = found != NULL ? found : open_feed(all, namespace_name);
+    found = found != NULL ? found : open_feed(all, namespace_name, query);
     found->used_ms = all->now_ms;
     return feed_reader_add(found, query);
 }
@@ -437,7 +467,8 @@ static void look(struct feeds *all, uint64_t now_ms)
         drop_forgotten(f, now_ms);
         if (list_first(&f->readers) != NULL) {
             f->used_ms = now_ms;
-        } else if (f->status != BATON_OK || now_ms >= f->used_ms + LINGER_MS) {
+        } else if (f->status != BATON_OK || f->users.names_n > 0 ||
+                   now_ms >= f->used_ms + LINGER_MS) {
             close_feed(f);
         }
     }

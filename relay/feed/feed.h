@@ -1,9 +1,11 @@
 /* feed.h - a namespace's changes, as the events of /v1/watch and the webhook
  * (docs/reference/watch.md).
  *
- *   one watch of the   --> rows: leaders and tabs --> picture --.
- *   namespace              the cluster's history --> past ------+--> reader
+ *   a watch of users   --> rows: leaders and tabs --> picture --.
+ *   or of the namespace    the cluster's history --> past ------+--> reader
  *         '--------------> backlog: the latest changes ---------'
+ *
+ * Readers of the same users share a feed, and so do those of all users.
  *
  * A reader begins at the feed's newest revision. It gets the picture at that
  * revision, or the past from its place up to there, and then the backlog. Each

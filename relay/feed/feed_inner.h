@@ -45,6 +45,7 @@ struct namespace_feed {
     struct baton *baton;
     uint64_t tag;
     char name[NAME_BYTES_MAX + 1];
+    struct feed_query users; /* of its watch, with all types */
     bool accepted;
     bool synced;
     enum baton_status status;

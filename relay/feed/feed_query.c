@@ -139,6 +139,12 @@ static const char *add_user(struct feed_query *q, const char *given)
     }
     memmove(name, form.data, form.n);
     name[form.n] = 0;
+    const bool fits = (q->users_n == 0 || q->names_n > 0) &&
+                      form.n < sizeof q->names - q->names_n;
+    if (fits) {
+        memcpy(q->names + q->names_n, name, form.n + 1);
+    }
+    q->names_n = fits ? q->names_n + (uint32_t)form.n + 1 : 0;
     q->users[q->users_n++] = feed_user(name);
     return NULL;
 }

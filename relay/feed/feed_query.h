@@ -5,7 +5,9 @@
 
 #include "proto/base.h"
 
-#define FEED_USERS_MAX   100
+#define FEED_USERS_MAX 100
+/* as a whole URL; few names grow in their canonical form */
+#define FEED_NAMES_BYTES 4096
 #define FEED_ID_BYTES    64
 #define FEED_ERROR_BYTES 320
 
@@ -50,6 +52,9 @@ struct feed_query {
     uint32_t types;   /* bits by enum feed_type */
     uint32_t users_n; /* 0: all */
     uint64_t users[FEED_USERS_MAX];
+    /* their names, each with its NUL; none if they don't fit */
+    uint32_t names_n;
+    char names[FEED_NAMES_BYTES];
     struct event_place after;
     /* If it is too slow, it reads the history instead of a new picture. */
     bool patient;

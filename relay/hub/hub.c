@@ -146,6 +146,9 @@ void hub_close(struct hub *h)
     if (h == NULL) {
         return;
     }
+    for (struct hub_namespace *s = h->namespaces; s != NULL; s = s->next) {
+        s->watch = 0; /* so that freed rooms make no calls */
+    }
     for (hub_conn id = 1; id <= h->o.connections_max; id++) {
         hub_disconnect(h, id, h->now_ms);
     }

@@ -11,6 +11,7 @@ void hub_call_free(struct hub *h, struct pending_call *c)
 {
     hub_call_end(h, c);
     free(c->device);
+    free(c->group);
     free((void *)(uintptr_t)c->state.data);
     if (c->room != NULL) {
         hub_room_drop(h, c->room);
@@ -26,6 +27,7 @@ static void fill(struct hub *h, const struct pending_call *c,
     *out = (struct hub_call){
         .type = c->type,
         .tag = c->tag,
+        .scope.group = c->group,
         .session = c->session,
         .epoch = c->epoch,
         .accept = c->accept,
@@ -140,12 +142,13 @@ bool hub_next_call(struct hub *h, struct hub_call *out)
     if (c == NULL) {
         return false;
     }
-    if (c->type == HUB_WATCH || c->type == HUB_UNWATCH) {
+    if (c->type == HUB_WATCH || c->type == HUB_UNWATCH ||
+        c->type == HUB_GROUP_SET) {
         h->shown = c;
     } else {
         map_put(&h->calls, c->tag, c);
     }
-    h->counts.calls++;
+    h->counts.calls += c->type != HUB_GROUP_SET;
     return true;
 }
 

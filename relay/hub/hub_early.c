@@ -1,5 +1,5 @@
 /* Holds a connection's messages that came too early: those of its hello, and
- * those that are sent while the relay loads the namespace's state. */
+ * those that are sent while the relay waits for the group's state. */
 #include <stdlib.h>
 
 #include "relay/hub/hub_inner.h"
@@ -72,13 +72,24 @@ void hub_early_hello(struct browser_conn *c, const Pb__TabHello *hello)
     }
 }
 
+/* Without a session the cluster may be away, and the wait could be long. */
+static bool may_wait(const struct hub *h, const struct browser_conn *c,
+                     uint32_t tab)
+{
+    const struct tab *t = hub_tab_of(c, tab);
+    const struct hub_namespace *s = c->room->ns;
+    return t != NULL && s->watch != 0 && (t->held || (s->synced && !h->stale));
+}
+
 bool hub_early_take(struct hub *h, struct browser_conn *c,
                     const Pb__TabSend *send, uint32_t re)
 {
-    /* Without a session the cluster may be away, and the wait could be long. */
-    const struct tab *t = hub_tab_of(c, send->tab);
-    const bool loads = !c->room->ns->ready && c->room->ns->watch != 0;
-    if (t == NULL || !t->held || !(loads || has_earlier(c, send->tab, NULL))) {
+    if (!may_wait(h, c, send->tab)) {
+        return false;
+    }
+    const bool follows = has_earlier(c, send->tab, NULL) &&
+                         (!c->viewed || hub_tab_of(c, send->tab)->held);
+    if (group_ready(c->room->group) && !follows) {
         return false;
     }
     uint64_t bytes = 0;
@@ -101,11 +112,12 @@ bool hub_early_take(struct hub *h, struct browser_conn *c,
     return true;
 }
 
-static bool waits(const struct browser_conn *c, const struct early_message *m)
+static bool waits(const struct hub *h, const struct browser_conn *c,
+                  const struct early_message *m)
 {
     if (!c->viewed) {
-        /* After a failed watch, a sender that awaits an answer is refused. */
-        return m->in_hello || c->room->ns->watch != 0;
+        /* Otherwise a sender that awaits an answer is refused. */
+        return m->in_hello || may_wait(h, c, m->tab);
     }
     /* A holder's message waits for its tab's session. Later messages of that
      * tab wait behind it to stay in order. */
@@ -139,7 +151,7 @@ void hub_early_send(struct hub *h, struct browser_conn *c)
     struct early_message **at = &c->early;
     while (*at != NULL && c->closing == PB__CLOSE_CODE__CLOSE_NONE) {
         struct early_message *m = *at;
-        if (waits(c, m)) {
+        if (waits(h, c, m)) {
             at = &m->next;
             continue;
         }

@@ -519,7 +519,8 @@ enum sender_place hub_sender_place(const struct hub_room *r,
                                    const Pb__Delivery *d, uint64_t since)
 {
     /* A view from before `since` may still show the tab's previous relay. */
-    if (since == 0 || !r->ns->ready || group_revision(r->group) < since) {
+    if (since == 0 || !group_ready(r->group) ||
+        group_revision(r->group) < since) {
         return SENDER_STAYS;
     }
     struct group_tab now;

@@ -27,7 +27,7 @@ void hub_activity_echo(struct hub *h, struct browser_conn *c, uint32_t seq);
 void hub_activity_leave(struct hub *h, const struct browser_conn *c);
 /* Exchanges presence with the other relays of the group. */
 void hub_greet(struct hub *h, const struct hub_room *r);
-/* Calls hub_greet() once, as soon as the namespace's state is known. */
+/* Calls hub_greet() once, as soon as the group's state is known. */
 void hub_room_greet(struct hub *h, struct hub_room *r);
 /* A session appeared at another relay. If it's the group's first one there,
  * sends that relay our presence: its own request may have come before we knew

@@ -137,7 +137,7 @@ static const char *fault_of(struct hub *h, const struct browser_conn *c,
      */
     const bool needs_view = !(is_kept(send) || is_upcall(send)) ||
                             send->epoch != 0 || c->early != NULL;
-    if (!c->room->ns->ready && needs_view) {
+    if (!group_ready(c->room->group) && needs_view) {
         return "this relay doesn't know the group yet: try again";
     }
     const struct leader_claim said = {send->tab, send->level, send->epoch};

@@ -216,9 +216,10 @@ struct hub {
     uint32_t unshown_n;
 
     struct hub_namespace *namespaces;
-    struct map devices;  /* by hash */
-    struct map sessions; /* those we hold or are about to hold */
-    struct map watches;  /* namespaces by tag */
+    uint32_t idle_rooms_n; /* those without references */
+    struct map devices;    /* by hash */
+    struct map sessions;   /* those we hold or are about to hold */
+    struct map watches;    /* namespaces by tag */
     /* id of the cluster that numbers the Views' revisions; 0: unknown */
     uint64_t cluster;
     uint64_t cluster_call; /* tag of the call that asks for it; 0: none */

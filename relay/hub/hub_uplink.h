@@ -23,8 +23,11 @@ enum hub_call_type {
     HUB_FEATURES, /* session, features */
     HUB_READ,     /* op: a GetShared */
     HUB_WRITE,    /* op: a PutKey or PostMessage */
-    HUB_UNWATCH,  /* session (the tag of its HUB_WATCH); has no answer */
-    HUB_WATCH,    /* scope.namespace_name */
+    /* scope.group, session (the tag of its HUB_WATCH), epoch (its number; 0
+     * drops it): changes the watch's set; has no answer */
+    HUB_GROUP_SET,
+    HUB_UNWATCH, /* session (the tag of its HUB_WATCH); has no answer */
+    HUB_WATCH,   /* scope.namespace_name; its set is empty at first */
 };
 struct hub_call {
     enum hub_call_type type;

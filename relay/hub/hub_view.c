@@ -128,7 +128,7 @@ static void pause(struct hub *h, struct hub_room *r)
 void hub_room_due(struct hub *h, struct hub_room *r)
 {
     if (r->refs == 0) {
-        hub_room_free(h, r);
+        hub_room_expire(h, r);
     } else {
         group_resume(r->group);
     }

@@ -1,4 +1,4 @@
-/* Takes the events of the namespaces' watches, and shows a namespace to its
+/* Takes the events of the namespaces' watches, and shows a group to its
  * connections once its state is known. */
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/hub_reserve.h"
@@ -8,25 +8,19 @@
 /* first Views of one step, with the messages that waited for them */
 #define SHOWS_MAX 32
 
-/* Goes on with the connections that waited for their namespace's state or for
- * the cluster's id. The relays of each group are known only from then on. */
+/* Goes on with the connections that waited for the cluster's id. */
 static void show_more(struct hub *h)
 {
     for (uint32_t n = 0; n < SHOWS_MAX && h->unshown_n > 0; h->unshown_n--) {
         struct browser_conn *c =
             h->conns[h->o.connections_max + 1 - h->unshown_n];
-        if (c != NULL && c->room != NULL && c->room->ns->ready && !c->viewed) {
+        if (c != NULL && c->room != NULL && group_ready(c->room->group) &&
+            !c->viewed) {
             n += 1 + hub_early_count(c);
             hub_show_room(h, c);
             hub_room_greet(h, c->room);
         }
     }
-}
-
-static void show_all(struct hub *h)
-{
-    h->unshown_n = h->o.connections_max;
-    show_more(h);
 }
 
 void hub_cluster_done(struct hub *h, const struct pending_call *call,
@@ -50,33 +44,46 @@ void hub_cluster_done(struct hub *h, const struct pending_call *call,
             h->conns[i]->viewed = false;
         }
     }
-    show_all(h);
+    h->unshown_n = h->o.connections_max;
+    show_more(h);
 }
 
 /* Events may be missed from now on. When the state is known again, each client
  * gets its group from its own cursor. */
-static void not_ready(struct hub *h, struct hub_namespace *s)
+static void hide(struct hub *h, struct hub_room *r)
 {
-    s->ready = false;
-    for (hub_conn i = 1; i <= h->o.connections_max; i++) {
-        struct browser_conn *c = h->conns[i];
-        if (c != NULL && c->room != NULL && c->room->ns == s) {
-            c->room->greeted = false;
-            c->viewed = false;
-            hub_early_send(h, c);
-        }
+    r->greeted = false;
+    for (struct browser_conn *c = r->conns; c != NULL; c = c->room_next) {
+        c->viewed = false;
+        hub_early_send(h, c);
     }
 }
 
-static void follow_views(struct hub *h, struct hub_namespace *s)
+static void hide_all(struct hub *h, struct hub_namespace *s)
 {
-    const bool ready = views_ready(h->views, s->name);
-    if (ready && !s->ready) {
-        s->ready = true;
-        s->ready_at = views_revision(h->views, s->name);
-        show_all(h);
-    } else if (!ready && s->ready) {
-        not_ready(h, s);
+    s->synced = false;
+    for (struct list_node *n = list_first(&s->rooms); n != NULL;
+         n = list_after(&s->rooms, n)) {
+        hide(h, LIST_OWNER(n, struct hub_room, in_namespace));
+    }
+}
+
+/* The group's state begins, or is complete. */
+static void take_mark(struct hub *h, const struct hub_namespace *s,
+                      const Pb__GroupMark *mark)
+{
+    struct hub_room *r = hub_room_find(h, s->name, mark->group);
+    if (r == NULL || group_number(r->group) != mark->number) {
+        return;
+    }
+    if (!group_ready(r->group)) {
+        hide(h, r);
+        return;
+    }
+    r->kept_at = group_revision(r->group);
+    for (struct browser_conn *c = r->conns; c != NULL; c = c->room_next) {
+        hub_show_room(h, c);
+        hub_room_greet(h, r);
     }
 }
 
@@ -142,26 +149,26 @@ void hub_watch_event(struct hub *h, const struct baton_event *e,
         return;
     }
     views_event(h->views, s->name, e, raw, h->now_ms);
-    if (e->type == BATON_WATCH_RESET || e->type == BATON_WATCH_FAILED) {
-        hub_ask_cluster(h);
-    }
-    if (e->type == BATON_WATCH_FAILED) {
-        (void)map_take(&h->watches, e->tag, s);
-        s->watch = 0;
-        not_ready(h, s);
-        s->retry_ms = h->now_ms + WATCH_RETRY_MS;
-        if (e->status == BATON_NOT_ALLOWED) {
-            hub_visits_refused(h, s, e->message);
-        }
-        return;
-    }
     if (e->type == BATON_WATCH_EVENT) {
         hub_meet(h, s, (const Pb__Event *)raw);
         take_event(h, s, (const Pb__Event *)raw);
+    } else if (raw != NULL && raw->descriptor == &pb__group_mark__descriptor) {
+        take_mark(h, s, (const Pb__GroupMark *)raw);
+    } else if (e->type == BATON_WATCH_SYNCED) {
+        s->synced = true;
+    } else if (e->type == BATON_WATCH_RESET) {
+        hub_ask_cluster(h);
+        hide_all(h, s);
+    } else if (e->type == BATON_WATCH_FAILED) {
+        hub_ask_cluster(h);
+        (void)map_take(&h->watches, e->tag, s);
+        s->watch = 0;
+        s->retry_ms = h->now_ms + WATCH_RETRY_MS;
+        hide_all(h, s);
+        if (e->status == BATON_NOT_ALLOWED) {
+            hub_visits_refused(h, s, e->message);
+        }
     }
-    follow_views(h, s);
-    /* The next ticks make a large namespace ready. */
-    h->hurries = h->hurries || (e->type == BATON_WATCH_SYNCED && !s->ready);
 }
 
 uint64_t hub_rooms_tick(struct hub *h)
@@ -170,13 +177,9 @@ uint64_t hub_rooms_tick(struct hub *h)
     next_ms = min_u64(next_ms, views_tick(h->views, h->now_ms));
     hub_presence_endings(h);
     for (struct hub_namespace *s = h->namespaces; s != NULL; s = s->next) {
-        if (s->watch != 0) {
-            if (!s->ready) {
-                follow_views(h, s);
-            }
-        } else if (h->now_ms >= s->retry_ms) {
+        if (s->watch == 0 && h->now_ms >= s->retry_ms) {
             hub_namespace_watch(h, s);
-        } else {
+        } else if (s->watch == 0) {
             next_ms = min_u64(next_ms, s->retry_ms);
         }
     }

@@ -128,9 +128,10 @@ void hub_work_resumed(struct tab *t)
     if ((knows & PB__FEATURE__FEATURE_IDLE_SCOPES) != 0) {
         t->known |= HUB_IDLE;
     }
-    t->features_changed =
-        t->features != NULL || group_tab_has_features(r->group, t->session) ||
-        (!r->ns->ready && (knows & PB__FEATURE__FEATURE_APP_FEATURES) != 0);
+    t->features_changed = t->features != NULL ||
+                          group_tab_has_features(r->group, t->session) ||
+                          (!group_ready(r->group) &&
+                           (knows & PB__FEATURE__FEATURE_APP_FEATURES) != 0);
 }
 
 bool hub_work_done(struct hub *h, const struct pending_call *call,

@@ -10,7 +10,6 @@
 #define LEAVE_GRACE_MS 12000
 #define FROZEN_MS      3600000
 #define FROZEN_MAX     64
-#define STEP_ROWS      4096
 
 struct views *views_open(const struct views_options *options)
 {
@@ -34,53 +33,10 @@ struct views *views_open(const struct views_options *options)
     if (options->frozen_max == 0) {
         v->options.frozen_max = FROZEN_MAX;
     }
-    if (options->step_rows == 0) {
-        v->options.step_rows = STEP_ROWS;
-    }
     v->stream = 1;
     list_init(&v->endings);
     list_init(&v->past);
     return v;
-}
-
-static void group_free(struct view_group *g)
-{
-    while (g->devices != NULL) {
-        while (g->devices->sessions != NULL) {
-            session_drop(g->devices->sessions);
-        }
-        device_drop(g->devices);
-    }
-    if (g->held != NULL) {
-        group_unqueue(g);
-        free((void *)g->held->devices);
-        free(g->held);
-        g->held = NULL;
-    }
-    past_clear(g);
-    bool dropped = group_drop_unused(g);
-    ASSERT(dropped);
-}
-
-/* Frees groups until they had `rows_max` rows, and the namespace after its
- * last group. Returns how many rows it freed. */
-static uint64_t namespace_free(struct namespace_view **at, uint64_t rows_max)
-{
-    struct namespace_view *ns = *at;
-    uint64_t rows = 0;
-    for (struct list_node *n = list_first(&ns->groups); n != NULL;
-         n = list_first(&ns->groups)) {
-        if (rows >= rows_max) {
-            return rows;
-        }
-        struct view_group *g = LIST_OWNER(n, struct view_group, in_namespace);
-        ASSERT_IMPLIES(ns->forgotten, g->held == NULL);
-        rows += 1 + g->sessions_n;
-        group_free(g);
-    }
-    *at = ns->next;
-    free(ns);
-    return rows;
 }
 
 void views_close(struct views *v)
@@ -89,7 +45,13 @@ void views_close(struct views *v)
         return;
     }
     while (v->namespaces != NULL) {
-        (void)namespace_free(&v->namespaces, UINT64_MAX);
+        struct namespace_view *ns = v->namespaces;
+        while (list_first(&ns->groups) != NULL) {
+            group_drop(LIST_OWNER(list_first(&ns->groups), struct view_group,
+                                  in_namespace));
+        }
+        v->namespaces = ns->next;
+        free(ns);
     }
     for (uint32_t i = 0; i < MAPS_N; i++) {
         map_fini(&v->sessions[i]);
@@ -102,29 +64,21 @@ void views_close(struct views *v)
 
 void views_forget(struct views *v, const char *namespace_name)
 {
-    struct namespace_view *ns = namespace_find(v, namespace_name);
+    struct namespace_view **at = &v->namespaces;
+    while (*at != NULL && strcmp((*at)->name, namespace_name) != 0) {
+        at = &(*at)->next;
+    }
+    struct namespace_view *ns = *at;
     if (ns != NULL) {
-        ns->forgotten = true;
-        ns->ready = false;
+        ASSERT(list_first(&ns->groups) == NULL);
+        *at = ns->next;
+        free(ns);
     }
 }
 
 uint64_t views_tick(struct views *v, uint64_t now_ms)
 {
-    const uint64_t rows_max = v->options.step_rows;
-    uint64_t rows = 0;
-    struct namespace_view **at = &v->namespaces;
-    while (*at != NULL && rows < rows_max) {
-        if ((*at)->forgotten) {
-            rows += namespace_free(at, rows_max - rows);
-        } else if ((*at)->sweeps) {
-            rows += load_sweep(*at, rows_max - rows, now_ms);
-        } else {
-            at = &(*at)->next;
-        }
-    }
-    const uint64_t next_ms = away_tick(v, now_ms);
-    return rows < rows_max ? next_ms : min_u64(next_ms, now_ms + 1);
+    return away_tick(v, now_ms);
 }
 
 void views_set_stream(struct views *v, uint64_t stream)
@@ -132,60 +86,48 @@ void views_set_stream(struct views *v, uint64_t stream)
     v->stream = stream;
 }
 
-bool views_ready(const struct views *v, const char *namespace_name)
-{
-    const struct namespace_view *ns = namespace_find(v, namespace_name);
-    return ns != NULL && ns->ready;
-}
-
-uint64_t views_revision(const struct views *v, const char *namespace_name)
-{
-    const struct namespace_view *ns = namespace_find(v, namespace_name);
-    ASSERT(ns != NULL);
-    return ns->revision;
-}
-
 struct view_group *group_hold(struct views *v, const char *namespace_name,
                               const char *group)
 {
     struct view_group *g = group_need(namespace_need(v, namespace_name), group);
-    if (g->held == NULL) {
-        g->held = views_alloc(sizeof *g->held);
-        g->held->group = g;
-        g->held->led = g->ns->revision;
-    }
-    g->held->holds++;
+    g->holds++;
     return g;
 }
 
 void group_release(struct views *v, struct view_group *g)
 {
-    (void)v;
-    struct held_group *h = g->held;
-    ASSERT(h != NULL && h->holds > 0);
-    h->holds--;
-    if (h->holds > 0) {
-        return;
+    ASSERT(g->ns->views == v);
+    ASSERT(g->holds > 0);
+    if (--g->holds == 0) {
+        group_drop(g);
     }
-    while (h->devices_n > 0) {
-        h->devices[--h->devices_n]->mask = 0;
-    }
-    group_unqueue(g);
-    free((void *)h->devices);
-    free(h);
-    g->held = NULL;
-    (void)group_drop_unused(g);
+}
+
+struct view_group *group_held(const struct views *v, const char *namespace_name,
+                              const char *group)
+{
+    const struct namespace_view *ns = namespace_find(v, namespace_name);
+    return ns == NULL ? NULL : group_find(ns, group);
+}
+
+uint64_t group_number(const struct view_group *g)
+{
+    return g->number;
+}
+
+bool group_ready(const struct view_group *g)
+{
+    return g->phase == GROUP_READY;
 }
 
 void *group_user(const struct view_group *g)
 {
-    return g->held != NULL ? g->held->user : NULL;
+    return g->user;
 }
 
 void group_set_user(struct view_group *g, void *user)
 {
-    ASSERT(g->held != NULL);
-    g->held->user = user;
+    g->user = user;
 }
 
 const char *group_name(const struct view_group *g)
@@ -206,12 +148,17 @@ struct holder group_holder(const struct view_group *g, const char *device)
 
 uint64_t group_revision(const struct view_group *g)
 {
-    return g->ns->revision;
+    return max_u64(g->ns->revision, g->state_at);
 }
 
 uint32_t group_tabs_n(const struct view_group *g)
 {
     return g->sessions_n;
+}
+
+bool group_has_frozen(const struct view_group *g)
+{
+    return g->frozen_n > 0;
 }
 
 static void fill_tab(const struct view_session *s, struct group_tab *out)

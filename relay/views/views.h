@@ -1,15 +1,15 @@
-/* views.h - what a relay knows about the groups of its namespaces: sessions,
+/* views.h - what a relay knows about the groups that it serves: sessions,
  * devices, holders; and the Views that clients get of them.
  *
- *   watch of a namespace --> views_event() --> struct views
+ *   watch of a set of groups --> views_event() --> struct views
  *                                                |--> views_next_change():
  *                                                |    new changes of a group
  *                                                '--> views_since(): changes
  *                                                     since a client's cursor
  *
- * The relay watches each namespace from its first connection on. So the number
- * of groups isn't limited by watches, and holders are known before a client
- * asks. Cursors are revisions of the cluster's log, so they work at any relay.
+ * A group has rows while it is held, and its holder adds it to the namespace's
+ * watch (client/group_set.h). Cursors are revisions of the cluster's log, so
+ * they work at any relay.
  *
  * After a reconnect, a client learns of each holder since its cursor, once and
  * in order. For that, up to 32 former holders are kept per group, past_max in
@@ -21,10 +21,11 @@
  * whole View. That is `recovered` if no holder was missed. If the cursor is
  * older than the kept holders, the client gets only the whole View.
  *
- * A cursor from before our watch can be `recovered` too, if the state proves
- * that no holder was elected in between. Epochs only rise, and a group keeps
- * its newest one while it has sessions. A session that was open before the
- * cursor and still is proves that the group always had one.
+ * A cursor from before our watch can be `recovered` too. The node sends the
+ * group's latest holders with its state. Or the state proves that no holder was
+ * elected in between: epochs only rise, and a group keeps its newest one while
+ * it has sessions. A session that was open before the cursor and still is
+ * proves that the group always had one.
  *
  * Presence: a device with a session on some relay is ACTIVE, or AWAY if all its
  * tabs are hidden. Without such a session its presence stays for
@@ -40,12 +41,13 @@
 #ifndef RELAY_VIEWS_VIEWS_H
 #define RELAY_VIEWS_VIEWS_H
 
+#include "baton/v1/client.pb-c.h"
 #include "baton/v1/relay.pb-c.h"
 #include "client/baton.h"
 #include "proto/codec.h"
 
 struct views;
-struct view_group; /* valid while it has sessions or is held (group_hold) */
+struct view_group; /* valid while it is held (group_hold) */
 
 struct views_options {
     uint32_t gone_max;       /* removed devices to remember; 0: 65,536 */
@@ -54,8 +56,6 @@ struct views_options {
     uint32_t close_grace_ms; /* at most that; 0: the same */
     uint32_t frozen_ms;      /* how long a device stays FROZEN; 0: 3,600,000 */
     uint32_t frozen_max;     /* per group; 0: 64 */
-    /* groups and sessions that one call sweeps or frees; 0: 4,096 */
-    uint32_t step_rows;
     /* random, so that nobody can choose names that slow down lookups */
     uint64_t seed;
 };
@@ -67,7 +67,8 @@ void views_close(struct views *v);
  * invalidates all cursors. */
 void views_set_stream(struct views *v, uint64_t stream);
 
-/* Takes a BATON_WATCH_* event of a namespace, with its message or NULL. */
+/* Takes a BATON_WATCH_* event of a namespace's set, with its message or NULL.
+ * It ignores those of groups that aren't held. */
 void views_event(struct views *v, const char *namespace_name,
                  const struct baton_event *event, const ProtobufCMessage *raw,
                  uint64_t now_ms);
@@ -75,22 +76,24 @@ void views_event(struct views *v, const char *namespace_name,
 void views_erase(struct views *v, const char *namespace_name,
                  uint64_t revision);
 /* Drops a namespace that isn't watched any more. None of its groups may be
- * held. Later calls of views_tick() free its rows, some at a time. */
+ * held. */
 void views_forget(struct views *v, const char *namespace_name);
-/* True if the namespace's state is complete since the last reset. Until then,
- * Views are incomplete, and connections wait for their first one. A large
- * namespace becomes ready in a views_tick() after its state has come. */
-bool views_ready(const struct views *v, const char *namespace_name);
 
-/* The last complete revision of a namespace that is ready. */
-uint64_t views_revision(const struct views *v, const char *namespace_name);
-
-/* Finds or creates a group and adds a reference; release each one. `user`
- * belongs to the hub and is NULL at first. */
+/* Finds or creates a group and adds a reference; release each one. The last
+ * release frees the group's rows. */
 struct view_group *group_hold(struct views *v, const char *namespace_name,
                               const char *group);
 void group_release(struct views *v, struct view_group *g);
-void *group_user(const struct view_group *g); /* NULL if the group isn't held */
+/* NULL: the group isn't held. */
+struct view_group *group_held(const struct views *v, const char *namespace_name,
+                              const char *group);
+/* The number under which the watch must add the group. */
+uint64_t group_number(const struct view_group *g);
+/* True if the group's state is complete, and no event was missed since. Until
+ * then it has no Views. Afterwards each client needs views_since(). */
+bool group_ready(const struct view_group *g);
+/* `user` belongs to the hub and is NULL at first. */
+void *group_user(const struct view_group *g);
 void group_set_user(struct view_group *g, void *user);
 const char *group_name(const struct view_group *g);
 
@@ -110,9 +113,10 @@ struct holder {
     uint64_t backup;
 };
 struct holder group_holder(const struct view_group *g, const char *device);
-/* The last complete revision of the group's namespace. */
+/* The last revision up to which the watch has reported everything. */
 uint64_t group_revision(const struct view_group *g);
 uint32_t group_tabs_n(const struct view_group *g);
+bool group_has_frozen(const struct view_group *g);
 bool group_tab_has_features(const struct view_group *g, uint64_t session);
 /* False: no such session. */
 bool group_find_tab(const struct view_group *g, uint64_t session,
@@ -176,8 +180,8 @@ bool group_activity_has(const struct view_group *g, const char *device,
                         struct activity_stamp stamp);
 
 /* --- Views ---------------------------------------------------------------- */
-/* Ends grace periods, and continues with large namespaces. Returns the latest
- * time for the next call; UINT64_MAX: never. */
+/* Ends grace periods. Returns the latest time for the next call; UINT64_MAX:
+ * never. */
 uint64_t views_tick(struct views *v, uint64_t now_ms);
 
 /* Gets the next held group with changes, as one View with the latest state
@@ -206,7 +210,7 @@ struct views_cursor {
  * own. The current state follows in one or more Views. The first has `whole` if
  * the client must drop its old state. The last has a revision. Both have
  * `recovered` if no holder was missed. Views last as above. False: complete, or
- * the namespace isn't ready. */
+ * the group isn't ready. */
 bool views_since(struct views *v, struct view_group *g, struct views_cursor *at,
                  const Pb__View **out);
 /* True if the View's only news is a holder of revision `seen` or older. A

@@ -135,25 +135,18 @@ void away_forget(struct views *v, uint64_t now_ms)
     struct away_queue *gone = &v->away[AWAY_GONE];
     while (gone->first != NULL && gone->first->until_ms <= now_ms) {
         struct view_device *d = gone->first->device;
-        struct view_group *g = d->group;
-        bool used = g->held != NULL || g->sessions_n > 0;
         presence_expire(d, now_ms);
         if (d->mask != 0 || d->away->endings != 0 ||
-            (used && gone->n <= v->options.gone_max)) {
+            gone->n <= v->options.gone_max) {
             return; /* not sent yet, or still needed */
         }
-        g->since = g->ns->revision;
+        group_doubt(d->group, now_ms);
         device_drop(d);
-        (void)group_drop_unused(g);
     }
 }
 
 void group_erase(struct view_group *g, uint64_t revision)
 {
-    if (g == NULL) {
-        return;
-    }
-    load_group(g);
     struct view_device *next = NULL;
     for (struct view_device *d = g->devices; d != NULL; d = next) {
         next = d->next;
@@ -164,10 +157,9 @@ void group_erase(struct view_group *g, uint64_t revision)
     past_clear(g);
     g->since = revision;
     g->lost = revision;
-    if (g->held != NULL && !g->held->leader && g->held->devices_n == 0) {
+    if (!g->unsent.leader && g->unsent.devices_n == 0) {
         group_unqueue(g);
     }
-    (void)group_drop_unused(g);
 }
 
 void views_erase(struct views *v, const char *namespace_name, uint64_t revision)

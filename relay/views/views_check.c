@@ -39,7 +39,7 @@ static void check_device(const struct views *v, const struct view_device *d)
 /* The state may name a device before its sessions arrive. */
 static bool is_expected(const struct view_device *d)
 {
-    return !d->group->ns->ready && d->sessions_n == 0 && d->away == NULL;
+    return !group_ready(d->group) && d->sessions_n == 0 && d->away == NULL;
 }
 
 static void check_group(const struct views *v, const struct view_group *g)
@@ -61,18 +61,16 @@ static void check_group(const struct views *v, const struct view_group *g)
     }
     ASSERT(sessions_n == g->sessions_n);
     ASSERT(frozen_n == g->frozen_n && frozen_n <= v->options.frozen_max);
-    ASSERT(masks_n == (g->held != NULL ? g->held->devices_n : 0));
+    ASSERT(masks_n == g->unsent.devices_n);
     ASSERT(group_find(g->ns, g->name) == g);
-    const struct held_group *h = g->held;
-    if (h != NULL) {
-        const bool queued = list_is_in(&h->in_changed);
-        ASSERT(h->holds > 0);
-        ASSERT_IMPLIES(queued, h->leader || h->devices_n > 0);
-        ASSERT_IMPLIES(h->leader, queued);
-        ASSERT_IMPLIES(h->devices_n > 0, queued || h->paused);
-    }
-    if (g->ns->ready && !g->ns->open) {
-        ASSERT(g->held != NULL || g->devices != NULL || g->past != NULL);
+    const struct unsent *u = &g->unsent;
+    const bool queued = list_is_in(&u->in_changed);
+    ASSERT(g->holds > 0);
+    ASSERT_IMPLIES(queued, group_ready(g));
+    ASSERT_IMPLIES(queued, u->leader || u->devices_n > 0);
+    ASSERT_IMPLIES(u->leader, queued);
+    ASSERT_IMPLIES(u->devices_n > 0, queued || u->paused);
+    if (group_ready(g) && !g->ns->open) {
         ASSERT_IMPLIES(g->holder.session != 0,
                        session_find(v, g->holder.session) != NULL);
     }

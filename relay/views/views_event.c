@@ -6,7 +6,6 @@
 struct said {
     uint64_t session;
     uint64_t lease;
-    const char *group;
     const char *device;
     const char *tab;
     Pb__Capability *const *capabilities;
@@ -52,30 +51,27 @@ void session_remove(struct view_session *s, uint64_t revision, uint64_t now_ms)
 }
 
 /* Finds the session's row. After a restart of the watch, an old row with this
- * id may belong to another cluster or to a forgotten namespace; then it isn't a
- * match. */
-static struct view_session *known_session(struct namespace_view *ns,
+ * id may belong to another cluster; then it isn't a match. */
+static struct view_session *known_session(struct view_group *g,
                                           const struct said *said)
 {
-    struct view_session *s = session_find(ns->views, said->session);
-    if (s == NULL || (s->device->group->ns == ns &&
-                      (s->load == ns->load ||
+    struct view_session *s = session_find(g->ns->views, said->session);
+    if (s == NULL || (s->device->group == g &&
+                      (s->load == g->load ||
                        (strcmp(s->tab, said->tab) == 0 &&
-                        strcmp(s->device->name, said->device) == 0 &&
-                        strcmp(s->device->group->name, said->group) == 0)))) {
+                        strcmp(s->device->name, said->device) == 0)))) {
         return s;
     }
     session_remove(s, said->revision, said->now_ms);
     return NULL;
 }
 
-static void put_session(struct namespace_view *ns, const struct said *said)
+static void put_session(struct view_group *g, const struct said *said)
 {
-    struct view_session *s = known_session(ns, said);
+    struct view_session *s = known_session(g, said);
     const bool is_new = s == NULL;
     uint32_t mask = 0;
     if (is_new) {
-        struct view_group *g = group_need(ns, said->group);
         struct view_device *d = device_need(g, said->device);
         s = session_make(d, said->session, said->tab);
         mask = announce(s, said->revision) | PB__DEVICE_FIELD__DEVICE_TABS;
@@ -87,12 +83,12 @@ static void put_session(struct namespace_view *ns, const struct said *said)
     }
     struct view_device *d = s->device;
     const struct view_caps was = s->caps;
-    const bool known = s->load == ns->load;
+    const bool known = s->load == g->load;
     session_tally(s, -1);
     s->lost = s->lost && said->attached && said->lease == s->lease;
     caps_set(&s->caps, said->capabilities, said->capabilities_n);
     s->caps.attached = said->attached;
-    s->load = ns->load;
+    s->load = g->load;
     s->lease = said->lease;
     session_tally(s, 1);
     const bool same = !is_new && caps_same(&was, &s->caps);
@@ -122,13 +118,11 @@ static bool set_holder(struct holder *to, struct holder h)
     return !same;
 }
 
-void scope_put(struct namespace_view *ns, const char *group, const char *device,
-               struct holder h, uint64_t revision)
+void scope_put(struct view_group *g, const char *device, struct holder h,
+               uint64_t revision)
 {
-    struct view_group *g = group_need(ns, group);
     if (device[0] == '\0') {
-        if (!ns->ready) {
-            load_group(g);
+        if (!group_ready(g)) {
             /* even without a current holder */
             g->lost = max_u64(g->lost, h.epoch);
         } else if (h.session == 0 || h.epoch != g->holder.epoch) {
@@ -151,7 +145,7 @@ void scope_put(struct namespace_view *ns, const char *group, const char *device,
     }
 }
 
-static void take_event(struct namespace_view *ns, const Pb__Event *e,
+static void take_event(struct view_group *g, const Pb__Event *e,
                        uint64_t revision, uint64_t now_ms)
 {
     struct view_session *s = NULL;
@@ -160,11 +154,10 @@ static void take_event(struct namespace_view *ns, const Pb__Event *e,
     case PB__EVENT_KIND__SESSION_UPDATED:
     case PB__EVENT_KIND__SESSION_ATTACHED:
     case PB__EVENT_KIND__SESSION_DETACHED:
-        put_session(ns,
+        put_session(g,
                     &(struct said){
                         .session = e->session,
                         .lease = e->lease,
-                        .group = e->group,
                         .device = e->device,
                         .tab = e->tab,
                         .capabilities = e->capabilities,
@@ -177,52 +170,94 @@ static void take_event(struct namespace_view *ns, const Pb__Event *e,
                     });
         return;
     case PB__EVENT_KIND__SESSION_CLOSED:
-        s = session_find(ns->views, e->session);
-        if (s != NULL) {
+        s = session_find(g->ns->views, e->session);
+        if (s != NULL && s->device->group == g) {
             session_remove(s, revision, now_ms);
         }
         return;
     case PB__EVENT_KIND__GRANTED:
     case PB__EVENT_KIND__VACATED:
     case PB__EVENT_KIND__BACKUP_CHANGED:
-        scope_put(ns, e->group, e->group_scope ? "" : e->device,
+        scope_put(g, e->group_scope ? "" : e->device,
                   (struct holder){e->session, e->epoch, e->backup}, revision);
         return;
     case PB__EVENT_KIND__GROUP_FORGOTTEN:
-        group_erase(group_find(ns, e->group), revision);
+        group_erase(g, revision);
         return;
     default: /* changes nothing in a View */
         return;
     }
 }
 
-static void take_session(struct namespace_view *ns, const Pb__SessionInfo *row,
+static void take_session(struct view_group *g, const Pb__SessionInfo *row,
                          uint64_t revision, uint64_t now_ms)
 {
-    put_session(ns, &(struct said){
-                        .session = row->session,
-                        .lease = row->lease,
-                        .group = row->group,
-                        .device = row->device,
-                        .tab = row->tab,
-                        .capabilities = row->capabilities,
-                        .capabilities_n = row->n_capabilities,
-                        .features = row->features,
-                        .features_n = row->n_features,
-                        .attached = !row->detached,
-                        .revision = revision,
-                        .now_ms = now_ms,
-                    });
+    put_session(g, &(struct said){
+                       .session = row->session,
+                       .lease = row->lease,
+                       .device = row->device,
+                       .tab = row->tab,
+                       .capabilities = row->capabilities,
+                       .capabilities_n = row->n_capabilities,
+                       .features = row->features,
+                       .features_n = row->n_features,
+                       .attached = !row->detached,
+                       .revision = revision,
+                       .now_ms = now_ms,
+                   });
 }
 
-static void take_scope(struct namespace_view *ns, const Pb__LeaderResult *row,
-                       uint64_t revision)
+/* Takes a row or an event, if its group has begun to load. */
+static void take_news(struct namespace_view *ns, const ProtobufCMessage *raw,
+                      uint64_t revision, uint64_t now_ms)
 {
-    if (row->scope != NULL) {
-        scope_put(ns, row->scope->group, row->scope->device,
-                  (struct holder){row->session, row->epoch, row->backup},
+    const Pb__Event *e = (const Pb__Event *)raw;
+    const Pb__SessionInfo *session = (const Pb__SessionInfo *)raw;
+    const Pb__LeaderResult *scope = (const Pb__LeaderResult *)raw;
+    const bool is_event = raw->descriptor == &pb__event__descriptor;
+    const bool is_session = raw->descriptor == &pb__session_info__descriptor;
+    ASSERT(is_event || is_session ||
+           raw->descriptor == &pb__leader_result__descriptor);
+    struct view_group *g = group_find(ns, is_event     ? e->group
+                                          : is_session ? session->group
+                                                       : scope->scope->group);
+    if (g == NULL || g->phase == GROUP_UNKNOWN) {
+        return;
+    }
+    if (is_event) {
+        take_event(g, e, revision, now_ms);
+    } else if (is_session) {
+        take_session(g, session, revision, now_ms);
+    } else {
+        scope_put(g, scope->scope->device,
+                  (struct holder){scope->session, scope->epoch, scope->backup},
                   revision);
     }
+}
+
+/* A mark with another number is for a row that was dropped. */
+static void take_mark(struct namespace_view *ns,
+                      const struct baton_event *event,
+                      const Pb__GroupMark *mark, uint64_t now_ms)
+{
+    struct view_group *g = group_find(ns, mark->group);
+    if (g == NULL || g->number != mark->number) {
+        return;
+    }
+    if (event->type == BATON_WATCH_RESET) {
+        state_begin(g);
+    } else if (g->phase == GROUP_LOADS) {
+        state_end(g, mark, event->revision, now_ms);
+    }
+}
+
+static void lose_all(struct namespace_view *ns)
+{
+    for (struct list_node *n = list_first(&ns->groups); n != NULL;
+         n = list_after(&ns->groups, n)) {
+        state_lose(LIST_OWNER(n, struct view_group, in_namespace));
+    }
+    ns->open = false;
 }
 
 void views_event(struct views *v, const char *namespace_name,
@@ -230,41 +265,22 @@ void views_event(struct views *v, const char *namespace_name,
                  uint64_t now_ms)
 {
     struct namespace_view *ns = namespace_need(v, namespace_name);
-    uint64_t revision = event->revision;
-    bool is_state = event->type == BATON_WATCH_SESSION ||
-                    event->type == BATON_WATCH_SCOPE ||
-                    event->type == BATON_WATCH_SYNCED;
-    if (is_state && (ns->ready || ns->sweeps)) {
-        load_begin(ns); /* a new watch has started */
+    const uint64_t revision = event->revision;
+    if (raw != NULL && raw->descriptor == &pb__group_mark__descriptor) {
+        take_mark(ns, event, (const Pb__GroupMark *)raw, now_ms);
+    } else if (raw != NULL) {
+        take_news(ns, raw, revision, now_ms);
+    } else if (event->type == BATON_WATCH_SYNCED) {
+        ns->revision = revision;
+    } else {
+        lose_all(ns);
     }
-    switch ((int)event->type) {
-    case BATON_WATCH_SESSION:
-        ASSERT(raw != NULL && raw->descriptor == &pb__session_info__descriptor);
-        take_session(ns, (const Pb__SessionInfo *)raw, revision, now_ms);
-        break;
-    case BATON_WATCH_SCOPE:
-        ASSERT(raw != NULL &&
-               raw->descriptor == &pb__leader_result__descriptor);
-        take_scope(ns, (const Pb__LeaderResult *)raw, revision);
-        break;
-    case BATON_WATCH_EVENT:
-        ASSERT(raw != NULL && raw->descriptor == &pb__event__descriptor);
-        take_event(ns, (const Pb__Event *)raw, revision, now_ms);
+    if (event->type == BATON_WATCH_EVENT) {
+        if (revision > ns->revision) {
+            doubts_end(ns, revision - 1, now_ms);
+        }
         ns->open = event->more;
         ns->revision = ns->open ? ns->revision : revision;
-        break;
-    case BATON_WATCH_SYNCED:
-        load_end(ns, revision, now_ms);
-        break;
-    case BATON_WATCH_RESET:
-    case BATON_WATCH_FAILED:
-        load_begin(ns);
-        break;
-    default:
-        return;
-    }
-    if (now_ms < ns->shown_until_ms) {
-        ns->since = ns->revision;
     }
     away_forget(v, now_ms);
 }

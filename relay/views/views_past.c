@@ -31,34 +31,18 @@ static uint32_t count(const struct view_group *g)
     return n;
 }
 
-static struct past *make(struct view_group *g, const struct view_session *s)
-{
-    const size_t device_n = strlen(s->device->name) + 1;
-    const size_t tab_n = strlen(s->tab) + 1;
-    struct past *p =
-        views_alloc(offsetof(struct past, names) + device_n + tab_n);
-    memcpy(p->names, s->device->name, device_n);
-    memcpy(p->names + device_n, s->tab, tab_n);
-    p->group = g;
-    p->session = s->id;
-    p->epoch = g->holder.epoch;
-    return p;
-}
-
-void past_add(struct view_group *g)
+static void add(struct view_group *g, const Pb__PastHolder *holder)
 {
     struct views *v = g->ns->views;
-    const struct holder *h = &g->holder;
-    if (!g->ns->ready || h->session == 0 ||
-        (g->past != NULL && g->past->epoch >= h->epoch)) {
-        return;
-    }
-    const struct view_session *s = session_find(v, h->session);
-    if (s == NULL) {
-        g->lost = max_u64(g->lost, h->epoch);
-        return;
-    }
-    struct past *p = make(g, s);
+    const size_t device_n = strlen(holder->device) + 1;
+    const size_t tab_n = strlen(holder->tab) + 1;
+    struct past *p =
+        views_alloc(offsetof(struct past, names) + device_n + tab_n);
+    memcpy(p->names, holder->device, device_n);
+    memcpy(p->names + device_n, holder->tab, tab_n);
+    p->group = g;
+    p->session = holder->session;
+    p->epoch = holder->epoch;
     p->before = g->past;
     g->past = p;
     list_append(&v->past, &p->in_past);
@@ -67,11 +51,27 @@ void past_add(struct view_group *g)
         forget_oldest(g);
     }
     if (v->past_n > v->options.past_max) {
-        struct view_group *oldest =
-            LIST_OWNER(list_first(&v->past), struct past, in_past)->group;
-        forget_oldest(oldest);
-        (void)group_drop_unused(oldest);
+        forget_oldest(
+            LIST_OWNER(list_first(&v->past), struct past, in_past)->group);
     }
+}
+
+void past_add(struct view_group *g)
+{
+    const struct holder *h = &g->holder;
+    if (!group_ready(g) || h->session == 0 ||
+        (g->past != NULL && g->past->epoch >= h->epoch)) {
+        return;
+    }
+    struct view_session *s = session_find(g->ns->views, h->session);
+    if (s == NULL) {
+        g->lost = max_u64(g->lost, h->epoch);
+        return;
+    }
+    add(g, &(Pb__PastHolder){.session = s->id,
+                             .epoch = h->epoch,
+                             .device = s->device->name,
+                             .tab = s->tab});
 }
 
 const struct past *past_after(const struct view_group *g, uint64_t epoch)
@@ -91,18 +91,21 @@ void past_clear(struct view_group *g)
     }
 }
 
-void past_begin(struct view_group *g, uint64_t revision)
+void past_begin(struct view_group *g, const Pb__GroupMark *mark)
 {
     ASSERT(g->past == NULL);
-    uint64_t oldest = revision;
+    uint64_t oldest = g->state_at;
     for (const struct view_device *d = g->devices; d != NULL; d = d->next) {
         for (const struct view_session *s = d->sessions; s != NULL;
              s = s->next) {
             oldest = min_u64(oldest, s->id);
         }
     }
-    g->lost = max_u64(g->lost, oldest);
-    if (g->held != NULL) {
-        g->held->led = revision;
+    g->lost = min_u64(max_u64(g->lost, oldest), mark->holders_since);
+    for (size_t i = 0; i < mark->n_holders; i++) {
+        if (g->holder.session == 0 ||
+            mark->holders[i]->epoch != g->holder.epoch) {
+            add(g, mark->holders[i]);
+        }
     }
 }

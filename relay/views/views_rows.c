@@ -45,7 +45,7 @@ static uint64_t key_of(const struct views *v, const void *below,
 struct namespace_view *namespace_find(const struct views *v, const char *name)
 {
     struct namespace_view *ns = v->namespaces;
-    while (ns != NULL && (ns->forgotten || strcmp(ns->name, name) != 0)) {
+    while (ns != NULL && strcmp(ns->name, name) != 0) {
         ns = ns->next;
     }
     return ns;
@@ -59,9 +59,9 @@ struct namespace_view *namespace_need(struct views *v, const char *name)
         ns = views_alloc(sizeof *ns);
         memcpy(ns->name, name, n);
         ns->views = v;
-        ns->load = 1;
         list_init(&ns->groups);
         list_init(&ns->changed);
+        list_init(&ns->doubted);
         ns->next = v->namespaces;
         v->namespaces = ns;
     }
@@ -88,29 +88,29 @@ struct view_group *group_need(struct namespace_view *ns, const char *name)
         memcpy(g->name, name, n);
         g->ns = ns;
         list_append(&ns->groups, &g->in_namespace);
-        g->since = ns->revision;
-        g->load = ns->load;
-        g->swept = ns->sweeps;
-        if (ns->ready || ns->sweeps) {
-            g->lost = ns->ready ? ns->lost : ns->revision;
-        }
+        g->number = ++ns->views->numbers;
         row_put(ns->views->groups, key_of(ns->views, ns, name), g);
     }
     return g;
 }
 
-bool group_drop_unused(struct view_group *g)
+void group_drop(struct view_group *g)
 {
-    if (g->devices != NULL || g->held != NULL || g->past != NULL) {
-        return false;
+    group_unqueue(g);
+    while (g->devices != NULL) {
+        while (g->devices->sessions != NULL) {
+            session_drop(g->devices->sessions);
+        }
+        device_drop(g->devices);
     }
+    past_clear(g);
     ASSERT(g->sessions_n == 0);
-    g->ns->lost = max_u64(g->ns->lost, g->lost);
     struct views *v = g->ns->views;
     row_take(v->groups, key_of(v, g->ns, g->name), g);
     list_remove(&g->in_namespace);
+    list_remove(&g->in_doubted);
+    free((void *)g->unsent.devices);
     free(g);
-    return true;
 }
 
 /* --- devices and sessions ------------------------------------------------- */

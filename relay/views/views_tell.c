@@ -9,44 +9,45 @@
 
 static void queue_group(struct view_group *g)
 {
-    if (!list_is_in(&g->held->in_changed)) {
-        list_append(&g->ns->changed, &g->held->in_changed);
+    if (!list_is_in(&g->unsent.in_changed)) {
+        list_append(&g->ns->changed, &g->unsent.in_changed);
     }
 }
 
 void group_unqueue(struct view_group *g)
 {
-    if (g->held != NULL) {
-        list_remove(&g->held->in_changed);
+    struct unsent *u = &g->unsent;
+    while (u->devices_n > 0) {
+        u->devices[--u->devices_n]->mask = 0;
     }
+    u->leader = false;
+    list_remove(&u->in_changed);
 }
 
 void group_changed(struct view_group *g, uint64_t revision)
 {
     g->changed = max_u64(g->changed, revision);
-    if (g->held != NULL) {
-        g->held->leader = true;
+    if (group_ready(g)) {
+        g->unsent.leader = true;
         queue_group(g);
     }
 }
 
 void group_hurry(struct view_group *g)
 {
-    if (g->held != NULL && g->held->devices_n > 0) {
+    if (g->unsent.devices_n > 0) {
         queue_group(g);
     }
 }
 
 void group_pause(struct view_group *g)
 {
-    ASSERT(g->held != NULL);
-    g->held->paused = true;
+    g->unsent.paused = true;
 }
 
 void group_resume(struct view_group *g)
 {
-    ASSERT(g->held != NULL);
-    g->held->paused = false;
+    g->unsent.paused = false;
     group_hurry(g);
 }
 
@@ -56,38 +57,37 @@ void device_changed(struct view_device *d, uint32_t mask, uint64_t revision)
         return;
     }
     d->changed = max_u64(d->changed, revision);
-    struct held_group *h = d->group->held;
-    if (h == NULL) {
+    struct unsent *u = &d->group->unsent;
+    if (!group_ready(d->group)) {
         return;
     }
     if (d->mask == 0) {
-        if (h->devices_n == h->devices_max) {
-            h->devices_max = h->devices_max * 2 + 4;
-            h->devices = realloc((void *)h->devices,
-                                 h->devices_max * sizeof h->devices[0]);
-            ASSERT(h->devices != NULL);
+        if (u->devices_n == u->devices_max) {
+            u->devices_max = u->devices_max * 2 + 4;
+            u->devices = realloc((void *)u->devices,
+                                 u->devices_max * sizeof u->devices[0]);
+            ASSERT(u->devices != NULL);
         }
-        h->devices[h->devices_n++] = d;
+        u->devices[u->devices_n++] = d;
     }
     d->mask |= (uint8_t)mask;
-    if (!h->paused) {
+    if (!u->paused) {
         queue_group(d->group);
     }
 }
 
 void device_unqueue(struct view_device *d)
 {
-    struct held_group *h = d->group->held;
+    struct unsent *u = &d->group->unsent;
     if (d->mask == 0) {
         return;
     }
-    ASSERT(h != NULL);
     uint32_t i = 0;
-    while (h->devices[i] != d) {
+    while (u->devices[i] != d) {
         i++;
-        ASSERT(i < h->devices_n);
+        ASSERT(i < u->devices_n);
     }
-    h->devices[i] = h->devices[--h->devices_n];
+    u->devices[i] = u->devices[--u->devices_n];
     d->mask = 0;
 }
 
@@ -182,26 +182,26 @@ static void add_device(struct views *v, const struct view_device *d,
 
 static void tell_changes(struct views *v, struct view_group *g)
 {
-    struct held_group *h = g->held;
+    struct unsent *u = &g->unsent;
     begin_view(v);
-    if (h->leader) {
-        const struct past *p = past_after(g, h->led);
+    if (u->leader) {
+        const struct past *p = past_after(g, u->led);
         if (p != NULL) {
             tell_past(v, p);
-            h->led = p->epoch;
+            u->led = p->epoch;
             return;
         }
         add_leader(v, g);
-        h->leader = false;
-        h->led = g->ns->revision;
+        u->leader = false;
+        u->led = group_revision(g);
     }
-    while (h->devices_n > 0 && v->room.view.n_devices < PART_DEVICES) {
-        struct view_device *d = h->devices[--h->devices_n];
+    while (u->devices_n > 0 && v->room.view.n_devices < PART_DEVICES) {
+        struct view_device *d = u->devices[--u->devices_n];
         add_device(v, d, d->mask);
         d->mask = 0;
     }
-    if (h->devices_n == 0) {
-        v->room.view.revision = g->ns->revision;
+    if (u->devices_n == 0) {
+        v->room.view.revision = group_revision(g);
         group_unqueue(g);
     }
 }
@@ -211,9 +211,9 @@ bool views_next_change(struct views *v, struct view_group **out_group,
 {
     for (struct namespace_view *ns = v->namespaces; ns != NULL; ns = ns->next) {
         struct list_node *n = list_first(&ns->changed);
-        if (n != NULL && ns->ready && !ns->open) {
+        if (n != NULL && !ns->open) {
             struct view_group *g =
-                LIST_OWNER(n, struct held_group, in_changed)->group;
+                LIST_OWNER(n, struct view_group, unsent.in_changed);
             tell_changes(v, g);
             v->changes++;
             *out_group = g;
@@ -238,15 +238,14 @@ static uint32_t news(const struct view_device *d, bool whole, uint64_t revision)
 bool views_since(struct views *v, struct view_group *g, struct views_cursor *at,
                  const Pb__View **out)
 {
-    const struct namespace_view *ns = g->ns;
-    if (!ns->ready || at->told == TOLD_ALL) {
+    if (!group_ready(g) || at->told == TOLD_ALL) {
         return false;
     }
     const bool recovered = at->stream == v->stream && at->revision >= g->lost;
     /* A cursor from a relay ahead of us is valid too; the client gets those
      * changes again. */
     const bool whole =
-        !recovered || at->revision <= max_u64(ns->since, g->since);
+        !recovered || at->revision <= g->since || list_is_in(&g->in_doubted);
     begin_view(v);
     if (recovered && at->told == 0) {
         const struct past *p = past_after(g, max_u64(at->revision, at->past));
@@ -280,7 +279,7 @@ bool views_since(struct views *v, struct view_group *g, struct views_cursor *at,
         /* A cursor never moves back, even if it came from a relay ahead of
          * us. */
         v->room.view.revision =
-            whole ? ns->revision : max_u64(ns->revision, at->revision);
+            max_u64(group_revision(g), whole ? 0 : at->revision);
         v->room.view.recovered = recovered;
     }
     *out = &v->room.view;

@@ -68,6 +68,7 @@ struct page_device {
 struct page_view {
     uint64_t stream; /* the cursor */
     uint64_t revision;
+    uint64_t led; /* it knows all leaders up to this epoch; 0: it has no view */
     struct page_device devices[SIM_PAGES_MAX];
     /* each device's last activity that this connection has brought */
     uint32_t newest[SIM_PAGES_MAX];

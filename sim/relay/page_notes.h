@@ -1,6 +1,6 @@
 /* page_notes.h - state shared by the files of the page oracle:
  *
- *   page_oracle.c     each thing that a page gets: P1 to P5
+ *   page_oracle.c     each thing that a page gets: P1 to P5, P7
  *   page_converged.c  the end of a run: P6, P2, P3
  */
 #ifndef SIM_RELAY_PAGE_NOTES_H
@@ -27,6 +27,8 @@ struct user_seen {
     uint64_t forgotten_us;
     /* each key's acknowledged write with the highest revision; 0: none */
     uint32_t written[NOTE_KEYS];
+    uint64_t *epochs; /* of the group's leaders, oldest first */
+    uint32_t epochs_n;
 };
 
 struct page_oracle {

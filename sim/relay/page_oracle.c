@@ -22,6 +22,9 @@ struct page_oracle *page_oracle_new(struct sim_world *w)
 void page_oracle_free(struct page_oracle *o)
 {
     map_fini(&o->session_users);
+    for (size_t i = 0; i < countof(o->users); i++) {
+        free(o->users[i].epochs);
+    }
     free(o->notes);
     free(o);
 }
@@ -325,5 +328,34 @@ void page_oracle_activity(struct page_oracle *o, const struct sim_page *p,
                        "%u",
                        p->process.number, note,
                        page_oracle_host(was->by.host).text, before);
+    }
+}
+
+/* --- leaders -------------------------------------------------------------- */
+
+void page_oracle_granted(struct page_oracle *o, uint32_t user, uint64_t epoch)
+{
+    struct user_seen *u = &o->users[user];
+    if (u->epochs_n > 0 && epoch <= u->epochs[u->epochs_n - 1]) {
+        return; /* each node reports it */
+    }
+    u->epochs = realloc(u->epochs, (u->epochs_n + 1) * sizeof *u->epochs);
+    ASSERT(u->epochs != NULL);
+    u->epochs[u->epochs_n++] = epoch;
+}
+
+void page_oracle_no_leader(struct page_oracle *o, const struct sim_page *p,
+                           uint64_t after, uint64_t to)
+{
+    const struct user_seen *u = &o->users[p->user];
+    for (uint32_t i = u->epochs_n; i > 0 && u->epochs[i - 1] > after; i--) {
+        if (u->epochs[i - 1] <= to) {
+            sim_world_fail(o->world, SIM_UNSAFE, "P7",
+                           "p%u has missed the leader of epoch %llu, and isn't "
+                           "told so",
+                           p->process.number,
+                           (unsigned long long)u->epochs[i - 1]);
+            return;
+        }
     }
 }

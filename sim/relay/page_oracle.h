@@ -1,4 +1,4 @@
-/* page_oracle.h - judges what pages and servers saw, by true time: P1 to P6
+/* page_oracle.h - judges what pages and servers saw, by true time: P1 to P7
  * (docs/internals/rules.md). It never reads a relay's state.
  *
  * Each write, kept message and activity is a *note*. Its data is its number,
@@ -56,6 +56,9 @@ void page_oracle_acknowledged(struct page_oracle *o, uint32_t note,
 void page_oracle_forgotten(struct page_oracle *o, uint32_t user,
                            uint64_t revision);
 
+/* The cluster has given the user's group a leader. */
+void page_oracle_granted(struct page_oracle *o, uint32_t user, uint64_t epoch);
+
 /* P1: a right of this page or server may have begun. */
 void page_oracle_rights(struct page_oracle *o, uint32_t host);
 /* P5: a relay has given the page this session. */
@@ -72,6 +75,10 @@ void page_oracle_message(struct page_oracle *o, const struct sim_page *p,
 /* P4: the page shows `note` as a device's activity, after `before`. */
 void page_oracle_activity(struct page_oracle *o, const struct sim_page *p,
                           uint32_t before, uint32_t note);
+/* P7: the page has heard of no leader with an epoch above `after`, up to `to`,
+ * and takes that for the truth. */
+void page_oracle_no_leader(struct page_oracle *o, const struct sim_page *p,
+                           uint64_t after, uint64_t to);
 
 /* True if the pages have all that they must get in the end: P6, and what P2
  * and P3 promise. With `last`, the first thing missing fails the run. */

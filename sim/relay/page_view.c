@@ -63,9 +63,26 @@ static void take_device(struct sim_page *p, const Pb__DeviceView *d)
     }
 }
 
+static void take_leader(struct sim_page *p, const Pb__View *view)
+{
+    struct page_view *v = &p->view;
+    const uint64_t epoch = view->leader == NULL ? 0 : view->leader->epoch;
+    if (v->led == 0 || (view->whole && !view->recovered)) {
+        v->led = max_u64(v->led, view->revision);
+        return;
+    }
+    if (epoch > v->led) {
+        page_oracle_no_leader(page_oracle_of(p), p, v->led, epoch - 1);
+        p->process.world->coverage.page_former_leaders += view->revision == 0;
+        v->led = epoch;
+    }
+    page_oracle_no_leader(page_oracle_of(p), p, v->led, view->revision);
+}
+
 static void take_view(struct sim_page *p, const Pb__View *view)
 {
     struct page_view *v = &p->view;
+    take_leader(p, view);
     if (view->whole) {
         memset(v->devices, 0, sizeof v->devices);
     }

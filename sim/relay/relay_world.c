@@ -128,12 +128,24 @@ static bool is_ours(struct relay_world *r, const Pb__Event *e)
            (e->lease != 0 && facts_get(&r->leases, e->lease, &opened));
 }
 
+static void note_grant(struct relay_world *r, const Pb__Event *e)
+{
+    for (uint32_t user = 0; user < r->world->options.users_n; user++) {
+        if (e->kind == PB__EVENT_KIND__GRANTED && e->group_scope &&
+            strcmp(e->group, relay_user_name(user).text) == 0) {
+            page_oracle_granted(r->oracle, user, e->epoch);
+        }
+    }
+}
+
 void relay_world_take_events(struct relay_world *r, Pb__EventBatch *batch)
 {
     size_t n = 0;
     for (size_t i = 0; i < batch->n_events; i++) {
         if (r == NULL || !is_ours(r, batch->events[i])) {
             batch->events[n++] = batch->events[i];
+        } else {
+            note_grant(r, batch->events[i]);
         }
     }
     batch->n_events = n;

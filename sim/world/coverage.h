@@ -197,6 +197,7 @@
     X(page_messages_refused)                                                   \
     X(page_gaps)                                                               \
     X(page_activities)                                                         \
+    X(page_former_leaders)                                                     \
     X(page_users_forgotten)                                                    \
     X(pages_converged)                                                         \
     X(server_leads)                                                            \

@@ -9,7 +9,7 @@
 
 #include "tests/bench/load_device.h"
 
-#define SERVERS_MAX 16
+#define SERVERS_MAX 32
 #define STDIN       UINT64_MAX
 
 static struct ws_target servers[SERVERS_MAX];
@@ -24,7 +24,7 @@ size_t fleet_begin(char *list, struct ws_target kind, struct fleet_hooks hooks)
         const char *host = strsep(&at, ":");
         if (at == NULL || n == SERVERS_MAX ||
             inet_pton(AF_INET, host, &kind.to.sin_addr) != 1) {
-            load_fail(host, "expected at most 16 servers, as IPV4:PORT");
+            load_fail(host, "expected at most 32 servers, as IPV4:PORT");
         }
         kind.to.sin_family = AF_INET;
         kind.to.sin_port = htons((uint16_t)strtoul(at, NULL, 10));

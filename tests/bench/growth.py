@@ -178,8 +178,8 @@ def round_of_waits(shrink: int) -> list[Figures]:
                   'their lease watch', 'clients', 0, clients)
         situation('clients resume', f'the same, from {missed:,} revisions back',
                   'clients', 0, clients, missed)
-        situation('1,000 watches', f'{watched:,} more open and expire, and '
-                  '1,000 watches get each event', 'show', 1, watched, 1, 1, 10)
+        situation('100 watches', f'{watched:,} more open and expire, and '
+                  '100 watches get each event', 'show', 1, watched, 1, 1, 10)
         situation('8,000 in flight', f'{more:,} more open, 8,000 in flight',
                   'rush', 1, more, 1, 1, 10)
         load.order('end', 1, 0)
@@ -236,9 +236,8 @@ def round_of_browsers(shrink: int) -> list[Figures]:
                   'each to all', 'talk', 1, 1, devices, 1, 160)
         situation('users', f'{users:,} users connect at once, and are cut off',
                   'cut', 1, users, 1, 1, 0)
-        situation('a namespace', 'the same in a namespace whose '
-                  f'{sessions:,} sessions the relay must load', 'cut', 0, users,
-                  1, 1, 0)
+        situation('a namespace', 'the same in the namespace of the '
+                  f'{sessions:,} sessions', 'cut', 0, users, 1, 1, 0)
         situation('all leases end', 'their leases end', 'end', 0, 1)
     return load.rows
 

@@ -22,7 +22,7 @@
  *     rush C GROUPS DEVICES TABS LEASES
  *                      like open, with 8,000 commands in flight
  *     show C GROUPS DEVICES TABS LEASES
- *                      like open and end, while 1,000 watches get each event
+ *                      like open and end, while 100 watches get each event
  *     explain C N      this and the next ones: see readers.h
  *     identities C N
  *     list C N

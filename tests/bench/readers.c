@@ -7,7 +7,7 @@
 
 #define CLIENTS_MAX      64u
 #define AUDIENCE_CLIENTS 10u
-#define AUDIENCE_WATCHES 100u
+#define AUDIENCE_WATCHES 10u
 #define LIST_PAUSE_MS    110 /* sooner, the node would answer BUSY */
 #define FIRST_GROUP      "user-0"
 

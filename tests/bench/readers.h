@@ -19,7 +19,7 @@ void readers_search(uint16_t port, const char *name, uint32_t clients_n,
 /* Each starts a watch of the namespace, and takes its state. */
 void readers_sync(uint16_t port, const char *name, uint32_t clients_n);
 
-/* Ten clients with 100 watches of the namespace each. A thread reads them until
+/* Ten clients with ten watches of the namespace each. A thread reads them until
  * each watch has seen `closes_n` sessions close. */
 struct audience;
 struct audience *audience_start(uint16_t port, const char *name,

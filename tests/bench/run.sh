@@ -4,6 +4,7 @@
 # about relays (relay.py), `run.sh peers` compares with other services
 # (peers/compare.py), `run.sh servers` compares the Go library with etcd's
 # (peers/servers.py), `run.sh growth` measures large clusters (growth.py),
+# `run.sh neighbours` a relay beside other relays (neighbours.py),
 # `run.sh users` the shared data of a million users (users.py).
 # TMPDIR sets the disk for the nodes' data.
 set -euo pipefail
@@ -27,5 +28,9 @@ fi
 if [[ ${1:-} == users ]]; then
     shift
     exec python3 tests/bench/users.py "$@"
+fi
+if [[ ${1:-} == neighbours ]]; then
+    shift
+    exec python3 tests/bench/neighbours.py "$@"
 fi
 exec python3 tests/bench/figures.py "$@"

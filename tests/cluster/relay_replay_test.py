@@ -1,5 +1,7 @@
 """A device that reconnects gets each leader that it missed, from the same
 relay or another one, or learns that the list is incomplete."""
+import signal
+
 from gateway import Gateway
 from lab import equal, run, until
 
@@ -79,16 +81,36 @@ def cursors_work_at_other_relays(lab):
     two = Gateway(lab, cluster, 'two').start()
     _, view = watcher(two, seen)
     equal('nothing missed', (view.whole, view.recovered), (True, True))
-    pass_on(lab, cluster, devices)
-    # This relay has just started and can't know how many leaders there were.
-    three = Gateway(lab, cluster, 'three').start()
-    _, view = watcher(three, seen)
-    equal('some missed', (view.whole, view.recovered), (True, False))
-    # The other two have seen the change.
+    epoch = pass_on(lab, cluster, devices)
     for relay in (one, two):
         _, view = watcher(relay, seen)
         equal('all told', view.recovered, True)
+    # The group is empty, and this relay has never seen it, but the nodes have.
+    devices['phone'].send(leave={'tab': 1})
+    until('it is gone', lambda: not lab.sessions(cluster, 'acme'))
+    back, view = watcher(Gateway(lab, cluster, 'three').start(), seen)
+    equal('told', (led(back), view.recovered), ([epoch], True))
+
+
+def a_node_that_has_started_since_knows_no_leaders(lab):
+    cluster = lab.cluster(size=1, checkpoint_entries=100)
+    node = cluster.nodes[1]
+    one = Gateway(lab, cluster, 'one').start()
+    devices = gather(one, ['laptop', 'phone'])
+    devices['laptop'].grant('LEVEL_GROUP')
+    _, seen = watcher(one)
+    epoch = pass_on(lab, cluster, devices)
+    # A start applies the entries after the checkpoint again.
+    for n in range(100):
+        one.ok('/v1/state', op='set', user='bob', key='k', value=n)
+    until('a checkpoint', lambda: node.status().state_hash_index > epoch)
+    node.signal(signal.SIGTERM)
+    node.process.ended()
+    node.start()
+    _, view = watcher(Gateway(lab, cluster, 'two').start(), seen)
+    equal('some missed', (view.whole, view.recovered), (True, False))
 
 
 if __name__ == '__main__':
-    run([each_leader_is_reported_once, cursors_work_at_other_relays])
+    run([each_leader_is_reported_once, cursors_work_at_other_relays,
+         a_node_that_has_started_since_knows_no_leaders])

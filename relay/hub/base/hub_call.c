@@ -34,6 +34,10 @@ static struct pending_call *copy_call(struct hub *h,
         made->device = strdup(c->device);
         ASSERT(made->device != NULL);
     }
+    if (c->group != NULL) {
+        made->group = strdup(c->group);
+        ASSERT(made->group != NULL);
+    }
     if (c->room != NULL) {
         hub_room_hold(c->room);
     }

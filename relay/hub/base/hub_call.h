@@ -64,6 +64,7 @@ struct pending_call {
     enum feed feed;
     struct hub_room *room; /* a reference; the user, unless it's urgent */
     char *device;          /* NULL: the group's scope */
+    char *group;           /* for HUB_GROUP_SET, whose room may be gone */
     uint64_t session;
     uint64_t epoch;
     struct bytes state; /* owned */
@@ -76,7 +77,7 @@ struct pending_call {
     struct correlation correlation;
 };
 
-/* Queues a copy of `c`, with its own room reference, device and state. */
+/* Queues a copy of `c`, with its own room reference, names and state. */
 struct pending_call *hub_call(struct hub *h, const struct pending_call *c);
 /* Queues the call again after a delay. */
 struct pending_call *hub_call_again(struct hub *h,

@@ -9,6 +9,8 @@
 /* how long an empty namespace stays watched; the number of watches is limited
  * (baton_watch) */
 #define NAMESPACE_IDLE_MS 60000
+/* how long an empty room stays: a reload, or a short loss of the network */
+#define ROOM_IDLE_MS 15000
 
 /* --- namespaces ----------------------------------------------------------- */
 
@@ -22,14 +24,30 @@ void hub_ask_cluster(struct hub *h)
     }
 }
 
+/* Adds the group to the watch under that number, or drops it with 0. */
+static void tell_watch(struct hub *h, const struct hub_room *r, uint64_t number)
+{
+    const struct pending_call c = {.type = HUB_GROUP_SET,
+                                   .group = (char *)group_name(r->group),
+                                   .session = r->ns->watch,
+                                   .epoch = number};
+    if (r->ns->watch != 0) {
+        (void)hub_call(h, &c);
+    }
+}
+
 void hub_namespace_watch(struct hub *h, struct hub_namespace *s)
 {
     const struct pending_call c = {.type = HUB_WATCH};
     struct pending_call *made = hub_call(h, &c);
     made->ns = s;
     s->watch = made->tag;
-    s->ready = false;
     map_put(&h->watches, made->tag, s);
+    for (struct list_node *n = list_first(&s->rooms); n != NULL;
+         n = list_after(&s->rooms, n)) {
+        const struct hub_room *r = LIST_OWNER(n, struct hub_room, in_namespace);
+        tell_watch(h, r, group_number(r->group));
+    }
 }
 
 static struct hub_namespace *namespace_get(struct hub *h, const char *name)
@@ -42,6 +60,7 @@ static struct hub_namespace *namespace_get(struct hub *h, const char *name)
     size_t n = strlen(name) + 1;
     struct hub_namespace *s = hub_alloc(sizeof *s + n);
     memcpy(s->name, name, n);
+    list_init(&s->rooms);
     s->next = h->namespaces;
     h->namespaces = s;
     if (h->cluster == 0) {
@@ -78,8 +97,9 @@ uint64_t hub_namespaces_trim(struct hub *h)
     struct hub_namespace **at = &h->namespaces;
     while (*at != NULL) {
         struct hub_namespace *s = *at;
-        const uint64_t due_ms =
-            s->rooms_n > 0 ? UINT64_MAX : s->idle_ms + NAMESPACE_IDLE_MS;
+        const uint64_t due_ms = list_first(&s->rooms) != NULL
+                                    ? UINT64_MAX
+                                    : s->idle_ms + NAMESPACE_IDLE_MS;
         if (h->now_ms >= due_ms && !is_asked_for(h, s)) {
             *at = s->next;
             forget(h, s);
@@ -101,6 +121,7 @@ struct hub_room *hub_room_get(struct hub *h, const char *namespace_name,
     struct hub_room *r = group_user(g);
     if (r != NULL) {
         r->kept_at = r->refs == 0 ? group_revision(g) : r->kept_at;
+        h->idle_rooms_n -= r->refs == 0;
         group_release(h->views, g);
         r->refs++;
         return r;
@@ -109,31 +130,43 @@ struct hub_room *hub_room_get(struct hub *h, const char *namespace_name,
     r->group = g;
     r->ns = s;
     r->refs = 1;
-    r->kept_at = group_revision(g);
-    s->rooms_n++;
+    list_append(&s->rooms, &r->in_namespace);
     group_set_user(g, r);
+    tell_watch(h, r, group_number(g));
     return r;
 }
 
 struct hub_room *hub_room_find(struct hub *h, const char *namespace_name,
                                const char *group)
 {
-    struct view_group *g = group_hold(h->views, namespace_name, group);
-    struct hub_room *r = group_user(g);
-    group_release(h->views, g);
+    const struct view_group *g = group_held(h->views, namespace_name, group);
+    struct hub_room *r = g == NULL ? NULL : group_user(g);
     return r != NULL && r->refs > 0 ? r : NULL;
 }
 
 void hub_room_free(struct hub *h, struct hub_room *r)
 {
     ASSERT(r->refs == 0);
-    ASSERT(r->ns->rooms_n > 0);
-    r->ns->rooms_n--;
+    ASSERT(h->idle_rooms_n > 0);
+    h->idle_rooms_n--;
+    tell_watch(h, r, 0);
+    list_remove(&r->in_namespace);
     r->ns->idle_ms = h->now_ms;
     heap_drop(&h->timers, &r->timer);
-    group_set_user(r->group, NULL);
     group_release(h->views, r->group);
     free(r);
+}
+
+/* Only relays know of a freeze, and the device has no session that would keep
+ * the room. */
+void hub_room_expire(struct hub *h, struct hub_room *r)
+{
+    if (group_has_frozen(r->group)) {
+        heap_put(&h->timers, (struct heap_item){h->now_ms + ROOM_IDLE_MS,
+                                                HUB_TIMER_ROOM, &r->timer});
+    } else {
+        hub_room_free(h, r);
+    }
 }
 
 void hub_room_drop(struct hub *h, struct hub_room *r)
@@ -144,11 +177,10 @@ void hub_room_drop(struct hub *h, struct hub_room *r)
         return;
     }
     ASSERT(r->conns == NULL);
-    const uint64_t over_ms = rate_over_ms(r->paid);
-    if (over_ms <= h->now_ms) {
-        hub_room_free(h, r);
-        return;
-    }
+    /* A backend may visit many more users than the relay has connections. */
+    const bool stays = ++h->idle_rooms_n <= h->o.connections_max;
+    const uint64_t over_ms =
+        max_u64(rate_over_ms(r->paid), h->now_ms + (stays ? ROOM_IDLE_MS : 0));
     /* The room keeps its rate limit, so reconnecting doesn't reset it. Other
      * relays don't send presence to an empty room; it asks again later. */
     r->greeted = false;

@@ -1,8 +1,12 @@
 /* hub_room.h - the relay's part of each namespace, group and device. Its part
- * of a group is a *room*: the connections, tabs and limits of that group. */
+ * of a group is a *room*: the connections, tabs and limits of that group.
+ *
+ * The watch of a namespace has the groups of its rooms. An empty room stays for
+ * a while, so a page that reloads finds the group's state. */
 #ifndef RELAY_HUB_BASE_HUB_ROOM_H
 #define RELAY_HUB_BASE_HUB_ROOM_H
 
+#include "proto/list.h"
 #include "relay/edge/rate.h"
 #include "relay/hub/base/hub_call.h"
 #include "relay/views/views.h"
@@ -14,24 +18,25 @@ struct hub_namespace {
     struct hub_namespace *next;
     uint64_t watch; /* its tag; 0: not watched */
     uint64_t retry_ms;
-    uint64_t idle_ms;  /* when its last room went */
-    uint64_t ready_at; /* revision from which the watch has missed no event */
-    uint32_t rooms_n;
-    bool ready;
+    uint64_t idle_ms; /* when its last room went */
+    struct list rooms;
+    bool synced; /* the watch runs, so an added group's state comes soon */
     char name[];
 };
 
 struct hub_room {
     struct view_group *group; /* a reference */
     struct hub_namespace *ns;
+    struct list_node in_namespace;
     struct browser_conn *conns;
     struct user_calls calls[CALL_CLASSES - 1]; /* by class, without urgent */
     uint64_t writes_bytes;                     /* of its writers */
     /* revision of the last kept message that the watch has reported, or of the
-     * room's start */
+     * group's state */
     uint64_t kept_at;
     uint64_t read_to; /* revision of the last read of kept messages */
-    uint32_t timer;   /* until then, presence changes are delayed */
+    /* until then, presence changes are delayed, or an empty room stays */
+    uint32_t timer;
     /* rate limit; an empty room stays until this has recovered */
     rate_mark paid;
     uint32_t conns_n;
@@ -79,7 +84,8 @@ struct hub_room *hub_room_get(struct hub *h, const char *namespace_name,
 struct hub_room *hub_room_find(struct hub *h, const char *namespace_name,
                                const char *group);
 void hub_room_drop(struct hub *h, struct hub_room *r);
-/* Frees a room without references whose rate limit has recovered. */
+/* Handles the timer of a room without references. */
+void hub_room_expire(struct hub *h, struct hub_room *r);
 void hub_room_free(struct hub *h, struct hub_room *r);
 void hub_room_join(struct hub_room *r, struct browser_conn *c);
 void hub_room_leave(struct browser_conn *c);

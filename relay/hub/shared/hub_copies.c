@@ -63,9 +63,8 @@ static uint64_t complete_to(const struct browser_conn *c)
 {
     const struct feed_place *p = &c->kept.at;
     const struct hub_room *r = c->room;
-    const bool current = (!p->behind && !p->asked) ||
-                         p->revision >= max_u64(r->kept_at, r->ns->ready_at);
-    return c->kept.started && c->viewed && r->ns->ready && current
+    const bool current = (!p->behind && !p->asked) || p->revision >= r->kept_at;
+    return c->kept.started && c->viewed && group_ready(r->group) && current
                ? max_u64(p->revision, group_revision(r->group))
                : p->revision;
 }

@@ -22,14 +22,31 @@ static void tell_cursor(struct hub *h, struct browser_conn *c, bool gap,
     (void)hub_send(h, c, HUB_KEPT, &frame);
 }
 
+/* The watch may report a tab's new session before the cluster's answer does.
+ * UINT64_MAX: it has none. */
+static uint64_t new_session_of(const struct hub *h, const struct tab *t)
+{
+    struct group_tab seen;
+    uint64_t cursor = 0;
+    while (t->session == 0 &&
+           group_next_tab(t->user->group, t->device->name, &cursor, &seen)) {
+        if (seen.lease == h->lease && t->call != 0 &&
+            strcmp(seen.tab, t->name) == 0) {
+            return seen.session;
+        }
+    }
+    return t->held && !t->resumed ? t->session : UINT64_MAX;
+}
+
 /* A new client's messages begin with its first view, or with its new session
  * if that came earlier: others could see it from then on. */
-static uint64_t first_revision(const struct browser_conn *c)
+static uint64_t first_revision(const struct hub *h,
+                               const struct browser_conn *c)
 {
     uint64_t revision = group_revision(c->room->group);
     for (const struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
-        if (c->kept.at.stream == 0 && t->held && !t->resumed && !t->slot) {
-            revision = min_u64(revision, t->session);
+        if (c->kept.at.stream == 0 && !t->slot) {
+            revision = min_u64(revision, new_session_of(h, t));
         }
     }
     return revision;
@@ -41,7 +58,7 @@ void hub_kept_start(struct hub *h, struct browser_conn *c)
     const bool resumes = k->at.stream == h->cluster;
     const bool gap = !resumes && k->at.stream != 0;
     const bool was_current = k->current;
-    const uint64_t revision = resumes ? k->at.revision : first_revision(c);
+    const uint64_t revision = resumes ? k->at.revision : first_revision(h, c);
     k->at = (struct feed_place){
         .stream = h->cluster,
         .revision = revision,

@@ -40,7 +40,7 @@ void hub_visit_close(struct hub *h, struct hub_visit *v)
 
 const struct view_group *hub_visit_group(const struct hub_visit *v)
 {
-    return v->room->ns->ready ? v->room->group : NULL;
+    return group_ready(v->room->group) ? v->room->group : NULL;
 }
 
 /* --- messages ------------------------------------------------------------- */

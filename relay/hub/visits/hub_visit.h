@@ -3,7 +3,7 @@
  *
  *   open --> ready --> hub_visit_send() or hub_visit_gather() --> awaited_n 0
  *
- * A visit keeps its group's namespace watched. It has no timer: the caller
+ * A visit keeps its group watched. It has no timer: the caller
  * looks at it after each turn of the hub, and closes it when it likes.
  *
  * A page answers a request to the tab that asked. So a visit's request comes

@@ -1,5 +1,5 @@
-/* node_watch_convoy_test.c - watches that catch up together: crowds that were
- * held, and resumed ones. Work is counted in pumps and reads from the disk. */
+/* node_watch_convoy_test.c - resumed watches that catch up together. Work is
+ * counted in pumps and reads from the disk. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -8,85 +8,6 @@
 
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/node/node_watch_rig.h"
-
-/* --- held crowds ---------------------------------------------------------- */
-
-static void test_a_held_crowd_catches_up_beside_other_load(void **state)
-{
-    const struct rig_filter f = {.namespace_name = "quiet"};
-    struct rig *r = *state;
-    rig_init(r, &rig_many, 1u << 20);
-    rig_allow_crowds(r, 1000);
-    const uint64_t l = rig_lease(r, 1);
-    struct rig_client *c = rig_watch(r, 0, f);
-    rig_add_crowd(r, 0, f, 999);
-    rig_settle(r);
-    c->room = UINT32_MAX;
-    c->others = 0;
-    (void)rig_quick_session(r, l, "quiet/g/d/first");
-    (void)rig_quick_session(r, l, "busy/g/d/first");
-    for (uint32_t i = 0; i < 20; i++) {
-        rig_quick_close(r, l, rig_quick_session(r, l, "quiet/g/d/t"));
-    }
-    assert_int_equal(c->batches, 0);
-    uint32_t pumps_n = 0;
-    do {
-        assert_true(++pumps_n < 10);
-        for (uint32_t i = 0; i < 100; i++) {
-            rig_quick_close(r, l, rig_quick_session(r, l, "busy/g/d/t"));
-        }
-    } while (rig_pump(r));
-    assert_true(pumps_n > 3);
-    assert_false(watches_lag(r->ws));
-    assert_int_equal(c->batches, 41);
-    assert_int_equal(c->others, 41 * 999);
-    rig_fini(r);
-}
-
-static void test_a_held_crowd_leaves_room_for_answers(void **state)
-{
-    const struct rig_filter f = {.namespace_name = "ns"};
-    struct rig *r = *state;
-    rig_init(r, NULL, 1u << 20);
-    rig_allow_crowds(r, 10);
-    const uint64_t l = rig_lease(r, 1);
-    struct rig_client *c = rig_watch(r, 0, f);
-    rig_add_crowd(r, 0, f, 99);
-    rig_settle(r);
-    c->room = WATCH_ROOM_BYTES - 1;
-    (void)rig_session(r, l, "ns/g/d/t");
-    (void)rig_pump(r);
-    assert_int_equal(c->room, WATCH_ROOM_BYTES - 1);
-    rig_settle(r);
-    assert_int_equal(c->batches, 1);
-    rig_fini(r);
-}
-
-static void test_only_the_busy_crowd_is_held(void **state)
-{
-    const struct rig_filter filters[] = {{.namespace_name = "busy"},
-                                         {.namespace_name = "calm"}};
-    struct rig *r = *state;
-    rig_init(r, &rig_many, 1u << 20);
-    rig_allow_crowds(r, 10000);
-    const uint64_t l = rig_lease(r, 1);
-    for (uint32_t i = 0; i < 2; i++) {
-        (void)rig_watch(r, i, filters[i]);
-        rig_add_crowd(r, i, filters[i], 99);
-    }
-    rig_settle(r);
-    r->clients[0].room = UINT32_MAX;
-    (void)rig_quick_session(r, l, "busy/g/d/first");
-    for (uint32_t i = 0; i < 50; i++) {
-        rig_quick_close(r, l, rig_quick_session(r, l, "busy/g/d/t"));
-    }
-    (void)rig_quick_session(r, l, "calm/g/d/t");
-    assert_in_range(r->clients[0].batches, 1, 99);
-    assert_int_equal(r->clients[1].batches, 1);
-    rig_fini(r);
-}
-
-/* --- resumed watches ------------------------------------------------------ */
 
 #define GROUPS_N 500u
 
@@ -123,7 +44,7 @@ static void resume_many(struct rig *r, size_t history_bytes, uint32_t reads_max)
 {
     uint32_t reads_n = 0;
     rig_init(r, &rig_many, history_bytes);
-    rig_allow_crowds(r, UINT64_MAX);
+    rig_allow_crowds(r);
     const uint64_t l = rig_lease(r, 1);
     resume_groups(r, fill(r, l, 8));
     for (uint32_t pumps_n = 0; watches_lag(r->ws); pumps_n++) {
@@ -152,7 +73,7 @@ static void test_late_ones_do_not_hold_up_a_pass(void **state)
 {
     struct rig *r = *state;
     rig_init(r, &rig_many, 16u << 20);
-    rig_allow_crowds(r, UINT64_MAX);
+    rig_allow_crowds(r);
     const uint64_t from = fill(r, rig_lease(r, 1), 16);
     const struct rig_filter f = {"ns", "g499", 0, from};
     const struct rig_client *c = rig_watch(r, 0, f);
@@ -174,7 +95,7 @@ static void test_a_busy_crowd_leaves_the_convoy(void **state)
 {
     struct rig *r = *state;
     rig_init(r, &rig_many, 16u << 20);
-    rig_allow_crowds(r, UINT64_MAX);
+    rig_allow_crowds(r);
     const uint64_t from = fill(r, rig_lease(r, 1), 2);
     const struct rig_client *c =
         rig_watch(r, 0, (struct rig_filter){"ns", "g499", 0, from});
@@ -194,7 +115,7 @@ static void test_a_waiting_crowd_does_not_slow_a_pass(void **state)
 {
     struct rig *r = *state;
     rig_init(r, &rig_many, 16u << 20);
-    rig_allow_crowds(r, UINT64_MAX);
+    rig_allow_crowds(r);
     const uint64_t from = fill(r, rig_lease(r, 1), 16);
     const struct rig_client *c =
         rig_watch(r, 0, (struct rig_filter){"ns", "g499", 0, from});
@@ -221,19 +142,6 @@ static void test_a_near_watch_does_not_wait_for_the_disk(void **state)
     rig_fini(r);
 }
 
-static void forget(struct rig *r, uint64_t lease, const char *group)
-{
-    struct kit_path path;
-    Pb__Command c = PB__COMMAND__INIT;
-    Pb__Forget m = PB__FORGET__INIT;
-    kit_path(&path, group);
-    m.group = &path.path;
-    c.op_case = PB__COMMAND__OP_FORGET;
-    c.forget = &m;
-    assert_int_equal(kit_client(&r->kit, lease, &c)->status, BATON_OK);
-    rig_publish(r);
-}
-
 /* The group has 400 batches, and no event but the last finds its watch. */
 static void test_a_forgotten_group_resets_only_its_watches(void **state)
 {
@@ -251,7 +159,7 @@ static void test_a_forgotten_group_resets_only_its_watches(void **state)
         rig_quick_close(r, leases[0],
                         rig_quick_session(r, leases[0], "ns/gone/d/t"));
     }
-    forget(r, leases[0], "ns/gone");
+    rig_forget(r, leases[0], "ns/gone");
     (void)rig_quick_session(r, leases[1], "ns/stays/d/last");
     for (uint32_t i = 0; i < countof(filters); i++) {
         (void)rig_watch(r, i, filters[i]);
@@ -270,7 +178,7 @@ static void test_a_heartbeat_finds_its_watch_told(void **state)
 {
     struct rig *r = *state;
     rig_init(r, &rig_many, 16u << 20);
-    rig_allow_crowds(r, UINT64_MAX);
+    rig_allow_crowds(r);
     const uint64_t others = rig_lease(r, 1);
     const uint64_t own = rig_lease(r, 2);
     resume_groups(r, fill(r, others, 8));
@@ -301,9 +209,6 @@ static void test_a_heartbeat_notices_a_watch_in_a_convoy(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_held_crowd_catches_up_beside_other_load),
-        cmocka_unit_test(test_a_held_crowd_leaves_room_for_answers),
-        cmocka_unit_test(test_only_the_busy_crowd_is_held),
         cmocka_unit_test(test_resumed_watches_share_the_decoding),
         cmocka_unit_test(test_resumed_watches_share_the_disk),
         cmocka_unit_test(test_late_ones_do_not_hold_up_a_pass),

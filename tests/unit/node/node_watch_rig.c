@@ -153,6 +153,7 @@ void rig_init(struct rig *r, const struct registry_limits *limits,
     kit_init_limits(&r->kit, limits == NULL ? &kit_limits : limits);
     r->ws = watches_new(RIG_CLIENTS_MAX, 4);
     r->history = history_new(history_bytes);
+    r->holders = holders_new(history_bytes / 4, 0);
     r->disk = sim_disk_new(1);
     r->store = sim_store_open(r->disk, 0, &boot);
     r->transport = lab_transport_new(1, &hooks);
@@ -161,7 +162,6 @@ void rig_init(struct rig *r, const struct registry_limits *limits,
     arena_init(&r->decode, malloc(8u << 20), 8u << 20);
     r->frame = malloc(2u << 20);
     r->horizon = 1;
-    r->looks_max = UINT64_MAX;
     for (uint32_t i = 0; i < RIG_CLIENTS_MAX; i++) {
         r->clients[i].takes = true;
         r->clients[i].room = RIG_ROOM_FULL;
@@ -173,6 +173,7 @@ void rig_fini(struct rig *r)
     kit_fini(&r->kit);
     watches_free(r->ws);
     history_free(r->history);
+    holders_free(r->holders);
     sim_store_crash(r->store);
     sim_disk_free(r->disk);
     lab_transport_free(r->transport);
@@ -201,6 +202,7 @@ static struct watch_env env_of(struct rig *r)
         .store = r->store,
         .registry = r->kit.r,
         .history = r->history,
+        .holders = r->holders,
         .erasures = &r->erasures,
         .arena = &r->scratch,
         .frame = r->frame,
@@ -209,8 +211,6 @@ static struct watch_env env_of(struct rig *r)
         .horizon = r->horizon,
         .read_tag = RIG_READ_TAG,
         .room_bytes = WATCH_ROOM_BYTES,
-        .looks_max = r->looks_max,
-        .behind = true,
     };
 }
 
@@ -229,6 +229,7 @@ void rig_publish(struct rig *r)
     size_t n = codec_encode(&batch->base, r->frame, 2u << 20);
     assert_true(n > 0);
     history_put(r->history, r->kit.index, (struct bytes){r->frame, n}, true);
+    holders_put(r->holders, r->kit.index, out->events, out->events_n);
     store_put_event(r->store, r->kit.index, (struct bytes){r->frame, n});
     struct watch_env env = env_of(r);
     watches_publish(r->ws, &env, out->events, batch);
@@ -302,6 +303,19 @@ void rig_close_session(struct rig *r, uint64_t on, uint64_t id)
     rig_publish(r);
 }
 
+void rig_forget(struct rig *r, uint64_t lease, const char *group)
+{
+    struct kit_path path;
+    Pb__Command c = PB__COMMAND__INIT;
+    Pb__Forget m = PB__FORGET__INIT;
+    kit_path(&path, group);
+    m.group = &path.path;
+    c.op_case = PB__COMMAND__OP_FORGET;
+    c.forget = &m;
+    assert_int_equal(kit_client(&r->kit, lease, &c)->status, BATON_OK);
+    rig_publish(r);
+}
+
 uint32_t rig_disk(struct rig *r)
 {
     uint32_t reads = 0;
@@ -366,6 +380,11 @@ enum baton_status rig_try_watch(struct rig *r, uint32_t client, uint64_t id,
     watch.lease = f.lease;
     watch.from = f.from;
     watch.seen = r->seen;
+    watch.set = r->set;
+    watch.groups = (char **)(uintptr_t)r->groups;
+    while (r->groups != NULL && r->groups[watch.n_groups] != NULL) {
+        watch.n_groups++;
+    }
     struct watch_refusal refusal = {0};
     enum baton_status status = watches_open(
         r->ws, &env, (struct watch_asker){client + 1, id}, &watch, &refusal);
@@ -384,11 +403,37 @@ struct rig_client *rig_watch(struct rig *r, uint32_t client,
     return &r->clients[client];
 }
 
-void rig_allow_crowds(struct rig *r, uint64_t looks_max)
+enum baton_status rig_change(struct rig *r, uint32_t client,
+                             const char *namespace_name, Pb__SetChange *change)
+{
+    Pb__Watch watch = PB__WATCH__INIT;
+    struct watch_env env = env_of(r);
+    struct watch_refusal refusal = {0};
+    watch.namespace_ = (char *)(uintptr_t)namespace_name;
+    watch.change = change;
+    return watches_change(r->ws, &env, (struct watch_asker){client + 1, 100},
+                          &watch, &refusal);
+}
+
+void rig_put_group(struct rig *r, uint32_t client, const char *group,
+                   uint64_t number)
+{
+    Pb__SetChange change = PB__SET_CHANGE__INIT;
+    Pb__GroupMark mark = PB__GROUP_MARK__INIT;
+    Pb__GroupMark *marks[] = {&mark};
+    mark.group = (char *)(uintptr_t)group;
+    mark.number = number;
+    change.add = marks;
+    change.n_add = number != 0;
+    change.drop = &mark.group;
+    change.n_drop = number == 0;
+    assert_int_equal(rig_change(r, client, "acme", &change), BATON_OK);
+}
+
+void rig_allow_crowds(struct rig *r)
 {
     watches_free(r->ws);
     r->ws = watches_new(1024, 1024);
-    r->looks_max = looks_max;
 }
 
 void rig_add_crowd(struct rig *r, uint32_t client, struct rig_filter f,

@@ -39,6 +39,7 @@ struct rig {
     struct kit kit;
     struct watches *ws;
     struct history *history;
+    struct holders *holders;
     struct sim_disk *disk;
     struct store *store;
     struct transport *transport;
@@ -47,8 +48,9 @@ struct rig {
     struct arena decode;
     uint8_t *frame;
     uint64_t horizon;
-    uint64_t looks_max;
-    uint64_t seen; /* by the clients of new watches */
+    uint64_t seen;             /* by the clients of new watches */
+    bool set;                  /* new watches have one */
+    const char *const *groups; /* or name these, with NULL at the end */
     struct erasures erasures;
     struct rig_client clients[RIG_CLIENTS_MAX];
     /* Gets a copy of each message to clients; may be NULL. */
@@ -85,6 +87,7 @@ uint64_t rig_session(struct rig *r, uint64_t on, const char *path);
 uint64_t rig_quick_session(struct rig *r, uint64_t on, const char *path);
 void rig_quick_close(struct rig *r, uint64_t on, uint64_t id);
 void rig_close_session(struct rig *r, uint64_t on, uint64_t id);
+void rig_forget(struct rig *r, uint64_t lease, const char *group);
 /* Publishes the events of the entry that the kit applied last. */
 void rig_publish(struct rig *r);
 
@@ -94,8 +97,14 @@ enum baton_status rig_try_watch(struct rig *r, uint32_t client, uint64_t id,
  * connection is client + 1. */
 struct rig_client *rig_watch(struct rig *r, uint32_t client,
                              struct rig_filter f);
+/* Changes the set of that watch. */
+enum baton_status rig_change(struct rig *r, uint32_t client,
+                             const char *namespace_name, Pb__SetChange *change);
+/* Adds a group of "acme" to it, or drops the group with 0. */
+void rig_put_group(struct rig *r, uint32_t client, const char *group,
+                   uint64_t number);
 /* Starts again with room for 1,024 watches. */
-void rig_allow_crowds(struct rig *r, uint64_t looks_max);
+void rig_allow_crowds(struct rig *r);
 /* Opens `n` other watches on the client's connection. */
 void rig_add_crowd(struct rig *r, uint32_t client, struct rig_filter f,
                    uint32_t n);

@@ -313,7 +313,7 @@ static void test_few_read_at_once(void **state)
     rig_init(r, NULL, 4096);
     struct rig_client *c = &r->clients[0];
     uint64_t l = rig_lease(r, 1);
-    rig_allow_crowds(r, UINT64_MAX);
+    rig_allow_crowds(r);
     rig_add_crowd(r, 0, (struct rig_filter){.namespace_name = "none"}, n);
     rig_settle(r);
     c->takes = false;
@@ -480,7 +480,7 @@ static void test_groups_of_other_namespaces_cost_little(void **state)
         (void)snprintf(path, sizeof path, "middle/g%u/d/t", i);
         (void)rig_quick_session(r, l, path);
     }
-    rig_allow_crowds(r, UINT64_MAX);
+    rig_allow_crowds(r);
     rig_add_crowd(r, 1, (struct rig_filter){.namespace_name = "small"}, 100);
     const struct rig_client *c =
         rig_watch(r, 0, (struct rig_filter){.namespace_name = "middle"});

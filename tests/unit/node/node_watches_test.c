@@ -411,7 +411,7 @@ static void run_seed(struct rig *r, uint32_t seed)
     const bool crowds = seed > 12;
     const uint64_t kept_n = seed % 2 == 0 ? 120 : 20;
     if (crowds) {
-        rig_allow_crowds(r, 500);
+        rig_allow_crowds(r);
     }
     uint64_t l = rig_lease(r, 1);
     for (uint32_t i = 0; i < 8; i++) {
@@ -451,7 +451,6 @@ static void run_seed(struct rig *r, uint32_t seed)
     }
     /* The watches have caught up, so the next event is sent at once. */
     uint32_t before = r->clients[0].batches;
-    r->looks_max = UINT64_MAX;
     change(r, l, open, &open_n, &x);
     assert_int_equal(r->clients[0].batches, before + 1);
     rig_fini(r);

@@ -315,38 +315,6 @@ static void open_beside_a_save(void)
     assert_int_equal(counts.sessions, turns.devices_n);
 }
 
-static void test_a_crowd_of_watches_lags_behind_a_sweep(void **state)
-{
-    (void)state;
-    Pb__CloseLease close = PB__CLOSE_LEASE__INIT;
-    Pb__Command c = PB__COMMAND__INIT;
-    close.detach = true;
-    c.op_case = PB__COMMAND__OP_CLOSE_LEASE;
-    c.close_lease = &close;
-    turns.lab.options.bulk_entries = 128;
-    restart();
-    const uint64_t lease = turns_open_leases(1, 60000);
-    turns_ask_sessions(lease, 1, DUE_SESSIONS_MAX);
-    turns_settle();
-    watch_everything();
-    const raft_index before = node_applied(turns_node());
-    turns_gather();
-    turns_command(lease, &c);
-    lab_gather(&turns.lab, 1, false);
-    for (uint32_t i = 0; detached() < DUE_SESSIONS_MAX; i++) {
-        assert_true(i < 10);
-        if (!lab_write(&turns.lab, 1)) {
-            lab_stall(&turns.lab, 1, 0);
-        }
-    }
-    const uint32_t early_n = turns.answers_n[2];
-    lab_settle(&turns.lab);
-    assert_in_range(early_n, 1, turns.answers_n[2] - 1);
-    assert_int_equal(turns.answers_n[2],
-                     turns.lab.options.watches_max *
-                         (node_applied(turns_node()) - before));
-}
-
 /* Returns how many reads of connection 3 were answered meanwhile. */
 static uint32_t read_beside_sessions(uint64_t lease, uint32_t sessions_n)
 {
@@ -444,7 +412,6 @@ int main(void)
         ON_A_NODE(test_replaced_sessions_hold_up_no_deadline),
         ON_A_NODE(test_small_leases_expire_in_batches),
         ON_A_NODE(test_watches_count_as_work_of_an_entry),
-        ON_A_NODE(test_a_crowd_of_watches_lags_behind_a_sweep),
         ON_A_NODE(test_clients_count_as_work_of_a_turn),
         ON_A_NODE(test_a_read_waits_only_for_earlier_entries),
         ON_A_NODE(test_heartbeats_are_logged_in_parts),

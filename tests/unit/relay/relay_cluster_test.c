@@ -1,5 +1,5 @@
 /* relay_cluster_test.c - tests how a relay's turn takes libbaton's events. The
- * node never answers; the test puts the events into the clients' queues. */
+ * node never answers; the test puts the events into the client's queue. */
 #include <netinet/in.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -16,7 +16,6 @@
 #include "relay/hub/hub_state.h"
 #include "tests/unit/relay/hub/hub_kit.h"
 
-#define ROWS       20000
 #define HOUR_MS    3600000u
 #define ENDLESS_US (1000ull * HOUR_MS)
 
@@ -51,24 +50,6 @@ static void push(struct baton *b, struct event_node *n)
     (void)pthread_mutex_unlock(&b->lock);
 }
 
-static void push_rows(struct baton *b)
-{
-    const Pb__SessionInfo row = PB__SESSION_INFO__INIT;
-    for (int i = 0; i < ROWS; i++) {
-        struct event_node *n = event_make(BATON_WATCH_SESSION);
-        event_set_raw(n, RAW_SESSION, &row.base);
-        push(b, n);
-    }
-}
-
-static uint32_t events_n(struct baton *b)
-{
-    (void)pthread_mutex_lock(&b->lock);
-    const uint32_t n = b->events.n;
-    (void)pthread_mutex_unlock(&b->lock);
-    return n;
-}
-
 struct rig {
     struct kit k;
     int node;
@@ -76,7 +57,7 @@ struct rig {
     struct cluster *c;
 };
 
-/* Without a slice, a turn takes one event of each client. */
+/* Without a slice, a turn takes one event. */
 static void turn(const struct rig *r, uint64_t slice_us)
 {
     cluster_take(r->c, (struct slice){r->k.now_ms, slice_us});
@@ -90,7 +71,6 @@ static int set_up(void **state)
     r->node = open_silent_node(address);
     kit_open(&r->k, &(struct hub_options){.connections_max = 1});
     r->o = (struct cluster_options){.baton = open_client(address),
-                                    .watcher = open_client(address),
                                     .hub = r->k.hub};
     r->c = cluster_open(&r->o);
     *state = r;
@@ -102,31 +82,10 @@ static int tear_down(void **state)
     struct rig *r = *state;
     cluster_close(r->c);
     (void)baton_close(r->o.baton, BATON_LEAVE_ABANDON, 0);
-    (void)baton_close(r->o.watcher, BATON_LEAVE_ABANDON, 0);
     kit_close(&r->k);
     (void)close(r->node);
     free(r);
     return 0;
-}
-
-/* Answers, grants and news of the lease share a queue. */
-static void a_namespaces_state_delays_no_answer(void **state)
-{
-    struct rig *r = *state;
-    (void)kit_hello(&r->k, &(struct kit_hello){"alice", "laptop", NULL, 0});
-    turn(r, 0);
-    assert_int_equal(r->o.baton->watchers_n + r->o.watcher->watchers_n, 1);
-    struct baton *watching =
-        r->o.baton->watchers_n > 0 ? r->o.baton : r->o.watcher;
-    push_rows(watching);
-    struct event_node *lease = event_make(BATON_LEASE_OPENED);
-    lease->event.session = 7;
-    push(r->o.baton, lease);
-    turn(r, 0);
-    assert_int_equal(cluster_lease(r->c), 7);
-    assert_int_equal(events_n(watching), ROWS - 1);
-    turn(r, ENDLESS_US);
-    assert_int_equal(events_n(watching), 0);
 }
 
 static void push_some(const struct rig *r, enum baton_event_type type, int n)
@@ -187,7 +146,6 @@ int main(void)
 {
 #define FLOW(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        FLOW(a_namespaces_state_delays_no_answer),
         FLOW(a_new_right_waits_for_the_events_before_it),
         FLOW(renewals_pass_a_queue_that_never_empties),
     };

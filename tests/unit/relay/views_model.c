@@ -1,7 +1,13 @@
 #include "tests/unit/relay/views_model.h"
 
+#include <setjmp.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+
+#include <cmocka.h>
+
+#include "session/table/alike.h"
 
 static void copy(char *to, size_t bytes, const char *from)
 {
@@ -157,4 +163,65 @@ bool model_stands_in(const struct session_view *s,
     }
     return is_hidden(s) != is_hidden(other) ? is_hidden(other)
                                             : s->id > other->id;
+}
+
+static void check_device(const struct model *m, const struct scope_view *scope)
+{
+    char name[NAME_BYTES_MAX + 1] = "";
+    memcpy(name, scope->device.data, scope->device.n);
+    const struct model_device *d = model_find(m, name);
+    if (d == NULL) {
+        return; /* offline; the caller counts its sessions */
+    }
+    assert_int_equal(d->session, scope->session);
+    assert_int_equal(d->epoch, scope->session != 0 ? scope->epoch : 0);
+    assert_int_equal(strlen(d->tab), scope->holder_tab.n);
+    assert_memory_equal(d->tab, scope->holder_tab.data, scope->holder_tab.n);
+}
+
+void model_check(const struct model *m, const struct registry *r,
+                 const char *group_name)
+{
+    uint32_t tabs[MODEL_DEVICES] = {0};
+    bool attached[MODEL_DEVICES] = {false};
+    struct session_view stand_in[MODEL_DEVICES] = {{.id = 0}};
+    uint32_t group =
+        registry_next_alike(r, codec_text("acme"), codec_text(group_name), 0);
+    struct group_row row;
+    uint64_t cursor = 0;
+    while (group != 0 && registry_group_row(r, group, &cursor, &row)) {
+        char name[NAME_BYTES_MAX + 1] = "";
+        memcpy(name, row.session.device.data, row.session.device.n);
+        const struct model_device *d = model_find(m, name);
+        if (row.first) {
+            check_device(m, &row.device);
+        }
+        if (d == NULL) {
+            assert_true(row.session.detached);
+            continue;
+        }
+        struct session_view *best = &stand_in[d - m->devices];
+        if (best->id == 0 || model_stands_in(&row.session, best)) {
+            *best = row.session;
+        }
+        tabs[d - m->devices]++;
+        attached[d - m->devices] |= !row.session.detached;
+        if (d->session == row.session.id) {
+            assert_true(model_shows(d, &row.session));
+        }
+    }
+    for (uint32_t i = 0; i < m->devices_n; i++) {
+        assert_int_equal(m->devices[i].tabs, tabs[i]);
+        if (m->devices[i].session == 0) {
+            assert_true(model_shows(&m->devices[i], &stand_in[i]));
+        }
+        assert_true(attached[i] ||
+                    m->devices[i].presence == PB__PRESENCE__PRESENCE_FROZEN);
+    }
+    struct scope_view scope = {.session = 0};
+    if (group != 0) {
+        assert_true(registry_group_scope(r, group, &scope));
+    }
+    assert_int_equal(m->leader.session, scope.session);
+    assert_int_equal(m->leader.epoch, scope.session != 0 ? scope.epoch : 0);
 }

@@ -39,5 +39,9 @@ bool model_shows(const struct model_device *d, const struct session_view *s);
 /* True if `s` rather than `other` speaks for a device without a holder. */
 bool model_stands_in(const struct session_view *s,
                      const struct session_view *other);
+/* The model must have exactly the devices of that group of "acme" with attached
+ * sessions, and frozen ones. */
+void model_check(const struct model *m, const struct registry *r,
+                 const char *group_name);
 
 #endif

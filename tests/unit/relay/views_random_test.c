@@ -34,8 +34,9 @@ static const char *const groups[] = {"alice", "bob", "chatroom-7", "crowd"};
 struct relay {
     struct views *views;
     bool watching;
+    struct view_group *held[countof(groups)]; /* those in its set */
     /* wasn't ready at some time since its clients got their last view */
-    bool blind;
+    bool blind[countof(groups)];
 };
 
 /* Epochs of a group's scope, as the registry granted them. */
@@ -46,6 +47,7 @@ struct grants {
 
 struct client {
     uint32_t relay; /* AWAY: not connected */
+    uint32_t at;    /* in `groups` */
     const char *group_name;
     struct grants *grants;
     struct view_group *group;
@@ -66,16 +68,33 @@ struct run {
     uint32_t missed;    /* former leaders that returning clients learned of */
     uint32_t views;
     uint32_t parts;
-    bool stepwise; /* relays sweep one group a tick */
 };
 
 /* --- libbaton's part ------------------------------------------------------ */
+static bool is_ready(const struct relay *r, uint32_t at)
+{
+    return r->held[at] != NULL && group_ready(r->held[at]);
+}
+
+/* The node needs room for its answer. */
+static void tell_node(struct run *run, uint32_t relay, uint32_t at)
+{
+    const struct relay *r = &run->relays[relay];
+    if (r->watching) {
+        run->rig->clients[relay].room += 64;
+        rig_put_group(run->rig, relay, groups[at],
+                      r->held[at] == NULL ? 0 : group_number(r->held[at]));
+    }
+}
+
 static void give(struct run *run, uint32_t relay, struct baton_event e,
                  const ProtobufCMessage *raw)
 {
     views_event(run->relays[relay].views, "acme", &e, raw,
                 run->rig->kit.time_ms);
-    run->relays[relay].blind |= !views_ready(run->relays[relay].views, "acme");
+    for (uint32_t i = 0; i < countof(groups); i++) {
+        run->relays[relay].blind[i] |= !is_ready(&run->relays[relay], i);
+    }
 }
 
 static void tap(void *arg, uint32_t relay, const Pb__ClientMessage *m)
@@ -83,9 +102,14 @@ static void tap(void *arg, uint32_t relay, const Pb__ClientMessage *m)
     struct run *run = arg;
     const Pb__WatchPart *p = m->watch;
     uint64_t revision = p->revision;
-    run->parts += !p->synced && p->n_sessions > 0;
+    run->parts += p->n_loaded == 0 && p->n_sessions > 0;
     if (p->reset) {
         give(run, relay, (struct baton_event){.type = BATON_WATCH_RESET}, NULL);
+        run->relays[relay].watching = false;
+    }
+    for (size_t i = 0; i < p->n_begun; i++) {
+        give(run, relay, (struct baton_event){.type = BATON_WATCH_RESET},
+             &p->begun[i]->base);
     }
     for (size_t i = 0; i < p->n_sessions; i++) {
         give(run, relay,
@@ -108,6 +132,12 @@ static void tap(void *arg, uint32_t relay, const Pb__ClientMessage *m)
                                       .more = j + 1 < b->n_events},
                  &b->events[j]->base);
         }
+    }
+    for (size_t i = 0; i < p->n_loaded; i++) {
+        give(run, relay,
+             (struct baton_event){.type = BATON_WATCH_SYNCED,
+                                  .revision = revision},
+             &p->loaded[i]->base);
     }
     if (p->synced) {
         give(run, relay,
@@ -202,8 +232,9 @@ static void take(struct client *c, const Pb__View *view)
 {
     Pb__View as = *view;
     /* The revision may only go back on a relay that is behind the previous
-     * one. */
-    assert_true(view->revision == 0 || view->revision <= c->seen ||
+     * one, or whose other groups had no later event. */
+    assert_true(view->revision == 0 || view->whole ||
+                view->revision <= c->seen ||
                 view->revision >= c->model->revision ||
                 view->stream != c->model->stream);
     if (view_leader_is_old(view, c->seen)) {
@@ -263,15 +294,15 @@ static void show(struct run *run, struct client *c)
 static void show_again(struct run *run, uint32_t relay)
 {
     struct relay *r = &run->relays[relay];
-    if (!r->blind || !views_ready(r->views, "acme")) {
-        return;
-    }
-    r->blind = false;
     for (uint32_t i = 0; i < CLIENTS; i++) {
-        if (run->clients[i].relay == relay) {
-            show(run, &run->clients[i]);
-            greet(run, &run->clients[i]);
+        struct client *c = &run->clients[i];
+        if (c->relay == relay && r->blind[c->at] && is_ready(r, c->at)) {
+            show(run, c);
+            greet(run, c);
         }
+    }
+    for (uint32_t i = 0; i < countof(groups); i++) {
+        r->blind[i] = !is_ready(r, i);
     }
 }
 
@@ -294,8 +325,14 @@ static void drain(struct run *run, uint32_t relay)
 
 static void connect_to(struct run *run, struct client *c, uint32_t relay)
 {
-    struct views *v = run->relays[relay].views;
-    if (!views_ready(v, "acme")) {
+    struct relay *r = &run->relays[relay];
+    struct views *v = r->views;
+    if (r->held[c->at] == NULL) {
+        r->held[c->at] = group_hold(v, "acme", c->group_name);
+        tell_node(run, relay, c->at);
+        (void)rig_pump(run->rig);
+    }
+    if (!is_ready(r, c->at)) {
         return;
     }
     show_again(run, relay);
@@ -312,8 +349,16 @@ static void disconnect(struct run *run, struct client *c)
 {
     /* A hub shares them in the turn in which they arise. */
     (void)share_endings(run, c->relay);
-    group_release(run->relays[c->relay].views, c->group);
+    const uint32_t relay = c->relay;
+    struct relay *r = &run->relays[relay];
+    group_release(r->views, c->group);
     c->relay = AWAY;
+    if (room_at(run, relay, c->group_name) == NULL &&
+        noise_one_in(&run->noise, 2)) {
+        group_release(r->views, c->group);
+        r->held[c->at] = NULL;
+        tell_node(run, relay, c->at);
+    }
     c->group = NULL;
 }
 
@@ -340,10 +385,11 @@ static void act(struct run *run)
             .activity = activities[noise_below(&run->noise, 4)],
         };
         for (uint32_t i = 0; i < RELAYS; i++) {
-            struct views *v = run->relays[i].views;
-            struct view_group *g = group_hold(v, "acme", c->group_name);
-            group_presence(v, g, &p, run->rig->kit.time_ms);
-            group_release(v, g);
+            const struct relay *r = &run->relays[i];
+            if (r->held[c->at] != NULL) {
+                group_presence(r->views, r->held[c->at], &p,
+                               run->rig->kit.time_ms);
+            }
         }
     }
 }
@@ -409,77 +455,14 @@ static void step_registry(struct run *run)
 static void watch_again(struct run *run, uint32_t relay)
 {
     struct rig *rig = run->rig;
-    if (run->relays[relay].watching) {
-        watches_close_conn(rig->ws, relay + 1);
-        give(run, relay, (struct baton_event){.type = BATON_WATCH_RESET}, NULL);
-    }
-    rig->clients[relay] = (struct rig_client){.takes = true};
+    watches_close_conn(rig->ws, relay + 1);
+    give(run, relay, (struct baton_event){.type = BATON_WATCH_RESET}, NULL);
+    rig->clients[relay] = (struct rig_client){.takes = true, .room = 64};
     run->relays[relay].watching = true;
     (void)rig_watch(rig, relay, (struct rig_filter){.namespace_name = "acme"});
-}
-
-static void check_device(const struct model *m, const struct scope_view *scope)
-{
-    char name[NAME_BYTES_MAX + 1] = "";
-    memcpy(name, scope->device.data, scope->device.n);
-    const struct model_device *d = model_find(m, name);
-    if (d == NULL) {
-        return; /* offline; the caller counts its sessions */
+    for (uint32_t i = 0; i < countof(groups); i++) {
+        tell_node(run, relay, i);
     }
-    assert_int_equal(d->session, scope->session);
-    assert_int_equal(d->epoch, scope->session != 0 ? scope->epoch : 0);
-    assert_int_equal(strlen(d->tab), scope->holder_tab.n);
-    assert_memory_equal(d->tab, scope->holder_tab.data, scope->holder_tab.n);
-}
-
-/* The model must have exactly the devices with attached sessions, and frozen
- * ones. */
-static void check_model(struct run *run, const struct client *c)
-{
-    const struct registry *r = run->rig->kit.r;
-    const struct model *m = c->model;
-    uint32_t tabs[MODEL_DEVICES] = {0};
-    bool attached[MODEL_DEVICES] = {false};
-    struct session_view stand_in[MODEL_DEVICES] = {{.id = 0}};
-    uint32_t group = registry_next_alike(r, codec_text("acme"),
-                                         codec_text(c->group_name), 0);
-    struct group_row row;
-    uint64_t cursor = 0;
-    while (group != 0 && registry_group_row(r, group, &cursor, &row)) {
-        char name[NAME_BYTES_MAX + 1] = "";
-        memcpy(name, row.session.device.data, row.session.device.n);
-        const struct model_device *d = model_find(m, name);
-        if (row.first) {
-            check_device(m, &row.device);
-        }
-        if (d == NULL) {
-            assert_true(row.session.detached);
-            continue;
-        }
-        struct session_view *best = &stand_in[d - m->devices];
-        if (best->id == 0 || model_stands_in(&row.session, best)) {
-            *best = row.session;
-        }
-        tabs[d - m->devices]++;
-        attached[d - m->devices] |= !row.session.detached;
-        if (d->session == row.session.id) {
-            assert_true(model_shows(d, &row.session));
-        }
-    }
-    for (uint32_t i = 0; i < m->devices_n; i++) {
-        assert_int_equal(m->devices[i].tabs, tabs[i]);
-        if (m->devices[i].session == 0) {
-            assert_true(model_shows(&m->devices[i], &stand_in[i]));
-        }
-        assert_true(attached[i] ||
-                    m->devices[i].presence == PB__PRESENCE__PRESENCE_FROZEN);
-    }
-    struct scope_view scope = {.session = 0};
-    if (group != 0) {
-        assert_true(registry_group_scope(r, group, &scope));
-    }
-    assert_int_equal(m->leader.session, scope.session);
-    assert_int_equal(m->leader.epoch, scope.session != 0 ? scope.epoch : 0);
 }
 
 /* Mail about an end may cause more, but not for ever. */
@@ -506,10 +489,9 @@ static void rest(struct run *run)
         }
     }
     for (uint32_t i = 0; i < RELAYS; i++) {
-        struct relay *r = &run->relays[i];
-        for (uint32_t n = 0;
-             n < 1000 && r->watching && !views_ready(r->views, "acme"); n++) {
-            (void)views_tick(r->views, k->time_ms);
+        if (!run->relays[i].watching) {
+            watch_again(run, i);
+            rig_settle(run->rig);
         }
         drain(run, i);
     }
@@ -529,7 +511,7 @@ static void rest(struct run *run)
         if (c->relay == AWAY) {
             continue;
         }
-        check_model(run, c);
+        model_check(c->model, k->r, c->group_name);
         assert_int_equal(next_grant(c->grants, c->led), 0);
         for (uint32_t j = 0; j < i; j++) {
             const struct client *other = &run->clients[j];
@@ -580,13 +562,13 @@ static void step(struct run *run)
     act(run);
 }
 
-static void random_run(void **state, uint64_t seed, bool stepwise)
+static void random_run(void **state, uint64_t seed)
 {
     static struct run run;
-    run = (struct run){
-        .rig = *state, .noise = {.seed = seed}, .stepwise = stepwise};
+    run = (struct run){.rig = *state, .noise = {.seed = seed}};
     rig_init(run.rig, &rig_many, 1u << 20);
     run.rig->kit.unchecked = true;
+    run.rig->set = true;
     run.rig->tap = tap;
     run.rig->tap_arg = &run;
     run.noise.r = run.rig->kit.r;
@@ -596,13 +578,13 @@ static void random_run(void **state, uint64_t seed, bool stepwise)
         const struct views_options o = {.leave_grace_ms = GRACE_MS,
                                         .gone_max = i == 0 ? 2 : 0,
                                         .past_max = i == 1 ? 8 : 0,
-                                        .step_rows = stepwise ? i : 0,
                                         .seed = noise_draw(&run.noise)};
         run.relays[i].views = views_open(&o);
     }
     for (uint32_t i = 0; i < CLIENTS; i++) {
         run.clients[i] = (struct client){
             .relay = AWAY,
+            .at = i % countof(groups),
             .group_name = groups[i % countof(groups)],
             .grants = &run.grants[i % countof(groups)],
             .model = calloc(1, sizeof(struct model)),
@@ -645,7 +627,7 @@ static uint64_t number_in(const char *variable, uint64_t otherwise)
     return text != NULL ? strtoull(text, NULL, 10) : otherwise;
 }
 
-static void random_runs(void **state, bool stepwise)
+static void test_random(void **state)
 {
     uint32_t drawn = 0;
     assert_int_equal(getrandom(&drawn, sizeof drawn, 0), sizeof drawn);
@@ -653,7 +635,7 @@ static void random_runs(void **state, bool stepwise)
     const uint64_t n = number_in("SEEDS", getenv("SEED") != NULL ? 1 : 3);
     for (uint64_t seed = first; seed < first + n; seed++) {
         print_message("SEED=%llu\n", (unsigned long long)seed);
-        random_run(state, seed, stepwise);
+        random_run(state, seed);
     }
 }
 
@@ -664,26 +646,14 @@ static void test_relays_that_see_different_things(void **state)
     static const uint64_t seeds[] = {50, 53, 62, 71, 106, 139};
     for (size_t i = 0; getenv("SEED") == NULL && i < countof(seeds); i++) {
         print_message("SEED=%llu\n", (unsigned long long)seeds[i]);
-        random_run(state, seeds[i], false);
+        random_run(state, seeds[i]);
     }
-}
-
-static void test_random(void **state)
-{
-    random_runs(state, false);
-}
-
-static void test_random_with_slow_sweeps(void **state)
-{
-    random_runs(state, true);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_random, rig_make, rig_drop),
-        cmocka_unit_test_setup_teardown(test_random_with_slow_sweeps, rig_make,
-                                        rig_drop),
         cmocka_unit_test_setup_teardown(test_relays_that_see_different_things,
                                         rig_make, rig_drop),
     };

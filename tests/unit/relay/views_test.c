@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 
 #include <cmocka.h>
 
@@ -51,12 +50,38 @@ static void event(struct scene *s, Pb__EventKind kind, uint64_t session,
     s->revision += !more;
 }
 
-static void synced(struct scene *s)
+static Pb__GroupMark mark_of(const struct scene *s)
+{
+    Pb__GroupMark mark = PB__GROUP_MARK__INIT;
+    mark.group = "alice";
+    mark.number = group_number(s->g);
+    mark.holders_since = s->revision;
+    return mark;
+}
+
+static void begun(struct scene *s)
+{
+    const Pb__GroupMark mark = mark_of(s);
+    tell(s, (struct baton_event){.type = BATON_WATCH_RESET}, &mark.base);
+}
+
+static void loaded(struct scene *s, Pb__GroupMark mark)
 {
     tell(s,
          (struct baton_event){.type = BATON_WATCH_SYNCED,
                               .revision = s->revision++},
-         NULL);
+         &mark.base);
+}
+
+/* As a hub does, it shows the client the new state. */
+static void synced(struct scene *s)
+{
+    struct views_cursor at = {0};
+    const Pb__View *view = NULL;
+    loaded(s, mark_of(s));
+    while (views_since(s->v, s->g, &at, &view)) {
+        model_take(s->model, view);
+    }
 }
 
 static uint32_t drain(struct scene *s)
@@ -79,9 +104,10 @@ static void begin(struct scene *s, uint32_t gone_max)
     *s = (struct scene){.v = views_open(&o), .revision = 10, .now_ms = 1000};
     s->model = calloc(1, sizeof *s->model);
     s->g = group_hold(s->v, "acme", "alice");
-    assert_false(views_ready(s->v, "acme"));
+    begun(s);
+    assert_false(group_ready(s->g));
     synced(s);
-    assert_true(views_ready(s->v, "acme"));
+    assert_true(group_ready(s->g));
     s->now_ms += 3 * GRACE_MS;
 }
 
@@ -273,16 +299,18 @@ static void test_repeated_state(void **state)
     row.group = "alice";
     row.device = "phone";
     row.tab = "tab";
+    begun(&s);
     tell(&s,
          (struct baton_event){.type = BATON_WATCH_SESSION,
                               .revision = s.revision},
          &row.base);
-    assert_false(views_ready(s.v, "acme"));
+    assert_false(group_ready(s.g));
     assert_int_equal(drain(&s), 0);
     synced(&s);
     pass(&s, GRACE_MS);
     assert_int_equal(presence(&s, "laptop"), PB__PRESENCE__PRESENCE_OFFLINE);
     assert_int_equal(presence(&s, "phone"), PB__PRESENCE__PRESENCE_ACTIVE);
+    begun(&s);
     synced(&s);
     pass(&s, GRACE_MS);
     assert_int_equal(presence(&s, "phone"), PB__PRESENCE__PRESENCE_OFFLINE);
@@ -302,6 +330,7 @@ static void test_state_of_another_cluster(void **state)
     tell(&s, (struct baton_event){.type = BATON_WATCH_RESET}, NULL);
     views_set_stream(s.v, 77);
     s.revision = 5;
+    begun(&s);
     Pb__SessionInfo row = PB__SESSION_INFO__INIT;
     row.session = 12;
     row.namespace_ = "acme";
@@ -386,13 +415,30 @@ static void test_missed_leaders(void **state)
     event(&s, PB__EVENT_KIND__SESSION_CLOSED, 12, "phone", true);
     grant(&s, 0, "");
     (void)drain(&s);
-    /* The group is empty, but the relay still remembers it. */
-    group_release(s.v, s.g);
-    pass(&s, GRACE_MS);
-    pass(&s, GRACE_MS);
-    assert_int_equal(views_count(s.v).devices, 0);
-    s.g = group_hold(s.v, "acme", "alice");
+    assert_string_equal(led_since(&s, 14), " 15 16 recovered");
+    end(&s);
+}
+
+/* The group is empty, so its state proves nothing. */
+static void test_the_node_knows_earlier_leaders(void **state)
+{
+    (void)state;
+    struct scene s;
+    Pb__PastHolder all[] = {
+        {.session = 11, .epoch = 15, .device = "laptop", .tab = "a"},
+        {.session = 12, .epoch = 16, .device = "phone", .tab = "b"}};
+    Pb__PastHolder *holders[] = {&all[0], &all[1]};
+    begin(&s, 0);
+    s.revision = 100;
+    begun(&s);
+    Pb__GroupMark mark = mark_of(&s);
+    mark.holders = holders;
+    mark.n_holders = countof(holders);
+    mark.holders_since = 14;
+    loaded(&s, mark);
+    assert_string_equal(led_since(&s, 13), " whole");
     assert_string_equal(led_since(&s, 14), " 15 16 whole recovered");
+    assert_string_equal(led_since(&s, 16), " whole recovered");
     end(&s);
 }
 
@@ -420,6 +466,7 @@ static void start_late(struct scene *s, uint64_t leader, uint64_t epoch)
 {
     begin(s, 0);
     s->revision = 100;
+    begun(s);
     Pb__Path path = PB__PATH__INIT;
     path.group = "alice";
     Pb__LeaderResult scope = PB__LEADER_RESULT__INIT;
@@ -497,34 +544,42 @@ static void test_members(void **state)
     end(&s);
 }
 
-/* A group that can't be read stands for those of a large namespace. */
-static void test_a_watch_visits_only_its_groups(void **state)
+/* The watch has missed events between the two additions. */
+static void test_news_for_a_dropped_group_is_ignored(void **state)
 {
     (void)state;
     struct scene s;
     begin(&s, 0);
-    void *unreadable = mmap(NULL, sizeof(struct view_group), PROT_NONE,
-                            MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    assert_ptr_not_equal(unreadable, MAP_FAILED);
-    map_put(&s.v->groups[map_for(1)], 1, unreadable);
-    Pb__SessionInfo row = PB__SESSION_INFO__INIT;
-    row.session = 900;
-    row.group = "bob";
-    row.device = "phone";
-    row.tab = "tab";
-    static const enum baton_event_type types[] = {
-        BATON_WATCH_FAILED, BATON_WATCH_SESSION, BATON_WATCH_SYNCED,
-        BATON_WATCH_RESET, BATON_WATCH_SYNCED};
-    for (size_t i = 0; i < countof(types); i++) {
-        const struct baton_event e = {.type = types[i], .revision = s.revision};
-        views_event(s.v, "small", &e, &row.base, s.now_ms);
-    }
-    assert_true(views_ready(s.v, "small"));
-    views_forget(s.v, "small");
-    (void)views_tick(s.v, s.now_ms);
-    assert_true(map_take(&s.v->groups[map_for(1)], 1, unreadable));
-    assert_int_equal(munmap(unreadable, sizeof(struct view_group)), 0);
-    views_check(s.v);
+    event(&s, PB__EVENT_KIND__SESSION_OPENED, 11, "laptop", false);
+    const Pb__GroupMark first = mark_of(&s);
+    group_release(s.v, s.g);
+    event(&s, PB__EVENT_KIND__SESSION_OPENED, 12, "phone", false);
+    assert_int_equal(views_count(s.v).groups + views_count(s.v).sessions, 0);
+    s.g = group_hold(s.v, "acme", "alice");
+    tell(&s, (struct baton_event){.type = BATON_WATCH_RESET}, &first.base);
+    event(&s, PB__EVENT_KIND__SESSION_OPENED, 13, "tv", false);
+    loaded(&s, first);
+    assert_false(group_ready(s.g));
+    assert_int_equal(group_tabs_n(s.g), 0);
+    end(&s);
+}
+
+/* Another relay may still show a device that went before our state, and give
+ * out cursors far above our revision. */
+static void test_a_new_group_sends_whole_views_for_a_while(void **state)
+{
+    (void)state;
+    struct scene s;
+    bool whole = false;
+    begin(&s, 0);
+    (void)resumed(&s, 500, &whole);
+    assert_true(whole);
+    s.revision = 600;
+    event(&s, PB__EVENT_KIND__SESSION_OPENED, 600, "laptop", false);
+    (void)resumed(&s, 500, &whole);
+    assert_true(whole);
+    (void)resumed(&s, 600, &whole);
+    assert_false(whole);
     end(&s);
 }
 
@@ -537,13 +592,13 @@ static void test_maps_grow_at_different_times(void **state)
     const struct baton_event e = {.type = BATON_WATCH_SESSION};
     Pb__SessionInfo row = PB__SESSION_INFO__INIT;
     row.session = 1000;
-    row.group = "bob";
+    row.group = "alice";
     row.device = "phone";
     row.tab = "tab";
     uint32_t room = 0;
     for (uint32_t turn = 0; turn < 600; turn++) {
         for (uint32_t i = 0; i < 512; i++, row.session++) {
-            views_event(s.v, "large", &e, &row.base, s.now_ms);
+            views_event(s.v, "acme", &e, &row.base, s.now_ms);
         }
         const uint32_t before = room;
         room = 0;
@@ -552,81 +607,6 @@ static void test_maps_grow_at_different_times(void **state)
         }
         assert_true(turn < 400 || room - before < before / 10);
     }
-    views_forget(s.v, "large");
-    end(&s);
-}
-
-/* Gives a namespace the sessions from 1,000 on, each in a group of its own. */
-static void load(struct scene *s, const char *name, uint32_t sessions_n)
-{
-    char group[16];
-    struct baton_event e = {.type = BATON_WATCH_SESSION};
-    Pb__SessionInfo row = PB__SESSION_INFO__INIT;
-    row.group = group;
-    row.device = "phone";
-    row.tab = "tab";
-    for (uint32_t i = 0; i < sessions_n; i++) {
-        (void)snprintf(group, sizeof group, "g%u", i);
-        row.session = 1000 + i;
-        views_event(s->v, name, &e, &row.base, s->now_ms);
-    }
-    e = (struct baton_event){.type = BATON_WATCH_SYNCED,
-                             .revision = 1000 + sessions_n};
-    views_event(s->v, name, &e, NULL, s->now_ms);
-}
-
-static void tick(struct scene *s, uint32_t times)
-{
-    for (uint32_t i = 0; i < times; i++) {
-        (void)views_tick(s->v, s->now_ms);
-    }
-}
-
-static void test_old_rows_are_swept_in_steps(void **state)
-{
-    (void)state;
-    struct scene s;
-    begin(&s, 0);
-    const uint64_t others = views_count(s.v).sessions;
-    load(&s, "large", 20000);
-    tick(&s, 20);
-    assert_true(views_ready(s.v, "large"));
-    load(&s, "large", 10);
-    assert_false(views_ready(s.v, "large"));
-    assert_int_equal(views_tick(s.v, s.now_ms), s.now_ms + 1);
-    assert_in_range(views_count(s.v).sessions - others, 15000, 19999);
-    views_check(s.v);
-    tick(&s, 20);
-    assert_true(views_ready(s.v, "large"));
-    assert_int_equal(views_count(s.v).sessions - others, 10);
-    views_check(s.v);
-    end(&s);
-}
-
-/* It's watched again while most of its old rows are still there. */
-static void test_a_forgotten_namespace_is_freed_in_steps(void **state)
-{
-    (void)state;
-    struct scene s;
-    begin(&s, 0);
-    const uint64_t others = views_count(s.v).sessions;
-    load(&s, "large", 20000);
-    views_forget(s.v, "large");
-    assert_false(views_ready(s.v, "large"));
-    assert_int_equal(views_tick(s.v, s.now_ms), s.now_ms + 1);
-    assert_in_range(views_count(s.v).sessions - others, 15000, 19999);
-    views_check(s.v);
-
-    load(&s, "large", 10000);
-    views_check(s.v);
-    tick(&s, 20);
-    assert_true(views_tick(s.v, s.now_ms) > s.now_ms + 1);
-    assert_true(views_ready(s.v, "large"));
-    assert_int_equal(views_count(s.v).sessions - others, 10000);
-    struct view_group *g = group_hold(s.v, "large", "g9999");
-    assert_int_equal(group_tabs_n(g), 1);
-    group_release(s.v, g);
-    views_check(s.v);
     end(&s);
 }
 
@@ -641,13 +621,13 @@ int main(void)
         cmocka_unit_test(test_repeated_state),
         cmocka_unit_test(test_state_of_another_cluster),
         cmocka_unit_test(test_missed_leaders),
+        cmocka_unit_test(test_the_node_knows_earlier_leaders),
         cmocka_unit_test(test_more_led_than_is_kept),
         cmocka_unit_test(test_a_relay_that_started_later),
         cmocka_unit_test(test_members),
-        cmocka_unit_test(test_a_watch_visits_only_its_groups),
+        cmocka_unit_test(test_news_for_a_dropped_group_is_ignored),
+        cmocka_unit_test(test_a_new_group_sends_whole_views_for_a_while),
         cmocka_unit_test(test_maps_grow_at_different_times),
-        cmocka_unit_test(test_old_rows_are_swept_in_steps),
-        cmocka_unit_test(test_a_forgotten_namespace_is_freed_in_steps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -559,6 +559,15 @@ static void put_answer(struct kit *k, struct kit_news *before,
     k->last = n->next == NULL ? n : k->last;
 }
 
+static void drop_members(struct kit *k)
+{
+    while (k->members != NULL) {
+        struct kit_member *m = k->members;
+        k->members = m->next;
+        free(m);
+    }
+}
+
 void kit_cluster_call(struct kit *k, const struct hub_call *c)
 {
     if (c->type == HUB_UNWATCH) {
@@ -566,7 +575,14 @@ void kit_cluster_call(struct kit *k, const struct hub_call *c)
         k->watch = 0;
         return;
     }
+    if (c->type == HUB_GROUP_SET) {
+        if (c->session == k->watch) {
+            kit_news_group(k, c->scope.group, c->epoch);
+        }
+        return;
+    }
     if (c->type == HUB_WATCH) {
+        drop_members(k);
         k->watch = c->tag;
         kit_news_state(k);
         return;
@@ -653,6 +669,7 @@ bool kit_cluster_events(struct kit *k)
 
 void kit_cluster_close(struct kit *k)
 {
+    drop_members(k);
     while (k->first != NULL) {
         struct kit_news *n = k->first;
         k->first = n->next;

@@ -1,5 +1,5 @@
 /* hub_early_test.c - tests messages that come while the relay loads the state
- * of their namespace. */
+ * of their group. */
 #include "relay/hub/hub.h"
 
 #include <setjmp.h>
@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "relay/hub/hub_state.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/relay/hub/hub_news.h"
 #include "tests/unit/relay/hub/hub_say.h"
@@ -57,30 +58,6 @@ static void they_leave_in_order_once_it_is_loaded(void **state)
                   "2: delivery from laptop/mail to 1: two\n");
 }
 
-/* No event follows the state, so only ticks can make the namespace ready. */
-static void they_leave_after_a_large_state(void **state)
-{
-    struct kit *k = *state;
-    char group[16];
-    const struct baton_event e = {.type = BATON_WATCH_SESSION, .tag = k->watch};
-    Pb__SessionInfo row = PB__SESSION_INFO__INIT;
-    row.group = group;
-    row.device = "phone";
-    row.tab = "tab";
-    for (uint32_t i = 0; i < 20000; i++) {
-        (void)snprintf(group, sizeof group, "g%u", i);
-        row.session = 100000 + i;
-        hub_event(k->hub, &e, &row.base, k->now_ms);
-    }
-    send_to_phone(k, 7, codec_text("one"));
-    kit_news_state(k);
-    kit_wait(k, 200);
-    say_expect(k, "1: answer re 7\n"
-                  "1: view whole recovered phone(active) laptop(active)\n"
-                  "2: view whole recovered phone(active) laptop(active)\n"
-                  "2: delivery from laptop/mail to 1: one\n");
-}
-
 static void a_failed_watch_refuses_them(void **state)
 {
     struct kit *k = *state;
@@ -103,12 +80,40 @@ static void they_take_no_more_than_a_queue(void **state)
     say_expect(k, "1: answer re 9 BUSY\n");
 }
 
+/* The relay has others' groups, so it gets this one's state at once. */
+static void they_wait_without_a_session_until_the_cluster_is_away(void **state)
+{
+    struct kit *k = *state;
+    kit_replace(k, k->cluster);
+    kit_turn(k);
+    hub_disconnect(k->hub, 1, k->now_ms);
+    hub_disconnect(k->hub, 2, k->now_ms);
+    k->away = true;
+    const struct kit_hello bob = {"bob", "laptop", "mail", 0};
+    Pb__TabSend send = PB__TAB_SEND__INIT;
+    send.tab = 1;
+    send.target = PB__TARGET__TARGET_ALL;
+    Pb__TabFrame f = PB__TAB_FRAME__INIT;
+    f.op_case = PB__TAB_FRAME__OP_SEND;
+    f.send = &send;
+    const hub_conn c = kit_hello(k, &bob);
+    kit_send(k, c, &f);
+    kit_turn(k);
+    assert_non_null(k->hub->conns[c]->early);
+    for (int i = 0; i < 1000 && !hub_is_stale(k->hub); i++) {
+        kit_wait(k, 10);
+    }
+    kit_turn(k);
+    assert_null(k->hub->conns[c]->early);
+    say_forget(k);
+}
+
 int main(void)
 {
 #define FLOW(f) cmocka_unit_test_setup_teardown(f, set_up, say_tear_down)
     const struct CMUnitTest tests[] = {
         FLOW(they_leave_in_order_once_it_is_loaded),
-        FLOW(they_leave_after_a_large_state),
+        FLOW(they_wait_without_a_session_until_the_cluster_is_away),
         FLOW(a_failed_watch_refuses_them),
         FLOW(they_take_no_more_than_a_queue),
     };

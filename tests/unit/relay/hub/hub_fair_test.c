@@ -10,7 +10,9 @@
 
 #include "relay/hub/hub_state.h"
 #include "tests/unit/assert_stub.h"
+#include "tests/unit/relay/hub/hub_cluster.h"
 #include "tests/unit/relay/hub/hub_kit.h"
+#include "tests/unit/relay/hub/hub_news.h"
 
 #define DEVICES 64
 #define CALLS   1024
@@ -188,19 +190,21 @@ static uint32_t viewed_n(const struct kit *k)
     return n;
 }
 
-static void a_loaded_namespace_is_shown_in_steps(void **state)
+static void views_follow_the_clusters_id_in_steps(void **state)
 {
     struct kit *k = *state;
     connect_alice(k, NULL);
     kit_turn(k);
     const struct baton_event reset = {.type = BATON_WATCH_RESET,
                                       .tag = k->watch};
-    const struct baton_event synced = {.type = BATON_WATCH_SYNCED,
-                                       .tag = k->watch};
     hub_event(k->hub, &reset, NULL, k->now_ms);
-    kit_turn(k);
+    kit_news_state(k);
+    (void)kit_cluster_events(k);
     assert_int_equal(viewed_n(k), 0);
-    hub_event(k->hub, &synced, NULL, k->now_ms);
+    for (struct hub_call call; hub_next_call(k->hub, &call);) {
+        kit_cluster_call(k, &call);
+    }
+    (void)kit_cluster_events(k);
     assert_in_range(viewed_n(k), 1, DEVICES / 2);
     kit_turn(k);
     assert_int_equal(viewed_n(k), DEVICES);
@@ -314,7 +318,7 @@ int main(void)
         FLOW(users_take_turns),
         FLOW(contenders_share_their_users_turn),
         FLOW(a_tick_closes_few_connections),
-        FLOW(a_loaded_namespace_is_shown_in_steps),
+        FLOW(views_follow_the_clusters_id_in_steps),
         FLOW(users_take_turns_with_writes),
         FLOW(small_writes_pass_large_ones),
         FLOW(small_writes_need_no_room),

@@ -50,6 +50,13 @@ struct kit_scope {
     char state[KIT_STATE_BYTES + 1];
 };
 
+/* A group in the set of the hub's watch. */
+struct kit_member {
+    struct kit_member *next;
+    uint64_t number;
+    char group[NAME_BYTES_MAX + 1];
+};
+
 struct kit {
     struct hub *hub;
     uint64_t now_ms;
@@ -66,6 +73,8 @@ struct kit {
     uint64_t watch;     /* tag of the watch */
     uint64_t cluster;   /* cluster id */
     bool leads;         /* the library may lead under the lease */
+
+    struct kit_member *members;
 
     uint32_t delay_ms; /* maximum delay of answers and events */
     /* rate of lost answers: the call may have had an effect, its status is

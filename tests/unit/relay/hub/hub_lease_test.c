@@ -149,6 +149,8 @@ static void an_attached_session_without_an_answer_is_closed(void **state)
     const uint64_t id = kit_open_elsewhere(k, "alice", "laptop", "mail");
     const struct kit_session *s = kit_session(k, id);
     kit_secret("mail", kit_session(k, id)->secret);
+    /* With the group's view, the relay needn't ask whose session it is. */
+    (void)kit_hello(k, &(struct kit_hello){"alice", "tv", NULL, 0});
     lose_answers(k);
     k->delay_ms = 3000; /* delays the events */
     const struct kit_hello back = {"alice", "laptop", "mail", id};

@@ -386,12 +386,10 @@ static void activity_outlives_the_watch(void **state)
     say_forget(k);
     kit_wait(k, 1100);
     print_mail(k);
-    say_expect(k, "1: view whole recovered tablet(active) phone(active) "
+    say_expect(k, "2: view whole recovered tablet(active) phone(active) "
                   "laptop(active)[typing]\n"
-                  "1: view tablet(active) laptop[typing]\n"
-                  "2: view whole recovered tablet(active) phone(active) "
+                  "1: view whole recovered tablet(active) phone(active) "
                   "laptop(active)[typing]\n"
-                  "2: view tablet(active) laptop[typing]\n"
                   "mail to 7 about acme/alice: who is there?\n"
                   "mail to 7 about acme/alice: laptop typing\n");
 }

@@ -28,7 +28,7 @@ struct kit_news *kit_news(struct kit *k, enum baton_event_type type)
 
 void kit_news_name(struct kit_news *n, const struct kit_session *s)
 {
-    memcpy(n->group, s->group, sizeof n->group);
+    memcpy(n->group, s->group, sizeof s->group);
     memcpy(n->device, s->device, sizeof n->device);
     memcpy(n->tab, s->tab, sizeof n->tab);
     n->e.session = s->id;
@@ -52,11 +52,24 @@ struct kit_news *kit_news_show(struct kit *k, Pb__EventKind kind,
     return n;
 }
 
-void kit_news_state(struct kit *k)
+static void add_mark(struct kit *k, enum baton_event_type type,
+                     const struct kit_member *m)
 {
+    struct kit_news *n = kit_news(k, type);
+    n->e.tag = k->watch;
+    memcpy(n->group, m->group, sizeof n->group);
+    pb__group_mark__init(&n->mark);
+    n->mark.group = n->group;
+    n->mark.number = m->number;
+    n->mark.holders_since = k->revision;
+}
+
+static void add_state(struct kit *k, const struct kit_member *m)
+{
+    add_mark(k, BATON_WATCH_RESET, m);
     for (uint32_t i = 0; i < k->sessions_n; i++) {
         const struct kit_session *s = &k->sessions[i];
-        if (s->open && s->group[0] != '#') {
+        if (s->open && s->group[0] != '#' && strcmp(s->group, m->group) == 0) {
             struct kit_news *n = kit_news(k, BATON_WATCH_SESSION);
             n->e.tag = k->watch;
             kit_news_name(n, s);
@@ -68,16 +81,47 @@ void kit_news_state(struct kit *k)
     }
     for (uint32_t i = 0; i < k->scopes_n; i++) {
         const struct kit_scope *s = &k->scopes[i];
+        if (strcmp(s->group, m->group) != 0) {
+            continue;
+        }
         struct kit_news *n = kit_news(k, BATON_WATCH_SCOPE);
         n->e.tag = k->watch;
-        memcpy(n->group, s->group, sizeof n->group);
+        memcpy(n->group, s->group, sizeof s->group);
         memcpy(n->device, s->device, sizeof n->device);
         pb__leader_result__init(&n->holder);
         pb__path__init(&n->path);
         n->holder.session = s->holder;
         n->holder.epoch = s->epoch;
     }
+    add_mark(k, BATON_WATCH_SYNCED, m);
+}
+
+void kit_news_state(struct kit *k)
+{
     kit_news(k, BATON_WATCH_SYNCED)->e.tag = k->watch;
+    for (const struct kit_member *m = k->members; m != NULL; m = m->next) {
+        add_state(k, m);
+    }
+}
+
+void kit_news_group(struct kit *k, const char *group, uint64_t number)
+{
+    struct kit_member **at = &k->members;
+    while (*at != NULL && strcmp((*at)->group, group) != 0) {
+        at = &(*at)->next;
+    }
+    struct kit_member *m = *at;
+    ASSERT((m == NULL) == (number != 0));
+    if (m != NULL) {
+        *at = m->next;
+        free(m);
+        return;
+    }
+    *at = m = calloc(1, sizeof *m);
+    ASSERT(m != NULL);
+    m->number = number;
+    (void)snprintf(m->group, sizeof m->group, "%s", group);
+    add_state(k, m);
 }
 
 struct kit_session *kit_session(struct kit *k, uint64_t id)
@@ -143,6 +187,8 @@ static void give(struct kit *k, struct kit_news *n)
         n->path.group = n->group;
         n->path.device = n->device;
         raw = &n->holder.base;
+    } else if (n->mark.base.descriptor != NULL) {
+        raw = &n->mark.base;
     } else if (n->status.base.descriptor != NULL) {
         n->answer.status_result = &n->status;
         raw = &n->answer.base;

@@ -33,10 +33,11 @@ struct kit_news {
     Pb__SessionInfo *rows[1];
     Pb__LeaderResult holder; /* in the state of a watch */
     Pb__Path path;
+    Pb__GroupMark mark;
     Pb__Capability told[9];
     Pb__Capability *capabilities[9];
-    char scope[3 * KIT_NAME + 8];
-    char group[KIT_NAME];
+    char scope[NAME_BYTES_MAX + 2 * KIT_NAME + 8];
+    char group[NAME_BYTES_MAX + 1];
     char device[KIT_NAME];
     char tab[KIT_NAME];
     char state[64];
@@ -48,8 +49,10 @@ void kit_news_name(struct kit_news *n, const struct kit_session *s);
 /* Adds news for the watch of the namespace. */
 struct kit_news *kit_news_show(struct kit *k, Pb__EventKind kind,
                                const struct kit_session *s);
-/* Adds the state that a watch begins with. */
+/* Adds the beginning of a watch, and the states of its groups. */
 void kit_news_state(struct kit *k);
+/* Adds the group to the watch's set, with its state, or drops it with 0. */
+void kit_news_group(struct kit *k, const char *group, uint64_t number);
 /* Adds a change of a session's role in a scope, which the library handles on
  * delivery. Returns NULL if the session isn't on the hub's lease. */
 struct kit_news *kit_news_tell(struct kit *k, uint64_t session,

@@ -216,9 +216,10 @@ static void he_cant_say_her_goodbye(void **state)
 static void she_resumes_from_her_marked_cursor(void **state)
 {
     struct kit *k = *state;
-    kit_wait(k, 30000);
     const struct kit_hello again = {"alice", "pc", "mail", 0};
     const hub_conn c = kit_hello(k, &again);
+    kit_wait(k, 30000);
+    (void)kit_open_elsewhere(k, "alice", "tv", "mail");
     kit_wait(k, 100);
     hub_disconnect(k->hub, c, k->now_ms);
     k->seen_stream = heard.stream;

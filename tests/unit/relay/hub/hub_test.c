@@ -361,7 +361,27 @@ static void an_empty_namespace_isn_t_watched(void **state)
                   "1: state tab 1 session 111 device candidate\n"
                   "1: grant tab 1 device epoch 112 right 2475 echoes 1\n"
                   "1: view whole tablet(active)\n"
-                  "1: view phone(active) tablet(active)\n");
+                  "1: view phone(active)\n");
+}
+
+static void only_the_groups_of_clients_are_watched(void **state)
+{
+    struct kit *k = *state;
+    hub_conn c = kit_hello(k, &laptop);
+    (void)kit_open_elsewhere(k, "bob", "tablet", "mail");
+    kit_wait(k, 100);
+    assert_string_equal(k->members->group, "alice");
+    assert_null(k->members->next);
+    /* A page that comes back soon finds the group's state. */
+    hub_disconnect(k->hub, c, k->now_ms);
+    kit_wait(k, 10000);
+    c = kit_hello(k, &laptop);
+    kit_wait(k, 100);
+    assert_int_equal(k->calls[HUB_GROUP_SET], 1);
+    hub_disconnect(k->hub, c, k->now_ms);
+    kit_wait(k, 30000);
+    assert_null(k->members);
+    say_forget(k);
 }
 
 static void open_numbered(struct kit *k, hub_conn c, uint32_t number)
@@ -405,7 +425,6 @@ static void a_name_in_use(void **state)
     kit_wait(k, 100);
     say_expect(k, "1: welcome acme/alice/laptop\n"
                   "1: view whole laptop(active)\n"
-                  "1: view laptop(active)\n"
                   "1: state tab 1 without a session CONFLICT\n");
 }
 
@@ -418,7 +437,6 @@ static void the_same_tab_from_another_relay(void **state)
     kit_wait(k, 100);
     say_expect(k, "1: welcome acme/alice/laptop\n"
                   "1: view whole laptop(active)\n"
-                  "1: view laptop(active)\n"
                   "1: state tab 1 session 101 resumed\n"
                   "1: state tab 1 session 101 resumed device candidate\n"
                   "1: grant tab 1 device epoch 102 right 2485 echoes 2\n"
@@ -442,7 +460,6 @@ static void an_attached_tab_leads_before_the_answer(void **state)
     kit_wait(k, 100);
     say_expect(k, "1: welcome acme/alice/laptop\n"
                   "1: view whole laptop(active)\n"
-                  "1: view laptop(active)\n"
                   "1: state tab 1 session 101 resumed\n"
                   "1: state tab 1 session 101 resumed device candidate\n"
                   "1: grant tab 1 device epoch 102 right 2485 echoes 2\n"
@@ -598,6 +615,7 @@ int main(void)
         FLOW(an_absent_leader_is_replaced),
         FLOW(an_absent_leader_with_two_tabs_is_replaced),
         FLOW(an_empty_namespace_isn_t_watched),
+        FLOW(only_the_groups_of_clients_are_watched),
         FLOW(as_many_tabs_as_a_device_may_have),
         FLOW(a_name_in_use),
         FLOW(the_same_tab_from_another_relay),
