@@ -15,7 +15,8 @@ static bool is_forgotten(const Pb__Event *e)
 {
     return e->namespace_[0] != '\0' && e->group[0] == '\0' &&
            e->kind != PB__EVENT_KIND__NAMESPACE_FORGOTTEN &&
-           e->kind != PB__EVENT_KIND__POLICY_SET;
+           e->kind != PB__EVENT_KIND__POLICY_SET &&
+           e->kind != PB__EVENT_KIND__LIMITS_SET;
 }
 
 static const char *event_scope(const Pb__Event *e)

@@ -363,5 +363,6 @@ bool erasures_apply(const struct erasures *list, Pb__EventBatch *batch)
 bool erasures_is_erased(const Pb__Event *event)
 {
     return event->namespace_[0] != '\0' && event->group[0] == '\0' &&
-           event->kind != PB__EVENT_KIND__POLICY_SET;
+           event->kind != PB__EVENT_KIND__POLICY_SET &&
+           event->kind != PB__EVENT_KIND__LIMITS_SET;
 }

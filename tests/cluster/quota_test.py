@@ -209,6 +209,7 @@ def operators_see_the_use(lab):
     events = lab.baton(cluster, 'events', 'shop', '--from', node.status(
         ).self.applied - 5)
     equal('history', events[-1]['text'], 'quota sessions=10')
+    assert 'forgotten' not in events[-1], events[-1]
 
     for wrong in (['shop'], ['shop', 'sessions=0'], ['shop', 'users=1'],
                   ['shop/g', 'sessions=1'], ['shop', 'watches=1KiB'],

@@ -144,10 +144,23 @@ static void a_note_without_checks_is_that_of_older_releases(void **state)
     assert_false(erases(event_of("acme", "bob"), 30));
 }
 
+/* Otherwise a watch that catches up would skip them, and load the state. */
+static void settings_of_a_namespace_are_not_erased(void **state)
+{
+    Pb__Event e = event_of("acme", "");
+    (void)state;
+    assert_true(erasures_is_erased(&e));
+    e.kind = PB__EVENT_KIND__POLICY_SET;
+    assert_false(erasures_is_erased(&e));
+    e.kind = PB__EVENT_KIND__LIMITS_SET;
+    assert_false(erasures_is_erased(&e));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(equal_hashes_stay_apart, clear),
+        cmocka_unit_test(settings_of_a_namespace_are_not_erased),
         cmocka_unit_test_setup(the_head_of_a_parent_is_not_enough, clear),
         cmocka_unit_test_setup(a_note_without_checks_is_that_of_older_releases,
                                clear),
