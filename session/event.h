@@ -133,8 +133,6 @@ struct claim {
     uint64_t time_ms;
 };
 
-/* Fields as in Event (types.proto). The leases are those of `session`,
- * `previous_session` and `backup`, 0 if none: they receive the event. */
 /* The group whose Forget also reaches a session: see Event in types.proto. */
 struct parent {
     uint64_t head; /* 0: none */
@@ -142,6 +140,8 @@ struct parent {
     uint64_t namespace_;
 };
 
+/* Fields as in Event (types.proto). The leases are those of `session`,
+ * `previous_session` and `backup`, 0 if none: they receive the event. */
 struct event {
     enum event_kind kind;
     enum grant_reason reason;
