@@ -35,21 +35,18 @@ bool registry_shared_at(const struct registry *r, uint32_t at,
     return true;
 }
 
+/* A client sends the cursor, so its hint may be any number. */
 static slot shelf_after(const struct registry *r, const struct shared_tally *t,
                         struct shared_cursor cursor)
 {
     const slot hint = cursor.hint == 0 || cursor.hint > r->shared.shelf_ids.high
                           ? 0
                           : shelf_id_at(r, cursor.hint)->shelf;
-    if (hint != 0 && record_at(r, hint)->born == cursor.born &&
-        (record_at(r, hint)->object.flags & FLAG_DELETED) == 0) {
-        return record_at(r, hint)->next;
-    }
-    slot s = t->shelves.first;
-    while (s != 0 && record_at(r, s)->born <= cursor.born) {
-        s = record_at(r, s)->next;
-    }
-    return s;
+    const bool is_passed =
+        hint != 0 && record_at(r, hint)->born <= cursor.born &&
+        (record_at(r, hint)->object.flags & FLAG_DELETED) == 0 &&
+        tally_at(r, shelf_at(r, hint)->tally) == t;
+    return is_passed ? record_at(r, hint)->next : t->shelves.first;
 }
 
 bool registry_shared_next(const struct registry *r, struct bytes namespace_name,
@@ -61,11 +58,16 @@ bool registry_shared_next(const struct registry *r, struct bytes namespace_name,
     if (s == 0) {
         return false;
     }
+    cursor->hint = shelf_at(r, s)->id;
+    if (record_at(r, s)->born <= cursor->born) {
+        *out = (struct shared_group){.bytes = 0};
+        return true;
+    }
     const char *group = shelf_names(r, s, names);
     memcpy(out->name, group, strlen(group) + 1);
     out->bytes = shelf_at(r, s)->kept_bytes;
     out->keys_n = shelf_at(r, s)->keys_n;
-    *cursor = (struct shared_cursor){record_at(r, s)->born, shelf_at(r, s)->id};
+    cursor->born = record_at(r, s)->born;
     return true;
 }
 

@@ -39,12 +39,14 @@ struct shared_group {
 /* Zero at first. Entries may be applied between two steps, and the registry may
  * be replaced. */
 struct shared_cursor {
-    uint64_t born; /* of the last shelf */
-    uint32_t hint; /* where that shelf was */
+    uint64_t born; /* of the last group that was returned */
+    uint32_t hint; /* the shelf of the last step */
 };
 
 /* Walks a namespace's groups with data, oldest first, as on all nodes. False:
- * the end. If the last group has gone, the step passes all older ones. */
+ * the end. Each step visits one shelf. If the last one has gone, the walk
+ * begins again, and gives an empty *out for each group that it has returned
+ * before. */
 bool registry_shared_next(const struct registry *r, struct bytes namespace_name,
                           struct shared_cursor *cursor,
                           struct shared_group *out);

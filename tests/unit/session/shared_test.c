@@ -248,9 +248,12 @@ static void test_a_full_namespace_leaves_room(void **state)
 static const char *next_group(const struct kit *k, struct shared_cursor *cursor)
 {
     static struct shared_group group;
-    return registry_shared_next(k->r, codec_text("ns"), cursor, &group)
-               ? group.name
-               : "(end)";
+    while (registry_shared_next(k->r, codec_text("ns"), cursor, &group)) {
+        if (group.name[0] != '\0') {
+            return group.name;
+        }
+    }
+    return "(end)";
 }
 
 static void test_a_walk_outlasts_changes(void **state)
@@ -281,6 +284,32 @@ static void test_a_walk_outlasts_changes(void **state)
     assert_int_equal(found_n, 1);
     assert_string_equal(found.name, "ns");
     assert_int_equal(found.use.groups_n, 3);
+    kit_fini(&k);
+}
+
+static void test_a_cursor_stays_in_its_namespace(void **state)
+{
+    (void)state;
+    struct kit k;
+    struct shared_cursor cursor = {.born = 0};
+    struct shared_group group;
+    begin(&k, 0);
+    assert_int_equal(put(&k, "other/x", "k", 1)->status, BATON_OK);
+    assert_int_equal(put(&k, "other/secret", "k", 1)->status, BATON_OK);
+    assert_int_equal(put(&k, "ns/a", "k", 1)->status, BATON_OK);
+    assert_int_equal(put(&k, "ns/b", "k", 1)->status, BATON_OK);
+    assert_true(
+        registry_shared_next(k.r, codec_text("other"), &cursor, &group));
+    assert_string_equal(next_group(&k, &cursor), "a");
+    /* A wrong hint costs steps, which the caller counts. */
+    cursor = (struct shared_cursor){.born = UINT64_MAX};
+    uint32_t steps_n = 0;
+    while (steps_n < 9 &&
+           registry_shared_next(k.r, codec_text("ns"), &cursor, &group)) {
+        assert_int_equal(group.bytes, 0);
+        steps_n++;
+    }
+    assert_int_equal(steps_n, 2);
     kit_fini(&k);
 }
 
@@ -600,6 +629,7 @@ int main(void)
         cmocka_unit_test(test_a_full_cluster_refuses),
         cmocka_unit_test(test_a_full_namespace_leaves_room),
         cmocka_unit_test(test_a_walk_outlasts_changes),
+        cmocka_unit_test(test_a_cursor_stays_in_its_namespace),
         cmocka_unit_test(test_large_values_ask_for_checkpoints),
         cmocka_unit_test(test_gaps_outlast_their_traces),
         cmocka_unit_test(test_late_writes_outlast_their_marks),
