@@ -214,7 +214,7 @@ static void test_rescoring_gets_to_the_end(void **state)
     const uint32_t sessions = 40000;
     struct registry_limits limits = KIT_LIMITS;
     struct kit k;
-    limits.sessions_n = 2 * sessions;
+    limits.sessions_n = 3 * sessions; /* a namespace gets only its share */
     limits.session_extras_n = 2 * sessions;
     kit_init_limits(&k, &limits);
     k.unchecked = true;
@@ -248,7 +248,7 @@ static void test_a_search_counts_as_work(void **state)
     const uint32_t sessions = 40000;
     struct registry_limits limits = KIT_LIMITS;
     struct kit k;
-    limits.sessions_n = limits.session_extras_n = 2 * sessions;
+    limits.sessions_n = limits.session_extras_n = 3 * sessions;
     kit_init_limits(&k, &limits);
     k.unchecked = true;
     const uint64_t lease = kit_lease(&k, 1, "relay");

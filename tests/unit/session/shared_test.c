@@ -502,7 +502,7 @@ static void test_forget_of_60000_devices(void **state)
     struct kit k;
     struct registry_limits limits = KIT_LIMITS;
     char path[32];
-    limits.devices_n = limits.sessions_n = 2 * DEVICES;
+    limits.devices_n = limits.sessions_n = 3 * DEVICES;
     limits.scope_extras_n = limits.session_extras_n = 2 * DEVICES;
     limits.window_blocks_n = DEVICES;
     kit_init_limits(&k, &limits);
