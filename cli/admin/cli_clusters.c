@@ -13,7 +13,7 @@
 int cli_cluster_fail(const struct cli *c, const struct map_cluster *m,
                      enum baton_status status, const char *why)
 {
-    char text[2 * BATON_MESSAGE_BYTES];
+    char text[3 * BATON_MESSAGE_BYTES];
     (void)snprintf(text, sizeof text, "the cluster at %.300s: %s", m->endpoints,
                    why);
     return cli_fail(c, status, text);

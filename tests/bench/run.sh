@@ -6,6 +6,7 @@
 # (peers/servers.py), `run.sh growth` measures large clusters (growth.py),
 # `run.sh neighbours` a relay beside other relays (neighbours.py),
 # `run.sh users` the shared data of a million users (users.py).
+# `run.sh tenants` measures a tenant beside another at its quotas (tenants.py).
 # TMPDIR sets the disk for the nodes' data.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -32,5 +33,9 @@ fi
 if [[ ${1:-} == neighbours ]]; then
     shift
     exec python3 tests/bench/neighbours.py "$@"
+fi
+if [[ ${1:-} == tenants ]]; then
+    shift
+    exec python3 tests/bench/tenants.py "$@"
 fi
 exec python3 tests/bench/figures.py "$@"
