@@ -32,7 +32,8 @@ struct reservation {
     uint32_t timer; /* must be first: hub_reservation_due() casts it back */
     struct reservation *next;
     struct reservation **at;
-    uint64_t key; /* in h->reservations from the win until the close */
+    struct hub_room *room; /* counts it, and stays meanwhile */
+    uint64_t key;          /* in h->reservations from the win until the close */
     uint64_t session;
     uint64_t asked_ms;
     uint64_t tab;    /* the asking tab: hash of its device and name */
@@ -47,8 +48,6 @@ struct reservation {
     uint8_t secret[BATON_SECRET_BYTES];
     char group[NAME_BYTES_MAX + 1];
     char device[NAME_BYTES_MAX + 1];
-    char parent_namespace[NAME_BYTES_MAX + 1];
-    char parent[NAME_BYTES_MAX + 1];
     char owner[]; /* name of the asking device */
 };
 
@@ -100,8 +99,8 @@ void hub_reservation_fill(struct hub *h, const struct reservation *reservation,
     out->scope = (struct baton_scope){CLAIMS_NAMESPACE, reservation->group,
                                       reservation->device};
     out->tab = "claim";
-    out->parent = reservation->parent;
-    out->parent_namespace = reservation->parent_namespace;
+    out->parent = group_name(reservation->room->group);
+    out->parent_namespace = reservation->room->ns->name;
     out->secret = reservation->secret;
     out->observer = true;
     out->session = reservation->session;
@@ -127,6 +126,7 @@ static void end(struct hub *h, struct reservation *reservation)
     if (reservation->next != NULL) {
         reservation->next->at = reservation->at;
     }
+    reservation->room->reservations_n--;
     free(reservation);
 }
 
@@ -189,10 +189,6 @@ static void name_reservation(struct reservation *reservation,
     char path[2 * NAME_BYTES_MAX + HUB_KEY_BYTES_MAX + 3];
     name_group(r->ns->name, group_name(r->group), reservation->group);
     name_of(key, reservation->device);
-    (void)snprintf(reservation->parent_namespace,
-                   sizeof reservation->parent_namespace, "%s", r->ns->name);
-    (void)snprintf(reservation->parent, sizeof reservation->parent, "%s",
-                   group_name(r->group));
     int n = snprintf(path, sizeof path, "%s/%s/%s", r->ns->name,
                      group_name(r->group), key);
     const XXH128_hash_t hash = XXH3_128bits(path, (size_t)n);
@@ -417,8 +413,8 @@ void hub_reservations_forget(struct hub *h, const char *namespace_name,
 {
     for (struct reservation *r = h->reservations_first; r != NULL;
          r = r->next) {
-        if (strcmp(r->parent, group) != 0 ||
-            strcmp(r->parent_namespace, namespace_name) != 0) {
+        if (strcmp(group_name(r->room->group), group) != 0 ||
+            strcmp(r->room->ns->name, namespace_name) != 0) {
             continue;
         }
         r->forgotten = true;
@@ -483,6 +479,8 @@ void hub_reserve(struct hub *h, struct browser_conn *c,
     reservation->conn = c->id;
     reservation->serial = c->serial;
     reservation->re = frame->id;
+    reservation->room = c->room;
+    c->room->reservations_n++;
     name_reservation(reservation, c->room, ask->key);
     reservation->next = h->reservations_first;
     reservation->at = &h->reservations_first;

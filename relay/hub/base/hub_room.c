@@ -158,10 +158,11 @@ void hub_room_free(struct hub *h, struct hub_room *r)
 }
 
 /* Only relays know of a freeze, and the device has no session that would keep
- * the room. */
+ * the room. A reservation must end when the watch reports its group's Forget.
+ */
 void hub_room_expire(struct hub *h, struct hub_room *r)
 {
-    if (group_has_frozen(r->group)) {
+    if (group_has_frozen(r->group) || r->reservations_n > 0) {
         heap_put(&h->timers, (struct heap_item){h->now_ms + ROOM_IDLE_MS,
                                                 HUB_TIMER_ROOM, &r->timer});
     } else {

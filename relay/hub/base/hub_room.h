@@ -40,6 +40,7 @@ struct hub_room {
     /* rate limit; an empty room stays until this has recovered */
     rate_mark paid;
     uint32_t conns_n;
+    uint32_t reservations_n;
     uint32_t refs;
     bool reading[FEEDS]; /* a call for that feed is pending */
     bool greeted;        /* presence was exchanged with other relays */

@@ -34,6 +34,15 @@ static void claim(struct kit *k, hub_conn c, const char *key, uint32_t ttl_ms)
     claim_for(k, c, 1, key, ttl_ms);
 }
 
+static bool is_watched(const struct kit *k, const char *group)
+{
+    const struct kit_member *m = k->members;
+    while (m != NULL && strcmp(m->group, group) != 0) {
+        m = m->next;
+    }
+    return m != NULL;
+}
+
 static void one_device_gets_a_key(void **state)
 {
     struct kit *k = *state;
@@ -78,6 +87,22 @@ static void forgetting_a_user_ends_only_their_reservations(void **state)
     claim(k, c, "a", 1000);
     assert_non_null(strstr(((struct say *)k->arg)->text, "claimed won"));
     assert_true(kit_session(k, bobs)->open);
+}
+
+/* A cluster that isn't upgraded leaves the reservation to its relay, which gets
+ * the Forget only while it watches the group. */
+static void a_reservation_keeps_its_group_watched(void **state)
+{
+    struct kit *k = *state;
+    static const struct kit_hello other = {"bob", "tv", "app", 0};
+    const hub_conn bob = kit_hello(k, &other);
+    kit_wait(k, 100);
+    claim(k, bob, "a", 120000);
+    hub_disconnect(k->hub, bob, k->now_ms);
+    kit_wait(k, 100000);
+    assert_true(is_watched(k, "bob"));
+    kit_wait(k, 40000);
+    assert_false(is_watched(k, "bob"));
 }
 
 /* The relay doesn't watch the namespace, and only its session's end shows. */
@@ -253,6 +278,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         FLOW(one_device_gets_a_key),
         FLOW(forgetting_a_user_ends_only_their_reservations),
+        FLOW(a_reservation_keeps_its_group_watched),
         FLOW(a_key_is_free_once_the_cluster_closed_it),
         FLOW(one_tab_of_the_device_gets_it),
         FLOW(without_a_tab_the_device_gets_it),
