@@ -12,7 +12,20 @@
 /* The part of memory for one turn that most turns use; whole pages. */
 #define SCRATCH_KEPT_BYTES ((size_t)256 << 10)
 
+/* Watched groups may take this part of the size of the registry's memory, and
+ * always these bytes. */
+#define GROUPS_SHARE     8u
+#define GROUPS_BYTES_MIN ((uint64_t)4 << 20)
+
 /* Creates a node from the store's content, and closes it. */
+
+static uint64_t groups_bytes(const struct node *n)
+{
+    const uint64_t max = n->options.registry_bytes_max;
+    const uint64_t registry =
+        min_u64(n->registry_memory_bytes, max != 0 ? max : UINT64_MAX);
+    return max_u64(registry / GROUPS_SHARE, GROUPS_BYTES_MIN);
+}
 
 static bool take_memory(struct node *n)
 {
@@ -27,6 +40,9 @@ static bool take_memory(struct node *n)
     n->history = history_new(o->events_bytes);
     n->holders = holders_new(o->events_bytes / 4, o->seed);
     n->watches = watches_new(o->watches_max, o->watches_per_connection_max);
+    if (n->watches != NULL) {
+        watches_fit_groups(n->watches, groups_bytes(n));
+    }
     n->frame = reserve_take(FRAME_SCRATCH_BYTES);
     n->command = reserve_take(FRAME_CLIENT_BYTES_MAX);
     node_queue_init(n);

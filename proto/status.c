@@ -233,7 +233,7 @@ static const struct status_message by_reason[] = {
      "some, ask another node, or raise its limit."},
     {BATON_LIMIT, REASON_WATCHED_GROUPS,
      "This namespace has its share of the {} groups that watches may name on "
-     "this node: ask another node, or raise watches-max."},
+     "this node: ask another node, or raise watches-max or its memory."},
     {BATON_LIMIT, REASON_WATCHES_CONNECTION,
      "This connection has all the {} watches that it may have: end one "
      "before the next."},

@@ -9,6 +9,10 @@
 #include "session/shared/digest.h"
 #include "session/table/alike.h"
 
+/* A group in a set: its member with the longest name, and its places in two
+ * maps that have just grown. */
+#define GROUP_BYTES_MAX 336u
+
 struct watches *watches_new(uint32_t watches_max, uint32_t per_connection_max)
 {
     ASSERT(watches_max > 0);
@@ -49,6 +53,11 @@ void watches_free(struct watches *ws)
     free(ws->slots);
     free(ws->hits);
     free(ws);
+}
+
+void watches_fit_groups(struct watches *ws, uint64_t bytes_n)
+{
+    ws->sets.max = min_u64(ws->sets.max, bytes_n / GROUP_BYTES_MAX);
 }
 
 uint32_t watches_count(const struct watches *ws)

@@ -86,6 +86,8 @@ struct watch_env {
 /* Returns NULL if memory is short. */
 struct watches *watches_new(uint32_t watches_max, uint32_t per_connection_max);
 void watches_free(struct watches *ws);
+/* Lowers the limit of groups in sets to those that fit into these bytes. */
+void watches_fit_groups(struct watches *ws, uint64_t bytes_n);
 
 struct watch_asker {
     uint64_t conn;

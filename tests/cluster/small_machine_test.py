@@ -5,6 +5,7 @@ import re
 import resource
 import signal
 
+import wire
 from lab import BIN, Relay, Skip, equal, path_of, run, until
 
 MIB = 1 << 20
@@ -241,6 +242,23 @@ def memory_limits_the_data(lab):
     check_serves(lab, cluster, 'u1')
 
 
+def memory_limits_the_watched_groups(lab):
+    limited(resource.RLIMIT_AS, 0)
+    node = lab.cluster(size=1, memory_mb=128).leader()
+    stream = wire.Stream(node.client)
+    # Kept groups have no state to read; the watch waits for the last of them.
+    watch = stream.call(watch={'namespace': 'acme', 'set': True,
+                               'from': 1 << 40}).id
+    for batch in range(32):
+        stream.last_id = watch - 1
+        answer = stream.call(watch={'namespace': 'acme', 'change': {
+            'keep': ['%0128d' % (batch * 1024 + at) for at in range(1024)],
+            'more': True}})
+        if answer.watch.refused:
+            break
+    assert batch > 8 and 'memory' in answer.message, (batch, answer.message)
+
+
 def defaults_fit_the_address_space(lab):
     cluster = lab.cluster(size=1, start=False)
     node = cluster.nodes[1]
@@ -292,4 +310,4 @@ if __name__ == '__main__':
          older_commands_get_advice, identities_have_one_limit,
          outgrown_node_stops_and_returns, memory_limits_the_data,
          defaults_fit_the_address_space, log_and_history_give_way,
-         two_gib_hold_a_million_users])
+         memory_limits_the_watched_groups, two_gib_hold_a_million_users])
