@@ -420,7 +420,7 @@ static const ProtobufCMessage *message_of(struct baton *b,
     return tells ? client_polled(b) : NULL;
 }
 
-/* Logs a refusal by access control, or of a group for a watch. One that is
+/* Logs a refusal by access control, or of a watch or its groups. One that is
  * about the relay's own token or lease isn't the page's fault, and may pass:
  * the hub gets it as an outage, in `scratch`, so that its pages wait instead of
  * giving up. */
@@ -478,7 +478,7 @@ static void take_events(struct cluster *c, struct slice slice)
         } else {
             ASSERT(e.tag < CLUSTER_TAG_OWN);
             time_answer(c, &e, now_ms);
-            if (e.status == BATON_NOT_ALLOWED ||
+            if (e.status == BATON_NOT_ALLOWED || e.type == BATON_WATCH_FAILED ||
                 (e.type == BATON_WATCH_RESET && e.status != BATON_OK)) {
                 take_refusal(c, &e, &scratch, now_ms);
             }

@@ -60,6 +60,18 @@ def a_full_node_refuses_only_further_groups(lab):
         other.knows('a view', lambda other=other: wholes(other))
 
 
+def a_relay_says_that_the_quota_leaves_it_no_watch(lab):
+    cluster = lab.cluster(size=1)
+    lab.baton(cluster, 'quota', 'set', 'acme', 'watches=1')
+    relay = Gateway(lab, cluster).start()
+    stream = Stream(relay.address, '?user=bob')
+    stream.until('synced')
+    alice = relay.device('alice', 'viewer', ())
+    until('the relay tells', lambda: relay.said('quota allows 1 watches'))
+    stream.close()
+    alice.knows('a view', lambda: wholes(alice))
+
+
 def a_stream_of_one_user_has_the_namespaces_ids(lab):
     cluster = lab.cluster(size=1)
     relay, client = Gateway(lab, cluster).start(), Relay(cluster)
@@ -109,5 +121,6 @@ def older_nodes_send_the_whole_namespace(lab):
 if __name__ == '__main__':
     run([the_set_moves_to_another_node_without_a_gap,
          a_full_node_refuses_only_further_groups,
+         a_relay_says_that_the_quota_leaves_it_no_watch,
          a_stream_of_one_user_has_the_namespaces_ids,
          older_nodes_send_the_whole_namespace])
