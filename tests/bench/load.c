@@ -47,15 +47,13 @@ int main(int argc, char **argv)
     static const struct {
         const char *name;
         int (*run)(int argc, char **argv);
-    } verbs[] = {{"growth", growth_run},
-                 {"relay", relay_run},
-                 {"group", group_run},
-                 {"fill", fill_run},
-                 {"notice", notice_run}};
+    } verbs[] = {{"growth", growth_run},   {"relay", relay_run},
+                 {"group", group_run},     {"fill", fill_run},
+                 {"million", million_run}, {"notice", notice_run}};
     for (size_t i = 0; argc > 1 && i < countof(verbs); i++) {
         if (strcmp(argv[1], verbs[i].name) == 0) {
             return verbs[i].run(argc - 1, argv + 1);
         }
     }
-    load_fail("usage", "load growth|relay|group|fill|notice ...");
+    load_fail("usage", "load growth|relay|group|fill|million|notice ...");
 }

@@ -4,6 +4,7 @@
  *     load relay ...    devices that lose their relay (load_relay.c)
  *     load group ...    messages within groups (load_group.c)
  *     load fill ...     the settings of many users (load_fill.c)
+ *     load million ...  devices of those users (load_million.c)
  *     load notice ...   delays until libbaton reports a change (load_notice.c)
  *
  * Any failure ends the program: figures of such a run would be wrong. */
@@ -19,6 +20,7 @@ int growth_run(int argc, char **argv);
 int relay_run(int argc, char **argv);
 int group_run(int argc, char **argv);
 int fill_run(int argc, char **argv);
+int million_run(int argc, char **argv);
 int notice_run(int argc, char **argv);
 
 _Noreturn void load_fail(const char *what, const char *why);

@@ -29,8 +29,11 @@ void load_device_begin(const char *secret_path)
 
 void load_device_init(struct load_device *d, uint32_t number, uint32_t user)
 {
-    *d = (struct load_device){
-        .number = number, .user = user, .namespace_name = "load", .tabs_n = 1};
+    *d = (struct load_device){.number = number,
+                              .user = user,
+                              .namespace_name = "load",
+                              .user_prefix = "u",
+                              .tabs_n = 1};
     ASSERT(hello_nonce(d->secret));
 }
 
@@ -58,9 +61,9 @@ static void make_token(const struct load_device *d, char out[TOKEN_BYTES])
     static const char head[] = "{\"alg\":\"HS256\"}";
     char claims[256];
     int n = snprintf(claims, sizeof claims,
-                     "{\"ns\":\"%s\",\"sub\":\"u%" PRIu32
+                     "{\"ns\":\"%s\",\"sub\":\"%s%" PRIu32
                      "\",\"dev\":\"d%" PRIu32 "\",\"exp\":%lld}",
-                     d->namespace_name, d->user, d->number,
+                     d->namespace_name, d->user_prefix, d->user, d->number,
                      (long long)time(NULL) + TOKEN_SECONDS);
     size_t at = token_base64_encode(
         (struct bytes){(const uint8_t *)head, sizeof head - 1}, out);

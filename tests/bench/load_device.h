@@ -20,6 +20,7 @@ struct load_device {
     uint32_t number;
     uint32_t user;
     const char *namespace_name;
+    const char *user_prefix; /* the number `user` follows it in the name */
     uint32_t tabs_n;
     uint32_t slots_n; /* contenders; their numbers follow the tabs' */
     uint32_t names;   /* number of tab names used so far */

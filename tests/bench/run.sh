@@ -5,7 +5,8 @@
 # (peers/compare.py), `run.sh servers` compares the Go library with etcd's
 # (peers/servers.py), `run.sh growth` measures large clusters (growth.py),
 # `run.sh neighbours` a relay beside other relays (neighbours.py),
-# `run.sh users` the shared data of a million users (users.py).
+# `run.sh users` the shared data of a million users (users.py),
+# `run.sh million` those users with their devices (million.py).
 # `run.sh tenants` measures a tenant beside another at its quotas (tenants.py).
 # TMPDIR sets the disk for the nodes' data.
 set -euo pipefail
@@ -37,5 +38,9 @@ fi
 if [[ ${1:-} == tenants ]]; then
     shift
     exec python3 tests/bench/tenants.py "$@"
+fi
+if [[ ${1:-} == million ]]; then
+    shift
+    exec python3 tests/bench/million.py "$@"
 fi
 exec python3 tests/bench/figures.py "$@"

@@ -8,6 +8,7 @@ from xml.etree import ElementTree
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 '..', 'bench'))
 import growth
+import million
 import users
 from lab import Lab, equal, run
 
@@ -40,6 +41,17 @@ def measures_users(lab: Lab) -> None:
     assert row['restart_s'] > 0 and row['peak_mib'] > 0, row
 
 
+def measures_connected_users(_lab: Lab) -> None:
+    table = subprocess.check_output(
+        [sys.executable, million.__file__, '--shrink', '500'], text=True,
+        timeout=300)
+    rows = [line.strip('| ').split(' | ') for line in table.splitlines()[2:5]]
+    equal('users, and connected ones', [row[:2] for row in rows],
+          [['1,000', '50'], ['2,000', '50'], ['2,000', '100']])
+    for waits in (cell.split() for row in rows for cell in row[7:9]):
+        assert float(waits[0]) <= float(waits[2]) != 0, table
+
+
 def a_stall_in_one_round_is_shown_apart(_lab: Lab) -> None:
     def figures(us: int) -> dict[str, int]:
         return {'p99_us': 1000, 'longest_us': us, 'loop_us': 500}
@@ -52,5 +64,5 @@ def a_stall_in_one_round_is_shown_apart(_lab: Lab) -> None:
 
 
 if __name__ == '__main__':
-    run([measures_and_draws, measures_users,
+    run([measures_and_draws, measures_users, measures_connected_users,
          a_stall_in_one_round_is_shown_apart])
