@@ -57,7 +57,7 @@ static void propose_for_client(struct node *n, uint64_t conn,
         if (node_erase_is_asked(request->command)) {
             node_erase_proposed(n, p.index);
         }
-        p.share = node_queue_logged(n, conn);
+        p.share = node_queue_logged(n, conn, request->command);
         node_pending_put(n, &p);
     } else if (status == BATON_NOT_LEADER) {
         answer_not_leader(n, conn, request->id);

@@ -11,9 +11,10 @@
 #define FEW_N 8u
 /* A *calm* connection never sent bulk. For SHARED_MS after it wrote, bulk gets
  * only one of CALM_PARTS parts of its limit, which shortens the calm waits. */
-#define CALM_PARTS  6u
-#define SHARED_MS   1000u
-#define ENTRY_BYTES 512u /* of data count as one more entry of bulk */
+#define CALM_PARTS    6u
+#define SHARED_MS     1000u
+#define ENTRY_BYTES   512u /* of data count as one more entry of bulk */
+#define ENTRY_WATCHES 8u   /* and so do these receivers of its events */
 /* A queue moves at least this often, or libbaton takes the node for dead. */
 #define STILL_MAX_MS 250u
 /* If commits are slow, queues that weren't empty for LASTING_MS share a minimum
@@ -212,7 +213,26 @@ static bool log_is_full(const struct node *n)
            raft_role_now(n->raft) == RAFT_LEADER && !n->stopping;
 }
 
-struct queue_share node_queue_logged(struct node *n, uint64_t conn)
+/* Estimates how many watches get the command's events. */
+static uint32_t audience_of(const struct node *n, const Pb__Command *c)
+{
+    struct session_view session;
+    struct asked asked;
+    if (!watches_are_crowded(n->watches)) {
+        return 0;
+    }
+    if (asked_of_command(c, &asked) == NULL &&
+        registry_session(n->registry, asked.session, &session) == BATON_OK) {
+        return watches_audience(n->watches, session.namespace_name,
+                                session.group);
+    }
+    return watches_audience(n->watches,
+                            codec_text(asked.parts[ASKED_NAMESPACE]),
+                            codec_text(asked.parts[ASKED_GROUP]));
+}
+
+struct queue_share node_queue_logged(struct node *n, uint64_t conn,
+                                     const Pb__Command *command)
 {
     struct queue_share share = {.counted = node_of_conn(conn) == 0};
     struct store_entry entry;
@@ -223,7 +243,8 @@ struct queue_share node_queue_logged(struct node *n, uint64_t conn)
     struct queue_sender *s = sender_make(n, conn);
     if ((++s->logged_n > FEW_N || s->queues[QUEUE_COMMANDS].items_n > 0) &&
         entries_get(n->entries, raft_last(n->raft), &entry)) {
-        share.bulk_n = 1 + (uint32_t)(entry.data.n / ENTRY_BYTES);
+        share.bulk_n = 1 + (uint32_t)(entry.data.n / ENTRY_BYTES) +
+                       audience_of(n, command) / ENTRY_WATCHES;
         n->queues.bulk_n += share.bulk_n;
         s->sent_bulk = true;
     } else if (!s->sent_bulk && n->queues.bulk_n > 0) {

@@ -47,7 +47,7 @@ struct queues {
     struct queue_sender *spares;
     uint32_t spares_n;
     struct queue_ring rings[QUEUE_KINDS_N];
-    /* in the log; an entry that is large counts as several */
+    /* in the log; an entry that is large or much watched counts as several */
     uint64_t bulk_n;
     uint64_t shared_until_ms; /* a calm connection writes beside the bulk */
     uint64_t used_until_ms;   /* any client writes */
@@ -87,7 +87,8 @@ void node_queue_closed(struct node *n, uint64_t conn);
 
 /* The connection's command is the log's last entry now. Give the result to
  * node_queue_answered(). */
-MUST_USE struct queue_share node_queue_logged(struct node *n, uint64_t conn);
+MUST_USE struct queue_share node_queue_logged(struct node *n, uint64_t conn,
+                                              const Pb__Command *command);
 void node_queue_answered(struct node *n, uint64_t conn,
                          struct queue_share share);
 /* True if a client's command went to the log within the last second. */

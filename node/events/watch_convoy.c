@@ -16,10 +16,8 @@
 /* A watch catches up alone if it is this many times closer to the newest
  * revision than to the convoy, which would take longer to reach it. */
 #define FAR_TIMES 16u
-/* So many watches with one filter are a crowd. Each of them gets so many
- * batches, and then continues alone: their messages would hold up the convoy.
- */
-#define CROWD_N        64u
+/* Each watch of a crowd gets so many batches, and then continues alone: their
+ * messages would hold up the convoy. */
 #define CROWD_TOLD_MAX 16u
 
 static uint32_t slot_of(const struct watches *ws, struct list_node *node)
@@ -132,7 +130,8 @@ static bool keeps_up(const struct watches *ws, const struct watch_env *env,
                      struct watch *w)
 {
     if (w->convoy == CONVOY_OTHERS && w->set == NULL &&
-        ws->lengths[w->chain] >= CROWD_N && w->told_n++ == CROWD_TOLD_MAX) {
+        ws->lengths[w->chain] >= WATCH_CROWD_N &&
+        w->told_n++ == CROWD_TOLD_MAX) {
         return false;
     }
     return transport_room(env->transport, w->conn) >= env->room_bytes;

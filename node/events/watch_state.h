@@ -37,7 +37,8 @@ enum convoy_kind {
     CONVOYS_N,
 };
 
-#define WATCH_CHAINS 4096u
+#define WATCH_CROWD_N 64u /* so many in one chain are a crowd */
+#define WATCH_CHAINS  4096u
 /* Disk reads that may be pending. All answers are handled in one turn, and the
  * store keeps their memory. */
 #define WATCH_READS_MAX 16u
@@ -112,6 +113,7 @@ struct watches {
     struct convoy convoys[CONVOYS_N];
     struct sets sets;
     uint32_t lengths[WATCH_CHAINS];
+    uint32_t crowds_n;
     uint32_t conns[WATCH_CHAINS]; /* chains by connection */
     struct watch *slots;
     /* The watches that continue one by one, in the order of their turns. */

@@ -70,6 +70,20 @@ uint64_t watches_groups(const struct watches *ws)
     return ws->sets.n;
 }
 
+bool watches_are_crowded(const struct watches *ws)
+{
+    return ws->crowds_n > 0;
+}
+
+uint32_t watches_audience(const struct watches *ws, struct bytes namespace_name,
+                          struct bytes group)
+{
+    return ws->lengths[watch_chain_of(WATCH_ALL, nothing, nothing, 0)] +
+           ws->lengths[watch_chain_of(WATCH_NAMESPACE, namespace_name, nothing,
+                                      0)] +
+           ws->lengths[watch_chain_of(WATCH_GROUP, namespace_name, group, 0)];
+}
+
 bool watches_lag(const struct watches *ws)
 {
     return ws->live_n < ws->n;
@@ -210,7 +224,7 @@ static void link_slot(struct watches *ws, uint32_t slot)
     uint32_t *conn_head = &ws->conns[conn_chain(w->conn)];
     w->conn_next = *conn_head;
     *conn_head = slot;
-    ws->lengths[w->chain]++;
+    ws->crowds_n += ++ws->lengths[w->chain] == WATCH_CROWD_N;
 }
 
 /* Few connections share a hash. */
@@ -223,7 +237,7 @@ static void unlink_slot(struct watches *ws, uint32_t slot)
         at = &ws->slots[*at].conn_next;
     }
     *at = w->conn_next;
-    ws->lengths[w->chain]--;
+    ws->crowds_n -= ws->lengths[w->chain]-- == WATCH_CROWD_N;
 }
 
 static bool is_in_convoy(const struct watch *w)

@@ -122,6 +122,12 @@ void watches_publish(struct watches *ws, const struct watch_env *env,
                      const struct event *events, const Pb__EventBatch *batch);
 /* Returns how often a watch was compared with an event of the last batch. */
 uint64_t watches_looked(const struct watches *ws);
+/* True if dozens of watches may have the same filter. */
+bool watches_are_crowded(const struct watches *ws);
+/* Returns about the number of watches that get a group's events, without sets
+ * and those of leases. */
+uint32_t watches_audience(const struct watches *ws, struct bytes namespace_name,
+                          struct bytes group);
 
 /* Continues watches that aren't LIVE, for their budgets, new ones first.
  * Returns true if some could continue at once. */
