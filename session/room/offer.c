@@ -286,8 +286,9 @@ bool offer_holds_data(const struct registry *r, struct room_size size)
     const struct offer_tally live = {&parts, 0, false};
     list_parts(r, &parts);
     for (enum room_kind kind = 0; kind < ROOM_REPLIES; kind++) {
-        const uint64_t beyond = kind == ROOM_SHARED ? SHARED_FORGET_BYTES : 0;
-        if (room_used(r, kind) > pools_max(r, kind, size.percent) + beyond) {
+        const uint64_t max = pools_max(r, kind, size.percent);
+        if (room_used(r, kind) >
+            (kind == ROOM_SHARED ? cost_max((uint32_t)max) : max)) {
             return false;
         }
     }

@@ -132,13 +132,13 @@ static struct transport_output on_output(void *arg, uint32_t node,
 
 const struct registry_limits rig_many = {
     .namespaces_n = 16,
-    .groups_n = 16384,
-    .devices_n = 16384,
-    .sessions_n = 16384,
+    .groups_n = 17408,
+    .devices_n = 17408,
+    .sessions_n = 17408, /* a namespace's share is over 8,192 */
     .leases_n = 64,
     .window_blocks_n = 4096,
-    .scope_extras_n = 32768,
-    .session_extras_n = 16384,
+    .scope_extras_n = 34816,
+    .session_extras_n = 17408,
     .states_n = 16,
 };
 
@@ -433,7 +433,7 @@ void rig_put_group(struct rig *r, uint32_t client, const char *group,
 void rig_allow_crowds(struct rig *r)
 {
     watches_free(r->ws);
-    r->ws = watches_new(1024, 1024);
+    r->ws = watches_new(2048, 1024);
 }
 
 void rig_add_crowd(struct rig *r, uint32_t client, struct rig_filter f,

@@ -287,7 +287,7 @@ static void test_pump_reports_waiting_watches(void **state)
     rig_init(r, NULL, 1u << 20);
     (void)rig_lease(r, 1);
     watches_free(r->ws);
-    r->ws = watches_new(n, n);
+    r->ws = watches_new(2 * n, n);
     for (uint32_t i = 1; i <= n; i++) {
         const struct rig_filter f = {.from = r->kit.index + 1};
         assert_int_equal(rig_try_watch(r, 0, 100 + i, f, &reason), BATON_OK);
@@ -381,7 +381,7 @@ static void test_quiet_watches_are_told_in_parts(void **state)
     uint32_t reason = 0;
     rig_init(r, NULL, 1u << 20);
     watches_free(r->ws);
-    r->ws = watches_new(n, n);
+    r->ws = watches_new(2 * n, n);
     for (uint32_t i = 0; i < n; i++) {
         assert_int_equal(rig_try_watch(r, 0, 200 + i, f, &reason), BATON_OK);
     }

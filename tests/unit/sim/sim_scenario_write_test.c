@@ -52,6 +52,9 @@ static const struct {
     {"namespaces", "set namespaces 2"},
     {"access", "set access 7s"},
     {"http", "set http 7"},
+    {"quotas", "set quotas 7s"},
+    {"memory", "set memory 7000000"},
+    {"erasures", "set erasures on"},
     {"disaster", "disaster recover"},
     {"relays", "relays 2"},
 };
