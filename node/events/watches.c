@@ -78,6 +78,7 @@ bool watches_are_crowded(const struct watches *ws)
 uint32_t watches_audience(const struct watches *ws, struct bytes namespace_name,
                           struct bytes group)
 {
+    const struct bytes nothing = {NULL, 0};
     return ws->lengths[watch_chain_of(WATCH_ALL, nothing, nothing, 0)] +
            ws->lengths[watch_chain_of(WATCH_NAMESPACE, namespace_name, nothing,
                                       0)] +
