@@ -13,6 +13,8 @@
  * maps that have just grown. */
 #define GROUP_BYTES_MAX 336u
 
+static const struct bytes nothing = {(const uint8_t *)"", 0};
+
 struct watches *watches_new(uint32_t watches_max, uint32_t per_connection_max)
 {
     ASSERT(watches_max > 0);
@@ -78,7 +80,6 @@ bool watches_are_crowded(const struct watches *ws)
 uint32_t watches_audience(const struct watches *ws, struct bytes namespace_name,
                           struct bytes group)
 {
-    const struct bytes nothing = {NULL, 0};
     return ws->lengths[watch_chain_of(WATCH_ALL, nothing, nothing, 0)] +
            ws->lengths[watch_chain_of(WATCH_NAMESPACE, namespace_name, nothing,
                                       0)] +
@@ -99,8 +100,6 @@ uint32_t watch_chain_of(enum watch_kind kind, struct bytes namespace_name,
     h = XXH3_64bits_withSeed(&lease, sizeof lease, h);
     return (uint32_t)(h % WATCH_CHAINS);
 }
-
-static const struct bytes nothing = {(const uint8_t *)"", 0};
 
 /* --- opening and closing -------------------------------------------------- */
 

@@ -285,7 +285,9 @@ bool offer_holds_data(const struct registry *r, struct room_size size)
     struct offer_parts parts;
     const struct offer_tally live = {&parts, 0, false};
     list_parts(r, &parts);
-    for (enum room_kind kind = 0; kind < ROOM_REPLIES; kind++) {
+    /* Pools of the full size hold all that the limits allow. */
+    for (enum room_kind kind = 0; size.percent != 0 && kind < ROOM_REPLIES;
+         kind++) {
         const uint64_t max = pools_max(r, kind, size.percent);
         if (room_used(r, kind) >
             (kind == ROOM_SHARED ? cost_max((uint32_t)max) : max)) {

@@ -154,6 +154,8 @@ def features_are_shown(lab):
 
 def limits_are_shown_and_changed(lab):
     cluster = lab.cluster(1)
+    # The default rises with the log's first command of version 9.
+    lab.baton(cluster, 'policy', 'set', 'acme', '-', stdin='{}')
     first = lab.baton(cluster, 'limits')
     equal('at first', first['shared_bytes_max'], 1280 << 20)
     lab.baton(cluster, 'limits', 'set', 'sessions_max=2',
