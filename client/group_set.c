@@ -1,6 +1,8 @@
 #include "client/group_set.h"
 
 #include <string.h>
+/* libbaton links no library for this one function. */
+#define XXH_INLINE_ALL
 #include <xxhash.h>
 
 #include "client/client.h"
