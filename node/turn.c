@@ -392,7 +392,6 @@ static void tick(struct node *n)
     node_place_say(n);
     node_places_tell(n);
     node_founding_tick(n);
-    node_meters_tick(n);
     node_fullest_tick(n);
     node_advice_tick(n);
     end_promise(n);

@@ -27,32 +27,40 @@ static uint64_t key_of(const struct node *n, struct bytes name)
 
 void node_meters_init(struct node *n)
 {
-    list_init(&n->meters.by_age);
-}
-
-static void drop_unused_since(struct node *n, uint64_t since_ms)
-{
-    while (n->meters.by_name.n > 0) {
-        struct meter *m =
-            LIST_OWNER(list_first(&n->meters.by_age), struct meter, in_age);
-        if (m->used_ms >= since_ms) {
-            return;
-        }
-        (void)map_take(&n->meters.by_name, m->key, m);
-        list_remove(&m->in_age);
-        free(m);
+    struct meters *meters = &n->meters;
+    uint32_t size = 16;
+    meters->max = registry_room(&n->options.registry_limits).namespaces_n;
+    while (size <= 2 * meters->max) {
+        size *= 2;
     }
+    meters->all = calloc(meters->max, sizeof *meters->all);
+    ASSERT(meters->all != NULL);
+    map_grow(&meters->by_name, size);
+    list_init(&meters->by_age);
 }
 
 void node_meters_fini(struct node *n)
 {
-    drop_unused_since(n, UINT64_MAX);
+    free(n->meters.all);
     map_fini(&n->meters.by_name);
 }
 
-void node_meters_tick(struct node *n)
+/* Returns a meter that is in neither the map nor the list. The oldest one is
+ * reused as soon as it is idle, so that few pages are touched. */
+static struct meter *meter_take(struct node *n)
 {
-    drop_unused_since(n, n->now_ms - min_u64(n->now_ms, IDLE_MS));
+    struct meters *meters = &n->meters;
+    const uint32_t used_n = meters->by_name.n;
+    if (used_n > 0) {
+        struct meter *m =
+            LIST_OWNER(list_first(&meters->by_age), struct meter, in_age);
+        if (used_n == meters->max || m->used_ms + IDLE_MS <= n->now_ms) {
+            (void)map_take(&meters->by_name, m->key, m);
+            list_remove(&m->in_age);
+            return m;
+        }
+    }
+    return &meters->all[used_n];
 }
 
 static uint64_t last_second_of(const struct meter *m, uint64_t now_ms)
@@ -68,10 +76,9 @@ static struct meter *meter_need(struct node *n, struct bytes name,
     const uint64_t key = key_of(n, name);
     struct meter *m = map_get(&n->meters.by_name, key);
     if (m == NULL) {
-        m = malloc(sizeof *m);
-        ASSERT(m != NULL);
+        m = meter_take(n);
         *m = (struct meter){.key = key, .used_ms = n->now_ms};
-        map_put(&n->meters.by_name, key, m);
+        map_add(&n->meters.by_name, key, m);
     }
     list_remove(&m->in_age);
     list_append(&n->meters.by_age, &m->in_age);

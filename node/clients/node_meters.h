@@ -6,8 +6,8 @@
  * whether an earlier attempt of the command has taken effect, or still will.
  * Only the client knows that (docs/internals/adr/0046-quotas.md).
  *
- * Owner of `struct meters`. A namespace has a meter on the heap until two
- * seconds after its last write. */
+ * Owner of `struct meters`. There are twice as many meters as namespaces, and
+ * a new name takes the least recently used one. */
 #ifndef NODE_CLIENTS_NODE_METERS_H
 #define NODE_CLIENTS_NODE_METERS_H
 
@@ -16,13 +16,14 @@
 #include "proto/list.h"
 
 struct meters {
+    struct meter *all;
+    uint32_t max;
     struct map by_name; /* by a hash of the namespace's name */
     struct list by_age; /* the least recently used first */
 };
 
 void node_meters_init(struct node *n);
 void node_meters_fini(struct node *n);
-void node_meters_tick(struct node *n);
 
 /* Counts a checked command of a client. False: it exceeds the quota. */
 MUST_USE bool node_meters_admit(struct node *n, const Pb__Command *command,

@@ -115,7 +115,7 @@ static int start(void **state)
                                     .ended = ended});
     struct registry_limits *limits = &lab.options.registry_limits;
     limits->groups_n = limits->devices_n = limits->sessions_n = 3 * LARGE_N;
-    limits->scope_extras_n = limits->session_extras_n = 2 * LARGE_N;
+    limits->scope_extras_n = limits->session_extras_n = 3 * LARGE_N;
     lab.options.pending_max = lab.options.bulk_entries = 8192;
     lab.options.entries_n = 16384;
     lab.options.checkpoint_entries = lab.options.log_keep_entries = 500;
