@@ -7,7 +7,7 @@
 # `run.sh neighbours` a relay beside other relays (neighbours.py),
 # `run.sh users` the shared data of a million users (users.py),
 # `run.sh million` those users with their devices (million.py).
-# `run.sh tenants` measures a tenant beside another at its quotas (tenants.py).
+# `run.sh tenants` measures a tenant beside another at its quotas (quotas.py).
 # TMPDIR sets the disk for the nodes' data.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -37,7 +37,7 @@ if [[ ${1:-} == neighbours ]]; then
 fi
 if [[ ${1:-} == tenants ]]; then
     shift
-    exec python3 tests/bench/tenants.py "$@"
+    exec python3 tests/bench/quotas.py "$@"
 fi
 if [[ ${1:-} == million ]]; then
     shift

@@ -6,7 +6,8 @@
 The node has 2 GiB. A million users have its default limit for shared data, and
 fewer users their part of it. Old versions fill the rest of the limit, and one
 user in twenty has a session. So all data grows with the users. Prints a line of
-JSON for each number. shared_bench.c measures further changes, without a node."""
+JSON for each number. shared_bench.c measures further changes, without a node.
+"""
 import argparse
 import json
 import os
