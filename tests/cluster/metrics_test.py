@@ -48,7 +48,11 @@ def promtool_finds_nothing_and_no_name_is_lost(lab):
                  cluster.followers()[0].get('/metrics?deprecated=0')[2]):
         equal('promtool', promtool('check', 'metrics', stdin=text), (0, ''))
     served = set(samples(leader.get('/metrics')[2]))
-    equal('deprecated', {name for name in served - set(samples(current))
+    # The fullest namespaces may change between two answers.
+    before, after = ({re.sub(r'\{baton_namespace=.*', '', name)
+                      for name in names}
+                     for names in (samples(current), served))
+    equal('deprecated', {name for name in after - before
                          if 'follower' not in name}, DEPRECATED)
     with open(OLDER_NAMES, encoding='utf-8') as file:
         older = set(file.read().split())
