@@ -39,6 +39,9 @@ static Pb__ClusterMap map_of(const char *text, const char *home, uint32_t own)
 static Pb__ClusterMap start_of(const struct map_clusters *all,
                                const struct map_cluster *m)
 {
+    /* A change begins only if the default and all wanted clusters answered. */
+    ASSERT(all->all[0].stored != NULL);
+    ASSERT(m->stored != NULL);
     const Pb__ClusterMap *own = m->stored->current;
     const Pb__ClusterMap *decided = all->all[0].stored->current;
     if (m == all->all || m->stored->next == NULL ||
