@@ -115,22 +115,14 @@ static uint32_t hit_chain(struct watches *ws, uint32_t head, uint32_t i,
     return n;
 }
 
-/* Returns how many sets have the group. */
-static uint32_t hit_sets(struct watches *ws, const uint32_t *heads,
-                         const struct set_member *first, uint32_t i,
-                         const struct event *e, const Pb__EventBatch *batch)
+/* Returns true if the set's watch is open, and in one of these chains. */
+static bool is_chained(const struct watches *ws, const uint32_t *heads,
+                       const struct set_member *m)
 {
-    uint32_t n = 0;
-    for (const struct set_member *m = first; m != NULL; m = m->next) {
-        const struct watch *w = &ws->slots[m->set->slot];
-        const uint32_t *own =
-            w->phase == WATCH_CONVOY ? ws->convoys[w->convoy].heads : ws->heads;
-        if (m->set->slot != 0 && own == heads) {
-            watch_hit_one(ws, m->set->slot, i, e, batch);
-        }
-        n++;
-    }
-    return n;
+    const struct watch *w = &ws->slots[m->set->slot];
+    const uint32_t *own =
+        w->phase == WATCH_CONVOY ? ws->convoys[w->convoy].heads : ws->heads;
+    return m->set->slot != 0 && own == heads;
 }
 
 /* No chain has the watches of all groups of a namespace. */
@@ -154,10 +146,14 @@ void watch_hit(struct watches *ws, const uint32_t *heads, uint32_t i,
         watch_chain_of(WATCH_NAMESPACE, name, nothing, 0),
         watch_chain_of(group.n > 0 ? WATCH_GROUP : WATCH_SET, name, group, 0)};
     uint32_t n = 3;
-    if (group.n > 0 && ws->sets.n > 0) {
-        const uint32_t looked_n = hit_sets(
-            ws, heads, sets_first(&ws->sets, name, group), i, e, batch);
-        ws->looked_n += looked_n;
+    const struct set_member *first = group.n > 0 && ws->sets.n > 0
+                                         ? sets_first(&ws->sets, name, group)
+                                         : NULL;
+    for (const struct set_member *m = first; m != NULL; m = m->next) {
+        if (is_chained(ws, heads, m)) {
+            watch_hit_one(ws, m->set->slot, i, e, batch);
+        }
+        ws->looked_n++;
     }
     if (batch->events[i]->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN) {
         hit_everyone(ws, heads, i, e, batch);

@@ -3,7 +3,6 @@
 #include <xxhash.h>
 
 #include "node/events/watch_state.h"
-#include "proto/codec.h"
 #include "session/usage.h"
 #include "session/views.h"
 
@@ -35,17 +34,17 @@ void watch_counts_fini(struct watch_counts *counts)
 }
 
 enum baton_status watch_count(struct watches *ws, const struct registry *r,
-                              const struct asked *asked, uint64_t lease,
+                              struct watch_subject subject,
                               uint64_t *out_account, struct watch_refusal *out)
 {
-    const struct bytes name = codec_text(asked->parts[ASKED_NAMESPACE]);
+    const struct bytes name = subject.namespace_name;
     struct lease_view view;
     uint64_t account = 0;
     uint64_t quota = 0;
-    if (lease == 0) {
+    if (subject.lease == 0) {
         account = account_of_name(name);
         quota = registry_quota(r, name).of[QUOTA_WATCHES];
-    } else if (registry_lease(r, lease, &view) == BATON_OK) {
+    } else if (registry_lease(r, subject.lease, &view) == BATON_OK) {
         account = view.owner;
     }
     const struct share_use use = use_of(ws, account);

@@ -13,13 +13,19 @@ struct watch_counts {
     struct map by_account; /* to a uint32_t on the heap, which isn't 0 */
 };
 
+/* A watch counts for the owner of its lease, or else for its namespace. */
+struct watch_subject {
+    struct bytes namespace_name; /* after registry_ask() */
+    uint64_t lease;              /* 0: none */
+};
+
 void watch_counts_fini(struct watch_counts *counts);
 /* Counts a new watch, and returns its account. LIMIT: it would exceed a quota
- * or a share. `asked` has its filter, after registry_ask(). */
+ * or a share. */
 MUST_USE enum baton_status watch_count(struct watches *ws,
                                        const struct registry *r,
-                                       const struct asked *asked,
-                                       uint64_t lease, uint64_t *out_account,
+                                       struct watch_subject subject,
+                                       uint64_t *out_account,
                                        struct watch_refusal *out);
 void watch_uncount(struct watches *ws, uint64_t account);
 

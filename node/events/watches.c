@@ -320,8 +320,9 @@ enum baton_status watches_open(struct watches *ws, const struct watch_env *env,
     }
     uint64_t account = 0;
     if (status == BATON_OK) {
-        status =
-            watch_count(ws, env->registry, &asked, watch->lease, &account, out);
+        const struct watch_subject subject = {
+            codec_text(asked.parts[ASKED_NAMESPACE]), watch->lease};
+        status = watch_count(ws, env->registry, subject, &account, out);
     }
     if (status != BATON_OK) {
         return status;

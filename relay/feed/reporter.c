@@ -242,6 +242,17 @@ static void ask(struct reporters *all, struct reporter *r)
     r->asking_epoch = r->epoch;
 }
 
+static void take_failure(struct reporters *all, struct reporter *r,
+                         const char *why, bool save_again)
+{
+    if (r->uplink != uplinks_find(all->uplinks, r->name)) {
+        lose_session(r); /* the cluster map has come or changed meanwhile */
+        return;
+    }
+    r->unsaved = r->unsaved || save_again;
+    fail(all, r, why);
+}
+
 static void take_answer(struct reporters *all, struct reporter *r,
                         const struct baton_reply *reply)
 {
@@ -251,12 +262,8 @@ static void take_answer(struct reporters *all, struct reporter *r,
     if (what == ASK_OPEN && reply->status == BATON_CONFLICT) {
         /* An earlier attempt opened it, but its answer was lost. */
         r->session = (uint64_t)reply->detail;
-    } else if (reply->status != BATON_OK &&
-               r->uplink != uplinks_find(all->uplinks, r->name)) {
-        lose_session(r); /* the cluster map has come or changed meanwhile */
     } else if (reply->status != BATON_OK) {
-        r->unsaved = r->unsaved || (what == ASK_SAVE && same_tenure);
-        fail(all, r, reply->message);
+        take_failure(all, r, reply->message, what == ASK_SAVE && same_tenure);
     } else if (what == ASK_OPEN) {
         r->session = reply->id;
     } else if (what == ASK_CLOSE) {
