@@ -71,7 +71,7 @@ def a_full_cluster_refuses(lab: Lab) -> None:
     for n in range(18):
         lab.baton(cluster, 'state', 'set', 'notes/u%d' % n, 'doc', '0' * 60000)
     lab.baton(cluster, 'limits', 'set', 'shared_bytes_max=1MiB')
-    laptop, phone = join(one, 'laptop'), join(one, 'phone')
+    laptop, phone = seated(join(one, 'laptop')), join(one, 'phone')
     for device in (laptop, phone):
         device.knows('both', lambda device=device: len(device.group) == 2)
     got = laptop.answer(send={'tab': 1, 'target': 'TARGET_ALL', 'keep': True,
