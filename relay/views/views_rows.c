@@ -94,14 +94,23 @@ struct view_group *group_need(struct namespace_view *ns, const char *name)
     return g;
 }
 
+static void drop_sessions(struct view_device *d)
+{
+    for (struct view_session *s = d->sessions, *next = NULL; s != NULL;
+         s = next) {
+        next = s->next;
+        session_drop(s);
+    }
+}
+
 void group_drop(struct view_group *g)
 {
     group_unqueue(g);
-    while (g->devices != NULL) {
-        while (g->devices->sessions != NULL) {
-            session_drop(g->devices->sessions);
-        }
-        device_drop(g->devices);
+    for (struct view_device *d = g->devices, *next = NULL; d != NULL;
+         d = next) {
+        next = d->next;
+        drop_sessions(d);
+        device_drop(d);
     }
     past_clear(g);
     ASSERT(g->sessions_n == 0);
