@@ -172,10 +172,19 @@ static bool parse_drift(struct sentence *p, uint32_t *out_ppm)
     return true;
 }
 
+static bool parse_jitter(struct sentence *p, bool *out_same_chance)
+{
+    bool on = false;
+    if (!words_switch(p, &on)) {
+        return false;
+    }
+    *out_same_chance = !on;
+    return true;
+}
+
 static bool parse_setting(struct sentence *p, enum scenario_setting which)
 {
     struct sim_options *o = &p->s->options;
-    bool on = false;
     switch (which) {
     case SET_ELECTION:
     case SET_HEARTBEAT:
@@ -210,11 +219,7 @@ static bool parse_setting(struct sentence *p, enum scenario_setting which)
     case SET_INFLIGHT:
         return words_u32(p, 1, 1024, &o->inflight_max);
     case SET_JITTER:
-        if (!words_switch(p, &on)) {
-            return false;
-        }
-        o->same_chance = !on;
-        return true;
+        return parse_jitter(p, &o->same_chance);
     case SET_CROWD:
         return words_u32(p, 0, SIM_CROWD_MAX, &o->crowd_n);
     case SET_CHOOSY:
