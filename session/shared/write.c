@@ -13,7 +13,7 @@ static bool refuse_limit(struct apply *a, uint32_t reason, uint64_t limit)
     return false;
 }
 
-/* What a write adds, and what it replaces: see cost.h. */
+/* The bytes that a write adds and frees: see cost.h. */
 struct shared_growth {
     uint64_t added_size;
     uint64_t freed_size;

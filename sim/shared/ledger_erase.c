@@ -1,5 +1,5 @@
-/* What erasing a namespace does to shared data: S29. The Raft leader chooses
- * the order of the groups. */
+/* The effect of erasing a namespace on shared data: S29. The Raft leader
+ * chooses the order of the groups. */
 #include "sim/shared/ledger.h"
 
 static void erase_group(struct ledger *l, struct ledger_group *g)
