@@ -15,6 +15,7 @@
  *   /v1/sessions/NAMESPACE[/GROUP]   ?consistency=stale, ?cursor=N, ?limit=N
  *   /v1/state/NAMESPACE/GROUP[/KEY]  ?consistency=stale, ?cursor=N, ?since=N,
  *                                    ?prefix=1, ?versions=1
+ *   /v1/usage/NAMESPACE              ?consistency=stale, ?cursor=N, ?place=N
  *
  * Routes under /v1/ refuse unknown parameters: after a typing error in
  * ?consistency=stale, the caller would expect another kind of answer. The other
@@ -270,6 +271,11 @@ static bool set_since(struct bytes text, struct read *read)
     return decimal_read_bytes(text, UINT64_MAX, &read->since);
 }
 
+static bool set_place(struct bytes text, struct read *read)
+{
+    return decimal_read_bytes(text, UINT32_MAX, &read->since);
+}
+
 static bool set_prefix(struct bytes text, struct read *read)
 {
     read->prefix = same(text, "1");
@@ -291,7 +297,9 @@ static const struct parameter {
     {"consistency", set_consistency, "linearizable, stale or lease",
      UINT32_MAX},
     {"cursor", set_cursor, "a whole number, `next` of the page before",
-     1u << READ_SESSIONS | 1u << READ_SHARED},
+     1u << READ_SESSIONS | 1u << READ_SHARED | 1u << READ_USAGE},
+    {"place", set_place, "a whole number, `place` of the page before",
+     1u << READ_USAGE},
     {"limit", set_limit, "a whole number up to 4294967295",
      1u << READ_SESSIONS},
     {"since", set_since, "a revision", 1u << READ_SHARED},
@@ -310,6 +318,7 @@ static const struct http_route {
                        "consistency, cursor or limit"},
     [READ_SHARED] = {"state/NAMESPACE/GROUP[/KEY]", 2, 2,
                      "consistency, cursor, since, prefix or versions"},
+    [READ_USAGE] = {"usage/NAMESPACE", 1, 1, "consistency, cursor or place"},
 };
 
 /* Reads NAME=VALUE or NAME. On failure returns false and a message. */
@@ -557,11 +566,14 @@ void node_http(struct node *n, uint64_t ticket, struct bytes path)
         api(n, ticket, READ_SESSIONS, rest, query);
     } else if (has_prefix(path, "/v1/state/", &rest)) {
         api(n, ticket, READ_SHARED, rest, query);
+    } else if (has_prefix(path, "/v1/usage/", &rest)) {
+        api(n, ticket, READ_USAGE, rest, query);
     } else {
         reply_text(n, ticket, 404,
                    "there is /metrics, /healthz, /readyz, /status, "
                    "/v1/leader/NAMESPACE/GROUP[/DEVICE], "
-                   "/v1/sessions/NAMESPACE[/GROUP] and "
-                   "/v1/state/NAMESPACE/GROUP[/KEY]\n");
+                   "/v1/sessions/NAMESPACE[/GROUP], "
+                   "/v1/state/NAMESPACE/GROUP[/KEY] and "
+                   "/v1/usage/NAMESPACE\n");
     }
 }

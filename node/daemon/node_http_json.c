@@ -128,6 +128,37 @@ static void put_state(struct json_writer *w, const Pb__SharedResult *page)
     put_age(w, page->age_ms, page->age_unknown);
 }
 
+static void put_groups(struct json_writer *w, const char *key,
+                       Pb__GroupUsage *const *groups, size_t groups_n)
+{
+    json_key(w, key);
+    json_array_begin(w);
+    for (size_t i = 0; i < groups_n; i++) {
+        json_object_begin(w);
+        json_put_text(w, "group", groups[i]->group);
+        json_put_number(w, "used", groups[i]->amount);
+        json_object_end(w);
+    }
+    json_array_end(w);
+}
+
+static void put_usage(struct json_writer *w, const Pb__UsageResult *page,
+                      uint64_t revision)
+{
+    json_key(w, "usage");
+    json_message(w, &page->usage->base, 0);
+    json_key(w, "largest");
+    json_object_begin(w);
+    put_groups(w, "sessions", page->by_sessions, page->n_by_sessions);
+    put_groups(w, "shared_bytes", page->by_shared_bytes,
+               page->n_by_shared_bytes);
+    json_object_end(w);
+    json_put_id(w, "next", page->next);
+    json_put_number(w, "place", page->place);
+    json_put_id(w, "revision", revision);
+    put_age(w, page->age_ms, page->age_unknown);
+}
+
 void node_http_put_result(struct json_writer *w, const Pb__ClientMessage *m)
 {
     if (m->result_case == PB__CLIENT_MESSAGE__RESULT_LEADER_RESULT) {
@@ -136,6 +167,8 @@ void node_http_put_result(struct json_writer *w, const Pb__ClientMessage *m)
         put_sessions(w, m->sessions, m->revision);
     } else if (m->result_case == PB__CLIENT_MESSAGE__RESULT_SHARED) {
         put_state(w, m->shared);
+    } else if (m->result_case == PB__CLIENT_MESSAGE__RESULT_USAGE) {
+        put_usage(w, m->usage, m->revision);
     }
 }
 

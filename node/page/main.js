@@ -12,6 +12,7 @@ const FIRST_POLL_MS = 300;
 const PATIENCE_MS = 6000;
 const GONE_MS = 3500;
 const SAMPLES_MAX = 720;
+const LARGEST_N = 10;
 const TOKEN_KEY = "baton-token";
 
 const state = {
@@ -25,6 +26,7 @@ const state = {
   rangeMs: 0, // 0: the shortest that has all samples
   pointer: null,
   paused: false,
+  opened: null, // a namespace's row: { namespace, largest, atMs, error }
 };
 
 /** Returns null if the browser refuses storage. */
@@ -41,6 +43,18 @@ function get(path) {
     headers: state.token ? { authorization: `Bearer ${state.token}` } : {},
     signal: AbortSignal.timeout(PATIENCE_MS),
   });
+}
+
+/** Returns the JSON of a route under /v1/, which may be an error. */
+async function read(route, names, more = "") {
+  if (names.some((name) => name === "." || name === "..")) {
+    const message = "A browser can't ask for the names . and ..: use the CLI.";
+    return { error: true, message };
+  }
+  const path = names.map(encodeURIComponent).join("/");
+  return get(`v1/${route}/${path}?consistency=stale${more}`)
+    .then((response) => response.json())
+    .catch(() => ({ error: true, message: "The node didn't answer." }));
 }
 
 // --- drawing -----------------------------------------------------------------
@@ -87,6 +101,18 @@ function drawVerdict() {
   show($("verdict"), panels.verdict(verdict, others));
 }
 
+const buttonOf = (namespace) =>
+  [...$("namespaces").querySelectorAll("button")].find(
+    (button) => button.value === namespace,
+  );
+
+/** Rows move when one opens or fills up, so the focus follows its name. */
+function drawNamespaces() {
+  const focused = $("namespaces").querySelector("button:focus")?.value;
+  show($("namespaces"), panels.namespaces(state.answer, state.opened));
+  buttonOf(focused)?.focus({ preventScroll: true });
+}
+
 function draw() {
   const { answer } = state;
   document.body.dataset.state = "live";
@@ -94,7 +120,7 @@ function draw() {
   show($("about"), panels.about(answer.status));
   show($("members"), panels.members(answer.status));
   show($("batons"), panels.batons(answer));
-  show($("namespaces"), panels.namespaces(answer));
+  drawNamespaces();
   show($("claims"), panels.claims(answer));
   show($("elections"), panels.elections(answer.status));
   show($("totals"), panels.totals(answer.status));
@@ -110,11 +136,12 @@ function draw() {
 function askForToken(note) {
   const plain = location.protocol === "http:" && !isSecureContext;
   Object.assign(state, { token: "", answer: null, fault: null, samples: [] });
+  state.opened = null;
   stored()?.removeItem(TOKEN_KEY);
   document.body.dataset.state = "locked";
   document.title = "Token needed · Baton";
   $("sign-out").hidden = true;
-  for (const id of ["about", "pulse", "found"]) {
+  for (const id of ["about", "pulse", "found", "namespaces"]) {
     show($(id));
   }
   show(
@@ -234,15 +261,43 @@ async function lookUp(group) {
       )
     );
   }
-  const path = parts.map(encodeURIComponent).join("/");
-  const read = (what, more = "") =>
-    get(`v1/${what}/${path}?consistency=stale${more}`)
-      .then((response) => response.json())
-      .catch(() => ({ error: true, message: "The node didn't answer." }));
   return panels.found(
     group,
-    ...(await Promise.all([read("leader"), read("sessions", "&limit=50")])),
+    ...(await Promise.all([
+      read("leader", parts),
+      read("sessions", parts, "&limit=50"),
+    ])),
   );
+}
+
+/** A later page may repeat a group that has changed meanwhile. */
+function merge(groups, more) {
+  const byName = new Map([...groups, ...more].map((g) => [g.group, g]));
+  return [...byName.values()]
+    .sort((a, b) => b.used - a.used)
+    .slice(0, LARGEST_N);
+}
+
+/** Reads one page at a time, and stops when the row closes. It reads only
+ * once, since the pages together visit every group. */
+async function findLargest(opened) {
+  const largest = { sessions: [], shared_bytes: [] };
+  let page = { next: "0", place: 0 };
+  do {
+    const from = `&cursor=${page.next}&place=${page.place}`;
+    page = await read("usage", [opened.namespace], from);
+    if (state.opened !== opened) {
+      return;
+    }
+    for (const key of page.error ? [] : Object.keys(largest)) {
+      largest[key] = merge(largest[key], page.largest[key]);
+    }
+  } while (!page.error && page.next !== "0");
+  Object.assign(
+    opened,
+    page.error ? { error: page.message } : { largest, atMs: Date.now() },
+  );
+  drawNamespaces();
 }
 
 // --- input -------------------------------------------------------------------
@@ -252,6 +307,20 @@ $("find").onsubmit = async (event) => {
   show($("found"), await lookUp($("scope").value.trim()));
 };
 $("scope").oninput = () => show($("found"));
+$("namespaces").onclick = ({ target }) => {
+  const namespace = target.closest("tr")?.querySelector("button")?.value;
+  // A drag that selects a figure also ends in a click.
+  const selects = !target.closest("button") && !getSelection().isCollapsed;
+  if (!namespace || selects) {
+    return;
+  }
+  state.opened = namespace === state.opened?.namespace ? null : { namespace };
+  drawNamespaces();
+  buttonOf(namespace).scrollIntoView({ block: "nearest" });
+  if (state.opened) {
+    findLargest(state.opened);
+  }
+};
 $("pause").onclick = () => {
   state.paused = !state.paused;
   $("pause").setAttribute("aria-pressed", state.paused);

@@ -133,38 +133,71 @@ function usage({ used, quota, limit }, key) {
   ];
 }
 
-export function namespaces({ status, names }) {
+function ranking(groups, head, none) {
+  return groups.length === 0
+    ? empty(none)
+    : table(
+        ["Group", `>${head}`],
+        groups.map((g) => [name(g.group), count(g.used)]),
+      );
+}
+
+function largestGroups({ largest, atMs, error }) {
+  if (!largest) {
+    return empty(error ?? "Looking for the largest groups…");
+  }
+  return [
+    ranking(largest.sessions, "Sessions", "No group has sessions."),
+    ranking(largest.shared_bytes, "Shared bytes", "No group has shared data."),
+    h("p.dim", `The largest groups as of ${clock(atMs)}.`),
+  ];
+}
+
+/** `opened`: null, or the open row's namespace and the result of its read. */
+export function namespaces({ status, names }, opened) {
   if (!names) {
     return hidden();
   }
-  if (status.overview.fullest.length === 0) {
+  const { fullest } = status.overview;
+  if (fullest.length === 0) {
     return empty("No namespace is in use.");
   }
-  return [
-    table(
-      [
-        "Namespace",
-        ">Sessions",
-        ">Shared bytes",
-        ">Watches here",
-        ">Writes a second",
-      ],
-      status.overview.fullest.map((n) =>
-        [
-          name(n.namespace),
-          ["sessions", "shared_bytes", "watches"].map((key) => usage(n, key)),
-          [
-            status.leader === status.node
-              ? usage(n, "writes_per_second")
-              : "on the leader",
-          ],
-        ].flat(),
+  const at = fullest.findIndex((n) => n.namespace === opened?.namespace);
+  const heads = [
+    "Namespace",
+    ">Sessions",
+    ">Shared bytes",
+    ">Watches here",
+    ">Writes a second",
+  ];
+  const list = table(
+    heads,
+    fullest.map((n, i) => [
+      h(
+        "button",
+        { value: n.namespace, "aria-expanded": i === at },
+        name(n.namespace),
+      ),
+      ...["sessions", "shared_bytes", "watches"].map((key) => usage(n, key)),
+      status.leader === status.node
+        ? usage(n, "writes_per_second")
+        : "on the leader",
+    ]),
+  );
+  list.tBodies[0].rows[at]?.after(
+    h(
+      "tr",
+      h(
+        "td.opened",
+        { colspan: heads.length },
+        h("div.largest", largestGroups(opened)),
       ),
     ),
+  );
+  return [
+    list,
     empty(
-      prose(
-        "`baton namespaces` lists all, and `baton usage` their largest users.",
-      ),
+      prose("Open a row for its largest groups. `baton namespaces` lists all."),
     ),
   ];
 }

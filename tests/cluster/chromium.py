@@ -109,6 +109,13 @@ class Page:
                  '(document.querySelector(%s))'
                  % (json.dumps(text), json.dumps(selector)))
 
+    def press(self, key):
+        """Presses a key that types a character; '\\r' is Enter."""
+        name = 'Enter' if key == '\r' else key
+        for kind, text in (('keyDown', key), ('keyUp', '')):
+            self.ask('Input.dispatchKeyEvent', type=kind, key=name, text=text,
+                     windowsVirtualKeyCode=ord(key.upper()))
+
     def resize(self, width, height, scheme='light', scale=1):
         self.ask('Emulation.setDeviceMetricsOverride', width=width,
                  height=height, deviceScaleFactor=scale, mobile=False)

@@ -13,7 +13,8 @@ from tls_test import Authority
 
 OLD, NEW = 'the-old-token-0123456789', 'the-new-token-0123456789'
 GUARDED = ('/metrics', '/metrics?x=/healthz', '/status', '/overview',
-           '/v1/sessions/acme', '/healthz/../status', '/page/../status', '/')
+           '/v1/sessions/acme', '/v1/usage/acme', '/healthz/../status',
+           '/page/../status', '/')
 
 
 def put(lab, name, text):
@@ -91,7 +92,8 @@ def roles_have_no_way_round(lab):
     ok(Client(node, token_of('root')).open('acme/alice/laptop'))
     named = ('/v1/leader/acme/alice?consistency=stale',
              '/v1/sessions/acme?consistency=stale', '/status', '/overview')
-    for path in named + ('/v1/state/acme/alice', '/metrics'):
+    for path in named + ('/v1/state/acme/alice', '/v1/usage/acme',
+                         '/metrics'):
         answer = get(node.http, path, OLD)
         equal(path, answer.status, 403 if '/v1/' in path else 200)
         assert 'alice' not in answer.text and 'laptop' not in answer.text, path
@@ -101,6 +103,9 @@ def roles_have_no_way_round(lab):
     cluster.leader()
     for path in named:
         until(path, lambda path=path: 'laptop' in get(node.http, path, OLD).text)
+    assert 'alice' in get(node.http, '/v1/usage/acme', OLD).text
+    equal("an identity's token",
+          get(node.http, '/v1/usage/acme', token_of('root')).status, 401)
 
 
 def rotate(lab, address, process):

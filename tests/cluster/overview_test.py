@@ -8,6 +8,8 @@ import termios
 
 from chromium import Page
 from lab import Relay, equal, path_of, run, until
+from quota_test import fill_two_pages, put_all
+from tenants import Client, Tenants, ok
 from terminal_test import CTRL_C, CTRL_Z, PROMPT, Terminal
 
 TOKEN = 'a-token-for-the-page'
@@ -103,6 +105,65 @@ def the_page(lab):
     page.wait('#verdict', '2 of 3 voters are up')
 
 
+def a_namespace_opens(lab):
+    page = Page(lab)
+    cluster = lab.cluster(size=1)
+    client = Client(cluster.leader())
+    odd = 'a?b#c&d'
+    fill_two_pages(client)
+    put_all(client, [(odd + '/' + MARKUP, 1), ('../g', 1)])
+    for at, user in enumerate(['ann', MARKUP, MARKUP]):
+        ok(client.open('shop/%s/d' % user, str(at)))
+    lab.baton(cluster, 'quota', 'set', 'shop', 'sessions=4')
+    largest = lab.baton(cluster, 'usage', 'shop')['largest']
+
+    def on_button(namespace, code):
+        return page.run('document.querySelector(%s).%s' % (json.dumps(
+            '#namespaces button[value="%s"]' % namespace), code))
+
+    def focus():
+        return page.run(
+            '(e => [e.value, e.ariaExpanded])(document.activeElement)')
+    page.open('http://%s/' % cluster.leader().http)
+    page.wait('#namespaces tbody tr', '3 of 4')
+    for namespace in (odd, '..'):
+        page.wait('#namespaces tbody', namespace)
+    on_button('shop', 'focus()')
+    page.press('\r')
+    page.wait('.largest', 'as of')
+    equal('as in the CLI', page.run(
+        '[...document.querySelectorAll(".largest tbody")].map(b => [...b.rows]'
+        '.map(r => [...r.cells].map(c => c.innerText)))'),
+        [[[one['group'], format(one['used'], ',')] for one in largest[kind]]
+         for kind in ('sessions', 'shared_bytes')])
+    equal('elements from names', page.run(
+        'document.querySelectorAll("main img").length'), 0)
+    page.resize(360, 700)
+    equal('wider than a phone', page.run(
+        'document.querySelector(".largest").getBoundingClientRect().right'
+        ' > innerWidth'), False)
+
+    # The row moves up, since the open one closes.
+    on_button(odd, 'focus()')
+    page.press(' ')
+    page.wait('.largest', 'No group has sessions')
+    assert MARKUP in page.text('.largest')
+    equal('opened', focus(), [odd, 'true'])
+    lab.baton(cluster, 'quota', 'set', odd, 'shared_bytes=1')
+    page.wait('#namespaces tbody tr', odd)
+    page.press('\r')
+    equal('closed', (focus(), page.text('.largest')), ([odd, 'false'], ''))
+
+    on_button('..', 'closest("tr").cells[2].click()')
+    page.wait('.largest', 'use the CLI')
+    on_button('shop', 'click()')
+    page.wait('.largest', 'u4207')
+    ok(client.command('close_lease', {}))
+    Tenants(lab, cluster)
+    page.wait('#namespaces', 'names need a token')
+    assert 'u4207' not in page.run('document.body.textContent')
+
+
 def top_without_a_terminal(lab):
     cluster = lab.cluster(election_ms=1000)
     claim_falsely(cluster, 'acme/alice/laptop', 'tab-1')
@@ -169,4 +230,4 @@ def top_on_a_terminal(lab):
 
 if __name__ == '__main__':
     run([a_follower_knows_what_the_leader_does, forgotten_names_go, the_page,
-         top_without_a_terminal, top_on_a_terminal])
+         a_namespace_opens, top_without_a_terminal, top_on_a_terminal])

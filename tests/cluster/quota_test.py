@@ -40,6 +40,22 @@ def at_once(client, op, all_fields):
     return [client.stream.next(call, 60) for call in calls]
 
 
+def put_all(client, writes):
+    """`writes`: (group, bytes of its value)."""
+    for at in range(0, len(writes), 100):
+        for answer in at_once(client, 'put_key', [
+                {'group': path_of(group), 'key': 'k', 'value': bytes(size)}
+                for group, size in writes[at:at + 100]]):
+            ok(answer)
+
+
+def fill_two_pages(client):
+    """Gives `shop` more groups with data than a page of GetUsage looks at. The
+    largest is on the second page, and the next one on the first."""
+    put_all(client, [('shop/u%d' % n, 1000 + n if n % 4200 == 7 else 1)
+                     for n in range(4300)])
+
+
 def shares_need_no_setting(lab):
     cluster = lab.cluster(size=1, watches_max=66)
     lab.baton(cluster, 'limits', 'set', 'sessions_max=99')
@@ -168,14 +184,9 @@ def operators_see_the_use(lab):
     node = cluster.leader()
     client = Client(node)
     assert 'no namespace' in lab.plain(cluster, 'namespaces')[0]
-    # More than a page of namespaces, and of one's groups with data.
-    writes = [('n%d/g' % n, 1) for n in range(600)] + [
-        ('shop/u%d' % n, 100 if n % 4200 == 7 else 1) for n in range(4300)]
-    for at in range(0, len(writes), 100):
-        for answer in at_once(client, 'put_key', [
-                {'group': path_of(group), 'key': 'k', 'value': bytes(size)}
-                for group, size in writes[at:at + 100]]):
-            ok(answer)
+    # More than a page of namespaces.
+    put_all(client, [('n%d/g' % n, 1) for n in range(600)])
+    fill_two_pages(client)
     for at, user in enumerate('abbcccccc'):
         ok(client.open('shop/%s/d%d' % (user, at % 2), str(at)))
     equal('alarms', node.status().alarms, [])
@@ -217,6 +228,47 @@ def operators_see_the_use(lab):
         lab.baton(cluster, 'quota', 'set', *wrong, code=1)
 
 
+def http_has_the_use_in_pages(lab):
+    cluster = lab.cluster(election_ms=1000)
+    client = Client(cluster.leader())
+    fill_two_pages(client)
+    for at, user in enumerate(['a', 'b"\\', 'b"\\']):
+        ok(client.open('shop/%s/d' % user, str(at)))
+    ok(client.open('other/c/d'))
+    lab.baton(cluster, 'quota', 'set', 'shop', 'sessions=10')
+    largest = lab.baton(cluster, 'usage', 'shop')['largest']
+
+    def get(node, rest, expected=200):
+        status, _, text = node.get('/v1/usage/' + rest)
+        equal(rest + ': ' + text, status, expected)
+        return json.loads(text)
+
+    for node in cluster:
+        first = get(node, 'shop')
+        last = get(node, 'shop?cursor=%(next)s&place=%(place)d' % first)
+        equal('the end', last['next'], '0')
+        equal('sessions', [int(last['usage'][part]['sessions'])
+                           for part in ('used', 'quota', 'limit')], [3, 10, 10])
+        equal('by sessions', [one['largest']['sessions'] for one in (
+            first, last)], [largest['sessions'], []])
+        equal('by bytes', [one['largest']['shared_bytes'][0] for one in (
+            last, first)], largest['shared_bytes'][:2])
+        equal('ten', len(first['largest']['shared_bytes']), 10)
+
+    equal('unused', get(node, 'none')['largest'],
+          {'sessions': [], 'shared_bytes': []})
+    for cursor in (1, 2**64 - 1):
+        get(node, 'shop?cursor=%d&place=%d' % (cursor, 2**32 - 1))
+    for wrong in ('', 'shop/a', 'shop?limit=1', 'shop?place=%d' % 2**32):
+        equal(wrong, get(node, wrong, 400)['error'], 'INVALID')
+    cluster.level()
+    for other in cluster.running():
+        if other is not node:
+            other.kill()
+    equal('without a majority', get(node, 'shop?consistency=stale')['largest'],
+          first['largest'])
+
+
 def a_tenant_sees_its_own_and_raises_nothing(lab):
     cluster = lab.cluster(size=1)
     node = cluster.leader()
@@ -250,4 +302,4 @@ def a_tenant_sees_its_own_and_raises_nothing(lab):
 if __name__ == '__main__':
     run([shares_need_no_setting, each_quota_stops_only_its_namespace,
          one_relay_carries_both, operators_see_the_use,
-         a_tenant_sees_its_own_and_raises_nothing])
+         http_has_the_use_in_pages, a_tenant_sees_its_own_and_raises_nothing])
