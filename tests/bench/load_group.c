@@ -1,10 +1,12 @@
 /* load_group.c - groups of clients that send each other messages, through
  * relays or through the servers that rivals.mjs compares them with.
  *
- *     load group baton|ws|socket.io SERVER,... CLIENTS GROUP_N [SECRET_FILE]
+ *     load group baton|ws|socket.io SERVER,... CLIENTS GROUP_N [SECRET_FILE
+ * [N]]
  *
  * SERVER is IPV4:PORT. A list that begins with wss:// uses TLS. With several
- * servers, the clients of a group connect to different ones. The program prints
+ * servers, the clients of a group connect to different ones. N of them dial in
+ * a second; without it, as many as the servers take. The program prints
  * {"connected":N} when every client got an answer to its hello. Then it is idle
  * until a line comes to stdin:
  *
@@ -63,6 +65,8 @@ static const struct kind *kind;
 static struct client *clients;
 static uint32_t clients_n;
 static uint32_t dialed_n;
+static uint64_t dials_a_second; /* 0: no limit */
+static uint64_t started_ns;
 static uint32_t ready_n;
 static struct group *groups;
 static uint32_t group_n;
@@ -320,7 +324,11 @@ static bool take_order(void)
 
 static void dial_some(void)
 {
-    const uint64_t until_n = min_u64(clients_n, ready_n + ARRIVING_MAX);
+    uint64_t until_n = min_u64(clients_n, ready_n + ARRIVING_MAX);
+    if (dials_a_second != 0) {
+        until_n = min_u64(until_n,
+                          (now_ns - started_ns) * dials_a_second / 1000000000);
+    }
     for (int n = 0; n < ARRIVALS_A_TURN && dialed_n < until_n; n++) {
         uint32_t i = dialed_n++;
         ASSERT(fleet_dial(i, &clients[i].ws, i % servers_n));
@@ -378,6 +386,7 @@ static bool read_arguments(int argc, char **argv)
     }
     clients_n = (uint32_t)strtoul(argv[3], NULL, 10);
     group_n = (uint32_t)strtoul(argv[4], NULL, 10);
+    dials_a_second = argc > 6 ? strtoul(argv[6], NULL, 10) : 0;
     return kind != NULL && clients_n <= WS_CLIENTS_MAX && group_n > 0 &&
            clients_n >= group_n && (kind != &kinds[0] || argc > 5);
 }
@@ -386,7 +395,7 @@ int group_run(int argc, char **argv)
 {
     if (!read_arguments(argc, argv)) {
         load_fail("usage", "load group baton|ws|socket.io SERVER,... CLIENTS "
-                           "GROUP_N [SECRET_FILE]");
+                           "GROUP_N [SECRET_FILE [N]]");
     }
     static const char scheme[] = "wss://";
     struct ws_target target = kind->target;
@@ -403,6 +412,7 @@ int group_run(int argc, char **argv)
         load_device_init(&clients[i].device, i, i / group_n);
         clients[i].device.tabs_n = group_n == 1 ? 2 : 1;
     }
+    started_ns = load_clock_ns(CLOCK_MONOTONIC);
     for (;;) {
         const bool has_order = fleet_turn();
         now_ns = load_clock_ns(CLOCK_MONOTONIC);

@@ -11,6 +11,7 @@ import resource
 import statistics
 import sys
 import time
+from typing import Callable, Collection
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 '..', 'cluster'))
@@ -24,7 +25,9 @@ USERS = 4000
 FIRST_WRITES = 21
 REPLACES = 50000
 BUSY_MS = 3000
-DEVICES = 10000
+DEVICES = 5000
+ARRIVALS_A_SECOND = 500
+REST_S = 3
 RELAYS = (2, 8, 32)
 # that of the load's first crowd (load_growth.c)
 NAMESPACE = 'app'
@@ -41,9 +44,21 @@ def cpu_ms(pids: list[int]) -> float:
     return total_ns / 1e6
 
 
-def peak_mib(pid: int) -> float:
+def memory_mib(pid: int) -> list[float]:
+    """Returns the resident memory, and its peak."""
     with open('/proc/%d/status' % pid, encoding='ascii') as file:
-        return int(file.read().split('VmHWM:')[1].split()[0]) / 1024
+        status = file.read()
+    return [int(status.split(name)[1].split()[0]) / 1024
+            for name in ('VmRSS:', 'VmHWM:')]
+
+
+def in_turns(cases: Collection[int], rounds: int,
+             measure: Callable[[int, int], list[float]]
+             ) -> dict[int, list[float]]:
+    """Returns the median of each figure, for each case."""
+    rows = [[measure(case, n) for case in cases] for n in range(rounds)]
+    return {case: [statistics.median(column) for column in zip(*measured)]
+            for case, measured in zip(cases, zip(*rows))}
 
 
 def ready_relay(load: Load) -> Gateway:
@@ -67,39 +82,59 @@ def first_write_ms(load: Load, user: str) -> float:
     return took_ms
 
 
-def beside(others: int, shrink: int) -> list[str]:
-    with loaded() as load:
-        load.order('open', 0, max(others, 1), 1, 1, 10 if others else 1)
-        load.order('idle', 0, BUSY_MS // shrink)
-        write_ms = statistics.median(
-            first_write_ms(load, 'first%d' % n)
-            for n in range(max(FIRST_WRITES // shrink, 1)))
-        relay = ready_relay(load)
-        pids = [relay.process.pid]
-        load.order('relay', relay.address.split(':')[1], pids[0],
-                   relay.settings['secret-file'])
-        before_ms = cpu_ms(pids)
-        load.order('cut', 0, USERS // shrink, 1, 1, 0)
-        load.order(*(('replace', 0, REPLACES // shrink, 0) if others
-                     else ('idle', 0, BUSY_MS // shrink)))
-        return [format(others, ','), '%.1f MiB' % peak_mib(pids[0]),
-                '%.0f ms' % (cpu_ms(pids) - before_ms), '%.1f ms' % write_ms]
+def serve(load: Load, others: int, shrink: int) -> list[float]:
+    """Returns a new relay's memory and processor time."""
+    relay = ready_relay(load)
+    pids = [relay.process.pid]
+    load.order('relay', relay.address.split(':')[1], pids[0],
+               relay.settings['secret-file'])
+    before_ms = cpu_ms(pids)
+    load.order('cut', 0, USERS // shrink, 1, 1, 0)
+    load.order(*(('replace', 0, REPLACES // shrink, 0) if others
+                 else ('idle', 0, BUSY_MS // shrink)))
+    figures = [*memory_mib(pids[0]), cpu_ms(pids) - before_ms]
+    relay.process.end()
+    return figures
 
 
-def spread(relays_n: int, shrink: int) -> list[str]:
+def beside(rounds: int, shrink: int) -> list[list[str]]:
+    """The two clusters take turns, so that both meet the same machine."""
+    with loaded() as empty, loaded() as full:
+        loads = {0: empty, MILLION // shrink: full}
+        for others, load in loads.items():
+            load.order('open', 0, max(others, 1), 1, 1, 10 if others else 1)
+        full.order('idle', 0, BUSY_MS // shrink)
+        writes = in_turns(loads, FIRST_WRITES, lambda others, n: [
+            first_write_ms(loads[others], 'first%d' % n)])
+        served = in_turns(loads, rounds, lambda others, _: serve(
+            loads[others], others, shrink))
+    return [[format(others, ','), *(form % figure for form, figure in zip(
+        ('%.1f MiB', '%.1f MiB', '%.0f ms', '%.1f ms'),
+        served[others] + writes[others]))] for others in loads]
+
+
+def spread(relays_n: int, shrink: int) -> list[float]:
+    """Returns the nodes' share of a core without users, and the processor time
+    that the users add."""
     lab = Lab()
     try:
         cluster = lab.cluster(**DEFAULTS)
         relays = Relays(lab, relays_n, cluster=cluster)
+        for relay in relays.relays:
+            until('it is ready', lambda: relay.get('/readyz')[0] == 200)
         pids = [node.process.pid for node in cluster]
-        before_ms = cpu_ms(pids), cpu_ms(relays.pids)
+        began, before_ms = time.monotonic(), cpu_ms(pids)
+        time.sleep(REST_S / shrink)
+        rest = (cpu_ms(pids) - before_ms) / (time.monotonic() - began)
+        began, before_ms = time.monotonic(), cpu_ms(pids)
+        relays.more.append(str(ARRIVALS_A_SECOND))
         # The two devices of a user are at different relays.
         users = Groups(lab, 'baton', relays, DEVICES // shrink, 2)
         cluster.level()
-        cells = [str(relays_n), '%.0f ms' % (cpu_ms(pids) - before_ms[0]),
-                 '%.0f ms' % (cpu_ms(relays.pids) - before_ms[1])]
+        total_ms = cpu_ms(pids) - before_ms
+        added_ms = total_ms - rest * (time.monotonic() - began)
         users.end()
-        return cells
+        return [rest / 10, added_ms, total_ms]
     finally:
         lab.end()
 
@@ -116,17 +151,23 @@ def main() -> None:
     parser.add_argument('part', nargs='?', choices=('relay', 'nodes'))
     parser.add_argument('--shrink', type=int, default=1, metavar='N',
                         help='a trial with 1/N of the load')
+    parser.add_argument('--rounds', type=int, default=3, metavar='N')
     given = parser.parse_args()
     files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
     about = machine()
     if given.part != 'nodes':
-        table(['sessions of other relays', 'memory', 'processor time',
-               'first write'],
-              [beside(n // given.shrink, given.shrink) for n in (0, MILLION)])
+        table(['sessions of other relays', 'memory', 'its peak',
+               'processor time', 'first write'],
+              beside(given.rounds, given.shrink))
     if given.part != 'relay':
-        table(['relays', 'processor time of the nodes', 'of all relays'],
-              [spread(n, given.shrink) for n in RELAYS])
+        figures = in_turns(RELAYS, given.rounds,
+                           lambda n, _: spread(n, given.shrink))
+        table(['relays', 'the nodes without users', 'added by the users',
+               'both together'],
+              [[str(n), '%.1f %% of a core' % rest, '%.0f ms' % added,
+                '%.0f ms' % total]
+               for n, (rest, added, total) in figures.items()])
     print('%(cpu)s, %(cores)d cores, %(memory_gb)d GB; Linux %(linux)s; load '
           'average before the run: %(load_before).1f.' % about)
 
