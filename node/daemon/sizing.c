@@ -72,13 +72,19 @@ static uint64_t heap_bytes(const struct config *c)
            (c->output_queue_mb + peers_n * c->peer_queue_mb) * MIB;
 }
 
+/* The latest events, and a quarter as much for their holders. */
+static uint64_t events_bytes(const struct config *c)
+{
+    return c->events_mb * MIB * 5 / 4;
+}
+
 static uint64_t registry_share(const struct config *c, uint64_t memory)
 {
     /* The store has two queues. Entries count twice: those in flight may grow
      * the registry before a lower limit reaches it. */
     const uint64_t others =
         memory / KERNEL_SHARE + PROGRAM_BYTES + heap_bytes(c) +
-        (2 * c->queue_mb + 2 * c->entries_mb + c->events_mb) * MIB;
+        2 * (c->queue_mb + c->entries_mb) * MIB + events_bytes(c);
     return max_u64(memory - min_u64(memory, others), memory / REGISTRY_SHARE);
 }
 
@@ -100,7 +106,7 @@ static uint64_t reserved_bytes(const struct config *c)
                                             (uint32_t)c->capacity_percent};
     return PROGRAM_ADDRESS_BYTES + heap_bytes(c) + registry_bytes(&limits) +
            deadlines_bytes(registry_room(&limits).leases_n) +
-           store_queues_bytes(&store) + (c->entries_mb + c->events_mb) * MIB;
+           store_queues_bytes(&store) + c->entries_mb * MIB + events_bytes(c);
 }
 
 static bool fits(const struct config *c, struct sizing_limits limits)
