@@ -385,7 +385,7 @@ bool attempts_answer(struct baton *b, uint32_t from, const Pb__ClientMessage *m,
     }
     /* After an attempt with an unknown result, only the log can end the call.
      */
-    if (b->shared && m->reason == REASON_WRITES_QUOTA && !c->state.maybe_done) {
+    if (b->shared && reason_is_throttle(m->reason) && !c->state.maybe_done) {
         keep_answer(c, m, body);
         c->answer.status = BATON_LIMIT;
         finish(b, c);

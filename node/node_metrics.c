@@ -110,7 +110,7 @@ static void put_requests(struct node *n, struct exposition *x)
         {"commands_refused_total", "Commands refused.",
          n->counters.commands_refused},
         {"commands_throttled_total",
-         "Commands beyond their namespace's writes a second.",
+         "Commands that a namespace's quota or share kept from the log.",
          n->counters.commands_throttled},
         {"access_refused_total",
          "Requests and watches that access control refused.",

@@ -477,6 +477,12 @@ static const struct status_message by_reason[] = {
     {BATON_BUSY, REASON_WRITES_QUOTA,
      "The namespace's quota allows {} writes a second: try again shortly, or "
      "have an admin raise it (baton quota set)."},
+    {BATON_BUSY, REASON_AT_SESSIONS,
+     "The namespace keeps running into its limit of {} sessions: close some, "
+     "or have an admin raise it (baton quota set)."},
+    {BATON_BUSY, REASON_AT_SHARED,
+     "The namespace keeps running into its limit of {} bytes of shared data: "
+     "delete some, or have an admin raise it (baton quota set)."},
     {BATON_INVALID, REASON_QUOTA,
      "The quota is unknown or out of range: give 1 to {}, or 0 for none."},
     {BATON_UNSUPPORTED, REASON_UPGRADE,

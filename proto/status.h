@@ -8,6 +8,7 @@
 #ifndef PROTO_STATUS_H
 #define PROTO_STATUS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -203,8 +204,19 @@ enum baton_reason {
     REASON_WRITES_QUOTA,   /* also BUSY */
     REASON_QUOTA,          /* INVALID; detail: the highest value */
     REASON_WATCHED_GROUPS, /* LIMIT */
+    /* BUSY: `detail` is the limit that the namespace has run into too often. */
+    REASON_AT_SESSIONS,
+    REASON_AT_SHARED,
     REASON_END,
 };
+
+/* True if the Raft leader kept a namespace's command from the log, to protect
+ * the other namespaces (node/clients/node_meters.h). */
+static inline bool reason_is_throttle(uint32_t reason)
+{
+    return reason == REASON_WRITES_QUOTA || reason == REASON_AT_SESSIONS ||
+           reason == REASON_AT_SHARED;
+}
 
 /* Returns the status's name as in the .proto ("STALE_EPOCH"), or "?" for an
  * unknown number. Static, never NULL. */

@@ -8,6 +8,9 @@
 
 /* A write takes so many tokens, so that the quota is the refill of each ms. */
 #define WRITE_TOKENS 1000u
+/* So many commands a second may learn from the log that their namespace is
+ * full. */
+#define REFUSALS_A_SECOND 100u
 /* After this time without a write, a meter equals a new one. */
 #define IDLE_MS 2000u
 
@@ -15,7 +18,8 @@ struct meter {
     uint64_t key;
     struct list_node in_age;
     uint64_t used_ms;
-    uint64_t spent;    /* tokens that the bucket lacked then */
+    uint64_t spent;    /* tokens that the bucket of writes lacked then */
+    uint64_t refused;  /* and that of refusals */
     uint64_t now_n;    /* writes in the second of used_ms */
     uint64_t before_n; /* and in the second before it */
 };
@@ -69,6 +73,16 @@ static uint64_t last_second_of(const struct meter *m, uint64_t now_ms)
     return seconds == 0 ? m->before_n : seconds == 1 ? m->now_n : 0;
 }
 
+static uint64_t refilled(uint64_t spent, uint64_t a_second, uint64_t after_ms)
+{
+    return spent - min_u64(spent, min_u64(after_ms, IDLE_MS) * a_second);
+}
+
+static bool is_empty(uint64_t spent, uint64_t a_second)
+{
+    return spent + WRITE_TOKENS > a_second * WRITE_TOKENS;
+}
+
 /* Returns the namespace's meter, as of now. */
 static struct meter *meter_need(struct node *n, struct bytes name,
                                 uint64_t quota)
@@ -85,9 +99,10 @@ static struct meter *meter_need(struct node *n, struct bytes name,
     m->before_n = last_second_of(m, n->now_ms);
     m->now_n = n->now_ms / 1000 == m->used_ms / 1000 ? m->now_n : 0;
     /* The quota may be new, or lower than before. */
-    m->spent = min_u64(m->spent, quota * WRITE_TOKENS);
-    m->spent -=
-        min_u64(m->spent, min_u64(n->now_ms - m->used_ms, IDLE_MS) * quota);
+    m->spent = refilled(min_u64(m->spent, quota * WRITE_TOKENS), quota,
+                        n->now_ms - m->used_ms);
+    m->refused =
+        refilled(m->refused, REFUSALS_A_SECOND, n->now_ms - m->used_ms);
     m->used_ms = n->now_ms;
     return m;
 }
@@ -111,6 +126,26 @@ static struct bytes namespace_of(const struct node *n, const Pb__Command *c)
     return codec_text(asked.parts[ASKED_NAMESPACE]);
 }
 
+/* True if the log would probably refuse the command for the namespace's quota
+ * or share. */
+static bool is_hopeless(const struct node *n, const Pb__Command *c,
+                        struct refusal *out)
+{
+    struct asked asked;
+    (void)asked_of_command(c, &asked);
+    const struct usage u =
+        registry_usage(n->registry, codec_text(asked.parts[ASKED_NAMESPACE]));
+    if (c->op_case == PB__COMMAND__OP_OPEN_SESSION) {
+        *out = (struct refusal){BATON_BUSY, REASON_AT_SESSIONS,
+                                (int64_t)u.limit.of[QUOTA_SESSIONS]};
+        return !c->open_session->replace &&
+               u.used.of[QUOTA_SESSIONS] >= u.limit.of[QUOTA_SESSIONS];
+    }
+    *out = (struct refusal){BATON_BUSY, REASON_AT_SHARED,
+                            (int64_t)u.limit.of[QUOTA_SHARED_BYTES]};
+    return registry_write_exceeds(n->registry, c);
+}
+
 bool node_meters_admit(struct node *n, const Pb__Command *command,
                        struct refusal *out)
 {
@@ -120,7 +155,12 @@ bool node_meters_admit(struct node *n, const Pb__Command *command,
     const struct bytes name = namespace_of(n, command);
     const uint64_t quota = registry_quota(n->registry, name).of[QUOTA_WRITES];
     struct meter *m = meter_need(n, name, quota);
-    if (quota != 0 && m->spent + WRITE_TOKENS > quota * WRITE_TOKENS) {
+    if (is_empty(m->refused, REFUSALS_A_SECOND) &&
+        is_hopeless(n, command, out)) {
+        n->counters.commands_throttled++;
+        return false;
+    }
+    if (quota != 0 && is_empty(m->spent, quota)) {
         n->counters.commands_throttled++;
         *out =
             (struct refusal){BATON_BUSY, REASON_WRITES_QUOTA, (int64_t)quota};
@@ -129,6 +169,21 @@ bool node_meters_admit(struct node *n, const Pb__Command *command,
     m->spent += quota != 0 ? WRITE_TOKENS : 0;
     m->now_n++;
     return true;
+}
+
+void node_meters_refused(struct node *n, const Pb__Command *command,
+                         uint32_t reason)
+{
+    if (reason != REASON_SESSIONS_QUOTA && reason != REASON_SESSIONS_SHARE &&
+        reason != REASON_SHARED_QUOTA && reason != REASON_SHARED_SHARE) {
+        return;
+    }
+    const struct bytes name = namespace_of(n, command);
+    struct meter *m =
+        meter_need(n, name, registry_quota(n->registry, name).of[QUOTA_WRITES]);
+    /* Commands that were in the log together leave a debt. */
+    m->refused = min_u64(m->refused + WRITE_TOKENS,
+                         (uint64_t)IDLE_MS * REFUSALS_A_SECOND);
 }
 
 uint64_t node_meters_rate(const struct node *n, struct bytes namespace_name)

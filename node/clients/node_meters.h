@@ -1,10 +1,11 @@
 /* node_meters.h - the Raft leader counts each namespace's writes, and refuses
- * those beyond its quota before they reach the log.
+ * those beyond its quota before they reach the log. It does the same to a full
+ * namespace that keeps asking for more room.
  *
- * A meter is a token bucket that holds the writes of one second. A new leader
- * begins with full ones. A refusal is BUSY, because the leader can't know
- * whether an earlier attempt of the command has taken effect, or still will.
- * Only the client knows that (docs/internals/adr/0046-quotas.md).
+ * A meter has two token buckets, for the writes and the refusals of one second.
+ * A new leader begins with full ones. A refusal is BUSY, because the leader
+ * can't know whether an earlier attempt of the command has taken effect, or
+ * still will. Only the client knows that (docs/internals/adr/0046-quotas.md).
  *
  * Owner of `struct meters`. There are twice as many meters as namespaces, and
  * a new name takes the least recently used one. */
@@ -25,9 +26,12 @@ struct meters {
 void node_meters_init(struct node *n);
 void node_meters_fini(struct node *n);
 
-/* Counts a checked command of a client. False: it exceeds the quota. */
+/* Counts a checked command of a client. False: it is throttled. */
 MUST_USE bool node_meters_admit(struct node *n, const Pb__Command *command,
                                 struct refusal *out);
+/* Counts a command that the log has refused with LIMIT. */
+void node_meters_refused(struct node *n, const Pb__Command *command,
+                         uint32_t reason);
 /* Returns the writes that were admitted in the last whole second. */
 uint64_t node_meters_rate(const struct node *n, struct bytes namespace_name);
 

@@ -174,6 +174,10 @@ static void apply_command(struct node *n, const struct store_entry *entry,
     if (access_rules(n->registry) == entry->index) {
         node_access_changed(n);
     }
+    if (n->result.has_reply && n->result.reply.status == BATON_LIMIT &&
+        raft_role_now(n->raft) == RAFT_LEADER) {
+        node_meters_refused(n, command, n->result.reply.reason);
+    }
     publish(n, command, entry->time_ms);
     if (placement_revision(n->registry) == entry->index) {
         node_map_changed(n);

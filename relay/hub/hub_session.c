@@ -205,9 +205,9 @@ static void note_attachment(struct hub *h, struct tab *t,
     }
 }
 
-/* The namespace is beyond its writes a second, and the call had no effect. It
- * says nothing about earlier calls. No retry waits in a queue, where it would
- * hold up the tab's CLOSE. */
+/* The namespace is throttled, and the call had no effect. It says nothing about
+ * earlier calls. No retry waits in a queue, where it would hold up the tab's
+ * CLOSE. */
 static void throttled(struct hub *h, struct tab *t,
                       const struct pending_call *call,
                       const struct baton_reply *r)
@@ -235,7 +235,7 @@ void hub_session_done(struct hub *h, struct tab *t,
         checked(h, t, r);
         return;
     }
-    if (r->status == BATON_LIMIT && r->reason == REASON_WRITES_QUOTA) {
+    if (r->status == BATON_LIMIT && reason_is_throttle(r->reason)) {
         throttled(h, t, call, r);
         return;
     }

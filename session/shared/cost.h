@@ -19,9 +19,8 @@
 #define SHELF_SIZE  512u /* whatever its name is */
 #define ITEM_COST   112u
 #define EXPIRY_COST 32u /* more for a key with a time to live */
-#define SHELF_COST                                                             \
-    272u /* covers a tally, since each shelf may have its own                  \
-          */
+/* It covers a tally, since each shelf may have its own. */
+#define SHELF_COST 272u
 
 /* The cluster's limit. registry_limits has the highest one. */
 #define SHARED_BYTES_DEFAULT     (1280u << 20)

@@ -6,6 +6,7 @@
 #include "session/shared/order.h"
 #include "session/shared/shared.h"
 #include "session/shared/tally.h"
+#include "session/usage.h"
 
 static bool refuse_limit(struct apply *a, uint32_t reason, uint64_t limit)
 {
@@ -28,17 +29,23 @@ static void growth_frees(const struct registry *r, slot item,
     g->freed += item_cost(r, item);
 }
 
+static uint64_t namespace_bytes_after(const struct registry *r,
+                                      const struct shared_place *p,
+                                      struct shared_growth g)
+{
+    return tally_of(r, p->namespace_name)->bytes + g.added - g.freed +
+           place_cost(p);
+}
+
 static bool fits_namespace(struct apply *a, const struct shared_place *p,
                            struct shared_growth g)
 {
     const struct registry *r = a->r;
     const uint64_t max = tally_bytes_max(r, p->namespace_name);
-    const uint64_t bytes = tally_of(r, p->namespace_name)->bytes + g.added -
-                           g.freed + place_cost(p);
     const bool has_quota =
         p->namespace_ != 0 &&
         namespace_at(r, p->namespace_)->quota.of[QUOTA_SHARED_BYTES] != 0;
-    return bytes <= max ||
+    return namespace_bytes_after(r, p, g) <= max ||
            refuse_limit(
                a, has_quota ? REASON_SHARED_QUOTA : REASON_SHARED_SHARE, max);
 }
@@ -128,23 +135,35 @@ static bool may_write(struct apply *a, const struct shared_place *p,
 }
 
 /* An expired key takes its room until its expiry is logged. */
+static bool has_value(const struct registry *r, slot newest)
+{
+    return newest != 0 && !item_at(r, newest)->deleted;
+}
+
+static struct shared_growth growth_of_value(const struct registry *r,
+                                            const struct item_seed *seed,
+                                            slot newest)
+{
+    struct shared_growth g = {.added_size = ITEM_SIZE + seed->key.n +
+                                            seed->writer.n + seed->value.n,
+                              .added = seed_cost(seed)};
+    if (has_value(r, newest)) {
+        growth_frees(r, newest, &g);
+    }
+    return g;
+}
+
 static bool value_fits(struct apply *a, const struct shared_place *p,
                        const struct item_seed *seed, slot newest)
 {
     static const struct shelf none = {.keys_n = 0};
     const struct registry *r = a->r;
     const struct shelf *shelf = p->shelf == 0 ? &none : shelf_at(r, p->shelf);
-    const bool replaces = newest != 0 && !item_at(r, newest)->deleted;
-    struct shared_growth g = {.added_size = ITEM_SIZE + seed->key.n +
-                                            seed->writer.n + seed->value.n,
-                              .added = seed_cost(seed)};
-    if (replaces) {
-        growth_frees(r, newest, &g);
-    }
+    const struct shared_growth g = growth_of_value(r, seed, newest);
     if (seed->value.n > p->policy.value_bytes_max) {
         return refuse_limit(a, REASON_VALUE_BYTES, p->policy.value_bytes_max);
     }
-    if (!replaces && shelf->keys_n >= p->policy.keys_max) {
+    if (!has_value(r, newest) && shelf->keys_n >= p->policy.keys_max) {
         return refuse_limit(a, REASON_KEYS_GROUP, p->policy.keys_max);
     }
     if (g.added_size > g.freed_size &&
@@ -245,12 +264,17 @@ static uint32_t messages_displaced(const struct registry *r,
     return n;
 }
 
+static struct shared_growth growth_of_message(const Pb__PostMessage *c)
+{
+    return (struct shared_growth){.added_size = ITEM_SIZE + c->payload.len,
+                                  .added = cost_of(ITEM_COST, c->payload.len)};
+}
+
 static void post(struct apply *a, struct shared_place *p,
                  const Pb__PostMessage *c)
 {
     struct registry *r = a->r;
-    struct shared_growth g = {.added_size = ITEM_SIZE + c->payload.len,
-                              .added = cost_of(ITEM_COST, c->payload.len)};
+    struct shared_growth g = growth_of_message(c);
     if (g.added_size > p->policy.message_bytes_kept) {
         (void)refuse_limit(a, REASON_MESSAGE_BYTES,
                            p->policy.message_bytes_kept - ITEM_SIZE);
@@ -295,4 +319,31 @@ void shared_post(struct apply *a, const Pb__Command *command)
         post(a, &p, c);
         order_note(a, &w);
     }
+}
+
+/* --- a forecast ----------------------------------------------------------- */
+
+bool registry_write_exceeds(const struct registry *r,
+                            const Pb__Command *command)
+{
+    struct shared_growth g = {.added = 0};
+    struct shared_place p;
+    if (command->op_case == PB__COMMAND__OP_PUT_KEY &&
+        !command->put_key->erase) {
+        const Pb__PutKey *c = command->put_key;
+        const struct item_seed seed = {.facts = {.expires_ms = c->ttl_ms},
+                                       .key = check_bytes(c->key),
+                                       .writer = check_bytes(c->writer),
+                                       .value = codec_bytes(c->value)};
+        place_of_path(r, c->group, &p);
+        g = growth_of_value(r, &seed, item_find_key(r, p.shelf, seed.key));
+    } else if (command->op_case == PB__COMMAND__OP_POST_MESSAGE) {
+        place_of_path(r, command->post_message->group, &p);
+        g = growth_of_message(command->post_message);
+        if (g.added_size <= p.policy.message_bytes_kept) {
+            (void)messages_displaced(r, &p, &g);
+        }
+    }
+    return g.added > g.freed && namespace_bytes_after(r, &p, g) >
+                                    tally_bytes_max(r, p.namespace_name);
 }

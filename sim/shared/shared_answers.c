@@ -68,7 +68,7 @@ bool shared_oracle_wrote(struct sim_client *c, const struct sharer_call *call,
         return true;
     }
     if (is_undecided(reply->status) || token_is_refusal(reply->reason) ||
-        reply->reason == REASON_WRITES_QUOTA) {
+        reason_is_throttle(reply->reason)) {
         return false;
     }
     const struct ledger_outcome *due = outcome_at(o, reply->revision);

@@ -118,7 +118,7 @@ void quotas_entry(struct tenants *t, const struct model_entry *e, bool counts)
 void quotas_answer(struct tenants *t, const struct tenant_answer *a)
 {
     const uint32_t reason = a->message->reason;
-    if (reason == REASON_WRITES_QUOTA) {
+    if (reason_is_throttle(reason)) {
         t->world->coverage.quota_throttled++;
         t->world->refused_us = t->world->now_us; /* its call may take long */
     }

@@ -26,6 +26,8 @@ ROUND_S = 2.0
 # The neighbour's attempts a second, on each of its two ways.
 ATTEMPTS = 1000
 TICK_S = 0.005
+# Each refusal for a quota begins like this.
+REFUSAL = 'The namespace'
 NO_QUOTA = {'sessions': 'none', 'shared_bytes': 'none', 'watches': 'none',
             'writes_per_second': 'none'}
 CASES: dict[str, dict[str, int]] = {
@@ -72,13 +74,13 @@ class Neighbour:
         sock = self.client.stream.frames.sock
         sock.setblocking(False)
         try:
-            refusals += sock.recv(1 << 20).count(b'quota allows')
+            refusals += sock.recv(1 << 20).count(REFUSAL.encode())
         except BlockingIOError:
             pass
         sock.setblocking(True)
         try:
             while True:
-                refusals += 'quota allows' in self.page.next(0.0002).message
+                refusals += REFUSAL in self.page.next(0.0002).message
         except wire.Late:
             self.page.frames.clear()
         return refusals

@@ -115,6 +115,34 @@ def each_quota_stops_only_its_namespace(lab):
     lab.baton(cluster, 'state', 'set', 'big/g', 'k', '1', timeout='30s')
 
 
+def a_full_namespace_cannot_fill_the_log_with_refusals(lab):
+    cluster = lab.cluster(size=1)
+    node = cluster.leader()
+    big = Client(node)
+    ok(big.open('big/g/d'))
+    ok(put(big, 'big/g', value=bytes(2000)))
+    lab.baton(cluster, 'quota', 'set', 'big', 'sessions=1', 'shared_bytes=1')
+    group, sizes = {'group': path_of('big/g')}, iter((1500, 1000, 500))
+    for op, fields, words in (
+            ('put_key', dict(group, key='new'), 'limit of 1 bytes'),
+            ('post_message', dict(group, payload=b'm'), 'limit of 1 bytes'),
+            ('open_session', {'path': path_of('big/g/d'), 'tab': 'new',
+                              'secret': bytes(16)}, 'limit of 1 sessions')):
+        began = time.monotonic()
+        answers = [one for _ in range(40)
+                   for one in at_once(big, op, [fields] * 50)]
+        logged = sum(one.status == 'LIMIT' for one in answers)
+        assert logged <= 200 + 200 * (time.monotonic() - began), logged
+        for one in answers:
+            if one.status != 'LIMIT':
+                refused(one, words, 'BUSY')
+        equal('a change that needs no room', at_once(
+            big, 'put_key', [dict(group, key='k', value=bytes(next(sizes)))]
+        )[0].status, 'OK')
+    works(Client(node), 'small/g')
+    refused(big.open('big/g/d', 'last'), 'quota allows 1 sessions')
+
+
 def one_relay_carries_both(lab):
     cluster = lab.cluster(size=1)
     relay = Gateway(lab, cluster, messages_per_second=10000,
@@ -301,5 +329,6 @@ def a_tenant_sees_its_own_and_raises_nothing(lab):
 
 if __name__ == '__main__':
     run([shares_need_no_setting, each_quota_stops_only_its_namespace,
+         a_full_namespace_cannot_fill_the_log_with_refusals,
          one_relay_carries_both, operators_see_the_use,
          http_has_the_use_in_pages, a_tenant_sees_its_own_and_raises_nothing])

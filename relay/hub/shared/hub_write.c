@@ -81,7 +81,7 @@ static void put_done(struct hub *h, struct writer *w,
     Pb__Written written = PB__WRITTEN__INIT;
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     struct baton_reply busy;
-    if (r->reason == REASON_WRITES_QUOTA) {
+    if (reason_is_throttle(r->reason)) {
         /* So the page keeps its write, and the relay needn't. */
         busy = *r;
         busy.status = BATON_BUSY;

@@ -227,11 +227,11 @@ void hub_writer_answer(struct hub *h, const struct writer *w,
         frame->status = (Pb__Status)r->status;
         frame->message =
             r->status == BATON_OK ? (char *)"" : (char *)r->message;
-        const bool full = write_job_is_message(w->first) &&
-                          (r->reason == REASON_SHARED_CLUSTER ||
-                           r->reason == REASON_SHARED_SHARE ||
-                           r->reason == REASON_SHARED_QUOTA ||
-                           r->reason == REASON_WRITES_QUOTA);
+        const bool full =
+            write_job_is_message(w->first) &&
+            (r->reason == REASON_SHARED_CLUSTER ||
+             r->reason == REASON_SHARED_SHARE ||
+             r->reason == REASON_SHARED_QUOTA || reason_is_throttle(r->reason));
         frame->retry_ms =
             status_is_temporary(r->status) || full ? HUB_RETRY_MS : 0;
         (void)hub_send(h, w->conn, HUB_CONTROL, frame);
