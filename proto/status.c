@@ -444,8 +444,8 @@ static const struct status_message by_reason[] = {
      "The cluster map changed meanwhile, at revision {}: look at `baton "
      "clusters`, and try again."},
     {BATON_CONFLICT, REASON_NAMESPACE_IN_USE,
-     "A namespace that would leave this cluster has sessions or shared data "
-     "here: stop its programs and erase its data, or use --force."},
+     "A namespace that would leave this cluster has sessions, shared data or a "
+     "quota here: stop its programs and erase it, or use --force."},
     {BATON_LIMIT, REASON_SESSIONS_QUOTA,
      "The namespace's quota allows {} sessions: close some, or have an admin "
      "raise it (baton quota set). Each partition counts as one."},

@@ -245,21 +245,42 @@ static slot next_stranded(const struct registry *r, const Pb__SetClusterMap *c,
     return 0;
 }
 
-/* Data that a forced change has left behind is no obstacle to later ones. */
+/* True if the command takes away a namespace that is served now. So the data
+ * and the quotas that a forced change has left behind are no obstacle later. */
+static bool is_leaving(const struct registry *r, const Pb__SetClusterMap *c,
+                       struct bytes name)
+{
+    int64_t owner = 0;
+    return !serves(c->current, c->next, name) &&
+           placement_judge(r, name, &owner) == REASON_NONE;
+}
+
+/* Returns such a namespace that has a quota; 0: none. */
+static slot leaving_quota(const struct registry *r, const Pb__SetClusterMap *c)
+{
+    for (slot s = 1; s <= r->pools[OBJECT_NAMESPACE].high; s++) {
+        const struct namespace_ *ns = namespace_at(r, s);
+        if (ns->name != 0 && quota_is_set(&ns->quota) &&
+            is_leaving(r, c, name_get(&r->names, ns->name))) {
+            return s;
+        }
+    }
+    return 0;
+}
+
 bool placement_obstacle(const struct registry *r, const Pb__SetClusterMap *c,
                         char out[NAME_BYTES_MAX + 1])
 {
-    const slot s = next_stranded(r, c, 0);
+    const slot stranded = next_stranded(r, c, 0);
+    const slot s = stranded != 0 ? stranded : leaving_quota(r, c);
     if (s != 0) {
         alike_copy(name_get(&r->names, namespace_at(r, s)->name), out);
         return true;
     }
     for (uint32_t at = 1; at <= registry_shared_slots(r); at++) {
         struct shared_namespace ns;
-        int64_t owner = 0;
         if (registry_shared_at(r, at, &ns) &&
-            !serves(c->current, c->next, codec_text(ns.name)) &&
-            placement_judge(r, codec_text(ns.name), &owner) == REASON_NONE) {
+            is_leaving(r, c, codec_text(ns.name))) {
             alike_copy(codec_text(ns.name), out);
             return true;
         }

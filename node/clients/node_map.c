@@ -57,11 +57,12 @@ static void refuse_in_use(struct node *n, uint64_t conn, uint64_t id,
 {
     char text[400];
     Pb__ClientMessage m;
-    (void)snprintf(text, sizeof text,
-                   "Namespace \"%s\" would leave this cluster, but has "
-                   "sessions or shared data here: stop its programs and erase "
-                   "its data, or use --force.",
-                   name);
+    (void)snprintf(
+        text, sizeof text,
+        "Namespace \"%s\" would leave this cluster, but has "
+        "sessions, shared data or a quota here: stop its programs and "
+        "erase it, or use --force. Set its quota again after the move.",
+        name);
     answer_init(n, &m, id);
     m.status = PB__STATUS__CONFLICT;
     m.reason = REASON_NAMESPACE_IN_USE;

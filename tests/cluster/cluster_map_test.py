@@ -128,6 +128,9 @@ def a_namespace_in_use_moves_only_by_force(lab: Lab) -> None:
     equal('taken back', states(lab, first), ['ok', 'ok'])
     equal('acme', serving(every, 'acme'), [0, 2])  # the third is on its own
     lab.plain(first, 'forget', 'shop/alice')
+    lab.plain(first, 'quota', 'set', 'acme', 'sessions=1')
+    says(store(lab, first, text, code=4), '"acme"', 'quota')
+    lab.plain(first, 'quota', 'set', 'acme', 'sessions=none')
 
     client = Client(second.leader())
     for number in range(70):
