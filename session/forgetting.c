@@ -59,13 +59,13 @@ void forgetting_loaded(struct registry *r, slot namespace_)
     schedule(r, namespace_);
 }
 
-/* Shared data and the history need no namespace object, but the erasure does.
- */
+/* Shared data and the history need no namespace object, but the erasure does. A
+ * lowered namespaces_max doesn't stop it. */
 void forgetting_begin(struct apply *a, const Pb__Command *command)
 {
     const Pb__ForgetNamespace *c = command->forget_namespace;
     struct registry *r = a->r;
-    const uint64_t max = room_max(r, ROOM_NAMESPACES);
+    const uint64_t max = r->limits.namespaces_n / 2;
     slot s = find_namespace(r, check_bytes(c->namespace_));
     if (s == 0 && r->objects_n[OBJECT_NAMESPACE] >= max) {
         apply_refuse(a, BATON_LIMIT, REASON_NAMESPACES_CLUSTER, (int64_t)max);

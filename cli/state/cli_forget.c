@@ -6,6 +6,7 @@
 
 #include "cli/state/cli_keys.h"
 #include "client/calls.h"
+#include "client/names.h"
 #include "client/system.h"
 
 #define FORGET_LOOK_MS 20
@@ -15,7 +16,9 @@ static void tell_done(struct cli *c, const struct cli_scope *scope,
                       uint64_t revision)
 {
     const bool whole = scope->group[0] == '\0';
-    const char *name = whole ? scope->namespace_name : cli_scope_text(scope);
+    char form[NAME_BYTES_MAX + 1];
+    names_form(scope->namespace_name, form);
+    const char *name = whole ? form : cli_scope_text(scope);
     if (c->json) {
         struct json_writer *w = cli_json_begin();
         json_put_text(w, whole ? "namespace" : "group", name);
@@ -78,12 +81,15 @@ static int confirm(const struct cli *c, const char *name)
                          name);
     }
     (void)fprintf(stderr,
-                  "This erases all groups of the namespace \"%s\", and its "
-                  "policy. You can't undo it.\nType yes to do this: ",
+                  "This erases all groups of the namespace \"%s\", its "
+                  "policy, and if you are an admin its quotas. You can't undo "
+                  "it.\nType yes to do this: ",
                   name);
-    return fgets(line, sizeof line, stdin) != NULL && strcmp(line, "yes\n") == 0
-               ? CLI_DONE
-               : cli_usage(c, "nothing was changed");
+    if (fgets(line, sizeof line, stdin) == NULL || strcmp(line, "yes\n") != 0) {
+        cli_say(c, "nothing was changed");
+        return CLI_USAGE;
+    }
+    return CLI_DONE;
 }
 
 static void tell_progress(const struct cli *c, const Pb__PolicyRow *row)

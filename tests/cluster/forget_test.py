@@ -2,9 +2,11 @@
 import hashlib
 import json
 import os
+import pty
+import subprocess
 
 from gateway import Gateway
-from lab import Relay, equal, path_of, run, until
+from lab import BIN, Relay, clean_environment, equal, path_of, run, until
 from relay_shared_test import open_tab, works
 from relay_webhook_test import Receiver
 from tenants import Tenants
@@ -218,6 +220,30 @@ def equal_hashes_stay_apart(lab):
     assert 'ulaap4ac' in json.dumps(lab.baton(cluster, 'events', '--from', 1))
 
 
+def a_namespace_is_erased_after_a_yes(lab):
+    """Also at namespaces_max, which doesn't count its data."""
+    cluster = lab.cluster(size=1)
+    lab.baton(cluster, 'limits', 'set', 'namespaces_max=1')
+    lab.baton(cluster, 'quota', 'set', 'other', 'sessions=1')
+    lab.baton(cluster, 'state', 'set', 'shop/ann', 'k', '1')
+    for answer, code, words, left in (
+            (b'y\n', 1, 'nothing was changed', ['other', 'shop']),
+            (b'yes\n', 0, 'shop is forgotten', ['other'])):
+        ours, theirs = pty.openpty()
+        os.write(ours, answer)
+        done = subprocess.run(
+            [os.path.join(BIN, 'baton'), '--endpoints', cluster.endpoints(),
+             'forget', 'shop '], stdin=theirs, capture_output=True, text=True,
+            env=clean_environment(), timeout=60)
+        os.close(ours)
+        os.close(theirs)
+        equal(done.stderr, done.returncode, code)
+        assert 'its quotas' in done.stderr, done.stderr
+        assert words in done.stdout + done.stderr, done
+        equal('left', sorted(row.split()[0] for row in lab.plain(
+            cluster, 'namespaces')[0].splitlines()[1:]), left)
+
+
 def write_for_many(cluster, groups_n):
     relay = Relay(cluster)
     stream = relay.stream(cluster.leader())
@@ -297,4 +323,4 @@ def a_namespace_leaves_relays_and_watches(lab):
 run([names_leave_every_node, a_group_can_come_back, one_command_is_enough,
      a_large_pool_ends_in_parts, a_tenant_reaches_only_its_own_reservations,
      equal_hashes_stay_apart, the_next_leader_finishes_a_namespace,
-     a_namespace_leaves_relays_and_watches])
+     a_namespace_is_erased_after_a_yes, a_namespace_leaves_relays_and_watches])
