@@ -6,6 +6,7 @@
 #include "proto/share.h"
 #include "session/namespaces.h"
 #include "session/room/room.h"
+#include "session/shared/shelf.h"
 #include "session/shared/usage.h"
 #include "session/table/alike.h"
 #include "session/table/find.h"
@@ -30,14 +31,26 @@ static uint64_t sessions_of(const struct registry *r, slot s)
                         namespace_at(r, s)->partitions_n;
 }
 
+static struct share_use sessions_use(const struct registry *r, slot s)
+{
+    return (struct share_use){sessions_of(r, s),
+                              r->sessions_live + r->partitions_n,
+                              room_max(r, ROOM_SESSIONS)};
+}
+
 uint64_t usage_sessions_max(const struct registry *r, slot s)
 {
     const uint64_t quota =
         s == 0 ? 0 : namespace_at(r, s)->quota.of[QUOTA_SESSIONS];
-    const struct share_use use = {sessions_of(r, s),
-                                  r->sessions_live + r->partitions_n,
-                                  room_max(r, ROOM_SESSIONS)};
-    return quota != 0 ? quota : share_max(use);
+    return quota != 0 ? quota : share_max(sessions_use(r, s));
+}
+
+/* A quota reserves nothing, so the cluster may be full first. Never 0, which
+ * would mean that there is no limit. */
+static uint64_t reachable(uint64_t max, struct share_use use)
+{
+    const uint64_t left = use.limit - min_u64(use.limit, use.all - use.own);
+    return max_u64(min_u64(max, left), 1);
 }
 
 struct usage registry_usage(const struct registry *r, struct bytes name)
@@ -51,9 +64,11 @@ struct usage registry_usage(const struct registry *r, struct bytes name)
     u.limit = u.quota;
     u.used.of[QUOTA_SESSIONS] = sessions_of(r, s);
     u.used.of[QUOTA_SHARED_BYTES] = data.bytes;
-    /* 0 would mean that there is no limit. */
-    u.limit.of[QUOTA_SESSIONS] = max_u64(usage_sessions_max(r, s), 1);
-    u.limit.of[QUOTA_SHARED_BYTES] = max_u64(data.bytes_max, 1);
+    u.limit.of[QUOTA_SESSIONS] =
+        reachable(usage_sessions_max(r, s), sessions_use(r, s));
+    u.limit.of[QUOTA_SHARED_BYTES] = reachable(
+        data.bytes_max, (struct share_use){data.bytes, r->shared.kept_bytes,
+                                           shelf_bytes_max(r)});
     return u;
 }
 

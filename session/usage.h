@@ -2,7 +2,8 @@
  * views.h: they change nothing, and their names are valid until the next apply.
  *
  * A namespace's *limit* is its quota. Without one, it is its share of the
- * cluster's limit (proto/share.h), which changes with the others' use. */
+ * cluster's limit (proto/share.h), which changes with the others' use. It is
+ * never more than the others leave of the cluster. */
 #ifndef SESSION_USAGE_H
 #define SESSION_USAGE_H
 

@@ -103,7 +103,7 @@ static void list_table(const struct tenant *all, size_t n)
         for (size_t kind = 0; kind < QUOTA_KINDS; kind++) {
             cli_table_add(t, s->limit.of[kind] == 0 ? "%llu" : "%llu/%s%llu",
                           (unsigned long long)s->used.of[kind],
-                          s->quota.of[kind] == 0 ? "~" : "",
+                          s->quota.of[kind] != s->limit.of[kind] ? "~" : "",
                           (unsigned long long)s->limit.of[kind]);
         }
     }
@@ -231,6 +231,17 @@ static int read_usage(struct cli *c, Pb__GetUsage *op, bool whole,
     return rc;
 }
 
+static const char *limiter_of(const struct tenant *s, enum quota_kind kind)
+{
+    if (s->limit.of[kind] == 0) {
+        return "-";
+    }
+    if (s->quota.of[kind] == 0) {
+        return "share";
+    }
+    return s->quota.of[kind] == s->limit.of[kind] ? "quota" : "cluster";
+}
+
 static void print_tenant(const struct tenant *s)
 {
     static const char *const heads[] = {"NAME", "USED", "LIMIT", "FULL", "BY"};
@@ -243,10 +254,7 @@ static void print_tenant(const struct tenant *s)
                       (unsigned long long)s->limit.of[kind]);
         cli_table_add(t, limited ? "%llu%%" : "-",
                       (unsigned long long)percent_of(s, kind));
-        cli_table_add(t, "%s",
-                      s->quota.of[kind] != 0 ? "quota"
-                      : limited              ? "share"
-                                             : "-");
+        cli_table_add(t, "%s", limiter_of(s, kind));
     }
     cli_table_print(t, stdout);
     cli_table_free(t);

@@ -128,7 +128,7 @@ function usage({ used, quota, limit }, key) {
   const level = value >= max ? "bad" : value > 0.8 * max ? "warn" : "good";
   return [
     count(value),
-    h("span.dim", ` of ${Number(quota[key]) ? "" : "~"}${count(max)}`),
+    h("span.dim", ` of ${Number(quota[key]) == max ? "" : "~"}${count(max)}`),
     h(`progress.${level}`, { value, max }),
   ];
 }

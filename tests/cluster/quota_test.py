@@ -73,6 +73,21 @@ def shares_need_no_setting(lab):
           {'used': 63, 'quota': None, 'limit': 64})
 
 
+def a_quota_beyond_the_cluster_shows_the_room(lab):
+    cluster = lab.cluster(size=1)
+    lab.baton(cluster, 'limits', 'set', 'sessions_max=4',
+              'shared_bytes_max=1MiB')
+    lab.baton(cluster, 'quota', 'set', 'big', 'sessions=100',
+              'shared_bytes=64MiB')
+    client = Client(cluster.leader())
+    for path, tab in ('small/g/d', 'a'), ('big/g/d', 'a'), ('big/g/d', 'b'):
+        ok(client.open(path, tab))
+    use = lab.baton(cluster, 'usage', 'big')
+    equal('sessions', use['sessions'], {'used': 2, 'quota': 100, 'limit': 3})
+    equal('bytes', use['shared_bytes']['limit'], 1 << 20)
+    assert '2/~3' in lab.plain(cluster, 'namespaces')[0]
+
+
 def each_quota_stops_only_its_namespace(lab):
     cluster = lab.cluster()
     lab.baton(cluster, 'quota', 'set', 'big', 'sessions=2', 'watches=1',
@@ -328,7 +343,8 @@ def a_tenant_sees_its_own_and_raises_nothing(lab):
 
 
 if __name__ == '__main__':
-    run([shares_need_no_setting, each_quota_stops_only_its_namespace,
+    run([shares_need_no_setting, a_quota_beyond_the_cluster_shows_the_room,
+         each_quota_stops_only_its_namespace,
          a_full_namespace_cannot_fill_the_log_with_refusals,
          one_relay_carries_both, operators_see_the_use,
          http_has_the_use_in_pages, a_tenant_sees_its_own_and_raises_nothing])
