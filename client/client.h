@@ -25,6 +25,7 @@
  *    attempts.c  losses.c              send and retry calls; report lost batons
  *    calls.c  links.c  token.c         open calls, connections, the token,
  *    + cluster_map.c  slot_names.c     and where a name belongs
+ *    + room_names.c
  *    events.c  own_sessions.c          queues, tables, formats and decisions,
  *    + reply.c  order.c  policy.c      which need no other file
  *    + names.c  logic/logic_call.c

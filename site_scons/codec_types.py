@@ -28,6 +28,10 @@ NUMBERS = {
     'UINT64': Number(VARINT, '%s', 'bits'),
 }
 STEP = {VARINT: 'varint', FIXED64: 'fixed'}
+# An envelope contains a message of the type that contains it. That inner one
+# has a decoder of its own, without the envelope, so no input recurses deeply.
+ENVELOPES = ('pb__tab_room', 'pb__room_frame')
+INSIDE = '_inside'
 
 
 class Field(NamedTuple):
@@ -47,6 +51,7 @@ class Message(NamedTuple):
     name: str       # pb__path
     struct: str     # Pb__Path
     fields: list[Field]
+    refused: tuple[int, ...] = ()   # numbers of fields that make it malformed
 
 
 FIELD = re.compile(
@@ -206,10 +211,12 @@ def decode_field(f: Field) -> list[str]:
 
 def decode_message(m: Message) -> list[str]:
     cases = [line for f in m.fields for line in decode_field(f)]
+    cases += ['case %d: return NULL;' % number for number in m.refused]
     cases += ['default:'] + need('(r.at = decode_unknown(r, tag, &m->base, a))')
     return [
         *block('if (m == NULL)', need('(m = arena_alloc(a, sizeof *m))') + [
-            '*m = (%s)%s__INIT;' % (m.struct, m.name.upper())]),
+            '*m = (%s)%s__INIT;' % (m.struct,
+                                    m.name.removesuffix(INSIDE).upper())]),
         *block('for (struct reader r = reader_of(in); r.at < r.end;)', [
             'uint32_t tag;', 'uint64_t bits;', 'struct bytes part;',
             '(void)bits, (void)part;', *need('decode_tag(&r, &tag)'),
@@ -217,12 +224,26 @@ def decode_message(m: Message) -> list[str]:
         'return m;']
 
 
+def without_cycles(messages: list[Message]) -> Iterator[Message]:
+    for m in messages:
+        if m.name in ENVELOPES:
+            yield m._replace(fields=[
+                f._replace(inner=f.inner + INSIDE) if f.kind == 'MESSAGE' else f
+                for f in m.fields])
+            continue
+        yield m
+        refused = tuple(f.number for f in m.fields if f.inner in ENVELOPES)
+        if refused:
+            yield m._replace(name=m.name + INSIDE, refused=refused, fields=[
+                f for f in m.fields if f.number not in refused])
+
+
 def decoder(messages: list[Message]) -> list[str]:
     head = ('static {m.struct} *decode_{m.name}({m.struct} *m, struct bytes in, '
             'struct arena *a)')
     lines = ['#include "proto/decode.h"']
-    lines += [head.format(m=m) + ';' for m in messages]
-    for m in messages:
+    lines += [head.format(m=m) + ';' for m in without_cycles(messages)]
+    for m in without_cycles(messages):
         lines += block(head.format(m=m), decode_message(m))
     return lines + block(
         'ProtobufCMessage *decode_message(const ProtobufCMessageDescriptor *type,'

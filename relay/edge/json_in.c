@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "baton/v1/relay.pb-c.h"
 #include "proto/codec.h"
 #include "proto/text/digits.h"
 #include "proto/text/json.h"
@@ -15,6 +16,7 @@ struct json_reader {
     struct arena *a;
     char *error;
     size_t error_bytes;
+    bool in_room; /* within a TabRoom */
 };
 
 /* Writes the error. Returns false, for callers to pass on. */
@@ -186,7 +188,8 @@ static ProtobufCMessage *read_message(const struct json_reader *r,
                                       const ProtobufCMessageDescriptor *type,
                                       const json_t *object);
 
-/* The depth is limited by the .proto files to a few levels.
+/* The depth is limited by the .proto files to a few levels, since no TabRoom
+ * may contain another.
  * NOLINTBEGIN(misc-no-recursion) */
 static bool read_value(const struct json_reader *r,
                        const ProtobufCFieldDescriptor *f, const json_t *value,
@@ -202,8 +205,14 @@ static bool read_value(const struct json_reader *r,
     case PROTOBUF_C_TYPE_BYTES:
         return read_hex(r, f, value, at);
     case PROTOBUF_C_TYPE_MESSAGE: {
+        const bool room = f->descriptor == &pb__tab_room__descriptor;
+        struct json_reader inner = *r;
+        inner.in_room = r->in_room || room;
+        if (r->in_room && room) {
+            return refuse(r, f->name, "a room's frame can't be for a room");
+        }
         const ProtobufCMessage *m =
-            read_message(r, f->name, f->descriptor, value);
+            read_message(&inner, f->name, f->descriptor, value);
         memcpy(at, (const void *)&m, sizeof m);
         return m != NULL;
     }
@@ -296,7 +305,7 @@ ProtobufCMessage *json_read(const ProtobufCMessageDescriptor *type,
                             size_t error_bytes)
 {
     json_error_t at;
-    const struct json_reader r = {a, error, error_bytes};
+    const struct json_reader r = {a, error, error_bytes, false};
     json_t *root = json_scan_load(json_scan_unmarked(text),
                                   JSON_REJECT_DUPLICATES, JSON_HALF_SHOWN, &at);
     if (root == NULL) {
