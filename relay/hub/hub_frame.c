@@ -115,6 +115,7 @@ void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
         return;
     case PB__TAB_FRAME__OP_HELLO:
     case PB__TAB_FRAME__OP_TOKEN:
+    case PB__TAB_FRAME__OP_PROOF:
     case PB__TAB_FRAME__OP__NOT_SET:
     default:
         break;
