@@ -12,12 +12,16 @@ import {
 
 import { claimsOf } from "./storage/claims.js";
 import { beginWait, share, type Seat } from "./react/clients.js";
+import { beginRoomWait, shareRoom, type Joined } from "./react/joins.js";
 import type {
   Baton,
   BatonError,
   Device,
+  Member,
   Message,
   Options,
+  Room,
+  RoomMessage,
   Scope,
   SharedState,
   StateStatus,
@@ -31,6 +35,14 @@ export interface Connection {
   baton?: Baton;
   status?: Status;
   /** Why connect() has failed. */
+  error?: BatonError;
+}
+
+export interface RoomConnection {
+  /** undefined until join() has resolved. */
+  room?: Room;
+  status?: Status;
+  /** Why join() has failed. */
   error?: BatonError;
 }
 
@@ -97,41 +109,76 @@ export function useBaton(
 }
 
 /**
+ * Is in the room while the component is mounted; not without a name. The other
+ * hooks take the room in place of `baton`.
+ */
+export function useRoom(
+  baton: Baton | undefined,
+  name: string | null | undefined,
+): RoomConnection {
+  const [known, setKnown] = useState<[object, Joined]>();
+  const wish = useMemo(() => ({ baton, name }), [baton, name]);
+  useEffect(
+    () =>
+      name
+        ? shareRoom(baton, name, (joined) => setKnown([wish, joined]))
+        : undefined,
+    [baton, name, wish],
+  );
+  return known?.[0] == wish ? known[1] : {};
+}
+
+type Run = (term: Term) => unknown;
+
+/**
  * Makes this tab a candidate while the component is mounted, and returns true
  * while it leads. Each term calls the newest `run`.
  */
 export function useLeader(
   baton: Baton | undefined,
   scope: Scope,
-  run?: (term: Term) => unknown,
+  run?: Run,
+): boolean;
+export function useLeader(room: Room | undefined, run?: Run): boolean;
+export function useLeader(
+  source: Baton | Room | undefined,
+  second?: Scope | Run,
+  third?: Run,
 ): boolean {
-  const latest = useLatest(run);
+  const scope = typeof second == "string" ? second : undefined;
+  const latest = useLatest(typeof second == "function" ? second : third);
   const [current, setCurrent] = useState<Term>();
-  useEffect(
-    () =>
-      baton?.lead(scope, (term) => {
-        setCurrent(term);
-        term.signal.addEventListener("abort", () =>
-          setCurrent((known) => (known == term ? undefined : known)),
-        );
-        return latest.current?.(term);
-      }),
-    [baton, scope, latest],
-  );
+  useEffect(() => {
+    const run: Run = (term) => {
+      setCurrent(term);
+      term.signal.addEventListener("abort", () =>
+        setCurrent((known) => (known == term ? undefined : known)),
+      );
+      return latest.current?.(term);
+    };
+    return source && "leave" in source
+      ? source.lead(run)
+      : source?.lead(scope!, run);
+  }, [source, scope, latest]);
   return !!current && !current.signal.aborted;
 }
 
-const NO_DEVICES: Device[] = [];
+const NOBODY: never[] = [];
 
-/** Returns the user's devices; none until the client knows them. */
-export function usePresence(baton: Baton | undefined): Device[] {
-  const [known, setKnown] = useState<[Baton, Device[]]>();
+/** Returns the user's devices, or a room's members; none until they are known. */
+export function usePresence(baton: Baton | undefined): Device[];
+export function usePresence(room: Room | undefined): Member[];
+export function usePresence(source: Baton | Room | undefined): unknown[] {
+  const [known, setKnown] = useState<[Baton | Room, unknown[]]>();
   useEffect(
-    () => baton?.on("presence", ({ devices }) => setKnown([baton, devices])),
-    [baton],
+    () =>
+      source && "leave" in source
+        ? source.on("presence", ({ members }) => setKnown([source, members]))
+        : source?.on("presence", ({ devices }) => setKnown([source, devices])),
+    [source],
   );
   // The last client may have been another user's.
-  return known && known[0] == baton ? known[1] : NO_DEVICES;
+  return known && known[0] == source ? known[1] : NOBODY;
 }
 
 /**
@@ -142,18 +189,29 @@ export function useMessages(
   baton: Baton | undefined,
   listener: (message: Message) => void,
   onGap?: () => void,
+): void;
+export function useMessages(
+  room: Room | undefined,
+  listener: (message: RoomMessage) => void,
+  onGap?: () => void,
+): void;
+export function useMessages(
+  source: Baton | Room | undefined,
+  listener: (message: RoomMessage) => void,
+  onGap?: () => void,
 ): void {
+  const events = source as Room | undefined; // both have these events
   const latest = useLatest({ listener, onGap });
   // A gap waits for its first listener, which may be another component's.
   const hearsGaps = !!onGap;
   useEffect(
-    () => baton?.on("message", (message) => latest.current.listener(message)),
-    [baton, latest],
+    () => events?.on("message", (message) => latest.current.listener(message)),
+    [events, latest],
   );
   useEffect(
     () =>
-      hearsGaps ? baton?.on("gap", () => latest.current.onGap?.()) : undefined,
-    [baton, hearsGaps, latest],
+      hearsGaps ? events?.on("gap", () => latest.current.onGap?.()) : undefined,
+    [events, hearsGaps, latest],
   );
 }
 
@@ -163,42 +221,46 @@ export type SetShared<V> = (
   options?: WriteOptions,
 ) => Promise<void>;
 
-/** Waits in `early` for the hook's client, unless that's another user's. */
-async function nextClient(early: ((baton: Baton) => void)[]): Promise<Baton> {
-  const endWait = beginWait();
-  const baton = await new Promise<Baton>((go) => early.push(go));
-  if (!endWait(baton)) {
+type Source = Baton | Room;
+
+/** Waits in `early` for the hook's client or room, unless that's another one. */
+async function nextSource(
+  early: ((source: Source) => void)[],
+): Promise<Source> {
+  const endWait = beginRoomWait(beginWait());
+  const source = await new Promise<Source>((go) => early.push(go));
+  if (!endWait(source)) {
     const text =
       "the write is dropped: its client has ended before it connected";
     throw Object.assign(new Error(text), { status: "NOT_ALLOWED" });
   }
-  return baton;
+  return source;
 }
 
 const NO_MAP: StateStatus = { source: "none", pending: 0 };
 
 /**
- * Like useState(), for one key of baton.state(name). `fallback` is the value
+ * Like useState(), for one key of state(name) of a client or room. `fallback` is the value
  * while the key is absent; it isn't written.
  */
 export function useSharedState<V>(
-  baton: Baton | undefined,
+  source: Baton | Room | undefined,
   name: string,
   key: string,
   fallback: V,
 ): [V, SetShared<V>, StateStatus];
 export function useSharedState<V = unknown>(
-  baton: Baton | undefined,
+  source: Baton | Room | undefined,
   name: string,
   key: string,
 ): [V | undefined, SetShared<V | undefined>, StateStatus];
 export function useSharedState(
-  baton: Baton | undefined,
+  source: Baton | Room | undefined,
   name: string,
   key: string,
   fallback?: unknown,
 ): [unknown, SetShared<unknown>, StateStatus] {
-  const state = baton?.state(name);
+  const state = source?.state(name);
   const changed = useRef(() => {});
   const subscribe = useCallback(
     (listener: () => void) => {
@@ -218,16 +280,16 @@ export function useSharedState(
   useEffect(() => state?.on("status", setStatus), [state]);
 
   const latest = useLatest(fallback);
-  const early = useRef<((baton: Baton) => void)[]>([]);
+  const early = useRef<((source: Source) => void)[]>([]);
   useEffect(() => {
-    if (baton) {
-      early.current.splice(0).forEach((write) => write(baton));
+    if (source) {
+      early.current.splice(0).forEach((write) => write(source));
     }
-  }, [baton]);
+  }, [source]);
   const set = useCallback<SetShared<unknown>>(
     async (next, options) => {
       const shared: SharedState = (
-        baton ?? (await nextClient(early.current))
+        source ?? (await nextSource(early.current))
       ).state(name);
       const written =
         typeof next == "function"
@@ -241,7 +303,7 @@ export function useSharedState(
       changed.current();
       await written;
     },
-    [baton, name, key, latest],
+    [source, name, key, latest],
   );
   return [text ? value : fallback, set, state ? status : NO_MAP];
 }

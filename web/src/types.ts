@@ -1,6 +1,8 @@
 /* The API of @baton/client. */
+import type { Room } from "./rooms/room-types.js";
 import type { Conflict, SharedState, StateOptions } from "./state/types.js";
 
+export type * from "./rooms/room-types.js";
 export type * from "./state/types.js";
 
 /**
@@ -403,6 +405,12 @@ export interface Baton {
     name: string,
     options?: StateOptions<T>,
   ): SharedState<T>;
+  /**
+   * Enters a room that several users share. Resolves like connect(), also
+   * offline, and rejects if the relay refuses. Until the room is closed, each
+   * call with its name gives the same object.
+   */
+  join(name: string): Promise<Room>;
   close(): Promise<void>;
   /**
    * Closes the user's clients in all tabs of this device, which ends their
@@ -423,7 +431,7 @@ export interface Baton {
 export interface BatonError extends Error {
   status: string;
   /**
-   * The code with which the relay closed the connection; only from connect().
+   * The code with which the relay closed the connection; from connect() or join().
    */
   code?: number;
 }

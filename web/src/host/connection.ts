@@ -53,11 +53,11 @@ export class Connection {
   /** Absent until their part has loaded. */
   declare scout?: Scout;
   declare renewal?: Renewal;
+  declare socket?: WebSocketLike;
   declare readonly urls: string[];
   declare readonly socketClass: WebSocketClass;
 
   readonly #host: Carried;
-  #socket?: WebSocketLike;
   #next?: WebSocketLike; // to the relay that it moves to
   #busy = false; // connecting, connected, or about to
   #failures = 0;
@@ -103,7 +103,7 @@ export class Connection {
     return (
       !this.#due ||
       this.#paid > performance.now() + limits.BURST_MS ||
-      this.#socket!.bufferedAmount > limits.BUFFER_BYTES
+      this.socket!.bufferedAmount > limits.BUFFER_BYTES
     );
   }
 
@@ -112,7 +112,7 @@ export class Connection {
    * perhaps without an event, and a closed socket drops data silently.
    */
   send(frame: TabFrame, bytes = toBytes(frame)): boolean {
-    const socket = this.#socket!;
+    const socket = this.socket!;
     const can = this.greeted && (socket.readyState ?? 1) == 1;
     if (can) {
       this.#paid =
@@ -201,7 +201,7 @@ export class Connection {
         this.#host.greet(token, this.#user || "*");
       };
       this.#next = undefined;
-      this.#socket = socket;
+      this.socket = socket;
       socket.binaryType = "arraybuffer";
       socket.onopen = greet;
       socket.onmessage = ({ data }: { data: ArrayBuffer }) => {
@@ -306,13 +306,13 @@ export class Connection {
     clearTimeout(this.#retry);
     this.renewal?.stop();
     this.scout?.stay();
-    for (const socket of [this.#socket, this.#next]) {
+    for (const socket of [this.socket, this.#next]) {
       if (socket) {
         socket.onopen = socket.onmessage = socket.onclose = null;
         socket.close();
       }
     }
-    this.#socket = this.#next = this.#retry = this.takeToken = undefined;
+    this.socket = this.#next = this.#retry = this.takeToken = undefined;
     this.greeted = this.#busy = false;
     this.#paid = 0;
     this.#host.severed();

@@ -9,6 +9,7 @@ import { merge, type Group } from "./group.js";
 import * as limits from "./limits.js";
 import type { Nearby } from "./nearby.js";
 import { answer, Outbox } from "./outbox.js";
+import type { Rooms } from "./scout.js";
 import type { HostPort, HostTab, Kin, ToHost, ToTab } from "./talk.js";
 import type { WebSocketClass } from "../types.js";
 import {
@@ -28,7 +29,8 @@ import {
 } from "../wire/wire.js";
 
 export class Host implements Carried {
-  readonly #device: string;
+  /** In a room, the relay chooses it (rooms/memberships.ts). */
+  declare device: string;
   readonly #connection: Connection;
   readonly #outbox: Outbox;
   readonly #echoes = new Echoes((echo) => this.#connection.send({ echo }));
@@ -37,9 +39,10 @@ export class Host implements Carried {
   readonly #tabs = new Map<number, HostTab>();
   #numbers = 0;
   #teller?: HostTab; // was asked for a token
-  /** Set until the part with the following two has loaded, or failed to. */
+  /** Set until the part with the following three has loaded, or failed to. */
   #loading?: Promise<unknown>;
   #ghosts?: Ghosts;
+  #rooms?: Rooms;
   /** Only if this host has every tab of the device. */
   #nearby?: Nearby;
 
@@ -61,17 +64,18 @@ export class Host implements Carried {
     shared: boolean,
     at?: number,
   ) {
-    this.#device = device;
+    this.device = device;
     this.#connection = new Connection(urls, socketClass, this, at);
     this.#outbox = new Outbox(this.#connection);
     // Now, because the relay that serves it is gone when it's needed.
     this.#loading = import("./scout.js")
       .then(({ equip }) => {
-        [this.#ghosts, this.#nearby] = equip(
+        [this.#ghosts, this.#rooms, this.#nearby] = equip(
           this,
           this.#tabs,
           this.#connection,
-          shared && device,
+          shared,
+          this.#over.signal,
         );
       })
       .catch(() => undefined)
@@ -113,9 +117,12 @@ export class Host implements Carried {
   }
 
   /** Returns true for a goodbye that couldn't be sent. */
-  #hear(tab: HostTab, message: ToHost): boolean | undefined {
+  #hear(tab: HostTab, message: ToHost): boolean | void {
     const { open, lock, echo, ask, token, failed, alarm, wake } = message;
     const { bye, kin, told, guest, inner, deposit } = message;
+    if (message.member) {
+      return this.#soon(() => this.#rooms?.hear(tab, message));
+    }
     if (!this.#tabs.has(tab.number)) {
       return;
     }
@@ -204,7 +211,7 @@ export class Host implements Carried {
       return false;
     }
     this.#outbox.forget(tab);
-    const own = this.#group.devices[this.#device];
+    const own = this.#group.devices[this.device];
     if (own && tab.session && !tab.slot) {
       own.tabs--; // offline, the relay can't report it
     }
@@ -226,6 +233,9 @@ export class Host implements Carried {
   }
 
   tell(message: ToTab): void {
+    if (this.#rooms?.receive(message)) {
+      return;
+    }
     if (message.status?.code == CLOSE_FORGOTTEN) {
       this.#place = undefined;
     }
@@ -239,8 +249,8 @@ export class Host implements Carried {
   }
 
   /** Calls `act` as soon as the scout's part has loaded, or failed to. */
-  #soon(act: () => void): void {
-    void (this.#loading ? this.#loading.then(act) : act());
+  #soon<T>(act: () => T): T | void {
+    return this.#loading ? void this.#loading.then(act) : act();
   }
 
   // --- requests ---
@@ -267,7 +277,7 @@ export class Host implements Carried {
       // Without another tab, a message to the device isn't an error.
       const lenient =
         send?.target == TO_DEVICE &&
-        (send.device || this.#device) == this.#device;
+        (send.device || this.device) == this.device;
       this.#activity = ask.update?.activity ?? this.#activity;
       this.#outbox.add(tab, { id, [kind]: op }, lenient);
     } else {
@@ -299,7 +309,7 @@ export class Host implements Carried {
         version: 1,
         features: KNOWN_FEATURES,
         token,
-        device: this.#device,
+        device: this.device,
         tabs: tabs.splice(0, limits.HELLO_TABS),
         kept,
         user,
@@ -313,7 +323,7 @@ export class Host implements Carried {
   #repeatActivity(): void {
     const activity =
       this.#activity ??
-      (this.#group.devices[this.#device]?.activity || undefined);
+      (this.#group.devices[this.device]?.activity || undefined);
     const tab = this.#pages.find(({ open }) => open)?.number;
     if (activity != undefined && tab) {
       // The new relay doesn't know the activity. If the device has other

@@ -2,6 +2,7 @@
  * scout. */
 import type { Connection } from "./connection.js";
 import { leaderSession, type Group } from "./group.js";
+import type { Host } from "./host.js";
 import type { HostTab } from "./talk.js";
 import {
   KEPT,
@@ -51,16 +52,16 @@ function deliverNearby(
 }
 
 export class Nearby {
-  readonly #device: string;
+  readonly #host: Pick<Host, "device">;
   readonly #tabs: Map<number, HostTab>;
   readonly #connection: Connection;
 
   constructor(
-    device: string,
+    host: Pick<Host, "device">,
     tabs: Map<number, HostTab>,
     connection: Connection,
   ) {
-    this.#device = device;
+    this.#host = host;
     this.#tabs = tabs;
     this.#connection = connection;
   }
@@ -71,7 +72,7 @@ export class Nearby {
    */
   deliver(from: HostTab, send: TabSend, group: Group): boolean {
     const { greeted, welcome } = this.#connection;
-    const device = this.#device;
+    const { device } = this.#host;
     // The relay checks leaders' messages. An older one drops a message's id, so
     // tabs couldn't recognize its copy.
     const near =

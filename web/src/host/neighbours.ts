@@ -128,6 +128,7 @@ export class Neighbours implements Way {
         return;
       }
     }
+    const { kin, frame } = data.member ? data.inner! : data;
     const isChief = !this.#chief || from == this.#chief;
     if (asks) {
       if (this.#host) {
@@ -142,7 +143,7 @@ export class Neighbours implements Way {
       }
     } else if (
       (to == "*" || to == this.#id) &&
-      (isChief || (data.kin && !data.frame)) // a goodbye
+      (isChief || (kin && !frame)) // a goodbye
     ) {
       this.#known ||= !!own && isChief;
       const next_ms = data.frame?.ping?.next_ms;

@@ -10,7 +10,8 @@ import type { Host } from "./host.js";
 import { FIRST_MS } from "./limits.js";
 import { Nearby } from "./nearby.js";
 import { Renewal } from "./renewal.js";
-import type { HostTab } from "./talk.js";
+import type { Outer } from "../rooms/memberships.js";
+import type { HostTab, ToHost, ToTab } from "./talk.js";
 import type { WebSocketClass, WebSocketLike } from "../types.js";
 
 /* Between two rounds pass half of this to all of it, at random. So the devices
@@ -138,20 +139,56 @@ export class Scout {
   }
 }
 
+/** A host's memberships in rooms. */
+export interface Rooms {
+  /** Takes a message of a tab in a room. True: a goodbye couldn't be sent. */
+  hear(tab: HostTab, message: ToHost): boolean | void;
+  /** Sees each message for all tabs. True: it's a room's, and not for them. */
+  receive(message: ToTab): boolean;
+}
+
+/** Loads rooms.js at the first message for a room. */
+function lazyRooms(outer: Outer): Rooms {
+  const early: [HostTab, ToHost][] = [];
+  let rooms: Rooms | undefined;
+  const load = () =>
+    import("../rooms/rooms.js").then(
+      ({ Memberships }) => {
+        rooms ??= new Memberships(outer);
+        early.splice(0).forEach((heard) => rooms!.hear(...heard));
+      },
+      () => undefined, // the next connection tries again
+    );
+  return {
+    hear: (tab, message) =>
+      rooms
+        ? rooms.hear(tab, message)
+        : void (early.push([tab, message]) == 1 && load()),
+    receive: (message) => {
+      if (early.length && message.status?.state == "online") {
+        void load();
+      }
+      return !!rooms?.receive(message);
+    },
+  };
+}
+
 /**
- * Gives a host all that it doesn't need at its start, by one download. `device`
- * is false unless the host has every tab of it.
+ * Gives a host all that it doesn't need at its start, by one download.
+ * `shared`: the host has every tab of its device. `over` aborts at its end.
  */
 export function equip(
   host: Host,
   tabs: Map<number, HostTab>,
   connection: Connection,
-  device: string | false,
-): [Ghosts, Nearby?] {
+  shared: boolean,
+  over: AbortSignal,
+): [Ghosts, Rooms, Nearby?] {
   connection.scout = new Scout(connection);
   connection.renewal = new Renewal(connection, host);
-  const ghosts = new Ghosts(host, tabs, connection);
-  return device === false
-    ? [ghosts]
-    : [ghosts, new Nearby(device, tabs, connection)];
+  return [
+    new Ghosts(host, tabs, connection),
+    lazyRooms({ host, tabs, connection, shared, over }),
+    shared ? new Nearby(host, tabs, connection) : undefined,
+  ];
 }

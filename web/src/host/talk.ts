@@ -47,6 +47,16 @@ export interface Ticket {
   token: string;
 }
 
+/** A page's tab in a room. */
+export interface Member {
+  /** The page chooses a new one each time that the tab arrives. */
+  number: number;
+  /** The room's. */
+  name: string;
+  /** Only a connection of this user may carry it: "namespace/user". */
+  user: string;
+}
+
 export interface ToHost {
   /** Registers the tab: at the start, and as an answer to `roll`. */
   open?: TabOpen;
@@ -83,6 +93,8 @@ export interface ToHost {
   kin?: Kin[];
   /** A message of the tab's contender with this number. */
   guest?: number;
+  /** A message of the page's tab in a room. */
+  member?: Member;
   inner?: ToHost;
   /** From a part, for the other tabs. */
   told?: unknown;
@@ -112,6 +124,10 @@ export interface ToTab {
   kin?: Kin[];
   /** A message for the tab's contender with this number. */
   guest?: number;
+  /** A message for the page's tab in a room, by Member.number. */
+  member?: number;
+  /** With `member`: the device's name in that room. */
+  device?: string;
   inner?: ToTab;
   /**
    * With a ping: index of the connected relay's address. That relay knows the

@@ -12,7 +12,7 @@ import {
 } from "../wire/wire.js";
 
 /* Names by enum Target and enum Urgency. */
-const TARGETS = " tab device leader backup all backend".split(" ");
+const TARGETS = " tab device leader backup all backend user".split(" ");
 const URGENCIES = ["normal", "urgent", "bulk"];
 const DATA_BYTES = 65_536;
 
@@ -52,8 +52,31 @@ export function checkTarget(to: Target): void {
   }
 }
 
+/** All tabs of a room's member. */
+export interface UserTarget {
+  user: string;
+}
+
+export const isUserTarget = (to: unknown): to is UserTarget =>
+  isObject(to) &&
+  `${Object.keys(to as object)}` == "user" &&
+  typeof (to as UserTarget).user == "string" &&
+  !!(to as UserTarget).user;
+
+/** `device` is the user's name for the target "user". */
+function addressOf(to: Target | UserTarget) {
+  if (typeof to == "string") {
+    return { target: to };
+  }
+  if (isUserTarget(to)) {
+    return { target: "user", device: to.user };
+  }
+  const { device, tab, role } = to;
+  return { target: role ?? (tab ? "tab" : "device"), device, tab };
+}
+
 export function letter(
-  to: Target,
+  to: Target | UserTarget,
   data: unknown,
   { term: given, keep, urgency = "normal", kind }: SendOptions,
 ): TabSend {
@@ -68,9 +91,7 @@ export function letter(
       `a message has up to ${DATA_BYTES} bytes, this one ${bytes.length}: send where to find it`,
     );
   }
-  const { device, tab, role } = typeof to == "string" ? {} : to;
-  const target =
-    typeof to == "string" ? to : (role ?? (tab ? "tab" : "device"));
+  const { target, device, tab } = addressOf(to);
   oneOf(URGENCIES, "level of urgency", urgency);
   const correlation_id = crypto.getRandomValues(new Uint8Array(16));
   return {

@@ -8,7 +8,7 @@
  * if there's none. */
 import { Heard, type Stored } from "./heard.js";
 import { Line } from "./line.js";
-import { checkTarget, hex, letter, messageOf } from "./mail.js";
+import { checkTarget, hex, isUserTarget, letter, messageOf } from "./mail.js";
 import type { Core } from "../tab/part.js";
 import type { Queue } from "./queue.js";
 import type { ToTab } from "../host/talk.js";
@@ -17,6 +17,7 @@ import {
   CLOSE_FORGOTTEN,
   TO_ALL,
   TO_DEVICE,
+  TO_USER,
   type Delivery,
   type Kept,
 } from "../wire/wire.js";
@@ -70,9 +71,11 @@ export class Messages {
   ): Promise<void> {
     const core = this.#core;
     const options = "epoch" in how ? { term: how } : how;
-    checkTarget(to);
+    if (!(core.linkOptions.room && isUserTarget(to))) {
+      checkTarget(to);
+    }
     const send = letter(to, data, options);
-    if (send.target == TO_ALL || send.target == TO_DEVICE) {
+    if ([TO_ALL, TO_DEVICE, TO_USER].includes(send.target)) {
       this.#heard.addId(send.id); // the sender isn't a receiver
     }
     core.counts.last = hex(send.correlation_id);

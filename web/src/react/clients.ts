@@ -8,7 +8,7 @@ import type { Baton, BatonError, Options, Status } from "../types.js";
 
 /* StrictMode, a hot reload and a new route unmount and then mount again. The
  * client stays that long, and with it the tab's session. */
-const LINGER_MS = 500;
+export const LINGER_MS = 500;
 /* enum CloseCode */
 const TOKEN_REFUSED = 4101;
 const FORBIDDEN = 4201;

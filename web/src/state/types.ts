@@ -33,6 +33,8 @@ export interface Version<V = unknown> {
   revision: number;
   /** A device's name, or another writer's label. */
   writer: string;
+  /** In a room: the writer's verified user; empty if no member wrote it. */
+  user?: string;
   /** When it was written, and when it expires (0: never); as Date.now(). */
   time: number;
   expires: number;
@@ -49,6 +51,8 @@ export interface Conflict<T = Record<string, unknown>> {
   theirs: T[StateKey<T>] | undefined;
   /** The writer of `theirs`. */
   writer: string;
+  /** In a room: that writer's verified user; empty if it's no member. */
+  user?: string;
   /**
    * False: the key has changed so often since that the cluster can't tell
    * whether the next writer had seen `mine`.

@@ -1,5 +1,6 @@
 /* One name of baton.state(): the keys "NAME/..." of the user's map, with JSON
  * values, and the listeners for them. */
+import { userOf } from "../rooms/names.js";
 import { Emitter } from "../tab/events.js";
 import type { Core } from "../tab/part.js";
 import { entryOf, textAt, type Entry, type Text } from "./map.js";
@@ -233,6 +234,12 @@ export class View implements Viewer {
       : this.#events.add(name, listener);
   }
 
+  #author(writer: string): Pick<Version, "writer" | "user"> {
+    return this.#core.linkOptions.room
+      ? { writer, user: userOf(writer) }
+      : { writer };
+  }
+
   async #history(key: string): Promise<[Version, Text][]> {
     const sync = this.#sync;
     for (const whole = this.#key(key); ;) {
@@ -252,7 +259,7 @@ export class View implements Viewer {
             {
               value,
               revision,
-              writer,
+              ...this.#author(writer),
               time,
               expires,
               leaderOnly,
@@ -370,7 +377,7 @@ export class View implements Viewer {
       key: this.#short(key),
       mine: parse(mine),
       theirs: parse(textAt(steady(), theirs)),
-      writer: theirs?.writer ?? "",
+      ...this.#author(theirs?.writer ?? ""),
       certain,
     };
     const heard = this.#events.emit("conflict", () => conflict);

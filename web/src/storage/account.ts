@@ -77,16 +77,21 @@ const nextTask = (): Promise<void> =>
     port2.postMessage(0);
   });
 
-/** Closes the tab, whose parts drop their data and store nothing any more. */
-async function quit(core: Core): Promise<Unsent> {
-  const unsent: Unsent = { writes: [], messages: 0 };
-  const { lost } = core.counts;
+/** The tab's parts drop their data, and store nothing any more. */
+export function dropData(core: Core, unsent: Unsent): void {
   core.emit("out", () => unsent);
   // A loaded state has reported its writes. Others still wait in its front.
   core.fronts.forEach((front, name) => {
     const keys = [...(front.written as Set<string>)];
     unsent.writes.push(...keys.map((key) => `${name}/${key}`));
   });
+}
+
+/** Closes the tab, and returns what it has dropped. */
+async function quit(core: Core): Promise<Unsent> {
+  const unsent: Unsent = { writes: [], messages: 0 };
+  const { lost } = core.counts;
+  dropData(core, unsent);
   void core.close();
   core.status = { ...core.status, state: "closed", code: 0, reason: REASON };
   core.emit("status", () => core.debug.snapshot().status);

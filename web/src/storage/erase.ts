@@ -6,7 +6,10 @@
  *                                HOME/.../SUBJECT     one user's values
  *                                HOME/...             values of no user
  *    IndexedDB                   HOME/state           state/store.ts
- *                                HOME/NAMESPACE/USER  messages/queue.ts */
+ *                                HOME/NAMESPACE/USER  messages/queue.ts
+ *
+ * Each room of a user has a home of its own (rooms/names.ts). */
+import { memberOf } from "../rooms/names.js";
 import type { Core, Unsent } from "../tab/part.js";
 import { openStore } from "../state/store.js";
 import { HOME, type Kin } from "../host/talk.js";
@@ -19,6 +22,8 @@ export interface Whose {
   subject: string;
 }
 type Items = Map<string, string>;
+/** Returns the items that stay. */
+type Edit = (before: Items) => Items;
 
 /* A frozen page can delay the deletion of a database that is empty already. */
 const DELETE_MS = 1_000;
@@ -37,6 +42,9 @@ function homesIn(names: Iterable<string>, own: string): Set<string> {
   return new Set([own, ...homes.filter((home) => isKindred(home, own))]);
 }
 
+const withoutRooms = (homes: Set<string>): string[] =>
+  [...homes].filter((home) => !memberOf(home));
+
 const isOwn = ({ user, subject }: Whose, known: Known): boolean =>
   user ? known.user == user : known.subject == subject;
 
@@ -50,7 +58,7 @@ function scrub(before: Items, whose: Whose): Items {
   const items = new Map(before);
   const list = <T>(key: string) =>
     (JSON.parse(items.get(key) ?? "null") as T[] | null) ?? [];
-  for (const home of homesIn(items.keys(), whose.home)) {
+  for (const home of withoutRooms(homesIn(items.keys(), whose.home))) {
     const known = list<Known>(home + USERS);
     const own = known.filter((one) => isOwn(whose, one));
     const others = known.filter((one) => !own.includes(one));
@@ -82,10 +90,10 @@ function scrub(before: Items, whose: Whose): Items {
 /** `write` gets each changed item; without a text, it's gone. */
 function change(
   before: Items,
-  whose: Whose,
+  edit: Edit,
   write: (key: string, text?: string) => void,
 ): Items {
-  const after = scrub(before, whose);
+  const after = edit(before);
   before.forEach((text, key) => {
     if (after.get(key) != text) {
       write(key, after.get(key));
@@ -94,8 +102,7 @@ function change(
   return after;
 }
 
-/** Erases the user in localStorage, and returns the items that stay. */
-export function scrubItems(whose: Whose): Items {
+function editItems(edit: Edit): Items {
   let storage: Storage;
   let items: Items;
   try {
@@ -104,10 +111,14 @@ export function scrubItems(whose: Whose): Items {
   } catch {
     return new Map(); // there's no storage
   }
-  return change(items, whose, (key, text) =>
+  return change(items, edit, (key, text) =>
     text ? storage.setItem(key, text) : storage.removeItem(key),
   );
 }
+
+/** Erases the user in localStorage, and returns the items that stay. */
+export const scrubItems = (whose: Whose): Items =>
+  editItems((items) => scrub(items, whose));
 
 // --- IndexedDB ---
 
@@ -151,14 +162,14 @@ function deleteBase(name: string): Promise<unknown> {
   });
 }
 
-const scrubFallback = (whose: Whose): Promise<Items | undefined> =>
+const editFallback = (edit: Edit): Promise<Items | undefined> =>
   inBase("baton", async (store) => {
     const [keys, texts] = await Promise.all([
       result(store.getAllKeys()),
       result(store.getAll() as IDBRequest<string[]>),
     ]);
     const items = new Map(keys.map((key, at) => [key as string, texts[at]]));
-    return change(items, whose, (key, text) =>
+    return change(items, edit, (key, text) =>
       text ? store.put(text, key) : store.delete(key),
     );
   });
@@ -202,23 +213,85 @@ async function eraseHome(
   }
 }
 
+/** Empty in Firefox before 126. */
+const baseNames = (): Promise<string[]> =>
+  Promise.resolve()
+    .then(() => indexedDB.databases())
+    .then((bases) => bases.map(({ name = "" }) => name))
+    .catch(() => []);
+
+function add(sum: Unsent, { writes, messages }: Unsent): void {
+  sum.writes.push(...writes);
+  sum.messages += messages;
+}
+
+// --- rooms ---
+
+/** `user`: the room's group, if an item has named it. */
+async function eraseRoomBases(home: string, user?: string): Promise<Unsent> {
+  const done = new AbortController();
+  const store = await openStore(`${home}/state`, done.signal);
+  try {
+    const reader = { subject: "", mayBe: () => true };
+    const last = (await store?.read("", false, Infinity, reader))?.user ?? "";
+    const { writes = [] } = (await store?.erase(last)) ?? {};
+    if (store) {
+      await deleteBase(`${home}/state`);
+    }
+    return { writes, messages: await eraseQueue(`${home}/${user ?? last}`) };
+  } finally {
+    done.abort();
+  }
+}
+
+/** Erases all that is stored for the rooms whose homes are `chosen`. */
+export async function eraseRooms(
+  chosen: (home: string) => boolean,
+): Promise<Unsent> {
+  // Each home with the room's group, which is in its cursor.
+  const found = new Map<string, string | undefined>();
+  const find = (name: string, text = "null"): boolean => {
+    const home = homeOf(name);
+    const is = !!home && !!memberOf(home) && chosen(home);
+    if (is) {
+      const { user } = (JSON.parse(text) ?? {}) as { user?: string };
+      found.set(home, user ?? found.get(home));
+    }
+    return is;
+  };
+  const edit: Edit = (items) =>
+    new Map([...items].filter((item) => !find(...item)));
+  editItems(edit);
+  await editFallback(edit);
+  (await baseNames()).forEach((name) => find(name));
+  const unsent: Unsent = { writes: [], messages: 0 };
+  for (const [home, user] of found) {
+    add(unsent, await eraseRoomBases(home, user));
+  }
+  return unsent;
+}
+
+export const eraseRoomsOf = (whose: Whose): Promise<Unsent> =>
+  eraseRooms(
+    (home) => isKindred(home, whose.home) && memberOf(home) == whose.user,
+  );
+
+// --- a user ---
+
 /** `core`: a tab of that user. Rejects if the browser's storage fails. */
 export async function erase(whose: Whose, core?: Core): Promise<Unsent> {
-  const left = [scrubItems(whose), await scrubFallback(whose)];
-  const bases = await Promise.resolve()
-    .then(() => indexedDB.databases())
-    .catch(() => []);
-  const names = bases.map(({ name = "" }) => name);
+  const left = [
+    scrubItems(whose),
+    await editFallback((items) => scrub(items, whose)),
+  ];
+  const homes = whose.user
+    ? withoutRooms(homesIn(await baseNames(), whose.home))
+    : [whose.home];
   const unsent: Unsent = { writes: [], messages: 0 };
-  for (const home of whose.user ? homesIn(names, whose.home) : [whose.home]) {
+  for (const home of homes) {
     const alone = !left.some((items) => items?.has(home + USERS));
-    const { writes, messages } = await eraseHome(
-      { ...whose, home },
-      alone,
-      core,
-    );
-    unsent.writes.push(...writes);
-    unsent.messages += messages;
+    add(unsent, await eraseHome({ ...whose, home }, alone, core));
   }
+  add(unsent, await eraseRoomsOf(whose));
   return unsent;
 }

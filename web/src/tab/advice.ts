@@ -1,7 +1,7 @@
 /* Says in the console why there's no connection, and what to do; loaded when an
  * attempt has failed. It also clears an erased user's stored state, because this
  * page may not have loaded that part. */
-import { scrubItems } from "../storage/erase.js";
+import { eraseRoomsOf, scrubItems } from "../storage/erase.js";
 import type { Core } from "./part.js";
 import { openStore } from "../state/store.js";
 import type { HostStatus } from "../host/talk.js";
@@ -43,6 +43,7 @@ async function erase(
 ): Promise<void> {
   scrubItems({ home, user, subject });
   await (await openStore(`${home}/state`, closed))?.erase(user);
+  await eraseRoomsOf({ home, user, subject });
 }
 
 /** Each advice appears once for an `outage`. */

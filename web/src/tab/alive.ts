@@ -15,7 +15,7 @@ export const bellOf = (lock: string): string | false =>
   // Chrome says AppleWebKit/537.
   /Kit.6/.test(globalThis.navigator?.userAgent) && lock && `${lock}!`;
 
-type Owner = Pick<Core, "home" | "post">;
+type Owner = Pick<Core, "home" | "post" | "roomNeedsLock">;
 
 export class Alive {
   /** The name of the lock that the host should watch. */
@@ -32,7 +32,8 @@ export class Alive {
 
   /** Takes a lock if it needs one, or gives its own up. */
   check(needed: boolean): void {
-    if (needed) {
+    // Only the page's own tab notices that its host has ended.
+    if (needed || this.#owner.roomNeedsLock?.()) {
       this.#needed = performance.now();
       if (!this.#name) {
         // A new name each time, because a host that waited for the last lock

@@ -103,8 +103,8 @@ export function equip(session: Session, check: () => void): [Alive, Timer] {
   watchSenses(() => tab.report(), tab.closed);
   armBeacon(tab);
   passOnWhenIdle(tab);
-  // A contender for a slot shares the user and the connection of its page.
-  if (!tab.linkOptions.slot) {
+  // Contenders and tabs in rooms share the user and connection of their page.
+  if (!tab.linkOptions.connect) {
     attend(tab);
     adviseOnFailure(tab);
   }

@@ -6,18 +6,20 @@ import type { Kin, Ticket } from "../host/talk.js";
 import { toBytes, type TabOpen } from "../wire/wire.js";
 
 /* A browser allows so many bytes for all of a page's requests with `keepalive`
- * together. The page and each of its contenders for slots may send one. */
+ * together. The page, its contenders for slots and its rooms may each send one. */
 let room = 65_536;
 
 /** To a relay, it's a short connection that resumes the session and leaves. */
-function post({ url, token }: Ticket, device: string, { open, bye }: Kin) {
+function post({ url, token }: Ticket, core: Core, { open, bye }: Kin) {
+  const { device, room: inRoom } = core.linkOptions;
+  const user = inRoom && core.user;
   const { name, session, secret, slot } = open;
   const tabs = [{ tab: 1, name, session, secret, slot } as TabOpen];
   const to = new URL(url.replace("ws", "http"));
   to.search += `${to.search && "&"}leave`;
   const bodyWith = (state?: Uint8Array) =>
     toBytes({
-      hello: { version: 1, token, device, tabs, revision: 0 },
+      hello: { version: 1, token, device, tabs, revision: 0, user },
       leave: { ...bye!, state, tab: 1 },
     });
   const send = async (body: Uint8Array<ArrayBuffer>) => {
@@ -50,10 +52,10 @@ export function arm(core: Core, first: Ticket): void {
     return;
   }
   const send = () => {
-    // Also if the app or a pool of slots calls close() during that event.
+    // Also if the app or a part ends the tab during that event.
     const { type, persisted } = (globalThis.event ?? {}) as PageTransitionEvent;
     if (will && ticket && type == "pagehide" && !persisted) {
-      post(ticket, core.device, will);
+      post(ticket, core, will);
       will = undefined;
     }
   };

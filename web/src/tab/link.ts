@@ -30,8 +30,11 @@ export interface LinkOptions {
   webSocket: WebSocketClass;
   /** Index of the address that the last host was connected to, if known. */
   at?: number;
-  /** For a contender: its slot, and its way to the host. */
+  /** A contender's slot. */
   slot?: string;
+  /** For a tab in a room: the room's name. */
+  room?: string;
+  /** For these two: the way to the host, through the page's tab. */
   connect?: typeof connectHost;
 }
 export type Receive = (message: ToTab) => void;

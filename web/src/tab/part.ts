@@ -38,8 +38,8 @@ export interface CoreEvents extends Events {
   told: unknown;
   /** Each message from the host. */
   host: ToTab;
-  /** The tab is about to close or freeze; it can still post. */
-  leave: undefined;
+  /** The tab is about to close, or to freeze (true); it can still post. */
+  leave: boolean;
   /** The goodbye of a tab that holds a baton; it leaves now, or may soon. */
   will: Kin;
   /** A function for that scope has ended, or rests. */
@@ -105,6 +105,8 @@ export interface Core extends Baton {
   /** Posts to the host. True: it's a goodbye that couldn't be sent. */
   post(message: ToHost): boolean | void;
   readonly linkOptions: LinkOptions;
+  /** Set by rooms: a tab of this page in a room holds its Web Lock. */
+  roomNeedsLock?: () => boolean;
   /** Connects a tab that a part has made. */
   start(): Promise<void>;
   /** Adds a line to the log of debug.snapshot(). */

@@ -72,7 +72,7 @@ export const randomName = (): string =>
 
 /* `declare` keeps a field's empty definition out of client.js. */
 export abstract class Session implements Owner {
-  declare readonly device: string;
+  declare device: string;
   declare tab: string;
   declare readonly options: Options;
   declare readonly home: string;
@@ -159,10 +159,10 @@ export abstract class Session implements Owner {
     findBattery(() => this.report());
     follow(
       {
-        leave: (frozen) => this.#leave(frozen),
+        leave: (frozen) => this.depart(frozen),
         warn: () => this.holds && this.post({ deposit: this.#will(false).bye }),
         // WebKit has released its lock, so another tab leads already.
-        restored: () => this.holds && this.#leave(true),
+        restored: () => this.holds && this.depart(true),
         wake: () => this.#wake(),
         seen: () => {
           this.#check(); // its timers depend on visibility
@@ -181,7 +181,7 @@ export abstract class Session implements Owner {
       },
       () => undefined, // then only the relay's pings reveal a crash
     );
-    if (this.linkOptions.slot) {
+    if (this.linkOptions.connect) {
       this.#arrive();
     } else {
       void this.#giveToken();
@@ -200,7 +200,7 @@ export abstract class Session implements Owner {
   async close(): Promise<void> {
     this.#first?.resolve();
     this.#closed.abort();
-    this.#leave(false);
+    this.depart(false);
     this.requests.close();
   }
 
@@ -236,7 +236,7 @@ export abstract class Session implements Owner {
 
   /** Joins the host for these claims. Tabs without a token have their own. */
   #choose(claims: string): void {
-    this.#leave(false);
+    this.depart(false);
     this.claims = claims;
     this.subject = subjectOf(claims);
     this.cursor =
@@ -280,11 +280,11 @@ export abstract class Session implements Owner {
    * The page's code may stop after this, so everything must be done before it
    * returns.
    */
-  #leave(frozen: boolean): void {
+  depart(frozen: boolean): void {
     if (!this.#here) {
       return;
     }
-    this.emit("leave", () => undefined);
+    this.emit("leave", () => frozen);
     this.#here = false;
     const held = this.leads.filter((lead) => lead.held);
     this.leads.forEach((lead) => lead.drop(frozen ? "frozen" : "closed"));

@@ -18,6 +18,7 @@ import type {
   Leader,
   LeadOptions,
   RequestOptions,
+  Room,
   Scope,
   SendOptions,
   SignedOut,
@@ -229,6 +230,11 @@ export class Tab extends Session implements Core {
   async update(changes: Changes): Promise<void> {
     checkChanges(changes);
     return this.told.change(changes);
+  }
+
+  async join(name: string): Promise<Room> {
+    const { join } = await import("../rooms/rooms.js");
+    return join(this, name);
   }
 
   signOut(): Promise<SignedOut> {

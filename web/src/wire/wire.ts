@@ -298,6 +298,8 @@ export const TOKEN_REFUSED = 4101;
 export const CLOSE_FINAL = 4200;
 export const CLOSE_FORBIDDEN = 4201;
 export const CLOSE_FORGOTTEN = 4205;
+export const CLOSE_REMOVED = 4206;
+export const CLOSE_ROOMS = 4207;
 /** Not from the relay: the host has no connection now, so keep the request. */
 export const AWAY = -1;
 /** The same, but the request was sent and may have taken effect. */
@@ -312,6 +314,7 @@ export const TO_DEVICE = 2;
 export const TO_LEADER = 3;
 export const TO_ALL = 5;
 export const TO_BACKEND = 6;
+export const TO_USER = 7;
 
 /* The used bits of enum Feature, and all that this library knows. */
 export const KEPT = 8;
@@ -319,4 +322,5 @@ export const REQUESTS = 16;
 export const IDLE_SCOPES = 32;
 export const SLOTS = 128;
 export const WRITERS = 256;
+export const ROOMS = 1024;
 export const KNOWN_FEATURES = 1023;

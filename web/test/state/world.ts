@@ -270,6 +270,7 @@ export class Page {
     this.#status = device.status;
     this.#core = {
       options,
+      linkOptions: {},
       tools: {
         ...{ tables, encode, decode, failure },
         keep: (key: string, value: object) => device.items.set(key, value),
@@ -380,7 +381,7 @@ export class Page {
   }
 
   leave(): void {
-    this.#events.emit("leave", () => undefined);
+    this.#events.emit("leave", () => false);
     this.freeze();
   }
 

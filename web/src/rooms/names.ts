@@ -1,0 +1,38 @@
+/* The names that rooms have on the wire and in storage (proto/room.h). */
+import type { Options } from "../types.js";
+
+const DIGITS = 16;
+const DEVICE = /^(.*)@[0-9a-f]{16}$/;
+const MEMBER = "baton-member";
+
+/** The user of a member's device. Empty for a backend or another program. */
+export const userOf = (device: string): string =>
+  DEVICE.exec(device)?.[1] ?? "";
+
+/** Removes the namespace from "namespace/user". */
+export const bareUser = (user: string): string =>
+  user.slice(user.indexOf("/") + 1);
+
+/** Stands for the own device until a relay has named it. */
+export const unnamedDevice = (user: string): string =>
+  `${bareUser(user)}@${"0".repeat(DIGITS)}`;
+
+/**
+ * Gives a room a home of its own for each user, so that a browser's next user
+ * neither reads its stored state nor sends its stored writes.
+ */
+export const scopeOf = (
+  scope: Options["scope"],
+  user: string,
+  room: string,
+): Record<string, string> => ({
+  [MEMBER]: user,
+  room,
+  scope: JSON.stringify(scope ?? ""),
+});
+
+/** The user of a room's home. Empty for any other home. */
+export function memberOf(home: string): string {
+  const scope = (JSON.parse(home) as unknown[])[2];
+  return (scope as Record<string, string> | null)?.[MEMBER] ?? "";
+}

@@ -1,0 +1,100 @@
+/* The API of baton.join(). docs/build/rooms.md explains it. */
+import type {
+  Baton,
+  Changes,
+  Device,
+  Events,
+  Leader,
+  LeadOptions,
+  Message,
+  RequestOptions,
+  SendOptions,
+  Term,
+} from "../types.js";
+
+/** A user who is in the room. */
+export interface Member {
+  /** As the relay has verified it. */
+  user: string;
+  /** Of the user's most active device. */
+  presence: "active" | "away" | "frozen";
+  devices: MemberDevice[];
+}
+
+/** Its name is valid only in this room. */
+export type MemberDevice = Pick<
+  Device,
+  "device" | "presence" | "tabs" | "activity"
+>;
+
+export interface RoomMessage extends Message {
+  /** The verified sender; empty for your backend. */
+  user: string;
+}
+
+export interface RoomLeader extends Omit<Leader, "scope"> {
+  /** Empty if no tab leads. */
+  user: string;
+}
+
+export interface RoomEvents extends Pick<
+  Events,
+  "gap" | "conflict" | "status" | "error"
+> {
+  leader: RoomLeader;
+  /** Sorted by user, and with this one. */
+  presence: { members: Member[] };
+  message: RoomMessage;
+}
+
+/** A single tab: the leader, or the sender of a message. */
+export type RoomTab = "leader" | "backup" | { device: string; tab?: string };
+
+/** Also "all" other tabs in the room, or those of one user. */
+export type RoomTarget = RoomTab | "all" | { user: string };
+
+export interface Room extends Pick<Baton, "state" | "debug"> {
+  readonly name: string;
+  /** This page's user, as other members see it. */
+  readonly user: string;
+  /** This device's name in the room; valid once the room has been online. */
+  readonly device: string;
+  /**
+   * Calls `run` whenever this tab leads the room: one tab of one member does.
+   * Returns a function that ends this.
+   */
+  lead(
+    run: (term: Term) => unknown,
+    options?: Pick<LeadOptions, "warm">,
+  ): () => void;
+  /** Stops leading, in favour of the next candidate or the named device. */
+  resign(options?: { reason?: string; to?: string }): Promise<void>;
+  /**
+   * Calls `listener` for each event, and at once for the current leader,
+   * presence and status. Returns a function that ends this.
+   */
+  on<K extends keyof RoomEvents>(
+    name: K,
+    listener: (event: RoomEvents[K]) => void,
+  ): () => void;
+  /** Like baton.send(). Messages to "all", a user or a device are kept. */
+  send(
+    to: RoomTarget,
+    data: unknown,
+    options?: Term | SendOptions,
+  ): Promise<void>;
+  /** Like baton.request(). */
+  request<T = unknown>(
+    to: RoomTab,
+    data: unknown,
+    options?: RequestOptions,
+  ): Promise<T>;
+  /** Like baton.respond(), for requests in this room. */
+  respond<T = unknown>(
+    handler: (data: T, from: RoomMessage) => unknown,
+  ): () => void;
+  /** Like baton.update(), for this room's presence and election. */
+  update(changes: Changes): Promise<void>;
+  /** Ends this tab's part. The device stays while another tab is in the room. */
+  leave(): Promise<void>;
+}

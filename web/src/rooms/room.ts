@@ -1,0 +1,113 @@
+/* The API of a room, on its Tab. A room's leader is that Tab's leader of the
+ * scope "user", and its members are the users of the group's devices. */
+import { oneOf } from "../tab/requests.js";
+import type {
+  Device,
+  Events,
+  Member,
+  Message,
+  Room,
+  RoomEvents,
+  RoomMessage,
+  RoomTarget,
+  Target,
+} from "../types.js";
+import { bareUser, userOf } from "./names.js";
+import type { Stay } from "./stay.js";
+
+/* The most active first. */
+const PRESENCE = ["active", "away", "frozen"];
+
+function membersOf(devices: Device[]): Member[] {
+  const members = new Map<string, Member>();
+  const rank = (one: { presence: string }) => PRESENCE.indexOf(one.presence);
+  for (const { device, presence, tabs, activity } of devices) {
+    const user = userOf(device);
+    if (user && presence != "offline") {
+      const member = members.get(user) ?? { user, presence, devices: [] };
+      if (rank({ presence }) < rank(member)) {
+        member.presence = presence;
+      }
+      member.devices.push({ device, presence, tabs, activity });
+      members.set(user, member);
+    }
+  }
+  return [...members.keys()].sort().map((user) => members.get(user)!);
+}
+
+const withUser = (message: Message): RoomMessage =>
+  Object.assign(message, { user: userOf(message.device) });
+
+/** The room's own objects that name a tab or a user are targets, too. */
+function targetOf(to: RoomTarget): Target {
+  if (typeof to != "object" || !to) {
+    oneOf(["all", "leader", "backup"], "target in a room", to);
+  } else if ("epoch" in to && "tab" in to) {
+    const { device, tab } = to as unknown as Message;
+    return { device, tab };
+  } else if ("presence" in to) {
+    return ("user" in to ? { user: to.user } : { device: to.device }) as Target;
+  }
+  return to as Target;
+}
+
+/** Converts each event of the Tab; undefined: a room doesn't have it. */
+function convertersOf(stay: Stay) {
+  return {
+    leader: ({ scope, ...leader }: Events["leader"]) =>
+      scope == "user" ? { ...leader, user: userOf(leader.device) } : undefined,
+    presence: ({ devices }: Events["presence"]) => ({
+      members: membersOf(devices),
+    }),
+    message: withUser,
+    status: (status: Events["status"]) => ({
+      ...status,
+      user: stay.user,
+      code: stay.error?.code ?? status.code,
+    }),
+  };
+}
+
+export function roomOf(stay: Stay): Room {
+  const { tab } = stay;
+  const converters = convertersOf(stay) as Partial<
+    Record<keyof RoomEvents, (event: never) => unknown>
+  >;
+  const explained = <T>(call: Promise<T>) =>
+    call.catch((error: unknown) => {
+      throw stay.explain(error);
+    });
+  return {
+    name: stay.name,
+    user: bareUser(stay.user),
+    get device() {
+      return tab.device;
+    },
+    debug: tab.debug,
+    state: tab.state,
+    lead: (run, options) => tab.lead("user", run, { warm: options?.warm }),
+    resign: (options) => explained(tab.resign("user", options)),
+    update: (changes) => explained(tab.update(changes)),
+    leave: () => stay.leave(),
+    on: (name, listener) =>
+      tab.on(name, (event) => {
+        const convert = converters[name];
+        const converted = convert ? convert(event as never) : event;
+        if (converted || !convert) {
+          listener(converted as never);
+        }
+      }),
+    async send(to, data, options) {
+      stay.sending++;
+      try {
+        await tab.send(targetOf(to), data, options);
+      } finally {
+        stay.sending--;
+      }
+    },
+    request: async (to, data, options) =>
+      tab.request(targetOf(to), data, options),
+    respond: (handler) =>
+      tab.respond((data, from) => handler(data, withUser(from))),
+  };
+}
