@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { minify } from "terser";
 
+import { reletter } from "./letters.mjs";
 import { shortNames } from "./short.mjs";
 
 const here = dirname(fileURLToPath(import.meta.url));
@@ -97,7 +98,9 @@ async function squeeze(file) {
       includeSources: true,
     },
   });
-  writeFileSync(file, code);
+  // It takes seconds, so it's only for the file that every page waits for.
+  const first = basename(file) == "client.js";
+  writeFileSync(file, first ? await reletter(code) : code);
   writeFileSync(`${file}.map`, map);
 }
 

@@ -12,8 +12,7 @@ export interface Life {
   seen(): void;
 }
 
-export const hidden = (): boolean =>
-  typeof document != "undefined" && document.hidden;
+export const hidden = (): boolean => !!globalThis.document?.hidden;
 
 /** Follows the page until `signal` aborts. */
 export function follow(

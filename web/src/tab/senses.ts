@@ -1,6 +1,7 @@
 /* Reads the device's capabilities from the browser, in coarse steps, so that
  * the cluster gets only relevant changes. Unknown values are left out, because
  * elections treat them as neutral. */
+import { hidden } from "./lifecycle.js";
 import { oneOf } from "./requests.js";
 import type { Capabilities, Changes } from "../types.js";
 import type { Capability } from "../wire/wire.js";
@@ -77,10 +78,7 @@ export function sense(set: Capabilities): Capability[] {
     charging: battery?.charging,
     kind: kind(),
     network: network(),
-    visible:
-      typeof document == "undefined"
-        ? undefined
-        : document.visibilityState == "visible",
+    visible: globalThis.document && !hidden(),
     cores: here.hardwareConcurrency,
     memory: here.deviceMemory && here.deviceMemory * 1024,
   };
