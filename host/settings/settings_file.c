@@ -17,9 +17,8 @@ struct file_reading {
     const struct setting *last;
     size_t last_indent; /* of the line with its name */
     /* settings found in this file, by their index in the table */
-    uint64_t seen;
+    bool seen[SETTINGS_MAX];
 };
-_Static_assert(SETTINGS_MAX <= 64, "one bit each in seen");
 
 /* A line `name = value` or `name: value`. */
 struct pair {
@@ -117,11 +116,11 @@ static bool give(struct file_reading *f, const struct setting *s,
 {
     char where[SETTINGS_WHERE_BYTES];
     char longer[2 * (VALUE_BYTES_MAX + 1)];
-    const uint64_t bit = 1ull << (s - f->r->s->table);
-    const bool again = (f->seen & bit) != 0;
+    bool *seen = &f->seen[s - f->r->s->table];
+    const bool again = *seen;
     value += strspn(value, blanks);
     (void)snprintf(where, sizeof where, "%s:%d", f->path, f->line);
-    f->seen |= bit;
+    *seen = true;
     f->last = s;
     if (!again || strlen(value) > VALUE_BYTES_MAX) {
         return assign(f, s, value, where);
