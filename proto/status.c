@@ -508,6 +508,9 @@ static const struct status_message by_reason[] = {
     {BATON_LIMIT, REASON_KEYS_GROUP,
      "The group has all the {} keys that its policy allows: delete some, or "
      "raise keys_max."},
+    {BATON_LIMIT, REASON_ADMISSIONS,
+     "The user has all the {} admissions to rooms and removals that a user can "
+     "have: end some, or use a pattern in the token's claim baton_rooms."},
     {BATON_LIMIT, REASON_SHARED_GROUP,
      "The group's keys would take more than the {} bytes that its policy "
      "allows: delete some, or raise shared_bytes_max."},

@@ -207,6 +207,7 @@ enum baton_reason {
     /* BUSY: `detail` is the limit that the namespace has run into too often. */
     REASON_AT_SESSIONS,
     REASON_AT_SHARED,
+    REASON_ADMISSIONS, /* LIMIT */
     REASON_END,
 };
 

@@ -1,12 +1,16 @@
 /* PutKey and PostMessage. Each decides everything before it changes
  * anything. */
 #include "proto/codec.h"
+#include "proto/room.h"
 #include "session/check.h"
 #include "session/shared/change.h"
 #include "session/shared/order.h"
 #include "session/shared/shared.h"
 #include "session/shared/tally.h"
 #include "session/usage.h"
+
+/* more than all of a user's admissions need */
+#define ADMISSIONS_BYTES_MAX (512u << 10)
 
 static bool refuse_limit(struct apply *a, uint32_t reason, uint64_t limit)
 {
@@ -153,25 +157,78 @@ static struct shared_growth growth_of_value(const struct registry *r,
     return g;
 }
 
-static bool value_fits(struct apply *a, const struct shared_place *p,
-                       const struct item_seed *seed, slot newest)
+/* The keys of a group, or a part of them. */
+struct key_use {
+    uint64_t n;
+    uint64_t bytes;
+};
+
+static bool is_admission(struct bytes key)
+{
+    static const char prefix[] = ROOM_ADMISSION_PREFIX;
+    return bytes_same(
+        (struct bytes){key.data, min_u64(key.n, sizeof prefix - 1)},
+        (struct bytes){(const uint8_t *)prefix, sizeof prefix - 1});
+}
+
+static struct key_use admissions_of(const struct registry *r,
+                                    const struct shelf *shelf)
+{
+    struct key_use use = {0};
+    for (slot s = shelf->versions.first; s != 0; s = record_at(r, s)->next) {
+        uint8_t head[sizeof ROOM_ADMISSION_PREFIX - 1];
+        const struct shared_item *item = item_at(r, s);
+        if (!item_is_current(item) || item->key_n < sizeof head) {
+            continue;
+        }
+        record_get(r, s, head, sizeof head);
+        if (is_admission((struct bytes){head, sizeof head})) {
+            use.n++;
+            use.bytes += item_size(r, s);
+        }
+    }
+    return use;
+}
+
+/* Admissions to rooms (proto/room.h) and the other keys have separate limits.
+ * Counting them takes a walk, so only a group that seems full does it. */
+static bool fits_group(struct apply *a, const struct shared_place *p,
+                       struct bytes key, struct shared_growth g)
 {
     static const struct shelf none = {.keys_n = 0};
     const struct registry *r = a->r;
     const struct shelf *shelf = p->shelf == 0 ? &none : shelf_at(r, p->shelf);
-    const struct shared_growth g = growth_of_value(r, seed, newest);
+    const bool admits = shared_has_shares(r) && is_admission(key);
+    const bool is_new = g.freed_size == 0;
+    const uint64_t more = g.added_size - min_u64(g.added_size, g.freed_size);
+    const struct key_use max =
+        admits
+            ? (struct key_use){ROOM_ADMISSIONS_MAX, ADMISSIONS_BYTES_MAX}
+            : (struct key_use){p->policy.keys_max, p->policy.shared_bytes_max};
+    struct key_use use = {shelf->keys_n, shelf->keys_bytes};
+    if (shared_has_shares(r) &&
+        (use.n + is_new > max.n || use.bytes + more > max.bytes)) {
+        const struct key_use apart = admissions_of(r, shelf);
+        use = admits
+                  ? apart
+                  : (struct key_use){use.n - apart.n, use.bytes - apart.bytes};
+    }
+    if (is_new && use.n >= max.n) {
+        return refuse_limit(a, admits ? REASON_ADMISSIONS : REASON_KEYS_GROUP,
+                            max.n);
+    }
+    return more == 0 || use.bytes + more <= max.bytes ||
+           refuse_limit(a, REASON_SHARED_GROUP, max.bytes);
+}
+
+static bool value_fits(struct apply *a, const struct shared_place *p,
+                       const struct item_seed *seed, slot newest)
+{
+    const struct shared_growth g = growth_of_value(a->r, seed, newest);
     if (seed->value.n > p->policy.value_bytes_max) {
         return refuse_limit(a, REASON_VALUE_BYTES, p->policy.value_bytes_max);
     }
-    if (!has_value(r, newest) && shelf->keys_n >= p->policy.keys_max) {
-        return refuse_limit(a, REASON_KEYS_GROUP, p->policy.keys_max);
-    }
-    if (g.added_size > g.freed_size &&
-        shelf->keys_bytes + g.added_size - g.freed_size >
-            p->policy.shared_bytes_max) {
-        return refuse_limit(a, REASON_SHARED_GROUP, p->policy.shared_bytes_max);
-    }
-    return fits_cluster(a, p, g);
+    return fits_group(a, p, seed->key, g) && fits_cluster(a, p, g);
 }
 
 static struct item_seed version_of(const struct apply *a, const Pb__PutKey *c,
