@@ -1,6 +1,7 @@
 /* room_names.h - the names in shared rooms that need a digest (proto/room.h).
  *
- * The backend admits or removes a user by one key in that *user's* shared state:
+ * The backend admits or removes a user by one key in that *user's* shared
+ * state:
  *
  *   key     room_names_admission()
  *   value   room_rights_write(): the rights, or "none" for a removal
@@ -12,7 +13,8 @@
  *
  * The key ends with the user's other data: by the user's Forget, or by the
  * policy's time after the last session and write. It doesn't name the room, so
- * it may outlive the room's Forget, as a claim does. All names are canonical. */
+ * it may outlive the room's Forget, as a claim does. All names are canonical.
+ */
 #ifndef CLIENT_ROOM_NAMES_H
 #define CLIENT_ROOM_NAMES_H
 

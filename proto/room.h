@@ -1,7 +1,7 @@
 /* room.h - the names, rights and limits of shared rooms.
  *
  *   room board-7              -->  the group   baton-room:board-7
- *   user alice, device laptop -->  the device  alice@HEX   (client/room_names.h)
+ *   user alice, device laptop -->  the device  alice@HEX (client/room_names.h)
  *
  * A room's group is in its members' namespace. No user may have its prefix. The
  * relay makes each member's device name from the verified user, so that name

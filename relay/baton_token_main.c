@@ -30,10 +30,11 @@ static const struct tool_verb verbs[] = {
      "--keys FILE [--ns NAMESPACE] --user USER [--device DEVICE] [--ttl 1h]\n"
      "         [--scope WORDS] [--aud AUDIENCE] [--iss ISSUER] [--kid NAME]\n"
      "         [--origin ORIGIN,...] [--alg ALG] [--config FILE]\n"
+     "         [--rooms PATTERN[=RIGHTS],...]\n"
      "       baton-token sign --keys FILE [--ns NAMESPACE] --backend ...",
      "--keys --secret-file --kid --ns --user --device --ttl --scope --aud "
      "--iss "
-     "--origin --backend --alg --config --help -h ",
+     "--origin --rooms --backend --alg --config --help -h ",
      0, tool_sign, "prints a token",
      "Signs with the last key in FILE, or with --kid.\n\n"
      "  --secret-file FILE  signs with a secret (HS256), in place of --keys\n"
@@ -45,6 +46,10 @@ static const struct tool_verb verbs[] = {
      "  --device            the only device that may use the token\n"
      "  --scope             some of \"session lead send presence claim read\"; "
      "default: all\n"
+     "  --rooms             such as \"acme-*=read send,board-7\". RIGHTS: some "
+     "of \"read write send\n"
+     "                      lead\"; default: all. Or the claim baton_rooms as "
+     "JSON\n"
      "  --origin            the only pages that may use the token\n"
      "  --backend           for your servers: the HTTP API, for all users of "
      "the namespace.\n"
@@ -148,6 +153,7 @@ static int parse(struct tool_asked *asked, int argc, char **argv,
         {"--device", TOOL_WORDS, &asked->names[2]},
         {"--ttl", TOOL_SECONDS, &asked->ttl_s},
         {"--scope", TOOL_WORDS, &asked->scope},
+        {"--rooms", TOOL_WORDS, &asked->rooms},
         {"--origin", TOOL_WORDS, &asked->origin},
         {"--backend", OPTION_FLAG, &asked->backend},
         {"--aud", TOOL_WORDS, &asked->audience},

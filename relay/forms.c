@@ -68,6 +68,10 @@ static void hello(Pb__TabHello *h, struct arena *a)
 
 void forms_frame(Pb__TabFrame *frame, struct arena *a)
 {
+    if (frame->op_case == PB__TAB_FRAME__OP_ROOM) {
+        name(&frame->room->join, a);
+        frame = frame->room->frame != NULL ? frame->room->frame : frame;
+    }
     switch (frame->op_case) {
     case PB__TAB_FRAME__OP_HELLO:
         hello(frame->hello, a);

@@ -34,6 +34,7 @@ static void add_hub(struct cluster_metrics *m, const struct uplink *up)
     const struct hub_counts c = hub_count(up->hub);
     const struct metric all[] = {
         {"connections", "Devices connected.", c.connections},
+        {"memberships", "Their memberships in rooms.", c.memberships},
         {"tabs", "Their tabs.", c.tabs},
         {"sessions", "Tabs with a session in the cluster.", c.sessions},
         {"leaders", "Tabs that lead their device or group.", c.leaders},

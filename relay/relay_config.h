@@ -53,6 +53,9 @@ struct relay_config {
     uint64_t ttl_ms;
     uint64_t connections_max;
     uint64_t user_connections_max;
+    uint64_t memberships_max;
+    uint64_t room_connections_max;
+    uint64_t room_messages_per_second;
     uint64_t connects_per_second;
     uint64_t user_connects_per_second;
     uint64_t messages_per_second;

@@ -20,6 +20,7 @@
 #include "relay/edge/edge_queue.h"
 #include "relay/edge/rate.h"
 #include "relay/fair.h"
+#include "relay/token/token_rooms.h"
 #include "transport/http/http_answer.h"
 #include "transport/http/http_request.h"
 #include "transport/http/websocket.h"
@@ -105,6 +106,7 @@ struct edge {
     struct arena arena;
     char *json; /* for one message */
     size_t json_bytes;
+    struct token_rooms rooms; /* of the token in the current message */
     struct edge_counts counts;
     struct bucket buckets[BUCKETS_N];
     _Alignas(max_align_t) uint8_t arena_memory[1u << 20];

@@ -191,7 +191,7 @@ static bool check_token(struct edge *e, struct socket *s,
     const struct token_question question = {
         e->keys, &e->o.rules, codec_text(token), wall_s(), s->origin};
     struct token_refusal why;
-    bool good = token_verify(&question, out, &why) == TOKEN_OK;
+    bool good = token_verify_rooms(&question, &e->rooms, out, &why) == TOKEN_OK;
     /* A hello waits only once, so that long turns can't starve it. */
     const bool held = good ? hello && !t->arrival.again &&
                                  edge_revoke_waits(e, out) && hold(e, s, t)
@@ -244,8 +244,11 @@ static Pb__TabFrame *decode(struct edge *e, const struct socket *s,
 static bool address_pays(struct edge *e, const struct socket *s,
                          const Pb__TabFrame *frame)
 {
-    size_t n = frame->op_case == PB__TAB_FRAME__OP_HELLO ? frame->hello->n_sends
-                                                         : hub_is_work(frame);
+    const bool in_room = frame->op_case == PB__TAB_FRAME__OP_ROOM;
+    frame = in_room && frame->room->frame != NULL ? frame->room->frame : frame;
+    size_t n = frame->op_case == PB__TAB_FRAME__OP_HELLO
+                   ? frame->hello->n_sends + in_room
+                   : hub_is_work(frame);
     if (s->token_s == 0) {
         /* The hub will close this connection. Clients without a token must not
          * use up the limit of others at the same address. */

@@ -37,6 +37,9 @@ static struct hub_options filled(const struct hub_options *options)
     take_default(&o.messages_per_second, 100);
     take_default(&o.user_messages_per_second, 1000);
     take_default(&o.user_connections_max, 64);
+    take_default(&o.memberships_max, 262144);
+    take_default(&o.room_connections_max, 2000);
+    take_default(&o.room_messages_per_second, 5000);
     take_default(&o.leave_grace_ms, 12000);
     take_default(&o.close_grace_ms, 2500);
     take_default(&o.ttl_ms, 5000);
@@ -62,7 +65,11 @@ struct hub *hub_open(const struct hub_options *options)
                                     .seed = h->o.seed};
     h->views = views_open(&v);
     ASSERT(h->views != NULL);
-    h->conns = hub_alloc((h->o.connections_max + 1) * sizeof *h->conns);
+    /* The places of memberships take memory only once they are used. */
+    h->conns = hub_alloc((h->o.connections_max + h->o.memberships_max + 1) *
+                         sizeof *h->conns);
+    h->member_ids = hub_alloc(h->o.memberships_max * sizeof *h->member_ids);
+    h->ids_n = h->o.connections_max;
     h->free_ids = hub_alloc(h->o.connections_max * sizeof *h->free_ids);
     for (uint32_t id = h->o.connections_max; id > 0; id--) {
         h->free_ids[h->free_n] = id;
@@ -179,12 +186,40 @@ void hub_close(struct hub *h)
     free(h->ready);
     free(h->conns);
     free(h->free_ids);
+    free(h->member_ids);
     free(h->arena_memory);
     free(h->label);
     free(h);
 }
 
 /* --- inputs --------------------------------------------------------------- */
+
+void hub_frame(struct hub *h, hub_conn id, const Pb__TabFrame *frame,
+               const struct token_grant *grant, uint64_t now_ms)
+{
+    h->now_ms = now_ms;
+    struct browser_conn *c = hub_conn_of(h, id);
+    if (c == NULL || c->closing != PB__CLOSE_CODE__CLOSE_NONE) {
+        return;
+    }
+    h->counts.frames_in++;
+    if (frame->op_case == PB__TAB_FRAME__OP_ROOM && c->room != NULL) {
+        hub_member_frame(h, c, frame->room);
+    } else {
+        hub_conn_frame(h, c, frame, grant);
+    }
+}
+
+void hub_disconnect(struct hub *h, hub_conn id, uint64_t now_ms)
+{
+    h->now_ms = now_ms;
+    struct browser_conn *c = hub_conn_of(h, id);
+    if (c != NULL) {
+        ASSERT(!c->is_member);
+        hub_members_end(h, c);
+        hub_conn_end(h, c);
+    }
+}
 
 void hub_event(struct hub *h, const struct baton_event *e,
                const ProtobufCMessage *raw, uint64_t now_ms)
@@ -373,7 +408,7 @@ void hub_send_elsewhere(struct hub *h)
 static uint64_t count_leaders(const struct hub *h)
 {
     uint64_t n = 0;
-    for (hub_conn id = 1; id <= h->o.connections_max; id++) {
+    for (hub_conn id = 1; id <= h->ids_n; id++) {
         const struct browser_conn *c = h->conns[id];
         for (const struct tab *t = c == NULL ? NULL : c->tabs; t != NULL;
              t = t->conn_next) {
@@ -388,6 +423,7 @@ struct hub_counts hub_count(const struct hub *h)
     struct hub_counts counts = h->counts;
     counts.leaders = count_leaders(h);
     counts.connections = h->conns_n;
+    counts.memberships = h->members_n;
     counts.sessions = h->sessions.n;
     counts.stale = h->stale;
     return counts;

@@ -18,12 +18,14 @@
  * A file calls only files in the rows below its own:
  *
  *    hub.c                                        opens; takes events and time
- *    hub_conn.c  hub_output.c  hub_dispatch.c     frames and calls, in and out
- *    +  hub_check.c
+ *    hub_output.c  hub_dispatch.c  hub_check.c    frames out; calls, in and out
+ *    members/hub_member.c                         connections in shared rooms
+ *    hub_conn.c                                   a connection and its frames
  *    hub_hello.c  hub_session.c  hub_watch.c      hellos, the cluster's news
  *    hub_frame.c  hub_view.c                      one frame; a group's Views
  *    hub_ping.c  hub_early.c  hub_reserve.c       one kind of request each
  *    +  shared/hub_map_op.c
+ *    +  members/hub_admission.c
  *    hub_tab.c  hub_send.c  shared/hub_write.c    start and end tabs, messages,
  *    +  shared/hub_feed.c                         writes and reads
  *    hub_handoff.c  hub_work.c                    pass on batons, work and
@@ -79,6 +81,10 @@ struct hub_options {
      * 1,000 */
     uint32_t user_messages_per_second;
     uint32_t user_connections_max; /* per group; 0: 64 */
+    uint32_t memberships_max;      /* in all shared rooms; 0: 262,144 */
+    uint32_t room_connections_max; /* per shared room; 0: 2,000 */
+    /* direct messages per shared room; burst as above; 0: 5,000 */
+    uint32_t room_messages_per_second;
     /* how long a device stays in Views after its relay has gone; 0: 12,000 */
     uint32_t leave_grace_ms;
     /* the same after its last tab or connection has ended; 0: 2,500 */
@@ -161,7 +167,7 @@ uint32_t hub_connections(const struct hub *h);
 
 /* For /metrics, /readyz and tests. */
 struct hub_counts {
-    uint64_t connections, tabs, sessions, leaders;
+    uint64_t connections, memberships, tabs, sessions, leaders;
     uint64_t frames_in, frames_out, dropped_presence, refused_bulk, closed_slow;
     uint64_t closed_rate, fenced, silent, resumed, opened, calls, calls_failed,
         mails;

@@ -76,19 +76,39 @@ static uint32_t check_conn(const struct hub *h, const struct browser_conn *c)
     return n;
 }
 
+static uint32_t check_members(const struct hub *h, const struct browser_conn *c)
+{
+    uint32_t n = 0;
+    ASSERT(c->is_member == (c->id > h->o.connections_max));
+    for (const struct membership *m = hub_first_member(c); m != NULL;
+         m = m->next) {
+        ASSERT(m->outer == c && m->inner->member == m);
+        ASSERT_IMPLIES(m->inner->room != NULL, (m->rights & ROOM_READ) != 0);
+        ASSERT_IMPLIES(c->closing != 0, m->inner->closing != 0);
+        /* hub_next_ready() ends it. */
+        ASSERT_IMPLIES(m->inner->closing != 0, m->inner->ready);
+        n++;
+    }
+    ASSERT_IMPLIES(n > 0, n == c->rooms->n && n <= ROOMS_PER_DEVICE_MAX);
+    return n;
+}
+
 void hub_check(const struct hub *h)
 {
     uint32_t on_conns = 0;
     uint32_t on_devices = 0;
     uint32_t conns_n = 0;
-    for (hub_conn id = 1; id <= h->o.connections_max; id++) {
+    uint32_t members_n = 0;
+    for (hub_conn id = 1; id <= h->ids_n; id++) {
         if (h->conns[id] != NULL) {
             on_conns += check_conn(h, h->conns[id]);
+            members_n += check_members(h, h->conns[id]);
             conns_n++;
         }
     }
-    ASSERT(conns_n == h->conns_n);
-    ASSERT(conns_n + h->free_n == h->o.connections_max);
+    ASSERT(members_n == h->members_n);
+    ASSERT(conns_n == h->conns_n + members_n);
+    ASSERT(h->conns_n + h->free_n == h->o.connections_max);
     for (uint32_t i = 0; i < h->devices.size; i++) {
         const struct hub_device *d = h->devices.entries[i].value;
         on_devices += d == NULL ? 0 : check_device(h, d);

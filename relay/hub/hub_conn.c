@@ -5,24 +5,55 @@
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/upcalls/hub_upcall.h"
 
+static uint32_t free_member_ids(const struct hub *h)
+{
+    return h->ids_n - h->o.connections_max - h->members_n;
+}
+
+static hub_conn take_id(struct hub *h, bool is_member)
+{
+    if (!is_member) {
+        h->conns_n++;
+        return h->free_ids[--h->free_n];
+    }
+    ASSERT(h->members_n < h->o.memberships_max);
+    const uint32_t free_n = free_member_ids(h);
+    h->members_n++;
+    return free_n > 0 ? h->member_ids[free_n - 1] : ++h->ids_n;
+}
+
+static void return_id(struct hub *h, const struct browser_conn *c)
+{
+    h->conns[c->id] = NULL;
+    if (c->is_member) {
+        h->member_ids[free_member_ids(h)] = c->id;
+        h->members_n--;
+    } else {
+        h->free_ids[h->free_n++] = c->id;
+        h->conns_n--;
+    }
+}
+
+struct browser_conn *hub_conn_make(struct hub *h, struct membership *member)
+{
+    struct browser_conn *c = hub_alloc(sizeof *c);
+    c->is_member = member != NULL;
+    c->member = member;
+    c->id = take_id(h, c->is_member);
+    h->serial++;
+    c->serial = h->serial;
+    c->heard_ms = h->now_ms;
+    c->token_until_ms = UINT64_MAX;
+    h->conns[c->id] = c;
+    heap_put(&h->timers, (struct heap_item){h->now_ms + h->o.hello_ms,
+                                            HUB_TIMER_CONN, &c->timer});
+    return c;
+}
+
 hub_conn hub_connect(struct hub *h, uint64_t now_ms)
 {
     h->now_ms = now_ms;
-    if (h->free_n == 0) {
-        return 0;
-    }
-    struct browser_conn *c = hub_alloc(sizeof *c);
-    h->free_n--;
-    c->id = h->free_ids[h->free_n];
-    h->serial++;
-    c->serial = h->serial;
-    c->heard_ms = now_ms;
-    c->token_until_ms = UINT64_MAX;
-    h->conns[c->id] = c;
-    h->conns_n++;
-    heap_put(&h->timers, (struct heap_item){now_ms + h->o.hello_ms,
-                                            HUB_TIMER_CONN, &c->timer});
-    return c->id;
+    return h->free_n == 0 ? 0 : hub_conn_make(h, NULL)->id;
 }
 
 void hub_only_leaves(struct hub *h, hub_conn c)
@@ -30,13 +61,9 @@ void hub_only_leaves(struct hub *h, hub_conn c)
     hub_conn_of(h, c)->only_leaves = true;
 }
 
-void hub_disconnect(struct hub *h, hub_conn id, uint64_t now_ms)
+void hub_conn_end(struct hub *h, struct browser_conn *c)
 {
-    h->now_ms = now_ms;
-    struct browser_conn *c = hub_conn_of(h, id);
-    if (c == NULL) {
-        return;
-    }
+    ASSERT(c->is_member || c->rooms == NULL);
     hub_owner_abandon(h, c);
     while (c->tabs != NULL) {
         hub_tab_park(h, c->tabs);
@@ -55,10 +82,7 @@ void hub_disconnect(struct hub *h, hub_conn id, uint64_t now_ms)
     }
     heap_drop(&h->timers, &c->timer);
     hub_queue_clear(c);
-    h->conns[id] = NULL;
-    h->free_ids[h->free_n] = id;
-    h->free_n++;
-    h->conns_n--;
+    return_id(h, c);
     hub_early_fini(c);
     hub_copies_forget(c);
     free(c->activity.text);
@@ -84,11 +108,22 @@ void hub_close_connection(struct hub *h, hub_conn id, Pb__CloseCode code,
     }
 }
 
+static void forget_writes(struct hub *h, const struct browser_conn *c)
+{
+    if (c->writer != NULL) {
+        hub_writer_forget(h, c->writer);
+    }
+}
+
 void hub_revoke_connection(struct hub *h, hub_conn id, const char *reason)
 {
     const struct browser_conn *c = hub_conn_of(h, id);
-    if (c != NULL && c->writer != NULL) {
-        hub_writer_forget(h, c->writer);
+    if (c == NULL) {
+        return;
+    }
+    forget_writes(h, c);
+    for (struct membership *m = hub_first_member(c); m != NULL; m = m->next) {
+        forget_writes(h, m->inner);
     }
     hub_close_connection(h, id, PB__CLOSE_CODE__CLOSE_TOKEN, reason);
 }
@@ -184,16 +219,10 @@ static void take_frame(struct hub *h, struct browser_conn *c,
     }
 }
 
-void hub_frame(struct hub *h, hub_conn id, const Pb__TabFrame *frame,
-               const struct token_grant *grant, uint64_t now_ms)
+void hub_conn_frame(struct hub *h, struct browser_conn *c,
+                    const Pb__TabFrame *frame, const struct token_grant *grant)
 {
-    h->now_ms = now_ms;
-    struct browser_conn *c = hub_conn_of(h, id);
-    if (c == NULL || c->closing != PB__CLOSE_CODE__CLOSE_NONE) {
-        return;
-    }
-    h->counts.frames_in++;
-    if (!is_allowed(h, c, frame)) {
+    if (c->closing != PB__CLOSE_CODE__CLOSE_NONE || !is_allowed(h, c, frame)) {
         return;
     }
     if (frame->correlation_id.len == sizeof h->correlation.id) {
@@ -207,6 +236,12 @@ void hub_frame(struct hub *h, hub_conn id, const Pb__TabFrame *frame,
 
 void hub_conn_due(struct hub *h, struct browser_conn *c)
 {
+    if (c->is_member && c->member->rights == 0) {
+        hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_BUSY,
+                       "the cluster doesn't say whether the user may join: try "
+                       "again later");
+        return;
+    }
     if (c->room == NULL) {
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_NO_HELLO,
                        "no hello came in time");

@@ -124,6 +124,7 @@ static bool begin(struct hub *h, struct pending_call *c, struct hub_call *out)
     fill(h, c, out);
     if (c->class != CALLS_URGENT) {
         out->op = c->writer != NULL ? hub_write_begin(h, c->writer)
+                  : c->conn != 0    ? hub_admission_begin(h, c)
                                     : hub_feed_begin(h, c);
     }
     return c->class == CALLS_URGENT || out->op != NULL;
@@ -182,6 +183,8 @@ static void shared_done(struct hub *h, const struct pending_call *c,
     h->counts.calls_failed += status_is_temporary(r->status);
     if (c->writer != NULL) {
         hub_write_done(h, c->writer, r, page);
+    } else if (c->conn != 0) {
+        hub_member_read(h, c, r, page);
     } else {
         hub_feed_done(h, c, r, page);
     }

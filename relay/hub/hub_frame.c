@@ -4,9 +4,6 @@
 #include "proto/text/utf8.h"
 #include "relay/hub/hub_inner.h"
 
-/* room to decode a frame, even a hello full of empty tabs and messages */
-#define ARENA_BYTES        65536
-#define ARENA_PER_BYTE     16
 #define ACTIVITY_BYTES_MAX 1024
 
 static void leave(struct hub *h, struct browser_conn *c,
@@ -26,8 +23,9 @@ static void leave(struct hub *h, struct browser_conn *c,
                   c->only_leaves && leave->state.len == 0
                       ? hub_tab_deposit(t, h->now_ms)
                       : codec_bytes(leave->state));
-    if (leave->frozen && !hub_device_has_tab_here(d)) {
-        /* The last tab that was awake froze: keep showing the device. */
+    if (leave->frozen && !c->room->shared && !hub_device_has_tab_here(d)) {
+        /* The last tab that was awake froze: keep showing the device. A shared
+         * room doesn't, because no relay would see that user's removal. */
         d->frozen = true;
         hub_presence(h, d);
     }
@@ -129,14 +127,8 @@ void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
 static void handle(struct hub *h, struct browser_conn *c,
                    const struct held_frame *f)
 {
-    /* Not in the hub's arena, which the frame's handler may use. */
-    const size_t n = ARENA_BYTES + ARENA_PER_BYTE * (size_t)f->frame->n;
-    uint8_t *memory = hub_alloc(n);
-    struct arena a;
-    arena_init(&a, memory, n);
-    const Pb__TabFrame *frame = (const Pb__TabFrame *)codec_decode(
-        &pb__tab_frame__descriptor, (struct bytes){f->frame->data, f->frame->n},
-        &a);
+    void *memory = NULL;
+    const Pb__TabFrame *frame = hub_unpack_held(f->frame, &memory);
     const struct correlation before = h->correlation;
     h->correlation = f->correlation;
     if (frame == NULL) {

@@ -9,7 +9,7 @@
  * client sees the canonical form. */
 #define SPELLING_BYTES_MAX 1024
 /* all bits of enum Feature */
-#define FEATURES (2u * PB__FEATURE__FEATURE_BACKEND - 1)
+#define FEATURES (2u * PB__FEATURE__FEATURE_ROOMS - 1)
 /* messages in one hello */
 #define HELLO_SENDS_MAX 100
 
@@ -17,6 +17,10 @@ static void set_token(struct hub *h, struct browser_conn *c,
                       const struct token_grant *grant)
 {
     c->scopes = grant->scopes;
+    if (c->is_member) {
+        return; /* the outer connection's token counts */
+    }
+    hub_admission_claim(h, c, grant);
     c->key = grant->key;
     c->token_until_ms = UINT64_MAX;
     if (h->wall_known) {
@@ -40,6 +44,7 @@ static void welcome(struct hub *h, struct browser_conn *c, uint32_t re)
                                        ? UINT32_MAX
                                        : c->token_until_ms - h->now_ms,
                                    UINT32_MAX);
+    w.token_ms = c->is_member ? 0 : w.token_ms;
     w.silence_ms = hub_silence_ms(h);
     w.relay = h->label;
     w.messages_per_second = (uint32_t)min_u64(h->o.messages_per_second,
@@ -109,6 +114,39 @@ static void set_form(const char *name, char out[NAME_BYTES_MAX + 1])
     out[form.n] = '\0';
 }
 
+/* A goodbye by HTTP may name a shared room. It then becomes that of the user's
+ * device there. It needs no right, because it can only end a session of that
+ * device. Returns the grant that counts: `grant` or `derived`. */
+static const struct token_grant *goodbye_grant(const Pb__TabHello *hello,
+                                               const struct token_grant *grant,
+                                               struct token_grant *derived,
+                                               char device[NAME_BYTES_MAX + 1])
+{
+    const char *slash = strchr(hello->user, '/');
+    const struct room_member member = {
+        slash == NULL ? NULL : room_of_group(slash + 1), grant->user};
+    if (member.room == NULL || !hub_name_is_canonical(slash + 1) ||
+        !room_names_device(member, device, device)) {
+        return grant;
+    }
+    *derived = *grant;
+    derived->scopes = TOKEN_SCOPE_SESSION | TOKEN_SCOPE_LEAD;
+    (void)stpcpy(derived->user, slash + 1);
+    return derived;
+}
+
+/* Counts the memberships of that connection's user. */
+static uint32_t count_user(const struct hub_room *room,
+                           const struct browser_conn *c)
+{
+    uint32_t n = 0;
+    for (const struct browser_conn *o = room->conns; c->is_member && o != NULL;
+         o = o->room_next) {
+        n += o->is_member && o->member->outer->room == c->member->outer->room;
+    }
+    return n;
+}
+
 /* Returns the user's room, or NULL if it refuses the connection. */
 static struct hub_room *admit(struct hub *h, struct browser_conn *c,
                               const Pb__TabHello *hello,
@@ -117,7 +155,15 @@ static struct hub_room *admit(struct hub *h, struct browser_conn *c,
     struct hub_room *room = hub_room_get(h, grant->namespace_name, grant->user);
     if (!hub_owner_hello(h, room, hello, &c->owner)) {
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_FORBIDDEN, hub_other_user);
-    } else if (room->conns_n >= h->o.user_connections_max) {
+    } else if (c->is_member && room->conns_n >= h->o.room_connections_max) {
+        hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_ROOMS,
+                       "the room has too many devices at this relay "
+                       "(room-connections-max)");
+    } else if (count_user(room, c) >= h->o.user_connections_max) {
+        hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_ROOMS,
+                       "the user has too many devices in this room "
+                       "(user-connections-max)");
+    } else if (!room->shared && room->conns_n >= h->o.user_connections_max) {
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_RATE,
                        "too many connections of this user");
     } else {
@@ -125,6 +171,19 @@ static struct hub_room *admit(struct hub *h, struct browser_conn *c,
     }
     hub_room_drop(h, room);
     return NULL;
+}
+
+/* A member's sessions have its user as their parent, so they end with the
+ * user's Forget. */
+static struct hub_device *device_of(struct hub *h, struct hub_room *room,
+                                    const char *name)
+{
+    struct hub_device *d = hub_device_get(h, room, name);
+    const struct bytes user = room_user_of(name);
+    if (room->shared && user.n > 0 && d->parent == NULL) {
+        d->parent = memcpy(hub_alloc(user.n + 1), user.data, user.n);
+    }
+    return d;
 }
 
 void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame,
@@ -142,11 +201,15 @@ void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame,
         hub_conn_close(h, c, code, why);
         return;
     }
+    struct token_grant derived;
+    if (c->only_leaves) {
+        grant = goodbye_grant(hello, grant, &derived, device);
+    }
     struct hub_room *room = admit(h, c, hello, grant);
     if (room == NULL) {
         return;
     }
-    c->device = hub_device_get(h, room, device);
+    c->device = device_of(h, room, device);
     c->device->conns_n++;
     if (strcmp(device, hello->device) != 0 &&
         strlen(hello->device) <= SPELLING_BYTES_MAX) {

@@ -9,6 +9,14 @@
 #include "relay/hub/hub_work.h"
 
 /* --- hub_conn.c ----------------------------------------------------------- */
+/* `member`: the membership of an inner connection, else NULL. The hub must have
+ * room for it. */
+struct browser_conn *hub_conn_make(struct hub *h, struct membership *member);
+/* As hub_frame(), for all frames but a TabRoom. */
+void hub_conn_frame(struct hub *h, struct browser_conn *c,
+                    const Pb__TabFrame *frame, const struct token_grant *grant);
+/* Frees a connection that has no memberships. */
+void hub_conn_end(struct hub *h, struct browser_conn *c);
 /* Handles the connection's timer: hello deadline, pings, silence, expired
  * token. */
 void hub_conn_due(struct hub *h, struct browser_conn *c);

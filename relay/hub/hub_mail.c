@@ -173,7 +173,9 @@ static uint64_t session_for(const struct hub_room *r, const char *device)
 void hub_find_receivers(struct hub *h, const struct hub_room *r,
                         const Pb__KeptMessage *m)
 {
-    const char *device = m->to_device[0] == '\0' ? NULL : m->to_device;
+    const bool to_user = m->target == PB__TARGET__TARGET_USER;
+    const char *device =
+        to_user || m->to_device[0] == '\0' ? NULL : m->to_device;
     struct group_tab to;
     uint64_t cursor = 0;
     h->receivers_n = 0;
@@ -186,7 +188,8 @@ void hub_find_receivers(struct hub *h, const struct hub_room *r,
         aim_session(h, r, session_for(r, device));
     } else {
         while (group_next_tab(r->group, device, &cursor, &to)) {
-            if (is_for_tab(m, to.device, to.tab)) {
+            if ((!to_user || hub_is_for_device(m, to.device)) &&
+                is_for_tab(m, to.device, to.tab)) {
                 aim(h, &to);
             }
         }
@@ -195,6 +198,10 @@ void hub_find_receivers(struct hub *h, const struct hub_room *r,
 
 bool hub_is_for_device(const Pb__KeptMessage *m, const char *device)
 {
+    if (m->target == PB__TARGET__TARGET_USER) {
+        const struct bytes user = room_user_of(device);
+        return user.n > 0 && bytes_same(user, codec_text(m->to_device));
+    }
     return m->target == PB__TARGET__TARGET_ALL ||
            ((m->target == PB__TARGET__TARGET_DEVICE ||
              m->target == PB__TARGET__TARGET_TAB) &&

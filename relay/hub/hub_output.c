@@ -5,16 +5,33 @@
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/upcalls/hub_upcall.h"
 
+/* The edge gets a membership's frames through its outer connection. */
+static void pass_outward(struct hub *h, struct membership *m)
+{
+    if (m->inner->closing != PB__CLOSE_CODE__CLOSE_NONE) {
+        hub_member_close(h, m);
+        return;
+    }
+    if (!list_is_in(&m->in_ready)) {
+        list_append(&m->outer->rooms->ready, &m->in_ready);
+    }
+    hub_make_ready(h, m->outer);
+}
+
 hub_conn hub_next_ready(struct hub *h)
 {
     hub_tell_changes(h);
     while (h->ready_at < h->ready_n) {
         struct browser_conn *c = h->conns[h->ready[h->ready_at]];
         h->ready_at++;
-        if (c != NULL && c->ready) {
-            c->ready = false;
+        if (c == NULL || !c->ready) {
+            continue;
+        }
+        c->ready = false;
+        if (!c->is_member) {
             return c->id;
         }
+        pass_outward(h, c->member);
     }
     h->ready_at = 0;
     h->ready_n = 0;
@@ -67,31 +84,94 @@ static struct packet *respell(struct hub *h, const struct browser_conn *c,
     return made;
 }
 
-bool hub_next_bytes(struct hub *h, hub_conn id, struct bytes *out)
+/* The caller drops the packet. NULL: the connection has none. */
+static struct packet *take_packet(struct hub *h, struct browser_conn *c)
 {
-    struct browser_conn *c = hub_conn_of(h, id);
-    if (h->packet != NULL) {
-        hub_packet_drop(h->packet);
-        h->packet = NULL;
-    }
-    if (c == NULL) {
-        return false;
-    }
     if (c->out == NULL && c->room != NULL && !c->viewed) {
         hub_show_room(h, c);
     }
     if (c->out == NULL) {
-        return false;
+        return NULL;
     }
     bool made_room;
-    h->packet = hub_queue_take(h, c, &made_room);
+    struct packet *p = hub_queue_take(h, c, &made_room);
     if (made_room) {
         hub_writer_wake(h, c->writer);
         hub_feed_wake(h, c);
         hub_upcalls_wake(h, c);
     }
-    if (c->spelling != NULL) {
-        h->packet = respell(h, c, h->packet);
+    return c->spelling != NULL ? respell(h, c, p) : p;
+}
+
+/* --- memberships ---------------------------------------------------------- */
+
+/* Ranks a queue by its first frame: control, urgent, or any other. */
+static enum hub_class rank_of(const struct browser_conn *c)
+{
+    enum hub_class class = HUB_CONTROL;
+    while (class <= HUB_URGENT &&
+           (c->out == NULL || c->out->first[class] == NULL)) {
+        class ++;
+    }
+    return class;
+}
+
+/* Returns the membership whose frame is next; NULL: the outer connection's.
+ * Pings and urgent messages of any room come first, and equals take turns. */
+static struct membership *next_turn(struct browser_conn *outer)
+{
+    struct list *ready = &outer->rooms->ready;
+    struct membership *best = NULL;
+    for (struct list_node *n = list_first(ready); n != NULL;
+         n = list_after(ready, n)) {
+        struct membership *m = LIST_OWNER(n, struct membership, in_ready);
+        if (best == NULL || rank_of(m->inner) < rank_of(best->inner)) {
+            best = m;
+        }
+    }
+    if (best == NULL || outer->out == NULL) {
+        return best;
+    }
+    if (rank_of(outer) != rank_of(best->inner)) {
+        return rank_of(outer) < rank_of(best->inner) ? NULL : best;
+    }
+    outer->rooms->own_turn = !outer->rooms->own_turn;
+    return outer->rooms->own_turn ? NULL : best;
+}
+
+static struct packet *take_any(struct hub *h, struct browser_conn *outer)
+{
+    /* A closing connection needs only its own last answers. */
+    const bool has_rooms =
+        outer->rooms != NULL && outer->closing == PB__CLOSE_CODE__CLOSE_NONE;
+    if (has_rooms && outer->out == NULL && !outer->viewed) {
+        hub_show_room(h, outer);
+    }
+    struct membership *m = NULL;
+    while (has_rooms && (m = next_turn(outer)) != NULL) {
+        struct packet *p = take_packet(h, m->inner);
+        list_remove(&m->in_ready);
+        if (p != NULL) {
+            struct packet *wrapped = hub_packet_in_room(p, m->number);
+            hub_packet_drop(p);
+            list_append(&outer->rooms->ready, &m->in_ready);
+            return wrapped;
+        }
+    }
+    return take_packet(h, outer);
+}
+
+/* --- the edge's calls ----------------------------------------------------- */
+
+bool hub_next_bytes(struct hub *h, hub_conn id, struct bytes *out)
+{
+    struct browser_conn *c = hub_conn_of(h, id);
+    if (h->packet != NULL) {
+        hub_packet_drop(h->packet);
+    }
+    h->packet = c == NULL ? NULL : take_any(h, c);
+    if (h->packet == NULL) {
+        return false;
     }
     h->counts.frames_out++;
     *out = (struct bytes){h->packet->data, h->packet->n};

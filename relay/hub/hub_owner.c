@@ -78,8 +78,10 @@ void hub_owner_unmark(const struct hub *h, struct browser_conn *c)
 bool hub_owner_unknown(const struct tab *t)
 {
     struct group_tab found;
+    const struct hub_room *room = t->device->room;
     return t->session != 0 &&
-           !group_find_tab(t->device->room->group, t->session, &found);
+           (!group_find_tab(room->group, t->session, &found) ||
+            (room->shared && strcmp(found.device, t->device->name) != 0));
 }
 
 /* The cluster may have a name in another spelling. */
@@ -107,9 +109,11 @@ bool hub_owner_learn(struct tab *t, const struct baton_reply *r)
     const struct hub_room *room = t->device->room;
     const struct baton_session *s =
         r->status == BATON_OK && r->sessions_n == 1 ? r->sessions : NULL;
+    /* In a shared room, the device says whose a session is. */
     const bool own = s != NULL &&
                      are_alike(s->namespace_name, room->ns->name) &&
-                     are_alike(s->group, group_name(room->group));
+                     are_alike(s->group, group_name(room->group)) &&
+                     (!room->shared || are_alike(s->device, t->device->name));
     t->unchecked = false;
     t->session = own && !t->restricted ? t->session : 0;
     /* A new cluster uses the old one's ids again, for unrelated tabs. */

@@ -416,7 +416,7 @@ static bool has_part_at(const struct hub_room *r, uint64_t lease)
 
 void hub_presence_again(struct hub *h, uint64_t lease)
 {
-    for (hub_conn i = 1; i <= h->o.connections_max; i++) {
+    for (hub_conn i = 1; i <= h->ids_n; i++) {
         const struct browser_conn *c = h->conns[i];
         const struct hub_room *r = c == NULL ? NULL : c->room;
         /* Handle each room once, at its first connection. */

@@ -441,6 +441,10 @@ void hub_reservation_closed(struct hub *h, const struct baton_event *e)
 static const char *fault_of(const struct browser_conn *c,
                             const Pb__TabClaim *ask, enum baton_status *status)
 {
+    *status = BATON_UNSUPPORTED;
+    if (c->room->shared) {
+        return "a room has no reserved keys: write its state conditionally";
+    }
     *status = BATON_NOT_ALLOWED;
     if ((c->scopes & TOKEN_SCOPE_CLAIM) == 0) {
         return "the token doesn't allow claims";

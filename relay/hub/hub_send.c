@@ -11,8 +11,6 @@
 #include "relay/hub/visits/hub_visit.h"
 
 #define HAD_MAX 64
-/* JavaScript's numbers have this many bits */
-#define ID_BITS 53
 
 static const char no_tab[] =
     "there is no tab with that number on this connection";
@@ -64,6 +62,7 @@ static bool is_kept(const Pb__TabSend *send)
 {
     return send->keep && send->request == 0 && send->answers == 0 &&
            (send->target == PB__TARGET__TARGET_ALL ||
+            send->target == PB__TARGET__TARGET_USER ||
             send->target == PB__TARGET__TARGET_DEVICE ||
             send->target == PB__TARGET__TARGET_TAB);
 }
@@ -80,8 +79,11 @@ static const char *field_fault(struct hub *h, const Pb__TabSend *send)
         return "with an epoch, the level is 1 (device) or 2 (group)";
     }
     if (send->target < PB__TARGET__TARGET_TAB ||
-        send->target > PB__TARGET__TARGET_BACKEND) {
+        send->target > PB__TARGET__TARGET_USER) {
         return "the message's target is unknown";
+    }
+    if (send->target == PB__TARGET__TARGET_USER && send->device[0] == '\0') {
+        return "a message for a user has that user's name in `device`";
     }
     if (is_upcall(send) && send->answers != 0) {
         return "an answer goes to the tab that its request names";
@@ -114,7 +116,8 @@ static const char *fault_of(struct hub *h, const struct browser_conn *c,
 {
     *status = BATON_NOT_ALLOWED;
     if ((c->scopes & TOKEN_SCOPE_SEND) == 0) {
-        return "the token doesn't allow messages";
+        return c->is_member ? "the user lacks the right send in this room"
+                            : "the token doesn't allow messages";
     }
     *status = BATON_INVALID;
     if (send->data.len > h->o.message_bytes) {
@@ -128,7 +131,13 @@ static const char *fault_of(struct hub *h, const struct browser_conn *c,
     if (fault != NULL) {
         return fault;
     }
+    if (send->target == PB__TARGET__TARGET_USER && !c->room->shared) {
+        return "only a message in a room can be for a user";
+    }
     *status = BATON_UNSUPPORTED;
+    if (is_upcall(send) && c->room->shared) {
+        return "a message in a room can't be for the backend";
+    }
     if (is_upcall(send) && h->o.upcalls_max == 0) {
         return "this relay knows no backend: give it the setting backend-url";
     }
@@ -141,7 +150,16 @@ static const char *fault_of(struct hub *h, const struct browser_conn *c,
         return "this relay doesn't know the group yet: try again";
     }
     const struct leader_claim said = {send->tab, send->level, send->epoch};
-    return hub_speaker_fault(h, c, &said, status);
+    fault = hub_speaker_fault(h, c, &said, status);
+    /* Other members may have used up this limit, so it closes no connection.
+     * The cluster paces kept messages. */
+    if (fault == NULL && c->is_member && !is_kept(send) &&
+        !rate_pay(&c->room->paid, h->now_ms, h->o.room_messages_per_second)) {
+        *status = BATON_BUSY;
+        return "the room has too many messages at once "
+               "(room-messages-per-second): try again later";
+    }
+    return fault;
 }
 
 static uint64_t draw_id(struct hub *h)
@@ -149,7 +167,7 @@ static uint64_t draw_id(struct hub *h)
     h->random++;
     const uint64_t bits =
         XXH3_64bits_withSeed(&h->random, sizeof h->random, h->o.seed);
-    return (bits >> (64 - ID_BITS)) | 1;
+    return (bits >> (64 - HUB_ID_BITS)) | 1;
 }
 
 static Pb__Delivery delivery_of(struct hub *h, const struct tab *t,
@@ -169,7 +187,7 @@ static Pb__Delivery delivery_of(struct hub *h, const struct tab *t,
     d.request = send->request;
     d.answers = send->answers;
     d.failed = send->failed;
-    d.writer = send->writer;
+    d.writer = hub_writer_number(t->user, d.device, send->writer);
     d.sequence = send->sequence;
     if (h->correlation.known) {
         d.correlation_id = codec_binary(

@@ -28,6 +28,7 @@
 #include "relay/hub/hub_lead.h"
 #include "relay/hub/hub_mail.h"
 #include "relay/hub/hub_owner.h"
+#include "relay/hub/members/hub_member.h"
 #include "relay/hub/shared/hub_shared.h"
 #include "relay/views/views.h"
 
@@ -37,6 +38,8 @@
 /* and the one for the scopes that it has no work for */
 #define HUB_IDLE  (HUB_OBSERVER << 1)
 #define HUB_PINGS 2
+/* JavaScript's numbers have this many bits */
+#define HUB_ID_BITS 53
 /* of a session that has never moved */
 #define HUB_FIRST_ATTACHMENT 1
 /* the precision of hub_right(): smaller changes are rounding */
@@ -169,6 +172,10 @@ struct browser_conn {
     struct kept_place kept;
     struct map_place *map; /* NULL: not subscribed */
     struct writer *writer; /* NULL: no write waits */
+    union {
+        struct memberships *rooms; /* NULL: none */
+        struct membership *member; /* if `is_member` */
+    };
     uint32_t id;
     uint32_t serial; /* tells it apart from earlier users of `id` */
     uint32_t pings;
@@ -179,6 +186,7 @@ struct browser_conn {
     uint16_t slots_n; /* the contenders among its tabs */
     uint16_t closing; /* Pb__CloseCode */
     bool ready;
+    bool is_member;   /* an inner connection (members/hub_member.h) */
     bool only_leaves; /* see hub_only_leaves() */
     bool viewed;      /* it has had a full View, so changes may follow */
 };
@@ -203,7 +211,11 @@ struct hub {
     struct browser_conn **conns; /* by id */
     uint32_t *free_ids;
     uint32_t free_n;
-    uint32_t conns_n;
+    uint32_t conns_n; /* without the inner ones */
+    hub_conn ids_n;   /* no connection has a higher id */
+    /* the free ones above connections_max, up to ids_n */
+    uint32_t *member_ids;
+    uint32_t members_n;
     uint32_t serial;
     /* queue of ids in [ready_at .. ready_n); skip those that aren't `ready` any
      * more */
@@ -212,8 +224,7 @@ struct hub {
     uint32_t ready_n;
     uint32_t ready_size;
 
-    /* connection ids that show_more() has yet to visit, in rising order */
-    uint32_t unshown_n;
+    hub_conn unshown; /* the next id that show_more() visits; 0: none */
 
     struct hub_namespace *namespaces;
     uint32_t idle_rooms_n; /* those without references */

@@ -296,6 +296,10 @@ static const char *fault_of(struct hub *h, const struct browser_conn *c,
     if (fault != NULL) {
         return fault;
     }
+    *status = BATON_UNSUPPORTED;
+    if (open->slot[0] != '\0' && c->room->shared) {
+        return "a room has no slots";
+    }
     *status = BATON_NOT_ALLOWED;
     if ((c->scopes & TOKEN_SCOPE_SESSION) == 0) {
         return "the token doesn't allow sessions: its scope lacks the word "

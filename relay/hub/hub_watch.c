@@ -1,5 +1,7 @@
 /* Takes the events of the namespaces' watches, and shows a group to its
  * connections once its state is known. */
+#include <string.h>
+
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/hub_reserve.h"
 #include "relay/hub/visits/hub_visit.h"
@@ -11,9 +13,9 @@
 /* Goes on with the connections that waited for the cluster's id. */
 static void show_more(struct hub *h)
 {
-    for (uint32_t n = 0; n < SHOWS_MAX && h->unshown_n > 0; h->unshown_n--) {
-        struct browser_conn *c =
-            h->conns[h->o.connections_max + 1 - h->unshown_n];
+    for (uint32_t n = 0; n < SHOWS_MAX && h->unshown != 0;) {
+        struct browser_conn *c = h->conns[h->unshown];
+        h->unshown = h->unshown < h->ids_n ? h->unshown + 1 : 0;
         if (c != NULL && c->room != NULL && group_ready(c->room->group) &&
             !c->viewed) {
             n += 1 + hub_early_count(c);
@@ -39,12 +41,12 @@ void hub_cluster_done(struct hub *h, const struct pending_call *call,
     h->cluster = m->status_result->cluster;
     h->cluster_call = 0;
     views_set_stream(h->views, h->cluster);
-    for (hub_conn i = 1; other && i <= h->o.connections_max; i++) {
+    for (hub_conn i = 1; other && i <= h->ids_n; i++) {
         if (h->conns[i] != NULL) {
             h->conns[i]->viewed = false;
         }
     }
-    h->unshown_n = h->o.connections_max;
+    h->unshown = 1;
     show_more(h);
 }
 
@@ -85,6 +87,7 @@ static void take_mark(struct hub *h, const struct hub_namespace *s,
         hub_show_room(h, c);
         hub_room_greet(h, r);
     }
+    hub_admission_changed(h, r, NULL);
 }
 
 /* The tabs end, so that none opens a new session under the erased name. */
@@ -92,9 +95,15 @@ static void erase(struct hub *h, struct hub_room *r)
 {
     hub_room_hold(r);
     for (struct browser_conn *c = r->conns; c != NULL; c = c->room_next) {
+        for (struct membership *m = hub_first_member(c); m != NULL;
+             m = m->next) {
+            hub_admission_expel(h, m->inner, PB__CLOSE_CODE__CLOSE_FORGOTTEN,
+                                "the user was erased");
+        }
         hub_queue_clear(c);
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_FORGOTTEN,
-                       "the user was erased");
+                       r->shared ? "the room was erased"
+                                 : "the user was erased");
         while (c->tabs != NULL) {
             hub_tab_leave(h, c->tabs, (struct bytes){0});
         }
@@ -103,14 +112,30 @@ static void erase(struct hub *h, struct hub_room *r)
     hub_room_drop(h, r);
 }
 
+/* In a shared room, a session also ends with the Forget of its user, which must
+ * not end the other members. */
+static void erase_member(struct hub *h, const struct hub_room *r,
+                         const char *device)
+{
+    const struct hub_device *d = hub_device_find(h, r, device);
+    for (struct browser_conn *c = d == NULL ? NULL : r->conns; c != NULL;
+         c = c->room_next) {
+        if (c->device == d) {
+            hub_admission_expel(h, c, PB__CLOSE_CODE__CLOSE_FORGOTTEN,
+                                "the user or the room was erased");
+        }
+    }
+}
+
 /* A group without sessions and data got no event of its own. */
 static void erase_namespace(struct hub *h, const struct hub_namespace *s,
                             uint64_t revision)
 {
     views_erase(h->views, s->name, revision);
-    for (hub_conn i = 1; i <= h->o.connections_max; i++) {
+    for (hub_conn i = 1; i <= h->ids_n; i++) {
         const struct browser_conn *c = h->conns[i];
-        if (c != NULL && c->room != NULL && c->room->ns == s) {
+        if (c != NULL && c->room != NULL && c->room->ns == s &&
+            c->room->conns == c) {
             erase(h, c->room);
         }
     }
@@ -134,9 +159,17 @@ static void take_event(struct hub *h, const struct hub_namespace *s,
     } else if (e->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN) {
         erase_namespace(h, s, e->revision);
     }
-    if (r != NULL && erased) {
+    if (r == NULL) {
+        return;
+    }
+    if (r->shared && e->kind == PB__EVENT_KIND__SESSION_CLOSED) {
+        erase_member(h, r, e->device);
+    } else if (erased) {
         erase(h, r);
-    } else if (r != NULL) {
+    } else if (strncmp(e->text, ROOM_ADMISSION_PREFIX,
+                       strlen(ROOM_ADMISSION_PREFIX)) == 0) {
+        hub_admission_changed(h, r, e->text);
+    } else {
         hub_feed_event(h, r, e);
     }
 }
@@ -184,5 +217,5 @@ uint64_t hub_rooms_tick(struct hub *h)
         }
     }
     show_more(h);
-    return h->unshown_n > 0 ? h->now_ms : next_ms;
+    return h->unshown != 0 ? h->now_ms : next_ms;
 }

@@ -8,6 +8,7 @@
 #include "relay/token/token_base64.h"
 #include "relay/token/token_claims.h"
 #include "relay/token/token_keys.h"
+#include "relay/token/token_rooms.h"
 
 /* how many keys are tried for a token without kid, since a sender must not be
  * able to cost us much time */
@@ -203,9 +204,43 @@ static enum token_verdict check_signature(const struct token_keys *keys,
 
 /* --- verify --------------------------------------------------------------- */
 
+static enum token_verdict read_rooms(const json_t *claims,
+                                     struct token_rooms *rooms,
+                                     struct token_grant *grant,
+                                     struct token_refusal *why)
+{
+    const json_t *claim = json_object_get(claims, TOKEN_ROOMS_CLAIM);
+    if (claim == NULL || json_is_null(claim)) {
+        return TOKEN_OK;
+    }
+    const char *expected = token_rooms_read(claim, rooms);
+    if (expected != NULL) {
+        (void)token_refuse(why, TOKEN_BAD_CLAIMS, TOKEN_ROOMS_CLAIM, claim,
+                           expected);
+        why->personal = true;
+        return TOKEN_BAD_CLAIMS;
+    }
+    grant->rooms = (struct bytes){rooms->data, rooms->n};
+    return TOKEN_OK;
+}
+
 enum token_verdict token_verify(const struct token_question *question,
                                 struct token_grant *out,
                                 struct token_refusal *why)
+{
+    struct token_rooms rooms;
+    const enum token_verdict verdict =
+        token_verify_rooms(question, &rooms, out, why);
+    if (verdict == TOKEN_OK) {
+        out->rooms = (struct bytes){0};
+    }
+    return verdict;
+}
+
+enum token_verdict token_verify_rooms(const struct token_question *question,
+                                      struct token_rooms *rooms,
+                                      struct token_grant *out,
+                                      struct token_refusal *why)
 {
     struct parts parts;
     if (question->token.n > TOKEN_BYTES_MAX) {
@@ -237,6 +272,9 @@ enum token_verdict token_verify(const struct token_question *question,
                   : token_refuse(why, TOKEN_MALFORMED, "", NULL,
                                  "claims of JSON in base64url, none of them "
                                  "twice");
+    if (verdict == TOKEN_OK) {
+        verdict = read_rooms(claims, rooms, &grant, why);
+    }
     json_decref(claims);
     if (verdict == TOKEN_OK) {
         *out = grant;

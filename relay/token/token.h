@@ -58,6 +58,8 @@ struct token_grant {
      * from an earlier request; else 0. */
     uint64_t user_digest;
     uint64_t device_digest;
+    /* `baton_rooms` (token_rooms.h); only token_verify_rooms() sets it */
+    struct bytes rooms;
     uint32_t scopes; /* bits of enum token_scope */
     /* For explanations: `scope` has limited them; the namespace is the relay's
      * own. */
@@ -138,6 +140,13 @@ struct token_question {
 MUST_USE enum token_verdict token_verify(const struct token_question *question,
                                          struct token_grant *out,
                                          struct token_refusal *why);
+
+/* The same, and out->rooms then points into `rooms`. */
+struct token_rooms;
+MUST_USE enum token_verdict
+token_verify_rooms(const struct token_question *question,
+                   struct token_rooms *rooms, struct token_grant *out,
+                   struct token_refusal *why);
 
 /* Returns a sentence for the verdict; static. */
 const char *token_verdict_text(enum token_verdict verdict);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "host/settings/settings.h"
+#include "proto/room.h"
 #include "proto/text/canon.h"
 #include "relay/json_scan.h"
 #include "relay/origin.h"
@@ -220,6 +221,19 @@ static bool read_name(const json_t *claims, const char *claim,
     return true;
 }
 
+/* Such a user would be in the room without any right, under any name. */
+static bool check_no_room(const json_t *claims, const char *claim,
+                          const char *user, struct token_refusal *why)
+{
+    if (room_of_group(user) == NULL) {
+        return true;
+    }
+    (void)token_refuse(why, TOKEN_BAD_CLAIMS, claim, find(claims, claim),
+                       "a name that doesn't begin with " ROOM_GROUP_PREFIX);
+    why->personal = true;
+    return false;
+}
+
 /* Anyone can sign up at some service with another person's email address, as
  * long as the service hasn't verified it. */
 static bool check_verified(const json_t *claims, const char *user_claim,
@@ -272,6 +286,7 @@ static bool read_names(const json_t *claims, const struct token_rules *rules,
         return false;
     }
     return read_name(claims, user, grant->user, why) &&
+           check_no_room(claims, user, grant->user, why) &&
            (json_object_get(claims, "dev") == NULL ||
             read_name(claims, "dev", grant->device, why));
 }

@@ -5,6 +5,7 @@
  *   ns, or namespace-claim        namespace; default: the relay's own
  *   exp, nbf, iat, iss, aud       whether the token is valid here and now
  *   baton_origin                  the pages that may use it (relay/origin.h)
+ *   baton_rooms                   see token_rooms.h; token.c reads it
  *   scope-claim, if set           permissions: this claim alone decides
  *   else baton_scope, if present  the same
  *   else, with ignore-scope       all permissions

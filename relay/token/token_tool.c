@@ -16,6 +16,7 @@
 #include "proto/text/utf8.h"
 #include "relay/origin.h"
 #include "relay/token/token_base64.h"
+#include "relay/token/token_rooms.h"
 
 /* --- messages ------------------------------------------------------------- */
 
@@ -312,6 +313,46 @@ static int check_permissions(const struct tool_asked *asked)
     return TOOL_DONE;
 }
 
+/* Returns the claim for --rooms. NULL: the text isn't JSON or UTF-8. */
+static json_t *rooms_claim(const char *text)
+{
+    if (text[0] == '{') {
+        return json_loads(text, JSON_REJECT_DUPLICATES, NULL);
+    }
+    json_t *claim = json_object();
+    while (claim != NULL && *text != '\0') {
+        const size_t n = strcspn(text, ",");
+        const size_t name_n = min_u64(n, strcspn(text, "="));
+        json_t *rights = name_n == n
+                             ? json_string("read write send lead")
+                             : json_stringn(text + name_n + 1, n - name_n - 1);
+        if (json_object_setn_new(claim, text, name_n, rights) != 0) {
+            json_decref(claim);
+            claim = NULL;
+        }
+        text += n + (text[n] == ',');
+    }
+    return claim;
+}
+
+static int check_rooms(const struct tool_asked *asked)
+{
+    static struct token_rooms rooms;
+    if (asked->names[1] != NULL && room_of_group(asked->names[1]) != NULL) {
+        return tool_usage(asked, "--user must not begin with " ROOM_GROUP_PREFIX
+                                 ": give a user --rooms");
+    }
+    if (asked->rooms == NULL) {
+        return TOOL_DONE;
+    }
+    json_t *claim = rooms_claim(asked->rooms);
+    const char *expected = token_rooms_read(claim, &rooms);
+    json_decref(claim);
+    return expected == NULL
+               ? TOOL_DONE
+               : tool_usage(asked, "--rooms is wrong: expected %s", expected);
+}
+
 /* Checks that a relay could accept these values. */
 static int check_asked(const struct tool_asked *asked)
 {
@@ -346,8 +387,11 @@ static int check_asked(const struct tool_asked *asked)
                               i == 0 ? "--aud" : "--iss", texts[i]);
         }
     }
-    return asked->ttl_s > 0 ? check_permissions(asked)
-                            : tool_usage(asked, "--ttl must not be 0");
+    if (asked->ttl_s <= 0) {
+        return tool_usage(asked, "--ttl must not be 0");
+    }
+    const int rc = check_permissions(asked);
+    return rc == TOOL_DONE ? check_rooms(asked) : rc;
 }
 
 /* Finds the newest key that can sign, which is the last one, among those with
@@ -444,6 +488,12 @@ static json_t *make_claims(const struct tool_asked *asked,
             scope != NULL ? scope : "session lead send presence claim read");
     }
     put(&claims, "baton_origin", asked->origin);
+    if (asked->rooms != NULL &&
+        json_object_set_new(claims, TOKEN_ROOMS_CLAIM,
+                            rooms_claim(asked->rooms)) != 0) {
+        json_decref(claims);
+        claims = NULL;
+    }
     put(&claims, "aud",
         asked->audience != NULL ? asked->audience
                                 : setting_or(c->audience, NULL));

@@ -45,6 +45,7 @@ struct tool_asked {
     const char *kid;
     const char *names[3]; /* namespace, user, device */
     const char *scope;
+    const char *rooms;
     const char *origin; /* sign: patterns; check: the page's */
     const char *audience;
     const char *issuer;

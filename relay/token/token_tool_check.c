@@ -12,6 +12,7 @@
 #include "relay/json_scan.h"
 #include "relay/token/token_base64.h"
 #include "relay/token/token_fetch.h"
+#include "relay/token/token_rooms.h"
 #include "relay/token/token_tool.h"
 #include "transport/tls/tls.h"
 
@@ -93,6 +94,12 @@ static void show_grant(const struct token_grant *grant)
         }
     }
     (void)printf("%s\n", grant->scopes == 0 ? " (none)" : "");
+    struct token_room room;
+    for (struct bytes rest = grant->rooms; token_rooms_next(&rest, &room);) {
+        char rights[ROOM_RIGHTS_BYTES];
+        room_rights_write(room.rights, rights);
+        (void)printf("room        %s: %s\n", room.pattern, rights);
+    }
 }
 
 /* --- the relay's settings ------------------------------------------------- */
@@ -226,7 +233,8 @@ static int check(const char *token, const struct token_keys *keys,
                                             (int64_t)time(NULL), origin};
     struct token_grant grant;
     struct token_refusal why;
-    if (token_verify(&question, &grant, &why) != TOKEN_OK) {
+    static struct token_rooms rooms;
+    if (token_verify_rooms(&question, &rooms, &grant, &why) != TOKEN_OK) {
         show_refused(token, keys, &why);
         return TOOL_NOT_GOOD;
     }
@@ -242,7 +250,7 @@ static int check(const char *token, const struct token_keys *keys,
                         "refuses each of its tabs%s",
                         advice);
     }
-    if (grant.scopes == 0) {
+    if (grant.scopes == 0 && grant.rooms.n == 0) {
         (void)tool_fail("the token is valid, but its scope allows nothing: a "
                         "relay refuses each of its tabs%s",
                         grant.by_shared_scope ? advice : "");

@@ -3,6 +3,7 @@
 
 #include <xxhash.h>
 
+#include "proto/room.h"
 #include "relay/views/views_state.h"
 
 void *views_alloc(size_t n)
@@ -87,6 +88,7 @@ struct view_group *group_need(struct namespace_view *ns, const char *name)
         g = views_alloc(offsetof(struct view_group, name) + n);
         memcpy(g->name, name, n);
         g->ns = ns;
+        g->shared = room_of_group(name) != NULL;
         list_append(&ns->groups, &g->in_namespace);
         g->number = ++ns->views->numbers;
         row_put(ns->views->groups, key_of(ns->views, ns, name), g);

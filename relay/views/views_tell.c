@@ -5,6 +5,15 @@
 
 #define TOLD_ALL 1u /* marks the end; no row has this address */
 
+/* Other users see neither a device's capabilities nor its tabs' names. */
+static uint32_t shown_of(const struct view_device *d, uint32_t mask)
+{
+    return d->group->shared ? mask & (PB__DEVICE_FIELD__DEVICE_PRESENCE |
+                                      PB__DEVICE_FIELD__DEVICE_TABS |
+                                      PB__DEVICE_FIELD__DEVICE_ACTIVITY)
+                            : mask;
+}
+
 /* --- changes to send ------------------------------------------------------ */
 
 static void queue_group(struct view_group *g)
@@ -35,7 +44,9 @@ void group_changed(struct view_group *g, uint64_t revision)
 
 void group_hurry(struct view_group *g)
 {
-    if (g->unsent.devices_n > 0) {
+    /* A room doesn't show its devices' holders. A View for each of them would
+     * make the cost of joins quadratic. */
+    if (g->unsent.devices_n > 0 && !(g->shared && g->unsent.paused)) {
         queue_group(g);
     }
 }
@@ -53,6 +64,7 @@ void group_resume(struct view_group *g)
 
 void device_changed(struct view_device *d, uint32_t mask, uint64_t revision)
 {
+    mask = shown_of(d, mask);
     if (mask == 0) {
         return;
     }
@@ -150,6 +162,7 @@ static void add_device(struct views *v, const struct view_device *d,
     if (d->presence == PB__PRESENCE__PRESENCE_OFFLINE) {
         mask = PB__DEVICE_FIELD__DEVICE_PRESENCE;
     }
+    mask = shown_of(d, mask);
     m->mask = mask;
     if ((mask & PB__DEVICE_FIELD__DEVICE_PRESENCE) != 0) {
         m->presence = (Pb__Presence)d->presence;

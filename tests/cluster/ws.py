@@ -232,6 +232,16 @@ class Device:
                  **options):
         self.socket = Socket(address, **options)
         self.json = self.socket.protocol == 'baton.v1.json'
+        self.begin(sessions, secret)
+        if hello:
+            self.send(hello={
+                'version': 1, 'token': token_text, 'device': device,
+                'stream': seen.stream if seen else 0,
+                'revision': seen.revision if seen else 0,
+                'tabs': [self.open_of(number, name) for number, name
+                         in enumerate(tabs, 1)], **(more or {})})
+
+    def begin(self, sessions, secret):
         self.secret = secret or os.urandom(16)
         self.frames = []
         self.echoing = True
@@ -240,13 +250,6 @@ class Device:
         self.group = {}
         self.leader = None
         self.heard = []
-        if hello:
-            self.send(hello={
-                'version': 1, 'token': token_text, 'device': device,
-                'stream': seen.stream if seen else 0,
-                'revision': seen.revision if seen else 0,
-                'tabs': [self.open_of(number, name) for number, name
-                         in enumerate(tabs, 1)], **(more or {})})
 
     def open_of(self, tab, name):
         return {'tab': tab, 'name': name, 'secret': self.secret,
@@ -258,20 +261,25 @@ class Device:
         if want_answer:
             fields['id'] = self.next_id
             self.next_id += 1
+        self.write(fields)
+        return fields.get('id')
+
+    def write(self, fields):
         if self.json:
             self.socket.send(json.dumps(wire.to_json('TabFrame', fields))
                              .encode(), TEXT)
         else:
             self.socket.send(wire.encode('TabFrame', fields))
-        return fields.get('id')
 
     def next(self, patience=10.0):
         """Returns the next RelayFrame. Pings are answered and returned,
         too."""
         opcode, payload = self.socket.receive(patience)
         assert opcode == (TEXT if self.json else BINARY), opcode
-        got = wire.from_json('RelayFrame', json.loads(payload)) if self.json \
-            else wire.decode('RelayFrame', payload)
+        return self.take(wire.from_json('RelayFrame', json.loads(payload))
+                         if self.json else wire.decode('RelayFrame', payload))
+
+    def take(self, got):
         if got.state is not None and got.state.session:
             self.sessions[got.state.tab] = got.state.session
         if got.view is not None:

@@ -65,6 +65,8 @@ void hub_step(struct hub *h, const char *what, const Pb__Delivery *d,
 
 /* --- hub_query.c ---------------------------------------------------------- */
 struct browser_conn *hub_conn_of(const struct hub *h, hub_conn id);
+/* NULL: the connection has no memberships. */
+struct membership *hub_first_member(const struct browser_conn *c);
 struct tab *hub_tab_of(const struct browser_conn *c, uint32_t number);
 /* NULL: `level` is invalid. */
 struct lead *hub_lead_of(struct tab *t, Pb__Level level);
@@ -73,6 +75,12 @@ uint64_t hub_wall_ms(const struct hub *h);
 /* Returns the fault in a name, in h->text, or NULL. `whose` is "device" or
  * "tab". */
 const char *hub_name_fault(struct hub *h, const char *whose, const char *name);
+bool hub_name_is_canonical(const char *name);
+/* Returns the number under which a client's writer orders its writes or
+ * messages. In a shared room it depends on the device, so that no member can
+ * make another's look late. */
+uint64_t hub_writer_number(const struct hub_room *r, const char *device,
+                           uint64_t writer);
 
 /* --- hub_packet.c --------------------------------------------------------- */
 /* Returns zeroed memory. Without memory, an assertion ends the process; a
@@ -84,6 +92,11 @@ struct bytes hub_copy(struct bytes state);
  * reference with hub_packet_drop(). */
 struct packet *hub_packet(const ProtobufCMessage *m);
 void hub_packet_drop(struct packet *p);
+/* Returns a new packet: a RelayFrame with `p` in its RoomFrame. */
+struct packet *hub_packet_in_room(const struct packet *p, uint32_t number);
+/* Decodes a TabFrame outside the hub's arena, which its handler may use. The
+ * caller frees *out_memory. NULL: it has too many fields. */
+const Pb__TabFrame *hub_unpack_held(const struct packet *p, void **out_memory);
 /* Decodes a packet. The result lasts until the next call. */
 const ProtobufCMessage *hub_unpack(struct hub *h,
                                    const ProtobufCMessageDescriptor *type,

@@ -58,7 +58,8 @@ struct pending_call {
     struct tab *tab;                 /* NULL: no tab waits */
     struct hub_namespace *ns;        /* for HUB_WATCH */
     struct reservation *reservation; /* the reservation that it's a step of */
-    /* READ and WRITE: for this writer; without one, for the room's feed */
+    /* READ and WRITE: for this writer. Without one, for the admission of
+     * `conn`, else for the room's feed. */
     struct writer *writer;
     uint32_t write_bytes; /* the size of the writer's job */
     enum feed feed;

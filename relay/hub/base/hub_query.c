@@ -1,12 +1,19 @@
 /* Answers small questions about the hub's objects and inputs. */
+#include <openssl/sha.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "proto/text/canon.h"
 #include "relay/hub/base/hub_base.h"
 
 struct browser_conn *hub_conn_of(const struct hub *h, hub_conn id)
 {
-    return id == 0 || id > h->o.connections_max ? NULL : h->conns[id];
+    return id == 0 || id > h->ids_n ? NULL : h->conns[id];
+}
+
+struct membership *hub_first_member(const struct browser_conn *c)
+{
+    return c->is_member || c->rooms == NULL ? NULL : c->rooms->first;
 }
 
 struct tab *hub_tab_of(const struct browser_conn *c, uint32_t number)
@@ -50,4 +57,29 @@ const char *hub_name_fault(struct hub *h, const char *whose, const char *name)
                        whose);
     }
     return h->text;
+}
+
+bool hub_name_is_canonical(const char *name)
+{
+    uint8_t room[NAME_BYTES_MAX + 1];
+    struct canon_fault fault;
+    const struct bytes form = canon_name(
+        codec_text(name), (struct canon_room){room, sizeof room}, &fault);
+    return form.data != NULL && bytes_same(form, codec_text(name));
+}
+
+uint64_t hub_writer_number(const struct hub_room *r, const char *device,
+                           uint64_t writer)
+{
+    if (!r->shared || writer == 0) {
+        return writer;
+    }
+    uint8_t both[sizeof writer + NAME_BYTES_MAX];
+    uint8_t hash[SHA256_DIGEST_LENGTH];
+    const struct bytes name = codec_text(device);
+    ASSERT(name.n <= NAME_BYTES_MAX);
+    memcpy(both, &writer, sizeof writer);
+    memcpy(both + sizeof writer, name.data, name.n);
+    memcpy(&writer, SHA256(both, sizeof writer + name.n, hash), sizeof writer);
+    return writer >> (64 - HUB_ID_BITS) | 1;
 }

@@ -205,8 +205,12 @@ void hub_answer(struct hub *h, struct browser_conn *c, uint32_t re,
 
 void hub_tell_all(struct hub *h, const Pb__RelayFrame *frame)
 {
+    /* Memberships move with their outer connection. */
+    const hub_conn last = frame->body_case == PB__RELAY_FRAME__BODY_GO_AWAY
+                              ? h->o.connections_max
+                              : h->ids_n;
     struct packet *p = hub_packet(&frame->base);
-    for (hub_conn id = 1; id <= h->o.connections_max; id++) {
+    for (hub_conn id = 1; id <= last; id++) {
         if (h->conns[id] != NULL && h->conns[id]->room != NULL) {
             (void)hub_send_packet(h, h->conns[id], HUB_CONTROL, p);
         }
@@ -255,18 +259,27 @@ struct packet *hub_queue_take(const struct hub *h, struct browser_conn *c,
 
 /* --- closing -------------------------------------------------------------- */
 
+static void close_one(struct hub *h, struct browser_conn *c, Pb__CloseCode code,
+                      const char *why)
+{
+    if (c->closing == PB__CLOSE_CODE__CLOSE_NONE) {
+        c->closing = (uint16_t)code;
+        c->why = strdup(why);
+        heap_drop(&h->timers, &c->timer);
+        hub_make_ready(h, c);
+    }
+}
+
 void hub_conn_close(struct hub *h, struct browser_conn *c, Pb__CloseCode code,
                     const char *why)
 {
     ASSERT(code != PB__CLOSE_CODE__CLOSE_NONE);
-    if (c->closing != PB__CLOSE_CODE__CLOSE_NONE) {
-        return;
+    h->counts.closed_rate += code == PB__CLOSE_CODE__CLOSE_RATE &&
+                             c->closing == PB__CLOSE_CODE__CLOSE_NONE;
+    close_one(h, c, code, why);
+    for (struct membership *m = hub_first_member(c); m != NULL; m = m->next) {
+        close_one(h, m->inner, code, why);
     }
-    c->closing = (uint16_t)code;
-    h->counts.closed_rate += code == PB__CLOSE_CODE__CLOSE_RATE;
-    c->why = strdup(why);
-    heap_drop(&h->timers, &c->timer);
-    hub_make_ready(h, c);
 }
 
 bool hub_device_pays(struct hub *h, struct browser_conn *c)
@@ -281,7 +294,8 @@ bool hub_device_pays(struct hub *h, struct browser_conn *c)
 
 bool hub_user_pays(struct hub *h, struct browser_conn *c)
 {
-    if (rate_pay(&c->room->paid, h->now_ms, h->o.user_messages_per_second)) {
+    struct hub_room *user = c->is_member ? c->member->outer->room : c->room;
+    if (rate_pay(&user->paid, h->now_ms, h->o.user_messages_per_second)) {
         return true;
     }
     hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_RATE,

@@ -130,6 +130,7 @@ struct hub_room *hub_room_get(struct hub *h, const char *namespace_name,
     r->group = g;
     r->ns = s;
     r->refs = 1;
+    r->shared = room_of_group(group) != NULL;
     list_append(&s->rooms, &r->in_namespace);
     group_set_user(g, r);
     tell_watch(h, r, group_number(g));

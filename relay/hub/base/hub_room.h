@@ -37,6 +37,7 @@ struct hub_room {
     uint64_t read_to; /* revision of the last read of kept messages */
     /* until then, presence changes are delayed, or an empty room stays */
     uint32_t timer;
+    bool shared; /* its devices belong to several users (proto/room.h) */
     /* rate limit; an empty room stays until this has recovered */
     rate_mark paid;
     uint32_t conns_n;
@@ -58,7 +59,7 @@ struct hub_device {
     char *activity;  /* NULL: none */
     struct activity_order activity_order;
     struct activity_stamp activity_stamp;
-    char *parent; /* of a slot: the user's group; owned. Otherwise NULL */
+    char *parent; /* of a slot or a member: the user's group; owned */
     bool frozen;
     bool gone; /* Views hide it, though it may still have sessions */
     char name[];

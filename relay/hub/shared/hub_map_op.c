@@ -39,7 +39,10 @@ static const char *put_fault(struct hub *h, const struct browser_conn *c,
                              const Pb__TabPut *put, enum baton_status *status)
 {
     *status = BATON_NOT_ALLOWED;
-    if ((c->scopes & TOKEN_SCOPE_SEND) == 0) {
+    if (c->is_member && (c->member->rights & ROOM_WRITE) == 0) {
+        return "the user lacks the right write in this room";
+    }
+    if (!c->is_member && (c->scopes & TOKEN_SCOPE_SEND) == 0) {
         return "the token doesn't allow writes: its scope lacks the word send";
     }
     *status = BATON_LIMIT;

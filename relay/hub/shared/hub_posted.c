@@ -1,5 +1,6 @@
 /* Reports the messages that the cluster has accepted from this relay's tabs, so
- * that the app can wake devices which aren't connected. */
+ * that the app can wake devices which aren't connected. A shared room has no
+ * list of devices, so its messages aren't reported. */
 #include <stdlib.h>
 
 #include "relay/hub/hub_inner.h"
@@ -15,7 +16,7 @@ struct posted {
 void hub_posted_add(struct hub *h, struct hub_room *r, struct packet *message,
                     uint64_t revision)
 {
-    if (!h->o.tell_posted) {
+    if (!h->o.tell_posted || r->shared) {
         return;
     }
     struct posted *p = hub_alloc(sizeof *p);

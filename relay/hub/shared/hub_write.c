@@ -26,9 +26,10 @@ static ProtobufCMessage *put_key(struct hub *h, struct writer *w)
     put->writer = w->device;
     put->base_revision = from->based_on;
     put->write_id = from->id;
+    const uint64_t writer = hub_writer_number(w->room, w->device, from->writer);
     put->order = hub_order_of(
         h, &w->order,
-        (struct told_order){w->device, false, from->writer, from->sequence});
+        (struct told_order){w->device, false, writer, from->sequence});
     if (!from->deleted) {
         put->value = from->value;
         put->ttl_ms = from->ttl_ms;
