@@ -40,6 +40,11 @@ const char *room_of_group(const char *group);
 MUST_USE bool room_group(const char *room, char out[NAME_BYTES_MAX + 1]);
 /* Returns the user, a part of `device`. Empty: it's no member's device. */
 struct bytes room_user_of(const char *device);
+/* The same for a device of any group: outside a room, it's empty. */
+static inline struct bytes room_member_in(const char *group, const char *device)
+{
+    return room_user_of(room_of_group(group) != NULL ? device : "");
+}
 
 /* Returns the right for a word; 0: unknown. */
 uint32_t room_right_find(struct bytes word);

@@ -4,6 +4,7 @@
 #include <xxhash.h>
 
 #include "proto/codec.h"
+#include "proto/room.h"
 #include "session/shared/digest.h"
 #include "session/table/alike.h"
 
@@ -274,10 +275,11 @@ static const struct erasure *next_of(struct span list, uint64_t key,
 }
 
 /* A twin has the digest of only one spelling. */
-static bool has_twin(struct span list, const Pb__Event *event)
+static bool has_twin(struct span list, const Pb__Event *event,
+                     const char *group)
 {
     const struct bytes first = codec_text(event->namespace_);
-    const struct bytes second = codec_text(event->group);
+    const struct bytes second = codec_text(group);
     return alike_is_odd(first) || alike_is_odd(second) ||
            next_of(list, digest_parent(first, second), NULL) != NULL;
 }
@@ -290,7 +292,7 @@ static bool has_names(struct span list, const Pb__Event *event,
     while ((e = next_of(list, key, e)) != NULL) {
         const struct short_digest own = digest_of(event->namespace_, group);
         if (e->checks[0] == 0
-                ? e->checks[1] == 0 || has_twin(list, event)
+                ? e->checks[1] == 0 || has_twin(list, event, group)
                 : e->checks[0] == own.head && e->checks[1] == own.rest) {
             return true;
         }
@@ -330,11 +332,28 @@ static bool has_parent_namespace(struct span list, uint64_t key)
     return e != NULL;
 }
 
+/* A parent isn't enough: an event about a scope may name a device whose
+ * sessions have ended, and a write has no session. */
+static bool has_member(struct span list, const Pb__Event *event,
+                       const char *device)
+{
+    char user[NAME_BYTES_MAX + 1];
+    const struct bytes name = room_member_in(event->group, device);
+    if (name.n == 0 || name.n >= sizeof user) {
+        return false;
+    }
+    memcpy(user, name.data, name.n);
+    user[name.n] = '\0';
+    return has_names(list, event, user);
+}
+
 static bool is_listed(struct span list, const Pb__Event *event)
 {
     return event->group[0] != '\0' &&
            (has_names(list, event, event->group) ||
             has_names(list, event, "") ||
+            has_member(list, event, event->device) ||
+            has_member(list, event, event->sender) ||
             (event->parent_namespace != 0 &&
              has_parent_namespace(list, event->parent_namespace)) ||
             (event->parent != 0 && has_parent(list, event)));

@@ -10,7 +10,9 @@
  * A group is listed under two keys: the hash of its name for its own events,
  * and its digest for the events that have it as their parent. A key only finds
  * candidates, because names can be made to share one. The checks decide. A
- * namespace is listed like a group with an empty name.
+ * namespace is listed like a group with an empty name. In a shared room, a
+ * user's own events are those that name one of that user's devices
+ * (proto/room.h).
  *
  * Owns no memory. Invariant: `all` is sorted by key. */
 #ifndef NODE_EVENTS_ERASURES_H

@@ -156,10 +156,38 @@ static void settings_of_a_namespace_are_not_erased(void **state)
     assert_false(erasures_is_erased(&e));
 }
 
+static Pb__Event of_device(const char *namespace_name, const char *group,
+                           const char *device)
+{
+    Pb__Event e = event_of(namespace_name, group);
+    e.device = (char *)device;
+    return e;
+}
+
+static void a_member_leaves_the_history_of_rooms(void **state)
+{
+    const char *const hers = "al@ice@0123456789abcdef";
+    (void)state;
+    forget("acme", "al@ice", 10, true);
+    for (int notes = 0; notes < 3; notes++) {
+        assert_true(erases(of_device("acme", "baton-room:a", hers), 10));
+        assert_false(erases(of_device("acme", "baton-room:a", hers), 11));
+        assert_false(erases(of_device("shop", "baton-room:a", hers), 10));
+        assert_false(erases(of_device("acme", "bob", hers), 10));
+        assert_false(erases(
+            of_device("acme", "baton-room:a", "al@0123456789abcdef"), 10));
+        Pb__Event write = event_of("acme", "baton-room:a");
+        write.sender = (char *)hers;
+        assert_true(erases(write, 10));
+        restart(notes == 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(equal_hashes_stay_apart, clear),
+        cmocka_unit_test_setup(a_member_leaves_the_history_of_rooms, clear),
         cmocka_unit_test(settings_of_a_namespace_are_not_erased),
         cmocka_unit_test_setup(the_head_of_a_parent_is_not_enough, clear),
         cmocka_unit_test_setup(a_note_without_checks_is_that_of_older_releases,
