@@ -70,7 +70,8 @@ int main(int argc, char **argv)
     }
     c.argc = argc - 2;
     c.argv = argv + 2;
-    rc = c.verb->run(&c);
+    rc = cli_check_room(&c);
+    rc = rc == CLI_DONE ? c.verb->run(&c) : rc;
     /* Without a majority, the lease can't be closed and expires by itself. */
     uint32_t patience_ms = c.timeout_ms < 2000 ? c.timeout_ms : 2000;
     (void)baton_close(c.b, BATON_LEAVE_CLOSE, patience_ms);

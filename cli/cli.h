@@ -23,6 +23,7 @@ struct cli {
     const char *endpoints;
     const char *cluster_map;
     const char *cluster_of; /* the namespace in --cluster-of */
+    const char *room;       /* of --room; NULL: none */
     /* the namespace in the verb's arguments; empty: none */
     char namespace_name[NAME_BYTES_MAX + 1];
     const char *tls_ca;
@@ -141,10 +142,13 @@ bool cli_duration(const char *text, uint32_t *out_ms);
 bool cli_amount(const char *text, bool in_bytes, uint64_t *out);
 /* Reads NS/G, NS/G/D, or NS/G with a separate `device` (or NULL). `parts_min` 1
  * also allows NS alone, 0 also nothing. Notes the namespace in *c, where it
- * selects the cluster. Returns like cli_parse(). */
+ * selects the cluster. With --room, the path is NS alone. Returns like
+ * cli_parse(). */
 MUST_USE int cli_parse_scope(struct cli *c, const char *path,
                              const char *device, int parts_min,
                              struct cli_scope *out);
+/* Refuses --room for a verb without groups. Returns like cli_parse(). */
+MUST_USE int cli_check_room(const struct cli *c);
 /* Reads NS/G, or NS alone, without a device. */
 MUST_USE int cli_parse_group(struct cli *c, const char *path, int parts_min,
                              struct cli_scope *out);
@@ -191,6 +195,9 @@ void cli_json_end(void);
 void cli_json_policy(struct json_writer *w, const Pb__Policy *p);
 /* Returns "acme/alice/laptop"; static. */
 const char *cli_path(const Pb__Path *path);
+/* In a room, writes the field `user` for a member's device. */
+void cli_json_member(struct json_writer *w, const char *group,
+                     const char *device);
 /* Returns a rounded duration such as "12 s", in one of four static buffers. */
 const char *cli_span(uint64_t ms);
 const char *cli_role(int role);

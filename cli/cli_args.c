@@ -8,6 +8,7 @@
 #include "client/calls.h"
 #include "client/logic/logic_route.h"
 #include "client/names.h"
+#include "proto/room.h"
 #include "proto/text/canon.h"
 #include "proto/text/digits.h"
 #include "proto/text/utf8.h"
@@ -228,6 +229,7 @@ int cli_parse_globals(struct cli *c, int *argc, char **argv, bool *out_help,
         {"--endpoints", OPTION_TEXT, &c->endpoints},
         {"--cluster-map", OPTION_TEXT, &c->cluster_map},
         {"--cluster-of", CLI_NAME, &c->cluster_of},
+        {"--room", CLI_NAME, &c->room},
         {"--json", OPTION_FLAG, &c->json},
         {"--tls-ca", OPTION_TEXT, &c->tls_ca},
         {"--tls-cert-key", OPTION_TEXT, &c->tls_cert_key},
@@ -272,6 +274,33 @@ static int take_name(struct cli *c, const char *what, const char *from,
     return rc;
 }
 
+int cli_check_room(const struct cli *c)
+{
+    static const char *const verbs[] = {
+        "sessions", "leader", "explain", "verify", "watch", "events",
+        "handoff",  "resign", "demote",  "state",  "forget"};
+    bool taken = c->room == NULL;
+    for (size_t i = 0; i < countof(verbs); i++) {
+        taken = taken || strcmp(c->verb->name, verbs[i]) == 0;
+    }
+    return taken ? CLI_DONE
+                 : cli_usage(c, "%s has no option --room", c->verb->name);
+}
+
+static int take_room(struct cli *c, int parts, struct cli_scope *out)
+{
+    char room[NAME_BYTES_MAX + 1];
+    if (parts != 1) {
+        return cli_usage(
+            c, "--room needs a NAMESPACE alone, such as: acme --room board-7");
+    }
+    names_form(c->room, room);
+    return room_group(room, out->group)
+               ? CLI_DONE
+               : cli_usage(c, "--room must have at most %zu bytes",
+                           ROOM_NAME_BYTES_MAX);
+}
+
 int cli_parse_scope(struct cli *c, const char *path, const char *device,
                     int parts_min, struct cli_scope *out)
 {
@@ -291,6 +320,9 @@ int cli_parse_scope(struct cli *c, const char *path, const char *device,
             return rc;
         }
         at = slash != NULL ? slash + 1 : NULL;
+    }
+    if (c->room != NULL && take_room(c, parts++, out) != CLI_DONE) {
+        return CLI_USAGE;
     }
     if (parts < parts_min) {
         return parts == 0

@@ -6,6 +6,7 @@
 #include "client/client.h"
 #include "client/events.h"
 #include "proto/backoff.h"
+#include "proto/room.h"
 #include "proto/text/utf8.h"
 
 #define COLUMNS_MAX 16
@@ -140,6 +141,16 @@ void cli_json_one_view(struct json_writer *w, struct cli_age age)
 }
 
 /* --- words ---------------------------------------------------------------- */
+
+void cli_json_member(struct json_writer *w, const char *group,
+                     const char *device)
+{
+    const struct bytes user = room_member_in(group, device);
+    if (user.n > 0) {
+        json_key(w, "user");
+        json_text(w, user);
+    }
+}
 
 const char *cli_path(const Pb__Path *path)
 {

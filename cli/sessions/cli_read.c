@@ -5,6 +5,7 @@
 #include "client/calls.h"
 #include "client/events.h"
 #include "proto/feature.h"
+#include "proto/room.h"
 
 /* The request of leader, verify and explain. */
 struct question {
@@ -37,6 +38,7 @@ static void leader_json(const Pb__LeaderResult *l, uint64_t revision)
     json_put_text(w, "scope", cli_path(l->scope));
     json_put_id(w, "session", l->session);
     json_put_text(w, "device", l->device);
+    cli_json_member(w, l->scope->group, l->device);
     json_put_text(w, "tab", l->tab);
     json_put_id(w, "epoch", l->epoch);
     json_put_id(w, "backup", l->backup);
@@ -58,6 +60,10 @@ static void leader_text(const Pb__LeaderResult *l, uint64_t revision)
     (void)printf("scope     %s\n", cli_path(l->scope));
     (void)printf("holder    %s/%s  session %llu\n", l->device, l->tab,
                  (unsigned long long)l->session);
+    const struct bytes user = room_member_in(l->scope->group, l->device);
+    if (user.n > 0) {
+        (void)printf("user      %.*s\n", (int)user.n, (const char *)user.data);
+    }
     (void)printf("epoch     %llu\n", (unsigned long long)l->epoch);
     if (l->backup != 0) {
         (void)printf("backup    session %llu\n", (unsigned long long)l->backup);
@@ -151,6 +157,7 @@ static void session_json(const Pb__SessionInfo *s, uint64_t revision,
     json_put_id(w, "session", s->session);
     json_put_text(w, "group", group);
     json_put_text(w, "device", s->device);
+    cli_json_member(w, s->group, s->device);
     json_put_text(w, "tab", s->tab);
     json_put_text(w, "role", cli_role((int)s->role));
     json_put_flag(w, "group_leader", s->group_leader);
@@ -294,6 +301,7 @@ static void explain_json(const Pb__ExplainResult *x, uint64_t revision,
         json_object_begin(w);
         json_put_id(w, "session", k->session);
         json_put_text(w, "device", k->device);
+        cli_json_member(w, x->scope->group, k->device);
         json_put_text(w, "tab", k->tab);
         json_put_text(w, "role", cli_role((int)k->role));
         json_key(w, "score");

@@ -91,6 +91,7 @@ static void event_json(const Pb__Event *e, uint64_t revision)
     json_put_text(w, "scope", event_scope(e));
     json_put_id(w, "session", e->session);
     json_put_text(w, "device", e->device);
+    cli_json_member(w, e->group, e->device);
     json_put_text(w, "tab", e->tab);
     json_put_id(w, "epoch", e->epoch);
     json_put_id(w, "previous_session", e->previous_session);
@@ -207,6 +208,7 @@ static void print_session(const struct cli *c, const Pb__SessionInfo *s,
     json_put_id(w, "session", s->session);
     json_put_id(w, "epoch", s->device_epoch);
     json_put_text(w, "device", s->device);
+    cli_json_member(w, s->group, s->device);
     json_put_text(w, "tab", s->tab);
     json_put_text(w, "role", cli_role((int)s->role));
     json_put_id(w, "lease", s->lease);
@@ -233,6 +235,7 @@ static void print_scope(const struct cli *c, const Pb__LeaderResult *l,
     json_put_id(w, "epoch", l->epoch);
     json_put_id(w, "backup", l->backup);
     json_put_text(w, "device", l->device);
+    cli_json_member(w, l->scope->group, l->device);
     json_put_text(w, "tab", l->tab);
     cli_json_end();
 }

@@ -174,6 +174,8 @@ static void run(struct backend_job *job)
         break;
     case OP_SET:
     case OP_DELETE:
+    case OP_ADMIT:
+    case OP_REMOVE:
         shared_write(job);
         break;
     case OP_OPEN:

@@ -7,7 +7,10 @@
  *
  * The second look is needed because a session outlives its connection for a
  * while. The key is a JSON object with the time at which each device last
- * connected. It is in the user's group, so that a Forget erases it. */
+ * connected. It is in the user's group, so that a Forget erases it.
+ *
+ * A room has no such calls. No list tells its absent members, and a sender must
+ * not make the app notify any user that it names. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -342,10 +345,11 @@ static void start(struct lookup *l)
 void absent_posted(struct backend *b, const struct hub_posted *posted)
 {
     const Pb__KeptMessage *m = posted->message;
-    struct lookup *l = m->delivery == NULL
-                           ? NULL
-                           : add_lookup(b, posted->namespace_name,
-                                        posted->group, m->delivery->device);
+    struct lookup *l =
+        m->delivery == NULL || room_of_group(posted->group) != NULL
+            ? NULL
+            : add_lookup(b, posted->namespace_name, posted->group,
+                         m->delivery->device);
     if (l == NULL) {
         return;
     }

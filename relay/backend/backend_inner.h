@@ -7,6 +7,7 @@
 #include "host/growing.h"
 #include "proto/list.h"
 #include "proto/order.h"
+#include "proto/room.h"
 #include "proto/text/json.h"
 #include "relay/backend/backend.h"
 
@@ -172,6 +173,9 @@ static inline struct baton_scope job_group(const struct backend_job *job)
  * `more_bytes`. answer_end() returns its text, which the caller frees. */
 struct json_writer answer_begin(size_t more_bytes);
 char *answer_end(struct json_writer *w);
+/* In a room, writes the field `user` for a member's device. */
+void job_put_member(const struct backend_job *job, struct json_writer *w,
+                    const char *device);
 /* Each of these ends the job. */
 void job_answer(struct backend_job *job, struct json_writer *w);
 /* Takes `json`. */

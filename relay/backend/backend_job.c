@@ -186,6 +186,16 @@ char *answer_end(struct json_writer *w)
     return w->out;
 }
 
+void job_put_member(const struct backend_job *job, struct json_writer *w,
+                    const char *device)
+{
+    const struct bytes user = room_member_in(job->request.user, device);
+    if (user.n > 0) {
+        json_key(w, "user");
+        json_text(w, user);
+    }
+}
+
 void job_answer(struct backend_job *job, struct json_writer *w)
 {
     job_finish(job, 200, answer_end(w));

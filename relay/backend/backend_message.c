@@ -41,6 +41,10 @@ void job_message(struct backend_job *job, Pb__KeptMessage *m,
     m->to_device = r->device;
     m->to_tab = r->tab;
     m->delivery = delivery;
+    if (r->member[0] != 0) {
+        m->target = PB__TARGET__TARGET_USER;
+        m->to_device = r->member;
+    }
 }
 
 /* A repeat must get the same id, since the answer and the webhook show it. */

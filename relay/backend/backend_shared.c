@@ -84,12 +84,13 @@ static void on_written(struct backend_job *job, const struct baton_reply *reply)
     }
 }
 
-/* The cluster recognizes a repeat by key and id alone. So a delete gets another
- * id than a set that the app has given the same one. */
+/* The cluster recognizes a repeat by key and id alone. So a delete or a removal
+ * gets another id than a set or an admission that the app has given the same
+ * one. */
 static uint64_t write_id_of(const struct api_request *r)
 {
     static const char op[] = "delete";
-    return r->op == OP_SET || r->id == 0
+    return r->op == OP_SET || r->op == OP_ADMIT || r->id == 0
                ? r->id
                : XXH3_64bits_withSeed(op, sizeof op - 1, r->id) | 1;
 }
@@ -113,7 +114,7 @@ static enum baton_status ask_write(struct backend_job *job,
         .base = r->if_revision,
         .write_id = write_id_of(r),
     };
-    return (r->op == OP_SET ? ops_set : ops_delete)(
+    return (r->op == OP_DELETE ? ops_delete : ops_set)(
         job->client->baton, (struct ops_ordered){call, order}, &write, NULL);
 }
 
@@ -144,14 +145,16 @@ static void put_value(struct json_writer *w, struct bytes value)
 }
 
 /* The caller frees the text. */
-static char *version_text(const struct baton_version *v)
+static char *version_text(const struct backend_job *job,
+                          const struct baton_version *v)
 {
     /* An escape takes up to 6 bytes, and base64 less than 2 for a byte. */
-    struct json_writer w =
-        answer_begin(6 * (strlen(v->key) + strlen(v->writer)) + 2 * v->value_n);
+    struct json_writer w = answer_begin(
+        6 * (strlen(v->key) + 2 * strlen(v->writer)) + 2 * v->value_n);
     json_put_text(&w, "key", v->key);
     json_put_number(&w, "revision", v->revision);
     json_put_text(&w, "writer", v->writer);
+    job_put_member(job, &w, v->writer);
     json_put_number(&w, "written_ms", v->wall_ms);
     if (v->deleted) {
         json_put_flag(&w, "deleted", true);
@@ -184,7 +187,7 @@ static void on_key(struct waiter *w, const struct baton_reply *reply)
         job_answer(job, &none);
         return;
     }
-    job_finish(job, 200, version_text(&page->versions[0]));
+    job_finish(job, 200, version_text(job, &page->versions[0]));
 }
 
 /* job->found has [revision, text] under each key, or with OP_VERSIONS under
@@ -200,7 +203,7 @@ static void collect(struct backend_job *job, const struct baton_version *v)
         strncmp(v->key, HUB_OWN_KEYS, strlen(HUB_OWN_KEYS)) == 0) {
         return;
     }
-    char *text = version_text(v);
+    char *text = version_text(job, v);
     job->found_bytes += strlen(text);
     const int failed = json_object_set_new(
         job->found, name, json_pack("[I, s]", (json_int_t)v->revision, text));

@@ -9,7 +9,7 @@ static const struct {
     const char *path;
     enum request_op first, last; /* if they differ, the field `op` chooses */
     const char *ops;             /* their words, for a refusal */
-    /* Reads all fields but user, device and ttl_ms. NULL: it has no others. */
+    /* Reads all fields but the group, device and ttl_ms. NULL: no others. */
     bool (*read)(const struct request_reading *g, struct api_request *r);
     uint32_t permission;
 } routes[PATH_END] = {
@@ -31,6 +31,10 @@ static const struct {
                      TOKEN_SCOPE_DEMOTE},
     [PATH_FORGET] = {"/v1/forget", OP_FORGET, OP_FORGET, NULL, NULL,
                      TOKEN_SCOPE_FORGET},
+    [PATH_ADMIT] = {"/v1/admit", OP_ADMIT, OP_ADMIT, NULL, fields_of_admission,
+                    0},
+    [PATH_REMOVE] = {"/v1/remove", OP_REMOVE, OP_REMOVE, NULL,
+                     fields_of_admission, 0},
 };
 
 enum request_path request_path(const char *path)
@@ -70,8 +74,7 @@ bool request_read(enum request_path path, struct bytes body,
     ASSERT(body.n <= REQUEST_BYTES_MAX);
     *out = (struct api_request){.op = OP_SEND};
     const bool good = fields_take(&g) && read_op(&g, path, &out->op) &&
-                      fields_check(&g, out->op) &&
-                      field_name(&g, F_USER, out->user) &&
+                      fields_check(&g, out->op) && fields_of_group(&g, out) &&
                       field_name(&g, F_DEVICE, out->device) &&
                       field_number(&g, F_TTL_MS, &out->ttl_ms) &&
                       (routes[path].read == NULL || routes[path].read(&g, out));

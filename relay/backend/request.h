@@ -30,6 +30,8 @@ enum request_path {
     PATH_HANDOFF,
     PATH_DEMOTE,
     PATH_FORGET,
+    PATH_ADMIT,
+    PATH_REMOVE,
     PATH_END,
 };
 
@@ -52,6 +54,8 @@ enum request_op {
     OP_HANDOFF,
     OP_DEMOTE,
     OP_FORGET,
+    OP_ADMIT,
+    OP_REMOVE,
     OP_REVOKE,
 };
 #define OP_END (OP_REVOKE + 1)
@@ -59,7 +63,8 @@ enum request_op {
 /* Names have their canonical form. Missing fields are empty or 0. */
 struct api_request {
     enum request_op op;
-    char user[NAME_BYTES_MAX + 1];
+    char user[NAME_BYTES_MAX + 1];   /* the group; perhaps a room's */
+    char member[NAME_BYTES_MAX + 1]; /* a message's `user` in a room */
     char device[NAME_BYTES_MAX + 1];
     char tab[NAME_BYTES_MAX + 1];
     char key[BATON_KEY_BYTES_MAX + 1]; /* OP_LIST: the prefix */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client/slot_names.h"
+#include "proto/room.h"
 #include "proto/text/json.h"
 #include "relay/feed/feed_inner.h"
 
@@ -21,7 +22,7 @@ struct draft {
     char json[FEED_FRAME_BYTES_MAX - AROUND_BYTES];
 };
 
-/* `user` may be NULL. */
+/* `user` is a group, or NULL. */
 static void begin(struct draft *d, enum feed_type type, const char *user)
 {
     d->type = type;
@@ -33,7 +34,9 @@ static void begin(struct draft *d, enum feed_type type, const char *user)
     json_object_begin(&d->w);
     json_put_text(&d->w, "type", feed_type_name(type));
     if (user != NULL) {
-        json_put_text(&d->w, "user", user);
+        const char *room = room_of_group(user);
+        json_put_text(&d->w, room != NULL ? "room" : "user",
+                      room != NULL ? room : user);
     }
 }
 
@@ -98,6 +101,18 @@ struct who {
     bool group_scope;
 };
 
+/* `member` isn't called `user`, so that no reader takes a room's event for one
+ * of that user's own group. */
+static void put_tab(struct draft *d, struct who who)
+{
+    const struct bytes member = room_member_in(who.user, who.device);
+    if (member.n > 0) {
+        json_key(&d->w, "member");
+        json_text(&d->w, member);
+    }
+    put_name(d, "tab", who.tab);
+}
+
 static void begin_scope(struct draft *d, enum feed_type type, struct who who)
 {
     begin(d, type, who.user);
@@ -107,7 +122,7 @@ static void begin_scope(struct draft *d, enum feed_type type, struct who who)
     if (type == FEED_LEADER) {
         d->key_n = who.group_scope ? scope_n : d->w.n;
     }
-    put_name(d, "tab", who.tab);
+    put_tab(d, who);
 }
 
 /* `epoch` 0: the scope is vacant. */
@@ -133,7 +148,7 @@ static void draft_presence(struct draft *d, struct who who, const char *status)
 {
     begin(d, FEED_PRESENCE, who.user);
     put_name(d, "device", who.device);
-    put_name(d, "tab", who.tab);
+    put_tab(d, who);
     d->key_n = d->w.n;
     json_put_number(&d->w, "session", who.session);
     json_put_text(&d->w, "status", status);

@@ -8,6 +8,7 @@
 
 #include "proto/codec.h"
 #include "proto/partition.h"
+#include "proto/room.h"
 #include "proto/text/canon.h"
 #include "proto/text/digits.h"
 #include "transport/http/http_request.h"
@@ -121,30 +122,57 @@ static void decode(struct bytes value, char *out)
 }
 
 /* Returns what is wrong, or NULL. */
-static const char *add_user(struct feed_query *q, const char *given)
+static const char *read_group(const char *given, bool room,
+                              char out[NAME_BYTES_MAX + 1])
 {
-    _Static_assert(FEED_USERS_MAX == 100, "as in the sentence");
-    char name[NAME_BYTES_MAX + 1];
+    _Static_assert(ROOM_NAME_BYTES_MAX == 117, "as in the sentence");
+    char name[NAME_BYTES_MAX + 1] = "";
     struct canon_fault fault;
     const struct bytes form =
         canon_name(codec_text(given),
                    (struct canon_room){(uint8_t *)name, sizeof name}, &fault);
+    if (form.data != NULL) {
+        memmove(name, form.data, form.n);
+        name[form.n] = 0;
+    }
+    if (room) {
+        return form.data != NULL && room_group(name, out)
+                   ? NULL
+                   : "room: expected a name of 1 to 117 bytes, without '/' and "
+                     "invisible characters";
+    }
     if (form.data == NULL) {
         return "user: expected a name of 1 to 128 bytes, without '/' and "
                "invisible characters";
     }
+    memcpy(out, name, form.n + 1);
+    return room_of_group(name) == NULL ? NULL
+                                       : "user: expected a name that doesn't "
+                                         "begin with " ROOM_GROUP_PREFIX
+                                         "; a room has the parameter room";
+}
+
+/* Returns what is wrong, or NULL. */
+static const char *add_group(struct feed_query *q, const char *given, bool room)
+{
+    _Static_assert(FEED_USERS_MAX == 100, "as in the sentence");
+    char name[NAME_BYTES_MAX + 1];
+    const char *wrong = read_group(given, room, name);
+    if (wrong != NULL) {
+        return wrong;
+    }
     if (q->users_n == FEED_USERS_MAX) {
-        return "user: expected at most 100; without any, the stream has all "
-               "users";
+        return "user: expected at most 100, with the rooms; without any, the "
+               "stream has all "
+               "users and rooms";
     }
-    memmove(name, form.data, form.n);
-    name[form.n] = 0;
-    const bool fits = (q->users_n == 0 || q->names_n > 0) &&
-                      form.n < sizeof q->names - q->names_n;
+    const size_t n = strlen(name);
+    const bool fits =
+        (q->users_n == 0 || q->names_n > 0) && n < sizeof q->names - q->names_n;
     if (fits) {
-        memcpy(q->names + q->names_n, name, form.n + 1);
+        memcpy(q->names + q->names_n, name, n + 1);
     }
-    q->names_n = fits ? q->names_n + (uint32_t)form.n + 1 : 0;
+    q->names_n = fits ? q->names_n + (uint32_t)n + 1 : 0;
     q->users[q->users_n++] = feed_user(name);
     return NULL;
 }
@@ -159,11 +187,12 @@ static const char *add_parameter(struct feed_query *q, struct bytes parameter)
         return "a parameter is too long";
     }
     decode(parameter, value);
-    if (http_is_word(name, "user")) {
-        return add_user(q, value);
+    const bool room = http_is_word(name, "room");
+    if (room || http_is_word(name, "user")) {
+        return add_group(q, value, room);
     }
     if (!http_is_word(name, "types")) {
-        return "unknown parameter: expected user or types";
+        return "unknown parameter: expected user, room or types";
     }
     if (!feed_types_read(value, &types)) {
         return "types: expected " FEED_TYPES_TEXT ", with commas between them";

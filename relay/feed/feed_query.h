@@ -50,7 +50,7 @@ struct event_place event_place_read(struct bytes id);
 
 struct feed_query {
     uint32_t types;   /* bits by enum feed_type */
-    uint32_t users_n; /* 0: all */
+    uint32_t users_n; /* with the rooms; 0: all */
     uint64_t users[FEED_USERS_MAX];
     /* their names, each with its NUL; none if they don't fit */
     uint32_t names_n;

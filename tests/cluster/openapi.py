@@ -26,7 +26,7 @@ RULES = {
     'enum': (object, lambda value, words: value in words),
     'const': (object, lambda value, word: value == word),
 }
-OTHERS = {'$ref', 'type', 'anyOf', 'oneOf', 'items', 'properties',
+OTHERS = {'$ref', 'type', 'allOf', 'anyOf', 'oneOf', 'items', 'properties',
           'additionalProperties', 'discriminator', 'description', 'default',
           'contentEncoding'}
 
@@ -58,6 +58,8 @@ class Description:
             each = [list(self.faults(value, one, at)) for one in schema[word]]
             if each.count([]) == 0 or word == 'oneOf' and each.count([]) > 1:
                 yield '%s breaks %s: %s' % (at, word, each)
+        for one in schema.get('allOf', []):
+            yield from self.faults(value, one, at)
         if isinstance(value, list) and 'items' in schema:
             for item in value:
                 yield from self.faults(item, schema['items'], at + '[]')

@@ -33,7 +33,8 @@ def check_fields(refusal, schema, words):
     fields = schema['properties']
     needed = schema.get('required', [])
     either = schema['anyOf'][0]['required'] if 'anyOf' in schema else []
-    least = dict.fromkeys(needed + either, WRONG)
+    group = ['user'] if 'allOf' in schema else []
+    least = dict.fromkeys(needed + either + group, WRONG)
     if 'op' in fields:
         least['op'] = fields['op']['const']
     taken = {word for word in words | set(fields)
@@ -41,6 +42,8 @@ def check_fields(refusal, schema, words):
                               refusal({word: WRONG, **least}))}
     equal('fields beside %s' % least, taken, set(fields))
     assert ' needs ' not in refusal(least), least
+    if group:
+        assert refusal({**least, 'user': None}).endswith(' needs user or room')
     for word in set(needed) - {'op'}:
         said = refusal({**least, word: None})
         assert said.endswith(' needs ' + word), (least, said)

@@ -28,6 +28,7 @@ static void check(const struct api_request *r)
            : r->users != NULL
                ? r->user[0] == 0
                : utf8_is_name(codec_text(r->user), NAME_BYTES_MAX));
+    ASSERT(r->member[0] == 0 || (r->op == OP_SEND && r->device[0] == 0));
     ASSERT(utf8_is_text(codec_text(r->key), BATON_KEY_BYTES_MAX));
     ASSERT(utf8_is_text(codec_text(r->kind), HUB_KIND_BYTES_MAX));
     ASSERT(r->tab[0] == 0 || r->device[0] != 0);

@@ -8,8 +8,8 @@
 
 /* With a call in each, all jobs together stay below libbaton's CALLS_MAX. */
 #define LANES_MAX 64
-/* five names; an escape takes up to 6 bytes */
-#define ROW_BYTES (5 * 6 * NAME_BYTES_MAX)
+/* seven names; an escape takes up to 6 bytes */
+#define ROW_BYTES (7 * 6 * NAME_BYTES_MAX)
 
 struct named_session {
     uint64_t session; /* 0: none */
@@ -48,8 +48,8 @@ static const char *user_of(const struct lane *l)
 
 /* --- answers -------------------------------------------------------------- */
 
-static void put_session(struct json_writer *w, const char *key,
-                        const struct named_session *s)
+static void put_session(const struct lane *l, struct json_writer *w,
+                        const char *key, const struct named_session *s)
 {
     json_key(w, key);
     if (s->session == 0) {
@@ -58,6 +58,7 @@ static void put_session(struct json_writer *w, const char *key,
     }
     json_object_begin(w);
     json_put_text(w, "device", s->device);
+    job_put_member(l->lookup->job, w, s->device);
     json_put_text(w, "tab", s->tab);
     json_put_number(w, "session", s->session);
     json_object_end(w);
@@ -66,10 +67,12 @@ static void put_session(struct json_writer *w, const char *key,
 static char *row_of(const struct lane *l)
 {
     struct json_writer w = answer_begin(ROW_BYTES);
-    json_put_text(&w, "user", user_of(l));
-    put_session(&w, "holder", &l->holder);
+    const char *room = room_of_group(user_of(l));
+    json_put_text(&w, room != NULL ? "room" : "user",
+                  room != NULL ? room : user_of(l));
+    put_session(l, &w, "holder", &l->holder);
     json_put_number(&w, "epoch", l->epoch);
-    put_session(&w, "backup", &l->backup);
+    put_session(l, &w, "backup", &l->backup);
     json_put_number(&w, "since_ms", l->since_ms);
     json_put_flag(&w, "handing_over", l->handing_over);
     if (l->lookup->job->request.stale) {

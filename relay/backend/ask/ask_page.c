@@ -78,9 +78,11 @@ static void answer_of_page(struct backend_job *job, const Pb__Delivery *d)
 {
     if (d->failed == PB__FAILURE__FAILURE_NONE) {
         /* An escape takes up to 6 bytes, and base64 less than 2 for a byte. */
-        struct json_writer w = begin_answer(
-            job, 6 * (strlen(d->device) + strlen(d->tab)) + 2 * d->data.len);
+        struct json_writer w =
+            begin_answer(job, 6 * (2 * strlen(d->device) + strlen(d->tab)) +
+                                  2 * d->data.len);
         json_put_text(&w, "device", d->device);
+        job_put_member(job, &w, d->device);
         json_put_text(&w, "tab", d->tab);
         message_put_data(&w, d);
         job_answer(job, &w);

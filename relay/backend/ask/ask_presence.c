@@ -1,4 +1,4 @@
-/* /v1/presence: the View that a page of the user would get at this relay. */
+/* /v1/presence: the View that a page of the group would get at this relay. */
 #include <stdlib.h>
 
 #include "client/system.h"
@@ -26,11 +26,12 @@ static void put_sessions(struct json_writer *w, const struct view_group *g,
     json_array_end(w);
 }
 
-static void put_device(struct json_writer *w, const struct view_group *g,
+static void put_device(struct json_writer *w, const struct backend_job *job,
                        const Pb__DeviceView *d)
 {
     json_object_begin(w);
     json_put_text(w, "device", d->device);
+    job_put_member(job, w, d->device);
     json_put_text(w, "presence",
                   d->presence == PB__PRESENCE__PRESENCE_FROZEN ? "frozen"
                   : d->presence == PB__PRESENCE__PRESENCE_AWAY ? "away"
@@ -38,7 +39,7 @@ static void put_device(struct json_writer *w, const struct view_group *g,
     json_put_text(w, "tab", d->tab);
     json_put_number(w, "epoch", d->epoch);
     json_put_number(w, "tabs", d->tabs);
-    put_sessions(w, g, d->device);
+    put_sessions(w, hub_visit_group(job->ask.visit), d->device);
     json_put_text(w, "activity", d->activity);
     json_key(w, "capabilities");
     json_object_begin(w);
@@ -61,7 +62,6 @@ static void put_device(struct json_writer *w, const struct view_group *g,
 static char *presence_text(const struct backend_job *job, size_t bytes)
 {
     struct hub *hub = wait_hub(job);
-    const struct view_group *g = hub_visit_group(job->ask.visit);
     struct views_cursor at = {0};
     const Pb__View *view = NULL;
     struct json_writer w = answer_begin(bytes);
@@ -69,7 +69,7 @@ static char *presence_text(const struct backend_job *job, size_t bytes)
     json_array_begin(&w);
     while (hub_visit_view(hub, job->ask.visit, &at, &view)) {
         for (size_t i = 0; i < view->n_devices; i++) {
-            put_device(&w, g, view->devices[i]);
+            put_device(&w, job, view->devices[i]);
         }
     }
     json_array_end(&w);

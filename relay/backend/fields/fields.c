@@ -4,20 +4,24 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/room.h"
 #include "proto/text/canon.h"
 #include "proto/text/digits.h"
 #include "proto/text/utf8.h"
 #include "relay/json_scan.h"
 
 _Static_assert(OP_END <= 64, "a bit for each operation");
-#define BIT(op)   (UINT64_C(1) << (op))
-#define WRITES    (BIT(OP_SET) | BIT(OP_DELETE))
-#define KEYED     (WRITES | BIT(OP_GET) | BIT(OP_VERSIONS))
-#define HELD      (BIT(OP_RENEW) | BIT(OP_UPDATE) | BIT(OP_YIELD) | BIT(OP_CLOSE))
-#define DESCRIBED (BIT(OP_OPEN) | BIT(OP_UPDATE))
-#define HANDED    (BIT(OP_YIELD) | BIT(OP_CLOSE))
-#define MOVES     (BIT(OP_HANDOFF) | BIT(OP_DEMOTE))
-#define SCOPED    (MOVES | BIT(OP_LEADER) | BIT(OP_VERIFY))
+#define BIT(op)    (UINT64_C(1) << (op))
+#define WRITES     (BIT(OP_SET) | BIT(OP_DELETE))
+#define KEYED      (WRITES | BIT(OP_GET) | BIT(OP_VERSIONS))
+#define HELD       (BIT(OP_RENEW) | BIT(OP_UPDATE) | BIT(OP_YIELD) | BIT(OP_CLOSE))
+#define DESCRIBED  (BIT(OP_OPEN) | BIT(OP_UPDATE))
+#define HANDED     (BIT(OP_YIELD) | BIT(OP_CLOSE))
+#define MOVES      (BIT(OP_HANDOFF) | BIT(OP_DEMOTE))
+#define SCOPED     (MOVES | BIT(OP_LEADER) | BIT(OP_VERIFY))
+#define ADMISSIONS (BIT(OP_ADMIT) | BIT(OP_REMOVE))
+#define ORDERED    (BIT(OP_SEND) | WRITES | ADMISSIONS)
+#define OF_USERS   (BIT(OP_OPEN) | BIT(OP_REVOKE))
 
 static const struct {
     const char *name;
@@ -25,7 +29,9 @@ static const struct {
     uint64_t required;
 } fields[F_END] = {
     [F_OP] = {"op", KEYED | BIT(OP_LIST) | BIT(OP_OPEN) | HELD, 0},
-    [F_USER] = {"user", ~HELD, ~(HELD | BIT(OP_LEADER))},
+    [F_USER] = {"user", ~HELD, OF_USERS | ADMISSIONS},
+    [F_ROOM] = {"room", ~(HELD | OF_USERS), ADMISSIONS},
+    [F_RIGHTS] = {"rights", BIT(OP_ADMIT), BIT(OP_ADMIT)},
     [F_DEVICE] = {"device",
                   SCOPED | BIT(OP_SEND) | BIT(OP_OPEN) | BIT(OP_REVOKE), 0},
     [F_TAB] = {"tab", BIT(OP_SEND) | BIT(OP_OPEN), 0},
@@ -38,15 +44,15 @@ static const struct {
     [F_REASON] = {"reason", BIT(OP_DEMOTE), BIT(OP_DEMOTE)},
     [F_KIND] = {"kind", BIT(OP_SEND), 0},
     [F_URGENCY] = {"urgency", BIT(OP_SEND), 0},
-    [F_ID] = {"id", BIT(OP_SEND) | BIT(OP_OPEN) | WRITES, 0},
-    [F_WRITER] = {"writer", BIT(OP_SEND) | WRITES, 0},
-    [F_SEQUENCE] = {"sequence", BIT(OP_SEND) | WRITES, 0},
+    [F_ID] = {"id", ORDERED | BIT(OP_OPEN), 0},
+    [F_WRITER] = {"writer", ORDERED, 0},
+    [F_SEQUENCE] = {"sequence", ORDERED, 0},
     [F_KEY] = {"key", KEYED, KEYED},
     [F_PREFIX] = {"prefix", BIT(OP_LIST), 0},
     [F_VALUE] = {"value", BIT(OP_SET), 0},
     [F_VALUE_BASE64] = {"value_base64", BIT(OP_SET), 0},
     [F_IF_REVISION] = {"if_revision", WRITES, 0},
-    [F_TTL_MS] = {"ttl_ms", BIT(OP_SET) | BIT(OP_OPEN) | BIT(OP_REVOKE), 0},
+    [F_TTL_MS] = {"ttl_ms", BIT(OP_SET) | OF_USERS | ADMISSIONS, 0},
     [F_EPOCH] = {"epoch", WRITES | MOVES | BIT(OP_YIELD) | BIT(OP_VERIFY),
                  BIT(OP_VERIFY)},
     [F_LEADER_ONLY] = {"leader_only", BIT(OP_SET), 0},
@@ -80,6 +86,7 @@ static const char *const op_names[OP_END] = {
     [OP_LEADER] = "leader",     [OP_VERIFY] = "verify",
     [OP_PRESENCE] = "presence", [OP_HANDOFF] = "handoff",
     [OP_DEMOTE] = "demote",     [OP_FORGET] = "forget",
+    [OP_ADMIT] = "admit",       [OP_REMOVE] = "remove",
 };
 
 const char *fields_op_word(enum request_op op)
@@ -198,9 +205,9 @@ static bool take_member(struct request_reading *g)
     }
     g->texts[f] = text;
     if (f != F_DATA && f != F_VALUE && f != F_STATE) {
-        g->values[f] =
-            load(text, f == F_USER || f == F_USERS ? JSON_HALF_REFUSED
-                                                   : JSON_HALF_SHOWN);
+        g->values[f] = load(text, f == F_USER || f == F_USERS || f == F_ROOM
+                                      ? JSON_HALF_REFUSED
+                                      : JSON_HALF_SHOWN);
     }
     return true;
 }
@@ -240,6 +247,10 @@ bool field_given(const struct request_reading *g, enum field f)
 
 bool fields_check(const struct request_reading *g, enum request_op op)
 {
+    if ((BIT(op) & (HELD | OF_USERS | ADMISSIONS | BIT(OP_LEADER))) == 0 &&
+        !field_given(g, F_USER) && !field_given(g, F_ROOM)) {
+        return fields_wrong(g, "%s needs user or room", op_names[op]);
+    }
     for (enum field f = 0; f < F_END; f++) {
         if (field_given(g, f) && (fields[f].allowed & BIT(op)) == 0) {
             return fields_wrong(g, "%s takes no %s", op_names[op],
@@ -282,6 +293,42 @@ bool field_name(const struct request_reading *g, enum field f,
 {
     return !field_given(g, f) ||
            value_name(g, fields[f].name, g->values[f], out);
+}
+
+bool value_user(const struct request_reading *g, const char *label,
+                const json_t *value, char out[NAME_BYTES_MAX + 1])
+{
+    return value_name(g, label, value, out) &&
+           (room_of_group(out) == NULL ||
+            fields_wrong(
+                g,
+                "%s: expected a name that doesn't begin with " ROOM_GROUP_PREFIX
+                "; a room has the field room",
+                label));
+}
+
+bool fields_of_group(const struct request_reading *g, struct api_request *r)
+{
+    char room[NAME_BYTES_MAX + 1];
+    const bool in_room = field_given(g, F_ROOM);
+    if (field_given(g, F_USER) && !value_user(g, "user", g->values[F_USER],
+                                              in_room ? r->member : r->user)) {
+        return false;
+    }
+    if (!in_room) {
+        return true;
+    }
+    if (r->member[0] != 0 && (BIT(r->op) & (BIT(OP_SEND) | ADMISSIONS)) == 0) {
+        return fields_wrong(g, "%s takes either user or room", op_names[r->op]);
+    }
+    if (strlen(r->member) > ROOM_USER_BYTES_MAX) {
+        return fields_wrong(g, "user: a member's name has at most %d bytes",
+                            (int)ROOM_USER_BYTES_MAX);
+    }
+    return field_name(g, F_ROOM, room) &&
+           (room_group(room, r->user) ||
+            fields_wrong(g, "room: a room's name has at most %d bytes",
+                         (int)ROOM_NAME_BYTES_MAX));
 }
 
 bool field_text(const struct request_reading *g, enum field f, char *out,

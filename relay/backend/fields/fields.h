@@ -14,6 +14,8 @@
 enum field {
     F_OP,
     F_USER,
+    F_ROOM,
+    F_RIGHTS,
     F_DEVICE,
     F_TAB,
     F_DATA,
@@ -86,6 +88,11 @@ bool field_number(const struct request_reading *g, enum field f, uint64_t *out);
 /* Reads any value as a name. `label` begins the sentence. */
 bool value_name(const struct request_reading *g, const char *label,
                 const json_t *value, char out[NAME_BYTES_MAX + 1]);
+/* The same for a user, whose name must not be a room's group. */
+bool value_user(const struct request_reading *g, const char *label,
+                const json_t *value, char out[NAME_BYTES_MAX + 1]);
+/* Reads `user` and `room` into r->user and r->member. */
+bool fields_of_group(const struct request_reading *g, struct api_request *r);
 
 /* These accept NULL, and write no sentence. No data: it isn't a string. */
 struct bytes value_string(const json_t *value);
@@ -104,6 +111,9 @@ bool fields_of_verify(const struct request_reading *g, struct api_request *r);
 /* For /v1/handoff and /v1/demote. */
 bool fields_of_move(const struct request_reading *g, struct api_request *r);
 bool fields_of_state(const struct request_reading *g, struct api_request *r);
+/* Makes /v1/admit and /v1/remove a write of the user's key for that room. */
+bool fields_of_admission(const struct request_reading *g,
+                         struct api_request *r);
 bool fields_of_session(const struct request_reading *g, struct api_request *r);
 
 #endif

@@ -15,7 +15,7 @@ static bool read_users(const struct request_reading *g, struct api_request *r)
     r->users = calloc(n + 1, sizeof *r->users);
     ASSERT(r->users != NULL);
     for (; r->users_n < n; r->users_n++) {
-        if (!value_name(g, "users", json_array_get(list, r->users_n),
+        if (!value_user(g, "users", json_array_get(list, r->users_n),
                         r->users[r->users_n])) {
             return false;
         }
@@ -31,14 +31,16 @@ bool fields_of_leader(const struct request_reading *g, struct api_request *r)
         !value_is_word(consistency, "linearizable")) {
         return fields_wrong(g, "consistency: expected linearizable or stale");
     }
-    if (field_given(g, F_USER) == field_given(g, F_USERS)) {
-        return fields_wrong(g, "leader needs either user or users");
+    const bool one = r->user[0] != 0;
+    if (one == field_given(g, F_USERS)) {
+        return fields_wrong(g, "leader needs either user, room or users");
     }
-    if (field_given(g, F_USER)) {
+    if (one) {
         return true;
     }
-    return field_given(g, F_DEVICE) ? fields_wrong(g, "device needs user")
-                                    : read_users(g, r);
+    return field_given(g, F_DEVICE)
+               ? fields_wrong(g, "device needs user or room")
+               : read_users(g, r);
 }
 
 bool fields_of_verify(const struct request_reading *g, struct api_request *r)

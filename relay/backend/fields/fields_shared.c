@@ -1,9 +1,10 @@
-/* The fields of /v1/send and /v1/state. */
+/* The fields of /v1/send, /v1/state, /v1/admit and /v1/remove. */
 #include <stdlib.h>
 #include <string.h>
 
 #include <xxhash.h>
 
+#include "client/room_names.h"
 #include "relay/backend/fields/fields.h"
 #include "relay/json_scan.h"
 #include "relay/token/token_base64.h"
@@ -136,6 +137,12 @@ static bool read_receiver(const struct request_reading *g,
     if (field_given(g, F_TO) && field_given(g, F_TAB)) {
         return fields_wrong(g, "send takes either to or tab");
     }
+    if (r->member[0] != 0 &&
+        (waits || field_given(g, F_TO) || field_given(g, F_DEVICE))) {
+        return fields_wrong(g,
+                            "user in a room means all of that user's devices: "
+                            "it goes with none of to, device and wait_ms");
+    }
     if (waits && !field_given(g, F_TO) && !field_given(g, F_DEVICE)) {
         return fields_wrong(g, "wait_ms needs one receiver: to or device");
     }
@@ -183,4 +190,37 @@ bool fields_of_state(const struct request_reading *g, struct api_request *r)
 {
     return field_id(g, &r->id) && read_order(g, r) && read_data(g, r) &&
            read_state(g, r);
+}
+
+static bool read_rights(const struct request_reading *g, uint32_t *out)
+{
+    const json_t *list = g->values[F_RIGHTS];
+    bool known = true;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const uint32_t right =
+            room_right_find(value_string(json_array_get(list, i)));
+        known = known && right != 0;
+        *out |= right;
+    }
+    return !field_given(g, F_RIGHTS) || (known && (*out & ROOM_READ) != 0) ||
+           fields_wrong(g, "rights: expected a list with read, and any of "
+                           "write, send and lead");
+}
+
+bool fields_of_admission(const struct request_reading *g, struct api_request *r)
+{
+    uint32_t rights = 0;
+    if (!field_id(g, &r->id) || !read_order(g, r) || !read_rights(g, &rights)) {
+        return false;
+    }
+    room_names_admission(
+        (struct room_member){room_of_group(r->user), r->member}, r->key);
+    memcpy(r->user, r->member, sizeof r->user);
+    r->member[0] = 0;
+    char *words = malloc(ROOM_RIGHTS_BYTES);
+    ASSERT(words != NULL);
+    room_rights_write(rights, words);
+    r->decoded = (uint8_t *)words;
+    r->data = codec_text(words);
+    return true;
 }
