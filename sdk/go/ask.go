@@ -9,21 +9,25 @@ import (
 // A relay may work this long on an operator's verb before it answers.
 const operatorWait = 30 * time.Second
 
-// Scope is a user's group, or with Device one device of it.
-type Scope struct{ User, Device string }
+// Scope is a user's group or a room, or with Device one device of it.
+type Scope struct{ User, Device, Room string }
 
-func (s Scope) fields() fields { return fields{"user": s.User}.with(fields{"device": s.Device}) }
+func (s Scope) fields() fields {
+	return fields{}.with(fields{"user": s.User, "room": s.Room, "device": s.Device})
+}
 
 // Tab is a page or a worker.
 type Tab struct {
 	Device  string `json:"device"`
 	Tab     string `json:"tab"`
 	Session uint64 `json:"session"`
+	User    string `json:"user"` // only in a room
 }
 
 // Leader describes a scope. Without a holder, Epoch is 0.
 type Leader struct {
 	User        string `json:"user"`
+	Room        string `json:"room"`
 	Holder      *Tab   `json:"holder"`
 	Backup      *Tab   `json:"backup"`
 	Epoch       uint64 `json:"epoch"`
@@ -56,13 +60,15 @@ func (c *Client) Leaders(ctx context.Context, users []string, how Consistency) (
 
 // Verify reports whether the scope is led under this epoch now.
 func (c *Client) Verify(ctx context.Context, s Scope, epoch uint64) (bool, error) {
-	body := fields{"user": s.User, "epoch": epoch}.with(fields{"device": s.Device})
+	body := s.fields()
+	body["epoch"] = epoch
 	answer, err := ask[struct{ Valid bool }](ctx, c, "/v1/verify", body, 0)
 	return answer.Valid, err
 }
 
-// Device is one of a user's devices that are online.
+// Device is one of a group's devices that are online.
 type Device struct {
+	User         string         `json:"user"` // only in a room
 	Device       string         `json:"device"`
 	Presence     string         `json:"presence"` // active, away or frozen
 	Tab          string         `json:"tab"`      // its leader
@@ -82,12 +88,18 @@ type Presence struct {
 
 // Presence returns who is online.
 func (c *Client) Presence(ctx context.Context, user string) (Presence, error) {
-	return ask[Presence](ctx, c, "/v1/presence", fields{"user": user}, 5*time.Second)
+	return c.presence(ctx, fields{"user": user})
+}
+
+func (c *Client) presence(ctx context.Context, group fields) (Presence, error) {
+	return ask[Presence](ctx, c, "/v1/presence", group, 5*time.Second)
 }
 
 // Message addresses all of a user's devices, unless it says more.
 type Message struct {
 	User, Device, Tab string
+	// Room addresses all of its members, or with User only that one.
+	Room string
 	// To is "leader" or "backup". The cluster doesn't keep such a message.
 	To string
 	// Data is sent as JSON, or a []byte as it is.
@@ -112,8 +124,8 @@ func (o Order) stamp(body fields) fields {
 }
 
 func (m Message) fields() fields {
-	body := m.stamp(fields{"user": m.User}).carrying("data", m.Data)
-	return body.with(fields{"device": m.Device, "tab": m.Tab, "to": m.To, "kind": m.Kind, "urgency": m.Urgency})
+	body := m.stamp(Scope{m.User, m.Device, m.Room}.fields()).carrying("data", m.Data)
+	return body.with(fields{"tab": m.Tab, "to": m.To, "kind": m.Kind, "urgency": m.Urgency})
 }
 
 // Sent confirms a message. Correlation is its id in pages.
@@ -227,14 +239,21 @@ func (c *Client) GetState(ctx context.Context, user, key string) (Version, error
 
 // ListState returns the keys that begin with prefix, newest first.
 func (c *Client) ListState(ctx context.Context, user, prefix string) ([]Version, error) {
-	body := fields{"op": "list", "user": user}.with(fields{"prefix": prefix})
+	return c.list(ctx, fields{"user": user}, prefix)
+}
+
+func (c *Client) list(ctx context.Context, group fields, prefix string) ([]Version, error) {
+	body := group.with(fields{"op": "list", "prefix": prefix})
 	answer, err := ask[struct{ Keys []Version }](ctx, c, statePath, body, 0)
 	return answer.Keys, err
 }
 
 // StateVersions returns the kept versions of a key, newest first.
 func (c *Client) StateVersions(ctx context.Context, user, key string) ([]Version, error) {
-	body := fields{"op": "versions", "user": user, "key": key}
+	return c.versions(ctx, fields{"op": "versions", "user": user, "key": key})
+}
+
+func (c *Client) versions(ctx context.Context, body fields) ([]Version, error) {
 	answer, err := ask[struct{ Versions []Version }](ctx, c, statePath, body, 0)
 	return answer.Versions, err
 }

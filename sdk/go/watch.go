@@ -19,6 +19,8 @@ type Event struct {
 	Type         string `json:"type"`
 	Revision     uint64 `json:"revision"`
 	User         string `json:"user"`
+	Room         string `json:"room"`   // instead of User
+	Member       string `json:"member"` // in a room: the user of Device
 	Scope        string `json:"scope"`
 	Device       string `json:"device"`
 	Tab          string `json:"tab"`
@@ -37,7 +39,7 @@ type Event struct {
 
 // WatchOptions narrow a watch. The zero value reports the whole namespace.
 type WatchOptions struct {
-	Users, Types []string
+	Users, Rooms, Types []string
 	// After is the ID of the last event of a watch with the same options.
 	After string
 }
@@ -47,7 +49,7 @@ type WatchOptions struct {
 // and tabs follow, and then "synced". Watch returns when ctx ends, handle
 // returns an error, or the relay refuses the token or the options.
 func (c *Client) Watch(ctx context.Context, o WatchOptions, handle func(Event) error) error {
-	query := url.Values{"user": o.Users}
+	query := url.Values{"user": o.Users, "room": o.Rooms}
 	if len(o.Types) > 0 {
 		query.Set("types", strings.Join(o.Types, ","))
 	}

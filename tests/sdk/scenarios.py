@@ -12,6 +12,8 @@ from crew import EXPIRY_S, SHORT_MS, let_pass, token, until
 from gateway import SECRET
 from lab import BIN, equal, free_port
 from relay_ask_test import Page
+from relay_rooms_test import FORGOTTEN, REMOVED, enter
+from rooms import ALL as RIGHTS
 from workers import HERE, LANGUAGES, PYTHON, now_us
 
 BYTES = {'hex': 'ff00'}
@@ -84,6 +86,38 @@ def operators(crew, language, group):
     equal('reason', second.ends(), 'lost')
     one.call('forget', group)
     equal('reason', third.ends(), 'lost')
+
+
+def rooms(crew, language, group):
+    worker, room = crew.regulars[language], {'room': group}
+    users = [group + '-ann', group + '-bob']
+    for user in users:
+        worker.call('admit', room, user, RIGHTS)
+    watch = worker.watch(rooms=[group], types=['leader'])
+    ann, bob = (enter(crew.relay, user, {}, group) for user in users)
+    leader = worker.call('leader', room)
+    part(leader, room=group)
+    part(leader['holder'], user=users[0], device=ann.name)
+    part(until('its event', lambda: worker.events(watch, 'leader'))[0],
+         room=group, member=users[0])
+    equal('members', sorted(
+        one['user'] for one in worker.call('presence', room)['devices']), users)
+    worker.call('send', room, 1, member=users[1])
+    worker.call('send', room, 2)
+    equal('messages', [one.delivery().data for one in (ann, bob, bob)],
+          [b'2', b'1', b'2'])
+    revision = worker.call('set_state', room, 'a/b', VALUE)
+    for version in (worker.call('get_state', room, 'a/b'),
+                    *worker.call('list_state', room),
+                    *worker.call('state_versions', room, 'a/b')):
+        part(version, value=VALUE, revision=revision)
+    equal('the user of that name', worker.call('list_state', group), [])
+    assert worker.call('delete_state', room, 'a/b') > revision
+    part(worker.refusal('presence', 'baton-room:' + group), code=400)
+    worker.call('remove', room, users[0], ttl_ms=600000)
+    equal('removed', ann.until_closed().code, REMOVED)
+    worker.call('forget', room)
+    equal('erased', bob.until_closed().code, FORGOTTEN)
 
 
 def slots(crew, language, group):
@@ -407,4 +441,4 @@ WAITING = (a_short_pause, a_long_pause, a_killed_worker,
            partitions.a_pause_within_the_grace, partitions.epochs_that_return)
 ALL = (failing_relays, no_relay, taking_turns, pages, partitions.all_languages)
 # An erasure resets each watch that resumes across it, so these come last.
-ERASING = (operators, partitions.an_erasure)
+ERASING = (operators, rooms, partitions.an_erasure)

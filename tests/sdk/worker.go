@@ -34,12 +34,12 @@ type order struct {
 		IfRevision                                  *uint64 `json:"if_revision"`
 		LeaderOnly                                  bool    `json:"leader_only"`
 		Keep                                        bool
-		Name                                        string
+		Name, Member                                string
 		Slots, Priority, Weight                     int
 		Epoch, Sequence                             uint64
 		Device, To, Kind, ID, Writer, Prefix, After string
 		Consistency                                 baton.Consistency
-		Users, Types, Features                      []string
+		Users, Rooms, Types, Features               []string
 	}
 }
 
@@ -171,8 +171,51 @@ func (o order) share(ctx context.Context) error {
 	return client.LeadPartitions(ctx, o.Group, o.Count, options, o.serve)
 }
 
+func names(list any) (all []string) {
+	for _, one := range list.([]any) {
+		all = append(all, one.(string))
+	}
+	return all
+}
+
+func (o order) callRoom(ctx context.Context, name string) (any, error) {
+	room, args := client.Room(name), append(o.Args, nil, nil)
+	word, _ := args[1].(string)
+	switch o.Name {
+	case "admit":
+		return nil, room.Admit(ctx, word, names(args[2]), baton.MemberOptions{})
+	case "remove":
+		return nil, room.Remove(ctx, word, baton.MemberOptions{TTL: ms(o.Options.TTLMs)})
+	case "leader":
+		return client.Leader(ctx, baton.Scope{Room: name}, baton.Linearizable)
+	case "presence":
+		return room.Presence(ctx)
+	case "send":
+		return client.Send(ctx, baton.Message{Room: name, User: o.Options.Member, Data: args[1]})
+	case "get_state":
+		version, err := room.GetState(ctx, word)
+		return shownVersions(version)[0], err
+	case "list_state":
+		versions, err := room.ListState(ctx, "")
+		return shownVersions(versions...), err
+	case "state_versions":
+		versions, err := room.StateVersions(ctx, word)
+		return shownVersions(versions...), err
+	case "set_state":
+		return room.SetState(ctx, word, args[2], baton.WriteOptions{})
+	case "delete_state":
+		return room.DeleteState(ctx, word, baton.WriteOptions{})
+	case "forget":
+		return nil, room.Forget(ctx)
+	}
+	return nil, errors.New("no such method")
+}
+
 func (o order) call(ctx context.Context) (any, error) {
 	p, args := o.Options, append(o.Args, nil, nil)
+	if group, ok := args[0].(record); ok {
+		return o.callRoom(ctx, group["room"].(string))
+	}
 	user, _ := args[0].(string)
 	word, _ := args[1].(string)
 	scope := baton.Scope{User: user, Device: p.Device}
@@ -183,11 +226,7 @@ func (o order) call(ctx context.Context) (any, error) {
 	case "leader":
 		return client.Leader(ctx, scope, p.Consistency)
 	case "leaders":
-		var users []string
-		for _, one := range args[0].([]any) {
-			users = append(users, one.(string))
-		}
-		return client.Leaders(ctx, users, p.Consistency)
+		return client.Leaders(ctx, names(args[0]), p.Consistency)
 	case "verify":
 		return client.Verify(ctx, scope, uint64(args[1].(float64)))
 	case "presence":
@@ -247,7 +286,7 @@ func (o order) obey(ctx context.Context) (any, error) {
 		end.(func(any))(o.State)
 		return nil, nil
 	case "watch":
-		options := baton.WatchOptions{Users: o.Options.Users, Types: o.Options.Types, After: o.Options.After}
+		options := baton.WatchOptions{Users: o.Options.Users, Rooms: o.Options.Rooms, Types: o.Options.Types, After: o.Options.After}
 		return nil, client.Watch(ctx, options, func(e baton.Event) error {
 			o.note("event", record{"event": e})
 			return nil

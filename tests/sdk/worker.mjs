@@ -3,7 +3,12 @@ import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { Baton, checkWebhook, signToken } from "../../sdk/node/dist/index.js";
+import {
+  Baton,
+  checkWebhook,
+  Room,
+  signToken,
+} from "../../sdk/node/dist/index.js";
 import { now } from "../fault/records.mjs";
 
 const { WORKER, TOKEN_FILE, IMPATIENT } = process.env;
@@ -100,7 +105,8 @@ const orders = {
       note("event", n, { event });
     }
   },
-  call: ({ name, args, options }) => baton[camel(name)](...args, options),
+  call: ({ name, args, options: { member, ...options } }) =>
+    baton[camel(name)](...args, { ...options, user: member }),
   sign: ({ secret, keys, user }) =>
     signToken(secret ?? JSON.parse(keys), {
       user,
@@ -112,7 +118,11 @@ const orders = {
 
 async function obey(line) {
   const order = JSON.parse(line, (_, value) =>
-    value?.hex ? Buffer.from(value.hex, "hex") : value,
+    value?.hex
+      ? Buffer.from(value.hex, "hex")
+      : value?.room
+        ? new Room(value.room)
+        : value,
   );
   order.options = Object.fromEntries(
     Object.entries(order.options ?? {}).map(([k, v]) => [camel(k), v]),

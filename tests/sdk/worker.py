@@ -41,7 +41,8 @@ def new(kind):
 
 def read(line):
     order = json.loads(line, object_hook=lambda one: (
-        bytes.fromhex(one['hex']) if 'hex' in one else one))
+        bytes.fromhex(one['hex']) if 'hex' in one
+        else baton.Room(one['room']) if 'room' in one else one))
     order['options'] = dict(
         (name[:-3], value / 1000) if name.endswith('_ms') else (name, value)
         for name, value in order.get('options', {}).items())

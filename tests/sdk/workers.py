@@ -2,7 +2,8 @@
 
 A worker reads orders from its input, one JSON object a line. Each has a number
 `n`, runs beside the others, and ends with the record `result`: its `value` or
-its `error`. Bytes are {"hex": TEXT}, and times are ms.
+its `error`. Bytes are {"hex": TEXT}, a room is {"room": NAME}, and times are
+ms.
 
     do      fields
     lead    group, options. It sets `state` when it begins. With `hold_ms`, it

@@ -17,6 +17,14 @@ const WAIT_MS: Record<string, number | undefined> = {
   forget: 30_000,
 };
 
+/** Stands for a room where a method takes a user's name. */
+export class Room {
+  constructor(readonly name: string) {}
+}
+
+/** A user's name, or a room. */
+export type Group = string | Room;
+
 /**
  * Talks to the relays of one namespace. It repeats a failed request at the next
  * relay, and gives each write an id, so that the write takes effect once. An
@@ -69,8 +77,8 @@ export class Baton {
     }
   }
 
-  leader(user: string, options?: t.ScopeOptions & t.ReadOptions) {
-    return this.#ask<t.Leader>("leader", { ...options, user });
+  leader(group: Group, options?: t.ScopeOptions & t.ReadOptions) {
+    return this.#ask<t.Leader>("leader", { ...options, ...fieldOf(group) });
   }
 
   /** Takes up to 1,000 users, and keeps their order. */
@@ -79,12 +87,16 @@ export class Baton {
   }
 
   /** True if the scope is led under this epoch now. */
-  verify(user: string, epoch: number, options?: t.ScopeOptions) {
-    return this.#ask<boolean>("verify", { ...options, user, epoch }, "valid");
+  verify(group: Group, epoch: number, options?: t.ScopeOptions) {
+    return this.#ask<boolean>(
+      "verify",
+      { ...options, ...fieldOf(group), epoch },
+      "valid",
+    );
   }
 
-  presence(user: string, options?: t.Abortable) {
-    return this.#ask<t.Presence>("presence", { ...options, user });
+  presence(group: Group, options?: t.Abortable) {
+    return this.#ask<t.Presence>("presence", { ...options, ...fieldOf(group) });
   }
 
   /**
@@ -95,63 +107,93 @@ export class Baton {
     return watch(new Route(this.#relays, options.signal), options);
   }
 
-  /** Sends JSON or bytes: by default, to all of the user's devices. */
-  send(user: string, data: unknown, options?: t.SendOptions) {
-    return this.#ask<t.Sent>("send", { ...withId(options), user, data });
+  /** Sends JSON or bytes: by default, to all of the group's devices. */
+  send(group: Group, data: unknown, options?: t.SendOptions) {
+    return this.#ask<t.Sent>("send", {
+      ...withId(options),
+      ...fieldOf(group),
+      data,
+    });
   }
 
   /** Returns a page's answer: by default, the leader's. */
-  request<T>(user: string, data: unknown, options?: t.RequestOptions) {
+  request<T>(group: Group, data: unknown, options?: t.RequestOptions) {
     const to = options?.to ?? (options?.device ? undefined : "leader");
     const waitMs = options?.waitMs ?? 10_000;
-    const fields = { ...withId(options), user, data, to, waitMs };
+    const fields = { ...withId(options), ...fieldOf(group), data, to, waitMs };
     return this.#ask<T>("send", fields, "data");
   }
 
   /** Returns undefined for an absent key. */
-  async getState<T>(user: string, key: string, options?: t.Abortable) {
-    const fields = { ...options, op: "get", user, key };
+  async getState<T>(group: Group, key: string, options?: t.Abortable) {
+    const fields = { ...options, op: "get", ...fieldOf(group), key };
     const version = await this.#ask<t.Version<T>>("state", fields);
     return version.revision ? version : undefined;
   }
 
-  /** Returns the user's keys, newest first. */
-  listState(user: string, options?: t.Abortable & { prefix?: string }) {
-    const fields = { ...options, op: "list", user };
+  /** Returns the group's keys, newest first. */
+  listState(group: Group, options?: t.Abortable & { prefix?: string }) {
+    const fields = { ...options, op: "list", ...fieldOf(group) };
     return this.#ask<t.Version[]>("state", fields, "keys");
   }
 
   /** Returns the kept versions of a key, newest first. */
-  stateVersions(user: string, key: string, options?: t.Abortable) {
-    const fields = { ...options, op: "versions", user, key };
+  stateVersions(group: Group, key: string, options?: t.Abortable) {
+    const fields = { ...options, op: "versions", ...fieldOf(group), key };
     return this.#ask<t.Version[]>("state", fields, "versions");
   }
 
   /** Writes JSON or bytes, and returns the revision. */
-  setState(user: string, key: string, value: unknown, options?: t.SetOptions) {
-    const fields = { ...withId(options), op: "set", user, key, value };
+  setState(group: Group, key: string, value: unknown, options?: t.SetOptions) {
+    const fields = {
+      ...withId(options),
+      op: "set",
+      ...fieldOf(group),
+      key,
+      value,
+    };
     return this.#ask<number>("state", fields, "revision");
   }
 
   /** Returns the revision of the deletion, or 0 if the key was absent. */
-  deleteState(user: string, key: string, options?: t.DeleteOptions) {
-    const fields = { ...withId(options), op: "delete", user, key };
+  deleteState(group: Group, key: string, options?: t.DeleteOptions) {
+    const fields = { ...withId(options), op: "delete", ...fieldOf(group), key };
     return this.#ask<number>("state", fields, "revision");
   }
 
   /** Asks the holder to hand over, to a session or the backup. Returns the new epoch. */
-  handoff(user: string, options?: t.MoveOptions & { to?: number }) {
-    return this.#move("handoff", user, { ...options });
+  handoff(group: Group, options?: t.MoveOptions & { to?: number }) {
+    return this.#move("handoff", group, { ...options });
   }
 
   /** Takes the baton away without asking. Returns the new epoch. */
-  demote(user: string, reason: string, options?: t.MoveOptions) {
-    return this.#move("demote", user, { ...options, reason });
+  demote(group: Group, reason: string, options?: t.MoveOptions) {
+    return this.#move("demote", group, { ...options, reason });
   }
 
-  /** Erases a user. */
-  async forget(user: string, options?: t.Abortable) {
-    await this.#ask("forget", { ...options, user });
+  /** Erases a user or a room. */
+  async forget(group: Group, options?: t.Abortable) {
+    await this.#ask("forget", { ...options, ...fieldOf(group) });
+  }
+
+  /** Lets a user join the room, or replaces the user's rights there. */
+  async admit(
+    room: Room,
+    user: string,
+    rights: readonly t.Right[],
+    options?: t.MemberOptions,
+  ) {
+    await this.#ask("admit", {
+      ...withId(options),
+      room: room.name,
+      user,
+      rights,
+    });
+  }
+
+  /** Puts a user out of the room until the next `admit`, whatever the token says. */
+  async remove(room: Room, user: string, options?: t.MemberOptions) {
+    await this.#ask("remove", { ...withId(options), room: room.name, user });
   }
 
   /** Refuses the tokens that a user or device has got so far: by default, for 30 days. */
@@ -160,13 +202,17 @@ export class Baton {
   }
 
   /** Always names an epoch, so that a retry can't move the baton twice. */
-  async #move(verb: string, user: string, options: t.MoveOptions & Fields) {
+  async #move(verb: string, group: Group, options: t.MoveOptions & Fields) {
     const scope = { device: options.device, signal: options.signal };
-    const epoch = options.epoch ?? (await this.leader(user, scope)).epoch;
+    const epoch = options.epoch ?? (await this.leader(group, scope)).epoch;
     if (!epoch) {
       throw new BatonError("NOT_FOUND", "this scope has no holder", 404);
     }
-    return this.#ask<number>(verb, { ...options, user, epoch }, "epoch");
+    return this.#ask<number>(
+      verb,
+      { ...options, ...fieldOf(group), epoch },
+      "epoch",
+    );
   }
 
   /** Returns the answer, or its field `name`. */
@@ -179,5 +225,8 @@ export class Baton {
 }
 
 type Call = Fields & t.Abortable & { waitMs?: number };
+
+const fieldOf = (group: Group) =>
+  group instanceof Room ? { room: group.name } : { user: group };
 
 const withId = (how?: t.Order) => ({ ...how, id: how?.id ?? randomUUID() });

@@ -88,10 +88,19 @@ export interface Tab {
   session: number;
 }
 
+/** A device in a room has its user. */
+interface Member {
+  user?: string;
+}
+
+export type Right = "read" | "write" | "send" | "lead";
+
 export interface Leader {
-  user: string;
-  holder: Tab | null;
-  backup: Tab | null;
+  /** One of these two names the group. */
+  user?: string;
+  room?: string;
+  holder: (Tab & Member) | null;
+  backup: (Tab & Member) | null;
   /** 0 without a holder. */
   epoch: number;
   sinceMs: number;
@@ -101,7 +110,7 @@ export interface Leader {
   ageUnknown?: boolean;
 }
 
-export interface Device {
+export interface Device extends Member {
   device: string;
   presence: "active" | "away" | "frozen";
   /** Its leader; empty if it has none. */
@@ -129,6 +138,8 @@ export interface Order extends Abortable {
 }
 
 export interface SendOptions extends Order {
+  /** In a room: only this user's devices. */
+  user?: string;
   device?: string;
   tab?: string;
   /** The cluster doesn't keep such a message. */
@@ -137,7 +148,10 @@ export interface SendOptions extends Order {
   urgency?: "urgent" | "normal" | "bulk";
 }
 
-export type RequestOptions = Omit<SendOptions, "writer" | "sequence"> & {
+export type RequestOptions = Omit<
+  SendOptions,
+  "user" | "writer" | "sequence"
+> & {
   /** For the page's answer. Default: 10,000. */
   waitMs?: number;
 };
@@ -176,6 +190,11 @@ export interface Version<Value = unknown> {
   expired?: boolean;
 }
 
+export interface MemberOptions extends Order {
+  /** After this time, the user's token decides again. */
+  ttlMs?: number;
+}
+
 export interface MoveOptions extends ScopeOptions {
   /** Names the holder that loses its baton. Default: the current one. */
   epoch?: number;
@@ -183,17 +202,22 @@ export interface MoveOptions extends ScopeOptions {
 
 export interface WatchOptions extends Abortable {
   users?: readonly string[];
+  rooms?: readonly string[];
   types?: readonly ("leader" | "presence" | "state" | "false_claim")[];
   /** The `id` of the last event of a watch with the same options. */
   after?: string;
 }
 
-interface OfUser {
+interface OfGroup {
   revision: number;
-  user: string;
+  /** One of these two names the group. */
+  user?: string;
+  room?: string;
+  /** In a room: the user of `device`. */
+  member?: string;
 }
 
-interface OfScope extends OfUser {
+interface OfScope extends OfGroup {
   scope: "group" | "device";
   device: string | null;
   tab: string | null;
@@ -204,9 +228,10 @@ interface OfScope extends OfUser {
 export type Change =
   | (OfScope & { type: "leader"; session: number; partition?: number })
   | (OfScope & { type: "false_claim"; currentEpoch: number })
-  | (OfUser & Tab & { type: "presence"; status: "online" | "away" | "offline" })
-  | (OfUser & { type: "state"; key: string | null; deleted: boolean })
-  | (OfUser & { type: "forgotten" })
+  | (OfGroup &
+      Tab & { type: "presence"; status: "online" | "away" | "offline" })
+  | (OfGroup & { type: "state"; key: string | null; deleted: boolean })
+  | (OfGroup & { type: "forgotten" })
   | { type: "reset"; reason: string }
   | { type: "synced"; revision: number };
 

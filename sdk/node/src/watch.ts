@@ -22,9 +22,10 @@ async function* blocks(pieces: AsyncIterable<string>) {
 }
 
 export async function* watch(route: Route, options: WatchOptions) {
-  const { users = [], types = [], after = "" } = options;
+  const { users = [], rooms = [], types = [], after = "" } = options;
   const query = new URLSearchParams();
   users.forEach((user) => query.append("user", user));
+  rooms.forEach((room) => query.append("room", room));
   if (types.length) {
     query.set("types", types.join());
   }

@@ -9,10 +9,10 @@ from ._asyncio import AsyncClient
 from ._sign import check_webhook, sign_token
 from ._term import AsyncTerm, Term
 from ._threads import Client, lead, lead_partitions
-from ._types import (BatonError, Device, Event, Leader, Presence, Sent, Tab,
-                     TermEnded, Version)
+from ._types import (BatonError, Device, Event, Leader, Presence, Room, Sent,
+                     Tab, TermEnded, Version)
 
 __all__ = [
     'AsyncClient', 'AsyncTerm', 'BatonError', 'Client', 'Device', 'Event',
-    'Leader', 'Presence', 'Sent', 'Tab', 'Term', 'TermEnded', 'Version',
-    'check_webhook', 'lead', 'lead_partitions', 'sign_token']
+    'Leader', 'Presence', 'Room', 'Sent', 'Tab', 'Term', 'TermEnded',
+    'Version', 'check_webhook', 'lead', 'lead_partitions', 'sign_token']

@@ -14,8 +14,8 @@ from ._partitions import Worker
 from ._relays import Relays, Route, Token
 from ._term import AsyncTerm
 from ._time import milliseconds, within
-from ._types import (BatonError, Consistency, Event, Leader, Presence, Sent,
-                     Version)
+from ._types import (BatonError, Consistency, Event, Fields, Group, Leader,
+                     Presence, Right, Room, Sent, Version)
 
 # How long a relay may work on these calls before it answers.
 PRESENCE = 5.0
@@ -28,6 +28,10 @@ START = 7.0
 
 def _new_id() -> str:
     return secrets.token_hex(16)
+
+
+def _named(group: Group) -> Fields:
+    return {'room': group.name} if isinstance(group, Room) else {'user': group}
 
 
 def _event_of(block: bytes, last_id: str) -> tuple[Any, str]:
@@ -97,15 +101,16 @@ class AsyncClient:
             raise failure
 
     async def watch(self, *, users: Sequence[str] = (),
-                    types: Sequence[str] = (),
+                    rooms: Sequence[str] = (), types: Sequence[str] = (),
                     after: str = '') -> AsyncGenerator[Event, None]:
         """Yields changes in order, and resumes at another relay without a gap.
         `reset` voids all earlier events; the present leaders and tabs follow,
         then `synced`. `after` is the last `id` of an equal watch."""
-        if isinstance(users, str) or isinstance(types, str):
-            raise TypeError('expected lists as users and types')
+        if any(isinstance(one, str) for one in (users, rooms, types)):
+            raise TypeError('expected lists as users, rooms and types')
         path = '/v1/watch?' + urlencode(
-            {'user': users, 'types': ','.join(types) or ()}, doseq=True)
+            {'user': users, 'room': rooms, 'types': ','.join(types) or ()},
+            doseq=True)
         route = Route(relays := self._relays)
         while True:
             headers, rest = {'Last-Event-ID': after} if after else {}, b''
@@ -123,11 +128,11 @@ class AsyncClient:
             except BatonError as error:
                 await route.retry(error)
 
-    async def leader(self, user: str, *, device: str | None = None,
+    async def leader(self, user: Group, *, device: str | None = None,
                      consistency: Consistency | None = None) -> Leader:
         """Without a holder, the epoch is 0."""
         return cast(Leader, await self._ask(
-            'leader', user=user, device=device, consistency=consistency))
+            'leader', **_named(user), device=device, consistency=consistency))
 
     async def leaders(self, users: Sequence[str], *,
                       consistency: Consistency | None = None) -> list[Leader]:
@@ -135,57 +140,60 @@ class AsyncClient:
         answer = await self._ask('leader', users=users, consistency=consistency)
         return list(answer['leaders'])
 
-    async def verify(self, user: str, epoch: int, *,
+    async def verify(self, user: Group, epoch: int, *,
                      device: str | None = None) -> bool:
         """True if the scope is led under this epoch now."""
-        answer = await self._ask('verify', user=user, epoch=epoch,
+        answer = await self._ask('verify', **_named(user), epoch=epoch,
                                  device=device)
         return bool(answer['valid'])
 
-    async def presence(self, user: str) -> Presence:
-        """Returns the user's devices that are online."""
-        return cast(Presence, await self._ask('presence', PRESENCE, user=user))
+    async def presence(self, user: Group) -> Presence:
+        """Returns the devices that are online."""
+        return cast(Presence, await self._ask('presence', PRESENCE,
+                                              **_named(user)))
 
-    async def send(self, user: str, data: Any, *, device: str | None = None,
-                   tab: str | None = None,
+    async def send(self, user: Group, data: Any, *, device: str | None = None,
+                   tab: str | None = None, member: str | None = None,
                    to: Literal['leader', 'backup'] | None = None,
                    kind: str | None = None, urgency: str | None = None,
                    id: str | None = None, writer: str | None = None,
                    sequence: int | None = None) -> Sent:
-        """Sends JSON or bytes: by default, to all of the user's devices."""
+        """Sends JSON or bytes: by default, to all of the group's devices.
+        In a room, `member` chooses those of one user."""
         return cast(Sent, await self._ask(
-            'send', user=user, data=data, device=device, tab=tab, to=to,
-            kind=kind, urgency=urgency, id=id or _new_id(), writer=writer,
-            sequence=sequence))
+            'send', **{'user': member, **_named(user)}, data=data,
+            device=device, tab=tab, to=to, kind=kind, urgency=urgency,
+            id=id or _new_id(), writer=writer, sequence=sequence))
 
-    async def request(self, user: str, data: Any, *, wait: float = 10,
+    async def request(self, user: Group, data: Any, *, wait: float = 10,
                       device: str | None = None, tab: str | None = None,
                       to: Literal['leader', 'backup'] | None = None,
                       kind: str | None = None, id: str | None = None) -> Any:
         """Returns a page's answer: by default, the leader's."""
         answer = await self._ask(
-            'send', wait, user=user, data=data, device=device, tab=tab,
+            'send', wait, **_named(user), data=data, device=device, tab=tab,
             to=to or (None if device else 'leader'), kind=kind,
             id=id or _new_id(), wait_ms=milliseconds(wait))
         return answer.get('data')
 
-    async def get_state(self, user: str, key: str) -> Version | None:
+    async def get_state(self, user: Group, key: str) -> Version | None:
         """Returns None for an absent key."""
-        answer = await self._ask('state', op='get', user=user, key=key)
+        answer = await self._ask('state', op='get', **_named(user), key=key)
         return cast(Version, answer) if answer['revision'] else None
 
-    async def list_state(self, user: str, prefix: str = '') -> list[Version]:
-        """Returns the user's keys, newest first."""
-        answer = await self._ask('state', op='list', user=user,
+    async def list_state(self, user: Group, prefix: str = '') -> list[Version]:
+        """Returns the group's keys, newest first."""
+        answer = await self._ask('state', op='list', **_named(user),
                                  prefix=prefix or None)
         return list(answer['keys'])
 
-    async def state_versions(self, user: str, key: str) -> list[Version]:
+    async def state_versions(self, user: Group, key: str) -> list[Version]:
         """Returns the kept versions of a key, newest first."""
-        answer = await self._ask('state', op='versions', user=user, key=key)
+        answer = await self._ask('state', op='versions', **_named(user),
+                                 key=key)
         return list(answer['versions'])
 
-    async def set_state(self, user: str, key: str, value: Any, *,
+    async def set_state(self, user: Group, key: str, value: Any, *,
                         if_revision: int | None = None,
                         epoch: int | None = None, ttl: float | None = None,
                         leader_only: bool = False, id: str | None = None,
@@ -193,37 +201,57 @@ class AsyncClient:
                         sequence: int | None = None) -> int:
         """Writes JSON or bytes, and returns the revision."""
         answer = await self._ask(
-            'state', op='set', user=user, key=key, value=value,
+            'state', op='set', **_named(user), key=key, value=value,
             if_revision=if_revision, epoch=epoch, ttl_ms=milliseconds(ttl),
             leader_only=leader_only or None, id=id or _new_id(), writer=writer,
             sequence=sequence)
         return int(answer['revision'])
 
-    async def delete_state(self, user: str, key: str, *,
+    async def delete_state(self, user: Group, key: str, *,
                            if_revision: int | None = None,
                            epoch: int | None = None, id: str | None = None,
                            writer: str | None = None,
                            sequence: int | None = None) -> int:
         """Returns the revision of the deletion, or 0 if the key was absent."""
         answer = await self._ask(
-            'state', op='delete', user=user, key=key, if_revision=if_revision,
-            epoch=epoch, id=id or _new_id(), writer=writer, sequence=sequence)
+            'state', op='delete', **_named(user), key=key,
+            if_revision=if_revision, epoch=epoch, id=id or _new_id(),
+            writer=writer, sequence=sequence)
         return int(answer['revision'])
 
-    async def handoff(self, user: str, *, device: str | None = None,
+    async def handoff(self, user: Group, *, device: str | None = None,
                       epoch: int | None = None, to: int | None = None) -> int:
         """Asks the holder to hand over, to a session or the backup. Returns
         the new epoch."""
         return await self._move('handoff', user, device, epoch, to=to)
 
-    async def demote(self, user: str, reason: str, *, device: str | None = None,
+    async def demote(self, user: Group, reason: str, *,
+                     device: str | None = None,
                      epoch: int | None = None) -> int:
         """Takes the baton away without asking. Returns the new epoch."""
         return await self._move('demote', user, device, epoch, reason=reason)
 
-    async def forget(self, user: str) -> None:
-        """Erases a user."""
-        await self._ask('forget', OPERATOR, user=user)
+    async def forget(self, user: Group) -> None:
+        """Erases a user or a room."""
+        await self._ask('forget', OPERATOR, **_named(user))
+
+    async def admit(self, room: Room, user: str, rights: Sequence[Right], *,
+                    ttl: float | None = None, id: str | None = None,
+                    writer: str | None = None,
+                    sequence: int | None = None) -> None:
+        """Lets a user join the room, or replaces the user's rights there."""
+        await self._ask('admit', room=room.name, user=user, rights=rights,
+                        ttl_ms=milliseconds(ttl), id=id or _new_id(),
+                        writer=writer, sequence=sequence)
+
+    async def remove(self, room: Room, user: str, *, ttl: float | None = None,
+                     id: str | None = None, writer: str | None = None,
+                     sequence: int | None = None) -> None:
+        """Puts a user out of the room until the next admit(), whatever the
+        token says."""
+        await self._ask('remove', room=room.name, user=user,
+                        ttl_ms=milliseconds(ttl), id=id or _new_id(),
+                        writer=writer, sequence=sequence)
 
     async def revoke(self, user: str, *, device: str | None = None,
                      ttl: float | None = None) -> None:
@@ -232,14 +260,14 @@ class AsyncClient:
         await self._ask('revoke', REVOKE, user=user, device=device,
                         ttl_ms=milliseconds(ttl))
 
-    async def _move(self, verb: str, user: str, device: str | None,
+    async def _move(self, verb: str, user: Group, device: str | None,
                     epoch: int | None, **more: Any) -> int:
         """Always names an epoch, so that a retry can't move the baton twice."""
         if epoch is None:
             epoch = (await self.leader(user, device=device))['epoch']
         if not epoch:
             raise BatonError('NOT_FOUND', 'this scope has no holder', 404)
-        answer = await self._ask(verb, OPERATOR, user=user, device=device,
+        answer = await self._ask(verb, OPERATOR, **_named(user), device=device,
                                  epoch=epoch, **more)
         return int(answer['epoch'])
 

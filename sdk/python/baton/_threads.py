@@ -185,6 +185,8 @@ class Client:
     handoff = _blocking(AsyncClient.handoff)
     demote = _blocking(AsyncClient.demote)
     forget = _blocking(AsyncClient.forget)
+    admit = _blocking(AsyncClient.admit)
+    remove = _blocking(AsyncClient.remove)
     revoke = _blocking(AsyncClient.revoke)
 
     def _close_idle(self) -> None:

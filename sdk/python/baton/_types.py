@@ -2,11 +2,21 @@
 from __future__ import annotations
 
 import dataclasses
-from typing import Any, Literal, Optional, TypedDict
+from typing import Any, Literal, Optional, TypedDict, Union
 
 Fields = dict[str, Any]
 Consistency = Literal['linearizable', 'stale']
 Reason = Literal['handoff', 'lost', 'expired', 'stopped', 'closed']
+Right = Literal['read', 'write', 'send', 'lead']
+
+
+@dataclasses.dataclass(frozen=True)
+class Room:
+    """Stands for a room where a method takes a user's name."""
+    name: str
+
+
+Group = Union[str, Room]
 
 
 @dataclasses.dataclass(eq=False)
@@ -38,19 +48,24 @@ class TermEnded(Exception):
                 'closed': 'the work has returned'}[self.reason]
 
 
-class Tab(TypedDict):
+class _Member(TypedDict, total=False):
+    user: str  # only in a room
+
+
+class Tab(_Member):
     device: str
     tab: str
     session: int
 
 
-class _Stale(TypedDict, total=False):
-    age_ms: int
+class _Optional(TypedDict, total=False):
+    user: str  # one of these two names the group
+    room: str
+    age_ms: int  # only stale answers have these two
     age_unknown: bool
 
 
-class Leader(_Stale):
-    user: str
+class Leader(_Optional):
     holder: Optional[Tab]
     backup: Optional[Tab]
     epoch: int
@@ -58,7 +73,7 @@ class Leader(_Stale):
     handing_over: bool
 
 
-class Device(TypedDict):
+class Device(_Member):
     device: str
     presence: Literal['active', 'away', 'frozen']
     tab: str
@@ -100,6 +115,8 @@ class Event(TypedDict, total=False):
     type: str
     revision: int
     user: str
+    room: str
+    member: str
     scope: Literal['group', 'device']
     device: Optional[str]
     tab: Optional[str]

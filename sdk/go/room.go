@@ -1,0 +1,76 @@
+package baton
+
+import (
+	"context"
+	"time"
+)
+
+// Room has the calls for a room that the Client has for a user's name. The
+// others name the room in their Scope or Message.
+type Room struct {
+	client *Client
+	name   string
+}
+
+// Room returns the room with this name. It needs no request.
+func (c *Client) Room(name string) Room { return Room{c, name} }
+
+// MemberOptions are those of an admission or a removal.
+type MemberOptions struct {
+	// TTL ends it, so that the user's token decides again.
+	TTL time.Duration
+	Order
+}
+
+func (r Room) change(ctx context.Context, path string, body fields, o MemberOptions) error {
+	body.with(fields{"room": r.name, "ttl_ms": o.TTL.Milliseconds()})
+	_, err := ask[struct{}](ctx, r.client, path, o.stamp(body), 0)
+	return err
+}
+
+// Admit lets a user join the room, or replaces the user's rights there: "read",
+// and any of "write", "send" and "lead".
+func (r Room) Admit(ctx context.Context, user string, rights []string, o MemberOptions) error {
+	return r.change(ctx, "/v1/admit", fields{"user": user, "rights": rights}, o)
+}
+
+// Remove puts a user out of the room until the next Admit, whatever the token says.
+func (r Room) Remove(ctx context.Context, user string, o MemberOptions) error {
+	return r.change(ctx, "/v1/remove", fields{"user": user}, o)
+}
+
+// Presence returns the members' devices that are in the room.
+func (r Room) Presence(ctx context.Context) (Presence, error) {
+	return r.client.presence(ctx, fields{"room": r.name})
+}
+
+// Forget erases the room.
+func (r Room) Forget(ctx context.Context) error {
+	_, err := ask[struct{}](ctx, r.client, "/v1/forget", fields{"room": r.name}, operatorWait)
+	return err
+}
+
+// GetState is like Client.GetState.
+func (r Room) GetState(ctx context.Context, key string) (Version, error) {
+	return ask[Version](ctx, r.client, statePath, fields{"op": "get", "room": r.name, "key": key}, 0)
+}
+
+// ListState is like Client.ListState.
+func (r Room) ListState(ctx context.Context, prefix string) ([]Version, error) {
+	return r.client.list(ctx, fields{"room": r.name}, prefix)
+}
+
+// StateVersions is like Client.StateVersions.
+func (r Room) StateVersions(ctx context.Context, key string) ([]Version, error) {
+	return r.client.versions(ctx, fields{"op": "versions", "room": r.name, "key": key})
+}
+
+// SetState is like Client.SetState.
+func (r Room) SetState(ctx context.Context, key string, value any, o WriteOptions) (uint64, error) {
+	return r.client.write(ctx, fields{"op": "set", "room": r.name, "key": key}.carrying("value", value), o)
+}
+
+// DeleteState is like Client.DeleteState.
+func (r Room) DeleteState(ctx context.Context, key string, o WriteOptions) (uint64, error) {
+	return r.client.write(ctx, fields{"op": "delete", "room": r.name, "key": key}, o)
+}
