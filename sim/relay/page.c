@@ -67,7 +67,11 @@ bool page_must_repeat(const struct sim_page *p, const Pb__RelayFrame *f,
 static void say(void *arg, const Pb__TabFrame *frame)
 {
     struct sim_page *p = arg;
-    (void)process_send(&p->process, p->stream, &frame->base);
+    if (relay_is_room(p->user)) {
+        page_room_say(p, frame);
+    } else {
+        (void)process_send(&p->process, p->stream, &frame->base);
+    }
 }
 
 uint32_t page_ask(struct sim_page *p, Pb__TabFrame frame)
@@ -81,17 +85,21 @@ uint32_t page_ask(struct sim_page *p, Pb__TabFrame frame)
 static void greet(struct sim_page *p)
 {
     struct user_name token = relay_user_name(p->user);
-    char user[32];
+    char user[48];
     Pb__TabHello hello = PB__TAB_HELLO__INIT;
-    hello.token = token.text;
+    if (relay_is_room(p->user)) {
+        page_room_greet(p, FEATURES | PB__FEATURE__FEATURE_ROOMS);
+    } else {
+        hello.token = token.text;
+    }
     hello.features = p->old ? OLD_FEATURES : FEATURES;
     (void)snprintf(user, sizeof user, RELAY_NAMESPACE "/%s", token.text);
     hello.user = p->old ? hello.user : user;
     hello.writer = p->old ? 0 : p->author.id;
     hello.stream = p->view.stream;
     hello.revision = p->view.revision;
-    process_log(&p->process, "greets r%u as u%u",
-                p->stream->hosts[1] - SIM_HOST_OF_RELAY(0), p->user);
+    process_log(&p->process, "greets r%u as %s",
+                p->stream->hosts[1] - SIM_HOST_OF_RELAY(0), token.word);
     page_mail_greet(p, hello);
     p->quiet_ms = CONNECT_MS;
 }
@@ -147,6 +155,7 @@ static void begin(struct sim_page *p, uint32_t user)
     const uint32_t host = process->client->host;
     const int32_t priority = (int32_t)sim_below(random_of(p), 3) * 100 - 100;
     p->user = user;
+    p->old = process->number % 3 == 2 && !relay_is_room(user);
     p->author = page_oracle_author(page_oracle_of(p), host, user);
     p->browser = (struct browser){.life = p->author.id,
                                   .priority = priority,
@@ -187,7 +196,7 @@ static void change_token(struct sim_page *p, uint32_t user)
 void page_login(struct sim_process *process, uint32_t user)
 {
     struct sim_page *p = (struct sim_page *)process;
-    const bool careless = p->old && user != p->user;
+    const bool careless = p->old && user != p->user && !relay_is_room(user);
     process->world->coverage.page_logins += user != p->user;
     p->browser.now_ms = process->now_ms;
     if (!careless) {
@@ -203,14 +212,19 @@ void page_login(struct sim_process *process, uint32_t user)
 
 /* --- frames --------------------------------------------------------------- */
 
-/* After a final code, the user loads the page again. */
+/* After a final code, the user loads the page again. Without a right to its
+ * room, the page is its owner's then. */
 static void take_close(struct sim_page *p, uint32_t code)
 {
     lose(p);
     if (code >= PB__CLOSE_CODE__CLOSE_FORBIDDEN) {
         ASSERT(code == PB__CLOSE_CODE__CLOSE_FORGOTTEN ||
-               code == PB__CLOSE_CODE__CLOSE_FORBIDDEN);
-        begin(p, p->user);
+               code == PB__CLOSE_CODE__CLOSE_FORBIDDEN ||
+               code == PB__CLOSE_CODE__CLOSE_REMOVED);
+        const bool out =
+            relay_is_room(p->user) && code != PB__CLOSE_CODE__CLOSE_FORGOTTEN;
+        begin(p,
+              out ? page_owner(p->process.world, p->process.number) : p->user);
     }
 }
 
@@ -245,6 +259,21 @@ static void take_frame(struct sim_page *p, const Pb__RelayFrame *f)
     p->watch_ms = p->process.now_ms + p->quiet_ms;
 }
 
+static void take_bytes(struct sim_page *p, struct bytes body)
+{
+    uint32_t closed = 0;
+    const Pb__RelayFrame *f = (const Pb__RelayFrame *)process_decode(
+        &p->process, &pb__relay_frame__descriptor, body);
+    f = relay_is_room(p->user) ? page_room_take(p, f, &closed) : f;
+    if (f != NULL) {
+        take_frame(p, f);
+    }
+    if (closed != 0) {
+        process_log(&p->process, "its membership ends with %u", closed);
+        take_close(p, closed);
+    }
+}
+
 /* The page stays with its relay until another one has accepted it. */
 static void take_next(struct sim_page *p, enum process_input_type type)
 {
@@ -276,8 +305,7 @@ static void take(struct sim_process *process, const struct process_input *in)
     } else if (in->body.n == RELAY_CLOSE_BYTES && data[0] == RELAY_CLOSE_MARK) {
         take_close(p, (uint32_t)data[1] << 8 | data[2]);
     } else {
-        take_frame(p, (const Pb__RelayFrame *)process_decode(
-                          process, &pb__relay_frame__descriptor, in->body));
+        take_bytes(p, in->body);
     }
 }
 
@@ -328,14 +356,16 @@ static uint64_t turn(struct sim_process *process)
                    min_u64(p->watch_ms, p->move_ms));
 }
 
-/* Each user begins with pages at several relays. */
+/* Each user begins with pages at several relays. With rooms, two in three pages
+ * begin in the first one. */
 static void start(struct sim_process *process)
 {
     struct sim_page *p = (struct sim_page *)process;
     const uint32_t users_n = process->world->options.users_n;
     if (p->author.id == 0) {
-        p->old = process->number % 3 == 2;
-        p->user = process->number % users_n;
+        const bool member =
+            process->world->options.rooms_n > 0 && process->number % 3 != 2;
+        p->user = member ? RELAY_ROOM(0) : process->number % users_n;
         p->relay = process->number / users_n;
     }
     begin(p, p->user);

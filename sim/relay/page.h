@@ -6,10 +6,11 @@
  *   page_state.c  writes, and the copy of the map
  *   page_mail.c   kept messages, in both directions
  *   page_view.c   presence and activity
+ *   page_room.c   the same in a room, as a member
  *
  * Every third page is *old*, like the library of an earlier release. It names
  * no writer, and keeps its sessions and waiting messages when its user changes.
- * The relay alone must keep the promises then. */
+ * The relay alone must keep the promises then. In a room, no page is old. */
 #ifndef SIM_RELAY_PAGE_H
 #define SIM_RELAY_PAGE_H
 
@@ -79,7 +80,7 @@ struct page_view {
 struct sim_page {
     struct sim_process process;
     bool old;
-    uint32_t user;
+    uint32_t user;        /* or room */
     struct author author; /* id 0: it hasn't started yet */
     struct browser browser;
     struct page_state state;
@@ -93,16 +94,22 @@ struct sim_page {
     uint32_t relay;            /* of the stream, or of the next dial */
     uint32_t failures;         /* in a row */
     uint32_t ids;
-    uint64_t quiet_ms; /* how long the relay may be silent */
-    uint64_t watch_ms; /* with a stream: when it's silent; else when to dial */
-    uint64_t move_ms;  /* when to dial `next`; UINT64_MAX: never */
-    uint64_t act_ms;   /* the next step of the load */
+    uint64_t joined_us; /* when it asked for its memberships */
+    uint64_t quiet_ms;  /* how long the relay may be silent */
+    uint64_t watch_ms;  /* with a stream: when it's silent; else when to dial */
+    uint64_t move_ms;   /* when to dial `next`; UINT64_MAX: never */
+    uint64_t act_ms;    /* the next step of the load */
 };
 
 extern const struct process_kind page_kind;
 
 const struct sim_page *page_at(const struct sim_world *w, uint32_t number);
 void page_login(struct sim_process *process, uint32_t user);
+/* Returns the user as whom the page enters rooms. */
+uint32_t page_owner(const struct sim_world *w, uint32_t page);
+/* Writes the page's name in the group of that user or room. */
+void page_device_name(const struct sim_world *w, uint32_t page, uint32_t user,
+                      char out[NAME_BYTES_MAX + 1]);
 
 /* --- for the page's other files ------------------------------------------- */
 
@@ -129,6 +136,15 @@ void page_mail_send(struct sim_page *p);
 void page_mail_greet(struct sim_page *p, Pb__TabHello hello);
 void page_mail_take(struct sim_page *p, const Pb__RelayFrame *f);
 uint64_t page_mail_step(struct sim_page *p);
+
+/* Says the hellos that precede the member's own. */
+void page_room_greet(struct sim_page *p, uint32_t features);
+void page_room_say(struct sim_page *p, const Pb__TabFrame *frame);
+/* Returns the frame for the other parts, or NULL. Sets *out_closed to the code
+ * if the page's membership has ended. */
+const Pb__RelayFrame *page_room_take(struct sim_page *p,
+                                     const Pb__RelayFrame *f,
+                                     uint32_t *out_closed);
 
 void page_view_act(struct sim_page *p);
 void page_view_welcome(struct sim_page *p);

@@ -79,8 +79,9 @@ static void check_pair(const struct sim_page *p, const struct sim_page *other,
     const bool present = seen->presence == PB__PRESENCE__PRESENCE_ACTIVE ||
                          seen->presence == PB__PRESENCE__PRESENCE_AWAY;
     if (present != (other->user == p->user)) {
-        lacks(l, "P6", "p%u of u%u shows p%u of u%u with presence %d", page,
-              p->user, device, other->user, (int)seen->presence);
+        lacks(l, "P6", "p%u of %s shows p%u of %s with presence %d", page,
+              relay_user_name(p->user).word, device,
+              relay_user_name(other->user).word, (int)seen->presence);
     }
     if (other->user != p->user) {
         return;
@@ -111,8 +112,8 @@ static void check_messages(const struct page_oracle *o,
          at--) {
         const struct page_note *n = &o->notes[at];
         if (n->kind == NOTE_MESSAGE && n->acknowledged &&
-            n->by.user == p->user && n->by.host != p->author.host &&
-            n->heard_by[page] != p->author.id) {
+            n->by.user == p->user && page_note_is_for(o, n, p) &&
+            n->by.host != p->author.host && n->heard_by[page] != p->author.id) {
             lacks(l, "P3",
                   "p%u has neither message %u nor a gap; %s sent it at %.3f s, "
                   "and got OK",

@@ -3,20 +3,32 @@
 #include <string.h>
 
 #include "sim/relay/page.h"
+#include "sim/relay/relay_world.h"
 #include "sim/rules/facts.h"
+
+/* of the messages in a room: those to one user */
+#define TO_ONE_PERMILLE 250u
 
 struct letter {
     Pb__TabSend send;
     struct note_text data;
+    struct user_name to;
 };
 
 void page_mail_send(struct sim_page *p)
 {
     struct page_mail *m = &p->mail;
+    struct sim_random *random = &p->process.client->random;
+    const bool to_one =
+        relay_is_room(p->user) && sim_chance(random, TO_ONE_PERMILLE);
+    const uint32_t to =
+        to_one
+            ? 1 + (uint32_t)sim_below(random, p->process.world->options.users_n)
+            : 0;
     if (m->waiting_n < PAGE_WAITING_MAX) {
         m->waiting[m->waiting_n++] = (struct page_request){
             .note = page_oracle_note(page_oracle_of(p), &p->author,
-                                     NOTE_MESSAGE, 0)};
+                                     NOTE_MESSAGE, to)};
     }
 }
 
@@ -31,6 +43,12 @@ static void write_letter(const struct sim_page *p, uint32_t note,
     out->send.data = codec_binary(codec_text(out->data.text));
     out->send.keep = true;
     out->send.id = note;
+    const uint32_t to = page_oracle_key(page_oracle_of(p), note);
+    if (to != 0) {
+        out->to = relay_user_name(to - 1);
+        out->send.target = PB__TARGET__TARGET_USER;
+        out->send.device = out->to.text;
+    }
     if (!p->old) {
         out->send.writer = sim_mix(p->author.id, NOTE_MESSAGE, 0);
         out->send.sequence = note;
@@ -116,12 +134,14 @@ static void take_delivery(struct sim_page *p, const Pb__Delivery *d)
     const uint32_t note =
         page_oracle_read(page_oracle_of(p), p, codec_bytes(d->data));
     m->revision = d->revision != 0 ? d->revision : m->revision;
+    page_oracle_sender(page_oracle_of(p), note, d->device);
     if (note == 0 || !is_news(p, d)) {
         return;
     }
     process_log(&p->process, "gets message %u, revision %llu", note,
                 (unsigned long long)d->revision);
     p->process.world->coverage.page_messages++;
+    p->process.world->coverage.page_room_messages += relay_is_room(p->user);
     p->process.world->coverage.page_messages_early += d->keep != 0;
     page_oracle_message(page_oracle_of(p), p, note);
 }

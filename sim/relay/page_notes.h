@@ -9,11 +9,12 @@
 #include "host/growing.h"
 #include "sim/relay/page.h"
 #include "sim/relay/page_oracle.h"
+#include "sim/relay/relay_world.h"
 
 struct page_note {
     enum page_note_kind kind;
     struct author by;
-    uint32_t key;
+    uint32_t key;  /* as in page_oracle_note() */
     uint32_t next; /* the author's next note of this kind; 0: none */
     uint64_t made_us;
     bool acknowledged;
@@ -37,9 +38,20 @@ struct page_oracle {
     uint32_t notes_n;
     uint32_t notes_capacity;
     uint32_t authors_n;
-    struct user_seen users[SIM_USERS_MAX];
+    struct user_seen users[RELAY_GROUPS_MAX];
+    /* each page's device in each group */
+    char names[RELAY_GROUPS_MAX][SIM_PAGES_MAX][NAME_BYTES_MAX + 1];
     struct map session_users; /* the user that first had each session */
 };
+
+/* False for a message to another user of the room. */
+static inline bool page_note_is_for(const struct page_oracle *o,
+                                    const struct page_note *n,
+                                    const struct sim_page *p)
+{
+    return n->kind != NOTE_MESSAGE || n->key == 0 ||
+           n->key - 1 == page_owner(o->world, p->process.number);
+}
 
 /* A right to lead that hasn't ended. */
 struct right_seen {
@@ -56,10 +68,5 @@ struct right_seen {
  * number. */
 uint32_t page_oracle_all_rights(const struct page_oracle *o,
                                 struct right_seen out[RIGHTS_MAX]);
-
-struct host_text {
-    char text[16];
-};
-struct host_text page_oracle_host(uint32_t host);
 
 #endif

@@ -16,6 +16,11 @@ struct page_oracle *page_oracle_new(struct sim_world *w)
     ASSERT(o != NULL);
     o->world = w;
     o->notes_n = 1;
+    for (uint32_t i = 0; i < RELAY_GROUPS_MAX * w->options.pages_n; i++) {
+        const uint32_t user = i % RELAY_GROUPS_MAX;
+        page_device_name(w, i / RELAY_GROUPS_MAX, user,
+                         o->names[user][i / RELAY_GROUPS_MAX]);
+    }
     return o;
 }
 
@@ -148,13 +153,13 @@ static void check_overlap(struct page_oracle *o, const struct right_seen *a,
         (a->of_group || a->host == b->host)) {
         sim_world_fail(
             o->world, SIM_UNSAFE, "P1",
-            "%s (tab %u) may lead %s of u%u under epoch %llu, while %s (tab "
+            "%s (tab %u) may lead %s of %s under epoch %llu, while %s (tab "
             "%u) may for another %llu ms under epoch %llu",
             page_oracle_host(a->host).text, a->tab,
-            a->of_group ? "the group" : "its device", a->user,
-            (unsigned long long)a->epoch, page_oracle_host(b->host).text,
-            b->tab, (unsigned long long)b->left_ms,
-            (unsigned long long)b->epoch);
+            a->of_group ? "the group" : "its device",
+            relay_user_name(a->user).word, (unsigned long long)a->epoch,
+            page_oracle_host(b->host).text, b->tab,
+            (unsigned long long)b->left_ms, (unsigned long long)b->epoch);
     }
 }
 
@@ -177,14 +182,21 @@ void page_oracle_session(struct page_oracle *o, const struct sim_page *p,
     const uint64_t user = facts_first(&o->session_users, session, p->user);
     if (user != p->user) {
         sim_world_fail(o->world, SIM_UNSAFE, "P5",
-                       "p%u is connected as u%u, and gets session %llu of u%u",
-                       p->process.number, p->user, (unsigned long long)session,
-                       (unsigned)user);
+                       "p%u is connected as %s, and gets session %llu of %s",
+                       p->process.number, relay_user_name(p->user).word,
+                       (unsigned long long)session,
+                       relay_user_name((uint32_t)user).word);
     }
 }
 
 uint32_t page_oracle_read(struct page_oracle *o, const struct sim_page *p,
                           struct bytes data)
+{
+    return page_oracle_read_in(o, p, p->user, data);
+}
+
+uint32_t page_oracle_read_in(struct page_oracle *o, const struct sim_page *p,
+                             uint32_t user, struct bytes data)
 {
     struct note_text t;
     (void)snprintf(t.text, sizeof t.text, "%.*s", (int)data.n,
@@ -197,14 +209,53 @@ uint32_t page_oracle_read(struct page_oracle *o, const struct sim_page *p,
         return 0;
     }
     const struct author *by = &o->notes[note].by;
-    if (by->user != p->user) {
+    if (by->user != user) {
         sim_world_fail(o->world, SIM_UNSAFE, "P5",
-                       "p%u of u%u gets note %lu, which %s made for u%u",
-                       p->process.number, p->user, note,
-                       page_oracle_host(by->host).text, by->user);
+                       "p%u in %s gets note %lu, which %s made for %s",
+                       p->process.number, relay_user_name(user).word, note,
+                       page_oracle_host(by->host).text,
+                       relay_user_name(by->user).word);
         return 0;
     }
+    if (!page_note_is_for(o, &o->notes[note], p)) {
+        sim_world_fail(o->world, SIM_UNSAFE, "P5",
+                       "p%u gets message %lu, which is for u%u alone",
+                       p->process.number, note, o->notes[note].key - 1);
+    }
     return (uint32_t)note;
+}
+
+uint32_t page_oracle_device(struct page_oracle *o, const struct sim_page *p,
+                            uint32_t user, const char *device)
+{
+    uint32_t page = 0;
+    while (page < SIM_PAGES_MAX && strcmp(o->names[user][page], device) != 0) {
+        page++;
+    }
+    if (page == SIM_PAGES_MAX && (device[0] != 's' || relay_is_room(user))) {
+        sim_world_fail(o->world, SIM_UNSAFE, "P5",
+                       "p%u sees the device %s in %s", p->process.number,
+                       device, relay_user_name(user).word);
+    }
+    return page;
+}
+
+void page_oracle_sender(struct page_oracle *o, uint32_t note,
+                        const char *device)
+{
+    const struct author *by = &o->notes[note].by;
+    const uint32_t page = by->host - SIM_HOST_OF_PAGE(0);
+    if (note != 0 && page < SIM_PAGES_MAX &&
+        strcmp(o->names[by->user][page], device) != 0) {
+        sim_world_fail(o->world, SIM_UNSAFE, "P5",
+                       "note %u of p%u arrives under the name %s", note, page,
+                       device);
+    }
+}
+
+uint32_t page_oracle_key(const struct page_oracle *o, uint32_t note)
+{
+    return o->notes[note].key;
 }
 
 /* --- P2: writes ----------------------------------------------------------- */
@@ -241,19 +292,20 @@ static void check_applied(struct page_oracle *o, uint32_t note,
         if (later->key == n->key && later->acknowledged &&
             later->revision < revision) {
             sim_world_fail(o->world, SIM_UNSAFE, "P2",
-                           "write %u of %s to k%u of u%u has revision %llu, so "
+                           "write %u of %s to k%u of %s has revision %llu, so "
                            "it undid that writer's later write %u, which was "
                            "acknowledged at revision %llu",
-                           note, by.text, n->key, n->by.user,
+                           note, by.text, n->key,
+                           relay_user_name(n->by.user).word,
                            (unsigned long long)revision, at,
                            (unsigned long long)later->revision);
         }
     }
     if (n->revision != revision && is_remembered(o, n->revision, revision)) {
         sim_world_fail(o->world, SIM_UNSAFE, "P2",
-                       "write %u of %s to k%u of u%u took effect twice: at "
+                       "write %u of %s to k%u of %s took effect twice: at "
                        "revisions %llu and %llu",
-                       note, by.text, n->key, n->by.user,
+                       note, by.text, n->key, relay_user_name(n->by.user).word,
                        (unsigned long long)n->revision,
                        (unsigned long long)revision);
     }

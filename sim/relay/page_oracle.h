@@ -38,6 +38,11 @@ struct note_text note_text(uint32_t note);
 struct note_text note_key_name(uint32_t key);
 uint32_t note_key_named(const char *name);
 
+struct host_text {
+    char text[16];
+};
+struct host_text page_oracle_host(uint32_t host);
+
 struct sim_page;
 struct page_oracle;
 
@@ -46,7 +51,8 @@ void page_oracle_free(struct page_oracle *o);
 
 struct author page_oracle_author(struct page_oracle *o, uint32_t host,
                                  uint32_t user);
-/* Returns a new note. `key` is that of a write. */
+/* Returns a new note. `key` is that of a write. For a message, it is 0, or 1
+ * more than the only user of its room who gets it. */
 uint32_t page_oracle_note(struct page_oracle *o, struct author *by,
                           enum page_note_kind kind, uint32_t key);
 /* The author got OK for the note, with this revision or 0. */
@@ -67,6 +73,18 @@ void page_oracle_session(struct page_oracle *o, const struct sim_page *p,
 /* P5: returns the note in data that the page got; 0 after a failure. */
 uint32_t page_oracle_read(struct page_oracle *o, const struct sim_page *p,
                           struct bytes data);
+/* The same for a group that the page only listens to. */
+uint32_t page_oracle_read_in(struct page_oracle *o, const struct sim_page *p,
+                             uint32_t user, struct bytes data);
+/* P5: returns the page that a device of this group is; SIM_PAGES_MAX: a server,
+ * or after a failure. */
+uint32_t page_oracle_device(struct page_oracle *o, const struct sim_page *p,
+                            uint32_t user, const char *device);
+/* P5: the note came with this device as its sender or writer. */
+void page_oracle_sender(struct page_oracle *o, uint32_t note,
+                        const char *device);
+/* Returns the note's `key`. */
+uint32_t page_oracle_key(const struct page_oracle *o, uint32_t note);
 /* P2: the page has applied an update of its map. */
 void page_oracle_map(struct page_oracle *o, const struct sim_page *p);
 /* P3: the page hands a kept message to its app. */

@@ -116,6 +116,8 @@ static void take_update(struct sim_page *p, const Pb__Shared *update)
                 ? 0
                 : page_oracle_read(page_oracle_of(p), p, codec_bytes(k->value)),
             k->revision};
+        page_oracle_sender(page_oracle_of(p), s->next.keys[key].note,
+                           k->writer);
     }
     if (update->revision == 0) {
         return;

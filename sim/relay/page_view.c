@@ -1,5 +1,4 @@
 /* A page's activity, and its view of the user's devices. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "sim/relay/page.h"
@@ -39,11 +38,11 @@ void page_view_step(struct sim_page *p)
 
 static void take_device(struct sim_page *p, const Pb__DeviceView *d)
 {
-    if (d->device[0] != 'p') {
-        return; /* a server's */
+    const uint32_t number =
+        page_oracle_device(page_oracle_of(p), p, p->user, d->device);
+    if (number == SIM_PAGES_MAX) {
+        return;
     }
-    const unsigned long number = strtoul(d->device + 1, NULL, 10);
-    ASSERT(number < SIM_PAGES_MAX);
     struct page_device *seen = &p->view.devices[number];
     if ((d->mask & PB__DEVICE_FIELD__DEVICE_PRESENCE) != 0) {
         seen->presence = d->presence;

@@ -1,5 +1,6 @@
 #include "sim/relay/relay.h"
 
+#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,9 +8,11 @@
 
 #include "relay/backend/backend.h"
 #include "relay/forms.h"
+#include "relay/token/token_rooms.h"
 #include "relay/uplinks.h"
 #include "sim/relay/mesh.h"
 #include "sim/relay/relay_world.h"
+#include "sim/relay/room_oracle.h"
 #include "sim/relay/system.h"
 
 #define CONNECTIONS_MAX 256u
@@ -62,6 +65,25 @@ static struct token_grant grant_of(const char *user, uint32_t scopes)
     return grant;
 }
 
+/* A token is a user's name. The result lies in `out`. */
+static struct bytes claim_of(const struct sim_world *w, const char *token,
+                             struct token_rooms *out)
+{
+    json_t *claim = json_object();
+    for (uint32_t i = 0; w->options.rooms_n > 0 && i < SIM_ROOMS_MAX; i++) {
+        const struct room_seat seat = {(uint32_t)strtoul(token + 1, NULL, 10),
+                                       RELAY_ROOM(i)};
+        if (room_seat_is_claimed(seat)) {
+            (void)json_object_set_new(claim, relay_user_name(seat.room).word,
+                                      json_string("read write send lead"));
+        }
+    }
+    const char *wrong = token_rooms_read(claim, out);
+    ASSERT(wrong == NULL);
+    json_decref(claim);
+    return (struct bytes){out->data, out->n};
+}
+
 static void drop(struct sim_relay *r, struct relay_socket *s)
 {
     s->stream->users[1] = NULL;
@@ -98,8 +120,12 @@ static void take_frame(struct sim_relay *r, const struct relay_socket *s,
         (Pb__TabFrame *)process_decode(p, &pb__tab_frame__descriptor, body);
     forms_frame(f, &p->world->relays->arena);
     const bool greets = f->op_case == PB__TAB_FRAME__OP_HELLO;
-    const struct token_grant grant =
+    struct token_rooms rooms;
+    struct token_grant grant =
         grant_of(greets ? f->hello->token : "", TOKEN_SCOPE_ALL);
+    if (greets) {
+        grant.rooms = claim_of(p->world, f->hello->token, &rooms);
+    }
     hub_frame(r->hub, s->conn, f, greets ? &grant : NULL, p->now_ms);
 }
 

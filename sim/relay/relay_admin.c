@@ -1,9 +1,11 @@
 #include "sim/relay/relay_admin.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "sim/relay/page.h"
 #include "sim/relay/relay_world.h"
+#include "sim/relay/room_oracle.h"
 #include "sim/workers/worker.h"
 
 /* Keys of falling sizes leave no room for the smallest write. */
@@ -15,11 +17,11 @@
 #define TAG_DONE UINT32_MAX
 
 const char *const relay_admin_words[ADMIN_VERBS_N] = {
-    "demote", "handoff", "resign", "forget", "fill"};
+    "demote", "handoff", "resign", "forget", "fill", "admit", "remove"};
 
 struct relay_admin_scope {
     struct user_name user;
-    char device[16];
+    char device[NAME_BYTES_MAX + 1];
     struct baton_scope scope;
 };
 
@@ -33,17 +35,28 @@ static uint32_t whom_of(int64_t order)
     return (uint32_t)(order & 255);
 }
 
+static struct room_seat seat_of(int64_t order)
+{
+    return (struct room_seat){whom_of(order) >> 4, whom_of(order) & 15};
+}
+
 void relay_admin_order_text(int64_t order, char *out, size_t out_bytes)
 {
     const uint32_t whom = whom_of(order);
     struct user_name name = relay_user_name(whom);
-    if (whom >= SIM_USERS_MAX) {
-        sim_host_text(whom, name.text, sizeof name.text);
+    if (verb_of(order) >= ADMIN_ADMIT) {
+        (void)snprintf(out, out_bytes, "operator %s u%u %s",
+                       relay_admin_words[verb_of(order)], seat_of(order).user,
+                       relay_user_name(seat_of(order).room).word);
+        return;
+    }
+    if (whom >= RELAY_GROUPS_MAX) {
+        sim_host_text(whom, name.word, sizeof name.word);
     }
     const bool named = verb_of(order) != ADMIN_FILL;
     (void)snprintf(out, out_bytes, "operator %s%s%s",
                    relay_admin_words[verb_of(order)], named ? " " : "",
-                   named ? name.text : "");
+                   named ? name.word : "");
 }
 
 /* Returns the first partition that the worker leads, or else the last one. */
@@ -74,7 +87,10 @@ static void name_scope(const struct sim_process *p, int64_t order,
     const struct sim_page *page =
         (const struct sim_page *)relay_world_at(p->world->relays, whom);
     out->user = relay_user_name(page == NULL ? whom : page->user);
-    sim_host_text(whom, out->device, sizeof out->device);
+    if (page != NULL) {
+        page_device_name(p->world, page->process.number, page->user,
+                         out->device);
+    }
     out->scope = (struct baton_scope){RELAY_NAMESPACE, out->user.text,
                                       page == NULL ? "" : out->device};
 }
@@ -98,6 +114,22 @@ static void fill(struct sim_process *p)
     }
 }
 
+static void change_seat(struct sim_process *p, struct room_seat seat,
+                        uint32_t rights)
+{
+    const struct user_name user = relay_user_name(seat.user);
+    char key[ROOM_ADMISSION_KEY_BYTES];
+    char words[ROOM_RIGHTS_BYTES];
+    room_seat_key(seat, key);
+    room_rights_write(rights, words);
+    const struct baton_write write = {.scope = {RELAY_NAMESPACE, user.text, ""},
+                                      .key = key,
+                                      .value = words,
+                                      .value_n = strlen(words)};
+    (void)baton_key_set(p->batons[0], &(struct baton_call){.tag = TAG_DONE},
+                        &write, NULL);
+}
+
 /* A refused call is an order without effect, like one for a vacant scope. */
 void relay_admin_order(struct sim_process *p, int64_t order)
 {
@@ -105,7 +137,7 @@ void relay_admin_order(struct sim_process *p, int64_t order)
     const struct baton_call call = {.tag = TAG_DONE};
     const struct baton_call first = {.tag = (uint64_t)order + 1};
     struct relay_admin_scope s;
-    name_scope(p, order, &s);
+    name_scope(p, verb_of(order) < ADMIN_ADMIT ? order : 0, &s);
     switch (verb_of(order)) {
     case ADMIN_DEMOTE:
         (void)baton_demote(b, &call, &s.scope, "by the operator", NULL);
@@ -122,6 +154,12 @@ void relay_admin_order(struct sim_process *p, int64_t order)
         break;
     case ADMIN_FILL:
         fill(p);
+        break;
+    case ADMIN_ADMIT:
+        change_seat(p, seat_of(order), ROOM_RIGHTS_ALL);
+        break;
+    case ADMIN_REMOVE:
+        change_seat(p, seat_of(order), 0);
         break;
     case ADMIN_VERBS_N:
         break;

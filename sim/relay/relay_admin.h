@@ -1,5 +1,6 @@
 /* relay_admin.h - an operator who moves the batons of the relays' users with
- * libbaton, erases users, and fills the cluster's shared data. */
+ * libbaton, erases users, admits them to rooms, and fills the cluster's shared
+ * data. */
 #ifndef SIM_RELAY_RELAY_ADMIN_H
 #define SIM_RELAY_RELAY_ADMIN_H
 
@@ -12,13 +13,17 @@ enum relay_admin_verb {
     ADMIN_FORGET, /* of a user, or of the workers' group */
     /* writes keys that take all room of a tight cluster for some seconds */
     ADMIN_FILL,
+    ADMIN_ADMIT,
+    ADMIN_REMOVE,
     ADMIN_VERBS_N,
 };
 extern const char *const relay_admin_words[ADMIN_VERBS_N];
 
-/* The `v` of SIM_OPERATE. `whom` is a user's number for that group, a page's
+/* The `v` of SIM_OPERATE. `whom` is the number of a user or room, a page's
  * host for its device, or a worker's for a partition that it has. */
 #define ADMIN_ORDER(verb, whom) ((int64_t)(verb) << 8 | (int64_t)(whom))
+/* The `whom` of ADMIN_ADMIT and ADMIN_REMOVE. */
+#define ADMIN_SEAT(user, room) ((user) << 4 | (room))
 
 extern const struct process_kind relay_admin_kind;
 

@@ -1,6 +1,7 @@
 #include "sim/relay/relay_chaos.h"
 
 #include "sim/relay/relay_admin.h"
+#include "sim/relay/relay_world.h"
 #include "sim/scenario/scenario.h"
 
 /* of the seeds that allow relays, which are one in three */
@@ -51,6 +52,9 @@ void relay_chaos_options(struct sim_options *o)
     if (o->seed > SIM_MUTANT_SEEDS && sim_chance(&r, 600)) {
         o->workers_n = (uint32_t)sim_between(&r, 2, SIM_WORKERS_MAX);
         o->partitions_n = (uint32_t)sim_magnitude(&r, 1, SIM_PARTITIONS_MAX);
+    }
+    if (o->seed > SIM_MUTANT_SEEDS && o->users_n > 1 && sim_chance(&r, 600)) {
+        o->rooms_n = (uint32_t)sim_between(&r, 1, SIM_ROOMS_MAX);
     }
 }
 
@@ -113,10 +117,24 @@ static uint32_t draw_below(struct relay_chaos *c, uint32_t n)
     return (uint32_t)sim_below(&c->random, n);
 }
 
+static uint32_t draw_room(struct relay_chaos *c)
+{
+    return RELAY_ROOM(draw_below(c, c->world->options.rooms_n));
+}
+
+/* Returns a user or a room. */
+static uint32_t draw_group(struct relay_chaos *c)
+{
+    const struct sim_options *o = &c->world->options;
+    return o->rooms_n > 0 && sim_chance(&c->random, 600)
+               ? draw_room(c)
+               : draw_below(c, o->users_n);
+}
+
 static void operate(struct relay_chaos *c, uint32_t page)
 {
     const struct sim_options *o = &c->world->options;
-    const uint32_t user = draw_below(c, o->users_n);
+    const uint32_t user = draw_group(c);
     const bool of_device = sim_chance(&c->random, 300);
     int64_t order =
         ADMIN_ORDER(draw_below(c, ADMIN_FORGET), of_device ? page : user);
@@ -124,6 +142,10 @@ static void operate(struct relay_chaos *c, uint32_t page)
         order = ADMIN_ORDER(ADMIN_FORGET, user);
     } else if (o->shared_tight && sim_chance(&c->random, 300)) {
         order = ADMIN_ORDER(ADMIN_FILL, 0);
+    } else if (o->rooms_n > 0 && sim_chance(&c->random, 500)) {
+        const uint32_t verb = ADMIN_ADMIT + draw_below(c, 2);
+        const uint32_t room = draw_room(c);
+        order = ADMIN_ORDER(verb, ADMIN_SEAT(draw_below(c, o->users_n), room));
     }
     act(c, (struct sim_action){
                .verb = SIM_OPERATE, .a = SIM_HOST_OF_ADMIN, .v = order});
@@ -181,9 +203,8 @@ static void hit(struct relay_chaos *c, enum relay_fault fault)
              SIM_START, us);
         break;
     case RELAY_FAULT_LOGIN:
-        act(c, (struct sim_action){.verb = SIM_LOGIN,
-                                   .a = page,
-                                   .v = draw_below(c, o->users_n)});
+        act(c, (struct sim_action){
+                   .verb = SIM_LOGIN, .a = page, .v = draw_group(c)});
         break;
     case RELAY_FAULT_OPERATOR:
         operate(c, page);

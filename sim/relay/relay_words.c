@@ -5,15 +5,15 @@
 
 bool relay_words_line(struct sentence *p)
 {
-    static const char *const words[] = {"pages", "servers", "users", "workers",
-                                        "partitions"};
-    static const uint32_t least[] = {1, 0, 1, 0, 1};
-    static const uint32_t most[] = {SIM_PAGES_MAX, SIM_SERVERS_MAX,
-                                    SIM_USERS_MAX, SIM_WORKERS_MAX,
-                                    SIM_PARTITIONS_MAX};
+    static const char *const words[] = {"pages", "servers", "users",
+                                        "rooms", "workers", "partitions"};
+    static const uint32_t least[] = {1, 0, 1, 0, 0, 1};
+    static const uint32_t most[] = {SIM_PAGES_MAX,   SIM_SERVERS_MAX,
+                                    SIM_USERS_MAX,   SIM_ROOMS_MAX,
+                                    SIM_WORKERS_MAX, SIM_PARTITIONS_MAX};
     struct sim_options *o = &p->s->options;
     uint32_t *const numbers[] = {&o->pages_n, &o->servers_n, &o->users_n,
-                                 &o->workers_n, &o->partitions_n};
+                                 &o->rooms_n, &o->workers_n, &o->partitions_n};
     uint32_t which = 0;
     p->relays = words_place(p);
     o->pages_n = 4;
@@ -23,7 +23,8 @@ bool relay_words_line(struct sentence *p)
         return false;
     }
     while (p->at < p->n) {
-        if (!words_word(p, "pages, servers, users, workers or partitions",
+        if (!words_word(p,
+                        "pages, servers, users, rooms, workers or partitions",
                         words, countof(words), &which) ||
             !words_u32(p, least[which], most[which], numbers[which])) {
             return false;
@@ -82,6 +83,31 @@ static bool read_user(struct sentence *p, uint32_t *out)
     return words_expected(p, "a user, u0 to u%u", n - 1);
 }
 
+static bool accept_room(struct sentence *p, uint32_t *out)
+{
+    for (uint32_t i = 0; i < p->s->options.rooms_n; i++) {
+        if (words_accept(p, relay_user_name(RELAY_ROOM(i)).word)) {
+            *out = RELAY_ROOM(i);
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool read_seat(struct sentence *p, uint32_t *out)
+{
+    uint32_t user = 0;
+    uint32_t room = 0;
+    if (!read_user(p, &user)) {
+        return false;
+    }
+    if (!accept_room(p, &room)) {
+        return words_expected(p, "a room, such as b0 after \"rooms 1\"");
+    }
+    *out = ADMIN_SEAT(user, room);
+    return true;
+}
+
 bool relay_words_target(struct sentence *p, struct target *out)
 {
     const struct sim_options *o = &p->s->options;
@@ -120,7 +146,7 @@ bool relay_words_login(struct sentence *p, struct step *s)
         return words_expected(p, "a page, p0 to p%u",
                               p->s->options.pages_n - 1);
     }
-    if (!read_user(p, &user)) {
+    if (!accept_room(p, &user) && !read_user(p, &user)) {
         return false;
     }
     s->v = user;
@@ -132,11 +158,15 @@ bool relay_words_operator(struct sentence *p, struct step *s)
     struct target whom = {TARGET_HOST, 0};
     uint32_t verb = 0;
     if (!has_relays(p) ||
-        !words_word(p, "demote, handoff, resign, forget or fill",
+        !words_word(p, "demote, handoff, resign, forget, fill, admit or remove",
                     relay_admin_words, ADMIN_VERBS_N, &verb)) {
         return false;
     }
-    const bool named = verb == ADMIN_FILL || accept_worker(p, &whom) ||
+    if (verb >= ADMIN_ADMIT && !read_seat(p, &whom.index)) {
+        return false;
+    }
+    const bool named = verb >= ADMIN_FILL || accept_room(p, &whom.index) ||
+                       accept_worker(p, &whom) ||
                        (verb != ADMIN_FORGET && accept_page(p, &whom));
     if (!named && !read_user(p, &whom.index)) {
         return false;

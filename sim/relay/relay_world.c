@@ -4,11 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/room.h"
 #include "relay/relays.h"
 #include "sim/relay/page.h"
 #include "sim/relay/page_oracle.h"
 #include "sim/relay/relay.h"
 #include "sim/relay/relay_admin.h"
+#include "sim/relay/room_oracle.h"
 #include "sim/relay/server.h"
 #include "sim/rules/facts.h"
 #include "sim/workers/worker_oracle.h"
@@ -16,7 +18,11 @@
 struct user_name relay_user_name(uint32_t user)
 {
     struct user_name name;
-    (void)snprintf(name.text, sizeof name.text, "u%u", user);
+    const bool room = relay_is_room(user);
+    (void)snprintf(name.word, sizeof name.word, "%c%u", room ? 'b' : 'u',
+                   room ? user - RELAY_ROOM(0) : user);
+    (void)snprintf(name.text, sizeof name.text, "%s%s",
+                   room ? ROOM_GROUP_PREFIX : "", name.word);
     return name;
 }
 
@@ -45,6 +51,7 @@ struct relay_world *relay_world_new(struct sim_world *w)
     ASSERT(r != NULL);
     r->world = w;
     r->oracle = page_oracle_new(w);
+    r->rooms = room_oracle_new(w);
     r->workers = worker_oracle_new(w);
     r->arena_memory = malloc(PROCESS_ARENA_BYTES);
     ASSERT(r->arena_memory != NULL);
@@ -68,6 +75,7 @@ void relay_world_free(struct relay_world *r)
         }
     }
     page_oracle_free(r->oracle);
+    free(r->rooms);
     worker_oracle_free(r->workers);
     map_fini(&r->leases);
     free(r->arena_memory);
@@ -108,6 +116,7 @@ void relay_world_act(struct relay_world *r, const struct sim_action *x)
 bool relay_world_converged(struct relay_world *r, bool last)
 {
     return r == NULL || (worker_oracle_converged(r->workers, last) &&
+                         room_oracle_converged(r->rooms, last) &&
                          page_oracle_converged(r->oracle, last));
 }
 
@@ -128,9 +137,10 @@ static bool is_ours(struct relay_world *r, const Pb__Event *e)
            (e->lease != 0 && facts_get(&r->leases, e->lease, &opened));
 }
 
-static void note_grant(struct relay_world *r, const Pb__Event *e)
+static void note_event(struct relay_world *r, const Pb__Event *e)
 {
-    for (uint32_t user = 0; user < r->world->options.users_n; user++) {
+    room_oracle_event(r->rooms, e);
+    for (uint32_t user = 0; user < RELAY_GROUPS_MAX; user++) {
         if (e->kind == PB__EVENT_KIND__GRANTED && e->group_scope &&
             strcmp(e->group, relay_user_name(user).text) == 0) {
             page_oracle_granted(r->oracle, user, e->epoch);
@@ -145,7 +155,7 @@ void relay_world_take_events(struct relay_world *r, Pb__EventBatch *batch)
         if (r == NULL || !is_ours(r, batch->events[i])) {
             batch->events[n++] = batch->events[i];
         } else {
-            note_grant(r, batch->events[i]);
+            note_event(r, batch->events[i]);
         }
     }
     batch->n_events = n;
@@ -159,7 +169,8 @@ bool relay_world_takes_command(struct relay_world *r, const Pb__Command *c,
         !facts_get(&r->leases, c->lease, &opened)) {
         return false;
     }
-    for (uint32_t user = 0; user < r->world->options.users_n; user++) {
+    room_oracle_command(r->rooms, c, revision);
+    for (uint32_t user = 0; user < RELAY_GROUPS_MAX; user++) {
         if (c->op_case == PB__COMMAND__OP_FORGET &&
             strcmp(c->forget->group->group, relay_user_name(user).text) == 0) {
             page_oracle_forgotten(r->oracle, user, revision);

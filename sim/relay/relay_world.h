@@ -22,6 +22,7 @@
 #define RELAY_LABEL "relay-"
 
 struct page_oracle;
+struct room_oracle;
 struct worker_oracle;
 
 struct relay_world {
@@ -29,6 +30,7 @@ struct relay_world {
     /* by host, from the first relay's on; NULL: this run lacks it */
     struct sim_process *processes[SIM_PROCESSES_MAX];
     struct page_oracle *oracle;
+    struct room_oracle *rooms;
     struct worker_oracle *workers;
     struct map leases; /* of these processes */
     uint8_t *arena_memory;
@@ -54,9 +56,18 @@ void relay_world_take_events(struct relay_world *r, Pb__EventBatch *batch);
 bool relay_world_takes_command(struct relay_world *r, const Pb__Command *c,
                                uint64_t revision);
 
-/* A user's name: u0. */
+/* Pages, servers and oracles treat a room like a user. Its number comes after
+ * those of the users. */
+#define RELAY_ROOM(room) (SIM_USERS_MAX + (room))
+#define RELAY_GROUPS_MAX RELAY_ROOM(SIM_ROOMS_MAX)
+static inline bool relay_is_room(uint32_t user)
+{
+    return user >= RELAY_ROOM(0);
+}
+
 struct user_name {
-    char text[16];
+    char word[16]; /* in scenarios and reports: u0, or b0 for a room */
+    char text[32]; /* of its group */
 };
 struct user_name relay_user_name(uint32_t user);
 

@@ -110,7 +110,8 @@ static void make_note(struct server *s)
                        "/v1/state\n{\"op\":\"set\",\"key\":\"%s\",\"value\"",
                        note_key_name(key).text);
     }
-    s->note = page_oracle_note(oracle_of(s), &s->author, kind, key);
+    s->note = page_oracle_note(oracle_of(s), &s->author, kind,
+                               kind == NOTE_WRITE ? key : 0);
     char order[64] = "";
     if (s->process.number == 0) {
         (void)snprintf(order, sizeof order,
@@ -118,8 +119,9 @@ static void make_note(struct server *s)
                        s->note);
     }
     (void)snprintf(r->text, sizeof r->text,
-                   "%s:%u,\"id\":\"%u\",\"user\":\"u%u\"%s}", what, s->note,
-                   s->note, s->author.user, order);
+                   "%s:%u,\"id\":\"%u\",\"%s\":\"%s\"%s}", what, s->note,
+                   s->note, relay_is_room(s->author.user) ? "room" : "user",
+                   relay_user_name(s->author.user).word, order);
 }
 
 static void ask_data(struct server *s)
@@ -240,8 +242,12 @@ static void start(struct sim_process *p)
     struct server *s = (struct server *)p;
     *s = (struct server){
         .process = *p, .lead.relay = p->number, .data.relay = p->number};
-    s->author = page_oracle_author(oracle_of(s), p->client->host,
-                                   p->number % p->world->options.users_n);
+    const struct sim_options *o = &p->world->options;
+    const bool in_room = o->rooms_n > 0 && p->number == 0;
+    s->author =
+        page_oracle_author(oracle_of(s), p->client->host,
+                           in_room ? RELAY_ROOM(0) : p->number % o->users_n);
+    s->lead.due_ms = in_room ? UINT64_MAX : 0;
 }
 
 /* Its session ends by its TTL. */

@@ -4,7 +4,8 @@
  *
  * It has one request about its session at a time, and one about data. After an
  * error or a timeout, it repeats the request at the next relay. Only the
- * first server numbers its writes. */
+ * first server numbers its writes. With rooms, that one serves the first room,
+ * and doesn't contend. */
 #ifndef SIM_RELAY_SERVER_H
 #define SIM_RELAY_SERVER_H
 

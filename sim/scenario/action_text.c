@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "sim/relay/relay_admin.h"
+#include "sim/relay/relay_world.h"
 #include "sim/scenario/action.h"
 #include "sim/world/client.h"
 
@@ -213,7 +214,8 @@ void sim_action_text(const struct sim_action *x, char *out, size_t out_bytes)
         member_text(x, out, out_bytes);
         break;
     case SIM_LOGIN:
-        (void)snprintf(out, out_bytes, "login %s u%lld", a.text, v);
+        (void)snprintf(out, out_bytes, "login %s %s", a.text,
+                       relay_user_name((uint32_t)v).word);
         break;
     case SIM_OPERATE:
         relay_admin_order_text(x->v, out, out_bytes);

@@ -62,13 +62,17 @@ void scenario_write_options(const struct sim_options *o, char *out,
     }
     if (o->relays_n > 0) {
         char workers[48] = "";
+        char rooms[24] = "";
+        if (o->rooms_n > 0) {
+            (void)snprintf(rooms, sizeof rooms, " rooms %u", o->rooms_n);
+        }
         if (o->workers_n > 0) {
             (void)snprintf(workers, sizeof workers, " workers %u partitions %u",
                            o->workers_n, o->partitions_n);
         }
         (void)snprintf(out + at, out_bytes - at,
-                       "relays %u pages %u servers %u users %u%s\n",
-                       o->relays_n, o->pages_n, o->servers_n, o->users_n,
+                       "relays %u pages %u servers %u users %u%s%s\n",
+                       o->relays_n, o->pages_n, o->servers_n, o->users_n, rooms,
                        workers);
     }
 }

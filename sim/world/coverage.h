@@ -188,6 +188,10 @@
     X(page_grants)                                                             \
     X(page_sessions_resumed)                                                   \
     X(page_moves)                                                              \
+    X(page_joins)                                                              \
+    X(page_joins_refused)                                                      \
+    X(page_removals)                                                           \
+    X(page_room_messages)                                                      \
     X(page_logins)                                                             \
     X(page_writes)                                                             \
     X(page_writes_repeated)                                                    \

@@ -13,6 +13,7 @@
 #define SIM_PAGES_MAX   12u
 #define SIM_SERVERS_MAX 2u
 #define SIM_USERS_MAX   4u /* of the pages and servers */
+#define SIM_ROOMS_MAX   2u /* that those users share */
 #define SIM_MS          1000u
 #define SIM_S           1000000u
 
@@ -62,6 +63,7 @@ struct sim_options {
     uint32_t pages_n;
     uint32_t servers_n;
     uint32_t users_n;
+    uint32_t rooms_n;
     uint32_t workers_n;
     uint32_t partitions_n; /* that they share */
     uint64_t chaos_us;     /* how long faults occur */
