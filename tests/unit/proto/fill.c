@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "baton/v1/relay.pb-c.h"
 #include "proto/codec.h"
 
 #define DEPTH_MAX 32
@@ -17,6 +18,12 @@ static void *take(struct arena *a, size_t n)
     void *at = arena_alloc(a, n);
     ASSERT(at != NULL);
     return at;
+}
+
+/* A TabRoom has a TabFrame again. It stays empty, or filling would not end. */
+static bool is_cycle(const ProtobufCFieldDescriptor *field)
+{
+    return field->descriptor == &pb__tab_frame__descriptor;
 }
 
 static void add_type(struct fill_types *all,
@@ -197,6 +204,9 @@ static ProtobufCMessage *fill(struct filler *f,
     f->variant = in_oneof == 0 ? variant : variant / in_oneof;
     for (unsigned i = 0; i < type->n_fields; i++) {
         const ProtobufCFieldDescriptor *field = &type->fields[i];
+        if (is_cycle(field)) {
+            continue;
+        }
         if (field->label == PROTOBUF_C_LABEL_REPEATED) {
             set_repeated(f, field, base);
             continue;
@@ -228,7 +238,8 @@ uint32_t fill_variants(const ProtobufCMessageDescriptor *type)
      * the numbers multiply. */
     uint32_t below = 1;
     for (unsigned i = 0; i < type->n_fields; i++) {
-        if (type->fields[i].type == PROTOBUF_C_TYPE_MESSAGE) {
+        if (type->fields[i].type == PROTOBUF_C_TYPE_MESSAGE &&
+            !is_cycle(&type->fields[i])) {
             uint32_t n = fill_variants(type->fields[i].descriptor);
             below = n > below ? n : below;
         }

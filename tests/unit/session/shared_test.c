@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "proto/frame.h"
+#include "proto/room.h"
 #include "session/shared/digest.h"
 #include "session/shared/read.h"
 #include "session/shared/usage.h"
@@ -621,6 +622,31 @@ static void test_late_writes_outlast_their_marks(void **state)
     kit_fini(&k);
 }
 
+static void test_admissions_have_their_own_limit(void **state)
+{
+    (void)state;
+    struct kit k;
+    Pb__Policy policy = PB__POLICY__INIT;
+    char key[32];
+    begin(&k, 4u << 20);
+    k.unchecked = true;
+    policy.keys_max = 2;
+    policy.shared_bytes_max = 4096;
+    kit_set_policy(&k, 1, &policy);
+    assert_int_equal(put(&k, "ns/g", "a", 3000)->status, BATON_OK);
+    for (uint32_t i = 0; i < ROOM_ADMISSIONS_MAX; i++) {
+        (void)snprintf(key, sizeof key, ROOM_ADMISSION_PREFIX "%x", i);
+        assert_int_equal(put(&k, "ns/g", key, 4)->status, BATON_OK);
+    }
+    assert_int_equal(put(&k, "ns/g", ROOM_ADMISSION_PREFIX "x", 4)->reason,
+                     REASON_ADMISSIONS);
+    assert_int_equal(put(&k, "ns/g", key, 20)->status, BATON_OK);
+    assert_int_equal(put(&k, "ns/g", "b", 1000)->reason, REASON_SHARED_GROUP);
+    assert_int_equal(put(&k, "ns/g", "b", 10)->status, BATON_OK);
+    assert_int_equal(put(&k, "ns/g", "c", 10)->reason, REASON_KEYS_GROUP);
+    kit_fini(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -628,6 +654,7 @@ int main(void)
         cmocka_unit_test(test_pages_fit_arena_and_frame),
         cmocka_unit_test(test_a_full_cluster_refuses),
         cmocka_unit_test(test_a_full_namespace_leaves_room),
+        cmocka_unit_test(test_admissions_have_their_own_limit),
         cmocka_unit_test(test_a_walk_outlasts_changes),
         cmocka_unit_test(test_a_cursor_stays_in_its_namespace),
         cmocka_unit_test(test_large_values_ask_for_checkpoints),
