@@ -194,7 +194,7 @@ static void put_edge(struct exposition *x, const struct edge *edge)
 {
     const struct edge_counts c = edge_count(edge);
     const struct metric ever[] = {
-        {"accepted_total", "WebSockets accepted.", c.accepted},
+        {"accepted_total", "WebSockets and HTTP links accepted.", c.accepted},
         {"refused_origin_total",
          "Connections refused because of their page's origin.",
          c.refused_origin},
@@ -225,6 +225,11 @@ static void put_edge(struct exposition *x, const struct edge *edge)
          c.server.deflate_saved_bytes},
         {"inflated_total", "Compressed messages from browsers.",
          c.server.inflated},
+        {"http_links", "Connections that use HTTP instead of a WebSocket.",
+         c.links},
+        {"http_links_misrouted_total",
+         "Requests that were meant for such a connection at another relay.",
+         c.links_elsewhere},
         {"delayed_total",
          "Messages from browsers that waited for a later turn.", c.delayed},
         {"backend_requests_total", "Requests to /v1/.", c.requests},

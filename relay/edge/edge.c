@@ -8,6 +8,7 @@
 #include "host/clock.h"
 #include "host/log/log.h"
 #include "relay/edge/edge_inner.h"
+#include "relay/edge/edge_link.h"
 #include "relay/token/token_keys.h"
 #include "transport/http/http_guard.h"
 
@@ -93,6 +94,8 @@ struct edge *edge_open(const struct edge_options *options, char *error,
     list_init(&e->waiting_calls);
     list_init(&e->held);
     list_init(&e->late_calls);
+    list_init(&e->links.closing);
+    list_init(&e->links.closed);
     list_init(&e->streams.all);
     list_init(&e->streams.ready);
     arena_init(&e->arena, e->arena_memory, sizeof e->arena_memory);
@@ -115,6 +118,8 @@ static void take_event(struct edge *e, const struct http_event *event)
         edge_socket_event(e, event);
     } else if (*(const enum edge_user *)event->user == EDGE_STREAM) {
         edge_stream_event(e, event);
+    } else if (*(const enum edge_user *)event->user == EDGE_LINK_CALL) {
+        edge_link_event(e, event);
     } else {
         edge_api_event(e, event);
     }
@@ -133,6 +138,7 @@ struct slice edge_wait(struct edge *e, uint64_t timeout_ms)
     e->slice.us =
         max_u64(SLICE_MIN_US,
                 (e->slice.us * (SLICE_TURNS - 1) + part_us) / SLICE_TURNS);
+    edge_link_turn(e);
     edge_backlog_turn(e);
     e->slice.now_ms = client_now_ms();
     edge_tell_large(e);
@@ -146,7 +152,7 @@ void edge_flush(struct edge *e)
     for (uint32_t i = 0; i < e->o.uplinks->n; i++) {
         struct hub *h = e->o.uplinks->all[i].hub;
         for (hub_conn c = hub_next_ready(h); c != 0; c = hub_next_ready(h)) {
-            const struct socket *s = *edge_place(e, i, c);
+            struct socket *s = *edge_place(e, i, c);
             if (s != NULL) {
                 edge_socket_flush(e, s);
             }
@@ -231,12 +237,13 @@ bool edge_is_empty(const struct edge *e)
 {
     const struct httpd_counts now = httpd_count(e->server);
     return now.websockets == 0 && now.writing == 0 && e->connections == 0 &&
-           e->calls_n == 0 && e->counts.streams == 0;
+           e->calls_n == 0 && e->counts.streams == 0 && e->links.all.n == 0;
 }
 
 struct edge_counts edge_count(const struct edge *e)
 {
     struct edge_counts counts = e->counts;
+    counts.links = e->links.all.n - e->links.closed_n;
     counts.server = httpd_count(e->server);
     counts.refused_rate += counts.server.refused_address;
     return counts;

@@ -120,6 +120,8 @@ struct edge_counts {
     uint64_t requests, requests_failed; /* of the backend's API */
     uint64_t streams;                   /* now, of /v1/watch */
     uint64_t stream_events;
+    uint64_t links;           /* now, by HTTP */
+    uint64_t links_elsewhere; /* requests for another relay's link */
     struct httpd_counts server;
 };
 struct edge_counts edge_count(const struct edge *e);

@@ -30,7 +30,7 @@ static uint64_t schedule(struct edge *e, struct edge_backlog *b, uint64_t after)
 static void set_slowed(const struct socket *s, bool slowed)
 {
     if (s->link != NULL) {
-        http_pause(s->link, slowed);
+        edge_socket_pause(s, slowed);
     }
 }
 

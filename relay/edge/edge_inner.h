@@ -3,6 +3,9 @@
  *   edge.c          the server and its events
  *   edge_admit.c    Origin, subprotocol, rate limits
  *   edge_socket.c   WebSockets: their places in the hubs, and output
+ *   edge_link.c     HTTP links, which replace a WebSocket
+ *   edge_link_call.c  their requests
+ *   edge_pace.c     marks, and output that waits for a slow link
  *   edge_backlog.c  messages that wait for a later turn
  *   edge_message.c  decoding and admission of messages
  *   edge_revoke.c   revoked tokens
@@ -16,6 +19,7 @@
 
 #include "proto/arena.h"
 #include "proto/list.h"
+#include "proto/map.h"
 #include "relay/edge/edge.h"
 #include "relay/edge/edge_queue.h"
 #include "relay/edge/rate.h"
@@ -27,29 +31,38 @@
 
 struct edge_backlog;
 struct held_part;
+struct http_link;
+struct send_window;
 
 /* The first member of a connection's user says which struct that is. */
 enum edge_user {
     EDGE_SOCKET,
     EDGE_CALL,
     EDGE_STREAM,
+    EDGE_LINK_CALL,
 };
 
-/* A WebSocket. Kept small, since most are idle. */
+/* A WebSocket or an HTTP link. Kept small, since most are idle. */
 struct socket {
     enum edge_user kind;
     hub_conn conn;
-    struct http_conn *link; /* NULL: it has ended, but its backlog hasn't */
-    uint8_t uplink;         /* index of the one whose hub has `conn` */
-    bool json;
-    uint32_t token_s; /* when it sent its last token, in seconds */
-    uint32_t address; /* a hash */
+    union {
+        struct http_conn *link; /* NULL: it has ended, but its backlog hasn't */
+        struct http_link *http; /* the same, with by_http */
+    };
+    uint8_t uplink; /* index of the one whose hub has `conn` */
+    bool json : 1, by_http : 1;
+    bool marks : 1;    /* its client sends marks back */
+    uint16_t unmarked; /* bytes since its last echo, while it has no window */
+    uint32_t token_s;  /* when it sent its last token, in seconds */
+    uint32_t address;  /* a hash */
     /* when a doubtful token ends, in seconds; 0: it isn't doubtful */
     uint32_t doubt_s;
     struct token_stamp stamp;
     char *origin; /* of its page, for each token; NULL: a program */
     struct edge_backlog *backlog; /* messages that wait for a later turn */
     struct held_part *held;       /* messages that wait for their token's key */
+    struct send_window *window;   /* NULL: it gets little */
 };
 
 /* for all of a request's calls to the cluster */
@@ -98,6 +111,12 @@ struct edge {
         uint64_t woken_ms; /* when all were last made ready */
         uint64_t news;     /* the feeds' count at that time */
     } streams;
+    struct {
+        struct map all;      /* by id */
+        struct list closing; /* closed, but still with their socket */
+        struct list closed;  /* oldest first; their clients may not know yet */
+        uint32_t closed_n;
+    } links;
     struct fair backlogs;
     uint64_t backlog_bytes;
     uint32_t calls_n;       /* the backend's requests that are under way */
@@ -147,14 +166,37 @@ MUST_USE bool edge_admit_request(struct edge *e, uint32_t address);
 
 /* --- edge_socket.c -------------------------------------------------------- */
 void edge_socket_open(struct edge *e, const struct http_event *asked);
+struct edge_close {
+    Pb__CloseCode code;
+    const char *why;
+};
+/* Returns a socket without a link, which has its place in a hub. NULL: the
+ * client is refused, and *out is set. */
+struct socket *edge_socket_seat(struct edge *e, const struct http_event *asked,
+                                struct edge_close *out);
 void edge_socket_event(struct edge *e, const struct http_event *event);
+/* These three work for both kinds of link. */
+void edge_socket_send(const struct socket *s, struct bytes message);
+void edge_socket_pause(const struct socket *s, bool pause);
+void edge_socket_trust(const struct socket *s);
+/* Takes its link away, which may free it. */
+void edge_socket_lose(struct edge *e, struct socket *s);
 /* Moves a connection to another uplink's hub, before its hello. */
 void edge_socket_move(struct edge *e, struct socket *s, uint32_t uplink);
 /* Writes the hub's waiting frames, and closes the connection if the hub says
  * so. */
-void edge_socket_flush(struct edge *e, const struct socket *s);
+void edge_socket_flush(struct edge *e, struct socket *s);
 /* Frees a socket that has neither a link nor a backlog. */
 void edge_socket_end(struct edge *e, struct socket *s);
+
+/* --- edge_pace.c ---------------------------------------------------------- */
+/* Sees each decoded frame of a client. True: it was a mark, and is done. */
+bool edge_pace_takes(struct edge *e, struct socket *s,
+                     const Pb__TabFrame *frame);
+/* False: the hub's next frame waits for the client to read. */
+bool edge_pace_admits(struct edge *e, struct socket *s);
+/* As edge_socket_send(), for a frame of the hub. */
+void edge_pace_send(struct edge *e, struct socket *s, struct bytes message);
 
 /* --- edge_backlog.c ------------------------------------------------------- */
 /* Passes a message or a refusal (edge_queue.h) to edge_message(), now or in a

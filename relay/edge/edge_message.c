@@ -218,7 +218,7 @@ static bool check_token(struct edge *e, struct socket *s,
         tell_fallback(e, out);
     }
     if (good && s->link != NULL) {
-        http_trust(s->link);
+        edge_socket_trust(s);
     }
     return good;
 }
@@ -302,7 +302,7 @@ static void take(struct edge *e, struct socket *s, struct taken_frame *t)
     if (t->frame == NULL) {
         e->counts.malformed++;
         refuse(e, s, PB__CLOSE_CODE__CLOSE_PROTOCOL, error);
-    } else if (admit(e, s, t, &grant)) {
+    } else if (!edge_pace_takes(e, s, t->frame) && admit(e, s, t, &grant)) {
         if (t->frame->op_case == PB__TAB_FRAME__OP_HELLO) {
             edge_socket_move(e, s,
                              uplinks_find(e->o.uplinks, grant.namespace_name));

@@ -1,4 +1,4 @@
-/* Connects WebSockets with the hubs. */
+/* Connects WebSockets and HTTP links with the hubs. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,6 +7,7 @@
 #include "proto/codec.h"
 #include "proto/text/json.h"
 #include "relay/edge/edge_inner.h"
+#include "relay/edge/edge_link.h"
 
 /* A connection gets about this much in one turn. */
 #define BATCH_BYTES 32768
@@ -68,28 +69,38 @@ static Pb__CloseCode admit(struct edge *e, struct socket *s,
     return PB__CLOSE_CODE__CLOSE_NONE;
 }
 
-static void seat(struct edge *e, const struct http_event *asked, bool json)
+struct socket *edge_socket_seat(struct edge *e, const struct http_event *asked,
+                                struct edge_close *out)
 {
     struct socket *s = malloc(sizeof *s);
     ASSERT(s != NULL);
     *s = (struct socket){.kind = EDGE_SOCKET,
-                         .link = asked->conn,
                          .uplink = CLUSTER_MAP_DEFAULT,
-                         .json = json,
                          .address = edge_address(e, asked)};
-    const char *why = "";
-    const Pb__CloseCode code = admit(e, s, asked->request, &why);
+    out->code = admit(e, s, asked->request, &out->why);
     e->counts.accepted++;
-    if (code != PB__CLOSE_CODE__CLOSE_NONE) {
-        websocket_close(s->link, (uint16_t)code, why);
+    if (out->code != PB__CLOSE_CODE__CLOSE_NONE) {
         free(s->origin);
         free(s);
-        return;
+        return NULL;
     }
     ASSERT(*edge_place(e, s->uplink, s->conn) == NULL);
     *edge_place(e, s->uplink, s->conn) = s;
     e->connections++;
     e->silent++;
+    return s;
+}
+
+static void seat(struct edge *e, const struct http_event *asked, bool json)
+{
+    struct edge_close refusal;
+    struct socket *s = edge_socket_seat(e, asked, &refusal);
+    if (s == NULL) {
+        websocket_close(asked->conn, (uint16_t)refusal.code, refusal.why);
+        return;
+    }
+    s->link = asked->conn;
+    s->json = json;
     http_set_user(s->link, s);
 }
 
@@ -131,11 +142,12 @@ void edge_socket_end(struct edge *e, struct socket *s)
     e->connections--;
     e->silent -= s->token_s == 0;
     hub_disconnect(edge_hub(e, s), s->conn, client_now_ms());
+    free(s->window);
     free(s->origin);
     free(s);
 }
 
-static void lose_link(struct edge *e, struct socket *s)
+void edge_socket_lose(struct edge *e, struct socket *s)
 {
     s->link = NULL;
     /* A late hello could take its tabs from the device's next connection. */
@@ -149,6 +161,24 @@ static void lose_link(struct edge *e, struct socket *s)
 }
 
 /* --- input ---------------------------------------------------------------- */
+
+void edge_socket_pause(const struct socket *s, bool pause)
+{
+    if (s->by_http) {
+        edge_link_pause(s->http, pause);
+    } else {
+        http_pause(s->link, pause);
+    }
+}
+
+void edge_socket_trust(const struct socket *s)
+{
+    if (s->by_http) {
+        s->http->trusted = true;
+    } else {
+        http_trust(s->link);
+    }
+}
 
 /* The messages before the refused one count. */
 static void refuse(struct edge *e, struct socket *s, Pb__CloseCode code,
@@ -195,7 +225,7 @@ void edge_socket_event(struct edge *e, const struct http_event *event)
         edge_socket_flush(e, s);
         break;
     case HTTP_GONE:
-        lose_link(e, s);
+        edge_socket_lose(e, s);
         break;
     case HTTP_ASKED:
     case HTTP_BODY:
@@ -236,39 +266,71 @@ static bool take_message(struct edge *e, const struct socket *s,
     return true;
 }
 
-/* True: messages may be left. */
-static bool send_messages(struct edge *e, const struct socket *s, size_t bytes)
+void edge_socket_send(const struct socket *s, struct bytes message)
+{
+    if (s->by_http) {
+        edge_link_send(s->http, message);
+    } else {
+        websocket_send(s->link, message);
+    }
+}
+
+/* True: messages may be left for the next turn. */
+static bool send_messages(struct edge *e, struct socket *s)
 {
     struct bytes message;
-    for (size_t n = 0; n < bytes; n += message.n) {
-        if (!take_message(e, s, &message)) {
+    /* A slow reader's messages wait in the hub, which limits them. */
+    if (!s->by_http && http_is_blocked(s->link)) {
+        return true;
+    }
+    if (s->by_http && edge_link_is_blocked(s->http)) {
+        /* Between two answers, no kernel takes them. */
+        (void)hub_hold_back(edge_hub(e, s), s->conn);
+        return true;
+    }
+    for (size_t n = 0; n < BATCH_BYTES; n += message.n) {
+        if (!edge_pace_admits(e, s) || !take_message(e, s, &message)) {
             return false;
         }
-        websocket_send(s->link, message);
+        edge_pace_send(e, s, message);
     }
     return true;
 }
 
-void edge_socket_flush(struct edge *e, const struct socket *s)
+static void close_link(struct edge *e, const struct socket *s,
+                       struct edge_close how)
 {
-    const char *why = "";
+    struct bytes message;
+    if (how.code == PB__CLOSE_CODE__CLOSE_NO_HELLO && s->held != NULL) {
+        how.why =
+            "the login service hasn't sent this token's key yet: try again";
+    }
+    while (take_message(e, s, &message)) {
+        edge_socket_send(s, message);
+    }
+    if (s->by_http) {
+        edge_link_close(e, s->http, how);
+    } else {
+        websocket_close(s->link, (uint16_t)how.code, how.why);
+    }
+}
+
+void edge_socket_flush(struct edge *e, struct socket *s)
+{
+    struct edge_close how;
     if (s->link == NULL) {
         return;
     }
-    /* A slow reader's messages wait in the hub, which limits them. */
-    const bool more =
-        http_is_blocked(s->link) || send_messages(e, s, BATCH_BYTES);
-    const Pb__CloseCode code = hub_closing(edge_hub(e, s), s->conn, &why);
-    if (code == PB__CLOSE_CODE__CLOSE_NONE) {
+    const bool more = send_messages(e, s);
+    how.code = hub_closing(edge_hub(e, s), s->conn, &how.why);
+    if (how.code != PB__CLOSE_CODE__CLOSE_NONE) {
+        close_link(e, s, how);
+    } else if (s->by_http) {
+        edge_link_flush(s->http, more);
+    } else {
         http_flush(s->link);
         if (more) {
             http_want_room(s->link);
         }
-        return;
     }
-    if (code == PB__CLOSE_CODE__CLOSE_NO_HELLO && s->held != NULL) {
-        why = "the login service hasn't sent this token's key yet: try again";
-    }
-    (void)send_messages(e, s, SIZE_MAX);
-    websocket_close(s->link, (uint16_t)code, why);
 }

@@ -127,6 +127,14 @@ hub_conn hub_next_ready(struct hub *h);
 bool hub_next_frame(struct hub *h, hub_conn c, const Pb__RelayFrame **out);
 /* The same frame encoded, for binary connections. */
 bool hub_next_bytes(struct hub *h, hub_conn c, struct bytes *out);
+/* The connection's link is slow, so the caller would rather leave its frames
+ * here. They get more room, and presence merges. True: the next frame must go
+ * all the same, because it is urgent or that room runs out. */
+bool hub_hold_back(struct hub *h, hub_conn c);
+/* Bytes of the frames that wait for the connection. */
+uint32_t hub_waiting_bytes(const struct hub *h, hub_conn c);
+/* Makes hub_next_ready() return the connection. */
+void hub_wake(struct hub *h, hub_conn c);
 /* False for echoes, goodbyes and hand-offs: they are cheap, and leadership
  * depends on them. All other frames also count against the limits of user and
  * address. */

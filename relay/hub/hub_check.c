@@ -97,10 +97,14 @@ void hub_check(const struct hub *h)
 {
     uint32_t on_conns = 0;
     uint32_t on_devices = 0;
+    uint64_t direct_bytes = 0;
     uint32_t conns_n = 0;
     uint32_t members_n = 0;
     for (hub_conn id = 1; id <= h->ids_n; id++) {
         if (h->conns[id] != NULL) {
+            const struct outbox *o = h->conns[id]->out;
+            direct_bytes +=
+                o == NULL ? 0 : o->bytes[HUB_NORMAL] + o->bytes[HUB_BULK];
             on_conns += check_conn(h, h->conns[id]);
             members_n += check_members(h, h->conns[id]);
             conns_n++;
@@ -113,6 +117,7 @@ void hub_check(const struct hub *h)
         const struct hub_device *d = h->devices.entries[i].value;
         on_devices += d == NULL ? 0 : check_device(h, d);
     }
+    ASSERT(direct_bytes == h->direct_bytes);
     ASSERT(on_conns == on_devices);
     ASSERT(on_conns == h->counts.tabs);
     uint32_t out = 0;

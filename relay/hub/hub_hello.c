@@ -9,7 +9,8 @@
  * client sees the canonical form. */
 #define SPELLING_BYTES_MAX 1024
 /* all bits of enum Feature */
-#define FEATURES (2u * PB__FEATURE__FEATURE_ROOMS - 1)
+#define FEATURES                                                               \
+    ((2u * PB__FEATURE__FEATURE_ROOMS - 1) | PB__FEATURE__FEATURE_MARKS)
 /* messages in one hello */
 #define HELLO_SENDS_MAX 100
 

@@ -178,6 +178,63 @@ bool hub_next_bytes(struct hub *h, hub_conn id, struct bytes *out)
     return true;
 }
 
+static bool hold_back(struct hub *h, struct browser_conn *c)
+{
+    const bool merges = c->out != NULL && hub_queue_merge_views(c);
+    /* Not only when the queue is empty, since the client's own messages wait
+     * for the View. */
+    if (c->room != NULL && !c->viewed &&
+        (c->out == NULL || c->out->first[HUB_PRESENCE] == NULL)) {
+        hub_show_room(h, c);
+    }
+    if (c->out == NULL) {
+        return false;
+    }
+    if (merges && c->out->frames[HUB_PRESENCE] == 1) {
+        /* It can merge again, even if it is whole. */
+        c->out->first[HUB_PRESENCE]->packet->update = true;
+    }
+    c->out->held = true;
+    return hub_queue_presses(h, c->out);
+}
+
+bool hub_hold_back(struct hub *h, hub_conn id)
+{
+    struct browser_conn *c = hub_conn_of(h, id);
+    bool presses = hold_back(h, c);
+    for (struct membership *m = hub_first_member(c); m != NULL; m = m->next) {
+        /* Another one has no frames, or is about to become ready. */
+        if (list_is_in(&m->in_ready)) {
+            presses = hold_back(h, m->inner) || presses;
+        }
+    }
+    return presses;
+}
+
+static uint32_t waiting_bytes(const struct browser_conn *c)
+{
+    uint32_t n = 0;
+    for (int i = 0; c->out != NULL && i < HUB_CLASSES; i++) {
+        n += c->out->bytes[i];
+    }
+    return n;
+}
+
+uint32_t hub_waiting_bytes(const struct hub *h, hub_conn id)
+{
+    const struct browser_conn *c = hub_conn_of(h, id);
+    uint64_t n = waiting_bytes(c);
+    for (struct membership *m = hub_first_member(c); m != NULL; m = m->next) {
+        n += waiting_bytes(m->inner);
+    }
+    return (uint32_t)min_u64(n, UINT32_MAX);
+}
+
+void hub_wake(struct hub *h, hub_conn id)
+{
+    hub_make_ready(h, hub_conn_of(h, id));
+}
+
 bool hub_next_frame(struct hub *h, hub_conn id, const Pb__RelayFrame **out)
 {
     struct bytes bytes;

@@ -8,8 +8,18 @@
 /* Other devices see within 10 s that one is cut off; the rest is a margin. */
 #define SHOWN_MS 9500
 
+/* Returns the round trip of the last ping, for a client that wants it. */
+static uint32_t last_rtt_ms(const struct browser_conn *c)
+{
+    const uint64_t sent_ms = c->ping_ms[c->pings % HUB_PINGS];
+    const bool known = (c->features & PB__FEATURE__FEATURE_MARKS) != 0 &&
+                       c->echoes > 0 && c->heard_ms >= sent_ms;
+    return known ? (uint32_t)max_u64(c->heard_ms - sent_ms, 1) : 0;
+}
+
 void hub_ping(struct hub *h, struct browser_conn *c)
 {
+    const uint32_t rtt_ms = last_rtt_ms(c);
     c->pings++;
     hub_order_ping(c);
     c->ping_ms[c->pings % HUB_PINGS] = h->now_ms;
@@ -26,6 +36,7 @@ void hub_ping(struct hub *h, struct browser_conn *c)
     Pb__Ping ping = PB__PING__INIT;
     ping.seq = c->pings;
     ping.echoes = c->echoes;
+    ping.rtt_ms = rtt_ms;
     ping.right_ms = right_ms == UINT32_MAX ? 0 : right_ms;
     ping.next_ms = (uint32_t)(c->next_ping_ms - h->now_ms);
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;

@@ -46,6 +46,7 @@ static struct packet *pack_view(const Pb__View *view,
     frame.view = &seen;
     struct packet *p = hub_packet(&frame.base);
     p->revision = seen.revision;
+    p->update = seen.revision != 0 && seen.leader == NULL && !seen.whole;
     return p;
 }
 

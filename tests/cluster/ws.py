@@ -225,12 +225,12 @@ class Device:
     """A device with its tabs. It answers pings as pages do. `heard` has all
     received frames, `frames` those that no wait() has taken yet. `seen`:
     the last View of an earlier connection. `more`: further fields of the
-    hello."""
+    hello. `way`: the class of its socket."""
 
     def __init__(self, address, token_text, device='laptop', tabs=('one',),
                  sessions=None, secret=None, hello=True, seen=None, more=None,
-                 **options):
-        self.socket = Socket(address, **options)
+                 way=Socket, **options):
+        self.socket = way(address, **options)
         self.json = self.socket.protocol == 'baton.v1.json'
         self.begin(sessions, secret)
         if hello:
@@ -288,6 +288,8 @@ class Device:
         if got.ping is not None and self.echoing:
             self.send(echo={'seq': got.ping.seq,
                             'tabs': list(self.sessions) or [1]})
+        if got.mark is not None:
+            self.send(mark={})
         self.frames.append(got)
         return got
 

@@ -8,6 +8,15 @@
 /* A share may hold only one long message, so a few of them may exceed it. */
 #define LONG_BYTES        8192
 #define LONG_MESSAGES_MAX 4
+/* Direct messages of one urgency are held back up to so many times queue_bytes,
+ * and those of all connections up to HELD_BYTES. A quarter more is accepted,
+ * for the time until the edge takes them. */
+#define HELD_QUEUES 4
+#define HELD_BYTES  (128u << 20)
+/* So many Views wait before they merge. In a large group they are more, since
+ * the View that replaces them may have all its devices. */
+#define VIEWS_MIN     4
+#define TABS_PER_VIEW 4
 
 void hub_make_ready(struct hub *h, struct browser_conn *c)
 {
@@ -42,9 +51,15 @@ static void clear_class(struct outbox *o, enum hub_class class)
     o->frames[class] = 0;
 }
 
-void hub_queue_clear(struct browser_conn *c)
+static bool is_direct(enum hub_class class)
+{
+    return class == HUB_NORMAL || class == HUB_BULK;
+}
+
+void hub_queue_clear(struct hub *h, struct browser_conn *c)
 {
     if (c->out != NULL) {
+        h->direct_bytes -= c->out->bytes[HUB_NORMAL] + c->out->bytes[HUB_BULK];
         for (int i = 0; i < HUB_CLASSES; i++) {
             clear_class(c->out, (enum hub_class)i);
         }
@@ -102,13 +117,57 @@ bool hub_has_room(const struct hub *h, const struct browser_conn *c,
     return c->out == NULL || c->out->bytes[class] < hub_share_of(h, class);
 }
 
+/* An incomplete list of changes is useless. The client gets the group's state
+ * when it reads again. */
+static void drop_views(struct browser_conn *c)
+{
+    clear_class(c->out, HUB_PRESENCE);
+    c->viewed = false;
+    c->revision = c->read;
+    drop_if_empty(c);
+}
+
+bool hub_queue_merge_views(struct browser_conn *c)
+{
+    if (!c->viewed ||
+        c->out->frames[HUB_PRESENCE] <=
+            VIEWS_MIN + group_tabs_n(c->room->group) / TABS_PER_VIEW) {
+        return false;
+    }
+    const struct outgoing *one = c->out->first[HUB_PRESENCE];
+    while (one != NULL && one->packet->update) {
+        one = one->next;
+    }
+    if (one == NULL) {
+        drop_views(c);
+    }
+    return one == NULL;
+}
+
+/* True if a class of so many bytes is within so many quarters of the limits for
+ * held messages. */
+static bool is_within(const struct hub *h, uint64_t bytes, uint64_t quarters)
+{
+    return bytes <= (uint64_t)h->o.queue_bytes * HELD_QUEUES / 4 * quarters &&
+           h->direct_bytes <= HELD_BYTES / 4 * quarters;
+}
+
+bool hub_queue_presses(const struct hub *h, const struct outbox *o)
+{
+    const uint32_t most =
+        (uint32_t)max_u64(o->bytes[HUB_NORMAL], o->bytes[HUB_BULK]);
+    return o->first[HUB_CONTROL] != NULL || o->first[HUB_URGENT] != NULL ||
+           (most > 0 && !is_within(h, most, 4));
+}
+
 /* False: don't queue the frame. */
 static bool make_room(struct hub *h, struct browser_conn *c,
                       enum hub_class class, uint32_t n)
 {
     struct outbox *o = c->out;
     const uint32_t share = hub_share_of(h, class);
-    if (o->first[class] == NULL || o->bytes[class] + n <= share) {
+    if (o->first[class] == NULL || o->bytes[class] + n <= share ||
+        (o->held && is_direct(class) && is_within(h, o->bytes[class] + n, 5))) {
         return true;
     }
     switch (class) {
@@ -122,13 +181,8 @@ static bool make_room(struct hub *h, struct browser_conn *c,
         if (!c->viewed) {
             return true; /* a full View is being sent */
         }
-        /* An incomplete list of changes is useless. The client gets a full View
-         * when it reads again. */
         h->counts.dropped_presence++;
-        clear_class(o, class);
-        c->viewed = false;
-        c->revision = c->read;
-        drop_if_empty(c);
+        drop_views(c);
         hub_make_ready(h, c);
         break;
     case HUB_URGENT:
@@ -171,6 +225,7 @@ bool hub_send_packet(struct hub *h, struct browser_conn *c,
     o->last[class] = add;
     o->bytes[class] += p->n;
     o->frames[class]++;
+    h->direct_bytes += is_direct(class) ? p->n : 0;
     if (class == HUB_KEPT) {
         o->kept_urgent += p->urgency == PB__URGENCY__URGENCY_URGENT;
         o->kept_bulk += p->urgency == PB__URGENCY__URGENCY_BULK;
@@ -233,7 +288,7 @@ static enum hub_class next_class(const struct outbox *o)
     return o->first[class] != NULL ? class : HUB_KEPT;
 }
 
-struct packet *hub_queue_take(const struct hub *h, struct browser_conn *c,
+struct packet *hub_queue_take(struct hub *h, struct browser_conn *c,
                               bool *out_made_room)
 {
     struct outbox *o = c->out;
@@ -246,6 +301,7 @@ struct packet *hub_queue_take(const struct hub *h, struct browser_conn *c,
     o->last[class] = first->next == NULL ? NULL : o->last[class];
     o->bytes[class] -= p->n;
     o->frames[class]--;
+    h->direct_bytes -= is_direct(class) ? p->n : 0;
     if (class == HUB_KEPT) {
         o->kept_urgent -= p->urgency == PB__URGENCY__URGENCY_URGENT;
         o->kept_bulk -= p->urgency == PB__URGENCY__URGENCY_BULK;

@@ -6,6 +6,11 @@
  * error. Shared state and kept messages wait in the cluster until there is
  * room.
  *
+ * For a slow link, the edge holds frames back, so that urgent ones can pass
+ * them. The kernel would have taken megabytes of them. So that no sender is
+ * refused sooner, such a queue has more room for direct messages, and they go
+ * to the link when that runs out, too.
+ *
  * A packet is encoded once and shared by its receivers. */
 #ifndef RELAY_HUB_BASE_HUB_QUEUE_H
 #define RELAY_HUB_BASE_HUB_QUEUE_H
@@ -35,7 +40,7 @@ struct packet {        /* an encoded frame, shared by its receivers */
     uint32_t refs;
     uint32_t n;
     uint8_t urgency; /* of a Delivery: Pb__Urgency */
-    bool update;     /* it's a Shared */
+    bool update;     /* it's a Shared, or a View that a later one can replace */
     uint8_t data[];
 };
 struct outgoing {
@@ -49,6 +54,7 @@ struct outbox { /* exists only while it has frames */
     uint32_t frames[HUB_CLASSES];
     uint32_t kept_urgent; /* frames in HUB_KEPT that are urgent */
     uint32_t kept_bulk;
+    bool held; /* see hub_hold_back() */
 };
 
 /* Queues a frame for one connection; `frame` stays the caller's. False: the
@@ -67,12 +73,17 @@ bool hub_has_room(const struct hub *h, const struct browser_conn *c,
                   enum hub_class class);
 /* Drops the Shared frames that wait. */
 void hub_queue_drop_updates(struct browser_conn *c);
-void hub_queue_clear(struct browser_conn *c);
+/* Drops the Views that wait if they are many, and the group's state can replace
+ * them. False: they stay. */
+bool hub_queue_merge_views(struct browser_conn *c);
+/* True if the queue's next frame shouldn't be held back. */
+bool hub_queue_presses(const struct hub *h, const struct outbox *o);
+void hub_queue_clear(struct hub *h, struct browser_conn *c);
 void hub_make_ready(struct hub *h, struct browser_conn *c);
 void hub_tell_all(struct hub *h, const Pb__RelayFrame *frame);
 /* Takes the next frame of a queue that isn't empty; the caller drops it.
  * *out_made_room: the frame's class was full, and has room now. */
-struct packet *hub_queue_take(const struct hub *h, struct browser_conn *c,
+struct packet *hub_queue_take(struct hub *h, struct browser_conn *c,
                               bool *out_made_room);
 
 /* The queue takes no more frames, and the edge closes the connection. */

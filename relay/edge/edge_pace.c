@@ -1,0 +1,97 @@
+/* Sends a client only as much as its link carries (window.h). The rest waits in
+ * the hub, where urgent frames overtake it.
+ *
+ * Most connections get little. They have no window, and get no marks. */
+#include <stdlib.h>
+
+#include "client/system.h"
+#include "proto/codec.h"
+#include "proto/text/json.h"
+#include "relay/edge/edge_inner.h"
+#include "relay/edge/window.h"
+
+/* A connection gets a window with so many bytes between two echoes. */
+#define LITTLE_BYTES 4096
+
+bool edge_pace_takes(struct edge *e, struct socket *s,
+                     const Pb__TabFrame *frame)
+{
+    if (frame->op_case == PB__TAB_FRAME__OP_HELLO) {
+        s->marks = (frame->hello->features & PB__FEATURE__FEATURE_MARKS) != 0;
+    } else if (frame->op_case == PB__TAB_FRAME__OP_ECHO) {
+        s->unmarked = 0;
+        if (s->window != NULL && window_is_idle(s->window, client_now_ms())) {
+            free(s->window);
+            s->window = NULL;
+        }
+    }
+    if (frame->op_case != PB__TAB_FRAME__OP_MARK) {
+        return false;
+    }
+    if (s->window != NULL && window_answered(s->window, client_now_ms())) {
+        hub_wake(edge_hub(e, s), s->conn);
+    } else {
+        hub_close_connection(edge_hub(e, s), s->conn,
+                             PB__CLOSE_CODE__CLOSE_PROTOCOL,
+                             "a mark that the relay didn't send");
+    }
+    return true;
+}
+
+static uint32_t waiting_bytes(const struct edge *e, const struct socket *s)
+{
+    return hub_waiting_bytes(edge_hub(e, s), s->conn);
+}
+
+/* Leaves the hub's current frame intact. */
+static void send_mark(const struct edge *e, const struct socket *s)
+{
+    char out[64];
+    Pb__Mark mark = PB__MARK__INIT;
+    mark.waiting_bytes = waiting_bytes(e, s);
+    Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+    frame.body_case = PB__RELAY_FRAME__BODY_MARK;
+    frame.mark = &mark;
+    const size_t n =
+        s->json ? json_write(&frame.base, JSON_SKIP_DEFAULTS, out, sizeof out)
+                : codec_encode(&frame.base, (uint8_t *)out, sizeof out);
+    ASSERT(n > 0);
+    edge_socket_send(s, (struct bytes){(const uint8_t *)out, n});
+    window_mark(s->window, client_now_ms());
+    s->window->told = mark.waiting_bytes;
+}
+
+bool edge_pace_admits(struct edge *e, struct socket *s)
+{
+    const struct send_window *w = s->window;
+    if (w == NULL) {
+        return true;
+    }
+    /* The client also learns when its backlog has ended. */
+    if (window_wants_mark(w) ||
+        (w->told > 0 && window_can_mark(w) && waiting_bytes(e, s) == 0)) {
+        send_mark(e, s);
+    }
+    return !window_is_full(w) || hub_hold_back(edge_hub(e, s), s->conn);
+}
+
+void edge_pace_send(struct edge *e, struct socket *s, struct bytes message)
+{
+    if (s->marks && s->window == NULL) {
+        if (s->unmarked + message.n < LITTLE_BYTES) {
+            s->unmarked = (uint16_t)(s->unmarked + message.n);
+        } else {
+            s->window = calloc(1, sizeof *s->window);
+            ASSERT(s->window != NULL);
+        }
+    }
+    if (s->window != NULL) {
+        const uint64_t now_ms = client_now_ms();
+        if (window_is_idle(s->window, now_ms)) {
+            window_begin(s->window, now_ms);
+            send_mark(e, s);
+        }
+        window_sent(s->window, message.n);
+    }
+    edge_socket_send(s, message);
+}
