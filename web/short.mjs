@@ -21,6 +21,7 @@ handle hold moved askAgain kin deposit seq askToken to_tab guests unlock
 frame_bytes lose greet counted leeway retry_ms raw failure hear place refuses
 flows restored alone ticket ring seek stay claims subject ended takeToken scout renewal
 socketClass found move watch mourn deliver fronts activity_seen forget
+mark rtt_ms waiting_bytes
 `
   .trim()
   .split(/\s+/);

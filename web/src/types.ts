@@ -257,6 +257,16 @@ export interface Status {
   code: number;
 }
 
+/** The device's connection to its relay. */
+export interface Quality {
+  /** A recent round trip in ms, with any time in the network's queues. */
+  rtt: number;
+  /** Bytes that wait for their turn: on this device, and at the relay. */
+  backlog: { up: number; down: number };
+  /** "http": WebSockets don't get through. */
+  via: "websocket" | "http";
+}
+
 export interface Events {
   leader: Leader;
   presence: { devices: Device[] };
@@ -266,6 +276,8 @@ export interface Events {
   /** Of any name in state(). */
   conflict: Conflict;
   status: Status;
+  /** When it has changed; at most four times a second. */
+  quality: Quality;
   /**
    * A function in lead() threw, or a term.state was too long. Without a
    * listener, errors go to the console.
@@ -358,7 +370,7 @@ export interface Baton {
   ): () => void;
   /**
    * Calls `listener` for each event, and at once for the current leader,
-   * presence and status. Returns a function that ends this.
+   * presence, status and quality. Returns a function that ends this.
    */
   on<K extends keyof Events>(
     name: K,

@@ -55,7 +55,8 @@ export class Connection {
   declare renewal?: Renewal;
   declare socket?: WebSocketLike;
   declare readonly urls: string[];
-  declare readonly socketClass: WebSocketClass;
+  /** The scout may replace it (fallback.ts). */
+  declare socketClass: WebSocketClass;
 
   readonly #host: Carried;
   #next?: WebSocketLike; // to the relay that it moves to
@@ -118,6 +119,7 @@ export class Connection {
       this.#paid =
         Math.max(this.#paid, performance.now()) +
         1000 / (this.welcome?.messages_per_second || 100);
+      this.scout?.post(frame, bytes);
       socket.send(bytes.buffer);
     }
     return can;
@@ -215,9 +217,13 @@ export class Connection {
         this.#lost(code, reason);
       if (next) {
         greet();
+      } else {
+        this.scout?.watch(socket);
       }
     };
-    this.#host.askToken();
+    if (!this.scout?.askToken()) {
+      this.#host.askToken();
+    }
   }
 
   get #url(): string {
@@ -238,7 +244,7 @@ export class Connection {
 
   #receive(raw: Uint8Array): void {
     const frame = fromBytes(raw);
-    const { re, welcome, ping, go_away, cluster } = frame;
+    const { re, welcome, ping, mark, cluster } = frame;
     if (welcome) {
       const user = `${welcome.namespace}/${welcome.group}`;
       if (user != (this.#user || user)) {
@@ -264,10 +270,10 @@ export class Connection {
         this.#failures = this.#refusals = 0; // the connection has proved stable
       }
     }
-    if (go_away) {
-      // Without that part, the device stays until this relay closes.
-      this.scout?.seek(go_away.window_ms);
+    if (mark) {
+      this.socket!.send(toBytes({ mark }).buffer); // the rate doesn't count it
     }
+    this.scout?.hear(frame);
     if (cluster) {
       this.#say({ stale: cluster.stale });
     }

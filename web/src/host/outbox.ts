@@ -1,5 +1,5 @@
-/* The tabs' requests at their host: those that wait for the relay's rate limit,
- * and those that wait for an answer. */
+/* The tabs' requests at their host: those that wait for the relay's rate limit
+ * or a slow link, and those that wait for an answer. */
 import type { Connection } from "./connection.js";
 import { HELD_MAX, PACE_MS } from "./limits.js";
 import type { HostTab } from "./talk.js";
@@ -20,7 +20,7 @@ const PLACES = [2, 1, 3];
 const MESSAGE_BYTES = 4096;
 const FRAME_BYTES = 65_536;
 
-interface Request {
+export interface Request {
   tab: HostTab;
   /** The tab's id for it. */
   re: number;
@@ -44,7 +44,7 @@ export function answer(
 export class Outbox {
   readonly #connection: Connection;
   readonly #asked = new Map<number, Request>();
-  #held: Request[] = [];
+  readonly #held: Request[] = [];
   #pace?: ReturnType<typeof setTimeout>;
 
   constructor(connection: Connection) {
@@ -86,6 +86,8 @@ export class Outbox {
       return;
     }
     if (!(place || claim || update)) {
+      // A leader's messages and writes must arrive before it gives up.
+      this.#flow(!op.ready);
       this.#send(request);
     } else if (
       update ||
@@ -104,10 +106,15 @@ export class Outbox {
     this.#connection.send(request.frame, request.bytes);
   }
 
-  #flow(): void {
+  /** `hurried`: requests don't wait for a slow link (pace.ts). */
+  #flow(hurried?: boolean): void {
+    const connection = this.#connection;
     clearTimeout(this.#pace);
     while (this.#held.length) {
-      if (this.#connection.isFull) {
+      if (
+        (connection.scout?.holds(this.#held) && !hurried) ||
+        connection.isFull
+      ) {
         this.#pace = setTimeout(() => this.#flow(), PACE_MS);
         return;
       }
@@ -120,11 +127,14 @@ export class Outbox {
     const { tab, re, lenient } = this.#asked.get(frame.re!) ?? {};
     const status = lenient && frame.status == NOT_FOUND ? 0 : frame.status;
     tab?.port.postMessage({ frame: { ...frame, raw, re, status } });
+    this.#flow();
     return this.#asked.delete(frame.re!);
   }
 
   forget(tab: HostTab): void {
-    this.#held = this.#held.filter((one) => one.tab != tab);
+    this.#flow(true);
+    const held = this.#held;
+    held.push(...held.splice(0).filter((one) => one.tab != tab));
   }
 
   /** The connection has ended. */

@@ -3,16 +3,22 @@
  *
  * Without a connection, it asks by HTTP. Frequent WebSocket attempts wouldn't
  * do: each needs a token, browsers delay them more after each failure, and one
- * that hangs blocks the next. */
-import type { Connection } from "./connection.js";
+ * that hangs blocks the next.
+ *
+ * It also passes the connection's events on to fallback.ts and pace.ts. */
+import type { Carried, Connection } from "./connection.js";
+import { Fallback } from "./fallback.js";
 import { Ghosts } from "./ghosts.js";
 import type { Host } from "./host.js";
 import { FIRST_MS } from "./limits.js";
 import { Nearby } from "./nearby.js";
+import type { Request } from "./outbox.js";
+import { Pace } from "./pace.js";
 import { Renewal } from "./renewal.js";
 import type { Outer } from "../rooms/memberships.js";
 import type { HostTab, ToHost, ToTab } from "./talk.js";
 import type { WebSocketClass, WebSocketLike } from "../types.js";
+import type { RelayFrame, TabFrame } from "../wire/wire.js";
 
 /* Between two rounds pass half of this to all of it, at random. So the devices
  * of a relay that returns arrive spread over this time. */
@@ -44,6 +50,8 @@ export class Scout {
   down = false;
   readonly #urls: string[];
   readonly #connection: Connection;
+  readonly #pace: Pace;
+  readonly #fallback?: Fallback;
   #timer?: ReturnType<typeof setTimeout>;
   /** Numbers the rounds; the result of one that was overtaken is void. */
   #begun = 0;
@@ -52,7 +60,7 @@ export class Scout {
   #seeking?: ReturnType<typeof setTimeout>;
   #tried?: WebSocketLike;
 
-  constructor(connection: Connection) {
+  constructor(connection: Connection, host: Carried) {
     const { urls } = connection;
     const socketClass: WebSocketClass & { direct?: boolean } =
       connection.socketClass;
@@ -61,9 +69,48 @@ export class Scout {
       socketClass.direct ?? socketClass == (globalThis.WebSocket as unknown);
     this.#urls = direct ? urls : [];
     this.#connection = connection;
+    this.#pace = new Pace(connection, host);
+    if (direct) {
+      this.#fallback = new Fallback(connection, this.#pace, () => !forbidden);
+    }
+  }
+
+  /** The connection has made a socket. */
+  watch(socket: WebSocketLike): void {
+    this.#fallback?.watch(socket);
+  }
+
+  /** True: the connection has its token, and needn't ask a tab. */
+  askToken(): boolean | undefined {
+    return this.#fallback?.giveToken();
+  }
+
+  /** True: the first of the outbox's requests must wait. */
+  holds(held: Request[]): boolean {
+    return this.#pace.holds(held);
+  }
+
+  /** The connection sends a frame. */
+  post(frame: TabFrame, { length }: Uint8Array): void {
+    this.#pace.sent(frame, length);
+    this.#fallback?.sent(frame);
+  }
+
+  hear(frame: RelayFrame): void {
+    this.#pace.hear(frame);
+    this.#fallback?.hear(frame);
+    if (frame.go_away) {
+      // Without this part, the device stays until its relay closes.
+      this.#seek(frame.go_away.window_ms);
+    }
   }
 
   start(): void {
+    this.#fallback?.failed();
+    this.#plan();
+  }
+
+  #plan(): void {
     if (this.#urls.length) {
       this.#timer ??= setTimeout(
         () => void this.#round(),
@@ -77,13 +124,14 @@ export class Scout {
     this.#timer = undefined;
     this.#ended = this.#stopped = this.#begun;
     this.down = false;
+    this.#fallback?.stay();
   }
 
   /**
    * Dials other relays at random times within `ms`, until one accepts. The
    * device keeps its connection meanwhile: all relays may be restarting.
    */
-  seek(ms: number): void {
+  #seek(ms: number): void {
     const connection = this.#connection;
     const until = performance.now() + ms;
     this.stay();
@@ -98,7 +146,7 @@ export class Scout {
       socket.onclose = () => {
         this.#tried = undefined;
         if (until - performance.now() > FIRST_MS) {
-          this.seek(until - performance.now());
+          this.#seek(until - performance.now());
         }
       };
       socket.onopen = () => {
@@ -108,9 +156,10 @@ export class Scout {
     }, Math.random() * ms);
   }
 
-  /** Ends seek(). */
+  /** Ends all attempts beside the connection's own. */
   stay(): void {
     const socket = this.#tried;
+    this.#fallback?.stay();
     clearTimeout(this.#seeking);
     this.#tried = undefined;
     if (socket) {
@@ -122,7 +171,7 @@ export class Scout {
   async #round(): Promise<void> {
     const round = ++this.#begun;
     this.#timer = undefined;
-    this.start();
+    this.#plan();
     const at = forbidden
       ? 0
       : await Promise.any(this.#urls.map(ask)).catch(() => -1);
@@ -184,7 +233,7 @@ export function equip(
   shared: boolean,
   over: AbortSignal,
 ): [Ghosts, Rooms, Nearby?] {
-  connection.scout = new Scout(connection);
+  connection.scout = new Scout(connection, host);
   connection.renewal = new Renewal(connection, host);
   return [
     new Ghosts(host, tabs, connection),

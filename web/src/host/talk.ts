@@ -2,7 +2,7 @@
  * or a substitute. Pages with old and new versions may share a host. So any
  * change other than a new field needs a new number in TALK. */
 import type { Group } from "./group.js";
-import type { Status } from "../types.js";
+import type { Quality, Status } from "../types.js";
 import type {
   Cursor,
   RelayFrame,
@@ -116,6 +116,7 @@ export interface ToTab {
   /** Events or messages were missed. */
   gap?: boolean;
   status?: HostStatus;
+  quality?: Quality;
   /** A Web Lock that the host holds while it lives. */
   lock?: string;
   /** The host doesn't watch the tab's lock any more. */

@@ -17,6 +17,7 @@ import type {
   Handler,
   Leader,
   LeadOptions,
+  Quality,
   RequestOptions,
   Room,
   Scope,
@@ -64,6 +65,7 @@ export class Tab extends Session implements Core {
   #loading?: Promise<Messages>;
   /** The host's news about messages, until that part has loaded. */
   readonly #early: ToTab[] = [];
+  #quality?: [Quality];
   #shown = ["", ""]; // the leaders in the last event
   readonly #log: { time: number; text: string }[] = [];
 
@@ -83,7 +85,7 @@ export class Tab extends Session implements Core {
   // --- news ---
 
   protected override receive(message: ToTab): boolean {
-    const { group, gap, frame, raw, told, alone } = message;
+    const { group, gap, frame, raw, told, alone, quality } = message;
     if (!super.receive(message)) {
       return false;
     }
@@ -117,6 +119,10 @@ export class Tab extends Session implements Core {
       void this.#load();
     }
     this.alone = alone ?? this.alone;
+    if (quality) {
+      this.#quality = [quality];
+      this.emit("quality", () => quality);
+    }
     if (raw) {
       this.emit("frame", () => raw);
     }
@@ -255,6 +261,7 @@ export class Tab extends Session implements Core {
         leader: this.#leaders().filter(({ epoch }) => epoch),
         presence: [{ devices: devicesOf(this.group) }],
         status: [this.#fullStatus()],
+        quality: this.#quality,
       };
       if (this.events.has(name, listener)) {
         known[name]?.forEach((event) => listener(event));

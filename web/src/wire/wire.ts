@@ -114,6 +114,7 @@ export interface TabFrame {
   send?: TabSend;
   claim?: { tab?: number; key: string; ttl_ms: number };
   token?: { token: string };
+  mark?: Mark;
   /**
    * An operation whose table is in a part: its field's number in TabFrame, and
    * its encoded message. The host adds `tab` as that message's field 1.
@@ -194,6 +195,10 @@ export interface Ping {
   echoes: number;
   right_ms: number;
   next_ms: number;
+  rtt_ms?: number;
+}
+export interface Mark {
+  waiting_bytes?: number;
 }
 export interface Welcome {
   /** enum Feature; 0: one of the first relays. */
@@ -228,6 +233,7 @@ export interface RelayFrame {
   go_away?: { window_ms: number; reason: string };
   cluster?: { stale: boolean; age_ms: number };
   kept?: Kept;
+  mark?: Mark;
   /** With an answer: the encoded frame, for a part that knows its body. */
   raw?: Uint8Array;
 }
@@ -246,9 +252,10 @@ claim tab key:s ttl_ms
 token token:s
 cursor stream:r revision
 hello version features token:s device:s tabs*open stream:r revision kept10:cursor user:s writer
-TabFrame id hello3 echo open update leave ready yielded resign send claim token
+TabFrame id hello3 echo open update leave ready yielded resign send claim token mark19
 welcome features2 namespace:s group:s device:s token_ms relay8:s messages_per_second message_bytes frame_bytes
-ping seq echoes right_ms next_ms
+ping seq echoes right_ms next_ms rtt_ms
+mark waiting_bytes
 state tab session device_role group_role resumed:o slot:o
 offer tab level offer:u
 grant tab level epoch right_ms echoes state:b idle:o
@@ -261,7 +268,7 @@ kept stream:r revision gap:o
 claimed won:o
 go_away window_ms
 cluster stale:o
-RelayFrame re status message:s retry_ms welcome6 ping state offer grant revoke view delivery claimed go_away cluster kept20
+RelayFrame re status message:s retry_ms welcome6 ping state offer grant revoke view delivery claimed go_away cluster kept20 mark25
 `);
 
 export function toBytes(frame: TabFrame): Uint8Array<ArrayBuffer> {
@@ -323,4 +330,4 @@ export const IDLE_SCOPES = 32;
 export const SLOTS = 128;
 export const WRITERS = 256;
 export const ROOMS = 1024;
-export const KNOWN_FEATURES = 1023;
+export const KNOWN_FEATURES = 5119;

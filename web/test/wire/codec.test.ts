@@ -27,6 +27,7 @@ const NAMES: Record<string, string> = {
   Cluster: "Cluster",
   Cursor: "Cursor",
   Kept: "Kept",
+  Mark: "Mark",
   Capability: "Capability",
   TabFrame: "TabFrame",
   RelayFrame: "RelayFrame",

@@ -1,0 +1,102 @@
+// A proxy of another origin refuses WebSockets, and may buffer answers. The page
+// leads and exchanges messages all the same.
+import http from "node:http";
+import net from "node:net";
+
+import { startApp } from "../app.mjs";
+import { eventually } from "../lab.mjs";
+
+const MESSAGES = 20;
+const ALL = Array.from({ length: MESSAGES }, (_, at) => at);
+const START = `globalThis.terms = [];
+  baton.on("quality", ({ via }) => (globalThis.via = via));
+  void baton.lead("user", (term) => {
+    term.state = "half done";
+    terms.push(term);
+  })`;
+
+async function startProxy(relay, buffers) {
+  const { hostname: host, port } = new URL(relay.url);
+  const proxy = { upgrades: false, polls: 0 };
+  const sockets = [];
+  const server = http.createServer((request, response) => {
+    const { method, url: path, headers } = request;
+    proxy.polls += /step=poll/.test(path);
+    const passed = http.request({ host, port, method, path, headers });
+    passed.on("error", () => response.destroy());
+    response.on("close", () => passed.destroy());
+    request.pipe(passed).on("response", async (answer) => {
+      const whole = buffers && (await answer.toArray().catch(() => []));
+      response.writeHead(answer.statusCode, answer.headers);
+      return whole ? response.end(Buffer.concat(whole)) : answer.pipe(response);
+    });
+  });
+  server.on("upgrade", ({ url, headers }, near) => {
+    sockets.push(near.on("error", () => near.destroy()));
+    if (!proxy.upgrades) {
+      near.end("HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n");
+      return;
+    }
+    const far = net.connect(port, host).on("error", () => near.destroy());
+    const lines = Object.entries(headers).map((pair) => pair.join(": "));
+    far.write([`GET ${url} HTTP/1.1`, ...lines, "", ""].join("\r\n"));
+    near.pipe(far).pipe(near);
+  });
+  await new Promise((done) => server.listen(0, "127.0.0.1", done));
+  proxy.url = `ws://127.0.0.1:${server.address().port}/ws`;
+  proxy.stop = () => {
+    server.close().closeAllConnections();
+    sockets.forEach((socket) => socket.destroy());
+  };
+  return proxy;
+}
+
+async function behind(stage, buffers, transports) {
+  const { relay, open, same, client } = await startApp(stage);
+  const proxy = await startProxy(relay, buffers);
+  const page = await open({ device: stage.user, relay: proxy.url, transports });
+  await page.evaluate(START);
+  await page.until('terms.length && globalThis.via == "http"');
+  const phone = await client("phone");
+  try {
+    const heard = [];
+    let term;
+    phone.on("message", ({ data }) => heard.push(data));
+    phone.lead("user", (got) => void (term = got));
+    await page.until("baton.debug.snapshot().devices.length == 2");
+    await page.evaluate(
+      `Promise.all([${ALL}].map((n) => baton.send("all", n)))`,
+    );
+    await Promise.all(ALL.map((n) => phone.send("all", n)));
+    await page.until(`heard.length >= ${MESSAGES}`);
+    await eventually("the phone has all", () => heard.length >= MESSAGES);
+    same("the page's messages", await page.evaluate("heard"), ALL);
+    same("the phone's messages", heard, ALL);
+    if (buffers) {
+      stage.expect(proxy.polls > 0, "the page doesn't poll");
+    } else {
+      proxy.upgrades = true;
+      await page.until('via == "websocket"');
+    }
+    const aborted = "terms.map(({ signal }) => signal.aborted)";
+    same("its terms have ended", await page.evaluate(aborted), [false]);
+    await page.close();
+    await eventually("the phone leads", () => term);
+    same("the state", term.state, "half done");
+  } finally {
+    await phone.close();
+    proxy.stop();
+    relay.kill("SIGKILL");
+  }
+}
+
+export default {
+  everywhere: true,
+  waits: true,
+  title: "a proxy refuses WebSockets, or also buffers answers",
+  run: async (stage) => {
+    await behind(stage.as(`${stage.user}-streams`), false, ["worker"]);
+    await behind(stage.as(`${stage.user}-buffers`), true, ["tab"]);
+    return {};
+  },
+};

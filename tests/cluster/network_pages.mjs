@@ -1,0 +1,175 @@
+// Two devices of a user without a browser: a laptop on a bad network, and a
+// phone that reaches a relay directly. Fails by an exception.
+//
+//   node network_pages.mjs fallback PROXY RELAY TOKEN [SWITCH]
+//   node network_pages.mjs slow RELAY RELAY TOKEN
+//
+// The proxy passes WebSockets once the file SWITCH exists.
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import net from "node:net";
+
+import { connect } from "../../build/web/node.js";
+import { eventually } from "../../examples/kit/wait.mjs";
+
+const [story, proxy, relay, token, switchFile] = process.argv.slice(2);
+const upTo = (n) => Array.from({ length: n }, (_, at) => at);
+
+async function device(name, url, options) {
+  const baton = await connect(url, { token, device: name, ...options });
+  const it = { baton, heard: [], terms: [], qualities: [] };
+  baton.on("message", ({ data }) => it.heard.push(data.n));
+  baton.on("gap", () => it.heard.push("gap"));
+  baton.on("quality", (quality) => it.qualities.push(quality));
+  it.quality = () => it.qualities.at(-1);
+  it.lead = () => baton.lead("user", (term) => void it.terms.push(term));
+  return it;
+}
+
+const meet = (...devices) =>
+  eventually("both know each other", () =>
+    devices.every(
+      ({ baton }) =>
+        baton.debug.snapshot().devices.filter(({ tabs }) => tabs).length == 2,
+    ),
+  );
+
+/** Some messages are longer than a request, and all longer than an answer. */
+async function exchange(from, to, keep) {
+  const target = { device: to.baton.device };
+  const all = upTo(40);
+  for (const some of [all.slice(0, 20), all.slice(20)]) {
+    const sent = some.map((n) => {
+      const pad = "x".repeat(n % 20 == 10 ? 65_000 : 500);
+      return from.baton.send(target, { n, pad }, { keep });
+    });
+    await Promise.all(sent);
+    await eventually("all arrive", () => to.heard.length > some.at(-1));
+  }
+  assert.deepEqual(to.heard.splice(0), all);
+}
+
+async function fallback() {
+  let tokens = 0;
+  const laptop = await device("laptop", proxy, {
+    token: () => (tokens++, token),
+  });
+  laptop.lead();
+  await eventually("it leads", () => laptop.terms.length && laptop.quality());
+  assert.equal(laptop.quality().via, "http");
+  const room = await laptop.baton.join("board");
+  room.lead((term) => void laptop.terms.push(term));
+  await eventually("it leads the room", () => laptop.terms.length == 2);
+  const phone = await device("phone", relay);
+  phone.lead();
+  await meet(laptop, phone);
+  for (const keep of [true, false]) {
+    await exchange(laptop, phone, keep);
+    await exchange(phone, laptop, keep);
+  }
+  if (switchFile) {
+    const asked = tokens;
+    let n = 0;
+    writeFileSync(switchFile, "");
+    await eventually("it's back on a WebSocket", async () => {
+      // A message is under way whenever the move may begin.
+      await laptop.baton.send({ device: "phone" }, { n: n++ }, { keep: false });
+      return laptop.quality().via == "websocket";
+    });
+    await eventually("all arrive", () => phone.heard.length >= n);
+    assert.deepEqual(phone.heard, upTo(n));
+    assert.equal(tokens, asked, "the move doesn't wait for a token");
+  }
+  const { pings } = laptop.baton.debug.snapshot();
+  await eventually("a ping", () => laptop.baton.debug.snapshot().pings > pings);
+  assert.deepEqual(
+    laptop.terms.map(({ signal }) => signal.aborted),
+    [false, false],
+    "it has led all the time",
+  );
+  laptop.terms[0].state = "half done";
+  await laptop.baton.close();
+  await eventually("the phone leads", () => phone.terms.length);
+  assert.equal(phone.terms[0].state, "half done");
+  await phone.baton.close();
+}
+
+/** A network that can stall, and buffers everything meanwhile. */
+async function startNetwork() {
+  const { hostname, port } = new URL(proxy);
+  const network = { stalled: undefined };
+  const pass = (from, to) => {
+    from.on("data", (data) =>
+      network.stalled ? network.stalled.push([to, data]) : to.write(data),
+    );
+    from.on("end", () => to.end()).on("error", () => to.destroy());
+  };
+  const server = net.createServer({ noDelay: true }, (near) => {
+    const far = net.connect({ host: hostname, port, noDelay: true });
+    pass(near, far);
+    pass(far, near);
+  });
+  await new Promise((done) => server.listen(0, "127.0.0.1", done));
+  server.unref();
+  network.url = `ws://127.0.0.1:${server.address().port}`;
+  network.stall = () => (network.stalled = []);
+  network.resume = () => {
+    network.stalled.forEach(([to, data]) => to.write(data));
+    network.stalled = undefined;
+  };
+  return network;
+}
+
+async function slow() {
+  const network = await startNetwork();
+  const laptop = await device("laptop", network.url);
+  const phone = await device("phone", relay);
+  const pad = "x".repeat(4000);
+  const send = (from, to, n, urgency) =>
+    from.baton.send(
+      { device: to.baton.device },
+      { n, pad },
+      { urgency, keep: false },
+    );
+  const flood = async (from, to) => {
+    const sent = [];
+    for (const n of upTo(100)) {
+      const one = send(from, to, n, "bulk");
+      // The relay takes a message when it has answered.
+      sent.push(from == phone ? await one : one);
+    }
+    return sent;
+  };
+  const expectOrder = async (to) => {
+    await eventually("all arrive", () => to.heard.length == 101);
+    assert.ok(to.heard.indexOf("urgent") <= 6, `${to.heard}`);
+    assert.deepEqual(
+      to.heard.filter((n) => n != "urgent"),
+      upTo(100),
+    );
+  };
+  await meet(laptop, phone);
+
+  network.stall();
+  const sent = await flood(laptop, phone);
+  await eventually("a backlog", () => laptop.quality()?.backlog.up > 300_000);
+  sent.push(send(laptop, phone, "urgent", "urgent"));
+  await new Promise(setImmediate);
+  network.resume();
+  await Promise.all(sent);
+  await expectOrder(phone);
+
+  network.stall();
+  await flood(phone, laptop);
+  await send(phone, laptop, "urgent", "urgent");
+  network.resume();
+  await expectOrder(laptop);
+  await eventually("no backlog", () => {
+    const { rtt, backlog } = laptop.quality();
+    return rtt > 0 && backlog.up + backlog.down == 0;
+  });
+  await laptop.baton.close();
+  await phone.baton.close();
+}
+
+await { fallback, slow }[story]();

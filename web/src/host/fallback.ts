@@ -1,0 +1,194 @@
+/* Chooses between WebSockets and HTTP; loaded with the scout.
+ *
+ *   an attempt fails or hangs --> the other way opens --> it's the usual one
+ *
+ *   on HTTP, after a ping:  a WebSocket carries a frame and its answer
+ *   after the next ping:    another one opens --> requests end --> move
+ *
+ * The connection sees one attempt, and fails only if both ways have. A leader
+ * has most of its right just after a ping, so it keeps leading in the move. */
+import type { Connection } from "./connection.js";
+import { HttpSocket, type Closed } from "./http.js";
+import { CONNECT_MS } from "./limits.js";
+import type { Pace } from "./pace.js";
+import type { WebSocketClass, WebSocketLike } from "../types.js";
+import type { RelayFrame, TabFrame } from "../wire/wire.js";
+
+/* An attempt has this time before the other way starts beside it. */
+const HEAD_START_MS = 2_000;
+/* Pauses between WebSockets on trial. Browsers report each one that fails. */
+const FIRST_TRIAL_MS = 1_000;
+const LONGEST_TRIAL_MS = 60_000;
+/* for the answers to messages that a move would leave in doubt */
+const QUIET_MS = 500;
+/* enum CloseCode: the lowest one, and the answer to a frame before the hello */
+const CLOSE_RELAY = 4000;
+const CLOSE_PROTOCOL = 4202;
+
+export class Fallback {
+  readonly #connection: Connection;
+  readonly #pace: Pace;
+  readonly #webSocket: WebSocketClass;
+  readonly #mayFetch: () => boolean;
+  #tried?: WebSocketLike;
+  #timer?: ReturnType<typeof setTimeout>;
+  /** Nothing has come since the hello. Some proxies pass only the upgrade. */
+  #mute = false;
+  #pause = FIRST_TRIAL_MS;
+  #trialAt = 0;
+  /** The last WebSocket on trial has worked. */
+  #works = false;
+  /** The token for the hello after a move; the app's function may be slow. */
+  #spare?: string;
+
+  constructor(connection: Connection, pace: Pace, mayFetch: () => boolean) {
+    this.#connection = connection;
+    this.#pace = pace;
+    this.#webSocket = connection.socketClass;
+    this.#mayFetch = mayFetch;
+    if (connection.socket && !connection.greeted) {
+      this.watch(connection.socket);
+    }
+  }
+
+  /** Follows a socket that connects, and has the connection's handlers. */
+  watch(socket: WebSocketLike): void {
+    const connection = this.#connection;
+    const lost = socket.onclose as (closed: Closed) => void;
+    const other = socket instanceof HttpSocket ? this.#webSocket : HttpSocket;
+    let failed: Closed | undefined;
+    let begun = false;
+    const begin = () => {
+      if (!begun && this.#mayFetch()) {
+        begun = true;
+        this.#dial(
+          other,
+          (next) => this.#move(other, next),
+          (closed) => {
+            const last = closed.code >= CLOSE_RELAY ? closed : failed;
+            return last && lost(last);
+          },
+        );
+      }
+    };
+    this.#timer = setTimeout(begin, HEAD_START_MS);
+    socket.onclose = (closed: Closed) => {
+      const refused = connection.greeted || closed.code >= CLOSE_RELAY;
+      if (!refused) {
+        failed = closed;
+        begin();
+      }
+      if (refused || !this.#tried) {
+        lost(closed);
+      }
+    };
+  }
+
+  /** Ends an attempt, a trial, or the wait for a move. */
+  stay(): void {
+    const socket = this.#tried;
+    clearTimeout(this.#timer);
+    this.#tried = this.#pace.drained = undefined;
+    if (socket) {
+      socket.onopen = socket.onclose = null;
+      socket.close();
+    }
+  }
+
+  /** The connection was lost, and not by a relay's refusal. */
+  failed(): void {
+    if (this.#mute && this.#mayFetch()) {
+      this.#choose(HttpSocket);
+    }
+    this.#mute = false;
+  }
+
+  sent({ hello }: TabFrame): void {
+    this.#mute ||= !!hello;
+  }
+
+  hear({ ping }: RelayFrame): void {
+    const now = performance.now();
+    this.#mute = false;
+    if (
+      ping &&
+      !this.#tried &&
+      this.#connection.socket instanceof HttpSocket &&
+      (this.#works || now >= this.#trialAt)
+    ) {
+      if (this.#works) {
+        this.#return();
+      } else {
+        this.#try(now);
+      }
+    }
+  }
+
+  /** True: it has given the connection its token. */
+  giveToken(): boolean {
+    const token = this.#spare;
+    this.#spare = undefined;
+    if (token != undefined) {
+      this.#connection.token({ token });
+    }
+    return token != undefined;
+  }
+
+  #try(now: number): void {
+    this.#pause = Math.min(2 * this.#pause, LONGEST_TRIAL_MS);
+    this.#trialAt = now + this.#pause;
+    this.#dial(
+      this.#webSocket,
+      (socket) => socket.send(new ArrayBuffer(0)),
+      ({ code }) => (this.#works = code == CLOSE_PROTOCOL),
+    );
+  }
+
+  #return(): void {
+    this.#works = false;
+    this.#dial(
+      this.#webSocket,
+      (socket) => {
+        clearTimeout(this.#timer);
+        this.#timer = setTimeout(() => this.stay(), QUIET_MS);
+        this.#pace.drain(() => {
+          HttpSocket.polls = false; // the network has changed
+          this.#spare = this.#connection.ticket!.token;
+          this.#move(this.#webSocket, socket);
+        });
+      },
+      () => undefined,
+    );
+  }
+
+  #dial(
+    way: WebSocketClass,
+    opened: (socket: WebSocketLike) => void,
+    closed: (event: Closed) => unknown,
+  ): void {
+    const { urls, at } = this.#connection;
+    const fail = (event: Closed) => {
+      this.stay();
+      closed(event);
+    };
+    this.stay();
+    const socket = new way(urls[at % urls.length], ["baton.v1"]);
+    this.#tried = socket;
+    this.#timer = setTimeout(() => fail({ code: 0, reason: "" }), CONNECT_MS);
+    socket.onopen = () => opened(socket);
+    socket.onclose = fail;
+  }
+
+  #choose(way: WebSocketClass): void {
+    this.#connection.socketClass = way;
+    this.#works = false;
+    this.#pause = FIRST_TRIAL_MS;
+    this.#trialAt = performance.now() + FIRST_TRIAL_MS;
+  }
+
+  #move(way: WebSocketClass, socket: WebSocketLike): void {
+    this.#tried = undefined;
+    this.#choose(way);
+    this.#connection.move(socket);
+  }
+}

@@ -1,0 +1,255 @@
+/* A WebSocket's stand-in that needs only POSTs: one at a time carries frames up,
+ * and the answer to another brings them down (relay/edge/edge_link.h).
+ *
+ * Both directions count from the link's start. So each request can be repeated,
+ * also after a balancer has passed it to the wrong relay. */
+import type { WebSocketLike } from "../types.js";
+
+const [CONNECTING, OPEN, CLOSED] = [0, 1, 3];
+const ABNORMAL = 1006;
+const TYPE = "application/x-baton";
+const ELSEWHERE = 409;
+/* Enough for a balancer that knows no links, with a few relays behind it. */
+const TRIES = 32;
+const HEAD_BYTES = 4;
+const CLOSE_BIT = 2 ** 31;
+const ID_DIGITS = 16;
+/* Of one write. A browser finishes a closing page's requests up to 64 KiB. */
+const BATCH_BYTES = 60_000;
+const BATCH_FRAMES = 256;
+/* A stream begins at once, unless a proxy holds it back. It gets this time, and
+ * twice that of the open. */
+const STREAM_MS = 300;
+const CLOSE_MS = 5_000;
+
+export interface Closed {
+  code: number;
+  reason: string;
+}
+
+const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
+const viewOf = ({ buffer, byteOffset }: Uint8Array): DataView =>
+  new DataView(buffer, byteOffset);
+
+function join(parts: Uint8Array[]): Uint8Array<ArrayBuffer> {
+  const all = new Uint8Array(parts.reduce((n, { length }) => n + length, 0));
+  parts.reduce((at, part) => (all.set(part, at), at + part.length), 0);
+  return all;
+}
+
+export class HttpSocket implements WebSocketLike {
+  /** A proxy on this network passes an answer on only when it's complete. */
+  static polls = false;
+  binaryType = "arraybuffer";
+  bufferedAmount = 0;
+  readyState = CONNECTING;
+  onopen: (() => void) | null = null;
+  onmessage: ((event: { data: ArrayBufferLike }) => void) | null = null;
+  onclose: ((event: Closed) => void) | null = null;
+
+  readonly #url: URL;
+  #id = "";
+  #secret?: Uint8Array;
+  /** Records that the relay hasn't confirmed, and the number of the first. */
+  readonly #records: Uint8Array[] = [];
+  #written = 0;
+  #writing?: AbortController;
+  /** Bytes of the records that have arrived. */
+  #read = 0;
+  #reading = new AbortController();
+
+  constructor(url: string) {
+    const to = (this.#url = new URL(url.replace("ws", "http")));
+    // A balancer can choose the relay by `link`.
+    const link = Math.random().toString(36).slice(2);
+    to.search += `${to.search && "&"}link=${link}&step=`;
+    this.#run().catch((error) => this.#fail(error));
+  }
+
+  send(data: ArrayBuffer): void {
+    if (this.readyState != OPEN) {
+      return;
+    }
+    const record = join([new Uint8Array(HEAD_BYTES), new Uint8Array(data)]);
+    viewOf(record).setUint32(0, data.byteLength);
+    this.#records.push(record);
+    this.bufferedAmount += record.length;
+    if (!this.#writing) {
+      const { signal } = (this.#writing = new AbortController());
+      // Later, so that the frames of this moment share a request.
+      queueMicrotask(() =>
+        this.#write(signal).catch((error) => this.#fail(error)),
+      );
+    }
+  }
+
+  /** The page may end now, so one request has all that isn't confirmed. */
+  close(): void {
+    const opened = this.readyState == OPEN;
+    this.readyState = CLOSED;
+    this.#reading.abort();
+    this.#writing?.abort();
+    if (opened) {
+      // If it fails, the relay finds the link silent.
+      this.#write(AbortSignal.timeout(CLOSE_MS), true).catch(() => undefined);
+    }
+  }
+
+  #end(closed: Closed): void {
+    if (this.readyState != CLOSED) {
+      this.#records.length = 0;
+      this.close();
+      this.onclose?.(closed);
+    }
+  }
+
+  #fail(error: unknown): void {
+    this.#end({ code: ABNORMAL, reason: String(error) });
+  }
+
+  /** Resolves with undefined if no answer came. */
+  #fetch(step: string, init: RequestInit): Promise<Response | undefined> {
+    const how = { method: "POST", credentials: "include" } as const;
+    return fetch(
+      `${this.#url.origin}${this.#url.pathname}${this.#url.search}${step}`,
+      {
+        ...how,
+        redirect: "error",
+        referrer: "",
+        ...init,
+      },
+    ).catch(() => undefined);
+  }
+
+  /**
+   * Repeats a request that reached another relay, and one that failed. After a
+   * failure, the next attempt must succeed: the link's relay may be gone.
+   */
+  async #post(
+    step: string,
+    init: RequestInit,
+    failed?: boolean,
+  ): Promise<Response> {
+    for (let tries = 1; ; tries++) {
+      init.signal!.throwIfAborted();
+      const answer = await this.#fetch(step, init);
+      if (answer?.ok && answer.headers.get("content-type") == TYPE) {
+        return answer;
+      }
+      answer?.body?.cancel().catch(() => undefined);
+      if (failed || tries == TRIES) {
+        throw new Error(
+          answer?.status == ELSEWHERE
+            ? "the requests reach another relay"
+            : `HTTP gives ${answer?.status ?? "no answer"}`,
+        );
+      }
+      failed = answer?.status != ELSEWHERE;
+      init.keepalive &&= !failed; // the app may have used the room for those
+    }
+  }
+
+  // --- up ---
+
+  async #write(signal: AbortSignal, closes?: boolean): Promise<void> {
+    const records = this.#records;
+    do {
+      let [n, bytes] = [0, 0];
+      while (
+        n < Math.min(records.length, BATCH_FRAMES) &&
+        (!n || bytes + records[n].length <= BATCH_BYTES)
+      ) {
+        bytes += records[n++].length;
+      }
+      const step = closes && n == records.length ? "close" : "write";
+      const body = join([this.#secret!, ...records.slice(0, n)]);
+      const init = { body, signal, keepalive: closes };
+      await this.#post(`${step}.${this.#id}.${this.#written}`, init);
+      signal.throwIfAborted();
+      records.splice(0, n);
+      this.#written += n;
+      this.bufferedAmount -= bytes;
+    } while (records.length);
+    this.#writing = undefined;
+  }
+
+  // --- down ---
+
+  async #run(): Promise<void> {
+    const began = performance.now();
+    const { signal } = this.#reading;
+    await this.#take(await this.#post("open", { signal }, true));
+    if (this.readyState == CONNECTING) {
+      throw new Error("the answer isn't a relay's");
+    }
+    let patience = STREAM_MS + 2 * (performance.now() - began);
+    for (let failed = false; this.readyState == OPEN; patience = 0) {
+      failed = !(await this.#listen(patience, failed));
+    }
+  }
+
+  /** Reads one answer. False: it was cut off. */
+  async #listen(patience: number, failed: boolean): Promise<boolean> {
+    const reading = (this.#reading = new AbortController());
+    const { signal } = reading;
+    const step = HttpSocket.polls ? "poll" : "read";
+    const giveUp = () => {
+      HttpSocket.polls = true;
+      reading.abort();
+    };
+    const timer =
+      patience && step == "read" ? setTimeout(giveUp, patience) : undefined;
+    let answer: Response | undefined;
+    try {
+      const init = { body: join([this.#secret!]), signal };
+      answer = await this.#post(
+        `${step}.${this.#id}.${this.#read}`,
+        init,
+        failed,
+      );
+      await this.#take(answer, () => clearTimeout(timer));
+      return true;
+    } catch (error) {
+      if (!answer && !signal.aborted) {
+        throw error;
+      }
+      return signal.aborted;
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  /** Takes an answer's whole records as they arrive. */
+  async #take(answer: Response, arrived?: () => void): Promise<void> {
+    const reader = answer.body!.getReader();
+    let rest = new Uint8Array();
+    for (let part; !(part = await reader.read()).done;) {
+      arrived?.();
+      rest = join([rest, part.value]);
+      while (rest.length >= HEAD_BYTES && this.readyState != CLOSED) {
+        const head = viewOf(rest).getUint32(0);
+        const end = HEAD_BYTES + (head % CLOSE_BIT);
+        if (rest.length < end) {
+          break;
+        }
+        this.#record(head, rest.slice(HEAD_BYTES, end));
+        rest = rest.subarray(end);
+      }
+    }
+  }
+
+  #record(head: number, data: Uint8Array): void {
+    if (head >= CLOSE_BIT) {
+      const code = viewOf(data).getUint16(0);
+      this.#end({ code, reason: text(data.subarray(2)) });
+    } else if (this.readyState == CONNECTING) {
+      this.#id = text(data.subarray(0, ID_DIGITS));
+      this.#secret = data.subarray(ID_DIGITS);
+      this.readyState = OPEN;
+      this.onopen?.();
+    } else if (head) {
+      this.#read += HEAD_BYTES + head;
+      this.onmessage?.({ data: data.buffer });
+    }
+  }
+}
