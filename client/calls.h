@@ -139,6 +139,7 @@ struct ops_opening {
     const char *parent_namespace; /* NULL: the session's */
     uint32_t partitions;          /* not 0: a worker */
     uint32_t weight;
+    const char *device_key; /* NULL: none */
 };
 enum baton_status ops_open(struct baton *b, const struct baton_call *call,
                            const struct baton_session_options *o,
@@ -160,6 +161,9 @@ enum baton_status ops_refuse(struct baton_reply *out, enum baton_status status,
 struct ops_ordered {
     const struct baton_call *call;
     Pb__WriteOrder *order;
+    /* of a message, for the history; NULL: none */
+    const char *sender;
+    const char *kind;
 };
 enum baton_status ops_set(struct baton *b, struct ops_ordered how,
                           const struct baton_write *w, struct baton_reply *out);

@@ -147,6 +147,9 @@ enum baton_status ops_open(struct baton *b, const struct baton_call *call,
     if (more.parent_namespace != NULL) {
         op.parent_namespace = (char *)more.parent_namespace;
     }
+    if (more.device_key != NULL) {
+        op.device_key = (char *)more.device_key;
+    }
     return ops_command(b, call, &op.base, out);
 }
 

@@ -71,6 +71,8 @@ enum baton_status ops_post(struct baton *b, struct ops_ordered how,
     op.payload = codec_binary((struct bytes){p->payload, p->payload_n});
     op.write_id = p->write_id;
     op.order = how.order;
+    op.sender = (char *)text_of(how.sender);
+    op.kind = (char *)text_of(how.kind);
     return ops_command(b, how.call, &op.base, out);
 }
 
@@ -87,7 +89,8 @@ enum baton_status baton_key_set(struct baton *b, const struct baton_call *call,
                                 struct baton_reply *out)
 {
     Pb__WriteOrder order = open_order(b, w->writer, w->key);
-    return ops_set(b, (struct ops_ordered){call, &order}, w, out);
+    return ops_set(b, (struct ops_ordered){.call = call, .order = &order}, w,
+                   out);
 }
 
 enum baton_status baton_key_delete(struct baton *b,
@@ -96,7 +99,8 @@ enum baton_status baton_key_delete(struct baton *b,
                                    struct baton_reply *out)
 {
     Pb__WriteOrder order = open_order(b, w->writer, w->key);
-    return ops_delete(b, (struct ops_ordered){call, &order}, w, out);
+    return ops_delete(b, (struct ops_ordered){.call = call, .order = &order}, w,
+                      out);
 }
 
 enum baton_status baton_message_post(struct baton *b,
@@ -105,7 +109,8 @@ enum baton_status baton_message_post(struct baton *b,
                                      struct baton_reply *out)
 {
     Pb__WriteOrder order = open_order(b, NULL, NULL);
-    return ops_post(b, (struct ops_ordered){call, &order}, p, out);
+    return ops_post(b, (struct ops_ordered){.call = call, .order = &order}, p,
+                    out);
 }
 
 enum baton_status baton_forget(struct baton *b, const struct baton_call *call,

@@ -30,11 +30,11 @@ static const struct tool_verb verbs[] = {
      "--keys FILE [--ns NAMESPACE] --user USER [--device DEVICE] [--ttl 1h]\n"
      "         [--scope WORDS] [--aud AUDIENCE] [--iss ISSUER] [--kid NAME]\n"
      "         [--origin ORIGIN,...] [--alg ALG] [--config FILE]\n"
-     "         [--rooms PATTERN[=RIGHTS],...]\n"
+     "         [--rooms PATTERN[=RIGHTS],...] [--jkt THUMBPRINT]\n"
      "       baton-token sign --keys FILE [--ns NAMESPACE] --backend ...",
      "--keys --secret-file --kid --ns --user --device --ttl --scope --aud "
      "--iss "
-     "--origin --rooms --backend --alg --config --help -h ",
+     "--origin --rooms --jkt --backend --alg --config --help -h ",
      0, tool_sign, "prints a token",
      "Signs with the last key in FILE, or with --kid.\n\n"
      "  --secret-file FILE  signs with a secret (HS256), in place of --keys\n"
@@ -44,6 +44,8 @@ static const struct tool_verb verbs[] = {
      "and names of claims\n"
      "  --ttl               a number with s, m, h or d\n"
      "  --device            the only device that may use the token\n"
+     "  --jkt               the only device key that may use the token: the "
+     "`jkt` that the page got\n"
      "  --scope             some of \"session lead send presence claim read\"; "
      "default: all\n"
      "  --rooms             such as \"acme-*=read send,board-7\". RIGHTS: some "
@@ -154,6 +156,7 @@ static int parse(struct tool_asked *asked, int argc, char **argv,
         {"--ttl", TOOL_SECONDS, &asked->ttl_s},
         {"--scope", TOOL_WORDS, &asked->scope},
         {"--rooms", TOOL_WORDS, &asked->rooms},
+        {"--jkt", TOOL_WORDS, &asked->jkt},
         {"--origin", TOOL_WORDS, &asked->origin},
         {"--backend", OPTION_FLAG, &asked->backend},
         {"--aud", TOOL_WORDS, &asked->audience},

@@ -172,7 +172,8 @@ static enum baton_status open_session(struct baton *b,
         .observer = h->observer,
     };
     const struct ops_opening more = {.parent = h->parent,
-                                     .parent_namespace = h->parent_namespace};
+                                     .parent_namespace = h->parent_namespace,
+                                     .device_key = h->device_key};
     return ops_open(b, call, &o, more, NULL);
 }
 
@@ -184,6 +185,9 @@ static enum baton_status attach_session(struct baton *b,
     op.session = h->session;
     op.secret = codec_binary((struct bytes){h->secret, BATON_SECRET_BYTES});
     op.attachment = h->attachment;
+    if (h->device_key != NULL) {
+        op.device_key = (char *)h->device_key;
+    }
     return ops_command(b, call, &op.base, NULL);
 }
 

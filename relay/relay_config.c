@@ -40,6 +40,7 @@ static const struct setting table[] = {
     {"namespace-claim", SET_TEXT(namespace_claim), "", "Token claim with the namespace: a name, or a path such as firebase.tenant. Empty: ns."},
     {"scope-claim", SET_TEXT(scope_claim), "", "The only token claim with permissions; a token without it is refused. Empty: baton_scope, or scope."},
     {"ignore-scope", SET_SWITCH(ignore_scope, 1), "0", "Take no permissions from the token claim scope, in which a login service has words such as read. baton_scope still counts."},
+    {"device-keys", SET_TEXT(device_keys), "check", "check: a token with cnf.jkt needs a proof by that key. require: each page's token must also have that claim. lenient: such a token also passes without a proof."},
     {"leeway-s", SET_NUMBER(leeway_s, 0, 3600), "30", "Accepted difference between this clock and the token issuer's, in seconds."},
     {"origin", SET_LIST(origin), "", "Pages and extensions that may connect: https://app.example,https://*.example,chrome-extension://ID,... or * for all. Empty: pages from this address."},
     {"tls-cert", SET_PATH(tls_cert), "", "PEM file with the certificate chain for browsers. Turns on TLS."},
@@ -74,7 +75,7 @@ static const struct setting table[] = {
     {"webhook-url", SET_TEXT(webhook_url), "", "Gets a POST for each device that is away when a message is kept for it. Empty: none."},
     {"webhook-secret-file", SET_PATH(webhook_secret_file), "", "File with the secret that signs these POSTs, at least 32 bytes."},
     {"webhook-ca", SET_PATH(webhook_ca), "", "PEM file of the authority for webhook-url and backend-url. Empty: the system's authorities."},
-    {"webhook-events", SET_LIST(webhook_events), "", "Also POST these events to webhook-url: leader, presence, state, false_claim. Empty: none."},
+    {"webhook-events", SET_LIST(webhook_events), "", "Also POST these events to webhook-url: leader, presence, state, false_claim, message. Empty: none."},
     {"webhook-namespaces", SET_LIST(webhook_namespaces), "", "The namespaces of webhook-events, up to 64. Empty: that of the setting namespace."},
     {"webhook-queue", SET_NUMBER(webhook_queue, 1, 1000000), "10000", "POSTs that may wait for webhook-url."},
     {"webhook-recheck-ms", SET_NUMBER(webhook_recheck_ms, 0, 600000), "25000", "A device that is gone this long after a message is named, too. 0: off."},
@@ -119,6 +120,15 @@ void relay_config_where(const struct relay_config *c, const char *name,
     settings_named(&settings, c->where, name, out);
 }
 
+static enum token_binding binding_of(const struct relay_config *c)
+{
+    if (strcasecmp(c->device_keys, "require") == 0) {
+        return TOKEN_BINDING_REQUIRE;
+    }
+    return strcasecmp(c->device_keys, "lenient") == 0 ? TOKEN_BINDING_LENIENT
+                                                      : TOKEN_BINDING_CHECK;
+}
+
 struct token_rules relay_config_rules(const struct relay_config *c)
 {
     return (struct token_rules){.audience = c->audience,
@@ -128,6 +138,7 @@ struct token_rules relay_config_rules(const struct relay_config *c)
                                 .namespace_claim = c->namespace_claim,
                                 .scope_claim = c->scope_claim,
                                 .ignore_scope = c->ignore_scope != 0,
+                                .binding = binding_of(c),
                                 .leeway_s = (uint32_t)c->leeway_s};
 }
 
@@ -345,6 +356,10 @@ static bool check_keys(const struct relay_check *k)
     }
     if (c->ignore_scope != 0 && strcmp(c->scope_claim, "scope") == 0) {
         return complain(k, "ignore-scope", "contradicts scope-claim = scope");
+    }
+    if (binding_of(c) == TOKEN_BINDING_CHECK &&
+        strcasecmp(c->device_keys, "check") != 0) {
+        return complain(k, "device-keys", "expected check, require or lenient");
     }
     const char *fault =
         c->keys_url[0] == 0 ? NULL : token_fetch_fault(c->keys_url);

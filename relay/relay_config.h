@@ -39,6 +39,7 @@ struct relay_config {
     char namespace_claim[SETTINGS_PATH_BYTES];
     char scope_claim[SETTINGS_PATH_BYTES];
     uint64_t ignore_scope;
+    char device_keys[SETTINGS_PATH_BYTES];
     uint64_t leeway_s;
     char backplane[SETTINGS_PATH_BYTES];
     char redis_ca[SETTINGS_PATH_BYTES];

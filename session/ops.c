@@ -4,6 +4,7 @@
 
 #include "proto/partition.h"
 #include "proto/text/utf8.h"
+#include "session/access/author.h"
 #include "session/access/records.h"
 #include "session/access/revoked.h"
 #include "session/check.h"
@@ -508,7 +509,11 @@ enum baton_status op_check(const Pb__Command *c, uint32_t *out_reason,
                            int64_t *out_detail)
 {
     const struct op *op = op_of(c);
-    return op->check == NULL ? BATON_OK : op->check(c, out_reason, out_detail);
+    const enum baton_status status =
+        op->check == NULL ? BATON_OK : op->check(c, out_reason, out_detail);
+    return status != BATON_OK || author_is_valid(c)
+               ? status
+               : invalid(REASON_WRITER, out_reason);
 }
 
 const char *op_actor(const Pb__Command *c)

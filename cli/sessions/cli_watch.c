@@ -82,6 +82,23 @@ static void policy_object(struct json_writer *w, const Pb__Policy *policy)
     json_object_end(w);
 }
 
+static void author_json(struct json_writer *w, const Pb__Event *e)
+{
+    if (e->sender[0] != '\0') {
+        json_put_text(w, "sender", e->sender);
+    }
+    if (e->sender_tab[0] != '\0') {
+        json_put_text(w, "sender_tab", e->sender_tab);
+        json_put_id(w, "sender_session", e->sender_session);
+    }
+    if (e->message_id != 0) {
+        json_put_id(w, "message_id", e->message_id);
+    }
+    if (e->device_key[0] != '\0') {
+        json_put_text(w, "device_key", e->device_key);
+    }
+}
+
 static void event_json(const Pb__Event *e, uint64_t revision)
 {
     struct json_writer *w = cli_json_begin();
@@ -107,6 +124,7 @@ static void event_json(const Pb__Event *e, uint64_t revision)
     if (e->actor[0] != '\0') {
         json_put_text(w, "actor", e->actor);
     }
+    author_json(w, e);
     if (e->policy != NULL) {
         json_key(w, "policy");
         policy_object(w, e->policy);
@@ -133,6 +151,19 @@ static void id_text(const char *name, uint64_t id)
 {
     if (id != 0) {
         (void)printf("  %s %llu", name, (unsigned long long)id);
+    }
+}
+
+static void author_text(const Pb__Event *e)
+{
+    id_text("id", e->message_id);
+    if (e->sender[0] != '\0') {
+        (void)printf("  sender %s%s%s", e->sender,
+                     e->sender_tab[0] != '\0' ? "/" : "", e->sender_tab);
+    }
+    id_text("session", e->sender_session);
+    if (e->device_key[0] != '\0') {
+        (void)printf("  key %s", e->device_key);
     }
 }
 
@@ -167,6 +198,7 @@ static void event_text(const Pb__Event *e, uint64_t revision)
     if (e->text[0] != '\0') {
         (void)printf("  %s", e->text);
     }
+    author_text(e);
     if (e->actor[0] != '\0') {
         (void)printf("  by %s", e->actor);
     }

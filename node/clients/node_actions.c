@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/node_state.h"
+#include "session/access/author.h"
 #include "session/ops.h"
 
 /* Appends "WORD" and a number, unless that is 0. What doesn't fit is cut. */
@@ -71,6 +72,18 @@ static void add_content(const struct registry *r, const Pb__Command *command,
     }
 }
 
+static void add_author(const struct command_author *author, Pb__Event *event)
+{
+    event->sender = author->sender;
+    event->sender_tab = author->tab;
+    event->sender_session = author->session;
+    event->message_id = author->message_id;
+    event->device_key = author->device_key;
+    if (event->kind == PB__EVENT_KIND__MESSAGE_KEPT) {
+        event->text = author->kind;
+    }
+}
+
 void actions_annotate(const struct registry *r, const Pb__Command *command,
                       Pb__EventBatch *batch, struct arena *a)
 {
@@ -78,6 +91,12 @@ void actions_annotate(const struct registry *r, const Pb__Command *command,
     char *actor = (char *)(uintptr_t)op_actor(command);
     for (size_t i = 0; actor[0] != '\0' && i < batch->n_events; i++) {
         batch->events[i]->actor = actor;
+    }
+    const struct command_author author = author_of(command);
+    for (size_t i = 0; i < batch->n_events; i++) {
+        if (author.event == (enum event_kind)batch->events[i]->kind) {
+            add_author(&author, batch->events[i]);
+        }
     }
     /* Each of those with a content is the first of its entry. */
     add_content(r, command, batch->events[0], a);

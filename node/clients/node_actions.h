@@ -8,7 +8,7 @@
 #include "session/registry.h"
 
 /* Adds the actor to the events of the command that was just applied, and to
- * some their content, in `a`. */
+ * some their author, or their content in `a`. */
 void actions_annotate(const struct registry *r, const Pb__Command *command,
                       Pb__EventBatch *batch, struct arena *a);
 /* The same in a node, which also logs changes of access. */

@@ -2,9 +2,9 @@
  * and what erasing does to an event.
  *
  * An erased event keeps its kind, numbers, times and namespace. All its other
- * texts, its capabilities and its parent are gone, except for the digest in
- * GROUP_FORGOTTEN. Every reader of the history calls erasures_apply(), so
- * answers don't wait until the stored events have changed
+ * texts, its capabilities, message id and parent are gone, except for the
+ * digest in GROUP_FORGOTTEN. Every reader of the history calls
+ * erasures_apply(), so answers don't wait until the stored events have changed
  * (node/log/node_erase.h).
  *
  * A group is listed under two keys: the hash of its name for its own events,

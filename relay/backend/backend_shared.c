@@ -57,8 +57,9 @@ static enum baton_status ask_post(struct backend_job *job,
                                     codec_encode(&m.base, payload, n),
                                     job->request.id};
     ASSERT(post.payload_n == n);
-    const enum baton_status status = ops_post(
-        job->client->baton, (struct ops_ordered){call, order}, &post, NULL);
+    const struct ops_ordered how = {call, order, job->writer, delivery.kind};
+    const enum baton_status status =
+        ops_post(job->client->baton, how, &post, NULL);
     free(payload);
     return status;
 }
@@ -115,7 +116,8 @@ static enum baton_status ask_write(struct backend_job *job,
         .write_id = write_id_of(r),
     };
     return (r->op == OP_DELETE ? ops_delete : ops_set)(
-        job->client->baton, (struct ops_ordered){call, order}, &write, NULL);
+        job->client->baton, (struct ops_ordered){.call = call, .order = order},
+        &write, NULL);
 }
 
 void shared_write(struct backend_job *job)

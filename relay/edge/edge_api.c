@@ -119,7 +119,8 @@ static bool check_token(struct edge *e, struct edge_call *call,
                     "expected the header Authorization: Bearer TOKEN"));
     }
     const struct token_question question = {
-        e->keys, &e->o.rules, codec_text(token), (int64_t)time(NULL), NULL};
+        e->keys, &e->o.rules, codec_text(token), (int64_t)time(NULL),
+        NULL,    false};
     if (token_source_verify(e->o.source, &question, &call->grant, &why) ==
         TOKEN_OK) {
         return (call->grant.scopes & TOKEN_SCOPE_BACKEND) != 0 ||

@@ -1,7 +1,8 @@
 /* Takes a closing page's goodbye by POST, because its WebSocket may end before
- * it. The body is a hello with that one tab, then its leave. To the hub, it's a
- * connection that sends these two frames and ends. So any relay can take it,
- * and it can do nothing that a WebSocket with the same token can't. */
+ * it. The body is a hello with that one tab, its leave, and for a bound token a
+ * proof. To the hub, it's a connection that sends the first two frames and
+ * ends. So any relay can take it, and it can do nothing that a WebSocket with
+ * the same token can't. */
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -10,10 +11,12 @@
 #include "proto/decode.h"
 #include "relay/edge/edge_inner.h"
 #include "relay/forms.h"
+#include "relay/token/token_proof.h"
 
 struct goodbye {
     const Pb__TabFrame *hello;
     const Pb__TabFrame *leave;
+    struct token_proof proof; /* empty: none */
 };
 
 bool edge_is_goodbye(const char *target)
@@ -49,6 +52,22 @@ static const Pb__TabFrame *next_frame(struct edge *e, struct reader *r,
     return frame;
 }
 
+/* False: the rest of the body is neither empty nor a proof. */
+static bool read_proof(struct edge *e, struct reader *r,
+                       struct token_proof *out)
+{
+    *out = (struct token_proof){{NULL, 0}, {NULL, 0}};
+    if (r->at == r->end) {
+        return true;
+    }
+    const Pb__TabFrame *frame = next_frame(e, r, PB__TAB_FRAME__OP_PROOF);
+    if (frame != NULL) {
+        *out = (struct token_proof){codec_bytes(frame->proof->key),
+                                    codec_bytes(frame->proof->signature)};
+    }
+    return frame != NULL && r->at == r->end;
+}
+
 static bool read_goodbye(struct edge *e, struct bytes body, struct goodbye *out)
 {
     struct reader r = reader_of(body);
@@ -58,7 +77,7 @@ static bool read_goodbye(struct edge *e, struct bytes body, struct goodbye *out)
         return false;
     }
     out->leave = next_frame(e, &r, PB__TAB_FRAME__OP_LEAVE);
-    if (out->leave == NULL || r.at != r.end) {
+    if (out->leave == NULL || !read_proof(e, &r, &out->proof)) {
         return false;
     }
     const Pb__TabHello *hello = out->hello->hello;
@@ -91,6 +110,25 @@ static struct edge_verdict tell_hub(struct edge *e, const struct goodbye *g,
                                          "with this hello"};
 }
 
+/* Sets *out or *why. */
+static bool check_token(struct edge *e, const struct goodbye *g,
+                        const char *origin, struct token_grant *out,
+                        struct token_refusal *why)
+{
+    const Pb__TabHello *hello = g->hello->hello;
+    struct token_question question = {.keys = e->keys,
+                                      .rules = &e->o.rules,
+                                      .now_s = (int64_t)time(NULL),
+                                      .origin = origin};
+    token_proof_unwrap(hello->token, &question);
+    const struct token_goodbye said = {question.token, hello->tabs[0]->session,
+                                       hello->device};
+    return token_verify(&question, out, why) == TOKEN_OK &&
+           (!question.proves ||
+            token_proof_covers(&said, out, g->proof, why)) &&
+           edge_revoke_admits(e, out, hello->device, why);
+}
+
 struct edge_verdict edge_goodbye(struct edge *e, const char *origin,
                                  struct bytes body)
 {
@@ -101,17 +139,14 @@ struct edge_verdict edge_goodbye(struct edge *e, const char *origin,
                                      "expected a hello with one tab and its "
                                      "session, then that tab's leave"};
     }
-    const struct token_question question = {e->keys, &e->o.rules,
-                                            codec_text(g.hello->hello->token),
-                                            (int64_t)time(NULL), origin};
     struct token_grant grant;
     struct token_refusal why;
-    if (token_verify(&question, &grant, &why) != TOKEN_OK ||
-        !edge_revoke_admits(e, &grant, g.hello->hello->device, &why)) {
+    if (!check_token(e, &g, origin, &grant, &why)) {
         e->counts.refused_token++;
         edge_tell_token(e, &why);
         return (struct edge_verdict){403, BATON_NOT_ALLOWED,
                                      why.verdict == TOKEN_REVOKED ||
+                                             why.verdict == TOKEN_UNPROVEN ||
                                              why.verdict == TOKEN_TOO_LONG
                                          ? token_verdict_text(why.verdict)
                                          : "the hello's token is refused: "

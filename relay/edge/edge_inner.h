@@ -61,7 +61,7 @@ struct socket {
     struct token_stamp stamp;
     char *origin; /* of its page, for each token; NULL: a program */
     struct edge_backlog *backlog; /* messages that wait for a later turn */
-    struct held_part *held;       /* messages that wait for their token's key */
+    struct held_part *held;       /* messages that wait for a key or a proof */
     struct send_window *window;   /* NULL: it gets little */
 };
 
@@ -218,6 +218,8 @@ void edge_message(struct edge *e, struct socket *s, struct bytes in,
                   struct edge_arrival arrival);
 /* Drops the connection's messages that wait for a key. */
 void edge_message_drop(struct edge *e, struct socket *s);
+/* Says why the connection's held messages wait. */
+const char *edge_message_delay(const struct socket *s);
 
 /* --- edge_revoke.c -------------------------------------------------------- */
 /* Returns why a backend's token is no longer good, or NULL. *judged_n: the

@@ -6,7 +6,8 @@
  *
  * A waiting message starts again after the next fetch of keys from the login
  * service. A hello also waits while the relay's list of revocations is late.
- * Messages after a waiting hello wait behind it. */
+ * A bound token waits for the proof of its key (token_proof.h). Messages after
+ * a waiting hello wait behind it. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,18 +18,26 @@
 #include "relay/edge/edge_inner.h"
 #include "relay/edge/json_in.h"
 #include "relay/forms.h"
+#include "relay/token/token_proof.h"
 
 /* one new token per this many seconds: verifying costs more than sending */
 #define TOKEN_SECONDS 2
 /* for all waiting messages together */
 #define HELD_BYTES_MAX (16u << 20)
+/* Each hello with a bound token waits. So one of a usual size always has room,
+ * and an unproven connection gets only a share of the rest. */
+#define PROOF_BYTES_MIN 4096
+#define PROOF_BYTES_MAX (2 * EDGE_JSON_FRAME_MAX)
 
 /* The waiting messages of one connection. */
 struct held_part {
-    struct list_node node;
+    struct list_node node; /* in e->held, unless it's challenged */
     struct socket *socket;
     struct edge_queue queue;
     uint64_t bytes;
+    /* The first message waits for the answer to `challenge`. */
+    bool challenged;
+    struct token_challenge challenge;
 };
 
 /* The message being handled. */
@@ -58,23 +67,42 @@ static bool is_open(const struct edge *e, const struct socket *s)
 
 /* --- waiting for keys ----------------------------------------------------- */
 
+static bool is_challenged(const struct socket *s)
+{
+    return s->held != NULL && s->held->challenged;
+}
+
+static void begin_holding(struct socket *s)
+{
+    s->held = calloc(1, sizeof *s->held);
+    ASSERT(s->held != NULL);
+    s->held->socket = s;
+}
+
+static bool has_room(const struct edge *e, const struct socket *s, size_t n)
+{
+    const bool shared = e->held_bytes + n <= HELD_BYTES_MAX;
+    return is_challenged(s) ? s->held->bytes + n <=
+                                  (shared ? PROOF_BYTES_MAX : PROOF_BYTES_MIN)
+                            : shared;
+}
+
 /* False: no room. */
 static bool hold(struct edge *e, struct socket *s, const struct taken_frame *t)
 {
-    if (e->held_bytes + t->raw.n > HELD_BYTES_MAX) {
+    const size_t n = sizeof(struct edge_waiting) + t->raw.n;
+    if (!has_room(e, s, n)) {
         return false;
     }
     if (s->held == NULL) {
-        s->held = calloc(1, sizeof *s->held);
-        ASSERT(s->held != NULL);
-        s->held->socket = s;
+        begin_holding(s);
         list_append(&e->held, &s->held->node);
     }
     edge_queue_put(
         &s->held->queue, t->raw,
         (struct edge_arrival){.mark = t->arrival.mark, .again = true});
-    s->held->bytes += t->raw.n;
-    e->held_bytes += t->raw.n;
+    s->held->bytes += n;
+    e->held_bytes += n;
     return true;
 }
 
@@ -96,6 +124,13 @@ void edge_message_drop(struct edge *e, struct socket *s)
     while (queue.first != NULL) {
         free(edge_queue_take(&queue));
     }
+}
+
+const char *edge_message_delay(const struct socket *s)
+{
+    return is_challenged(s) ? "no proof of the device's key came in time"
+                            : "the login service hasn't sent this token's key "
+                              "yet: try again";
 }
 
 void edge_retry(struct edge *e)
@@ -155,6 +190,79 @@ static bool waits_for_key(struct edge *e, struct socket *s,
     return false;
 }
 
+/* Makes the message wait for a proof, and asks for that. False: no room, and
+ * the connection is being closed. */
+static bool waits_for_proof(struct edge *e, struct socket *s,
+                            const struct taken_frame *t, struct bytes token,
+                            const struct token_grant *grant)
+{
+    edge_message_drop(e, s); /* earlier renewals */
+    begin_holding(s);
+    s->held->challenged = true;
+    if (!token_proof_challenge(token, grant, &s->held->challenge) ||
+        !hold(e, s, t)) {
+        edge_message_drop(e, s);
+        refuse(e, s, PB__CLOSE_CODE__CLOSE_BUSY,
+               "too many clients wait for their proofs: try again later");
+        return false;
+    }
+    Pb__Challenge challenge = PB__CHALLENGE__INIT;
+    challenge.nonce = s->held->challenge.nonce;
+    challenge.token_hash = s->held->challenge.token_hash;
+    hub_challenge(edge_hub(e, s), s->conn, &challenge);
+    return true;
+}
+
+/* A challenge gets one answer, so it costs at most one signature's check. */
+static void take_proof(struct edge *e, struct socket *s,
+                       const Pb__TabProof *proof)
+{
+    struct token_refusal why;
+    const struct token_proof given = {codec_bytes(proof->key),
+                                      codec_bytes(proof->signature)};
+    if (!is_challenged(s)) {
+        refuse(e, s, PB__CLOSE_CODE__CLOSE_TOKEN,
+               "the proof answers no challenge");
+    } else if (token_proof_answers(&s->held->challenge, given, &why)) {
+        const struct edge_queue queue = release(e, s);
+        queue.first->arrival.proven = true;
+        (void)edge_backlog_put_first(e, s, queue, 0);
+    } else {
+        refuse_token(e, s, &why);
+    }
+}
+
+/* Verifies the token. False: the connection is being closed, or *out_held says
+ * that the message waits. */
+static bool verify(struct edge *e, struct socket *s,
+                   const struct taken_frame *t, struct token_grant *out,
+                   bool *out_held)
+{
+    const bool hello = t->frame->op_case == PB__TAB_FRAME__OP_HELLO;
+    struct token_question question = {.keys = e->keys,
+                                      .rules = &e->o.rules,
+                                      .now_s = wall_s(),
+                                      .origin = s->origin};
+    struct token_refusal why;
+    token_proof_unwrap(hello ? t->frame->hello->token : t->frame->token->token,
+                       &question);
+    if (is_challenged(s)) {
+        edge_message_drop(e, s); /* this renewal replaces that one */
+    }
+    if (token_verify_rooms(&question, &e->rooms, out, &why) != TOKEN_OK) {
+        *out_held = waits_for_key(e, s, t, &why);
+        return false;
+    }
+    /* A hello waits only once, so that long turns can't starve it. */
+    *out_held = hello && !t->arrival.again && edge_revoke_waits(e, out) &&
+                hold(e, s, t);
+    if (!*out_held && question.proves && !t->arrival.proven) {
+        *out_held = waits_for_proof(e, s, t, question.token, out);
+        return false;
+    }
+    return !*out_held;
+}
+
 /* A mistyped claim would otherwise merge all tenants without a sign. */
 static void tell_fallback(struct edge *e, const struct token_grant *grant)
 {
@@ -176,7 +284,6 @@ static bool check_token(struct edge *e, struct socket *s,
                         const struct taken_frame *t, struct token_grant *out)
 {
     const bool hello = t->frame->op_case == PB__TAB_FRAME__OP_HELLO;
-    const char *token = hello ? t->frame->hello->token : t->frame->token->token;
     const uint32_t now_s = (uint32_t)(client_now_ms() / 1000);
     if (hello && s->token_s != 0) {
         refuse(e, s, PB__CLOSE_CODE__CLOSE_PROTOCOL,
@@ -188,15 +295,9 @@ static bool check_token(struct edge *e, struct socket *s,
         refuse(e, s, PB__CLOSE_CODE__CLOSE_RATE, "too many tokens at once");
         return false;
     }
-    const struct token_question question = {
-        e->keys, &e->o.rules, codec_text(token), wall_s(), s->origin};
     struct token_refusal why;
-    bool good = token_verify_rooms(&question, &e->rooms, out, &why) == TOKEN_OK;
-    /* A hello waits only once, so that long turns can't starve it. */
-    const bool held = good ? hello && !t->arrival.again &&
-                                 edge_revoke_waits(e, out) && hold(e, s, t)
-                           : waits_for_key(e, s, t, &why);
-    good = good && !held;
+    bool held = false;
+    const bool good = verify(e, s, t, out, &held);
     /* While its hello waits, a connection still counts as silent. */
     if (!held || s->token_s != 0) {
         e->silent -= s->token_s == 0;
@@ -290,16 +391,18 @@ static void take(struct edge *e, struct socket *s, struct taken_frame *t)
 {
     char error[128];
     struct token_grant grant;
-    if (s->held != NULL && s->token_s == 0) {
-        /* Its hello still waits. */
+    const bool hello_waits = s->held != NULL && s->token_s == 0;
+    t->frame = hello_waits && !is_challenged(s)
+                   ? NULL
+                   : decode(e, s, t->raw, error, sizeof error);
+    if (t->frame != NULL && t->frame->op_case == PB__TAB_FRAME__OP_PROOF) {
+        take_proof(e, s, t->frame->proof);
+    } else if (hello_waits) {
         if (!hold(e, s, t)) {
             refuse(e, s, PB__CLOSE_CODE__CLOSE_BUSY,
-                   "too many messages wait for new keys: try again later");
+                   "too many messages wait behind the hello: try again later");
         }
-        return;
-    }
-    t->frame = decode(e, s, t->raw, error, sizeof error);
-    if (t->frame == NULL) {
+    } else if (t->frame == NULL) {
         e->counts.malformed++;
         refuse(e, s, PB__CLOSE_CODE__CLOSE_PROTOCOL, error);
     } else if (!edge_pace_takes(e, s, t->frame) && admit(e, s, t, &grant)) {

@@ -13,7 +13,8 @@ struct edge_arrival {
     /* Not 0: no message, but a Pb__CloseCode. The data is the reason, with its
      * NUL. */
     uint16_t refusal;
-    bool again; /* the message has waited for its key before */
+    bool again;  /* the message has waited for its key before */
+    bool proven; /* its client has answered the challenge for its token */
 };
 
 struct edge_waiting {

@@ -302,8 +302,7 @@ static void close_link(struct edge *e, const struct socket *s,
 {
     struct bytes message;
     if (how.code == PB__CLOSE_CODE__CLOSE_NO_HELLO && s->held != NULL) {
-        how.why =
-            "the login service hasn't sent this token's key yet: try again";
+        how.why = edge_message_delay(s);
     }
     while (take_message(e, s, &message)) {
         edge_socket_send(s, message);

@@ -155,6 +155,13 @@ static void draft_presence(struct draft *d, struct who who, const char *status)
     d->is_row = strcmp(status, "offline") != 0;
 }
 
+static void put_device_key(struct draft *d, const Pb__Event *e)
+{
+    if (e->device_key[0] != 0) {
+        json_put_text(&d->w, "device_key", e->device_key);
+    }
+}
+
 static void draft_end(struct draft *d, struct who who, const Pb__Event *e)
 {
     draft_presence(d, who, "offline");
@@ -168,6 +175,19 @@ static void draft_state(struct draft *d, const Pb__Event *e)
     begin(d, FEED_STATE, e->group);
     put_name(d, "key", e->text);
     json_put_flag(&d->w, "deleted", e->kind == PB__EVENT_KIND__KEY_DELETED);
+}
+
+static void draft_message(struct draft *d, const Pb__Event *e)
+{
+    begin(d, FEED_MESSAGE, e->group);
+    put_name(d, "sender", e->sender);
+    put_tab(d, (struct who){.user = e->group,
+                            .device = e->sender,
+                            .tab = e->sender_tab});
+    json_put_number(&d->w, "session", e->sender_session);
+    json_put_text(&d->w, "kind", e->text);
+    json_put_id(&d->w, "message_id", e->message_id);
+    put_device_key(d, e);
 }
 
 static void draft_claim(struct draft *d, struct who who, const Pb__Event *e)
@@ -200,6 +220,7 @@ static bool draft_event(struct draft *d, const Pb__Event *e)
     case PB__EVENT_KIND__SESSION_OPENED:
     case PB__EVENT_KIND__SESSION_ATTACHED:
         draft_presence(d, who, "online");
+        put_device_key(d, e);
         return true;
     case PB__EVENT_KIND__SESSION_DETACHED:
         draft_presence(d, who, "away");
@@ -211,6 +232,9 @@ static bool draft_event(struct draft *d, const Pb__Event *e)
     case PB__EVENT_KIND__KEY_DELETED:
         draft_state(d, e);
         return strncmp(e->text, HUB_OWN_KEYS, strlen(HUB_OWN_KEYS)) != 0;
+    case PB__EVENT_KIND__MESSAGE_KEPT:
+        draft_message(d, e);
+        return true;
     case PB__EVENT_KIND__CLAIM_REJECTED:
         draft_claim(d, who, e);
         return true;

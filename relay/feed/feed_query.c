@@ -21,7 +21,7 @@ const char *feed_type_name(enum feed_type type)
         [FEED_LEADER] = "leader",       [FEED_PRESENCE] = "presence",
         [FEED_STATE] = "state",         [FEED_FALSE_CLAIM] = "false_claim",
         [FEED_FORGOTTEN] = "forgotten", [FEED_RESET] = "reset",
-        [FEED_SYNCED] = "synced",
+        [FEED_SYNCED] = "synced",       [FEED_MESSAGE] = "message",
     };
     ASSERT((size_t)type < countof(names));
     return names[type];
@@ -216,7 +216,7 @@ bool feed_query_read(const char *target, struct feed_query *out,
             return false;
         }
     }
-    q.types = q.types != 0 ? q.types : (1u << FEED_FORGOTTEN) - 1;
+    q.types = q.types != 0 ? q.types : (1u << FEED_MESSAGE) - 1;
     qsort(q.users, q.users_n, sizeof *q.users, compare_users);
     *out = q;
     return true;

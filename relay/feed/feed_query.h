@@ -16,6 +16,7 @@ enum feed_type {
     FEED_PRESENCE,
     FEED_STATE,
     FEED_FALSE_CLAIM,
+    FEED_MESSAGE,   /* only for readers that name it */
     FEED_FORGOTTEN, /* every reader gets this one and the next two */
     FEED_RESET,
     FEED_SYNCED,
@@ -23,7 +24,7 @@ enum feed_type {
 const char *feed_type_name(enum feed_type type);
 /* Reads names with commas, as bits by enum feed_type. False: one is unknown. */
 MUST_USE bool feed_types_read(const char *list, uint32_t *out);
-#define FEED_TYPES_TEXT "leader, presence, state or false_claim"
+#define FEED_TYPES_TEXT "leader, presence, state, false_claim or message"
 
 /* The place behind an event. Zeroed: the reader needs a picture. */
 struct event_place {

@@ -181,6 +181,7 @@ void hub_close(struct hub *h)
     map_fini(&h->devices);
     map_fini(&h->sessions);
     map_fini(&h->watches);
+    map_fini(&h->device_keys);
     map_fini(&h->visits);
     free(h->timers.items);
     free(h->ready);

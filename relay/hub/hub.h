@@ -114,6 +114,10 @@ void hub_only_leaves(struct hub *h, hub_conn c);
 void hub_frame(struct hub *h, hub_conn c, const Pb__TabFrame *frame,
                const struct token_grant *grant, uint64_t now_ms);
 void hub_disconnect(struct hub *h, hub_conn c, uint64_t now_ms);
+/* Asks the client for a proof of its key, also before its hello. */
+void hub_challenge(struct hub *h, hub_conn c, Pb__Challenge *challenge);
+/* Returns token_grant.device_key of the connection's hello; "": none. */
+const char *hub_device_key(const struct hub *h, hub_conn c);
 /* Checks a hello before its token is verified; hub_frame() repeats the check.
  * CLOSE_NONE: valid. *why lasts until the next call for the hub. */
 Pb__CloseCode hub_hello_fault(struct hub *h, const Pb__TabHello *hello,

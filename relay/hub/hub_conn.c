@@ -85,6 +85,10 @@ void hub_conn_end(struct hub *h, struct browser_conn *c)
     return_id(h, c);
     hub_early_fini(c);
     hub_copies_forget(c);
+    char *device_key = map_get(&h->device_keys, c->id);
+    if (device_key != NULL && map_take(&h->device_keys, c->id, device_key)) {
+        free(device_key);
+    }
     free(c->activity.text);
     free(c->map);
     free(c->why);
@@ -146,6 +150,14 @@ Pb__CloseCode hub_closing(const struct hub *h, hub_conn id, const char **reason)
 /* Devices whose key was withdrawn are closed over this time, since each one
  * needs a new token and connection. */
 #define KEY_GONE_MS 5000
+
+void hub_challenge(struct hub *h, hub_conn c, Pb__Challenge *challenge)
+{
+    Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+    frame.body_case = PB__RELAY_FRAME__BODY_CHALLENGE;
+    frame.challenge = challenge;
+    (void)hub_send(h, hub_conn_of(h, c), HUB_CONTROL, &frame);
+}
 
 uint32_t hub_keys(struct hub *h, const uint64_t *keys, size_t n,
                   uint64_t now_ms)

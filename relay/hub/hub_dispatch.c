@@ -81,6 +81,7 @@ static void fill_job(struct hub *h, struct pending_call *c,
                                       t->device->name};
     out->tab = t->name;
     out->parent = t->device->parent;
+    out->device_key = t->conn != NULL ? hub_device_key(h, t->conn->id) : NULL;
     out->secret = t->secret;
     out->observer = t->observer;
     switch (c->type) {

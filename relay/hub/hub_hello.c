@@ -31,11 +31,21 @@ static void set_token(struct hub *h, struct browser_conn *c,
     }
 }
 
+static void set_device_key(struct hub *h, const struct browser_conn *c,
+                           const struct token_grant *grant)
+{
+    if (grant->device_key[0] != '\0') {
+        char *key = hub_alloc(sizeof grant->device_key);
+        memcpy(key, grant->device_key, sizeof grant->device_key);
+        map_put(&h->device_keys, c->id, key);
+    }
+}
+
 static void welcome(struct hub *h, struct browser_conn *c, uint32_t re)
 {
     Pb__Welcome w = PB__WELCOME__INIT;
     w.version = PROTOCOL_VERSION;
-    w.features = FEATURES;
+    w.features = FEATURES | PB__FEATURE__FEATURE_PROOFS;
     w.message_bytes = h->o.message_bytes;
     w.frame_bytes = HUB_FRAME_BYTES_MAX;
     w.namespace_ = c->room->ns->name;
@@ -227,6 +237,7 @@ void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame,
         c->kept.at.revision = hello->kept->revision;
     }
     set_token(h, c, grant);
+    set_device_key(h, c, grant);
     hub_order_hello(c, hello);
     hub_activity_hello(h, c, hello);
     welcome(h, c, 0);
@@ -257,6 +268,12 @@ void hub_token(struct hub *h, struct browser_conn *c,
          strcmp(grant->device, c->device->name) != 0)) {
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_FORBIDDEN,
                        "the new token is for another user or device");
+        return;
+    }
+    if (strcmp(grant->device_key, hub_device_key(h, c->id)) != 0) {
+        hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_TOKEN,
+                       "a renewal can't change the device's key (cnf.jkt): "
+                       "connect again with the new token");
         return;
     }
     if (c->scopes != grant->scopes) {

@@ -232,6 +232,8 @@ struct hub {
     struct map devices;    /* by hash */
     struct map sessions;   /* those we hold or are about to hold */
     struct map watches;    /* namespaces by tag */
+    /* thumbprints by connection, since most connections have none; owned */
+    struct map device_keys;
     /* id of the cluster that numbers the Views' revisions; 0: unknown */
     uint64_t cluster;
     uint64_t cluster_call; /* tag of the call that asks for it; 0: none */

@@ -36,6 +36,7 @@ struct hub_call {
     const char *tab;
     const char *parent; /* both as in OpenSession; NULL: empty */
     const char *parent_namespace;
+    const char *device_key; /* of an open or attach, likewise */
     uint64_t session;
     uint64_t epoch;
     uint32_t attachment; /* as in AttachSession */

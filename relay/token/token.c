@@ -8,6 +8,7 @@
 #include "relay/token/token_base64.h"
 #include "relay/token/token_claims.h"
 #include "relay/token/token_keys.h"
+#include "relay/token/token_proof.h"
 #include "relay/token/token_rooms.h"
 
 /* how many keys are tried for a token without kid, since a sender must not be
@@ -274,6 +275,9 @@ enum token_verdict token_verify_rooms(const struct token_question *question,
                                  "twice");
     if (verdict == TOKEN_OK) {
         verdict = read_rooms(claims, rooms, &grant, why);
+    }
+    if (verdict == TOKEN_OK) {
+        verdict = token_proof_read_claim(claims, question, &grant, why);
     }
     json_decref(claims);
     if (verdict == TOKEN_OK) {

@@ -17,6 +17,8 @@
 
 /* room for several hundred groups, which some login services list */
 #define TOKEN_BYTES_MAX 32768
+/* a SHA-256 in base64url, with a NUL */
+#define TOKEN_DIGEST_BYTES 44
 
 /* Permissions of the token's holder; token_claims.h says how they are read. */
 enum token_scope {
@@ -50,6 +52,8 @@ struct token_grant {
     char namespace_name[NAME_BYTES_MAX + 1];
     char user[NAME_BYTES_MAX + 1];   /* the group */
     char device[NAME_BYTES_MAX + 1]; /* claim `dev`; empty: any device */
+    /* claim `cnf.jkt`: the key that must be proven; empty: a bearer token */
+    char device_key[TOKEN_DIGEST_BYTES];
     int64_t expires_at; /* in Unix seconds, with leeway; invalid from then on */
     /* `iat`, else `nbf`, in Unix ms; 0: it has neither */
     uint64_t issued_ms;
@@ -67,6 +71,13 @@ struct token_grant {
     bool by_default_namespace;
 };
 
+/* The setting device-keys. Under each, a proof is checked if one is offered. */
+enum token_binding {
+    TOKEN_BINDING_CHECK,   /* a token with `cnf.jkt` needs a proof */
+    TOKEN_BINDING_REQUIRE, /* and all but a backend's need that claim */
+    TOKEN_BINDING_LENIENT, /* any token passes without a proof */
+};
+
 /* The relay's settings for tokens. An empty string means the same as NULL. */
 struct token_rules {
     /* must be in `aud`; NULL: refuse tokens that name an audience */
@@ -80,7 +91,8 @@ struct token_rules {
     const char *namespace_claim; /* NULL: `ns` */
     const char *scope_claim;     /* NULL: `baton_scope`, else `scope` */
     bool ignore_scope;           /* `scope` is no fallback */
-    uint32_t leeway_s;           /* allowed difference between clocks */
+    enum token_binding binding;
+    uint32_t leeway_s; /* allowed difference between clocks */
 };
 
 enum token_verdict {
@@ -98,6 +110,7 @@ enum token_verdict {
     TOKEN_WRONG_ORIGIN,
     TOKEN_REVOKED, /* not from token_verify(): see token_revoked.h */
     TOKEN_TOO_LONG,
+    TOKEN_UNPROVEN, /* it is bound to a key, and has no proof or a wrong one */
 };
 
 #define TOKEN_CLAIM_BYTES 64
@@ -133,6 +146,9 @@ struct token_question {
     struct bytes token;
     int64_t now_s;      /* in Unix seconds */
     const char *origin; /* of the page that shows it; NULL: a program */
+    /* The caller will admit the token only with a proof of the grant's
+     * device_key (token_proof.h). */
+    bool proves;
 };
 
 /* Verifies a token. Sets *out if the token is good, else *why; the other one

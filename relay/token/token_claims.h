@@ -6,6 +6,7 @@
  *   exp, nbf, iat, iss, aud       whether the token is valid here and now
  *   baton_origin                  the pages that may use it (relay/origin.h)
  *   baton_rooms                   see token_rooms.h; token.c reads it
+ *   cnf.jkt                       the key that may use it (token_proof.h)
  *   scope-claim, if set           permissions: this claim alone decides
  *   else baton_scope, if present  the same
  *   else, with ignore-scope       all permissions

@@ -57,7 +57,7 @@ enum token_verdict token_memo_verify(struct token_memo *memo,
                                      struct token_grant *out,
                                      struct token_refusal *why)
 {
-    if (question->origin != NULL) {
+    if (question->origin != NULL || question->proves) {
         return token_verify(question, out, why);
     }
     if (memo->now_s != question->now_s || memo->keys != question->keys ||

@@ -55,6 +55,8 @@ const char *token_verdict_text(enum token_verdict verdict)
         return "the token was revoked";
     case TOKEN_TOO_LONG:
         return "the token is too long";
+    case TOKEN_UNPROVEN:
+        return "the token is bound to a device's key";
     case TOKEN_BAD_CLAIMS:
         break;
     }

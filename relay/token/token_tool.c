@@ -16,6 +16,7 @@
 #include "proto/text/utf8.h"
 #include "relay/origin.h"
 #include "relay/token/token_base64.h"
+#include "relay/token/token_proof.h"
 #include "relay/token/token_rooms.h"
 
 /* --- messages ------------------------------------------------------------- */
@@ -280,6 +281,14 @@ static int check_permissions(const struct tool_asked *asked)
     if (asked->backend && asked->names[2] != NULL) {
         return tool_usage(asked, "--backend takes no --device");
     }
+    if (asked->backend && asked->jkt != NULL) {
+        return tool_usage(asked, "--backend takes no --jkt");
+    }
+    if (asked->jkt != NULL && !token_proof_is_thumbprint(asked->jkt)) {
+        return tool_usage(asked,
+                          "--jkt must be " TOKEN_THUMBPRINT_TEXT ", not \"%s\"",
+                          asked->jkt);
+    }
     const char *at = asked->origin != NULL ? asked->origin : "";
     while (*at != '\0') {
         char form[ORIGIN_BYTES];
@@ -479,6 +488,12 @@ static json_t *make_claims(const struct tool_asked *asked,
     put(&claims, setting_or(c->user_claim, "sub"), user);
     put(&claims, setting_or(c->namespace_claim, "ns"), asked->names[0]);
     put(&claims, "dev", asked->names[2]);
+    if (asked->jkt != NULL &&
+        json_object_set_new(claims, "cnf",
+                            json_pack("{s:s}", "jkt", asked->jkt)) != 0) {
+        json_decref(claims);
+        claims = NULL;
+    }
     /* The oldest relays read only `scope`, and one with ignore-scope only the
      * other claim. */
     put(&claims, "scope", asked->backend ? NULL : asked->scope);

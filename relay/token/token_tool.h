@@ -46,6 +46,7 @@ struct tool_asked {
     const char *names[3]; /* namespace, user, device */
     const char *scope;
     const char *rooms;
+    const char *jkt;
     const char *origin; /* sign: patterns; check: the page's */
     const char *audience;
     const char *issuer;

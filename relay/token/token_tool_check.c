@@ -12,6 +12,7 @@
 #include "relay/json_scan.h"
 #include "relay/token/token_base64.h"
 #include "relay/token/token_fetch.h"
+#include "relay/token/token_proof.h"
 #include "relay/token/token_rooms.h"
 #include "relay/token/token_tool.h"
 #include "transport/tls/tls.h"
@@ -99,6 +100,10 @@ static void show_grant(const struct token_grant *grant)
         char rights[ROOM_RIGHTS_BYTES];
         room_rights_write(room.rights, rights);
         (void)printf("room        %s: %s\n", room.pattern, rights);
+    }
+    if (grant->device_key[0] != '\0') {
+        (void)printf("device key  %s (a relay asks for its proof)\n",
+                     grant->device_key);
     }
 }
 
@@ -229,12 +234,18 @@ static int check(const char *token, const struct token_keys *keys,
 {
     static const char advice[] =
         "; for a login service's own scope, set the relay's ignore-scope";
-    const struct token_question question = {keys, rules, codec_text(token),
-                                            (int64_t)time(NULL), origin};
+    struct token_question question = {
+        keys, rules, codec_text(token), (int64_t)time(NULL), origin, false};
     struct token_grant grant;
     struct token_refusal why;
     static struct token_rooms rooms;
-    if (token_verify_rooms(&question, &rooms, &grant, &why) != TOKEN_OK) {
+    enum token_verdict verdict =
+        token_verify_rooms(&question, &rooms, &grant, &why);
+    if (verdict == TOKEN_UNPROVEN) {
+        question.proves = true;
+        verdict = token_verify_rooms(&question, &rooms, &grant, &why);
+    }
+    if (verdict != TOKEN_OK) {
         show_refused(token, keys, &why);
         return TOOL_NOT_GOOD;
     }
@@ -263,7 +274,8 @@ static int check(const char *token, const struct token_keys *keys,
  * folded lines. Modifies `text`. */
 static const char *plain_token(char *text)
 {
-    static const char *const before[] = {"Authorization:", "Bearer "};
+    static const char *const before[] = {"Authorization:", "Bearer ",
+                                         TOKEN_PROOF_SCHEME};
     static const char around[] = " \t\r\n\"',;";
     text += strspn(text, around);
     for (size_t i = 0; i < countof(before); i++) {

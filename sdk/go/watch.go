@@ -14,7 +14,7 @@ import (
 const streamSilence, streamStart = 5 * time.Second, 7 * time.Second
 
 // Event is a change. Its Type tells which fields it has: leader, presence,
-// state, false_claim, forgotten, reset or synced. Ignore other types.
+// state, false_claim, message, forgotten, reset or synced. Ignore other types.
 type Event struct {
 	Type         string `json:"type"`
 	Revision     uint64 `json:"revision"`
@@ -30,6 +30,10 @@ type Event struct {
 	Status       string `json:"status"`
 	Key          string `json:"key"`
 	Deleted      bool   `json:"deleted"`
+	Sender       string `json:"sender"`
+	Kind         string `json:"kind"`
+	MessageID    string `json:"message_id"`
+	DeviceKey    string `json:"device_key"`
 	Reason       string `json:"reason"`
 	// Partition is its number if Device names a partition, and else nil.
 	Partition *int `json:"partition"`

@@ -147,7 +147,7 @@ static enum baton_status transmit(struct baton *b, uint64_t tag,
     order.writer = w->order.writer;
     order.sequence = w->order.sequence;
     order.since = w->order.since;
-    const struct ops_ordered numbered = {&call, &order};
+    const struct ops_ordered numbered = {.call = &call, .order = &order};
     if (w->key == SHARED_MESSAGE) {
         const struct baton_post post = {.scope = sharer_scope(w->group),
                                         .payload = data,

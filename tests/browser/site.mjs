@@ -46,8 +46,8 @@ export class Site {
   );
 
   /**
-   * @param {{files?: Record<string, string>, admits?: string}} how `files`: by
-   *   path, before all others; `admits`: the relay's origins, if not the site's
+   * @param {{files?: object, admits?: string}} how `files`: by path, before all
+   *   others, as text or a function of the query; `admits`: the relay's origins, if not the site's
    */
   constructor(lab, { files = {}, admits } = {}) {
     this.#lab = lab;
@@ -91,8 +91,9 @@ export class Site {
       response.writeHead(answer.status, headers).end(await answer.text());
       return;
     }
-    const [name] = url.split("?");
-    const body = this.#file(name);
+    const [name, query] = url.split("?");
+    const file = this.#file(name);
+    const body = file.call ? file(new URLSearchParams(query)) : file;
     const type = TYPES[path.extname(name)] ?? "text/plain";
     response
       .writeHead(body ? 200 : 404, { ...headers, "Content-Type": type })

@@ -54,7 +54,8 @@ static enum token_verdict verify(const char *token, size_t n)
                                             &rules,
                                             {(const uint8_t *)token, n},
                                             NOW_S,
-                                            "https://a.example"};
+                                            "https://a.example",
+                                            false};
     enum token_verdict verdict = token_verify(&question, &grant, &why);
     ASSERT(ERR_peek_error() == 0);
     if (verdict == TOKEN_OK) {

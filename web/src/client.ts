@@ -60,9 +60,12 @@ export async function connect(
   if (needsFallback()) {
     await openFallback(randomName());
   }
-  signal?.throwIfAborted();
   const device = options.device ?? ownDevice(randomName());
-  const tab = new Tab(options, {
+  const Chosen = options.deviceKey
+    ? await (await import("./trust/trust.js")).keyed(Tab, options, device)
+    : Tab;
+  signal?.throwIfAborted();
+  const tab = new Chosen(options, {
     name: "",
     urls,
     device,

@@ -122,9 +122,43 @@ export interface Changes extends Capabilities {
   features?: string[];
 }
 
+/* A CryptoKey, also for programs without the types of browsers. */
+type WebKey = typeof globalThis extends { CryptoKey: { prototype: infer Key } }
+  ? Key
+  : object;
+
+/** A pair of Web Crypto, for ECDSA with P-256. */
+export interface KeyPair {
+  privateKey: WebKey;
+  publicKey: WebKey;
+}
+
+export interface DeviceKey {
+  /** The key's thumbprint. Your login puts it into the claim `cnf.jkt`. */
+  readonly jkt: string;
+  /** For a login service that wants its own proof (DPoP). */
+  readonly keyPair: KeyPair;
+}
+
 export interface Options {
-  /** Called before each connection, and before the old token expires. */
-  token?: string | (() => string | Promise<string>);
+  /**
+   * Called before each connection, and before the old token expires. It gets an
+   * argument only with `deviceKey`.
+   */
+  token?:
+    | string
+    | (() => string | Promise<string>)
+    | ((key: DeviceKey) => string | Promise<string>);
+  /**
+   * Proves a key to the relay, so that the tokens work on no other device.
+   * true: the library makes one that can't be exported, and keeps it.
+   */
+  deviceKey?: boolean | KeyPair;
+  /**
+   * Shared state is locked after so many ms without a relay, also in later
+   * pages. Default: never.
+   */
+  offlineFor?: number;
   /**
    * Separates connections and storage. Users are separate without it, but a
    * page that gets no token offline needs it to find its own user's state.

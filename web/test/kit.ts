@@ -14,6 +14,15 @@ export async function settle(): Promise<void> {
   }
 }
 
+/** Waits for work outside the clock, such as Web Crypto's. */
+export async function until(done: () => unknown): Promise<void> {
+  for (const end = process.uptime() + 30; !done(); await settle()) {
+    if (process.uptime() > end) {
+      throw new Error(`not in time: ${String(done)}`);
+    }
+  }
+}
+
 export function useClock(): void {
   mock.timers.enable({ apis: ["setTimeout", "Date"], now: 1_000_000 });
   mock.method(performance, "now", Date.now.bind(Date));

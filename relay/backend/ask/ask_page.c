@@ -169,8 +169,9 @@ static enum baton_status ask_spend(struct backend_job *job,
                                       .ttl_ms = SENT_KEY_MS,
                                       .writer = job->writer,
                                       .write_id = job->request.id};
-    return ops_set(job->client->baton, (struct ops_ordered){call, order},
-                   &write, NULL);
+    return ops_set(job->client->baton,
+                   (struct ops_ordered){.call = call, .order = order}, &write,
+                   NULL);
 }
 
 /* The cluster remembers an id beyond the key's few versions only if its write

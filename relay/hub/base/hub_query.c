@@ -83,3 +83,9 @@ uint64_t hub_writer_number(const struct hub_room *r, const char *device,
     memcpy(&writer, SHA256(both, sizeof writer + name.n, hash), sizeof writer);
     return writer >> (64 - HUB_ID_BITS) | 1;
 }
+
+const char *hub_device_key(const struct hub *h, hub_conn c)
+{
+    const char *key = map_get(&h->device_keys, c);
+    return key != NULL ? key : "";
+}

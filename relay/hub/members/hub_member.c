@@ -99,6 +99,7 @@ static void greet(struct hub *h, struct membership *m,
     char device[NAME_BYTES_MAX + 1];
     (void)stpcpy(grant.namespace_name, outer->room->ns->name);
     (void)stpcpy(grant.user, m->group);
+    (void)stpcpy(grant.device_key, hub_device_key(h, outer->id));
     const bool fits = room_names_device(member, outer->device->name, device);
     ASSERT(fits);
     Pb__TabHello hello = *frame->hello;

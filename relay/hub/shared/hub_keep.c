@@ -89,6 +89,11 @@ ProtobufCMessage *hub_keep_begin(struct hub *h, struct writer *w)
     post->payload = codec_binary(
         (struct bytes){w->first->packet->data, w->first->packet->n});
     post->write_id = m->delivery->id;
+    post->sender = w->device;
+    post->sender_tab = m->delivery->tab;
+    post->sender_session = m->delivery->session;
+    post->kind = m->delivery->kind;
+    post->device_key = writer_device_key(w);
     post->order =
         hub_order_of(h, &w->order,
                      (struct told_order){w->device, true, m->delivery->writer,

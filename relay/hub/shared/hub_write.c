@@ -24,6 +24,7 @@ static ProtobufCMessage *put_key(struct hub *h, struct writer *w)
     put->expected = from->conditional ? from->based_on : 0;
     put->epoch = from->epoch;
     put->writer = w->device;
+    put->device_key = writer_device_key(w);
     put->base_revision = from->based_on;
     put->write_id = from->id;
     const uint64_t writer = hub_writer_number(w->room, w->device, from->writer);

@@ -163,8 +163,11 @@ void hub_writes_forget(struct hub *h, const struct hub_room *r)
 static struct writer *make_writer(struct hub *h, struct browser_conn *c)
 {
     const size_t n = strlen(c->device->name) + 1;
-    struct writer *w = hub_alloc(sizeof *w + n);
+    const char *key = hub_device_key(h, c->id);
+    const size_t key_n = strlen(key) + 1;
+    struct writer *w = hub_alloc(sizeof *w + n + key_n);
     memcpy(w->device, c->device->name, n);
+    memcpy(writer_device_key(w), key, key_n);
     w->room = c->room;
     hub_room_hold(c->room);
     w->conn = c;

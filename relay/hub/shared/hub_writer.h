@@ -4,6 +4,8 @@
 #ifndef RELAY_HUB_SHARED_HUB_WRITER_H
 #define RELAY_HUB_SHARED_HUB_WRITER_H
 
+#include <string.h>
+
 #include "relay/hub/base/hub_call.h"
 
 struct write_job {
@@ -37,8 +39,14 @@ struct writer {
     bool calling;
     bool waits;     /* the first job is a message, and the cluster was away */
     bool forgotten; /* the first job belongs to a group that was erased */
-    char device[];
+    char
+        device[]; /* after its NUL, the device's key: see writer_device_key() */
 };
+
+static inline char *writer_device_key(struct writer *w)
+{
+    return w->device + strlen(w->device) + 1;
+}
 
 static inline bool write_job_is_message(const struct write_job *j)
 {

@@ -203,7 +203,9 @@ export interface MoveOptions extends ScopeOptions {
 export interface WatchOptions extends Abortable {
   users?: readonly string[];
   rooms?: readonly string[];
-  types?: readonly ("leader" | "presence" | "state" | "false_claim")[];
+  types?: readonly (
+    "leader" | "presence" | "state" | "false_claim" | "message"
+  )[];
   /** The `id` of the last event of a watch with the same options. */
   after?: string;
 }
@@ -224,12 +226,26 @@ interface OfScope extends OfGroup {
   epoch: number;
 }
 
+interface KeptBy {
+  /** A device, or without a tab the `sub` of a backend's token. */
+  sender: string | null;
+  tab: string | null;
+  session: number;
+  /** The thumbprint of the key that the device has proven. */
+  deviceKey?: string;
+}
+
 /** Later relays may send further types. */
 export type Change =
   | (OfScope & { type: "leader"; session: number; partition?: number })
   | (OfScope & { type: "false_claim"; currentEpoch: number })
   | (OfGroup &
-      Tab & { type: "presence"; status: "online" | "away" | "offline" })
+      Tab & {
+        type: "presence";
+        status: "online" | "away" | "offline";
+        deviceKey?: string;
+      })
+  | (OfGroup & KeptBy & { type: "message"; kind: string; messageId: string })
   | (OfGroup & { type: "state"; key: string | null; deleted: boolean })
   | (OfGroup & { type: "forgotten" })
   | { type: "reset"; reason: string }

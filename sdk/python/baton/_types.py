@@ -127,4 +127,8 @@ class Event(TypedDict, total=False):
     status: Literal['online', 'away', 'offline']
     key: Optional[str]
     deleted: bool
+    sender: Optional[str]
+    kind: str
+    message_id: str
+    device_key: str
     reason: str

@@ -10,7 +10,7 @@ export type * from "@baton/client";
 /** The server makes the tokens, and each page has its own socket. */
 export type SocketOptions = Omit<
   Options,
-  "token" | "webSocket" | "transports" | "worker"
+  "token" | "deviceKey" | "webSocket" | "transports" | "worker"
 >;
 
 /* Only names the connection, in storage and in the console. */

@@ -160,6 +160,9 @@ export class Host implements Carried {
     if (token != undefined || failed) {
       this.#connection.token(message);
     }
+    if (message.raw) {
+      this.#connection.send({}, message.raw);
+    }
     if (alarm) {
       clearTimeout(tab.alarm); // each alarm sets the next
       tab.alarm = setTimeout(() => tab.port.postMessage({}), alarm);

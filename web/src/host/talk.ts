@@ -71,6 +71,8 @@ export interface ToHost {
   /** The answer to `needs_token`, or the reason why there's none. */
   token?: string;
   failed?: string;
+  /** An encoded TabFrame from a part, which needs no welcome and no answer. */
+  raw?: Uint8Array<ArrayBuffer>;
   /** With `token`: the only user that it may be for; empty: any. */
   user?: string;
   /**

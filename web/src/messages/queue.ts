@@ -5,6 +5,7 @@ import {
   BUSY,
   CLOSE_FORGOTTEN,
   LIMIT,
+  NOT_ALLOWED,
   UNAVAILABLE,
   UNKNOWN,
   type TabSend,
@@ -15,6 +16,9 @@ const MOST = 1000;
 /* Pauses while the relay can't take a message. */
 const FIRST_MS = 1_000;
 const LONGEST_MS = 10_000;
+
+/** `jkt`: of its page's device key. Only a page with that key may send it. */
+type Stored = TabSend & { jkt?: string };
 
 /** True if the relay's answer is final, so a retry makes no sense. */
 const isSettled = (status: number): boolean =>
@@ -156,6 +160,7 @@ export class Queue {
     if (this.#out) {
       return false;
     }
+    const jkt = this.#core.linkOptions.prover?.jkt;
     let full = false;
     try {
       await inStore(this.#name, (store) => {
@@ -163,7 +168,7 @@ export class Queue {
         count.onsuccess = () => {
           full = count.result >= MOST;
           if (!full) {
-            store.add(send);
+            store.add({ ...send, jkt } satisfies Stored);
           }
         };
         return count;
@@ -190,8 +195,14 @@ export class Queue {
     }
   }
 
-  async #send(send: TabSend): Promise<boolean> {
+  async #send({ jkt, ...send }: Stored): Promise<boolean> {
     const core = this.#core;
+    if (jkt && jkt != core.linkOptions.prover?.jkt) {
+      const text =
+        "an offline message is dropped: it was made with another deviceKey";
+      core.failed(core.tools.failure(NOT_ALLOWED, text));
+      return true;
+    }
     const { status = 0, message = "", retry_ms } = await core.once({ send });
     if (status && core.status.state == "closed") {
       // The client has refused, not the relay. The message stays for the next

@@ -1,10 +1,16 @@
 /* The clients behind useBaton(). Hooks with the same key share one, as long as
  * their tokens are one user's. */
 import { claimsOf } from "../storage/claims.js";
-import { accepted, Retry } from "./retry.js";
+import { accepted, Retry, type Giver } from "./retry.js";
 import { connect } from "../index.js";
 import type { Session } from "../tab/session.js";
-import type { Baton, BatonError, Options, Status } from "../types.js";
+import type {
+  Baton,
+  BatonError,
+  DeviceKey,
+  Options,
+  Status,
+} from "../types.js";
 
 /* StrictMode, a hot reload and a new route unmount and then mount again. The
  * client stays that long, and with it the tab's session. */
@@ -32,8 +38,10 @@ const clients = new Map<string, Client>();
 /** For each write that waits for a client: the seats that were left since. */
 const waits = new Set<Set<Pick<Seat, "client">>>();
 
-const tokenOf = async ({ token = "" }: Options): Promise<string> =>
-  typeof token == "string" ? token : token();
+const tokenOf = async (
+  { token = "" }: Options,
+  deviceKey?: DeviceKey,
+): Promise<string> => (typeof token == "string" ? token : token(deviceKey!));
 
 export class Client {
   connected: Promise<Baton>;
@@ -46,6 +54,8 @@ export class Client {
   claims = "";
   /** Ends when its current call for a token has. */
   asking?: Promise<unknown>;
+  /** With that option, `token` can be called only once the library has. */
+  deviceKey?: DeviceKey;
   readonly #key: string;
   readonly #first: Seat;
   #changed = false; // the last token had other claims
@@ -66,14 +76,22 @@ export class Client {
   /** `spare`: the token for the first attempt. */
   #connect(spare?: string): Promise<Baton> {
     const [url] = JSON.parse(this.#key) as [string | string[]];
+    let asked: ((end?: unknown) => void) | undefined;
+    if (this.#first.options.deviceKey) {
+      this.asking = new Promise((resolve) => (asked = resolve));
+    }
     const connected = connect(url, {
       ...this.#first.options,
-      token: () => {
+      token: (deviceKey: DeviceKey) => {
         const options = spare ? { token: spare } : this.#options;
         spare = undefined;
-        return this.#token(options);
+        this.deviceKey = deviceKey;
+        const token = this.#token(options);
+        asked?.(this.asking);
+        return token;
       },
     });
+    connected.catch(() => asked?.());
     connected.then(
       (baton) => {
         this.baton = baton;
@@ -99,7 +117,7 @@ export class Client {
   }
 
   #token(options: Options): Promise<string> {
-    const asked = tokenOf(options).then((token) => {
+    const asked = tokenOf(options, this.deviceKey).then((token) => {
       const claims = claimsOf(token);
       this.claims ||= claims;
       this.#changed = claims != this.claims;
@@ -138,12 +156,17 @@ export class Client {
   }
 
   /** The hooks' token, unless the client is about to ask for it anyway. */
-  #hopeful(): Options["token"] {
-    const { token } = this.#options;
+  #hopeful(): Giver {
+    const options = this.#options;
+    const { token } = options;
     const waits =
       this.#state == "closed" ||
       (this.#state == "offline" && typeof token == "string");
-    return waits ? token : undefined;
+    const given =
+      typeof token == "function"
+        ? () => tokenOf(options, this.deviceKey)
+        : token;
+    return waits ? given : undefined;
   }
 
   #endRetry(): void {
@@ -221,7 +244,11 @@ function suits(client: Client, seat: Seat): boolean | Promise<boolean> {
   if (typeof token == "string" && client.claims) {
     return agree(claimsOf(token));
   }
-  return Promise.all([tokenOf(seat.options), client.asking]).then(
+  const ask = () => tokenOf(seat.options, client.deviceKey);
+  const asked = seat.options.deviceKey
+    ? Promise.resolve(client.asking).then(ask)
+    : ask();
+  return Promise.all([asked, client.asking]).then(
     ([own]) => agree(claimsOf(own)),
     () => true, // as a hook without a token
   );

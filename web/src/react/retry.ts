@@ -1,6 +1,5 @@
 /* Waits for another token after the relay has refused one. A hook's token is
  * text that changes with a render, or a function whose result changes unseen. */
-import type { Options } from "../types.js";
 
 const FIRST_MS = 1_000;
 const LONGEST_MS = 30_000;
@@ -16,9 +15,12 @@ export function accepted(): void {
   attempts = 0;
 }
 
+/** The option `token`, without need of an argument. */
+export type Giver = string | (() => Promise<string>) | undefined;
+
 export interface Refused {
   /** The hooks' newest option. */
-  token(): Options["token"];
+  token(): Giver;
   /** False: the relay has had that token. */
   isNew(token: string): boolean;
   attempt(token: string): void;

@@ -39,6 +39,8 @@ export interface Write extends Expiring {
   guess: boolean;
   /** With `guess`: of the page's token, if it had one. */
   subject?: string;
+  /** Of its page's device key. Only a page with that key may send it. */
+  jkt?: string;
   key: string;
   text: Text;
   epoch: number;

@@ -23,7 +23,7 @@ export interface Saved {
   copy?: Copy;
   writes: Write[];
   mine: Mine[];
-  /** Removed: a page wrote them offline, and the next user was another. */
+  /** Removed: a page wrote them offline, and the next user or key was another. */
   strays: Write[];
 }
 
@@ -39,6 +39,7 @@ export interface Changes {
 /** What a page's token says about its user. */
 export interface Reader {
   subject: string;
+  jkt?: string;
   mayBe(user: string): boolean;
 }
 
@@ -137,7 +138,7 @@ async function readWrites(
   t: Tables,
   user: string,
   sure: boolean,
-  subject: string,
+  { subject, jkt }: Reader,
 ) {
   const all = (await t.writes.all())
     .filter((write) => mayOwn(write, subject))
@@ -152,6 +153,11 @@ async function readWrites(
     bytes += write.outcome ? (write.text?.length ?? 0) : 0;
     if (write.outcome && (++outcomes > WRITES_MAX || bytes > WRITES_BYTES)) {
       t.writes.delete(write.id);
+    } else if (write.jkt && write.jkt != jkt) {
+      if (sure && (write.user || user) == user) {
+        t.writes.delete(write.id);
+        strays.push(write);
+      }
     } else if (checked && write.user && write.user != user) {
       t.writes.delete(write.id);
       strays.push(write);
@@ -178,7 +184,7 @@ async function read(
   const saved: Saved = {
     user,
     mine: [],
-    ...(await readWrites(t, user, sure, reader.subject)),
+    ...(await readWrites(t, user, sure, reader)),
   };
   if (head?.user == user) {
     const { stream, revision } = head;

@@ -7,6 +7,7 @@ import type { Core, Unsent } from "../tab/part.js";
 import { Conflicts } from "./conflicts.js";
 import { Changes, type Told } from "./changes.js";
 import { isSameStream, type Entry, type Text } from "./map.js";
+import { Offline } from "./offline.js";
 import {
   Replica,
   WRITES_BYTES,
@@ -81,6 +82,7 @@ export class Sync implements SenderOwner {
   readonly page = randomId();
   readonly viewers = new Map<string, Viewer>();
   readonly wire: Wire;
+  readonly offline: Offline;
   replica = new Replica("");
   checked = 0;
   /** The map follows the cluster. */
@@ -109,6 +111,7 @@ export class Sync implements SenderOwner {
   constructor(core: Core, store: Promise<Store | undefined>) {
     this.#core = core;
     this.wire = new Wire(core);
+    this.offline = new Offline(core);
     this.#changes = new Changes(core);
     this.#sender = new Sender(this, this.wire);
     this.#conflicts = new Conflicts(this, this.#changes);
@@ -128,6 +131,10 @@ export class Sync implements SenderOwner {
     if (core.closed.aborted) {
       this.#close();
     }
+  }
+
+  get #jkt(): string | undefined {
+    return this.#core.linkOptions.prover?.jkt;
   }
 
   viewerOf(key: string): Viewer | undefined {
@@ -365,6 +372,7 @@ export class Sync implements SenderOwner {
       const saved = await this.#changes.store
         ?.read(user, sure, replica.map.revision, {
           subject: core.subject,
+          jkt: this.#jkt,
           mayBe: (last) => mayBe(core, last),
         })
         .catch(this.#changes.fail);
@@ -405,8 +413,12 @@ export class Sync implements SenderOwner {
     saved?.mine.forEach((mine) => replica.learnMine(unpack(mine)));
     saved?.writes.forEach((write) => replica.learn(unpack(write)));
     const strays = saved?.strays.filter(({ outcome }) => !outcome) ?? [];
-    for (const { key, user } of strays) {
-      const message = `an offline write of "${key}" is dropped: it may be ${user}'s or ${replica.user}'s. Name the user in connect()'s option "scope"`;
+    for (const { key, user, jkt } of strays) {
+      const why =
+        jkt && jkt != this.#jkt
+          ? "it was made with another deviceKey"
+          : `it may be ${user}'s or ${replica.user}'s. Name the user in connect()'s option "scope"`;
+      const message = `an offline write of "${key}" is dropped: ${why}`;
       this.#core.failed(this.#core.tools.failure(NOT_ALLOWED, message));
     }
   }
@@ -448,6 +460,7 @@ export class Sync implements SenderOwner {
       user: replica.user,
       guess: !this.#sure,
       subject: this.#sure ? undefined : this.#core.subject,
+      jkt: this.#jkt,
       tried: false,
       turn: 0,
     };

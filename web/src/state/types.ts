@@ -64,8 +64,9 @@ export interface StateStatus {
   /**
    * "live": the map follows the cluster. "cache": it's complete, but may be
    * old. "none": there's no map yet, only this device's writes.
+   * "locked": the time of the option `offlineFor` is over.
    */
-  source: "none" | "cache" | "live";
+  source: "none" | "cache" | "live" | "locked";
   /** This device's writes that the cluster hasn't confirmed yet. */
   pending: number;
 }

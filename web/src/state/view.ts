@@ -16,7 +16,13 @@ import type {
   Version,
   WriteOptions,
 } from "./types.js";
-import { INVALID, LIMIT, NOT_FOUND, STALE_EPOCH } from "../wire/wire.js";
+import {
+  EXPIRED,
+  INVALID,
+  LIMIT,
+  NOT_FOUND,
+  STALE_EPOCH,
+} from "../wire/wire.js";
 
 /* The cluster's limits. A policy may set a lower one for values. */
 const KEY_BYTES = 255;
@@ -73,6 +79,7 @@ export class View implements Viewer {
         if (sync.refusal) {
           throw sync.error(sync.refusal);
         }
+        this.#checkOpen();
       },
     );
     ready.catch(() => undefined); // each write reports it, too
@@ -128,13 +135,14 @@ export class View implements Viewer {
   // --- reading ---
 
   #text(key: string): Text {
-    return textAt(steady(), this.#sync.replica.shown(key));
+    const { offline, replica } = this.#sync;
+    return offline.left ? textAt(steady(), replica.shown(key)) : undefined;
   }
 
   #texts(now: number): Map<string, string> {
-    const { replica } = this.#sync;
+    const { replica, offline } = this.#sync;
     const texts = new Map<string, string>();
-    for (const key of replica.keys) {
+    for (const key of offline.left ? replica.keys : []) {
       const shown = key.startsWith(this.#prefix)
         ? replica.shown(key)
         : undefined;
@@ -170,7 +178,11 @@ export class View implements Viewer {
       this.#events.emit("change", () => changed);
     }
     const cached = replica.map.stream ? "cache" : "none";
-    const source = live && !status?.stale ? "live" : cached;
+    const { left } = this.#sync.offline;
+    const source = !left ? "locked" : live && !status?.stale ? "live" : cached;
+    if (left && left < Infinity) {
+      this.#sync.wake(now + left);
+    }
     const { length: pending } = replica.writes.filter(({ key }) =>
       key.startsWith(this.#prefix),
     );
@@ -281,6 +293,14 @@ export class View implements Viewer {
     }
   }
 
+  #checkOpen(): void {
+    this.#check(
+      this.#sync.offline.left,
+      EXPIRED,
+      "shared state is locked: this device has reached no relay for longer than offlineFor",
+    );
+  }
+
   #key(key: string): string {
     const whole = this.#prefix + key;
     this.#check(
@@ -312,6 +332,7 @@ export class View implements Viewer {
 
   #write(key: string, text: Text, options: WriteOptions = {}, redo?: Redo) {
     const { ttl, term, leaderOnly = false } = options;
+    this.#checkOpen();
     this.#check(
       ttl == undefined || (ttl > 0 && Number.isFinite(ttl)),
       INVALID,
@@ -344,6 +365,7 @@ export class View implements Viewer {
     change: (value: unknown) => unknown,
     options?: WriteOptions,
   ) {
+    this.#checkOpen();
     const redo: Redo = (text) => this.#json(change(parse(text)));
     const text = redo(this.#text(this.#prefix + key));
     return parse(await this.#write(key, text, options, redo));

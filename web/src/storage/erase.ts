@@ -8,7 +8,8 @@
  *    IndexedDB                   HOME/state           state/store.ts
  *                                HOME/NAMESPACE/USER  messages/queue.ts
  *
- * Each room of a user has a home of its own (rooms/names.ts). */
+ * Each room of a user has a home of its own (rooms/names.ts). The device's key
+ * (trust/keys.ts) serves all its users, and goes with the last. */
 import { memberOf } from "../rooms/names.js";
 import type { Core, Unsent } from "../tab/part.js";
 import { openStore } from "../state/store.js";
@@ -32,6 +33,8 @@ const homeOf = (name: string): string | undefined =>
   name.startsWith(`["${HOME}"`) ? /^.*?"\](?=\/|$)/.exec(name)?.[0] : undefined;
 
 const deviceOf = (home: string): string => (JSON.parse(home) as string[])[1];
+
+export const keyBase = (device: string): string => `baton-key/${device}`;
 
 /** True for homes of one device. An app may have changed its scope or relays. */
 export const isKindred = (a: string, b: string): boolean =>
@@ -278,12 +281,22 @@ export const eraseRoomsOf = (whose: Whose): Promise<Unsent> =>
 
 // --- a user ---
 
+const hasUsers = (items: Items, home: string): boolean =>
+  [...withoutRooms(homesIn(items.keys(), home))].some((one) =>
+    items.has(one + USERS),
+  );
+
 /** `core`: a tab of that user. Rejects if the browser's storage fails. */
 export async function erase(whose: Whose, core?: Core): Promise<Unsent> {
   const left = [
     scrubItems(whose),
     await editFallback((items) => scrub(items, whose)),
   ];
+  // Other tabs erase later, when the next user may have made a key.
+  if (core && !left.some((items) => items && hasUsers(items, whose.home))) {
+    // It fails only where there's no IndexedDB.
+    await deleteBase(keyBase(deviceOf(whose.home))).catch(() => undefined);
+  }
   const homes = whose.user
     ? withoutRooms(homesIn(await baseNames(), whose.home))
     : [whose.home];

@@ -16,6 +16,12 @@ import {
 const given = new WeakMap<object, string>();
 
 function adviceFor(urls: string[], { code, reason }: HostStatus): string {
+  if (/too old for deviceKey/.test(reason)) {
+    return "An older relay can't check the key, and would admit a copied token";
+  }
+  if (/cnf\.jkt|device's key/.test(reason)) {
+    return "Connect with the option deviceKey, and put the jkt that `token` gets into the claim cnf.jkt";
+  }
   if (code == TOKEN_REFUSED) {
     return "The relay refuses the token: check that it's fresh, and signed with a key that the relay knows";
   }

@@ -9,8 +9,11 @@ import { toBytes, type TabOpen } from "../wire/wire.js";
  * together. The page, its contenders for slots and its rooms may each send one. */
 let room = 65_536;
 
+/** With a device's key, a goodbye needs the proof of its token and session. */
+type Pass = Ticket & { proof?: Uint8Array };
+
 /** To a relay, it's a short connection that resumes the session and leaves. */
-function post({ url, token }: Ticket, core: Core, { open, bye }: Kin) {
+function post({ url, token, proof }: Pass, core: Core, { open, bye }: Kin) {
   const { device, room: inRoom } = core.linkOptions;
   const user = inRoom && core.user;
   const { name, session, secret, slot } = open;
@@ -18,10 +21,13 @@ function post({ url, token }: Ticket, core: Core, { open, bye }: Kin) {
   const to = new URL(url.replace("ws", "http"));
   to.search += `${to.search && "&"}leave`;
   const bodyWith = (state?: Uint8Array) =>
-    toBytes({
-      hello: { version: 1, token, device, tabs, revision: 0, user },
-      leave: { ...bye!, state, tab: 1 },
-    });
+    new Uint8Array([
+      ...toBytes({
+        hello: { version: 1, token, device, tabs, revision: 0, user },
+        leave: { ...bye!, state, tab: 1 },
+      }),
+      ...(proof ?? []),
+    ]);
   const send = async (body: Uint8Array<ArrayBuffer>) => {
     // Without room, an ordinary request may still leave before the page ends.
     const keepalive = body.length <= room;
@@ -44,6 +50,27 @@ function post({ url, token }: Ticket, core: Core, { open, bye }: Kin) {
   sent.catch(() => undefined);
 }
 
+/**
+ * Signs ahead, because a closing page can't wait for a signature. The returned
+ * function takes the newest ticket, and returns the newest pass.
+ */
+function signer(core: Core): (ticket: Ticket) => Pass | undefined {
+  const { prover, device } = core.linkOptions;
+  let signed: Pass | undefined;
+  let asked = "";
+  return (ticket) => {
+    const wanted = `${core.session} ${ticket.url} ${ticket.token}`;
+    if (prover && core.session && wanted != asked) {
+      asked = wanted;
+      prover.signGoodbye(ticket.token, core.session, device).then(
+        (proof) => asked == wanted && (signed = { ...ticket, proof }),
+        () => undefined, // the deposit remains
+      );
+    }
+    return prover ? signed : ticket;
+  };
+}
+
 export function arm(core: Core, first: Ticket): void {
   let ticket: Ticket | false = first;
   let will: Kin | undefined;
@@ -51,15 +78,18 @@ export function arm(core: Core, first: Ticket): void {
   if (core.options.webSocket) {
     return;
   }
+  const passFor = signer(core);
   const send = () => {
+    const pass = ticket && passFor(ticket);
     // Also if the app or a part ends the tab during that event.
     const { type, persisted } = (globalThis.event ?? {}) as PageTransitionEvent;
-    if (will && ticket && type == "pagehide" && !persisted) {
-      post(ticket, core, will);
+    if (will && pass && type == "pagehide" && !persisted) {
+      post(pass, core, will);
       will = undefined;
     }
   };
-  core.on("host", ({ alone }) => (ticket = alone ?? ticket));
+  passFor(first);
+  core.on("host", ({ alone }) => (ticket = alone ?? ticket) && passFor(ticket));
   core.on("will", (newest) => {
     will = newest;
     send();

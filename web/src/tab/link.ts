@@ -16,6 +16,17 @@ const WORKER_MS = 10_000;
 /* Firefox connects new ports to a worker that has crashed, and never answers. */
 const RESTARTS = !/Firefox/.test(globalThis.navigator?.userAgent);
 
+/** A device's key (trust/trust.ts). */
+export interface Prover {
+  readonly jkt: string;
+  /** Returns the TabFrame that ends a goodbye by HTTP. */
+  signGoodbye(
+    token: string,
+    session: number,
+    device: string,
+  ): Promise<Uint8Array>;
+}
+
 export interface LinkOptions {
   /**
    * Identifies the tabs that share a host. The worker gets it as its name and
@@ -28,6 +39,8 @@ export interface LinkOptions {
   transports: Transport[];
   worker: string | URL;
   webSocket: WebSocketClass;
+  /** With the option deviceKey. */
+  prover?: Prover;
   /** Index of the address that the last host was connected to, if known. */
   at?: number;
   /** A contender's slot. */

@@ -372,7 +372,10 @@ export abstract class Session implements Owner {
   async #getToken(): Promise<ToHost> {
     let { token = "" } = this.options;
     try {
-      token = typeof token == "string" ? token : await token();
+      token =
+        typeof token == "string"
+          ? token
+          : await (token as () => string | Promise<string>)();
       if (typeof token != "string") {
         throw new TypeError(`token() gave ${token}, not text`);
       }

@@ -13,8 +13,14 @@ import {
   usePresence,
   useSharedState,
 } from "../../src/react.js";
-import type { Baton, BatonError, Device, Options } from "../../src/types.js";
-import { pass, settle, tokenOf } from "../kit.js";
+import type {
+  Baton,
+  BatonError,
+  Device,
+  DeviceKey,
+  Options,
+} from "../../src/types.js";
+import { pass, settle, tokenOf, until } from "../kit.js";
 import { relay, useRelay } from "../page.js";
 
 type Props = Options & { url?: string; label?: string };
@@ -313,4 +319,18 @@ test("useMessages calls the newest listeners once, until the unmount", async () 
     heard.filter((text) => text.startsWith("app")),
     ["app first: 1", "app second: 2", "app second: gap"],
   );
+});
+
+test("with a device key, hooks that mount together keep their users", async () => {
+  const part = (name: string, user: string) =>
+    createElement(Part, {
+      url,
+      name,
+      deviceKey: true,
+      token: ({ jkt }: DeviceKey) => tokenOf(user, { cnf: { jkt } }),
+    });
+  const parts = [part("app", "alice"), part("other", "bob")];
+  root.render(createElement(StrictMode, {}, ...parts));
+  await until(() => users().join() == "acme/alice,acme/bob");
+  assert.match(relay.line.last("hello")!.token, /^DPoP /);
 });

@@ -163,8 +163,9 @@ export class Device {
     return this.world.cluster(this.status.user);
   }
 
-  page(options: Options = {}): Page {
-    const page = new Page(this, options);
+  /** `jkt`: of the page's device key. */
+  page(options: Options = {}, jkt?: string): Page {
+    const page = new Page(this, options, jkt);
     page.wake();
     return page;
   }
@@ -266,16 +267,20 @@ export class Page {
   constructor(
     readonly device: Device,
     options: Options,
+    jkt?: string,
   ) {
     this.#status = device.status;
     this.#core = {
       options,
-      linkOptions: {},
       tools: {
         ...{ tables, encode, decode, failure },
         keep: (key: string, value: object) => device.items.set(key, value),
         kept: (key: string) => device.items.get(key),
       },
+      linkOptions: { prover: jkt && { jkt } },
+      home: "home",
+      status: device.status,
+      user: "",
       claims: "",
       subject: "",
       closed: this.#closed.signal,
@@ -321,14 +326,20 @@ export class Page {
   }
 
   post<K extends keyof CoreEvents>(name: K, event: CoreEvents[K]): void {
-    this.inbox.push(() => this.#events.emit(name, () => event));
+    this.inbox.push(() => {
+      this.#events.emit(name, () => event);
+      if (name == "frame") {
+        this.#events.emit("host", () => ({ raw: event as Uint8Array }));
+      }
+    });
   }
 
   /** Tells the tab the device's status, and gives it a session. */
   greet(): void {
     const { status, features } = this.device;
     this.inbox.push(() => {
-      this.#status = status;
+      this.#status = this.#core.status = status;
+      this.#core.user ||= status.user;
       this.#events.emit("status", () => status);
     });
     if (status.state == "online") {

@@ -124,7 +124,7 @@ static enum token_verdict ask(const struct token_keys *keys, size_t kind,
     t.text[t.n++] = '.';
     t.n += token_kit_base64(signature, n, t.text + t.n);
     const struct token_question question = {
-        keys, &rules, {(const uint8_t *)t.text, t.n}, 0, NULL};
+        keys, &rules, {(const uint8_t *)t.text, t.n}, 0, NULL, false};
     const enum token_verdict verdict = token_verify(&question, &grant, &why);
     assert_int_equal(ERR_peek_error(), 0);
     free(t.text);

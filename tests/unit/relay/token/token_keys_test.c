@@ -141,7 +141,7 @@ static enum token_verdict ask(const struct token_keys *keys, enum kit_by by,
     struct kit_text t =
         token_kit_token(by, header, "{\"sub\":\"a\",\"exp\":1}");
     const struct token_question question = {
-        keys, &rules, {(const uint8_t *)t.text, t.n}, 0, NULL};
+        keys, &rules, {(const uint8_t *)t.text, t.n}, 0, NULL, false};
     struct token_refusal why;
     enum token_verdict verdict = token_verify(&question, &grant, &why);
     free(t.text);

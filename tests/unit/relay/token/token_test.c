@@ -46,7 +46,7 @@ static enum token_verdict verify(const struct token_keys *by,
                                  struct token_grant *out)
 {
     const struct token_question question = {
-        by, rules, {(const uint8_t *)t.text, t.n}, now_s, NULL};
+        by, rules, {(const uint8_t *)t.text, t.n}, now_s, NULL, false};
     enum token_verdict verdict = token_verify(&question, out, &why);
     assert_true(verdict == TOKEN_OK || verdict == why.verdict);
     return verdict;
@@ -164,14 +164,14 @@ static void test_a_memo_follows_changes(void **state)
     struct token_keys *other_keys = load(other_jwks);
     const struct kit_text t = token_of_user(0);
     const struct bytes token = {(const uint8_t *)t.text, t.n};
-    const struct token_question good = {keys, &rules, token, 19, NULL};
+    const struct token_question good = {keys, &rules, token, 19, NULL, false};
     const struct token_question changed[] = {
-        {keys, &rules, token, 20, NULL},
-        {keys, &rules, token, 9, NULL},
-        {other_keys, &rules, token, 19, NULL},
-        {keys, &kit_rules, token, 19, NULL},
-        {keys, &rules, {token.data, token.n - 1}, 19, NULL},
-        {keys, &rules, token, 19, "https://b.example"},
+        {keys, &rules, token, 20, NULL, false},
+        {keys, &rules, token, 9, NULL, false},
+        {other_keys, &rules, token, 19, NULL, false},
+        {keys, &kit_rules, token, 19, NULL, false},
+        {keys, &rules, {token.data, token.n - 1}, 19, NULL, false},
+        {keys, &rules, token, 19, "https://b.example", false},
     };
     for (size_t i = 0; i < countof(changed); i++) {
         assert_int_equal(recall(&good), TOKEN_OK);
@@ -191,7 +191,7 @@ static void test_more_tokens_than_a_memo_keeps(void **state)
     for (int i = 0; i < 2 * TOKEN_MEMO_MAX; i++) {
         const struct kit_text t = token_of_user(i);
         const struct token_question question = {
-            keys, &rules, {(const uint8_t *)t.text, t.n}, 19, NULL};
+            keys, &rules, {(const uint8_t *)t.text, t.n}, 19, NULL, false};
         assert_int_equal(recall(&question), TOKEN_OK);
         free(t.text);
     }
