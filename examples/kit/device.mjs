@@ -89,7 +89,7 @@ export class Device {
     const site = this.#site;
     const { pathname } = new URL(request.url, this.url);
     if (pathname === "/token") {
-      return response.end(site.token());
+      return response.end(site.token(site.setup.claims?.(site, this)));
     }
     if (pathname.startsWith("/api/") && site.backend) {
       return site.backend.default(request, response);
