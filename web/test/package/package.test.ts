@@ -237,8 +237,10 @@ test("the examples in the docs type-check", () => {
   const pages = [
     "README.md",
     "docs/operate/relays.md",
+    "docs/build/rooms.md",
     "docs/build/state.md",
     "docs/build/web.md",
+    "docs/reference/state-api.md",
     "docs/reference/web-api.md",
     "web/README.md",
   ];
