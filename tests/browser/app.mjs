@@ -16,6 +16,21 @@ globalThis.baton = baton;
 
 export const ONLINE = 'baton.debug.snapshot().status.state == "online"';
 
+/** In a page: all that the origin has stored, as one text. */
+export const STORED = `(async () => {
+  const all = [{ ...localStorage }, { ...sessionStorage }];
+  const result = (request) => new Promise((done) => (request.onsuccess = () => done(request.result)));
+  for (const { name } of await indexedDB.databases()) {
+    const base = await result(indexedDB.open(name));
+    all.push(name);
+    for (const store of base.objectStoreNames) {
+      all.push(await result(base.transaction(store).objectStore(store).getAll()));
+    }
+    base.close();
+  }
+  return JSON.stringify(all);
+})()`;
+
 /**
  * Starts a site with its own relay. `open` gets options of connect(), and
  * what to wait for. `same` notes a violation unless two values are equal.

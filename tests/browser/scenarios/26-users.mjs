@@ -1,6 +1,6 @@
 // Two users in one browser, without `scope`: they share nothing, and one signs
 // out while the other stays.
-import { ONLINE, startApp } from "../app.mjs";
+import { ONLINE, startApp, STORED } from "../app.mjs";
 import { eventually } from "../lab.mjs";
 
 const CLOSED = 'baton.debug.snapshot().status.state == "closed"';
@@ -8,21 +8,6 @@ const PREFS = 'baton.state("prefs")';
 const ALL = `${PREFS}.ready.then(() => ${PREFS}.all())`;
 const LEAD = `void baton.lead("device", (term) => void (globalThis.term = term), { local: true })`;
 const LEADS = "globalThis.term?.signal.aborted === false";
-
-/* All that the origin has stored, as one text. */
-const STORED = `(async () => {
-  const all = [{ ...localStorage }, { ...sessionStorage }];
-  const result = (request) => new Promise((done) => (request.onsuccess = () => done(request.result)));
-  for (const { name } of await indexedDB.databases()) {
-    const base = await result(indexedDB.open(name));
-    all.push(name);
-    for (const store of base.objectStoreNames) {
-      all.push(await result(base.transaction(store).objectStore(store).getAll()));
-    }
-    base.close();
-  }
-  return JSON.stringify(all);
-})()`;
 
 /** Each user's pages see their own state and messages, also offline. */
 async function apart({ same }, [alice, bob], phone) {
