@@ -1,10 +1,8 @@
 // A proxy of another origin refuses WebSockets, and may buffer answers. The page
 // leads and exchanges messages all the same.
-import http from "node:http";
-import net from "node:net";
-
 import { startApp } from "../app.mjs";
 import { eventually } from "../lab.mjs";
+import { startProxy } from "../proxy.mjs";
 
 const MESSAGES = 20;
 const ALL = Array.from({ length: MESSAGES }, (_, at) => at);
@@ -14,42 +12,6 @@ const START = `globalThis.terms = [];
     term.state = "half done";
     terms.push(term);
   })`;
-
-async function startProxy(relay, buffers) {
-  const { hostname: host, port } = new URL(relay.url);
-  const proxy = { upgrades: false, polls: 0 };
-  const sockets = [];
-  const server = http.createServer((request, response) => {
-    const { method, url: path, headers } = request;
-    proxy.polls += /step=poll/.test(path);
-    const passed = http.request({ host, port, method, path, headers });
-    passed.on("error", () => response.destroy());
-    response.on("close", () => passed.destroy());
-    request.pipe(passed).on("response", async (answer) => {
-      const whole = buffers && (await answer.toArray().catch(() => []));
-      response.writeHead(answer.statusCode, answer.headers);
-      return whole ? response.end(Buffer.concat(whole)) : answer.pipe(response);
-    });
-  });
-  server.on("upgrade", ({ url, headers }, near) => {
-    sockets.push(near.on("error", () => near.destroy()));
-    if (!proxy.upgrades) {
-      near.end("HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n");
-      return;
-    }
-    const far = net.connect(port, host).on("error", () => near.destroy());
-    const lines = Object.entries(headers).map((pair) => pair.join(": "));
-    far.write([`GET ${url} HTTP/1.1`, ...lines, "", ""].join("\r\n"));
-    near.pipe(far).pipe(near);
-  });
-  await new Promise((done) => server.listen(0, "127.0.0.1", done));
-  proxy.url = `ws://127.0.0.1:${server.address().port}/ws`;
-  proxy.stop = () => {
-    server.close().closeAllConnections();
-    sockets.forEach((socket) => socket.destroy());
-  };
-  return proxy;
-}
 
 async function behind(stage, buffers, transports) {
   const { relay, open, same, client } = await startApp(stage);

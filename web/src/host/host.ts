@@ -292,11 +292,12 @@ export class Host implements Carried {
 
   // --- the connection ---
 
-  askToken(): void {
+  /** The same tab gets a challenge for the token. */
+  askToken(question: ToTab = { needs_token: true }): void {
     // A tab without a session may hang, or have crashed without a lock.
     const open = this.#pages.filter((tab) => tab.open);
     this.#teller = open.find((tab) => tab.session) ?? open[0];
-    this.#teller?.port.postMessage({ needs_token: true });
+    this.#teller?.port.postMessage(question);
   }
 
   greet(token: string, user: string): void {
@@ -374,6 +375,9 @@ export class Host implements Carried {
         counted: tab.counted,
         features: welcome?.features,
       });
+    }
+    if (frame.challenge) {
+      this.askToken({ frame, ticket: this.#connection.ticket });
     }
     if (delivery) {
       this.#deliver(delivery);

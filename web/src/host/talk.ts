@@ -142,6 +142,8 @@ export interface ToTab {
    * on the tab's goodbye. False: it has others.
    */
   alone?: Ticket | false;
+  /** With a challenge, which only one tab gets: the token to prove. */
+  ticket?: Ticket;
   /** An encoded RelayFrame with an event that only a part may know. */
   raw?: Uint8Array;
   /** From a part in another tab. */

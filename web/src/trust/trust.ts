@@ -2,13 +2,13 @@
  * (relay/token/token_proof.h).
  *
  *    tab -- "DPoP TOKEN" --> host --> relay
- *    tab <-- challenge ----- host <-- relay     the host doesn't know these two
+ *    tab <-- challenge ----- host <-- relay     to one tab, with that token
  *    tab -- proof ---------> host --> relay
  *
  * A relay welcomes such a token only after its proof, and an older relay never.
  * Only tabs with the same key share a host. So nothing of these tabs goes out on
  * an unproven connection. */
-import { decode, encode, tables, toUtf8 } from "../wire/codec.js";
+import { encode, tables, toUtf8 } from "../wire/codec.js";
 import { CURVE, dropUnstored, keyPairOf } from "./keys.js";
 import type { LinkOptions, Prover } from "../tab/link.js";
 import { failure } from "../tab/requests.js";
@@ -21,19 +21,12 @@ const SCHEME = "DPoP ";
 /* The first byte of a point with x and y. */
 const UNCOMPRESSED = 4;
 export const SCHEMA = `
-challenge nonce:s token_hash:s
 proof key:b signature:b
 TabFrame proof18
-RelayFrame challenge24
 `;
 const schema = tables(SCHEMA);
 /* Relays without proofs take the scheme for a part of the token. */
 const OLD_RELAY = /a header of JSON|isn't taken here/;
-
-interface Challenge {
-  nonce: string;
-  token_hash: string;
-}
 
 /** The SHA-256, in base64url. */
 async function hash(text: string): Promise<string> {
@@ -77,8 +70,13 @@ class Key implements Prover {
     ]);
   }
 
-  /** Returns a TabFrame with the proof of these lines. */
-  async sign(...lines: (string | number)[]): Promise<Uint8Array<ArrayBuffer>> {
+  /** Returns a TabFrame with the proof for a token, as the relay got that. */
+  async sign(
+    purpose: string,
+    token: string,
+    ...more: (string | number)[]
+  ): Promise<Uint8Array<ArrayBuffer>> {
+    const lines = [purpose, await hash(token.slice(SCHEME.length)), ...more];
     const signature = await crypto.subtle.sign(
       { ...CURVE, hash: "SHA-256" },
       this.keyPair.privateKey,
@@ -89,9 +87,8 @@ class Key implements Prover {
     });
   }
 
-  async signGoodbye(token: string, session: number, device: string) {
-    const tokenHash = await hash(token.slice(SCHEME.length));
-    return this.sign("baton-goodbye", tokenHash, session, device);
+  signGoodbye(token: string, session: number, device: string) {
+    return this.sign("baton-goodbye", token, session, device);
   }
 }
 
@@ -133,9 +130,6 @@ export async function keyed(
   const shown: DeviceKey = { jkt: key.jkt, keyPair: key.keyPair };
 
   return class extends Base {
-    /** The token that this tab has given, until it has proven it. */
-    #unproven?: string;
-
     constructor(options: Options, link: LinkOptions) {
       const { token } = options;
       super(
@@ -149,20 +143,18 @@ export async function keyed(
 
     override post(message: ToHost): boolean | void {
       const { token } = message;
-      if (token == undefined) {
-        return super.post(message);
-      }
-      this.#unproven = token;
-      return super.post({ ...message, token: SCHEME + token });
+      return super.post(
+        token == undefined ? message : { ...message, token: SCHEME + token },
+      );
     }
 
     protected override receive(message: ToTab): boolean {
-      const { raw, status } = message;
-      if (raw && this.#unproven) {
-        this.#prove(raw, this.#unproven).catch((error) => this.failed(error));
-      }
-      if (status?.state == "offline" || status?.state == "closed") {
-        this.#unproven = undefined;
+      const { frame, ticket, status } = message;
+      if (frame?.challenge && ticket) {
+        key.sign("baton-proof", ticket.token, frame.challenge.nonce).then(
+          (raw) => this.post({ raw }),
+          (error) => this.failed(error),
+        );
       }
       // Without claims, the token may really be malformed.
       return super.receive(
@@ -170,21 +162,6 @@ export async function keyed(
           ? { ...message, status: explain(status) }
           : message,
       );
-    }
-
-    /** All tabs get a challenge, and the relay takes only one answer. */
-    async #prove(raw: Uint8Array, token: string): Promise<void> {
-      const { challenge } = decode(schema, "RelayFrame", raw) as {
-        challenge?: Challenge;
-      };
-      if (challenge && challenge.token_hash == (await hash(token))) {
-        const { token_hash, nonce } = challenge;
-        const proof = await key.sign("baton-proof", token_hash, nonce);
-        if (this.#unproven == token) {
-          this.#unproven = undefined;
-          this.post({ raw: proof });
-        }
-      }
     }
   };
 }

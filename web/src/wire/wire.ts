@@ -233,6 +233,7 @@ export interface RelayFrame {
   go_away?: { window_ms: number; reason: string };
   cluster?: { stale: boolean; age_ms: number };
   kept?: Kept;
+  challenge?: { nonce: string };
   mark?: Mark;
   /** With an answer: the encoded frame, for a part that knows its body. */
   raw?: Uint8Array;
@@ -268,7 +269,8 @@ kept stream:r revision gap:o
 claimed won:o
 go_away window_ms
 cluster stale:o
-RelayFrame re status message:s retry_ms welcome6 ping state offer grant revoke view delivery claimed go_away cluster kept20 mark25
+challenge nonce:s
+RelayFrame re status message:s retry_ms welcome6 ping state offer grant revoke view delivery claimed go_away cluster kept20 challenge24 mark
 `);
 
 export function toBytes(frame: TabFrame): Uint8Array<ArrayBuffer> {

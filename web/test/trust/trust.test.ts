@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 
-import { decode, encode, tables, toUtf8 } from "../../src/wire/codec.js";
+import { decode, tables, toUtf8 } from "../../src/wire/codec.js";
 import { SCHEMA } from "../../src/trust/trust.js";
 import type { DeviceKey } from "../../src/types.js";
 import { pass, tokenOf, until } from "../kit.js";
@@ -27,18 +27,12 @@ const proofs = () =>
     (raw) => decode(schema, "TabFrame", raw).proof ?? [],
   ) as Record<"key" | "signature", Uint8Array<ArrayBuffer>>[];
 
-function challenge(nonce: string, token: string): void {
-  const challenge = { nonce, token_hash: hash(token) };
-  relay.line.say(encode(schema, "RelayFrame", { challenge }));
-}
-
 /** Challenges the tab, and checks its answer. */
 async function proves(nonce: string, sent: string): Promise<void> {
   const [scheme, token] = sent.split(" ");
   const before = proofs().length;
   assert.equal(scheme, "DPoP");
-  challenge("for another tab", "its token");
-  challenge(nonce, token);
+  relay.line.say({ challenge: { nonce } });
   await until(() => proofs()[before]);
   const { key, signature } = proofs()[before];
   const shown = await crypto.subtle.importKey("raw", key, ECDSA, true, [

@@ -28,6 +28,7 @@ const NAMES: Record<string, string> = {
   Cursor: "Cursor",
   Kept: "Kept",
   Mark: "Mark",
+  Challenge: "Challenge",
   Capability: "Capability",
   TabFrame: "TabFrame",
   RelayFrame: "RelayFrame",

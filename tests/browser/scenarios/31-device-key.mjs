@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 
 import { ONLINE } from "../app.mjs";
 import { eventually } from "../lab.mjs";
+import { startProxy } from "../proxy.mjs";
 
 const PAGE = `<!doctype html><script type="module">
 import { connect } from "/baton/client.js";
@@ -34,6 +35,9 @@ const OPENED = "prefs.ready.then(() => prefs.all(), ({ status }) => status)";
 const LOSE_KEY = `new Promise((done) => {
   indexedDB.deleteDatabase("baton-key/" + baton.device).onsuccess = () => done(true);
 })`;
+const LEAD = `globalThis.terms = [];
+  baton.on("quality", ({ via }) => (globalThis.via = via));
+  void baton.lead("device", (term) => void terms.push(term))`;
 /* Ends the page for the library, and returns the body of its goodbye. */
 const GOODBYE = `new Promise((done) => {
   globalThis.fetch = async (_, { body }) => done([...body]);
@@ -137,10 +141,24 @@ async function storedData(app, first, heard) {
   return third;
 }
 
-async function goodbyeIsProven({ open, same, relay }) {
-  const page = await open({ device: "closing", transports: ["own"] });
-  await page.evaluate('void baton.lead("device", () => {})');
-  await page.until("signatures >= 2");
+/** The return from HTTP takes the last token again, with a new proof. */
+async function changesItsWay({ open, same }, proxy) {
+  const page = await open({
+    device: "moving",
+    relay: proxy.url,
+    transports: ["own"],
+  });
+  await page.evaluate(LEAD);
+  await page.until('terms.length && globalThis.via == "http"');
+  proxy.upgrades = true;
+  await page.until('via == "websocket"');
+  const aborted = "terms.map(({ signal }) => signal.aborted)";
+  same("its terms have ended", await page.evaluate(aborted), [false]);
+  return page;
+}
+
+async function goodbyeIsProven({ same, relay }, page) {
+  await page.until("signatures >= 3");
   await page.evaluate("baton.debug.ping()");
   const body = Buffer.from(await page.evaluate(GOODBYE));
   const url = `${relay.url.replace("ws", "http")}/?leave`;
@@ -155,6 +173,7 @@ export default {
     const app = await startApp(stage);
     const { open, same, relay } = app;
     const phone = await app.client();
+    const proxy = await startProxy(relay, false);
     const heard = [];
     phone.on("message", ({ data }) => heard.push(data));
     try {
@@ -169,10 +188,11 @@ export default {
       await last.evaluate("baton.signOut()");
       same("databases", await last.evaluate("indexedDB.databases()"), []);
       await last.close();
-      await goodbyeIsProven(app);
+      await goodbyeIsProven(app, await changesItsWay(app, proxy));
       return {};
     } finally {
       await phone.close();
+      proxy.stop();
     }
   },
 };
