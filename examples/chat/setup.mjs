@@ -42,9 +42,13 @@ export async function instances(site) {
   return [await one(), await one()];
 }
 
-export async function start(site) {
+/** Each port is another instance, and another device. */
+export async function panes(site) {
   const [one, two] = await instances(site);
-  console.log("Open these. Each port is another instance, and another device:");
-  console.log(`  alice  ${one.url}\n  alice  ${two.url}?polling`);
-  console.log(`  bob    ${two.url}?user=bob`);
+  const alice = `?user=${site.user}`;
+  return [
+    { title: "Alice, instance 1", url: one.url + alice },
+    { title: "Alice, instance 2", url: `${two.url}${alice}&polling` },
+    { title: "Bob", url: `${two.url}?user=bob` },
+  ];
 }

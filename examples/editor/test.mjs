@@ -43,4 +43,22 @@ export default {
     await Promise.all(pages.map((page) => page.close()));
     await shows(await (await site.device()).open(), merged);
   },
+
+  "the overview shows both devices and their leader": async (site) => {
+    const page = await site.open(await site.overview());
+    const leader = 'document.querySelector(".leads a")?.textContent';
+    const press = (selector) =>
+      page.evaluate(`document.querySelector("${selector}").click()`);
+    await page.until(leader);
+    const first = await page.evaluate(leader);
+    const second = first === "Laptop" ? "Phone" : "Laptop";
+
+    await press(".leads button");
+    await page.until(`${leader} == "${second}"`);
+    await press("section:not(.leads) button");
+    await press(".leads input");
+    await page.until(`${leader} == "${first}"`);
+    await page.until(`summary.textContent.startsWith("${first} leads")`);
+    await site.shot(page, "overview");
+  },
 };

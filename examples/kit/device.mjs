@@ -19,6 +19,8 @@ const TYPES = {
 export class Device {
   /** "http://127.0.0.1:PORT/" */
   url;
+  /** Its name in Baton, such as "laptop". */
+  name;
   #site;
   #online = true;
   #sockets = new Set();
@@ -32,8 +34,13 @@ export class Device {
     .on("upgrade", (request, socket) => this.#passOn(request, socket))
     .on("connection", (socket) => this.#admit(socket));
 
-  constructor(site) {
+  constructor(site, name) {
     this.#site = site;
+    this.name = name;
+  }
+
+  get isOnline() {
+    return this.#online;
   }
 
   async start() {
@@ -99,8 +106,10 @@ export class Device {
       ? await site.fromRelay(name)
       : await fileAt(site.folder, name);
     const type = TYPES[path.extname(name)] ?? "text/plain";
-    response
-      .writeHead(body ? 200 : 404, { "Content-Type": type })
-      .end(body ?? "there is no such page\n");
+    response.writeHead(body ? 200 : 404, { "Content-Type": type });
+    response.write(body ?? "there is no such page\n");
+    // The library would store a random name here. Modules run after this script.
+    const naming = `<script>localStorage["baton-device"] = "${this.name}"</script>`;
+    response.end(body && name.endsWith(".html") ? naming : undefined);
   }
 }

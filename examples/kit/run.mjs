@@ -26,9 +26,9 @@ const names = readdirSync(EXAMPLES).filter((name) =>
 
 async function show(lab, name) {
   const site = await new Site(lab, name, { user: "alice" }).start();
-  if (existsSync(path.join(site.folder, "index.html"))) {
-    console.log(`Open these. Each address is another device of ${site.user}:`);
-    console.log(`  laptop  ${site.laptop.url}\n  phone   ${site.phone.url}`);
+  const url = await site.overview();
+  if (url) {
+    console.log(`Open ${url} to see its devices side by side.`);
   }
   await site.setup.start?.(site);
   console.log("Ctrl-C ends the example, and removes its data.");

@@ -7,6 +7,7 @@ import path from "node:path";
 
 import { Device } from "./device.mjs";
 import { EXAMPLES } from "./files.mjs";
+import { Overview } from "./overview.mjs";
 
 export { eventually, pause, quantile } from "./wait.mjs";
 
@@ -27,6 +28,7 @@ export class Site {
   env;
   #shots;
   #ends = [];
+  #devices = 0;
 
   /** `browser` is only there in tests. `full`: take the full time. */
   constructor(lab, name, { user, browser, full, shots }) {
@@ -36,8 +38,8 @@ export class Site {
   }
 
   async start() {
-    this.laptop = await this.device();
-    this.phone = await this.device();
+    this.laptop = await this.device("laptop");
+    this.phone = await this.device("phone");
     this.setup = (await this.#load("setup.mjs")) ?? {};
     this.relay = await this.lab.relay({
       origin: "http://127.0.0.1:*",
@@ -68,10 +70,27 @@ export class Site {
   }
 
   /** Returns one more Device. */
-  async device() {
-    const device = await new Device(this).start();
+  async device(name = `device-${++this.#devices}`) {
+    const device = await new Device(this, name).start();
     this.atEnd(() => device.stop());
     return device;
+  }
+
+  /**
+   * Starts the page that shows the example's devices side by side. Returns its
+   * URL, or nothing if the example has no page.
+   */
+  async overview() {
+    if (!this.setup.panes && !existsSync(`${this.folder}/index.html`)) {
+      return undefined;
+    }
+    const panes = (await this.setup.panes?.(this)) ?? [
+      { title: "Laptop", url: this.laptop.url, device: this.laptop },
+      { title: "Phone", url: this.phone.url, device: this.phone },
+    ];
+    const overview = await new Overview(this, panes).start();
+    this.atEnd(() => overview.stop());
+    return overview.url;
   }
 
   /** Signs a token, as an app's login does. */
