@@ -269,11 +269,13 @@ TEXT
 }
 
 # Shorter waits for the demo: a better device gets the baton soon, however often
-# it has moved.
+# it has moved. All its devices are one machine, so their round trips are noise.
+# Messages wait for a reader who takes a break.
 set_rules() {
     "$BIN/baton" --endpoints "$(endpoints)" policy set playground - \
         >/dev/null <<<'{"min_tenure_ms": 1000, "cooldown_ms": 3000,
-            "breaker_moves": 0}'
+            "demote_for_ms": 1000, "breaker_moves": 0,
+            "weights": {"rtt_ms": 0}, "message_keep_ms": 3600000}'
 }
 
 leader_is_known() {

@@ -1,14 +1,18 @@
-// The links between the demo's devices and the relays, which can be cut. GET
-// /r1/laptop goes to relay r1 as GET /ws. While "laptop" is cut, its
-// connections stay open but transfer nothing, as with a sleeping machine or a
-// phone in a lift.
+// The links between the demo's devices and the relays, which can fail. GET
+// /r1/laptop goes to relay r1 as GET /ws. A device's network is one of:
+//
+//   online
+//   cut      its connections stay open but transfer nothing, as with a sleeping
+//            machine or a phone in a lift
+//   offline  its connections end, and new ones fail, as in flight mode
 import net from "node:net";
 
 const HEAD_MAX = 16384;
 
 export class Links {
   #relays;
-  #cut = new Set();
+  /** By device, unless it's online. */
+  #networks = new Map();
   #pairs = new Set();
   #made = new Map();
 
@@ -24,14 +28,23 @@ export class Links {
     return server;
   }
 
-  /** Holds back all data for `ms`, then delivers it. */
-  cut(device, ms) {
-    this.#cut.add(device);
+  /** @param {"online" | "cut" | "offline"} network */
+  set(device, network) {
+    if (network === "online") {
+      this.#networks.delete(device);
+    } else {
+      this.#networks.set(device, network);
+    }
     this.#apply();
-    setTimeout(() => {
-      this.#cut.delete(device);
-      this.#apply();
-    }, ms);
+  }
+
+  /** Reconnects all devices whose names begin with `prefix`. */
+  restore(prefix) {
+    for (const device of this.#networks.keys()) {
+      if (device.startsWith(prefix)) {
+        this.set(device, "online");
+      }
+    }
   }
 
   /** The number of a device's connections, open and total. */
@@ -42,8 +55,11 @@ export class Links {
 
   #apply() {
     for (const pair of this.#pairs) {
+      const network = this.#networks.get(pair.device);
       for (const socket of pair.sockets) {
-        if (this.#cut.has(pair.device)) {
+        if (network === "offline") {
+          socket.destroy();
+        } else if (network === "cut") {
           socket.pause();
         } else {
           socket.resume();

@@ -54,6 +54,7 @@ const origins = new Set(
 
 /** One counter per user. */
 const counters = new Map();
+/** The open pages: {user, response, told}. */
 const listeners = new Set();
 
 function counterOf(user = "alice") {
@@ -65,14 +66,15 @@ function counterOf(user = "alice") {
 
 /**
  * The job of your login service: it knows the user and signs a token. With
- * negative `seconds`, the token has expired.
+ * negative `seconds`, the token has expired. The user may join `room`.
  */
-function token(user, seconds, ns) {
+function token({ user, seconds, ns, room }) {
   const part = (value) => Buffer.from(value).toString("base64url");
   const claims = {
     ns,
     sub: user,
     exp: Math.floor(Date.now() / 1000) + seconds,
+    baton_rooms: room && { [room]: ["read", "write", "send", "lead"] },
   };
   const text = `${part('{"alg":"HS256","typ":"JWT"}')}.${part(JSON.stringify(claims))}`;
   const signature = createHmac("sha256", secret).update(text);
@@ -92,11 +94,12 @@ async function bodyOf(request) {
 
 const routes = {
   "GET /token": (_body, url) =>
-    token(
-      url.searchParams.get("user") ?? "alice",
-      Number(url.searchParams.get("seconds") ?? TOKEN_S),
-      url.searchParams.get("ns") ?? "demo",
-    ),
+    token({
+      user: url.searchParams.get("user") ?? "alice",
+      seconds: Number(url.searchParams.get("seconds") ?? TOKEN_S),
+      ns: url.searchParams.get("ns") ?? "demo",
+      room: url.searchParams.get("room") ?? undefined,
+    }),
   "GET /machines": () => machines.all(),
   "GET /wires": (_body, url) => links.count(url.searchParams.get("device")),
   "GET /count": (_body, url) => ({
@@ -115,18 +118,33 @@ const routes = {
   "POST /kill": async ({ name }) => ({ said: await machines.kill(name) }),
   "POST /cut": async ({ name }) => ({ said: await machines.cut(name, CUT_MS) }),
   "POST /sleep": ({ device, ms = CUT_MS }) => {
-    links.cut(device, Math.min(Number(ms), CUT_MAX_MS));
+    links.set(device, "cut");
+    const wake = () => links.set(device, "online");
+    setTimeout(wake, Math.min(Number(ms), CUT_MAX_MS));
     return { said: `${device} sleeps for ${ms / 1000} s` };
+  },
+  "POST /network": ({ device, network }) => {
+    if (!["online", "cut", "offline"].includes(network)) {
+      throw new Error("network must be online, cut or offline");
+    }
+    links.set(String(device), network);
+    return { said: `${device} is ${network}` };
   },
 };
 
-function listen(request, response) {
+/** Streams the user's counter and the machines to a page. */
+function listen(request, response, user) {
   response.writeHead(200, {
     "Content-Type": "text/event-stream",
     "Cache-Control": "no-store",
   });
-  listeners.add(response);
-  request.on("close", () => listeners.delete(response));
+  const listener = { user, response };
+  listeners.add(listener);
+  request.on("close", () => {
+    listeners.delete(listener);
+    // A cut link would never notice that its page has gone.
+    links.restore(`${user}.`);
+  });
 }
 
 async function answer(request, response) {
@@ -145,7 +163,7 @@ async function answer(request, response) {
     return;
   }
   if (url.pathname === "/events") {
-    listen(request, response);
+    listen(request, response, url.searchParams.get("user") ?? "alice");
     return;
   }
   const route = routes[`${request.method} ${url.pathname}`];
@@ -163,15 +181,15 @@ async function answer(request, response) {
   }
 }
 
-let told = "";
 async function tell() {
-  const text = JSON.stringify({
-    counter: { ...counterOf(), terms: undefined },
-    machines: listeners.size > 0 ? await machines.all() : [],
-  });
-  if (text !== told) {
-    told = text;
-    listeners.forEach((listener) => listener.write(`data: ${text}\n\n`));
+  const all = listeners.size > 0 ? await machines.all() : undefined;
+  for (const listener of listeners) {
+    const counter = { ...counterOf(listener.user), terms: undefined };
+    const text = JSON.stringify({ counter, machines: all });
+    if (text !== listener.told) {
+      listener.told = text;
+      listener.response.write(`data: ${text}\n\n`);
+    }
   }
   setTimeout(tell, TELL_MS);
 }

@@ -20,7 +20,7 @@ for (const kind of ["Timeout", "Interval"]) {
  * Runs `act` now, or when the page wakes up; of several with the same `id`,
  * only the last.
  */
-export function whenAwake(act, id = Symbol()) {
+function whenAwake(act, id) {
   if (still) {
     held.set(id, act);
   } else {

@@ -2,13 +2,14 @@
 // it writes to the fenced counter.
 //
 //   ?device=&tab=&user=&server=&relays=
-//   for tests: options= (JSON for connect()), token= (more parameters for
-//   tokens), every= (ms between writes), warm= (ms to prepare while another
-//   tab leads)
+//   optional: options= (JSON for connect()), token= (more parameters for
+//   tokens), link= (its name in links.mjs), every= (ms between writes), warm=
+//   (ms to prepare while another tab leads)
 //
 // Without relays it doesn't connect, and leads when it's told to.
 import { connect } from "/baton/client.js";
-import { freeze, wakeUp, whenAwake } from "./standstill.js";
+import { share } from "./share.js";
+import { freeze, wakeUp } from "./standstill.js";
 
 const SEEN_MAX = 1000;
 const query = new URLSearchParams(location.search);
@@ -17,6 +18,7 @@ const tab = query.get("tab");
 const user = query.get("user") ?? "alice";
 const server = query.get("server");
 const relays = query.get("relays").split(",");
+const link = query.get("link") ?? device;
 const every = Number(query.get("every") ?? 250);
 const warm = Number(query.get("warm"));
 const options = JSON.parse(query.get("options") ?? "{}");
@@ -41,14 +43,9 @@ function show() {
     : state.own
       ? `leads this device, epoch ${state.own}`
       : state.status;
-  document.body.className = state.user ? "leader" : "";
-  document.body.classList.toggle("away", state.status === "frozen");
   document.querySelector("#role").textContent = role;
-  document.querySelector("#writes").textContent =
-    count.accepted > 0 ? `${count.accepted} writes` : "";
-  document.querySelector("#fenced").textContent =
-    count.fenced > 0 ? `${count.fenced} FENCED` : "";
-  parent.postMessage({ type: "state", ...state }, location.origin);
+  // The demo's page gets this at once, so its clock can time all tabs.
+  frameElement?.dispatchEvent(new Event("report"));
 }
 
 async function write(epoch, leading) {
@@ -105,7 +102,7 @@ async function leadDevice(term) {
   show();
 }
 
-/** Actions for the buttons of the surrounding page. */
+/** Actions for the demo's page. */
 const acts = {
   freeze() {
     freeze();
@@ -121,19 +118,7 @@ const acts = {
     }
     show();
   },
-  battery({ level }) {
-    void baton.update({ battery: level, charging: false });
-  },
 };
-
-addEventListener("message", ({ source, data }) => {
-  const act = source === parent && acts[data?.act];
-  if (act === acts.resume) {
-    act();
-  } else if (act) {
-    whenAwake(() => act(data));
-  }
-});
 
 async function token() {
   count.tokens++;
@@ -143,8 +128,8 @@ async function token() {
 
 async function join() {
   baton = await connect(
-    relays.map((relay) => `${relay}/${device}`),
-    { device, token, capabilities: { kind: query.get("kind") }, ...options },
+    relays.map((relay) => `${relay}/${link}`),
+    { device, token, capabilities: { kind: null }, ...options },
   ).catch((error) => {
     note("refused", { code: error.code, why: error.message });
     state.status = "refused";
@@ -158,12 +143,14 @@ async function join() {
   state.status = "ready";
   baton.lead("user", warm ? getReady : leadUser, { warm: warm > 0 });
   baton.lead("device", leadDevice);
+  if (frameElement) {
+    Object.assign(acts, share(baton, state, show));
+  }
   show();
 }
 
-document.querySelector("#name").textContent = tab;
-// For use in the browser's console.
-globalThis.demo = { state, count, seen, write, leadUser };
+// For the demo's page, and for use in the browser's console.
+globalThis.demo = { state, count, acts, seen, write, leadUser };
 show();
 if (query.get("relays")) {
   await join();

@@ -1,135 +1,99 @@
-// The last minute, with a lane for each tab. A bar shows when the tab believes
-// that it leads: a thin one for its device, a thick one for the user. Red marks
-// two at the same time.
-const SPAN_MS = 60000;
-const LABEL = 104;
-const TOP = 16;
+// The visit so far, with a lane for each of Alice's devices and one for the
+// nodes. A gold bar shows when a tab believed that it led.
+import { $, calm, copy, element } from "./dom.js";
+import { machineName } from "./world.js";
 
-const css = (name) =>
-  getComputedStyle(document.documentElement).getPropertyValue(name);
+/* The axis grows by these spans, in s. After the last one, it slides. */
+const SPANS = [30, 60, 90, 120, 180];
+const TICKS = 6;
+const DRAW_MS = 250;
+const CALM_DRAW_MS = 2000;
+
+const clock = (s) =>
+  `${Math.floor(s / 60)}:${String(Math.floor(s % 60)).padStart(2, "0")}`;
 
 export class Timeline {
-  #canvas;
-  #lanes;
-  /**
-   * {lane, kind: "user" | "own", epoch, from, to} in ms; `to` is Infinity for a
-   * current one
-   */
-  #bars = [];
-  #marks = [];
+  #root = $("#chart");
+  #began = performance.now();
+  #lanes = new Map();
+  /** The bars that still grow, by lane, kind and label. */
+  #growing = new Map();
+  /** Finished bars and marks, with the time of their end. */
+  #past = new Map();
+  #axis = "";
 
-  /**
-   * @param {HTMLCanvasElement} canvas
-   * @param {string[]} lanes
-   */
-  constructor(canvas, lanes) {
-    this.#canvas = canvas;
-    this.#lanes = lanes;
-    const draw = () => {
-      this.#draw(Date.now());
-      requestAnimationFrame(draw);
-    };
-    draw();
+  constructor(world) {
+    for (const name of [...world.devices.map(({ name }) => name), "nodes"]) {
+      const lane = copy("lane");
+      $("b", lane).textContent = name;
+      $("#lanes").append(lane);
+      this.#lanes.set(name, $(".track", lane));
+    }
+    world.addEventListener("change", () => this.#follow(world));
+    this.#draw();
   }
 
-  /**
-   * Sets the epochs under which the tab believes it leads; 0 or missing: none.
-   */
-  set(lane, state) {
-    const now = Date.now();
-    for (const kind of ["user", "own"]) {
-      const epoch = state[kind] ?? 0;
-      const open = this.#bars.find(
-        (bar) => bar.lane === lane && bar.kind === kind && bar.to === Infinity,
-      );
-      if (open?.epoch === epoch) {
-        continue;
+  /** In s. */
+  get #now() {
+    return (performance.now() - this.#began) / 1000;
+  }
+
+  /** Adds the sign of a step. */
+  mark(sign) {
+    const mark = element("div", "mark");
+    mark.append(element("span", "sign", sign));
+    mark.style.setProperty("--from", this.#now);
+    $("#marks").append(mark);
+    this.#past.set(mark, this.#now);
+  }
+
+  #follow({ devices, leadingNode }) {
+    const bars = devices.flatMap(({ name, tabs, network }) => [
+      ...(network === "online" ? [] : [`${name}/away/`]),
+      ...tabs
+        .filter(({ state }) => state.user)
+        .map((tab) => `${name}/leads/${tab.name}`),
+    ]);
+    if (leadingNode) {
+      bars.push(`nodes/node/${machineName(leadingNode.name)}`);
+    }
+    for (const [key, bar] of this.#growing) {
+      if (!bars.includes(key)) {
+        bar.style.setProperty("--to", this.#now);
+        this.#growing.delete(key);
+        this.#past.set(bar, this.#now);
       }
-      if (open) {
-        open.to = now;
-      }
-      if (epoch) {
-        this.#bars.push({ lane, kind, epoch, from: now, to: Infinity });
-      }
+    }
+    for (const key of bars.filter((one) => !this.#growing.has(one))) {
+      const [lane, kind, label] = key.split("/");
+      const bar = element("div", `bar ${kind}`);
+      bar.append(element("span", "", label));
+      bar.style.setProperty("--from", this.#now);
+      this.#lanes.get(lane).append(bar);
+      this.#growing.set(key, bar);
     }
   }
 
-  /** Adds a flag for an event. */
-  mark(text) {
-    this.#marks.push({ text, at: Date.now() });
-  }
-
-  #forget(before) {
-    this.#bars = this.#bars.filter((bar) => bar.to > before);
-    this.#marks = this.#marks.filter((mark) => mark.at > before);
-  }
-
-  #draw(now) {
-    const canvas = this.#canvas;
-    const { clientWidth: width, clientHeight: height } = canvas;
-    const scale = devicePixelRatio;
-    if (canvas.width !== Math.round(width * scale)) {
-      canvas.width = Math.round(width * scale);
-      canvas.height = Math.round(height * scale);
+  /* The style sheet places all bars by --from, --to, --start, --span and --now. */
+  #draw() {
+    const now = this.#now;
+    const span = SPANS.find((one) => one > now) ?? SPANS.at(-1);
+    const step = span / TICKS;
+    const start = Math.max(0, Math.ceil((now - span) / step) * step);
+    for (const [name, value] of Object.entries({ now, span, start })) {
+      this.#root.style.setProperty(`--${name}`, value);
     }
-    this.#forget(now - SPAN_MS);
-    const to = canvas.getContext("2d");
-    to.setTransform(scale, 0, 0, scale, 0, 0);
-    to.clearRect(0, 0, width, height);
-    to.font = "11px system-ui, sans-serif";
-    to.textBaseline = "middle";
-    const x = (at) =>
-      LABEL + ((width - LABEL) * (Math.min(at, now) - now + SPAN_MS)) / SPAN_MS;
-    const step = (height - TOP) / this.#lanes.length;
-    this.#drawLanes(to, width, step);
-    this.#drawMarks(to, x, width, height);
-    for (const bar of this.#bars) {
-      const y = TOP + step * (this.#lanes.indexOf(bar.lane) + 0.5);
-      const thick = bar.kind === "user" ? step * 0.78 : step * 0.22;
-      to.fillStyle = css(bar.kind === "user" ? "--gold" : "--blue");
-      const from = Math.max(x(bar.from), LABEL);
-      to.fillRect(from, y - thick / 2, Math.max(x(bar.to) - from, 1), thick);
+    if (this.#axis !== `${start} ${span}`) {
+      this.#axis = `${start} ${span}`;
+      const tick = (_, n) => element("span", "", clock(start + n * step));
+      $("#axis").replaceChildren(...Array.from({ length: TICKS + 1 }, tick));
     }
-    this.#drawOverlaps(to, x, now, height);
-  }
-
-  #drawLanes(to, width, step) {
-    this.#lanes.forEach((lane, number) => {
-      const y = TOP + step * (number + 0.5);
-      to.fillStyle = css("--dim");
-      to.fillText(lane, 0, y);
-      to.fillStyle = css("--line");
-      to.fillRect(LABEL, y, width - LABEL, number % 4 === 3 ? 1 : 0.5);
-    });
-  }
-
-  #drawMarks(to, x, width, height) {
-    let free = 0;
-    for (const mark of this.#marks) {
-      const at = x(mark.at);
-      to.fillStyle = css("--line");
-      to.fillRect(at, TOP - 4, 1, height);
-      const wide = to.measureText(mark.text).width;
-      const left = Math.min(at, width - wide);
-      if (left > free && !mark.text.includes("leads")) {
-        to.fillStyle = css("--dim");
-        to.fillText(mark.text, left, 7);
-        free = left + wide + 12;
+    for (const [node, end] of this.#past) {
+      if (end < start) {
+        node.remove();
+        this.#past.delete(node);
       }
     }
-  }
-
-  #drawOverlaps(to, x, now, height) {
-    const leading = this.#bars.filter((bar) => bar.kind === "user");
-    to.fillStyle = css("--red");
-    leading.forEach((one, number) => {
-      for (const other of leading.slice(number + 1)) {
-        const from = Math.max(one.from, other.from);
-        const end = Math.min(one.to, other.to, now);
-        if (other.lane !== one.lane && end > from) {
-          to.fillRect(x(from), TOP, Math.max(x(end) - x(from), 2), height);
-        }
-      }
-    });
+    setTimeout(() => this.#draw(), calm.matches ? CALM_DRAW_MS : DRAW_MS);
   }
 }

@@ -1,125 +1,167 @@
 import { writeFileSync } from "node:fs";
 
-import { eventually, pause } from "../lab.mjs";
+import { pause } from "../lab.mjs";
 
 const PATIENCE_MS = 60000;
 /* The size of the picture, with the whole page. */
-const VIEW = { width: 1280, height: 990, deviceScaleFactor: 1, mobile: false };
+const VIEW = { width: 1280, height: 820, deviceScaleFactor: 2, mobile: false };
+/* In the picture's timeline, each step needs some width. */
+const PICTURE_PAUSE_MS = 5000;
+const TIME = /^(\d+ ms|\d+\.\d\d s)$/;
 
-/** The demo page, controlled by its buttons. */
+/** The demo's page, as a visitor sees and controls it. */
 class Demo {
-  constructor(page) {
-    this.page = page;
+  constructor(stage, page, full) {
+    Object.assign(this, { stage, page, full });
   }
 
-  async press(text, within = "body") {
-    const pressed = await this.page.evaluate(`(() => {
-      const all = document.querySelector(${JSON.stringify(within)})
-        .querySelectorAll("button");
-      const one = [...all].find((b) => b.textContent === ${JSON.stringify(text)});
-      one?.click();
-      return Boolean(one);
-    })()`);
-    if (!pressed) {
-      throw new Error(`no button "${text}" in ${within}`);
+  /** Returns the texts of the elements that are shown. */
+  texts(selector) {
+    return this.page.evaluate(`[...document.querySelectorAll("${selector}")]
+      .filter((one) => one.getClientRects().length > 0)
+      .map((one) => one.textContent)`);
+  }
+
+  /** Waits until the selector finds something. */
+  shows(selector) {
+    return this.page.until(
+      `document.querySelector("${selector}")`,
+      PATIENCE_MS,
+    );
+  }
+
+  /** Clicks a button of the open step, and waits for the end of its action. */
+  async press(label) {
+    const find = `[...document.querySelectorAll(".open .body button")]
+      .find((one) => !one.hidden && one.textContent == ${JSON.stringify(label)})`;
+    await this.page.until(find);
+    await this.page.evaluate(`(${find}.focus(), ${find}.click())`);
+    await this.shows("#steps:not(.busy)");
+    const [failure] = await this.texts(".open .failed");
+    if (failure) {
+      throw new Error(`${label}: ${failure}`);
     }
   }
 
-  /** Returns a number from the displayed counter. */
-  async number(id) {
-    return Number(
-      await this.page.evaluate(`document.querySelector("#${id}").textContent`),
-    );
+  /** Presses the button, and checks that the step shows a time and this log. */
+  async measure(label, log) {
+    await this.press(label);
+    await this.expect(".open .verdict b", TIME);
+    await this.expect(".open .log span", log);
   }
 
-  /**
-   * Returns the crowned tab by its position in the device's card, because a
-   * crashed tab has no frame for a while.
-   */
-  leader() {
-    return this.page.evaluate(`(() => {
-      const frames = [...document.querySelectorAll("iframe")];
-      const one = frames.find((f) => f.contentDocument?.body.className === "leader");
-      const card = one?.closest(".device");
-      return card && {
-        device: card.id,
-        tab: [...card.children].indexOf(one.closest(".tab")) + 1,
-      };
+  async expect(selector, pattern) {
+    const text = (await this.texts(selector)).join(" ");
+    this.stage.expect(pattern.test(text), `"${text}" isn't ${pattern}`);
+  }
+
+  /** Opens the next step. The keyboard's focus must follow. */
+  async next(title) {
+    await pause(this.full ? PICTURE_PAUSE_MS : 0);
+    await this.press(`Next: ${title}`);
+    const follows = await this.page.evaluate(
+      'document.activeElement.matches(".open .body button")',
+    );
+    this.stage.expect(follows, `"${title}" doesn't get the focus`);
+  }
+
+  /** Waits until exactly these devices' screens have the colour. */
+  colours(name, ids) {
+    const of = 'one.style.getPropertyValue("--colour")';
+    return this.page.until(`(() => {
+      const [colour] = [...document.querySelectorAll(".swatch")]
+        .filter((one) => one.textContent == "${name}").map((one) => ${of});
+      return [...document.querySelectorAll(".device")]
+        .filter((one) => ${of} == colour).map(({ id }) => id) == "${ids}";
     })()`);
   }
 
-  /** True if the tab's own timers run. */
-  async ticks({ device, tab }) {
-    const frame = `document.querySelector("#${device} > :nth-child(${tab}) iframe").contentWindow`;
-    return this.page.evaluate(`(async () => {
-      let ticks = 0;
-      const timer = ${frame}.setInterval(() => ticks++, 10);
-      await new Promise((done) => setTimeout(done, 100));
-      ${frame}.clearInterval(timer);
-      return ticks > 0;
-    })()`);
+  /** Waits until exactly these devices' screens show the message. */
+  messages(text, ids) {
+    return this.page.until(`[...document.querySelectorAll(".device")]
+      .filter((one) => one.querySelector(".message span").textContent == "${text}")
+      .map(({ id }) => id) == "${ids}"`);
   }
+}
 
-  /** Waits until a tab with a higher epoch has the crown and has written. */
-  async next(epoch) {
-    await eventually(
-      `the demo shows an epoch above ${epoch}`,
-      async () => (await this.number("epoch")) > epoch && this.leader(),
-      PATIENCE_MS,
-    );
-    return this.number("epoch");
+async function leading(demo) {
+  await demo.measure("Close the leading tab", /laptop closes.*laptop leads/);
+  await demo.shows("#laptop.leads .closed");
+  await demo.next("Drain a battery");
+  await demo.measure("Drain the laptop", /hands over.*desktop leads/);
+  await demo.shows("#desktop.leads");
+  await demo.next("Cut a network");
+  await demo.measure("Cut the leader's network", /by itself.*laptop leads/);
+  await demo.shows("#desktop.away:not(.leads)");
+  await demo.shows("#lanes .away");
+  await demo.next("Kill a node");
+  await demo.measure("Kill the leading node", /store a write/);
+  await demo.shows("#nodes .down");
+}
+
+async function sharing(demo) {
+  await demo.next("Share a colour");
+  await demo.measure("Violet", /shows it.*shows it/);
+  await demo.colours("Violet", "laptop,desktop,phone");
+  await demo.next("Miss a message");
+  await demo.press("Send it without the phone");
+  await demo.colours("Indigo", "laptop,desktop");
+  await demo.messages("Lunch?", "laptop,desktop");
+  await pause(demo.full ? PICTURE_PAUSE_MS : 0);
+  await demo.measure("Reconnect the phone", /missed message/);
+  await demo.colours("Indigo", "laptop,desktop,phone");
+  await demo.messages("Lunch?", "laptop,desktop,phone");
+  await demo.next("Meet in a room");
+  await demo.measure("Let Bob join", /the sender: Bob/);
+  await demo.messages("Hi Alice!", "laptop,desktop,phone,guest");
+  await demo.colours("Indigo", "laptop,desktop,phone");
+}
+
+async function breaking(demo) {
+  await demo.next("Break more things");
+  await demo.measure("Crash the leader", /crashes.*leads/);
+  await demo.press("Freeze the leader");
+  const ticks = await demo.page.evaluate(`(async () => {
+    const { frame } = world.desktop.tabs.find((tab) => tab.state.status == "frozen");
+    let ticks = 0;
+    const timer = frame.contentWindow.setInterval(() => ticks++, 10);
+    await new Promise((done) => setTimeout(done, 100));
+    frame.contentWindow.clearInterval(timer);
+    return ticks;
+  })()`);
+  demo.stage.expect(ticks === 0, "a frozen tab's timers run");
+  await demo.measure("Wake it up", /freezes.*leads.*The backend refused/);
+  await demo.page.until('writes.textContent.includes("refused")');
+  await demo.measure("Kill its relay", /is connected to relay/);
+  if (demo.full) {
+    await demo.measure("Stall a node", /store a write/);
   }
 }
 
 export default {
   breaks: true,
-  title:
-    "the demo's leading tab crashes, freezes; a relay and the Raft leader are killed",
+  title: "the demo's guided steps, and its further faults",
   run: async (stage, { full }) => {
     const { lab } = stage;
-    const url = `http://127.0.0.1:${7401 + lab.offset}/demo/`;
+    const url = `http://127.0.0.1:${7401 + lab.offset}/`;
     const page = await stage.browser.open(url);
-    const draws = !stage.lacks("picture");
+    const draws = full && !stage.lacks("picture");
     if (draws) {
       await page.send("Emulation.setDeviceMetricsOverride", VIEW);
     }
-    await page.until('document.querySelector("#epoch")', PATIENCE_MS);
-    const demo = new Demo(page);
-    let epoch = await demo.next(0);
-    const acts = full
-      ? ["Freeze", "Crash", "Freeze", "Crash"]
-      : ["Crash", "Freeze"];
-    for (const what of acts) {
-      // In the picture, each act needs some width.
-      await pause(full ? 7000 : 0);
-      const leader = await demo.leader();
-      await demo.press(what, `#${leader.device} > :nth-child(${leader.tab})`);
-      if (what === "Freeze") {
-        await pause(50);
-        stage.expect(!(await demo.ticks(leader)), "a frozen tab's timers run");
-      }
-      epoch = await demo.next(epoch);
-    }
-    await pause(full ? 7000 : 0);
-    await demo.press("Kill", "#machines");
-    await demo.press("Kill the Raft leader");
-    const before = await demo.number("accepted");
-    await eventually(
-      "a tab keeps writing",
-      async () => (await demo.number("accepted")) > before + 10,
-      PATIENCE_MS,
-    );
-    await eventually("all servers are back", () => lab.allUp(), PATIENCE_MS);
-    await eventually(
-      "the frozen tab wakes up and writes under its old epoch",
-      async () => (await demo.number("fenced")) > 0,
-      PATIENCE_MS,
-    );
-    const { overlaps } = await lab.count("alice");
-    stage.expect(overlaps === 0, `${overlaps} writes by two leaders at once`);
+    const demo = new Demo(stage, page, full);
+    await demo.shows("#laptop.leads");
+    await pause(full ? PICTURE_PAUSE_MS : 0);
+    await leading(demo);
+    await sharing(demo);
     if (draws) {
+      await pause(PICTURE_PAUSE_MS);
       writeFileSync("build/browser/demo.png", await page.screenshot());
     }
+    await breaking(demo);
+    await demo.expect("#overlaps", /^never$/);
+    const { overlaps } = await lab.count(await page.evaluate("world.user"));
+    stage.expect(overlaps === 0, `${overlaps} writes by two leaders at once`);
     return {};
   },
 };
