@@ -15,11 +15,11 @@ function figureOf(device, isGuest) {
   return figure;
 }
 
-function tabClass({ frame, state }, isFront) {
-  if (!frame || state.status === "frozen") {
-    return frame ? "frozen" : "closed";
+function tabClass(tab, front, leader) {
+  if (!tab.frame || tab.state.status === "frozen") {
+    return tab.frame ? "frozen" : "closed";
   }
-  return state.user ? "front leads" : isFront ? "front" : "";
+  return tab === leader ? "front leads" : tab === front ? "front" : "";
 }
 
 /** The words on a screen. */
@@ -59,7 +59,11 @@ function drawDevice(figure, device, world) {
   figure.classList.toggle("absent", !front);
   figure.classList.toggle("away", network !== "online");
   device.tabs.forEach((tab, at) => {
-    $(".tabs", figure).children[at].className = tabClass(tab, tab === front);
+    $(".tabs", figure).children[at].className = tabClass(
+      tab,
+      front,
+      world.leader,
+    );
   });
   drawScreen(figure, device, world);
 

@@ -57,14 +57,15 @@ async function arrival(trial, devices, has, text) {
   return Math.max(...(await Promise.all(times)));
 }
 
-/** Says whether a fault of the servers has cost the tab its term. */
-function survival(world, trial, epoch) {
-  const { leader } = world;
-  trial.remark(
-    leader?.state.user === epoch
-      ? `${leader.title} never stopped leading.`
-      : "The leading tab had to stop, because its right ran out meanwhile.",
-  );
+/** Returns a function that logs whether the leader has stopped since now. */
+function survival({ leader }, trial) {
+  const { stops, title } = leader;
+  return () =>
+    trial.remark(
+      leader.stops === stops
+        ? `${title} never stopped leading.`
+        : `${title} had to stop meanwhile, to be safe.`,
+    );
 }
 
 const shows = (colour) => (device) => device.front.state.colour === colour;
@@ -120,7 +121,7 @@ async function cut(world, trial) {
 const breakNode = (command, what) => async (world, trial) => {
   await world.allNodes();
   const { name } = world.leadingNode;
-  const epoch = world.leader.state.user;
+  const tellSurvival = survival(world, trial);
   trial.start(`The cluster's leader, ${machineName(name)}, ${what}.`);
   await world.ask(command, { name });
   await world.phone.front.acts.save();
@@ -129,13 +130,14 @@ const breakNode = (command, what) => async (world, trial) => {
     const next = world.leadingNode;
     return next && next.name !== name;
   });
-  survival(world, trial, epoch);
+  tellSurvival();
   return [ms, "until writes worked again"];
 };
 
 async function killRelay(world, trial) {
   const { leader } = world;
-  const { relay, user: epoch } = leader.state;
+  const { relay } = leader.state;
+  const tellSurvival = survival(world, trial);
   const { name } = leader.device;
   trial.start(`The ${name}'s relay gets kill -9.`);
   const [ms] = await Promise.all([
@@ -148,7 +150,7 @@ async function killRelay(world, trial) {
   ]);
   await leader.acts.save();
   trial.note("The cluster stores its next write.");
-  survival(world, trial, epoch);
+  tellSurvival();
   return [ms, "until it had another relay"];
 }
 

@@ -32,6 +32,8 @@ class Tab {
   frame;
   /** Its last report: `state` and `count` of tab.js. */
   state = {};
+  /** How often it has stopped leading. */
+  stops = 0;
   #joined;
 
   constructor(world, device, name) {
@@ -104,6 +106,7 @@ class Tab {
       if (state.message !== this.state.message) {
         this.device.message = state.message;
       }
+      this.stops += this.state.user && !state.user ? 1 : 0;
       this.state = { ...state, ...count };
       this.world.changed();
     }
