@@ -3,6 +3,8 @@
 import { $, calm, copy, element } from "./dom.js";
 
 const TICK_MS = 100;
+/* Before a cause, the page finishes its drawing, which would delay the tabs. */
+const LEAD_IN_MS = 300;
 
 const duration = (ms) =>
   ms < 999.5 ? `${Math.round(ms)} ms` : `${(ms / 1000).toFixed(2)} s`;
@@ -23,10 +25,11 @@ class Trial {
     this.headline();
   }
 
-  /** Starts the stopwatch. Call it right before the cause. */
-  start(text) {
+  /** Starts the stopwatch. Await it right before the cause. */
+  async start(text) {
     $(".log", this.#item).replaceChildren();
     this.#line(duration(0), text);
+    await new Promise((done) => setTimeout(done, LEAD_IN_MS));
     this.#guide.onstart();
     this.#started = performance.now();
     if (!calm.matches) {

@@ -34,7 +34,7 @@ async function succession(world, trial) {
 /** Starts the clock, runs `fault` on the leader, and times its successor. */
 async function replace(world, trial, what, fault) {
   const { leader } = world;
-  trial.start(what(leader));
+  await trial.start(what(leader));
   const [ms] = await Promise.all([succession(world, trial), fault(leader)]);
   return [ms, "until another tab led"];
 }
@@ -122,7 +122,7 @@ const breakNode = (command, what) => async (world, trial) => {
   await world.allNodes();
   const { name } = world.leadingNode;
   const tellSurvival = survival(world, trial);
-  trial.start(`The cluster's leader, ${machineName(name)}, ${what}.`);
+  await trial.start(`The cluster's leader, ${machineName(name)}, ${what}.`);
   await world.ask(command, { name });
   await world.phone.front.acts.save();
   const ms = trial.note("The other two nodes store a write of the phone.");
@@ -139,7 +139,7 @@ async function killRelay(world, trial) {
   const { relay } = leader.state;
   const tellSurvival = survival(world, trial);
   const { name } = leader.device;
-  trial.start(`The ${name}'s relay gets kill -9.`);
+  await trial.start(`The ${name}'s relay gets kill -9.`);
   const [ms] = await Promise.all([
     trial.when(
       "the other relay",
@@ -160,7 +160,7 @@ const paint = (colour) => async (world, trial) => {
     trial.remark("All devices have this colour already. Pick another one.");
     return undefined;
   }
-  trial.start("The phone sets the colour.");
+  await trial.start("The phone sets the colour.");
   const [ms] = await Promise.all([
     arrival(trial, [laptop, desktop], shows(colour), "shows it"),
     phone.front.acts.paint(colour),
@@ -177,7 +177,7 @@ async function catchUp(world, trial) {
   const hasBoth = (device) => shows(colour)(device) && has(sent)(device);
   await phone.setNetwork("offline");
   await world.until("the phone to notice", () => !phone.front.state.online);
-  trial.start("The laptop sends a message and a colour.");
+  await trial.start("The laptop sends a message and a colour.");
   await Promise.all([
     arrival(trial, [desktop], hasBoth, "has both"),
     laptop.front.acts.send(sent),
@@ -185,7 +185,7 @@ async function catchUp(world, trial) {
   ]);
   trial.remark("The phone is offline and has neither.");
   await trial.ask("Reconnect the phone");
-  trial.start("The phone's network returns.");
+  await trial.start("The phone's network returns.");
   const [one, other] = await Promise.all([
     arrival(trial, [phone], shows(colour), "shows the new colour"),
     arrival(trial, [phone], has(sent), "gets the missed message"),
@@ -203,7 +203,7 @@ async function invite(world, trial) {
     devices.every(({ front }) => front.state.members?.includes(guest.user)),
   );
   const sent = message("Hi Alice!");
-  trial.start("Bob sends a message to the room.");
+  await trial.start("Bob sends a message to the room.");
   const [ms] = await Promise.all([
     arrival(trial, devices, has(sent), "has it"),
     guest.front.acts.greet(sent),

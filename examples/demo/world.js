@@ -156,10 +156,18 @@ class Device {
     this.world.changed();
   }
 
-  setBattery(battery) {
+  /**
+   * The device's leader tab reports last if the battery drains, and first if it
+   * charges. Otherwise another tab of the device would seem better for a moment.
+   */
+  async setBattery(battery) {
+    const { front, openTabs } = this;
+    const turns = [openTabs.filter((tab) => tab !== front), [front]];
     Object.assign(this.capabilities, battery);
     this.world.changed();
-    return Promise.all(this.openTabs.map((tab) => tab.update(battery)));
+    for (const tabs of battery.charging ? turns.reverse() : turns) {
+      await Promise.all(tabs.map((tab) => tab.update(battery)));
+    }
   }
 
   /** Opens closed tabs, wakes frozen ones, and reconnects the network. */

@@ -6,7 +6,7 @@ const PATIENCE_MS = 60000;
 /* The size of the picture, with the whole page. */
 const VIEW = { width: 1280, height: 820, deviceScaleFactor: 2, mobile: false };
 /* In the picture's timeline, each step needs some width. */
-const PICTURE_PAUSE_MS = 5000;
+const PICTURE_PAUSE_MS = 4500;
 const TIME = /^(\d+ ms|\d+\.\d\d s)$/;
 
 /** The demo's page, as a visitor sees and controls it. */
@@ -138,6 +138,15 @@ async function breaking(demo) {
   }
 }
 
+/** Makes the README's picture, to copy to docs/img/. */
+async function drawPicture(page) {
+  await page.evaluate("document.activeElement.blur()");
+  await pause(PICTURE_PAUSE_MS);
+  const how = { format: "webp", quality: 88 };
+  const { data } = await page.send("Page.captureScreenshot", how);
+  writeFileSync("build/browser/demo.webp", Buffer.from(data, "base64"));
+}
+
 export default {
   breaks: true,
   title: "the demo's guided steps, and its further faults",
@@ -155,8 +164,7 @@ export default {
     await leading(demo);
     await sharing(demo);
     if (draws) {
-      await pause(PICTURE_PAUSE_MS);
-      writeFileSync("build/browser/demo.png", await page.screenshot());
+      await drawPicture(page);
     }
     await breaking(demo);
     await demo.expect("#overlaps", /^never$/);
