@@ -186,7 +186,13 @@ export default {
 
       const last = await storedData(app, first, heard);
       await last.evaluate("baton.signOut()");
-      same("databases", await last.evaluate("indexedDB.databases()"), []);
+      const bases = await last.evaluate("indexedDB.databases()");
+      // WebKit lists one that was only looked for, with version 0.
+      same(
+        "databases",
+        bases.filter(({ version }) => version),
+        [],
+      );
       await last.close();
       await goodbyeIsProven(app, await changesItsWay(app, proxy));
       return {};
