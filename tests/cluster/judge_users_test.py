@@ -17,7 +17,7 @@ import verdict
 from users import rules
 from users.records import History, Record
 
-USER, OTHER = 'shop/ann', 'game/ann'
+USER, OTHER, ROOM = 'shop/ann', 'game/ann', 'shop/baton-room:hall'
 BACKEND = 'backend.' + USER
 DEVICES = {'p0.1': 'p0', 'p0.2': 'p0', 'p1.1': 'p1', BACKEND: 'backend'}
 SECONDS = 60
@@ -88,7 +88,8 @@ def good() -> list[Record]:
         right(BACKEND, 7, 10.01, 13, 'leads_ms'),
         right('p1.1', 9, 13, 60, 'signal'),
         dict(stage, what='end', at_us=us(61), label='end'),
-        {'what': 'rest', 'at_us': us(61), 'devices': {'p0': USER, 'p1': USER}},
+        {'what': 'rest', 'at_us': us(61), 'devices': {'p0': USER, 'p1': USER},
+         'rooms': {}},
         {'what': 'views', 'at_us': us(63), 'views': last_views()}]
 
 
@@ -240,12 +241,16 @@ def different_views_are_found(_lab: Lab) -> None:
         records = good()
         find(records, 'views')['views'][0].update(copy.deepcopy(change))
         finds(records, 'pages converge')
+    records = good()
+    find(records, 'rest')['rooms'] = {'p0': ROOM}
+    finds(records, 'pages converge')
 
 
 def foreign_data_is_found(_lab: Lab) -> None:
     for what in ('heard', 'activity', 'shows'):
-        finds(good() + [record(9, 'p1.1', what, of=OTHER, writer='x', n=1, link=1)],
-              'no data of another user')
+        for group in (OTHER, ROOM):
+            finds(good() + [record(9, 'p1.1', what, of=group, writer='x', n=1,
+                                   link=1)], 'no data of another user')
     records = good()
     find(records, 'read')['state']['p5'] = dict(value(1, 'x'), user=OTHER)
     finds(records, 'no data of another user')

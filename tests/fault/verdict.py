@@ -85,7 +85,7 @@ def doubt(unsure, faults, lacking):
 def judged(counted):
     """Summarizes what the rules for pages had to judge."""
     total = sum(counted.values(), collections.Counter())
-    return '%d users: %s' % (len(counted), ', '.join(
+    return '%d users and rooms: %s' % (len(counted), ', '.join(
         '%d %s' % (total[what], what) for what in [*rules.ENOUGH, 'in gaps']))
 
 

@@ -1,6 +1,7 @@
 // An app's server, which uses the relays' HTTP API as docs/build/backend.md says. For
 // each user, it writes a key, sends messages, contends for the baton, and reads
-// the state, which gives the rules the cluster's truth.
+// the state, which gives the rules the cluster's truth. It does the same for each
+// room, but doesn't contend there.
 //
 //   node backend.mjs SETTINGS
 //
@@ -50,6 +51,8 @@ class Worker {
   constructor(user) {
     this.user = user;
     this.name = `backend.${user}`;
+    const [, room, name] = user.match(/\/(baton-room:)?(.*)/);
+    this.group = room ? { room: name } : { user: name };
   }
 
   note(what, fields) {
@@ -60,10 +63,10 @@ class Worker {
   async once(path, body, timeout_ms = 2 * TIMEOUT_MS) {
     const asked_us = now();
     const relay = this.#relay;
-    const user = body.session ? undefined : this.user.split("/")[1];
+    const group = body.session ? {} : this.group;
     const url = relays[relay] + path;
     const token = tokens[this.user];
-    const answer = await post(url, token, { user, ...body }, timeout_ms);
+    const answer = await post(url, token, { ...group, ...body }, timeout_ms);
     const { code, error, message } = answer;
     if (code && code != 200) {
       const call = `${path} ${body.op ?? ""}`.trim();
@@ -190,7 +193,7 @@ async function contend(worker, term) {
 }
 
 async function lead(worker) {
-  for (let term = 1; !resting; term++) {
+  for (let term = 1; !resting && worker.group.user; term++) {
     await contend(worker, term);
     await about(2000);
   }

@@ -1,7 +1,11 @@
 """The users of a stage: their devices, the app's backend, and an operator.
 
 Devices are p0, p1, ... Each user's first device knows only one relay, so it
-stays with a relay that the others leave. The second device has two tabs."""
+stays with a relay that the others leave. The second device has two tabs.
+
+Those two devices of each user are in the room of their namespace. The third
+one's token lacks that right. To the rules, a room is a user under the name of
+its group."""
 from __future__ import annotations
 
 import json
@@ -9,6 +13,7 @@ import os
 import time
 from typing import TYPE_CHECKING, Any
 
+import rooms
 import ws
 from gateway import SECRET
 from lab import BIN, until
@@ -21,6 +26,8 @@ if TYPE_CHECKING:
 HERE = os.path.dirname(os.path.abspath(__file__))
 LIBRARY = os.path.join(os.path.dirname(os.path.abspath(BIN)), 'web', 'node.js')
 DEVICES_EACH = 3
+MEMBERS_EACH = 2
+ROOM = 'hall'
 TOKEN_S = 7 * 86400
 # Batons move more often than by default. The times that protect a holder's
 # right keep their defaults.
@@ -37,7 +44,11 @@ def user_of(number: int) -> str:
     return '%s/u%d' % (list(POLICIES)[number % 2], number // 2)
 
 
-def token_of(user: str, **claims: str) -> str:
+def room_of(user: str) -> str:
+    return '%s/%s%s' % (user.split('/')[0], rooms.PREFIX, ROOM)
+
+
+def token_of(user: str, **claims: Any) -> str:
     namespace, name = user.split('/')
     return ws.token(SECRET, name, namespace, TOKEN_S, **claims)
 
@@ -86,10 +97,20 @@ class Device(Actor):
         user, place = divmod(number, DEVICES_EACH)
         self.user = user_of(user)
         relays = [relay.url('ws') for relay in stage.relays]
+        self.room = room_of(self.user) if place < MEMBERS_EACH else ''
+        claim = {ROOM: rooms.ALL} if self.room else {}
+        self.members = {
+            device: rooms.device_name(ROOM, other.split('/')[1], device)
+            for other, devices in names.items()
+            for device in devices[:MEMBERS_EACH]
+            if room_of(other) == room_of(self.user)}
         super().__init__(stage, 'p%d' % number, 'device.mjs', {
             'library': LIBRARY, 'device': 'p%d' % number, 'home': self.user,
             'relays': relays if place else [relays[user % len(relays)]],
-            'tokens': {user: token_of(user) for user in names},
+            'tokens': {user: token_of(user, baton_rooms=claim)
+                       for user in names},
+            'room': {'name': ROOM, 'group': room_of(self.user),
+                     'names': self.members},
             'devices': names, 'tabs_n': 2 if place == 1 else 1})
 
 
@@ -100,13 +121,15 @@ class Cast:
                                  for place in range(DEVICES_EACH)]
                  for user in range(users_n)}
         self.users = list(names)
+        self.groups = self.users + sorted(set(map(room_of, names)))
         self.devices = [Device(stage, number, names)
                         for number in range(users_n * DEVICES_EACH)]
         self.backend = Actor(stage, 'backend', 'backend.mjs', {
             'relays': {relay.name: relay.url('http')
                        for relay in stage.relays},
-            'tokens': {user: token_of(user, baton_scope='baton:backend')
-                       for user in names}})
+            'tokens': {group: token_of(group.replace(rooms.PREFIX, ''),
+                                       baton_scope='baton:backend')
+                       for group in self.groups}})
         self.actors = self.devices + [self.backend]
         self.workers = jobs.hire(stage, token_of(
             'shop/worker', baton_scope='baton:backend')) if workers else []
@@ -118,9 +141,9 @@ class Cast:
                             stdin=json.dumps(policy), timeout='30s')
         for one in self.devices:
             one.start()
-        until('every device is online and every user has a leader', lambda: all(
+        until('every device is online and every group has a leader', lambda: all(
             one.views() for one in self.devices)
-            and all(self.leader(user) for user in self.users), 120)
+            and all(self.leader(group) for group in self.groups), 120)
         self.backend.start()
         for one in self.workers:
             one.start()
@@ -144,15 +167,17 @@ class Cast:
 
     def prefer(self, view: Record) -> None:
         for one in self.devices:
-            if one.user == view['user']:
+            if view['user'] in (one.user, one.room):
                 one.order('priority', 100 if one.name == view['device'] else 0)
 
     def hand_off(self, view: Record) -> None:
         """Only a device's leader tab can take the user's baton. Another tab
         gets its device's baton first."""
         self.operate('handoff', view['user'], '--to', view['session'])
-        self.operate('handoff', view['user'], view['device'], '--to',
-                     view['session'])
+        device = next(one for one in self.devices if one.name == view['device'])
+        name = device.members[device.name] if view['user'] == device.room \
+            else device.name
+        self.operate('handoff', view['user'], name, '--to', view['session'])
 
     def demote(self, view: Record) -> None:
         self.operate('demote', view['user'], '--reason', 'a fault')
@@ -169,13 +194,14 @@ class Cast:
         """Ends the writes, waits until all views agree, and records them.
         The rules decide about views that still differ."""
         homes = {one.name: one.user for one in self.devices}
-        self.stage.write('rest', devices=homes)
+        seats = {one.name: one.room for one in self.devices if one.room}
+        self.stage.write('rest', devices=homes, rooms=seats)
         for one in self.actors:
             one.order('rest')
         deadline = time.monotonic() + CONVERGE_S
         while True:
             found = [view for one in self.actors for view in one.views()]
-            if not any(views.differences(homes, found)) \
+            if not any(views.differences(homes, seats, found)) \
                     or time.monotonic() > deadline:
                 break
             time.sleep(0.5)

@@ -6,8 +6,9 @@
 import { history } from "../records.mjs";
 import { Page, told } from "./page.mjs";
 import { obey, show } from "./post.mjs";
+import { enter, knock } from "./room.mjs";
 
-const { library, base, device, relays, tokens, devices, home, tabs_n } =
+const { library, base, device, relays, tokens, devices, home, room, tabs_n } =
   JSON.parse(process.argv[2]);
 const { connect } = await import(library);
 const note = history(`${base}.jsonl`, { device, pid: process.pid });
@@ -16,9 +17,10 @@ const SHOW_MS = 500;
 let signedIn = home;
 let resting = false;
 
-/** A client, and a Page for each user that the client reports. */
+/** A client, and a Page for each user that the client reports, and one in the room. */
 class Tab {
   page;
+  member;
   #baton;
   #user; // for whom it was opened
   #works;
@@ -54,7 +56,19 @@ class Tab {
 
   #leave() {
     this.page?.end();
-    this.page = undefined;
+    this.member?.end();
+    this.page = this.member = undefined;
+  }
+
+  async #enter() {
+    const { page } = this;
+    const visit = device in room.names ? enter : knock;
+    const member = await visit(this.#baton, page, room, note);
+    if (page != this.page) {
+      member?.end();
+    } else if ((this.member = member) && resting) {
+      member.rest();
+    }
   }
 
   /** After a change of the user, a client may close or go on as the new one. */
@@ -79,12 +93,16 @@ class Tab {
       if (resting) {
         this.page.rest();
       }
+      if (user == home) {
+        this.#enter();
+      }
     }
   }
 }
 
 const tabs = Array.from({ length: tabs_n }, (_, at) => new Tab(at == 0));
-const pages = () => tabs.flatMap(({ page }) => page ?? []);
+const pages = () =>
+  tabs.flatMap(({ page, member }) => [page, member]).filter(Boolean);
 const wall = Date.now;
 
 process.on("uncaughtException", (error) =>

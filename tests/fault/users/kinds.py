@@ -92,10 +92,10 @@ def relay_replaced(stage: Stage, _dice: random.Random, owner: int) -> Steps:
 # --- batons ---
 
 def successors(cast: Cast, dice: random.Random, relay: str = '') -> list[Record]:
-    """Returns a page of each user that doesn't lead. With `relay`, only for
-    users whose leader is there, and only pages elsewhere."""
+    """Returns a page of each group that doesn't lead. With `relay`, only for
+    groups whose leader is there, and only pages elsewhere."""
     found = []
-    for user in cast.users:
+    for user in cast.groups:
         leader = cast.leader(user) or {'relay': '', 'device': ''}
         others = [view for view in cast.pages(user) if view['relay'] != relay
                   and view['device'] != leader['device']]
@@ -133,7 +133,7 @@ def moves(name: str, move: Move, words: str) -> None:
         chosen = successors(stage.cast, dice)
         stage.pause(device)
         for view in chosen:
-            if view['user'] == device.user:
+            if view['user'] in (device.user, device.room):
                 move(stage.cast, view)
         yield
         stage.resume(device)

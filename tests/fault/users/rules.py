@@ -19,7 +19,8 @@ ENOUGH = {'writes': 20, 'counts': 6, 'activities': 6, 'reads': 5,
 
 
 def check_owners(history: History) -> Iterator[Broken]:
-    """No page sees another user's data, and no user's state has any."""
+    """No page sees the data of another user, or of a room that it isn't in,
+    and no group's state has any."""
     sights = history['heard'] + history['activity'] + history['shows'] + [
         dict(one, of=value['user']) for one in history['read']
         for value in one['state'].values() if value['user'] != one['user']]
@@ -64,7 +65,7 @@ def check(history: History) -> list[Broken]:
 def tally(history: History) -> dict[str, collections.Counter]:
     """Returns for each user how much the rules had to judge."""
     found = {user: collections.Counter() for one in history['rest']
-             for user in one['devices'].values()}
+             for user in [*one['devices'].values(), *one['rooms'].values()]}
 
     def count(user: str, what: str) -> None:
         found.setdefault(user, collections.Counter())[what] += 1

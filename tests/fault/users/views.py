@@ -37,13 +37,14 @@ def of_page(view: Record, pages: list[Record], backend: Record) -> Iterator[str]
             yield 'doesn\'t hear %s' % other['page']
 
 
-def differences(homes: dict[str, str], views: list[Record]) -> Iterator[str]:
-    """`homes`: each device's user."""
+def differences(homes: dict[str, str], rooms: dict[str, str],
+                views: list[Record]) -> Iterator[str]:
+    """`homes` and `rooms`: each device's user, and each member's room."""
     for view in views:
         if not view['resting']:
             yield '%s: %s hasn\'t ended its work' % (view['user'], view['page'])
     there = {(view['device'], view['user']) for view in views}
-    for device, user in homes.items():
+    for device, user in [*homes.items(), *rooms.items()]:
         for name in (device, 'backend'):
             if (name, user) not in there:
                 yield '%s: %s has no page' % (user, name)
@@ -57,5 +58,5 @@ def differences(homes: dict[str, str], views: list[Record]) -> Iterator[str]:
 
 def check(history: History) -> Iterator[Broken]:
     for rest, last in zip(history['rest'], history['views']):
-        for text in differences(rest['devices'], last['views']):
+        for text in differences(rest['devices'], rest['rooms'], last['views']):
             yield Broken('pages converge', last['at_us'], text)
