@@ -160,10 +160,11 @@ class AsyncClient:
                    sequence: int | None = None) -> Sent:
         """Sends JSON or bytes: by default, to all of the group's devices.
         In a room, `member` chooses those of one user."""
+        whom: Fields = {'user': member, **_named(user)}
         return cast(Sent, await self._ask(
-            'send', **{'user': member, **_named(user)}, data=data,
-            device=device, tab=tab, to=to, kind=kind, urgency=urgency,
-            id=id or _new_id(), writer=writer, sequence=sequence))
+            'send', **whom, data=data, device=device, tab=tab, to=to, kind=kind,
+            urgency=urgency, id=id or _new_id(), writer=writer,
+            sequence=sequence))
 
     async def request(self, user: Group, data: Any, *, wait: float = 10,
                       device: str | None = None, tab: str | None = None,
