@@ -34,12 +34,12 @@ export default {
       body: JSON.stringify({ op: "list", user: site.user }),
     });
     const { keys } = await answer.json();
-    assert.deepEqual(keys.map(({ key }) => key).sort(), [
-      "clipboard/salt",
-      "clipboard/text",
-    ]);
-    const { value } = keys.find(({ key }) => key === "clipboard/text");
-    const seen = JSON.stringify(keys) + Buffer.from(value.data, "base64");
+    assert.deepEqual(
+      keys.map(({ key }) => key),
+      ["clipboard/text"],
+    );
+    const value = Buffer.from(keys[0].value_base64, "base64");
+    const seen = JSON.stringify(keys) + value;
     assert.doesNotMatch(seen, /door|horse/);
   },
 };

@@ -10,9 +10,15 @@ import {
   useSyncExternalStore,
 } from "react";
 
+import { identityOf } from "./crypt/identity.js";
 import { claimsOf } from "./storage/claims.js";
 import { beginWait, share, type Seat } from "./react/clients.js";
-import { beginRoomWait, shareRoom, type Joined } from "./react/joins.js";
+import {
+  beginRoomWait,
+  keysOf,
+  shareRoom,
+  type Joined,
+} from "./react/joins.js";
 import type {
   Baton,
   BatonError,
@@ -21,6 +27,7 @@ import type {
   Message,
   Options,
   Room,
+  RoomOptions,
   RoomMessage,
   Scope,
   SharedState,
@@ -46,6 +53,9 @@ export interface RoomConnection {
   error?: BatonError;
 }
 
+const lacksKey = (options: Options): boolean =>
+  "encrypt" in options && options.encrypt == undefined;
+
 /** Lets an effect use the newest value without starting again. */
 function useLatest<T>(value: T): { current: T } {
   const latest = useRef(value);
@@ -56,17 +66,21 @@ function useLatest<T>(value: T): { current: T } {
 }
 
 /**
- * Connects while the component is mounted; not without a URL. Components with
- * the same URL, `scope`, `device`, `tab` and user share a client, and a change
- * of these makes a new one. The newest `token` is used, also after a refused
- * one; other options count once.
+ * Connects while the component is mounted; not without a URL, nor while a given
+ * `encrypt` is undefined. Components with the same URL, `scope`, `device`,
+ * `tab`, `encrypt` and user share a client, and a change of these makes a new
+ * one. The newest `token` is used, also after a refused one; other options
+ * count once.
  */
 export function useBaton(
   url: string | string[] | null | undefined,
   options: Options = {},
 ): Connection {
   const { scope, device, tab, token } = options;
-  const key = url ? JSON.stringify([url, scope, device, tab]) : "";
+  const key =
+    url && !lacksKey(options)
+      ? JSON.stringify([url, scope, device, tab, identityOf(options)])
+      : "";
   const claims = typeof token == "string" ? claimsOf(token) : "";
   const [known, setKnown] = useState<[Seat, Connection]>();
   const [turn, setTurn] = useState(0);
@@ -109,19 +123,24 @@ export function useBaton(
 }
 
 /**
- * Is in the room while the component is mounted; not without a name. The other
+ * Is in the room while the component is mounted; not without a name, nor while
+ * a given `encrypt` is undefined. A change of the keys joins again. The other
  * hooks take the room in place of `baton`.
  */
 export function useRoom(
   baton: Baton | undefined,
   name: string | null | undefined,
+  options: RoomOptions = {},
 ): RoomConnection {
+  const keys = keysOf(options);
   const [known, setKnown] = useState<[object, Joined]>();
-  const wish = useMemo(() => ({ baton, name }), [baton, name]);
+  const wish = useMemo(() => ({ baton, name, options }), [baton, name, keys]);
   useEffect(
     () =>
-      name
-        ? shareRoom(baton, name, (joined) => setKnown([wish, joined]))
+      name && !lacksKey(wish.options)
+        ? shareRoom(baton, name, wish.options, (joined) =>
+            setKnown([wish, joined]),
+          )
         : undefined,
     [baton, name, wish],
   );

@@ -1,5 +1,5 @@
 /* The API of @baton/client. */
-import type { Room } from "./rooms/room-types.js";
+import type { Room, RoomOptions } from "./rooms/room-types.js";
 import type { Conflict, SharedState, StateOptions } from "./state/types.js";
 
 export type * from "./rooms/room-types.js";
@@ -140,6 +140,15 @@ export interface DeviceKey {
   readonly keyPair: KeyPair;
 }
 
+/**
+ * An AES-GCM CryptoKey that may encrypt and decrypt, 16 or 32 random bytes, or
+ * a passphrase. Its salt needn't be secret, but should be this user's alone.
+ */
+export type Key =
+  | { readonly algorithm: { name: string }; readonly usages: string[] }
+  | Uint8Array
+  | { passphrase: string; salt: string };
+
 export interface Options {
   /**
    * Called before each connection, and before the old token expires. It gets an
@@ -164,6 +173,16 @@ export interface Options {
    * page that gets no token offline needs it to find its own user's state.
    */
   scope?: string | Record<string, string>;
+  /**
+   * Encrypts values, messages and term.state from end to end. Of a list, the
+   * first key encrypts, and all decrypt. undefined is an error: say false.
+   */
+  encrypt?: Key | Key[] | false;
+  /**
+   * With `encrypt`: messages to and from your backend pass as plaintext, so a
+   * relay can read and forge them. Default: they are refused.
+   */
+  plainBackend?: boolean;
   capabilities?: Capabilities;
   /**
    * Your own capabilities, such as "print": up to 16 names. Other devices see
@@ -313,8 +332,8 @@ export interface Events {
   /** When it has changed; at most four times a second. */
   quality: Quality;
   /**
-   * A function in lead() threw, or a term.state was too long. Without a
-   * listener, errors go to the console.
+   * A function in lead() threw, a term.state was too long, or something didn't
+   * decrypt. Without a listener, errors go to the console.
    */
   error: unknown;
 }
@@ -456,7 +475,7 @@ export interface Baton {
    * offline, and rejects if the relay refuses. Until the room is closed, each
    * call with its name gives the same object.
    */
-  join(name: string): Promise<Room>;
+  join(name: string, options?: RoomOptions): Promise<Room>;
   close(): Promise<void>;
   /**
    * Closes the user's clients in all tabs of this device, which ends their

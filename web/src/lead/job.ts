@@ -84,6 +84,7 @@ export class Job {
       },
       set state(state) {
         shared.state = state;
+        lead.owner.cipher?.prepare();
       },
       right() {
         const left = lead.check();

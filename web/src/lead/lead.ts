@@ -33,6 +33,8 @@ export interface Owner {
   readonly holds: boolean;
   /** The tab's timers may ring a second late. */
   readonly late: boolean;
+  /** With the option `encrypt`, a goodbye needs term.state in advance. */
+  readonly cipher?: { prepare(): void };
   ask(frame: TabFrame): Promise<unknown>;
   /** Calls user code only after the caller has finished. */
   changed(why: string): void;

@@ -89,6 +89,7 @@ class Pool {
       {
         ...core.linkOptions,
         tab: core.tab,
+        page: core,
         slot: `${this.#name}/${slot}`,
         connect: (_, receive) => through(core, receive, () => this.#refuse()),
       },

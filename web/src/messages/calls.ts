@@ -1,7 +1,8 @@
 /* Requests to tabs and to the backend, and their answers; loaded at the first
  * one. Each is a direct message, sent at most once. */
 import { backendAnswer, backendError } from "./backend.js";
-import { checkTarget, kindOf, letter, messageOf } from "./mail.js";
+import { UNREAD, unreadable } from "../crypt/unreadable.js";
+import { checkTarget, kindOf, letter, messageOf, senderOf } from "./mail.js";
 import type { Core } from "../tab/part.js";
 import type {
   Handler,
@@ -14,8 +15,10 @@ import {
   AWAY,
   INVALID,
   LOST,
+  NO_HANDLER,
   NOT_FOUND,
   REQUESTS,
+  THREW,
   TO_TAB,
   UNAVAILABLE,
   UNKNOWN,
@@ -27,9 +30,6 @@ import {
 const TIMEOUT_MS = 10_000;
 const TIMER_MAX_MS = 2 ** 31 - 1;
 const REASON_MAX = 1000;
-/* enum Failure */
-const THREW = 1;
-const NO_HANDLER = 2;
 const UNDELIVERED =
   "didn't get the request: it's away or busy, or its library is too old for requests";
 
@@ -83,11 +83,15 @@ export async function take(core: Core, delivery: Delivery): Promise<void> {
     waiting.get(String(answers))?.(delivery);
     return;
   }
-  const reply = async (data: unknown, failed?: number) => {
-    const options = { keep: false, kind: kindOf(data) };
-    const send = letter({ device, tab }, data, options);
+  const reply = async (data: unknown, failed?: number, kind = kindOf(data)) => {
+    const send = letter({ device, tab }, data, { keep: false, kind });
     await core.ask({ send: { ...send, answers: request, failed } });
   };
+  if (delivery.unreadable) {
+    const what = `a request from ${senderOf(delivery)}`;
+    core.failed(unreadable(what, delivery.unreadable));
+    return reply("", NO_HANDLER, UNREAD).catch(() => {});
+  }
   const last = handlers.at(-1);
   try {
     const message: Message = messageOf(delivery);
@@ -111,6 +115,14 @@ function failure(
 
 function errorOf(core: Core, answer: Delivery): RequestError {
   const who = `${answer.device}/${answer.tab}`;
+  if (answer.unreadable) {
+    const error = unreadable(`the answer of ${who}`, answer.unreadable);
+    return Object.assign(error, { maybeDone: true });
+  }
+  if (answer.failed == NO_HANDLER && answer.kind == UNREAD) {
+    const error = unreadable("the request", `${who} can't decrypt it`);
+    return Object.assign(error, { maybeDone: false });
+  }
   if (answer.failed == THREW) {
     const text = `the handler of ${who} failed: ${String(valueOf(answer))}`;
     return Object.assign(failure(core, UNKNOWN, text), { status: "FAILED" });
@@ -202,7 +214,9 @@ export function request(
       Math.min(timeout, TIMER_MAX_MS),
     );
     waiting.set(String(send.request), (answer) =>
-      answer.failed ? reject(errorOf(core, answer)) : resolve(valueOf(answer)),
+      answer.failed || answer.unreadable
+        ? reject(errorOf(core, answer))
+        : resolve(valueOf(answer)),
     );
     ends.push(
       () => clearTimeout(timer),

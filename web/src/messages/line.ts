@@ -84,6 +84,12 @@ export class Line {
     return this.#places.values().next().value;
   }
 
+  /** A message that was encrypted for no user must not reach the relay. */
+  #isFirst(place: Place): boolean {
+    const { cipher, user } = this.#core;
+    return place == this.#head && !(cipher && !user);
+  }
+
   send(send: TabSend): Promise<void> {
     return new Promise((resolve, reject) => {
       const place: Place = {
@@ -137,7 +143,7 @@ export class Line {
   #post(place: Place): void {
     const send = {
       ...place.send,
-      first: place == this.#head,
+      first: this.#isFirst(place),
       after: this.#after,
     };
     place.attempt = send;
@@ -171,7 +177,7 @@ export class Line {
       place.end(LIMIT, `${WAITING_MAX} requests wait for a connection already`);
     } else {
       place.attempt = undefined;
-      if (status == AWAY && !first && place == this.#head) {
+      if (status == AWAY && !first && this.#isFirst(place)) {
         this.#resume(); // perhaps it was refused only for not being the first
       }
     }

@@ -111,6 +111,10 @@ export function letter(
   };
 }
 
+/** For errors. */
+export const senderOf = ({ device, tab }: Delivery): string =>
+  device ? `${device}/${tab}` : "the backend";
+
 export function messageOf(delivery: Delivery): Message {
   const { kind = "", recovered = false, device, tab, epoch } = delivery;
   const { correlation_id, level, data: bytes } = delivery;

@@ -6,9 +6,17 @@
  * The stored cursor moves only past messages that a listener got. So kept
  * messages wait here for the page's first listener, and the next page gets them
  * if there's none. */
+import { unreadable } from "../crypt/unreadable.js";
 import { Heard, type Stored } from "./heard.js";
 import { Line } from "./line.js";
-import { checkTarget, hex, isUserTarget, letter, messageOf } from "./mail.js";
+import {
+  checkTarget,
+  hex,
+  isUserTarget,
+  letter,
+  messageOf,
+  senderOf,
+} from "./mail.js";
 import type { Core } from "../tab/part.js";
 import type { Queue } from "./queue.js";
 import type { ToTab } from "../host/talk.js";
@@ -135,6 +143,8 @@ export class Messages {
         ({ take }) => take(this.#core, delivery),
         (error) => this.#core.failed(error),
       );
+    } else if (delivery.unreadable) {
+      this.#reject(delivery, delivery.unreadable);
     } else if (this.#heard.add(delivery)) {
       this.flush();
       const waits = !this.#show(delivery) && (revision || keep);
@@ -147,6 +157,16 @@ export class Messages {
       this.#move({ revision });
     } else if (keep) {
       this.#store(); // the next page must drop the message behind this copy
+    }
+  }
+
+  #reject(delivery: Delivery, why: string): void {
+    if (this.#heard.add(delivery)) {
+      const what = `a message from ${senderOf(delivery)}`;
+      this.#core.failed(unreadable(what, why));
+      if (delivery.revision || delivery.keep) {
+        this.#gap();
+      }
     }
   }
 

@@ -149,7 +149,7 @@ export class Queue {
   }
 
   async #put(send: TabSend): Promise<boolean> {
-    const { tools } = this.#core;
+    const { tools, cipher } = this.#core;
     const { status = 0, message = "" } = await this.#core.once({ send });
     if (isSettled(status)) {
       if (status) {
@@ -157,6 +157,7 @@ export class Queue {
       }
       return true;
     }
+    const stored = cipher ? await cipher.sealed(send) : send;
     if (this.#out) {
       return false;
     }
@@ -168,7 +169,7 @@ export class Queue {
         count.onsuccess = () => {
           full = count.result >= MOST;
           if (!full) {
-            store.add({ ...send, jkt } satisfies Stored);
+            store.add({ ...stored, jkt } satisfies Stored);
           }
         };
         return count;

@@ -1,7 +1,8 @@
 /* The rooms behind useRoom(). Hooks with the same client and name share one, and
  * the last of them leaves it. */
+import { identityOf } from "../crypt/identity.js";
 import { LINGER_MS } from "./clients.js";
-import type { Baton, BatonError, Room, Status } from "../types.js";
+import type { Baton, BatonError, Room, RoomOptions, Status } from "../types.js";
 
 export interface Joined {
   room?: Room;
@@ -13,6 +14,10 @@ interface Use {
   hooks: number;
   /** The newest, because a hook that mounts after a refusal tries again. */
   joined?: Promise<Room>;
+  /** Of the hook that came first. */
+  keys?: string;
+  /** Resolves when the page has left the room with its former keys. */
+  left?: Promise<unknown>;
   timer?: ReturnType<typeof setTimeout>;
 }
 
@@ -22,13 +27,29 @@ const clients = new WeakMap<Room, Baton>();
 /** For each write that waits for a room: the names that hooks gave up since. */
 const waits = new Set<Set<string>>();
 
-function hold(baton: Baton, name: string): [Promise<Room>, () => void] {
+/** undefined: those of the client. */
+export const keysOf = (options: RoomOptions): string | undefined =>
+  "encrypt" in options ? identityOf(options) : undefined;
+
+function hold(
+  baton: Baton,
+  name: string,
+  options: RoomOptions,
+): [Promise<Room>, () => void] {
   const all = uses.get(baton) ?? new Map<string, Use>();
   const use = all.get(name) ?? { hooks: 0 };
   uses.set(baton, all.set(name, use));
   clearTimeout(use.timer);
-  use.hooks++;
-  use.joined = baton.join(name);
+  const { joined: earlier } = use;
+  if (!use.hooks++ && use.keys != keysOf(options)) {
+    use.keys = keysOf(options);
+    use.left = earlier?.then((room) => room.leave()).catch(() => undefined);
+  }
+  const join = () => baton.join(name, options);
+  const joined = use.left ? use.left.then(join) : join();
+  // A hook with other keys is refused, while the earlier ones stay in the room.
+  use.joined = joined.catch(() => earlier ?? joined);
+  use.joined.catch(() => undefined);
   const leave = () => {
     all.delete(name);
     // A hook that came meanwhile has got the same room.
@@ -42,18 +63,19 @@ function hold(baton: Baton, name: string): [Promise<Room>, () => void] {
       use.timer = setTimeout(leave, LINGER_MS);
     }
   };
-  return [use.joined, release];
+  return [joined, release];
 }
 
 /** Calls `show` with each news of the room. Returns a function that ends this. */
 export function shareRoom(
   baton: Baton | undefined,
   name: string,
+  options: RoomOptions,
   show: (joined: Joined) => void,
 ): () => void {
   let mounted = true;
   let off: (() => void) | undefined;
-  const [joined, release] = baton ? hold(baton, name) : [];
+  const [joined, release] = baton ? hold(baton, name, options) : [];
   waits.forEach((left) => left.delete(name));
   joined?.then(
     (room) => {

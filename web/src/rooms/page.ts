@@ -1,10 +1,11 @@
 /* A page's rooms, and their tabs' way to the host through the page's own tab. */
+import { identityOf } from "../crypt/identity.js";
 import type { ToTab } from "../host/talk.js";
 import { recall } from "../storage/users.js";
 import type { Link } from "../tab/link.js";
 import type { Core } from "../tab/part.js";
 import { CLOSED } from "../tab/requests.js";
-import type { Room } from "../types.js";
+import type { Room, RoomOptions } from "../types.js";
 import {
   CLOSE_FORBIDDEN,
   INVALID,
@@ -115,20 +116,33 @@ class Rooms implements Page {
     }
   }
 
-  async join(name: string): Promise<Room> {
+  async join(name: string, options: RoomOptions): Promise<Room> {
+    const leaving = this.stays.get(name)?.leaving;
+    if (leaving) {
+      await leaving;
+    }
     const user = await this.#user();
-    const stay = this.stays.get(name) ?? new Stay(this, name, user);
+    const stay = this.stays.get(name) ?? new Stay(this, name, user, options);
+    const keys = identityOf(stay.tab.options);
+    if ("encrypt" in options && identityOf(options) != keys) {
+      const text = `this page is in "${name}" with other keys: leave() first`;
+      throw this.core.tools.failure(INVALID, text);
+    }
     this.stays.set(name, stay);
     return stay.joined;
   }
 }
 
-export async function join(core: Core, name: string): Promise<Room> {
+export async function join(
+  core: Core,
+  name: string,
+  options: RoomOptions = {},
+): Promise<Room> {
   if (typeof name != "string" || !/^[^/]+$/.test(name)) {
     const text = `"${name}" isn't a name for join(): use text without "/"`;
     throw core.tools.failure(INVALID, text);
   }
   const rooms = pages.get(core) ?? new Rooms(core);
   pages.set(core, rooms);
-  return rooms.join(name);
+  return rooms.join(name, options);
 }

@@ -7,10 +7,14 @@ import type {
   Leader,
   LeadOptions,
   Message,
+  Options,
   RequestOptions,
   SendOptions,
   Term,
 } from "../types.js";
+
+/** Without `encrypt`, a room has the keys of its client. */
+export type RoomOptions = Pick<Options, "encrypt" | "plainBackend">;
 
 /** A user who is in the room. */
 export interface Member {

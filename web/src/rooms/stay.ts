@@ -7,12 +7,13 @@ import type { Link, Receive } from "../tab/link.js";
 import type { Core, Unsent } from "../tab/part.js";
 import { CLOSED } from "../tab/requests.js";
 import type { Tab } from "../tab/tab.js";
-import type { BatonError, Room } from "../types.js";
+import type { BatonError, Room, RoomOptions } from "../types.js";
 import {
   CLOSE_FORBIDDEN,
   CLOSE_FORGOTTEN,
   CLOSE_REMOVED,
   CLOSE_ROOMS,
+  INVALID,
   LIMIT,
   NOT_ALLOWED,
   TOKEN_REFUSED,
@@ -47,6 +48,8 @@ export class Stay {
   readonly joined: Promise<Room>;
   /** Calls of send() that haven't ended. */
   sending = 0;
+  /** Set while leave() waits for the last encryptions. */
+  leaving?: Promise<void>;
   /** Set at the end. */
   error?: BatonError & Why;
   readonly #page: Page;
@@ -54,7 +57,7 @@ export class Stay {
   #answered = false; // by a host
   #erased?: Promise<unknown>;
 
-  constructor(page: Page, name: string, user: string) {
+  constructor(page: Page, name: string, user: string, own: RoomOptions) {
     const { core } = page;
     const { options, linkOptions } = core;
     this.#page = page;
@@ -64,6 +67,7 @@ export class Stay {
     const tab = (this.tab = new (core.constructor as typeof Tab)(
       {
         ...options,
+        ...own,
         scope: scopeOf(options.scope, user, name),
         token: undefined,
         signal: undefined,
@@ -73,6 +77,7 @@ export class Stay {
         ...linkOptions,
         tab: core.tab,
         room: name,
+        page: core,
         connect: (_, receive) => {
           this.#receive = receive;
           return page.link(name, user, (message) => this.#hear(message));
@@ -98,8 +103,11 @@ export class Stay {
 
   async #start(): Promise<Room> {
     const { tab } = this;
-    await tab.start().catch(({ code = 0, message }: BatonError) => {
-      this.end({ code, reason: message });
+    await tab.start().catch(({ code = 0, message, status }: BatonError) => {
+      this.end(
+        { code, reason: message },
+        status == "INVALID" ? INVALID : NOT_ALLOWED,
+      );
     });
     if (this.error) {
       await this.#erased; // else the next join() might lose what it stores
@@ -175,7 +183,9 @@ export class Stay {
   }
 
   async leave(): Promise<void> {
-    this.end({ code: 0, reason: LEFT }, UNAVAILABLE);
+    const end = () => this.end({ code: 0, reason: LEFT }, UNAVAILABLE);
+    this.leaving ??= this.tab.cipher?.finish().then(end);
+    return this.leaving ?? end();
   }
 
   /** `status`: of later calls. `inside`: the Tab's status differs in that. */

@@ -27,7 +27,7 @@ export function states(core: Core): Baton["state"] {
       front.ready = ready;
       front.get = (key: string) => early.get(key);
       front.all = () => Object.fromEntries(early);
-      for (const call of "set delete update history restore saved subscribe on".split(
+      for (const call of "set delete update history restore reencrypt saved subscribe on".split(
         " ",
       )) {
         front[call] = (...given: unknown[]) => {

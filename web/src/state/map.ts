@@ -3,6 +3,7 @@
  * The copy is always the whole map at `revision`, because the parts of an
  * update are applied together, and only if no change lies between the copy and
  * the update. It has no write that the cluster hasn't sent. */
+import { UNREADABLE } from "../crypt/unreadable.js";
 import type { Expiring } from "./time.js";
 import type { KeyState, Shared } from "./wire.js";
 
@@ -16,6 +17,8 @@ export interface Entry extends Expiring {
   writer: string;
   base: number;
   id: number;
+  /** With encryption: the cluster's bytes. */
+  sealed?: Uint8Array;
 }
 
 export interface Copy {
@@ -25,21 +28,22 @@ export interface Copy {
   entries: Entry[];
 }
 
+/** No two versions that can't be read have the same text. */
+export const textOf = ({
+  value,
+  unreadable,
+  revision,
+}: Pick<KeyState, "value" | "unreadable" | "revision">): string =>
+  unreadable
+    ? `${UNREADABLE}${unreadable} (revision ${revision})`
+    : new TextDecoder().decode(value);
+
 export function entryOf(version: KeyState, now: number): Entry {
-  const {
-    key,
-    revision,
-    writer,
-    based_on: base,
-    id,
-    deleted,
-    value,
-    ttl_ms,
-  } = version;
-  const text = deleted ? undefined : new TextDecoder().decode(value);
+  const { key, revision, writer, based_on: base, id, ttl_ms, sealed } = version;
   return {
+    ...(sealed && { sealed }),
     key,
-    text,
+    text: version.deleted ? undefined : textOf(version),
     revision,
     writer,
     base,

@@ -55,6 +55,8 @@ export interface Write extends Expiring {
   /** Rises with each change of this record. */
   turn: number;
   outcome?: Outcome;
+  /** Only in storage: `text` and `before`, encrypted. */
+  sealed?: Uint8Array;
 }
 
 export interface Mine extends Expiring {
@@ -63,6 +65,8 @@ export interface Mine extends Expiring {
   revision: number;
   /** The version after it is known, and a conflict was reported. */
   settled: boolean;
+  /** Only in storage: `text`, encrypted. */
+  sealed?: Uint8Array;
 }
 
 /** True if record `a` of a write replaces its record `b`. */

@@ -14,6 +14,11 @@ import { INVALID } from "../wire/wire.js";
 
 const syncs = new WeakMap<Core, Sync>();
 
+async function storeOf(core: Core, given?: Store): Promise<Store | undefined> {
+  const store = given ?? (await openStore(`${core.home}/state`, core.closed));
+  return store && (core.cipher?.store(store) ?? store);
+}
+
 /** `store` replaces IndexedDB. */
 export function open(
   core: Core,
@@ -27,14 +32,7 @@ export function open(
       `"${name}" isn't a name for state(): use text without "/"`,
     );
   }
-  const sync =
-    syncs.get(core) ??
-    new Sync(
-      core,
-      store
-        ? Promise.resolve(store)
-        : openStore(`${core.home}/state`, core.closed),
-    );
+  const sync = syncs.get(core) ?? new Sync(core, storeOf(core, store));
   const view = new View(core, sync, name, front);
   syncs.set(core, sync);
   sync.viewers.set(name, view);

@@ -150,7 +150,7 @@ async function readWrites(
   let bytes = 0;
   for (const write of all) {
     const checked = sure && write.guess;
-    bytes += write.outcome ? (write.text?.length ?? 0) : 0;
+    bytes += write.outcome ? ((write.text ?? write.sealed)?.length ?? 0) : 0;
     if (write.outcome && (++outcomes > WRITES_MAX || bytes > WRITES_BYTES)) {
       t.writes.delete(write.id);
     } else if (write.jkt && write.jkt != jkt) {

@@ -39,6 +39,22 @@ export interface Version<V = unknown> {
   time: number;
   expires: number;
   leaderOnly: boolean;
+  /** With `encrypt`: it didn't decrypt, so `value` is undefined. */
+  unreadable?: true;
+}
+
+export interface ReencryptOptions extends Pick<WriteOptions, "term"> {
+  /**
+   * Also encrypts values that are plaintext, such as those from before the
+   * option `encrypt`. Nothing proves who wrote them.
+   */
+  plaintext?: boolean;
+}
+
+export interface Reencrypted<T = Record<string, unknown>> {
+  written: StateKey<T>[];
+  /** Their values can't be read, need a `term`, or have just been changed. */
+  left: StateKey<T>[];
 }
 
 /** This device's write has lost against one that didn't know it. */
@@ -130,6 +146,11 @@ export interface SharedState<T extends object = Record<string, unknown>> {
     revision: number,
     options?: WriteOptions,
   ): Promise<void>;
+  /**
+   * With `encrypt`: writes the values of the other keys again, with the first
+   * one. Waits for a connection.
+   */
+  reencrypt(options?: ReencryptOptions): Promise<Reencrypted<T>>;
   /**
    * Resolves when the writes so far would outlive this page, also offline.
    * False: they wouldn't, because there's no storage.

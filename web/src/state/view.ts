@@ -1,5 +1,6 @@
 /* One name of baton.state(): the keys "NAME/..." of the user's map, with JSON
  * values, and the listeners for them. */
+import { isUnreadable, unreadable } from "../crypt/unreadable.js";
 import { userOf } from "../rooms/names.js";
 import { Emitter } from "../tab/events.js";
 import type { Core } from "../tab/part.js";
@@ -9,6 +10,8 @@ import { isTemporary, RETRY_MS, type Redo } from "./sender.js";
 import type { Sync, Viewer } from "./sync.js";
 import { steady } from "./time.js";
 import type {
+  Reencrypted,
+  ReencryptOptions,
   SharedState,
   StateEvents,
   StateOptions,
@@ -17,6 +20,7 @@ import type {
   WriteOptions,
 } from "./types.js";
 import {
+  CONFLICT,
   EXPIRED,
   INVALID,
   LIMIT,
@@ -47,7 +51,17 @@ function parse(text: Text): unknown {
   try {
     return text == undefined ? undefined : JSON.parse(text);
   } catch {
-    return text;
+    return isUnreadable(text) ? undefined : text;
+  }
+}
+
+const errorOf = (key: string, text: string): Error =>
+  unreadable(`the value of "${key}"`, text.slice(1));
+
+/** A value that depends on this one would replace it unseen. */
+function checkReadable(key: string, text: Text): void {
+  if (isUnreadable(text)) {
+    throw errorOf(key, text);
   }
 }
 
@@ -61,6 +75,8 @@ export class View implements Viewer {
   /** Each returns true when it's done. */
   readonly #waiting = new Set<(now: number) => boolean>();
   #shown = new Map<string, string>();
+  /** The texts of the keys that were reported as unreadable. */
+  #reported = new Set<string>();
   #status: StateStatus = { source: "none", pending: 0 };
 
   constructor(core: Core, sync: Sync, name: string, front: Front) {
@@ -102,6 +118,7 @@ export class View implements Viewer {
       history: async (key) => (await this.#history(key)).map(([one]) => one),
       restore: (key, revision, options) =>
         this.#restore(key, revision, options),
+      reencrypt: (options) => this.#reencrypt(options),
       saved: () => sync.saved(),
     };
   }
@@ -147,7 +164,7 @@ export class View implements Viewer {
         ? replica.shown(key)
         : undefined;
       const text = textAt(now, shown);
-      if (text != undefined) {
+      if (text != undefined && !isUnreadable(text)) {
         texts.set(this.#short(key), text);
         if (shown!.expires) {
           this.#sync.wake(shown!.expires);
@@ -167,7 +184,31 @@ export class View implements Viewer {
     );
   }
 
+  /** The cluster's versions of this name. */
+  #entries(now: number): Entry[] {
+    return [...this.#sync.replica.map.entries.values()].filter(
+      (entry) =>
+        entry.key.startsWith(this.#prefix) && textAt(now, entry) != undefined,
+    );
+  }
+
+  #report(now: number): void {
+    const before = this.#reported;
+    this.#reported = new Set();
+    for (const { key, text } of this.#entries(now)) {
+      if (isUnreadable(text)) {
+        this.#reported.add(key + text);
+        if (!before.has(key + text)) {
+          this.#core.failed(errorOf(key, text));
+        }
+      }
+    }
+  }
+
   show(now: number): void {
+    if (this.#core.cipher) {
+      this.#report(now);
+    }
     const { replica, live, status } = this.#sync;
     const before = this.#shown;
     const texts = (this.#shown = this.#texts(now));
@@ -252,13 +293,18 @@ export class View implements Viewer {
       : { writer };
   }
 
+  async #live(): Promise<void> {
+    const sync = this.#sync;
+    await this.#until(() => sync.live || !!sync.refusal);
+    if (sync.refusal) {
+      throw sync.error(sync.refusal);
+    }
+  }
+
   async #history(key: string): Promise<[Version, Text][]> {
     const sync = this.#sync;
     for (const whole = this.#key(key); ;) {
-      await this.#until(() => sync.live || !!sync.refusal);
-      if (sync.refusal) {
-        throw sync.error(sync.refusal);
-      }
+      await this.#live();
       const { status, message, retry_ms, versions } =
         await sync.wire.history(whole);
       const now = Date.now(); // these times are for display
@@ -275,6 +321,7 @@ export class View implements Viewer {
               time,
               expires,
               leaderOnly,
+              ...(isUnreadable(text) && { unreadable: true as const }),
             },
             text,
           ];
@@ -348,10 +395,15 @@ export class View implements Viewer {
       STALE_EPOCH,
       "the term is over, or hasn't begun",
     );
+    const whole = this.#key(key);
+    const kind = redo ? "update" : this.merges && !term ? "merge" : "set";
+    if (kind == "merge" && text != undefined) {
+      checkReadable(whole, this.#text(whole));
+    }
     return this.#sync.write({
-      key: this.#key(key),
+      key: whole,
       text,
-      kind: redo ? "update" : this.merges && !term ? "merge" : "set",
+      kind,
       expires: ttl ? steady() + Math.ceil(ttl) : 0,
       epoch: term?.epoch ?? 0,
       leaderOnly,
@@ -366,7 +418,10 @@ export class View implements Viewer {
     options?: WriteOptions,
   ) {
     this.#checkOpen();
-    const redo: Redo = (text) => this.#json(change(parse(text)));
+    const redo: Redo = (text) => {
+      checkReadable(this.#prefix + key, text);
+      return this.#json(change(parse(text)));
+    };
     const text = redo(this.#text(this.#prefix + key));
     return parse(await this.#write(key, text, options, redo));
   }
@@ -379,7 +434,44 @@ export class View implements Viewer {
       NOT_FOUND,
       `"${key}" has no version ${revision} any more: see history()`,
     );
+    checkReadable(this.#prefix + key, found![1]);
     await this.#write(key, found![1], options);
+  }
+
+  async #reencrypt({ plaintext, term }: ReencryptOptions = {}) {
+    const { cipher, tools } = this.#core;
+    this.#check(cipher, INVALID, "reencrypt() needs the option `encrypt`");
+    await this.#live();
+    const outdated = (now: number) =>
+      this.#entries(now).filter(
+        ({ text, sealed }) =>
+          isUnreadable(text) || !cipher!.ring.isCurrent(sealed!),
+      );
+    const changed: Redo = () => {
+      throw tools.failure(CONFLICT, "the value has changed");
+    };
+    const now = steady();
+    const written: string[] = [];
+    const rewrite = async ({ key, text, sealed, expires }: Entry) => {
+      if (isUnreadable(text)) {
+        text = plaintext ? cipher!.plaintextOf(sealed!) : undefined;
+      }
+      // A waiting write of the key is newer than this value.
+      if (text != undefined && !this.#sync.replica.last(key)) {
+        const options = { term, ttl: expires ? expires - now : undefined };
+        await this.#write(this.#short(key), text, options, changed);
+        written.push(this.#short(key));
+      }
+    };
+    for (const result of await Promise.allSettled(outdated(now).map(rewrite))) {
+      const { reason } = result as { reason?: { status: string } };
+      if (reason && !/CONFLICT|NOT_ALLOWED/.test(reason.status)) {
+        throw reason as unknown as Error;
+      }
+    }
+    await this.#live(); // NOT_ALLOWED may also be for the whole client
+    const left = outdated(steady()).map(({ key }) => this.#short(key));
+    return { written, left } satisfies Reencrypted;
   }
 
   get merges(): boolean {
@@ -387,6 +479,7 @@ export class View implements Viewer {
   }
 
   merge({ key, before, text }: Write, theirs: Text): Text {
+    checkReadable(key, theirs);
     const [base, mine, other] = [before, text, theirs].map(parse);
     return this.#json(
       this.#front.options!.merge!(base, mine, other, this.#short(key)),

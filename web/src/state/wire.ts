@@ -15,6 +15,10 @@ export interface KeyState {
   ttl_ms: number;
   leader_only: boolean;
   wall_ms: number;
+  /** Set by the tab: the cluster's bytes, if `value` is decrypted. */
+  sealed?: Uint8Array;
+  /** Set by the tab: why they didn't decrypt. */
+  unreadable?: string;
 }
 export interface Shared {
   stream?: Uint8Array;
@@ -89,7 +93,11 @@ export class Wire {
   }
 
   #decode(raw: Uint8Array): StateFrame {
-    const frame = this.#core.tools.decode(this.#tables, "RelayFrame", raw);
+    const { cipher, tools } = this.#core;
+    // The cipher skips frames that came before the first call of state().
+    const frame = cipher
+      ? (cipher.opened.get(raw) ?? {})
+      : tools.decode(this.#tables, "RelayFrame", raw);
     return frame as unknown as StateFrame;
   }
 

@@ -15,6 +15,7 @@ import {
 } from "./erase.js";
 import type { Core, Unsent } from "../tab/part.js";
 import { DEVICE_KEY } from "./storage.js";
+import { nextTask } from "../tab/task.js";
 import type { SignedOut } from "../types.js";
 import { digest, recall, remember } from "./users.js";
 
@@ -68,14 +69,6 @@ function tell(said: Answer | End): void {
   channel.postMessage(said);
   channel.close();
 }
-
-/** Resolves after all pending promises. A hidden page's timers are too slow. */
-const nextTask = (): Promise<void> =>
-  new Promise((resolve) => {
-    const { port1, port2 } = new MessageChannel();
-    port1.onmessage = () => resolve(port1.close());
-    port2.postMessage(0);
-  });
 
 /** The tab's parts drop their data, and store nothing any more. */
 export function dropData(core: Core, unsent: Unsent): void {

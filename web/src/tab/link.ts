@@ -9,6 +9,7 @@
  * After each change of the host, the tab gets `roll` and introduces itself. */
 import { Host } from "../host/host.js";
 import type { HostPort, ToHost, ToTab } from "../host/talk.js";
+import type { Core } from "./part.js";
 import type { Transport, WebSocketClass } from "../types.js";
 
 /* a busy machine may take this long to start a worker */
@@ -47,7 +48,8 @@ export interface LinkOptions {
   slot?: string;
   /** For a tab in a room: the room's name. */
   room?: string;
-  /** For these two: the way to the host, through the page's tab. */
+  /** For these two: the page's tab, and the way to the host through it. */
+  page?: Core;
   connect?: typeof connectHost;
 }
 export type Receive = (message: ToTab) => void;

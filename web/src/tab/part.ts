@@ -5,6 +5,7 @@
  * it takes what the core has through `Core` where it can. A build
  * that bundles the parts has no import() left, as service workers require. */
 import type { decode, encode, tables } from "../wire/codec.js";
+import type { Cipher } from "../crypt/crypt.js";
 import type { LinkOptions } from "./link.js";
 import type { keep, kept } from "../storage/storage.js";
 import type { HostStatus, Kin, ToHost, ToTab } from "../host/talk.js";
@@ -61,6 +62,8 @@ export interface Tools {
 export interface Core extends Baton {
   readonly options: Options;
   readonly tools: Tools;
+  /** With the option `encrypt`. */
+  readonly cipher?: Cipher;
   /** Aborts at close(). */
   readonly closed: AbortSignal;
   /** 0: none. */

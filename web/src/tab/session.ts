@@ -8,6 +8,7 @@ import type { Alive } from "./alive.js";
 import type { Timer } from "./background.js";
 import { claimsOf, subjectOf } from "../storage/claims.js";
 import { clock } from "./clock.js";
+import type { Cipher } from "../crypt/crypt.js";
 import { Emitter } from "./events.js";
 import { Lead, pack, type Owner } from "../lead/lead.js";
 import { follow, hidden } from "./lifecycle.js";
@@ -75,7 +76,8 @@ export abstract class Session implements Owner {
   declare device: string;
   declare tab: string;
   declare readonly options: Options;
-  declare readonly home: string;
+  declare home: string;
+  declare cipher?: Cipher;
   /** Of its first token (storage/claims.ts); "": it has had none. */
   claims = "";
   subject = "";
@@ -252,7 +254,8 @@ export abstract class Session implements Owner {
       return;
     }
     this.#here = true;
-    this.#link = connect(this.linkOptions, (message) => this.receive(message));
+    const way = this.cipher?.around(connect) ?? connect;
+    this.#link = way(this.linkOptions, (message) => this.receive(message));
     this.#kin = kept(this.home);
     if (this.#kin) {
       keep(this.home);

@@ -20,6 +20,7 @@ import type {
   Quality,
   RequestOptions,
   Room,
+  RoomOptions,
   Scope,
   SendOptions,
   SignedOut,
@@ -68,6 +69,14 @@ export class Tab extends Session implements Core {
   #quality?: [Quality];
   #shown = ["", ""]; // the leaders in the last event
   readonly #log: { time: number; text: string }[] = [];
+
+  override start(): Promise<void> {
+    const start = () => super.start();
+    // A key that is undefined by mistake must not mean plaintext.
+    return "encrypt" in this.options
+      ? import("../crypt/crypt.js").then(({ protect }) => protect(this, start))
+      : start();
+  }
 
   /** Starts a part when it has loaded; returns a function that ends it. */
   #use<P>(part: Promise<P>, start: (part: P) => () => void): () => void {
@@ -238,9 +247,9 @@ export class Tab extends Session implements Core {
     return this.told.change(changes);
   }
 
-  async join(name: string): Promise<Room> {
+  async join(name: string, options?: RoomOptions): Promise<Room> {
     const { join } = await import("../rooms/rooms.js");
-    return join(this, name);
+    return join(this, name, options);
   }
 
   signOut(): Promise<SignedOut> {

@@ -64,6 +64,8 @@ export interface TabSend extends Envelope {
   first?: boolean;
   /** Only for the host: even its own tabs get it through the relay. */
   far?: boolean;
+  /** Only for the tab: `data` is encrypted already. */
+  sealed?: boolean;
   tab?: number;
   target: number;
   device?: string;
@@ -159,6 +161,8 @@ export interface Delivery extends Envelope {
   revision?: number;
   recovered?: boolean;
   to_tab?: string;
+  /** Set by the tab: why `data` didn't decrypt. */
+  unreadable?: string;
 }
 export interface Grant {
   tab: number;
@@ -324,6 +328,10 @@ export const TO_LEADER = 3;
 export const TO_ALL = 5;
 export const TO_BACKEND = 6;
 export const TO_USER = 7;
+
+/* The used values of enum Failure. */
+export const THREW = 1;
+export const NO_HANDLER = 2;
 
 /* The used bits of enum Feature, and all that this library knows. */
 export const KEPT = 8;

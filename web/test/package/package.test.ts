@@ -225,6 +225,9 @@ declare global {
   const loadCache: () => Promise<object>;
   const sync: (...given: (object | Term)[]) => Promise<void>;
   const notify: () => void;
+  const connect: typeof import("@baton/client").connect;
+  const boardKey: CryptoKey;
+  const previews: { enabled: boolean };
 }
 `;
 const URLS = `declare module "*?url" {
@@ -240,6 +243,7 @@ test("the examples in the docs type-check", () => {
     "docs/build/rooms.md",
     "docs/build/state.md",
     "docs/build/web.md",
+    "docs/reference/encryption.md",
     "docs/reference/state-api.md",
     "docs/reference/web-api.md",
     "web/README.md",
@@ -308,6 +312,10 @@ const worker = query.get("worker") ?? undefined;
 const device = query.get("device");
 globalThis.baton = await connect("/", { worker, device, token: device });
 baton.lead("user", () => void fetch(globalThis.document ? "/led" : "/led-in-a-worker"));
+globalThis.sendEncrypted = async () => {
+  const sender = await connect("/", { device, token: device, encrypt: new Uint8Array(32) });
+  await sender.send({ device: "other" }, "secret").finally(() => sender.close());
+};
 `;
 
 test(
@@ -388,6 +396,8 @@ test(
         const loads =
           'baton.state("prefs").ready.catch((error) => error.status)';
         assert.equal(await tab.run(loads), "UNSUPPORTED");
+        await tab.run("sendEncrypted()");
+        assert.match(relay.relayed.at(-1)!, /^\ufffd(?!.*secret)/s);
         await tab.close();
       },
     );

@@ -30,9 +30,10 @@ test("no shortened name is part of the API", () => {
 
 test("no shortened name is used as a string", () => {
   for (const file of sources) {
-    // Types leave no string behind, and an event's name isn't a property.
+    // Types leave no string behind, and an event's name or a key's format isn't
+    // a property.
     const code = read(`src/${file}`).replace(
-      /(Pick|Omit)<[^>]*>|[A-Z]\w+\["\w+"\]|(on|emit)\("\w+"/g,
+      /(Pick|Omit)<[^>]*>|[A-Z]\w+\["\w+"\]|(on|emit|importKey)\("\w+"/g,
       "",
     );
     const used = long.filter((name) => code.includes(`"${name}"`));

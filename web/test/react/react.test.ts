@@ -94,6 +94,24 @@ const users = () =>
 /* This relay has no shared state, so a write that reaches a client says so. */
 const REACHED = { status: "UNSUPPORTED" };
 
+test("a hook waits for its key, and shares no client with other keys", async () => {
+  const token = tokenOf("alice");
+  const connected = async (fill: number) => {
+    await render({ url, token, encrypt: new Uint8Array(32).fill(fill) });
+    for (let turn = 0; !seen.app.baton; turn++) {
+      assert.ok(turn < 100_000);
+      await settle(); // Web Crypto doesn't follow the test's clock
+    }
+    return seen.app.baton;
+  };
+  await render({ url, token, encrypt: undefined });
+  assert.deepEqual([seen.app.baton, seen.app.error], [undefined, undefined]);
+  const first = await connected(1);
+  assert.notEqual(first, seen.other.baton);
+  assert.equal(await connected(1), first);
+  assert.notEqual(await connected(2), first);
+});
+
 test("an early write waits for its client", async () => {
   relay.silent = true;
   await render({ url, token: tokenOf("alice") });

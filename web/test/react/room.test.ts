@@ -14,6 +14,7 @@ import {
   useRoom,
   useSharedState,
 } from "../../src/react.js";
+import type { RoomOptions } from "../../src/types.js";
 import { CLOSE_REMOVED, GROUP, type DeviceView } from "../../src/wire/wire.js";
 import { pass, settle } from "../kit.js";
 import { relay, useRelay } from "../page.js";
@@ -38,9 +39,9 @@ beforeEach(() => {
   root = createRoot(element);
 });
 
-function useBoard(name: string) {
+function useBoard(name: string, own?: RoomOptions) {
   const options = { token: "t", device: "pc", webSocket: relay.socket };
-  const joined = useRoom(useBaton("ws://one", options).baton, name);
+  const joined = useRoom(useBaton("ws://one", options).baton, name, own);
   const { room } = joined;
   const [colour, set] = useSharedState(room, "aura", "colour", "grey");
   useMessages(room, ({ user }) => senders.push(user));
@@ -48,8 +49,8 @@ function useBoard(name: string) {
   return { ...joined, colour, set, members, leads: useLeader(room) };
 }
 
-function Board({ name }: { name: string }) {
-  seen = useBoard(name);
+function Board({ name, ...own }: RoomOptions & { name: string }) {
+  seen = useBoard(name, own);
   return null;
 }
 
@@ -59,6 +60,27 @@ async function render(...names: string[]): Promise<void> {
   await settle();
   await pass(600, 200);
 }
+
+test("useRoom() waits for its key, and joins again with the next one", async () => {
+  const renderWith = async (encrypt?: Uint8Array) => {
+    const board = createElement(Board, { name: "a", encrypt });
+    root.render(createElement(StrictMode, {}, board));
+    await settle();
+    for (let turn = 0; encrypt && !(seen.room ?? seen.error); turn++) {
+      assert.ok(turn < 100_000);
+      await settle(); // Web Crypto doesn't follow the test's clock
+    }
+    return seen.room;
+  };
+  await render("b");
+  assert.equal(await renderWith(undefined), undefined);
+  const first = await renderWith(new Uint8Array(32));
+  assert.equal(await renderWith(new Uint8Array(32)), first);
+  const next = await renderWith(new Uint8Array(16));
+  assert.ok(next && next != first);
+  const open = rooms.lines.filter(({ url, ended }) => url == "a" && !ended);
+  assert.equal(open.length, 1);
+});
 
 test("the hooks work with a room", async () => {
   await render("a");

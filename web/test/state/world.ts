@@ -51,6 +51,13 @@ function memoryTable<T>(key: keyof T & string): Table<T> {
   };
 }
 
+export const memoryTables = () => ({
+  head: memoryTable<never>("at"),
+  entries: memoryTable<never>("key"),
+  mine: memoryTable<never>("key"),
+  writes: memoryTable<never>("id"),
+});
+
 export class World {
   readonly devices: Device[] = [];
   readonly #clusters = new Map<string, Cluster>();
@@ -130,12 +137,7 @@ export class Device {
     readonly world: World,
     readonly name: string,
   ) {
-    const all = {
-      head: memoryTable<never>("at"),
-      entries: memoryTable<never>("key"),
-      mine: memoryTable<never>("key"),
-      writes: memoryTable<never>("id"),
-    };
+    const all = memoryTables();
     this.store = storeOn(async (act) => {
       await new Promise((go) => this.#disk.push(() => go(0)));
       if (this.broken) {

@@ -1,0 +1,81 @@
+/* term.state for a goodbye. A closing page can't wait for Web Crypto, so this
+ * encrypts the state ahead: after each assignment, grant and ping, and when the
+ * page may close soon. The goodbye has the last result. */
+import type { Kin } from "../host/talk.js";
+import { pack } from "../lead/lead.js";
+import { fromUtf8 } from "../wire/codec.js";
+import type { Cipher } from "./crypt.js";
+import { termAt } from "./places.js";
+
+/** A goodbye reports a state that can't be sent. */
+const SILENT = { failed: () => undefined };
+
+interface Prepared {
+  /** The state of an earlier term must not pass on. */
+  epochs: string;
+  text: string;
+  sealed: Uint8Array;
+}
+
+export class Handoff {
+  readonly #cipher: Cipher;
+  #prepared?: Prepared;
+  #last: Promise<unknown> = Promise.resolve();
+  #next?: Promise<void>;
+
+  /** Before the listeners of other parts, which may send the goodbye. */
+  constructor(cipher: Cipher) {
+    this.#cipher = cipher;
+    cipher.tab.on("will", (will) => this.#replace(will));
+  }
+
+  get #epochs(): string {
+    return `${this.#cipher.tab.leads.map(({ epoch }) => epoch)}`;
+  }
+
+  get #current(): Prepared | undefined {
+    return this.#prepared?.epochs == this.#epochs ? this.#prepared : undefined;
+  }
+
+  /** Calls during an encryption share the next one. */
+  prepare(): Promise<void> {
+    return (this.#next ??= this.#last.then(() => {
+      this.#next = undefined;
+      const sealing = this.#seal().catch((error) => {
+        this.#cipher.tab.failed(error);
+      });
+      this.#last = sealing;
+      return sealing;
+    }));
+  }
+
+  async #seal(): Promise<void> {
+    const { tab, ring } = this.#cipher;
+    const [device, user] = tab.leads.map(({ held, state }) =>
+      held ? state : undefined,
+    );
+    const plain = pack({ device, user }, SILENT);
+    const text = fromUtf8(plain);
+    if (text != this.#current?.text) {
+      const epochs = this.#epochs;
+      const place = termAt(this.#cipher.groupOf(), tab.linkOptions.slot);
+      const sealed = text ? await ring.seal(plain, place) : plain;
+      this.#prepared = { epochs, text, sealed };
+    }
+  }
+
+  #replace({ bye }: Kin): void {
+    const cipher = this.#cipher;
+    const text = fromUtf8(bye!.state!);
+    bye!.state = text ? this.#current?.sealed : undefined;
+    if (text && text != this.#current?.text && !cipher.away) {
+      // It's a deposit, and the page may last long enough for a newer one.
+      void this.prepare().then(() => {
+        if (!cipher.away && this.#current?.text) {
+          bye!.state = this.#current.sealed;
+          cipher.tab.post({ deposit: bye });
+        }
+      });
+    }
+  }
+}

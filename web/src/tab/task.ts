@@ -1,0 +1,7 @@
+/** Resolves after all pending promises. A hidden page's timers are too slow. */
+export const nextTask = (): Promise<void> =>
+  new Promise((resolve) => {
+    const { port1, port2 } = new MessageChannel();
+    port1.onmessage = () => resolve(port1.close());
+    port2.postMessage(0);
+  });

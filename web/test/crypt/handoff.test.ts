@@ -1,0 +1,102 @@
+/* The option `encrypt`: term.state, and the end of a page. */
+import assert from "node:assert/strict";
+import { afterEach, beforeEach, test } from "node:test";
+
+import type { Options, Term } from "../../src/types.js";
+import { DEVICE } from "../../src/wire/wire.js";
+import { ALICE, decrypt, hub, ONE, TWO, until, useHub } from "./hub.js";
+
+let page: EventTarget;
+
+useHub();
+beforeEach(() => {
+  page = new EventTarget();
+  globalThis.addEventListener = page.addEventListener.bind(page);
+});
+afterEach(() => void Reflect.deleteProperty(globalThis, "addEventListener"));
+
+const stateOf = ({ state }: { state?: Uint8Array } = {}): unknown =>
+  JSON.parse(decrypt(ONE, state!, ALICE, "term", "")).device;
+
+async function leader(state?: Uint8Array, options?: Options) {
+  const opened = await hub.open(`pc${hub.lines.length}`, options);
+  const { line } = hub;
+  let term: Term | undefined;
+  opened.baton.lead("device", (given) => void (term = given));
+  await until(() => line.last("update"));
+  const right = { level: DEVICE, epoch: 5, right_ms: 60_000, echoes: 0 };
+  line.say({ grant: { ...right, tab: 1, state: state! } });
+  await until(() => term);
+  await opened.baton.send("all", 0); // its part has loaded
+  return { ...opened, line, term: term! };
+}
+
+test("a resigning leader passes its state only to a page with the key", async () => {
+  const { baton, term, line } = await leader();
+  term.state = "secret";
+  await baton.resign("device");
+  const { state } = line.last("resign")!;
+  assert.equal(stateOf({ state }), "secret");
+  assert.equal((await leader(state)).term.state, "secret");
+
+  const forged = Buffer.from('{"device":1}');
+  for (const next of [
+    await leader(state, { encrypt: TWO }),
+    await leader(forged),
+  ]) {
+    assert.equal(next.term.state, undefined);
+    assert.equal(next.errors[0].status, "UNREADABLE");
+  }
+});
+
+test("a leader that must yield encrypts the state of its cleanup", async () => {
+  const { term, line } = await leader();
+  term.signal.onabort = () => (term.state = "secret");
+  const revoke = { tab: 1, level: DEVICE, epoch: 5, deadline_ms: 1000 };
+  line.say({ revoke: { ...revoke, reason: "" } });
+  await until(() => line.last("yielded"));
+  assert.equal(stateOf(line.last("yielded")), "secret");
+});
+
+test("close() waits for the last state and messages", async () => {
+  const { baton, term, line } = await leader();
+  term.signal.onabort = () => {
+    term.state = "secret";
+    baton.send("all", "secret").catch(() => undefined);
+  };
+  const closed = baton.close();
+  assert.ok(term.signal.aborted);
+  await closed;
+  assert.equal(stateOf(line.last("leave")), "secret");
+  assert.equal(hub.sent.length, 2);
+});
+
+test("a closing page says goodbye at once, with the state that it could encrypt", async (t) => {
+  const { baton, term, line } = await leader();
+  const encrypt = t.mock.method(crypto.subtle, "encrypt");
+  term.state = "secret 1";
+  await until(() => encrypt.mock.callCount());
+  await encrypt.mock.calls[0].result;
+  await baton.debug.ping();
+  const last = baton.send("all", "secret");
+  term.signal.onabort = () => (term.state = "secret 2");
+  page.dispatchEvent(new Event("pagehide"));
+  assert.equal(stateOf(line.last("leave")), "secret 1");
+  await Promise.all([assert.rejects(last), baton.close()]);
+  assert.equal(hub.sent.length, 1);
+});
+
+test("a deposit follows a state that was changed in place", async () => {
+  const first = await leader();
+  first.term.state = { n: "secret 1" };
+  await first.baton.close();
+  const { term, line } = await leader(first.line.last("leave")!.state);
+  (term.state as { n: string }).n = "secret 2";
+  page.dispatchEvent(new Event("beforeunload"));
+  assert.deepEqual(stateOf(line.last("update")), { n: "secret 1" });
+  const { length } = line.got;
+  await until(() => line.got.length > length);
+  assert.deepEqual(stateOf(line.last("update")), { n: "secret 2" });
+  page.dispatchEvent(new Event("pagehide"));
+  assert.deepEqual(stateOf(line.last("leave")), { n: "secret 2" });
+});

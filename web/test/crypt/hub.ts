@@ -1,0 +1,152 @@
+/* A relay in memory that passes on messages and keeps shared state. Tests see
+ * its bytes, and make it lie. The clock is real, because Web Crypto's is. */
+import assert from "node:assert/strict";
+import { createDecipheriv } from "node:crypto";
+import { afterEach, beforeEach } from "node:test";
+
+import { SCHEMA, type Requests } from "../../src/state/wire.js";
+import type { Baton, BatonError, Options } from "../../src/types.js";
+import { decode, encode, tables } from "../../src/wire/codec.js";
+import {
+  TO_BACKEND,
+  type Delivery,
+  type TabFrame,
+  type TabSend,
+} from "../../src/wire/wire.js";
+import { Relay, tokenOf, type Line } from "../kit.js";
+import { Cluster } from "../state/cluster.js";
+
+const schema = tables(`${SCHEMA}TabFrame id subscribe14 put history`);
+const DEADLINE_MS = 20_000;
+
+export const [ONE, TWO] = [1, 2].map((byte) => new Uint8Array(32).fill(byte));
+export const ALICE = "acme/alice";
+
+export async function until(done: () => unknown): Promise<void> {
+  const end = performance.now() + DEADLINE_MS;
+  while (!done()) {
+    assert.ok(performance.now() < end, `never true: ${String(done)}`);
+    await new Promise((go) => setTimeout(go, 1));
+  }
+}
+
+/** Reads the format of docs/reference/encryption.md, without the library. */
+export function decrypt(
+  key: Uint8Array,
+  sealed: Uint8Array,
+  ...context: (string | number)[]
+): string {
+  assert.equal(sealed[0], 0xb1);
+  const cipher = createDecipheriv("aes-256-gcm", key, sealed.slice(5, 17));
+  cipher.setAAD(Buffer.from(context.join("\0")));
+  cipher.setAuthTag(sealed.slice(-16));
+  return `${cipher.update(sealed.slice(17, -16))}${cipher.final()}`;
+}
+
+export interface Page {
+  baton: Baton;
+  heard: unknown[];
+  errors: BatonError[];
+}
+
+export class Hub extends Relay {
+  readonly cluster = new Cluster();
+  readonly sent: TabSend[] = [];
+  readonly pages: Page[] = [];
+  /** Changes a message on its way. */
+  lie = (delivery: Delivery): Delivery => delivery;
+  override features = 255;
+  override messages_per_second = 10_000;
+  readonly #subscribers = new Set<Line>();
+
+  override on = (line: Line, { id: re, send }: TabFrame): boolean => {
+    const frame = decode(schema, "TabFrame", line.raw.at(-1)!);
+    const { subscribe, put, history } = frame as Partial<Requests>;
+    const { device } = line.last("hello")!;
+    if (send) {
+      this.#pass(line, send);
+    } else if (subscribe ?? put ?? history) {
+      const answers = history
+        ? this.cluster.history(history.key)
+        : [put ? this.cluster.put(put, device) : {}];
+      this.#say(
+        line,
+        answers.map((answer) => ({ ...answer, re })),
+      );
+      this.#subscribers.add(line);
+      this.publish();
+      return true;
+    }
+    return false;
+  };
+
+  #say(line: Line, frames: object[]): void {
+    line.say(...frames.map((one) => encode(schema, "RelayFrame", one)));
+  }
+
+  #pass(from: Line, send: TabSend): void {
+    const { device, tabs } = from.last("hello")!;
+    this.sent.push(send);
+    if (send.target != TO_BACKEND) {
+      const sender = { device, tab: tabs[0].name, session: 1, level: 0 };
+      const delivery = this.lie({ ...send, ...sender, tabs: [], epoch: 0 });
+      for (const line of this.lines) {
+        const { device: to = "" } = line.last("hello") ?? {};
+        if (line != from && (send.device || to) == to) {
+          this.deliver(line, delivery);
+        }
+      }
+    }
+  }
+
+  deliver(line: Line, delivery: Partial<Delivery>): void {
+    line.say({ delivery: { ...delivery, tabs: [1] } as Delivery });
+  }
+
+  publish(): void {
+    const parts = this.cluster.changes({ revision: 0 });
+    const frames = parts.map((shared) => ({ shared }));
+    this.#subscribers.forEach((line) => this.#say(line, frames));
+  }
+
+  /** Writes as a program without a key does. */
+  write(key: string, value: Uint8Array | string): void {
+    const put = { key, value: Buffer.from(value), id: this.cluster.revision };
+    this.cluster.put(put as never, "other");
+    this.publish();
+  }
+
+  value(key: string): Uint8Array {
+    return this.cluster.versions(key)[0].value;
+  }
+
+  /** All bytes that it has got. */
+  get seen(): string {
+    return Buffer.concat(this.lines.flatMap(({ raw }) => raw)).toString();
+  }
+
+  async open(device: string, options: Options = {}): Promise<Page> {
+    const own = { device, token: tokenOf("alice"), encrypt: ONE };
+    return this.watch(await this.connect({ ...own, ...options }));
+  }
+
+  watch(baton: Baton): Page {
+    const page: Page = { baton, heard: [], errors: [] };
+    baton.on("message", ({ data }) => page.heard.push(data));
+    baton.on("gap", () => page.heard.push("gap"));
+    baton.on("error", (error) => page.errors.push(error as BatonError));
+    this.pages.push(page);
+    return page;
+  }
+}
+
+export let hub: Hub;
+
+/** No test may show the word "secret" to the relay. */
+export function useHub(): void {
+  beforeEach(() => void (hub = new Hub()));
+  afterEach(async () => {
+    await Promise.all(hub.pages.map(({ baton }) => baton.close()));
+    assert.doesNotMatch(hub.seen, /secret/);
+  });
+}

@@ -1,0 +1,224 @@
+/* The option `encrypt`: shared state, and its records in storage. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { inspect } from "node:util";
+
+import { open } from "../../src/state/state.js";
+import { storeOn } from "../../src/state/store.js";
+import type { Tab } from "../../src/tab/tab.js";
+import type { Conflict, Options } from "../../src/types.js";
+import { tokenOf } from "../kit.js";
+import { memoryTables } from "../state/world.js";
+import { ALICE, decrypt, hub, ONE, TWO, until, useHub } from "./hub.js";
+
+useHub();
+
+const UNREADABLE = { status: "UNREADABLE" };
+
+async function notesOf(device: string, options?: Options) {
+  const page = await hub.open(device, options);
+  const notes = page.baton.state("notes");
+  await notes.ready;
+  return { ...page, notes };
+}
+
+/** A device's storage, which its pages share. */
+class Disk {
+  readonly #tables = memoryTables();
+  readonly #store = storeOn(async (act) => act(this.#tables));
+
+  async text(): Promise<string> {
+    const all = Object.values(this.#tables).map((table) => table.all());
+    return inspect(await Promise.all(all), { depth: null });
+  }
+
+  async page(options?: Options) {
+    const page = await hub.open("pc", options);
+    const tab = page.baton as Tab;
+    tab.fronts.set("notes", { written: new Set() });
+    return { ...page, tab, notes: await open(tab, "notes", {}, this.#store) };
+  }
+}
+
+function cut(): void {
+  hub.up = false;
+  hub.line.end(1006, "");
+}
+
+test("values, updates and history are plain only in pages", async () => {
+  const [pc, phone] = [await notesOf("pc"), await notesOf("phone")];
+  await pc.notes.set("a", "secret");
+  await until(() => phone.notes.get("a") == "secret");
+  const stored = hub.value("notes/a");
+  assert.equal(decrypt(ONE, stored, ALICE, "value", "notes/a"), '"secret"');
+
+  const add = (n: unknown) => Number(n ?? 0) + 1;
+  await Promise.all(
+    [pc, phone, pc, phone, pc, phone].map(({ notes }) =>
+      notes.update("n", add),
+    ),
+  );
+  const versions = await phone.notes.history("n");
+  assert.deepEqual(
+    versions.map(({ value }) => value),
+    [6, 5, 4, 3, 2, 1],
+  );
+  await phone.notes.restore("n", versions[4].revision);
+  await phone.notes.delete("a");
+  await until(() => pc.notes.get("a") == undefined);
+  assert.deepEqual(pc.notes.all(), { n: 2 });
+  assert.deepEqual([pc.errors, phone.errors], [[], []]);
+});
+
+test("an offline write merges or conflicts with plain values", async () => {
+  const pc = await notesOf("pc");
+  const phone = await notesOf("phone");
+  const conflicts: Conflict[] = [];
+  const merge = (_: unknown, ...both: unknown[]) => `${both[0]}+${both[1]}`;
+  const tags = phone.baton.state("tags", { merge });
+  await tags.ready;
+  pc.notes.on("conflict", (conflict) => conflicts.push(conflict));
+  cut();
+  const waiting = [phone.notes.set("a", "secret 2"), tags.set("t", "secret")];
+  await pc.notes.set("a", "secret 1");
+  await pc.baton.state("tags").set("t", "pc");
+  hub.up = true;
+  await Promise.all(waiting);
+  await until(() => conflicts.length);
+  const [{ mine, theirs }] = conflicts;
+  assert.deepEqual([mine, theirs], ["secret 1", "secret 2"]);
+  assert.equal(tags.get("t"), "secret+pc");
+});
+
+test("a plain or moved value is reported once, and is no data", async () => {
+  const { notes, errors } = await notesOf("pc");
+  const shown: unknown[] = [];
+  await notes.set("a", "secret");
+  notes.subscribe((values) => shown.push(values));
+  await until(() => shown.length);
+  hub.write("notes/moved", hub.value("notes/a"));
+  hub.write("notes/plain", '"forged"');
+  hub.write("unopened/plain", '"forged"');
+  await notes.set("b", 1);
+  assert.deepEqual(shown, [{ a: "secret" }, { a: "secret", b: 1 }]);
+  assert.deepEqual([notes.get("plain"), notes.all()], [undefined, shown[1]]);
+  assert.equal(errors.length, 2);
+  assert.match(errors[0].message, /"notes\/moved".*another place/);
+  assert.match(errors[1].message, /"notes\/plain".*isn't encrypted/);
+
+  const [{ value, unreadable, revision }] = await notes.history("plain");
+  assert.deepEqual([value, unreadable], [undefined, true]);
+  await assert.rejects(notes.restore("plain", revision), UNREADABLE);
+
+  const bob = await notesOf("bob", { token: tokenOf("bob") });
+  assert.deepEqual(bob.notes.all(), {});
+});
+
+test("only set() without merge and delete() replace an unreadable value", async () => {
+  const pc = await notesOf("pc", { encrypt: TWO });
+  await Promise.all(["a", "b"].map((key) => pc.notes.set(key, "secret")));
+  const { baton, notes } = await notesOf("phone");
+  await assert.rejects(notes.update("a", assert.fail as never), UNREADABLE);
+  await notes.set("a", 1);
+
+  baton.state("notes", { merge: assert.fail as never });
+  await assert.rejects(notes.set("b", 1), UNREADABLE);
+  await notes.delete("b");
+
+  // The key becomes unreadable while the writes wait.
+  cut();
+  const late = [notes.update("a", () => 2), notes.set("b", 2)];
+  await Promise.all(["a", "b"].map((key) => pc.notes.set(key, "secret")));
+  hub.up = true;
+  await Promise.all(late.map((write) => assert.rejects(write, UNREADABLE)));
+});
+
+test("reencrypt() moves values to the first key, and names those that are left", async () => {
+  const old = await notesOf("old");
+  await old.notes.set("a", "secret", { ttl: 600_000 });
+  await old.notes.set("fenced", "secret");
+  hub.cluster.versions("notes/fenced")[0].leader_only = true;
+  hub.write("notes/before", '"plain"');
+  const { notes } = await notesOf("pc", { encrypt: [TWO, ONE] });
+  await notes.set("b", "secret");
+  assert.deepEqual(await notes.reencrypt(), {
+    written: ["a"],
+    left: ["fenced", "before"],
+  });
+  const { ttl_ms } = hub.cluster.versions("notes/a")[0];
+  assert.ok(ttl_ms > 0 && ttl_ms <= 600_000);
+  assert.deepEqual(await notes.reencrypt({ plaintext: true }), {
+    written: ["before"],
+    left: ["fenced"],
+  });
+  const next = await notesOf("next", { encrypt: TWO });
+  const all = { a: "secret", b: "secret", before: "plain" };
+  assert.deepEqual(next.notes.all(), all);
+
+  const keyless = await notesOf("keyless", { encrypt: false });
+  await assert.rejects(keyless.notes.reencrypt(), { status: "INVALID" });
+});
+
+test("reencrypt() never brings back a value that was replaced meanwhile", async () => {
+  hub.write("notes/a", "1");
+  const { notes } = await notesOf("pc");
+  const done = notes.reencrypt({ plaintext: true });
+  hub.write("notes/a", "2");
+  assert.deepEqual(await done, { written: [], left: ["a"] });
+  assert.equal(`${hub.value("notes/a")}`, "2");
+});
+
+test("storage has ciphertext, which only a page with the key reads and sends", async () => {
+  const disk = new Disk();
+  const first = await disk.page();
+  await first.notes.set("a", "secret 1");
+  cut();
+  first.notes.set("b", "secret 2").catch(() => undefined);
+  await first.baton.close();
+  assert.match(await disk.text(), /notes\/b/);
+  assert.doesNotMatch(await disk.text(), /secret/);
+
+  const wrong = await disk.page({ encrypt: TWO });
+  assert.deepEqual(wrong.notes.all(), {});
+  assert.match(`${wrong.errors}`, /stored write of "notes\/b"/);
+  await wrong.baton.close();
+
+  const rotated = await disk.page({ encrypt: [TWO, ONE] });
+  assert.deepEqual(rotated.notes.all(), { a: "secret 1", b: "secret 2" });
+  hub.up = true;
+  await until(() => hub.cluster.versions("notes/b").length);
+  const stored = hub.value("notes/b");
+  assert.equal(decrypt(TWO, stored, ALICE, "value", "notes/b"), '"secret 2"');
+});
+
+test("the writes of a closing page reach storage without Web Crypto", async (t) => {
+  const disk = new Disk();
+  const { tab, notes } = await disk.page();
+  await notes.set("a", 1);
+  const never = () => new Promise(() => {});
+  const hung = t.mock.method(crypto.subtle, "encrypt", never);
+  notes.set("before", "secret").catch(() => undefined);
+  await until(() => hung.mock.callCount());
+  tab.depart(false);
+  notes.set("during", "secret").catch(() => undefined);
+  await notes.saved();
+  hung.mock.restore();
+  hub.pages.pop(); // it has no later
+
+  hub.up = false;
+  const wrong = await disk.page({ encrypt: TWO });
+  assert.deepEqual(wrong.notes.all(), {});
+  await wrong.baton.close();
+  hub.up = true;
+  const next = await disk.page();
+  await until(() => hub.cluster.latest().length == 3);
+  assert.deepEqual(next.notes.all(), {
+    a: 1,
+    before: "secret",
+    during: "secret",
+  });
+  for (let turn = 0; /secret/.test(await disk.text()); turn++) {
+    assert.ok(turn < 100, "the plaintext stays in storage");
+    await next.notes.set("a", turn);
+  }
+});
