@@ -56,15 +56,33 @@ void load_device_say(struct ws *w, const Pb__TabFrame *frame)
     ws_send(w, (struct bytes){body, n});
 }
 
+void load_device_tell(const struct load_device *d, struct ws *w,
+                      Pb__TabFrame *frame)
+{
+    Pb__TabRoom room = PB__TAB_ROOM__INIT;
+    room.number = 1;
+    room.frame = frame;
+    if (frame->op_case == PB__TAB_FRAME__OP_HELLO) {
+        room.join = (char *)(uintptr_t)d->room;
+    }
+    Pb__TabFrame outer = PB__TAB_FRAME__INIT;
+    outer.op_case = PB__TAB_FRAME__OP_ROOM;
+    outer.room = &room;
+    load_device_say(w, d->room != NULL ? &outer : frame);
+}
+
 static void make_token(const struct load_device *d, char out[TOKEN_BYTES])
 {
     static const char head[] = "{\"alg\":\"HS256\"}";
+    static const char rooms[] =
+        ",\"baton_rooms\":{\"*\":\"read write send lead\"}";
     char claims[256];
     int n = snprintf(claims, sizeof claims,
                      "{\"ns\":\"%s\",\"sub\":\"%s%" PRIu32
-                     "\",\"dev\":\"d%" PRIu32 "\",\"exp\":%lld}",
+                     "\",\"dev\":\"d%" PRIu32 "\",\"exp\":%lld%s}",
                      d->namespace_name, d->user_prefix, d->user, d->number,
-                     (long long)time(NULL) + TOKEN_SECONDS);
+                     (long long)time(NULL) + TOKEN_SECONDS,
+                     d->may_join ? rooms : "");
     size_t at = token_base64_encode(
         (struct bytes){(const uint8_t *)head, sizeof head - 1}, out);
     out[at++] = '.';
@@ -118,7 +136,7 @@ void load_device_hello(struct load_device *d, struct ws *w, uint64_t now_ms)
     }
     Pb__TabHello hello = PB__TAB_HELLO__INIT;
     hello.version = 1;
-    hello.token = token;
+    hello.token = d->room == NULL ? token : hello.token;
     hello.device = device;
     hello.tabs = list;
     hello.n_tabs = n;
@@ -130,7 +148,7 @@ void load_device_hello(struct load_device *d, struct ws *w, uint64_t now_ms)
     memset(d->granted, 0, sizeof d->granted);
     d->echoes = 0;
     d->echo_ms[0] = now_ms;
-    load_device_say(w, &frame);
+    load_device_tell(d, w, &frame);
 }
 
 void load_device_open(struct load_device *d, struct ws *w)
@@ -143,7 +161,7 @@ void load_device_open(struct load_device *d, struct ws *w)
     Pb__TabFrame frame = PB__TAB_FRAME__INIT;
     frame.op_case = PB__TAB_FRAME__OP_OPEN;
     frame.open = &tab;
-    load_device_say(w, &frame);
+    load_device_tell(d, w, &frame);
 }
 
 /* --- answers to the relay ------------------------------------------------- */
@@ -178,10 +196,11 @@ static void answer_ping(struct load_device *d, struct ws *w,
     Pb__TabFrame frame = PB__TAB_FRAME__INIT;
     frame.op_case = PB__TAB_FRAME__OP_ECHO;
     frame.echo = &echo;
-    load_device_say(w, &frame);
+    load_device_tell(d, w, &frame);
 }
 
-static void answer_offer(struct ws *w, const Pb__Offer *offer)
+static void answer_offer(const struct load_device *d, struct ws *w,
+                         const Pb__Offer *offer)
 {
     Pb__TabReady ready = PB__TAB_READY__INIT;
     ready.tab = offer->tab;
@@ -191,7 +210,7 @@ static void answer_offer(struct ws *w, const Pb__Offer *offer)
     Pb__TabFrame frame = PB__TAB_FRAME__INIT;
     frame.op_case = PB__TAB_FRAME__OP_READY;
     frame.ready = &ready;
-    load_device_say(w, &frame);
+    load_device_tell(d, w, &frame);
 }
 
 /* A tab that gives up its device can't lead the group either. */
@@ -219,7 +238,7 @@ static void answer_revoke(struct load_device *d, struct ws *w,
     Pb__TabFrame frame = PB__TAB_FRAME__INIT;
     frame.op_case = PB__TAB_FRAME__OP_YIELDED;
     frame.yielded = &yielded;
-    load_device_say(w, &frame);
+    load_device_tell(d, w, &frame);
 }
 
 static bool take_grant(struct load_device *d, const Pb__Grant *grant)
@@ -252,7 +271,7 @@ bool load_device_answer(struct load_device *d, struct ws *w,
         }
         return false;
     case PB__RELAY_FRAME__BODY_OFFER:
-        answer_offer(w, frame->offer);
+        answer_offer(d, w, frame->offer);
         return false;
     case PB__RELAY_FRAME__BODY_REVOKE:
         answer_revoke(d, w, frame->revoke);

@@ -21,6 +21,10 @@ struct load_device {
     uint32_t user;
     const char *namespace_name;
     const char *user_prefix; /* the number `user` follows it in the name */
+    bool may_join;           /* its token has all rights in all rooms */
+    /* Not NULL: this is a membership in that room, inside another device's
+     * connection. It has the number 1 there. */
+    const char *room;
     uint32_t tabs_n;
     uint32_t slots_n; /* contenders; their numbers follow the tabs' */
     uint32_t names;   /* number of tab names used so far */
@@ -47,6 +51,9 @@ void load_device_hello(struct load_device *d, struct ws *w, uint64_t now_ms);
 /* Opens a new session under a new name after the old one ended. */
 void load_device_open(struct load_device *d, struct ws *w);
 void load_device_say(struct ws *w, const Pb__TabFrame *frame);
+/* The same through the device's membership, if it is one. */
+void load_device_tell(const struct load_device *d, struct ws *w,
+                      Pb__TabFrame *frame);
 /* Answers pings, offers and revokes, and keeps what the next hello needs.
  * Returns true if the device got a new epoch. */
 bool load_device_answer(struct load_device *d, struct ws *w,

@@ -1,8 +1,11 @@
 /* load_group.c - groups of clients that send each other messages, through
  * relays or through the servers that rivals.mjs compares them with.
  *
- *     load group baton|ws|socket.io SERVER,... CLIENTS GROUP_N [SECRET_FILE
- * [N]]
+ *     load group KIND SERVER,... CLIENTS GROUP_N [SECRET_FILE [N]]
+ *
+ * KIND is baton, room, ws or socket.io. With baton, a group is a user. With
+ * room, it is a shared room of so many users, and a client is ready once it
+ * knows all of them.
  *
  * SERVER is IPV4:PORT. A list that begins with wss:// uses TLS. With several
  * servers, the clients of a group connect to different ones. N of them dial in
@@ -15,7 +18,8 @@
  * In each of GROUPS groups, one client then sends a message to the others, and
  * the next one as soon as all have received it. A line of JSON reports the
  * number of messages and their latency. A group of one (baton only) is a device
- * with two tabs. The program ends with stdin. */
+ * with two tabs. If GROUPS exceeds their number, groups have several senders.
+ * The program ends with stdin. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -36,9 +40,13 @@
 struct client {
     struct ws ws;
     struct load_device device; /* only for relays */
+    struct load_device member; /* only in a room */
+    uint32_t known_n;          /* devices in its view of the room */
+    bool arrived;
     bool ready;
 };
 
+/* A sender in its group. */
 struct group {
     uint64_t said_ns; /* 0: no message is under way */
     uint32_t seq;
@@ -47,6 +55,7 @@ struct group {
 
 enum heard {
     HEARD_NOTHING,
+    HEARD_ARRIVAL, /* it isn't ready yet, but needs the others for that */
     HEARD_WELCOME,
     HEARD_MESSAGE,
 };
@@ -67,6 +76,7 @@ static uint32_t clients_n;
 static uint32_t dialed_n;
 static uint64_t dials_a_second; /* 0: no limit */
 static uint64_t started_ns;
+static uint32_t arrived_n;
 static uint32_t ready_n;
 static struct group *groups;
 static uint32_t group_n;
@@ -114,7 +124,49 @@ static void baton_say(uint32_t i, struct bytes message)
     Pb__TabFrame frame = PB__TAB_FRAME__INIT;
     frame.op_case = PB__TAB_FRAME__OP_SEND;
     frame.send = &send;
-    load_device_say(&clients[i].ws, &frame);
+    load_device_tell(&clients[i].member, &clients[i].ws, &frame);
+}
+
+static void room_hello(uint32_t i)
+{
+    struct client *c = &clients[i];
+    char room[16];
+    (void)snprintf(room, sizeof room, "g%" PRIu32, i / group_n);
+    c->device.user = i;
+    c->device.may_join = true;
+    baton_hello(i);
+    load_device_init(&c->member, i, i);
+    c->member.room = strdup(room);
+    load_device_hello(&c->member, &c->ws, now_ns / 1000000);
+}
+
+/* No member leaves, so each change of presence is a new device. */
+static enum heard room_hear(uint32_t i, struct bytes *in)
+{
+    struct client *c = &clients[i];
+    const Pb__RelayFrame *frame = load_device_read(*in);
+    if (frame->body_case != PB__RELAY_FRAME__BODY_ROOM) {
+        (void)load_device_answer(&c->device, &c->ws, frame, now_ns / 1000000);
+        return HEARD_NOTHING;
+    }
+    if (frame->room->closed != 0) {
+        load_fail("a membership has ended", frame->room->reason);
+    }
+    frame = frame->room->frame;
+    (void)load_device_answer(&c->member, &c->ws, frame, now_ns / 1000000);
+    if (frame->body_case == PB__RELAY_FRAME__BODY_DELIVERY) {
+        *in = codec_bytes(frame->delivery->data);
+        return HEARD_MESSAGE;
+    }
+    if (frame->body_case != PB__RELAY_FRAME__BODY_VIEW) {
+        return HEARD_NOTHING;
+    }
+    c->known_n = frame->view->whole ? 0 : c->known_n;
+    for (size_t at = 0; at < frame->view->n_devices; at++) {
+        c->known_n +=
+            frame->view->devices[at]->presence == PB__PRESENCE__PRESENCE_ACTIVE;
+    }
+    return c->known_n >= group_n ? HEARD_WELCOME : HEARD_ARRIVAL;
 }
 
 /* --- other servers -------------------------------------------------------- */
@@ -190,6 +242,11 @@ static const struct kind kinds[] = {
      baton_hello,
      baton_hear,
      baton_say},
+    {"room",
+     {.path = "/ws", .protocol = "baton.v1"},
+     room_hello,
+     room_hear,
+     baton_say},
     {"ws", {.path = "/", .text = true}, ws_hello, ws_hear, ws_say},
     {"socket.io",
      {.path = "/socket.io/?EIO=4&transport=websocket", .text = true},
@@ -207,9 +264,10 @@ static void say_next(uint32_t g)
     group->seq++;
     group->heard_n = 0;
     group->said_ns = now_ns;
-    (void)snprintf(text, sizeof text, "%08" PRIx32 "%0*d", group->seq,
-                   MESSAGE_BYTES - SEQ_DIGITS, 0);
-    kind->say(g * group_n,
+    (void)snprintf(text, sizeof text, "%08" PRIx32 "%0*" PRIx32, group->seq,
+                   MESSAGE_BYTES - SEQ_DIGITS, g);
+    const uint32_t groups_n = clients_n / group_n;
+    kind->say(g % groups_n * group_n + g / groups_n,
               (struct bytes){(const uint8_t *)text, MESSAGE_BYTES});
 }
 
@@ -223,15 +281,22 @@ static void note(uint64_t took_ns)
     times_us[times_n++] = took_ns / 1000;
 }
 
+static uint32_t number_at(const uint8_t *digits)
+{
+    char text[SEQ_DIGITS + 1] = "";
+    memcpy(text, digits, SEQ_DIGITS);
+    return (uint32_t)strtoul(text, NULL, 16);
+}
+
 /* A group's first message can be lost while connections between relays still
  * open. So it is repeated until every client has it, and it isn't counted. */
-static void take_message(uint32_t i, struct bytes in)
+static void take_message(struct bytes in)
 {
-    struct group *group = &groups[i / group_n];
-    char seq[SEQ_DIGITS + 1] = "";
     ASSERT(in.n >= MESSAGE_BYTES);
-    memcpy(seq, in.data, SEQ_DIGITS);
-    if (group->said_ns == 0 || strtoul(seq, NULL, 16) != group->seq) {
+    const uint32_t g = number_at(in.data + MESSAGE_BYTES - SEQ_DIGITS);
+    ASSERT(g < clients_n);
+    struct group *group = &groups[g];
+    if (group->said_ns == 0 || number_at(in.data) != group->seq) {
         return;
     }
     if (begun_ns != 0) {
@@ -245,7 +310,7 @@ static void take_message(uint32_t i, struct bytes in)
         group->said_ns = 0;
         warm_n++;
     } else {
-        say_next(i / group_n);
+        say_next(g);
     }
 }
 
@@ -309,7 +374,7 @@ static bool take_order(void)
     active_n = (uint32_t)strtoul(line, &rest, 10);
     seconds = strtoul(rest, NULL, 10);
     ASSERT(ready_n == clients_n);
-    ASSERT(active_n > 0 && active_n <= clients_n / group_n && seconds > 0);
+    ASSERT(active_n > 0 && active_n <= clients_n && seconds > 0);
     begun_ns = 0;
     warm_n = 0;
     lost_n = 0;
@@ -324,7 +389,7 @@ static bool take_order(void)
 
 static void dial_some(void)
 {
-    uint64_t until_n = min_u64(clients_n, ready_n + ARRIVING_MAX);
+    uint64_t until_n = min_u64(clients_n, arrived_n + ARRIVING_MAX);
     if (dials_a_second != 0) {
         until_n = min_u64(until_n,
                           (now_ns - started_ns) * dials_a_second / 1000000000);
@@ -335,8 +400,15 @@ static void dial_some(void)
     }
 }
 
+static void arrive(uint32_t i)
+{
+    arrived_n += !clients[i].arrived;
+    clients[i].arrived = true;
+}
+
 static void welcome(uint32_t i)
 {
+    arrive(i);
     ready_n += !clients[i].ready;
     if (!clients[i].ready && ready_n == clients_n) {
         printf("{\"connected\":%" PRIu32 "}\n", ready_n);
@@ -361,11 +433,14 @@ static void take(uint32_t i, struct ws *w, enum ws_result r,
     switch (kind->hear(i, &message)) {
     case HEARD_NOTHING:
         break;
+    case HEARD_ARRIVAL:
+        arrive(i);
+        break;
     case HEARD_WELCOME:
         welcome(i);
         break;
     case HEARD_MESSAGE:
-        take_message(i, message);
+        take_message(message);
         break;
     }
 }
@@ -388,14 +463,15 @@ static bool read_arguments(int argc, char **argv)
     group_n = (uint32_t)strtoul(argv[4], NULL, 10);
     dials_a_second = argc > 6 ? strtoul(argv[6], NULL, 10) : 0;
     return kind != NULL && clients_n <= WS_CLIENTS_MAX && group_n > 0 &&
-           clients_n >= group_n && (kind != &kinds[0] || argc > 5);
+           clients_n >= group_n && (kind->say != baton_say || argc > 5);
 }
 
 int group_run(int argc, char **argv)
 {
     if (!read_arguments(argc, argv)) {
-        load_fail("usage", "load group baton|ws|socket.io SERVER,... CLIENTS "
-                           "GROUP_N [SECRET_FILE [N]]");
+        load_fail("usage",
+                  "load group baton|room|ws|socket.io SERVER,... CLIENTS "
+                  "GROUP_N [SECRET_FILE [N]]");
     }
     static const char scheme[] = "wss://";
     struct ws_target target = kind->target;
@@ -403,11 +479,11 @@ int group_run(int argc, char **argv)
     servers_n = fleet_begin(argv[2] + (target.tls ? strlen(scheme) : 0), target,
                             (struct fleet_hooks){find, take});
     fleet_watch_stdin();
-    if (kind == &kinds[0]) {
+    if (kind->say == baton_say) {
         load_device_begin(argv[5]);
     }
     clients = load_alloc(clients_n, sizeof *clients);
-    groups = load_alloc(clients_n / group_n + 1, sizeof *groups);
+    groups = load_alloc(clients_n, sizeof *groups);
     for (uint32_t i = 0; i < clients_n; i++) {
         load_device_init(&clients[i].device, i, i / group_n);
         clients[i].device.tabs_n = group_n == 1 ? 2 : 1;

@@ -32,6 +32,7 @@ DEFAULTS = {'election_ms': 1000, 'heartbeat_ms': 100, 'map_mb': 1024,
 # One client sends as fast as possible.
 NO_LIMITS = {'messages_per_second': 1000000,
              'user_messages_per_second': 1000000,
+             'room_messages_per_second': 1000000,
              'address_messages_per_second': 0}
 RESTART_CLIENTS = 10000
 ROUND_S = 60
@@ -153,12 +154,12 @@ class Relays:
 class Rival:
     """A server of rivals.mjs."""
 
-    def __init__(self, lab, kind, certificate=None):
+    def __init__(self, lab, kind, certificate=None, redis=''):
         self.process = subprocess.Popen(
             ['node', '--expose-gc', RIVALS, kind]
             + ([certificate] if certificate else []),
             stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-            env=clean_environment())
+            env=clean_environment({'REDIS_URL': redis}))
         lab.undo.append(self.process.kill)
         self.pids = [self.process.pid]
         self.address = '127.0.0.1:%d' % readline(self.process)

@@ -3,6 +3,7 @@
  *   node --expose-gc tests/bench/rivals.mjs ws|socket.io [CERTIFICATE_AND_KEY]
  *
  * prints its port. For each line on stdin, it collects its garbage and answers.
+ * Socket.IO servers with the same REDIS_URL share their groups.
  *
  * Both servers are minimal. A client's first message names its group, and its
  * later messages go to the group's other clients. There is no authentication
@@ -34,8 +35,18 @@ function serveWs(server) {
   });
 }
 
-function serveSocketIo(server) {
+async function redisAdapter(url) {
+  const { createAdapter } = await import("@socket.io/redis-adapter");
+  const { createClient } = await import("redis");
+  const connect = () => createClient({ url }).connect();
+  return createAdapter(await connect(), await connect());
+}
+
+async function serveSocketIo(server) {
   const io = new Server(server, { transports: ["websocket"] });
+  if (process.env.REDIS_URL) {
+    io.adapter(await redisAdapter(process.env.REDIS_URL));
+  }
   io.on("connection", (socket) => {
     // Saves memory, as the documentation of Socket.IO advises.
     socket.conn.request = null;
@@ -53,7 +64,7 @@ const server = pem
   ? createSecureServer({ cert: pem, key: pem })
   : createServer();
 const kinds = { ws: serveWs, "socket.io": serveSocketIo };
-kinds[kind](server);
+await kinds[kind](server);
 server.listen(0, "127.0.0.1", 4096, () => console.log(server.address().port));
 process.stdin.on("data", () => {
   globalThis.gc();

@@ -8,12 +8,16 @@
 # `run.sh users` the shared data of a million users (users.py),
 # `run.sh million` those users with their devices (million.py).
 # `run.sh tenants` measures a tenant beside another at its quotas (quotas.py).
+# `run.sh rooms` compares a room of 1,000 users with Socket.IO's (rooms.py).
 # TMPDIR sets the disk for the nodes' data.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 if [[ ${1:-} == relay ]]; then
     shift
     exec python3 tests/bench/relay.py "$@"
+fi
+if [[ ${1:-} == rooms ]]; then
+    exec python3 tests/bench/rooms.py
 fi
 if [[ ${1:-} == peers ]]; then
     shift
