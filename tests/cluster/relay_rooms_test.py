@@ -363,7 +363,7 @@ def wrong_frames(lab):
     equal('before the hello', early.socket.until_closed().code, PROTOCOL)
 
 
-def a_crowd_gets_changes(lab):
+def a_crowd_gets_in(lab):
     """More members than a user may have devices. tests/bench/rooms.py has
     1,000."""
     relays = pair(lab)
@@ -383,9 +383,6 @@ def a_crowd_gets_changes(lab):
             sockets.register(guest.socket.sock, selectors.EVENT_READ, guest)
         until('each knows all', lambda: hear(lambda: all(
             len(one.group) == len(members) for one in members)))
-        views = sum(got.view is not None for one in members
-                    for got in one.heard)
-        assert views < 15 * len(members), views
         members[0].send(send={'tab': 1, 'target': 'TARGET_ALL', 'keep': True})
         until('all have the message', lambda: hear(lambda: all(
             any(got.delivery for got in one.heard) for one in members[1:])))
@@ -397,4 +394,4 @@ if __name__ == '__main__':
          a_new_token_narrows_or_ends, the_backend_admits_and_removes,
          a_full_state_prevents_no_removal, no_join_without_the_cluster,
          forget_and_revoke_reach_members, a_membership_moves_and_says_goodbye,
-         limits_have_names, wrong_frames, a_crowd_gets_changes])
+         limits_have_names, wrong_frames, a_crowd_gets_in])

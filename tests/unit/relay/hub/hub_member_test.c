@@ -21,6 +21,8 @@ struct scene {
     bool withholds;        /* reads of admissions get no answer */
     uint64_t withheld;     /* the tag of such a read */
     char key[ROOM_ADMISSION_KEY_BYTES];
+    uint32_t views_n;
+    uint32_t devices_n; /* in all of them */
     char heard[256]; /* deliveries' data, and ends */
 };
 
@@ -37,6 +39,10 @@ static void on_frame(struct kit *k, hub_conn c, const Pb__RelayFrame *frame)
     }
     frame = frame->body_case == PB__RELAY_FRAME__BODY_ROOM ? frame->room->frame
                                                            : frame;
+    if (frame->body_case == PB__RELAY_FRAME__BODY_VIEW) {
+        s->views_n++;
+        s->devices_n += (uint32_t)frame->view->n_devices;
+    }
     if (frame->body_case == PB__RELAY_FRAME__BODY_DELIVERY) {
         (void)snprintf(s->heard + n, sizeof s->heard - n, "%.*s ",
                        (int)frame->delivery->data.len,
@@ -179,6 +185,24 @@ static void rooms_take_turns_after_urgent_frames(void **state)
     assert_string_equal(s->heard, "B own a own b a a a ");
 }
 
+static void joins_share_their_views(void **state)
+{
+    struct scene *s = *state;
+    join(s, 1, "a");
+    kit_wait(&s->kit, 100);
+    s->views_n = 0;
+    s->devices_n = 0;
+    for (int i = 0; i < 100; i++) {
+        char device[KIT_NAME];
+        (void)snprintf(device, sizeof device, "u@%016d", i);
+        (void)kit_open_elsewhere(&s->kit, ROOM_GROUP_PREFIX "a", device, "t");
+        kit_turn(&s->kit);
+    }
+    kit_wait(&s->kit, 100);
+    assert_int_equal(s->devices_n, 100);
+    assert_in_range(s->views_n, 1, 3);
+}
+
 static void a_removal_doesnt_wait_for_a_slow_reader(void **state)
 {
     struct scene *s = *state;
@@ -236,6 +260,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(rooms_take_turns_after_urgent_frames),
+        TEST(joins_share_their_views),
         TEST(a_removal_doesnt_wait_for_a_slow_reader),
         TEST(a_removal_during_the_first_read_counts),
         TEST(a_removal_counts_without_its_event),
