@@ -105,7 +105,9 @@ void edge_link_request(struct edge *e, const struct http_event *asked)
         e->counts.malformed++;
         refuse(call, 400, "expected step=open, or step=STEP.ID.FROM\n");
     } else if (call->step == LINK_OPEN && e->draining) {
-        refuse(call, 503, "this relay is stopping: try another one\n");
+        /* After 503, a balancer would try another relay with the same `link`,
+         * and pass the link's later requests to this one. */
+        refuse(call, 409, "this relay is stopping: try another link\n");
     } else if (call->step == LINK_OPEN) {
         edge_link_open(e, asked, call);
     } else {

@@ -2,9 +2,11 @@
 // phone that reaches a relay directly. Fails by an exception.
 //
 //   node network_pages.mjs fallback PROXY RELAY TOKEN [SWITCH]
+//   node network_pages.mjs stop PROXY RELAY TOKEN PID...
 //   node network_pages.mjs slow RELAY RELAY TOKEN
 //
-// The proxy passes WebSockets once the file SWITCH exists.
+// The proxy passes WebSockets once the file SWITCH exists. The PIDs are those of
+// the relays r0, r1 and so on.
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import net from "node:net";
@@ -12,7 +14,7 @@ import net from "node:net";
 import { connect } from "../../build/web/node.js";
 import { eventually } from "../../examples/kit/wait.mjs";
 
-const [story, proxy, relay, token, switchFile] = process.argv.slice(2);
+const [story, proxy, relay, token, ...more] = process.argv.slice(2);
 const upTo = (n) => Array.from({ length: n }, (_, at) => at);
 
 async function device(name, url, options) {
@@ -49,7 +51,7 @@ async function exchange(from, to, keep) {
   assert.deepEqual(to.heard.splice(0), all);
 }
 
-async function fallback() {
+async function fallback(switchFile) {
   let tokens = 0;
   const laptop = await device("laptop", proxy, {
     token: () => (tokens++, token),
@@ -92,6 +94,27 @@ async function fallback() {
   await eventually("the phone leads", () => phone.terms.length);
   assert.equal(phone.terms[0].state, "half done");
   await phone.baton.close();
+}
+
+/** The laptop's relay stops, and the next one dies. */
+async function stop(...pids) {
+  const laptop = await device("laptop", proxy);
+  const status = () => laptop.baton.debug.snapshot().status;
+  laptop.lead();
+  await eventually("it leads", () => laptop.terms.length);
+  for (const signal of ["SIGTERM", "SIGKILL"]) {
+    const before = status().relay;
+    process.kill(Number(pids[before.slice(1)]), signal);
+    await eventually(
+      "it's at another relay",
+      () => status().state == "online" && status().relay != before,
+    );
+    await laptop.baton.send("all", {});
+  }
+  await eventually("it leads", () => laptop.terms.at(-1).right());
+  assert.equal(laptop.terms.at(-1).epoch, laptop.terms[0].epoch);
+  assert.equal(laptop.quality().via, "http");
+  await laptop.baton.close();
 }
 
 /** A network that can stall, and buffers everything meanwhile. */
@@ -172,4 +195,4 @@ async function slow() {
   await phone.baton.close();
 }
 
-await { fallback, slow }[story]();
+await { fallback, stop, slow }[story](...more);

@@ -4,7 +4,7 @@ import os
 import re
 
 from gateway import Gateway
-from lab import Lab, equal, run
+from lab import Lab, equal, run, until
 from proxies_test import (NGINX, Proxy, await_ready, start_haproxy,
                           start_nginx)
 from rooms import ALL, token
@@ -34,7 +34,8 @@ BUFFERS = 'proxy_http_version 1.0; proxy_ignore_headers X-Accel-Buffering;'
 
 def start_relays(lab: Lab, n: int) -> list[Gateway]:
     cluster = lab.cluster(size=1)
-    relays = [Gateway(lab, cluster, 'r%d' % at).start() for at in range(n)]
+    relays = [Gateway(lab, cluster, 'r%d' % at, drain_ms=1000).start()
+              for at in range(n)]
     for relay in relays:
         await_ready(relay)
     return relays
@@ -107,6 +108,19 @@ def haproxy_keeps_a_link_at_its_relay(lab: Lab) -> None:
     behind_recipe(lab, start_haproxy)
 
 
+def a_link_leaves_a_relay_that_ends(lab: Lab) -> None:
+    relays = start_relays(lab, 3)
+    proxy = Stripping(lab, relays)
+    proxy.places['10.0.0.6:7401'] += '\n    server r3 ' + relays[2].address
+    start_haproxy(proxy)
+    for relay in relays:
+        until('it knows the others', lambda r=relay: r.metric('peers') == 2)
+    pages(lab, 'stop', 'wss://%s/ws' % proxy.address, relays[0],
+          *(str(relay.process.pid) for relay in relays))
+    stopped = [relay for relay in relays if relay.said(' draining ')]
+    equal('exit codes', [relay.process.ended() for relay in stopped], [0])
+
+
 def urgent_messages_pass_a_stalled_link(lab: Lab) -> None:
     relay, = start_relays(lab, 1)
     pages(lab, 'slow', 'ws://' + relay.address, relay)
@@ -115,5 +129,5 @@ def urgent_messages_pass_a_stalled_link(lab: Lab) -> None:
 if __name__ == '__main__':
     run([a_proxy_refuses_websockets_for_a_while, a_proxy_buffers_answers,
          a_proxy_knows_no_links, nginx_keeps_a_link_at_its_relay,
-         haproxy_keeps_a_link_at_its_relay,
+         haproxy_keeps_a_link_at_its_relay, a_link_leaves_a_relay_that_ends,
          urgent_messages_pass_a_stalled_link])

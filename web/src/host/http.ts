@@ -11,6 +11,10 @@ const TYPE = "application/x-baton";
 const ELSEWHERE = 409;
 /* Enough for a balancer that knows no links, with a few relays behind it. */
 const TRIES = 32;
+/* After so many requests without a miss, the balancer knows links. If it changes
+ * its choice, a new link is faster than many tries. */
+const STICKY_HITS = 8;
+const FEW_TRIES = 5;
 const HEAD_BYTES = 4;
 const CLOSE_BIT = 2 ** 31;
 const ID_DIGITS = 16;
@@ -48,6 +52,9 @@ export class HttpSocket implements WebSocketLike {
   onclose: ((event: Closed) => void) | null = null;
 
   readonly #url: URL;
+  /** A balancer can choose the relay by this. */
+  #link = "";
+  #hits = 0;
   #id = "";
   #secret?: Uint8Array;
   /** Records that the relay hasn't confirmed, and the number of the first. */
@@ -59,10 +66,7 @@ export class HttpSocket implements WebSocketLike {
   #reading = new AbortController();
 
   constructor(url: string) {
-    const to = (this.#url = new URL(url.replace("ws", "http")));
-    // A balancer can choose the relay by `link`.
-    const link = Math.random().toString(36).slice(2);
-    to.search += `${to.search && "&"}link=${link}&step=`;
+    this.#url = new URL(url.replace("ws", "http"));
     this.#run().catch((error) => this.#fail(error));
   }
 
@@ -109,16 +113,18 @@ export class HttpSocket implements WebSocketLike {
 
   /** Resolves with undefined if no answer came. */
   #fetch(step: string, init: RequestInit): Promise<Response | undefined> {
-    const how = { method: "POST", credentials: "include" } as const;
-    return fetch(
-      `${this.#url.origin}${this.#url.pathname}${this.#url.search}${step}`,
-      {
-        ...how,
-        redirect: "error",
-        referrer: "",
-        ...init,
-      },
-    ).catch(() => undefined);
+    if (step == "open") {
+      this.#link = Math.random().toString(36).slice(2);
+    }
+    const { origin, pathname, search } = this.#url;
+    const query = `${search ? `${search}&` : "?"}link=${this.#link}&step=${step}`;
+    return fetch(origin + pathname + query, {
+      method: "POST",
+      credentials: "include",
+      redirect: "error",
+      referrer: "",
+      ...init,
+    }).catch(() => undefined);
   }
 
   /**
@@ -130,22 +136,26 @@ export class HttpSocket implements WebSocketLike {
     init: RequestInit,
     failed?: boolean,
   ): Promise<Response> {
+    const opens = step == "open";
+    const most = opens || this.#hits >= STICKY_HITS ? FEW_TRIES : TRIES;
     for (let tries = 1; ; tries++) {
       init.signal!.throwIfAborted();
       const answer = await this.#fetch(step, init);
       if (answer?.ok && answer.headers.get("content-type") == TYPE) {
+        this.#hits += tries == 1 || opens || failed ? 1 : -Infinity;
         return answer;
       }
       answer?.body?.cancel().catch(() => undefined);
-      if (failed || tries == TRIES) {
+      const missed = answer?.status == ELSEWHERE;
+      if (failed || tries == most || (opens && !missed)) {
         throw new Error(
-          answer?.status == ELSEWHERE
-            ? "the requests reach another relay"
+          missed
+            ? "the requests reach the wrong relay"
             : `HTTP gives ${answer?.status ?? "no answer"}`,
         );
       }
-      failed = answer?.status != ELSEWHERE;
-      init.keepalive &&= !failed; // the app may have used the room for those
+      failed = !missed;
+      init.keepalive &&= missed; // the app may have used the room for those
     }
   }
 
@@ -178,7 +188,7 @@ export class HttpSocket implements WebSocketLike {
   async #run(): Promise<void> {
     const began = performance.now();
     const { signal } = this.#reading;
-    await this.#take(await this.#post("open", { signal }, true));
+    await this.#take(await this.#post("open", { signal }));
     if (this.readyState == CONNECTING) {
       throw new Error("the answer isn't a relay's");
     }

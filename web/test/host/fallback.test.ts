@@ -74,6 +74,22 @@ test("a login page in the relay's place isn't a link", async (t) => {
   assert.equal(baton.debug.snapshot().status.state, "online");
 });
 
+test("an open tries a few other relays if one is stopping", async (t) => {
+  const urls = new Set<string>();
+  t.mock.method(console, "warn", () => undefined);
+  t.mock.method(globalThis, "fetch", async (url: string) => {
+    urls.add(url);
+    return new Response("", { status: 409 });
+  });
+  await open(direct());
+  relay.up = false;
+  relay.line.end(1006, "");
+  for (let ms = 0; ms < 1000 && !urls.size; ms++) {
+    await pass(1);
+  }
+  assert.equal(urls.size, 5);
+});
+
 test("an app's own class is never replaced", async (t) => {
   const steps = serve(t, KEY);
   await open();
