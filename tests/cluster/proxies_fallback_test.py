@@ -33,9 +33,11 @@ BUFFERS = 'proxy_http_version 1.0; proxy_ignore_headers X-Accel-Buffering;'
 
 
 def start_relays(lab: Lab, n: int) -> list[Gateway]:
+    """A busy relay may read a whole burst of direct messages in one turn, so a
+    quarter of a queue has room for that."""
     cluster = lab.cluster(size=1)
-    relays = [Gateway(lab, cluster, 'r%d' % at, drain_ms=1000).start()
-              for at in range(n)]
+    relays = [Gateway(lab, cluster, 'r%d' % at, drain_ms=1000,
+                      queue_kb=1024).start() for at in range(n)]
     for relay in relays:
         await_ready(relay)
     return relays
