@@ -1,6 +1,6 @@
 // A room's stored data: they outlive a page, belong to one user, and go at a
 // removal and a sign-out.
-import { ONLINE, STORED } from "../app.mjs";
+import { STORED } from "../app.mjs";
 import { eventually } from "../lab.mjs";
 import { join, startRooms } from "../rooms.mjs";
 
@@ -10,6 +10,10 @@ const write = (value) =>
   `${AURA}.set("draft", "${value}").catch(() => {}), ${AURA}.saved()`;
 const refusal = (call) =>
   `${call}.then(() => "done", ({ status, code }) => code ?? status)`;
+
+/* STORED opens each database, which would make one again that is just going. */
+const NAMES = `indexedDB.databases().then((bases) =>
+  [...Object.keys(localStorage), ...bases.map(({ name }) => name)].join(" "))`;
 
 const WORKER = `import { connect } from "/baton/whole.js";
 onmessage = async ({ data: { relay, token, name } }) => {
@@ -25,7 +29,8 @@ async function offline(app, name, [alice, bob]) {
   const first = await open(alice, options);
   await first.evaluate(join(name));
   await first.evaluate(`${AURA}.set("colour", "red")`);
-  await bob.evaluate("baton.debug.ping()");
+  await bob.evaluate(join(name));
+  await bob.until("room.debug.snapshot().session && users.length == 2");
   let second;
   await relay.restart(async () => {
     await first.until('roomStatus.state != "online"');
@@ -36,8 +41,7 @@ async function offline(app, name, [alice, bob]) {
     await second.evaluate(join(name));
     const hers = { colour: "red", draft: "hers" };
     same("her state, offline", await second.evaluate(ALL), hers);
-    await bob.until(`!(${ONLINE})`);
-    await bob.evaluate(join(name));
+    await bob.until('roomStatus.state != "online"');
     same("his state, offline", await bob.evaluate(ALL), {});
   });
   await bob.until(`${AURA}.get("draft") == "hers" && said.length`);
@@ -82,9 +86,11 @@ export default {
     const { ok } = await app.backend("remove", { room: name, user: him });
     same("the removal is accepted", ok, true);
     await bob.until('roomStatus.state == "closed" && roomStatus.code == 4206');
+    let rest;
     await eventually(
-      "his data of the room are gone",
-      async () => !/colour|baton-member[^,]*bob/.test(await stored()),
+      () => `his data of the room are gone from ${rest}`,
+      async () =>
+        !/baton-member[^,]*bob/.test((rest = await bob.evaluate(NAMES))),
     );
     same("his next join", await bob.evaluate(refusal(join(name))), 4206);
     return {};

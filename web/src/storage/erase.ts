@@ -241,7 +241,13 @@ async function eraseRoomBases(home: string, user?: string): Promise<Unsent> {
     if (store) {
       await deleteBase(`${home}/state`);
     }
-    return { writes, messages: await eraseQueue(`${home}/${user ?? last}`) };
+    const queue = `${home}/${user ?? last}`;
+    const messages = await eraseQueue(queue);
+    if (store) {
+      // WebKit lists a database after an attempt to open it, with the user's name.
+      await deleteBase(queue);
+    }
+    return { writes, messages };
   } finally {
     done.abort();
   }
