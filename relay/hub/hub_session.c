@@ -364,7 +364,13 @@ void hub_session_event(struct hub *h, const struct baton_event *e)
     hub_lead_drop(h, t, "the session has ended");
     if (e->type == BATON_SESSION_TAKEN && t->conn != NULL &&
         (t->since == 0 || t->since > e->revision)) {
-        /* An earlier connection's attach may have come just before ours. */
+        /* An earlier connection's attach may have come just before ours. If
+         * ours has succeeded, the session's grants follow without another call.
+         */
+        if (t->since != 0) {
+            t->unsure = true;
+            h->unsure_until_ms = h->now_ms + UNSURE_MS;
+        }
         doubt_tab(h, t, t->attachment);
         hub_job(h, t);
         return;

@@ -101,6 +101,29 @@ static void a_tab_recovers_from_an_attach_that_came_first(void **state)
     assert_false(was_said(k, "CONFLICT"));
 }
 
+/* The library hears late that the session had left, and then that our attach
+ * has brought it back. It reports the session's grant only this once. */
+static void a_grant_behind_a_late_move_reaches_the_tab(void **state)
+{
+    struct kit *k = *state;
+    const struct baton_event taken = {
+        .type = BATON_SESSION_TAKEN, .session = PHONE_SESSION, .revision = 1};
+    const struct baton_event granted = {
+        .type = BATON_GRANTED,
+        .session = PHONE_SESSION,
+        .epoch = kit_scope(k, "alice", "phone")->epoch,
+        .scope = "acme/alice/phone",
+        .device = "phone",
+        .tab = "app"};
+    kit_answer_pings(k, true);
+    hub_event(k->hub, &taken, NULL, k->now_ms);
+    hub_event(k->hub, &granted, NULL, k->now_ms);
+    kit_wait(k, 1000);
+    const struct tab *t = map_get(&k->hub->sessions, PHONE_SESSION);
+    assert_non_null(t);
+    assert_true(t->lead[HUB_DEVICE].told);
+}
+
 static void an_earlier_connection_doesnt_take_the_tab(void **state)
 {
     struct kit *k = *state;
@@ -395,6 +418,7 @@ int main(void)
         TEST(a_late_echo_doesnt_take_the_session),
         TEST(a_return_to_the_same_relay_voids_other_attaches),
         TEST(a_tab_recovers_from_an_attach_that_came_first),
+        TEST(a_grant_behind_a_late_move_reaches_the_tab),
         TEST(an_earlier_connection_doesnt_take_the_tab),
         TEST(an_earlier_connections_activity_is_dropped),
         TEST(only_a_living_connection_replaces_a_later_activity),
