@@ -33,6 +33,7 @@ static void fill_open(struct browser *b, uint32_t i, struct tab_opening *out)
     memset(out->name, 's', sizeof out->name);
     (void)snprintf(out->name, sizeof out->name, "tab-%u-%u", b->life, i);
     memcpy(out->secret, out->name, sizeof out->secret);
+    out->secret[sizeof out->secret - 1] ^= b->goodbyes[i];
     pb__capability__init(&out->priority);
     out->priority.key = PB__CAPABILITY_KEY__PRIORITY;
     out->priority.value = b->priority;
@@ -292,6 +293,7 @@ static void leave(struct browser *b, uint32_t i, bool frozen)
     f.leave = &leave;
     say(b, &f);
     b->tabs[i] = (struct browser_tab){0};
+    b->goodbyes[i] = (uint8_t)(b->goodbyes[i] + b->renews);
 }
 
 static void resign(struct browser *b, uint32_t i)

@@ -48,12 +48,16 @@ struct browser {
     uint32_t life;    /* part of the tabs' names and secrets */
     int32_t priority; /* in each TabOpen; 0: none */
     uint64_t now_ms;  /* before each call */
+    bool renews;      /* a tab's secret changes with each goodbye */
     struct sim_random random;
     void (*say)(void *arg, const Pb__TabFrame *frame);
     void *arg;
 
     bool connected;
     struct browser_tab tabs[BROWSER_TABS]; /* a tab's number is its place + 1 */
+    /* Part of each tab's secret, so that a late goodbye can't end its next
+     * session. */
+    uint8_t goodbyes[BROWSER_TABS];
     uint32_t echoes;
     struct {
         uint64_t sent_ms;
