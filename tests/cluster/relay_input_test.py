@@ -137,7 +137,8 @@ def wrong_types(message, path=()):
             if wire_type != right and not packed:
                 yield ('.'.join(path + (name, str(wire_type))),
                        wire.varint(number << 3 | wire_type) + payload)
-        if inner:
+        # A room's frame can't be for a room.
+        if inner and not (name == 'room' and name in path):
             for where, body in wrong_types(type_name, path + (name,)):
                 yield where, (wire.varint(number << 3 | wire.BYTES)
                               + wire.varint(len(body)) + body)
@@ -272,6 +273,10 @@ def examples(as_json=False):
         'put': {'tab': 1, 'key': 'prefs/theme', 'value': b'1', 'id': 4,
                 'based_on': 3, 'conditional': True, 'ttl_ms': 1000},
         'history': {'key': 'prefs/theme'},
+        'room': {'number': 1, 'join': 'board-7', 'frame': {'hello': {
+            'version': 1, 'user': '*', 'tabs': [tab]}}},
+        'proof': {'key': bytes(65), 'signature': bytes(64)},
+        'mark': {},
         'token': {'token': ws.token(SECRET, user='mutant')},
     }
     assert set(ops) | {'id', 'correlation_id'} == set(wire.MESSAGES['TabFrame'])
@@ -288,9 +293,12 @@ def wrong_order(lab):
     relay, bystander = scene(lab)
     for frame in examples()[1:]:
         closed = closes(relay, frame)
+        said = wire.decode('TabFrame', frame)
         equal('before the hello', (closed.code, closed.reason),
-              (4202, 'expected a hello first')
-              if b'eyJ' not in frame else (4202, closed.reason))
+              (4101, 'the proof answers no challenge') if said.proof
+              else (4202, "a mark that the relay didn't send") if said.mark
+              else (4202, closed.reason) if said.token
+              else (4202, 'expected a hello first'))
     device = relay.device(user='mutant', device='d')
     epoch = device.grant('LEVEL_GROUP').epoch
     level = {'tab': 1, 'level': 'LEVEL_GROUP'}
