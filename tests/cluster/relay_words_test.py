@@ -5,6 +5,8 @@ import signal
 import wire
 from gateway import Gateway
 from lab import equal, run, until
+from relay_link_test import MARKS
+from relay_proof_test import bound, offer
 from relay_upcall_test import App
 
 TAB = {'tab': 1}
@@ -95,7 +97,9 @@ def shape(value, name=''):
                 for field, one in value.plain().items()}
     if isinstance(value, list):
         return [shape(one) for one in value]
-    if isinstance(value, int) and name in TIMES:
+    if name == 'nonce':
+        return len(value)
+    if isinstance(value, int) and name in (*TIMES, 'waiting_bytes'):
         return 'a number'
     return value != 0 if isinstance(value, int) and name in IDS else value
 
@@ -104,6 +108,7 @@ class Talk:
     """Two devices of a user that use one subprotocol."""
 
     def __init__(self, relay, protocol):
+        self.protocol = protocol
         self.user = protocol.replace('.', '-')
         self.devices = {name: relay.device(
             user=self.user, device=name, protocol=protocol, more={'kept': {}})
@@ -144,6 +149,22 @@ class Talk:
         seen = phone.group['laptop']
         equal('activity', seen['activity'], 'tippt "Grüße" \\ \U0001f600')
 
+    def try_options(self, relay):
+        """Gets the frames that only some devices get."""
+        self.says('laptop', {'room': {'number': 1, 'join': 'board-7'}})
+        self.hears('laptop', 'room', {'number': 1, 'closed': 4201})
+        self.devices['bound'] = offer(relay, bound(), protocol=self.protocol)
+        self.hears('bound', 'challenge', {})
+        self.devices['paced'] = relay.device(
+            user=self.user + '-paced', protocol=self.protocol, more=MARKS)
+        self.devices['paced'].grant()
+        for _ in range(4):
+            self.says('paced', {'send': dict(
+                TAB, target='TARGET_TAB', name='one', data=bytes(30000))})
+        self.hears('paced', 'mark', {})
+        for name in ('bound', 'paced'):
+            self.devices.pop(name).close()
+
 
 def same_conversation(lab):
     cluster = lab.cluster(size=1)
@@ -153,6 +174,7 @@ def same_conversation(lab):
              for protocol in ('baton.v1', 'baton.v1.json')]
     for talk in talks:
         talk.go_through()
+        talk.try_options(relay)
     for node in cluster:
         node.kill()
     for talk in talks:
