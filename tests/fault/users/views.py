@@ -24,7 +24,10 @@ def of_page(view: Record, pages: list[Record], backend: Record) -> Iterator[str]
         yield 'shows the devices %s, not %s' % (sorted(shown), sorted(there))
     for other in pages:
         seen = view['devices'].get(other['device'])
-        for field, said in dict(other['said'], presence='active').items():
+        due = dict(other['said'], presence='active')
+        if '/baton-room:' in view['user']:
+            due['priority'] = 0  # a room shows no capabilities
+        for field, said in due.items():
             if seen and other['sends'] and seen[field] != said:
                 yield 'shows the %s of %s as %r, not %r' % (
                     field, other['device'], seen[field], said)
