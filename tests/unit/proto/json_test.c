@@ -133,7 +133,7 @@ static void test_a_whole_message(void **state)
              "{\"key\":\"BATTERY\",\"value\":80},{\"key\":77,\"value\":-5}],"
              "\"observer\":false,\"replace\":false,"
              "\"parent\":\"\",\"parent_namespace\":\"\","
-             "\"partitions\":0,\"weight\":0}}");
+             "\"partitions\":0,\"weight\":0,\"device_key\":\"\"}}");
     assert_true(json_write(&command.base, JSON_SKIP_DEFAULTS, out, sizeof out) >
                 0);
     assert_string_equal(

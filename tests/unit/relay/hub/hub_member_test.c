@@ -23,7 +23,7 @@ struct scene {
     char key[ROOM_ADMISSION_KEY_BYTES];
     uint32_t views_n;
     uint32_t devices_n; /* in all of them */
-    char heard[256]; /* deliveries' data, and ends */
+    char heard[256];    /* deliveries' data, and ends */
 };
 
 static void on_frame(struct kit *k, hub_conn c, const Pb__RelayFrame *frame)
