@@ -19,6 +19,7 @@
 #define FIELD_CORRELATION 3u /* in ClientRequest */
 #define FIELD_LEASE       2u /* in Command */
 #define FIELD_SEQUENCE    3u
+#define FIELD_REASON      4u /* in ClientMessage */
 
 /* S13: the cluster recognizes a repeated command only by its lease and
  * sequence. With another pair, it would take effect twice. */
@@ -54,6 +55,16 @@ void oracle_request_sent(const struct sim_client *c, struct bytes request)
 static uint64_t now_ms(struct sim_client *c)
 {
     return sim_clock_ms(&c->clock, c->world->now_us);
+}
+
+/* A throttled call may take long. A namespace at its share is throttled without
+ * any quota, so also in runs without sim/tenants/. */
+void oracle_answer_sent(struct sim_world *w, struct bytes answer)
+{
+    if (reason_is_throttle((uint32_t)peek_value(answer, FIELD_REASON))) {
+        w->coverage.quota_throttled++;
+        w->refused_us = w->now_us;
+    }
 }
 
 void oracle_prompt(struct sim_client *c)

@@ -142,6 +142,8 @@ struct sim_gap oracle_unavailable(const struct sim_world *w);
 
 /* The client sends this request. */
 void oracle_request_sent(const struct sim_client *c, struct bytes request);
+/* A node sends this answer. */
+void oracle_answer_sent(struct sim_world *w, struct bytes answer);
 /* The client's process continues, or its timers are exact again. */
 void oracle_prompt(struct sim_client *c);
 /* The client has just had a turn. */

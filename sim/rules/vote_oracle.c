@@ -469,6 +469,7 @@ void oracle_client_send(struct sim_node *n, const struct sim_stream *s,
     const struct raft *raft = node_raft(n->real);
     uint64_t deposed = raft_seen_deposed_us(o, raft_term_now(raft));
     oracle_encoded(w, &pb__client_message__descriptor, body);
+    oracle_answer_sent(w, body);
     if (s->hosts[0] >= SIM_HOST_OF_OPERATOR) {
         return; /* it has no lease, or is of sim/relay/ */
     }

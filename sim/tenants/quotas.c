@@ -118,10 +118,6 @@ void quotas_entry(struct tenants *t, const struct model_entry *e, bool counts)
 void quotas_answer(struct tenants *t, const struct tenant_answer *a)
 {
     const uint32_t reason = a->message->reason;
-    if (reason_is_throttle(reason)) {
-        t->world->coverage.quota_throttled++;
-        t->world->refused_us = t->world->now_us; /* its call may take long */
-    }
     t->world->coverage.quota_refused +=
         reason == REASON_SESSIONS_QUOTA || reason == REASON_SHARED_QUOTA;
 }
