@@ -297,6 +297,8 @@ def install_rules(env, alias, root, prefix):
     web = Glob('#build/web/*')
     if web:
         made.append(env.Install(root + '/share/baton/web', web))
+    made.append(env.Install(root + '/share/baton/demo', [
+        Glob('#examples/demo/*.' + end) for end in ('html', 'css', 'js')]))
     if env['PIC'].get('client') and os.path.exists('client/baton.h'):
         inlined = []
         header_text('client/baton.h', inlined)
