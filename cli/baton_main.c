@@ -1,35 +1,14 @@
 /* baton - the command line, one verb per run; cli_help.c lists the verbs. */
 #include <signal.h>
-#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "cli/cli.h"
 #include "cli/cli_signals.h"
 #include "host/log/log.h"
-#include "host/settings/settings.h"
 #include "host/version.h"
-
-/* Returns the file that a flag names, or else an environment variable. NULL:
- * neither does. Opening it will show whether it's usable. */
-static const char *file_of(const char *flag, const char *variable,
-                           char out[VALUE_BYTES_MAX + 1])
-{
-    const char *value = flag != NULL ? flag : getenv(variable);
-    if (value == NULL) {
-        return NULL;
-    }
-    if (settings_plain(SETTING_PATH, value, environ, out) == NULL) {
-        value = out;
-    }
-    return value[0] == '\0' ? NULL : value;
-}
 
 int main(int argc, char **argv)
 {
-    char ca[VALUE_BYTES_MAX + 1];
-    char cert_key[VALUE_BYTES_MAX + 1];
-    char token[VALUE_BYTES_MAX + 1];
     struct cli c = {.timeout_ms = 5000};
     bool help = false;
     bool version = false;
@@ -41,9 +20,6 @@ int main(int argc, char **argv)
     if (rc != CLI_DONE) {
         return rc;
     }
-    c.tls_ca = file_of(c.tls_ca, "BATON_TLS_CA", ca);
-    c.tls_cert_key = file_of(c.tls_cert_key, "BATON_TLS_CERT_KEY", cert_key);
-    c.token_file = file_of(c.token_file, "BATON_TOKEN_FILE", token);
     if (version) {
         version_print("baton");
         return CLI_DONE;

@@ -2,27 +2,27 @@
 
 #include <stdlib.h>
 
+#include "cli/setup/cli_context.h"
 #include "client/calls.h"
 #include "client/cluster_map.h"
 #include "client/locate.h"
-#include "client/logic/logic_route.h"
 #include "client/token.h"
 
 #define OLD_HISTORY_MS 2000u
 
-/* Reads the program's own map, and checks the arguments against it. Returns
- * like cli_connect(). */
-static int read_map(const struct cli *c, const char *name,
+/* Reads the program's own map, and checks the arguments against it. `aimed`:
+ * --endpoints is given. Returns like cli_connect(). */
+static int read_map(const struct cli *c, const char *name, bool aimed,
                     struct cluster_map *map)
 {
     char error[1024];
     struct cluster_settings from = {
-        .map = cluster_map_setting(
-            (struct cluster_setting){c->cluster_map, "--cluster-map"})};
+        .map = cluster_map_setting((struct cluster_setting){
+            c->cluster_map, context_source("cluster-map")})};
     /* Without a namespace, --endpoints may name any node of any cluster. */
     if (name != NULL) {
-        from.endpoints = cluster_map_endpoints(
-            (struct cluster_setting){c->endpoints, "--endpoints"});
+        from.endpoints = cluster_map_endpoints((struct cluster_setting){
+            c->endpoints, context_source("endpoints")});
     }
     if (!cluster_map_read(map, &from, error, sizeof error)) {
         return cli_usage(c, "%s", error);
@@ -34,7 +34,7 @@ static int read_map(const struct cli *c, const char *name,
                          "--cluster-of",
                          name, c->cluster_of);
     }
-    if (name == NULL && map->patterns_n > 0 && c->endpoints == NULL) {
+    if (name == NULL && map->patterns_n > 0 && !aimed) {
         cli_say(c, "this asks only the default cluster; --cluster-of "
                    "NAMESPACE selects another one");
     }
@@ -90,18 +90,9 @@ int cli_connect(struct cli *c, const struct baton_options *extra)
         c->namespace_name[0] != '\0' ? c->namespace_name : c->cluster_of;
     static struct cluster_map map;
     char error[256];
-    struct route route;
-    if (c->endpoints != NULL && route_init(&route, c->endpoints, "--endpoints",
-                                           error, sizeof error) != 0) {
-        return cli_usage(c, "%s", error);
-    }
-    if ((c->tls_ca == NULL) != (c->tls_cert_key == NULL)) {
-        return cli_usage(c,
-                         "--tls-ca and --tls-cert-key (or BATON_TLS_CA and "
-                         "BATON_TLS_CERT_KEY) go together: %s is missing",
-                         c->tls_ca == NULL ? "--tls-ca" : "--tls-cert-key");
-    }
-    const int rc = read_map(c, name, &map);
+    const bool aimed = c->endpoints != NULL;
+    int rc = cli_settle(c);
+    rc = rc == CLI_DONE ? read_map(c, name, aimed, &map) : rc;
     if (rc != CLI_DONE) {
         return rc;
     }
@@ -121,7 +112,7 @@ int cli_connect(struct cli *c, const struct baton_options *extra)
         baton_open_for(&c->options, &place, &c->b, error, sizeof error);
     if (status != BATON_OK) {
         return status == BATON_INVALID ? cli_usage(c, "%s", error)
-                                       : cli_fail(c, status, error);
+                                       : context_fail_to_open(c, status, error);
     }
     if (c->json) {
         locate_warn_in_json(c->b);

@@ -19,7 +19,12 @@ enum cli_exit {
     CLI_REFUSED = 4,
 };
 
+#define CLI_NO_CONTEXT "none"
+
 struct cli {
+    /* Until cli_settle(), the connection's settings are only those of flags. */
+    const char *context; /* a name, a path, or CLI_NO_CONTEXT */
+    bool settled;
     const char *endpoints;
     const char *cluster_map;
     const char *cluster_of; /* the namespace in --cluster-of */
@@ -92,6 +97,7 @@ int cli_admin(struct cli *c);
 int cli_snapshot(struct cli *c);
 int cli_auth(struct cli *c);
 int cli_bench(struct cli *c);
+int cli_context(struct cli *c);
 
 /* --- arguments (cli_args.c) ----------------------------------------------- */
 #define CLI_POSITIONAL_MAX 8
@@ -237,6 +243,9 @@ int cli_fail_one_view(const struct cli *c, enum baton_status status,
                       const char *message, struct cli_age age);
 
 /* --- requests (cli.c) ----------------------------------------------------- */
+/* cli_context.c: completes the flags' settings from variables and the context,
+ * once. cli_connect() calls it. Returns like cli_parse(). */
+MUST_USE int cli_settle(struct cli *c);
 /* Opens a client in c->b, of the cluster that has the arguments' namespace.
  * `extra` has options besides endpoints and timeout, or is NULL. On failure,
  * prints the error and returns an exit code. */

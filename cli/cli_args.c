@@ -226,6 +226,7 @@ int cli_parse_globals(struct cli *c, int *argc, char **argv, bool *out_help,
                       bool *out_version)
 {
     const struct option_row globals[] = {
+        {"--context", OPTION_TEXT, &c->context},
         {"--endpoints", OPTION_TEXT, &c->endpoints},
         {"--cluster-map", OPTION_TEXT, &c->cluster_map},
         {"--cluster-of", CLI_NAME, &c->cluster_of},

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cli/cli.h"
+#include "cli/setup/cli_context.h"
 #include "client/client.h"
 #include "client/events.h"
 #include "proto/backoff.h"
@@ -305,9 +306,14 @@ void cli_say(const struct cli *c, const char *text)
 static int fail(const struct cli *c, enum baton_status status,
                 const char *message, bool one_view, struct cli_age age)
 {
+    char advised[1536];
     int code = cli_exit_of(status);
     if (message == NULL || message[0] == '\0') {
         message = status_name(status);
+    }
+    if (code == CLI_NO_QUORUM &&
+        context_advise(c, message, advised, sizeof advised)) {
+        message = advised;
     }
     if (!c->json) {
         char shown[2048];

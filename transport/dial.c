@@ -408,6 +408,29 @@ void link_loop_wake(struct link_loop *loop)
     inbox_wake(&loop->env.inbox);
 }
 
+/* If only one end uses TLS, the node can't tell us its reason. */
+static void end_closed(struct link *l)
+{
+    char why[TLS_WHY_BYTES];
+    if (stream_refused(&l->stream, why)) {
+        end(l, BATON_UNAVAILABLE, "%s" LINK_NO_TLS "%s", l->address, why);
+    } else if (l->state == LINK_HELLO && l->loop->tls == NULL) {
+        end(l, BATON_UNAVAILABLE,
+            "%s" LINK_NO_TLS
+            "it hung up before its greeting, so it probably needs "
+            "TLS",
+            l->address);
+    } else if (l->state == LINK_HELLO && !stream_has_shaken(&l->stream)) {
+        end(l, BATON_UNAVAILABLE,
+            "%s" LINK_NO_TLS
+            "it hung up in the handshake, so it probably has no TLS",
+            l->address);
+    } else {
+        end(l, BATON_UNAVAILABLE, "%s closed the connection: %s", l->address,
+            stream_why(&l->stream, why));
+    }
+}
+
 /* Reads until there is an event (true) or no more data. */
 static bool take_frames(struct link *l, struct link_event *out)
 {
@@ -433,13 +456,7 @@ static bool take_frames(struct link *l, struct link_event *out)
             r = STREAM_END;
         }
         if (r == STREAM_END) {
-            char why[TLS_WHY_BYTES];
-            /* A node with TLS can't tell its reason to a client without. */
-            const bool may_need_tls =
-                l->state == LINK_HELLO && l->loop->tls == NULL;
-            end(l, BATON_UNAVAILABLE, "%s closed the connection: %s%s",
-                l->address, stream_why(&l->stream, why),
-                may_need_tls ? " (does it need TLS and a certificate?)" : "");
+            end_closed(l);
         } else if (r != STREAM_FRAME) {
             end(l, BATON_UNAVAILABLE,
                 "%s sent a frame that is too long or empty", l->address);

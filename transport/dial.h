@@ -132,5 +132,7 @@ const struct link_peer *link_peer(const struct link *l);
  * connections; BATON_UNAVAILABLE: anything else. */
 const char *link_why(const struct link *l);
 int link_status(const struct link *l);
+/* In that message, this marks a likely fault in the settings for TLS. */
+#define LINK_NO_TLS ": no TLS connection: "
 
 #endif

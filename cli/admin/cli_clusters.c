@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/setup/cli_context.h"
 #include "client/client.h"
 #include "proto/backoff.h"
 
@@ -314,8 +315,8 @@ static int take_map(struct map_clusters *all, const char *text)
     struct route route;
     const struct cluster_settings from = {
         {text != NULL ? text : "", "MAP"},
-        cluster_map_endpoints(
-            (struct cluster_setting){all->c->endpoints, "--endpoints"})};
+        cluster_map_endpoints((struct cluster_setting){
+            all->c->endpoints, context_source("endpoints")})};
     if (route_init(&route, from.endpoints.text, from.endpoints.source, error,
                    sizeof error) != 0 ||
         !cluster_map_read(&all->maps[MAP_WANTED], &from, error, sizeof error)) {
@@ -350,7 +351,8 @@ int cli_clusters(struct cli *c)
     struct map_clusters *all = client_alloc(sizeof *all);
     all->c = c;
     c->cluster_map = ""; /* only the argument may change the stored map */
-    rc = take_map(all, n == 0 ? NULL : args[1]);
+    rc = cli_settle(c);
+    rc = rc == CLI_DONE ? take_map(all, n == 0 ? NULL : args[1]) : rc;
     rc = rc == CLI_DONE ? cli_connect_acting(c) : rc;
     if (rc == CLI_DONE) {
         rc = n == 0 ? show(all) : set(all, force);

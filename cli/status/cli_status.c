@@ -8,6 +8,7 @@
 #include "cli/status/cli_health.h"
 #include "cli/status/cli_view.h"
 #include "client/system.h"
+#include "transport/dial.h"
 
 #define REFRESH_MS 500
 #define RETRY_MS   100
@@ -17,6 +18,11 @@ static int verdict(const struct cli *c, const struct view *v)
 {
     if (view_refusal(v) != NULL) {
         return cli_fail(c, BATON_NOT_ALLOWED, view_refusal(v));
+    }
+    for (size_t i = 0; v->reached_n == 0 && i < v->nodes_n; i++) {
+        if (strstr(v->nodes[i].why, LINK_NO_TLS) != NULL) {
+            return cli_fail(c, BATON_NO_QUORUM, v->nodes[i].why);
+        }
     }
     if (v->reached_n == 0) {
         return cli_fail(c, BATON_NO_QUORUM,

@@ -11,7 +11,8 @@
  * The file (host/settings/file.h) has lines `name = value`; a list may
  * continue on indented lines. An environment variable has the program's prefix,
  * capitals, and _ for -. Quotes and separators around a value are removed
- * (proto/text/value.h). */
+ * (proto/text/value.h). In the file, a path may begin with $HERE/, the file's
+ * own folder. */
 #ifndef HOST_SETTINGS_SETTINGS_H
 #define HOST_SETTINGS_SETTINGS_H
 
@@ -96,6 +97,10 @@ enum settings_result {
 enum settings_result settings_read(const struct settings *s,
                                    const struct settings_source *source,
                                    const struct settings_target *target);
+
+/* Reads only the file at `path`, and sets no defaults. */
+MUST_USE bool settings_read_only(const struct settings *s, const char *path,
+                                 const struct settings_target *target);
 
 /* Returns NULL if there is no such setting. */
 const struct setting *settings_find(const struct settings *s, const char *name);

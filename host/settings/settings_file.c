@@ -1,12 +1,14 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "host/settings/file.h"
 #include "host/settings/settings_inner.h"
 #include "proto/text/value.h"
 
 #define FILE_BYTES_MAX ((size_t)1024 * 1024)
+#define HERE           "$HERE/"
 
 struct file_reading {
     const struct settings_reading *r;
@@ -94,12 +96,34 @@ static bool cut_comment(const struct file_reading *f, const char *line,
     return true;
 }
 
+/* Replaces $HERE in an assigned path. Other relative paths start at the working
+ * directory. */
+static bool expand_here(const struct file_reading *f, const struct setting *s)
+{
+    char whole[2 * (VALUE_BYTES_MAX + 1)];
+    char *value = (char *)f->r->values + s->offset;
+    if (strncmp(value, HERE, strlen(HERE)) != 0) {
+        return true;
+    }
+    const char *slash = strrchr(f->path, '/');
+    const int n =
+        snprintf(whole, sizeof whole, "%.*s%s",
+                 slash == NULL ? 2 : (int)(slash + 1 - f->path),
+                 slash == NULL ? "./" : f->path, value + strlen(HERE));
+    if (n < 0 || (size_t)n >= min_u64(s->bytes, sizeof whole)) {
+        return complain(f, "%s: expected at most %zu bytes with $HERE, got %d",
+                        s->name, s->bytes - 1, n);
+    }
+    memcpy(value, whole, (size_t)n + 1);
+    return true;
+}
+
 /* Assigns the value. If that fails, a comment may be the cause ("500#half"). */
 static bool assign(const struct file_reading *f, const struct setting *s,
                    const char *value, const char *where)
 {
     if (settings_assign(f->r, s, value, where)) {
-        return true;
+        return s->kind != SETTING_PATH || expand_here(f, s);
     }
     const size_t n = strlen(f->r->error);
     if (strpbrk(value, "#;") != NULL && n < f->r->error_bytes) {
@@ -215,4 +239,16 @@ bool settings_read_file(const struct settings_reading *r, const char *path)
     }
     file_free(&file);
     return good;
+}
+
+bool settings_read_only(const struct settings *s, const char *path,
+                        const struct settings_target *target)
+{
+    const struct settings_reading r = {.s = s,
+                                       .values = target->values,
+                                       .where = target->where,
+                                       .error = target->error,
+                                       .error_bytes = target->error_bytes,
+                                       .environment = environ};
+    return settings_read_file(&r, path);
 }

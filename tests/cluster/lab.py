@@ -92,6 +92,8 @@ def free_port():
 def clean_environment(extra=None):
     env = {key: value for key, value in os.environ.items()
            if not key.startswith('BATON_')}
+    # The user's chosen context must not reach a test.
+    env['XDG_CONFIG_HOME'] = os.path.join(wire.ROOT, 'build', 'config')
     env.update(extra or {})
     return env
 

@@ -253,6 +253,11 @@ enum tls_state tls_session_state(const struct tls_session *s)
     return s->stepping ? TLS_SHAKING : s->state;
 }
 
+bool tls_session_has_shaken(const struct tls_session *s)
+{
+    return !s->stepping && s->shaken;
+}
+
 /* --- on the thread of the handshakes -------------------------------------- */
 
 static struct tls_session *session_of(struct tls_job *job)
@@ -426,7 +431,7 @@ struct bytes tls_session_their_name(const struct tls_session *s,
                                     char room[TLS_NAME_BYTES])
 {
     size_t n = 0;
-    if (!s->stepping && s->shaken && tls_gate_enter()) {
+    if (tls_session_has_shaken(s) && tls_gate_enter()) {
         const X509 *theirs = SSL_get0_peer_certificate(s->ssl);
         n = theirs == NULL ? 0 : tls_name_of(theirs, room);
         tls_gate_leave();

@@ -1,0 +1,30 @@
+/* cli_context.h - the settings with which `baton` reaches a cluster.
+ *
+ *    flags, else variables, else the context --cli_settle()--> struct cli
+ *
+ * A context is a file of settings (host/settings/settings.h):
+ *
+ *    ~/.config/baton/contexts/NAME.conf
+ *    ~/.config/baton/context               has the chosen NAME
+ *
+ * Only verbs that connect read it, so a broken one can be repaired. */
+#ifndef CLI_SETUP_CLI_CONTEXT_H
+#define CLI_SETUP_CLI_CONTEXT_H
+
+#include "cli/cli.h"
+
+/* The name of a context's file in a folder of `baton init`. */
+#define CONTEXT_FILE "baton.conf"
+
+/* Returns where a setting such as "endpoints" came from, for messages. */
+const char *context_source(const char *name);
+/* Like cli_fail(), for a client that didn't open. Names the setting if a file
+ * for TLS is the cause. */
+int context_fail_to_open(const struct cli *c, enum baton_status status,
+                         const char *error);
+/* If the message is about a failure of TLS, writes it with the settings to
+ * check, and returns true. */
+bool context_advise(const struct cli *c, const char *message, char *out,
+                    size_t bytes);
+
+#endif
