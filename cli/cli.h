@@ -98,6 +98,12 @@ int cli_snapshot(struct cli *c);
 int cli_auth(struct cli *c);
 int cli_bench(struct cli *c);
 int cli_context(struct cli *c);
+int cli_init(struct cli *c);
+int cli_cert(struct cli *c);
+/* cli/setup/setup_help.c */
+extern const char cli_init_help[];
+extern const char cli_cert_help[];
+extern const char cli_context_help[];
 
 /* --- arguments (cli_args.c) ----------------------------------------------- */
 #define CLI_POSITIONAL_MAX 8

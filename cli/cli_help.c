@@ -504,26 +504,17 @@ const struct verb cli_verbs[] = {
      "  baton auth add worker --role jobs --out worker.token\n"
      "  baton --token-file root.token auth enable\n",
      cli_auth},
+    {"init",
+     "--nodes HOST,... [--relays HOST,...] [--cluster NAME] [--dir DIR] "
+     "[--days N]",
+     "writes the settings, certificates and tokens of a new cluster",
+     cli_init_help, cli_init},
+    {"cert", "issue KIND NAME | renew [FOLDER]... | rotate | retire",
+     "issues and renews certificates in the folder of baton init",
+     cli_cert_help, cli_cert},
     {"context", "list | add NAME [FOLDER] | use NAME | show | remove NAME",
      "stores and chooses the endpoints and credentials of clusters",
-     "  list               lists the contexts; * marks the chosen one\n"
-     "  add NAME [FOLDER]  stores the settings in FOLDER/baton.conf, and those "
-     "of\n"
-     "                     --endpoints, --cluster-map, --tls-ca, "
-     "--tls-cert-key and\n"
-     "                     --token-file. The first context is also chosen\n"
-     "  use NAME           chooses it for later commands; none: no context\n"
-     "  show               shows the settings in effect, and their sources\n"
-     "  remove NAME        removes it, but not the files that it names\n"
-     "\n"
-     "Flags override variables, which override the context. Each context is a "
-     "file\n"
-     "of settings in ~/.config/baton/contexts.\n"
-     "\n"
-     "  baton context add shop cluster/admin\n"
-     "  baton context add test --endpoints 127.0.0.1:7201\n"
-     "  baton --context test status\n",
-     cli_context},
+     cli_context_help, cli_context},
     {"bench",
      "open|renew|leader|watch|churn [--clients N] [--total N] [--pipeline N]",
      "measures the cluster under load",

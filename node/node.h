@@ -38,6 +38,14 @@ struct node_member {
     char http[NODE_ADDRESS_BYTES];
 };
 
+/* The SHA-256 of the first identities' tokens (node_access.h). */
+struct node_first {
+    bool has_admin;
+    bool has_relay; /* only with an admin */
+    uint8_t admin[32];
+    uint8_t relay[32];
+};
+
 struct node_options {
     raft_id id;
     uint64_t cluster;
@@ -67,6 +75,7 @@ struct node_options {
     /* answer reads with consistency `lease` without a round */
     bool lease_reads;
     bool has_secret; /* peers must prove the cluster's secret */
+    struct node_first first;
     struct registry_limits registry_limits;
     /* Memory for the registry: see node_room.h. 0: no end. */
     uint64_t registry_bytes_max;

@@ -168,6 +168,8 @@ char *node_advice_note(const struct node *n)
         note = "no data: waits for baton member add";
     } else if (n->options.commands_held != 0 && !is_beyond_hold(n)) {
         note = "compatible-with keeps the way back open";
+    } else if (node_access_is_closed(n)) {
+        note = "closed: waits for a leader with first-admin, and for all nodes";
     }
     return (char *)(uintptr_t)note; /* encoding only reads it */
 }

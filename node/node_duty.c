@@ -487,6 +487,7 @@ void node_duties(struct node *n)
         return;
     }
     node_room_keep(n);
+    node_access_found(n);
     propose_due(n);
     if (expires_more(n)) {
         expire_leases(n);

@@ -134,6 +134,8 @@ static const struct {
     [PB__ACCESS_CHANGE__ACCESS_DISABLE] = {"access control", "disabled"},
     [PB__ACCESS_CHANGE__ACCESS_RECOVER] = {"identity",
                                            "made an admin by the admin socket"},
+    [PB__ACCESS_CHANGE__ACCESS_FOUND] = {"access control",
+                                         "enabled by the nodes' settings"},
 };
 
 void access_change_text(const Pb__ChangeAccess *change,
@@ -145,10 +147,17 @@ void access_change_text(const Pb__ChangeAccess *change,
     ASSERT(kind > 0 && (size_t)kind < countof(change_words));
     out[0] = '\0';
     append(out, ACCESS_TEXT_BYTES, "", change_words[kind].before);
-    if (change->name[0] != '\0') {
+    const bool founds = kind == PB__ACCESS_CHANGE__ACCESS_FOUND;
+    if (change->name[0] != '\0' && !founds) {
         append(out, ACCESS_TEXT_BYTES, " ", change->name);
     }
     append(out, ACCESS_TEXT_BYTES, " ", change_words[kind].behind);
+    if (founds && change->admin_token_hash.len > 0) {
+        append(out, ACCESS_TEXT_BYTES, " for ", ACCESS_ADMIN_ROLE);
+    }
+    if (founds && change->token_hash.len > 0) {
+        append(out, ACCESS_TEXT_BYTES, " and ", change->name);
+    }
     if (kind == PB__ACCESS_CHANGE__ACCESS_SET_ROLE) {
         access_grants_text(change->grants, change->n_grants, list);
         append(out, ACCESS_TEXT_BYTES, " ", list);

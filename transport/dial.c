@@ -343,7 +343,8 @@ struct link_loop *link_loop_open(const struct link_loop_options *options,
     arena_init(&loop->arena, loop->arena_memory, sizeof loop->arena_memory);
     const struct tls_files tls = {.ca = options->tls_ca_file,
                                   .cert_key = options->tls_cert_key_file,
-                                  .dials_only = true};
+                                  .dials_only = true,
+                                  .to_nodes = true};
     if (!net_tls_open(&tls, &loop->tls, error, error_bytes)) {
         stream_env_fini(&loop->env);
         free(loop);
@@ -408,7 +409,7 @@ void link_loop_wake(struct link_loop *loop)
     inbox_wake(&loop->env.inbox);
 }
 
-/* If only one end uses TLS, the node can't tell us its reason. */
+/* A node with TLS can't tell its reason to a client without. */
 static void end_closed(struct link *l)
 {
     char why[TLS_WHY_BYTES];
@@ -419,11 +420,6 @@ static void end_closed(struct link *l)
             "%s" LINK_NO_TLS
             "it hung up before its greeting, so it probably needs "
             "TLS",
-            l->address);
-    } else if (l->state == LINK_HELLO && !stream_has_shaken(&l->stream)) {
-        end(l, BATON_UNAVAILABLE,
-            "%s" LINK_NO_TLS
-            "it hung up in the handshake, so it probably has no TLS",
             l->address);
     } else {
         end(l, BATON_UNAVAILABLE, "%s closed the connection: %s", l->address,

@@ -154,7 +154,8 @@ struct transport *transport_open(const struct transport_options *options,
     ready_init(t);
     accept_init(t);
     const struct tls_files tls = {.ca = options->tls_ca_file,
-                                  .cert_key = options->tls_cert_key_file};
+                                  .cert_key = options->tls_cert_key_file,
+                                  .to_nodes = true};
     if (!copy_options(t, options)) {
         (void)snprintf(error, error_bytes, "out of memory");
     } else if (make_self(t, options, error, error_bytes) &&

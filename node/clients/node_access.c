@@ -291,15 +291,27 @@ void node_access_authenticate(struct node *n, uint64_t conn, struct bytes token)
 
 /* --- one request ---------------------------------------------------------- */
 
+bool node_access_is_closed(const struct node *n)
+{
+    return n->options.first.has_admin && access_rules(n->registry) == 0;
+}
+
 bool node_access_is_on(const struct node *n)
 {
-    return access_is_on(n->registry);
+    return access_is_on(n->registry) || node_access_is_closed(n);
 }
 
 bool node_access_admits(struct node *n, uint64_t conn,
                         const Pb__ClientRequest *request)
 {
     n->gate.now = caller_of(n, conn);
+    if (node_access_is_closed(n) &&
+        request->op_case != PB__CLIENT_REQUEST__OP_GET_STATUS) {
+        answer_refuse(n, conn, request->id,
+                      (struct refusal){BATON_UNAVAILABLE, REASON_BEHIND,
+                                       (int64_t)n->applied});
+        return false;
+    }
     const bool on = access_is_on(n->registry);
     /* A new leader may not have applied the entry that turned access control
      * on. Commands and reads notice that later, but these act at once. */
@@ -323,6 +335,9 @@ bool node_access_admits_lookup(struct node *n, uint64_t conn,
     const size_t key_n = namespace_key.n;
     ASSERT(key_n > 0 && key_n <= sizeof caller->readable);
     n->gate.now = caller;
+    if (node_access_is_closed(n)) {
+        return false;
+    }
     if (!access_is_on(n->registry) ||
         (key_n == caller->readable_n &&
          memcmp(namespace_key.data, caller->readable, key_n) == 0)) {
@@ -385,7 +400,7 @@ bool node_access_shows(const struct node *n, struct viewer viewer,
                        struct bytes namespace_name)
 {
     ASSERT(node_access_still(n, viewer));
-    return !access_is_on(n->registry) ||
+    return !node_access_is_on(n) ||
            access_reads(n->registry, viewer.identity, namespace_name);
 }
 
@@ -432,6 +447,50 @@ void node_access_describe(struct node *n, uint64_t conn,
     m.result_case = PB__CLIENT_MESSAGE__RESULT_ACCESS;
     m.access = &result;
     (void)answer_send(n, conn, &m);
+}
+
+/* --- the first rules ------------------------------------------------------ */
+
+static ProtobufCBinaryData hash_if(bool wanted, const uint8_t *hash)
+{
+    return codec_binary((struct bytes){hash, wanted ? TOKEN_HASH_BYTES : 0});
+}
+
+void node_access_found(struct node *n)
+{
+    const struct node_first *first = &n->options.first;
+    _Static_assert(sizeof first->admin == TOKEN_HASH_BYTES, "a hash");
+    if (!node_access_is_closed(n) ||
+        n->gate.founding.term == raft_term_now(n->raft) ||
+        node_command_version(n) < COMMAND_VERSION_TENANTS) {
+        return;
+    }
+    Pb__AccessGrant grant = PB__ACCESS_GRANT__INIT;
+    Pb__AccessGrant claims = PB__ACCESS_GRANT__INIT;
+    Pb__AccessGrant *grants[] = {&grant, &claims};
+    claims.namespaces = answer_text(codec_text(CLAIMS_NAMESPACE));
+    claims.verbs = VERB_POLICY;
+    grant.namespaces = answer_text(codec_text("*"));
+    grant.verbs =
+        VERB_READ | VERB_REGISTER | VERB_LEAD | VERB_WRITE | VERB_PASS;
+    /* An earlier generation may have revoked the first tokens. */
+    const bool is_new = n->options.floor == 0;
+    Pb__ChangeAccess change = PB__CHANGE_ACCESS__INIT;
+    change.change = PB__ACCESS_CHANGE__ACCESS_FOUND;
+    change.admin_token_hash = hash_if(is_new, first->admin);
+    change.token_hash = hash_if(is_new && first->has_relay, first->relay);
+    change.name = answer_text(codec_text("relay"));
+    change.grants = grants;
+    change.n_grants = countof(grants);
+    Pb__Command command = PB__COMMAND__INIT;
+    command.version = node_command_version(n);
+    command.proposer_term = raft_term_now(n->raft);
+    command.op_case = PB__COMMAND__OP_CHANGE_ACCESS;
+    command.change_access = &change;
+    if (node_propose_command(n, &command, &n->gate.founding.index) ==
+        BATON_OK) {
+        n->gate.founding.term = command.proposer_term;
+    }
 }
 
 /* --- the way back --------------------------------------------------------- */
@@ -482,6 +541,9 @@ void node_access_recover(struct node *n, const Pb__RecoverAccess *request,
         const char *name = access_name(n->registry, identity);
         status = strcmp(name, ACCESS_RECOVERY) == 0 ? BATON_OK : BATON_CONFLICT;
         reason = REASON_CREDENTIAL_TAKEN;
+    } else if (node_leads(n) && node_access_is_closed(n)) {
+        /* Its entry would count as rules, and leave access control off. */
+        status = BATON_BUSY;
     } else if (node_leads(n) && !n->quarantined && !n->stopping) {
         status = propose_recovery(n, request->token_hash);
         reason = status == BATON_UNSUPPORTED ? REASON_UPGRADE : REASON_NONE;

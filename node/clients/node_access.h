@@ -10,6 +10,10 @@
  * of date, though: it names the leader, whom the client then asks. A request
  * that is passed on takes its credential along, and the leader judges it.
  *
+ * With a first admin in its options, a node is closed until its registry has
+ * rules: it answers only GetStatus. As Raft leader, it then proposes the first
+ * rules. They take effect only in a cluster that never had any.
+ *
  * Owner of `struct gate`. A connection with a token or a certificate has a
  * caller on the heap; its requests allocate nothing. */
 #ifndef NODE_CLIENTS_NODE_ACCESS_H
@@ -45,6 +49,7 @@ struct gate {
     uint64_t logged_ms;  /* when a refusal was last logged */
     /* the last entry that the admin socket proposed, and its term */
     struct raft_pos recovery;
+    struct raft_pos founding; /* the same for the first rules */
     struct lease_memos memos;
 };
 
@@ -87,6 +92,8 @@ void node_access_describe(struct node *n, uint64_t conn,
                           const Pb__ClientRequest *request);
 
 /* --- later ---------------------------------------------------------------- */
+bool node_access_is_closed(const struct node *n);
+/* Also true while the node is closed. */
 bool node_access_is_on(const struct node *n);
 /* False: the rules have changed since, and the client must ask again. */
 bool node_access_still(const struct node *n, struct viewer viewer);
@@ -96,6 +103,8 @@ bool node_access_shows(const struct node *n, struct viewer viewer,
 /* Call it after a ChangeAccess was applied, and after loading rows. Ends the
  * watches that are no longer allowed. */
 void node_access_changed(struct node *n);
+/* As Raft leader: proposes the first rules, if they are due. */
+void node_access_found(struct node *n);
 /* Answers RecoverAccess on the admin socket. The message is in n->answer. */
 void node_access_recover(struct node *n, const Pb__RecoverAccess *request,
                          Pb__AdminReply *out);

@@ -146,8 +146,8 @@ static bool read_secrets(struct batond *b, char error[ERROR_BYTES])
 static bool check_tls(const struct batond *b, char error[ERROR_BYTES])
 {
     const struct config *c = &b->config;
-    const struct tls_files files = {.ca = c->tls_ca,
-                                    .cert_key = c->tls_cert_key};
+    const struct tls_files files = {
+        .ca = c->tls_ca, .cert_key = c->tls_cert_key, .to_nodes = true};
     const char *wrong = NULL;
     char why[TLS_WHY_BYTES];
     if (c->tls_ca[0] == 0) {
@@ -210,6 +210,7 @@ static bool open_node(struct batond *b, char *error, size_t error_bytes)
     struct node_options o;
     node_options_default(&o);
     o.has_secret = b->secret.n > 0;
+    o.first = c->first;
     o.id = (raft_id)c->id;
     o.cluster = c->cluster_id;
     o.floor = generation_floor(c->generation);

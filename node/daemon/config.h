@@ -29,6 +29,8 @@ struct config {
     char admin[CONFIG_PATH_BYTES];
     char secret_file[CONFIG_PATH_BYTES];
     char other_secret_file[CONFIG_PATH_BYTES];
+    char first_admin[CONFIG_PATH_BYTES];
+    char first_relay[CONFIG_PATH_BYTES];
     char tls_ca[CONFIG_PATH_BYTES];
     char tls_cert_key[CONFIG_PATH_BYTES];
     char http_tls_cert_key[CONFIG_PATH_BYTES];
@@ -69,6 +71,7 @@ struct config {
     enum log_level level;
     enum log_format format;
     uint32_t commands_held; /* see node_options */
+    struct node_first first;
     uint64_t cluster_id;
     struct node_member members[RAFT_NODES_MAX];
     uint32_t members_n;

@@ -1,3 +1,4 @@
+#include <openssl/crypto.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -5,6 +6,7 @@
 #include <xxhash.h>
 
 #include "node/daemon/config_inner.h"
+#include "proto/access.h"
 #include "proto/codec.h"
 #include "proto/text/address.h"
 #include "proto/text/canon.h"
@@ -345,6 +347,38 @@ static bool take_release(const struct checking *k)
                     releases[0].name);
 }
 
+static bool take_hash(const struct checking *k, const char *name,
+                      const char *text, uint8_t out[TOKEN_HASH_BYTES])
+{
+    size_t n = 0;
+    /* A token in its place must not reach the log. */
+    return text[0] == 0 ||
+           (OPENSSL_hexstr2buf_ex(out, TOKEN_HASH_BYTES, &n, text, 0) == 1 &&
+            n == TOKEN_HASH_BYTES && text[strspn(text, "0")] != 0) ||
+           complain(k, name, "expected the token's SHA-256, as 64 hex digits");
+}
+
+static bool take_first(const struct checking *k)
+{
+    struct config *c = k->c;
+    c->first.has_admin = c->first_admin[0] != 0;
+    c->first.has_relay = c->first_relay[0] != 0;
+    if (!take_hash(k, "first-admin", c->first_admin, c->first.admin) ||
+        !take_hash(k, "first-relay", c->first_relay, c->first.relay)) {
+        return false;
+    }
+    if (c->first.has_relay &&
+        (!c->first.has_admin ||
+         strcasecmp(c->first_admin, c->first_relay) == 0)) {
+        return complain(k, "first-relay",
+                        "needs first-admin, with another token");
+    }
+    return !c->first.has_admin || c->commands_held == 0 ||
+           c->commands_held >= COMMAND_VERSION_TENANTS ||
+           complain(k, "first-admin", "is too new for compatible-with = %s",
+                    c->compatible_with);
+}
+
 static uint64_t round_up_to_power(uint64_t n)
 {
     uint64_t power = 1;
@@ -377,7 +411,8 @@ static bool default_admin(const struct checking *k)
 static bool check(struct config *c, char *error, size_t error_bytes)
 {
     const struct checking k = {c, error, error_bytes};
-    if (!check_needed(&k) || !check_pairs(&k) || !take_release(&k)) {
+    if (!check_needed(&k) || !check_pairs(&k) || !take_release(&k) ||
+        !take_first(&k)) {
         return false;
     }
     if (!take_addresses(&k, &lists[CONFIG_PEER])) {

@@ -18,6 +18,8 @@ static const struct setting table[] = {
     {"admin", SET_PATH(admin), "", "Path of the admin socket. Empty: DATA/admin.sock."},
     {"secret-file", SET_PATH(secret_file), "", "File with the secret that nodes prove to each other, at least 16 bytes. Empty: no proof."},
     {"other-secret-file", SET_PATH(other_secret_file), "", "File with a secret that is accepted but not demanded, while you add or replace the secret."},
+    {"first-admin", SET_TEXT(first_admin), "", "SHA-256 of a token, in hex. A cluster that never had identities starts with access control on, and the identity admin."},
+    {"first-relay", SET_TEXT(first_relay), "", "The same for the identity relay, whose role has the verbs of a relay on all namespaces. Needs first-admin."},
     {"tls-ca", SET_PATH(tls_ca), "", "PEM file of the authority that signs only this cluster's certificates. Turns on mutual TLS."},
     {"tls-cert-key", SET_PATH(tls_cert_key), "", "PEM file with this node's certificate and key. Required with tls-ca."},
     {"http-tls-cert-key", SET_PATH(http_tls_cert_key), "", "PEM file with a certificate chain and its key. Turns HTTP into HTTPS."},

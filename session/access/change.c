@@ -38,17 +38,50 @@ static bool has_name(const Pb__ChangeAccess *c)
     if (c->change == CHANGE(ENABLE) || c->change == CHANGE(DISABLE)) {
         return c->name[0] == '\0';
     }
-    const bool of_role =
-        c->change == CHANGE(SET_ROLE) || c->change == CHANGE(REMOVE_ROLE);
+    const bool of_role = c->change == CHANGE(SET_ROLE) ||
+                         c->change == CHANGE(REMOVE_ROLE) ||
+                         c->change == CHANGE(FOUND);
     const bool built_in =
         strlen(c->name) == strlen(ACCESS_ADMIN_ROLE) &&
         memcmp(c->name, ACCESS_ADMIN_ROLE, strlen(c->name)) == 0;
     return access_is_name(c->name) && !(of_role && built_in);
 }
 
+static bool is_founding(const Pb__Command *command)
+{
+    return command->change_access->change == CHANGE(FOUND) &&
+           command->lease == 0 && command->version >= COMMAND_VERSION_TENANTS;
+}
+
+static uint32_t wrong_in_founding(const Pb__ChangeAccess *c)
+{
+    if (c->admin_token_hash.len == 0 && c->token_hash.len == 0) {
+        return REASON_NONE;
+    }
+    if (!is_hash(c->admin_token_hash)) {
+        return REASON_CREDENTIAL;
+    }
+    if (c->token_hash.len == 0) {
+        return REASON_NONE;
+    }
+    if (!is_hash(c->token_hash) ||
+        memcmp(c->token_hash.data, c->admin_token_hash.data,
+               TOKEN_HASH_BYTES) == 0) {
+        return REASON_CREDENTIAL;
+    }
+    if (!has_name(c)) {
+        return REASON_ACCESS_NAME;
+    }
+    return access_grants_are_valid(c->grants, c->n_grants) ? REASON_NONE
+                                                           : REASON_GRANTS;
+}
+
 static uint32_t wrong_field(const Pb__Command *command)
 {
     const Pb__ChangeAccess *c = command->change_access;
+    if (is_founding(command)) {
+        return wrong_in_founding(c);
+    }
     /* A client's command has a lease, and only the leader may recover. */
     if ((int)c->change < CHANGE(SET_ROLE) || c->change > CHANGE(RECOVER) ||
         (c->change == CHANGE(RECOVER)) != (command->lease == 0)) {
@@ -276,6 +309,46 @@ static bool change_identity(const struct amendment *change)
     return record != NULL;
 }
 
+static void make_first(struct registry *r, uint64_t born, const char *name,
+                       slot role, ProtobufCBinaryData token_hash)
+{
+    struct access_identity *identity =
+        &access_at(r, access_make(r, ACCESS_IDENTITY, born, name))->identity;
+    *identity = (struct access_identity){.owner = access_owner_of(name),
+                                         .roles = {role},
+                                         .roles_n = 1,
+                                         .tokens_n = 1};
+    memcpy(identity->tokens[0], token_hash.data, TOKEN_HASH_BYTES);
+}
+
+/* One entry does all, so that a new Raft leader never finds half of it. */
+static bool found(const struct amendment *change)
+{
+    struct registry *r = change->a->r;
+    const Pb__ChangeAccess *c = change->c;
+    const uint64_t index = change->a->index;
+    const uint32_t most = r->pools[OBJECT_ACCESS].capacity / 2;
+    if (r->access_rules != 0 || index < 2) {
+        return refuse(change, BATON_CONFLICT, REASON_RULES_CHANGED, 0);
+    }
+    if (most < 3) {
+        return refuse(change, BATON_LIMIT, REASON_ACCESS_CLUSTER, most);
+    }
+    /* Two identities need two keys for their rows. No earlier entry has used
+     * its index for that. */
+    if (c->admin_token_hash.len > 0) {
+        make_first(r, index - 1, ACCESS_ADMIN_ROLE, ADMIN_ROLE_SLOT,
+                   c->admin_token_hash);
+    }
+    if (c->token_hash.len > 0) {
+        const slot role = access_make(r, ACCESS_ROLE, index, c->name);
+        access_set_grants(&access_at(r, role)->role, c->grants, c->n_grants);
+        make_first(r, index, c->name, role, c->token_hash);
+    }
+    r->access_on = true;
+    return true;
+}
+
 static bool carry_out(const struct amendment *change)
 {
     struct registry *r = change->a->r;
@@ -319,7 +392,7 @@ void access_change(struct apply *a, const Pb__Command *command)
     credential_of(c->caller_token_hash, c->caller_certificate,
                   &change.credential);
     change.caller = access_identify(r, &change.credential);
-    if (carry_out(&change)) {
+    if (is_founding(command) ? found(&change) : carry_out(&change)) {
         r->access_rules = a->index;
         (void)emit_session(a, EVENT_ACCESS_CHANGED, 0);
     }

@@ -1,5 +1,5 @@
 """The manual's recipes for a new cluster, run from its text on the drill's
-machines: certificates, the first start, and a secret that comes later."""
+machines: `baton init`, a start by hand, and a secret that comes later."""
 import os
 import socket
 import ssl
@@ -10,7 +10,7 @@ TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path += [os.path.join(TESTS, 'drill'), os.path.join(TESTS, 'fault')]
 
 import hosts
-from drill import TLS, first_start
+from drill import OWN, read, start_by_hand, start_by_init
 from lab import BIN, Lab, Node, Skip, equal, run, until
 from machines import Site
 from work import context_of
@@ -49,9 +49,24 @@ def serves_as(site: Site, purpose: str, number: int) -> bool:
                       '-purpose %s $N.crt' % purpose, number).returncode == 0
 
 
+def init_installs_for_the_packages(lab: Lab) -> None:
+    site = new_site(lab)
+    start_by_init(site)
+    for machine in site.machines.values():
+        greets_python(site, machine.node)
+        equal('modes', {stat.S_IMODE(entry.stat().st_mode)
+                        for entry in os.scandir(machine.etc)}, {0o640})
+    machine = site.machines[1]
+    before = read(machine.config)
+    site.copy('cluster/node2', machine)
+    refused = site.shell(machine, 'sh node2/install.sh', 1)
+    assert refused.returncode == 1 and 'another node' in refused.stdout, refused
+    equal('the settings', read(machine.config), before)
+
+
 def the_sample_is_safe(lab: Lab) -> None:
     site = new_site(lab)
-    first_start(site)
+    start_by_hand(site)
     for machine in site.machines.values():
         greets_python(site, machine.node)
         for name in ('node.pem', 'secret'):
@@ -68,11 +83,11 @@ def a_secret_comes_later(lab: Lab) -> None:
     """All nodes reach each other after each restart, so the two others have a
     majority during the next one."""
     site = new_site(lab)
-    first_start(site, without='secret-file')
+    start_by_hand(site, without='secret-file')
     assert lacks_a_secret(site)
     for block in (0, 1):
         for number in site.machines:
-            site.follow(TLS + 'Add a secret to a running cluster',
+            site.follow(OWN + 'Add a secret to a running cluster',
                         number, block)
             all_connected(site)
     site.succeed(site.desk, 'baton --timeout 15s state set a/b key value', 0)
@@ -84,4 +99,5 @@ if __name__ == '__main__':
     if hosts.enter():
         SPACE = hosts.Space()
         HOSTS += [SPACE.host() for _ in range(3)]
-    run([the_sample_is_safe, a_secret_comes_later])
+    run([init_installs_for_the_packages, the_sample_is_safe,
+         a_secret_comes_later])

@@ -1,6 +1,9 @@
 """One day of trouble: three nodes in network namespaces, with mutual TLS and
 under load, go through the procedures of docs/operate/. After each, no
-acknowledged session may be lost, and no epoch reused."""
+acknowledged session may be lost, and no epoch reused.
+
+One cluster comes from `baton init`. Another begins with the last release, which
+has no such command, and is upgraded."""
 import os
 import re
 import shutil
@@ -20,6 +23,9 @@ from machines import Site
 from work import Work, context_of
 
 NODES = 'operate/nodes.md#'
+OWN = 'reference/own-authority.md#'
+PRODUCTION = 'operate/production.md#'
+SECURITY = 'operate/security.md#'
 TLS = 'operate/tls.md#'
 UPGRADES = 'operate/upgrades.md#'
 RECOVERY = 'operate/recovery.md#'
@@ -54,20 +60,41 @@ def lose_disk(machine):
     os.mkdir(machine.node.data, 0o700)
 
 
-def issue(site: Site, number: int) -> None:
-    site.follow(TLS + ('Issue a certificate' if number in site.machines
-                       else 'Issue a client\'s certificate'), number)
+def set_join(site):
+    for machine in site.machines.values():
+        with open(machine.config, 'a', encoding='utf-8') as file:
+            file.write('join = 1\n')
 
 
-def first_start(site: Site, without: str = '') -> None:
-    """`without`: a setting of the sample to leave out."""
-    site.follow(TLS + 'Make an authority')
-    for number in site.everyone():
-        issue(site, number)
-        site.follow(TLS + 'Install the certificates', number)
-    site.follow(TLS + 'Secret', block=0)
+def start_by_init(site: Site) -> None:
+    commands, = manual.procedures(PRODUCTION + 'A secure cluster')
+    assert len(commands) <= 5, commands
+    for command in commands:
+        for_each = command.where or '$N' in command.text
+        for number in site.machines if for_each else [0]:
+            site.run(command, number)
+    site.use_admin(site.desk.root + '/cluster/admin')
+    site.run(manual.Command('', 'baton status --wait 1m'))
+    refused = site.shell(site.desk, "baton --token-file '' sessions", 0)
+    assert 'No identity' in refused.stdout, refused.stdout
+    set_join(site)
+
+
+def start_by_hand(site: Site, without: str = '') -> None:
+    """Starts the last release. `without`: a setting of the sample to leave
+    out."""
+    site.follow(OWN + 'Make an authority')
+    for number, machine in site.everyone().items():
+        site.variables.update(
+            SUBJECT='%s/CN=%s' % ('/OU=baton-node' if machine.node else '',
+                                  machine.name),
+            USAGE='serverAuth,clientAuth' if machine.node else 'clientAuth')
+        site.follow(OWN + 'Issue a certificate', number)
+        site.follow(OWN + 'Install a certificate', number)
+    site.use_variables()
+    site.follow(OWN + 'Secret', block=0)
     for number in site.machines:
-        site.follow(TLS + 'Secret', number, 1)
+        site.follow(OWN + 'Secret', number, 1)
     settings = re.sub(r'(?m)^%s = .*\n' % without, '', manual.blocks(
         NODES + 'The first start', 'ini')[0])
     for number, machine in site.machines.items():
@@ -77,9 +104,7 @@ def first_start(site: Site, without: str = '') -> None:
         machine.node.programs = site.versions['old']
         machine.start()
     healthy(site)
-    for machine in site.machines.values():
-        with open(machine.config, 'a', encoding='utf-8') as file:
-            file.write('join = 1\n')
+    set_join(site)
 
 
 # --- upgrades ----------------------------------------------------------------
@@ -119,17 +144,22 @@ def upgrade_for_good(site):
 
 # --- certificates ------------------------------------------------------------
 
-def reloads(site, number):
-    machine = site.everyone()[number]
-    programs = [machine.node] if machine.node else []
-    return [one.said().count('reloaded what=certificate') for one in programs]
+def read(path):
+    with open(path, encoding='utf-8') as file:
+        return file.read()
 
 
-def replace_file(site, number, heading, block=None):
-    before = reloads(site, number)
-    site.follow(TLS + heading, number, block)
-    until('the node has read the file', lambda: all(
-        now > then for now, then in zip(reloads(site, number), before)))
+def reloads(machine):
+    return machine.node.said().count('reloaded what=certificate')
+
+
+def copy_certificates(site):
+    for number, machine in site.machines.items():
+        before, settings = reloads(machine), read(machine.config)
+        site.follow(TLS + 'Renew certificates', number, 1)
+        until('the node has read the files',
+              lambda one=machine, n=before: reloads(one) > n)
+        equal('the settings', read(machine.config), settings)
 
 
 def served(site, node):
@@ -140,30 +170,31 @@ def served(site, node):
 
 
 def renew_certificates(site):
-    for number, machine in site.everyone().items():
-        issue(site, number)
-        replace_file(site, number, 'Renew certificates')
-        if machine.node:
-            with open(site.desk.root + '/%d.crt' % number,
-                      encoding='utf-8') as file:
-                equal('the certificate of ' + machine.name,
-                      served(site, machine.node),
-                      ssl.PEM_cert_to_DER_cert(file.read()))
+    site.follow(TLS + 'Renew certificates', block=0)
+    copy_certificates(site)
+    for number, machine in site.machines.items():
+        issued = read('%s/cluster/node%d/node.pem' % (site.desk.root, number))
+        assert ssl.DER_cert_to_PEM_cert(served(site, machine.node)) in issued
 
 
 def replace_authority(site):
     """The later steps restart every connection, so they show that all programs
     have the new files."""
-    old = shutil.copy(site.certificate, site.desk.root + '/old.pem')
-    site.follow(TLS + 'Make an authority')
-    for number in site.everyone():
-        replace_file(site, number, 'Replace the authority', 0)
-    renew_certificates(site)
-    for number in site.everyone():
-        replace_file(site, number, 'Replace the authority', 1)
+    old = shutil.copytree(os.path.dirname(site.ca), site.desk.root + '/old')
+    for command in manual.procedures(TLS + 'Replace the authority')[0]:
+        site.run(command)
+        copy_certificates(site)
     refused = site.shell(
-        site.desk, 'baton --tls-cert-key %s --timeout 1s sessions kept' % old, 0)
-    assert refused.returncode != 0, 'the old certificate still works'
+        site.desk, 'baton --context %s --timeout 1s sessions kept' % old, 0)
+    assert 'no TLS connection' in refused.stdout, refused.stdout
+
+
+def add_a_program(site):
+    site.follow(TLS + 'Issue a certificate')
+    site.follow(SECURITY + 'Set up roles')
+    site.follow(SECURITY + 'Replace a token')
+    site.run(manual.Command('', 'baton --context cluster/client-worker '
+                            '--token-file worker.token elect jobs/x -- true'))
 
 
 # --- lost data ---------------------------------------------------------------
@@ -217,22 +248,12 @@ def lose_a_disk(site):
     site.cluster.nodes[machine.node.id] = site.cluster.nodes.pop(3)
 
 
-def drill(lab):
+def go_through(site, space, steps):
+    """Returns the clients, which have worked through all steps."""
     began = time.monotonic()
-    space = hosts.Space()
-    lab.undo.append(space.close)
-    try:
-        site = Site(lab, [space.host() for _ in range(3)],
-                    release.programs(release.LAST))
-    except Skip as reason:
-        raise AssertionError(reason) from reason
-    print('drill: first start, with release ' + release.LAST)
-    first_start(site)
     site.work = work = Work(site, space)
     work.goes_on()
-    for step in (upgrade, go_back, upgrade_for_good, renew_certificates,
-                 replace_authority, lose_a_majority, lose_all_data,
-                 lose_a_disk):
+    for step in steps:
         name = step.__name__.replace('_', ' ')
         print('drill: ' + name)
         step(site)
@@ -240,8 +261,36 @@ def drill(lab):
         print('drill: ok after %.0f s, %s: %s' % (
             time.monotonic() - began, name, work.check()))
     work.finish()
-    equal('leases of the opener, of which only a new generation ends one',
-          work.opener.leases, 3)
+    return work
+
+
+def main():
+    space = hosts.Space()
+    three_hosts = [space.host() for _ in range(3)]
+
+    def from_init(lab):
+        print('drill: first start, from baton init')
+        site = Site(lab, three_hosts, None)
+        start_by_init(site)
+        work = go_through(site, space, (
+            add_a_program, renew_certificates, replace_authority,
+            lose_a_majority, lose_all_data, lose_a_disk))
+        equal('leases of the opener, of which only a new generation ends one',
+              work.opener.leases, 3)
+
+    def from_the_last_release(lab):
+        print('drill: first start, with release ' + release.LAST)
+        try:
+            site = Site(lab, three_hosts, release.programs(release.LAST))
+        except Skip as reason:
+            raise AssertionError(reason) from reason
+        start_by_hand(site)
+        work = go_through(site, space, (upgrade, go_back, upgrade_for_good))
+        equal('leases of the opener', work.opener.leases, 1)
+    try:
+        return all([one(from_init), one(from_the_last_release)])
+    finally:
+        space.close()
 
 
 if __name__ == '__main__':
@@ -251,4 +300,4 @@ if __name__ == '__main__':
         sys.exit('drill: can\'t run here: ' + hosts.missing())
     hosts.enter()
     sys.stdout.reconfigure(line_buffering=True)
-    sys.exit(0 if one(drill) else 1)
+    sys.exit(0 if main() else 1)

@@ -3,13 +3,16 @@
 A command runs as written, except for these:
 
     /etc/baton, /var/lib/baton   are in the machine's folder
-    /var/backups                 is one folder for all machines
+    /var/backups/baton           is in the machine's folder, too
+    /var/backups                 is otherwise one folder for all machines
     10.0.0.N                     is the machine's address in the drill's network
     -g baton                     is the drill's own group
+    scp -r FOLDER 10.0.0.N:      copies it, and adapts its install.sh likewise
     systemctl VERB batond        starts or stops the machine's batond
     # install the new version    selects today's batond; `old`: the release's"""
 import os
 import re
+import shutil
 import signal
 import subprocess
 
@@ -28,6 +31,7 @@ class Machine:
         self.name = name
         self.node = node
         self.root = os.path.join(folder, name)
+        self.shared = os.path.join(folder, 'desk')
         self.etc = self.root + '/etc/baton'
         self.config = self.etc + '/batond.conf'
         os.makedirs(self.etc)
@@ -39,9 +43,12 @@ class Machine:
             node.admin = node.data + '/admin.sock'
             node.settings = {'config': self.config}
             os.makedirs(node.data, 0o700)
+            os.makedirs(self.root + '/var/backups/baton', 0o700)
 
     def local(self, text):
-        text = re.sub(r'(/etc/baton|/var/lib/baton)', self.root + r'\1', text)
+        text = re.sub(r'/etc/baton|/var/(lib|backups)/baton(?!\.)',
+                      lambda found: self.root + found[0], text)
+        text = text.replace('/var/backups/baton.', self.shared + '/baton.')
         text = text.replace(' -g baton ', ' -g %d ' % os.getegid())
         return text.replace('10.0.0.', hosts.NETWORK + '.')
 
@@ -70,12 +77,42 @@ class Site:
         # Clients have the number that ends their address.
         self.desk = Machine(lab.folder, 'desk')
         self.desk_number = int(hosts.OUTSIDE.split('.')[-1])
-        self.ca, self.certificate = (
-            self.desk.etc + name for name in ('/ca.pem', '/node.pem'))
-        lab.flags = ['--tls-ca', self.ca, '--tls-cert-key', self.certificate]
+        self.ca = self.certificate = self.token = ''  # of the clients
         self.variables = {}  # for the commands
         self.old_versions = set()
         self.work = None
+
+    def use_variables(self):
+        """The operator has a certificate, and no context."""
+        self.use_files(self.desk.etc + '/ca.pem', self.desk.etc + '/node.pem')
+        self.variables.update(
+            BATON_ENDPOINTS=self.cluster.endpoints(), BATON_TLS_CA=self.ca,
+            BATON_TLS_CERT_KEY=self.certificate)
+
+    def use_admin(self, folder):
+        """The drill's clients act as the admin of `baton init`."""
+        self.use_files(folder + '/ca.pem', folder + '/client.pem')
+        self.token = folder + '/admin.token'
+        self.lab.flags += ['--token-file', self.token]
+
+    def use_files(self, ca, certificate):
+        self.ca, self.certificate = ca, certificate
+        self.lab.flags = ['--tls-ca', ca, '--tls-cert-key', certificate]
+
+    def copy(self, folder, machine):
+        """As with scp, the folder arrives in the working directory."""
+        there = shutil.copytree(
+            os.path.join(self.desk.root, folder),
+            os.path.join(self.desk.root, os.path.basename(folder)),
+            dirs_exist_ok=True)
+        with open(there + '/install.sh', 'r+', encoding='utf-8') as file:
+            script = machine.local(file.read())
+            outside = re.search(r'/(etc|var)/', re.sub(
+                re.escape(machine.root) + r'/\w+', '', script))
+            assert not outside, 'the drill can\'t confine ' + script
+            file.seek(0)
+            file.truncate()
+            file.write(script)
 
     def everyone(self):
         return {**self.machines, self.desk_number: self.desk}
@@ -83,7 +120,7 @@ class Site:
     def shell(self, machine, text, number):
         """All commands share a working directory, which stands for copying
         files between machines."""
-        text = machine.local(text).replace('/var/backups', self.desk.root)
+        text = machine.local(text)
         outside = [path for path in re.findall(r'(?:^|[\s>])(/\w[^\s;]*)', text)
                    if not path.startswith(self.lab.folder)]
         assert not outside and 'systemctl' not in text, \
@@ -94,8 +131,7 @@ class Site:
             env=clean_environment(dict(
                 self.variables, N=str(number),
                 PATH=os.path.abspath(BIN) + os.pathsep + os.environ['PATH'],
-                BATON_ENDPOINTS=self.cluster.endpoints(), BATON_TLS_CA=self.ca,
-                BATON_TLS_CERT_KEY=self.certificate)),
+                XDG_CONFIG_HOME=self.desk.root + '/.config')),
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT, text=True, timeout=120, check=False)
 
@@ -104,13 +140,16 @@ class Site:
         machine = self.desk if not command.where else self.everyone()[
             int(command.where[len('node'):] or number)]
         print('    %s$ %s' % (machine.name, command.text), flush=True)
-        service = re.fullmatch(r'systemctl (stop|start|restart) batond',
-                               command.text)
+        service = re.fullmatch(
+            r'systemctl (stop|start|restart|enable --now) batond', command.text)
+        copy = re.fullmatch(r'scp -r (\S+) 10\.0\.0\.\$N:', command.text)
         install = re.fullmatch(r'# install the (old|new) version', command.text)
         if install:
             machine.node.programs = self.versions[install[1]]
+        elif copy:
+            self.copy(copy[1].replace('$N', str(number)), self.machines[number])
         elif service:
-            if service[1] != 'start':
+            if service[1] in ('stop', 'restart'):
                 machine.stop()
             if service[1] != 'stop':
                 machine.start()

@@ -38,6 +38,10 @@ class SecureRelay(Relay):
         if node.id not in self.streams:
             self.streams[node.id] = wire.Stream(node.client, 2.0,
                                                 context_of(self.site))
+            if self.site.token:
+                with open(self.site.token, 'rb') as file:
+                    self.streams[node.id].send(
+                        authenticate={'token': file.read().strip()})
         return self.streams[node.id]
 
     def ask(self, patience=None, each=2.0, **request):
@@ -110,8 +114,9 @@ class Work:
                     CONTENDER, '--endpoints', site.cluster.endpoints(),
                     '--path', 'led/g/d%d' % (number % 2), '--number',
                     str(number), '--register', register, '--out',
-                    self.files[-1], '--ttl-ms', '5000'] + lab.flags,
-                base + '.log'))
+                    self.files[-1], '--ttl-ms', '5000', '--tls-ca', site.ca,
+                    '--tls-cert-key', site.certificate],
+                base + '.log', {'BATON_TOKEN_FILE': site.token}))
         self.opener = Opener(site)
         self.opener.start()
 

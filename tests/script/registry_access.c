@@ -72,7 +72,7 @@ bool script_access_command(const struct datadriven_command *text,
 {
     static Pb__ChangeAccess m;
     static struct items roles;
-    static struct credential hashes[2];
+    static struct credential hashes[3];
     char name[64];
     if (strcmp(text->verb, "access") != 0) {
         return false;
@@ -96,6 +96,7 @@ bool script_access_command(const struct datadriven_command *text,
     m.certificate = word(text, "cert");
     m.token_hash = hash_of(word(text, "token"), &hashes[0]);
     m.caller_token_hash = hash_of(word(text, "as"), &hashes[1]);
+    m.admin_token_hash = hash_of(word(text, "admin"), &hashes[2]);
     m.caller_certificate = word(text, "as-cert");
     out->op_case = PB__COMMAND__OP_CHANGE_ACCESS;
     out->change_access = &m;

@@ -166,8 +166,6 @@ void stream_discard(struct stream *s);
 /* Returns why the stream broke, including TLS errors. `memory` may hold the
  * text. */
 const char *stream_why(const struct stream *s, char memory[TLS_WHY_BYTES]);
-/* True if a handshake of TLS has succeeded, whatever happened later. */
-bool stream_has_shaken(const struct stream *s);
 /* Like tls_session_refused() and tls_session_their_name(). Without TLS, they
  * return false and no name. */
 bool stream_refused(const struct stream *s, char why[TLS_WHY_BYTES]);

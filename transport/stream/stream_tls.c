@@ -193,11 +193,6 @@ bool stream_refused(const struct stream *s, char why[TLS_WHY_BYTES])
     return session_of(s) != NULL && tls_session_refused(session_of(s), why);
 }
 
-bool stream_has_shaken(const struct stream *s)
-{
-    return session_of(s) != NULL && tls_session_has_shaken(session_of(s));
-}
-
 struct bytes stream_their_name(const struct stream *s,
                                char room[TLS_NAME_BYTES])
 {

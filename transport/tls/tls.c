@@ -26,6 +26,7 @@ struct tls_identity {
     char *cert_key;
     bool dials_only;
     bool foreign;
+    bool to_nodes;
     struct tls_loaded loaded;
     struct stamp stamps[2]; /* of the files as last read */
     time_t looked_s;        /* when the files were last checked */
@@ -74,6 +75,7 @@ struct tls_identity *tls_open(const struct tls_files *files,
     ASSERT(t->ca != NULL && t->cert_key != NULL);
     t->dials_only = files->dials_only;
     t->foreign = files->foreign;
+    t->to_nodes = files->to_nodes;
     take_stamps(t);
     if (!tls_load(files, &t->loaded, out_wrong, why)) {
         free(t->ca);
@@ -97,6 +99,11 @@ void tls_hold(struct tls_identity *t)
     ASSERT(before > 0);
 }
 
+bool tls_is_to_nodes(const struct tls_identity *t)
+{
+    return t->to_nodes;
+}
+
 void tls_close(struct tls_identity *t)
 {
     if (t == NULL) {
@@ -116,8 +123,10 @@ void tls_close(struct tls_identity *t)
 static void load_again(struct tls_identity *t)
 {
     ASSERT(!t->foreign);
-    const struct tls_files files = {
-        .ca = t->ca, .cert_key = t->cert_key, .dials_only = t->dials_only};
+    const struct tls_files files = {.ca = t->ca,
+                                    .cert_key = t->cert_key,
+                                    .dials_only = t->dials_only,
+                                    .to_nodes = t->to_nodes};
     struct tls_loaded loaded;
     const char *wrong = NULL;
     take_stamps(t);

@@ -8,8 +8,9 @@
  *                                       tls_news() says why
  *
  * Within the cluster, host names don't count: every certificate of the
- * cluster's authority is trusted, wherever its owner runs. Any thread may use
- * an identity. */
+ * cluster's authority is trusted, wherever its owner runs. But an authority
+ * with the unit (OU) TLS_UNIT_AUTHORITY gives its nodes TLS_UNIT_NODE, and its
+ * other certificates don't pass as a node's. Any thread may use an identity. */
 #ifndef TRANSPORT_TLS_TLS_H
 #define TRANSPORT_TLS_TLS_H
 
@@ -17,6 +18,9 @@
 
 #define TLS_WHY_BYTES  320
 #define TLS_NAME_BYTES 128
+
+#define TLS_UNIT_AUTHORITY "baton-authority"
+#define TLS_UNIT_NODE      "baton-node"
 
 /* PEM files. */
 struct tls_files {
@@ -27,6 +31,9 @@ struct tls_files {
     /* For dialling a server outside the cluster. `cert_key` may be NULL, and
      * may be of another authority than `ca`. tls_refresh() does nothing. */
     bool foreign;
+    /* The servers that we dial, and our peers, must be nodes. Unless
+     * `dials_only`, we must be one, too. */
+    bool to_nodes;
 };
 
 struct tls_identity;

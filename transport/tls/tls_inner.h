@@ -33,6 +33,7 @@ void tls_unload(struct tls_loaded *l);
 MUST_USE SSL *tls_new(struct tls_identity *t, bool server);
 /* Needs one more tls_close(). */
 void tls_hold(struct tls_identity *t);
+bool tls_is_to_nodes(const struct tls_identity *t);
 
 /* --- tls_session.c. Call it before OpenSSL's first function. It may be called
  * again. */
@@ -48,6 +49,8 @@ void tls_explain_refusal(X509_STORE_CTX *check, char why[TLS_WHY_BYTES]);
 /* Says why a connection failed for any other reason. */
 void tls_explain_error(const SSL *ssl, unsigned long error,
                        char why[TLS_WHY_BYTES]);
+/* True if the checked chain may be a node's: see tls.h. */
+bool tls_may_be_node(const X509_STORE_CTX *check);
 /* Returns the length of the name that tls_session_their_name() defines. */
 size_t tls_name_of(const X509 *certificate, char out[TLS_NAME_BYTES]);
 

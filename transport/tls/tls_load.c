@@ -244,9 +244,10 @@ bool tls_check_authorities(const char *path, char why[TLS_WHY_BYTES])
 }
 
 /* Checks that peers accept the certificate for this side of a connection. */
-static bool check_purpose(SSL_CTX *context, const char *path, int purpose,
-                          char why[TLS_WHY_BYTES])
+static bool check_purpose(SSL_CTX *context, const struct tls_files *files,
+                          int purpose, char why[TLS_WHY_BYTES])
 {
+    const char *path = files->cert_key;
     X509 *own = SSL_CTX_get0_certificate(context);
     STACK_OF(X509) *chain = NULL;
     (void)SSL_CTX_get0_chain_certs(context, &chain);
@@ -256,7 +257,7 @@ static bool check_purpose(SSL_CTX *context, const char *path, int purpose,
         X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(context), own, chain);
     ASSERT(ready == 1);
     (void)X509_STORE_CTX_set_purpose(check, purpose);
-    const bool good = X509_verify_cert(check) == 1;
+    bool good = X509_verify_cert(check) == 1;
     if (!good) {
         char which[160] = "";
         X509 *at = X509_STORE_CTX_get_current_cert(check);
@@ -265,6 +266,11 @@ static bool check_purpose(SSL_CTX *context, const char *path, int purpose,
         (void)wrong(why, "%s: peers would refuse it as a %s: %s (%s)", path,
                     purpose == X509_PURPOSE_SSL_SERVER ? "server" : "client",
                     X509_verify_cert_error_string(error), which);
+    } else if (files->to_nodes && purpose == X509_PURPOSE_SSL_SERVER &&
+               !tls_may_be_node(check)) {
+        good = wrong(
+            why, "%s: it isn't a node's: its subject lacks OU=" TLS_UNIT_NODE,
+            path);
     }
     X509_STORE_CTX_free(check);
     return good;
@@ -287,10 +293,9 @@ static bool fill(SSL_CTX *context, const struct tls_files *files,
     /* Trusts an intermediate authority without its root. */
     (void)X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
     return load_own(context, files->cert_key, files->cert_key, why) &&
-           check_purpose(context, files->cert_key, X509_PURPOSE_SSL_CLIENT,
-                         why) &&
-           (files->dials_only || check_purpose(context, files->cert_key,
-                                               X509_PURPOSE_SSL_SERVER, why));
+           check_purpose(context, files, X509_PURPOSE_SSL_CLIENT, why) &&
+           (files->dials_only ||
+            check_purpose(context, files, X509_PURPOSE_SSL_SERVER, why));
 }
 
 /* AES-128 needs ten rounds for a block, and AES-256 fourteen. The suites stay

@@ -110,6 +110,12 @@ static int on_verify(int good, X509_STORE_CTX *check)
     const SSL *ssl =
         X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
     struct tls_session *s = BIO_get_data(SSL_get_rbio(ssl));
+    if (good == 1 && X509_STORE_CTX_get_error_depth(check) == 0 &&
+        s->role != TLS_ACCEPTS_CLIENT && tls_is_to_nodes(s->identity) &&
+        !tls_may_be_node(check)) {
+        X509_STORE_CTX_set_error(check, X509_V_ERR_APPLICATION_VERIFICATION);
+        good = 0;
+    }
     if (good != 1 && s->why == NULL) {
         char why[TLS_WHY_BYTES];
         tls_explain_refusal(check, why);
@@ -251,11 +257,6 @@ void tls_session_free(struct tls_session *s)
 enum tls_state tls_session_state(const struct tls_session *s)
 {
     return s->stepping ? TLS_SHAKING : s->state;
-}
-
-bool tls_session_has_shaken(const struct tls_session *s)
-{
-    return !s->stepping && s->shaken;
 }
 
 /* --- on the thread of the handshakes -------------------------------------- */
@@ -431,7 +432,7 @@ struct bytes tls_session_their_name(const struct tls_session *s,
                                     char room[TLS_NAME_BYTES])
 {
     size_t n = 0;
-    if (tls_session_has_shaken(s) && tls_gate_enter()) {
+    if (!s->stepping && s->shaken && tls_gate_enter()) {
         const X509 *theirs = SSL_get0_peer_certificate(s->ssl);
         n = theirs == NULL ? 0 : tls_name_of(theirs, room);
         tls_gate_leave();

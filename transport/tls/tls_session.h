@@ -69,8 +69,6 @@ void tls_session_free(struct tls_session *s);
 /* The same. Returns true if that has cancelled a call of `stepped`. */
 MUST_USE bool tls_session_cancel(struct tls_session *s);
 enum tls_state tls_session_state(const struct tls_session *s);
-/* True if the handshake has succeeded, whatever happened later. */
-bool tls_session_has_shaken(const struct tls_session *s);
 
 /* For TLS_SHAKING. Copies `wire`. False: no memory or no thread. */
 MUST_USE bool tls_session_step(struct tls_session *s, struct bytes wire);

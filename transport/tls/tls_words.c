@@ -34,9 +34,12 @@ void tls_explain_refusal(X509_STORE_CTX *check, char why[TLS_WHY_BYTES])
     if (at != NULL) {
         tls_describe(at, theirs, sizeof theirs);
     }
-    (void)snprintf(
-        why, TLS_WHY_BYTES, "its certificate is refused: %s (%s)",
-        X509_verify_cert_error_string(X509_STORE_CTX_get_error(check)), theirs);
+    const int error = X509_STORE_CTX_get_error(check);
+    (void)snprintf(why, TLS_WHY_BYTES, "its certificate is refused: %s (%s)",
+                   error == X509_V_ERR_APPLICATION_VERIFICATION
+                       ? "it isn't a node's"
+                       : X509_verify_cert_error_string(error),
+                   theirs);
 }
 
 void tls_explain_error(const SSL *ssl, unsigned long error,
@@ -100,4 +103,30 @@ size_t tls_name_of(const X509 *certificate, char out[TLS_NAME_BYTES])
     }
     GENERAL_NAMES_free(names);
     return n;
+}
+
+static bool has_unit(const X509 *certificate, const char *unit)
+{
+    const X509_NAME *subject = X509_get_subject_name(certificate);
+    int at = -1;
+    while ((at = X509_NAME_get_index_by_NID(subject, NID_organizationalUnitName,
+                                            at)) >= 0) {
+        char text[TLS_NAME_BYTES];
+        const X509_NAME_ENTRY *entry = X509_NAME_get_entry(subject, at);
+        const size_t n = copy_name(X509_NAME_ENTRY_get_data(entry), text);
+        if (n == strlen(unit) && memcmp(text, unit, n) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool tls_may_be_node(const X509_STORE_CTX *check)
+{
+    const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(check);
+    bool marks = false;
+    for (int i = 1; i < sk_X509_num(chain); i++) {
+        marks = marks || has_unit(sk_X509_value(chain, i), TLS_UNIT_AUTHORITY);
+    }
+    return !marks || has_unit(sk_X509_value(chain, 0), TLS_UNIT_NODE);
 }
