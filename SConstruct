@@ -7,6 +7,7 @@
 #   scons debug|release|tsan  everything of that variant, in build/<variant>/
 #   scons check               build and run all tests; tests="NAME ..." runs
 #                             some; rewrite=1 accepts the script tests' output
+#   scons quick=1 bin         the programs in build/bin/, without optimization
 #   scons werror=1            a warning ends the build, as it does for tests
 #   scons install PREFIX=/usr/local DESTDIR=/stage
 #   scons deb                 Debian's packages in build/deb/, after ./dev web
@@ -55,6 +56,8 @@ OPTIONAL = ('gcc-O0', 'clang-O0', 'clang-O2')
 for name in OPTIONAL:
     VARIANTS[name] = {'CC': name[:-len('-O0')], 'cc': name[-len('-O0'):],
                       'link': ''}
+# For a first ./dev up: without optimization, it compiles several times faster.
+VARIANTS['quick'] = {'CC': os.environ.get('CC', 'gcc'), 'cc': '-O0', 'link': ''}
 
 hold_build_lock('build')
 SetOption('num_jobs', os.cpu_count() or 1)
@@ -67,6 +70,8 @@ options.Add(BoolVariable('rewrite', 'check takes what the script tests print '
                          'as what they expect', False))
 options.Add(BoolVariable('werror', 'a warning ends the build of release, too',
                          'check' in COMMAND_LINE_TARGETS))
+options.Add(BoolVariable('quick', 'build/bin gets programs that aren\'t '
+                         'optimized', False))
 
 base = Environment(
     variables=options, VERSION=VERSION, CC=os.environ.get('CC', 'gcc'),
@@ -95,6 +100,8 @@ for variant, flags in VARIANTS.items():
     if variant in OPTIONAL and not any(
             target.startswith('build/%s/' % variant)
             for target in COMMAND_LINE_TARGETS):
+        continue
+    if variant == 'quick' and not base['quick']:
         continue
     env = base.Clone(VARIANT=variant, OUT='#build/' + variant, LIBRARIES={},
                      PIC={}, PROGRAMS={}, TEST_PROGRAMS={})
@@ -131,8 +138,9 @@ for variant, flags in VARIANTS.items():
 release = environments['release']
 pure = purity_rule(release)
 database = compile_commands(environments['debug'])
-programs = program_rules(release, '#build/bin')
-Depends(programs, pure)
+programs = program_rules(environments.get('quick', release), '#build/bin')
+if not base['quick']:
+    Depends(programs, pure)
 Alias('bin', programs)
 # The same for debug, for cluster tests with sanitizers.
 Alias('bin-debug', program_rules(environments['debug'], '#build/debug/bin'))

@@ -97,6 +97,7 @@ int cli_admin(struct cli *c);
 int cli_snapshot(struct cli *c);
 int cli_auth(struct cli *c);
 int cli_bench(struct cli *c);
+int cli_dev(struct cli *c);
 int cli_context(struct cli *c);
 int cli_init(struct cli *c);
 int cli_cert(struct cli *c);

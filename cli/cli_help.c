@@ -4,6 +4,24 @@
 #include "proto/text/utf8.h"
 
 const struct verb cli_verbs[] = {
+    {"dev",
+     "[--nodes 3] [--data DIR] [--port-offset N | --free-ports] [--test] "
+     "[--demo DIR] [--web DIR]",
+     "runs Baton and its demo on this machine, for development",
+     "Starts a node and a relay on loopback, and prints a token and the lines\n"
+     "for a page; with --json, one line. Ctrl-C stops them. The data stays.\n"
+     "\n"
+     "  --nodes        1, or 3: a cluster with two relays, and its own data\n"
+     "  --data         the folder for data, logs and the secret; .baton\n"
+     "  --port-offset  moves all ports, 7101 to 7602, by this number\n"
+     "  --free-ports   chooses ports that are free\n"
+     "  --test         free ports and a temporary folder; ends with its input\n"
+     "  --demo         a folder with your own pages, in place of the demo\n"
+     "  --web          the folder with the browser's library\n"
+     "\n"
+     "  baton dev\n"
+     "  baton dev --nodes 3\n",
+     cli_dev},
     {"status", "[--live | --wait TIME]",
      "shows the cluster's nodes, alarms and leaders",
      "Asks all endpoints, and the members that they name. A node that doesn't\n"

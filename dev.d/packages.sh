@@ -28,11 +28,54 @@ apt() {
     "${command[@]}"
 }
 
+has_apt() {
+    command -v dpkg-query >/dev/null
+}
+
+# On another system, this header or program stands for a Debian package. Nothing:
+# the system has it anyway. Packages without an entry are named as their program.
+declare -rA SIGNS=(
+    [libc6-dev]=stdio.h [libprotobuf-c-dev]=protobuf-c/protobuf-c.h
+    [libprotobuf-dev]=google/protobuf/descriptor.proto [libnng-dev]=nng/nng.h
+    [liblmdb-dev]=lmdb.h [libxxhash-dev]=xxhash.h [liblz4-dev]=lz4.h
+    [libjansson-dev]=jansson.h [libssl-dev]=openssl/ssl.h [zlib1g-dev]=zlib.h
+    [libhiredis-dev]=hiredis/hiredis.h [libcurl4-openssl-dev]=curl/curl.h
+    [libunistring-dev]=uninorm.h [libwslay-dev]=wslay/wslay.h
+    [libllhttp-dev]=llhttp.h [libcmocka-dev]=cmocka.h [ca-certificates]=''
+    [protobuf-c-compiler]=protoc-c [protobuf-compiler]=protoc [nodejs]=node
+    [golang-go]=go [gcc]=${CC:-gcc}
+)
+
+# has_sign SIGN: without a compiler, no header counts as present.
+has_sign() {
+    if [[ $1 == *.* && $1 != "${CC:-}" ]]; then
+        # shellcheck disable=SC2086 # both may have several words
+        printf '#if !__has_include(<%s>)\n#error\n#endif\n' "$1" |
+            ${CC:-gcc} ${CFLAGS:-} -E - &>/dev/null
+    else
+        [[ -z $1 ]] || command -v "${1%% *}" >/dev/null
+    fi
+}
+
+# Fails with a list if a system without apt lacks something of these packages.
+check_by_hand() {
+    local package sign lacking=''
+    for package in "$@"; do
+        sign=${SIGNS[$package]-$package}
+        has_sign "$sign" ||
+            lacking+=$(printf '\n  %-34s Debian has it in %s' "$sign" "$package")
+    done
+    [[ -z $lacking ]] ||
+        fail "this system has no apt. Install these headers and programs with" \
+            "its own tools, and run this again:$lacking"
+}
+
 need_packages() {
     (($# > 0)) || return 0
-    command -v dpkg-query >/dev/null ||
-        fail "this is not Debian: install by hand what these packages hold," \
-            "and call scons yourself: $*"
+    if ! has_apt; then
+        check_by_hand "$@"
+        return
+    fi
     local missing
     mapfile -t missing < <(missing_packages "$@")
     ((${#missing[@]} > 0)) || return 0

@@ -45,8 +45,9 @@ run_tests() {
     ! grep -q '/websocket_rules_test$' <<<"$chosen" || need_modules tests/bench
     ! grep -q '/deploy_test$' <<<"$chosen" || need_modules tests/deploy
     ! grep -q '/packages_test$' <<<"$chosen" || library_is_new || build_web
-    # They use the library, or run ./dev up, which would build it first.
-    ! grep -Eq '/(dev|tour|heal|faults_run|sdk)_test$' <<<"$chosen" ||
+    # They use the library, or run baton dev, which needs it.
+    ! grep -Eq '/(dev|dev_command|tour|heal|faults_run|sdk|sdk_testing)_test$' \
+        <<<"$chosen" ||
         library_is_new || build_web
     ! grep -q '^browser/' <<<"$chosen" || need_modules tests/browser
     exec python3 tests/run.py "$@"

@@ -104,7 +104,7 @@ static const struct settings settings = {
     .ending = "SIGHUP: read keys and certificates again.\n"
               "SIGTERM, SIGINT: send clients to other relays, hand over the "
               "sessions, exit 0. A second one: exit at once.\n\n"
-              "To try it with a cluster from ./dev up:\n"
+              "To try it with a cluster from baton dev:\n"
               "  baton-token new-key -o keys.json\n"
               "  baton-relay --keys keys.json --listen 127.0.0.1:7411\n"
               "  baton-token sign --keys keys.json --ns acme --user alice",

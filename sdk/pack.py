@@ -49,8 +49,9 @@ def pack_go(folder: pathlib.Path, out: pathlib.Path, version: str) -> None:
     (versions / f'{version}.mod').write_text(description)
     with zipfile.ZipFile(versions / f'{version}.zip', 'w',
                          zipfile.ZIP_DEFLATED) as archive:
-        for file in sorted(folder.iterdir()):
-            archive.write(file, f'{module}@{version}/{file.name}')
+        for file in sorted(filter(pathlib.Path.is_file, folder.rglob('*'))):
+            archive.write(file,
+                          f'{module}@{version}/{file.relative_to(folder)}')
 
 
 def main() -> None:

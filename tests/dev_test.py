@@ -17,7 +17,8 @@ from cases import must, run_with
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 PORTS = ([base + node for base in (7100, 7200, 7300) for node in (1, 2, 3)]
          + [7401, 7402, 7501, 7502, 7601, 7602])
-PARTS = ('n1', 'n2', 'n3', 'r1', 'r2', 'demo')
+# Their folders in the data folder; that of baton dev is the last.
+PARTS = ('n1', 'n2', 'n3', 'r1', 'r2', '.')
 PATIENCE = 60.0
 
 
@@ -120,12 +121,12 @@ def up_and_down(dev):
         with urllib.request.urlopen(page, timeout=PATIENCE) as answer:
             must(b'demo.js' in answer.read(), 'the demo is served')
         again = dev.expect(1, 'up')
-        must(all(str(pid) in again for pid in pids)
-             and './dev down' in again, again)
+        must(str(pids[-1]) in again and './dev down' in again, again)
         before = dev.commit()
     finally:
         said = dev.expect(0, 'down')
-    must(not any(alive(pid) for pid in pids), 'all have ended')
+    must(not any(alive(pid) for pid in pids[:-1]), 'all parts have ended')
+    wait_for('the end of baton dev', lambda: not alive(pids[-1]))
     must(not dev.pids() and 'stopped n1 n2 n3' in said, said)
     for part in PARTS:
         must(os.path.exists('%s/%s/log' % (dev.data, part)), 'the log stays')
@@ -142,8 +143,9 @@ def foreign_pid_file(dev):
     other = subprocess.Popen(['sleep', '600'])
     try:
         os.makedirs(dev.data + '/n1', exist_ok=True)
-        with open(dev.data + '/n1/pid', 'w', encoding='ascii') as file:
-            file.write('%d\n' % other.pid)
+        for name in ('/pid', '/n1/pid'):
+            with open(dev.data + name, 'w', encoding='ascii') as file:
+                file.write('%d\n' % other.pid)
         said = dev.expect(0, 'down')
         must('no node is running' in said, said)
         must(other.poll() is None, 'the other program lives')
@@ -160,7 +162,7 @@ def port_in_use(dev):
         taken.bind(('127.0.0.1', port))
         taken.listen()
         said = dev.expect(1, 'up', '--detach')
-        must('port %d' % port in said, said)
+        must('port %d' % port in said and 'DEV_PORT_OFFSET' in said, said)
         must(not dev.pids(), 'none was started')
 
 
@@ -191,7 +193,7 @@ def control_c(dev):
     # The greeting and the table may arrive together, and an unchanged table
     # isn't printed again.
     seen = read_until(fd, b'', lambda text: b'Ctrl-C ends this view' in text)
-    must(b'Try next' in seen, seen)
+    must(b'Paste this' in seen, seen)
     pids = dev.pids()
     must(len(pids) == len(PARTS), 'all parts: %r' % seen)
     os.write(fd, b'\x03')
@@ -200,7 +202,8 @@ def control_c(dev):
     signal.alarm(0)
     must(code == 0 and b'stopped n1 n2 n3' in last,
          'exit code %d, %r' % (code, last))
-    must(not any(alive(node) for node in pids), 'all have ended')
+    must(not any(alive(part) for part in pids[:-1]), 'all parts have ended')
+    wait_for('the end of baton dev', lambda: not alive(pids[-1]))
 
 
 def shell_alone(dev):

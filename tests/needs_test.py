@@ -80,17 +80,38 @@ def packages_from_new_lists(folder):
 def packages_without_root(folder):
     stubs = {'dpkg-query': NO_PACKAGE}
     user = NOBODY if os.geteuid() == 0 else None
-    for verb, last in (('up', 'npm'), ('test', 'libcmocka-dev'),
+    for verb, last in (('up', 'esbuild'), ('test', 'libcmocka-dev'),
                        ('test --all', 'chromium')):
         said = refused(folder, stubs, 'apt-get update && apt-get install',
                        *verb.split(), user=user)
         must(said.count('\n') == 1 and 'no sudo' in said and last in said,
              said)
         must(('chromium' in said) == (last == 'chromium'), said)
+        must((' npm' in said) == (verb != 'up'), said)
     stubs['sudo'] = 'echo "not in the sudoers file" >&2; exit 1'
     said = refused(folder, stubs, 'apt-get update && apt-get install', 'up',
                    user=user)
     must('sudo does not let you' in said, said)
+
+
+def without_apt(folder):
+    """Another system gets a list of what it lacks, or else the build."""
+    stubs = {'gcc': 'exec /usr/bin/gcc -nostdinc "$@"', 'make': '',
+             'python3': '', 'protoc-c': '', 'nproc': 'echo 1'}
+
+    def lacking():
+        code, said = dev(folder, stubs, 'build')
+        must(code == 1 and 'has no apt' in said, said)
+        return {line.split()[0] for line in said.splitlines()[1:]}
+    found = lacking()
+    must({'scons', 'nng/nng.h', 'lmdb.h', 'openssl/ssl.h'} <= found, found)
+    stubs['gcc'] = 'exec /usr/bin/gcc "$@"'
+    found = lacking()
+    must(found == {'scons'}, found)
+    stubs['scons'] = 'echo builds'
+    os.makedirs(os.path.join(folder, 'build/llhttp/usr/share/llhttp'))
+    code, said = dev(folder, stubs, 'build')
+    must((code, said) == (0, 'builds\n'), said)
 
 
 def old_node(folder):
@@ -108,7 +129,7 @@ def old_node(folder):
 def old_node_without_network(folder):
     stubs = {'dpkg-query': ALL_PACKAGES, 'node': 'echo v18.20.4',
              'npm': NO_NETWORK}
-    said = refused(folder, stubs, 'npm install --prefix build/node', 'up')
+    said = refused(folder, stubs, 'npm install --prefix build/node', 'web')
     must('Node.js 20 or later is needed' in said, said)
 
 
@@ -116,5 +137,5 @@ if __name__ == '__main__':
     # Another user needs access, and TMPDIR may be private.
     tempfile.tempdir = '/tmp'
     sys.exit(run_in_folders(packages_without_network, packages_from_new_lists,
-                            packages_without_root, old_node,
+                            packages_without_root, without_apt, old_node,
                             old_node_without_network))

@@ -15,6 +15,7 @@ def check() -> str:
         ['gofmt', '-d', 'sdk/go', 'tests/sdk'], cwd=ROOT, text=True,
         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False).stdout
     for folder in ('sdk/go', 'tests/sdk'):
-        wrong += output_of(['env', '-C', folder, 'GOPROXY=off', 'go', 'vet'])
+        wrong += output_of(['env', '-C', folder, 'GOPROXY=off', 'go', 'vet',
+                            './...'])
     # The clock for systems other than Linux needs no other file.
     return wrong + output_of(['go', 'vet', 'sdk/go/clock_other.go'])

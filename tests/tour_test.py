@@ -33,7 +33,7 @@ DIFFERS = [(re.compile(pattern), new) for pattern, new in (
     (r'\d+ ((at|de)tached)$', r'N \1'),                   # the lease
     (r'^(acme/\S+ \S+) \d+ T$', r'\1 N T'),               # the epoch
     (r'\d+ \d{4}-\S+Z', 'N T'),                           # a key's version
-    (r'stopped( n\d)+', 'stopped N'))]
+    (r'\bn\d\b', 'nN'))]
 NUMBERS = re.compile(r'\b(?:session|epoch|is set, revision) +(\d+)')
 
 
@@ -87,12 +87,14 @@ class Shell:
             self.bash = subprocess.Popen(
                 ['bash', '--norc'], cwd=ROOT, stdin=subprocess.PIPE,
                 stdout=jobs, stderr=jobs, text=True,
-                env=dict(dev.env, BATON_ENDPOINTS=self.nodes))
+                env=dict(dev.env, BATON_ENDPOINTS=self.nodes,
+                         PATH=dev.bin + ':' + dev.env['PATH']))
 
     def ours(self, command):
         """Replaces the page's folders and numbers by the actual ones."""
         command = command.replace('.baton/', self.dev.data + '/').replace(
-            '$PWD/build/bin', self.dev.bin)
+            'baton dev', 'baton dev --data %s --port-offset %d' % (
+                self.dev.data, self.dev.offset))
         return re.sub(r'(--to|verify \S+|restore \S+ \S+) (\d+)',
                       lambda found: '%s %s' % (
                           found.group(1), self.numbers[found.group(2)]),
@@ -100,9 +102,7 @@ class Shell:
 
     def theirs(self, text):
         """Replaces the actual folders and ports by the page's."""
-        text = text.replace(self.dev.data, '.baton').replace(
-            self.dev.bin, 'build/bin')
-        text = re.sub(r' --endpoints \S+', '', text)
+        text = text.replace(self.dev.data, '.baton')
         text = re.sub(r'(?<=127\.0\.0\.1:)\d+', lambda found: str(
             int(found.group()) - self.dev.offset), text)
         # The shell reports killed jobs.
@@ -197,7 +197,7 @@ def follow(dev, commands):
         try:
             for number, (command, lines) in enumerate(commands):
                 shell.step(command, lines)
-                if number == 0:
+                if number == 1:  # the cluster is up
                     subprocess.run(
                         [os.path.join(dev.bin, 'baton'), '--endpoints',
                          shell.nodes, 'policy', 'set', 'acme', '-'],
@@ -217,8 +217,9 @@ def tour(dev):
 
 def workers(dev):
     """The first worker leads, and the second one takes over. The page starts
-    its cluster like the tour, but doesn't show that output."""
-    follow(dev, list(steps(PAGE))[:2] + list(steps(WORKERS)))
+    its cluster by ./dev up, but doesn't show that output."""
+    start = [('./dev up --detach >/dev/null', []), ('true', [])]
+    follow(dev, start + list(steps(WORKERS)))
 
 
 def main():

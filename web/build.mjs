@@ -1,5 +1,6 @@
-// Builds the library that relays serve: node build.mjs [FOLDER]. The default is
-// the repository's build/web. pack.mjs makes the npm package.
+// Builds the library that relays serve: node build.mjs [--quick] [FOLDER]. The
+// default is the repository's build/web. --quick needs only esbuild: its files are
+// a little larger, and have no types. pack.mjs makes the npm package.
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -8,13 +9,16 @@ import { gzipSync } from "node:zlib";
 import { declare, library } from "./bundle.mjs";
 
 const here = dirname(fileURLToPath(import.meta.url));
-const out = resolve(process.argv[2] ?? join(here, "../build/web"));
+const quick = process.argv[2] == "--quick";
+const out = resolve(process.argv[quick ? 3 : 2] ?? join(here, "../build/web"));
 
 mkdirSync(out, { recursive: true });
 // Relays send the compressed files, which all browsers accept.
-for (const name of await library(out)) {
+for (const name of await library(out, { quick })) {
   const file = join(out, name);
   writeFileSync(`${file}.gz`, gzipSync(readFileSync(file), { level: 9 }));
 }
-declare(out, ["client", "node", "panel"]);
+if (!quick) {
+  declare(out, ["client", "node", "panel"]);
+}
 cpSync(join(here, "../LICENSE"), join(out, "LICENSE"));

@@ -1,14 +1,14 @@
 // The steps that build.mjs and pack.mjs share.
 import { execFileSync } from "node:child_process";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { basename, dirname, join, posix, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 
-import { build } from "esbuild";
-import { minify } from "terser";
-
-import { reletter } from "./letters.mjs";
 import { shortNames } from "./short.mjs";
+
+// Unlike import, this also finds Debian's esbuild, which needs no npm.
+const { build, version } = createRequire(import.meta.url)("esbuild");
 
 const here = dirname(fileURLToPath(import.meta.url));
 const src = join(here, "src");
@@ -63,7 +63,8 @@ export async function bundle(source, file, { external, ...more } = {}) {
     plugins: [plugin, ...plugins],
     ...names,
     minify: true,
-    lineLimit: 200, // Node.js may run the files for browsers, too
+    // Node.js may run the files for browsers, too. Debian 12's lacks the option.
+    ...(!version.startsWith("0.17.") && { lineLimit: 200 }),
     loader: { ".css": "text" },
     sourcemap: true,
     logLevel: "warning",
@@ -80,6 +81,8 @@ export const parts = (source, kind) =>
 
 /** Makes a file a twentieth smaller than esbuild alone. */
 async function squeeze(file) {
+  const { minify } = await import("terser");
+  const { reletter } = await import("./letters.mjs");
   const { code, map } = await minify(readFileSync(file, "utf8"), {
     module: true,
     ecma: 2020,
@@ -104,8 +107,11 @@ async function squeeze(file) {
   writeFileSync(`${file}.map`, map);
 }
 
-/** Builds the files that need no bundler, and returns their names. */
-export async function library(out) {
+/**
+ * Builds the files that need no bundler, and returns their names. `quick` needs
+ * only esbuild.
+ */
+export async function library(out, { quick = false } = {}) {
   const sources = new Set(["client", "panel"]);
   const external = (source, kind) => {
     const kept = source == "client" ? "./client.js" : parts(source, kind);
@@ -117,7 +123,9 @@ export async function library(out) {
   for (const source of sources) {
     const file = join(out, `${builtName(source)}.js`);
     await bundle(source, file, { external });
-    await squeeze(file);
+    if (!quick) {
+      await squeeze(file);
+    }
   }
   // Service workers have no import().
   await bundle("client", join(out, "whole.js"), NO_URL);

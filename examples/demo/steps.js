@@ -9,6 +9,10 @@ const COLOURS = {
   Violet: "#8445c9",
 };
 
+const NEEDS_CLUSTER =
+  "This needs three nodes and two relays, and you run one of each. " +
+  'Stop Baton, start it with "baton dev --nodes 3", and reload this page.';
+
 const message = (text) => ({ id: crypto.randomUUID(), text });
 
 /** Notes the next leader and its first write. Returns the time of the first. */
@@ -116,6 +120,10 @@ async function cut(world, trial) {
   );
   return [ms, "until another device led"];
 }
+
+/** Returns the action, for faults that one node and one relay can't hide. */
+const withCluster = (run) => (world, trial) =>
+  world.nodes.length > 1 ? run(world, trial) : trial.remark(NEEDS_CLUSTER);
 
 /** Returns an action that breaks the Raft leader by a command of the server. */
 const breakNode = (command, what) => async (world, trial) => {
@@ -239,11 +247,11 @@ export const STEPS = [
   {
     id: "node",
     title: "Kill a node",
-    text: "Three nodes keep the list of tabs, and any two are enough. This kills a real process.",
+    text: "In a cluster, three nodes keep the list of tabs, and any two are enough. This kills a real process.",
     code: "kill -9 $(cat .baton/$node/pid)",
     action: {
       label: "Kill the leading node",
-      run: breakNode("kill", "gets kill -9"),
+      run: withCluster(breakNode("kill", "gets kill -9")),
     },
   },
   {
@@ -278,8 +286,11 @@ export const STEPS = [
     choices: [
       { label: "Crash the leader", run: crash },
       { label: "Freeze the leader", run: freeze },
-      { label: "Kill its relay", run: killRelay },
-      { label: "Stall a node", run: breakNode("cut", "stops answering") },
+      { label: "Kill its relay", run: withCluster(killRelay) },
+      {
+        label: "Stall a node",
+        run: withCluster(breakNode("stall", "stops answering")),
+      },
     ],
   },
 ];

@@ -3,7 +3,7 @@
 //
 //   ?device=&tab=&user=&server=&relays=
 //   optional: options= (JSON for connect()), token= (more parameters for
-//   tokens), link= (its name in links.mjs), every= (ms between writes), warm=
+//   tokens), link= (the name of a link that can be cut), every= (ms between writes), warm=
 //   (ms to prepare while another tab leads)
 //
 // Without relays it doesn't connect, and leads when it's told to.

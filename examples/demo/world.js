@@ -1,6 +1,6 @@
 // The demo's devices and servers, and the ways to break them. Each tab is a
-// hidden frame with its own client. The page shows only what the tabs and the
-// demo's server report.
+// hidden frame with its own client. The page shows only what the tabs and
+// `baton dev` report.
 
 const PATIENCE_MS = 30000;
 const RETRY_MS = 1000;
@@ -114,7 +114,7 @@ class Tab {
 }
 
 class Device {
-  /** See links.mjs. */
+  /** "online", "cut" or "offline"; see cli/dev/dev_links.h. */
   network = "online";
   /** The last one that any of its tabs has got or sent. */
   message;
@@ -185,7 +185,7 @@ class Device {
 
 /** Dispatches "change" after each report. */
 export class World extends EventTarget {
-  /** See counter.mjs and machines.mjs. */
+  /** See cli/dev/dev_counter.h and dev_probes.h. */
   counter = { accepted: 0, fenced: 0, overlaps: 0 };
   machines = [];
   /** True from the moment at which Bob is invited. */
@@ -206,7 +206,7 @@ export class World extends EventTarget {
   }
 
   /**
-   * Finds the demo's server, 200 ports above the first relay. This page may
+   * Finds `baton dev`, 200 ports above the first relay. This page may
    * come from the second one.
    */
   async start() {
@@ -215,7 +215,10 @@ export class World extends EventTarget {
       const answer = await fetch(`${server}/machines`).catch(() => {});
       if (answer?.ok) {
         this.#server = server;
-        this.#relays = `ws://127.0.0.1:${port + 1}/r1,ws://127.0.0.1:${port + 1}/r2`;
+        this.machines = await answer.json();
+        this.#relays = this.relays
+          .map(({ name }) => `ws://127.0.0.1:${port + 1}/${name}`)
+          .join();
         const source = new EventSource(`${server}/events?user=${this.user}`);
         source.onmessage = ({ data }) => {
           Object.assign(this, JSON.parse(data));
@@ -224,7 +227,7 @@ export class World extends EventTarget {
         return;
       }
     }
-    throw new Error("The demo's server isn't running. ./dev up starts it.");
+    throw new Error("This page needs baton dev, which isn't running.");
   }
 
   urlOf({ device, name }) {
@@ -234,7 +237,7 @@ export class World extends EventTarget {
       device: device.name,
       link: device.link,
       tab: name,
-      // ./dev up gives this namespace shorter times.
+      // baton dev gives this namespace shorter times.
       token: `ns=playground&room=${this.room}`,
       options: JSON.stringify({ capabilities }),
       server: this.#server,
@@ -267,14 +270,14 @@ export class World extends EventTarget {
     this.dispatchEvent(new Event("change"));
   }
 
-  /** Sends a command to the demo's server. */
+  /** Sends a command to `baton dev`. */
   async ask(target, body) {
     const answer = await fetch(`${this.#server}/${target}`, {
       method: "POST",
       body: JSON.stringify(body),
     }).catch(() => {});
     if (!answer?.ok) {
-      throw new Error("The demo's server doesn't answer. ./dev up starts it.");
+      throw new Error("baton dev doesn't answer. Is it still running?");
     }
   }
 
@@ -290,7 +293,7 @@ export class World extends EventTarget {
         settle(value);
       };
       const check = () => isTrue() && end(resolve, performance.now());
-      const late = `Waited ${PATIENCE_MS / 1000} s for ${what}. Is ./dev up still running?`;
+      const late = `Waited ${PATIENCE_MS / 1000} s for ${what}. Is baton dev still running?`;
       const timer = setTimeout(() => end(reject, new Error(late)), PATIENCE_MS);
       this.addEventListener("change", check);
       check();

@@ -1,4 +1,4 @@
-// A cluster with two relays and the demo's server: ./dev up, with ports and data
+// A cluster with two relays and the demo's routes: ./dev up, with ports and data
 // of its own. The examples and the browser's scenarios run on it.
 import { execFile, spawn } from "node:child_process";
 import {
@@ -176,7 +176,7 @@ export class Cluster {
     );
   }
 
-  /** Returns the pid of a server: n1, r2, demo ... */
+  /** Returns the pid of a server: n1, r2 ... */
   pid(part) {
     const file = path.join(this.env.DEV_DATA, part, "pid");
     return Number(readFileSync(file, "ascii"));

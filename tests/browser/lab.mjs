@@ -102,8 +102,8 @@ export class Lab extends Cluster {
   }
 
   /**
-   * Returns the state of a user's counter: value, epoch, writer, fenced,
-   * overlaps, terms.
+   * Returns the state of a user's counter: epoch, accepted, fenced, overlaps,
+   * terms.
    */
   count(user = "alice") {
     return this.ask(`count?user=${user}`);
@@ -113,6 +113,10 @@ export class Lab extends Cluster {
   async allUp() {
     const machines = await this.ask("machines");
     return machines.every(({ state }) => state === "up");
+  }
+
+  async raftLeader() {
+    return (await this.ask("machines")).find(({ leads }) => leads);
   }
 
   /** Returns the Raft term, which grows with each election. */

@@ -1,65 +1,54 @@
-// Follows the first steps of a page of the manual.
+// Follows the first steps of a page of the manual, with a `baton dev` of its own.
 import { spawn } from "node:child_process";
-import {
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 
-import { eventually } from "./lab.mjs";
+/**
+ * Runs `baton dev` with free ports, and calls `act` with its output and the URL
+ * of its relay.
+ */
+export async function withBatonDev(lab, options, act) {
+  const server = spawn(
+    path.resolve(lab.env.DEV_BIN, "baton"),
+    ["dev", "--test", "--web", "build/web", ...options],
+    { stdio: ["pipe", "pipe", "inherit"] },
+  );
+  const ended = new Promise((done) => server.on("exit", done));
+  try {
+    let said = "";
+    for await (const text of server.stdout) {
+      said += text;
+      if (said.includes("</script>")) {
+        return await act({ said, url: /http:[^/]*\/\/[^/]*/.exec(said)[0] });
+      }
+    }
+    throw new Error("baton dev doesn't start");
+  } finally {
+    server.stdin.end();
+    await ended;
+  }
+}
 
 /**
- * Saves the page's first HTML, runs its first commands, and calls `act` with the
- * URL of the relay that they start.
+ * Saves the page's first HTML as hello/index.html, and runs its first command.
+ * `act` also gets that file's path and text, which has the actual ports.
  */
 export async function followManual(lab, page, act) {
   const block = (language) =>
     new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, "ms").exec(
       readFileSync(page, "utf8"),
     )[1];
-  const folder = mkdtempSync(path.join(tmpdir(), "baton-readme-"));
-  // The commands run as in the repository, but the cluster exists already.
-  symlinkSync(path.resolve(lab.env.DEV_BIN, ".."), path.join(folder, "build"));
-  symlinkSync(path.resolve(lab.env.DEV_DATA), path.join(folder, ".baton"));
-  const [, printed] = /--listen \S+:(\d+)/.exec(block("console"));
-  const port = Number(printed) + lab.offset;
-  if (!block("console").includes("mkdir hello")) {
-    mkdirSync(path.join(folder, "hello"));
-  }
-  const commands = block("console")
-    .replaceAll(/^\$ /gm, "")
-    .replace(/^.*dev up.*$/m, "")
-    .replaceAll(printed, String(port));
-  const nodes = [7201, 7202, 7203].map(
-    (node) => `127.0.0.1:${node + lab.offset}`,
-  );
-  const shell = spawn("bash", ["-ec", `${commands}\nwait`], {
-    cwd: folder,
-    detached: true,
-    stdio: "ignore",
-    env: {
-      ...lab.env,
-      BATON_ENDPOINTS: nodes.join(),
-      BATON_RELAY_WEB: path.resolve("build/web"),
-    },
+  const folder = path.join(lab.folder(), "hello");
+  const file = path.join(folder, "index.html");
+  const [, serves] = /^\$ baton dev( --demo hello)?$/m.exec(block("console"));
+  const demo = ["--demo", serves ? folder : "examples/demo"];
+  mkdirSync(folder);
+  await withBatonDev(lab, demo, ({ said, url }) => {
+    const offset = new URL(url).port - 7401;
+    const html = block("html")
+      .replace(/(?<=127\.0\.0\.1:)\d+/g, (port) => Number(port) + offset)
+      .replace("eyJ...", /eyJ[^"]*/.exec(said)[0]);
+    writeFileSync(file, html);
+    return act({ said, url, file, html });
   });
-  try {
-    const url = `http://127.0.0.1:${port}`;
-    await eventually("the relay is ready", () =>
-      fetch(`${url}/readyz`).then(
-        (answer) => answer.ok,
-        () => false,
-      ),
-    );
-    writeFileSync(path.join(folder, "hello/index.html"), block("html"));
-    await act(url);
-  } finally {
-    process.kill(-shell.pid, "SIGKILL");
-    rmSync(folder, { recursive: true });
-  }
 }

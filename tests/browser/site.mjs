@@ -1,5 +1,5 @@
 // An app's own web server, with a relay that admits it. It serves the demo's tab
-// and the library, and passes /server/ on to the demo's server.
+// and the library, and passes /server/ on to `baton dev`.
 import { existsSync, readFileSync } from "node:fs";
 import http from "node:http";
 import { createRequire } from "node:module";

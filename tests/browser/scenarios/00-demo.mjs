@@ -1,6 +1,7 @@
 import { writeFileSync } from "node:fs";
 
 import { pause } from "../lab.mjs";
+import { withBatonDev } from "../manual.mjs";
 
 const PATIENCE_MS = 60000;
 /* The size of the picture, with the whole page. */
@@ -138,6 +139,26 @@ async function breaking(demo) {
   }
 }
 
+/** With one node, faults of the servers name the option for three. */
+async function single(stage, url) {
+  const demo = new Demo(stage, await stage.browser.open(url), false);
+  const open = (id) =>
+    demo.page.evaluate(`document.querySelector("#${id} .head").click()`);
+  await demo.shows("#laptop.leads");
+  await demo.measure("Close the leading tab", /laptop closes.*laptop leads/);
+  for (const [step, label] of [
+    ["node", "Kill the leading node"],
+    ["more", "Kill its relay"],
+    ["more", "Stall a node"],
+  ]) {
+    await open(step);
+    await demo.press(label);
+    await demo.expect(".open .log span", /baton dev --nodes 3/);
+  }
+  await open("room");
+  await demo.measure("Let Bob join", /the sender: Bob/);
+}
+
 /** Makes the README's picture, to copy to docs/img/. */
 async function drawPicture(page) {
   await page.evaluate("document.activeElement.blur()");
@@ -170,6 +191,9 @@ export default {
     await demo.expect("#overlaps", /^never$/);
     const { overlaps } = await lab.count(await page.evaluate("world.user"));
     stage.expect(overlaps === 0, `${overlaps} writes by two leaders at once`);
+    await page.close();
+    const options = ["--demo", "examples/demo"];
+    await withBatonDev(lab, options, ({ url }) => single(stage, url));
     return {};
   },
 };

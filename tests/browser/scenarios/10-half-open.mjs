@@ -57,7 +57,7 @@ export default {
       const [device] = term.writer.split("/");
       const ms = full ? 20000 : 9000;
       const from = Date.now();
-      await lab.ask("sleep", { device, ms });
+      await lab.ask("network", { device, network: "cut", ms });
       term = await stage.nextTerm(term.epoch);
       samples.push(term.since - from);
       // Another change, which the disconnected device must catch up with.

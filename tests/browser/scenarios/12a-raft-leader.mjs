@@ -18,7 +18,8 @@ export default {
     const samples = [];
     for (let time = 0; time < (full ? 20 : 1); time++) {
       await eventually("all nodes are up", () => lab.allUp());
-      await lab.ask("kill", { name: "leader" });
+      const { name } = await eventually("a node leads", () => lab.raftLeader());
+      await lab.ask("kill", { name });
       const from = Date.now();
       const won = await page.evaluate(
         `demo.baton.claim("raft-${time}", { ttl: 1000 })`,

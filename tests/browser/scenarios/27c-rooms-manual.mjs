@@ -6,7 +6,7 @@ const shows = (tag, text) =>
 export default {
   title: "the manual's room of two users",
   run: async ({ lab, browser }) => {
-    await followManual(lab, "docs/build/rooms.md", async (url) => {
+    await followManual(lab, "docs/build/rooms.md", async ({ url }) => {
       const alice = await browser.open(`${url}/?alice`);
       const bob = await browser.open(`${url}/?bob`);
       await alice.until(shows("h1", "alice and bob"));

@@ -272,9 +272,10 @@ const withBrowser = { skip: chromium ? false : "needs Chromium" };
 
 test("the first page of the manual leads", withBrowser, async () => {
   const [page] = blocks("docs/build/web.md", "html");
-  relay.files["/"] = page;
-  relay.files["/demo/token"] = "alice\n";
-  const title = 'document.querySelector("h1")?.textContent';
+  relay.files["/"] = page
+    .replaceAll("http://127.0.0.1:7401", new URL(url).origin)
+    .replace("eyJ...", "alice");
+  const title = "document.body?.textContent";
   const first = await browser.open(url);
   await first.until(`/^This tab leads, epoch \\d+$/.test(${title})`);
   const second = await browser.open(url);

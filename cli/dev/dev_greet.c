@@ -1,0 +1,98 @@
+#include "cli/dev/dev_greet.h"
+
+#include <unistd.h>
+
+#include "cli/cli.h"
+#include "cli/dev/dev_token.h"
+
+#define NAMESPACE "acme"
+/* The token is pasted into a page, which can't renew it. */
+#define TOKEN_DAYS 30
+
+struct dev_greeting {
+    char token[DEV_TOKEN_BYTES];
+    char backend_token[DEV_TOKEN_BYTES];
+    char endpoints[DEV_LIST_BYTES];
+    char relays[DEV_LIST_BYTES];
+    char url[32]; /* of the first relay */
+};
+
+static void print_json(const struct dev_site *s, const struct dev_greeting *g)
+{
+    char path[PATH_MAX];
+    struct json_writer *w = cli_json_begin();
+    json_put_text(w, "url", g->url);
+    json_put_text(w, "relays", g->relays);
+    json_put_text(w, "endpoints", g->endpoints);
+    json_put_text(w, "namespace", NAMESPACE);
+    json_put_text(w, "token", g->token);
+    json_put_text(w, "backend_token", g->backend_token);
+    json_put_text(w, "secret_file", dev_path(s, "secret", path));
+    json_put_text(w, "data", s->data);
+    json_put_number(w, "pid", (uint64_t)getpid());
+    cli_json_end();
+}
+
+static void print_text(const struct dev_site *s, const struct dev_greeting *g,
+                       const char *data)
+{
+    char http[DEV_LIST_BYTES];
+    (void)printf(
+        "Baton is up: %s, with data and logs in %s/\n"
+        "  demo     %s/demo/   open it, and break something\n"
+        "  clients  %s\n"
+        "  http     %s\n"
+        "  servers  . %s/env   sets the addresses and a backend's token\n\n"
+        "Paste this into an HTML file, and open it in two tabs. The token is "
+        "alice's, for %d days.\n\n"
+        "<script type=\"module\">\n"
+        "  import { connect } from \"%s/baton/client.js\";\n"
+        "  const token = \"%s\";\n"
+        "  const baton = await connect(\"%s\", { token });\n"
+        "  const show = (text) => (document.body.textContent = text);\n"
+        "  show(\"This tab follows\");\n"
+        "  baton.lead(\"user\", (term) => {\n"
+        "    show(`This tab leads, epoch ${term.epoch}`);\n"
+        "    term.signal.onabort = () => show(\"This tab follows\");\n"
+        "  });\n"
+        "</script>\n%s",
+        s->nodes_n == 1 ? "one node and one relay"
+                        : "three nodes and two relays",
+        data, g->url, g->endpoints,
+        dev_addresses(s, DEV_PORT_HTTP, "http://", http), data, TOKEN_DAYS,
+        g->url, g->token, g->url,
+        isatty(STDOUT_FILENO) ? "\nCtrl-C stops it.\n" : "");
+    (void)fflush(stdout);
+}
+
+bool dev_greet(const struct dev_site *s, const char *data, bool json)
+{
+    struct dev_greeting g;
+    const struct dev_claims page = {.namespace_name = NAMESPACE,
+                                    .user = "alice",
+                                    .rooms = "*",
+                                    .seconds = TOKEN_DAYS * INT64_C(86400)};
+    const struct dev_claims backend = {.namespace_name = NAMESPACE,
+                                       .user = "backend",
+                                       .backend = true,
+                                       .seconds = page.seconds};
+    const bool made =
+        dev_token(s, &page, g.token) && dev_token(s, &backend, g.backend_token);
+    ASSERT(made);
+    (void)snprintf(g.url, sizeof g.url, "http://127.0.0.1:%u",
+                   dev_port(s, DEV_PORT_RELAY, 0));
+    if (!dev_write(s, "env",
+                   "export BATON_ENDPOINTS=%s\nexport BATON_RELAYS=%s\n"
+                   "export BATON_BACKEND_TOKEN=%s\n",
+                   dev_addresses(s, DEV_PORT_CLIENTS, "", g.endpoints),
+                   dev_addresses(s, DEV_PORT_RELAY, "http://", g.relays),
+                   g.backend_token)) {
+        return false;
+    }
+    if (json) {
+        print_json(s, &g);
+    } else {
+        print_text(s, &g, data);
+    }
+    return true;
+}
