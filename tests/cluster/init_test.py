@@ -340,7 +340,8 @@ def certificates_and_authority_are_replaced(lab):
         site.ask('sessions')
     site.copy_certificates()
     site.ask('sessions')
-    baton(lab, '--context', './stolen', '--timeout', '300ms', 'sessions', code=3)
+    says(baton(lab, '--context', './stolen', '--timeout', '500ms', 'sessions',
+               code=3), 'no TLS connection')
     shutil.copytree(lab.folder + '/stolen', site.path('stolen'))
     before = files_in(site.dir)
     says(baton(lab, 'cert', 'renew', code=4), 'stolen/client.pem')
@@ -365,7 +366,8 @@ def names_addresses_and_ports(lab):
     says(files['node2/batond.conf'],
          'peers = 1=a.example:7101,2=a.example:7102,3=[fd00::1]:8000\n',
          'clients = 1=a.example:7201,2=a.example:7202,3=[fd00::1]:8100\n',
-         'listen-http = :7302\n', '#join = 1', 'first-admin = ' + hashlib.sha256(
+         'listen-http = :7302\n', '#join = 1',
+         'first-admin = ' + hashlib.sha256(
              files['admin/admin.token'].strip().encode()).hexdigest())
     says(files['relay1/baton-relay.conf'], 'advertise = r.example:7501\n')
     baton(lab, 'cert', 'issue', 'node', '--replaces', '3')
