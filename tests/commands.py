@@ -93,6 +93,7 @@ def command(arguments: list[str], seconds: float,
     code, output); the code is None after a timeout."""
     folder = tempfile.mkdtemp(prefix='baton-test-')
     env = environment(folder)
+    env['BATON_CONTEXT'] = 'none'  # not the cluster that the user has chosen
     env.update(extra_env or {})
     process = subprocess.Popen(
         arguments, cwd=ROOT, env=env, stdin=subprocess.DEVNULL,

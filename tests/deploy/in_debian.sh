@@ -180,12 +180,36 @@ purge_of_an_unused_installation_leaves_no_folder() {
     [[ ! -e /var/lib/baton && ! -e /etc/baton ]]
 }
 
+folders_of_init_run_as_services() {
+    unset BATON_ENDPOINTS BATON_TLS_CA BATON_TLS_CERT_KEY
+    packages install /srv/new/*.deb
+    cd /srv
+    baton init --nodes localhost,localhost,localhost >/srv/last.log
+    sh cluster/node1/install.sh >/srv/last.log
+    sh cluster/relay1/install.sh >/srv/last.log
+    systemctl --quiet enable --now batond baton-relay
+    for id in 2 3; do
+        systemd-run --quiet --unit "init$id" --property Type=notify batond \
+            --config "/srv/cluster/node$id/batond.conf"
+    done
+    baton --context cluster/admin status --wait 2m >/srv/last.log
+    soon relay_serves /readyz
+    [[ $(stat -c '%U:%G %a' /etc/baton/secret) == 'root:baton 640' ]]
+    if runuser -u baton-relay -- test -r /etc/baton/node.pem; then false; fi
+    baton cert renew >/srv/last.log
+    sh cluster/node1/install.sh >/srv/last.log
+    sh cluster/relay1/install.sh >/srv/last.log
+    soon logged batond 'now="CN=node1,'
+    soon logged baton-relay 'now="CN=relay1,'
+}
+
 for step in installation_starts_nothing failing_start_is_never_given_up \
     services_start_without_a_majority cluster_works_in_the_sandbox \
     watchdog_restarts_a_hung_node upgrade_restarts_only_the_relay \
     service_starts_after_a_recovery_by_root \
     removal_stops_the_services_and_keeps_the_settings \
-    purge_keeps_data_and_keys purge_of_an_unused_installation_leaves_no_folder; do
+    purge_keeps_data_and_keys purge_of_an_unused_installation_leaves_no_folder \
+    folders_of_init_run_as_services; do
     "$step"
     echo "ok $step"
 done
