@@ -279,7 +279,10 @@ static void print_held(const struct cli *c, const Pb__SessionInfo *worker,
     char scope[SCOPE_BYTES];
     struct baton_event about = *e;
     Pb__LeaderResult l = PB__LEADER_RESULT__INIT;
+    Pb__Path path = PB__PATH__INIT;
     about.scope = scope;
+    path.group = worker->group;
+    l.scope = &path;
     l.session = worker->session;
     l.device = worker->device;
     l.tab = worker->tab;
