@@ -184,13 +184,12 @@ void sim_action_text(const struct sim_action *x, char *out, size_t out_bytes)
                        v != 0 ? " detach" : "");
         break;
     case SIM_SLOW_DISK:
-        (void)snprintf(out, out_bytes, "disk %s slow %lld", a.text, v);
+    case SIM_ROT:
+        (void)snprintf(out, out_bytes, "disk %s %s %lld", a.text,
+                       x->verb == SIM_ROT ? "rot" : "slow", v);
         break;
     case SIM_SLOW_NODE:
         (void)snprintf(out, out_bytes, "slow %s %lld", a.text, v);
-        break;
-    case SIM_ROT:
-        (void)snprintf(out, out_bytes, "disk %s rot %lld", a.text, v);
         break;
     case SIM_UPGRADE:
         (void)snprintf(out, out_bytes, "%s %s",

@@ -74,13 +74,13 @@ uint64_t hub_writer_number(const struct hub_room *r, const char *device,
     if (!r->shared || writer == 0) {
         return writer;
     }
-    uint8_t both[sizeof writer + NAME_BYTES_MAX];
+    uint8_t both[sizeof writer + NAME_BYTES_MAX + 1];
     uint8_t hash[SHA256_DIGEST_LENGTH];
-    const struct bytes name = codec_text(device);
-    ASSERT(name.n <= NAME_BYTES_MAX);
+    const size_t n = strlen(device);
+    ASSERT(n <= NAME_BYTES_MAX);
     memcpy(both, &writer, sizeof writer);
-    memcpy(both + sizeof writer, name.data, name.n);
-    memcpy(&writer, SHA256(both, sizeof writer + name.n, hash), sizeof writer);
+    memcpy(both + sizeof writer, device, n + 1);
+    memcpy(&writer, SHA256(both, sizeof writer + n, hash), sizeof writer);
     return writer >> (64 - HUB_ID_BITS) | 1;
 }
 
