@@ -39,6 +39,19 @@ void log_set(const char *who, enum log_level level)
     (void)level;
 }
 
+/* For the reader of settings, which `baton snapshot save` links but never calls
+ * here. */
+bool log_format_from(const char *name, enum log_format *out)
+{
+    *out = LOG_TEXT;
+    return name != NULL;
+}
+
+void log_set_format(enum log_format format)
+{
+    (void)format;
+}
+
 void log_write(enum log_level level, const char *format, ...)
 {
     char line[512];
