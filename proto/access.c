@@ -7,8 +7,8 @@
 #include "proto/text/canon.h"
 
 /* In the order of their bits. */
-static const char verb_names[][9] = {"read", "register", "lead", "write",
-                                     "pass", "policy",   "admin"};
+static const char verb_names[][9] = {"read", "register", "lead",  "write",
+                                     "pass", "policy",   "admin", "snapshot"};
 _Static_assert((1u << countof(verb_names)) - 1 == VERBS_ALL, "each has a name");
 
 bool access_is_name(const char *name)
@@ -35,7 +35,7 @@ bool access_is_grant(const Pb__AccessGrant *grant)
     const struct bytes pattern = codec_text(grant->namespaces);
     const bool all = pattern.n == 1 && is_prefix(pattern);
     if (pattern.n == 0 || grant->verbs == 0 || grant->verbs > VERBS_ALL ||
-        ((grant->verbs & VERB_ADMIN) != 0 && !all)) {
+        ((grant->verbs & VERBS_OF_CLUSTER) != 0 && !all)) {
         return false;
     }
     /* A '*' elsewhere is a letter, which its writer hardly meant. */

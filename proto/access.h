@@ -15,9 +15,12 @@ enum access_verb {
     VERB_WRITE = 8,    /* change shared data */
     VERB_PASS = 16,    /* move the batons of others */
     VERB_POLICY = 32,
-    VERB_ADMIN = 64, /* the cluster itself; includes all other verbs */
+    VERB_ADMIN = 64,     /* the cluster itself; includes all other verbs */
+    VERB_SNAPSHOT = 128, /* save all data; since COMMAND_VERSION_TENANTS */
 };
-#define VERBS_ALL 127u
+#define VERBS_ALL 255u
+/* These aren't about a namespace, so a grant has them only on "*". */
+#define VERBS_OF_CLUSTER (VERB_ADMIN | VERB_SNAPSHOT)
 
 #define ACCESS_NAME_BYTES_MAX 64
 #define ACCESS_GRANTS_MAX     16 /* of a role */
@@ -39,7 +42,7 @@ enum access_verb {
 /* True for the name of an identity or a role. */
 bool access_is_name(const char *name);
 /* True if the grant has known verbs, and a canonical name that may end with
- * '*'. The verb admin needs "*". */
+ * '*'. VERBS_OF_CLUSTER need "*". */
 bool access_is_grant(const Pb__AccessGrant *grant);
 /* True if the pattern covers the canonical name. The empty name stands for all
  * namespaces: only "*" covers it. */
@@ -48,7 +51,7 @@ bool access_matches(struct bytes pattern, struct bytes name);
 /* Returns the verb with that name; 0: there is none. */
 uint32_t access_verb_of(struct bytes name);
 /* Writes "read,lead". */
-#define VERBS_TEXT_BYTES 48
+#define VERBS_TEXT_BYTES 56
 void access_verbs_text(uint32_t verbs, char out[VERBS_TEXT_BYTES]);
 
 /* Describe a role's grants ("shop=read,lead team-*=read"), an identity's roles

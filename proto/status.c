@@ -373,7 +373,8 @@ static const struct status_message by_reason[] = {
      "changed."},
     {BATON_INVALID, REASON_GRANTS,
      "The role's grants are invalid: give 1 to 16, each with verbs and a "
-     "namespace that may end with '*'. The verb admin needs '*' alone."},
+     "namespace that may end with '*'. The verbs admin and snapshot need '*' "
+     "alone."},
     {BATON_INVALID, REASON_ROLES,
      "The identity's roles are invalid: give at most 8 different ones."},
     {BATON_INVALID, REASON_CREDENTIAL,

@@ -54,10 +54,11 @@ static int take_verbs(const struct cli *c, const char *text, uint32_t *out)
         const uint32_t verb =
             access_verb_of((struct bytes){(const uint8_t *)at, n});
         if (verb == 0) {
-            return cli_usage(c,
-                             "there is no verb \"%.*s\": expected read, "
-                             "register, lead, write, pass, policy or admin",
-                             (int)min_u64(n, 64), at);
+            return cli_usage(
+                c,
+                "there is no verb \"%.*s\": expected read, "
+                "register, lead, write, pass, policy, snapshot or admin",
+                (int)min_u64(n, 64), at);
         }
         *out |= verb;
         at += n;
@@ -91,7 +92,7 @@ static int take_grant(const struct cli *c, const char *text,
     if (rc == CLI_DONE && !access_is_grant(out)) {
         return cli_usage(c,
                          "in \"%s\": '*' may only end a namespace, and the "
-                         "verb admin needs '*' alone",
+                         "verbs admin and snapshot need '*' alone",
                          text);
     }
     if (rc == CLI_DONE && (out->verbs & VERB_LEAD) != 0 &&

@@ -100,16 +100,30 @@ static uint32_t wrong_field(const Pb__Command *command)
     return has_credential(c) ? REASON_NONE : REASON_CREDENTIAL;
 }
 
+static bool grants_snapshots(const Pb__ChangeAccess *c)
+{
+    uint32_t verbs = 0;
+    for (size_t i = 0; c->change == CHANGE(SET_ROLE) && i < c->n_grants; i++) {
+        verbs |= c->grants[i]->verbs;
+    }
+    return (verbs & VERB_SNAPSHOT) != 0;
+}
+
 enum baton_status access_check_change(const Pb__Command *command,
                                       uint32_t *out_reason, int64_t *out_detail)
 {
-    (void)out_detail;
     const uint32_t reason = wrong_field(command);
-    if (reason == REASON_NONE) {
-        return BATON_OK;
+    if (reason != REASON_NONE) {
+        *out_reason = reason;
+        return BATON_INVALID;
     }
-    *out_reason = reason;
-    return BATON_INVALID;
+    if (command->version < COMMAND_VERSION_TENANTS &&
+        grants_snapshots(command->change_access)) {
+        *out_reason = REASON_UPGRADE;
+        *out_detail = COMMAND_VERSION_TENANTS;
+        return BATON_UNSUPPORTED;
+    }
+    return BATON_OK;
 }
 
 /* --- one change ----------------------------------------------------------- */

@@ -174,8 +174,8 @@ static struct access_verdict move_baton(const struct judging *j,
 
 static struct access_verdict open_lease(const struct judging *j)
 {
-    if ((access_verbs_anywhere(j->r, j->identity) & ~(uint32_t)VERB_READ) !=
-        0) {
+    const uint32_t only_read = VERB_READ | VERB_SNAPSHOT;
+    if ((access_verbs_anywhere(j->r, j->identity) & ~only_read) != 0) {
         return allowed;
     }
     return (struct access_verdict){
@@ -364,6 +364,8 @@ static struct access_verdict of_identity(const struct judging *j,
                    : need(j, VERB_READ, codec_text(CLAIMS_NAMESPACE));
     case PB__CLIENT_REQUEST__OP_WATCH:
         return watch(j, q->watch);
+    case PB__CLIENT_REQUEST__OP_GET_SNAPSHOT:
+        return need(j, VERB_SNAPSHOT, codec_text(""));
     /* These answers leave out what the identity may not read. */
     case PB__CLIENT_REQUEST__OP_GET_STATUS:
     case PB__CLIENT_REQUEST__OP_GET_POLICIES:

@@ -25,7 +25,7 @@
 #define TENANT_TEXT_BYTES   48u
 
 /* All verbs but admin. */
-#define TENANT_VERBS (VERBS_ALL & ~(uint32_t)VERB_ADMIN)
+#define TENANT_VERBS (VERBS_ALL & ~(uint32_t)VERBS_OF_CLUSTER)
 
 struct tenant_identity {
     bool exists;

@@ -170,8 +170,14 @@ def a_save_is_of_one_revision(lab):
 
 def identities_guard_and_survive(lab):
     cluster = lab.cluster(size=1)
-    path, root, reader = (os.path.join(lab.folder, name)
-                          for name in ('baton.snap', 'root', 'reader'))
+    path, root, reader, saver = (
+        os.path.join(lab.folder, name)
+        for name in ('baton.snap', 'root', 'reader', 'saver'))
+    says(lab.baton(cluster, 'auth', 'role', 'saves', '--allow', 'acme=snapshot',
+                   code=1), "need '*' alone")
+    lab.baton(cluster, 'auth', 'role', 'saves', '--allow', '*=snapshot')
+    lab.baton(cluster, 'auth', 'add', 'saver', '--role', 'saves', '--out',
+              saver)
     lab.baton(cluster, 'auth', 'add', 'root', '--role', 'admin', '--out', root)
     lab.baton(cluster, 'auth', 'role', 'reads', '--allow', '*=read')
     lab.baton(cluster, 'auth', 'add', 'reader', '--role', 'reads', '--out',
@@ -179,7 +185,12 @@ def identities_guard_and_survive(lab):
     lab.baton(cluster, '--token-file', root, 'auth', 'enable')
     for stale in ([], ['--stale']):
         says(lab.baton(cluster, '--token-file', reader, 'snapshot', 'save',
-                       path, *stale, code=4)['message'], 'admin')
+                       path, *stale, code=4)['message'], 'verb snapshot')
+        lab.baton(cluster, '--token-file', saver, 'snapshot', 'save', path,
+                  *stale)
+    for other in (['policy', 'get', 'acme'], ['transfer', 1],
+                  ['state', 'set', 'acme/alice', 'theme', 'dark']):
+        lab.baton(cluster, '--token-file', saver, *other, code=4)
     lab.baton(cluster, '--token-file', root, 'snapshot', 'save', path)
     wipe(cluster)
     restore(cluster.nodes[1], path, '--yes')
