@@ -459,7 +459,8 @@ const struct verb cli_verbs[] = {
      "  baton admin log-level debug --socket /srv/baton\n",
      cli_admin},
     {"snapshot",
-     "save FILE [--stale] | verify FILE | restore FILE --config CONF [--yes]",
+     "save FILE [--stale] | verify FILE | restore FILE --config CONF "
+     "[OPTION]...",
      "saves, checks or restores a backup",
      "save writes the cluster's state and history to FILE, with mode 0600. It "
      "has all\n"
@@ -475,16 +476,16 @@ const struct verb cli_verbs[] = {
      "\n"
      "restore runs batond restore on this machine, with that program's exit "
      "codes. It\n"
-     "makes a new cluster of one node, with epochs above all earlier ones. "
-     "The manual\n"
-     "(recovery.md) has the steps.\n"
+     "makes a new cluster, with epochs above all earlier ones. The manual\n"
+     "(recovery.md) has the steps, and the settings for scheduled snapshots.\n"
      "\n"
-     "  --stale   save: the state of any node, also without a majority\n"
-     "  --config  restore: the settings of the node, whose data is empty\n"
-     "  --yes     restore: doesn't ask\n"
+     "  --stale     save: the state of any node, also without a majority\n"
+     "  --config    restore: the settings of the node\n"
+     "  --together  restore: with all nodes in peers, which run it at once\n"
+     "  --yes       restore: doesn't ask\n"
      "\n"
      "  baton snapshot save /var/backups/baton.snap\n"
-     "  baton snapshot restore baton.snap --config /etc/baton/batond.conf\n",
+     "  baton snapshot restore baton.snap --together --config batond.conf\n",
      cli_snapshot},
     {"auth", "ACTION [NAME] [OPTION]...",
      "manages who may do what: identities, roles and tokens",
@@ -504,7 +505,8 @@ const struct verb cli_verbs[] = {
      "\n"
      "  --allow        role: NS=VERB,... with read, register, lead, write, "
      "pass,\n"
-     "                 policy or admin. NS may end with *. May be repeated\n"
+     "                 policy, snapshot or admin. NS may end with *. May be\n"
+     "                 repeated\n"
      "  --role         add, set: a role; admin is built in. May be repeated\n"
      "  --certificate  add, set: its certificate's name; then add makes no "
      "token\n"

@@ -1,5 +1,5 @@
-/* found.c - `batond recover` and `batond restore`: found a cluster of one from
- * an older state. They differ only in where that state comes from. */
+/* found.c - `batond recover` and `batond restore`: found a cluster from an
+ * older state. They differ only in where that state comes from. */
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
@@ -11,10 +11,12 @@
 #include <unistd.h>
 
 #include "host/snapshot/snapshot_place.h"
+#include "node/recovery/meeting.h"
 #include "node/recovery/rebuild.h"
 #include "node/recovery/recovery.h"
 #include "node/recovery/report.h"
 #include "node/recovery/request.h"
+#include "node/recovery/settings_line.h"
 #include "node/recovery/swap.h"
 #include "proto/text/utf8.h"
 
@@ -29,6 +31,8 @@ struct founding {
     struct store_look look;
     struct snapshot_summary snapshot;
     struct rebuild rebuild;
+    struct meeting_terms terms;
+    struct settings_line line; /* only with --together */
     char old[SWAP_OLD_BYTES];
 };
 
@@ -100,7 +104,9 @@ static bool find_owner(struct founding *f)
                       f->dir, name,
                       f->request.restores ? ", or move them away" : "");
     case STORE_FOUND_DAMAGED:
-        return refuse("%s: the identity file is damaged; %s", f->dir,
+        f->id = (struct store_identity){0};
+        return f->request.together ||
+               refuse("%s: the identity file is damaged; %s", f->dir,
                       f->request.restores ? "move the directory's files away"
                                           : "use another node or a snapshot");
     case STORE_FOUND_ERROR:
@@ -170,11 +176,21 @@ static bool check_empty(struct founding *f)
 {
     if (f->id.initialised && (!store_look_open(&f->look, f->dir, &f->id) ||
                               f->look.boot.last.index > 1)) {
-        return refuse("%s has a node's data: move its files away, or use that "
+        return refuse("%s has a node's data: restore all nodes with "
+                      "--together, move its files away, or use that "
                       "data with batond recover; batond doctor shows it",
                       f->dir);
     }
     return true;
+}
+
+/* The old data may be damaged, so only its identity is read. */
+static bool check_ours(struct founding *f)
+{
+    return !f->id.initialised || is_of_our_name(f, f->id.cluster) ||
+           refuse("%s belongs to another cluster than \"%s\": check `data`, or "
+                  "move its files away",
+                  f->dir, f->request.config.cluster);
 }
 
 /* 0: the directory has none, or is from before any recovery. */
@@ -224,7 +240,9 @@ static bool load(struct founding *f)
     report_crash_as("batond: the data is damaged, and can't be read; use "
                     "another node or another snapshot\n");
     const bool good =
-        (f->request.restores ? check_empty(f) : open_survivor(f)) &&
+        (f->request.together   ? check_ours(f)
+         : f->request.restores ? check_empty(f)
+                               : open_survivor(f)) &&
         (replica_load(&f->rebuild.replica, &f->rebuild.source, NULL) ||
          refuse_data(f->rebuild.replica.damaged, f->rebuild.replica.error));
     report_crash_as(NULL);
@@ -305,6 +323,25 @@ static void describe_source(struct founding *f)
                       "here take effect even if they were never acknowledged.");
 }
 
+static void describe_result(const struct founding *f)
+{
+    const struct config *c = &f->request.config;
+    char members[64];
+    (void)snprintf(members, sizeof members,
+                   f->request.together ? "the %u nodes in `peers`"
+                                       : "only node %u",
+                   f->request.together ? c->members_n : (uint32_t)c->id);
+    report_line("result",
+                "A new cluster \"%s\" with %s. All leases end, and each baton "
+                "gets a new epoch. The old cluster's nodes can never rejoin "
+                "with their data: stop them all first.",
+                c->cluster, members);
+    if (f->request.restores && !f->request.together && c->members_n > 1) {
+        report_line("", "Run this on no other node. To restore all nodes "
+                        "instead, give --together on each.");
+    }
+}
+
 static bool confirm(struct founding *f)
 {
     char line[64] = "";
@@ -316,11 +353,7 @@ static bool confirm(struct founding *f)
     if (!choose(f)) {
         return false;
     }
-    report_line("result",
-                "A new cluster \"%s\" with only node %" PRIu64 ". All leases "
-                "end, and each baton gets a new epoch. The old cluster's nodes "
-                "can never rejoin with their data: stop them all first.",
-                f->request.config.cluster, f->request.config.id);
+    describe_result(f);
     if (f->request.yes) {
         return true;
     }
@@ -335,14 +368,34 @@ static bool confirm(struct founding *f)
 
 /* --- the new cluster ------------------------------------------------------ */
 
+static bool meet(struct founding *f)
+{
+    char error[MEETING_ERROR_BYTES];
+    f->terms = (struct meeting_terms){.generation = f->rebuild.generation,
+                                      .wall_ms = report_now_ms()};
+    if (!f->request.together) {
+        return true;
+    }
+    if (!meeting_hold(&f->request.config, f->snapshot.sha256, &f->terms,
+                      error)) {
+        return refuse("%s; nothing was changed", error);
+    }
+    ASSERT(f->terms.generation >= f->rebuild.generation);
+    f->rebuild.generation = f->terms.generation;
+    return true;
+}
+
 static bool write_seed(struct founding *f)
 {
     char dir[CONFIG_PATH_BYTES + sizeof SWAP_NEW + 1];
     const struct config *c = &f->request.config;
+    const struct seed_founders founders = {
+        c->members, f->request.together ? c->members_n : 0, f->terms.agreed};
     const struct rebuild_target to = {.dir = dir,
                                       .name_id = config_name_id(c),
                                       .self = config_self(c),
-                                      .now_ms = report_now_ms()};
+                                      .founders = founders,
+                                      .now_ms = f->terms.wall_ms};
     (void)snprintf(dir, sizeof dir, "%s/" SWAP_NEW, c->data);
     const char *error = rebuild_write(&f->rebuild, &to);
     return error == NULL || refuse("%s; nothing was changed", error);
@@ -398,6 +451,26 @@ static void say_next(const struct founding *f)
     }
 }
 
+static void finish_together(struct founding *f)
+{
+    const uint64_t generation = f->rebuild.generation;
+    (void)printf("\nDone. New epochs and revisions are above %" PRIu64 ".\n\n",
+                 generation_floor(generation));
+    if (settings_line_write(&f->line, generation)) {
+        (void)printf("%s now has this line:", f->line.path);
+    } else {
+        (void)printf("Add this line to the node's settings, in place of an "
+                     "older one:");
+    }
+    (void)printf("\n\ngeneration = %" PRIu64 "\n\nStart this node now.\n",
+                 generation);
+    if (f->old[0] != '\0') {
+        (void)printf("When the cluster works, delete %s/%s, which has the old "
+                     "files.\n",
+                     f->dir, f->old);
+    }
+}
+
 int recovery_found(const struct settings_source *source)
 {
     static struct founding f;
@@ -409,12 +482,22 @@ int recovery_found(const struct settings_source *source)
     f.rebuild.source.file = -1;
     f.rebuild.replica.room_percent =
         (uint32_t)f.request.config.capacity_percent;
+    if (f.request.together) {
+        settings_line_open(&f.line, &f.request.config);
+    }
     /* The clock is read again after the question, which may take long. */
-    const bool done = load(&f) && confirm(&f) && choose(&f) && replace(&f);
-    if (done) {
+    const bool done =
+        load(&f) && confirm(&f) && choose(&f) && meet(&f) && replace(&f);
+    if (done && f.request.together) {
+        finish_together(&f);
+    } else if (done) {
         say_next(&f);
     }
     replica_fini(&f.rebuild.replica);
     store_look_close(&f.look);
+    if (f.request.together) {
+        (void)fflush(NULL);
+        _exit(done ? 0 : 1); /* see meeting_hold() */
+    }
     return done ? 0 : 1;
 }

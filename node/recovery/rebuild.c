@@ -20,6 +20,7 @@ const char *rebuild_write(struct rebuild *b, const struct rebuild_target *to)
         .dir = to->dir,
         .cluster = to->name_id + b->generation,
         .self = to->self,
+        .founders = to->founders,
         .floor = floor,
         .events_from = r->events_from != 0 ? r->events_from : floor + 1};
     replica_fini(r); /* the seed needs address space, too */

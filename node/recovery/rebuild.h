@@ -24,10 +24,11 @@ struct rebuild_target {
     const char *dir;  /* empty */
     uint64_t name_id; /* the cluster's id in generation 0 */
     const struct node_member *self;
+    struct seed_founders founders;
     uint64_t now_ms; /* wall clock */
 };
 
-/* Writes the directory of the new cluster's first node. Returns NULL, or a
+/* Writes the directory of a founder of the new cluster. Returns NULL, or a
  * message that `b` owns. */
 MUST_USE const char *rebuild_write(struct rebuild *b,
                                    const struct rebuild_target *to);

@@ -4,7 +4,9 @@
  *   doctor   a directory ------> replica --> report
  *   recover  a directory ---.
  *   restore  a snapshot -----+-> replica --> jump --> seed --> swap
- *            nothing -------'               '-- rebuild --' */
+ *            nothing -------'               '-- rebuild --'
+ *
+ * With --together, a meeting of all nodes follows the jump. */
 #ifndef NODE_RECOVERY_RECOVERY_H
 #define NODE_RECOVERY_RECOVERY_H
 

@@ -8,24 +8,28 @@
 #include "proto/text/digits.h"
 #include "proto/text/utf8.h"
 
-#define HELP                                                                   \
-    "usage: batond recover --force-new-cluster --config CONF [--yes] "         \
-    "[--above EPOCH]\n"                                                        \
-    "       batond restore FILE|--empty --config CONF [--yes] "                \
-    "[--above EPOCH]\n\n"                                                      \
-    "Both make a new cluster with this node as its only member, and with "     \
-    "epochs above\nall earlier ones. recover takes the node's own data, "      \
-    "after a majority was lost for\ngood. restore takes a snapshot, or "       \
-    "nothing, and needs an empty data directory.\nStop all nodes first, and "  \
-    "run it on only one. The manual (recovery.md) has the steps.\n\n"          \
-    "  FILE      may be a pipe; - is standard input, and needs --yes\n"        \
-    "  --config  the node's settings; flags and variables work as in a "       \
-    "start\n"                                                                  \
-    "  --yes     doesn't ask. Without it and without a terminal, nothing "     \
-    "changes\n"                                                                \
-    "  --above   the highest epoch that was ever granted, or more; needed "    \
-    "only if a\n            clock is or was wrong\n\n"                         \
-    "exit codes: 0 done; 1 refused, not confirmed or failed; 2 wrong usage\n"
+static const char help[] =
+    "usage: batond recover --force-new-cluster --config CONF [--yes] "
+    "[--above EPOCH]\n"
+    "       batond restore FILE|--empty --config CONF [--together] [--yes] "
+    "[--above EPOCH]\n\n"
+    "Both make a new cluster, with epochs above all earlier ones. recover "
+    "takes the\nnode's own data, after a majority was lost for good. restore "
+    "takes a snapshot,\nor nothing. Stop all nodes first. The manual "
+    "(recovery.md) has the steps.\n\n"
+    "  FILE        may be a pipe; - is standard input, and needs --yes\n"
+    "  --config    the node's settings; flags and variables work as in a "
+    "start\n"
+    "  --together  run it on all nodes in `peers`, with the same file. Each "
+    "waits for\n              the others, moves its old data aside, and puts "
+    "`generation` into\n              CONF. Without it, this node becomes the "
+    "only member: run it on\n              only one, and restore into an empty "
+    "data directory\n"
+    "  --yes       doesn't ask. Without it and without a terminal, nothing "
+    "changes\n"
+    "  --above     the highest epoch that was ever granted, or more; needed "
+    "only if a\n              clock is or was wrong\n\n"
+    "exit codes: 0 done; 1 refused, not confirmed or failed; 2 wrong usage\n";
 
 struct own_flags {
     bool force;
@@ -41,6 +45,7 @@ static struct own_flags take_flags(struct recovery_request *out,
     struct own_flags flags = {.kept_n = 1};
     const struct option_row table[] = {
         {"--yes", OPTION_FLAG, &out->yes},
+        {"--together", OPTION_FLAG, &out->together},
         {"--help", OPTION_FLAG, &flags.help},
         {"-h", OPTION_FLAG, &flags.help},
         {"--above", OPTION_TEXT, &flags.above},
@@ -82,12 +87,15 @@ enum settings_result recovery_request_read(struct recovery_request *out,
     const struct settings_source rest = {flags.kept_n, source->argv,
                                          source->environment};
     if (flags.help) {
-        (void)fputs(HELP, stdout);
+        (void)fputs(help, stdout);
         return SETTINGS_DONE;
     }
     if (!out->restores && !flags.force) {
         return wrong("recover needs --force-new-cluster: see batond recover "
                      "--help");
+    }
+    if (!out->restores && out->together) {
+        return wrong("recover runs on only one node, so it has no --together");
     }
     if (out->restores && flags.empty == (out->file != NULL)) {
         return wrong("restore needs either a snapshot's file or --empty: see "

@@ -5,7 +5,8 @@
 #include "node/daemon/config.h"
 
 struct recovery_request {
-    bool restores;    /* into an empty directory; else from its own data */
+    bool restores;    /* from a snapshot or nothing; else from its own data */
+    bool together;    /* with all nodes in `peers` */
     const char *file; /* NULL: there is no snapshot */
     bool yes;
     uint64_t above; /* 0: not given */

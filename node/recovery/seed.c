@@ -43,13 +43,23 @@ static bool has_room(struct seed *s)
 
 static struct bytes encode_config(struct seed *s, const struct seed_options *o)
 {
-    const struct raft_config config = {
-        .index = o->floor, .voters = {.n = 1, .ids = {o->self->id}}};
-    uint8_t memory[512];
+    const struct wire_members with =
+        o->founders.n > 0
+            ? (struct wire_members){o->founders.members, o->founders.n, 0}
+            : (struct wire_members){o->self, 1, 0};
+    struct raft_config config = {.index = o->floor, .voters = {.n = with.n}};
+    uint8_t memory[4096];
     struct arena scratch;
+    for (uint32_t i = 0; i < with.n; i++) {
+        uint32_t at = 0;
+        for (uint32_t j = 0; j < with.n; j++) {
+            at += with.members[j].id < with.members[i].id;
+        }
+        config.voters.ids[at] = with.members[i].id;
+    }
     arena_init(&scratch, memory, sizeof memory);
-    const size_t n = wire_config(&config, (struct wire_members){o->self, 1, 0},
-                                 s->config, sizeof s->config, &scratch);
+    const size_t n =
+        wire_config(&config, with, s->config, sizeof s->config, &scratch);
     ASSERT(n > 0);
     return (struct bytes){s->config, n};
 }
@@ -77,7 +87,10 @@ bool seed_open(struct seed *s, const struct seed_options *options)
     s->error[0] = '\0';
     s->checkpoint = (struct store_checkpoint){
         .pos = {options->floor, FIRST_TERM},
-        .chain = boot.incarnation | 1, /* random, and never "unknown" */
+        /* random, and never "unknown" */
+        .chain = (options->founders.n > 0 ? options->founders.chain
+                                          : boot.incarnation) |
+                 1,
         .config = encode_config(s, options),
         .config_index = options->floor,
         .compact = true,

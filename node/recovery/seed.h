@@ -1,4 +1,4 @@
-/* seed.h - writes the data directory of a new cluster's first node: a
+/* seed.h - writes the data directory of a new cluster's founder: a
  * checkpoint at the generation's floor, the history, and no log.
  *
  * The directory is incomplete until seed_close() has returned true. Calls wait
@@ -15,14 +15,22 @@ struct seed {
     sem_t woken;
     uint64_t stored_batch;
     struct store_checkpoint checkpoint;
-    uint8_t config[1024];
+    uint8_t config[CONFIG_BYTES_MAX];
     char error[1024]; /* empty: nothing failed */
+};
+
+/* The founders, if there are several. Each writes the same checkpoint. */
+struct seed_founders {
+    const struct node_member *members;
+    uint32_t n; /* 0: `self` is the only voter */
+    uint64_t chain;
 };
 
 struct seed_options {
     const char *dir;
     uint64_t cluster;
-    const struct node_member *self; /* the only voter */
+    const struct node_member *self;
+    struct seed_founders founders;
     raft_index floor;
     raft_index events_from;
 };

@@ -236,7 +236,7 @@ def lose_all_data(site):
         machine.start()
     status_says(site, 'batond restore')
     del acknowledged[saved_n:]
-    found_anew(site, 'Restore a snapshot')
+    site.follow_on_all(RECOVERY + 'Restore a snapshot')
 
 
 def lose_a_disk(site):

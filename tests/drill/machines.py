@@ -10,6 +10,8 @@ A command runs as written, except for these:
     scp -r FOLDER 10.0.0.N:      copies it, and adapts its install.sh likewise
     systemctl VERB batond        starts or stops the machine's batond
     # install the new version    selects today's batond; `old`: the release's"""
+import concurrent.futures
+import functools
 import os
 import re
 import shutil
@@ -172,6 +174,13 @@ class Site:
                     print(('        ' + line).rstrip(), flush=True)
         equal('exit code of ' + text, tries[-1].returncode, 0)
         return tries[-1].stdout
+
+    def follow_on_all(self, link):
+        """Runs each command under the heading on all nodes at once."""
+        with concurrent.futures.ThreadPoolExecutor(len(self.machines)) as pool:
+            for command in manual.procedures(link)[0]:
+                list(pool.map(functools.partial(self.run, command),
+                              self.machines))
 
     def follow(self, link, number=0, block=None):
         """Runs the commands under a heading of the manual, or one block of

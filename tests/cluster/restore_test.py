@@ -1,0 +1,137 @@
+"""`restore --together`: one command on each node makes one cluster, or changes
+nothing."""
+import os
+import shutil
+import signal
+
+from lab import BIN, Relay, equal, run, until
+from offline import batond, content, generation_in, says
+
+
+def with_files(lab, cluster):
+    """Moves each node's settings into a file, and adds a secret."""
+    secret = os.path.join(lab.folder, 'secret')
+    with open(secret, 'w', encoding='utf-8') as file:
+        file.write('this is no secret: every test knows it\n')
+    for node in cluster:
+        path = node.data + '.conf'
+        with open(path, 'w', encoding='utf-8') as file:
+            file.write('# ours\nsecret-file = %s\n' % secret + '\n'.join(
+                '%s = %s' % item for item in node.settings.items()))
+        node.settings = {'config': path}
+    return cluster.start()
+
+
+def settings_of(node):
+    with open(node.settings['config'], encoding='utf-8') as file:
+        return file.read()
+
+
+def begin(lab, node, path, *more):
+    log = os.path.join(lab.folder, 'restore%d.log' % len(lab.processes))
+    return lab.spawn('restore %d' % node.id, [
+        os.path.join(BIN, 'baton'), 'snapshot', 'restore', path, '--together',
+        '--yes', '--config', node.settings['config'], *more], log)
+
+
+def ends(commands, code):
+    """Returns the output of each, with single blanks between all words."""
+    for one in commands:
+        equal('exit code of ' + one.name, one.ended(), code)
+    return [' '.join(one.said().split()) for one in commands]
+
+
+def save(lab, cluster, value):
+    path = os.path.join(lab.folder, value + '.snap')
+    lab.baton(cluster, 'state', 'set', 'acme/alice', 'theme', value)
+    lab.baton(cluster, 'snapshot', 'save', path)
+    return path
+
+
+def one_command_on_each_node(lab):
+    cluster = with_files(lab, lab.cluster(start=False, checkpoint_entries=16))
+    first, second, third = cluster
+    client = Relay(cluster, ttl_ms=600000)
+    client.open('acme/alice/laptop', 'one')
+    path = save(lab, cluster, 'dark')
+    written = settings_of(first)
+    for attempt in (1, 2):
+        client.open('acme/bob/laptop', 'lost')
+        highest = client.leader('acme/bob').epoch
+        client.close()
+        for node in cluster:
+            node.kill()
+        old = content(first.data)
+        shutil.rmtree(second.data)
+        with open(os.path.join(third.data, 'identity'), 'wb') as file:
+            file.write(b'damaged')
+        said = ends([begin(lab, node, path) for node in cluster], 0)
+        generation, = {generation_in(text) for text in said}
+        equal('the settings', settings_of(first),
+              written + '\ngeneration = %d\n' % generation)
+        folder = os.path.join(first.data, 'before-recovery.%d' % attempt)
+        says(said[0], folder)
+        aside = content(folder)
+        assert 'data.mdb' in aside and aside.items() <= old.items(), aside
+
+        second.start()
+        third.start()
+        cluster.leader()  # a majority suffices
+        first.start()
+        client = Relay(cluster, ttl_ms=600000)
+        assert highest < client.lease < 2 ** 53
+        equal('voters', lab.baton(cluster, 'status', '--wait', '10s')['voters'],
+              3)
+        for node in cluster:
+            equal('the history of node %d' % node.id, lab.baton(
+                cluster, 'events', '--from', 1, nodes=[node])[0]['revision'],
+                lab.baton(cluster, 'events', '--from', 1)[0]['revision'])
+        equal('a key', lab.plain(cluster, 'state', 'get', 'acme/alice',
+                                 'theme')[0].strip(), 'dark')
+        for number in range(16):
+            client.open('acme/carol/laptop', 'tab%d' % number)
+        cluster.level()
+        cluster.same_state()
+    client.close()
+
+
+def nothing_changes_without_agreement(lab):
+    cluster = with_files(lab, lab.cluster(start=False))
+    first, second, third = cluster
+    dark, light = save(lab, cluster, 'dark'), save(lab, cluster, 'light')
+    first.kill()
+    second.kill()
+
+    def all_files():
+        return [(content(node.data, without=['lock']), settings_of(node))
+                for node in (first, second)]
+    before = all_files()
+    waiting = [begin(lab, node, dark) for node in (first, second)]
+    until('they wait for the running node', lambda: all(
+        'for node 3:' in one.said() for one in waiting))
+    says(ends([begin(lab, third, dark)], 1)[0], 'stop the node first')
+    waiting[1].signal(signal.SIGINT)
+    waiting[1].ended()
+    until('the offer is withdrawn',
+          lambda: 'for node 2, node 3' in waiting[0].said())
+    third.kill()
+    waiting[1:] = [begin(lab, second, dark), begin(lab, third, light)]
+    for text in ends(waiting, 1):
+        says(text, 'nothing was changed')
+    says(waiting[2].said(), 'another snapshot', 'copy one file')
+    equal('the files', all_files(), before)
+    says(ends([begin(lab, first, dark, '--cluster', 'other')], 1)[0],
+         'another cluster')
+    says(batond('recover', '--force-new-cluster', '--together', code=2),
+         'only one node')
+
+    # One node's knowledge of high epochs counts for all.
+    above = 10 ** 15
+    ends([begin(lab, first, '--empty'), begin(lab, second, '--empty'),
+          begin(lab, third, '--empty', '--above', str(above))], 0)
+    cluster.start()
+    assert Relay(cluster).lease > above
+
+
+if __name__ == '__main__':
+    run([one_command_on_each_node, nothing_changes_without_agreement])
