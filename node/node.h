@@ -74,6 +74,9 @@ struct node_options {
     bool join; /* start without a configuration, and wait to be added */
     /* answer reads with consistency `lease` without a round */
     bool lease_reads;
+    uint32_t leader_priority; /* see node_prefer.h */
+    uint64_t backup_every_ms; /* for the status; 0: it saves no backups */
+    uint32_t backup_keep;
     bool has_secret; /* peers must prove the cluster's secret */
     struct node_first first;
     struct registry_limits registry_limits;
@@ -161,6 +164,23 @@ bool turn_has_room(const struct node *n);
 /* Gives back the memory that only a peak of work has needed. Call it now and
  * then, between turns. */
 void node_shrink(struct node *n);
+
+#define NODE_BACKUP_NAME_BYTES  128
+#define NODE_BACKUP_ERROR_BYTES 400
+
+/* The state of the thread that saves scheduled snapshots. */
+struct node_backup_report {
+    char file[NODE_BACKUP_NAME_BYTES]; /* the last good one; empty: none */
+    uint64_t saved_ms;                 /* wall clock */
+    uint64_t revision;
+    uint64_t bytes;
+    uint64_t saved_n; /* since the start, like the failures */
+    uint64_t failures_n;
+    char error[NODE_BACKUP_ERROR_BYTES]; /* of the last attempt; empty: none */
+};
+/* Call it between turns, whenever the report has changed. */
+void node_backup_reported(struct node *n,
+                          const struct node_backup_report *report);
 
 /* Stops the node: hands over leadership, refuses new requests and writes
  * everything. node_stopped() tells when it is done; transport_close() then says

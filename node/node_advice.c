@@ -40,7 +40,8 @@ static void advise_joiner(struct node *n, uint64_t until_ms)
             n, 0, until_ms,
             "no node in `peers` has data, and all wait to be added (join = 1): "
             "if their disks aren't mounted, stop the nodes and mount them. If "
-            "all data is lost, run batond restore on one node, with a snapshot "
+            "all data is lost, run batond restore --together on all nodes, "
+            "with a snapshot "
             "or --empty (docs/operate/recovery.md)");
     }
     const struct node_member *self = node_member_find(n, o->id);
@@ -170,6 +171,8 @@ char *node_advice_note(const struct node *n)
         note = "compatible-with keeps the way back open";
     } else if (node_access_is_closed(n)) {
         note = "closed: waits for a leader with first-admin, and for all nodes";
+    } else if (node_prefer_is_overruled(n)) {
+        note = "leads by baton transfer, despite leader-priority";
     }
     return (char *)(uintptr_t)note; /* encoding only reads it */
 }

@@ -22,11 +22,13 @@ void node_request_transfer(struct node *n, uint64_t conn,
     if (status == BATON_OK) {
         n->changes.transfer_conn = conn;
         n->changes.transfer_id = request->id;
+        node_prefer_transferred(n);
     } else if (status == BATON_NOT_LEADER) {
         answer_not_leader(n, conn, request->id);
     } else if (status == BATON_NOT_FOUND && to == n->options.id) {
         Pb__ClientMessage m;
         Pb__ChangeResult r = PB__CHANGE_RESULT__INIT;
+        node_prefer_transferred(n);
         answer_init(n, &m, request->id);
         r.leader = to;
         r.term = raft_term_now(n->raft);

@@ -363,6 +363,7 @@ size_t node_metrics(struct node *n, enum metrics_names names,
     put_requests(n, &x);
     put_streams(n, &x);
     put_store(n, names, &x);
+    node_backup_metrics(n, &x);
     if (n->options.host_metrics != NULL) {
         n->options.host_metrics(n->options.host_metrics_arg, &x);
     }

@@ -32,9 +32,11 @@
 #include "node/node_address.h"
 #include "node/node_advice.h"
 #include "node/node_alarms.h"
+#include "node/node_backup.h"
 #include "node/node_boot.h"
 #include "node/node_duty.h"
 #include "node/node_member.h"
+#include "node/node_prefer.h"
 #include "node/node_room.h"
 #include "node/node_status.h"
 #include "node/overview/node_overview.h"
@@ -159,6 +161,8 @@ struct node {
     struct gate gate;                    /* node_access.c */
     struct duties duties;                /* node_duty.c */
     struct member_changes changes;       /* node_member.c */
+    struct preference preference;        /* node_prefer.c */
+    struct backups backups;              /* node_backup.c */
     struct rooms rooms;                  /* node_room.c */
     struct advice advice;                /* node_advice.c */
     struct alarms alarms;                /* node_alarms.c */

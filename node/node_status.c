@@ -65,6 +65,7 @@ static void fill_self(struct node *n, Pb__NodeStatus *out)
     out->uptime_ms = n->now_ms - n->started_ms;
     uint64_t heard = raft_last_contact_ms(n->raft);
     out->last_contact_ms = n->now_ms > heard ? n->now_ms - heard : 0;
+    out->leader_priority = n->options.leader_priority;
     out->contact_unknown = !raft_contacted(n->raft);
 }
 
@@ -231,6 +232,7 @@ void status_fill(struct node *n, struct arena *a, Pb__StatusResult *out)
     ASSERT(out->self != NULL);
     fill_self(n, out->self);
     fill_nodes(n, a, out);
+    out->backup = node_backup_status(n, a);
     fill_limits(n, a, &counts, out);
     fill_batons(n, a, out);
     ASSERT(counts.batons >= out->n_batons);
@@ -272,6 +274,11 @@ void status_admin(struct node *n, uint64_t conn, struct bytes body)
     if (request == NULL) {
         n->counters.undecodable++;
         transport_conn_close(n->transport, conn, "undecodable frame");
+        return;
+    }
+    if (request->version == PROTOCOL_VERSION &&
+        request->op_case == PB__ADMIN_REQUEST__OP_GET_SNAPSHOT) {
+        node_backup_request(n, conn, request->get_snapshot);
         return;
     }
     if (request->version != PROTOCOL_VERSION) {

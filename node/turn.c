@@ -133,6 +133,11 @@ bool turn_is_alone(const struct node *n)
     return n->turn.alone;
 }
 
+bool turn_is_leaving(const struct node *n)
+{
+    return n->stopping || n->quarantined || n->turn.failure[0] != 0;
+}
+
 void turn_allow(struct node *n, uint64_t budget)
 {
     n->turn.left = budget;
@@ -191,6 +196,7 @@ static void peer_up(struct node *n, raft_id node, bool up)
         c->up = up;
         c->greeted = false;
         c->answers = false;
+        node_prefer_forget(c);
     }
     node_catchup_reset(n, node);
     node_snapshot_stop(n, node);
@@ -397,6 +403,8 @@ static void tick(struct node *n)
     end_promise(n);
     node_duties(n);
     node_members_tick(n);
+    node_prefer_tick(n);
+    node_backup_tick(n);
     node_pending_tick(n);
     node_reads_tick(n);
     node_snapshot_tick(n);

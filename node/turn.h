@@ -35,6 +35,8 @@ void node_die(struct node *n, const char *format, ...)
 void node_quarantine(struct node *n, const char *reason);
 /* True while we hear no leader and have told our watches. */
 bool turn_is_alone(const struct node *n);
+/* True if this node stops, keeps out of the cluster, or has lost its disk. */
+bool turn_is_leaving(const struct node *n);
 /* Begins a task of the turn, with one of the budgets of work.h. */
 void turn_allow(struct node *n, uint64_t budget);
 /* Begins an input or a waiting request. It costs WORK_FRAME, or the sum of the

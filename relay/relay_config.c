@@ -23,6 +23,8 @@
  * With a shorter lease, tabs would stop between two pings. */
 #define TTL_MIN_MS      4000
 #define TTL_FAST_MIN_MS 3000
+/* Those two thirds must outlast an election among distant nodes. */
+#define TTL_REGIONS_MS 10000
 
 /* clang-format off */
 static const struct setting table[] = {
@@ -51,7 +53,7 @@ static const struct setting table[] = {
     {"forwarded", SET_SWITCH(forwarded, 16), "0", "Number of addresses that your proxies append to X-Forwarded-For or Forwarded: usually one each, two at Google's balancer. The client's address is at this place from the right. Without a number: 1."},
     {"web", SET_PATH(web), "", "Directory with the browser library for /baton/. Empty: ../web or ../share/baton/web beside the program."},
     {"demo", SET_PATH(demo), "", "Directory with pages for / and /demo/. Empty: none."},
-    {"profile", SET_TEXT(profile), "default", "How soon a silent tab loses its roles: default (at most 6 s) or fast (1.5 s, more pings)."},
+    {"profile", SET_TEXT(profile), "default", "How soon a silent tab loses its roles: default (at most 6 s) or fast (1.5 s, more pings). regions: like default, with ttl-ms 10000, for nodes with that profile."},
     {"ttl-ms", SET_NUMBER(ttl_ms, 1000, 600000), "5000", "TTL of this relay's lease, at least 4000, with profile fast 3000."},
     {"label", SET_TEXT(label), "", "Name of this relay in audits and logs. Empty: its address."},
     {"connections-max", SET_NUMBER(connections_max, 0, 1000000), "0", "Devices at once. 0: as many as file descriptors allow, at most 65,536."},
@@ -324,8 +326,13 @@ static bool check_profile(const struct relay_check *k)
 {
     struct relay_config *c = k->c;
     c->fast = strcasecmp(c->profile, "fast") == 0;
-    if (!c->fast && strcasecmp(c->profile, "default") != 0) {
-        return complain(k, "profile", "expected default or fast");
+    const bool regions = strcasecmp(c->profile, "regions") == 0;
+    if (!c->fast && !regions && strcasecmp(c->profile, "default") != 0) {
+        return complain(k, "profile", "expected default, fast or regions");
+    }
+    if (regions &&
+        c->where[settings_find(&settings, "ttl-ms") - table][0] == 0) {
+        c->ttl_ms = TTL_REGIONS_MS;
     }
     const uint64_t ttl_min_ms = c->fast ? TTL_FAST_MIN_MS : TTL_MIN_MS;
     if (c->ttl_ms < ttl_min_ms) {
@@ -335,7 +342,9 @@ static bool check_profile(const struct relay_check *k)
                        "with less, leaders would stop and start again between "
                        "two pings",
                        (unsigned long long)ttl_min_ms,
-                       c->fast ? "fast" : "default",
+                       c->fast   ? "fast"
+                       : regions ? "regions"
+                                 : "default",
                        (unsigned long long)c->ttl_ms);
         return complain(k, "ttl-ms", what);
     }

@@ -8,7 +8,7 @@
 #include "client/calls.h"
 #include "client/client.h"
 #include "client/system.h"
-#include "host/snapshot/snapshot_file.h"
+#include "host/snapshot/snapshot_fetch.h"
 
 #define VIEW_MS  1000u /* a dead node delays the save by this much */
 #define PAUSE_MS 50
@@ -26,6 +26,7 @@ struct save {
     uint32_t begins_n;
     uint64_t cluster;
     uint64_t revision;
+    uint32_t endpoint; /* that sends the rows */
     /* The last answer; its message is NULL unless a node sent it. */
     struct answer answer;
     void *memory;
@@ -67,6 +68,20 @@ static bool has_result(struct save *s, Pb__ClientMessage__ResultCase want)
     return s->answer.status == BATON_OK;
 }
 
+/* Rows come from one node, and events from any. */
+static const Pb__ClientMessage *next_page(void *arg, Pb__GetSnapshot *op)
+{
+    struct save *s = arg;
+    if (!goes_on(s)) {
+        return NULL;
+    }
+    const bool rows = op->events == NULL;
+    (void)ask_for(s, op, rows ? PLACE_NODE : PLACE_ANY, rows ? s->endpoint : 0);
+    (void)has_result(s, rows ? PB__CLIENT_MESSAGE__RESULT_SNAPSHOT
+                             : PB__CLIENT_MESSAGE__RESULT_EVENTS);
+    return s->m;
+}
+
 /* --- rows ----------------------------------------------------------------- */
 
 static void write_head(struct save *s, const Pb__StatusResult *node)
@@ -105,23 +120,13 @@ static bool save_rows(struct save *s, const struct view *v, uint32_t at)
         client_sleep_ms(PAUSE_MS);
         (void)ask_for(s, &op, PLACE_NODE, at);
     }
-    while (has_result(s, PB__CLIENT_MESSAGE__RESULT_SNAPSHOT) && goes_on(s)) {
-        const Pb__SnapshotChunk *chunk = s->m->snapshot;
-        Pb__SnapshotPart part = PB__SNAPSHOT_PART__INIT;
-        if (op.checkpoint == 0) {
-            write_head(s, v->nodes[at].status);
-        }
-        part.rows = chunk->rows;
-        part.n_rows = chunk->n_rows;
-        snapshot_write(&s->writer, &part);
-        if (chunk->last || chunk->n_rows == 0) {
-            return true;
-        }
-        op.checkpoint = s->revision;
-        op.after = chunk->rows[chunk->n_rows - 1]->key;
-        (void)ask_for(s, &op, PLACE_NODE, at);
+    if (!has_result(s, PB__CLIENT_MESSAGE__RESULT_SNAPSHOT) || !goes_on(s)) {
+        return false;
     }
-    return false;
+    write_head(s, v->nodes[at].status);
+    s->endpoint = at;
+    return snapshot_fetch_rows(
+        &s->writer, (struct snapshot_source){next_page, s}, s->m->snapshot);
 }
 
 static bool is_better(const struct save *s, const Pb__StatusResult *x,
@@ -194,42 +199,6 @@ static bool save_any_rows(struct save *s)
     return true;
 }
 
-/* --- events --------------------------------------------------------------- */
-
-/* After the rows: the nodes have applied each Forget that the rows reflect, and
- * so leave out the forgotten names. */
-static bool save_events(struct save *s)
-{
-    Pb__GetEvents get = PB__GET_EVENTS__INIT;
-    Pb__GetSnapshot op = PB__GET_SNAPSHOT__INIT;
-    Pb__SnapshotEnd end = PB__SNAPSHOT_END__INIT;
-    Pb__SnapshotPart part = PB__SNAPSHOT_PART__INIT;
-    op.events = &get;
-    get.from = end.events_from = 1;
-    get.to = get.seen = s->revision;
-    get.limit = UINT32_MAX;
-    while (get.from != 0 && get.from <= s->revision && goes_on(s)) {
-        if (ask_for(s, &op, PLACE_ANY, 0) == BATON_COMPACTED && s->m != NULL &&
-            s->m->result_case == PB__CLIENT_MESSAGE__RESULT_EVENTS &&
-            s->m->events->horizon > get.from) {
-            get.from = min_u64(s->m->events->horizon, s->revision + 1);
-            end.events_from = get.from;
-            continue;
-        }
-        if (!has_result(s, PB__CLIENT_MESSAGE__RESULT_EVENTS)) {
-            return false;
-        }
-        part.batches = s->m->events->batches;
-        part.n_batches = s->m->events->n_batches;
-        snapshot_write(&s->writer, &part);
-        get.from = s->m->events->next;
-    }
-    part.n_batches = 0;
-    part.end = &end;
-    snapshot_write(&s->writer, &part);
-    return goes_on(s);
-}
-
 /* --- all of it ------------------------------------------------------------ */
 
 static bool confirm(struct save *s)
@@ -281,7 +250,11 @@ bool cli_save(struct cli *c, struct cli_save_file file, bool stale,
               struct cli_save_failure *out_failure)
 {
     struct save s = {.c = c, .fd = file.fd, .stale = stale};
-    bool done = (stale || confirm(&s)) && save_any_rows(&s) && save_events(&s);
+    bool done = (stale || confirm(&s)) && save_any_rows(&s) &&
+                snapshot_fetch_events(&s.writer,
+                                      (struct snapshot_source){next_page, &s},
+                                      s.revision) &&
+                goes_on(&s);
     if (done && client_cluster(c->b) != s.cluster) {
         answer_set(&s.answer, BATON_CONFLICT,
                    "another cluster has replaced ours meanwhile");

@@ -116,6 +116,22 @@ static void print_own_alarms(const struct view *v, size_t at, FILE *to)
     }
 }
 
+static void print_backup(const Pb__StatusResult *s, FILE *to)
+{
+    const Pb__BackupStatus *b = s != NULL ? s->backup : NULL;
+    if (b == NULL) {
+        return;
+    }
+    (void)fprintf(to, "backup of node %u: ", s->node);
+    if (b->file[0] != '\0') {
+        (void)fprintf(to, "%s, %s ago", b->file, cli_span(b->age_ms));
+    } else {
+        (void)fprintf(to, "none yet");
+    }
+    (void)fprintf(to, "%s%s\n", b->error[0] != '\0' ? "; FAILED: " : "",
+                  b->error);
+}
+
 void view_print(const struct view *v, FILE *to)
 {
     print_nodes(v, to);
@@ -139,6 +155,9 @@ void view_print(const struct view *v, FILE *to)
     for (size_t i = 0; i < v->nodes_n; i++) {
         print_own_alarms(v, i, to);
     }
+    for (size_t i = 0; i < v->nodes_n; i++) {
+        print_backup(v->nodes[i].hidden ? NULL : v->nodes[i].status, to);
+    }
     if (s->n_batons > 0 || s->batons_more > 0) {
         print_batons(s, to);
     }
@@ -152,6 +171,21 @@ static void json_alarms(struct json_writer *w, const Pb__StatusResult *s)
         json_cstring(w, s->alarms[i]);
     }
     json_array_end(w);
+}
+
+static void json_backup(struct json_writer *w, const Pb__BackupStatus *b)
+{
+    json_key(w, "backup");
+    json_object_begin(w);
+    json_put_number(w, "every_ms", b->every_ms);
+    json_put_number(w, "keep", b->keep);
+    json_put_text(w, "file", b->file);
+    json_put_number(w, "saved_ms", b->saved_ms);
+    json_put_number(w, "age_ms", b->age_ms);
+    json_put_id(w, "revision", b->revision);
+    json_put_number(w, "bytes", b->bytes);
+    json_put_text(w, "error", b->error);
+    json_object_end(w);
 }
 
 static void json_node(struct json_writer *w, const struct view *v,
@@ -187,6 +221,12 @@ static void json_node(struct json_writer *w, const struct view *v,
     json_put_text(w, "note", note_of(v, n));
     json_put_text(w, "version", s->version);
     json_alarms(w, n->status);
+    if (s->leader_priority != 0) {
+        json_put_number(w, "leader_priority", s->leader_priority);
+    }
+    if (n->status->backup != NULL) {
+        json_backup(w, n->status->backup);
+    }
     json_object_end(w);
 }
 

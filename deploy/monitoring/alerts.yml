@@ -241,6 +241,16 @@ groups:
           summary: 'The stored events of {{ $labels.instance }} still name forgotten groups.'
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonerasurepending
 
+      - alert: BatonBackupOverdue
+        expr: |
+          (baton_backup_interval_seconds > 0) * 2 < time() - baton_backup_last_success_timestamp_seconds
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has no recent backup.'
+          runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonbackupoverdue
+
       - alert: BatonCertificateEnds
         expr: |
           (baton_tls_certificate_ends_seconds > 0) - time() < 14 * 86400

@@ -326,6 +326,11 @@ bool node_access_admits(struct node *n, uint64_t conn,
     return !on || judge(n, conn, n->gate.now, request);
 }
 
+void node_access_admit_own(struct node *n, uint64_t conn)
+{
+    n->gate.now = caller_of(n, conn);
+}
+
 /* Our rules may be out of date, but the look-up's round brings any change, and
  * node_access_still() notices that. */
 bool node_access_admits_lookup(struct node *n, uint64_t conn,

@@ -79,6 +79,8 @@ bool node_access_admits(struct node *n, uint64_t conn,
  * nothing was answered, and node_access_admits() has the reason. */
 bool node_access_admits_lookup(struct node *n, uint64_t conn,
                                struct bytes namespace_key);
+/* Admits a request on the admin socket, which has no identity. */
+void node_access_admit_own(struct node *n, uint64_t conn);
 /* Writes the caller's name for the history; empty: it has none. */
 void node_access_actor(const struct node *n, char out[ACTOR_BYTES]);
 /* Sets the actor and the rules, by the command's version. `actor` must live as

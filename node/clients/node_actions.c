@@ -116,6 +116,22 @@ void node_actions_annotate(struct node *n, const Pb__Command *command,
 
 /* --- requests that aren't commands ---------------------------------------- */
 
+bool node_actions_record(struct node *n, const char *actor, const char *text)
+{
+    Pb__RecordAction action = PB__RECORD_ACTION__INIT;
+    action.text = answer_text(codec_text(text));
+    Pb__Command command = PB__COMMAND__INIT;
+    command.version = node_command_version(n);
+    command.proposer_term = raft_term_now(n->raft);
+    command.actor = answer_text(codec_text(actor));
+    command.op_case = PB__COMMAND__OP_RECORD_ACTION;
+    command.record_action = &action;
+    raft_index index = 0;
+    return command.version >= COMMAND_VERSION_ACCESS &&
+           node_pending_has_room(n) &&
+           node_propose_command(n, &command, &index) == BATON_OK;
+}
+
 static void record(struct node *n, char text[TEXT_BYTES_MAX])
 {
     char actor[ACTOR_BYTES];
@@ -124,17 +140,7 @@ static void record(struct node *n, char text[TEXT_BYTES_MAX])
         return;
     }
     node_log(n, 2, "cluster_changed actor=\"%s\" change=\"%s\"", actor, text);
-    Pb__RecordAction action = PB__RECORD_ACTION__INIT;
-    action.text = text;
-    Pb__Command command = PB__COMMAND__INIT;
-    command.version = node_command_version(n);
-    command.proposer_term = raft_term_now(n->raft);
-    command.actor = actor;
-    command.op_case = PB__COMMAND__OP_RECORD_ACTION;
-    command.record_action = &action;
-    raft_index index = 0;
-    if (command.version >= COMMAND_VERSION_ACCESS && node_pending_has_room(n) &&
-        node_propose_command(n, &command, &index) != BATON_OK) {
+    if (!node_actions_record(n, actor, text)) {
         node_log(n, 1, "cluster_change_not_in_history change=\"%s\"", text);
     }
 }

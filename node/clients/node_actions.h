@@ -14,6 +14,8 @@ void actions_annotate(const struct registry *r, const Pb__Command *command,
 /* The same in a node, which also logs changes of access. */
 void node_actions_annotate(struct node *n, const Pb__Command *command,
                            Pb__EventBatch *batch);
+/* As Raft leader: proposes the event CLUSTER_CHANGED. False: it couldn't. */
+bool node_actions_record(struct node *n, const char *actor, const char *text);
 /* Handle these two requests, and record them if their caller has a name. */
 void node_actions_transfer(struct node *n, uint64_t conn,
                            const Pb__ClientRequest *request);

@@ -16,6 +16,7 @@
 #include "host/process_use.h"
 #include "host/signals.h"
 #include "host/version.h"
+#include "node/backup/backup.h"
 #include "node/daemon/config.h"
 #include "node/daemon/http_server.h"
 #include "node/daemon/sizing.h"
@@ -94,6 +95,7 @@ struct batond {
     struct http_server http;
     struct node *node;
     struct disk_space disk_space;
+    struct backup_thread backup;
     struct notify notify;
     struct hello_secret secret;
     struct hello_secret secret_0_1;
@@ -230,6 +232,9 @@ static bool open_node(struct batond *b, char *error, size_t error_bytes)
     memcpy(o.members, c->members, sizeof o.members);
     o.members_n = c->members_n;
     o.join = c->join != 0;
+    o.leader_priority = (uint32_t)c->leader_priority;
+    o.backup_every_ms = c->backup_every_ms;
+    o.backup_keep = (uint32_t)c->backup_keep;
     o.lease_reads = c->lease_reads != 0;
     o.checkpoint_entries = (uint32_t)c->checkpoint_entries;
     o.log_keep_entries = (uint32_t)c->log_keep_entries;
@@ -354,6 +359,7 @@ static int open_all(struct batond *b)
     if (!open_transport(b, error, sizeof error)) {
         return fail(b, "listen", error);
     }
+    backup_start(&b->backup, &b->config);
     return 0;
 }
 
@@ -484,6 +490,7 @@ static int loop(struct batond *b)
         }
         tls_look(transport_tls(b->transport));
         http_server_look(&b->http, false);
+        backup_look(&b->backup, b->node);
         shrink_if_due(b);
         notify_if_due(b);
         if (node_stopped(b->node)) {

@@ -40,6 +40,11 @@ struct config {
     char log_level[CONFIG_PATH_BYTES];
     char log_format[CONFIG_PATH_BYTES];
     char compatible_with[CONFIG_PATH_BYTES];
+    char profile[CONFIG_PATH_BYTES];
+    char backup_dir[CONFIG_PATH_BYTES];
+    char backup_every[CONFIG_PATH_BYTES];
+    uint64_t backup_keep;
+    uint64_t leader_priority;
     uint64_t join;
     uint64_t generation;
     uint64_t election_ms;
@@ -72,6 +77,7 @@ struct config {
     enum log_format format;
     uint32_t commands_held; /* see node_options */
     struct node_first first;
+    uint64_t backup_every_ms; /* 0 without backup-dir */
     uint64_t cluster_id;
     struct node_member members[RAFT_NODES_MAX];
     uint32_t members_n;

@@ -12,7 +12,9 @@
 #include "proto/text/canon.h"
 #include "proto/text/digits.h"
 
-#define ADMIN_NAME "/admin.sock"
+#define ADMIN_NAME          "/admin.sock"
+#define DAY_MS              86400000ull
+#define BACKUP_EVERY_MIN_MS 100u
 
 struct checking {
     struct config *c;
@@ -298,6 +300,27 @@ static bool check_needed(const struct checking *k)
     return true;
 }
 
+/* tests/bench/README.md has the measurements behind these values. */
+static bool take_profile(const struct checking *k)
+{
+    struct config *c = k->c;
+    const struct {
+        const char *name;
+        uint64_t *value;
+        uint64_t in_regions;
+    } values[] = {{"election-ms", &c->election_ms, 2000},
+                  {"heartbeat-ms", &c->heartbeat_ms, 200},
+                  {"bulk-entries", &c->bulk_entries, 8192}};
+    const bool regions = strcasecmp(c->profile, "regions") == 0;
+    for (size_t i = 0; regions && i < countof(values); i++) {
+        if (!config_is_given(c, values[i].name)) {
+            *values[i].value = values[i].in_regions;
+        }
+    }
+    return regions || strcasecmp(c->profile, "default") == 0 ||
+           complain(k, "profile", "expected default or regions");
+}
+
 /* Names the setting that was given rather than one with its default. */
 static bool check_pairs(const struct checking *k)
 {
@@ -379,6 +402,39 @@ static bool take_first(const struct checking *k)
                     c->compatible_with);
 }
 
+/* Only by their spelling, because neither needs to exist yet. */
+static bool is_within(const char *path, const char *dir)
+{
+    size_t n = strlen(dir);
+    while (n > 1 && dir[n - 1] == '/') {
+        n--;
+    }
+    return strncmp(path, dir, n) == 0 && (path[n] == '/' || path[n] == 0);
+}
+
+static bool check_backups(const struct checking *k)
+{
+    static const struct decimal_unit units[] = {{"ms", 1},     {"s", 1000},
+                                                {"m", 60000},  {"h", 3600000},
+                                                {"d", DAY_MS}, {NULL, 0}};
+    struct config *c = k->c;
+    uint64_t ms = 0;
+    if (!decimal_read_with_unit(c->backup_every, units, 366 * DAY_MS, &ms) ||
+        ms < BACKUP_EVERY_MIN_MS) {
+        return complain(k, "backup-every",
+                        "expected a time from 100ms to 366d, such as 30m or "
+                        "6h, got \"%.100s\"",
+                        c->backup_every);
+    }
+    if (c->backup_dir[0] != 0 && is_within(c->backup_dir, c->data)) {
+        return complain(k, "backup-dir",
+                        "expected a directory outside `data`, which is emptied "
+                        "when a node is replaced");
+    }
+    c->backup_every_ms = c->backup_dir[0] != 0 ? ms : 0;
+    return true;
+}
+
 static uint64_t round_up_to_power(uint64_t n)
 {
     uint64_t power = 1;
@@ -411,8 +467,8 @@ static bool default_admin(const struct checking *k)
 static bool check(struct config *c, char *error, size_t error_bytes)
 {
     const struct checking k = {c, error, error_bytes};
-    if (!check_needed(&k) || !check_pairs(&k) || !take_release(&k) ||
-        !take_first(&k)) {
+    if (!check_needed(&k) || !take_profile(&k) || !check_pairs(&k) ||
+        !take_release(&k) || !take_first(&k) || !check_backups(&k)) {
         return false;
     }
     if (!take_addresses(&k, &lists[CONFIG_PEER])) {

@@ -186,6 +186,7 @@ static void apply_command(struct node *n, const struct store_entry *entry,
                          n->result.has_reply ? &n->result.reply : NULL);
     if (command != NULL && command->lease == 0) {
         node_duty_applied(n, entry->index, command);
+        node_backup_applied(n, command);
     }
 }
 

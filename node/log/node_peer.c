@@ -539,6 +539,8 @@ void node_peer_frame(struct node *n, raft_id from, struct bytes body)
         c->spoke = node_is_member(n, from);
         c->empty = frame->term == 0;
         node_room_heard(n, c, frame);
+        node_prefer_heard(n, c, frame);
+        node_backup_heard(n, c, frame);
     }
     if (c != NULL && c->elder && frame->term == 0) {
         node_founding_heard(n, c, false);

@@ -66,6 +66,14 @@ struct catchup {
     /* * node_boot.c: we found a cluster without it, but it may know an existing
      * one. */
     bool elder;
+
+    /* * node_prefer.c. */
+    uint32_t priority; /* as last reported */
+    uint32_t fit_n;    /* looks in a row at which it was fit to lead */
+
+    /* * node_backup.c: the hash of its last backup that we have proposed an
+     * event for, and our term then. */
+    uint64_t backup_recorded;
 };
 
 void node_peer_frame(struct node *n, raft_id from, struct bytes body);

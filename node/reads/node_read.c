@@ -50,7 +50,7 @@ static void refuse(struct node *n, const struct read *read,
                    enum baton_status status, uint32_t reason, int64_t detail)
 {
     n->counters.reads_failed++;
-    if (read->http) {
+    if (read_is_answered_by_http(read)) {
         node_http_refuse(n, read->conn, status, reason, detail);
     } else if (status == BATON_NOT_LEADER) {
         answer_not_leader(n, read->conn, read->id);

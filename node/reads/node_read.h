@@ -77,6 +77,12 @@ struct read {
     bool versions;
 };
 
+/* A backup's READ_REVISION waits like an HTTP request, but on a connection. */
+static inline bool read_is_answered_by_http(const struct read *read)
+{
+    return read->http && read->kind != READ_REVISION;
+}
+
 /* Namespace, group and device as given. The registry's spelling is looked up
  * when the read is served. */
 struct read_names {

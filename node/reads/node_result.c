@@ -318,7 +318,7 @@ struct refusal node_result_send(struct node *n, struct named_read *named)
             b.message.result_case = PB__CLIENT_MESSAGE__RESULT__NOT_SET;
         }
     }
-    if (read->http) {
+    if (read_is_answered_by_http(read)) {
         node_http_answer(n, named, &b.message);
     } else {
         (void)answer_send(n, read->conn, &b.message);

@@ -40,6 +40,8 @@ NODE = {
     'disk_free_bytes': 9 * GIB, 'store_used_bytes': GIB // 10,
     'process_anonymous_memory_bytes': 70, 'process_memory_limit_bytes': 100,
     'erasures_pending': 0, 'tls_certificate_ends_seconds': 0,
+    'backup_interval_seconds': 600,
+    'backup_last_success_timestamp_seconds': rising(60, -1100),
     'tls_refused_total': 7, 'streams_refused_proof_total': 1,
     'streams_refused_cluster_total': 1, 'access_refused_total': 1,
     **histogram('command_duration_seconds', 0.256),
@@ -77,6 +79,8 @@ GONE = [('baton', {'up': 0})]
 CASES = [
     ('', one_node() + one_node() + one_relay()),
     ('', one_node(tls_certificate_ends_seconds=15 * DAY)),
+    ('', one_node(backup_interval_seconds=0,
+                  backup_last_success_timestamp_seconds=0)),
     # Trouble that has only just begun.
     ('', one_node() + one_node(up='1x%d 0' % (MINUTES - 1))),
     ('BatonClusterDown BatonNodeDown', GONE + GONE),
@@ -109,6 +113,9 @@ CASES = [
     ('BatonDiskFillsUp', one_node(disk_free_bytes=rising(-10 ** 7, 9 * GIB))),
     ('BatonMemoryHigh', one_node(process_anonymous_memory_bytes=81)),
     ('BatonErasurePending', one_node(erasures_pending=1)),
+    ('BatonBackupOverdue', one_node(backup_last_success_timestamp_seconds=0)),
+    ('BatonBackupOverdue',
+     one_node(backup_last_success_timestamp_seconds=rising(60, -1300))),
     ('BatonCertificateEnds', one_node(tls_certificate_ends_seconds=13 * DAY)),
     ('BatonTlsRefused', one_node(tls_refused_total=rising(1))),
     ('BatonStrangerRefused', one_node(streams_refused_proof_total=rising(1))),

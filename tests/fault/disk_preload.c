@@ -16,6 +16,8 @@
  *                       and release the lock to let the disk continue.
  *     error N           the call fails with errno N (5 EIO, 28 ENOSPC)
  *
+ * With DISK_ONLY, faults hit only the files whose path begins with its value.
+ *
  * The file named by DISK_UNDO keeps the bytes that each write replaced, until a
  * sync makes the write durable. After kill -9, tests/cluster/disk.py uses it to
  * take back writes as a power loss may do. The file is a sequence of `struct
@@ -62,10 +64,22 @@ static int disk_fault(void)
     return failed;
 }
 
+static int is_hit(int fd)
+{
+    const char *only = getenv("DISK_ONLY");
+    char link[32];
+    char path[1024] = "";
+    (void)snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    return only == NULL || (readlink(link, path, sizeof path - 1) > 0 &&
+                            strncmp(path, only, strlen(only)) == 0);
+}
+
 static int fault(int fd)
 {
     struct stat st;
-    return fstat(fd, &st) == 0 && S_ISREG(st.st_mode) ? disk_fault() : 0;
+    return fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && is_hit(fd)
+               ? disk_fault()
+               : 0;
 }
 
 /* --- undo records for a power loss ---------------------------------------- */
@@ -231,11 +245,11 @@ int fdatasync(int fd)
 
 int statvfs(const char *path, struct statvfs *out)
 {
-    const int fd = disk_fault() != 0 ? -1 : open(path, O_PATH | O_CLOEXEC);
+    const int fd = open(path, O_PATH | O_CLOEXEC);
     if (fd < 0) {
         return -1;
     }
-    const int result = fstatvfs(fd, out);
+    const int result = is_hit(fd) && disk_fault() != 0 ? -1 : fstatvfs(fd, out);
     (void)close(fd);
     return result;
 }

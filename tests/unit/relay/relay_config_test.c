@@ -52,6 +52,19 @@ static void test_good(void **state)
     assert_string_equal(config.listen, "127.0.0.1:7401");
 }
 
+static void test_regions(void **state)
+{
+    (void)state;
+    const char *flags[] = {"--keys",   "k",    "--profile", "regions",
+                           "--ttl-ms", "5000", NULL};
+    assert_int_equal(read_flags(flags), SETTINGS_RUN);
+    assert_int_equal(config.ttl_ms, 5000);
+    flags[4] = NULL;
+    assert_int_equal(read_flags(flags), SETTINGS_RUN);
+    assert_int_equal(config.ttl_ms, 10000);
+    assert_false(config.fast);
+}
+
 /* All spellings become the form that browsers send. */
 static void test_origins(void **state)
 {
@@ -143,7 +156,7 @@ static void test_wrong(void **state)
          "command line: redis-ca: needs a backplane that begins with "
          "rediss://"},
         {{"--keys", "k", "--profile", "slow"},
-         "command line: profile: expected default or fast"},
+         "command line: profile: expected default, fast or regions"},
         {{"--keys", "k", "--namespace", "a/b"},
          "command line: namespace: expected a name of at most 128 bytes, "
          "without /: it has '/' at byte 2"},
@@ -223,6 +236,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_good),
+        cmocka_unit_test(test_regions),
         cmocka_unit_test(test_origins),
         cmocka_unit_test(test_names),
         cmocka_unit_test(test_shortest_leases),

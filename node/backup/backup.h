@@ -1,0 +1,31 @@
+/* backup.h - a thread that saves snapshots in backup-dir
+ * (docs/internals/adr/0057-backups-and-regions.md).
+ *
+ *   wait until due --> backup_ask: pages from our own admin socket --> a part
+ *   --> read it back --> backup_folder: give it its name, delete older files
+ *                             |
+ *   the loop <-- backup_look <-- the report
+ *
+ * The folder may hang for ever: the loop never touches it, and nobody waits for
+ * the thread. Its files are the only record of the schedule. */
+#ifndef NODE_BACKUP_BACKUP_H
+#define NODE_BACKUP_BACKUP_H
+
+#include <pthread.h>
+
+#include "node/daemon/config.h"
+
+struct backup_thread {
+    const struct config *config; /* NULL: there is no thread */
+    pthread_mutex_t lock;        /* for the report; never held during a call */
+    struct node_backup_report report;
+    bool changed; /* atomic: the loop hasn't seen the report */
+};
+
+/* Does nothing without backup-dir. `t` is zeroed. Both must stay valid until
+ * the process ends. */
+void backup_start(struct backup_thread *t, const struct config *c);
+/* Gives the node a changed report. Call it between turns. */
+void backup_look(struct backup_thread *t, struct node *n);
+
+#endif
