@@ -19,6 +19,10 @@ static void extra_options(struct sim_options *out)
     if (sim_chance(&http, 200) && out->seed > SIM_MUTANT_SEEDS) {
         out->http_rate = (uint32_t)sim_magnitude(&http, 5, 100);
     }
+    struct sim_random priorities =
+        sim_random_of(out->seed, SIM_FOR_EXTRAS, SIM_EXTRA_PRIORITIES);
+    out->priorities =
+        sim_chance(&priorities, 200) && out->seed > SIM_MUTANT_SEEDS;
     if (sim_chance(&crowd, 150) && out->sessions_max > 1000) {
         out->crowd_n = (uint32_t)sim_between(&crowd, 65, SIM_CROWD_MAX);
     }

@@ -40,6 +40,7 @@
  *     with the leader's; one had a configuration
  * snapshot_chunk_crash, snapshot_cut_tail: a node ended between two parts
  *     of a snapshot; lost the conflicting end of its log to one
+ * transfer_to_preferred: to a node with a higher leader-priority
  * transfer_late, transfer_overtaken: the call to campaign took an election
  *     timeout; with lease reads, it came after a later heartbeat
  * readindex_retry, readindex_wait_own_term, lease_read_refused: a read

@@ -116,7 +116,8 @@ static void check_leases(const struct sim_node *n, raft_term term)
     }
 }
 
-/* L2: without faults and requests, the leader doesn't change. */
+/* L2: without faults and requests, the leader doesn't change. A
+ * transfer to a higher priority doesn't count: there is a highest one. */
 static void check_quiet(struct sim_node *n, raft_term term)
 {
     struct sim_world *w = n->world;
@@ -144,6 +145,8 @@ void raft_seen_leader(struct sim_node *n, struct node_seen *seen,
     seen->led_us = w->now_us;
     w->coverage.elections++;
     w->coverage.leader_changes += o->last_leader != n->id;
+    const bool is_higher = sim_node_priority(&w->options, n->id) >
+                           sim_node_priority(&w->options, o->last_leader);
     o->last_leader = n->id;
     uint64_t who = facts_first(&o->leaders, term, n->id);
     if (who != n->id) {
@@ -153,11 +156,16 @@ void raft_seen_leader(struct sim_node *n, struct node_seen *seen,
     }
     put_reign(o, term, w->now_us);
     uint64_t forced = 0;
-    cover_leads(n, term,
-                facts_get(&o->forced, raft_seen_key(term, n->id), &forced));
+    const bool was_told =
+        facts_get(&o->forced, raft_seen_key(term, n->id), &forced);
+    cover_leads(n, term, was_told);
     check_elected(n, term);
     check_leases(n, term);
-    check_quiet(n, term);
+    if (was_told && is_higher) {
+        w->coverage.transfer_to_preferred++;
+    } else {
+        check_quiet(n, term);
+    }
     for (raft_index i = seen->log.base + 1; i <= o->committed_n; i++) {
         const struct entry_id *e = raft_seen_entry(&seen->log, i);
         const struct entry_id *c = &o->committed[i - 1];

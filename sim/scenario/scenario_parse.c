@@ -130,6 +130,7 @@ enum scenario_setting {
     SET_HTTP,
     SET_MEMORY,
     SET_ERASURES,
+    SET_PRIORITIES,
     SETTINGS_N,
 };
 
@@ -230,6 +231,8 @@ static bool parse_setting(struct sentence *p, enum scenario_setting which)
         return words_u32(p, 0, 1000, &o->shared_rate);
     case SET_TIGHT:
         return words_switch(p, &o->shared_tight);
+    case SET_PRIORITIES:
+        return words_switch(p, &o->priorities);
     case SET_ERASURES:
         return words_switch(p, &o->erasures);
     case SET_IDLE:
@@ -261,7 +264,7 @@ static bool parse_set(struct sentence *p)
         "changes",    "inflight",    "jitter", "crowd",      "choosy",
         "commands",   "shared",      "tight",  "idle",       "features",
         "namespaces", "access",      "quotas", "http",       "memory",
-        "erasures"};
+        "erasures",   "priorities"};
     uint32_t which = 0;
     do {
         if (!words_word(p, "a setting", words, countof(words), &which) ||

@@ -359,6 +359,10 @@ static void simpler_options(struct shrinking *s)
     (void)try_it(s);
     begin(s)->options.lease_reads = false;
     (void)try_it(s);
+    if (begin(s)->options.priorities) {
+        s->trial->options.priorities = false;
+        (void)try_it(s);
+    }
     if (begin(s)->swarm) {
         s->trial->swarm = false;
         (void)try_it(s);

@@ -102,6 +102,7 @@
     X(snapshot_rejected_old)                                                   \
     X(snapshot_cut_tail)                                                       \
     X(transfer_done)                                                           \
+    X(transfer_to_preferred)                                                   \
     X(transfer_timeout)                                                        \
     X(transfer_late)                                                           \
     X(transfer_overtaken)                                                      \

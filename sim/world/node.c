@@ -77,6 +77,11 @@ static void on_log(void *arg, int level, const char *line)
     oracle_log(n, level, line);
 }
 
+uint32_t sim_node_priority(const struct sim_options *o, raft_id id)
+{
+    return o->priorities ? id % 3 : 0;
+}
+
 uint32_t sim_node_drift_ppm(const struct sim_options *o)
 {
     return (uint32_t)min_u64(max_u64(o->drift_ppm, 1000), 100000);
@@ -117,6 +122,7 @@ static void set_options(const struct sim_node *n, struct node_options *out)
     out->seed =
         o->same_chance ? o->seed : sim_mix(o->seed, n->id, n->world->now_us);
     out->join = n->join;
+    out->leader_priority = sim_node_priority(o, n->id);
     out->lease_reads = o->lease_reads;
     out->http_guarded = true;
     out->checkpoint_entries = o->checkpoint_entries;

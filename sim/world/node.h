@@ -129,6 +129,8 @@ void sim_node_restore(struct sim_node *n);
 void sim_node_rot(struct sim_node *n, uint32_t row);
 /* The largest clock drift in the nodes' settings, and in the clients'. */
 uint32_t sim_node_drift_ppm(const struct sim_options *o);
+/* Returns its leader-priority: 1, 2, 0, 1, 2, ... from node 1 on, or all 0. */
+uint32_t sim_node_priority(const struct sim_options *o, raft_id id);
 struct registry_limits sim_node_registry_limits(const struct sim_options *o);
 /* True if the node considers itself the leader. */
 bool sim_node_leads(const struct sim_node *n);

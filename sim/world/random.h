@@ -46,23 +46,24 @@ enum sim_extra {
     /* a client whose many tabs make the lease's removal take several parts; 1
      * in 7 */
     SIM_EXTRA_CROWD = 38,
-    SIM_EXTRA_CHOOSY = 68,    /* clients that decline offers; 1 in 5 */
-    SIM_EXTRA_LEAVES = 193,   /* clients that leave in good order; 1 in 5 */
-    SIM_EXTRA_UPGRADES = 226, /* nodes of the next version; 1 in 5 */
-    SIM_EXTRA_LONG_CUT = 313, /* links that stay cut; 1 in 5 */
-    SIM_EXTRA_RELAYS = 4425,  /* relays; 1 in 10, from seed 31 on */
-    SIM_EXTRA_SHARED = 9631,  /* shared data; 1 in 4, from seed 21 on */
-    SIM_EXTRA_IDLE = 2015,    /* sessions without work for a scope; 1 in 5 */
-    SIM_EXTRA_FEATURES = 156, /* an app's features, with weights; 1 in 5 */
-    SIM_EXTRA_TENANTS = 3004, /* namespaces and access control; 3 in 10 */
-    SIM_EXTRA_AMBUSH = 3009,  /* faults at a moment or a route; 1 in 4 */
-    SIM_EXTRA_HTTP = 5000,    /* reads by HTTP; 1 in 5 */
+    SIM_EXTRA_CHOOSY = 68,       /* clients that decline offers; 1 in 5 */
+    SIM_EXTRA_LEAVES = 193,      /* clients that leave in good order; 1 in 5 */
+    SIM_EXTRA_UPGRADES = 226,    /* nodes of the next version; 1 in 5 */
+    SIM_EXTRA_LONG_CUT = 313,    /* links that stay cut; 1 in 5 */
+    SIM_EXTRA_RELAYS = 4425,     /* relays; 1 in 10, from seed 31 on */
+    SIM_EXTRA_SHARED = 9631,     /* shared data; 1 in 4, from seed 21 on */
+    SIM_EXTRA_IDLE = 2015,       /* sessions without work for a scope; 1 in 5 */
+    SIM_EXTRA_FEATURES = 156,    /* an app's features, with weights; 1 in 5 */
+    SIM_EXTRA_TENANTS = 3004,    /* namespaces and access control; 3 in 10 */
+    SIM_EXTRA_AMBUSH = 3009,     /* faults at a moment or a route; 1 in 4 */
+    SIM_EXTRA_HTTP = 5000,       /* reads by HTTP; 1 in 5 */
+    SIM_EXTRA_PRIORITIES = 6011, /* nodes with a leader-priority; 1 in 5 */
 };
 /* Seeds up to this one have no tenants, ambush, relays or disaster. Tests
  * expect their runs. */
 #define SIM_PLAIN_SEEDS 20u
-/* Seeds up to this one have no HTTP and no workers. Planted bugs are found
- * among them. */
+/* Seeds up to this one have no HTTP, workers or priorities. Planted bugs are
+ * found among them. */
 #define SIM_MUTANT_SEEDS 10000u
 uint64_t sim_random(struct sim_random *r);
 /* 0 .. n - 1; n > 0. */
