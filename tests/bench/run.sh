@@ -9,6 +9,7 @@
 # `run.sh million` those users with their devices (million.py).
 # `run.sh tenants` measures a tenant beside another at its quotas (quotas.py).
 # `run.sh rooms` compares a room of 1,000 users with Socket.IO's (rooms.py).
+# `run.sh regions` measures nodes that are far apart (regions.py).
 # TMPDIR sets the disk for the nodes' data.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -42,6 +43,10 @@ fi
 if [[ ${1:-} == tenants ]]; then
     shift
     exec python3 tests/bench/quotas.py "$@"
+fi
+if [[ ${1:-} == regions ]]; then
+    shift
+    exec python3 tests/bench/regions.py "$@"
 fi
 if [[ ${1:-} == million ]]; then
     shift

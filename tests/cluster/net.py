@@ -4,11 +4,16 @@ nodes, goes through a byte proxy in this process.
 Each node gets the proxies' addresses as its peers'. The Hello at the start of a
 stream identifies the dialling node, so each direction of each pair can be cut
 separately: cut('1', '2') holds back what node 1 sends to node 2. As with a
-broken cable, a cut connection goes silent and isn't closed."""
+broken cable, a cut connection goes silent and isn't closed.
+
+With `delays`, the proxy stands for distance instead. It doesn't read the Hellos
+then, so the streams may have TLS, but can't be cut by their source."""
+import collections
 import selectors
 import socket
 import struct
 import threading
+import time
 
 import wire
 
@@ -25,7 +30,15 @@ class Link:
         self.near = dialled       # socket of the dialling node
         self.far = None           # socket of the target
         self.waiting = {True: b'', False: b''}   # forwards, backwards
+        # (due, forwards, bytes) that are still under way
+        self.travelling = collections.deque()
         self.closed = False
+
+    def arrive(self):
+        while self.travelling and self.travelling[0][0] <= time.monotonic():
+            _, forwards, data = self.travelling.popleft()
+            self.waiting[forwards] += data
+            self.seen()
 
     def seen(self):
         """Identifies the dialling node by the first frame."""
@@ -53,10 +66,12 @@ class Link:
 
 class Net:
     """Proxies for the peer ports, or the client ports, of all nodes of a
-    cluster that hasn't started yet."""
+    cluster that hasn't started yet. `delays`: {node: seconds} for each
+    direction of the streams to that node."""
 
-    def __init__(self, cluster, port='peer'):
-        self.source = CLIENTS if port == 'client' else None
+    def __init__(self, cluster, port='peer', delays=None):
+        self.source = CLIENTS if port == 'client' or delays else None
+        self.delays = delays or {}
         self.cuts = set()
         self.links = []
         self.targets = {}
@@ -103,12 +118,15 @@ class Net:
 
     def run(self):
         while not self.stopping:
-            for key, _ in self.selector.select(0.005):
+            due = min((link.travelling[0][0] - time.monotonic()
+                       for link in self.links if link.travelling), default=1)
+            for key, _ in self.selector.select(min(due, 0.005)):
                 if isinstance(key.data, int):
                     self.accept(key.fileobj, key.data)
                 else:
                     self.read(key.fileobj, *key.data)
             for link in self.links:
+                link.arrive()
                 for forwards in (True, False):
                     self.pass_on(link, forwards)
             self.links = [link for link in self.links if not link.closed]
@@ -136,8 +154,8 @@ class Net:
         if not data:
             self.drop(link)
             return
-        link.waiting[forwards] += data
-        link.seen()
+        link.travelling.append((
+            time.monotonic() + self.delays.get(link.target, 0), forwards, data))
 
     def pass_on(self, link, forwards):
         data = link.waiting[forwards]
