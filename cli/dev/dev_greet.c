@@ -83,7 +83,8 @@ bool dev_greet(const struct dev_site *s, const char *data, bool json)
                    dev_port(s, DEV_PORT_RELAY, 0));
     if (!dev_write(s, "env",
                    "export BATON_ENDPOINTS=%s\nexport BATON_RELAYS=%s\n"
-                   "export BATON_BACKEND_TOKEN=%s\n",
+                   "export BATON_BACKEND_TOKEN=%s\n"
+                   "export BATON_CONTEXT=" CLI_NO_CONTEXT "\n",
                    dev_addresses(s, DEV_PORT_CLIENTS, "", g.endpoints),
                    dev_addresses(s, DEV_PORT_RELAY, "http://", g.relays),
                    g.backend_token)) {

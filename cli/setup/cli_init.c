@@ -87,10 +87,12 @@ static void print_next(const struct site *site, const struct site_machines *all)
         (void)printf("%s", i == site->nodes.n ? "For browsers:\n" : "");
         print_start(site, &all->all[i], false);
     }
-    (void)printf("\nKeep a copy of these in a safe place, off the nodes:\n"
-                 "  %s/authority   its key admits machines to the cluster\n"
-                 "  %s/admin       its token may do anything\n",
-                 dir, dir);
+    (void)printf(
+        "\nKeep a copy of these in a safe place, off the nodes:\n"
+        "  %s/authority   its key admits machines to the cluster\n"
+        "  %s/admin       its token may do anything\n"
+        "Each node saves a snapshot every hour. Copy those off the machines.\n",
+        dir, dir);
 }
 
 static int write_all(struct site *site, const struct site_machines *all)

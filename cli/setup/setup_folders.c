@@ -32,7 +32,8 @@ static const char nodes_share[] = "data = $HERE/data\n"
                                   "tls-cert-key = $HERE/node.pem\n"
                                   "secret-file = $HERE/secret\n"
                                   "http-tls-cert-key = $HERE/node.pem\n"
-                                  "http-token-file = $HERE/http.token\n";
+                                  "http-token-file = $HERE/http.token\n"
+                                  "backup-dir = $HERE/backups\n";
 
 static const char relays_share[] =
     "cluster-tls-ca = $HERE/relay-ca.pem\n"
@@ -183,7 +184,9 @@ static const char script_end[] =
     "; do\n"
     "    put --backup=numbered \"$file\" <\"./$file\"\n"
     "done\n"
-    "sed 's|[$]HERE/data$|/var/lib/baton|' %s | put --backup=numbered %s\n"
+    "sed 's|[$]HERE/data$|/var/lib/baton|\n"
+    "     s|[$]HERE/backups$|/var/backups/baton|' %s |\n"
+    "    put --backup=numbered %s\n"
     "echo 'installed; next: systemctl enable --now %s'\n";
 
 static void put_script(const struct site_folder *f, const char *conf)
@@ -243,6 +246,8 @@ void site_write_node(struct site *site, const struct site_machine *node,
               site->s.failed ? "" : common.text);
     put_text(&f, "batond.conf", &t);
     put_script(&f, "batond.conf");
+    setup_make_folder(&site->s,
+                      setup_join(&site->s, f.path.text, "backups").text);
     file_free(&common);
     (void)snprintf(about, sizeof about,
                    "%s, ports %u (nodes), %u (clients), %u (HTTPS)", node->host,

@@ -1,5 +1,6 @@
 """`baton init` and `baton cert` write folders from which a secure cluster
 starts."""
+import glob
 import hashlib
 import http.client
 import json
@@ -147,6 +148,7 @@ def copy_start_done(lab):
     baton(lab, 'state', 'set', 'acme/alice', 'key', '1')
     says(baton(lab, '--token-file', '', 'sessions', code=4), 'No identity')
     node = site.cluster.leader()
+    until('a snapshot', lambda: glob.glob(node.data + '/../backups/*.snap'))
     equal('HTTP without a token', site.https(node), 401)
     equal('HTTP with it',
           site.https(node, read(site.path('admin/http.token')).strip()), 200)

@@ -4,6 +4,7 @@ acknowledged session may be lost, and no epoch reused.
 
 One cluster comes from `baton init`. Another begins with the last release, which
 has no such command, and is upgraded."""
+import glob
 import os
 import re
 import shutil
@@ -69,6 +70,8 @@ def set_join(site):
 def start_by_init(site: Site) -> None:
     commands, = manual.procedures(PRODUCTION + 'A secure cluster')
     assert len(commands) <= 5, commands
+    for node in site.cluster:
+        node.settings['backup-every'] = '2s'
     for command in commands:
         for_each = command.where or '$N' in command.text
         for number in site.machines if for_each else [0]:
@@ -225,11 +228,23 @@ def lose_a_majority(site):
     found_anew(site, 'A majority is lost')
 
 
+def next_backup(machine):
+    """Waits for a scheduled snapshot that began after this call."""
+    def newest():
+        return max(glob.glob(machine.root + '/var/backups/baton/*.snap'),
+                   default='')
+    for _ in range(2):
+        last = newest()
+        until('a scheduled snapshot', lambda old=last: newest() > old, 60)
+    return newest()
+
+
 def lose_all_data(site):
     """Only sessions from after the snapshot may be lost."""
     acknowledged = site.work.opener.acknowledged
-    saved_n = len(acknowledged)
     site.follow(RECOVERY + 'Save a snapshot')
+    saved_n = len(acknowledged)
+    shutil.copy(next_backup(site.machines[2]), site.desk.root + '/baton.snap')
     for machine in site.machines.values():
         lose_disk(machine)
     for machine in site.machines.values():
