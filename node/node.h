@@ -77,7 +77,8 @@ struct node_options {
     uint32_t leader_priority; /* see node_prefer.h */
     uint64_t backup_every_ms; /* for the status; 0: it saves no backups */
     uint32_t backup_keep;
-    bool has_secret; /* peers must prove the cluster's secret */
+    bool has_secret;   /* peers must prove the cluster's secret */
+    char data_key[17]; /* for display: the id of the store's key; "": none */
     struct node_first first;
     struct registry_limits registry_limits;
     /* Memory for the registry: see node_room.h. 0: no end. */

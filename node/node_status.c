@@ -57,6 +57,7 @@ static void fill_self(struct node *n, Pb__NodeStatus *out)
     out->quarantined = n->quarantined;
     out->note = n->quarantined ? n->quarantine_reason : node_advice_note(n);
     out->version = n->options.version;
+    out->data_key = n->options.data_key;
     out->log_first = raft_first(n->raft);
     out->log_last = raft_last(n->raft);
     out->stored = node_stored_index(n);

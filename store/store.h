@@ -34,6 +34,7 @@
 #define STORE_JOURNAL_BYTES ((uint64_t)32 << 20)
 
 struct store;
+struct data_keys; /* host/cipher/data_keys.h */
 
 /* The changed pages of a transaction after a peak or a stall of the disk. */
 #define STORE_WARM_BYTES ((uint64_t)5 << 20)
@@ -42,6 +43,10 @@ struct store_options {
     const char *dir;  /* created (0700) if `create` is set */
     uint64_t cluster; /* must match the identity file, if there is one */
     raft_id node;     /* likewise */
+    /* The first key encrypts all but the keys of rows, so those must not have
+     * users' names. If the directory has another of the keys or none, the start
+     * converts it. Borrowed until store_open() returns; may be NULL. */
+    const struct data_keys *keys;
     /* initial size of LMDB's map, in virtual memory; the writer doubles it when
      * it is 3/4 full */
     uint64_t map_bytes;
@@ -79,6 +84,8 @@ struct store_boot {
     /* counts the starts; written before store_open() returns */
     uint64_t boot;
     struct lineage lineage;
+    uint64_t key;        /* id of the directory's key; 0: it isn't encrypted */
+    uint64_t key_before; /* the same before this start */
     raft_term term;
     raft_id vote;
     /* The longest promise of this start and the earlier ones; written before
@@ -140,8 +147,8 @@ struct store_checkpoint {
 
 /* Locks and opens the directory, and verifies the checksums and the hash chain
  * of the whole log. On failure it returns NULL and writes to `error` what is
- * wrong: the directory is in use, belongs to another cluster or node, is
- * incomplete, damaged or can't be written. */
+ * wrong: the directory is in use, belongs to another cluster or node, needs
+ * another key, is incomplete, damaged or can't be written. */
 struct store *store_open(const struct store_options *options,
                          struct store_boot *out_boot, char *error,
                          size_t error_bytes);

@@ -196,7 +196,7 @@ int store_checkpoint_put(struct store_txn *t, const char *name,
     store_checkpoint_encode(c, t->s->gather.data);
     store_copy(t->s->gather.data + STORE_CHECKPOINT_BYTES, c->config.data,
                c->config.n);
-    return store_meta_put(t->txn, t->s->db.meta, name,
+    return store_meta_put(t->s, t->txn, name,
                           (struct bytes){t->s->gather.data, n});
 }
 
@@ -330,7 +330,7 @@ static int apply(struct store_txn *t, const struct store_op *op,
         return apply_replace_event(t, op->index, data);
     case STORE_OP_ERASURES:
         st->layers.urgent = true;
-        return store_meta_put(t->txn, t->s->db.meta, "erasures", data);
+        return store_meta_put(t->s, t->txn, "erasures", data);
     case STORE_OP_PIN:
         return store_layers_pin(t, op->index != 0);
     }

@@ -28,6 +28,7 @@ struct opening {
     uint64_t boot; /* generation of this start */
     bool fresh;    /* the directory is new */
     bool journal;  /* it has what the database lacks */
+    bool locked;   /* its key is missing */
     uint64_t salt; /* of the new journal */
     int rc;        /* of what failed */
     uint64_t format;
@@ -138,41 +139,70 @@ static bool lengthen(struct opening *o)
     return rc == 0 || say_rc(o, "measuring the database", rc);
 }
 
-static int open_tables(struct opening *o)
+static bool say_record(struct opening *o, const char *record, int rc)
+{
+    (void)snprintf(o->s->what, sizeof(o->s->what), "the %s record", record);
+    return say_rc(o, "comparing identities",
+                  rc == 0 || rc == MDB_NOTFOUND ? STORE_DAMAGED : rc);
+}
+
+/* Comes before any use of the journal or the tables, so that a wrong key can
+ * neither look like damage nor change anything. */
+static bool unlock(struct opening *o)
 {
     struct store *s = o->s;
-    unsigned flags = o->fresh ? MDB_CREATE : 0;
-    int rc = 0;
-    if ((rc = mdb_dbi_open(o->txn, "meta", flags, &s->db.meta)) != 0 ||
-        (rc = mdb_dbi_open(o->txn, "log", flags, &s->db.log)) != 0 ||
-        (rc = mdb_dbi_open(o->txn, "rows_a", flags, &s->db.rows[0])) != 0 ||
-        (rc = mdb_dbi_open(o->txn, "rows_b", flags, &s->db.rows[1])) != 0 ||
-        (rc = mdb_dbi_open(o->txn, "events", flags, &s->db.events)) != 0) {
-        return rc == MDB_NOTFOUND ? STORE_DAMAGED : rc;
+    struct cipher_label label;
+    char why[DATA_KEYS_WHY_BYTES];
+    int rc = store_cipher_label(s, o->txn, &label);
+    if (rc != 0) {
+        return say_record(o, "key", rc);
     }
-    /* It stays empty before format 4, and older versions ignore it. */
-    return mdb_dbi_open(o->txn, "layers", MDB_CREATE, &s->db.layers);
+    const struct data_key *key =
+        data_keys_find(s->options.keys, cipher_label_key(&label), why);
+    if (key == NULL) {
+        o->locked = true;
+        return say(o, "%s: %s", s->dir, why);
+    }
+    rc = store_cipher_open(&s->cipher, key, &label);
+    return rc == 0 || say_rc(o, "taking the key", rc);
+}
+
+/* Gets the record of store_owner_put(), and the cipher if there is one. */
+static bool find_owner(struct opening *o, struct bytes *out)
+{
+    struct store *s = o->s;
+    const size_t n = STORE_OWNER_WORDS * (size_t)8;
+    int rc = store_meta_get_clear(s, o->txn, "identity", out);
+    if (rc != 0 || out->n != n) {
+        return say_record(o, "identity", rc);
+    }
+    o->format = store_unpack_u64(out->data);
+    if (o->format != STORE_FORMAT_ENCRYPTED) {
+        return true;
+    }
+    if (!unlock(o)) {
+        return false;
+    }
+    rc = store_owner_get(s, o->txn, out);
+    return (rc == 0 && out->n == n) || say_record(o, "owner", rc);
 }
 
 static bool check_identity(struct opening *o)
 {
     struct store *s = o->s;
     const struct store_identity *id = &s->identity;
-    struct bytes payload;
-    int rc = store_meta_get(o->txn, s->db.meta, "identity", &payload);
-    if (rc != 0 || payload.n != STORE_OWNER_WORDS * (size_t)8) {
-        (void)snprintf(s->what, sizeof(s->what), "the identity record");
-        return say_rc(o, "comparing identities",
-                      rc == 0 || rc == MDB_NOTFOUND ? STORE_DAMAGED : rc);
+    struct bytes payload = {NULL, 0};
+    if (!find_owner(o, &payload)) {
+        return false;
     }
-    uint64_t format = store_unpack_u64(payload.data);
-    o->format = format;
+    const uint64_t format = store_unpack_u64(payload.data);
     if (format < STORE_FORMAT_WHOLE || format > STORE_FORMAT_LAYERED) {
+        o->format = format;
         return say(o,
                    "%s: the database is of format %" PRIu64
                    ", and this program reads formats up to %d; use the program "
                    "that wrote it",
-                   s->dir, format, STORE_FORMAT_LAYERED);
+                   s->dir, format, STORE_FORMAT_ENCRYPTED);
     }
     uint64_t cluster = store_unpack_u64(payload.data + 8);
     uint64_t node = store_unpack_u64(payload.data + 16);
@@ -329,7 +359,7 @@ static bool find_checkpoint(struct opening *o, struct store_boot *out)
     struct store *s = o->s;
     struct bytes payload;
     struct store_checkpoint c;
-    int rc = store_meta_get(o->txn, s->db.meta, "checkpoint", &payload);
+    int rc = store_meta_get(s, o->txn, "checkpoint", &payload);
     if (rc == MDB_NOTFOUND) {
         return true;
     }
@@ -361,7 +391,7 @@ static bool find_erasures(struct opening *o, struct store_boot *out)
 {
     struct store *s = o->s;
     struct bytes note = {NULL, 0};
-    int rc = store_meta_get(o->txn, s->db.meta, "erasures", &note);
+    int rc = store_meta_get(s, o->txn, "erasures", &note);
     if (rc == 0 && note.n > 0) {
         s->boot_erasures = malloc(note.n);
         rc = s->boot_erasures == NULL ? ENOMEM : 0;
@@ -387,6 +417,7 @@ static bool load(struct opening *o, struct store_boot *out)
                       rc == MDB_NOTFOUND ? STORE_DAMAGED : rc);
     }
     const struct store_state *st = &s->state;
+    out->key = s->cipher.key;
     out->term = st->term;
     out->vote = st->vote;
     out->first = st->base.index + 1;
@@ -428,18 +459,27 @@ static bool keep_promise(struct opening *o, struct store_boot *out)
 static bool fill_fresh(struct opening *o)
 {
     struct store_txn t = {.s = o->s, .txn = o->txn};
-    int rc = store_state_put(&t);
+    int rc =
+        store_cipher_begin(o->s, o->txn, data_keys_first(o->s->options.keys));
+    if (rc == 0) {
+        rc = store_state_put(&t);
+    }
     return rc == 0 || say_rc(o, "making the database", rc);
 }
 
 static bool open_in_txn(struct opening *o, struct store_boot *out)
 {
-    int rc = open_tables(o);
+    int rc = store_tables_open(o->s, o->txn, o->fresh);
     if (rc != 0) {
         return say_rc(o, "opening the tables", rc);
     }
     if (o->fresh ? !fill_fresh(o) : !check_identity(o)) {
         return false;
+    }
+    /* Early, because it may have filled the disk. */
+    rc = store_convert_abandon(o->s);
+    if (rc != 0) {
+        return say_rc(o, "removing " STORE_FILE_COPY, rc);
     }
     if ((o->journal && !replay(o)) || !load(o, out) || !keep_promise(o, out)) {
         return false;
@@ -462,6 +502,7 @@ static bool transact(struct opening *o, struct store_boot *out)
 {
     struct store *s = o->s;
     *out = (struct store_boot){0};
+    store_cipher_close(&s->cipher);
     free(s->boot_config);
     s->boot_config = NULL;
     free(s->boot_erasures);
@@ -478,10 +519,14 @@ static bool transact(struct opening *o, struct store_boot *out)
     return rc == 0 || say_rc(o, "writing the boot generation", rc);
 }
 
-static bool start_boot(struct opening *o, struct store_boot *out)
+/* Afterwards, the database has all, and is ahead of the identity file. */
+static bool open_database(struct opening *o, struct store_boot *out)
 {
     struct store *s = o->s;
     uint64_t more = (uint64_t)256 << 10;
+    if (!open_env(o) || !lengthen(o)) {
+        return false;
+    }
     int rc = store_random(&o->salt);
     bool done = false;
     for (int i = 0; rc == 0 && !done && i < MAP_GROWS_MAX; i++) {
@@ -493,10 +538,39 @@ static bool start_boot(struct opening *o, struct store_boot *out)
         }
         more = s->map_bytes; /* the journal had much */
     }
-    if (!done) {
-        return say_rc(o, "opening the database", rc != 0 ? rc : MDB_MAP_FULL);
+    return done ||
+           say_rc(o, "opening the database", rc != 0 ? rc : MDB_MAP_FULL);
+}
+
+/* Gives the database the first key. A copy is opened and checked like any
+ * other database. */
+static bool take_first_key(struct opening *o, struct store_boot *out)
+{
+    struct store *s = o->s;
+    const struct data_key *first = data_keys_first(s->options.keys);
+    const uint64_t wanted = first != NULL ? first->id : DATA_KEY_NONE;
+    const uint64_t found = out->key;
+    if (found != wanted) {
+        const int rc = store_convert(s, o->boot);
+        if (rc != 0) {
+            (void)say_rc(o, "copying the database for another key", rc);
+            /* Only now, since the message depends on the free space. */
+            (void)store_convert_abandon(s);
+            return false;
+        }
+        if (!open_database(o, out)) {
+            return false;
+        }
     }
-    rc = store_journal_begin(s, o->salt);
+    ASSERT(out->key == wanted);
+    out->key_before = found;
+    return true;
+}
+
+static bool start_boot(struct opening *o)
+{
+    struct store *s = o->s;
+    int rc = store_journal_begin(s, o->salt);
     if (rc != 0) {
         return say_rc(o, "beginning the journal", rc);
     }
@@ -523,7 +597,8 @@ bool store_boot_open(struct store *s, struct store_boot *out, char *error,
         .error = error,
         .error_bytes = error_bytes,
     };
-    if (!open_env(&o) || !lengthen(&o) || !start_boot(&o, out)) {
+    if (!open_database(&o, out) || !take_first_key(&o, out) ||
+        !start_boot(&o)) {
         return false;
     }
     out->incarnation = s->identity.incarnation;
@@ -549,7 +624,7 @@ static bool look_in_txn(struct opening *o, struct store_boot *out)
     int rc = mdb_txn_begin(o->s->env, NULL, 0, &o->txn);
     if (rc == 0) {
         o->s->boot_walk.txn = o->txn;
-        rc = open_tables(o);
+        rc = store_tables_open(o->s, o->txn, o->fresh);
     }
     if (rc != 0) {
         return say_rc(o, "opening the tables", rc);
@@ -569,7 +644,7 @@ bool store_boot_look(struct store *s, const char *copy, struct store_look *out)
     const bool good = open_env(&o) && look_in_txn(&o, &out->boot);
     out->format = o.format;
     /* LMDB's codes and STORE_DAMAGED are negative. */
-    out->damaged = !good && o.format <= STORE_FORMAT_LAYERED &&
+    out->damaged = !good && !o.locked && o.format <= STORE_FORMAT_ENCRYPTED &&
                    o.rc != MDB_MAP_FULL && (o.rc <= 0 || o.rc == EIO);
     return good;
 }

@@ -13,6 +13,7 @@ enum value_offset {
 };
 
 #define RECORD_HEAD_BYTES 6u
+#define PLACE_BYTES       (1 + VALUE_FIRST + 2 * STORE_ROW_KEY_BYTES_MAX)
 #define SAMPLE_EVERY      31u /* bundles */
 
 /* --- records -------------------------------------------------------------- */
@@ -102,7 +103,7 @@ static int item_get(const struct store_cursor *c, MDB_cursor_op op,
     out->key = (struct bytes){k.mv_data, k.mv_size};
     out->value = (struct bytes){v.mv_data, v.mv_size};
     out->first = out->key;
-    if (is_bundle(out, c->indexed)) {
+    if (is_bundle(out, c->table.indexed)) {
         const uint8_t *head = out->value.data;
         if (store_unpack_u64(head + VALUE_CHECKSUM) !=
             checksum(out->key, out->value)) {
@@ -114,28 +115,57 @@ static int item_get(const struct store_cursor *c, MDB_cursor_op op,
         if (out->records_n == 0 || out->first.n > v.mv_size - VALUE_FIRST) {
             return STORE_DAMAGED;
         }
+    } else if (c->table.cipher != NULL) {
+        return STORE_DAMAGED; /* nothing would authenticate it */
     }
-    return out->first.n > 0 && out->first.n <= STORE_ROW_KEY_BYTES_MAX
+    return out->first.n > 0 && out->first.n <= STORE_ROW_KEY_BYTES_MAX &&
+                   out->key.n <= STORE_ROW_KEY_BYTES_MAX
                ? 0
                : STORE_DAMAGED;
 }
 
-/* Gets a bundle's records, and where the last one begins. */
-static int expand(const struct table_item *item, struct store_buffer *out,
-                  size_t *out_last)
+/* `head` is the value up to the end of the first key. */
+static struct bytes place_of(struct store_table table, struct bytes head,
+                             struct bytes key, uint8_t room[PLACE_BYTES])
 {
-    const size_t head_n = VALUE_FIRST + item->first.n;
+    const size_t n = head.n - VALUE_RECORDS_N;
+    ASSERT(1 + n + key.n <= PLACE_BYTES);
+    room[0] = table.letter;
+    store_copy(room + 1, head.data + VALUE_RECORDS_N, n);
+    store_copy(room + 1 + n, key.data, key.n);
+    return (struct bytes){room, 1 + n + key.n};
+}
+
+/* Gets a bundle's LZ4 block, which is valid until the cursor's next one. */
+static int block_of(struct store_cursor *c, const struct table_item *item,
+                    struct bytes *out)
+{
+    uint8_t room[PLACE_BYTES];
+    const struct bytes head = {item->value.data, VALUE_FIRST + item->first.n};
+    *out = (struct bytes){head.data + head.n, item->value.n - head.n};
+    if (c->table.cipher == NULL) {
+        return 0;
+    }
+    return store_decrypt(c->table.cipher,
+                         place_of(c->table, head, item->key, room),
+                         &c->decrypted, out);
+}
+
+/* Gets a bundle's records, and where the last one begins. */
+static int expand(struct store_cursor *c, const struct table_item *item,
+                  struct store_buffer *out, size_t *out_last)
+{
     const size_t n = item->records_n;
+    struct bytes block;
     if (n > LZ4_MAX_INPUT_SIZE || item->value.n > INT32_MAX) {
         return STORE_DAMAGED;
     }
-    int rc = store_buffer_reserve(out, n);
-    if (rc != 0) {
+    int rc = block_of(c, item, &block);
+    if (rc != 0 || (rc = store_buffer_reserve(out, n)) != 0) {
         return rc;
     }
-    if (LZ4_decompress_safe((const char *)item->value.data + head_n,
-                            (char *)out->data, (int)(item->value.n - head_n),
-                            (int)n) != (int)n) {
+    if (LZ4_decompress_safe((const char *)block.data, (char *)out->data,
+                            (int)block.n, (int)n) != (int)n) {
         return STORE_DAMAGED;
     }
     size_t at = 0;
@@ -150,7 +180,7 @@ static int expand(const struct table_item *item, struct store_buffer *out,
 
 int store_cursor_open(struct store_cursor *c, struct store_table table)
 {
-    *c = (struct store_cursor){.indexed = table.indexed};
+    *c = (struct store_cursor){.table = table};
     return mdb_cursor_open(table.txn, table.db, &c->items);
 }
 
@@ -160,6 +190,7 @@ void store_cursor_close(struct store_cursor *c)
         mdb_cursor_close(c->items);
     }
     free(c->records.data);
+    free(c->decrypted.data);
     *c = (struct store_cursor){.items = NULL};
 }
 
@@ -182,7 +213,7 @@ int store_cursor_get(struct store_cursor *c, MDB_cursor_op op,
             *out_value = item.value;
             return 0;
         }
-        rc = expand(&item, &c->records, &last);
+        rc = expand(c, &item, &c->records, &last);
         if (rc != 0) {
             return rc;
         }
@@ -200,10 +231,11 @@ static int sample(struct store_cursor *c, const struct table_item *item,
                   uint32_t *tally)
 {
     size_t last = 0;
+    struct bytes block;
     if (++c->passed_n % SAMPLE_EVERY != 0) {
-        return 0;
+        return block_of(c, item, &block);
     }
-    const int rc = expand(item, &c->records, &last);
+    const int rc = expand(c, item, &c->records, &last);
     for (size_t at = 0; rc == 0 && at < item->records_n;) {
         const struct bundled r = record_at(&c->records, at);
         tally[r.key.n == 0 ? 0 : r.key.data[0]] += SAMPLE_EVERY;
@@ -252,22 +284,34 @@ static int write_part(struct store_bundle *b, size_t from, size_t last)
     const struct bundled end = record_at(&b->records, last);
     const size_t n = last + end.bytes - from;
     const size_t head_n = VALUE_FIRST + first.n;
+    const bool encrypts = b->table.cipher != NULL;
+    const size_t added = encrypts ? CIPHER_ADDED_BYTES : 0;
     ASSERT(n <= LZ4_MAX_INPUT_SIZE);
     const int room = LZ4_compressBound((int)n);
-    int rc = store_buffer_reserve(&b->value, head_n + (size_t)room);
+    int rc = store_buffer_reserve(&b->value, head_n + (size_t)room + added);
     if (rc != 0) {
         return rc;
     }
     uint8_t *head = b->value.data;
-    const int packed_n =
-        LZ4_compress_default((const char *)b->records.data + from,
-                             (char *)head + head_n, (int)n, room);
+    uint8_t *block = head + head_n + (encrypts ? CIPHER_NONCE_BYTES : 0);
+    const int packed_n = LZ4_compress_default(
+        (const char *)b->records.data + from, (char *)block, (int)n, room);
     ASSERT(packed_n > 0);
-    const struct bytes value = {head, head_n + (size_t)packed_n};
+    const struct bytes value = {head, head_n + (size_t)packed_n + added};
     memset(head, 0, VALUE_CHECKSUM);
     store_pack_u32(head + VALUE_RECORDS_N, (uint32_t)n);
     pack_key_n(head + VALUE_FIRST_N, first.n);
     store_copy(head + VALUE_FIRST, first.data, first.n);
+    if (encrypts) {
+        uint8_t place[PLACE_BYTES];
+        rc = cipher_encrypt(
+            b->table.cipher,
+            place_of(b->table, (struct bytes){head, head_n}, end.key, place),
+            (struct bytes){block, (size_t)packed_n}, head + head_n);
+    }
+    if (rc != 0) {
+        return rc;
+    }
     store_pack_u64(head + VALUE_CHECKSUM, checksum(end.key, value));
     MDB_val k = val_of(end.key);
     MDB_val v = val_of(value);
@@ -386,10 +430,10 @@ static int open_at(struct store_bundle *b, struct store_table table,
         return rc;
     }
     rc = choose(&c, key, bytes, &item, &behind);
-    store_cursor_close(&c);
     if (rc == 0 && item.records_n > 0) {
-        rc = expand(&item, &b->records, &b->last);
+        rc = expand(&c, &item, &b->records, &b->last);
     }
+    store_cursor_close(&c);
     if (rc == 0) {
         b->opened_n++;
         b->table = table;

@@ -9,15 +9,20 @@
  * seeded with that of the key. It covers the records, whose own checksums are
  * 0. The records take up to STORE_BUNDLE_BYTES, unless there is only one.
  *
- * A table may also have the single records of store_record.h, which never begin
- * with 16 zeros. Their chunks may, but a chunk's key is longer than an index.
- * No key lies between the first and the last one of another bundle. Functions
- * return 0, errno, an LMDB code or STORE_DAMAGED. */
+ * In format 5, the LZ4 block is a record of host/cipher/cipher.h. Its place is
+ * the table's letter, the value from records_n to the first key, and the key.
+ * Such a table has only bundles.
+ *
+ * Other tables may also have the single records of store_record.h, which never
+ * begin with 16 zeros. Their chunks may, but a chunk's key is longer than an
+ * index. No key lies between the first and the last one of another bundle.
+ * Functions return 0, errno, an LMDB code or STORE_DAMAGED. */
 #ifndef STORE_STORE_BUNDLE_H
 #define STORE_STORE_BUNDLE_H
 
 #include <lmdb.h>
 
+#include "host/cipher/cipher.h"
 #include "store/store_record.h"
 
 /* Fits a page of LMDB, even if nothing can be compressed. */
@@ -27,15 +32,18 @@
 struct store_table {
     MDB_txn *txn;
     MDB_dbi db;
-    bool indexed; /* its keys are indexes: the log and the events */
+    bool indexed;          /* its keys are indexes: the log and the events */
+    struct cipher *cipher; /* NULL: it isn't encrypted */
+    uint8_t letter;        /* each table of a database has another */
 };
 
 /* Reads a table's records in order, bundled or not. Owns its memory. */
 struct store_cursor {
     MDB_cursor *items;
-    bool indexed;
+    struct store_table table;
     bool bundled; /* the current record is: it needs no other check */
     struct store_buffer records;
+    struct store_buffer decrypted;
     size_t records_n;
     size_t next;
     uint32_t passed_n; /* bundles that store_cursor_single() has passed */
@@ -48,7 +56,7 @@ void store_cursor_close(struct store_cursor *c);
  * until the next call. */
 MUST_USE int store_cursor_get(struct store_cursor *c, MDB_cursor_op op,
                               struct bytes *key, struct bytes *out_value);
-/* Gets the next single record. Checks the checksums of the bundles before it.
+/* Gets the next single record. Checks the bundles before it.
  * Adds all records to `tally` by their key's first byte, estimated from a few
  * of the bundles. Don't mix it with store_cursor_get(). */
 MUST_USE int store_cursor_single(struct store_cursor *c,

@@ -33,6 +33,7 @@
 #define STORE_FILE_LOCK     "lock"
 #define STORE_FILE_RESERVE  "reserve"
 #define STORE_FILE_DATA     "data.mdb"
+#define STORE_FILE_COPY     "data.new"
 #define STORE_FILE_READERS  "lock.mdb"
 #define STORE_FILE_JOURNAL  "journal"
 #define STORE_FILE_SEAL     "seal"

@@ -27,6 +27,7 @@
 
 #include "store/store.h"
 #include "store/store_bundle.h"
+#include "store/store_cipher.h"
 #include "store/store_identity.h"
 #include "store/store_journal.h"
 #include "store/store_layers.h"
@@ -36,11 +37,13 @@
 
 /* The formats that the database's `identity` record names. 1: it has
  * everything. 2: the journal may have more. 3: like 2, and it has bundles.
- * 4: like 3, and it has layers. */
-#define STORE_FORMAT_WHOLE   1
-#define STORE_FORMAT_JOURNAL 2
-#define STORE_FORMAT_COMPACT 3
-#define STORE_FORMAT_LAYERED 4
+ * 4: like 3, and it has layers. 5: it is encrypted (store_cipher.h), and its
+ * `owner` record has one of the others. */
+#define STORE_FORMAT_WHOLE     1
+#define STORE_FORMAT_JOURNAL   2
+#define STORE_FORMAT_COMPACT   3
+#define STORE_FORMAT_LAYERED   4
+#define STORE_FORMAT_ENCRYPTED 5
 
 #define STORE_NO_MEMORY                                                        \
     "not enough memory (lower capacity-percent, map-mb and queue-mb, or "      \
@@ -137,7 +140,7 @@ struct store_txn {
     struct store *s;
     MDB_txn *txn;
     uint32_t put_n; /* keys added to log, events and layers */
-    /* From format 3 on, and only while batches or a merge are carried out: */
+    /* If store_bundles(), and only while batches or a merge are carried out: */
     struct store_bundle log;
     struct store_bundle events;
     struct store_bundle rows;
@@ -227,6 +230,7 @@ struct store {
     uint64_t journal_bytes;
     MDB_env *env;
     struct store_tables db;
+    struct store_cipher cipher;
     size_t page_bytes;
     pthread_t syncer;
     pthread_t writer;
@@ -255,6 +259,7 @@ struct store {
     /* Only for the journal's thread. */
     struct store_buffer lasting; /* batches without derived operations */
     struct store_buffer compressed;
+    struct store_buffer encrypted;
 
     /* Guarded by `lock`; store_tape.h has the rules for the tapes. */
     pthread_mutex_t lock_memory;
@@ -320,13 +325,18 @@ static inline uint64_t store_format(const struct store_state *st)
     return st->layered ? STORE_FORMAT_LAYERED : STORE_FORMAT_COMPACT;
 }
 
+/* True if new records go into bundles. */
+static inline bool store_bundles(const struct store_txn *t)
+{
+    return t->state.compact || t->s->cipher.tables != NULL;
+}
+
 /* --- store_table.c: records in tables. Functions return 0, errno, an LMDB code
  * or STORE_DAMAGED. */
-static inline struct store_table store_table_of(const struct store *s,
-                                                MDB_txn *txn, MDB_dbi db)
-{
-    return (struct store_table){txn, db, db == s->db.log || db == s->db.events};
-}
+/* Opens all tables; `fresh`: makes them. */
+int store_tables_open(struct store *s, MDB_txn *txn, bool fresh);
+struct store_table store_table_of(const struct store *s, MDB_txn *txn,
+                                  MDB_dbi db);
 int store_log_put(struct store_txn *t, const struct store_entry *entry);
 int store_event_put(struct store_txn *t, raft_index revision,
                     struct bytes data);
@@ -339,20 +349,29 @@ int store_log_get(struct store_cursor *cursor, MDB_cursor_op op,
                   struct store_buffer *buffer, struct store_entry *out);
 int store_event_get(struct store_cursor *cursor, MDB_cursor_op op,
                     struct store_buffer *buffer, struct store_record *out);
-int store_meta_put(MDB_txn *txn, MDB_dbi db, const char *name,
+/* Records of `meta`, encrypted if the store is. `out` is valid until the next
+ * call. */
+int store_meta_put(struct store *s, MDB_txn *txn, const char *name,
                    struct bytes payload);
-int store_meta_get(MDB_txn *txn, MDB_dbi db, const char *name,
+int store_meta_get(struct store *s, MDB_txn *txn, const char *name,
                    struct bytes *out);
+/* The same for records that are never encrypted. */
+int store_meta_put_clear(struct store *s, MDB_txn *txn, const char *name,
+                         struct bytes payload);
+int store_meta_get_clear(struct store *s, MDB_txn *txn, const char *name,
+                         struct bytes *out);
 int store_state_put(struct store_txn *t);
 int store_state_get(struct store *s, MDB_txn *txn, struct store_state *out);
 int store_mark_put(struct store *s, MDB_txn *txn,
                    const struct store_mark *mark);
 int store_mark_get(struct store *s, MDB_txn *txn, struct store_mark *out);
 /* Writes whose database this is, which start wrote it, and its format: the
- * `identity` record. */
+ * `identity` record. With a cipher, that one only turns older programs away,
+ * and the encrypted `owner` record counts. */
 #define STORE_OWNER_WORDS 5
 int store_owner_put(struct store *s, MDB_txn *txn, uint64_t format,
                     uint64_t boot);
+int store_owner_get(struct store *s, MDB_txn *txn, struct bytes *out);
 /* See store_boot.promise_ms; 0 if never stored. */
 int store_promise_put(struct store *s, MDB_txn *txn, uint64_t promise_ms);
 int store_promise_get(struct store *s, MDB_txn *txn, uint64_t *out);
@@ -386,6 +405,9 @@ int store_rows_open(struct store_rows *r, const struct store *s,
 int store_rows_get(struct store_rows *r, struct bytes *out_key,
                    struct bytes *out_value);
 void store_rows_close(struct store_rows *r);
+/* Moves the cursor to a row of its table, reads and checks it. */
+int store_row_get(struct store_cursor *cursor, MDB_cursor_op op,
+                  struct bytes *key, struct bytes *out_value);
 /* Also sets out->rows_n. */
 int store_rows_verify(struct store *s, MDB_txn *txn, struct store_boot *out);
 
@@ -446,6 +468,15 @@ bool store_boot_open(struct store *s, struct store_boot *out, char *error,
  * transaction in s->boot_walk, for the caller to abort. */
 bool store_boot_look(struct store *s, const char *copy, struct store_look *out);
 
+/* --- store_convert.c: at a start. Both return 0, errno, an LMDB code or
+ * STORE_DAMAGED. */
+/* Replaces the database by a copy with the options' first key. The database
+ * has all of the journal, and `boot` is ahead of the identity file. Closes
+ * s->env, unless it fails early. */
+int store_convert(struct store *s, uint64_t boot);
+/* Removes the copy of a conversion that didn't finish. */
+int store_convert_abandon(const struct store *s);
+
 /* --- store_walk.c */
 void store_walk_end(struct store *s, struct store_walk *walk);
 int store_walk_begin(struct store *s, struct store_walk *walk);
@@ -459,6 +490,8 @@ int store_replay(struct store *s, MDB_txn *txn, const char **out_wrong);
 int store_journal_make(struct store *s);
 /* Begins a new journal in it. */
 int store_journal_begin(struct store *s, uint64_t salt);
+/* Overwrites a whole file with zeros, and syncs it. */
+int store_file_wipe(int fd);
 
 /* --- store_warm.c: at a start, before the threads run. Writes nothing. */
 void store_warm(struct store *s);

@@ -79,7 +79,8 @@ static bool open_database(struct store_look *look)
 }
 
 bool store_look_open(struct store_look *out, const char *dir,
-                     const struct store_identity *identity)
+                     const struct store_identity *identity,
+                     const struct data_keys *keys)
 {
     ASSERT(identity->initialised);
     struct store *s = calloc(1, sizeof *s);
@@ -88,6 +89,7 @@ bool store_look_open(struct store_look *out, const char *dir,
         return fail(out, dir, ENOMEM);
     }
     s->identity = *identity;
+    s->options.keys = keys;
     s->dir = strdup(dir);
     s->dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (s->dir == NULL || s->dir_fd < 0) {
@@ -169,6 +171,7 @@ void store_look_close(struct store_look *look)
     if (s->dir_fd >= 0) {
         (void)close(s->dir_fd);
     }
+    store_cipher_close(&s->cipher);
     free(s->boot_config);
     free(s->boot_erasures);
     free(s->gather.data);

@@ -14,10 +14,11 @@
 
 struct store_look {
     struct store *store;
-    struct store_boot boot; /* only the fields about log, checkpoint, events */
+    struct store_boot
+        boot; /* only the fields of key, log, checkpoint, events */
     uint64_t format;
-    /* After a failure. Not `damaged`: the machine or this version is the
-     * obstacle. */
+    /* After a failure. Not `damaged`: the machine, a missing key or this
+     * version is the obstacle. */
     bool damaged;
     char error[STORE_LOOK_ERROR_BYTES];
 };
@@ -31,9 +32,10 @@ enum store_look_table {
 /* The record is valid during the call. False ends the walk. */
 typedef bool store_look_visit(void *arg, const struct store_record *record);
 
-/* `identity` is the directory's, and initialised. */
+/* `identity` is the directory's, and initialised. `keys` may be NULL. */
 MUST_USE bool store_look_open(struct store_look *out, const char *dir,
-                              const struct store_identity *identity);
+                              const struct store_identity *identity,
+                              const struct data_keys *keys);
 /* Returns false if `visit` did, with an empty `error`, or if a record is
  * damaged. */
 MUST_USE bool store_look_walk(struct store_look *look,

@@ -17,6 +17,7 @@
 
 static void destroy(struct store *s)
 {
+    store_cipher_close(&s->cipher);
     free(s->boot_config);
     free(s->boot_erasures);
     free(s->boot_walk.buffer.data);
@@ -24,6 +25,7 @@ static void destroy(struct store *s)
     free(s->gather.data);
     free(s->lasting.data);
     free(s->compressed.data);
+    free(s->encrypted.data);
     if (s->handed != NULL) {
         store_read_free(s->handed);
     }
@@ -332,6 +334,7 @@ struct store *store_open(const struct store_options *options,
         destroy(s);
         return NULL;
     }
+    s->options.keys = NULL;
     store_warm(s);
     if (!start_threads(s, error, error_bytes)) {
         destroy(s);

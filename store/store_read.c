@@ -156,7 +156,7 @@ static int read_checkpoint(struct store *s, MDB_txn *txn,
                            struct store_read *read)
 {
     struct bytes payload;
-    int rc = store_meta_get(txn, s->db.meta, "incoming", &payload);
+    int rc = store_meta_get(s, txn, "incoming", &payload);
     if (rc != 0) {
         return rc;
     }

@@ -29,6 +29,20 @@ int store_buffer_reserve(struct store_buffer *b, size_t bytes)
     return 0;
 }
 
+int store_decrypt(struct cipher *cipher, struct bytes place,
+                  struct store_buffer *buffer, struct bytes *record)
+{
+    const int rc = store_buffer_reserve(buffer, record->n);
+    if (rc != 0) {
+        return rc;
+    }
+    if (!cipher_decrypt(cipher, place, *record, buffer->data)) {
+        return STORE_DAMAGED;
+    }
+    *record = (struct bytes){buffer->data, record->n - CIPHER_ADDED_BYTES};
+    return 0;
+}
+
 /* Hashes the data first and uses the result as seed for the head. This needs
  * neither a copy nor a streaming state. */
 static uint64_t head_checksum(const uint8_t *head, size_t head_n, uint64_t key,

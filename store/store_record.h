@@ -32,6 +32,7 @@
 #ifndef STORE_STORE_RECORD_H
 #define STORE_STORE_RECORD_H
 
+#include "host/cipher/cipher.h"
 #include "store/store.h"
 
 #define STORE_VALUE_BYTES      4080
@@ -43,6 +44,7 @@
 #define STORE_RECORD_VERSION   1
 #define STORE_META_WORDS_MAX   16
 #define STORE_META_HEAD_BYTES  8
+#define STORE_META_NAME_BYTES  16 /* with its NUL */
 #define STORE_CHECKPOINT_WORDS 6
 #define STORE_CHECKPOINT_BYTES (STORE_CHECKPOINT_WORDS * 8)
 #define STORE_DATA_BYTES_MAX   (1U << 30)
@@ -59,6 +61,11 @@ struct store_buffer {
 /* Makes the buffer at least this long, with its content. Returns 0 or ENOMEM.
  */
 int store_buffer_reserve(struct store_buffer *b, size_t bytes);
+
+/* Replaces an encrypted record by its content, in the buffer. Returns 0, ENOMEM
+ * or STORE_DAMAGED. */
+MUST_USE int store_decrypt(struct cipher *cipher, struct bytes place,
+                           struct store_buffer *buffer, struct bytes *record);
 
 static inline void store_pack_u64(uint8_t *out, uint64_t value)
 {

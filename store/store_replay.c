@@ -69,6 +69,7 @@ static int replay(struct store_txn *t, struct bytes file,
                   struct store_mark *mark, const char **out_wrong)
 {
     struct bytes data = {NULL, 0};
+    struct store_buffer decrypted = {0};
     struct store_buffer expanded = {0};
     enum store_journal_found found;
     int rc = 0;
@@ -79,13 +80,17 @@ static int replay(struct store_txn *t, struct bytes file,
     }
     while (rc == 0 && (found = store_journal_next(file, mark, &data)) !=
                           STORE_JOURNAL_END) {
-        if (found == STORE_JOURNAL_DAMAGED) {
+        /* A record with sound checksums isn't torn, even if it's the last. */
+        rc = found == STORE_JOURNAL_DAMAGED
+                 ? STORE_DAMAGED
+                 : store_cipher_decrypt(&t->s->cipher, mark, &decrypted, &data);
+        if (rc == STORE_DAMAGED) {
             *out_wrong = LOST_RECORD;
-            rc = STORE_DAMAGED;
-        } else {
+        } else if (rc == 0) {
             rc = apply_record(t, data, &expanded);
         }
     }
+    free(decrypted.data);
     free(expanded.data);
     return rc;
 }
@@ -160,6 +165,13 @@ static int write_zeros(int fd, uint64_t from, uint64_t to)
      * a large one. */
     (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
     return rc;
+}
+
+int store_file_wipe(int fd)
+{
+    struct stat st;
+    return fstat(fd, &st) == 0 ? write_zeros(fd, 0, (uint64_t)st.st_size)
+                               : errno;
 }
 
 /* A small disk gets a small journal, so that the database has room. */

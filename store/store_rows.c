@@ -37,7 +37,7 @@ int store_row_change(struct store_txn *t, const struct store_change *change,
         store_table_of(t->s, t->txn, t->s->db.rows[table]);
     ASSERT(change->key.n > 0);
     ASSERT(change->key.n <= STORE_ROW_KEY_BYTES_MAX);
-    if (!t->state.compact) {
+    if (!store_bundles(t)) {
         return change_single(rows, change);
     }
     if (change->kind == STORE_CHANGE_DELETE) {
@@ -121,9 +121,8 @@ int store_apply_install(struct store_txn *t, const struct store_checkpoint *c)
 
 /* --- reading -------------------------------------------------------------- */
 
-/* Moves the cursor to a row of its table, reads and checks it. */
-static int row_get(struct store_cursor *cursor, MDB_cursor_op op,
-                   struct bytes *key, struct bytes *out_value)
+int store_row_get(struct store_cursor *cursor, MDB_cursor_op op,
+                  struct bytes *key, struct bytes *out_value)
 {
     struct bytes stored;
     int rc = store_cursor_get(cursor, op, key, &stored);
@@ -140,7 +139,7 @@ static int row_get(struct store_cursor *cursor, MDB_cursor_op op,
 
 static int table_get(struct store_rows *r, MDB_cursor_op op)
 {
-    const int rc = row_get(&r->table, op, &r->row.key, &r->row.value);
+    const int rc = store_row_get(&r->table, op, &r->row.key, &r->row.value);
     r->row.key.n = rc == 0 ? r->row.key.n : 0;
     return rc == MDB_NOTFOUND ? 0 : rc;
 }
@@ -234,7 +233,7 @@ int store_rows_verify(struct store *s, MDB_txn *txn, struct store_boot *out)
     /* Only a walk over all rows can name the damaged one. */
     int rc = store_cursor_open(&cursor, rows);
     for (; rc == 0; n++) {
-        rc = row_get(&cursor, MDB_NEXT, &key, &value);
+        rc = store_row_get(&cursor, MDB_NEXT, &key, &value);
     }
     store_cursor_close(&cursor);
     if (rc != MDB_NOTFOUND) {

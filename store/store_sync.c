@@ -38,10 +38,15 @@ static bool is_direct(const struct store *s, const struct store_batch *batch,
             store_tape_lasting_bytes(batch) > bytes_max);
 }
 
+static uint64_t added_bytes(const struct store *s)
+{
+    return s->cipher.journal != NULL ? CIPHER_ADDED_BYTES : 0;
+}
+
 static void take_record(struct store *s, struct record *r)
 {
-    const uint64_t bytes_max =
-        s->journal_bytes / STORE_RECORD_SHARE - STORE_JOURNAL_HEAD_BYTES;
+    const uint64_t bytes_max = s->journal_bytes / STORE_RECORD_SHARE -
+                               STORE_JOURNAL_HEAD_BYTES - added_bytes(s);
     struct store_tape *tape = &s->tapes[s->drain];
     if (tape->synced == tape->committed) {
         tape = &s->tapes[s->fill];
@@ -123,14 +128,19 @@ static bool write_record(struct store *s, struct record *r, uint64_t start_us)
     data.n = store_tape_lasting(data, s->lasting.data);
     data.data = s->lasting.data;
     data = store_compress(data, &s->compressed);
-    if (!wait_room(s, r, store_journal_bytes(data.n), &offset)) {
+    if (!wait_room(s, r, store_journal_bytes(data.n + added_bytes(s)),
+                   &offset)) {
         return false;
     }
     if (data.n == 0) {
         return true; /* all of it is derived */
     }
-    r->mark = store_journal_encode(&s->newest, offset, data, head);
-    int rc = store_journal_write(s, &r->mark, head, data);
+    int rc =
+        store_cipher_encrypt_next(&s->cipher, &s->newest, &s->encrypted, &data);
+    if (rc == 0) {
+        r->mark = store_journal_encode(&s->newest, offset, data, head);
+        rc = store_journal_write(s, &r->mark, head, data);
+    }
     if (rc == 0) {
         store_journal_seal(&r->mark, s->seal);
     } else {
@@ -261,6 +271,7 @@ static void sync_record(struct store *s, struct record *r)
     }
     shrink(&s->lasting, r->to - r->from);
     shrink(&s->compressed, r->to - r->from);
+    shrink(&s->encrypted, r->to - r->from);
 }
 
 void *store_syncer_main(void *arg)

@@ -4,10 +4,50 @@
 
 #include <string.h>
 
+#define META_PLACE_BYTES STORE_META_NAME_BYTES
+
 static uint64_t key_id(const MDB_val *key)
 {
     ASSERT(key->mv_size >= STORE_KEY_BYTES);
     return store_unpack_u64(key->mv_data);
+}
+
+int store_tables_open(struct store *s, MDB_txn *txn, bool fresh)
+{
+    unsigned flags = fresh ? MDB_CREATE : 0;
+    int rc = 0;
+    if ((rc = mdb_dbi_open(txn, "meta", flags, &s->db.meta)) != 0 ||
+        (rc = mdb_dbi_open(txn, "log", flags, &s->db.log)) != 0 ||
+        (rc = mdb_dbi_open(txn, "rows_a", flags, &s->db.rows[0])) != 0 ||
+        (rc = mdb_dbi_open(txn, "rows_b", flags, &s->db.rows[1])) != 0 ||
+        (rc = mdb_dbi_open(txn, "events", flags, &s->db.events)) != 0) {
+        return rc == MDB_NOTFOUND ? STORE_DAMAGED : rc;
+    }
+    /* It stays empty before format 4, and older versions ignore it. */
+    return mdb_dbi_open(txn, "layers", MDB_CREATE, &s->db.layers);
+}
+
+static enum store_letter letter_of(const struct store_tables *db, MDB_dbi table)
+{
+    if (table == db->rows[0] || table == db->rows[1]) {
+        return table == db->rows[0] ? STORE_LETTER_ROWS_A : STORE_LETTER_ROWS_B;
+    }
+    if (table == db->log || table == db->events) {
+        return table == db->log ? STORE_LETTER_LOG : STORE_LETTER_EVENTS;
+    }
+    ASSERT(table == db->layers);
+    return STORE_LETTER_LAYERS;
+}
+
+struct store_table store_table_of(const struct store *s, MDB_txn *txn,
+                                  MDB_dbi db)
+{
+    return (struct store_table){.txn = txn,
+                                .db = db,
+                                .indexed =
+                                    db == s->db.log || db == s->db.events,
+                                .cipher = s->cipher.tables,
+                                .letter = (uint8_t)letter_of(&s->db, db)};
 }
 
 /* Writes one key of a single record. */
@@ -58,7 +98,7 @@ int store_log_put(struct store_txn *t, const struct store_entry *entry)
     const struct store_put put = {
         {key, sizeof key}, {head, sizeof head}, entry->data};
     store_pack_u64(key, entry->index);
-    if (!t->state.compact) {
+    if (!store_bundles(t)) {
         store_log_encode(entry, head);
         return put_chunks(t, db, MDB_APPEND, &put);
     }
@@ -73,7 +113,7 @@ int store_event_put(struct store_txn *t, raft_index revision, struct bytes data)
     uint8_t head[STORE_EVENT_HEAD_BYTES];
     const struct store_put put = {{key, sizeof key}, {head, sizeof head}, data};
     store_pack_u64(key, revision);
-    if (!t->state.compact) {
+    if (!store_bundles(t)) {
         store_event_encode(revision, data, head);
         return put_chunks(
             t, db, revision > t->state.events_last ? MDB_APPEND : 0, &put);
@@ -203,12 +243,12 @@ int store_event_get(struct store_cursor *cursor, MDB_cursor_op op,
                : STORE_DAMAGED;
 }
 
-int store_meta_put(MDB_txn *txn, MDB_dbi db, const char *name,
-                   struct bytes payload)
+int store_meta_put_clear(struct store *s, MDB_txn *txn, const char *name,
+                         struct bytes payload)
 {
     MDB_val key = {strlen(name), (void *)(uintptr_t)name};
     MDB_val value = {STORE_META_HEAD_BYTES + payload.n, NULL};
-    int rc = mdb_put(txn, db, &key, &value, MDB_RESERVE);
+    int rc = mdb_put(txn, s->db.meta, &key, &value, MDB_RESERVE);
     if (rc != 0) {
         return rc;
     }
@@ -218,12 +258,12 @@ int store_meta_put(MDB_txn *txn, MDB_dbi db, const char *name,
     return 0;
 }
 
-int store_meta_get(MDB_txn *txn, MDB_dbi db, const char *name,
-                   struct bytes *out)
+int store_meta_get_clear(struct store *s, MDB_txn *txn, const char *name,
+                         struct bytes *out)
 {
     MDB_val key = {strlen(name), (void *)(uintptr_t)name};
     MDB_val value;
-    int rc = mdb_get(txn, db, &key, &value);
+    int rc = mdb_get(txn, s->db.meta, &key, &value);
     if (rc != 0) {
         return rc;
     }
@@ -238,6 +278,45 @@ int store_meta_get(MDB_txn *txn, MDB_dbi db, const char *name,
     }
     *out = payload;
     return 0;
+}
+
+static struct bytes meta_place(const char *name, uint8_t room[META_PLACE_BYTES])
+{
+    const size_t n = strlen(name);
+    ASSERT(n < META_PLACE_BYTES);
+    room[0] = STORE_LETTER_META;
+    store_copy(room + 1, (const uint8_t *)name, n);
+    return (struct bytes){room, 1 + n};
+}
+
+int store_meta_put(struct store *s, MDB_txn *txn, const char *name,
+                   struct bytes payload)
+{
+    uint8_t room[META_PLACE_BYTES];
+    if (s->cipher.tables == NULL) {
+        return store_meta_put_clear(s, txn, name, payload);
+    }
+    const size_t n = payload.n + CIPHER_ADDED_BYTES;
+    int rc = store_buffer_reserve(&s->cipher.meta, n);
+    if (rc == 0) {
+        rc = cipher_encrypt(s->cipher.tables, meta_place(name, room), payload,
+                            s->cipher.meta.data);
+    }
+    return rc != 0 ? rc
+                   : store_meta_put_clear(
+                         s, txn, name, (struct bytes){s->cipher.meta.data, n});
+}
+
+int store_meta_get(struct store *s, MDB_txn *txn, const char *name,
+                   struct bytes *out)
+{
+    uint8_t room[META_PLACE_BYTES];
+    const int rc = store_meta_get_clear(s, txn, name, out);
+    if (rc != 0 || s->cipher.tables == NULL) {
+        return rc;
+    }
+    return store_decrypt(s->cipher.tables, meta_place(name, room),
+                         &s->cipher.meta, out);
 }
 
 #define STATE_WORDS 10
@@ -255,7 +334,7 @@ int store_state_put(struct store_txn *t)
     for (size_t i = 0; i < STATE_WORDS; i++) {
         store_pack_u64(bytes + i * 8, words[i]);
     }
-    return store_meta_put(t->txn, t->s->db.meta, "state",
+    return store_meta_put(t->s, t->txn, "state",
                           (struct bytes){bytes, sizeof(bytes)});
 }
 
@@ -263,7 +342,7 @@ static int incoming_get(struct store *s, MDB_txn *txn, struct store_state *out)
 {
     struct bytes payload;
     struct store_checkpoint c;
-    int rc = store_meta_get(txn, s->db.meta, "checkpoint", &payload);
+    int rc = store_meta_get(s, txn, "checkpoint", &payload);
     if (rc == 0) {
         if (!store_checkpoint_decode(payload, &c)) {
             return STORE_DAMAGED;
@@ -273,7 +352,7 @@ static int incoming_get(struct store *s, MDB_txn *txn, struct store_state *out)
     } else if (rc != MDB_NOTFOUND) {
         return rc;
     }
-    rc = store_meta_get(txn, s->db.meta, "incoming", &payload);
+    rc = store_meta_get(s, txn, "incoming", &payload);
     if (rc == MDB_NOTFOUND) {
         return 0;
     }
@@ -293,7 +372,7 @@ int store_state_get(struct store *s, MDB_txn *txn, struct store_state *out)
 {
     struct bytes payload;
     *out = (struct store_state){0};
-    int rc = store_meta_get(txn, s->db.meta, "state", &payload);
+    int rc = store_meta_get(s, txn, "state", &payload);
     if (rc != 0) {
         return rc;
     }
@@ -315,7 +394,7 @@ int store_state_get(struct store *s, MDB_txn *txn, struct store_state *out)
     if (words[1] > UINT32_MAX || words[8] > 1 || words[2] > words[5]) {
         return STORE_DAMAGED;
     }
-    rc = store_meta_get(txn, s->db.meta, "identity", &payload);
+    rc = store_owner_get(s, txn, &payload);
     if (rc != 0 && rc != MDB_NOTFOUND) { /* a new database has none yet */
         return rc;
     }
@@ -339,14 +418,14 @@ int store_mark_put(struct store *s, MDB_txn *txn, const struct store_mark *mark)
     for (size_t i = 0; i < MARK_WORDS; i++) {
         store_pack_u64(bytes + i * 8, words[i]);
     }
-    return store_meta_put(txn, s->db.meta, "journal",
+    return store_meta_put(s, txn, "journal",
                           (struct bytes){bytes, sizeof(bytes)});
 }
 
 int store_mark_get(struct store *s, MDB_txn *txn, struct store_mark *out)
 {
     struct bytes payload;
-    int rc = store_meta_get(txn, s->db.meta, "journal", &payload);
+    int rc = store_meta_get(s, txn, "journal", &payload);
     if (rc == 0 && payload.n != MARK_WORDS * (size_t)8) {
         return STORE_DAMAGED;
     }
@@ -372,22 +451,33 @@ int store_owner_put(struct store *s, MDB_txn *txn, uint64_t format,
     for (size_t i = 0; i < STORE_OWNER_WORDS; i++) {
         store_pack_u64(bytes + i * 8, words[i]);
     }
-    return store_meta_put(txn, s->db.meta, "identity",
-                          (struct bytes){bytes, sizeof(bytes)});
+    const struct bytes payload = {bytes, sizeof(bytes)};
+    int rc = 0;
+    if (s->cipher.tables != NULL) {
+        rc = store_meta_put(s, txn, "owner", payload);
+        store_pack_u64(bytes, STORE_FORMAT_ENCRYPTED);
+    }
+    return rc != 0 ? rc : store_meta_put_clear(s, txn, "identity", payload);
+}
+
+int store_owner_get(struct store *s, MDB_txn *txn, struct bytes *out)
+{
+    return store_meta_get(s, txn,
+                          s->cipher.tables != NULL ? "owner" : "identity", out);
 }
 
 int store_promise_put(struct store *s, MDB_txn *txn, uint64_t promise_ms)
 {
     uint8_t bytes[8];
     store_pack_u64(bytes, promise_ms);
-    return store_meta_put(txn, s->db.meta, "promise",
+    return store_meta_put(s, txn, "promise",
                           (struct bytes){bytes, sizeof(bytes)});
 }
 
 int store_promise_get(struct store *s, MDB_txn *txn, uint64_t *out)
 {
     struct bytes payload;
-    int rc = store_meta_get(txn, s->db.meta, "promise", &payload);
+    int rc = store_meta_get(s, txn, "promise", &payload);
     if (rc == 0 && payload.n != 8) {
         return STORE_DAMAGED;
     }

@@ -381,6 +381,8 @@ def all_tests():
             swarm('sim', 'debug', 'build/debug/sim/baton-sim', 'debug',
                   201, 220),
             swarm('lmdb', 'release', lmdb % 'release', lmdb % 'release', 1, 50),
+            # These encrypt the disks (sim/lmdb/keys.h).
+            swarm('lmdb', 'keys', lmdb % 'release', lmdb % 'release', 751, 758),
             swarm('lmdb', 'debug', lmdb % 'debug', lmdb % 'debug', 51, 60),
             scenarios()]
         wide += [lines_test('sim', os.path.basename(path)[:-len('.py')],

@@ -19,7 +19,8 @@
 
 struct save {
     struct cli *c;
-    int fd;
+    struct snapshot_file file;
+    bool needs_key;
     bool stale;
     uint64_t seen; /* the snapshot must have this revision */
     struct snapshot_writer writer;
@@ -55,7 +56,7 @@ static enum baton_status ask_for(struct save *s, Pb__GetSnapshot *op,
 
 static bool goes_on(const struct save *s)
 {
-    return s->writer.error == 0 && cli_signalled() == 0;
+    return s->writer.error == 0 && !s->needs_key && cli_signalled() == 0;
 }
 
 static bool has_result(struct save *s, Pb__ClientMessage__ResultCase want)
@@ -100,7 +101,7 @@ static void write_head(struct save *s, const Pb__StatusResult *node)
     head.version = node->self->version;
     part.head = &head;
     snapshot_writer_fini(&s->writer);
-    snapshot_write_begin(&s->writer, s->fd);
+    snapshot_write_begin(&s->writer, s->file);
     snapshot_write(&s->writer, &part);
 }
 
@@ -161,6 +162,7 @@ static bool try_nodes(struct save *s, uint32_t view_ms)
     bool done = false;
     struct view v;
     view_take(s->c, view_ms, &v);
+    s->needs_key = s->file.keys == NULL && view_is_encrypted(&v);
     if (s->stale) {
         s->cluster = client_cluster(s->c->b);
     }
@@ -234,6 +236,13 @@ static const char *advice(const struct save *s)
 static void explain(const struct save *s, const char *name,
                     struct cli_save_failure *out)
 {
+    if (s->needs_key) {
+        out->status = BATON_INVALID;
+        (void)snprintf(out->text, sizeof out->text,
+                       "this cluster encrypts its data: give --data-key-file "
+                       "for the snapshot, or --unencrypted");
+        return;
+    }
     if (s->writer.error != 0) {
         out->status = BATON_INVALID;
         (void)snprintf(out->text, sizeof out->text,
@@ -249,7 +258,7 @@ static void explain(const struct save *s, const char *name,
 bool cli_save(struct cli *c, struct cli_save_file file, bool stale,
               struct cli_save_failure *out_failure)
 {
-    struct save s = {.c = c, .fd = file.fd, .stale = stale};
+    struct save s = {.c = c, .file = {file.fd, file.keys}, .stale = stale};
     bool done = (stale || confirm(&s)) && save_any_rows(&s) &&
                 snapshot_fetch_events(&s.writer,
                                       (struct snapshot_source){next_page, &s},

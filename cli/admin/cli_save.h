@@ -8,10 +8,14 @@
 #define CLI_ADMIN_CLI_SAVE_H
 
 #include "cli/cli.h"
+#include "host/cipher/data_keys.h"
 
 struct cli_save_file {
     int fd;
     const char *name; /* for messages */
+    /* The first key encrypts the file. NULL: the operator hasn't chosen, so the
+     * save fails if a node encrypts its own data. */
+    const struct data_keys *keys;
 };
 
 struct cli_save_failure {

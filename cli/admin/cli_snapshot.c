@@ -11,7 +11,13 @@
 #include "cli/admin/cli_save.h"
 #include "cli/cli.h"
 #include "cli/cli_signals.h"
+#include "host/settings/settings.h"
 #include "host/snapshot/snapshot_place.h"
+
+struct snapshot_flags {
+    bool stale;
+    const struct data_keys *keys; /* as in struct cli_save_file */
+};
 
 static int fail_file(const struct cli *c, const char *path, const char *what,
                      int code)
@@ -25,6 +31,7 @@ static int fail_file(const struct cli *c, const char *path, const char *what,
 
 static void print_json(const char *path, const struct snapshot_summary *s)
 {
+    char key[DATA_KEY_NAME_BYTES];
     struct json_writer *w = cli_json_begin();
     json_put_text(w, "file", path);
     json_put_id(w, "cluster", s->cluster);
@@ -38,6 +45,8 @@ static void print_json(const char *path, const struct snapshot_summary *s)
     json_put_id(w, "events_from", s->events_from);
     json_put_number(w, "bytes", s->bytes);
     json_put_text(w, "sha256", s->sha256);
+    json_put_text(w, "data_key",
+                  s->key != DATA_KEY_NONE ? data_key_name(s->key, key) : "");
     cli_json_end();
 }
 
@@ -47,6 +56,7 @@ static void print_summary(const struct cli *c, const char *path,
     const time_t saved = (time_t)(s->saved_ms / 1000);
     char when[64] = "?";
     char cluster[sizeof s->cluster_name + 32];
+    char key[DATA_KEY_NAME_BYTES];
     struct tm parts;
     if (c->json) {
         print_json(path, s);
@@ -64,6 +74,7 @@ static void print_summary(const struct cli *c, const char *path,
         "saved     %s, from node %u of cluster %s\n"
         "revision  %llu, %s\n"
         "content   %llu rows, %llu events from revision %llu on, %llu bytes\n"
+        "data key  %s\n"
         "sha256    %s\n",
         strcmp(path, "-") == 0 ? "the snapshot" : path, when, s->node, cluster,
         (unsigned long long)s->revision,
@@ -71,14 +82,15 @@ static void print_summary(const struct cli *c, const char *path,
                  : "confirmed by a majority",
         (unsigned long long)s->rows_n, (unsigned long long)s->events_n,
         (unsigned long long)s->events_from, (unsigned long long)s->bytes,
-        s->sha256);
+        data_key_name(s->key, key), s->sha256);
 }
 
-static int verify(const struct cli *c, const char *path)
+static int verify(const struct cli *c, const char *path,
+                  const struct data_keys *keys)
 {
     struct snapshot_summary summary = {0};
     char error[SNAPSHOT_ERROR_BYTES];
-    if (!snapshot_place_read(path, NULL, &summary, error)) {
+    if (!snapshot_place_read(path, keys, NULL, &summary, error)) {
         return fail_file(c, snapshot_place_name(path, STDIN_FILENO), error, 0);
     }
     print_summary(c, path, &summary);
@@ -112,13 +124,15 @@ static int fetch(struct cli *c, struct cli_save_file file, bool stale,
         return cli_signalled() != 0 ? CLI_REFUSED
                                     : cli_fail(c, failure.status, failure.text);
     }
-    return snapshot_walk(file.fd, NULL, NULL, out, error)
+    return snapshot_walk((struct snapshot_file){file.fd, file.keys}, NULL, NULL,
+                         out, error)
                ? CLI_DONE
                : fail_file(c, file.name, error, 0);
 }
 
 /* An earlier file stays until the new one has been read back. */
-static int save_to_file(struct cli *c, const char *path, bool stale)
+static int save_to_file(struct cli *c, const char *path,
+                        struct snapshot_flags flags)
 {
     struct snapshot_summary summary = {0};
     char aside[PATH_MAX + 32];
@@ -138,7 +152,8 @@ static int save_to_file(struct cli *c, const char *path, bool stale)
     if (fd < 0) {
         return fail_file(c, path, "can't be written", errno);
     }
-    rc = fetch(c, (struct cli_save_file){fd, path}, stale, &summary);
+    rc = fetch(c, (struct cli_save_file){fd, path, flags.keys}, flags.stale,
+               &summary);
     (void)close(fd);
     const int code = rc == CLI_DONE ? put_in_place(aside, path) : 0;
     if (code != 0) {
@@ -164,7 +179,8 @@ static bool is_same_file(int x, int y)
 /* The snapshot is complete in memory before its first byte leaves. A save may
  * have to begin again at another node, and a slow reader must not hold a
  * node's checkpoint. Signals keep their effect, since nothing needs removal. */
-static int save_to_stream(struct cli *c, const char *path, int to, bool stale)
+static int save_to_stream(struct cli *c, const char *path, int to,
+                          struct snapshot_flags flags)
 {
     const char *name = snapshot_place_name(path, STDOUT_FILENO);
     struct snapshot_summary summary = {0};
@@ -178,7 +194,8 @@ static int save_to_stream(struct cli *c, const char *path, int to, bool stale)
     }
     int rc = cli_connect(c, NULL);
     if (rc == CLI_DONE) {
-        rc = fetch(c, (struct cli_save_file){spool, name}, stale, &summary);
+        rc = fetch(c, (struct cli_save_file){spool, name, flags.keys},
+                   flags.stale, &summary);
     }
     const int code = rc == CLI_DONE ? snapshot_place_send(spool, to) : 0;
     (void)close(spool);
@@ -194,17 +211,17 @@ static int save_to_stream(struct cli *c, const char *path, int to, bool stale)
     return CLI_DONE;
 }
 
-static int save(struct cli *c, const char *path, bool stale)
+static int save(struct cli *c, const char *path, struct snapshot_flags flags)
 {
     if (!snapshot_place_is_stream(path)) {
-        return save_to_file(c, path, stale);
+        return save_to_file(c, path, flags);
     }
     const int to = snapshot_place_open(path, STDOUT_FILENO);
     if (to < 0) {
         return fail_file(c, snapshot_place_name(path, STDOUT_FILENO),
                          "can't be written", errno);
     }
-    const int rc = save_to_stream(c, path, to, stale);
+    const int rc = save_to_stream(c, path, to, flags);
     (void)close(to);
     return rc;
 }
@@ -231,26 +248,64 @@ static int restore(const struct cli *c)
                      code);
 }
 
+/* Reads the file that the flag names, or else the nodes' variable. Leaves
+ * flags->keys as it is if neither does. Returns an exit code. */
+static int read_keys(const struct cli *c, const char *flag,
+                     struct snapshot_flags *flags)
+{
+    static struct data_keys keys;
+    char plain[VALUE_BYTES_MAX + 1];
+    char error[1024];
+    const char *path = flag != NULL ? flag : getenv("BATON_DATA_KEY_FILE");
+    if (path != NULL &&
+        settings_plain(SETTING_PATH, path, environ, plain) == NULL) {
+        path = plain;
+    }
+    if (path == NULL || path[0] == '\0') {
+        return flag == NULL ? CLI_DONE
+                            : cli_usage(c, "--data-key-file needs a file");
+    }
+    if (!data_keys_read(path, &keys,
+                        (struct file_error){error, sizeof error})) {
+        return fail_file(c, "--data-key-file:", error, 0);
+    }
+    flags->keys = &keys;
+    return CLI_DONE;
+}
+
 int cli_snapshot(struct cli *c)
 {
-    bool stale = false;
-    const struct option_row options[] = {{"--stale", OPTION_FLAG, &stale},
-                                         {NULL, OPTION_FLAG, NULL}};
+    static const struct data_keys no_keys;
+    struct snapshot_flags flags = {.keys = NULL};
+    const char *key_file = NULL;
+    bool unencrypted = false;
+    const struct option_row options[] = {
+        {"--stale", OPTION_FLAG, &flags.stale},
+        {"--data-key-file", OPTION_TEXT, &key_file},
+        {"--unencrypted", OPTION_FLAG, &unencrypted},
+        {NULL, OPTION_FLAG, NULL}};
     const char *args[CLI_POSITIONAL_MAX];
     int n = 0;
     if (c->argc > 0 && strcmp(c->argv[0], "restore") == 0) {
         return c->json ? cli_usage(c, "restore has no --json") : restore(c);
     }
-    const int rc = cli_parse(c, options, 2, args, &n);
+    int rc = cli_parse(c, options, 2, args, &n);
+    if (rc == CLI_DONE && !unencrypted) {
+        rc = read_keys(c, key_file, &flags);
+    } else if (rc == CLI_DONE && key_file != NULL) {
+        rc = cli_usage(c, "expected either --data-key-file or --unencrypted");
+    } else {
+        flags.keys = &no_keys;
+    }
     if (rc != CLI_DONE) {
         return rc;
     }
     if (n == 2 && args[1][0] != '\0') {
         if (strcmp(args[0], "save") == 0) {
-            return save(c, args[1], stale);
+            return save(c, args[1], flags);
         }
-        if (strcmp(args[0], "verify") == 0 && !stale) {
-            return verify(c, args[1]);
+        if (strcmp(args[0], "verify") == 0 && !flags.stale && !unencrypted) {
+            return verify(c, args[1], flags.keys);
         }
     }
     return cli_usage(c, "expected save, verify or restore, and a file's name");

@@ -291,6 +291,17 @@ struct cli_age view_age(const struct view *v)
                    v->best->self->contact_unknown);
 }
 
+bool view_is_encrypted(const struct view *v)
+{
+    for (size_t i = 0; i < v->nodes_n; i++) {
+        const Pb__StatusResult *s = v->nodes[i].status;
+        if (s != NULL && s->self->data_key[0] != '\0') {
+            return true;
+        }
+    }
+    return false;
+}
+
 void view_free(struct view *v)
 {
     for (size_t i = 0; i < v->nodes_n; i++) {

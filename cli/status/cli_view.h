@@ -59,6 +59,8 @@ struct cli_age view_age(const struct view *v);
 /* Returns why access control refused us, if no node gave its status; else
  * NULL. */
 const char *view_refusal(const struct view *v);
+/* True if a node that answered encrypts its directory. */
+bool view_is_encrypted(const struct view *v);
 void view_free(struct view *v);
 /* cli_view_print.c */
 void view_print(const struct view *v, FILE *to);

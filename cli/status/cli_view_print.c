@@ -132,6 +132,23 @@ static void print_backup(const Pb__StatusResult *s, FILE *to)
                   b->error);
 }
 
+static void print_data_keys(const struct view *v, FILE *to)
+{
+    if (!view_is_encrypted(v)) {
+        return;
+    }
+    (void)fprintf(to, "data keys");
+    for (size_t i = 0; i < v->nodes_n; i++) {
+        const Pb__StatusResult *s = v->nodes[i].status;
+        if (s != NULL && !v->nodes[i].hidden) {
+            const char *key = s->self->data_key;
+            (void)fprintf(to, "   %u: %s", s->node,
+                          key[0] != '\0' ? key : "none");
+        }
+    }
+    (void)fprintf(to, "\n");
+}
+
 void view_print(const struct view *v, FILE *to)
 {
     print_nodes(v, to);
@@ -149,6 +166,7 @@ void view_print(const struct view *v, FILE *to)
     (void)fprintf(to, "   sessions %llu   leases %llu   scopes %llu\n",
                   (unsigned long long)s->sessions,
                   (unsigned long long)s->leases, (unsigned long long)s->scopes);
+    print_data_keys(v, to);
     for (size_t i = 0; i < s->n_alarms; i++) {
         (void)fprintf(to, "ALARM: %s\n", s->alarms[i]);
     }
@@ -220,6 +238,7 @@ static void json_node(struct json_writer *w, const struct view *v,
     json_put_flag(w, "cut_off", health_note(v, n).cut_off);
     json_put_text(w, "note", note_of(v, n));
     json_put_text(w, "version", s->version);
+    json_put_text(w, "data_key", s->data_key);
     json_alarms(w, n->status);
     if (s->leader_priority != 0) {
         json_put_number(w, "leader_priority", s->leader_priority);

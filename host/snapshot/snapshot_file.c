@@ -7,17 +7,42 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 #include "proto/frame.h"
 #include "proto/row_hash.h"
 #include "proto/text/digits.h"
 #include "proto/text/utf8.h"
 
-#define MAGIC_NAME "baton-snapshot "
-#define MAGIC      MAGIC_NAME "1\n"
+#define MAGIC_NAME      "baton-snapshot "
+#define MAGIC           MAGIC_NAME "1\n"
+#define MAGIC_ENCRYPTED MAGIC_NAME "2\n"
 /* A part has the content of one answer of a node. */
 #define PART_BYTES_MAX ((size_t)2 * FRAME_CLIENT_BYTES_MAX)
+#define BODY_BYTES     (PART_BYTES_MAX + CIPHER_ADDED_BYTES)
 #define ARENA_BYTES    ((size_t)64 << 20)
+#define WORD_BYTES     8u
+
+struct stored_label {
+    struct cipher_label label;
+    uint8_t checksum[WORD_BYTES];
+};
+
+/* Writes a number in n bytes, big-endian. */
+static struct bytes pack(uint64_t number, uint8_t *out, size_t n)
+{
+    for (size_t i = n; i-- > 0; number >>= 8) {
+        out[i] = (uint8_t)number;
+    }
+    return (struct bytes){out, n};
+}
+
+static struct stored_label with_checksum(const struct cipher_label *label)
+{
+    struct stored_label stored = {.label = *label};
+    (void)pack(XXH3_64bits(label, sizeof *label), stored.checksum, WORD_BYTES);
+    return stored;
+}
 
 static EVP_MD_CTX *digest_new(void)
 {
@@ -57,15 +82,38 @@ static void put(struct snapshot_writer *w, const uint8_t *data, size_t n)
     }
 }
 
-void snapshot_write_begin(struct snapshot_writer *w, int fd)
+static void put_hashed(struct snapshot_writer *w, const void *data, size_t n)
 {
-    *w = (struct snapshot_writer){.fd = fd, .digest = digest_new()};
-    if (w->digest == NULL || ftruncate(fd, 0) != 0) {
-        w->error = w->digest == NULL ? ENOMEM : errno;
+    digest_add(w->digest, data, n);
+    put(w, data, n);
+}
+
+static void begin_encrypted(struct snapshot_writer *w,
+                            const struct data_key *key)
+{
+    struct cipher_label label;
+    w->error = cipher_label_draw(key, &label);
+    if (w->error != 0) {
         return;
     }
-    digest_add(w->digest, MAGIC, strlen(MAGIC));
-    put(w, (const uint8_t *)MAGIC, strlen(MAGIC));
+    const struct stored_label stored = with_checksum(&label);
+    w->cipher = cipher_new(key, &label);
+    w->error = w->cipher == NULL ? ENOMEM : 0;
+    put_hashed(w, MAGIC_ENCRYPTED, strlen(MAGIC_ENCRYPTED));
+    put_hashed(w, &stored, sizeof stored);
+}
+
+void snapshot_write_begin(struct snapshot_writer *w, struct snapshot_file file)
+{
+    const struct data_key *key = data_keys_first(file.keys);
+    *w = (struct snapshot_writer){.fd = file.fd, .digest = digest_new()};
+    if (w->digest == NULL || ftruncate(file.fd, 0) != 0) {
+        w->error = w->digest == NULL ? ENOMEM : errno;
+    } else if (key != NULL) {
+        begin_encrypted(w, key);
+    } else {
+        put_hashed(w, MAGIC, strlen(MAGIC));
+    }
 }
 
 void snapshot_write(struct snapshot_writer *w, const Pb__SnapshotPart *part)
@@ -74,15 +122,24 @@ void snapshot_write(struct snapshot_writer *w, const Pb__SnapshotPart *part)
     if (w->error != 0 || n == FRAME_HEAD_BYTES) {
         return;
     }
-    uint8_t *frame = malloc(n);
+    const size_t added = w->cipher != NULL ? CIPHER_ADDED_BYTES : 0;
+    const size_t before = w->cipher != NULL ? CIPHER_NONCE_BYTES : 0;
+    uint8_t *frame = malloc(n + added);
     if (frame == NULL) {
         w->error = ENOMEM;
         return;
     }
-    const size_t encoded = codec_frame(&part->base, frame, n);
+    const size_t encoded = codec_frame(&part->base, frame + before, n);
     ASSERT(encoded == n);
-    digest_add(w->digest, frame, n);
-    put(w, frame, n);
+    if (w->cipher != NULL) {
+        uint8_t place[WORD_BYTES];
+        uint8_t *body = frame + FRAME_HEAD_BYTES;
+        const struct bytes content = {body + before, n - FRAME_HEAD_BYTES};
+        (void)pack(content.n + added, frame, FRAME_HEAD_BYTES);
+        w->error = cipher_encrypt(
+            w->cipher, pack(w->offset, place, sizeof place), content, body);
+    }
+    put_hashed(w, frame, n + added);
     free(frame);
 }
 
@@ -104,6 +161,8 @@ void snapshot_writer_fini(struct snapshot_writer *w)
 {
     EVP_MD_CTX_free(w->digest);
     w->digest = NULL;
+    cipher_free(w->cipher);
+    w->cipher = NULL;
 }
 
 /* --- reading -------------------------------------------------------------- */
@@ -117,8 +176,10 @@ enum snapshot_stage {
 
 struct snapshot_reader {
     int fd;
-    bool is_stream; /* it has no size, and can be read only once */
-    int copy;       /* for a stream's bytes; -1: none */
+    const struct data_keys *keys;
+    struct cipher *cipher; /* NULL: the file isn't encrypted */
+    bool is_stream;        /* it has no size, and can be read only once */
+    int copy;              /* for a stream's bytes; -1: none */
     uint64_t offset;
     EVP_MD_CTX *digest;
     uint8_t *body;
@@ -180,15 +241,39 @@ static bool get(struct snapshot_reader *r, uint8_t *out, size_t n)
     return done >= 0 && ((size_t)done == n || damaged(r, "it is cut short"));
 }
 
+static bool read_label(struct snapshot_reader *r)
+{
+    struct stored_label stored;
+    if (!get(r, (uint8_t *)&stored, sizeof stored)) {
+        return false;
+    }
+    const struct stored_label due = with_checksum(&stored.label);
+    if (memcmp(&stored, &due, sizeof due) != 0) {
+        return damaged(r, "the name of its key has a wrong checksum");
+    }
+    digest_add(r->digest, &stored, sizeof stored);
+    r->summary.key = cipher_label_key(&stored.label);
+    const struct data_key *key =
+        data_keys_find(r->keys, r->summary.key, r->error);
+    if (key == NULL) {
+        return false;
+    }
+    r->cipher = cipher_new(key, &stored.label);
+    return r->cipher != NULL || unreadable(r, ENOMEM);
+}
+
 static bool read_magic(struct snapshot_reader *r)
 {
     uint8_t line[sizeof MAGIC - 1] = {0};
     if (get_some(r, line, sizeof line) < 0) {
         return false;
     }
+    digest_add(r->digest, line, sizeof line);
     if (memcmp(line, MAGIC, sizeof line) == 0) {
-        digest_add(r->digest, line, sizeof line);
         return true;
+    }
+    if (memcmp(line, MAGIC_ENCRYPTED, sizeof line) == 0) {
+        return read_label(r);
     }
     (void)snprintf(r->error, SNAPSHOT_ERROR_BYTES, "%s",
                    memcmp(line, MAGIC_NAME, strlen(MAGIC_NAME)) == 0
@@ -201,6 +286,8 @@ static bool read_magic(struct snapshot_reader *r)
 
 static const Pb__SnapshotPart *read_part(struct snapshot_reader *r)
 {
+    uint8_t room[WORD_BYTES];
+    const struct bytes place = pack(r->offset, room, sizeof room);
     uint8_t head[FRAME_HEAD_BYTES];
     size_t n = 0;
     if (!get(r, head, sizeof head)) {
@@ -209,7 +296,7 @@ static const Pb__SnapshotPart *read_part(struct snapshot_reader *r)
     for (size_t i = 0; i < sizeof head; i++) {
         n = n << 8 | head[i];
     }
-    if (n == 0 || n > PART_BYTES_MAX) {
+    if (n == 0 || n > (r->cipher != NULL ? BODY_BYTES : PART_BYTES_MAX)) {
         (void)damaged(r, "a part has an impossible length");
         return NULL;
     }
@@ -218,9 +305,18 @@ static const Pb__SnapshotPart *read_part(struct snapshot_reader *r)
     }
     digest_add(r->digest, head, sizeof head);
     digest_add(r->digest, r->body, n);
+    struct bytes body = {r->body, n};
+    if (r->cipher != NULL) {
+        uint8_t *content = r->body + CIPHER_NONCE_BYTES;
+        if (!cipher_decrypt(r->cipher, place, body, content)) {
+            (void)damaged(r, "a part isn't authentic");
+            return NULL;
+        }
+        body = (struct bytes){content, n - CIPHER_ADDED_BYTES};
+    }
     arena_reset(&r->arena);
-    const ProtobufCMessage *part = codec_decode(
-        &pb__snapshot_part__descriptor, (struct bytes){r->body, n}, &r->arena);
+    const ProtobufCMessage *part =
+        codec_decode(&pb__snapshot_part__descriptor, body, &r->arena);
     if (part == NULL) {
         (void)damaged(r, "a part can't be decoded");
     }
@@ -340,34 +436,41 @@ static bool read_all(struct snapshot_reader *r, snapshot_visit *visit,
 {
     bool good = false;
     r->digest = digest_new();
-    r->body = malloc(PART_BYTES_MAX + ARENA_BYTES);
+    uint8_t *memory = malloc(ARENA_BYTES + BODY_BYTES);
     r->error[0] = '\0';
-    if (r->digest == NULL || r->body == NULL) {
+    if (r->digest == NULL || memory == NULL) {
         (void)unreadable(r, ENOMEM);
     } else {
-        arena_init(&r->arena, r->body + PART_BYTES_MAX, ARENA_BYTES);
+        arena_init(&r->arena, memory, ARENA_BYTES);
+        r->body = memory + ARENA_BYTES;
         good = walk(r, visit, arg);
     }
     if (good) {
         *out = r->summary;
     }
     EVP_MD_CTX_free(r->digest);
-    free(r->body);
+    cipher_free(r->cipher);
+    free(memory);
     return good;
 }
 
-bool snapshot_walk(int fd, snapshot_visit *visit, void *arg,
+bool snapshot_walk(struct snapshot_file file, snapshot_visit *visit, void *arg,
                    struct snapshot_summary *out,
                    char error[SNAPSHOT_ERROR_BYTES])
 {
-    struct snapshot_reader r = {.fd = fd, .copy = -1, .error = error};
+    struct snapshot_reader r = {
+        .fd = file.fd, .keys = file.keys, .copy = -1, .error = error};
     return read_all(&r, visit, arg, out);
 }
 
-bool snapshot_walk_stream(int fd, int copy, struct snapshot_summary *out,
+bool snapshot_walk_stream(struct snapshot_file pipe, int copy,
+                          struct snapshot_summary *out,
                           char error[SNAPSHOT_ERROR_BYTES])
 {
-    struct snapshot_reader r = {
-        .fd = fd, .is_stream = true, .copy = copy, .error = error};
+    struct snapshot_reader r = {.fd = pipe.fd,
+                                .keys = pipe.keys,
+                                .is_stream = true,
+                                .copy = copy,
+                                .error = error};
     return read_all(&r, NULL, NULL, out);
 }

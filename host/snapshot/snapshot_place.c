@@ -81,21 +81,22 @@ static bool finish(bool sound, int fd, int *out_fd)
     return sound;
 }
 
-static bool read_stream(int fd, int *out_fd, struct snapshot_summary *out,
+static bool read_stream(struct snapshot_file pipe, int *out_fd,
+                        struct snapshot_summary *out,
                         char error[SNAPSHOT_ERROR_BYTES])
 {
-    if (isatty(fd)) {
+    if (isatty(pipe.fd)) {
         return fail(error, "is a terminal: redirect it, or give a file", 0);
     }
     const int spool = out_fd == NULL ? -1 : snapshot_place_spool();
     if (out_fd != NULL && spool < 0) {
         return fail(error, "can't be read", errno);
     }
-    return finish(snapshot_walk_stream(fd, spool, out, error), spool, out_fd);
+    return finish(snapshot_walk_stream(pipe, spool, out, error), spool, out_fd);
 }
 
-bool snapshot_place_read(const char *path, int *out_fd,
-                         struct snapshot_summary *out,
+bool snapshot_place_read(const char *path, const struct data_keys *keys,
+                         int *out_fd, struct snapshot_summary *out,
                          char error[SNAPSHOT_ERROR_BYTES])
 {
     struct stat st;
@@ -105,11 +106,12 @@ bool snapshot_place_read(const char *path, int *out_fd,
     if (fd < 0) {
         return fail(error, "can't be opened", errno);
     }
+    const struct snapshot_file file = {fd, keys};
     if (is_stream) {
-        return finish(read_stream(fd, out_fd, out, error), fd, NULL);
+        return finish(read_stream(file, out_fd, out, error), fd, NULL);
     }
     const bool sound = fstat(fd, &st) == 0 && S_ISREG(st.st_mode)
-                           ? snapshot_walk(fd, NULL, NULL, out, error)
+                           ? snapshot_walk(file, NULL, NULL, out, error)
                            : fail(error, "isn't a regular file or a pipe", 0);
     return finish(sound, fd, out_fd);
 }

@@ -23,7 +23,8 @@ int snapshot_place_spool(void);
 
 /* Checks the snapshot of a file or stream; fails like snapshot_walk(). Unless
  * `out_fd` is NULL, it gets a descriptor for further walks. */
-MUST_USE bool snapshot_place_read(const char *path, int *out_fd,
+MUST_USE bool snapshot_place_read(const char *path,
+                                  const struct data_keys *keys, int *out_fd,
                                   struct snapshot_summary *out,
                                   char error[SNAPSHOT_ERROR_BYTES]);
 /* Copies a spool into a stream. Returns 0 or errno. */

@@ -154,11 +154,16 @@ static bool fetch(struct backup_work *w)
            snapshot_write_end(&w->writer) == 0;
 }
 
+static struct snapshot_file file_of(const struct backup_work *w, int fd)
+{
+    return (struct snapshot_file){fd, &w->config->data_keys};
+}
+
 static bool fill(struct backup_work *w, int fd)
 {
     const uint64_t patience_ms = min_u64(
         max_u64(w->config->backup_every_ms, PATIENCE_MIN_MS), PATIENCE_MAX_MS);
-    snapshot_write_begin(&w->writer, fd);
+    snapshot_write_begin(&w->writer, file_of(w, fd));
     const bool done =
         backup_asker_open(&w->asker, w->config->admin, patience_ms)
             ? fetch(w)
@@ -172,12 +177,12 @@ static bool fill(struct backup_work *w, int fd)
 }
 
 /* Reads from the disk, not from the cache, and leaves the cache to the data. */
-static bool verify(int fd, struct snapshot_summary *out,
+static bool verify(struct snapshot_file file, struct snapshot_summary *out,
                    char error[SNAPSHOT_ERROR_BYTES])
 {
-    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
-    const bool sound = snapshot_walk(fd, NULL, NULL, out, error);
-    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    (void)posix_fadvise(file.fd, 0, 0, POSIX_FADV_DONTNEED);
+    const bool sound = snapshot_walk(file, NULL, NULL, out, error);
+    (void)posix_fadvise(file.fd, 0, 0, POSIX_FADV_DONTNEED);
     return sound;
 }
 
@@ -191,8 +196,9 @@ static bool save(struct backup_work *w)
     if (fd < 0) {
         return fail_folder(w, "can't be written", errno);
     }
-    const bool sound = fill(w, fd) && (verify(fd, &summary, error) ||
-                                       fail(w, "the new file %s", error));
+    const bool sound =
+        fill(w, fd) && (verify(file_of(w, fd), &summary, error) ||
+                        fail(w, "the new file %s", error));
     (void)close(fd);
     int rc =
         sound ? backup_folder_commit(&w->folder, summary.saved_ms, name) : 0;
@@ -212,16 +218,17 @@ static bool save(struct backup_work *w)
 /* --- the schedule --------------------------------------------------------- */
 
 /* Finds the last good file of earlier starts. Returns the time until the next
- * one is due. A file from before a recovery, or from the future, delays
- * none. */
+ * one is due. A file from before a recovery, with another key, or from the
+ * future, delays none. */
 static uint64_t scan(struct backup_work *w)
 {
+    const uint64_t key = w->config->data_keys.all[0].id;
     struct snapshot_summary s;
     char error[SNAPSHOT_ERROR_BYTES];
     for (size_t i = w->folder.files_n; i-- > 0;) {
         const char *name = w->folder.files[i].name;
         const int fd = openat(w->folder.fd, name, O_RDONLY | O_CLOEXEC);
-        const bool sound = fd >= 0 && verify(fd, &s, error);
+        const bool sound = fd >= 0 && verify(file_of(w, fd), &s, error);
         if (fd >= 0) {
             (void)close(fd);
         }
@@ -229,7 +236,8 @@ static uint64_t scan(struct backup_work *w)
             const uint64_t now_ms = clock_ms(CLOCK_REALTIME);
             const uint64_t due_ms = s.saved_ms + w->config->backup_every_ms;
             take_good(w, name, &s);
-            return s.cluster == w->config->cluster_id && s.saved_ms <= now_ms
+            return s.cluster == w->config->cluster_id && s.key == key &&
+                           s.saved_ms <= now_ms
                        ? due_ms - min_u64(due_ms, now_ms)
                        : 0;
         }

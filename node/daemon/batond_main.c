@@ -164,6 +164,24 @@ static bool check_tls(const struct batond *b, char error[ERROR_BYTES])
     return true;
 }
 
+/* The store has only the first key's data now, whatever it had before. */
+static void log_data_key(const struct batond *b)
+{
+    const struct data_keys *keys = &b->config.data_keys;
+    char key[DATA_KEY_NAME_BYTES];
+    char before[DATA_KEY_NAME_BYTES];
+    char others[DATA_KEYS_MAX * DATA_KEY_NAME_BYTES];
+    (void)data_key_name(b->boot.key, key);
+    if (b->boot.key_before != b->boot.key) {
+        log_write(LOG_WARN, "data_converted from=%s to=%s",
+                  data_key_name(b->boot.key_before, before), key);
+    }
+    if (keys->n > 0) {
+        data_keys_names(keys, 1, others);
+        log_write(LOG_INFO, "data_key key=%s unused=\"%s\"", key, others);
+    }
+}
+
 static bool open_store(struct batond *b, char *error, size_t error_bytes)
 {
     const struct config *c = &b->config;
@@ -174,6 +192,7 @@ static bool open_store(struct batond *b, char *error, size_t error_bytes)
         .dir = c->data,
         .cluster = c->cluster_id,
         .node = (raft_id)c->id,
+        .keys = &c->data_keys,
         .map_bytes = c->map_mb << 20,
         .map_bytes_wanted_max = b->sizing.database_bytes_max,
         .reserve_bytes = c->reserve_mb << 20,
@@ -187,6 +206,9 @@ static bool open_store(struct batond *b, char *error, size_t error_bytes)
         .wake_arg = &b->transport,
     };
     b->store = store_open(&options, &b->boot, error, error_bytes);
+    if (b->store != NULL) {
+        log_data_key(b);
+    }
     return b->store != NULL;
 }
 
@@ -213,6 +235,9 @@ static bool open_node(struct batond *b, char *error, size_t error_bytes)
     node_options_default(&o);
     o.has_secret = b->secret.n > 0;
     o.first = c->first;
+    if (b->boot.key != DATA_KEY_NONE) {
+        (void)data_key_name(b->boot.key, o.data_key);
+    }
     o.id = (raft_id)c->id;
     o.cluster = c->cluster_id;
     o.floor = generation_floor(c->generation);

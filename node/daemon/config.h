@@ -8,6 +8,7 @@
 #ifndef NODE_DAEMON_CONFIG_H
 #define NODE_DAEMON_CONFIG_H
 
+#include "host/cipher/data_keys.h"
 #include "host/log/log.h"
 #include "host/settings/settings.h"
 #include "node/node.h"
@@ -18,6 +19,7 @@
 struct config {
     uint64_t id;
     char data[CONFIG_PATH_BYTES];
+    char data_key_file[CONFIG_PATH_BYTES];
     char cluster[CONFIG_PATH_BYTES];       /* in its canonical form */
     char cluster_given[CONFIG_PATH_BYTES]; /* as spelled in the settings */
     char peers[CONFIG_LIST_BYTES];         /* ID=HOST:PORT,... */
@@ -81,6 +83,7 @@ struct config {
     uint64_t cluster_id;
     struct node_member members[RAFT_NODES_MAX];
     uint32_t members_n;
+    struct data_keys data_keys; /* none without data_key_file */
 
     settings_where where[SETTINGS_MAX];
 };

@@ -435,6 +435,23 @@ static bool check_backups(const struct checking *k)
     return true;
 }
 
+static bool take_data_keys(const struct checking *k)
+{
+    struct config *c = k->c;
+    char why[CONFIG_PATH_BYTES];
+    if (c->data_key_file[0] != 0 &&
+        !data_keys_read(c->data_key_file, &c->data_keys,
+                        (struct file_error){why, sizeof why})) {
+        return complain(k, "data-key-file", "%s", why);
+    }
+    return c->commands_held == 0 || data_keys_first(&c->data_keys) == NULL ||
+           complain(k, "data-key-file",
+                    "release %s of compatible-with can't read encrypted data: "
+                    "finish the upgrade first, or begin the file with a line "
+                    "`none`",
+                    c->compatible_with);
+}
+
 static uint64_t round_up_to_power(uint64_t n)
 {
     uint64_t power = 1;
@@ -468,7 +485,8 @@ static bool check(struct config *c, char *error, size_t error_bytes)
 {
     const struct checking k = {c, error, error_bytes};
     if (!check_needed(&k) || !take_profile(&k) || !check_pairs(&k) ||
-        !take_release(&k) || !take_first(&k) || !check_backups(&k)) {
+        !take_release(&k) || !take_first(&k) || !check_backups(&k) ||
+        !take_data_keys(&k)) {
         return false;
     }
     if (!take_addresses(&k, &lists[CONFIG_PEER])) {

@@ -8,6 +8,7 @@
 static const struct setting table[] = {
     {"id", SET_NUMBER(id, 1, NODE_MAX), "", "This node's number, unique in the cluster. Required."},
     {"data", SET_PATH(data), "", "Directory for this node's data; created if absent. Required."},
+    {"data-key-file", SET_PATH(data_key_file), "", "File with keys of 64 hex digits, one on each line. The first encrypts the data; a start converts data of another. Empty: no encryption."},
     {"cluster", SET_TEXT(cluster), "", "The cluster's name. Nodes and data of another name are refused. Required."},
     {"peers", SET_LIST(peers), "", "Addresses for nodes: ID=HOST:PORT,... Equal on all nodes at the first start. Required."},
     {"clients", SET_LIST(clients), "", "Addresses for clients: ID=HOST:PORT,... Required."},

@@ -26,11 +26,13 @@ enum doctor_exit {
 #define FREE_BYTES_MIN ((uint64_t)64 << 20)
 
 #define HELP                                                                   \
-    "usage: batond doctor DIR [--cluster NAME]\n\n"                            \
+    "usage: batond doctor DIR [--cluster NAME] [--data-key-file FILE]\n\n"     \
     "Checks the data directory of a stopped node, and changes nothing. With "  \
-    "--cluster,\nit also compares the name, and shows the generation.\n\n"     \
+    "--cluster,\nit also compares the name, and shows the generation. An "     \
+    "encrypted directory needs\nits key (default: $BATON_DATA_KEY_FILE).\n\n"  \
     "exit codes: 0 sound; 1 damaged, or a start would fail; 2 wrong usage; 3 " \
-    "no node's\ndata; 4 not checked (in use, unreadable, or of a newer "       \
+    "no node's\ndata; 4 not checked (in use, unreadable, no key, or of a "     \
+    "newer "                                                                   \
     "version)\n"
 #define REPLACE                                                                \
     "If a majority of the other nodes runs, replace this node (nodes.md)"      \
@@ -40,6 +42,7 @@ enum doctor_exit {
 struct doctor {
     const char *dir;
     const char *cluster; /* NULL: not given */
+    struct data_keys keys;
     int dir_fd;
     int lock_fd;
     struct store_identity id;
@@ -168,10 +171,14 @@ static void check_disk(struct doctor *d)
 static int check_store(struct doctor *d)
 {
     const struct replica_source source = {.look = &d->look, .file = -1};
-    if (!store_look_open(&d->look, d->dir, &d->id)) {
+    char key[DATA_KEY_NAME_BYTES];
+    if (!store_look_open(&d->look, d->dir, &d->id, &d->keys)) {
         return failed(d->look.damaged, d->look.error);
     }
     report_line("format", "%" PRIu64, d->look.format);
+    if (d->look.boot.key != DATA_KEY_NONE) {
+        report_line("data key", "%s", data_key_name(d->look.boot.key, key));
+    }
     if (d->look.boot.last.index <= 1) {
         return verdict(DOCTOR_NO_DATA,
                        "empty: the node waited to found or join a cluster",
@@ -283,9 +290,39 @@ static int check(struct doctor *d)
     return failed(code == EIO, strerror(code));
 }
 
+/* Returns the value if argv[*at] is that option, and moves on to its last
+ * word. */
+static const char *value_of(const struct settings_source *source, int *at,
+                            const char *name)
+{
+    const char *arg = source->argv[*at];
+    const size_t n = strlen(name);
+    if (strncmp(arg, name, n) != 0) {
+        return NULL;
+    }
+    if (arg[n] == '\0' && *at + 1 < source->argc) {
+        return source->argv[++*at];
+    }
+    return arg[n] == '=' ? arg + n + 1 : NULL;
+}
+
+static bool read_keys(struct doctor *d, const char *path)
+{
+    char error[1024];
+    if (path == NULL || path[0] == '\0' ||
+        data_keys_read(path, &d->keys,
+                       (struct file_error){error, sizeof error})) {
+        return true;
+    }
+    (void)failed(false, error);
+    return false;
+}
+
 int recovery_doctor(const struct settings_source *source)
 {
     static struct doctor d;
+    const char *key_file = getenv("BATON_DATA_KEY_FILE");
+    const char *value = NULL;
     bool usable = true;
     for (int i = 1; i < source->argc; i++) {
         const char *arg = source->argv[i];
@@ -293,10 +330,10 @@ int recovery_doctor(const struct settings_source *source)
             (void)fputs(HELP, stdout);
             return 0;
         }
-        if (strcmp(arg, "--cluster") == 0 && i + 1 < source->argc) {
-            d.cluster = source->argv[++i];
-        } else if (strncmp(arg, "--cluster=", strlen("--cluster=")) == 0) {
-            d.cluster = strchr(arg, '=') + 1;
+        if ((value = value_of(source, &i, "--cluster")) != NULL) {
+            d.cluster = value;
+        } else if ((value = value_of(source, &i, "--data-key-file")) != NULL) {
+            key_file = value;
         } else {
             usable = usable && d.dir == NULL && arg[0] != '-' && arg[0] != '\0';
             d.dir = arg;
@@ -306,7 +343,7 @@ int recovery_doctor(const struct settings_source *source)
         (void)fputs(HELP, stderr);
         return RECOVERY_USAGE;
     }
-    const int code = check(&d);
+    const int code = read_keys(&d, key_file) ? check(&d) : DOCTOR_UNCHECKED;
     replica_fini(&d.replica);
     store_look_close(&d.look);
     return code;

@@ -66,8 +66,8 @@ static bool open_snapshot(struct founding *f)
 {
     const char *path = f->request.file;
     char error[SNAPSHOT_ERROR_BYTES];
-    if (!snapshot_place_read(path, &f->rebuild.source.file, &f->snapshot,
-                             error)) {
+    if (!snapshot_place_read(path, f->rebuild.source.keys,
+                             &f->rebuild.source.file, &f->snapshot, error)) {
         return refuse("%s %s", snapshot_place_name(path, STDIN_FILENO), error);
     }
     f->rebuild.source.file_revision = f->snapshot.revision;
@@ -171,11 +171,15 @@ static bool is_of_our_name(struct founding *f, uint64_t cluster)
            config_take_older_cluster(c, cluster);
 }
 
+static bool look(struct founding *f)
+{
+    return store_look_open(&f->look, f->dir, &f->id, f->rebuild.source.keys);
+}
+
 /* A node that only waited to found or join a cluster has nothing to lose. */
 static bool check_empty(struct founding *f)
 {
-    if (f->id.initialised && (!store_look_open(&f->look, f->dir, &f->id) ||
-                              f->look.boot.last.index > 1)) {
+    if (f->id.initialised && (!look(f) || f->look.boot.last.index > 1)) {
         return refuse("%s has a node's data: restore all nodes with "
                       "--together, move its files away, or use that "
                       "data with batond recover; batond doctor shows it",
@@ -219,7 +223,7 @@ static bool open_survivor(struct founding *f)
                       "left, give --generation 0, and lose all since then",
                       f->dir, c->generation);
     }
-    if (f->id.initialised && !store_look_open(&f->look, f->dir, &f->id)) {
+    if (f->id.initialised && !look(f)) {
         return refuse_data(f->look.damaged, f->look.error);
     }
     if (f->look.boot.last.index <= 1) {
@@ -342,6 +346,15 @@ static void describe_result(const struct founding *f)
     }
 }
 
+static void describe_key(const struct founding *f)
+{
+    const struct data_keys *keys = &f->request.config.data_keys;
+    char name[DATA_KEY_NAME_BYTES];
+    if (keys->n > 0) {
+        report_line("data key", "%s", data_key_name(keys->all[0].id, name));
+    }
+}
+
 static bool confirm(struct founding *f)
 {
     char line[64] = "";
@@ -354,6 +367,7 @@ static bool confirm(struct founding *f)
         return false;
     }
     describe_result(f);
+    describe_key(f);
     if (f->request.yes) {
         return true;
     }
@@ -392,6 +406,7 @@ static bool write_seed(struct founding *f)
     const struct seed_founders founders = {
         c->members, f->request.together ? c->members_n : 0, f->terms.agreed};
     const struct rebuild_target to = {.dir = dir,
+                                      .keys = &c->data_keys,
                                       .name_id = config_name_id(c),
                                       .self = config_self(c),
                                       .founders = founders,
@@ -480,6 +495,7 @@ int recovery_found(const struct settings_source *source)
     }
     f.dir = f.request.config.data;
     f.rebuild.source.file = -1;
+    f.rebuild.source.keys = &f.request.config.data_keys;
     f.rebuild.replica.room_percent =
         (uint32_t)f.request.config.capacity_percent;
     if (f.request.together) {

@@ -18,6 +18,7 @@ const char *rebuild_write(struct rebuild *b, const struct rebuild_target *to)
     const raft_index floor = generation_floor(b->generation);
     const struct seed_options options = {
         .dir = to->dir,
+        .keys = to->keys,
         .cluster = to->name_id + b->generation,
         .self = to->self,
         .founders = to->founders,

@@ -21,8 +21,9 @@ struct rebuild {
 MUST_USE enum jump_result rebuild_choose(struct rebuild *b, uint64_t now_ms);
 
 struct rebuild_target {
-    const char *dir;  /* empty */
-    uint64_t name_id; /* the cluster's id in generation 0 */
+    const char *dir;              /* empty */
+    const struct data_keys *keys; /* see struct store_options */
+    uint64_t name_id;             /* the cluster's id in generation 0 */
     const struct node_member *self;
     struct seed_founders founders;
     uint64_t now_ms; /* wall clock */

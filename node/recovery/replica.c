@@ -252,7 +252,8 @@ static bool load_file(struct replica *r, const struct replica_source *from)
 {
     struct snapshot_summary summary;
     char error[SNAPSHOT_ERROR_BYTES];
-    if (!snapshot_walk(from->file, on_part, r, &summary, error)) {
+    if (!snapshot_walk((struct snapshot_file){from->file, from->keys}, on_part,
+                       r, &summary, error)) {
         return error[0] != '\0' && fail(r, true, "the snapshot %s", error);
     }
     r->events_from = summary.events_from;

@@ -22,6 +22,7 @@ struct replica_source {
     struct store_look *look;
     int file; /* a verified snapshot; -1: none */
     uint64_t file_revision;
+    const struct data_keys *keys; /* for the file; may be NULL */
 };
 
 struct replica {

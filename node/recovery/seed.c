@@ -69,6 +69,7 @@ bool seed_open(struct seed *s, const struct seed_options *options)
     const struct store_options store = {.dir = options->dir,
                                         .cluster = options->cluster,
                                         .node = options->self->id,
+                                        .keys = options->keys,
                                         .map_bytes = 64 * BATCH_BYTES,
                                         .queue_bytes_max = 16 * BATCH_BYTES,
                                         .rows_percent =

@@ -28,6 +28,7 @@ struct seed_founders {
 
 struct seed_options {
     const char *dir;
+    const struct data_keys *keys; /* see struct store_options */
     uint64_t cluster;
     const struct node_member *self;
     struct seed_founders founders;

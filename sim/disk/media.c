@@ -202,7 +202,17 @@ void media_unlink(struct media *m, const char *name)
     find(m, name)->now = NULL;
 }
 
-/* Frees files without a name. Our programs don't keep unnamed files open. */
+bool media_is_named(const struct media *m, const struct media_file *f)
+{
+    for (uint32_t i = 0; i < m->names_n; i++) {
+        if (m->names[i].now == f) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Frees files without a name. */
 static void sweep(struct media *m)
 {
     struct media_file **at = &m->files;

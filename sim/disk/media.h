@@ -44,6 +44,7 @@ void media_sync(struct media_file *f);
 void media_sync_failed(struct media_file *f);
 void media_rename(struct media *m, const char *from, const char *to);
 void media_unlink(struct media *m, const char *name);
+bool media_is_named(const struct media *m, const struct media_file *f);
 void media_sync_dir(struct media *m);
 
 struct media_lost {

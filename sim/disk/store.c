@@ -43,10 +43,11 @@ struct store {
 
 bool sim_store_covers(const char *counter)
 {
-    /* this store has no pages, and no journal */
+    /* this store has no pages, no journal and no keys */
     return strcmp(counter, "torn_meta") != 0 &&
            strcmp(counter, "map_full") != 0 &&
-           strncmp(counter, "journals_", 9) != 0;
+           strncmp(counter, "journals_", 9) != 0 &&
+           strncmp(counter, "data_keys_", 10) != 0;
 }
 
 /* --- batches -------------------------------------------------------------- */

@@ -468,6 +468,19 @@ ssize_t wrap_write(int fd, const void *bytes, size_t n)
     return wrap_writev(fd, &part, 1);
 }
 
+/* The media frees a file without a name when its folder is synced. */
+static void sync_folder(const struct calls_disk *d)
+{
+    for (size_t i = 0; i < FDS_MAX; i++) {
+        struct open_file *f = &open_files[i];
+        if (f->disk == d && f->file != NULL &&
+            !media_is_named(d->media, f->file)) {
+            *f = (struct open_file){.disk = NULL};
+        }
+    }
+    media_sync_dir(d->media);
+}
+
 static int sync_file(struct open_file *f)
 {
     if (decide(f->disk, CALL_SYNC) != HAPPENS) {
@@ -481,7 +494,7 @@ static int sync_file(struct open_file *f)
     if (f->file != NULL) {
         media_sync(f->file);
     } else {
-        media_sync_dir(f->disk->media);
+        sync_folder(f->disk);
     }
     return 0;
 }

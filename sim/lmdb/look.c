@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "sim/disk/disk.h"
+#include "sim/lmdb/keys.h"
 #include "sim/world/world.h"
 
 #define TRIALS_N 5u
@@ -31,8 +32,9 @@ bool sim_disk_look(const struct sim_disk *d, struct store_look *out)
         store_identity_find(fd, &id, name, sizeof name, &code);
     (void)close(fd);
     opening = true;
-    const bool good = found == STORE_FOUND_IDENTITY && id.initialised &&
-                      store_look_open(out, calls_disk_folder(files), &id);
+    const bool good =
+        found == STORE_FOUND_IDENTITY && id.initialised &&
+        store_look_open(out, calls_disk_folder(files), &id, keys_all());
     opening = false;
     return good;
 }

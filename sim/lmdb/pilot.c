@@ -240,13 +240,18 @@ int wrap_clock_gettime(clockid_t id, struct timespec *out)
 
 ssize_t wrap_getrandom(void *out, size_t n, unsigned flags)
 {
-    static uint64_t drawn;
+    static uint64_t drawn[2];
     const struct sim_world *w = sim_world_now();
     if (w == NULL) {
         return real_getrandom(out, n, flags);
     }
-    uint64_t word = sim_mix(w->options.seed, 0x6c6d6462, ++drawn);
-    ASSERT(n == sizeof word);
-    memcpy(out, &word, n);
+    /* Longer ones are for the cipher, and have a stream of their own. */
+    const bool is_long = n > sizeof(uint64_t);
+    for (size_t at = 0; at < n; at += sizeof(uint64_t)) {
+        const uint64_t word =
+            sim_mix(w->options.seed, 0x6c6d6462u + is_long, ++drawn[is_long]);
+        ASSERT(n - at >= sizeof word);
+        memcpy((uint8_t *)out + at, &word, sizeof word);
+    }
     return (ssize_t)n;
 }

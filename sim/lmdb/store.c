@@ -3,7 +3,6 @@
  * compares both completely. */
 #include "sim/disk/store.h"
 
-#include <lmdb.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,7 +10,9 @@
 #include "sim/lmdb/calls.h"
 #include "sim/lmdb/compare.h"
 #include "sim/lmdb/derived.h"
+#include "sim/lmdb/keys.h"
 #include "sim/lmdb/look.h"
+#include "sim/lmdb/maps.h"
 #include "sim/lmdb/model.h"
 #include "sim/lmdb/pilot.h"
 #include "sim/lmdb/wrap.h"
@@ -19,10 +20,6 @@
 #include "store/store_inner.h"
 
 #define OPEN_MAX (SIM_NODES_MAX + 1u)
-/* The store's smallest map is larger than most runs need. LMDB gets a smaller
- * size, so that maps have to grow. */
-#define MAP_BYTES       ((uint64_t)1 << 20)
-#define FIRST_MAP_BYTES ((size_t)128 << 10)
 /* so small that it is reused all the time */
 #define JOURNAL_BYTES ((uint64_t)64 << 10)
 /* A record takes two calls. A transaction takes at least
@@ -30,7 +27,8 @@
 #define CALLS_MIN     2u
 #define CALLS_CUT_MAX 8u
 /* about as many as a start makes */
-#define OPEN_CALLS_MAX 16u
+#define OPEN_CALLS_MAX    16u
+#define CONVERT_CALLS_MAX 40u
 
 enum {
     WRITER,
@@ -66,13 +64,13 @@ struct backing {
      * be in the journal. NULL: no doubt. */
     struct store *doubt;
     uint64_t stored;
-    struct store_mark newest; /* of the last process; number 0: unknown */
-    bool power_lost;          /* since that process ended */
+    struct store_mark newest;  /* of the last process; number 0: unknown */
+    bool power_lost;           /* since that process ended */
+    struct cipher_label label; /* of that process; zeroed: none, or unknown */
 };
 
 static struct lmdb open_stores[OPEN_MAX];
 static struct backing backings[4 * OPEN_MAX];
-static bool maps_grow;   /* the current store's initial map size was set */
 static uint64_t streams; /* number of random streams used */
 
 static struct lmdb *of(const struct store *s)
@@ -134,6 +132,7 @@ bool wrap_sim_disk_rot(struct sim_disk *d, uint32_t i) WRAP_OF(sim_disk_rot);
 static void settle(struct backing *b)
 {
     struct bytes data = {NULL, 0};
+    struct store_buffer decrypted = {0};
     struct store_buffer expanded = {0};
     struct store_event event;
     if (b->doubt == NULL) {
@@ -142,6 +141,9 @@ static void settle(struct backing *b)
     struct bytes file = calls_disk_read(b->calls, "journal");
     bool there =
         store_journal_next(file, &b->newest, &data) == STORE_JOURNAL_RECORD;
+    if (there) {
+        keys_decrypt(&b->label, &b->newest, &decrypted, &data);
+    }
     int rc = store_expand(data, &expanded, &data);
     ASSERT(rc == 0);
     for (size_t at = 0; there && at < data.n;) {
@@ -152,6 +154,7 @@ static void settle(struct backing *b)
             derived_write(b->derived, b->doubt);
         }
     }
+    free(decrypted.data);
     free(expanded.data);
     while (model_next(b->doubt, &event)) {
         ASSERT(event.type == STORE_STORED);
@@ -218,24 +221,6 @@ void wrap_sim_disk_power_off(struct sim_disk *d)
 
 /* --- opening -------------------------------------------------------------- */
 
-int wrap_mdb_env_set_mapsize(MDB_env *env, size_t bytes)
-    WRAP_OF(mdb_env_set_mapsize);
-int real_mdb_env_set_mapsize(MDB_env *env, size_t bytes)
-    REAL_OF(mdb_env_set_mapsize);
-
-int wrap_mdb_env_set_mapsize(MDB_env *env, size_t bytes)
-{
-    if (look_is_opening()) {
-        return real_mdb_env_set_mapsize(env, bytes);
-    }
-    bool first = bytes == MAP_BYTES && !maps_grow;
-    MDB_envinfo info;
-    sim_world_now()->coverage.map_full +=
-        !first && mdb_env_info(env, &info) == 0 && bytes > info.me_mapsize;
-    maps_grow = true;
-    return real_mdb_env_set_mapsize(env, first ? FIRST_MAP_BYTES : bytes);
-}
-
 struct store *wrap_store_open(const struct store_options *options,
                               struct store_boot *out, char *error, size_t n)
     WRAP_OF(store_open);
@@ -269,7 +254,7 @@ static struct store *open_real(struct lmdb *l,
                                const struct store_options *options,
                                struct store_boot *out, char error[512])
 {
-    maps_grow = false;
+    maps_expect_start();
     pilot_expect(l->threads, THREADS);
     struct store *s = real_store_open(options, out, error, 512);
     pilot_expect(NULL, 0);
@@ -296,21 +281,53 @@ static void end_real(struct lmdb *l)
 }
 
 /* Simulates a start that is killed at one of its calls, or soon after. */
-static void open_in_vain(struct lmdb *l, const struct store_options *options)
+static void open_in_vain(struct lmdb *l, const struct store_options *options,
+                         bool converts)
 {
     struct store_boot boot;
     char error[512] = "";
     calls_disk_fault(l->disk, CALLS_CUT,
-                     (uint32_t)sim_below(&l->random, OPEN_CALLS_MAX));
+                     (uint32_t)sim_below(&l->random, converts
+                                                         ? CONVERT_CALLS_MAX
+                                                         : OPEN_CALLS_MAX));
     l->real = open_real(l, options, &boot, error);
     if (l->real != NULL) {
         calls_disk_fault(l->disk, CALLS_CUT, 0);
         end_real(l);
     }
+    sim_world_now()->coverage.data_keys_cut +=
+        calls_disk_read(l->disk, STORE_FILE_COPY).n > 0;
     if (sim_chance(&l->random, 500)) {
         lose_power(l->disk);
     }
     calls_disk_fault(l->disk, CALLS_FINE, 0);
+}
+
+/* Opens the real store. Returns true if a killed start came first. */
+static bool start(struct lmdb *l, struct backing *b,
+                  struct store_options *options, struct store_boot *out)
+{
+    const uint64_t key = cipher_label_key(&b->label);
+    char error[512] = "";
+    options->keys = keys_draw(key, &l->random);
+    const bool converts = keys_change(options->keys, key);
+    const bool twice = sim_chance(&l->random, converts ? 500 : 100);
+    if (twice) {
+        calls_disk_sync(l->disk, "journal");
+    }
+    settle(b);
+    keys_try_wrong(l->disk, *options, key);
+    if (twice) {
+        open_in_vain(l, options, converts);
+        options->keys = keys_draw(key, &l->random);
+    }
+    l->real = open_real(l, options, out, error);
+    if (l->real == NULL) {
+        compare_broken("it doesn't open: %s", error);
+    }
+    b->label = l->real->cipher.label;
+    sim_world_now()->coverage.data_keys_changed += out->key != out->key_before;
+    return twice;
 }
 
 struct store *sim_store_open(struct sim_disk *d, uint64_t promise_ms,
@@ -319,7 +336,6 @@ struct store *sim_store_open(struct sim_disk *d, uint64_t promise_ms,
     struct lmdb *l = of(NULL);
     struct backing *b = backing_of(d);
     struct store_boot shadow;
-    char error[512] = "";
     struct sim_world *w = sim_world_now();
     b = b != NULL ? b : back(d, NULL);
     *l = (struct lmdb){
@@ -329,11 +345,11 @@ struct store *sim_store_open(struct sim_disk *d, uint64_t promise_ms,
     };
     l->lags = sim_chance(&l->random, 500);
     calls_disk_fault(l->disk, CALLS_FINE, 0);
-    const struct store_options options = {
+    struct store_options options = {
         .dir = calls_disk_folder(l->disk),
         .cluster = 7,
         .node = 1,
-        .map_bytes = MAP_BYTES,
+        .map_bytes = MAPS_BYTES,
         .journal_bytes = JOURNAL_BYTES,
         .queue_bytes_max = (uint64_t)64 << 20,
         .promise_ms = promise_ms,
@@ -347,19 +363,7 @@ struct store *sim_store_open(struct sim_disk *d, uint64_t promise_ms,
         look_damaged(&(struct look_acknowledged){d, b->newest, b->power_lost},
                      &r);
     }
-    bool twice = sim_chance(&l->random, 100);
-    if (twice) {
-        calls_disk_sync(l->disk, "journal");
-    }
-    settle(b);
-    if (twice) {
-        open_in_vain(l, &options);
-    }
-    l->real = open_real(l, &options, out, error);
-    if (l->real == NULL) {
-        compare_broken("it doesn't open: %s", error);
-    }
-    if (twice && out->boot == d->boot + 2) {
+    if (start(l, b, &options, out) && out->boot == d->boot + 2) {
         d->boot++; /* the killed start counts if it got this far */
     }
     if (d->boot > 0 && (d->incarnation != out->incarnation ||

@@ -60,7 +60,8 @@ static void check_damaged(struct disaster *d, int fd, size_t n)
         ASSERT(got == (ssize_t)n);
         const size_t left_n = damage(&d->rehearsals, file, n);
         const int damaged = file_of((struct bytes){file, left_n});
-        if (snapshot_walk(damaged, NULL, NULL, &summary, error)) {
+        if (snapshot_walk((struct snapshot_file){.fd = damaged}, NULL, NULL,
+                          &summary, error)) {
             sim_world_fail(d->world, SIM_UNSAFE, "S60",
                            "a snapshot's file is accepted though it was %s",
                            left_n == n  ? "changed"
@@ -157,7 +158,8 @@ static void take_file(struct disaster *d, int fd, const uint64_t *answered)
     struct backup *b = &d->backup;
     backup_fini(b);
     *b = (struct backup){.fd = fd, .content = sim_disk_new(0)};
-    if (!snapshot_walk(fd, take_part, b->content, &s, error)) {
+    if (!snapshot_walk((struct snapshot_file){.fd = fd}, take_part, b->content,
+                       &s, error)) {
         sim_world_fail(w, SIM_UNSAFE, "S60", "a new snapshot %s", error);
         return;
     }
@@ -216,8 +218,8 @@ const char *backup_save(struct disaster *d, uint32_t nodes, bool stale)
     if (d->faults_on && sim_chance(&d->random, 400)) {
         plan_stall(d);
     }
-    const bool saved = cli_save(&cli, (struct cli_save_file){fd, "a snapshot"},
-                                stale, &failure);
+    const bool saved = cli_save(
+        &cli, (struct cli_save_file){fd, "a snapshot", NULL}, stale, &failure);
     callers_operator_close(&d->callers);
     if (!saved) {
         coverage->saves_failed++;

@@ -52,6 +52,9 @@
  *     real store)
  * torn_meta, map_full: a power loss left some pages of a write; LMDB's map
  *     grew (only with the real store)
+ * data_keys_changed, data_keys_cut, data_keys_refused: a start converted a
+ *     disk to another key; was killed while it had the copy; had the wrong keys
+ *     (only in some seeds of the real store: sim/lmdb/keys.h)
  * ack_regression_seen, amnesia_refused: a log without acknowledged entries
  *     raised an alarm; a node without its memory was refused
  * renew_vs_expire_1tick, expire_refused_seq: a heartbeat came within 64 ms

@@ -29,6 +29,9 @@
     X(watches_across)                                                          \
     X(journals_refused)                                                        \
     X(journals_unharmed)                                                       \
+    X(data_keys_changed)                                                       \
+    X(data_keys_cut)                                                           \
+    X(data_keys_refused)                                                       \
     X(wipes)                                                                   \
     X(images)                                                                  \
     X(crc_reject)                                                              \

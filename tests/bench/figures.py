@@ -9,6 +9,7 @@ because a shared machine's figures vary. Compare them with the disk's own
 figures in the first rows."""
 import json
 import os
+import shutil
 import subprocess
 import sys
 import time
@@ -205,6 +206,45 @@ def restart(lab):
         '1 s', 'kill -9, start, admin socket; 5 times')
 
 
+def restarted_s(node, sessions_n, **settings):
+    node.kill()
+    start = time.monotonic()
+    node.start(**settings)
+    until('the node to have its sessions',
+          lambda: node.status().sessions >= sessions_n)
+    return time.monotonic() - start
+
+
+def encrypted(lab):
+    """Three rounds with and without a key, in changing order."""
+    key = os.path.join(lab.folder, 'data.key')
+    with open(key, 'w', encoding='ascii') as file:
+        file.write(os.urandom(32).hex())
+    rates = {'': [], key: []}
+    for path in ('', key, key, '', '', key):
+        cluster = lab.cluster(data_key_file=path, **DEFAULTS)
+        r, how = bench(cluster, 'open', '--clients', '4', '--pipeline', '250',
+                       '--total', '500000')
+        rates[path].append(round(r['per_second']))
+        for node in cluster:
+            node.kill()
+            shutil.rmtree(node.data)
+    row('durable session opens a second, without and with a key',
+        '%s and %s: %.3f of the sum' % (
+            rates[''], rates[key], sum(rates[key]) / sum(rates[''])), '0.9', how)
+    cluster = lab.cluster(**DEFAULTS)
+    bench(cluster, 'open', '--clients', '4', '--pipeline', '250', '--total',
+          '455000', '--keep', '--ttl', '10m')
+    n, node = sessions(cluster), cluster.followers()[0]
+    plain = sorted(restarted_s(node, n) for _ in range(3))
+    converted = restarted_s(node, n, data_key_file=key)
+    keyed = sorted(restarted_s(node, n, data_key_file=key) for _ in range(3))
+    row('restart with %s sessions and %d MB, without and with a key' % (
+        format(n, ','), os.path.getsize(node.data + '/data.mdb') / 1e6),
+        'medians %.2f s and %.2f s; %.2f s with the conversion'
+        % (plain[1], keyed[1], converted), '', 'kill -9, start, admin socket')
+
+
 def sim(_lab):
     program = os.path.join(BIN, 'baton-sim')
     for what, name, floor in [
@@ -227,7 +267,7 @@ def sim(_lab):
 
 FIGURES = {'disk': disk, 'idle': idle, 'open': open_, 'open_one': open_one,
            'leader': leader, 'watch': watch, 'renew': renew, 'memory': memory,
-           'restart': restart, 'sim': sim}
+           'restart': restart, 'encrypted': encrypted, 'sim': sim}
 
 
 def main(names):

@@ -83,6 +83,12 @@ static enum disk_file file_of(const char *name)
     if (strcmp(name, "data.mdb") == 0) {
         return DISK_FILE_DATA;
     }
+    if (strcmp(name, "data.new") == 0) {
+        return DISK_FILE_COPY;
+    }
+    if (strcmp(name, "data.mdb (deleted)") == 0) {
+        return DISK_FILE_REPLACED;
+    }
     if (strcmp(name, "journal") == 0) {
         return DISK_FILE_JOURNAL;
     }

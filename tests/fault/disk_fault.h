@@ -62,6 +62,8 @@ enum disk_file {
     DISK_FILE_ASIDE,    /* identity.new */
     DISK_FILE_IDENTITY, /* identity */
     DISK_FILE_DIR,
+    DISK_FILE_COPY,     /* data.new */
+    DISK_FILE_REPLACED, /* data.mdb, after that has taken its name */
 };
 
 struct disk_op {

@@ -22,6 +22,8 @@ struct rebuild {
     struct image ring; /* the store's journal */
     struct image aside;
     struct image identity;
+    struct image copy; /* or the database that it has replaced */
+    bool unrenamed;    /* the copy's new name was lost */
 };
 
 /* splitmix64: the same choice and operation always give the same number. */
@@ -111,7 +113,16 @@ static struct image *image_of(struct rebuild *r, enum disk_file file)
 {
     return file == DISK_FILE_DATA      ? &r->data
            : file == DISK_FILE_JOURNAL ? &r->ring
-                                       : &r->aside;
+           : file == DISK_FILE_ASIDE   ? &r->aside
+                                       : &r->copy;
+}
+
+/* Later writes reach the same two files, whether the rename lasts or not. */
+static void swap_databases(struct rebuild *r)
+{
+    const struct image data = r->data;
+    r->data = r->copy;
+    r->copy = data;
 }
 
 static bool replay(struct rebuild *r, uint32_t at)
@@ -129,6 +140,13 @@ static bool replay(struct rebuild *r, uint32_t at)
         }
         return true;
     case DISK_OP_RENAME:
+        if (op->file == DISK_FILE_COPY) {
+            swap_databases(r);
+            r->unrenamed = !(lasts || drawn(r, at));
+            r->data.there = r->data.there || !r->unrenamed;
+            r->copy.there = r->unrenamed;
+            return true;
+        }
         return !(lasts || drawn(r, at)) || replace(&r->identity, &r->aside);
     case DISK_OP_TRUNCATE:
         return op->file != DISK_FILE_DATA || resize(&r->data, op->offset);
@@ -163,9 +181,14 @@ bool power_loss_image(const struct disk_journal *journal, uint64_t choice,
     for (uint32_t i = 0; ok && i < journal->ops_n; i++) {
         ok = replay(&r, i);
     }
+    if (r.unrenamed) {
+        swap_databases(&r);
+    }
     ok = ok && save(&r.data, dir, "data.mdb") &&
-         save(&r.ring, dir, "journal") && save(&r.identity, dir, "identity");
+         save(&r.copy, dir, "data.new") && save(&r.ring, dir, "journal") &&
+         save(&r.identity, dir, "identity");
     free(r.data.bytes);
+    free(r.copy.bytes);
     free(r.ring.bytes);
     free(r.aside.bytes);
     free(r.identity.bytes);

@@ -11,7 +11,7 @@
 #include "tests/fault/disk_fault.h"
 
 /* Writes the state into an empty directory. The journal must have begun with an
- * empty one. */
+ * empty one, and may have one conversion of the database. */
 bool power_loss_image(const struct disk_journal *journal, uint64_t choice,
                       const char *dir);
 

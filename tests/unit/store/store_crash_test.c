@@ -5,7 +5,9 @@
  * call, for every N. The store is then opened on its directory, and on states
  * that a disk may have after a power loss. All batches reported as stored must
  * be there, and the next one completely or not at all. A run without faults
- * gives the expected fingerprint after each batch. */
+ * gives the expected fingerprint after each batch.
+ *
+ * The same holds with a key, and for a start that converts to another key. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -35,6 +37,7 @@ struct told {
 
 static uint64_t fingerprints[LAB_WORK_BATCHES + 1];
 static struct told *told;
+static const char *keys = ""; /* of each start, as for lab_keys() */
 
 static const struct disk_fault_plan lazy_plan = {.lazy = true};
 
@@ -86,6 +89,7 @@ static void work(struct lab *lab, const struct disk_fault_plan *plan)
 {
     disk_fault_journal(&told->journal);
     disk_fault_set(lab->dir, plan);
+    lab->options.keys = lab_keys(keys);
     lab_must_open(lab);
     told->boot = lab->boot.boot;
     for (uint32_t i = 1; i <= LAB_WORK_BATCHES; i++) {
@@ -97,15 +101,40 @@ static void work(struct lab *lab, const struct disk_fault_plan *plan)
     _exit(0);
 }
 
+static void only_start(struct lab *lab, const struct disk_fault_plan *plan)
+{
+    disk_fault_journal(&told->journal);
+    disk_fault_set(lab->dir, plan);
+    lab->options.keys = lab_keys(keys);
+    lab_must_open(lab);
+    told->boot = lab->boot.boot;
+    _exit(0);
+}
+
+/* Ends without a close, so that only the journal has the last batches. */
+static void work_and_crash(struct lab *lab, const struct disk_fault_plan *plan)
+{
+    disk_fault_journal(&told->journal);
+    disk_fault_set(lab->dir, plan);
+    lab->options.keys = lab_keys(keys);
+    lab_must_open(lab);
+    for (uint32_t i = 1; i <= LAB_WORK_BATCHES; i++) {
+        lab_work(lab, i);
+        lab_commit(lab);
+    }
+    told->stored = LAB_WORK_BATCHES;
+    _exit(0);
+}
+
 /* Returns true if the child was killed, false if it finished. */
-static bool run_child(struct lab *lab, const struct disk_fault_plan *plan)
+static bool in_child(void (*job)(struct lab *, const struct disk_fault_plan *),
+                     struct lab *lab, const struct disk_fault_plan *plan)
 {
     int status = 0;
-    reset_told();
     pid_t child = fork();
     assert_true(child >= 0);
     if (child == 0) {
-        work(lab, plan);
+        job(lab, plan);
     }
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_true(WIFEXITED(status));
@@ -114,10 +143,17 @@ static bool run_child(struct lab *lab, const struct disk_fault_plan *plan)
     return code == DISK_FAULT_EXIT;
 }
 
+static bool run_child(struct lab *lab, const struct disk_fault_plan *plan)
+{
+    reset_told();
+    return in_child(work, lab, plan);
+}
+
 /* Opens the directory and finds out which batch it ends with. */
 static void check_left(struct lab *lab, uint64_t at, uint64_t choice)
 {
     disk_fault_set(lab->dir, &lazy_plan);
+    lab->options.keys = lab_keys(keys);
     if (!lab_open(lab)) {
         fail_msg("cut at call %llu, choice %llu: %s", (unsigned long long)at,
                  (unsigned long long)choice, lab->error);
@@ -140,6 +176,23 @@ static void check_left(struct lab *lab, uint64_t at, uint64_t choice)
     lab_must_close(lab);
 }
 
+/* Checks the directory as it is, and after power losses. Ends the lab. */
+static void check_all_left(struct lab *lab, uint64_t at, uint64_t choices)
+{
+    assert_false(told->journal.full);
+    check_left(lab, at, 100);
+    assert_int_equal(access(lab_path(lab, "data.new"), F_OK), -1);
+    lab_fini(lab);
+    for (uint64_t choice = 0; choice < choices; choice++) {
+        struct lab after;
+        lab_init(&after);
+        uint64_t seed = choice < 2 ? choice : at * CHOICES + choice;
+        assert_true(power_loss_image(&told->journal, seed, after.dir));
+        check_left(&after, at, choice);
+        lab_fini(&after);
+    }
+}
+
 static void cut_everywhere(bool half)
 {
     struct disk_fault_plan plan = {
@@ -152,17 +205,7 @@ static void cut_everywhere(bool half)
         assert_true(at < CALLS_MAX);
         lab_init(&lab);
         cut = run_child(&lab, &plan);
-        assert_false(told->journal.full);
-        check_left(&lab, at, 100);
-        lab_fini(&lab);
-        for (uint64_t choice = 0; choice < CHOICES; choice++) {
-            struct lab after;
-            lab_init(&after);
-            uint64_t seed = choice < 2 ? choice : at * CHOICES + choice;
-            assert_true(power_loss_image(&told->journal, seed, after.dir));
-            check_left(&after, at, choice);
-            lab_fini(&after);
-        }
+        check_all_left(&lab, at, CHOICES);
     }
     assert_true(at > 60); /* there were many places to test */
     assert_true(told->stored == LAB_WORK_BATCHES);
@@ -178,6 +221,37 @@ static void cut_within_each_call(void **state)
 {
     (void)state;
     cut_everywhere(true);
+}
+
+static void cut_within_each_call_with_a_key(void **state)
+{
+    (void)state;
+    keys = "a";
+    cut_everywhere(true);
+    keys = "";
+}
+
+static void cut_each_call_of_a_conversion(void **state)
+{
+    (void)state;
+    static const char *const files[][2] = {{"", "a"}, {"a", "ba"}, {"a", "-a"}};
+    for (size_t i = 0; i < countof(files); i++) {
+        struct disk_fault_plan plan = {
+            .kind = DISK_FAULT_CUT, .half = true, .lazy = true};
+        for (bool cut = true; cut;) {
+            struct lab lab;
+            assert_true(++plan.at < CALLS_MAX);
+            lab_init(&lab);
+            reset_told();
+            keys = files[i][0];
+            assert_false(in_child(work_and_crash, &lab, &lazy_plan));
+            keys = files[i][1];
+            cut = in_child(only_start, &lab, &plan);
+            check_all_left(&lab, plan.at, CHOICES);
+        }
+        assert_true(plan.at > 30);
+    }
+    keys = "";
 }
 
 /* Tests the rebuilding itself: a dropped sync must be detected. */
@@ -217,6 +291,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(cut_before_each_call),
         cmocka_unit_test(cut_within_each_call),
+        cmocka_unit_test(cut_within_each_call_with_a_key),
+        cmocka_unit_test(cut_each_call_of_a_conversion),
         cmocka_unit_test(a_lying_disk_is_noticed),
     };
     return cmocka_run_group_tests(tests, learn, forget);

@@ -20,6 +20,7 @@
 
 static uint64_t fingerprints[LAB_WORK_BATCHES + 1];
 static const struct disk_fault_plan lazy_plan = {.lazy = true};
+static const struct data_keys *keys; /* for fail_everywhere() */
 
 static int learn(void **state)
 {
@@ -109,6 +110,7 @@ static void fail_everywhere(int error, bool sticky, bool half,
         assert_true(plan.at < CALLS_MAX);
         lab_init(&lab);
         lab.options.reserve_bytes = 1 << 16;
+        lab.options.keys = keys;
         disk_fault_set(lab.dir, &lazy_plan);
         lab_must_open(&lab);
         disk_fault_set(lab.dir, &plan);
@@ -142,6 +144,13 @@ static void eio_from_then_on(void **state)
 {
     (void)state;
     fail_everywhere(EIO, true, true, STORE_FAILURE_IO);
+}
+
+static void eio_from_then_on_with_a_key(void **state)
+{
+    keys = lab_keys("a");
+    eio_from_then_on(state);
+    keys = NULL;
 }
 
 static void full_once(void **state)
@@ -202,6 +211,34 @@ static void fail_while_opening(void **state)
             (void)fail_open_at(&plan);
         }
     }
+}
+
+/* The next start takes the old key again, as an operator may whose disk has no
+ * room for a copy. */
+static void fail_while_converting(void **state)
+{
+    (void)state;
+    struct disk_fault_plan plan = {
+        .kind = DISK_FAULT_ERROR, .half = true, .lazy = true};
+    for (bool hit = true; hit;) {
+        struct lab lab;
+        plan.error = ++plan.at % 2 == 0 ? EIO : ENOSPC;
+        lab_init(&lab);
+        disk_fault_set(lab.dir, &lazy_plan);
+        lab.options.keys = lab_keys("a");
+        lab_must_open(&lab);
+        assert_int_equal(work(&lab), LAB_WORK_BATCHES);
+        lab_must_close(&lab);
+        lab.options.keys = lab_keys("ba");
+        try_open(&lab, &plan);
+        hit = disk_fault_calls() >= plan.at;
+        assert_null(strstr(lab.error, "damaged"));
+        assert_int_equal(access(lab_path(&lab, "data.new"), F_OK), -1);
+        lab.options.keys = lab_keys("ab");
+        check_left(&lab, LAB_WORK_BATCHES, plan.at);
+        lab_fini(&lab);
+    }
+    assert_true(plan.at > 30);
 }
 
 /* While the disk hangs, all calls of the node's loop must return. No event may
@@ -328,9 +365,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(eio_once),
         cmocka_unit_test(eio_from_then_on),
+        cmocka_unit_test(eio_from_then_on_with_a_key),
         cmocka_unit_test(full_once),
         cmocka_unit_test(full_from_then_on),
         cmocka_unit_test(fail_while_opening),
+        cmocka_unit_test(fail_while_converting),
         cmocka_unit_test(a_batch_takes_two_calls),
         cmocka_unit_test(hung_disk),
         cmocka_unit_test(lags_while_the_database_hangs),

@@ -45,6 +45,18 @@ void lab_init(struct lab *lab)
     };
 }
 
+const struct data_keys *lab_keys(const char *letters)
+{
+    static struct data_keys keys;
+    for (keys.n = 0; letters[keys.n] != '\0'; keys.n++) {
+        const uint8_t secret[DATA_KEY_BYTES] = {(uint8_t)letters[keys.n]};
+        keys.all[keys.n] = secret[0] == '-'
+                               ? (struct data_key){.id = DATA_KEY_NONE}
+                               : data_key_of(secret);
+    }
+    return &keys;
+}
+
 const char *lab_path(const struct lab *lab, const char *name)
 {
     static char path[400];

@@ -6,6 +6,7 @@
 
 #include <pthread.h>
 
+#include "host/cipher/data_keys.h"
 #include "store/store.h"
 
 struct lab {
@@ -48,6 +49,10 @@ void lab_reopen(struct lab *lab);
 int lab_setup(void **state);
 int lab_setup_open(void **state);
 int lab_teardown(void **state);
+
+/* Returns a file of keys with one for each letter; '-' is `none`. Valid until
+ * the next call. */
+const struct data_keys *lab_keys(const char *letters);
 
 /* Returns the path of a file in the directory, valid until the next call. */
 const char *lab_path(const struct lab *lab, const char *name);
