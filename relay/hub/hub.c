@@ -356,7 +356,12 @@ uint64_t hub_tick(struct hub *h, uint64_t now_ms)
             break;
         }
     }
+    const bool was_stale = h->stale;
     hub_check_stale(h);
+    if (was_stale && !h->stale) {
+        /* Nothing tells when the watch has caught up with the removals. */
+        hub_admission_ask_all(h);
+    }
     uint64_t next_ms = hub_upcalls_tick(h);
     next_ms = min_u64(next_ms, hub_rooms_tick(h));
     next_ms = min_u64(next_ms, heap_at(&h->timers, 1));

@@ -139,6 +139,15 @@ void hub_admission_changed(struct hub *h, const struct hub_room *user,
     }
 }
 
+void hub_admission_ask_all(struct hub *h)
+{
+    for (hub_conn id = h->o.connections_max + 1; id <= h->ids_n; id++) {
+        if (h->conns[id] != NULL) {
+            hub_admission_ask(h, h->conns[id]->member);
+        }
+    }
+}
+
 struct membership *hub_admission_asker(const struct hub *h,
                                        const struct pending_call *call)
 {

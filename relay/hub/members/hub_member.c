@@ -182,6 +182,7 @@ void hub_member_read(struct hub *h, const struct pending_call *call,
     if (m->behind) {
         hub_admission_ask(h, m);
     }
+    hub_feed_wake(h, m->inner);
 }
 
 /* --- joining -------------------------------------------------------------- */

@@ -9,10 +9,11 @@
  * outer one, and has an id above hub_options.connections_max.
  *
  *   join --> the backend's admission is read --> rights --> the hello
- *                  ^-- its key changes, or events were missed
+ *                  ^-- its key changes, events were missed, or an outage ends
  *
  * The frames of a membership wait until its first read has ended. So a relay
- * that can't reach the cluster lets no removed user in. */
+ * that can't reach the cluster lets no removed user in. The room's state and
+ * kept messages wait for each later read, too. */
 #ifndef RELAY_HUB_MEMBERS_HUB_MEMBER_H
 #define RELAY_HUB_MEMBERS_HUB_MEMBER_H
 
@@ -76,6 +77,8 @@ void hub_admission_ask(struct hub *h, struct membership *m);
 /* The same for a user's memberships with that key; NULL: for all. */
 void hub_admission_changed(struct hub *h, const struct hub_room *user,
                            const char *key);
+/* The same for all memberships. */
+void hub_admission_ask_all(struct hub *h);
 /* Makes the read, when its turn has come. NULL: the membership has ended. */
 ProtobufCMessage *hub_admission_begin(struct hub *h,
                                       const struct pending_call *call);

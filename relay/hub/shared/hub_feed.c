@@ -21,12 +21,21 @@ static struct feed_place *place_in(struct browser_conn *c, enum feed feed)
     return pages == (feed == FEED_PAGES) ? &m->at : NULL;
 }
 
+/* True if the member may have been removed without our knowledge. A read could
+ * then show what was written long after that. hub_member_read() follows. */
+static bool is_in_doubt(const struct hub *h, const struct browser_conn *c)
+{
+    return c->is_member &&
+           (h->stale || c->member->reading || c->member->behind ||
+            !group_ready(c->member->outer->room->group));
+}
+
 /* Without `viewed`, the cluster may be another one; hub_feed_join() follows. */
 static bool wants(struct hub *h, struct browser_conn *c, enum feed feed)
 {
     const struct feed_place *p = place_in(c, feed);
     if (p == NULL || !p->behind || p->asked || !c->viewed ||
-        c->closing != PB__CLOSE_CODE__CLOSE_NONE ||
+        c->closing != PB__CLOSE_CODE__CLOSE_NONE || is_in_doubt(h, c) ||
         (feed == FEED_KEPT && c->tabs_n == c->slots_n)) {
         return false;
     }
@@ -169,8 +178,9 @@ void hub_feed_done(struct hub *h, const struct pending_call *call,
     }
     for (struct browser_conn *c = room->conns; c != NULL; c = c->room_next) {
         struct feed_place *p = asker(c, call->feed);
-        if (p != NULL && !c->viewed) {
+        if (p != NULL && (!c->viewed || is_in_doubt(h, c))) {
             p->asked = false;
+            p->behind = true;
         } else if (p != NULL && call->feed != FEED_KEPT) {
             hub_map_page(h, c, call->epoch, page);
         }

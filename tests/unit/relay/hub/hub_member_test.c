@@ -21,6 +21,7 @@ struct scene {
     bool withholds;        /* reads of admissions get no answer */
     uint64_t withheld;     /* the tag of such a read */
     char key[ROOM_ADMISSION_KEY_BYTES];
+    uint32_t reads_n; /* of the rooms' kept messages */
     uint32_t views_n;
     uint32_t devices_n; /* in all of them */
     char heard[256];    /* deliveries' data, and ends */
@@ -71,6 +72,8 @@ static bool on_call(struct kit *k, const struct hub_call *call)
     struct scene *s = k->arg;
     const Pb__GetShared *get = (const Pb__GetShared *)call->op;
     if (call->type != HUB_READ || get->key[0] == '\0') {
+        s->reads_n += call->type == HUB_READ && get->messages &&
+                      room_of_group(get->group->group) != NULL;
         return false;
     }
     (void)snprintf(s->key, sizeof s->key, "%s", get->key);
@@ -138,6 +141,16 @@ static void remove_user(struct scene *s)
     struct kit_news *n = kit_news_show(&s->kit, PB__EVENT_KIND__KEY_SET, NULL);
     (void)snprintf(n->group, sizeof n->group, "alice");
     n->event.text = s->key;
+    kit_wait(&s->kit, 50);
+}
+
+static void keep_message(struct scene *s)
+{
+    s->kit.revision++;
+    struct kit_news *n =
+        kit_news_show(&s->kit, PB__EVENT_KIND__MESSAGE_KEPT, NULL);
+    (void)snprintf(n->group, sizeof n->group, ROOM_GROUP_PREFIX "a");
+    s->reads_n = 0;
     kit_wait(&s->kit, 50);
 }
 
@@ -237,6 +250,36 @@ static void a_removal_counts_without_its_event(void **state)
     assert_string_equal(s->heard, "1:4206 ");
 }
 
+/* A watch that catches up brings both events at once. */
+static void nothing_is_read_before_a_changed_admission(void **state)
+{
+    struct scene *s = *state;
+    join(s, 1, "a");
+    kit_wait(&s->kit, 100);
+    s->withholds = true;
+    remove_user(s);
+    keep_message(s);
+    assert_int_equal(s->reads_n, 0);
+    answer(&s->kit, s->withheld, "read send lead");
+    kit_wait(&s->kit, 50);
+    assert_int_equal(s->reads_n, 1);
+}
+
+/* A read of the room may end before the watch has caught up. */
+static void an_outage_ends_with_the_admission(void **state)
+{
+    struct scene *s = *state;
+    kit_answer_pings(&s->kit, true);
+    join(s, 1, "a");
+    s->kit.away = true;
+    kit_wait(&s->kit, 4500);
+    assert_true(hub_is_stale(s->kit.hub));
+    s->admission = "none";
+    s->kit.away = false;
+    kit_wait(&s->kit, 3000);
+    assert_string_equal(s->heard, "1:4206 ");
+}
+
 static void a_late_answer_isnt_for_the_next_membership(void **state)
 {
     struct scene *s = *state;
@@ -264,6 +307,8 @@ int main(void)
         TEST(a_removal_doesnt_wait_for_a_slow_reader),
         TEST(a_removal_during_the_first_read_counts),
         TEST(a_removal_counts_without_its_event),
+        TEST(nothing_is_read_before_a_changed_admission),
+        TEST(an_outage_ends_with_the_admission),
         TEST(a_late_answer_isnt_for_the_next_membership),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
