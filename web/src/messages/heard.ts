@@ -8,23 +8,26 @@ const IDS_MAX = 2000;
 const WRITERS_MAX = 64;
 const EARLY_MAX = 256;
 
+/** In a room, another device's id has that device before it. */
+type Id = number | string;
+
 /** The part that the next page needs. */
 export interface Stored {
   /** Each writer with its highest sequence, the newest last. */
   writers?: [number, number][];
   /** Ids of early copies that have no sequence to recognize them by. */
-  early?: number[];
+  early?: Id[];
 }
 
-function trim(all: Set<number> | Map<number, number>, most: number): void {
+function trim<T>(all: Set<T> | Map<T, number>, most: number): void {
   if (all.size > most) {
     all.delete(all.keys().next().value!);
   }
 }
 
 export class Heard {
-  readonly #ids: Set<number>;
-  readonly #early: Set<number>;
+  readonly #ids: Set<Id>;
+  readonly #early: Set<Id>;
   readonly #writers: Map<number, number>;
 
   constructor({ writers, early }: Stored = {}) {
@@ -38,18 +41,24 @@ export class Heard {
   }
 
   /** Returns false if the id is known. */
-  addId(id = 0): boolean {
+  addId(id: Id = 0): boolean {
     const known = this.#ids.has(id);
     trim(this.#ids.add(id), IDS_MAX);
     return !id || !known;
   }
 
-  /** Returns false if the message must be dropped. */
-  add(delivery: Delivery): boolean {
-    const { id = 0, keep, revision, sequence = 0 } = delivery;
+  /**
+   * Returns false if the message must be dropped. `own`: this device, in a
+   * room. A member must not use up the id of another's message.
+   */
+  add(delivery: Delivery, own?: string): boolean {
+    const { id: number = 0, device, keep, revision, sequence = 0 } = delivery;
     // A copy from the host itself has the sender's `target`. It can overtake
     // messages that go through the relay, so its sequence doesn't count.
-    const writer = "target" in delivery ? 0 : delivery.writer;
+    const near = "target" in delivery;
+    const writer = near ? 0 : delivery.writer;
+    const apart = number && own && device != own && !near;
+    const id = apart ? `${device}/${number}` : number;
     const late = !!writer && !this.#raise(writer, sequence);
     const isNew = this.addId(id) && !late;
     if (revision) {

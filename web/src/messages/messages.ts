@@ -145,7 +145,7 @@ export class Messages {
       );
     } else if (delivery.unreadable) {
       this.#reject(delivery, delivery.unreadable);
-    } else if (this.#heard.add(delivery)) {
+    } else if (this.#isNew(delivery)) {
       this.flush();
       const waits = !this.#show(delivery) && (revision || keep);
       if (waits && this.#waiting.push(delivery) > WAITING_MAX) {
@@ -160,8 +160,13 @@ export class Messages {
     }
   }
 
+  #isNew(delivery: Delivery): boolean {
+    const { linkOptions, device } = this.#core;
+    return this.#heard.add(delivery, linkOptions.room && device);
+  }
+
   #reject(delivery: Delivery, why: string): void {
-    if (this.#heard.add(delivery)) {
+    if (this.#isNew(delivery)) {
       const what = `a message from ${senderOf(delivery)}`;
       this.#core.failed(unreadable(what, why));
       if (delivery.revision || delivery.keep) {

@@ -35,8 +35,13 @@ function membersOf(devices: Device[]): Member[] {
   return [...members.keys()].sort().map((user) => members.get(user)!);
 }
 
+/** Each member leads its own device, so only the room's term counts. */
 const withUser = (message: Message): RoomMessage =>
-  Object.assign(message, { user: userOf(message.device) });
+  Object.assign(
+    message,
+    { user: userOf(message.device) },
+    message.scope == "user" ? {} : { scope: undefined, epoch: 0 },
+  );
 
 /** The room's own objects that name a tab or a user are targets, too. */
 function targetOf(to: RoomTarget): Target {

@@ -7,6 +7,7 @@ import {
   CLOSE_FORBIDDEN,
   CLOSE_REMOVED,
   CLOSE_ROOMS,
+  DEVICE,
   GROUP,
   ROOMS,
   TO_USER,
@@ -88,6 +89,24 @@ test("a name gives the same room until it's left", async () => {
   await assert.rejects(one.update({ activity: "x" }), left);
   assert.notEqual(await baton.join("a"), one);
   await assert.rejects(baton.join("a/b"), { status: "INVALID" });
+});
+
+test("a member can pose neither as the leader nor as a repeat", async () => {
+  const messages = collect(await join(), "message");
+  const from = (user: string, level: number) => {
+    const sender = { device: deviceOf(user), tab: "t", session: 5, epoch: 9 };
+    return { delivery: { ...sender, tabs: [1], id: 7, level, data: bytes(1) } };
+  };
+  // Each member leads its own device.
+  rooms.line.say(from("eve", DEVICE), from("bob", GROUP), from("bob", GROUP));
+  await settle();
+  assert.deepEqual(
+    messages.map(({ user, scope, epoch }) => [user, scope, epoch]),
+    [
+      ["eve", undefined, 0],
+      ["bob", "user", 9],
+    ],
+  );
 });
 
 test("presence, leaders and messages name their users", async () => {
