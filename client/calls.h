@@ -164,6 +164,7 @@ struct ops_ordered {
     /* of a message, for the history; NULL: none */
     const char *sender;
     const char *kind;
+    const char *receiver; /* as in PostMessage; NULL: none */
 };
 enum baton_status ops_set(struct baton *b, struct ops_ordered how,
                           const struct baton_write *w, struct baton_reply *out);

@@ -73,6 +73,7 @@ enum baton_status ops_post(struct baton *b, struct ops_ordered how,
     op.order = how.order;
     op.sender = (char *)text_of(how.sender);
     op.kind = (char *)text_of(how.kind);
+    op.receiver = (char *)text_of(how.receiver);
     return ops_command(b, how.call, &op.base, out);
 }
 

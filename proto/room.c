@@ -8,12 +8,16 @@
 static const char right_words[][sizeof "write"] = {"read", "write", "send",
                                                    "lead"};
 
+bool room_is_group(struct bytes group)
+{
+    return group.n >= PREFIX_BYTES &&
+           memcmp(group.data, ROOM_GROUP_PREFIX, PREFIX_BYTES) == 0;
+}
+
 const char *room_of_group(const char *group)
 {
-    return strlen(group) >= PREFIX_BYTES &&
-                   memcmp(group, ROOM_GROUP_PREFIX, PREFIX_BYTES) == 0
-               ? group + PREFIX_BYTES
-               : NULL;
+    const struct bytes name = {(const uint8_t *)group, strlen(group)};
+    return room_is_group(name) ? group + PREFIX_BYTES : NULL;
 }
 
 bool room_group(const char *room, char out[NAME_BYTES_MAX + 1])

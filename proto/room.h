@@ -36,6 +36,7 @@ enum room_right {
 
 /* Returns the room's name, a part of `group`. NULL: the group is no room. */
 const char *room_of_group(const char *group);
+bool room_is_group(struct bytes group);
 /* False: the room's name is empty or too long. */
 MUST_USE bool room_group(const char *room, char out[NAME_BYTES_MAX + 1]);
 /* Returns the user, a part of `device`. Empty: it's no member's device. */

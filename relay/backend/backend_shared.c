@@ -57,7 +57,10 @@ static enum baton_status ask_post(struct backend_job *job,
                                     codec_encode(&m.base, payload, n),
                                     job->request.id};
     ASSERT(post.payload_n == n);
-    const struct ops_ordered how = {call, order, job->writer, delivery.kind};
+    char receiver[NAME_BYTES_MAX + 1];
+    hub_receiver_of(job->request.user, &m, receiver);
+    const struct ops_ordered how = {call, order, job->writer, delivery.kind,
+                                    receiver};
     const enum baton_status status =
         ops_post(job->client->baton, how, &post, NULL);
     free(payload);

@@ -143,6 +143,9 @@ void hub_wake(struct hub *h, hub_conn c);
  * depends on them. All other frames also count against the limits of user and
  * address. */
 bool hub_is_work(const Pb__TabFrame *frame);
+/* Writes PostMessage.receiver for a message in that group. */
+void hub_receiver_of(const char *group, const Pb__KeptMessage *m,
+                     char out[NAME_BYTES_MAX + 1]);
 /* NULL: there is no such connection, or it has sent no hello. */
 const char *hub_connection_namespace(const struct hub *h, hub_conn c);
 /* Says why to close the connection once its frames are written; CLOSE_NONE:

@@ -43,5 +43,7 @@ bool author_is_valid(const Pb__Command *c)
     const struct command_author a = author_of(c);
     return a.event == EVENT_NONE ||
            (is_valid(a.sender) && is_valid(a.tab) && is_valid(a.kind) &&
-            is_valid(a.device_key));
+            is_valid(a.device_key) &&
+            (a.event != EVENT_MESSAGE_KEPT ||
+             is_valid(c->post_message->receiver)));
 }

@@ -128,7 +128,8 @@ static void check_messages(const struct registry *r, slot of,
     for (slot s = shelf->messages.first; s != 0; s = record_at(r, s)->next) {
         const struct item_facts facts = item_facts(item_at(r, s));
         check_item(r, of, s, sums);
-        ASSERT(item_at(r, s)->revision > shelf->dropped);
+        ASSERT(item_at(r, s)->revision > shelf->dropped ||
+               shelf_is_room(r, of));
         ASSERT(facts.expires_ms > facts.written_ms);
         ASSERT_IMPLIES(facts.write_id != 0,
                        item_find_message(r, of, facts.write_id) == s);
@@ -216,7 +217,9 @@ static void check_tally(const struct registry *r, slot tally)
         ASSERT(shelf_at(r, s)->tally == tally);
         seen.bytes += shelf_at(r, s)->kept_bytes;
         seen.keys_n += shelf_at(r, s)->keys_n;
+        seen.rooms_n += shelf_is_room(r, s);
     }
+    ASSERT(seen.rooms_n == t->rooms_n);
     ASSERT(seen.bytes == t->bytes);
     ASSERT(seen.keys_n == t->keys_n);
 }

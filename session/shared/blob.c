@@ -73,6 +73,17 @@ void blob_put(struct cells *cells, struct blob b, const struct bytes *parts,
     ASSERT(p.n == 0);
 }
 
+void blob_replace(struct cells *cells, struct blob b, struct bytes start)
+{
+    ASSERT(start.n <= b.n);
+    struct piece p = piece_first(b);
+    for (; start.n > p.n; p = piece_next(cells, p)) {
+        memcpy(p.data, start.data, p.n);
+        start = (struct bytes){start.data + p.n, start.n - p.n};
+    }
+    memcpy(p.data, start.data, start.n);
+}
+
 void blob_get(const struct cells *cells, struct blob b, uint8_t *out, size_t n)
 {
     ASSERT(n <= b.n);

@@ -23,6 +23,8 @@ struct blob {
 /* Stores the parts one after another. They have `n` bytes together. */
 void blob_put(struct cells *cells, struct blob b, const struct bytes *parts,
               size_t parts_n);
+/* Overwrites the first bytes. */
+void blob_replace(struct cells *cells, struct blob b, struct bytes start);
 /* Copies the first `n` bytes. */
 void blob_get(const struct cells *cells, struct blob b, uint8_t *out, size_t n);
 /* True if the blob begins with `start`. It must be at least as long. */

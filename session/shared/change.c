@@ -104,8 +104,8 @@ void change_drop_oldest_message(struct registry *r, slot shelf)
 {
     struct shelf *s = shelf_at(r, shelf);
     const uint64_t revision = item_at(r, s->messages.first)->revision;
-    ASSERT(revision > s->dropped);
-    s->dropped = revision;
+    /* A user's Forget may have dropped a later one. */
+    s->dropped = max_u64(s->dropped, revision);
     item_remove(r, s->messages.first);
 }
 

@@ -1,10 +1,12 @@
 /* The commands that the Raft leader proposes for shared data. */
 #include "session/shared/family.h"
+#include "session/shared/members.h"
 #include "session/shared/shared.h"
-#include "session/shared/shelf.h"
 
 /* Erasing so many items takes about as long as closing one session. */
 #define ITEMS_PER_SESSION 8
+/* the same for a part of the rooms, most of whose records are only read */
+#define ROOMS_WORK (MEMBERS_PART_RECORDS / 32)
 
 static Pb__Path *path_of(const struct registry *r, slot shelf,
                          struct arena *arena)
@@ -48,6 +50,19 @@ static bool due_expire(const struct registry *r, slot s, Pb__Path *path,
     return true;
 }
 
+/* Names the next part of the rooms. False: the arena is full. */
+static bool name_rooms(const struct registry *r, const struct shared_place *p,
+                       Pb__SweepGroup *m, struct arena *arena)
+{
+    const slot next = members_next(r, p);
+    const Pb__Path *from = next == 0 ? NULL : path_of(r, next, arena);
+    if (from != NULL) {
+        m->from = from->group;
+        m->began = shelf_at(r, p->shelf)->forgetting;
+    }
+    return next == 0 || from != NULL;
+}
+
 /* Proposes several parts at once, like the sweep of a lease. */
 static uint32_t due_sweeps(const struct registry *r, Pb__Path *path,
                            struct due_room room, uint32_t *out_work)
@@ -73,8 +88,8 @@ static uint32_t due_sweeps(const struct registry *r, Pb__Path *path,
                 ids[m->n_sessions++] = session_at(r, at)->id;
             }
         }
-        m->done = at == 0;
-        *out_work += (uint32_t)m->n_sessions;
+        m->done = at == 0 && name_rooms(r, &p, m, room.arena);
+        *out_work += (uint32_t)m->n_sessions + (m->began != 0 ? ROOMS_WORK : 0);
         command_init(&room.commands[n], PB__COMMAND__OP_SWEEP_GROUP);
         room.commands[n++].sweep_group = m;
     } while (at != 0 && n < room.max);

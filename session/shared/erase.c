@@ -1,9 +1,11 @@
 /* How shared data ends: by time (ExpireShared), or by request (Forget and
  * SweepGroup). The Raft leader's commands are checked again here. */
+#include "proto/text/utf8.h"
 #include "session/check.h"
 #include "session/commands.h"
 #include "session/shared/change.h"
 #include "session/shared/family.h"
+#include "session/shared/members.h"
 #include "session/shared/order.h"
 #include "session/shared/shared.h"
 #include "session/table/find.h"
@@ -22,6 +24,7 @@ static void erase_shelf(struct apply *a, struct shared_place *p)
     shelf->purged = a->index;
     shelf->forgetting = 0;
     shelf->spared = 0;
+    shelf->walk_id = 0;
     if (p->group == 0) {
         shelf_remove(a, p);
     } else {
@@ -227,6 +230,7 @@ static void forget_in_parts(struct apply *a, struct shared_place *p)
     change_make_room(r, before_bytes);
     shelf_at(r, p->shelf)->forgetting = a->index;
     shelf_at(r, p->shelf)->spared = 0;
+    shelf_at(r, p->shelf)->walk_id = 0;
     change_used(a, p);
     a->out->reply.detail = 1;
 }
@@ -238,10 +242,13 @@ void shared_forget(struct apply *a, const Pb__Command *command)
     struct shared_place p;
     place_of_path(a->r, path, &p);
     const uint32_t n = sessions_before(a->r, family_of(&p), a->index, sessions);
-    if (n > SWEEP_MAX) {
+    const struct members_part part =
+        members_part(a->r, members_first(a->r, &p), a->index);
+    if (n > SWEEP_MAX || part.next != 0) {
         forget_in_parts(a, &p);
         return;
     }
+    members_erase(a, p.group_name, part, a->index);
     sessions_sort(a->r, sessions, n);
     sessions_close(a, sessions, n, CAUSE_FORGOTTEN);
     forget_data(a, path);
@@ -282,6 +289,28 @@ static void pass_spared(struct registry *r, const struct shared_place *p)
     }
 }
 
+/* Erases the user in one part of the rooms. True: that was the last. */
+static bool sweep_rooms(struct apply *a, const struct shared_place *p,
+                        const Pb__SweepGroup *c)
+{
+    const struct registry *r = a->r;
+    struct shelf *own = shelf_at(r, p->shelf);
+    struct shared_place from = {.shelf = 0};
+    slot first = members_first(r, p);
+    if (first != 0 && c->began == own->forgetting &&
+        utf8_is_name(check_bytes(c->from), NAME_BYTES_MAX)) {
+        place_find(r, p->namespace_name, check_bytes(c->from), &from);
+    }
+    /* Otherwise its shelf has ended since the leader's decision. */
+    if (from.shelf != 0 && record_at(r, from.shelf)->born < own->forgetting) {
+        first = from.shelf;
+    }
+    const struct members_part part = members_part(r, first, own->forgetting);
+    members_erase(a, p->group_name, part, own->forgetting);
+    own->walk_id = part.next == 0 ? 0 : shelf_at(r, part.next)->id;
+    return part.next == 0;
+}
+
 void shared_sweep(struct apply *a, const Pb__Command *command)
 {
     const Pb__SweepGroup *c = command->sweep_group;
@@ -306,7 +335,8 @@ void shared_sweep(struct apply *a, const Pb__Command *command)
     place_of_path(r, c->group, &p);
     pass_spared(a->r, &p);
     /* Another Forget may have come after the leader's decision. */
-    if (c->done && sessions_before(r, family_of(&p), index, sessions) == 0) {
+    if (c->done && sessions_before(r, family_of(&p), index, sessions) == 0 &&
+        sweep_rooms(a, &p, c)) {
         forget_data(a, c->group);
     }
 }

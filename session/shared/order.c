@@ -133,8 +133,9 @@ bool order_admit(struct apply *a, struct ordered_write *w)
     const uint64_t forgotten =
         max_u64(forgotten_at(r, group),
                 namespace_forgotten_at(a, w->place->namespace_name));
-    const uint64_t id_name =
-        w->write_id == 0 ? 0 : name_of(group.head, id_number(w));
+    /* Otherwise a user could use up the id or the writer of a removal. */
+    const uint64_t head = w->admits ? name_of(group.head, 0) : group.head;
+    const uint64_t id_name = w->write_id == 0 ? 0 : name_of(head, id_number(w));
     const struct shared_record *first =
         valid_mark(r, find(r, MARK_ID, id_name, group.rest), forgotten);
     if (first != NULL) {
@@ -146,7 +147,7 @@ bool order_admit(struct apply *a, struct ordered_write *w)
     }
     w->id_name = id_name;
     w->rest = group.rest;
-    w->writer_name = name_of(group.head, w->order->writer);
+    w->writer_name = name_of(head, w->order->writer);
     const struct shared_record *last = valid_mark(
         r, find(r, MARK_WRITER, w->writer_name, group.rest), forgotten);
     if (last != NULL) {

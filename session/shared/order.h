@@ -15,6 +15,7 @@ struct ordered_write {
     const struct shared_place *place;
     const Pb__WriteOrder *order; /* may be NULL */
     struct bytes key;            /* empty: a message */
+    bool admits; /* the key is an admission to a room, with marks of its own */
     uint64_t write_id;
     /* order_admit() sets the names of its marks; 0: it leaves no such mark */
     uint64_t id_name;

@@ -4,8 +4,8 @@
 
 #include "proto/codec.h"
 #include "session/check.h"
+#include "session/shared/members.h"
 #include "session/shared/shared.h"
-#include "session/shared/shelf.h"
 
 #define PAGE_BYTES     (256u << 10)
 #define PAGE_BYTES_MAX (512u << 10)
@@ -156,6 +156,9 @@ static Pb__KeyVersion *version_message(const struct registry *r, slot s,
     pb__key_version__init(m);
     m->key = (char *)room;
     m->writer = (char *)room + item->key_n + 1;
+    if (m->writer[0] == MEMBERS_ERASED) {
+        m->writer[0] = '\0';
+    }
     m->value = codec_binary((struct bytes){room + names_n + 2, n - names_n});
     m->revision = item->revision;
     m->deleted = item->deleted || over;
@@ -182,7 +185,8 @@ static Pb__SharedMessage *kept_message(const struct registry *r, slot s,
     record_get(r, s, room, item->blob_n);
     pb__shared_message__init(m);
     m->revision = item->revision;
-    m->payload = codec_binary((struct bytes){room, item->blob_n});
+    m->payload = codec_binary(
+        (struct bytes){room + item->writer_n, item->blob_n - item->writer_n});
     m->write_id = facts.write_id;
     m->wall_ms = wall_of_item(r, &facts);
     return m;

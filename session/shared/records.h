@@ -34,6 +34,8 @@
 
 /* "NAMESPACE/GROUP" */
 #define SHELF_NAME_BYTES_MAX (2 * NAME_BYTES_MAX + 1)
+/* Only a room's message has a writer (members.h). */
+#define MESSAGE_WRITER_BYTES_MAX 255
 
 enum record_kind {
     RECORD_NONE = 0, /* a free slot */
@@ -75,6 +77,9 @@ struct shelf {
     uint32_t id;
     uint32_t due_at; /* places in the heaps; 0: none */
     uint32_t old_at;
+    /* The id of the shelf at which that Forget goes on (members.h); 0: the
+     * first. Not in the row, like `spared`. */
+    uint32_t walk_id;
     uint16_t name_n; /* the last field: the name follows */
 };
 
@@ -138,6 +143,7 @@ struct shared_tally {
     uint64_t bytes;             /* cost of the data that can't give way */
     struct record_list shelves; /* oldest first */
     uint32_t keys_n;
+    uint32_t rooms_n; /* shelves of rooms (proto/room.h) */
     uint32_t hash;
     slot hash_next;
 };

@@ -184,8 +184,7 @@ static slot load_item(struct registry *r, const Pb__ItemRow *row)
         .writer = codec_text(row->writer),
         .value = codec_bytes(row->value),
     };
-    if (seed.key.n > KEY_BYTES_MAX || seed.writer.n > NAME_BYTES_MAX ||
-        seed.value.n > PAYLOAD_BYTES_MAX || !has_room(r, seed_cost(&seed))) {
+    if (!seed_fits(&seed) || !has_room(r, seed_cost(&seed))) {
         return 0;
     }
     if (row->wall_ms == 0) {

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "proto/room.h"
 #include "session/check.h"
 #include "session/due.h"
 #include "session/election/election.h"
@@ -209,6 +210,7 @@ slot shelf_add(struct registry *r, enum record_kind kind, uint64_t born,
     shelf_id_at(r, shelf->id)->shelf = s;
     shelf->tally = tally_need(r, namespace_in(name));
     list_append(r, &tally_at(r, shelf->tally)->shelves, s);
+    tally_at(r, shelf->tally)->rooms_n += shelf_is_room(r, s);
     shelf_keep(r, shelf, cost_of(SHELF_COST, name.n));
     r->shared.shelves_n++;
     r->shared.bytes += shelf->kept_bytes;
@@ -266,6 +268,7 @@ void shelf_remove(struct apply *a, struct shared_place *p)
     ASSERT(shelf->versions.n == 0 && shelf->messages.n == 0);
     ASSERT(p->group == 0);
     list_remove(r, &tally_at(r, shelf->tally)->shelves, p->shelf);
+    tally_at(r, shelf->tally)->rooms_n -= room_is_group(p->group_name);
     tally_count(r, shelf->tally, -(int64_t)shelf->kept_bytes);
     tally_trim(r, shelf->tally);
     index_remove(r, p->shelf);
@@ -292,6 +295,12 @@ char *shelf_names(const struct registry *r, slot shelf,
     }
     out[at] = '\0';
     return out + at + 1;
+}
+
+bool shelf_is_room(const struct registry *r, slot shelf)
+{
+    char names[SHELF_NAME_BYTES_MAX + 1];
+    return room_of_group(shelf_names(r, shelf, names)) != NULL;
 }
 
 uint64_t shelf_due_ms(const struct registry *r, slot shelf)
@@ -495,9 +504,7 @@ static void message_unlink(struct registry *r, struct shelf *shelf, slot s)
 
 slot item_add(struct registry *r, slot shelf, const struct item_seed *seed)
 {
-    ASSERT(seed->key.n <= KEY_BYTES_MAX);
-    ASSERT(seed->writer.n <= NAME_BYTES_MAX);
-    ASSERT(seed->value.n <= PAYLOAD_BYTES_MAX);
+    ASSERT(seed_fits(seed));
     const slot s = layout_item(r, seed);
     item_at(r, s)->shelf_id = shelf_at(r, shelf)->id;
     r->shared.bytes += item_cost(r, s);

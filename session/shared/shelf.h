@@ -52,6 +52,13 @@ static inline uint32_t seed_cost(const struct item_seed *seed)
                    seed->key.n + seed->writer.n + seed->value.n);
 }
 
+static inline bool seed_fits(const struct item_seed *seed)
+{
+    return seed->key.n <= KEY_BYTES_MAX && seed->value.n <= PAYLOAD_BYTES_MAX &&
+           seed->writer.n <=
+               (seed->key.n > 0 ? NAME_BYTES_MAX : MESSAGE_WRITER_BYTES_MAX);
+}
+
 /* True for a key's newest version, unless that is a deletion. */
 static inline bool item_is_current(const struct shared_item *item)
 {
@@ -110,6 +117,7 @@ void shelf_remove(struct apply *a, struct shared_place *p);
 /* Writes "NAMESPACE\0GROUP\0". Returns the group's name. */
 char *shelf_names(const struct registry *r, slot shelf,
                   char out[SHELF_NAME_BYTES_MAX + 1]);
+bool shelf_is_room(const struct registry *r, slot shelf);
 /* Returns the shelf's next deadline, or UINT64_MAX. */
 uint64_t shelf_due_ms(const struct registry *r, slot shelf);
 /* Call this after changing a shelf or its lists: marks its row, and schedules

@@ -4,6 +4,7 @@
 #include "proto/room.h"
 #include "session/check.h"
 #include "session/shared/change.h"
+#include "session/shared/members.h"
 #include "session/shared/order.h"
 #include "session/shared/shared.h"
 #include "session/shared/tally.h"
@@ -287,6 +288,7 @@ void shared_put(struct apply *a, const Pb__Command *command)
                               .order = c->order,
                               .key = check_bytes(c->key),
                               .write_id = c->write_id};
+    w.admits = shared_has_shares(a->r) && is_admission(w.key);
     const slot newest = item_find_key(a->r, p.shelf, w.key);
     const uint64_t first = first_revision(a->r, newest, c->write_id);
     if (first != 0) {
@@ -321,17 +323,22 @@ static uint32_t messages_displaced(const struct registry *r,
     return n;
 }
 
-static struct shared_growth growth_of_message(const Pb__PostMessage *c)
+static struct shared_growth growth_of_message(const Pb__Command *command)
 {
-    return (struct shared_growth){.added_size = ITEM_SIZE + c->payload.len,
-                                  .added = cost_of(ITEM_COST, c->payload.len)};
+    uint8_t names[MESSAGE_WRITER_BYTES_MAX];
+    const size_t n = members_of_message(command, names).n +
+                     command->post_message->payload.len;
+    return (struct shared_growth){.added_size = ITEM_SIZE + n,
+                                  .added = cost_of(ITEM_COST, n)};
 }
 
 static void post(struct apply *a, struct shared_place *p,
-                 const Pb__PostMessage *c)
+                 const Pb__Command *command)
 {
+    const Pb__PostMessage *c = command->post_message;
     struct registry *r = a->r;
-    struct shared_growth g = growth_of_message(c);
+    uint8_t names[MESSAGE_WRITER_BYTES_MAX];
+    struct shared_growth g = growth_of_message(command);
     if (g.added_size > p->policy.message_bytes_kept) {
         (void)refuse_limit(a, REASON_MESSAGE_BYTES,
                            p->policy.message_bytes_kept - ITEM_SIZE);
@@ -352,6 +359,7 @@ static void post(struct apply *a, struct shared_place *p,
                   .written_ms = a->time_ms,
                   .wall_ms = wall_date_item(a->r),
                   .expires_ms = a->time_ms + p->policy.message_keep_ms},
+        .writer = members_of_message(command, names),
         .value = codec_bytes(c->payload),
     };
     (void)item_add(r, p->shelf, &seed);
@@ -373,7 +381,7 @@ void shared_post(struct apply *a, const Pb__Command *command)
     if (first != 0) {
         order_repeat(a, item_at(a->r, first)->revision);
     } else if (order_admit(a, &w)) {
-        post(a, &p, c);
+        post(a, &p, command);
         order_note(a, &w);
     }
 }
@@ -396,7 +404,7 @@ bool registry_write_exceeds(const struct registry *r,
         g = growth_of_value(r, &seed, item_find_key(r, p.shelf, seed.key));
     } else if (command->op_case == PB__COMMAND__OP_POST_MESSAGE) {
         place_of_path(r, command->post_message->group, &p);
-        g = growth_of_message(command->post_message);
+        g = growth_of_message(command);
         if (g.added_size <= p.policy.message_bytes_kept) {
             (void)messages_displaced(r, &p, &g);
         }

@@ -245,8 +245,14 @@ void page_oracle_sender(struct page_oracle *o, uint32_t note,
 {
     const struct author *by = &o->notes[note].by;
     const uint32_t page = by->host - SIM_HOST_OF_PAGE(0);
-    if (note != 0 && page < SIM_PAGES_MAX &&
-        strcmp(o->names[by->user][page], device) != 0) {
+    if (note == 0 || page >= SIM_PAGES_MAX) {
+        return;
+    }
+    /* A room's version outlasts its writer's Forget, without the name. */
+    const bool erased = device[0] == '\0' && relay_is_room(by->user) &&
+                        o->notes[note].made_us <=
+                            o->users[page_owner(o->world, page)].forgotten_us;
+    if (!erased && strcmp(o->names[by->user][page], device) != 0) {
         sim_world_fail(o->world, SIM_UNSAFE, "P5",
                        "note %u of p%u arrives under the name %s", note, page,
                        device);

@@ -157,8 +157,8 @@ def erasing(lab):
     left = traces()
     assert 'alice' not in left and 'bob@' in left, left
     equal('her admission', knock(relay, 'alice'), FORBIDDEN)
-    equal('her value stays', relay.ok(
-        '/v1/state', op='get', room=ROOM, key='colour')['user'], 'alice')
+    version = relay.ok('/v1/state', op='get', room=ROOM, key='colour')
+    assert version['revision'] and 'alice' not in repr(version), version
 
     lab.baton(cluster, 'forget', *IN_ROOM)
     equal('the room', bob.until_closed().code, FORGOTTEN)

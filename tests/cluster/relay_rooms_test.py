@@ -59,6 +59,12 @@ def admit(backend, user, rights, room=ROOM):
         **value}).status, 'OK')
 
 
+def cursor_of(member):
+    member.knows('its cursor', lambda: any(got.kept for got in member.heard))
+    kept = [got.kept for got in member.heard if got.kept][-1]
+    return {'stream': kept.stream, 'revision': kept.revision}
+
+
 def refusal(guest, room=ROOM):
     return guest.join(room).until_closed()
 
@@ -131,6 +137,11 @@ def nothing_leaves_a_room(lab):
         assert alice.delivery().writer != writer
     equal('her next', say(alice, b'', keep=True, writer=5, sequence=10).status,
           'OK')
+    # Nor can he use up the id of her next message.
+    for member in (bob, alice):
+        say(member, member.name.encode(), keep=True, id=77)
+    late.wait('hers', lambda got: got.delivery is not None
+              and got.delivery.data == alice.name.encode())
     for outside in (alice.guest, bob.guest, other):
         outside.answer(update={'tab': 1})
         assert not any(got.delivery for got in outside.heard)
@@ -278,13 +289,34 @@ def forget_and_revoke_reach_members(lab):
     equal('his own group', put(bob.guest).status, 'OK')
 
 
+def forget_erases_a_member_from_the_data(lab):
+    cluster, relay = start(lab)
+    alice, bob = enter(relay, 'alice'), enter(relay, 'bob')
+    meet(alice, bob)
+    cursor = cursor_of(alice)
+    put(bob)
+    say(bob, b'from him', keep=True)
+    say(alice, b'for him', 'TARGET_USER', device='bob', keep=True)
+    say(alice, b'for it', 'TARGET_DEVICE', device=bob.name, keep=True)
+    relay.ok('/v1/send', room=ROOM, user='bob', data='for him')
+    say(alice, b'for all', keep=True)
+    lab.baton(cluster, 'forget', 'acme/bob')
+    version = relay.ok('/v1/state', op='get', room=ROOM, key='colour')
+    equal('the version', (version['writer'], version.get('user')), ('', None))
+    # Even he gets nothing of his past, if he signs up again.
+    back = Guest(relay, 'bob', ANY).join(ROOM, tabs=('two',),
+                                         more={'kept': cursor})
+    equal('the first message', back.delivery().data, b'for all')
+    assert any(got.kept and got.kept.gap for got in back.heard)
+
+
 def a_membership_moves_and_says_goodbye(lab):
     cluster, one = start(lab, origin=ORIGIN, drain_ms=60000)
     two = Gateway(lab, cluster, 'two', origin=ORIGIN).start()
     alice = enter(one, 'alice')
     epoch = alice.grant(GROUP).epoch
     bob = enter(two, 'bob')
-    cursor = [got.kept for got in alice.heard if got.kept][-1]
+    cursor = cursor_of(alice)
     one.process.signal(15)
     alice.guest.wait('go_away', lambda got: got.go_away is not None)
     alice.guest.close()
@@ -293,7 +325,7 @@ def a_membership_moves_and_says_goodbye(lab):
     say(bob, b'meanwhile', keep=True)
     back = Guest(two, 'alice', ANY).join(
         ROOM, sessions=alice.sessions, secret=alice.secret,
-        more={'kept': {'stream': cursor.stream, 'revision': cursor.revision}})
+        more={'kept': cursor})
     back.knows('the same epoch, and the message', lambda: any(
         got.grant and got.grant.level == GROUP and got.grant.epoch == epoch
         for got in back.heard) and any(got.delivery for got in back.heard))
@@ -393,5 +425,6 @@ if __name__ == '__main__':
          the_claim_gives_each_right, the_tool_signs_and_shows_rooms,
          a_new_token_narrows_or_ends, the_backend_admits_and_removes,
          a_full_state_prevents_no_removal, no_join_without_the_cluster,
-         forget_and_revoke_reach_members, a_membership_moves_and_says_goodbye,
-         limits_have_names, wrong_frames, a_crowd_gets_in])
+         forget_and_revoke_reach_members, forget_erases_a_member_from_the_data,
+         a_membership_moves_and_says_goodbye, limits_have_names, wrong_frames,
+         a_crowd_gets_in])

@@ -76,9 +76,9 @@ uint64_t hub_wall_ms(const struct hub *h);
  * "tab". */
 const char *hub_name_fault(struct hub *h, const char *whose, const char *name);
 bool hub_name_is_canonical(const char *name);
-/* Returns the number under which a client's writer orders its writes or
- * messages. In a shared room it depends on the device, so that no member can
- * make another's look late. */
+/* Returns the cluster's number for a client's writer, or for its message's id.
+ * In a shared room it depends on the device, so that no member can make
+ * another's writes look late, or another's messages repeated. */
 uint64_t hub_writer_number(const struct hub_room *r, const char *device,
                            uint64_t writer);
 

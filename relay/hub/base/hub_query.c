@@ -89,3 +89,14 @@ const char *hub_device_key(const struct hub *h, hub_conn c)
     const char *key = map_get(&h->device_keys, c);
     return key != NULL ? key : "";
 }
+
+void hub_receiver_of(const char *group, const Pb__KeptMessage *m,
+                     char out[NAME_BYTES_MAX + 1])
+{
+    const struct bytes user = m->target == PB__TARGET__TARGET_USER
+                                  ? codec_text(m->to_device)
+                                  : room_member_in(group, m->to_device);
+    const size_t n = min_u64(user.n, NAME_BYTES_MAX);
+    memcpy(out, user.data, n);
+    out[n] = '\0';
+}

@@ -88,7 +88,9 @@ ProtobufCMessage *hub_keep_begin(struct hub *h, struct writer *w)
     post->group = hub_shared_path(h, w->room);
     post->payload = codec_binary(
         (struct bytes){w->first->packet->data, w->first->packet->n});
-    post->write_id = m->delivery->id;
+    post->write_id = hub_writer_number(w->room, w->device, m->delivery->id);
+    hub_receiver_of(post->group->group, m, h->op.receiver);
+    post->receiver = h->op.receiver;
     post->sender = w->device;
     post->sender_tab = m->delivery->tab;
     post->sender_session = m->delivery->session;

@@ -63,6 +63,7 @@ struct map_place {
 struct shared_op {
     Pb__Path path;
     Pb__WriteOrder order;
+    char receiver[NAME_BYTES_MAX + 1];
     uint64_t writes_n; /* numbers those that their clients don't number */
     union {
         Pb__GetShared get;

@@ -1,0 +1,136 @@
+#include "session/shared/members.h"
+
+#include <string.h>
+
+#include "proto/room.h"
+#include "session/check.h"
+#include "session/shared/tally.h"
+
+_Static_assert(ROOM_USER_BYTES_MAX + 1 + NAME_BYTES_MAX <=
+                   MESSAGE_WRITER_BYTES_MAX,
+               "a sender and a receiver fit");
+
+struct bytes members_of_message(const Pb__Command *command,
+                                uint8_t room[MESSAGE_WRITER_BYTES_MAX])
+{
+    const Pb__PostMessage *c = command->post_message;
+    if (command->version < COMMAND_VERSION_TENANTS ||
+        room_of_group(c->group->group) == NULL) {
+        return (struct bytes){room, 0};
+    }
+    const struct bytes from = room_user_of(c->sender);
+    const struct bytes to = check_bytes(c->receiver);
+    ASSERT(from.n + 1 + to.n <= MESSAGE_WRITER_BYTES_MAX);
+    memcpy(room, from.data, from.n);
+    room[from.n] = '/';
+    memcpy(room + from.n + 1, c->receiver, to.n);
+    return (struct bytes){room, from.n + 1 + to.n};
+}
+
+/* --- the walk ------------------------------------------------------------- */
+
+slot members_first(const struct registry *r, const struct shared_place *user)
+{
+    const struct shared_tally *t = tally_of(r, user->namespace_name);
+    const bool walks = shared_has_shares(r) && t->rooms_n > 0 &&
+                       !room_is_group(user->group_name);
+    return walks ? t->shelves.first : 0;
+}
+
+slot members_next(const struct registry *r, const struct shared_place *user)
+{
+    const struct shelf *own = shelf_at(r, user->shelf);
+    const slot s = own->walk_id == 0 ? 0 : shelf_id_at(r, own->walk_id)->shelf;
+    /* A shelf that has taken over the id is newer than the Forget. */
+    const bool stays = s != 0 &&
+                       (record_at(r, s)->object.flags & FLAG_DELETED) == 0 &&
+                       record_at(r, s)->born <= own->forgetting;
+    return stays ? s : members_first(r, user);
+}
+
+static slot unless_newer(const struct registry *r, slot s, uint64_t index)
+{
+    return s != 0 && record_at(r, s)->born < index ? s : 0;
+}
+
+struct members_part members_part(const struct registry *r, slot first,
+                                 uint64_t index)
+{
+    first = unless_newer(r, first, index);
+    slot s = first;
+    for (uint32_t n = 0; s != 0 && n < MEMBERS_PART_RECORDS; n++) {
+        if (shelf_is_room(r, s)) {
+            n += shelf_at(r, s)->versions.n + shelf_at(r, s)->messages.n;
+        }
+        s = unless_newer(r, record_at(r, s)->next, index);
+    }
+    return (struct members_part){first, s};
+}
+
+/* --- erasing -------------------------------------------------------------- */
+
+static void erase_writer(struct registry *r, slot s, struct bytes user)
+{
+    const struct shared_item *item = item_at(r, s);
+    char names[KEY_BYTES_MAX + NAME_BYTES_MAX + 1];
+    const size_t n = (size_t)item->key_n + item->writer_n;
+    if (item->writer_n != user.n + 1 + ROOM_DEVICE_DIGITS) {
+        return;
+    }
+    record_get(r, s, (uint8_t *)names, n);
+    names[n] = '\0';
+    if (bytes_same(room_user_of(names + item->key_n), user)) {
+        memset(names + item->key_n, MEMBERS_ERASED, item->writer_n);
+        blob_replace(&r->shared.cells, record_blob(r, s),
+                     (struct bytes){(const uint8_t *)names, n});
+        dirty_mark(r, OBJECT_RECORD, s);
+    }
+}
+
+static bool names_user(const struct registry *r, slot s, struct bytes user)
+{
+    uint8_t names[MESSAGE_WRITER_BYTES_MAX];
+    const size_t n = item_at(r, s)->writer_n;
+    if (n <= user.n) {
+        return false;
+    }
+    record_get(r, s, names, n);
+    return (names[user.n] == '/' &&
+            bytes_same((struct bytes){names, user.n}, user)) ||
+           (names[n - user.n - 1] == '/' &&
+            bytes_same((struct bytes){names + n - user.n, user.n}, user));
+}
+
+static void erase_in_room(struct registry *r, slot room, struct bytes user)
+{
+    struct shelf *shelf = shelf_at(r, room);
+    const uint32_t messages_n = shelf->messages.n;
+    for (slot s = shelf->versions.first; s != 0; s = record_at(r, s)->next) {
+        erase_writer(r, s, user);
+    }
+    for (slot s = shelf->messages.first, next = 0; s != 0; s = next) {
+        next = record_at(r, s)->next;
+        if (names_user(r, s, user)) {
+            shelf->dropped = max_u64(shelf->dropped, item_at(r, s)->revision);
+            item_remove(r, s);
+        }
+    }
+    if (shelf->messages.n < messages_n) {
+        shelf_changed(r, room);
+    }
+}
+
+void members_erase(struct apply *a, struct bytes user, struct members_part part,
+                   uint64_t index)
+{
+    struct registry *r = a->r;
+    for (slot s = part.first; s != part.next;
+         s = unless_newer(r, record_at(r, s)->next, index)) {
+        const struct shelf *shelf = shelf_at(r, s);
+        a->out->compared_n++;
+        if (shelf_is_room(r, s)) {
+            a->out->compared_n += shelf->versions.n + shelf->messages.n;
+            erase_in_room(r, s, user);
+        }
+    }
+}
