@@ -102,9 +102,7 @@ void hub_check(const struct hub *h)
     uint32_t members_n = 0;
     for (hub_conn id = 1; id <= h->ids_n; id++) {
         if (h->conns[id] != NULL) {
-            const struct outbox *o = h->conns[id]->out;
-            direct_bytes +=
-                o == NULL ? 0 : o->bytes[HUB_NORMAL] + o->bytes[HUB_BULK];
+            direct_bytes += hub_queue_direct_bytes(h->conns[id]->out);
             on_conns += check_conn(h, h->conns[id]);
             members_n += check_members(h, h->conns[id]);
             conns_n++;

@@ -223,7 +223,7 @@ struct hub {
     uint32_t ready_at;
     uint32_t ready_n;
     uint32_t ready_size;
-    uint64_t direct_bytes; /* in HUB_NORMAL and HUB_BULK, of all connections */
+    uint64_t direct_bytes; /* of the direct messages in all queues */
 
     hub_conn unshown; /* the next id that show_more() visits; 0: none */
 

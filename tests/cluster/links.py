@@ -10,12 +10,17 @@ from lab import PATIENCE
 CLOSE_BIT = 1 << 31
 
 
-def post(address, step, body=b'', patience=PATIENCE, **headers):
-    """Returns the answer, with its body still unread."""
+def begin(address, step, body=b'', patience=PATIENCE, **headers):
+    """Sends a request, and returns its connection."""
     connection = http.client.HTTPConnection(address, timeout=patience)
     connection.request('POST', '/ws?link=any&step=' + step, body,
                        {'Connection': 'close', **headers})
-    return connection.getresponse()
+    return connection
+
+
+def post(*request, **headers):
+    """Returns the answer, with its body still unread."""
+    return begin(*request, **headers).getresponse()
 
 
 def records(*frames):

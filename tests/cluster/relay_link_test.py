@@ -1,10 +1,12 @@
 """HTTP links and slow links, as docs/reference/relay-protocol.md has them."""
+import os
 import signal
 
 import links
 import wire
 import ws
-from gateway import Gateway
+from device_key import Key
+from gateway import SECRET, Gateway
 from lab import equal, run, until
 from rooms import ALL, Guest
 
@@ -136,10 +138,10 @@ def a_link_closes_like_a_websocket(lab):
     equal('exit code', relay.process.ended(), 0)
 
 
-def flood(sender, n, to='phone'):
-    """Returns how many of n messages in bulk the relay has accepted."""
+def flood(sender, n, to='phone', urgency='URGENCY_BULK'):
+    """Returns how many of n direct messages the relay has accepted."""
     return sum(sender.answer(send=letter(
-        b'%*d' % (BULK_BYTES, at), to, urgency='URGENCY_BULK')).status == 'OK'
+        b'%*d' % (BULK_BYTES, at), to, urgency=urgency)).status == 'OK'
         for at in range(n))
 
 
@@ -202,6 +204,55 @@ def holding_back_refuses_nothing(lab):
     equal('all', len(delivered(phone, b'%*d' % (BULK_BYTES, 49))), 50)
 
 
+def a_polling_link_takes_what_a_websocket_would(lab):
+    """Between two polls, no kernel buffers for the phone."""
+    relay = start(lab)
+    laptop, phone = meet(relay.device(),
+                         relay.device(device='phone', way=links.Link))
+    equal('accepted', flood(laptop, 50, urgency='URGENCY_URGENT'), 50)
+    equal('all', len(delivered(phone, b'%*d' % (BULK_BYTES, 49))), 50)
+
+
+def an_urgent_kept_message_passes_direct_ones(lab):
+    relay = start(lab)
+    laptop, phone = meet(relay.device(),
+                         relay.device(device='phone', more=MARKS))
+    flood(laptop, 100)
+    before = relay.metric('messages_delivered_total')
+    for data, urgency in ((b'-2', 'URGENCY_BULK'), (b'-1', 'URGENCY_URGENT')):
+        laptop.answer(send=letter(data, keep=True, urgency=urgency))
+    until('both wait for the phone',
+          lambda: relay.metric('messages_delivered_total') == before + 2)
+    order = list(map(int, delivered(phone, b'%*d' % (BULK_BYTES, 99))))
+    assert order.index(-2) + 1 == order.index(-1) <= 7, order
+
+
+def writes_wait_for_a_busy_relay(lab):
+    """The frames behind a proof wait for the end of their turn."""
+    relay = start(lab)
+    key = Key()
+    token = ws.token(SECRET, cnf={'jkt': key.jkt})
+    device = ws.Device(relay.address, 'DPoP ' + token, way=links.Link)
+    link = device.socket
+    frames = [wire.encode('TabFrame', {'proof': key.answer(device, token)})] + [
+        wire.encode('TabFrame', {'id': number, 'update': {'tab': 1}})
+        for number in range(1, 513)]
+    relay.process.signal(signal.SIGSTOP)
+    os.waitpid(relay.process.pid, os.WUNTRACED)
+    asked = [links.begin(relay.address,
+                         'write.%s.%d' % (link.id, link.written + at),
+                         link.secret + links.records(*frames[at:at + 256]))
+             for at in (0, 256, 512)]
+    relay.process.signal(signal.SIGCONT)
+    equal('answers', [one.getresponse().status for one in asked],
+          [200, 200, 429])
+    link.written += 512
+    link.send(frames[512])
+    device.wait('the last answer', lambda got: got.re == 512)
+    equal('each once', [got.re for got in device.heard if got.re],
+          list(range(1, 513)))
+
+
 def presence_merges_on_a_slow_link(lab):
     relay = start(lab)
     laptop, phone = meet(relay.device(),
@@ -222,4 +273,7 @@ if __name__ == '__main__':
     run([repeated_and_late_requests_do_nothing, only_its_client_uses_a_link,
          a_link_closes_like_a_websocket, an_unread_link_holds_little,
          urgent_messages_overtake, urgent_messages_overtake_in_a_room,
-         holding_back_refuses_nothing, presence_merges_on_a_slow_link])
+         holding_back_refuses_nothing,
+         a_polling_link_takes_what_a_websocket_would,
+         an_urgent_kept_message_passes_direct_ones,
+         writes_wait_for_a_busy_relay, presence_merges_on_a_slow_link])

@@ -75,7 +75,10 @@ export interface SendOptions {
    * "all" and for a named device. Never for "leader", "backup" and "backend".
    */
   keep?: boolean;
-  /** Overtakes waiting messages of a lower urgency. Default: "normal". */
+  /**
+   * Overtakes waiting messages of a lower urgency; with `keep`, no kept ones at
+   * its receiver. Default: "normal".
+   */
   urgency?: "urgent" | "normal" | "bulk";
   /** Your word for it, up to 64 bytes; receivers and the webhook get it. */
   kind?: string;

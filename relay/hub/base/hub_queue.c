@@ -53,13 +53,20 @@ static void clear_class(struct outbox *o, enum hub_class class)
 
 static bool is_direct(enum hub_class class)
 {
-    return class == HUB_NORMAL || class == HUB_BULK;
+    return class == HUB_URGENT || class == HUB_NORMAL || class == HUB_BULK;
+}
+
+uint64_t hub_queue_direct_bytes(const struct outbox *o)
+{
+    return o == NULL ? 0
+                     : (uint64_t)o->bytes[HUB_URGENT] + o->bytes[HUB_NORMAL] +
+                           o->bytes[HUB_BULK];
 }
 
 void hub_queue_clear(struct hub *h, struct browser_conn *c)
 {
     if (c->out != NULL) {
-        h->direct_bytes -= c->out->bytes[HUB_NORMAL] + c->out->bytes[HUB_BULK];
+        h->direct_bytes -= hub_queue_direct_bytes(c->out);
         for (int i = 0; i < HUB_CLASSES; i++) {
             clear_class(c->out, (enum hub_class)i);
         }
@@ -166,8 +173,11 @@ static bool make_room(struct hub *h, struct browser_conn *c,
 {
     struct outbox *o = c->out;
     const uint32_t share = hub_share_of(h, class);
+    /* A burst may come in one turn, before the edge can hold it back. */
+    const bool paced =
+        o->held || (c->features & PB__FEATURE__FEATURE_MARKS) != 0;
     if (o->first[class] == NULL || o->bytes[class] + n <= share ||
-        (o->held && is_direct(class) && is_within(h, o->bytes[class] + n, 5))) {
+        (paced && is_direct(class) && is_within(h, o->bytes[class] + n, 5))) {
         return true;
     }
     switch (class) {

@@ -9,7 +9,8 @@
  * For a slow link, the edge holds frames back, so that urgent ones can pass
  * them. The kernel would have taken megabytes of them. So that no sender is
  * refused sooner, such a queue has more room for direct messages, and they go
- * to the link when that runs out, too.
+ * to the link when that runs out, too. An HTTP link needs that room for urgent
+ * ones as well, since no kernel takes them between two reads.
  *
  * A packet is encoded once and shared by its receivers. */
 #ifndef RELAY_HUB_BASE_HUB_QUEUE_H
@@ -78,6 +79,8 @@ void hub_queue_drop_updates(struct browser_conn *c);
 bool hub_queue_merge_views(struct browser_conn *c);
 /* True if the queue's next frame shouldn't be held back. */
 bool hub_queue_presses(const struct hub *h, const struct outbox *o);
+/* Accepts NULL. */
+uint64_t hub_queue_direct_bytes(const struct outbox *o);
 void hub_queue_clear(struct hub *h, struct browser_conn *c);
 void hub_make_ready(struct hub *h, struct browser_conn *c);
 void hub_tell_all(struct hub *h, const Pb__RelayFrame *frame);
