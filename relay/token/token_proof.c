@@ -76,8 +76,8 @@ enum token_verdict token_proof_read_claim(const json_t *claims,
                                 : "a device's key, as device-keys is require");
     }
     if (!question->proves) {
-        (void)refuse(why, "a proof by that key, from a page with the option "
-                          "deviceKey");
+        (void)refuse(why, "a proof by a page with deviceKey, or device-keys = "
+                          "lenient");
         return why->verdict;
     }
     memcpy(grant->device_key, json_string_value(jkt), TOKEN_DIGEST_BYTES);

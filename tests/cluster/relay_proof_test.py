@@ -4,6 +4,7 @@ import os
 import subprocess
 import time
 
+import links
 import release
 import wire
 import ws
@@ -62,7 +63,8 @@ def a_copied_token_is_refused(lab):
     owner.knows('both sessions', lambda: len(owner.sessions) == 2)
     assert owner.heard[1].welcome.features & 2048, owner.heard
 
-    never_admitted('as a bearer', ws.Device(relay.address, token), 'deviceKey')
+    never_admitted('as a bearer', ws.Device(relay.address, token),
+                   'deviceKey, or device-keys = lenient')
     never_admitted('unbound', offer(relay, ws.token(SECRET)),
                    'cnf.jkt is missing')
     never_admitted('no proof', offer(other, token), 'no proof', 4007)
@@ -192,8 +194,16 @@ def the_setting_decides(lab):
         never_admitted('a wrong proof', copy, 'not by another one')
         equal('a backend', relay.post('/v1/leader', {'user': 'alice'})[0], 200)
         for path_token in (backend_token(cnf={'jkt': OWN.jkt}), token):
-            status = relay.post('/v1/leader', {'user': 'a'}, path_token)[0]
-            equal('bound, by HTTP', status == 401, relay is not lenient)
+            status, answer = relay.post('/v1/leader', {'user': 'a'}, path_token)
+            equal('bound, by HTTP',
+                  status == 401 and 'device-keys = lenient' in str(answer),
+                  relay is not lenient)
+        if relay is not lenient:
+            equal('a watch', relay.get(
+                '/v1/watch', Authorization='Bearer ' + backend_token(
+                    cnf={'jkt': OWN.jkt}))[0], 401)
+            never_admitted('an HTTP link', ws.Device(
+                relay.address, token, way=links.Link), 'deviceKey')
     ws.Device(lenient.address, token, 'bearer').grant()
     for number, cnf in enumerate(({'x5t#S256': OWN.jkt}, {'jwk': {}}, 'text')):
         claims = {'cnf': cnf}
@@ -267,6 +277,33 @@ def the_history_follows_a_session(lab):
         assert name not in left, (name, left)
 
 
+def each_connection_is_in_the_history(lab):
+    """The tab returns to its relay: with its key, with another, and without."""
+    cluster = lab.cluster(size=1)
+    relay = Gateway(lab, cluster).start()
+    page = proven(relay)
+    page.grant()
+    wanted = [('session_opened', 'laptop', OWN.jkt)]
+
+    def recorded():
+        page.stay()
+        return wanted == [
+            (one['event'], one['device'], one.get('device_key'))
+            for one in lab.baton(cluster, 'events', 'acme', '--from', 1)
+            if one['event'].startswith('session_')]
+
+    for key, way in ((OWN, ws.Socket), (OTHER, links.Link), (None, ws.Socket)):
+        same = {'sessions': page.sessions, 'secret': page.secret, 'way': way}
+        if key:
+            token = bound(key)
+            page = offer(relay, token, **same)
+            page.send(proof=key.answer(page, token))
+        else:
+            page = relay.device(**same)
+        wanted.append(('session_attached', 'laptop', key and key.jkt))
+        until('its event', recorded)
+
+
 def a_room_has_the_key_until_its_user_is_erased(lab):
     cluster = lab.cluster(size=1)
     relay = Gateway(lab, cluster).start()
@@ -299,4 +336,5 @@ if __name__ == '__main__':
     run([a_copied_token_is_refused, a_renewal_keeps_its_key,
          a_goodbye_needs_its_proof, the_setting_decides,
          an_older_relay_admits_no_key, the_history_follows_a_session,
+         each_connection_is_in_the_history,
          a_room_has_the_key_until_its_user_is_erased])
