@@ -1,13 +1,17 @@
 /* A device's key: made once, kept in IndexedDB for all its tabs, and never
  * readable by a script. */
 import { keyBase } from "../storage/erase.js";
+import { failure } from "../tab/requests.js";
+import { UNAVAILABLE } from "../wire/wire.js";
 
 export const CURVE = { name: "ECDSA", namedCurve: "P-256" };
 
 const STORE = "keys";
 const NAME = "device";
 /* Some browsers never answer if their storage is damaged. */
-const OPEN_MS = 3_000;
+const OPEN_MS = 10_000;
+const NO_ANSWER =
+  "IndexedDB doesn't answer, so the device's key is unknown: call connect() again";
 
 /** By device, where there's no storage. They end with the page or process. */
 const unstored = new Map<string, Promise<CryptoKeyPair>>();
@@ -21,7 +25,7 @@ function openBase(device: string): Promise<IDBDatabase> {
     request.onupgradeneeded = () => request.result.createObjectStore(STORE);
     request.onsuccess = () => resolve(request.result);
     request.onerror = () => reject(request.error!);
-    timer = setTimeout(reject, OPEN_MS, new Error("IndexedDB doesn't answer"));
+    timer = setTimeout(reject, OPEN_MS, NO_ANSWER);
   }).finally(() => clearTimeout(timer));
 }
 
@@ -46,7 +50,11 @@ export async function keyPairOf(device: string): Promise<CryptoKeyPair> {
   try {
     base = await openBase(device);
     return await agree(base, await make());
-  } catch {
+  } catch (error) {
+    // With another key, the page would drop the device's offline writes.
+    if (error == NO_ANSWER) {
+      throw failure(UNAVAILABLE, NO_ANSWER);
+    }
     unstored.set(device, unstored.get(device) ?? make());
     return await unstored.get(device)!;
   } finally {

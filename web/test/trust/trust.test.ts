@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { test } from "node:test";
 
 import { decode, tables, toUtf8 } from "../../src/wire/codec.js";
+import { keyPairOf } from "../../src/trust/keys.js";
 import { SCHEMA } from "../../src/trust/trust.js";
 import type { DeviceKey } from "../../src/types.js";
 import { pass, tokenOf, until } from "../kit.js";
@@ -70,6 +71,14 @@ test("without storage, a device keeps its key until a sign-out", async () => {
   await pass(1_000);
   await out;
   assert.notEqual(await jktOf("phone"), first);
+});
+
+test("slow storage doesn't give the device another key", async (t) => {
+  Object.assign(globalThis, { indexedDB: { open: () => ({}) } });
+  t.after(() => Reflect.deleteProperty(globalThis, "indexedDB"));
+  const refused = assert.rejects(keyPairOf("phone"), { status: "UNAVAILABLE" });
+  await pass(11_000);
+  await refused;
 });
 
 test("an app can give its own pair", async () => {
