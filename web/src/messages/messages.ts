@@ -139,7 +139,7 @@ export class Messages {
   #take(delivery: Delivery): void {
     const { keep, revision, request, answers } = delivery;
     if (request ?? answers) {
-      import("./calls.js").then(
+      (this.#core.calls ?? import("./calls.js")).then(
         ({ take }) => take(this.#core, delivery),
         (error) => this.#core.failed(error),
       );

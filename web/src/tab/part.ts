@@ -7,6 +7,7 @@
 import type { decode, encode, tables } from "../wire/codec.js";
 import type { Cipher } from "../crypt/crypt.js";
 import type { LinkOptions } from "./link.js";
+import type * as Calls from "../messages/calls.js";
 import type { keep, kept } from "../storage/storage.js";
 import type { HostStatus, Kin, ToHost, ToTab } from "../host/talk.js";
 import type {
@@ -104,6 +105,11 @@ export interface Core extends Baton {
   readonly counts: Counts;
   /** The results of state(), by name: see state/front.ts. */
   readonly fronts: Map<string, Record<string, unknown>>;
+  /**
+   * The import for which respond() waits. A request must wait behind it, because
+   * two imports of one file can end in any order.
+   */
+  readonly calls?: Promise<typeof Calls>;
   readonly transport: Transport;
   /** Posts to the host. True: it's a goodbye that couldn't be sent. */
   post(message: ToHost): boolean | void;

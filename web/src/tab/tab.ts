@@ -4,6 +4,7 @@ import { decode, encode, tables } from "../wire/codec.js";
 import { devicesOf, type Group } from "../host/group.js";
 import type { Run } from "../lead/job.js";
 import type { Lead } from "../lead/lead.js";
+import type * as Calls from "../messages/calls.js";
 import type { Messages } from "../messages/messages.js";
 import type { Core, CoreEvents } from "./part.js";
 import { failure, oneOf } from "./requests.js";
@@ -61,6 +62,7 @@ export class Tab extends Session implements Core {
   group: Group = { devices: {} };
   /** The host's last word on that (host/talk.ts). */
   declare alone?: ToTab["alone"];
+  declare calls?: Promise<typeof Calls>;
 
   #messages?: Messages;
   #loading?: Promise<Messages>;
@@ -232,8 +234,9 @@ export class Tab extends Session implements Core {
   }
 
   respond(handler: Handler<never>): () => void {
-    return this.#use(import("../messages/calls.js"), ({ respond }) =>
-      respond(this, handler as Handler),
+    return this.#use(
+      (this.calls = import("../messages/calls.js")),
+      ({ respond }) => respond(this, handler as Handler),
     );
   }
 
