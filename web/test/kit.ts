@@ -165,6 +165,7 @@ export class Relay {
   features = 1;
   /** Ten times as many in a burst. */
   messages_per_second = 100;
+  message_bytes?: number;
   on?: (line: Line, frame: TabFrame) => boolean;
 
   get line(): Line {
@@ -229,6 +230,7 @@ export class Relay {
         token_ms: token_ms || 4294967295,
         relay: "r1",
         messages_per_second,
+        message_bytes: this.message_bytes,
       },
     });
   }

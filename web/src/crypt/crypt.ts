@@ -71,9 +71,13 @@ export class Cipher {
     tab.closed.addEventListener("abort", () => family.delete(this));
   }
 
-  /** A room has the name that the app has asked for, whatever a relay says. */
-  groupOf(user = this.tab.user): string {
+  /**
+   * A room has the name that the app has asked for, whatever a relay says. Nor
+   * can a relay name a user who looks like a room, or like several fields.
+   */
+  groupOf(named = this.tab.user): string {
     const { room } = this.tab.linkOptions;
+    const user = named.replace(/\0|\/baton-room:/g, "/?");
     return room && user ? `${user.split("/")[0]}/baton-room:${room}` : user;
   }
 
@@ -141,7 +145,10 @@ export async function protect(
 ): Promise<void> {
   const { encrypt, signal } = tab.options;
   if (encrypt !== false) {
-    const ring = await ringOf(encrypt as Key | Key[]);
+    // The app may have wiped the key's bytes since, and a passphrase takes long.
+    const { page } = tab.linkOptions;
+    const shared = page?.options.encrypt === encrypt && page?.cipher?.ring;
+    const ring = await (shared || ringOf(encrypt as Key | Key[]));
     if (tab.closed.aborted) {
       return;
     }

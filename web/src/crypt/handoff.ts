@@ -1,11 +1,12 @@
-/* term.state for a goodbye. A closing page can't wait for Web Crypto, so this
- * encrypts the state ahead: after each assignment, grant and ping, and when the
- * page may close soon. The goodbye has the last result. */
+/* term.state for a goodbye. A closing page can't wait for Web Crypto, and may
+ * lead in more rooms and slots than it has pads. So this encrypts the state
+ * ahead: after each assignment, grant and ping. Only a later one needs a pad. */
 import type { Kin } from "../host/talk.js";
 import { pack } from "../lead/lead.js";
 import { fromUtf8 } from "../wire/codec.js";
 import type { Cipher } from "./crypt.js";
 import { termAt } from "./places.js";
+import type { Context } from "./ring.js";
 
 /** A goodbye reports a state that can't be sent. */
 const SILENT = { failed: () => undefined };
@@ -33,6 +34,10 @@ export class Handoff {
     return `${this.#cipher.tab.leads.map(({ epoch }) => epoch)}`;
   }
 
+  get #place(): Context {
+    return termAt(this.#cipher.groupOf(), this.#cipher.tab.linkOptions.slot);
+  }
+
   get #current(): Prepared | undefined {
     return this.#prepared?.epochs == this.#epochs ? this.#prepared : undefined;
   }
@@ -58,24 +63,16 @@ export class Handoff {
     const text = fromUtf8(plain);
     if (text != this.#current?.text) {
       const epochs = this.#epochs;
-      const place = termAt(this.#cipher.groupOf(), tab.linkOptions.slot);
-      const sealed = text ? await ring.seal(plain, place) : plain;
+      const sealed = text ? await ring.seal(plain, this.#place) : plain;
       this.#prepared = { epochs, text, sealed };
     }
   }
 
   #replace({ bye }: Kin): void {
-    const cipher = this.#cipher;
-    const text = fromUtf8(bye!.state!);
-    bye!.state = text ? this.#current?.sealed : undefined;
-    if (text && text != this.#current?.text && !cipher.away) {
-      // It's a deposit, and the page may last long enough for a newer one.
-      void this.prepare().then(() => {
-        if (!cipher.away && this.#current?.text) {
-          bye!.state = this.#current.sealed;
-          cipher.tab.post({ deposit: bye });
-        }
-      });
-    }
+    const plain = bye!.state!;
+    const { text, sealed } = this.#current ?? {};
+    const changed = plain.length && fromUtf8(plain) != text;
+    const newer = changed && this.#cipher.ring.sealNow(plain, this.#place);
+    bye!.state = plain.length ? newer || sealed : undefined;
   }
 }

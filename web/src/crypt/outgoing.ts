@@ -27,19 +27,28 @@ const isForBackend = ({ target, answers, device }: TabSend): boolean =>
  * Before a relay has named the user, a message is bound to none. Without
  * `first`, the host gives it only to its own tabs (messages/line.ts).
  */
+const withData = (send: TabSend, group: string, data: Uint8Array): TabSend => ({
+  ...send,
+  data,
+  sealed: true,
+  first: !!group && send.first,
+});
+
 export async function sealSend(
   cipher: Cipher,
   send: TabSend,
 ): Promise<TabSend> {
   const group = cipher.groupOf();
   const data = await cipher.ring.seal(send.data, messageAt(group, send));
-  return { ...send, data, sealed: true, first: !!group && send.first };
+  return withData(send, group, data);
 }
 
 export class Outgoing {
   readonly #cipher: Cipher;
   readonly #link: Link;
   readonly #incoming: Incoming;
+  /** A message has found no pad, so no later one may pass it. */
+  #stuck = false;
 
   constructor(cipher: Cipher, link: Link, incoming: Incoming) {
     this.#cipher = cipher;
@@ -74,22 +83,36 @@ export class Outgoing {
     queueMicrotask(() => this.#incoming.hear({ frame }));
   }
 
-  /**
-   * False: the request has nothing to encrypt. If the page leaves first, the
-   * request is dropped, and the tab treats its answer as lost.
-   */
+  /** False: the request has nothing to encrypt. */
   #sealLater(ask: TabFrame): boolean {
     const ready = this.#seal(ask)?.catch((error) =>
       this.#refuse(ask, INVALID, `it can't be encrypted: ${String(error)}`),
     );
-    if (ready && !this.#cipher.away) {
+    if (ready && this.#cipher.away) {
+      this.#hurry(ask);
+    } else if (ready) {
       this.#cipher.turns.add({
         ready,
         run: (sealed) => sealed && this.#link.post({ ask: sealed }),
-        hurry: () => undefined,
+        hurry: () => this.#hurry(ask),
       });
     }
     return !!ready;
+  }
+
+  /**
+   * The page leaves. Only messages need a pad, since storage has its writes, and
+   * the goodbye its state. The tab treats the other answers as lost.
+   */
+  #hurry({ id, send }: TabFrame): void {
+    if (send && !this.#stuck) {
+      const group = this.#cipher.groupOf();
+      const data = this.#cipher.ring.sealNow(send.data, messageAt(group, send));
+      this.#stuck = !data;
+      if (data) {
+        this.#link.post({ ask: { id, send: withData(send, group, data) } });
+      }
+    }
   }
 
   #seal(ask: TabFrame): Promise<TabFrame> | undefined {

@@ -7,19 +7,17 @@ import { failure } from "../tab/requests.js";
 import type { Key } from "../types.js";
 import { toUtf8 } from "../wire/codec.js";
 import { INVALID, UNSUPPORTED } from "../wire/wire.js";
+import { NAME, newNonce, NONCE_BYTES, Pads, TAG_BYTES } from "./pads.js";
 
 /* No UTF-8 text begins with this byte. */
 const FORMAT = 0xb1;
 const ID_BYTES = 4;
-const NONCE_BYTES = 12;
-const TAG_BYTES = 16;
 const HEAD_BYTES = 1 + ID_BYTES + NONCE_BYTES;
 export const EXTRA_BYTES = HEAD_BYTES + TAG_BYTES;
 /* A key's id is the start of zeros that it has encrypted with this nonce. */
 const ID_NONCE = "baton key id";
 /* OWASP's number for PBKDF2 with SHA-256. */
 const ITERATIONS = 600_000;
-const NAME = "AES-GCM";
 const USAGES: KeyUsage[] = ["encrypt", "decrypt"];
 const KINDS =
   "a CryptoKey for AES-GCM that may encrypt and decrypt, 16 or 32 random bytes, or { passphrase, salt }";
@@ -48,10 +46,12 @@ export const isEncrypted = (bytes: Uint8Array): boolean => bytes[0] == FORMAT;
 const idOf = (sealed: Uint8Array): string =>
   hex(sealed.subarray(1, 1 + ID_BYTES));
 
+const additionalOf = (context: Context): Bytes => utf8(context.join("\0"));
+
 const howFor = (sealed: Uint8Array, context: Context): AesGcmParams => ({
   name: NAME,
   iv: sealed.slice(1 + ID_BYTES, HEAD_BYTES),
-  additionalData: utf8(context.join("\0")),
+  additionalData: additionalOf(context),
 });
 
 async function derive(passphrase: string, salt: string): Promise<CryptoKey> {
@@ -72,6 +72,10 @@ async function derive(passphrase: string, salt: string): Promise<CryptoKey> {
 }
 
 function cryptoKeyOf(given: Key): CryptoKey | Promise<CryptoKey> {
+  // The message must not have the value, which may be a secret.
+  if (!given || typeof given != "object") {
+    throw new TypeError(`it's ${given ? `a ${typeof given}` : "missing"}`);
+  }
   if (ArrayBuffer.isView(given)) {
     // Chrome has no AES with 24 bytes.
     if (given.byteLength != 16 && given.byteLength != 32) {
@@ -102,31 +106,15 @@ async function load(given: Key): Promise<Loaded> {
   return { key, id: new Uint8Array(sealed, 0, ID_BYTES) };
 }
 
-/* A passphrase takes long, and each room and slot of a page needs its key. */
-const derived = new WeakMap<object, [string, Promise<Loaded>]>();
-
-function loadOnce(given: Key): Promise<Loaded> {
-  // The message must not have the value, which may be a secret.
-  if (!given || typeof given != "object") {
-    throw new TypeError(`it's ${given ? `a ${typeof given}` : "missing"}`);
-  }
-  if (!("passphrase" in given)) {
-    return load(given);
-  }
-  const text = JSON.stringify(given);
-  if (derived.get(given)?.[0] != text) {
-    derived.set(given, [text, load(given)]);
-  }
-  return derived.get(given)![1];
-}
-
 export class Ring {
   /** Of the key that encrypts. */
   readonly id: string;
   readonly #keys: Loaded[];
+  readonly #pads: Pads;
 
-  constructor(keys: Loaded[]) {
+  constructor(keys: Loaded[], pads: Pads) {
     this.#keys = keys;
+    this.#pads = pads;
     this.id = hex(keys[0].id);
   }
 
@@ -143,12 +131,22 @@ export class Ring {
   async seal(plain: Uint8Array, context: Context): Promise<Uint8Array> {
     const [{ key, id }] = this.#keys;
     const sealed = new Uint8Array(plain.length + EXTRA_BYTES);
-    const nonce = crypto.getRandomValues(new Uint8Array(NONCE_BYTES));
-    sealed.set([FORMAT, ...id, ...nonce]);
+    sealed.set([FORMAT, ...id, ...newNonce()]);
     const how = howFor(sealed, context);
     const rest = await crypto.subtle.encrypt(how, key, plain as Bytes);
     sealed.set(new Uint8Array(rest), HEAD_BYTES);
     return sealed;
+  }
+
+  /** For a page without a later. undefined: it has used up its pads. */
+  sealNow(plain: Uint8Array, context: Context): Uint8Array | undefined {
+    const rest = this.#pads.seal(plain, additionalOf(context));
+    if (rest) {
+      const sealed = new Uint8Array(plain.length + EXTRA_BYTES);
+      sealed.set([FORMAT, ...this.#keys[0].id]);
+      sealed.set(rest, 1 + ID_BYTES);
+      return sealed;
+    }
   }
 
   /** Never rejects. */
@@ -181,7 +179,8 @@ export async function ringOf(encrypt?: Key | Key[]): Promise<Ring> {
   }
   try {
     const [first, ...others] = [encrypt].flat() as Key[];
-    return new Ring(await Promise.all([first, ...others].map(loadOnce)));
+    const keys = await Promise.all([first, ...others].map(load));
+    return new Ring(keys, await Pads.of(keys[0].key));
   } catch (error) {
     const { message } = error as Error;
     throw failure(INVALID, `a key in \`encrypt\` must be ${KINDS}: ${message}`);

@@ -1,8 +1,5 @@
 /* Encrypts the records of shared state on their way to IndexedDB. The map has
- * the cluster's own bytes there, so a page with other keys reads it anew.
- *
- * A closing page can't wait for Web Crypto. So it stores its last writes as
- * plaintext, with the id of its key; the page that sends them encrypts them. */
+ * the cluster's own bytes there, so a page with other keys reads it anew. */
 import { textOf, type Entry } from "../state/map.js";
 import type { Mine, Write } from "../state/replica.js";
 import type { Changes, Saved, Store } from "../state/store.js";
@@ -13,25 +10,41 @@ import { storedAt } from "./places.js";
 import type { Ring } from "./ring.js";
 import { unreadable } from "./unreadable.js";
 
-type Own = (Write | Mine) & { before?: string; key_id?: string };
+type Own = (Write | Mine) & { before?: string };
 
-async function seal<T extends Own>(ring: Ring, record: T): Promise<T> {
-  const { text, before, key } = record;
-  const plain = toUtf8(JSON.stringify({ text, before }));
-  const sealed = await ring.seal(plain, storedAt(key));
-  return { ...record, text: undefined, before: undefined, sealed };
-}
+const plainOf = ({ text, before }: Own): Uint8Array =>
+  toUtf8(JSON.stringify({ text, before }));
+
+const withSealed = <T extends Own>(record: T, sealed: Uint8Array): T => ({
+  ...record,
+  text: undefined,
+  before: undefined,
+  sealed,
+});
+
+const seal = async <T extends Own>(ring: Ring, record: T): Promise<T> =>
+  withSealed(record, await ring.seal(plainOf(record), storedAt(record.key)));
 
 const sealAll = <T extends Own>(ring: Ring, records: T[]): Promise<T[]> =>
   Promise.all(records.map((record) => seal(ring, record)));
 
+/** Returns the first writes, as far as the ring's pads reach. */
+function sealFirst(ring: Ring, writes: Write[]): Write[] {
+  const first: Write[] = [];
+  for (const write of writes) {
+    const sealed = ring.sealNow(plainOf(write), storedAt(write.key));
+    if (!sealed) {
+      break;
+    }
+    first.push(withSealed(write, sealed));
+  }
+  return first;
+}
+
 /** Returns why, if the page can't read the record. */
 async function open<T extends Own>(ring: Ring, stored: T): Promise<T | string> {
-  const { sealed, key_id, ...record } = stored;
-  if (!sealed) {
-    return ring.has(key_id) ? (record as T) : "it's for another key";
-  }
-  const { bytes, why } = await ring.open(sealed, storedAt(record.key));
+  const { sealed, ...record } = stored;
+  const { bytes, why } = await ring.open(sealed!, storedAt(record.key));
   return why ?? ({ ...record, ...JSON.parse(fromUtf8(bytes)) } as T);
 }
 
@@ -84,30 +97,40 @@ export function sealedStore(cipher: Cipher, inner: Store): Store {
       tab.failed(unreadable(`a stored write of "${key}"`, why));
     }
   };
-  /** Starts a transaction in its turn. `bare` is its input without a later. */
+  /** Starts a transaction in its turn. `now` replaces that without a later. */
   const inTurn = <T, R>(
     input: Promise<T>,
     act: (input: T) => Promise<R> | undefined,
-    bare?: T,
+    now?: () => Promise<R>,
   ) =>
     new Promise<R>((resolve, reject) => {
-      const start = (given: T) => resolve(act(given)!);
-      const hurry = bare && (() => start(bare));
+      const hurry = now && (() => resolve(now()));
       const ready = input.catch((error: Error) => void reject(error));
       if (hurry && cipher.away) {
         hurry();
       } else {
-        const run = (given?: T) => given && start(given);
+        const run = (given?: T) => given && resolve(act(given)!);
         turns.add({ ready, run, ...(hurry && { hurry }) });
       }
     });
+  const add = (writes: Write[], removed: number[]) =>
+    cipher.out ? undefined : inner.add(writes, removed);
+  const addLater = (writes: Write[], removed: number[], now?: typeof addNow) =>
+    inTurn(
+      sealAll(ring, writes),
+      (all) => add(all, removed),
+      now && (() => now(writes, removed)),
+    );
+  /** The writes without a pad are stored only if the page goes on. */
+  async function addNow(writes: Write[], removed: number[]): Promise<void> {
+    const first = sealFirst(ring, writes);
+    const rest = writes.slice(first.length);
+    await (rest.length
+      ? Promise.all([add(first, []), addLater(rest, removed)])
+      : add(first, removed));
+  }
   return {
-    add: (writes, removed) =>
-      inTurn(
-        sealAll(ring, writes),
-        (all) => (cipher.out ? undefined : inner.add(all, removed)),
-        writes.map((write) => ({ ...write, key_id: ring.id })),
-      ),
+    add: (writes, removed) => addLater(writes, removed, addNow),
     save: (changes) =>
       inTurn(sealChanges(ring, changes), (sealed) =>
         cipher.out ? undefined : inner.save(sealed),

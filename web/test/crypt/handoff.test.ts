@@ -71,19 +71,42 @@ test("close() waits for the last state and messages", async () => {
   assert.equal(hub.sent.length, 2);
 });
 
-test("a closing page says goodbye at once, with the state that it could encrypt", async (t) => {
+test("a closing page sends its last messages and state without Web Crypto", async (t) => {
+  const { baton, term, line } = await leader();
+  const send = (data: string) => baton.send("all", data).catch(() => undefined);
+  t.mock.method(crypto.subtle, "encrypt", () => new Promise(() => {}));
+  void send("secret 1");
+  term.signal.onabort = () => {
+    term.state = "secret";
+    void send("secret 2");
+  };
+  page.dispatchEvent(new Event("pagehide"));
+  hub.pages.pop(); // it has no later
+  assert.deepEqual(
+    hub.sent
+      .slice(1)
+      .map(({ data, id }) => decrypt(ONE, data, ALICE, "message", id!, "")),
+    ['"secret 1"', '"secret 2"'],
+  );
+  assert.equal(stateOf(line.last("leave")), "secret");
+});
+
+test("beyond its pads, a closing page has its earlier state, and skips no message", async (t) => {
+  hub.message_bytes = 65_536;
   const { baton, term, line } = await leader();
   const encrypt = t.mock.method(crypto.subtle, "encrypt");
   term.state = "secret 1";
   await until(() => encrypt.mock.callCount());
   await encrypt.mock.calls[0].result;
   await baton.debug.ping();
-  const last = baton.send("all", "secret");
-  term.signal.onabort = () => (term.state = "secret 2");
+  const sent = [20_000, 20_000, 20_000, 1].map((bytes) =>
+    baton.send("all", new Uint8Array(bytes)),
+  );
+  term.signal.onabort = () => (term.state = "secret".repeat(4000));
   page.dispatchEvent(new Event("pagehide"));
   assert.equal(stateOf(line.last("leave")), "secret 1");
-  await Promise.all([assert.rejects(last), baton.close()]);
-  assert.equal(hub.sent.length, 1);
+  await Promise.allSettled([...sent, baton.close()]);
+  assert.equal(hub.sent.length, 3);
 });
 
 test("a deposit follows a state that was changed in place", async () => {
@@ -93,9 +116,6 @@ test("a deposit follows a state that was changed in place", async () => {
   const { term, line } = await leader(first.line.last("leave")!.state);
   (term.state as { n: string }).n = "secret 2";
   page.dispatchEvent(new Event("beforeunload"));
-  assert.deepEqual(stateOf(line.last("update")), { n: "secret 1" });
-  const { length } = line.got;
-  await until(() => line.got.length > length);
   assert.deepEqual(stateOf(line.last("update")), { n: "secret 2" });
   page.dispatchEvent(new Event("pagehide"));
   assert.deepEqual(stateOf(line.last("leave")), { n: "secret 2" });

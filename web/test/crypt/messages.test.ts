@@ -125,6 +125,18 @@ test("another user or key can't read a kept message, and gets a gap", async () =
   assert.equal(hub.line.last("hello")!.kept!.revision, 9);
 });
 
+test("a user's name can't stand for a room, or for more fields", async () => {
+  for (const [user, ...place] of [
+    ["baton-room:board", "acme/baton-room:board"],
+    ["alice\0request\x005", ALICE, "request", "5"],
+  ]) {
+    const { baton } = await hub.open("pc", { token: tokenOf(user) });
+    await baton.send("all", "secret");
+    const { data, id } = hub.sent.pop()!;
+    assert.throws(() => decrypt(ONE, data, ...place, "message", id!, ""));
+  }
+});
+
 test("requests, answers and a handler's error are encrypted", async () => {
   const [pc, phone] = [await hub.open("pc"), await hub.open("phone")];
   const ask = (data: unknown) => pc.baton.request({ device: "phone" }, data);

@@ -46,6 +46,15 @@ test("a room has its client's keys, its own, or none", async () => {
   assert.equal(`${Buffer.from(rooms.line.last("send")!.data)}`, "1");
 });
 
+test("a room has its client's key after the app has wiped the bytes", async () => {
+  const encrypt = ONE.slice();
+  const { baton } = await hub.open("pc", { encrypt });
+  encrypt.fill(0);
+  await (await baton.join("board")).send("all", "secret");
+  const { data, id } = rooms.line.last("send")!;
+  assert.equal(decrypt(ONE, data, BOARD, "message", id!, ""), '"secret"');
+});
+
 test("join() never returns a room with other keys than it was given", async () => {
   const { baton } = await hub.open("pc", { encrypt: false });
   const INVALID = { status: "INVALID" };

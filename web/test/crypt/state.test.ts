@@ -202,6 +202,7 @@ test("the writes of a closing page reach storage without Web Crypto", async (t) 
   tab.depart(false);
   notes.set("during", "secret").catch(() => undefined);
   await notes.saved();
+  assert.doesNotMatch(await disk.text(), /secret/);
   hung.mock.restore();
   hub.pages.pop(); // it has no later
 
@@ -217,8 +218,18 @@ test("the writes of a closing page reach storage without Web Crypto", async (t) 
     before: "secret",
     during: "secret",
   });
-  for (let turn = 0; /secret/.test(await disk.text()); turn++) {
-    assert.ok(turn < 100, "the plaintext stays in storage");
-    await next.notes.set("a", turn);
+});
+
+test("writes beyond a frozen page's pads are stored when it runs again", async () => {
+  const disk = new Disk();
+  const { tab, notes } = await disk.page();
+  const long = "secret".repeat(4000);
+  tab.depart(true);
+  for (const key of ["a", "b", "c"]) {
+    notes.set(key, long).catch(() => undefined);
   }
+  assert.ok(await notes.saved());
+  assert.doesNotMatch(await disk.text(), /secret/);
+  const next = await disk.page();
+  assert.deepEqual(next.notes.all(), { a: long, b: long, c: long });
 });
