@@ -4,10 +4,13 @@
 //   node network_pages.mjs fallback PROXY RELAY TOKEN [SWITCH]
 //   node network_pages.mjs stop PROXY RELAY TOKEN PID...
 //   node network_pages.mjs slow RELAY RELAY TOKEN
+//   node network_pages.mjs guarded PROXY RELAY TOKEN SECRET SWITCH
+//   node network_pages.mjs old PROXY RELAY TOKEN SECRET
 //
 // The proxy passes WebSockets once the file SWITCH exists. The PIDs are those of
-// the relays r0, r1 and so on.
+// the relays r0, r1 and so on. SECRET signs tokens.
 import assert from "node:assert/strict";
+import { createHmac, randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import net from "node:net";
 
@@ -51,10 +54,11 @@ async function exchange(from, to, keep) {
   assert.deepEqual(to.heard.splice(0), all);
 }
 
-async function fallback(switchFile) {
+async function fallback(switchFile, options = { token: () => token }) {
   let tokens = 0;
   const laptop = await device("laptop", proxy, {
-    token: () => (tokens++, token),
+    ...options,
+    token: (key) => (tokens++, options.token(key)),
   });
   laptop.lead();
   await eventually("it leads", () => laptop.terms.length && laptop.quality());
@@ -62,7 +66,7 @@ async function fallback(switchFile) {
   const room = await laptop.baton.join("board");
   room.lead((term) => void laptop.terms.push(term));
   await eventually("it leads the room", () => laptop.terms.length == 2);
-  const phone = await device("phone", relay);
+  const phone = await device("phone", relay, options);
   phone.lead();
   await meet(laptop, phone);
   for (const keep of [true, false]) {
@@ -94,6 +98,50 @@ async function fallback(switchFile) {
   await eventually("the phone leads", () => phone.terms.length);
   assert.equal(phone.terms[0].state, "half done");
   await phone.baton.close();
+}
+
+/** Options for a device whose tokens name its key. */
+function bound(secret) {
+  const [head, body] = token.split(".");
+  const sign = ({ jkt }) => {
+    const claims = { ...JSON.parse(Buffer.from(body, "base64url")), cnf: { jkt } };
+    const text = `${head}.${Buffer.from(JSON.stringify(claims)).toString("base64url")}`;
+    return `${text}.${createHmac("sha256", secret).update(text).digest("base64url")}`;
+  };
+  return { deviceKey: true, token: sign };
+}
+
+const guarded = (secret, switchFile) =>
+  fallback(switchFile, { ...bound(secret), encrypt: randomBytes(32) });
+
+/** A relay of 0.3.0 passes ciphertext on, and has no keys and no HTTP links. */
+async function old(secret) {
+  const says = async (url, options, words) => {
+    const { baton, message } = await device("lost", url, options).catch(
+      (error) => error,
+    );
+    const reason = () => message ?? baton.debug.snapshot().status.reason;
+    await eventually(`it says ${words}`, () => words.test(reason()));
+    assert.ok(!baton?.debug.snapshot().session);
+    await baton?.close();
+  };
+  const refused = Promise.all([
+    says(relay, bound(secret), /too old for deviceKey/),
+    says(proxy, {}, /0\.3\.0 has no fallback/),
+  ]);
+  const encrypt = randomBytes(32);
+  const laptop = await device("laptop", relay, { encrypt });
+  const phone = await device("phone", relay, { encrypt });
+  await meet(laptop, phone);
+  for (const keep of [true, false]) {
+    await laptop.baton.send("all", { n: keep }, { keep, kind: "note" });
+    await eventually("it arrives", () => phone.heard.pop() === keep);
+  }
+  phone.baton.respond((n) => n + 1);
+  assert.equal(await laptop.baton.request({ device: "phone" }, 1), 2);
+  await laptop.baton.state("notes").set("a", 1);
+  await eventually("the value", () => phone.baton.state("notes").get("a"));
+  await Promise.all([refused, laptop.baton.close(), phone.baton.close()]);
 }
 
 /** The laptop's relay stops, and the next one dies. */
@@ -195,4 +243,4 @@ async function slow() {
   await phone.baton.close();
 }
 
-await { fallback, stop, slow }[story](...more);
+await { fallback, guarded, old, stop, slow }[story](...more);

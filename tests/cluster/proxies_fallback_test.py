@@ -3,7 +3,8 @@ buffers answers, behind the manual's recipes, and on a link that stalls."""
 import os
 import re
 
-from gateway import Gateway
+import release
+from gateway import SECRET, Gateway
 from lab import Lab, equal, run, until
 from proxies_test import (NGINX, Proxy, await_ready, start_haproxy,
                           start_nginx)
@@ -32,12 +33,10 @@ proxy_set_header Connection upgrade;'''
 BUFFERS = 'proxy_http_version 1.0; proxy_ignore_headers X-Accel-Buffering;'
 
 
-def start_relays(lab: Lab, n: int) -> list[Gateway]:
-    """A busy relay may read a whole burst of direct messages in one turn, so a
-    quarter of a queue has room for that."""
+def start_relays(lab: Lab, n: int, **settings) -> list[Gateway]:
     cluster = lab.cluster(size=1)
     relays = [Gateway(lab, cluster, 'r%d' % at, drain_ms=1000,
-                      queue_kb=1024).start() for at in range(n)]
+                      **settings).start() for at in range(n)]
     for relay in relays:
         await_ready(relay)
     return relays
@@ -54,31 +53,42 @@ def pages(lab: Lab, story: str, url: str, relay: Gateway, *more: str) -> None:
 
 
 def behind_strict(lab: Lab, relays: list[Gateway], more: str,
-                  returns: bool) -> set[str]:
+                  story: str = 'fallback', *words: str) -> set[str]:
     """Returns the steps of the requests that the proxy has passed."""
     proxy = Proxy(lab, relays * 2)
     servers = ''.join('server %s; ' % relay.address for relay in relays)
     proxy.start('nginx', NGINX % (STRICT % {
         'servers': servers, 'address': proxy.address, 'folder': lab.folder,
         'more': more}), '-e', 'stderr', '-p', lab.folder, '-c')
-    pages(lab, 'fallback', 'ws://%s/ws?app=1' % proxy.address, relays[0],
-          *[os.path.join(lab.folder, 'open')] * returns)
+    pages(lab, story, 'ws://%s/ws?app=1' % proxy.address, relays[0], *words)
     with open(os.path.join(lab.folder, 'access.log'), encoding='utf-8') as log:
         return set(re.findall(r'\?app=1&link=\w+&step=(\w+)', log.read()))
 
 
 def a_proxy_refuses_websockets_for_a_while(lab: Lab) -> None:
-    steps = behind_strict(lab, start_relays(lab, 1), STREAMS, True)
+    steps = behind_strict(lab, start_relays(lab, 1), STREAMS, 'fallback',
+                          os.path.join(lab.folder, 'open'))
     assert steps >= {'open', 'read', 'write', 'close'}, steps
 
 
+def keys_and_encryption_take_the_same_ways(lab: Lab) -> None:
+    behind_strict(lab, start_relays(lab, 1, device_keys='require'), STREAMS,
+                  'guarded', SECRET.decode(), os.path.join(lab.folder, 'open'))
+
+
+def an_older_relay_downgrades_nothing(lab: Lab) -> None:
+    program = os.path.join(release.programs(release.LAST), 'baton-relay')
+    behind_strict(lab, start_relays(lab, 1, program=program), STREAMS, 'old',
+                  SECRET.decode())
+
+
 def a_proxy_buffers_answers(lab: Lab) -> None:
-    assert 'poll' in behind_strict(lab, start_relays(lab, 1), BUFFERS, False)
+    assert 'poll' in behind_strict(lab, start_relays(lab, 1), BUFFERS)
 
 
 def a_proxy_knows_no_links(lab: Lab) -> None:
     relays = start_relays(lab, 2)
-    behind_strict(lab, relays, STREAMS, False)
+    behind_strict(lab, relays, STREAMS)
     assert sum(one.metric('http_links_misrouted_total') for one in relays) > 0
 
 
@@ -130,6 +140,8 @@ def urgent_messages_pass_a_stalled_link(lab: Lab) -> None:
 
 if __name__ == '__main__':
     run([a_proxy_refuses_websockets_for_a_while, a_proxy_buffers_answers,
+         keys_and_encryption_take_the_same_ways,
+         an_older_relay_downgrades_nothing,
          a_proxy_knows_no_links, nginx_keeps_a_link_at_its_relay,
          haproxy_keeps_a_link_at_its_relay, a_link_leaves_a_relay_that_ends,
          urgent_messages_pass_a_stalled_link])

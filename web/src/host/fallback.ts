@@ -25,6 +25,13 @@ const QUIET_MS = 500;
 const CLOSE_RELAY = 4000;
 const CLOSE_PROTOCOL = 4202;
 
+/** Browsers hide why a WebSocket fails, but an answer by HTTP may show it. */
+function explained(first: Closed, second: Closed): Closed {
+  const [answer] = /HTTP gives \d.*/.exec(second.reason) ?? [];
+  const reason = `${first.reason || "no WebSocket opens"}, and ${answer}`;
+  return answer ? { code: first.code, reason } : first;
+}
+
 export class Fallback {
   readonly #connection: Connection;
   readonly #pace: Pace;
@@ -65,8 +72,11 @@ export class Fallback {
           other,
           (next) => this.#move(other, next),
           (closed) => {
-            const last = closed.code >= CLOSE_RELAY ? closed : failed;
-            return last && lost(last);
+            if (closed.code >= CLOSE_RELAY) {
+              lost(closed);
+            } else if (failed) {
+              lost(explained(failed, closed));
+            }
           },
         );
       }

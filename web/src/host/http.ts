@@ -9,6 +9,10 @@ const [CONNECTING, OPEN, CLOSED] = [0, 1, 3];
 const ABNORMAL = 1006;
 const TYPE = "application/x-baton";
 const ELSEWHERE = 409;
+const MEANINGS: Record<string, string> = {
+  405: ": a relay of 0.3.0 has no fallback",
+  [ELSEWHERE]: ": the requests reach the wrong relay",
+};
 /* Enough for a balancer that knows no links, with a few relays behind it. */
 const TRIES = 32;
 /* After so many requests without a miss, the balancer knows links. If it changes
@@ -148,11 +152,8 @@ export class HttpSocket implements WebSocketLike {
       answer?.body?.cancel().catch(() => undefined);
       const missed = answer?.status == ELSEWHERE;
       if (failed || tries == most || (opens && !missed)) {
-        throw new Error(
-          missed
-            ? "the requests reach the wrong relay"
-            : `HTTP gives ${answer?.status ?? "no answer"}`,
-        );
+        const { status = "no answer" } = answer ?? {};
+        throw new Error(`HTTP gives ${status}${MEANINGS[status] ?? ""}`);
       }
       failed = !missed;
       init.keepalive &&= missed; // the app may have used the room for those

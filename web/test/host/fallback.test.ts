@@ -90,6 +90,22 @@ test("an open tries a few other relays if one is stopping", async (t) => {
   assert.equal(urls.size, 5);
 });
 
+test("the status says why HTTP doesn't work either", async (t) => {
+  t.mock.method(console, "warn", () => undefined);
+  t.mock.method(
+    globalThis,
+    "fetch",
+    async () => new Response("", { status: 405 }),
+  );
+  await open(direct());
+  relay.up = false;
+  relay.line.end(1006, "");
+  await pass(1000);
+  const { code, reason } = baton.debug.snapshot().status;
+  assert.equal(code, 1006);
+  assert.match(reason, /no WebSocket opens, and HTTP gives 405.*0\.3\.0/);
+});
+
 test("an app's own class is never replaced", async (t) => {
   const steps = serve(t, KEY);
   await open();
