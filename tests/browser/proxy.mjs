@@ -1,14 +1,23 @@
 // A proxy before a relay. It refuses WebSockets until `upgrades` is set, and may
-// buffer answers.
+// buffer answers. `pages` are its own, as functions of the query.
 import http from "node:http";
 import net from "node:net";
 
-export async function startProxy(relay, buffers) {
+export async function startProxy(relay, buffers, pages = {}) {
   const { hostname: host, port } = new URL(relay.url);
-  const proxy = { upgrades: false, polls: 0 };
+  const proxy = { upgrades: false, polls: 0, posted: "" };
   const sockets = [];
   const server = http.createServer((request, response) => {
     const { method, url: path, headers } = request;
+    const [name, query] = path.split("?");
+    // With this policy, browsers send `Origin: null` in some POSTs.
+    response.setHeader("referrer-policy", "no-referrer");
+    if (method == "GET" && pages[name]) {
+      response.setHeader("content-type", "text/html");
+      response.end(pages[name](new URLSearchParams(query)));
+      return;
+    }
+    request.on("data", (data) => (proxy.posted += data));
     proxy.polls += /step=poll/.test(path);
     const passed = http.request({ host, port, method, path, headers });
     passed.on("error", () => response.destroy());

@@ -104,7 +104,10 @@ async function fallback(switchFile, options = { token: () => token }) {
 function bound(secret) {
   const [head, body] = token.split(".");
   const sign = ({ jkt }) => {
-    const claims = { ...JSON.parse(Buffer.from(body, "base64url")), cnf: { jkt } };
+    const claims = {
+      ...JSON.parse(Buffer.from(body, "base64url")),
+      cnf: { jkt },
+    };
     const text = `${head}.${Buffer.from(JSON.stringify(claims)).toString("base64url")}`;
     return `${text}.${createHmac("sha256", secret).update(text).digest("base64url")}`;
   };
