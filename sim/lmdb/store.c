@@ -363,12 +363,13 @@ struct store *sim_store_open(struct sim_disk *d, uint64_t promise_ms,
         look_damaged(&(struct look_acknowledged){d, b->newest, b->power_lost},
                      &r);
     }
-    if (start(l, b, &options, out) && out->boot == d->boot + 2) {
-        d->boot++; /* the killed start counts if it got this far */
-    }
+    const bool twice = start(l, b, &options, out);
     if (d->boot > 0 && (d->incarnation != out->incarnation ||
                         d->lineage.own != out->lineage.own)) {
         compare_broken("LMDB's folder has another identity than the model");
+    }
+    if (twice && out->boot == d->boot + 2) {
+        d->boot++; /* the killed start counts if it got this far */
     }
     d->incarnation = out->incarnation;
     d->lineage = out->lineage;
