@@ -297,6 +297,7 @@ static const char *value_of(const struct settings_source *source, int *at,
 {
     const char *arg = source->argv[*at];
     const size_t n = strlen(name);
+    ASSERT(arg != NULL);
     if (strncmp(arg, name, n) != 0) {
         return NULL;
     }
