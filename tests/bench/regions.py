@@ -8,9 +8,11 @@ import concurrent.futures
 import os
 import signal
 import statistics
+import subprocess
 import sys
 import threading
 import time
+import traceback
 from typing import Any, Callable
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
@@ -25,10 +27,10 @@ ROUND_TRIPS_MS = (30, 80, 150)
 PROFILES = ('default', 'regions')
 CALLS = 15
 SUCCESSIONS = 7
-LOSSES = 5
+LOSSES = 3
 # A cluster mostly waits, so several run at once.
 AT_ONCE = 6
-POLL_S = 0.02
+POLL_S = 0.2
 
 
 class Regions:
@@ -47,7 +49,9 @@ class Regions:
         one_way_s = round_trip_ms / 2000
         Net(self.cluster, delays=dict.fromkeys((1, 2, 3), one_way_s))
         Net(self.cluster, 'client', dict.fromkeys((2, 3), one_way_s))
-        self.cluster.start()
+        for node in self.cluster:
+            node.start()
+        self.cluster.leader(patience=60)
         lab.flags = ['--tls-ca', authority.certificate,
                      '--tls-cert-key', certificate]
         token = os.path.join(lab.folder, 'token')
@@ -62,7 +66,10 @@ class Regions:
         self.users = 0
 
     def lead_at(self, number: int) -> None:
-        self.lab.baton(self.cluster, 'transfer', number, timeout='20s')
+        """A node that has just returned may not be ready for it."""
+        command = self.lab.command(self.cluster, ['transfer', number])
+        until('the transfer', lambda: subprocess.run(
+            command, capture_output=True, check=False).returncode == 0, 60)
         until('the relay follows', self.write, 30)
 
     def write(self) -> bool:
@@ -82,8 +89,12 @@ class Regions:
         first = self.relay.device(user, 'laptop')
         first.grant('LEVEL_GROUP')
         second = self.relay.device(user, 'phone')
-        second.grant()
-        first.stay()
+
+        def is_ready() -> bool:
+            first.stay()
+            second.stay()
+            return any(got.grant for got in second.heard)
+        until('the second device', is_ready)
         began = time.monotonic()
         first.send(leave={'tab': 1})
         second.grant('LEVEL_GROUP')
@@ -136,19 +147,19 @@ class Page(threading.Thread):
         self.device.close()
 
 
-def median_ms(call: Callable[[], bool]) -> float:
+def fastest_ms(call: Callable[[], bool]) -> float:
     times = []
     for _ in range(CALLS):
         began = time.monotonic()
         assert call()
         times.append(time.monotonic() - began)
-    return 1000 * statistics.median(times)
+    return 1000 * min(times)
 
 
 def calls(regions: Regions) -> list[float]:
-    return [median_ms(regions.write), median_ms(regions.look_up),
-            1000 * statistics.median(
-                regions.succession() for _ in range(SUCCESSIONS))]
+    """The fastest call shows the distance, even if the machine is busy."""
+    return [fastest_ms(regions.write), fastest_ms(regions.look_up),
+            1000 * min(regions.succession() for _ in range(SUCCESSIONS))]
 
 
 def lose_region(regions: Regions) -> tuple[float, bool]:
@@ -166,7 +177,7 @@ def lose_region(regions: Regions) -> tuple[float, bool]:
     until('the tab leads', lambda: time.monotonic() > ends and page.leads(), 60)
     page.end()
     node.signal(signal.SIGCONT)
-    regions.cluster.leader()
+    regions.cluster.leader(patience=60)
     return took, page.without_s > 0
 
 
@@ -179,9 +190,9 @@ def row(round_trip_ms: int, profile: str) -> str:
         regions.lead_at(2)
         far = calls(regions)
         losses = [lose_region(regions) for _ in range(LOSSES)]
-    except BaseException:
-        lab.print_logs()
-        raise
+    except Exception as error:  # not each kind can leave this process
+        lab.print_logs(10)
+        raise RuntimeError(traceback.format_exc()) from error
     finally:
         lab.end()
     times = [took for took, _ in losses]
@@ -199,8 +210,10 @@ def main() -> None:
           '| lost region, s | the tab stopped |\n' + '| --- ' * 7 + '|',
           flush=True)
     with concurrent.futures.ProcessPoolExecutor(AT_ONCE) as pool:
-        for line in pool.map(row, *zip(*cases)):
-            print(line, flush=True)
+        rows = [pool.submit(row, *case) for case in cases]
+        for one in rows:
+            print(one.exception() or one.result(), flush=True)
+    sys.exit(any(one.exception() for one in rows))
 
 
 if __name__ == '__main__':

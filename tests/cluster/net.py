@@ -120,7 +120,9 @@ class Net:
         while not self.stopping:
             due = min((link.travelling[0][0] - time.monotonic()
                        for link in self.links if link.travelling), default=1)
-            for key, _ in self.selector.select(min(due, 0.005)):
+            # Without delays, the thread has to notice a healed cut.
+            idle = 0.2 if self.delays else 0.005
+            for key, _ in self.selector.select(min(due, idle)):
                 if isinstance(key.data, int):
                     self.accept(key.fileobj, key.data)
                 else:
