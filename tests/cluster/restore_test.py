@@ -1,6 +1,7 @@
 """`restore --together`: one command on each node makes one cluster, or changes
 nothing."""
 import os
+import pathlib
 import shutil
 import signal
 
@@ -133,5 +134,29 @@ def nothing_changes_without_agreement(lab):
     assert Relay(cluster).lease > above
 
 
+def an_encrypted_backup_restores_all_nodes(lab):
+    key, folder = (pathlib.Path(lab.folder, name) for name in ('key', 'saved'))
+    key.touch(0o600)
+    key.write_text(os.urandom(32).hex() + '\n')
+    folder.mkdir()
+    cluster = with_files(lab, lab.cluster(
+        start=False, data_key_file=key, backup_dir=folder,
+        backup_every='300ms'))
+    lab.baton(cluster, 'state', 'set', 'acme/needle', 'theme', 'dark')
+    written = cluster.leader().status().self.commit
+    follower = cluster.followers()[0]
+    until('a backup', lambda: follower.status().backup.revision >= written)
+    path = folder / follower.status().backup.file
+    for node in cluster:
+        node.kill()
+    ends([begin(lab, node, path) for node in cluster], 0)
+    for one in (*folder.iterdir(), *pathlib.Path(follower.data).rglob('*')):
+        assert not one.is_file() or b'needle' not in one.read_bytes(), one
+    cluster.start()
+    equal('a key', lab.plain(cluster, 'state', 'get', 'acme/needle',
+                             'theme')[0].strip(), 'dark')
+
+
 if __name__ == '__main__':
-    run([one_command_on_each_node, nothing_changes_without_agreement])
+    run([one_command_on_each_node, nothing_changes_without_agreement,
+         an_encrypted_backup_restores_all_nodes])
