@@ -89,10 +89,11 @@ static void print_next(const struct site *site, const struct site_machines *all)
     }
     (void)printf(
         "\nKeep a copy of these in a safe place, off the nodes:\n"
-        "  %s/authority   its key admits machines to the cluster\n"
+        "  %s/authority   ca.key admits machines to the cluster, and without\n"
+        "  %*s             data.key no disk or snapshot can be read\n"
         "  %s/admin       its token may do anything\n"
         "Each node saves a snapshot every hour. Copy those off the machines.\n",
-        dir, dir);
+        dir, (int)strlen(dir), "", dir);
 }
 
 static int write_all(struct site *site, const struct site_machines *all)

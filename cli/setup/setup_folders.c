@@ -19,7 +19,8 @@ const struct site_form site_forms[CERT_CLIENT + 1] = {
     [CERT_CLIENT] = {"ca.pem", "client.pem"},
 };
 
-static const char *const node_secrets[] = {"secret", "http.token", NULL};
+static const char *const node_secrets[] = {"secret", "data.key", "http.token",
+                                           NULL};
 static const char *const relay_secrets[] = {"relay.token", "relay-mesh.secret",
                                             "relay-users.secret",
                                             "relay-http.token", NULL};
@@ -28,6 +29,7 @@ static const char *const admin_secrets[] = {"http.token", "relay-http.token",
 static const char *const no_secrets[] = {NULL};
 
 static const char nodes_share[] = "data = $HERE/data\n"
+                                  "data-key-file = $HERE/data.key\n"
                                   "tls-ca = $HERE/ca.pem\n"
                                   "tls-cert-key = $HERE/node.pem\n"
                                   "secret-file = $HERE/secret\n"

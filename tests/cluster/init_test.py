@@ -145,7 +145,10 @@ def copy_start_done(lab):
         node.start()
     baton(lab, 'context', 'add', 'shop', 'cluster/admin')
     baton(lab, 'status', '--wait', '30s')
-    baton(lab, 'state', 'set', 'acme/alice', 'key', '1')
+    baton(lab, 'state', 'set', 'acme/alice', 'key', 'confidential')
+    for node in site.cluster:
+        with open(node.data + '/journal', 'rb') as file:
+            assert b'confidential' not in file.read()
     says(baton(lab, '--token-file', '', 'sessions', code=4), 'No identity')
     node = site.cluster.leader()
     until('a snapshot', lambda: glob.glob(node.data + '/../backups/*.snap'))

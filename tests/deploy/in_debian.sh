@@ -194,7 +194,8 @@ folders_of_init_run_as_services() {
     done
     baton --context cluster/admin status --wait 2m >/srv/last.log
     soon relay_serves /readyz
-    [[ $(stat -c '%U:%G %a' /etc/baton/secret) == 'root:baton 640' ]]
+    soon compgen -G '/var/backups/baton/*.snap'
+    [[ $(stat -c '%U:%G %a' /etc/baton/data.key) == 'root:baton 640' ]]
     if runuser -u baton-relay -- test -r /etc/baton/node.pem; then false; fi
     baton cert renew >/srv/last.log
     sh cluster/node1/install.sh >/srv/last.log

@@ -242,7 +242,9 @@ def next_backup(machine):
 def lose_all_data(site):
     """Only sessions from after the snapshot may be lost."""
     acknowledged = site.work.opener.acknowledged
+    site.variables['BATON_DATA_KEY_FILE'] = 'cluster/authority/data.key'
     site.follow(RECOVERY + 'Save a snapshot')
+    del site.variables['BATON_DATA_KEY_FILE']
     saved_n = len(acknowledged)
     shutil.copy(next_backup(site.machines[2]), site.desk.root + '/baton.snap')
     for machine in site.machines.values():
@@ -290,6 +292,10 @@ def main():
         work = go_through(site, space, (
             add_a_program, renew_certificates, replace_authority,
             lose_a_majority, lose_all_data, lose_a_disk))
+        in_clear = site.shell(site.desk, 'grep -rlaF kept %s/node*/var %s' % (
+            lab.folder, site.desk.root + '/baton.snap'), 0)
+        equal('files with a namespace in clear',
+              (in_clear.returncode, in_clear.stdout), (1, ''))
         equal('leases of the opener, of which only a new generation ends one',
               work.opener.leases, 3)
 
