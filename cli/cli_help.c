@@ -41,9 +41,26 @@ const struct verb cli_verbs[] = {
      "            Exit code 4: it has a leader, but isn't healthy\n"
      "\n"
      "  baton status\n"
-     "  systemctl restart batond && baton status --wait 5m\n"
      "  baton --json status | jq '.nodes[] | select(.role == \"leader\").id'\n",
      cli_status},
+    {"health", "[--wait [TIME]]", "says whether any one node may fail",
+     "Exit code 0: the cluster survives the loss of any one node; 4: it has a\n"
+     "leader, but may not; 3: it has none. Each reason comes with what to do.\n"
+     "\n"
+     "  --wait    waits until it does, up to TIME; default: 5m\n"
+     "\n"
+     "  baton health --wait && ssh 10.0.0.1 systemctl restart batond\n",
+     cli_health},
+    {"doctor", "[--skip NAME,...]", "finds risks in a running cluster",
+     "Examines members, versions, clocks, certificates, disks, limits, "
+     "backups\n"
+     "and settings, and says what to do. It changes nothing. Exit code 0: no\n"
+     "findings; 4: some; 3: no leader. For a stopped node, use batond doctor.\n"
+     "\n"
+     "  --skip    accepts the findings of these names\n"
+     "\n"
+     "  baton doctor --skip no_tls,http_open\n",
+     cli_doctor},
     {"top", "", "shows the cluster live, like the page of a node",
      "Shows the nodes with their lag, alarms, charts of the last hour, Raft\n"
      "elections, false claims, leaders and the latest events. A red bar marks "
@@ -427,12 +444,21 @@ const struct verb cli_verbs[] = {
      "  baton transfer 2\n", cli_transfer},
     {"member",
      "list | add NODE --peer HOST:PORT --client HOST:PORT [--http HOST:PORT] | "
-     "promote NODE | remove NODE",
-     "lists, adds, promotes or removes nodes",
+     "promote NODE | remove NODE | replace NODE [--client HOST:PORT]",
+     "lists, adds, promotes, removes or replaces nodes",
      "A new node starts as a learner, without a vote. Promote it when its "
      "APPLIED in\n"
      "baton status is that of the others.\n"
      "\n"
+     "replace puts a running node with an empty data directory in NODE's "
+     "place.\n"
+     "If it is interrupted, or exits with 3, run it again.\n"
+     "\n"
+     "  --client  replace: the new node, if it has another id or address\n"
+     "  --peer    replace: its address in `peers`, if it is of release 0.3.0\n"
+     "  --wait    replace: the longest time for all steps, 30m\n"
+     "\n"
+     "  baton member replace 3\n"
      "  baton member add 4 --peer 10.0.0.4:7101 --client 10.0.0.4:7201\n"
      "  baton member promote 4\n",
      cli_member},

@@ -2,6 +2,7 @@
 
 #include <poll.h>
 #include <signal.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 
 #include "host/clock.h"
@@ -15,10 +16,12 @@ static void *look(void *arg)
     struct disk_space *d = arg;
     for (;;) {
         struct statvfs disk;
-        if (statvfs(d->path, &disk) == 0) {
+        struct statfs kind;
+        if (statvfs(d->path, &disk) == 0 && statfs(d->path, &kind) == 0) {
             (void)pthread_mutex_lock(&d->lock);
-            d->free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
-            d->size_bytes = (uint64_t)disk.f_blocks * disk.f_frsize;
+            d->last.free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
+            d->last.size_bytes = (uint64_t)disk.f_blocks * disk.f_frsize;
+            d->last.file_system = (uint32_t)kind.f_type;
             d->answered_ms = host_now_ms();
             (void)pthread_mutex_unlock(&d->lock);
         }
@@ -47,19 +50,27 @@ bool disk_space_start(struct disk_space *d, const char *path)
     return started;
 }
 
+struct disk_answer disk_space_last(struct disk_space *d)
+{
+    (void)pthread_mutex_lock(&d->lock);
+    const struct disk_answer last = d->last;
+    (void)pthread_mutex_unlock(&d->lock);
+    return last;
+}
+
 void disk_space_metrics(struct disk_space *d, struct exposition *x)
 {
     (void)pthread_mutex_lock(&d->lock);
     const struct metric sizes[] = {
         {"disk_free_bytes",
          "Free space on the data's disk, without root's reserve.",
-         d->free_bytes},
-        {"disk_size_bytes", "Size of the data's disk.", d->size_bytes},
+         d->last.free_bytes},
+        {"disk_size_bytes", "Size of the data's disk.", d->last.size_bytes},
     };
     const struct metric age = {"disk_answer_age_seconds",
                                "Time since the disk last told its free space.",
                                (host_now_ms() - d->answered_ms) * 1000};
-    const bool known = d->size_bytes != 0;
+    const bool known = d->last.size_bytes != 0;
     (void)pthread_mutex_unlock(&d->lock);
     if (known) {
         exposition_put_all(x, sizes, countof(sizes));

@@ -12,17 +12,23 @@
 
 #include "proto/text/exposition.h"
 
+struct disk_answer {
+    uint64_t free_bytes;
+    uint64_t size_bytes;  /* 0: no answer yet */
+    uint32_t file_system; /* f_type of statfs() */
+};
+
 struct disk_space {
     const char *path;
     pthread_mutex_t lock; /* for the fields below; never held during a call */
-    uint64_t free_bytes;
-    uint64_t size_bytes;  /* 0: no answer yet */
+    struct disk_answer last;
     uint64_t answered_ms; /* at first, the time of the start */
 };
 
 /* `d` and `path` must stay valid until the process ends. False: no thread;
  * the metrics then show a disk that never answers. */
 MUST_USE bool disk_space_start(struct disk_space *d, const char *path);
+struct disk_answer disk_space_last(struct disk_space *d);
 void disk_space_metrics(struct disk_space *d, struct exposition *x);
 
 #endif

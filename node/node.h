@@ -25,6 +25,7 @@
 #include "store/store.h"
 #include "transport/transport.h"
 
+struct Pb__Checkup;
 struct exposition;
 struct node;
 
@@ -110,7 +111,10 @@ struct node_options {
     void *log_arg;
     /* Adds the metrics of process and disk, without blocking. May be NULL. */
     void (*host_metrics)(void *arg, struct exposition *x);
-    void *host_metrics_arg;
+    /* Adds the disk's space and the settings, likewise. Texts stay the host's.
+     */
+    void (*host_checkup)(void *arg, struct Pb__Checkup *out);
+    void *host_metrics_arg; /* for both */
 };
 
 /* Sets defaults for all but id, cluster, members, seed and log. */

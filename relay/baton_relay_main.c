@@ -11,20 +11,24 @@
 
 #include "client/baton.h"
 #include "client/system.h"
+#include "client/token.h"
 #include "host/descriptors.h"
 #include "host/notify.h"
 #include "host/process_use.h"
+#include "host/settings/dry_run.h"
 #include "host/settings/file.h"
 #include "host/signals.h"
 #include "host/version.h"
 #include "proto/codec.h"
 #include "proto/text/utf8.h"
+#include "relay/backend/webhook.h"
 #include "relay/edge/edge.h"
 #include "relay/feed/reporter.h"
 #include "relay/mapping.h"
 #include "relay/relay_config.h"
 #include "relay/uplinks.h"
 #include "transport/http/http_guard.h"
+#include "transport/stream/places.h"
 #include "transport/tls/tls.h"
 
 extern char **environ;
@@ -136,7 +140,9 @@ static bool open_keys(struct relay *r, char *error)
     if (r->source == NULL) {
         (void)snprintf(error, ERROR_BYTES, "out of memory or descriptors");
     }
-    return r->source != NULL && load_keys(r, error);
+    return r->source != NULL &&
+           (dry_run_refused("keys") || load_keys(r, error) ||
+            dry_run_goes_on(NULL, error));
 }
 
 static void tell_reloaded(const char *what, bool done, const char *error)
@@ -254,6 +260,13 @@ static const char *find_web(struct relay *r)
     return NULL;
 }
 
+/* Returns false, unless a dry run goes on. */
+static bool complain(const char *name, const char *why, char *error)
+{
+    (void)snprintf(error, ERROR_BYTES, "%.32s: %.900s", name, why);
+    return dry_run_goes_on(name, error);
+}
+
 /* libbaton and the backplane read these files themselves, but can't log. */
 static bool open_cluster_tls(struct relay *r, char *error)
 {
@@ -266,12 +279,10 @@ static bool open_cluster_tls(struct relay *r, char *error)
         return true;
     }
     r->cluster_tls = tls_open(&files, &wrong, why);
-    if (r->cluster_tls == NULL) {
-        (void)snprintf(
-            error, ERROR_BYTES, "%s: %s",
-            wrong == files.ca ? "cluster-tls-ca" : "cluster-tls-cert-key", why);
-    }
-    return r->cluster_tls != NULL;
+    return r->cluster_tls != NULL ||
+           complain(wrong == files.ca ? "cluster-tls-ca"
+                                      : "cluster-tls-cert-key",
+                    why, error);
 }
 
 /* Otherwise a wrong file would show only when a connection fails. */
@@ -281,8 +292,8 @@ static bool check_authorities(const struct relay_config *c, char *error)
                                     {"webhook-ca", c->webhook_ca}};
     char why[TLS_WHY_BYTES];
     for (size_t i = 0; i < countof(files); i++) {
-        if (files[i][1][0] != 0 && !tls_check_authorities(files[i][1], why)) {
-            (void)snprintf(error, ERROR_BYTES, "%s: %s", files[i][0], why);
+        if (files[i][1][0] != 0 && !tls_check_authorities(files[i][1], why) &&
+            !complain(files[i][0], why, error)) {
             return false;
         }
     }
@@ -295,11 +306,7 @@ static bool open_guard(struct relay *r, char *error)
                                            .cert_key = ""};
     struct http_guard_fault fault;
     r->guard = http_guard_open(files, &fault);
-    if (r->guard == NULL) {
-        (void)snprintf(error, ERROR_BYTES, "%.32s: %.900s", fault.setting,
-                       fault.why);
-    }
-    return r->guard != NULL;
+    return r->guard != NULL || complain(fault.setting, fault.why, error);
 }
 
 static uint64_t random_seed(void)
@@ -406,11 +413,52 @@ static bool open_edge(struct relay *r, char *error)
     return false;
 }
 
+static bool read_files(struct relay *r, char *error)
+{
+    return open_keys(r, error) && check_authorities(&r->config, error) &&
+           open_cluster_tls(r, error) && open_guard(r, error);
+}
+
+/* The dry run's part of open_uplinks() and open_edge(), by the same readers. */
+static bool judge_rest(const struct relay_config *c, char *error)
+{
+    static struct cluster_token token;
+    static struct tls_public *certificate;
+    char why[ERROR_BYTES];
+    const bool has_backplane = !dry_run_refused("backplane") &&
+                               !dry_run_refused("mesh-listen") &&
+                               !dry_run_refused("advertise");
+    return (token_file_open(&token, c->cluster_token_file, why, sizeof why) ||
+            complain("cluster-token-file", why, error)) &&
+           (!has_backplane || uplinks_check_backplane(c, why, sizeof why) ||
+            dry_run_goes_on(NULL, why)) &&
+           (c->webhook_secret_file[0] == 0 ||
+            webhook_check_secret(c->webhook_secret_file, why, sizeof why) ||
+            complain("webhook-secret-file", why, error)) &&
+           (c->tls_cert[0] == 0 || c->tls_key[0] == 0 ||
+            http_certificate_read(&certificate, c->tls_cert, c->tls_key, why) ||
+            dry_run_goes_on(NULL, why)) &&
+           (places_check(c->listen, why, sizeof why) ||
+            complain("listen", why, error));
+}
+
+static _Noreturn void end_dry_run(struct relay *r, enum settings_result read,
+                                  char *error)
+{
+    if (read == SETTINGS_WRONG || !read_files(r, error) ||
+        !judge_rest(&r->config, error)) {
+        const bool goes_on = dry_run_goes_on(NULL, error);
+        ASSERT(goes_on);
+    }
+    check_folder("web", r->config.web);
+    check_folder("demo", r->config.demo);
+    dry_run_end();
+}
+
 static bool open_all(struct relay *r, char *error)
 {
-    if (!open_keys(r, error) || !check_authorities(&r->config, error) ||
-        !open_cluster_tls(r, error) || !open_guard(r, error) ||
-        !open_uplinks(r, error) || !open_edge(r, error)) {
+    if (!read_files(r, error) || !open_uplinks(r, error) ||
+        !open_edge(r, error)) {
         return false;
     }
     r->files = look_at_files(&r->config);
@@ -568,13 +616,17 @@ static void end(struct relay *r, int code)
 int main(int argc, char **argv)
 {
     static struct relay r;
-    const struct settings_source source = {argc, argv, environ};
+    struct settings_source source = {argc, argv, environ};
     char error[ERROR_BYTES] = "";
     process_use_start();
+    dry_run_take_flag(&source);
     enum settings_result read =
         relay_config_read(&r.config, &source, error, sizeof error);
     if (read == SETTINGS_DONE) {
         return 0;
+    }
+    if (dry_run_is_on()) {
+        end_dry_run(&r, read, error);
     }
     if (read == SETTINGS_WRONG) {
         char shown[ERROR_BYTES];

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "host/settings/dry_run.h"
 #include "proto/codec.h"
 #include "proto/text/address.h"
 #include "proto/text/canon.h"
@@ -174,13 +175,14 @@ struct relay_check {
     size_t error_bytes;
 };
 
+/* Returns false, unless a dry run goes on. */
 static bool complain(const struct relay_check *k, const char *name,
                      const char *what)
 {
     char named[SETTINGS_NAMED_BYTES];
     relay_config_where(k->c, name, named);
     (void)snprintf(k->error, k->error_bytes, "%s: %s", named, what);
-    return false;
+    return dry_run_goes_on(name, k->error);
 }
 
 struct setting_pair {
@@ -211,7 +213,9 @@ static bool check_pairs(const struct relay_check *k)
         bool first = p->value[0] != 0;
         (void)snprintf(what, sizeof what, "needs %s",
                        first ? p->other_name : p->name);
-        return complain(k, first ? p->name : p->other_name, what);
+        if (!complain(k, first ? p->name : p->other_name, what)) {
+            return false;
+        }
     }
     return true;
 }
@@ -317,8 +321,10 @@ static bool check_map(const struct relay_check *k)
         .endpoints = cluster_map_endpoints((struct cluster_setting){
             c->endpoints[0] == 0 ? NULL : c->endpoints, endpoints}),
     };
-    return cluster_map_read(&c->map, &from, k->error, k->error_bytes) &&
-           check_mesh_ports(k, "mesh-listen", c->mesh_listen) &&
+    if (!cluster_map_read(&c->map, &from, k->error, k->error_bytes)) {
+        return dry_run_goes_on("cluster-map", k->error);
+    }
+    return check_mesh_ports(k, "mesh-listen", c->mesh_listen) &&
            check_mesh_ports(k, "advertise", c->advertise);
 }
 
@@ -354,29 +360,23 @@ static bool check_profile(const struct relay_check *k)
 static bool check_keys(const struct relay_check *k)
 {
     const struct relay_config *c = k->c;
-    if (c->keys[0] == 0 && c->secret_file[0] == 0 && c->keys_url[0] == 0) {
-        return complain(k, "keys",
-                        "needed: --keys FILE (baton-token new-key makes one), "
-                        "--keys-url URL or --secret-file FILE");
-    }
-    if (strncmp(c->keys, "https://", 8) == 0) {
-        return complain(k, "keys",
-                        "expected a file: keys-url takes an address");
-    }
-    if (c->ignore_scope != 0 && strcmp(c->scope_claim, "scope") == 0) {
-        return complain(k, "ignore-scope", "contradicts scope-claim = scope");
-    }
-    if (binding_of(c) == TOKEN_BINDING_CHECK &&
-        strcasecmp(c->device_keys, "check") != 0) {
-        return complain(k, "device-keys", "expected check, require or lenient");
-    }
     const char *fault =
         c->keys_url[0] == 0 ? NULL : token_fetch_fault(c->keys_url);
-    if (fault != NULL) {
-        return complain(k, "keys-url", fault);
-    }
-    return c->keys_url_ca[0] == 0 || c->keys_url[0] != 0 ||
-           complain(k, "keys-url-ca", "needs keys-url");
+    return (c->keys[0] != 0 || c->secret_file[0] != 0 || c->keys_url[0] != 0 ||
+            complain(k, "keys",
+                     "needed: --keys FILE (baton-token new-key makes one), "
+                     "--keys-url URL or --secret-file FILE")) &&
+           (strncmp(c->keys, "https://", 8) != 0 ||
+            complain(k, "keys",
+                     "expected a file: keys-url takes an address")) &&
+           (c->ignore_scope == 0 || strcmp(c->scope_claim, "scope") != 0 ||
+            complain(k, "ignore-scope", "contradicts scope-claim = scope")) &&
+           (binding_of(c) != TOKEN_BINDING_CHECK ||
+            strcasecmp(c->device_keys, "check") == 0 ||
+            complain(k, "device-keys", "expected check, require or lenient")) &&
+           (fault == NULL || complain(k, "keys-url", fault)) &&
+           (c->keys_url_ca[0] == 0 || c->keys_url[0] != 0 ||
+            complain(k, "keys-url-ca", "needs keys-url"));
 }
 
 static bool check_webhook(const struct relay_check *k)
@@ -385,9 +385,10 @@ static bool check_webhook(const struct relay_check *k)
     const char *const urls[][2] = {{"webhook-url", c->webhook_url},
                                    {"backend-url", c->backend_url}};
     for (size_t i = 0; i < countof(urls); i++) {
-        if (urls[i][1][0] != 0 && !webhook_url_is_good(urls[i][1])) {
-            return complain(k, urls[i][0],
-                            "expected https://HOST/PATH or http://HOST/PATH");
+        if (urls[i][1][0] != 0 && !webhook_url_is_good(urls[i][1]) &&
+            !complain(k, urls[i][0],
+                      "expected https://HOST/PATH or http://HOST/PATH")) {
+            return false;
         }
     }
     return c->webhook_ca[0] == 0 || c->webhook_url[0] != 0 ||
@@ -477,7 +478,9 @@ static bool check_names(const struct relay_check *k)
                 what, sizeof what, "expected %s of at most 128 bytes%s%s%s",
                 is_label ? "text" : "a name", is_label ? "" : ", without /",
                 known ? ": it has " : "", has);
-            return complain(k, names[i].setting, what);
+            if (!complain(k, names[i].setting, what)) {
+                return false;
+            }
         }
     }
     return true;
@@ -495,13 +498,11 @@ static bool check(const struct relay_check *k)
     if (!check_names(k) || !check_map(k) || !check_webhook_events(k)) {
         return false;
     }
-    if (!log_level_from(c->log_level, &k->c->level)) {
-        return complain(k, "log-level", "expected error, warn, info or debug");
-    }
-    if (!log_format_from(c->log_format, &k->c->format)) {
-        return complain(k, "log-format", "expected text or json");
-    }
-    return check_profile(k);
+    return (log_level_from(c->log_level, &k->c->level) ||
+            complain(k, "log-level", "expected error, warn, info or debug")) &&
+           (log_format_from(c->log_format, &k->c->format) ||
+            complain(k, "log-format", "expected text or json")) &&
+           check_profile(k);
 }
 
 enum settings_result relay_config_read(struct relay_config *out,

@@ -34,8 +34,8 @@ static void log_as(const struct uplinks *u, const struct uplink *up)
 struct uplink_opening {
     const struct uplinks_options *o;
     const struct cluster_map *map;
-    uint32_t at; /* the cluster's index in the map */
-    struct uplink *up;
+    uint32_t at;       /* the cluster's index in the map */
+    struct uplink *up; /* NULL: only judge the settings */
     char *error;
     size_t error_bytes;
 };
@@ -91,6 +91,9 @@ static bool open_backplane(const struct uplink_opening *k)
         .secret_file = given(c->mesh_secret_file),
         .answer_ms = (uint32_t)min_u64(c->ttl_ms / 2, 10000),
     };
+    if (k->up == NULL) {
+        return backplane_check(&o, k->error, k->error_bytes);
+    }
     k->up->backplane = backplane_open(&o, k->error, k->error_bytes);
     return k->up->backplane != NULL;
 }
@@ -159,6 +162,15 @@ bool uplinks_open(struct uplinks *u, const struct uplinks_options *options,
     }
     log_as(u, NULL);
     return true;
+}
+
+bool uplinks_check_backplane(const struct relay_config *c, char *error,
+                             size_t error_bytes)
+{
+    const struct uplinks_options o = {.config = c};
+    struct uplink_opening k = {.o = &o, .error_bytes = error_bytes};
+    k.error = error;
+    return open_backplane(&k);
 }
 
 static void tell_mapped(const struct uplinks *u, uint32_t at)

@@ -58,6 +58,9 @@ struct uplinks {
 MUST_USE bool uplinks_open(struct uplinks *u,
                            const struct uplinks_options *options, char *error,
                            size_t error_bytes);
+/* Judges the backplane's settings and files, and opens nothing. */
+MUST_USE bool uplinks_check_backplane(const struct relay_config *c, char *error,
+                                      size_t error_bytes);
 /* Opens one more uplink. False: nothing changed, and `error` has a sentence. */
 MUST_USE bool uplinks_add(struct uplinks *u, const struct mapped_cluster *c,
                           char *error, size_t error_bytes);

@@ -152,6 +152,10 @@ struct store_checkpoint {
 struct store *store_open(const struct store_options *options,
                          struct store_boot *out_boot, char *error,
                          size_t error_bytes);
+/* Makes the checks of store_open() that need no lock, and changes nothing: the
+ * directory's owner, and that we may write its files. */
+MUST_USE bool store_check(const struct store_options *options, char *error,
+                          size_t error_bytes);
 
 /* Draws this start's lineage number (proto/lineage.h); call it right after
  * store_open(). `seen` is the node's last record in the registry, as far as

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -111,13 +112,18 @@ static struct store *make(const struct store_options *options)
     return s;
 }
 
-static bool open_dir(struct store *s, char *error, size_t error_bytes)
+static bool make_dir(struct store *s, char *error, size_t error_bytes)
 {
     if (s->options.create && mkdir(s->dir, 0700) != 0 && errno != EEXIST) {
         (void)snprintf(error, error_bytes, "%s: cannot be made (%s)", s->dir,
                        strerror(errno));
         return false;
     }
+    return true;
+}
+
+static bool open_dir(struct store *s, char *error, size_t error_bytes)
+{
     s->dir_fd = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (s->dir_fd < 0) {
         (void)snprintf(error, error_bytes, "%s: cannot be opened (%s)", s->dir,
@@ -255,7 +261,7 @@ static bool open_files(struct store *s, char *error, size_t error_bytes)
 {
     /* Checked before locking, so that a foreign directory stays untouched, and
      * again when no other process can write it. */
-    if (!open_dir(s, error, error_bytes) ||
+    if (!make_dir(s, error, error_bytes) || !open_dir(s, error, error_bytes) ||
         !find_identity(s, error, error_bytes) ||
         !lock_dir(s, error, error_bytes)) {
         return false;
@@ -269,6 +275,60 @@ static bool open_files(struct store *s, char *error, size_t error_bytes)
     }
     return make_identity(s, error, error_bytes) &&
            clear_database(s, error, error_bytes);
+}
+
+/* Returns why mkdir() would fail for a path that doesn't exist, or 0. */
+static int why_not_made(const char *dir)
+{
+    char *copy = strdup(dir);
+    ASSERT(copy != NULL);
+    const int rc = access(dirname(copy), W_OK | X_OK) == 0 ? 0 : errno;
+    free(copy);
+    return rc;
+}
+
+static bool may_write(const struct store *s, char *error, size_t error_bytes)
+{
+    static const char *const names[] = {".",
+                                        STORE_FILE_LOCK,
+                                        STORE_FILE_DATA,
+                                        STORE_FILE_READERS,
+                                        STORE_FILE_JOURNAL,
+                                        STORE_FILE_SEAL};
+    for (size_t i = 0; i < countof(names); i++) {
+        if (faccessat(s->dir_fd, names[i], R_OK | W_OK, 0) != 0 &&
+            errno != ENOENT) {
+            (void)snprintf(error, error_bytes, "%s/%s: cannot be written (%s)",
+                           s->dir, i == 0 ? "" : names[i], strerror(errno));
+            return false;
+        }
+    }
+    return true;
+}
+
+bool store_check(const struct store_options *options, char *error,
+                 size_t error_bytes)
+{
+    struct stat st;
+    if (options->create && lstat(options->dir, &st) != 0) {
+        const int rc = errno == ENOENT ? why_not_made(options->dir) : errno;
+        (void)snprintf(error, error_bytes, "%s: cannot be made (%s)",
+                       options->dir, strerror(rc));
+        return rc == 0;
+    }
+    struct store *s = make(options);
+    if (s == NULL) {
+        (void)snprintf(error, error_bytes, "%s: " STORE_NO_MEMORY,
+                       options->dir);
+        return false;
+    }
+    const bool good =
+        open_dir(s, error, error_bytes) &&
+        find_identity(s, error, error_bytes) &&
+        may_write(s, error, error_bytes) &&
+        (!s->identity.initialised || database_there(s, error, error_bytes));
+    destroy(s);
+    return good;
 }
 
 static int start_thread(pthread_t *out, void *(*run)(void *), struct store *s,

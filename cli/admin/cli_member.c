@@ -1,8 +1,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/admin/cli_replace.h"
 #include "cli/status/cli_view.h"
 #include "proto/text/digits.h"
+
+#define REPLACE_WAIT_MS 1800000u
+#define NO_WAIT         UINT32_MAX /* above all durations */
 
 /* Reads a node id of at least `min`, which is 0 or 1. */
 static int take_node(struct cli *c, const char *text, uint64_t min,
@@ -203,19 +207,46 @@ static int act(struct cli *c, const char *what, uint32_t node,
         op.remove = &node;
         op.n_remove = 1;
     }
-    int rc = cli_connect(c, NULL);
-    return rc == CLI_DONE ? change(c, &op) : rc;
+    return change(c, &op);
 }
 
-static int take_member(struct cli *c, Pb__Member *member, const char **out_what,
-                       const char **out_node)
+struct member_call {
+    const char *what;
+    const char *node;
+    const char *peer;
+    const char *client;
+    const char *http;
+    uint32_t wait_ms;
+};
+
+static int check_options(const struct cli *c, const struct member_call *m)
 {
-    const char *peer = NULL;
-    const char *client = NULL;
-    const char *http = NULL;
-    const struct option_row options[] = {{"--peer", CLI_ADDRESS, &peer},
-                                         {"--client", CLI_ADDRESS, &client},
-                                         {"--http", CLI_ADDRESS, &http},
+    const bool add = strcmp(m->what, "add") == 0;
+    const bool replace = strcmp(m->what, "replace") == 0;
+    if (!add && !replace &&
+        (m->peer != NULL || m->client != NULL || m->http != NULL)) {
+        return cli_usage(c, "--peer, --client and --http are only for member "
+                            "add, and the first two for member replace");
+    }
+    if (replace && m->http != NULL) {
+        return cli_usage(c, "the new node tells its own --http");
+    }
+    if (!replace && m->wait_ms != NO_WAIT) {
+        return cli_usage(c, "--wait is only for member replace");
+    }
+    if (add && (m->peer == NULL || m->client == NULL)) {
+        return cli_usage(c, "a new node needs --peer HOST:PORT and "
+                            "--client HOST:PORT");
+    }
+    return CLI_DONE;
+}
+
+static int take_call(struct cli *c, struct member_call *m)
+{
+    const struct option_row options[] = {{"--peer", CLI_ADDRESS, &m->peer},
+                                         {"--client", CLI_ADDRESS, &m->client},
+                                         {"--http", CLI_ADDRESS, &m->http},
+                                         {"--wait", CLI_MS, &m->wait_ms},
                                          {NULL, OPTION_FLAG, NULL}};
     const char *args[CLI_POSITIONAL_MAX] = {""};
     int n = 0;
@@ -223,51 +254,46 @@ static int take_member(struct cli *c, Pb__Member *member, const char **out_what,
     if (rc != CLI_DONE) {
         return rc;
     }
-    const char *what = args[0];
-    bool add = strcmp(what, "add") == 0;
-    int takes = strcmp(what, "list") == 0 ? 1 : 2;
-    if (takes == 2 && !add && strcmp(what, "promote") != 0 &&
-        strcmp(what, "remove") != 0) {
+    m->what = args[0];
+    m->node = args[1];
+    int takes = strcmp(m->what, "list") == 0 ? 1 : 2;
+    if (takes == 2 && strcmp(m->what, "add") != 0 &&
+        strcmp(m->what, "promote") != 0 && strcmp(m->what, "remove") != 0 &&
+        strcmp(m->what, "replace") != 0) {
         return cli_usage(
             c,
-            "expected list, add NODE, promote NODE or remove NODE, "
-            "not \"%s\"",
-            what);
+            "expected list, add NODE, promote NODE, remove NODE or "
+            "replace NODE, not \"%s\"",
+            m->what);
     }
     if (n != takes) {
         return n < takes ? cli_usage(c, "NODE is missing")
                          : cli_surplus(c, args[takes]);
     }
-    if (!add && (peer != NULL || client != NULL || http != NULL)) {
-        return cli_usage(c, "--peer, --client and --http are only for member "
-                            "add");
-    }
-    if (add && (peer == NULL || client == NULL)) {
-        return cli_usage(c, "a new node needs --peer HOST:PORT and "
-                            "--client HOST:PORT");
-    }
-    member->peer = (char *)(peer != NULL ? peer : "");
-    member->client = (char *)(client != NULL ? client : "");
-    member->http = (char *)(http != NULL ? http : "");
-    *out_what = what;
-    *out_node = args[1];
-    return CLI_DONE;
+    return check_options(c, m);
 }
 
 int cli_member(struct cli *c)
 {
-    Pb__Member member = PB__MEMBER__INIT;
-    const char *what = "";
-    const char *text = "";
-    int rc = take_member(c, &member, &what, &text);
-    if (rc != CLI_DONE) {
-        return rc;
+    struct member_call m = {.wait_ms = NO_WAIT};
+    uint32_t node = 0;
+    int rc = take_call(c, &m);
+    if (rc == CLI_DONE && m.node != NULL) {
+        rc = take_node(c, m.node, 1, &node);
     }
-    if (strcmp(what, "list") == 0) {
-        rc = cli_connect(c, NULL);
+    rc = rc == CLI_DONE ? cli_connect(c, NULL) : rc;
+    if (rc != CLI_DONE || node == 0) {
         return rc == CLI_DONE ? list(c) : rc;
     }
-    uint32_t node = 0;
-    rc = take_node(c, text, 1, &node);
-    return rc == CLI_DONE ? act(c, what, node, &member) : rc;
+    if (strcmp(m.what, "replace") == 0) {
+        const struct replace_order order = {
+            node, m.client, m.peer,
+            m.wait_ms == NO_WAIT ? REPLACE_WAIT_MS : m.wait_ms};
+        return cli_replace(c, &order);
+    }
+    Pb__Member member = PB__MEMBER__INIT;
+    member.peer = (char *)(m.peer != NULL ? m.peer : "");
+    member.client = (char *)(m.client != NULL ? m.client : "");
+    member.http = (char *)(m.http != NULL ? m.http : "");
+    return act(c, m.what, node, &member);
 }

@@ -14,7 +14,7 @@
 #define RETRY_MS   100
 #define NO_WAIT    UINT32_MAX /* above all durations */
 
-static int verdict(const struct cli *c, const struct view *v)
+int cli_status_exit(const struct cli *c, const struct view *v)
 {
     if (view_refusal(v) != NULL) {
         return cli_fail(c, BATON_NOT_ALLOWED, view_refusal(v));
@@ -45,16 +45,30 @@ static void take(struct cli *c, uint32_t timeout_ms, struct view *out)
                        out);
 }
 
-/* Asks until the cluster is healthy, or wait_ms have passed. */
-static void take_healthy(struct cli *c, uint32_t wait_ms, struct view *out)
+static bool is_healthy(const struct health *h)
+{
+    return h->level == HEALTH_GOOD;
+}
+
+static bool survives(const struct health *h)
+{
+    return h->spare_n > 0;
+}
+
+/* Asks until the cluster is good enough, or wait_ms have passed. */
+static void take_until(struct cli *c, bool (*enough)(const struct health *),
+                       uint32_t wait_ms, struct view *out)
 {
     const uint64_t until_ms = client_now_ms() + wait_ms;
-    take(c, c->timeout_ms, out);
-    while (health_judge(out).level != HEALTH_GOOD &&
-           view_refusal(out) == NULL && client_now_ms() < until_ms) {
+    for (;;) {
+        take(c, c->timeout_ms, out);
+        const struct health h = health_judge(out);
+        if (enough(&h) || h.level == HEALTH_REFUSED ||
+            client_now_ms() >= until_ms) {
+            return;
+        }
         view_free(out);
         client_sleep_ms(RETRY_MS);
-        take(c, c->timeout_ms, out);
     }
 }
 
@@ -74,7 +88,7 @@ static int require_health(const struct cli *c, const struct view *v)
 static int once(struct cli *c, uint32_t wait_ms)
 {
     struct view v;
-    take_healthy(c, wait_ms == NO_WAIT ? 0 : wait_ms, &v);
+    take_until(c, is_healthy, wait_ms == NO_WAIT ? 0 : wait_ms, &v);
     /* Nodes that refuse us aren't unreachable, as the table would say. */
     const bool shown = view_refusal(&v) == NULL;
     if (shown && c->json) {
@@ -82,7 +96,7 @@ static int once(struct cli *c, uint32_t wait_ms)
     } else if (shown) {
         view_print(&v, stdout);
     }
-    int code = verdict(c, &v);
+    int code = cli_status_exit(c, &v);
     if (code == CLI_DONE && wait_ms != NO_WAIT) {
         code = require_health(c, &v);
     }
@@ -199,4 +213,58 @@ int cli_status(struct cli *c)
     }
     rc = cli_connect(c, NULL);
     return rc == CLI_DONE ? once(c, wait_ms) : rc;
+}
+
+/* --- baton health --------------------------------------------------------- */
+
+static void print_health(const struct cli *c, const struct view *v,
+                         const struct health *h)
+{
+    struct findings findings = {.n = 0};
+    health_findings(v, &findings);
+    if (c->json) {
+        struct json_writer *w = cli_json_begin();
+        json_put_flag(w, "survives", survives(h));
+        health_json(w, h);
+        findings_json(w, &findings);
+        cli_json_end();
+    } else if (v->best != NULL) {
+        (void)printf("%s  %s\n", h->word, h->text);
+        findings_print(&findings);
+        (void)printf("%s%s", findings.n > 0 ? "\n" : "",
+                     survives(h)
+                         ? "The cluster survives the loss of any one node.\n"
+                         : "");
+        (void)fflush(stdout);
+    }
+    findings_free(&findings);
+}
+
+int cli_health(struct cli *c)
+{
+    static char default_wait[] = "--wait=5m";
+    uint32_t wait_ms = 0;
+    const struct option_row options[] = {{"--wait", CLI_MS, &wait_ms},
+                                         {NULL, OPTION_FLAG, NULL}};
+    const char *args[CLI_POSITIONAL_MAX];
+    struct view v;
+    int n = 0;
+    if (c->argc == 1 && strcmp(c->argv[0], "--wait") == 0) {
+        c->argv[0] = default_wait;
+    }
+    int rc = cli_parse(c, options, 0, args, &n);
+    rc = rc == CLI_DONE ? cli_connect(c, NULL) : rc;
+    if (rc != CLI_DONE) {
+        return rc;
+    }
+    take_until(c, survives, wait_ms, &v);
+    const struct health h = health_judge(&v);
+    print_health(c, &v, &h);
+    rc = cli_status_exit(c, &v);
+    view_free(&v);
+    return rc != CLI_DONE || survives(&h)
+               ? rc
+               : cli_fail(c, BATON_CONFLICT,
+                          "the cluster may not survive the loss of a node, so "
+                          "stop none");
 }

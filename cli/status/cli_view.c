@@ -7,11 +7,13 @@
 #include "client/client.h"
 #include "client/events.h"
 #include "client/logic/logic_route.h"
+#include "client/system.h"
 
 static void ask_node(struct cli *c, uint32_t at, uint64_t tag,
                      uint32_t timeout_ms)
 {
     Pb__GetStatus op = PB__GET_STATUS__INIT;
+    op.checkup = true;
     Pb__ClientRequest request = request_of(&op.base);
     struct baton_call call = {.tag = tag, .timeout_ms = timeout_ms};
     struct ask ask = ask_of(&request);
@@ -31,6 +33,7 @@ static void take_answer(struct cli *c, const struct baton_event *e,
         m->status_result->self != NULL) {
         n->status = m->status_result;
         n->id = m->status_result->node;
+        n->answered_ms = client_now_ms();
         n->memory = client_keep_polled(c->b);
         return;
     }
@@ -66,6 +69,7 @@ static void ask_new(struct cli *c, uint32_t timeout_ms, struct view *v)
         memcpy(v->nodes[i].address, c->b->route.endpoints[i].address,
                ROUTE_ADDRESS_BYTES);
         (void)pthread_mutex_unlock(&c->b->lock);
+        v->nodes[i].asked_ms = client_now_ms();
         ask_node(c, i, i + 1, timeout_ms);
     }
     v->nodes_n = n;
@@ -262,8 +266,16 @@ uint32_t view_best_at(const struct view *v)
     return at;
 }
 
-void view_take_overview(struct cli *c, struct view_question question,
-                        struct view *out)
+bool view_add(struct cli *c, const char *address)
+{
+    (void)pthread_mutex_lock(&c->b->lock);
+    const uint32_t at = route_add(&c->b->route, address);
+    (void)pthread_mutex_unlock(&c->b->lock);
+    return at != ROUTE_NONE;
+}
+
+static void take_both(struct cli *c, struct view_question question,
+                      struct view *out)
 {
     view_take(c, question.timeout_ms, out);
     if (out->best != NULL) {
@@ -272,14 +284,37 @@ void view_take_overview(struct cli *c, struct view_question question,
     }
 }
 
-const struct view_node *view_leader(const struct view *v)
+void view_take_overview(struct cli *c, struct view_question question,
+                        struct view *out)
+{
+    take_both(c, question, out);
+    /* A node that hears no leader names the members only in its overview. */
+    for (size_t i = 0; out->overview != NULL && i < out->overview->n_members;
+         i++) {
+        const Pb__MemberState *m = out->overview->members[i];
+        if (view_find(out, m->node) == NULL) {
+            (void)view_add(c, m->endpoint);
+        }
+    }
+    if (endpoints_n(c) > out->nodes_n) {
+        view_free(out);
+        take_both(c, question, out);
+    }
+}
+
+const struct view_node *view_find(const struct view *v, uint32_t id)
 {
     for (size_t i = 0; i < v->nodes_n; i++) {
-        if (v->nodes[i].status != NULL && v->nodes[i].id == v->leader) {
+        if (v->nodes[i].status != NULL && v->nodes[i].id == id) {
             return &v->nodes[i];
         }
     }
     return NULL;
+}
+
+const struct view_node *view_leader(const struct view *v)
+{
+    return view_find(v, v->leader);
 }
 
 struct cli_age view_age(const struct view *v)

@@ -16,6 +16,9 @@ struct view_node {
     char why[192];
     bool refused; /* by access control */
     uint32_t id;  /* 0: unknown */
+    /* The node made its status between these times of client_now_ms(). */
+    uint64_t asked_ms;
+    uint64_t answered_ms;
     const char *http;
     bool removed; /* it has the cluster's data, but isn't a member */
     bool hidden;  /* duplicate of a node with another address */
@@ -52,6 +55,10 @@ const Pb__Overview *view_ask_overview(struct cli *c, uint32_t at,
                                       void **out_memory);
 /* Returns the index in `nodes` of `best`, which must be set. */
 uint32_t view_best_at(const struct view *v);
+/* Makes later views ask this address, too. False: there is no room for it. */
+bool view_add(struct cli *c, const char *address);
+/* NULL: no node of this number answered. */
+const struct view_node *view_find(const struct view *v, uint32_t id);
 /* NULL: the Raft leader didn't answer. */
 const struct view_node *view_leader(const struct view *v);
 /* Returns the age of `best`; UNTOLD if that's from the Raft leader or NULL. */
@@ -62,6 +69,9 @@ const char *view_refusal(const struct view *v);
 /* True if a node that answered encrypts its directory. */
 bool view_is_encrypted(const struct view *v);
 void view_free(struct view *v);
+/* cli_status.c: returns CLI_DONE if the cluster has a leader. Otherwise it says
+ * why not, and returns the exit code. */
+int cli_status_exit(const struct cli *c, const struct view *v);
 /* cli_view_print.c */
 void view_print(const struct view *v, FILE *to);
 void view_print_json(const struct view *v);

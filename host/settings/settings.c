@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "host/log/log.h"
+#include "host/settings/dry_run.h"
 #include "proto/text/digits.h"
 
 /* --- one value ------------------------------------------------------------ */
@@ -145,7 +146,8 @@ bool settings_set(const struct settings_reading *r, const char *name,
     char meant[SETTINGS_NAME_BYTES];
     const struct setting *s = settings_find(r->s, name);
     if (s != NULL) {
-        return settings_assign(r, s, value, where);
+        return settings_assign(r, s, value, where) ||
+               dry_run_goes_on(name, r->error);
     }
     if (settings_nearest(r->s, name, meant)) {
         (void)snprintf(r->error, r->error_bytes,
@@ -157,7 +159,7 @@ bool settings_set(const struct settings_reading *r, const char *name,
                        "settings",
                        where, name, r->s->program);
     }
-    return false;
+    return dry_run_goes_on(NULL, r->error);
 }
 
 /* --- flags ---------------------------------------------------------------- */
@@ -247,15 +249,31 @@ void settings_named(const struct settings *s, const settings_where *where,
                    at[0] == 0 ? "" : ": ", name);
 }
 
+char *settings_pair(const struct setting *s, const void *values)
+{
+    const char *value = (const char *)values + s->offset;
+    uint64_t number = value[0] != 0;
+    char *pair = NULL;
+    if (is_number(s)) {
+        memcpy(&number, value, sizeof number);
+    }
+    const int n =
+        asprintf(&pair, "%s=%llu", s->name, (unsigned long long)number);
+    ASSERT(n > 0);
+    return pair;
+}
+
 static void print_help(const struct settings *s)
 {
     (void)printf(
         "%s - %s\n\n"
-        "usage: %s [--config FILE] [--NAME VALUE ...]\n"
+        "usage: %s [--check] [--config FILE] [--NAME VALUE ...]\n"
         "       %s --help | --version | --settings\n\n"
         "Each setting is a flag (--name value), an environment variable\n"
         "(%sNAME) or a line in the file (name = value). Flags win over the\n"
-        "environment, which wins over the file.\n\n",
+        "environment, which wins over the file.\n\n"
+        "With --check, it only judges the settings and their files, and exits\n"
+        "with 0 or 2. It changes nothing, so it can run beside a server.\n\n",
         s->program, s->about, s->program, s->program, s->prefix);
     for (size_t i = 0; i < s->table_n; i++) {
         const struct setting *one = &s->table[i];
@@ -341,6 +359,7 @@ enum settings_result settings_read(const struct settings *s,
                                        .environment = source->environment};
     char path[VALUE_BYTES_MAX + 1];
     ASSERT(s->table_n <= SETTINGS_MAX);
+    dry_run_set_settings(s, target);
     if (answered(s, source)) {
         return SETTINGS_DONE;
     }
@@ -357,7 +376,8 @@ enum settings_result settings_read(const struct settings *s,
     }
     bool valid = settings_read_environment(&r);
     for (int i = 1; valid && i < source->argc && source->argv[i] != NULL; i++) {
-        valid = read_flag(&r, source->argv, &i);
+        valid =
+            read_flag(&r, source->argv, &i) || dry_run_goes_on(NULL, r.error);
     }
     use_log_format(&r);
     settings_warn_of_environment(&r);

@@ -110,6 +110,10 @@ const struct setting *settings_find(const struct settings *s, const char *name);
 void settings_named(const struct settings *s, const settings_where *where,
                     const char *name, char out[SETTINGS_NAMED_BYTES]);
 
+/* Returns "name=number" for a row of the table; the caller frees it. A text may
+ * be private, so its number is 1, or 0 if it is empty. */
+char *settings_pair(const struct setting *s, const void *values);
+
 /* Cleans a value as people write it. Returns NULL, or what is wrong with it. ~/
  * becomes the environment's HOME, but an existing path stays unchanged. */
 MUST_USE const char *settings_plain(enum setting_kind kind, const char *value,

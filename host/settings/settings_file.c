@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "host/settings/dry_run.h"
 #include "host/settings/file.h"
 #include "host/settings/settings_inner.h"
 #include "proto/text/value.h"
@@ -84,13 +85,15 @@ static bool cut_comment(const struct file_reading *f, const char *line,
     if (value[0] == '"' || value[0] == '\'') {
         return true;
     }
-    for (const char *at = value; *at != 0; at++) {
+    for (char *at = value; *at != 0; at++) {
         const bool apart = at == value || strchr(blanks, at[-1]) != NULL;
         if (apart && (*at == '#' || (*at == ';' && at[1] != 0))) {
-            return complain(f,
-                            "a comment needs a line of its own, got \"%s\"; if "
-                            "it belongs to the value, put that in quotes",
-                            line);
+            (void)complain(f,
+                           "a comment needs a line of its own, got \"%s\"; if "
+                           "it belongs to the value, put that in quotes",
+                           line);
+            *at = 0;
+            return dry_run_goes_on(NULL, f->r->error);
         }
     }
     return true;
@@ -130,7 +133,7 @@ static bool assign(const struct file_reading *f, const struct setting *s,
         (void)snprintf(f->r->error + n, f->r->error_bytes - n,
                        "; a comment needs a line of its own");
     }
-    return false;
+    return dry_run_goes_on(s->name, f->r->error);
 }
 
 /* Assigns a value. A list may continue on indented lines or by repeating its
@@ -235,7 +238,7 @@ bool settings_read_file(const struct settings_reading *r, const char *path)
     for (char *line = strsep(&rest, "\n"); good && line != NULL;
          line = strsep(&rest, "\n")) {
         f.line++;
-        good = take_line(&f, line);
+        good = take_line(&f, line) || dry_run_goes_on(NULL, r->error);
     }
     file_free(&file);
     return good;

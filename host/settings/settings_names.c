@@ -199,7 +199,7 @@ bool settings_read_environment(const struct settings_reading *r)
             s->kind == SETTING_NUMBER || s->kind == SETTING_SWITCH;
         (void)snprintf(where, sizeof where, "environment: %.*s", (int)n, *e);
         if ((equals[1] != 0 || !is_number) &&
-            !settings_assign(r, s, equals + 1, where)) {
+            !settings_set(r, name, equals + 1, where)) {
             return false;
         }
     }

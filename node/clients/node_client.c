@@ -426,17 +426,29 @@ static void request_status(struct node *n, uint64_t conn,
     Pb__StatusResult result;
     arena_reset(&n->answer);
     status_fill(n, &n->answer, &result);
+    const bool reads_all =
+        node_access_shows(n, node_access_viewer(n), codec_text(""));
     if (request->get_status->overview) {
         const struct overview_question question = {
-            .samples_max = request->get_status->samples,
-            .names =
-                node_access_shows(n, node_access_viewer(n), codec_text(""))};
+            .samples_max = request->get_status->samples, .names = reads_all};
         node_overview(n, question, &n->answer, &result);
+    }
+    if (request->get_status->checkup) {
+        node_checkup(n, reads_all, &n->answer, &result);
     }
     node_access_hide(n, &result);
     answer_init(n, &m, request->id);
     m.result_case = PB__CLIENT_MESSAGE__RESULT_STATUS_RESULT;
     m.status_result = &result;
+    (void)answer_send(n, conn, &m);
+}
+
+static void request_drop_log(struct node *n, uint64_t conn,
+                             const Pb__ClientRequest *request)
+{
+    Pb__ClientMessage m;
+    node_checkpoint_drop_log(n, request->drop_log->through);
+    answer_init(n, &m, request->id);
     (void)answer_send(n, conn, &m);
 }
 
@@ -466,6 +478,9 @@ static void dispatch(struct node *n, uint64_t conn,
         break;
     case PB__CLIENT_REQUEST__OP_GET_STATUS:
         request_status(n, conn, request);
+        break;
+    case PB__CLIENT_REQUEST__OP_DROP_LOG:
+        request_drop_log(n, conn, request);
         break;
     case PB__CLIENT_REQUEST__OP_TRANSFER:
         node_actions_transfer(n, conn, request);

@@ -14,6 +14,7 @@
 #include "host/disk_space.h"
 #include "host/notify.h"
 #include "host/process_use.h"
+#include "host/settings/dry_run.h"
 #include "host/signals.h"
 #include "host/version.h"
 #include "node/backup/backup.h"
@@ -25,7 +26,9 @@
 #include "proto/generation.h"
 #include "proto/text/utf8.h"
 #include "transport/hello.h"
+#include "transport/http/http_guard.h"
 #include "transport/stream/net.h"
+#include "transport/stream/places.h"
 #include "transport/stream/pulse.h"
 
 extern char **environ;
@@ -86,6 +89,8 @@ static uint64_t clock_ms(clockid_t id)
 
 struct batond {
     struct config config;
+    char *pairs[SETTINGS_MAX]; /* the settings in force */
+    size_t pairs_n;
     struct sizing sizing;
     uint64_t shrink_ms;
     uint64_t looking_since_us; /* 0: no answer is due */
@@ -113,14 +118,15 @@ static int fail(const struct batond *b, const char *what, const char *why)
 
 /* --- opening -------------------------------------------------------------- */
 
-/* Reports a valid setting that can't be used. */
+/* Reports a valid setting that can't be used. Returns false, unless a dry run
+ * goes on. */
 static bool complain(const struct batond *b, const char *name, const char *why,
                      char error[ERROR_BYTES])
 {
     char named[SETTINGS_NAMED_BYTES];
     config_where(&b->config, name, named);
     (void)snprintf(error, ERROR_BYTES, "%s: %s", named, why);
-    return false;
+    return dry_run_goes_on(name, error);
 }
 
 static bool read_secret(const struct batond *b, const char *name,
@@ -152,7 +158,7 @@ static bool check_tls(const struct batond *b, char error[ERROR_BYTES])
         .ca = c->tls_ca, .cert_key = c->tls_cert_key, .to_nodes = true};
     const char *wrong = NULL;
     char why[TLS_WHY_BYTES];
-    if (c->tls_ca[0] == 0) {
+    if (c->tls_ca[0] == 0 || c->tls_cert_key[0] == 0) {
         return true;
     }
     struct tls_identity *t = tls_open(&files, &wrong, why);
@@ -205,6 +211,9 @@ static bool open_store(struct batond *b, char *error, size_t error_bytes)
         .wake = on_store,
         .wake_arg = &b->transport,
     };
+    if (dry_run_is_on()) {
+        return c->data[0] == 0 || store_check(&options, error, error_bytes);
+    }
     b->store = store_open(&options, &b->boot, error, error_bytes);
     if (b->store != NULL) {
         log_data_key(b);
@@ -226,6 +235,19 @@ static void host_metrics(void *arg, struct exposition *x)
     struct batond *b = arg;
     process_use_metrics(x);
     disk_space_metrics(&b->disk_space, x);
+}
+
+static void host_checkup(void *arg, Pb__Checkup *out)
+{
+    struct batond *b = arg;
+    const struct disk_answer disk = disk_space_last(&b->disk_space);
+    out->disk_free_bytes = disk.free_bytes;
+    out->disk_size_bytes = disk.size_bytes;
+    out->file_system = disk.file_system;
+    out->http_certificate_ends_ms =
+        tls_public_ends_s(*http_guard_certificate(b->http.guard)) * 1000;
+    out->settings = b->pairs;
+    out->n_settings = b->pairs_n;
 }
 
 static bool open_node(struct batond *b, char *error, size_t error_bytes)
@@ -274,7 +296,9 @@ static bool open_node(struct batond *b, char *error, size_t error_bytes)
     o.watches_per_connection_max = (uint32_t)c->watches_per_connection_max;
     o.log = log_line;
     o.host_metrics = host_metrics;
+    o.host_checkup = host_checkup;
     o.host_metrics_arg = b;
+    b->pairs_n = config_pairs(c, b->pairs);
     o.log_level = (int)c->level;
     struct node_start start = {b->store, &b->boot, clock_ms(CLOCK_BOOTTIME)};
     b->node = node_open(&o, &start, error, error_bytes);
@@ -386,6 +410,34 @@ static int open_all(struct batond *b)
     }
     backup_start(&b->backup, &b->config);
     return 0;
+}
+
+/* The dry run's part of open_all(). */
+static void judge_all(struct batond *b)
+{
+    const struct config *c = &b->config;
+    char why[ERROR_BYTES] = "";
+    char error[ERROR_BYTES];
+    if (!dry_run_refused("id") && !dry_run_refused("cluster") &&
+        !open_store(b, why, sizeof why)) {
+        (void)complain(b, "data", why, error);
+    }
+    for (enum config_listener i = CONFIG_PEER; i <= CONFIG_HTTP; i++) {
+        const struct config_listen l = config_listen(c, i);
+        if (l.address[0] != 0 && !places_check(l.address, why, sizeof why)) {
+            (void)complain(b, l.setting, why, error);
+        }
+    }
+    if (c->backup_dir[0] != 0 && access(c->backup_dir, W_OK | X_OK) != 0) {
+        log_write(LOG_WARN,
+                  "backup_dir_unusable path=\"%s\" action=\"create it, and let "
+                  "the node write there; until then, only backups fail\"",
+                  c->backup_dir);
+    }
+    if (!dry_run_refused("data") &&
+        !net_check_path(c->admin, c->data, why, sizeof why)) {
+        (void)complain(b, "admin", why, error);
+    }
 }
 
 /* --- the loop ------------------------------------------------------------- */
@@ -559,6 +611,7 @@ int main(int argc, char **argv)
     if (argc > 1 && recovery_is_verb(argv[1])) {
         return recovery_run(&source);
     }
+    dry_run_take_flag(&source);
     enum settings_result read =
         config_read(&batond.config, &source, error, sizeof error);
     if (read == SETTINGS_DONE) {
@@ -568,6 +621,9 @@ int main(int argc, char **argv)
         !check_tls(&batond, error) ||
         !http_server_read(&batond.http, &batond.config, error, sizeof error)) {
         char shown[ERROR_BYTES];
+        if (dry_run_goes_on(NULL, error)) {
+            dry_run_end();
+        }
         utf8_show(codec_text(error), shown, sizeof shown);
         (void)fprintf(stderr, "batond: %s\n", shown);
         (void)fflush(stderr);
@@ -576,9 +632,13 @@ int main(int argc, char **argv)
     char who[32];
     (void)snprintf(who, sizeof who, "node=%u", (uint32_t)batond.config.id);
     log_set(who, batond.config.level);
+    batond.sizing = sizing_fit(&batond.config, sizing_limits());
+    if (dry_run_is_on()) {
+        judge_all(&batond);
+        dry_run_end();
+    }
     signals_catch(on_signal);
     descriptors_reserve(batond.config.connections_max + OTHER_DESCRIPTORS);
-    batond.sizing = sizing_fit(&batond.config, sizing_limits());
     int code = open_all(&batond);
     if (code == 0) {
         log_write(

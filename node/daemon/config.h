@@ -91,6 +91,9 @@ struct config {
 enum settings_result config_read(struct config *out,
                                  const struct settings_source *source,
                                  char *error, size_t error_bytes);
+/* Sets settings_pair() of each setting, and returns their number. The texts are
+ * never freed. */
+size_t config_pairs(const struct config *c, char *out[SETTINGS_MAX]);
 /* Returns this node's entry in `members`. */
 const struct node_member *config_self(const struct config *c);
 

@@ -5,6 +5,7 @@
 #include <strings.h>
 #include <xxhash.h>
 
+#include "host/settings/dry_run.h"
 #include "node/daemon/config_inner.h"
 #include "proto/access.h"
 #include "proto/codec.h"
@@ -28,6 +29,7 @@ void config_where(const struct config *c, const char *name,
     settings_named(&config_settings, c->where, name, out);
 }
 
+/* Returns false, unless a dry run goes on. */
 static bool complain(const struct checking *k, const char *name,
                      const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -42,7 +44,7 @@ static bool complain(const struct checking *k, const char *name,
     va_end(args);
     config_where(k->c, name, named);
     (void)snprintf(k->error, k->error_bytes, "%s: %s", named, what);
-    return false;
+    return dry_run_goes_on(name, k->error);
 }
 
 bool config_is_given(const struct config *c, const char *name)
@@ -50,6 +52,14 @@ bool config_is_given(const struct config *c, const char *name)
     const struct setting *s = settings_find(&config_settings, name);
     ASSERT(s != NULL);
     return c->where[s - config_settings.table][0] != 0;
+}
+
+size_t config_pairs(const struct config *c, char *out[SETTINGS_MAX])
+{
+    for (size_t i = 0; i < config_settings.table_n; i++) {
+        out[i] = settings_pair(&config_settings.table[i], c);
+    }
+    return config_settings.table_n;
 }
 
 /* --- lists of addresses --------------------------------------------------- */
@@ -122,7 +132,8 @@ static bool take_address(const struct checking *k,
         return complain(k, list->name, "names node %s twice", id_text);
     }
     if (m == NULL && list != &lists[CONFIG_PEER]) {
-        return complain(k, list->name,
+        return dry_run_refused("peers") ||
+               complain(k, list->name,
                         "names node %s, which `peers` doesn't name", id_text);
     }
     if (m == NULL && k->c->members_n == RAFT_NODES_MAX) {
@@ -192,8 +203,9 @@ struct config_listen config_listen(const struct config *c,
         return (struct config_listen){list->listen_name, own};
     }
     const struct node_member *self = config_self(c);
-    ASSERT(self != NULL);
-    return (struct config_listen){list->name, (const char *)self + list->to};
+    ASSERT(self != NULL || dry_run_is_on());
+    return (struct config_listen){
+        list->name, self == NULL ? "" : (const char *)self + list->to};
 }
 
 static bool check_listening(const struct checking *k)
@@ -204,17 +216,18 @@ static bool check_listening(const struct checking *k)
             continue;
         }
         address_trim(own);
-        if (!address_ok(own, true)) {
-            return complain(k, lists[i].listen_name,
-                            "expected HOST:PORT, got \"%s\"", own);
+        if (!address_ok(own, true) &&
+            !complain(k, lists[i].listen_name, "expected HOST:PORT, got \"%s\"",
+                      own)) {
+            return false;
         }
         for (size_t j = 0; j < countof(lists); j++) {
             struct config_listen other =
                 config_listen(k->c, (enum config_listener)j);
-            if (j != i && strcasecmp(own, other.address) == 0) {
-                return complain(k, lists[i].listen_name,
-                                "has the address of %s, %s", other.setting,
-                                own);
+            if (j != i && strcasecmp(own, other.address) == 0 &&
+                !complain(k, lists[i].listen_name, "has the address of %s, %s",
+                          other.setting, own)) {
+                return false;
             }
         }
     }
@@ -285,19 +298,13 @@ bool config_take_older_cluster(struct config *c, uint64_t cluster_id)
 static bool check_needed(const struct checking *k)
 {
     const struct config *c = k->c;
-    if (c->id == 0) {
-        return complain(k, "id", "needed: --id N");
-    }
-    if (c->data[0] == 0) {
-        return complain(k, "data", "needed: --data DIRECTORY");
-    }
-    if (c->cluster[0] == 0) {
-        return complain(k, "cluster", "needed: --cluster NAME");
-    }
-    if (c->peers[0] == 0) {
-        return complain(k, "peers", "needed: --peers 1=HOST:PORT,2=...");
-    }
-    return true;
+    return (c->id != 0 || complain(k, "id", "needed: --id N")) &&
+           (c->data[0] != 0 ||
+            complain(k, "data", "needed: --data DIRECTORY")) &&
+           (c->cluster[0] != 0 ||
+            complain(k, "cluster", "needed: --cluster NAME")) &&
+           (c->peers[0] != 0 ||
+            complain(k, "peers", "needed: --peers 1=HOST:PORT,2=..."));
 }
 
 /* tests/bench/README.md has the measurements behind these values. */
@@ -322,10 +329,11 @@ static bool take_profile(const struct checking *k)
 }
 
 /* Names the setting that was given rather than one with its default. */
-static bool check_pairs(const struct checking *k)
+static bool check_times(const struct checking *k)
 {
-    struct config *c = k->c;
-    if (c->heartbeat_ms * RAFT_HEARTBEATS_MIN > c->election_ms) {
+    const struct config *c = k->c;
+    if (c->heartbeat_ms * RAFT_HEARTBEATS_MIN > c->election_ms &&
+        !dry_run_refused("election-ms") && !dry_run_refused("heartbeat-ms")) {
         return config_is_given(c, "heartbeat-ms")
                    ? complain(k, "heartbeat-ms",
                               "expected at most a third of election-ms, which "
@@ -336,19 +344,21 @@ static bool check_pairs(const struct checking *k)
                               "which is %llu",
                               (unsigned long long)c->heartbeat_ms);
     }
-    if (c->tls_ca[0] != 0 && c->tls_cert_key[0] == 0) {
-        return complain(k, "tls-ca", "needs tls-cert-key");
-    }
-    if (c->tls_ca[0] == 0 && c->tls_cert_key[0] != 0) {
-        return complain(k, "tls-cert-key", "needs tls-ca");
-    }
-    if (!log_level_from(c->log_level, &c->level)) {
-        return complain(k, "log-level", "expected error, warn, info or debug");
-    }
-    if (!log_format_from(c->log_format, &c->format)) {
-        return complain(k, "log-format", "expected text or json");
-    }
     return true;
+}
+
+static bool check_pairs(const struct checking *k)
+{
+    struct config *c = k->c;
+    return check_times(k) &&
+           (c->tls_ca[0] == 0 || c->tls_cert_key[0] != 0 ||
+            complain(k, "tls-ca", "needs tls-cert-key")) &&
+           (c->tls_cert_key[0] == 0 || c->tls_ca[0] != 0 ||
+            complain(k, "tls-cert-key", "needs tls-ca")) &&
+           (log_level_from(c->log_level, &c->level) ||
+            complain(k, "log-level", "expected error, warn, info or debug")) &&
+           (log_format_from(c->log_format, &c->format) ||
+            complain(k, "log-format", "expected text or json"));
 }
 
 static bool take_release(const struct checking *k)
@@ -493,17 +503,19 @@ static bool check(struct config *c, char *error, size_t error_bytes)
         return false;
     }
     const struct node_member *self = config_self(c);
-    if (self == NULL) {
-        return complain(&k, "peers", "doesn't name this node, %llu",
-                        (unsigned long long)c->id);
+    if (self == NULL && !dry_run_refused("id") &&
+        !complain(&k, "peers", "doesn't name this node, %llu",
+                  (unsigned long long)c->id)) {
+        return false;
     }
     if (!take_addresses(&k, &lists[CONFIG_CLIENT]) ||
         !take_addresses(&k, &lists[CONFIG_HTTP])) {
         return false;
     }
-    if (self->client[0] == 0) {
-        return complain(&k, "clients", "doesn't name this node, %llu",
-                        (unsigned long long)c->id);
+    if (self != NULL && self->client[0] == 0 &&
+        !complain(&k, "clients", "doesn't name this node, %llu",
+                  (unsigned long long)c->id)) {
+        return false;
     }
     if (!check_different(&k) || !check_listening(&k) || !default_admin(&k)) {
         return false;

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "host/settings/dry_run.h"
 #include "transport/http/http.h"
 #include "transport/http/http_guard.h"
 
@@ -31,7 +32,7 @@ static bool complain(const struct config *c, const struct http_guard_fault *f,
     char named[SETTINGS_NAMED_BYTES];
     config_where(c, f->setting, named);
     (void)snprintf(error, error_bytes, "%s: %s", named, f->why);
-    return false;
+    return dry_run_goes_on(f->setting, error);
 }
 
 bool http_server_read(struct http_server *s, const struct config *c,
@@ -41,7 +42,14 @@ bool http_server_read(struct http_server *s, const struct config *c,
                                            .cert_key = c->http_tls_cert_key};
     struct http_guard_fault fault;
     s->guard = http_guard_open(paths, &fault);
-    return s->guard != NULL || complain(c, &fault, error, error_bytes);
+    if (s->guard == NULL && complain(c, &fault, error, error_bytes)) {
+        /* A dry run goes on with the tokens, which the guard reads last. */
+        s->guard = http_guard_open(
+            (struct http_guard_files){.tokens = paths.tokens, .cert_key = ""},
+            &fault);
+        return s->guard != NULL || complain(c, &fault, error, error_bytes);
+    }
+    return s->guard != NULL;
 }
 
 bool http_server_open(struct http_server *s, const struct config *c,

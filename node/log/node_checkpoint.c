@@ -76,7 +76,8 @@ static void trim_log(struct node *n)
     const bool too_long = raft_terms_crowded(n->raft) ||
                           exceeds_share(n, stats_of(n).log_bytes, LOG_SHARE);
     raft_index keep_n = too_long ? 0 : n->options.log_keep_entries;
-    first = first > keep_n ? first - keep_n : 1;
+    first = max_u64(first > keep_n ? first - keep_n : 1,
+                    min_u64(first, n->checkpoints.unwanted + 1));
     n->checkpoints.log_kept =
         !raft_terms_crowded(n->raft) && node_snapshots_need_log(n, first);
     if (n->checkpoints.log_kept) {
@@ -225,6 +226,17 @@ void node_checkpoint_early(struct node *n)
         raft_config_at(n->raft, n->applied) != NULL &&
         entries_get(n->entries, n->applied, &entry)) {
         node_checkpoint(n, &entry);
+    }
+}
+
+void node_checkpoint_drop_log(struct node *n, raft_index through)
+{
+    struct checkpoints *k = &n->checkpoints;
+    k->unwanted = max_u64(k->unwanted, min_u64(through, n->applied));
+    k->log_kept = true;
+    if (k->last.pos.index < k->unwanted) {
+        node_checkpoint_early(n);
+        node_batch_urgent(n);
     }
 }
 

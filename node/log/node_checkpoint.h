@@ -30,6 +30,7 @@ struct checkpoints {
     uint8_t config[CONFIG_BYTES_MAX]; /* of the last one */
     uint64_t batch;                   /* batch that contains it; 0: on disk */
     raft_index stored;                /* index of the last one on disk */
+    raft_index unwanted;              /* no log is kept up to this index */
     struct state_hash hashes[HASHES_MAX]; /* oldest first */
     uint64_t tail_bytes; /* of the entries applied since the last one */
     uint32_t hashes_n;
@@ -64,6 +65,10 @@ uint32_t node_checkpoint_rows(const struct node *n);
 /* Takes one at the applied index, unless something is in the way, such as
  * another one that isn't stored yet. */
 void node_checkpoint_early(struct node *n);
+/* Works towards a log that begins after this entry; call it until it does. A
+ * removed node's number is free once no member's log has the removal: a node
+ * that replayed it would take the number's new owner for one that lost data. */
+void node_checkpoint_drop_log(struct node *n, raft_index through);
 void node_checkpoint_stored(struct node *n);
 /* The disk has this one, from before our start or from a snapshot. */
 void node_checkpoint_set(struct node *n, const struct store_checkpoint *c);

@@ -1,5 +1,6 @@
 #include "node/node_state.h"
 #include "node/reads/node_usage.h"
+#include "raft/config.h"
 
 static void fill_fullest(const struct node *n, struct arena *a, Pb__Overview *o)
 {
@@ -35,4 +36,39 @@ void node_overview(struct node *n, struct overview_question question,
     }
     turn_charge(n, WORK_BYTE, o->n_samples * sizeof(Pb__Sample));
     out->overview = o;
+}
+
+void node_checkup(struct node *n, bool whole, struct arena *a,
+                  Pb__StatusResult *out)
+{
+    const struct node_member *self = node_member_find(n, n->options.id);
+    struct transport_stats transport;
+    struct store_stats store;
+    transport_stats(n->transport, &transport);
+    store_stats(n->store, &store);
+    Pb__Checkup *c = arena_alloc(a, sizeof *c);
+    uint32_t *reaches = arena_alloc(a, countof(n->catchups) * sizeof *reaches);
+    ASSERT(c != NULL && reaches != NULL);
+    pb__checkup__init(c);
+    if (self != NULL) {
+        c->peer = (char *)(uintptr_t)self->peer; /* encoding only reads it */
+    }
+    c->reaches = reaches;
+    for (size_t i = 0; i < countof(n->catchups); i++) {
+        if (n->catchups[i].up) {
+            reaches[c->n_reaches++] = n->catchups[i].node;
+        }
+    }
+    c->joint = config_joint(raft_config_now(n->raft));
+    c->starts = n->me.boot;
+    c->wall_ms = n->wall_ms;
+    c->database_bytes = store.used_bytes;
+    c->certificate_ends_ms = transport.tls_ends_s * 1000;
+    c->clock_drift_ppm = n->options.clock_drift_ppm;
+    if (n->options.host_checkup != NULL) {
+        n->options.host_checkup(n->options.host_metrics_arg, c);
+    }
+    c->n_settings = whole ? c->n_settings : 0;
+    c->access_on = whole && node_access_is_on(n);
+    out->checkup = c;
 }

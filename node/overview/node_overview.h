@@ -22,5 +22,9 @@ struct overview_question {
 /* Adds the overview to a result of status_fill(), in the same arena. */
 void node_overview(struct node *n, struct overview_question question,
                    struct arena *a, Pb__StatusResult *out);
+/* Likewise adds the checkup. `whole`: with the settings, which tell a stranger
+ * where the node is weak. */
+void node_checkup(struct node *n, bool whole, struct arena *a,
+                  Pb__StatusResult *out);
 
 #endif

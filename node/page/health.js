@@ -104,7 +104,7 @@ function members({ overview, leader }) {
         fromLeader
           ? `Node ${m.node} hasn't answered the leader for ${span(m.silent_ms)}`
           : `This node has no connection to node ${m.node}`,
-        `Check its process, its machine and the network. It catches up by itself when it returns. If its disk is lost, run \`baton member remove ${m.node}\`, and add a new node.`,
+        `Check its process, its machine and the network. It catches up by itself when it returns. If its disk is lost, start it empty, and run \`baton member replace ${m.node}\`.`,
       );
     }
     return isBehind(m)

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "host/settings/dry_run.h"
 #include "node/recovery/swap.h"
 #include "proto/generation.h"
 #include "store/store_identity.h"
@@ -98,6 +99,15 @@ bool recovery_check_start(struct config *c, char *error, size_t error_bytes)
     const int fd = open(c->data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) {
         return true; /* the store makes it, or reports the problem */
+    }
+    if (swap_is_pending(fd) && dry_run_is_on()) {
+        (void)close(fd);
+        log_write(LOG_WARN,
+                  "recovery_pending data=%s why=\"the next start finishes it, "
+                  "so the directory can't be judged yet\"",
+                  c->data);
+        c->data[0] = '\0';
+        return true;
     }
     bool good = !swap_is_pending(fd) || finish_swap(c, fd, error, error_bytes);
     if (good && store_identity_find(fd, &id, name, sizeof name, &failed) ==

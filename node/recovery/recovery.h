@@ -26,7 +26,8 @@ int recovery_found(const struct settings_source *source);
 
 /* Before a start opens the store: finishes a recovery that a crash interrupted,
  * and takes the generation of the directory. Returns false, with a message, if
- * the directory is of another cluster. */
+ * the directory is of another cluster. A dry run can't finish a recovery, and
+ * empties c->data instead. */
 MUST_USE bool recovery_check_start(struct config *c, char *error,
                                    size_t error_bytes);
 

@@ -311,20 +311,37 @@ static void *run(void *arg)
 
 /* --- the relay's thread --------------------------------------------------- */
 
-bool webhook_read_secret(struct webhook *w, char *error, size_t error_bytes)
+static bool read_secret(const char *path, struct file_text *out, char *error,
+                        size_t error_bytes)
 {
     static const struct file_limit limit = {"a secret", SECRET_BYTES_MAX};
-    struct file_text secret = {.text = NULL};
-    if (!file_read_secret(w->o.secret_file, limit, &secret,
+    if (!file_read_secret(path, limit, out,
                           (struct file_error){error, error_bytes})) {
         return false;
     }
-    if (secret.n < SECRET_BYTES_MIN) {
+    if (out->n < SECRET_BYTES_MIN) {
         (void)snprintf(error, error_bytes,
                        "%s: expected a secret of at least %d bytes, such as "
                        "openssl rand -hex 32 prints",
-                       w->o.secret_file, SECRET_BYTES_MIN);
-        file_free(&secret);
+                       path, SECRET_BYTES_MIN);
+        file_free(out);
+        return false;
+    }
+    return true;
+}
+
+bool webhook_check_secret(const char *path, char *error, size_t error_bytes)
+{
+    struct file_text secret = {.text = NULL};
+    const bool good = read_secret(path, &secret, error, error_bytes);
+    file_free(&secret);
+    return good;
+}
+
+bool webhook_read_secret(struct webhook *w, char *error, size_t error_bytes)
+{
+    struct file_text secret = {.text = NULL};
+    if (!read_secret(w->o.secret_file, &secret, error, error_bytes)) {
         return false;
     }
     (void)pthread_mutex_lock(&w->lock);

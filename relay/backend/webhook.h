@@ -45,6 +45,9 @@ struct webhook *webhook_open(const struct webhook_options *options, char *error,
  * sentence. */
 MUST_USE bool webhook_read_secret(struct webhook *w, char *error,
                                   size_t error_bytes);
+/* Only judges such a file. */
+MUST_USE bool webhook_check_secret(const char *path, char *error,
+                                   size_t error_bytes);
 
 /* The message that a call is about. */
 struct webhook_subject {

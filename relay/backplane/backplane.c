@@ -28,6 +28,13 @@ struct backplane *backplane_open(const struct backplane_options *options,
     return b;
 }
 
+bool backplane_check(const struct backplane_options *options, char *error,
+                     size_t error_bytes)
+{
+    return options->redis != NULL ? redis_check(options, error, error_bytes)
+                                  : mesh_check(options, error, error_bytes);
+}
+
 void backplane_close(struct backplane *b)
 {
     if (b->redis != NULL) {

@@ -45,6 +45,10 @@ struct backplane_options {
 /* NULL on failure, with a sentence in error. */
 struct backplane *backplane_open(const struct backplane_options *options,
                                  char *error, size_t error_bytes);
+/* Judges the options as backplane_open() does, but neither listens nor dials.
+ * The mesh's certificates are left to the caller. */
+MUST_USE bool backplane_check(const struct backplane_options *options,
+                              char *error, size_t error_bytes);
 void backplane_close(struct backplane *b);
 
 /* The address that other relays dial, for the registry: HOST:PORT; with Redis

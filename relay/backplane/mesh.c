@@ -8,6 +8,7 @@
 #include "host/log/log.h"
 #include "proto/frame.h"
 #include "proto/text/address.h"
+#include "transport/stream/places.h"
 
 /* how often deadlines are checked */
 #define SWEEP_MS 200
@@ -456,6 +457,21 @@ static bool open_parts(struct mesh *m, const struct backplane_options *o,
     const struct net_listen_options l = {.address = o->listen};
     return net_listen(&m->listener, &m->env.inbox, &l, error, error_bytes) &&
            make_address(m, o, error, error_bytes);
+}
+
+bool mesh_check(const struct backplane_options *options, char *error,
+                size_t error_bytes)
+{
+    struct mesh *m = calloc(1, sizeof *m);
+    ASSERT(m != NULL);
+    m->listener.port = UINT16_MAX; /* in place of the system's choice */
+    const bool good = places_check(options->listen, error, error_bytes) &&
+                      make_address(m, options, error, error_bytes) &&
+                      (options->secret_file == NULL ||
+                       hello_read_secret(options->secret_file, &m->secret,
+                                         error, error_bytes));
+    free(m);
+    return good;
 }
 
 struct mesh *mesh_open(const struct backplane_options *options, char *error,

@@ -19,6 +19,8 @@ struct mesh;
 
 MUST_USE struct mesh *mesh_open(const struct backplane_options *options,
                                 char *error, size_t error_bytes);
+bool mesh_check(const struct backplane_options *options, char *error,
+                size_t error_bytes);
 void mesh_close(struct mesh *m);
 
 const char *mesh_address(const struct mesh *m);

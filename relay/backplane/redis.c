@@ -148,6 +148,19 @@ static bool make_tls(struct redis *r, const struct backplane_options *o,
     return true;
 }
 
+bool redis_check(const struct backplane_options *options, char *error,
+                 size_t error_bytes)
+{
+    struct redis *r = calloc(1, sizeof *r);
+    ASSERT(r != NULL);
+    const bool good =
+        redis_url_parse(options->redis, &r->url, error, error_bytes) &&
+        (!r->url.tls || make_tls(r, options, error, error_bytes));
+    tls_close(r->tls.identity);
+    free(r);
+    return good;
+}
+
 struct redis *redis_open(const struct backplane_options *options, char *error,
                          size_t error_bytes)
 {

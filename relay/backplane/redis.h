@@ -29,6 +29,8 @@ struct redis;
 
 MUST_USE struct redis *redis_open(const struct backplane_options *options,
                                   char *error, size_t error_bytes);
+bool redis_check(const struct backplane_options *options, char *error,
+                 size_t error_bytes);
 void redis_close(struct redis *r);
 
 void redis_name(struct redis *r, uint64_t lease);

@@ -42,6 +42,7 @@ def requests(session, epoch):
         (set(), 'get_access', {}),
         (ADMIN, 'get_access', {'all': True}),
         (ADMIN, 'get_snapshot', {'confirm': True}),
+        (ADMIN, 'drop_log', {}),
         (ADMIN, 'transfer', {'node': 1}),
         (ADMIN, 'change_members', {'remove': [9]}),
         ({'register'}, 'open_session', {

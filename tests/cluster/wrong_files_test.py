@@ -13,7 +13,8 @@ from typing import Callable
 from lab import BIN, Lab, clean_environment, free_port, run
 from tls_test import Authority
 
-NO_FILES = ('data', 'admin', 'web', 'demo')  # folders, and a socket
+# Folders, and a socket.
+NO_FILES = ('data', 'admin', 'web', 'demo', 'backup-dir')
 PR_CAPBSET_DROP = 24
 READ_ANY_FILE = (1, 2)  # CAP_DAC_OVERRIDE, CAP_DAC_READ_SEARCH
 
@@ -73,11 +74,19 @@ def try_all(files: dict[str, str], names: list[str], code: int,
     faults = []
     for (name, how), (found, said) in zip(cases, ends):
         lines = [line for line in said.splitlines()
-                 if not re.search(r' stopped code=|^usage: |^ +baton help', line)]
+                 if not re.search(r' stopped code=|^usage: |^ +baton help|'
+                                  r'warning: |1 fault would', line)]
         if found != code or len(lines) != 1 or not (
                 files[how] in said or name in said):
             faults.append('%s, %s: code %s: %s' % (name, how, found, said[:500]))
     assert not faults, '\n'.join(faults)
+
+
+def check_all(files: dict[str, str], names: list[str],
+              command: Callable[[str, str], list[str]]) -> None:
+    """A server's --check finds the same single fault."""
+    try_all({how: files[how] for how in ('unreadable', 'another kind')}, names,
+            2, lambda name, path: [*command(name, path), '--check'])
 
 
 def with_companions(groups: list[dict[str, str]], name: str,
@@ -110,7 +119,9 @@ def relay(lab: Lab) -> None:
             'endpoints': nowhere(), 'listen': nowhere(), 'secret-file': secret,
             'connections-max': '10', **with_companions(groups, name, path)})]
     files = wrong_files(lab)
-    try_all(files, listed(r'--([a-z-]+) PATH', program), 1, command)
+    names = listed(r'--([a-z-]+) PATH', program)
+    try_all(files, names, 1, command)
+    check_all(files, names, command)
     try_all(files, ['config'], 2, command)
 
 
@@ -127,8 +138,9 @@ def node(lab: Lab) -> None:
             'id': '1', 'cluster': 'lab', 'data': os.path.join(lab.folder, 'data'),
             'peers': '1=' + nowhere(), 'clients': '1=' + nowhere(),
             'http': '1=' + nowhere(), **with_companions(groups, name, path)})]
-    try_all(wrong_files(lab), listed(r'--([a-z-]+) (?:PATH|FILE)', program), 2,
-            command)
+    files = wrong_files(lab)
+    try_all(files, listed(r'--([a-z-]+) (?:PATH|FILE)', program), 2, command)
+    check_all(files, listed(r'--([a-z-]+) PATH', program), command)
 
 
 def token_command(lab: Lab) -> None:

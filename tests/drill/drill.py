@@ -261,8 +261,7 @@ def lose_a_disk(site):
     lose_disk(machine)
     machine.start()
     status_says(site, 'remove it from the cluster and add it again')
-    assert 'removed node 3' in site.follow(NODES + 'Replace a node')
-    site.cluster.nodes[machine.node.id] = site.cluster.nodes.pop(3)
+    assert 'replaced node 3' in site.follow(NODES + 'Replace a node')
 
 
 def go_through(site, space, steps):

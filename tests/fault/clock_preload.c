@@ -5,8 +5,9 @@
  *        -o clock_preload.so
  *     CLOCK_PPM=10000 LD_PRELOAD=./clock_preload.so batond ...   # 1 % fast
  *
- * The wall clock doesn't change. The process gives the kernel deadlines in its
- * own time; the library converts them to the kernel's time. */
+ * CLOCK_WALL_S moves the wall clock by so many seconds. The process gives the
+ * kernel deadlines in its own time; the library converts them to the kernel's
+ * time. */
 #include <dlfcn.h>
 #include <pthread.h>
 #include <stdint.h>
@@ -22,6 +23,7 @@
 #define WALL_FROM (1000000000ll * SECOND)
 
 static int64_t ppm;
+static int64_t wall_s;
 static int64_t start[2]; /* kernel time of CLOCK_MONOTONIC and CLOCK_BOOTTIME */
 
 static int64_t kernel_ns(clockid_t clock)
@@ -35,6 +37,8 @@ __attribute__((constructor)) static void begin(void)
 {
     const char *text = getenv("CLOCK_PPM");
     ppm = text == NULL ? 0 : strtoll(text, NULL, 10);
+    text = getenv("CLOCK_WALL_S");
+    wall_s = text == NULL ? 0 : strtoll(text, NULL, 10);
     start[0] = kernel_ns(CLOCK_MONOTONIC);
     start[1] = kernel_ns(CLOCK_BOOTTIME);
 }
@@ -57,6 +61,9 @@ int clock_gettime(clockid_t clock, struct timespec *out)
         const int64_t passed =
             out->tv_sec * SECOND + out->tv_nsec - start_of(clock);
         *out = timespec_of(start_of(clock) + passed + passed / 1000000 * ppm);
+    }
+    if (failed == 0 && clock == CLOCK_REALTIME) {
+        out->tv_sec += wall_s;
     }
     return (int)failed;
 }

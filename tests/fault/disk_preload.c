@@ -14,6 +14,7 @@
  *     stall             the call waits while another process holds an exclusive
  *                       flock() on this file. So take the lock, write the word,
  *                       and release the lock to let the disk continue.
+ *     free N            statvfs() says that N MiB are free
  *     error N           the call fails with errno N (5 EIO, 28 ENOSPC)
  *
  * With DISK_ONLY, faults hit only the files whose path begins with its value.
@@ -243,6 +244,21 @@ int fdatasync(int fd)
     return sync_by(SYS_fdatasync, fd);
 }
 
+static void fake_free(struct statvfs *out)
+{
+    const char *path = getenv("DISK_FAULT");
+    char word[32] = "";
+    const int control = path == NULL ? -1 : open(path, O_RDONLY | O_CLOEXEC);
+    if (control < 0) {
+        return;
+    }
+    if (read(control, word, sizeof(word) - 1) > 0 &&
+        strncmp(word, "free ", 5) == 0) {
+        out->f_bavail = (strtoull(word + 5, NULL, 10) << 20) / out->f_frsize;
+    }
+    (void)close(control);
+}
+
 int statvfs(const char *path, struct statvfs *out)
 {
     const int fd = open(path, O_PATH | O_CLOEXEC);
@@ -250,6 +266,9 @@ int statvfs(const char *path, struct statvfs *out)
         return -1;
     }
     const int result = is_hit(fd) && disk_fault() != 0 ? -1 : fstatvfs(fd, out);
+    if (result == 0) {
+        fake_free(out);
+    }
     (void)close(fd);
     return result;
 }

@@ -67,6 +67,10 @@ struct net_listen_options {
 MUST_USE bool net_listen(struct net_listener *l, struct inbox *inbox,
                          const struct net_listen_options *options, char *error,
                          size_t error_bytes);
+/* True if net_listen() could make a socket at this path, once the folder `made`
+ * exists and no process listens there. Changes nothing. */
+MUST_USE bool net_check_path(const char *path, const char *made, char *error,
+                             size_t error_bytes);
 /* Returns the result of an accept: 0 and a stream, or NNG's error. The accept
  * waits again, after an error from retry_ms on. */
 MUST_USE int net_accepted(struct net_accept *a, nng_stream **out);

@@ -1,6 +1,7 @@
 /* Listening. A host with several addresses has a socket for each. */
 #include <dirent.h>
 #include <errno.h>
+#include <libgen.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
@@ -36,25 +37,55 @@ static void arm(struct net_accept *a)
     nng_stream_listener_accept(a->nng, a->aio);
 }
 
-/* Removes the socket of a process that ended. Leaves one in use, and files that
- * aren't sockets. */
-static bool clear_path(const char *path, char *error, size_t error_bytes)
+static bool may_be_socket(const char *path, char *error, size_t error_bytes)
 {
-    struct sockaddr_un sa = {.sun_family = AF_UNIX};
+    struct sockaddr_un sa;
+    struct stat st;
     if (strlen(path) >= sizeof sa.sun_path) {
         (void)snprintf(error, error_bytes,
                        "%s is too long for a socket's path (at most %zu bytes)",
                        path, sizeof sa.sun_path - 1);
         return false;
     }
-    struct stat st;
-    if (lstat(path, &st) != 0) {
-        return true; /* missing, or listening will report the error */
-    }
-    if (!S_ISSOCK(st.st_mode)) {
+    if (lstat(path, &st) == 0 && !S_ISSOCK(st.st_mode)) {
         (void)snprintf(error, error_bytes,
                        "%s exists and isn't a socket: move it away", path);
         return false;
+    }
+    return true;
+}
+
+bool net_check_path(const char *path, const char *made, char *error,
+                    size_t error_bytes)
+{
+    char copy[sizeof(struct sockaddr_un)];
+    if (!may_be_socket(path, error, error_bytes)) {
+        return false;
+    }
+    (void)snprintf(copy, sizeof copy, "%s", path);
+    const char *folder = dirname(copy);
+    const size_t n = strlen(folder);
+    const bool is_made =
+        strncmp(folder, made, n) == 0 && made[n + strspn(made + n, "/")] == 0;
+    if (!is_made && access(folder, W_OK | X_OK) != 0) {
+        (void)snprintf(error, error_bytes, "can't listen on %s: %s: %s", path,
+                       folder, strerror(errno));
+        return false;
+    }
+    return true;
+}
+
+/* Removes the socket of a process that ended. Leaves one in use, and files that
+ * aren't sockets. */
+static bool clear_path(const char *path, char *error, size_t error_bytes)
+{
+    struct sockaddr_un sa = {.sun_family = AF_UNIX};
+    struct stat st;
+    if (!may_be_socket(path, error, error_bytes)) {
+        return false;
+    }
+    if (lstat(path, &st) != 0) {
+        return true; /* missing, or listening will report the error */
     }
     memcpy(sa.sun_path, path, strlen(path) + 1);
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);

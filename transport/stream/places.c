@@ -1,5 +1,7 @@
 #include "transport/stream/places.h"
 
+#include <arpa/inet.h>
+#include <ifaddrs.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -56,4 +58,66 @@ bool places_open(const char *address, const struct place_opener *o, char *error,
                        why);
     }
     return result == PLACE_OPEN;
+}
+
+/* --- without a socket ----------------------------------------------------- */
+
+/* A machine that takes over a floating address may bind it beforehand. */
+static bool binds_any(int family)
+{
+    FILE *file =
+        fopen(family == AF_INET ? "/proc/sys/net/ipv4/ip_nonlocal_bind"
+                                : "/proc/sys/net/ipv6/ip_nonlocal_bind",
+              "re");
+    const bool on = file != NULL && fgetc(file) == '1';
+    if (file != NULL) {
+        (void)fclose(file);
+    }
+    return on;
+}
+
+static bool is_at(const struct sockaddr *at, int family, const void *host)
+{
+    const struct sockaddr_in *four = (const void *)at;
+    const struct sockaddr_in6 *six = (const void *)at;
+    return at != NULL && at->sa_family == family &&
+           (family == AF_INET
+                ? memcmp(&four->sin_addr, host, sizeof four->sin_addr)
+                : memcmp(&six->sin6_addr, host, sizeof six->sin6_addr)) == 0;
+}
+
+/* NOLINTNEXTLINE(readability-non-const-parameter): it is an opener */
+static enum place_result find_place(void *interfaces, const char *host,
+                                    uint16_t *port, const char **out_why)
+{
+    const int family = host[0] == '[' ? AF_INET6 : AF_INET;
+    struct in6_addr number = {0};
+    char plain[NAMES_HOST_BYTES];
+    (void)port;
+    host += family == AF_INET6;
+    (void)snprintf(plain, sizeof plain, "%.*s", (int)strcspn(host, "%]"), host);
+    bool ours = interfaces == NULL || inet_pton(family, plain, &number) != 1 ||
+                IN6_IS_ADDR_UNSPECIFIED(&number) ||
+                IN6_IS_ADDR_V4MAPPED(&number) ||
+                (family == AF_INET && number.s6_addr[0] == IN_LOOPBACKNET) ||
+                binds_any(family);
+    for (const struct ifaddrs *i = interfaces; i != NULL; i = i->ifa_next) {
+        ours = ours || is_at(i->ifa_addr, family, &number);
+    }
+    *out_why = "this machine has no such address; name one that it has";
+    return ours ? PLACE_OPEN : PLACE_MISSING;
+}
+
+bool places_check(const char *address, char *error, size_t error_bytes)
+{
+    /* If the interfaces can't be listed, every address may be ours. */
+    struct ifaddrs *interfaces = NULL;
+    const bool listed = getifaddrs(&interfaces) == 0;
+    const struct place_opener opener = {.open = find_place,
+                                        .user = listed ? interfaces : NULL};
+    const bool good = places_open(address, &opener, error, error_bytes);
+    if (listed) {
+        freeifaddrs(interfaces);
+    }
+    return good;
 }

@@ -27,5 +27,9 @@ struct place_opener {
  * returns false and a sentence, and leaves no socket open. */
 MUST_USE bool places_open(const char *address, const struct place_opener *o,
                           char *error, size_t error_bytes);
+/* The same without a socket: false if this machine has no such address. It
+ * can't tell whether the port is free. */
+MUST_USE bool places_check(const char *address, char *error,
+                           size_t error_bytes);
 
 #endif

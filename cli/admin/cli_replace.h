@@ -1,0 +1,25 @@
+/* cli_replace.h - `baton member replace`.
+ *
+ *    other addresses:  add --> catch up --> promote and remove, in one change
+ *    same addresses:   remove --> add --> catch up --> promote
+ *    same number:      remove --> free the number --> add --> ... promote
+ *
+ * Each step follows from a new view of the cluster, and names the configuration
+ * that it has seen. So the command keeps nothing that an interruption could
+ * lose. A node that is up is removed only as its successor gets the vote. */
+#ifndef CLI_ADMIN_CLI_REPLACE_H
+#define CLI_ADMIN_CLI_REPLACE_H
+
+#include "cli/cli.h"
+
+struct replace_order {
+    uint32_t node;
+    const char *client; /* of the new node; NULL: it has the old number */
+    const char *peer;   /* NULL: the new node tells it */
+    uint32_t wait_ms;
+};
+
+/* Needs c->b. Returns an exit code. */
+int cli_replace(struct cli *c, const struct replace_order *order);
+
+#endif
