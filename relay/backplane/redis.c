@@ -4,10 +4,9 @@
 #include <string.h>
 
 #include "relay/backplane/redis_link.h"
+#include "transport/tls/tls_system.h"
 
 #define SWEEP_MS 200
-/* The public CAs, where Debian and most other systems keep them. */
-#define PUBLIC_CAS "/etc/ssl/certs/ca-certificates.crt"
 
 /* --- the loop ------------------------------------------------------------- */
 
@@ -100,7 +99,8 @@ static struct tls_file authority_of(const struct backplane_options *o)
     }
     return o->tls_ca_file != NULL
                ? (struct tls_file){"cluster-tls-ca", o->tls_ca_file}
-               : (struct tls_file){"the system's authorities", PUBLIC_CAS};
+               : (struct tls_file){"the system's authorities",
+                                   tls_system_authorities()};
 }
 
 static struct tls_file identity_of(const struct backplane_options *o)
@@ -123,7 +123,9 @@ static void expect_host(struct redis *r, const char *ca)
                    address + six);
     const bool is_number =
         six == 1 || inet_pton(AF_INET, r->tls_host, &v4) == 1;
-    r->tls.host = is_number && strcmp(ca, PUBLIC_CAS) != 0 ? NULL : r->tls_host;
+    r->tls.host = is_number && strcmp(ca, tls_system_authorities()) != 0
+                      ? NULL
+                      : r->tls_host;
 }
 
 static bool make_tls(struct redis *r, const struct backplane_options *o,
