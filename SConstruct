@@ -11,14 +11,18 @@
 #   scons werror=1            a warning ends the build, as it does for tests
 #   scons install PREFIX=/usr/local DESTDIR=/stage
 #   scons deb                 Debian's packages in build/deb/, after ./dev web
+#   scons dist                the files of a release in build/dist/; ./dev dist
+#                             prepares it
 #
 # CC, CFLAGS and LDFLAGS of the environment apply, for distributions.
 import os
 
 import llhttp
+import portable
 import warned
-from baton_build import compile_commands, hold_build_lock, install_rules
-from baton_build import deb_rule, program_rules, purity_rule, small_struct_flags
+from baton_build import branch_flags, compile_commands, deb_rule
+from baton_build import hold_build_lock, install_rules, program_rules
+from baton_build import purity_rule, small_struct_flags
 from catalog import USES
 from version import VERSION
 
@@ -37,7 +41,7 @@ VARIANTS = {
         'link': SANITIZE},
     'release': {
         'cc': '-O3 -g -D_FORTIFY_SOURCE=2 -fPIE -fstack-protector-strong '
-              '-fstack-clash-protection -fcf-protection',
+              '-fstack-clash-protection',
         'link': '-pie -Wl,-z,relro,-z,now,-z,noexecstack'},
     'tsan': {
         'cc': TESTED + '-fsanitize=thread',
@@ -58,6 +62,9 @@ for name in OPTIONAL:
                       'link': ''}
 # For a first ./dev up: without optimization, it compiles several times faster.
 VARIANTS['quick'] = {'CC': os.environ.get('CC', 'gcc'), 'cc': '-O0', 'link': ''}
+# The release for the other kind of machine.
+if 'dist' in COMMAND_LINE_TARGETS or 'cross' in COMMAND_LINE_TARGETS:
+    VARIANTS['cross'] = VARIANTS['release']
 
 hold_build_lock('build')
 SetOption('num_jobs', os.cpu_count() or 1)
@@ -106,22 +113,26 @@ for variant, flags in VARIANTS.items():
     env = base.Clone(VARIANT=variant, OUT='#build/' + variant, LIBRARIES={},
                      PIC={}, PROGRAMS={}, TEST_PROGRAMS={})
     env['CC'] = flags.get('CC', env['CC'])
+    if variant == 'cross':
+        portable.use_cross_tools(env)
+    optimized = flags is VARIANTS['release']
     # Only for gcc: clang's warnings of the same names differ.
     env['CCFLAGS'] = (
         Split('-std=c11 -D_GNU_SOURCE') + Split(flags['cc'])
+        + (branch_flags(env) if optimized else [])
         + (Split(WARNINGS) if 'CC' not in flags else ['-w'])
         + Split(os.environ.get('CFLAGS', '')))
-    # Only release is for users.
+    # Only the optimized variants are for users.
     if variant == 'release':
         warned.set_up(env, 'build/release', base['werror'])
-    else:
+    elif not optimized:
         env['WERROR'] = '-Werror'
     # --as-needed: link only the libraries that a program uses.
     env['LINKFLAGS'] = (['-Wl,--as-needed'] + Split(flags['link'])
                         + Split(os.environ.get('LDFLAGS', '')))
     # gcc optimizes batond as a whole, which makes it a tenth faster. Its objects
     # also have plain code, so that the other programs link quickly.
-    env['WHOLE'] = variant == 'release' and 'clang' not in env['CC']
+    env['WHOLE'] = optimized and 'clang' not in env['CC']
     if env['WHOLE']:
         env.Append(LINKFLAGS=['-fno-lto'], CCFLAGS=small_struct_flags(env))
     environments[variant] = env
@@ -130,6 +141,9 @@ for variant, flags in VARIANTS.items():
             SConscript(folder + '/SConscript', exports='env',
                        variant_dir='build/%s/%s' % (variant, folder),
                        duplicate=0)
+    if variant == 'cross':
+        Alias(variant, list(env['LIBRARIES'].values()))
+        continue
     # tsan tests code with threads and has no programs.
     Alias(variant, [list(env[kind].values()) for kind in (
         ['TEST_PROGRAMS'] if variant == 'tsan' else
@@ -151,11 +165,12 @@ install_rules(release, 'install', base.subst('$DESTDIR$PREFIX'),
 # would.
 staged = install_rules(release, 'stage', '#build/stage/usr', '/usr')
 Alias('deb', deb_rule(release, staged))
+portable.rules(release, environments.get('cross'), staged)
 
 check = base.Command('build/check', [], '@tests/run.py --all --no-build %s %s' % (
     '--rewrite' if base['rewrite'] else '', base['tests']))
 Depends(check, [Alias(name) for name in (
-    'debug', 'release', 'tsan', 'bin', 'stage', 'deb')] + [database])
+    'debug', 'release', 'tsan', 'bin', 'stage', 'deb', 'tarball')] + [database])
 Alias('check', check)
 AlwaysBuild(check)
 Default(programs, pure, database)

@@ -1,14 +1,13 @@
 # Three nodes and a relay on one machine, to develop against. They have no TLS
 # and no secret, and fail together with the machine.
 #
-#   ./dev deb
-#   docker build --file deploy/Containerfile --tag baton:0.4.0 build/deb
+#   docker load --input baton-0.4.0-image-x86_64.tar
 #   docker compose --file deploy/compose.yaml up --detach
 #   docker compose --file deploy/compose.yaml exec node1 baton status
 #   docker compose --file deploy/compose.yaml exec relay \
 #     baton-token sign --keys /var/lib/baton/keys.json --ns acme --user alice
 #
-# Not run under Docker: docs/reference/packages.md has the tests.
+# Tested with Podman, not with Docker (docs/reference/packages.md).
 
 x-service: &service
   image: baton:0.4.0

@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # deb.sh - ./dev deb: builds Debian's packages, and tests them on a separate
-# plain Debian (fresh.sh) that runs systemd.
+# plain Debian (fresh.sh) that runs systemd. Packages fit only the release whose
+# libraries they were built with.
 
 readonly DEB_ROOT=$PWD/build/fresh/deb
 
@@ -18,30 +19,12 @@ older_package() {
     rm -r "$unpacked"
 }
 
-# Builds deploy/Containerfile, with the plain Debian in place of Docker's.
-test_image() {
-    local store=$DEB_ROOT.images container
-    local buildah=(buildah --root "$store/root" --runroot "$store/run"
-        --storage-driver vfs)
-    rm -rf --one-file-system "$store"
-    container=$("${buildah[@]}" from scratch)
-    "${buildah[@]}" add --quiet "$container" "$DEB_ROOT" / >/dev/null
-    "${buildah[@]}" commit --quiet --rm "$container" plain-debian >/dev/null
-    "${buildah[@]}" build --quiet --isolation chroot --pull-never \
-        --build-arg BASE=localhost/plain-debian --file deploy/Containerfile \
-        --tag baton build/deb >/dev/null
-    container=$("${buildah[@]}" from --pull-never localhost/baton)
-    "${buildah[@]}" run --isolation chroot --no-hosts "$container" -- bash -s \
-        <tests/deploy/in_image.sh
-    rm -rf --one-file-system "$store"
-}
-
-# Boots the Debian without a network. It runs tests/deploy/in_debian.sh, and
-# ends with its exit code.
+# test_services FOLDER: boots the Debian without a network. It runs
+# tests/deploy/in_debian.sh, and ends with its exit code.
 test_services() {
     local package code=0 own_unit=()
     mkdir -p "$DEB_ROOT"/srv/{new,old}
-    for package in build/deb/*.deb; do
+    for package in "$1"/*.deb; do
         cp "$package" "$DEB_ROOT/srv/new/"
         older_package "$package" "$DEB_ROOT/srv/old"
     done
@@ -62,33 +45,63 @@ test_services() {
         fail "failed in the Debian that stays in ${DEB_ROOT#"$PWD/"}/"
 }
 
-test_packages() {
-    if ((EUID != 0)); then
-        exec sudo --preserve-env="$FRESH_ENVIRONMENT" "$PWD/dev" deb --test-built
-    fi
-    rm -rf --one-file-system "$DEB_ROOT"
-    # The packages need the libraries of the release that built them.
-    make_debian "$SUITE" "$DEB_ROOT" >/dev/null ||
-        fail "there is no Debian $SUITE"
-    test_image
-    test_services
-    rm -rf --one-file-system "$DEB_ROOT"
-    say "dev: the packages passed on a plain Debian $SUITE"
+# build_in SUITE FOLDER: builds the last commit's packages on a separate Debian.
+# That Debian stays, so that the next build is quick. The browser's library is
+# the same on all releases, and comes from here.
+build_in() {
+    local root=$PWD/build/fresh/build-$1
+    [[ -d $root ]] || copy_debian "$1" "$root"
+    share_commit "$root"
+    rm -rf "$root/srv/web" "$2"
+    cp -r build/web "$root/srv/"
+    # shellcheck disable=SC2016 # that Debian's shell replaces them
+    in_debian "$root" sh -ec '
+        cd /srv
+        [ -d baton ] || git init --quiet baton
+        cd baton
+        git fetch --quiet ../baton.bundle HEAD
+        git checkout --quiet --force --detach FETCH_HEAD
+        rm -rf build/web && mkdir -p build && mv ../web build/
+        exec ./dev deb --here' || fail "failed in ${root#"$PWD/"}/"
+    cp -r "$root/srv/baton/build/deb" "$2"
+    chown -R --reference=dev "$2"
 }
 
-# deb [--test]. --test-built is the part of --test that needs root.
-deb() {
-    case ${1:-} in
-    '') need_packages "${DEB_PACKAGES[@]}" ;;
-    --test) need_packages "${DEB_PACKAGES[@]}" "${DEB_INSTALL_PACKAGES[@]}" ;;
-    --test-built) test_packages; return ;;
-    *) fail "deb takes --test only, not $1" ;;
-    esac
-    library_is_new || build_web
-    build deb
-    ls build/deb/*.deb
-    [[ -n ${1:-} ]] || return 0
-    lintian --allow-root --fail-on error,warning build/deb/*.deb
+# test_packages SUITE FOLDER
+test_packages() {
+    lintian --allow-root --fail-on error,warning "$2"/*.deb
     say 'ok lintian'
-    test_packages
+    copy_debian "$1" "$DEB_ROOT"
+    test_services "$2"
+    rm -rf --one-file-system "$DEB_ROOT"
+    say "dev: the packages passed on a plain Debian $1"
+}
+
+# deb [--test] [SUITE]. Two options are for this script: --built continues as
+# root, and --here builds with the browser's library that is in build/web/.
+deb() {
+    local arguments=("$@") test='' built='' folder=build/deb
+    while [[ ${1:-} == --* ]]; do
+        case $1 in
+        --test) test=1 ;;
+        --built) built=1 ;;
+        --here) need_packages "${DEB_PACKAGES[@]}" && build deb; return ;;
+        *) fail "deb takes --test, not $1" ;;
+        esac
+        shift
+    done
+    local suite=${1:-$SUITE}
+    [[ $# == 0 || $1 == bookworm || $1 == trixie ]] ||
+        fail "deb takes bookworm or trixie, not $1"
+    [[ $suite == "$SUITE" ]] || folder=build/deb-$suite
+    if [[ -z $built ]]; then
+        [[ -z $test ]] || need_packages "${DEB_INSTALL_PACKAGES[@]}"
+        [[ $suite == "$SUITE" ]] || need_packages "${FRESH_PACKAGES[@]}"
+        library_is_new || build_web
+        [[ $suite != "$SUITE" ]] || deb --here
+    fi
+    [[ -z $test && $suite == "$SUITE" ]] || as_root deb --built "${arguments[@]}"
+    [[ $suite == "$SUITE" ]] || build_in "$suite" "$folder"
+    ls "$folder"/*.deb
+    [[ -z $test ]] || test_packages "$suite" "$folder"
 }

@@ -42,6 +42,34 @@ make_debian() {
     say 'user ALL=(ALL) NOPASSWD: ALL' >"$root/etc/sudoers.d/user"
 }
 
+# copy_debian SUITE ROOT: the same from a copy that stays, which is quicker.
+copy_debian() {
+    local plain=$PWD/build/fresh/plain-$1
+    if [[ ! -d $plain ]]; then
+        say "dev: installing a plain Debian $1 into ${plain#"$PWD/"}/"
+        rm -rf --one-file-system "$plain.new"
+        make_debian "$1" "$plain.new" >/dev/null || fail "there is no Debian $1"
+        mv "$plain.new" "$plain"
+    fi
+    rm -rf --one-file-system "$2"
+    cp -a "$plain" "$2"
+}
+
+# share_commit ROOT: puts the last commit into that Debian's /srv/baton.bundle.
+share_commit() {
+    [[ -z $(git -c safe.directory="$PWD" status --porcelain) ]] ||
+        say "dev: your changes since the last commit are left out"
+    git -c safe.directory="$PWD" bundle create --quiet "$1/srv/baton.bundle" HEAD
+}
+
+# as_root ARGUMENT...: continues with these arguments of ./dev, unless the user
+# is root.
+as_root() {
+    ((EUID != 0)) || return 0
+    mkdir -p build
+    exec sudo --preserve-env="$FRESH_ENVIRONMENT" "$PWD/dev" "$@"
+}
+
 # in_debian ROOT COMMAND...: the Debian is killed with all its processes whenever
 # this script ends.
 in_debian() {
@@ -68,21 +96,14 @@ fresh() {
     [[ $suite == bookworm || $suite == trixie ]] ||
         fail "fresh takes bookworm or trixie, not $suite"
     need_packages "${FRESH_PACKAGES[@]}"
-    if ((EUID != 0)); then
-        mkdir -p build
-        exec sudo --preserve-env="$FRESH_ENVIRONMENT" "$PWD/dev" fresh \
-            "${arguments[@]}"
-    fi
+    as_root fresh "${arguments[@]}"
     root=$PWD/build/fresh/$suite
     if (($# < 2)); then
-        [[ -z $(git -c safe.directory="$PWD" status --porcelain) ]] ||
-            say "dev: your changes since the last commit are left out"
         rm -rf --one-file-system "$root"
         make_debian "$suite" "$root" || fail "there is no Debian $suite"
     fi
     [[ -d $root/srv ]] || fail "no earlier run has left a Debian $suite"
-    git -c safe.directory="$PWD" bundle create --quiet \
-        "$root/srv/baton.bundle" HEAD
+    share_commit "$root"
     cp dev.d/fresh_user.sh "$root/srv/"
     if [[ -n ${NODE_EXTRA_CA_CERTS:-} ]]; then
         cp "$NODE_EXTRA_CA_CERTS" "$root/srv/authorities.pem"

@@ -65,15 +65,19 @@ def whole_env(env):
     return made
 
 
+def machine_of(env):
+    """The processor that the compiler builds for, as `uname -m` names it."""
+    return subprocess.check_output(
+        env.subst('$CC').split() + ['-dumpmachine'], text=True).split('-')[0]
+
+
 def small_struct_flags(env):
     """Baton passes and clears many small structs, which gcc does slowly. It
     joins two registers to a vector by way of the stack, where the load waits
     for both stores. On x86 it clears with `rep stos`, which starts slowly. A
     node's loop takes a tenth less time without the two."""
-    machine = subprocess.check_output(
-        env.subst('$CC').split() + ['-dumpmachine'], text=True)
     return ['-fno-tree-slp-vectorize'] + (
-        ['-mstringop-strategy=libcall'] if machine.startswith('x86_64') else [])
+        ['-mstringop-strategy=libcall'] if machine_of(env) == 'x86_64' else [])
 
 
 def generated_env(env):
@@ -83,6 +87,12 @@ def generated_env(env):
     if env['VARIANT'] in ('debug', 'fuzz'):
         made.Append(CCFLAGS=['-fno-sanitize=shift'])
     return made
+
+
+def branch_flags(env):
+    """The processor's protection against jumps to foreign code."""
+    return {'x86_64': ['-fcf-protection'],
+            'aarch64': ['-mbranch-protection=standard']}.get(machine_of(env), [])
 
 
 def linked(env, folders):
@@ -234,7 +244,8 @@ def link_name(target, source, env):
 
 
 def stamped_program(target, source, env):
-    version.stamp(str(source[0]), str(target[0]), source[1].read())
+    version.stamp(str(source[0]), str(target[0]), source[1].read(),
+                  env.get('OBJCOPY', 'objcopy'))
 
 
 def program_rules(env, folder):

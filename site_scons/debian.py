@@ -23,11 +23,13 @@ CHANGELOG = '''baton (%s) %s; urgency=medium
 
 
 def package_version() -> str:
-    """Rises with each commit, so that apt takes a later build as an upgrade."""
+    """Rises with each commit and each release of Debian, so that apt takes a
+    later build as an upgrade."""
+    debian = '+deb' + platform.freedesktop_os_release().get('VERSION_ID', '')
     if version.commit_time() is None:
-        return version.VERSION
+        return version.VERSION + debian
     return '%s+git%s.%s' % (version.VERSION, version.time_text('%Y%m%d%H%M%S'),
-                            version.build().replace('-', '.'))
+                            version.build().replace('-', '.') + debian)
 
 
 def write_changelog(folder: str, number: str) -> None:

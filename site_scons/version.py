@@ -77,12 +77,14 @@ def time_text(form: str) -> str:
     return time.strftime(form, time.gmtime(source_time()))
 
 
-def stamp(program: str, copy: str, word: str) -> None:
-    """Copies a program, with `word` as its build."""
+def stamp(program: str, copy: str, word: str,
+          objcopy: str = 'objcopy') -> None:
+    """Copies a program, with `word` as its build. `objcopy` may have
+    options."""
     assert len(word) < SECTION_BYTES
     with tempfile.NamedTemporaryFile() as section:
         section.write(word.encode().ljust(SECTION_BYTES, b'\0'))
         section.flush()
-        subprocess.run(['objcopy', '--update-section',
+        subprocess.run([*objcopy.split(), '--update-section',
                         SECTION + '=' + section.name, program, copy],
                        check=True)

@@ -220,11 +220,14 @@ def release():
         if 'version = "%s"\n' % version.VERSION not in file:
             wrong.append('%s lacks version %s' % (path, version.VERSION))
     for path in tidy.tree():
-        if path.startswith(('deploy/', 'docs/operate/install.md')):
+        if path.startswith(('deploy/', 'docs/operate/install.md',
+                            'docs/reference/packages.md', 'README.md')):
             with open(os.path.join(ROOT, path), 'rb') as file:
-                tags = set(re.findall(rb'\bbaton:(\d+\.[\d.]*\d)', file.read()))
+                tags = set(re.findall(
+                    rb'(?:\bbaton[:-]|^(?:appV|v)ersion: )(\d+\.[\d.]*\d)',
+                    file.read(), re.MULTILINE))
             if tags - {version.VERSION.encode()}:
-                wrong.append('%s names another image than baton:%s'
+                wrong.append('%s names another release than %s'
                              % (path, version.VERSION))
     with open(os.path.join(ROOT, 'CHANGELOG.md'), encoding='utf-8') as file:
         released = re.findall(r'^## (\d\S*)', file.read(), re.MULTILINE)

@@ -1,7 +1,50 @@
-# Three nodes in the namespace `baton`. docs/operate/install.md has the first start, and
-# how to replace a node.
-#
-# Not run in a Kubernetes cluster: docs/reference/packages.md has the tests.
+# Made by ./dev chart from deploy/helm (cf4bebbd60aa). Change your own copy:
+# docs/reference/kubernetes.md has the steps.
+# Without TLS or identities, this is all that protects the ports for clients
+# and HTTP. Label the namespaces of your programs and of Prometheus with
+# baton-client=true.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: baton
+  namespace: baton
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: baton
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: baton
+      ports:
+        - port: peer
+    - from:
+        - podSelector:
+            matchExpressions:
+              - key: app.kubernetes.io/name
+                operator: In
+                values: [baton, baton-relay, baton-admin]
+        - podSelector: {}
+        - namespaceSelector:
+            matchLabels:
+              baton-client: "true"
+      ports:
+        - port: client
+        - port: http
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: baton
+  namespace: baton
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: baton
+---
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -72,7 +115,6 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 15
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -80,6 +122,7 @@ spec:
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
+      terminationGracePeriodSeconds: 15
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -97,6 +140,10 @@ spec:
       containers:
         - name: batond
           image: baton:0.4.0
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
           command:
             - sh
             - -ec
@@ -132,13 +179,10 @@ spec:
             httpGet: { path: /readyz, port: http }
             periodSeconds: 2
             timeoutSeconds: 2
-          # No limit of CPU: a throttled leader misses its heartbeats.
           resources:
-            requests: { cpu: 500m, memory: 1Gi }
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
+            requests:
+              cpu: 500m
+              memory: 1Gi
           volumeMounts:
             - { name: data, mountPath: /var/lib/baton }
             - { name: settings, mountPath: /etc/baton, readOnly: true }
@@ -155,43 +199,3 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: { storage: 10Gi }
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: baton
-  namespace: baton
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: baton
----
-# Without TLS or identities, this is all that protects the ports for clients
-# and HTTP. Label the namespaces of your programs and of Prometheus with
-# baton-client=true.
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  name: baton
-  namespace: baton
-spec:
-  podSelector:
-    matchLabels:
-      app.kubernetes.io/name: baton
-  policyTypes: [Ingress]
-  ingress:
-    - from:
-        - podSelector:
-            matchLabels:
-              app.kubernetes.io/name: baton
-      ports:
-        - port: peer
-    - from:
-        - podSelector: {}
-        - namespaceSelector:
-            matchLabels:
-              baton-client: "true"
-      ports:
-        - port: client
-        - port: http

@@ -1,8 +1,37 @@
-# Two relays for the nodes of nodes.yaml. Set `origin` below. Let your ingress
-# pass only /ws and /baton/ to the Service, so that /metrics and /v1/ stay
-# private (docs/operate/relays.md).
-#
-# Not run in a Kubernetes cluster: docs/reference/packages.md has the tests.
+# Made by ./dev chart from deploy/helm (5a8500dea8bf). Change your own copy:
+# docs/reference/kubernetes.md has the steps.
+# Without `from`, all pods reach the HTTP port.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: baton-relay
+  namespace: baton
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: baton-relay
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: baton-relay
+      ports:
+        - port: mesh
+    - ports:
+        - port: http
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: baton-relay
+  namespace: baton
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: baton-relay
+---
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -14,15 +43,13 @@ data:
       baton-0.nodes.baton.svc:7201
       baton-1.nodes.baton.svc:7201
       baton-2.nodes.baton.svc:7201
-    origin = https://app.example
     keys = /etc/baton-secrets/keys.json
     listen = :7401
-    # The number of addresses that the ingress appends to X-Forwarded-For. Set 2
-    # on GKE: Google's balancer appends the client's address and its own.
-    forwarded = 1
     mesh-listen = :7501
     mesh-secret-file = /etc/baton-secrets/mesh-secret
 ---
+# Let your ingress pass only /ws and /baton/ to this, so that /metrics and /v1/
+# stay private (docs/operate/relays.md).
 apiVersion: v1
 kind: Service
 metadata:
@@ -55,14 +82,15 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # Covers preStop, drain-ms and the hand-over of the sessions.
-      terminationGracePeriodSeconds: 30
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
         runAsGroup: 10001
         fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
+      # Covers preStop, drain-ms and the hand-over of the sessions.
+      terminationGracePeriodSeconds: 30
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
@@ -73,16 +101,25 @@ spec:
       containers:
         - name: baton-relay
           image: baton:0.4.0
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
           command: [baton-relay, --config, /etc/baton/baton-relay.conf]
           env:
             - name: POD_IP
               valueFrom:
                 fieldRef: { fieldPath: status.podIP }
-            # With IPv6: "[$(POD_IP)]:7501".
-            - { name: BATON_RELAY_ADVERTISE, value: "$(POD_IP):7501" }
             - name: BATON_RELAY_LABEL
               valueFrom:
                 fieldRef: { fieldPath: metadata.name }
+            # With IPv6, `advertise` is "[$(POD_IP)]:7501".
+            - name: BATON_RELAY_ADVERTISE
+              value: "$(POD_IP):7501"
+            - name: BATON_RELAY_FORWARDED
+              value: "1"
+            - name: BATON_RELAY_ORIGIN
+              value: "https://app.example"
           ports:
             - { name: http, containerPort: 7401 }
             - { name: mesh, containerPort: 7501 }
@@ -100,11 +137,9 @@ spec:
               exec:
                 command: [sleep, "5"]
           resources:
-            requests: { cpu: 250m, memory: 256Mi }
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
+            requests:
+              cpu: 250m
+              memory: 256Mi
           volumeMounts:
             - { name: settings, mountPath: /etc/baton, readOnly: true }
             - { name: secrets, mountPath: /etc/baton-secrets, readOnly: true }
@@ -113,14 +148,3 @@ spec:
           configMap: { name: baton-relay }
         - name: secrets
           secret: { secretName: baton-relay, defaultMode: 288 } # 0440
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: baton-relay
-  namespace: baton
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: baton-relay

@@ -8,11 +8,15 @@ import json
 import os
 import re
 import signal
+import ssl
 import subprocess
 import sys
 
-sys.path.append(os.path.join(os.path.dirname(__file__), '..', 'fault'))
+sys.path += [os.path.join(os.path.dirname(__file__), '..', folder)
+             for folder in ('fault', 'deploy', '../site_scons')]
 
+import chart
+import dist
 import hosts
 import ws
 from lab import BIN, PATIENCE, Skip, clean_environment, equal, run, until
@@ -91,10 +95,14 @@ class Container:
     def succeeds(self, *command):
         return until(' '.join(command), lambda: self.exec(*command), SLOW)
 
-    def get(self, port, path):
+    def get(self, port, path, scheme='HTTP'):
+        """Like the kubelet, it trusts any certificate."""
         assert self.process.running(), self.process.said()
-        connection = http.client.HTTPConnection(self.host.address, port,
-                                                timeout=PATIENCE)
+        connection = http.client.HTTPConnection(
+            self.host.address, port, timeout=PATIENCE
+        ) if scheme == 'HTTP' else http.client.HTTPSConnection(
+            self.host.address, port, timeout=PATIENCE,
+            context=ssl._create_unverified_context())
         try:
             connection.request('GET', path)
             return connection.getresponse().status
@@ -143,9 +151,9 @@ class Pod(Container):
                                        volume['name'], name), self.moved(text))
         env = {}
         for source in self.container.get('envFrom', []):
-            assert source['configMapRef']['optional']
-            env.update(objects.get(
-                ('ConfigMap', source['configMapRef']['name']), {}))
+            key = ('ConfigMap', source['configMapRef']['name'])
+            if key in objects or not source['configMapRef'].get('optional'):
+                env.update(objects[key])
         fields = {'metadata.name': self.name, 'status.podIP': self.host.address}
         for one in self.container['env']:
             env[one['name']] = (
@@ -158,7 +166,7 @@ class Pod(Container):
         asked = self.container[probe + 'Probe']['httpGet']
         port, = [one['containerPort'] for one in self.container['ports']
                  if one['name'] == asked['port']]
-        return self.get(port, asked['path']) == 200
+        return self.get(port, asked['path'], asked.get('scheme', 'HTTP')) == 200
 
     def wait(self, probe):
         until('the %s probe of %s' % (probe, self.name),
@@ -166,7 +174,7 @@ class Pod(Container):
 
 
 class Kubernetes:
-    """The pods of deploy/kubernetes/, and the Secrets of docs/operate/install.md."""
+    """The pods of deploy/kubernetes/, and the Secrets of docs/reference/kubernetes.md."""
 
     def __init__(self, lab):
         found = {(one['kind'], one['metadata']['name']): one
@@ -243,11 +251,12 @@ def validators_find_mistakes(_lab):
     problems = checked('kubernetes', nodes.replace('minReadySeconds', 'minReady')
                        .replace('clusterIP: None', 'clusterIP: [None]'))
     equal('problems', len(problems['problems']), 2)
-    assert checked('containerfile', 'FROM debian\nCOPY one\n')['problems']
 
 
 def files_are_valid(_lab):
-    documents('containerfile', text_of('Containerfile'))
+    for name in chart.NAMES:
+        assert chart.is_current(name), \
+            name + ' differs from the chart: change deploy/helm, and run ./dev chart'
     # Debian's, which has the schema and needs no engine.
     subprocess.run(['/usr/bin/docker-compose', '--file',
                     ROOT + '/deploy/compose.yaml', 'config', '--quiet'],
@@ -276,8 +285,7 @@ def kubernetes_runs(lab):
 
 def compose_runs(lab):
     services = documents('yaml', text_of('compose.yaml'))[0]['services']
-    default = json.loads(re.search(r'^CMD (.*)', text_of('Containerfile'),
-                                   re.MULTILINE)[1])
+    default = dist.IMAGE_SETTINGS['Cmd']
     running = {}
     for name, host in network(lab, services).items():
         service = services[name]

@@ -1,5 +1,5 @@
 // Checks a file of deploy/, and prints {problems, documents} as JSON:
-// node read.mjs kubernetes|containerfile|yaml <FILE
+// node read.mjs kubernetes|yaml <FILE
 import { readFileSync } from "node:fs";
 
 import { parseAllDocuments } from "yaml";
@@ -36,19 +36,10 @@ async function problemsOf(document) {
   return [...unread].map((path) => `${path} is unknown`);
 }
 
-const form = process.argv[2];
-const text = readFileSync(0, "utf8");
-let problems;
-let documents = [];
-if (form == "containerfile") {
-  const { validate } = await import("dockerfile-utils");
-  problems = validate(text).map((problem) => problem.message);
-} else {
-  const parsed = parseAllDocuments(text, { merge: true });
-  problems = parsed.flatMap(({ errors }) => errors.map(String));
-  documents = parsed.map((document) => document.toJS());
-}
-if (form == "kubernetes") {
+const parsed = parseAllDocuments(readFileSync(0, "utf8"), { merge: true });
+const problems = parsed.flatMap(({ errors }) => errors.map(String));
+const documents = parsed.map((document) => document.toJS());
+if (process.argv[2] == "kubernetes") {
   problems.push(...(await Promise.all(documents.map(problemsOf))).flat());
 }
 console.log(JSON.stringify({ problems, documents }));

@@ -1,0 +1,245 @@
+{{- $nodes := .Values.nodes }}
+{{- $backups := .Values.backups }}
+{{- $folders := .Values.folders }}
+{{- $pods := until (int $nodes.replicas) }}
+{{- $scheme := ternary ", scheme: HTTPS" "" $folders }}
+{{- if and (not $folders) (ne (len $pods) (len $nodes.ids)) }}
+{{- fail "nodes.ids needs one id for each of nodes.replicas" }}
+{{- end -}}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: baton
+  namespace: {{ .Release.Namespace }}
+data:
+  {{- if $folders }}
+  # Pods with empty volumes must not found a new cluster. For the first start,
+  # the ConfigMap baton-first-start overrides this.
+  BATON_JOIN: "1"
+  BATON_DATA: /var/lib/baton/data
+  BATON_ADMIN: /var/lib/baton/admin.sock
+  {{- else }}
+  # A pod's `id` is the number in front of its name in `peers`.
+  batond.conf: |
+    cluster = baton
+    {{- range $list := list (list "peers" 7101) (list "clients" 7201) (list "http" 7301) }}
+    {{ first $list }} =
+      {{- range $pods }}
+      {{ index $nodes.ids . }}={{ include "baton.host" (list $ .) }}:{{ last $list }}
+      {{- end }}
+    {{- end }}
+    listen-peer = :7101
+    listen-client = :7201
+    listen-http = :7301
+    data = /var/lib/baton/data
+    admin = /var/lib/baton/admin.sock
+    secret-file = /etc/baton-secrets/secret
+    # Pods with empty volumes must not found a new cluster. For the first start,
+    # the ConfigMap baton-first-start overrides this.
+    join = 1
+  {{- end }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: nodes
+  namespace: {{ .Release.Namespace }}
+spec:
+  clusterIP: None
+  # Nodes become ready only after they have found each other.
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: baton
+  ports:
+    - { name: peer, port: 7101 }
+    - { name: client, port: 7201 }
+    - { name: http, port: 7301 }
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: baton
+  namespace: {{ .Release.Namespace }}
+spec:
+  serviceName: nodes
+  replicas: {{ $nodes.replicas }}
+  # The first start needs all nodes, and later ones a majority. With
+  # OrderedReady, the first pod would wait forever.
+  podManagementPolicy: Parallel
+  # Time for a restarted node to catch up before the next one stops.
+  minReadySeconds: 30
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: baton
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: baton
+    spec:
+      {{- include "baton.pod" (list . $nodes) | nindent 6 }}
+      terminationGracePeriodSeconds: 15
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: baton
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: baton
+      containers:
+        - name: batond
+          {{- include "baton.container" . | nindent 10 }}
+          {{- if $folders }}
+          command: [batond]
+          {{- else }}
+          command:
+            - sh
+            - -ec
+            - |
+              id=`grep -om1 "[0-9]*=$POD_NAME\." "$BATON_CONFIG" | cut -d= -f1`
+              exec batond --id "${id:?add this pod to peers in the ConfigMap baton}"
+          {{- end }}
+          envFrom:
+            {{- if $folders }}
+            - configMapRef: { name: baton }
+            {{- end }}
+            - configMapRef: { name: baton-first-start, optional: true }
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: { fieldPath: metadata.name }
+            {{- if $folders }}
+            - { name: BATON_CONFIG, value: "/etc/baton/$(POD_NAME)/batond.conf" }
+            {{- else }}
+            - { name: BATON_CONFIG, value: /etc/baton/batond.conf }
+            # For kubectl exec.
+            - name: BATON_ENDPOINTS
+              value: {{ range $pods }}{{ if . }},{{ end }}{{ include "baton.host" (list $ .) }}:7201{{ end }}
+            {{- end }}
+            {{- $own := dict }}
+            {{- if $backups.enabled }}
+            {{- $own = dict "backup-dir" "/var/backups/baton" "backup-every" $backups.every "backup-keep" $backups.keep }}
+            {{- else if $folders }}
+            {{- /* The folder's own place for backups is read-only here. */}}
+            {{- $own = dict "backup-dir" "" }}
+            {{- end }}
+            {{- if $nodes.dataKeySecret }}
+            {{- $own = set $own "data-key-file" "/etc/baton-key/data.key" }}
+            {{- end }}
+            {{- with mergeOverwrite $own $nodes.settings }}
+            {{- include "baton.variables" (list "BATON_" .) | trim | nindent 12 }}
+            {{- end }}
+          ports:
+            - { name: peer, containerPort: 7101 }
+            - { name: client, containerPort: 7201 }
+            - { name: http, containerPort: 7301 }
+          # The port opens after the data are loaded. That may take an hour.
+          startupProbe:
+            httpGet: { path: /healthz, port: http{{ $scheme }} }
+            periodSeconds: 2
+            failureThreshold: 1800
+          # Not /readyz: a restart doesn't bring a majority back.
+          livenessProbe:
+            httpGet: { path: /healthz, port: http{{ $scheme }} }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { path: /readyz, port: http{{ $scheme }} }
+            periodSeconds: 2
+            timeoutSeconds: 2
+          resources:
+            {{- toYaml $nodes.resources | nindent 12 }}
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/baton }
+            {{- if $folders }}
+            # All pods have one template. A subPath would hide the others'
+            # folders, but never get a renewed certificate.
+            {{- range $pods }}
+            - { name: baton-{{ . }}, mountPath: /etc/baton/baton-{{ . }}, readOnly: true }
+            {{- end }}
+            {{- else }}
+            - { name: settings, mountPath: /etc/baton, readOnly: true }
+            - { name: secrets, mountPath: /etc/baton-secrets, readOnly: true }
+            {{- end }}
+            {{- if $nodes.dataKeySecret }}
+            - { name: key, mountPath: /etc/baton-key, readOnly: true }
+            {{- end }}
+            {{- if $backups.enabled }}
+            - { name: backups, mountPath: /var/backups/baton }
+            {{- end }}
+      volumes:
+        {{- if $folders }}
+        {{- range $pods }}
+        - name: baton-{{ . }}
+          secret: { secretName: baton-{{ . }}, defaultMode: 288 } # 0440
+        {{- end }}
+        {{- else }}
+        - name: settings
+          configMap: { name: baton }
+        - name: secrets
+          secret: { secretName: baton, defaultMode: 288 } # 0440
+        {{- end }}
+        {{- with $nodes.dataKeySecret }}
+        - name: key
+          secret: { secretName: {{ . }}, defaultMode: 288 }
+        {{- end }}
+        {{- if and $backups.enabled $backups.claim }}
+        - name: backups
+          persistentVolumeClaim: { claimName: {{ $backups.claim }} }
+        {{- end }}
+  volumeClaimTemplates:
+    {{- include "baton.claim" (list "data" $nodes) | nindent 4 }}
+    {{- if and $backups.enabled (not $backups.claim) }}
+    {{- include "baton.claim" (list "backups" $backups) | nindent 4 }}
+    {{- end }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: baton
+  namespace: {{ .Release.Namespace }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: baton
+---
+# Without TLS or identities, this is all that protects the ports for clients
+# and HTTP. Label the namespaces of your programs and of Prometheus with
+# baton-client=true.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: baton
+  namespace: {{ .Release.Namespace }}
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: baton
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: baton
+      ports:
+        - port: peer
+    - from:
+        - podSelector:
+            matchExpressions:
+              - key: app.kubernetes.io/name
+                operator: In
+                values: [baton, baton-relay, baton-admin]
+        {{- with $nodes.from }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      ports:
+        - port: client
+        - port: http

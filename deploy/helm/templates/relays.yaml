@@ -1,0 +1,149 @@
+{{- $relays := .Values.relays }}
+{{- $folders := .Values.folders }}
+{{- if $relays.replicas }}
+{{- if not $folders -}}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: baton-relay
+  namespace: {{ .Release.Namespace }}
+data:
+  baton-relay.conf: |
+    endpoints =
+      {{- range until (int .Values.nodes.replicas) }}
+      {{ include "baton.host" (list $ .) }}:7201
+      {{- end }}
+    keys = /etc/baton-secrets/keys.json
+    listen = :7401
+    mesh-listen = :7501
+    mesh-secret-file = /etc/baton-secrets/mesh-secret
+{{- end }}
+---
+# Let your ingress pass only /ws and /baton/ to this, so that /metrics and /v1/
+# stay private (docs/operate/relays.md).
+apiVersion: v1
+kind: Service
+metadata:
+  name: relay
+  namespace: {{ .Release.Namespace }}
+spec:
+  selector:
+    app.kubernetes.io/name: baton-relay
+  ports:
+    - { name: http, port: 7401, targetPort: http }
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: baton-relay
+  namespace: {{ .Release.Namespace }}
+spec:
+  replicas: {{ $relays.replicas }}
+  # A relay that stops sends its clients to the others, so start the new one
+  # first.
+  strategy:
+    rollingUpdate: { maxUnavailable: 0, maxSurge: 1 }
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: baton-relay
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: baton-relay
+    spec:
+      {{- include "baton.pod" (list . $relays) | nindent 6 }}
+      # Covers preStop, drain-ms and the hand-over of the sessions.
+      terminationGracePeriodSeconds: 30
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: baton-relay
+      containers:
+        - name: baton-relay
+          {{- include "baton.container" . | nindent 10 }}
+          command: [baton-relay, --config, /etc/baton/baton-relay.conf]
+          env:
+            - name: POD_IP
+              valueFrom:
+                fieldRef: { fieldPath: status.podIP }
+            - name: BATON_RELAY_LABEL
+              valueFrom:
+                fieldRef: { fieldPath: metadata.name }
+            # With IPv6, `advertise` is "[$(POD_IP)]:7501".
+            {{- $own := dict "advertise" "$(POD_IP):7501" }}
+            {{- if $folders }}
+            {{- $own = merge $own (dict "listen" ":7401" "mesh-listen" ":7501") }}
+            {{- end }}
+            {{- include "baton.variables" (list "BATON_RELAY_" (mergeOverwrite $own $relays.settings)) | trim | nindent 12 }}
+          ports:
+            - { name: http, containerPort: 7401 }
+            - { name: mesh, containerPort: 7501 }
+          livenessProbe:
+            httpGet: { path: /healthz, port: http }
+            periodSeconds: 10
+            timeoutSeconds: 5
+          readinessProbe:
+            httpGet: { path: /readyz, port: http }
+            periodSeconds: 2
+            timeoutSeconds: 2
+          # The ingress must drop this pod before its clients reconnect.
+          lifecycle:
+            preStop:
+              exec:
+                command: [sleep, "5"]
+          resources:
+            {{- toYaml $relays.resources | nindent 12 }}
+          volumeMounts:
+            {{- if $folders }}
+            - { name: secrets, mountPath: /etc/baton, readOnly: true }
+            {{- else }}
+            - { name: settings, mountPath: /etc/baton, readOnly: true }
+            - { name: secrets, mountPath: /etc/baton-secrets, readOnly: true }
+            {{- end }}
+      volumes:
+        {{- if not $folders }}
+        - name: settings
+          configMap: { name: baton-relay }
+        {{- end }}
+        - name: secrets
+          secret: { secretName: baton-relay, defaultMode: 288 } # 0440
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: baton-relay
+  namespace: {{ .Release.Namespace }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: baton-relay
+---
+# Without `from`, all pods reach the HTTP port.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: baton-relay
+  namespace: {{ .Release.Namespace }}
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: baton-relay
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: baton-relay
+      ports:
+        - port: mesh
+    - ports:
+        - port: http
+      {{- with $relays.from }}
+      from:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+{{- end }}

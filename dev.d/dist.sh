@@ -1,0 +1,237 @@
+# shellcheck shell=bash
+# dist.sh - ./dev dist: builds the files of a release into build/dist/.
+#
+# The programs are linked statically, against a root of Debian's packages for
+# each machine: build/portable/MACHINE/root/. Nothing of it is installed, and
+# apt has lists of its own there, so this needs no root and no second
+# architecture in dpkg. site_scons/portable.py links and packs.
+
+readonly PORTABLE=$PWD/build/portable
+# Debian's name for each machine, by the name that `uname -m` prints.
+declare -rA ARCHITECTURES=([x86_64]=amd64 [aarch64]=arm64)
+
+# The programs and the image contain parts of these.
+readonly CONTAINED_PACKAGES=(
+    libc6-dev libnng-dev libmbedtls-dev libprotobuf-c-dev liblmdb-dev
+    libxxhash-dev liblz4-dev libjansson-dev libssl-dev libhiredis-dev
+    libunistring-dev zlib1g-dev libzstd-dev libwslay-dev
+    busybox-static ca-certificates
+)
+readonly PORTABLE_CFLAGS=(-O2 -fPIE -D_FORTIFY_SOURCE=2 -fstack-protector-strong)
+readonly PORTABLE_PACKAGES=(cmake dpkg-dev)
+readonly DIST_TEST_PACKAGES=(
+    openssl podman runc podman-compose iptables netavark aardvark-dns
+)
+
+# apt_for MACHINE ARGUMENT...: apt-get on a Debian that has no package yet.
+apt_for() {
+    local state=$PORTABLE/$1/apt architecture=${ARCHITECTURES[$1]}
+    apt-get -qq -o "Dir::Etc::SourceList=$state/sources.list" \
+        -o "Dir::Etc::SourceParts=$state/none" -o "Dir::Cache=$state" \
+        -o "Dir::State::Lists=$state/lists" -o "Dir::State::Status=$state/status" \
+        -o "APT::Architecture=$architecture" -o "APT::Architectures=$architecture" \
+        -o Dir::Cache::pkgcache=pkgcache.bin -o Acquire::GzipIndexes=false \
+        -o Acquire::Languages=none -o Debug::NoLocking=true \
+        -o "APT::Sandbox::User=$(id -un)" "${@:2}"
+}
+
+# update_lists MACHINE
+update_lists() {
+    local state=$PORTABLE/$1/apt main security kind
+    local key='[signed-by=/usr/share/keyrings/debian-archive-keyring.gpg]'
+    [[ -n $(debian_address .) ]] || apt update
+    main=$(debian_address '^[a-z]+$')
+    security=$(debian_address '-security$')
+    mkdir -p "$state"/{lists,archives}/partial "$state/none"
+    : >"$state/status"
+    for kind in deb deb-src; do
+        say "$kind $key $main $SUITE main"
+        say "$kind $key $main $SUITE-updates main"
+        [[ -z $security ]] || say "$kind $key $security $SUITE-security main"
+    done >"$state/sources.list"
+    apt_for "$1" update
+}
+
+# build_curl MACHINE: Debian's libcurl.a needs Kerberos, which has no static
+# library. This one has Debian's patches, and only HTTP/1.1 with OpenSSL. It
+# leaves the search for the system's authorities to transport/portable.c.
+build_curl() {
+    local root=$PORTABLE/$1/root
+    local libraries=$root/usr/lib/$1-linux-gnu
+    cmake -S curl -B curl/made -Wno-dev \
+        -DCMAKE_SYSTEM_NAME=Linux -DCMAKE_TOOLCHAIN_FILE=/dev/null \
+        -DCMAKE_C_COMPILER="$1-linux-gnu-gcc" -DCMAKE_SYSROOT="$root" \
+        -DCMAKE_C_FLAGS="${PORTABLE_CFLAGS[*]}" \
+        -DCMAKE_INSTALL_PREFIX="$root/usr" -DCMAKE_INSTALL_LIBDIR="$libraries" \
+        -DOPENSSL_SSL_LIBRARY="$libraries/libssl.so" \
+        -DOPENSSL_CRYPTO_LIBRARY="$libraries/libcrypto.so" \
+        -DCURL_USE_OPENSSL=ON -DHTTP_ONLY=ON -DHAVE_POLL_FINE=1 \
+        -DCURL_CA_{BUNDLE,PATH}=none -DCURL_CA_FALLBACK=ON \
+        -DBUILD_{SHARED_LIBS,CURL_EXE,TESTING,EXAMPLES}=OFF \
+        -DBUILD_{LIBCURL,MISC}_DOCS=OFF -DENABLE_{,CURL_}MANUAL=OFF \
+        -DCURL_{ZLIB,BROTLI,ZSTD,USE_LIBPSL,USE_LIBSSH2,USE_PKGCONFIG}=OFF \
+        -DUSE_{LIBIDN2,NGHTTP2}=OFF \
+        -DCURL_DISABLE_{ALTSVC,COOKIES,DOH,HSTS,NETRC,NTLM}=ON &&
+        make -C curl/made -j "$(nproc)" install &&
+        install -D curl/debian/copyright "$root/usr/share/doc/curl/copyright"
+}
+
+# build_library MACHINE NAME ARGUMENT...: compiles libNAME.a into the root.
+build_library() {
+    local root=$PORTABLE/$1/root
+    "$1-linux-gnu-gcc" --sysroot="$root" "${PORTABLE_CFLAGS[@]}" -c "${@:3}" &&
+        "$1-linux-gnu-ar" rcsD "$root/usr/lib/$1-linux-gnu/lib$2.a" ./*.o &&
+        rm ./*.o
+}
+
+# build_libraries MACHINE: those of which Debian has no suitable static one.
+build_libraries() (
+    local share=$PORTABLE/$1/root/usr/share
+    mkdir "$PORTABLE/$1/sources" && cd "$PORTABLE/$1/sources" &&
+        dpkg-source --no-copy --extract ../packages/curl_*.dsc curl &&
+        tar -xf ../packages/wslay_*.orig.tar.gz &&
+        build_library "$1" wslay -DHAVE_ARPA_INET_H wslay-*/lib/*.c &&
+        build_library "$1" llhttp -DLLHTTP_STRICT_MODE=1 \
+            -I "$share/include/llhttp" "$share"/llhttp/{llhttp,api,http}.c &&
+        build_curl "$1"
+)
+
+# Prints the files that a root would be made of today.
+root_files() {
+    {
+        apt_for "$1" install --print-uris --no-install-recommends \
+            -o "Dir::Cache::Archives=$PORTABLE/$1/apt/none" \
+            "${CONTAINED_PACKAGES[@]}" &&
+            apt_for "$1" source --print-uris curl node-llhttp
+    } | awk '/^'\''/ { print $2 }' | sort
+}
+
+# make_root MACHINE: does nothing if the root has Debian's newest packages.
+make_root() {
+    local folder=$PORTABLE/$1 wanted package
+    wanted=$(update_lists "$1" >&2 && root_files "$1") ||
+        fail "apt-get could not list Debian's packages for $1, as it says above"
+    [[ ! -f $folder/made-of || $wanted != "$(<"$folder/made-of")" ]] || return 0
+    say "dev: fetching Debian's libraries for $1"
+    rm -rf "$folder"/{made-of,packages,root,sources}
+    mkdir -p "$folder/packages" "$folder/root"
+    (
+        cd "$folder/packages" &&
+            apt_for "$1" install --yes --download-only --no-install-recommends \
+                -o "Dir::Cache::Archives=$PWD" "${CONTAINED_PACKAGES[@]}" &&
+            apt_for "$1" download node-llhttp &&
+            apt_for "$1" source --download-only curl &&
+            apt_for "$1" source --download-only --tar-only wslay
+    ) >/dev/null || fail "apt-get could not download them, as it says above"
+    for package in "$folder"/packages/*.deb; do
+        dpkg-deb --vextract "$package" "$folder/root" >"$package.files"
+    done
+    build_libraries "$1" >"$folder/log" 2>&1 ||
+        fail "a library did not build: see ${folder#"$PWD/"}/log"
+    rm -r "$folder/sources"
+    say "$wanted" >"$folder/made-of"
+}
+
+# For tests/deploy/tarball_test.py, which can do with an older root.
+need_portable() {
+    need_packages "${PORTABLE_PACKAGES[@]}"
+    [[ -f $PORTABLE/$(uname -m)/made-of ]] || make_root "$(uname -m)"
+}
+
+# Prints SOURCE=VERSION for the packages whose licences require their sources.
+copyleft_sources() {
+    local package
+    for package in "$PORTABLE"/*/packages/{libc6-dev,libunistring-dev,busybox-static}_*.deb; do
+        # shellcheck disable=SC2016 # dpkg-deb replaces them
+        dpkg-deb --showformat '${source:Package}=${source:Version},${Built-Using}\n' \
+            --show "$package"
+    done | tr -d ' ()' | tr , '\n' | grep . | sort -u
+}
+
+# pack_sources FILE: fails if Debian's archive lacks one of them.
+pack_sources() (
+    local folder=$PORTABLE/sources source
+    rm -rf "$folder" && mkdir "$folder" &&
+        git archive --prefix=baton/ --output "$folder/baton.tar.gz" HEAD &&
+        cd "$folder" || return 1
+    for source in $(copyleft_sources); do
+        apt_for "$(uname -m)" source --download-only "$source" >/dev/null || return 1
+    done
+    tar --create --file "$1" --owner 0 --group 0 --transform 's|^|sources/|' -- *
+)
+
+build_dist() {
+    local machine version compilers=()
+    for machine in "${!ARCHITECTURES[@]}"; do
+        [[ $machine == "$(uname -m)" ]] || compilers+=("gcc-${machine/_/-}-linux-gnu"
+            "libc6-dev-${ARCHITECTURES[$machine]}-cross")
+    done
+    need_packages "${BUILD_PACKAGES[@]}" "${PORTABLE_PACKAGES[@]}" git \
+        "${compilers[@]}"
+    for machine in "${!ARCHITECTURES[@]}"; do
+        make_root "$machine"
+    done
+    library_is_new || build_web
+    rm -rf build/dist
+    build dist
+    version=$(build/stage/usr/bin/baton --version | cut -d ' ' -f 2)
+    pack_sources "$PWD/build/dist/baton-$version-sources.tar" ||
+        say "dev: the sources are incomplete, as it says above. You may use these" \
+            "files, but the LGPL and the GPL forbid publishing them without the sources"
+    (cd build/dist && sha256sum baton-* >SHA256SUMS && ls -sh1 -- *)
+}
+
+# Only qemu's files are taken, because its package would register it with the
+# kernel. Debian 13 has the static program in qemu-user.
+need_qemu() {
+    local package=qemu-user
+    [[ $SUITE != bookworm ]] || package=qemu-user-static
+    [[ -d $PORTABLE/qemu ]] || unpack_package "$package" "$PORTABLE/qemu"
+}
+
+# dist [--test]. --test-built is the part of --test that needs root.
+dist() {
+    local release
+    case ${1:-} in
+    '') build_dist; return ;;
+    --test)
+        build_dist
+        need_node "${DIST_TEST_PACKAGES[@]}" "${FRESH_PACKAGES[@]}" \
+            "${FAULT_PACKAGES[@]}"
+        need_browser chromium
+        need_qemu
+        # For the plain Debians. Their own npm would bring 400 packages.
+        [[ -d $PORTABLE/node ]] || npm install --prefix "$PORTABLE/node" \
+            --no-audit --no-fund --loglevel=error "node@$NODE_INSTALLED" npm@10
+        ;;
+    --test-built) ;;
+    *) fail "dist takes --test only, not $1" ;;
+    esac
+    as_root dist --test-built
+    for release in bookworm trixie; do
+        copy_debian "$release" "$PWD/build/fresh/dist-$release"
+    done
+    python3 -B tests/deploy/dist_test.py
+}
+
+# The chart's tests, with Helm and Kubernetes' API server from conda-forge.
+chart() {
+    [[ $# == 0 || $* == --test ]] || fail "chart takes --test only, not $1"
+    local folder=$PWD/build/kubernetes
+    if [[ ! -x $folder/bin/helm ]]; then
+        if ! command -v micromamba >/dev/null; then
+            say "dev: skipped, because Helm and Kubernetes come from conda-forge," \
+                "and there is no micromamba"
+            return 0
+        fi
+        micromamba create -q -y -p "$folder" -c conda-forge kubernetes-helm \
+            kubernetes-server kubernetes-client etcd
+    fi
+    export PATH=$PATH:$folder/bin
+    need_packages python3
+    (($# > 0)) || exec python3 -B tests/deploy/chart.py
+    need_packages "${FAULT_PACKAGES[@]}"
+    need_modules tests/deploy
+    build bin
+    exec python3 -B tests/deploy/chart_test.py
+}

@@ -1,0 +1,284 @@
+"""The Helm chart on a real API server (./dev chart --test), with the commands
+of the manual.
+
+No kubelet takes part. The pods that the server has accepted run as processes,
+as in tests/cluster/deploy_test.py."""
+import base64
+import glob
+import json
+import os
+import re
+import subprocess
+import sys
+
+from roots import ROOT, output
+
+import chart
+import deploy_test
+import hosts
+import ws
+from deploy_test import SLOW, Pod, network, write
+from lab import BIN, clean_environment, equal, free_port, run, until
+
+# Its manifests must take today's as an update.
+RELEASED = 'def7b1d'
+KINDS = 'configmap,secret,statefulset,deployment,networkpolicy'
+
+
+class Server:
+    """etcd and kube-apiserver on loopback."""
+
+    def __init__(self, lab):
+        self.lab = lab
+        folder, token = lab.folder + '/server', os.urandom(16).hex()
+        write(folder + '/tokens', token + ',admin,1,system:masters\n')
+        output('openssl', 'genrsa', '-out', folder + '/key', '2048')
+        etcd, peer, port = ('http://127.0.0.1:%d' % free_port(),
+                            'http://127.0.0.1:%d' % free_port(), free_port())
+        lab.spawn('etcd', [
+            'etcd', '--data-dir', folder + '/etcd', '--listen-client-urls',
+            etcd, '--advertise-client-urls', etcd, '--listen-peer-urls', peer,
+            '--log-level', 'error'
+        ], folder + '/etcd.log')
+        lab.spawn('kube-apiserver', ['kube-apiserver'] + (
+            '--etcd-servers {0} --bind-address 127.0.0.1 --secure-port {1} '
+            '--advertise-address 127.0.0.1 --endpoint-reconciler-type none '
+            '--cert-dir {2} --token-auth-file {2}/tokens '
+            '--authorization-mode RBAC '
+            '--service-account-key-file {2}/key '
+            '--service-account-signing-key-file {2}/key '
+            '--service-account-issuer baton '
+            '--service-cluster-ip-range 10.96.0.0/24'
+        ).format(etcd, port, folder).split(), folder + '/log')
+        self.env = clean_environment({
+            'KUBECONFIG': folder + '/config', 'HOME': folder,
+            'PATH': BIN + ':' + os.environ['PATH']})
+        write(
+            folder + '/config',
+            json.dumps({
+                'apiVersion':
+                'v1',
+                'kind':
+                'Config',
+                'current-context':
+                'c',
+                'contexts': [{
+                    'name': 'c',
+                    'context': {
+                        'cluster': 'c',
+                        'user': 'u'
+                    }
+                }],
+                'users': [{
+                    'name': 'u',
+                    'user': {
+                        'token': token
+                    }
+                }],
+                'clusters': [{
+                    'name': 'c',
+                    'cluster': {
+                        'server': 'https://127.0.0.1:%d' % port,
+                        'certificate-authority': folder + '/apiserver.crt'
+                    }
+                }]
+            }))
+        os.chmod(folder + '/config', 0o600)
+        until(
+            'the API server', lambda: ':%d ' % port in output('ss', '-Hltn') and
+            self.shell('kubectl get --raw /readyz').returncode == 0, 4 * SLOW)
+        os.symlink(ROOT + '/deploy', lab.folder + '/deploy')
+
+    def shell(self, script):
+        return subprocess.run(['sh', '-ec', script], cwd=self.lab.folder,
+                              env=self.env, capture_output=True, text=True,
+                              timeout=4 * SLOW, check=False)
+
+    def must(self, script):
+        """Pod Security only warns about a workload, so a warning fails, too."""
+        made = self.shell(script)
+        assert made.returncode == 0 and 'Warning' not in made.stderr, \
+            '%s: %s' % (script, made.stderr)
+        return made.stdout
+
+    def follow(self, page, words):
+        """Runs the page's block of commands that has these words. Returns the
+        commands that need running pods, without running them."""
+        block, = [text for text in re.findall(
+            r'```sh\n(.*?)```', chart.read(ROOT + '/docs/' + page), re.DOTALL)
+            if words in text]
+        lines = block.replace('\\\n', '').splitlines()
+        later = [line for line in lines if re.match(
+            'kubectl (exec|rollout|wait|delete (configmap|pvc))', line)]
+        self.must('\n'.join(line for line in lines if line not in later))
+        return later
+
+    def objects(self):
+        found = {(one['kind'], one['metadata']['name']): one
+                 for one in json.loads(
+                     self.must('kubectl get --output json ' + KINDS))['items']}
+        for (kind, _), one in found.items():
+            if kind == 'Secret':
+                one['data'] = {name: base64.b64decode(text).decode()
+                               for name, text in one['data'].items()}
+        return found
+
+    def data(self):
+        return {key: one.get('data') for key, one in self.objects().items()}
+
+    def restrict(self, namespace):
+        self.must(
+            'kubectl create namespace {0}; kubectl label namespace {0} '
+            'pod-security.kubernetes.io/warn=restricted'.format(namespace))
+
+
+def admits(policy, port, labels, namespace_labels=None):
+    """Evaluates a NetworkPolicy for a pod. `namespace_labels` is None for the
+    policy's own namespace."""
+    def selects(selector, has):
+        return (selector.get('matchLabels', {}).items() <= has.items() and all(
+            one['operator'] == 'In' and has.get(one['key']) in one['values']
+            for one in selector.get('matchExpressions', [])))
+
+    def is_source(peer):
+        if 'namespaceSelector' in peer:
+            return selects(peer['namespaceSelector'], namespace_labels or {})
+        return namespace_labels is None and selects(peer['podSelector'], labels)
+
+    return any(port in [one['port'] for one in rule['ports']]
+               and ('from' not in rule or any(map(is_source, rule['from'])))
+               for rule in policy['spec']['ingress'])
+
+
+def check_policies(found):
+    def labels(*key):
+        return found[key]['spec']['template']['metadata']['labels']
+
+    pods = {'node': (labels('StatefulSet', 'baton'),),
+            'relay': (labels('Deployment', 'baton-relay'),),
+            'admin': (labels('Deployment', 'baton-admin'),),
+            'client': ({}, {'baton-client': 'true'}),
+            'stranger': (labels('StatefulSet', 'baton'), {})}
+    inside = ['node', 'relay', 'admin', 'client']
+    for name, owner, port, expected in (('baton', 'node', 'peer', ['node']),
+                                        ('baton', 'node', 'client', inside),
+                                        ('baton', 'node', 'http', inside),
+                                        ('baton-relay', 'relay', 'http',
+                                         inside), ('baton-relay', 'relay',
+                                                   'mesh', ['relay'])):
+        policy = found['NetworkPolicy', name]
+        equal('its pods', policy['spec']['podSelector']['matchLabels'],
+              pods[owner][0])
+        equal('%s admits to %s' % (name, port),
+              [who for who, pod in pods.items() if admits(policy, port, *pod)],
+              expected)
+
+
+class Installation:
+    def __init__(self, lab, server):
+        found = server.objects()
+        check_policies(found)
+        names = ['baton-%d.nodes.baton.svc' % number for number in range(3)]
+        at = network(lab, names + ['relay-a', 'relay-b', 'admin'])
+        self.nodes = [Pod(lab, name.split('.')[0], at[name],
+                          found['StatefulSet', 'baton']) for name in names]
+        self.relays = [
+            Pod(lab, name, at[name], found['Deployment', 'baton-relay'])
+            for name in ('relay-a', 'relay-b')
+        ]
+        self.admin = Pod(lab, 'admin', at['admin'], found['Deployment',
+                                                          'baton-admin'])
+        self.server = server
+        pods, data = self.nodes + self.relays, server.data()
+        for pod in pods + [self.admin]:
+            pod.create(data)
+        for pod in pods:
+            pod.wait('readiness')
+            assert pod.passes('liveness')
+            assert 'unknown_variable' not in pod.process.said(
+            ), pod.process.said()
+
+    def perform(self, commands):
+        for command in commands:
+            inside = command.partition('kubectl exec deploy/baton-admin -- ')[2]
+            if inside:
+                self.admin.succeeds(*inside.split())
+            elif command.startswith('kubectl delete configmap'):
+                self.server.must(command)
+            elif command.startswith('kubectl delete pvc'):
+                pod = self.nodes[int(re.search(r'pod/baton-(\d)', command)[1])]
+                pod.stop()
+                output('rm', '-r', pod.mounts['/var/lib/baton'])
+                os.mkdir(pod.mounts['/var/lib/baton'])
+                pod.create(self.server.data())
+
+
+def the_manuals_cluster_runs(lab):
+    """The first start, a tab, encrypted backups, and a lost volume."""
+    server = Server(lab)
+    later = server.follow('operate/install.md', 'helm install')
+    server.must(
+        'kubectl label namespace baton '
+        'pod-security.kubernetes.io/warn=restricted'
+    )
+    server.follow('reference/kubernetes.md', 'dataKeySecret')
+    server.must(
+        'helm upgrade baton deploy/helm --reuse-values --set backups.every=2s')
+    cluster = Installation(lab, server)
+    cluster.perform(later)
+    secret = server.data()['Secret',
+                           'baton-relay']['relay-users.secret'].strip()
+    ws.Device(cluster.relays[0].host.address + ':7401',
+              ws.token(secret.encode())).grant()
+    cluster.admin.succeeds('baton', 'state', 'set', 'acme/needle', 'k', 'kept')
+    for pod in cluster.nodes:
+        files = pod.mounts['/var/backups/baton'] + '/*.snap'
+        count = len(glob.glob(files))
+        until('backups', lambda: len(glob.glob(files)) > count + 1, SLOW)
+        assert subprocess.run(
+            ['grep', '-rqs', 'needle',
+             '%s/%s' % (lab.folder, pod.name)],
+            check=False).returncode != 0, 'a name is in clear'
+    cluster.perform(server.follow('reference/kubernetes.md', '--replaces'))
+    until('node 4 votes', lambda: re.search(
+        '^4 .*(follower|leader)', cluster.admin.succeeds('baton', 'status'),
+        re.MULTILINE))
+    assert 'kept' in cluster.admin.succeeds('baton', 'state', 'get',
+                                            'acme/needle', 'k')
+
+
+def other_values_and_the_manifests_are_accepted(lab):
+    server = Server(lab)
+    server.must('helm lint --strict deploy/helm')
+    server.restrict('other')
+    for values in (
+            'admin=false,relays.replicas=0,backups.enabled=false,'
+            'nodes.from=null',
+            'nodes.replicas=5,backups.claim=shared,nodes.storageClass=fast,'
+            'nodes.nodeSelector.disk=ssd,nodes.tolerations[0].operator=Exists,'
+            'imagePullSecrets[0].name=pull,'
+            'relays.from[0].ipBlock.cidr=192.0.2.0/24',
+            'folders=false,nodes.dataKeySecret=key,'
+            'nodes.settings.election-ms=2000'
+    ):
+        server.must(
+            "helm template baton deploy/helm --namespace other --set '%s' | "
+            'kubectl apply --dry-run=server --validate=strict --filename -' %
+            values)
+    assert 'nodes.ids' in server.shell(
+        'helm template baton deploy/helm --set folders=false,nodes.replicas=5'
+    ).stderr
+    server.restrict('baton')
+    for name in chart.NAMES:
+        path = 'deploy/kubernetes/' + name
+        equal(path, chart.read(ROOT + '/' + path), chart.rendered(name))
+        server.must('git -C %s show %s:%s | kubectl apply --filename -' %
+                    (ROOT, RELEASED, path))
+    server.must('kubectl apply --validate=strict --filename deploy/kubernetes/')
+
+
+if __name__ == '__main__':
+    if not hosts.enter():
+        sys.exit(0)
+    deploy_test.SPACE = hosts.Space()
+    run([the_manuals_cluster_runs, other_values_and_the_manifests_are_accepted])
