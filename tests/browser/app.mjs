@@ -35,8 +35,8 @@ export const STORED = `(async () => {
  * Starts a site with its own relay. `open` gets options of connect(), and
  * what to wait for. `same` notes a violation unless two values are equal.
  */
-export async function startApp(stage) {
-  const site = await stage.site({ files: { "/app.html": PAGE } });
+export async function startApp(stage, files = {}) {
+  const site = await stage.site({ files: { "/app.html": PAGE, ...files } });
   const open = async (
     options,
     ready = "globalThis.baton?.debug.snapshot().session",

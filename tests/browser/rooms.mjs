@@ -16,6 +16,10 @@ export const join = (name) => `baton.join("${name}").then((joined) => {
   room.on("status", (status) => (globalThis.roomStatus = status));
 })`;
 
+/* STORED opens each database, which would make one again that is just going. */
+export const NAMES = `indexedDB.databases().then((bases) =>
+  [...Object.keys(localStorage), ...bases.map(({ name }) => name)].join(" "))`;
+
 function sign(lab, claims) {
   const secret = readFileSync(path.join(lab.env.DEV_DATA, "secret"), "ascii");
   const exp = Math.floor(Date.now() / 1000) + 3600;
@@ -27,8 +31,8 @@ function sign(lab, claims) {
 }
 
 /** Its users may join the rooms whose names begin with the stage's user. */
-export async function startRooms(stage) {
-  const app = await startApp(stage);
+export async function startRooms(stage, files) {
+  const app = await startApp(stage, files);
   const tokenOf = (sub, rights = ALL_RIGHTS) =>
     sign(stage.lab, { sub, baton_rooms: { [`${stage.user}*`]: rights } });
   return {
@@ -43,7 +47,7 @@ export async function startRooms(stage) {
       fetch(`${app.relay.url.replace("ws", "http")}/v1/${route}`, {
         method: "POST",
         headers: {
-          Authorization: `Bearer ${sign(stage.lab, { sub: "app", baton_scope: "baton:backend" })}`,
+          Authorization: `Bearer ${sign(stage.lab, { sub: "app", baton_scope: "baton:backend baton:forget" })}`,
         },
         body: JSON.stringify(body),
       }),

@@ -2,7 +2,7 @@
 // removal and a sign-out.
 import { STORED } from "../app.mjs";
 import { eventually } from "../lab.mjs";
-import { join, startRooms } from "../rooms.mjs";
+import { join, NAMES, startRooms } from "../rooms.mjs";
 
 const AURA = 'room.state("aura")';
 const ALL = `${AURA}.ready.then(() => ${AURA}.all())`;
@@ -10,10 +10,6 @@ const write = (value) =>
   `${AURA}.set("draft", "${value}").catch(() => {}), ${AURA}.saved()`;
 const refusal = (call) =>
   `${call}.then(() => "done", ({ status, code }) => code ?? status)`;
-
-/* STORED opens each database, which would make one again that is just going. */
-const NAMES = `indexedDB.databases().then((bases) =>
-  [...Object.keys(localStorage), ...bases.map(({ name }) => name)].join(" "))`;
 
 const WORKER = `import { connect } from "/baton/whole.js";
 onmessage = async ({ data: { relay, token, name } }) => {
