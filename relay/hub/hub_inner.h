@@ -101,8 +101,6 @@ const char *hub_tab_update(struct hub *h, struct tab *t,
 /* The client has closed the tab. `state` is for its successor. May free the
  * tab. */
 void hub_tab_leave(struct hub *h, struct tab *t, struct bytes state);
-/* Returns a namesake without a client, for hub_tab_leave(). */
-struct tab *hub_tab_former(const struct tab *t);
 /* The state that a page deposited shortly before it ended; empty: none. */
 struct bytes hub_tab_deposit(const struct tab *t, uint64_t ended_ms);
 /* Ends the tab in the same way and tells its client why. */

@@ -5,11 +5,7 @@
  * A hello or an ATTACH can be late, and must not take the session from a later
  * connection. So each connection attaches the session, and names the attachment
  * that it replaces. If that's wrong, the answer has the right one. We use it
- * only after the tab has answered another ping, so it was still here then.
- *
- * A goodbye can be late, too, and closes its session without a wait for the
- * tab's right. The tab may have returned with the same name and secret by then.
- * So a tab resumes only the session that it names. Any other is replaced. */
+ * only after the tab has answered another ping, so it was still here then. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -95,7 +91,7 @@ static void opened(struct hub *h, struct tab *t, const struct baton_reply *r,
         out->message = hub_name_in_use;
     } else if (r->status == BATON_CONFLICT && t->wanted && other != 0) {
         /* Usually the same tab, which reconnected without its session id.
-         * Attaching with our secret will show it, and replace() follows. */
+         * Attaching with our secret will show it. */
         t->session = other;
         t->conflict = true;
         doubt_tab(h, t, HUB_FIRST_ATTACHMENT);
@@ -127,19 +123,6 @@ static void resume(struct hub *h, struct tab *t)
     tell_held(h, t);
 }
 
-/* Closes the session that had the tab's name, once another relay's right for it
- * has run out. The tab then opens a new one. */
-static void replace(struct hub *h, struct tab *t)
-{
-    struct tab *former = hub_tab_former(t);
-    hold(h, former, t->session);
-    t->session = 0;
-    t->since = 0;
-    t->conflict = false;
-    hub_stop_join(h, former, true);
-    hub_tab_leave(h, former, (struct bytes){0});
-}
-
 static void attached(struct hub *h, struct tab *t, const struct baton_reply *r,
                      struct hub_refusal *out)
 {
@@ -158,7 +141,7 @@ static void attached(struct hub *h, struct tab *t, const struct baton_reply *r,
     }
     t->unsure = stays_unsure(t, r->status);
     if (r->status == BATON_OK) {
-        (t->conflict && t->wanted ? replace : resume)(h, t);
+        resume(h, t);
     } else if (status_is_temporary(r->status) || r->status == BATON_EXPIRED) {
         /* After a goodbye, close the session wherever it is; otherwise wait for
          * a new sign of life. */
@@ -326,8 +309,7 @@ static struct tab *find_waiting(struct hub *h, const struct baton_event *e)
         room == NULL ? NULL : hub_device_find(h, room, e->device);
     struct tab *t = d == NULL ? NULL : d->tabs;
     while (t != NULL &&
-           (t->held || t->unchecked || t->conflict ||
-            strcmp(t->name, e->tab) != 0 ||
+           (t->held || t->unchecked || strcmp(t->name, e->tab) != 0 ||
             (!t->unsure && (t->call == 0 || t->session != e->session)))) {
         t = t->device_next;
     }

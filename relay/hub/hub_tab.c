@@ -221,33 +221,18 @@ static void join(struct hub *h, struct browser_conn *c, struct tab *t,
     heap_drop(&h->timers, &t->timer);
 }
 
-static struct tab *add(struct hub_room *user, struct hub_device *d,
-                       const char *name)
-{
-    size_t n = strlen(name) + 1;
-    struct tab *t = hub_alloc(sizeof *t + n);
-    memcpy(t->name, name, n);
-    t->device = d;
-    t->user = user;
-    hub_room_hold(user);
-    t->device_next = d->tabs;
-    d->tabs = t;
-    return t;
-}
-
-struct tab *hub_tab_former(const struct tab *t)
-{
-    struct tab *former = add(t->user, t->device, t->name);
-    former->slot = t->slot;
-    former->wanted = true;
-    return former;
-}
-
 static struct tab *make(const struct browser_conn *c, struct hub_device *d,
                         const Pb__TabOpen *open)
 {
-    struct tab *t = add(c->room, d, open->name);
+    size_t n = strlen(open->name) + 1;
+    struct tab *t = hub_alloc(sizeof *t + n);
+    memcpy(t->name, open->name, n);
     memcpy(t->secret, open->secret.data, sizeof t->secret);
+    t->device = d;
+    t->user = c->room;
+    hub_room_hold(t->user);
+    t->device_next = d->tabs;
+    d->tabs = t;
     t->slot = d != c->device;
     t->wanted = true;
     t->restricted = is_restricted(c);
@@ -259,9 +244,10 @@ static struct tab *make(const struct browser_conn *c, struct hub_device *d,
     return t;
 }
 
-/* The tab opens again, on `c`. */
-static void take_away(struct hub *h, const struct browser_conn *c,
-                      struct tab *t)
+/* The same tab opens again over another connection before its session was
+ * closed. */
+static void take_over(struct hub *h, struct browser_conn *c, struct tab *t,
+                      uint32_t number)
 {
     struct browser_conn *old = t->conn;
     if (old == c) {
@@ -276,38 +262,11 @@ static void take_away(struct hub *h, const struct browser_conn *c,
                            "the device connected again");
         }
     }
-}
-
-/* True if the tab's session isn't the one that another connection names. It
- * must not go on there (hub_session.c). */
-static bool is_unnamed(const struct browser_conn *c, const struct tab *t,
-                       const Pb__TabOpen *open)
-{
-    return t->conn != c && t->session != 0 && t->session != open->session;
-}
-
-/* `t` is the same tab, whose session isn't closed yet, or NULL. */
-static struct tab *seat(struct hub *h, struct browser_conn *c, struct tab *t,
-                        struct hub_device *d, const Pb__TabOpen *open)
-{
-    const bool resumes = t != NULL && !is_unnamed(c, t, open);
-    if (t != NULL) {
-        take_away(h, c, t);
-    }
-    if (resumes) {
-        hub_copies_return(c, t);
-        join(h, c, t, open->tab);
-        t->restricted = is_restricted(c);
-        t->resumed = true;
-        h->counts.resumed++;
-        return t;
-    }
-    struct tab *made = make(c, d, open);
-    join(h, c, made, open->tab);
-    if (t != NULL) {
-        hub_tab_leave(h, t, (struct bytes){0});
-    }
-    return made;
+    hub_copies_return(c, t);
+    join(h, c, t, number);
+    t->restricted = is_restricted(c);
+    t->resumed = true;
+    h->counts.resumed++;
 }
 
 static const char number_in_use[] =
@@ -373,8 +332,7 @@ static const char *place_fault(const struct hub *h,
     *status = BATON_CONFLICT;
     if (t != NULL &&
         (memcmp(t->secret, open->secret.data, sizeof t->secret) != 0 ||
-         (!t->restricted && is_restricted(c)) ||
-         (c->only_leaves && is_unnamed(c, t, open)))) {
+         (!t->restricted && is_restricted(c)))) {
         return hub_name_in_use;
     }
     *status = BATON_LIMIT;
@@ -430,7 +388,12 @@ bool hub_tab_open(struct hub *h, struct browser_conn *c,
                        "the device connected again");
         return false;
     }
-    t = seat(h, c, t, d, &as);
+    if (t != NULL) {
+        take_over(h, c, t, open->tab);
+    } else {
+        t = make(c, d, &as);
+        join(h, c, t, open->tab);
+    }
     hub_stop_join(h, t, open->session != 0 || t->resumed);
     t->re = re;
     take_settings(t, open);

@@ -55,7 +55,8 @@ struct browser {
 
     bool connected;
     struct browser_tab tabs[BROWSER_TABS]; /* a tab's number is its place + 1 */
-    /* Part of each tab's secret. */
+    /* Part of each tab's secret, so that a late goodbye can't end its next
+     * session. */
     uint8_t goodbyes[BROWSER_TABS];
     uint32_t echoes;
     struct {

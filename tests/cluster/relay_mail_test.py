@@ -197,7 +197,7 @@ def presence(lab):
     laptop.heard.clear()
     phone = relays[0].device(device='phone', secret=phone.secret)
     phone.answer(update={'tab': 1, 'set_activity': True, 'activity': 'back'})
-    # It replaces its session at the other relay by answering a ping.
+    # It takes its session from the other relay by answering a ping.
     phone.knows('its session', lambda: phone.sessions)
     is_seen(activity='back')
     assert not [got for got in laptop.heard if got.view is not None and any(

@@ -204,16 +204,15 @@ def last_relay_stops_at_once(lab):
 
 
 def tab_that_forgot_its_session(lab):
-    """A tab without its session id keeps its name by its secret. It gets a
-    new session, which a late goodbye can't end."""
+    """A tab without its session id gets the session back by its name and
+    secret."""
     cluster = lab.cluster()
     relay = Gateway(lab, cluster).start()
     device = relay.device()
     session = opened(device).session
     device.close()
     back = relay.device(secret=device.secret)
-    assert opened(back).session > session
-    equal('sessions', len(lab.sessions(cluster, 'acme')), 1)
+    equal('session', opened(back).session, session)
     stranger = relay.device(device='laptop')
     refused = stranger.wait('a refusal', lambda got: got.state is not None)
     equal('refusal', (refused.status, refused.state.session), ('CONFLICT', 0))

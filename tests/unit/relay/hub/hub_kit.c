@@ -162,19 +162,6 @@ hub_conn kit_hello(struct kit *k, const struct kit_hello *hello)
     return c;
 }
 
-hub_conn kit_return(struct kit *k, const struct kit_hello *hello)
-{
-    struct kit_hello again = *hello;
-    for (uint32_t i = 0; i < k->sessions_n; i++) {
-        const struct kit_session *s = &k->sessions[i];
-        if (strcmp(s->device, hello->device) == 0 &&
-            strcmp(s->tab, hello->tab) == 0) {
-            again.session = s->id;
-        }
-    }
-    return kit_hello(k, &again);
-}
-
 void kit_open_tab(struct kit *k, hub_conn c, uint32_t number, const char *name)
 {
     uint8_t secret[BATON_SECRET_BYTES];

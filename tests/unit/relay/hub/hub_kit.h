@@ -161,8 +161,6 @@ struct kit_hello {
 };
 /* Connects a client. The secret of its tab depends only on the tab's name. */
 hub_conn kit_hello(struct kit *k, const struct kit_hello *hello);
-/* The same with the tab's newest session. */
-hub_conn kit_return(struct kit *k, const struct kit_hello *hello);
 /* Opens another tab of a connection, in a frame with id 50 + number. */
 void kit_open_tab(struct kit *k, hub_conn c, uint32_t number, const char *name);
 void kit_send(struct kit *k, hub_conn c, Pb__TabFrame *frame);

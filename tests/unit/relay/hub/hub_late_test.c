@@ -136,67 +136,6 @@ static void an_earlier_connection_doesnt_take_the_tab(void **state)
     say_expect(k, "3: close 4005 the device connected again\n");
 }
 
-/* The phone's goodbye is under way when it returns with the same secret. */
-static void a_tab_without_its_session_gets_a_new_one(void **state)
-{
-    struct kit *k = *state;
-    struct kit_hello again = phone;
-    uint64_t before = PHONE_SESSION;
-    again.session = 0;
-    for (int elsewhere = 0; elsewhere <= 1; elsewhere++) {
-        hub_disconnect(k->hub, 2, k->now_ms);
-        if (elsewhere) {
-            kit_take(k, before);
-            kit_wait(k, 100);
-        }
-        const hub_conn c = kit_hello(k, &again);
-        kit_wait(k, 500);
-        assert_true(kit_session(k, before)->open); /* it may still lead */
-        kit_wait(k, 3000);
-        const struct tab *t = hub_tab_of(hub_conn_of(k->hub, c), 1);
-        assert_true(t->held && t->lead[HUB_DEVICE].told);
-        assert_false(kit_session(k, before)->open);
-        before = t->session;
-    }
-}
-
-static void a_late_goodbye_doesnt_end_the_next_session(void **state)
-{
-    struct kit *k = *state;
-    uint8_t secret[BATON_SECRET_BYTES];
-    const struct token_grant grant = kit_grant("alice");
-    Pb__TabOpen open = PB__TAB_OPEN__INIT;
-    Pb__TabOpen *tabs[] = {&open};
-    Pb__TabHello hello = PB__TAB_HELLO__INIT;
-    Pb__TabLeave leave = PB__TAB_LEAVE__INIT;
-    Pb__TabFrame f = PB__TAB_FRAME__INIT;
-    kit_secret(phone.tab, secret);
-    open.tab = leave.tab = 1;
-    open.name = (char *)phone.tab;
-    open.session = PHONE_SESSION - 50;
-    open.secret = codec_binary((struct bytes){secret, sizeof secret});
-    hello.version = 1;
-    hello.device = (char *)phone.device;
-    hello.tabs = tabs;
-    hello.n_tabs = 1;
-    for (int by_http = 1; by_http >= 0; by_http--) {
-        const hub_conn c = hub_connect(k->hub, k->now_ms);
-        if (by_http) {
-            hub_only_leaves(k->hub, c);
-        }
-        f.op_case = PB__TAB_FRAME__OP_HELLO;
-        f.hello = &hello;
-        hub_frame(k->hub, c, &f, &grant, k->now_ms);
-        f.op_case = PB__TAB_FRAME__OP_LEAVE;
-        f.leave = &leave;
-        hub_frame(k->hub, c, &f, NULL, k->now_ms);
-        hub_disconnect(k->hub, c, k->now_ms);
-        /* A late connection takes the tab, but its right runs out first. */
-        kit_wait(k, by_http ? 5000 : 500);
-        assert_true(kit_session(k, PHONE_SESSION)->open);
-    }
-}
-
 /* --- activities ----------------------------------------------------------- */
 
 #define UPDATE_ID 50
@@ -481,8 +420,6 @@ int main(void)
         TEST(a_tab_recovers_from_an_attach_that_came_first),
         TEST(a_grant_behind_a_late_move_reaches_the_tab),
         TEST(an_earlier_connection_doesnt_take_the_tab),
-        TEST(a_tab_without_its_session_gets_a_new_one),
-        TEST(a_late_goodbye_doesnt_end_the_next_session),
         TEST(an_earlier_connections_activity_is_dropped),
         TEST(only_a_living_connection_replaces_a_later_activity),
         TEST(an_activity_that_was_only_seen_replaces_none),

@@ -53,7 +53,6 @@ static void hello_that_resigns(struct kit *k, Pb__TabResign *resign)
     Pb__TabOpen open = PB__TAB_OPEN__INIT;
     open.tab = 1;
     open.name = (char *)laptop.tab;
-    open.session = kit_scope(k, laptop.group, laptop.device)->holder;
     open.secret = codec_binary((struct bytes){secret, sizeof secret});
     Pb__TabResign *many[100];
     for (size_t i = 0; i < countof(many); i++) {
@@ -115,7 +114,7 @@ static void a_resignation_reaches_another_relay(void **state)
     leads_elsewhere(k);
     Pb__TabResign resign = resign_device(k, "work");
     hello_that_resigns(k, &resign);
-    kit_wait(k, 20);
+    kit_wait(k, 20); /* the tab must answer a ping before it's attached */
     assert_int_equal(k->calls[HUB_RESIGN], 1);
     say_expect(
         k, "2: welcome acme/alice/laptop\n"
@@ -124,8 +123,8 @@ static void a_resignation_reaches_another_relay(void **state)
            "2: state tab 1 session 101 resumed device candidate\n"
            "2: view laptop\n"
            "1: view laptop\n"
-           "1: grant tab 1 device epoch 107 right 2565 echoes 1 state work\n"
-           "1: grant tab 1 group epoch 108 right 2565 echoes 1\n");
+           "1: grant tab 1 device epoch 107 right 2584 echoes 1 state work\n"
+           "1: grant tab 1 group epoch 108 right 2584 echoes 1\n");
 }
 
 static void give_up(struct kit *k, hub_conn c, Pb__TabResign *resign)
@@ -159,7 +158,7 @@ static void a_tab_resigns_before_the_relay_knows_its_role(void **state)
 {
     struct kit *k = *state;
     leads_elsewhere(k);
-    const hub_conn c = kit_return(k, &laptop);
+    const hub_conn c = kit_hello(k, &laptop);
     Pb__TabResign resign = resign_device(k, "work");
     give_up(k, c, &resign);
     kit_wait(k, 30);
@@ -171,8 +170,8 @@ static void a_tab_resigns_before_the_relay_knows_its_role(void **state)
            "2: state tab 1 session 101 resumed device candidate\n"
            "2: view laptop\n"
            "1: view laptop\n"
-           "1: grant tab 1 device epoch 107 right 2574 echoes 1 state work\n"
-           "1: grant tab 1 group epoch 108 right 2574 echoes 1\n");
+           "1: grant tab 1 device epoch 107 right 2594 echoes 1 state work\n"
+           "1: grant tab 1 group epoch 108 right 2594 echoes 1\n");
 }
 
 /* The connection ended before the answer, so the client repeats the
@@ -186,7 +185,7 @@ static void a_resignation_is_repeated(void **state)
     Pb__TabResign resign = resign_device(k, "work");
     give_up(k, c, &resign);
     hub_disconnect(k->hub, c, k->now_ms);
-    c = kit_return(k, &laptop);
+    c = kit_hello(k, &laptop);
     give_up(k, c, &resign);
     kit_turn(k);
     assert_int_equal(k->calls[HUB_RESIGN], 1);
@@ -367,7 +366,7 @@ static void an_offer_is_repeated_after_a_reconnect(void **state)
     say_expect(k, "2: offer tab 1 device 106 within 2000\n");
     hub_disconnect(k->hub, c, k->now_ms);
     kit_wait(k, 500);
-    c = kit_return(k, &docs);
+    c = kit_hello(k, &docs);
     kit_turn(k);
     say_expect(k, "2: welcome acme/alice/laptop\n"
                   "2: state tab 1 session 105 resumed device candidate\n"
@@ -392,7 +391,7 @@ static void an_offer_waits_for_the_connection(void **state)
     assert_true(kit_offer(k, kit_scope(k, "alice", "laptop")));
     kit_wait(k, 500);
     say_forget(k);
-    (void)kit_return(k, &docs);
+    (void)kit_hello(k, &docs);
     kit_turn(k);
     say_expect(k, "2: welcome acme/alice/laptop\n"
                   "2: state tab 1 session 105 resumed device candidate\n"
@@ -483,7 +482,7 @@ static void the_state_is_repeated_after_a_reconnect(void **state)
            "1: grant tab 1 device epoch 107 right 2565 echoes 1 state work\n"
            "1: grant tab 1 group epoch 108 right 2565 echoes 1\n");
     hub_disconnect(k->hub, c, k->now_ms);
-    (void)kit_return(k, &laptop);
+    (void)kit_hello(k, &laptop);
     kit_turn(k);
     say_expect(
         k, "1: welcome acme/alice/laptop\n"

@@ -123,12 +123,11 @@ static void a_returning_tab_reports_its_work(void **state)
     struct kit *k = *state;
     hub_conn c = connect_idle(k, &laptop);
     hub_disconnect(k->hub, c, k->now_ms);
-    const struct kit_hello again = {"alice", "laptop", laptop.tab, 102};
-    c = kit_hello(k, &again);
+    c = kit_hello(k, &laptop);
     kit_wait(k, 100);
     assert_int_equal(kit_scope(k, "alice", "laptop")->holder, 102);
     hub_disconnect(k->hub, c, k->now_ms);
-    (void)connect_idle(k, &again);
+    (void)connect_idle(k, &laptop);
     assert_int_equal(kit_scope(k, "alice", "laptop")->holder, 0);
 }
 

@@ -186,7 +186,7 @@ static void a_token_that_allows_more(void **state)
     say_expect(k, "2: close 4101 the new token allows something else: connect "
                   "again with it\n");
     k->allowed = 0;
-    (void)kit_return(k, &phone);
+    (void)kit_hello(k, &phone);
     kit_wait(k, 100);
     say_expect(k, "2: welcome acme/alice/phone\n"
                   "2: state tab 1 session 105 resumed\n"

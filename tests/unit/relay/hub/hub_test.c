@@ -287,7 +287,7 @@ static void a_returning_tab_keeps_its_session(void **state)
     hub_disconnect(k->hub, c, k->now_ms);
     kit_wait(k, 2000);
     say_expect(k, LAPTOP_LEADS);
-    (void)kit_return(k, &laptop);
+    (void)kit_hello(k, &laptop);
     kit_wait(k, 100);
     say_expect(k,
                "1: welcome acme/alice/laptop\n"
@@ -433,14 +433,14 @@ static void the_same_tab_from_another_relay(void **state)
     struct kit *k = *state;
     const uint64_t id = kit_open_elsewhere(k, "alice", "laptop", "mail");
     kit_secret("mail", kit_session(k, id)->secret);
-    (void)kit_return(k, &laptop);
+    (void)kit_hello(k, &laptop);
     kit_wait(k, 100);
     say_expect(k, "1: welcome acme/alice/laptop\n"
                   "1: view whole laptop(active)\n"
                   "1: state tab 1 session 101 resumed\n"
                   "1: state tab 1 session 101 resumed device candidate\n"
-                  "1: grant tab 1 device epoch 102 right 0 echoes 1\n"
-                  "1: grant tab 1 group epoch 103 right 0 echoes 1\n");
+                  "1: grant tab 1 device epoch 102 right 2485 echoes 2\n"
+                  "1: grant tab 1 group epoch 103 right 2485 echoes 2\n");
     kit_take(k, id);
     kit_wait(k, 100);
     say_expect(k, "1: revoke tab 1 group epoch 103 within 0\n"
@@ -456,14 +456,14 @@ static void an_attached_tab_leads_before_the_answer(void **state)
     const uint64_t id = kit_open_elsewhere(k, "alice", "laptop", "mail");
     kit_secret("mail", kit_session(k, id)->secret);
     k->early_permille = 1000;
-    (void)kit_return(k, &laptop);
+    (void)kit_hello(k, &laptop);
     kit_wait(k, 100);
     say_expect(k, "1: welcome acme/alice/laptop\n"
                   "1: view whole laptop(active)\n"
                   "1: state tab 1 session 101 resumed\n"
                   "1: state tab 1 session 101 resumed device candidate\n"
-                  "1: grant tab 1 device epoch 102 right 0 echoes 1\n"
-                  "1: grant tab 1 group epoch 103 right 0 echoes 1\n");
+                  "1: grant tab 1 device epoch 102 right 2485 echoes 2\n"
+                  "1: grant tab 1 group epoch 103 right 2485 echoes 2\n");
 }
 
 static void the_cluster_is_away(void **state)

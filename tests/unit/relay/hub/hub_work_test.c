@@ -311,7 +311,7 @@ static void a_closed_device_is_gone_within_3_s(void **state)
     /* Its session has waited. */
     const uint32_t opens = k->calls[HUB_OPEN];
     static const struct kit_hello tablet = {"alice", "tablet", "app", 0};
-    (void)kit_return(k, &tablet);
+    (void)kit_hello(k, &tablet);
     kit_wait(k, 100);
     assert_true(has_said(k, "1: view tablet(active)"));
     assert_int_equal(k->calls[HUB_OPEN], opens);
