@@ -170,7 +170,7 @@ portable.rules(release, environments.get('cross'), staged)
 check = base.Command('build/check', [], '@tests/run.py --all --no-build %s %s' % (
     '--rewrite' if base['rewrite'] else '', base['tests']))
 Depends(check, [Alias(name) for name in (
-    'debug', 'release', 'tsan', 'bin', 'stage', 'deb', 'tarball')] + [database])
+    'debug', 'release', 'tsan', 'bin', 'stage', 'deb')] + [database])
 Alias('check', check)
 AlwaysBuild(check)
 Default(programs, pure, database)

@@ -132,12 +132,6 @@ make_root() {
     say "$wanted" >"$folder/made-of"
 }
 
-# For tests/deploy/tarball_test.py, which can do with an older root.
-need_portable() {
-    need_packages "${PORTABLE_PACKAGES[@]}"
-    [[ -f $PORTABLE/$(uname -m)/made-of ]] || make_root "$(uname -m)"
-}
-
 # Prints SOURCE=VERSION for the packages whose licences require their sources.
 copyleft_sources() {
     local package

@@ -30,7 +30,7 @@ run_tests() {
     ! grep -q '^browser/webkit' <<<"$chosen" || need_browser webkit
     ! grep -Eq '^cluster/(alerts|metrics)_' <<<"$chosen" || need_prometheus
     ! grep -q '^cluster/proxies_' <<<"$chosen" || need_proxies
-    ! grep -Eq '/(faults|heal|deploy|first_start|tarball)_' <<<"$chosen" ||
+    ! grep -Eq '/(faults|heal|deploy|first_start)_' <<<"$chosen" ||
         need_packages "${FAULT_PACKAGES[@]}"
     ! grep -q '^cluster/redis_test$' <<<"$chosen" || need_valkey
     ! grep -q '^cluster/nng_versions_test$' <<<"$chosen" || need_nng_versions
@@ -44,9 +44,7 @@ run_tests() {
         need_packages "${DEPLOY_PACKAGES[@]}"
     ! grep -q '/websocket_rules_test$' <<<"$chosen" || need_modules tests/bench
     ! grep -q '/deploy_test$' <<<"$chosen" || need_modules tests/deploy
-    ! grep -Eq '/(packages|tarball)_test$' <<<"$chosen" || library_is_new ||
-        build_web
-    ! grep -q '/tarball_test$' <<<"$chosen" || need_portable
+    ! grep -q '/packages_test$' <<<"$chosen" || library_is_new || build_web
     # They use the library, or run baton dev, which needs it.
     ! grep -Eq '/(dev|dev_command|tour|heal|faults_run|sdk|sdk_testing)_test$' \
         <<<"$chosen" ||

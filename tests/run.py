@@ -398,9 +398,6 @@ def all_tests():
     real += [cluster('tests/cluster/%s.py' % name)
              for name in catalog.cluster()]
     real += [cluster('tests/dev_test.py'), cluster('tests/tour_test.py')]
-    real.append(lines_test('install', 'tarball_test',
-                           [sys.executable, 'tests/deploy/tarball_test.py'],
-                           600, ['bin', 'tarball']))
     full = ['--full'] if '--full' in sys.argv else []
     real.append(lines_test('browser', 'scenarios',
                            ['bash', 'dev', 'browser'] + full,

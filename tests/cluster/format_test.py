@@ -11,7 +11,7 @@ from offline import restore
 # A node's data after kill -9, with ten sessions on a lease of 10 minutes, and the commit whose batond wrote it.
 RELEASED = {'format-1': 'd8ca49f', 'format-2': 'fc54426', 'format-3': '2cc451d'}
 # The same with a key. Its archive also has that key, and a snapshot.
-ENCRYPTED = {'format-5': 'the first one with data-key-file'}
+ENCRYPTED = {'format-5': '37d60ad1'}
 
 
 def tabs(lab, cluster):
