@@ -22,7 +22,7 @@ struct snapshot_flags {
 static int fail_file(const struct cli *c, const char *path, const char *what,
                      int code)
 {
-    char text[1024];
+    char text[2048];
     (void)snprintf(text, sizeof text, "%.500s %s%s%s", path, what,
                    code != 0 ? ": " : "", code != 0 ? strerror(code) : "");
     (void)cli_fail(c, BATON_INVALID, text);
