@@ -254,6 +254,15 @@ struct backplane *backplane_open(const struct backplane_options *options,
     return b;
 }
 
+/* The simulated mesh takes any options. */
+bool backplane_check(const struct backplane_options *options, char *error,
+                     size_t error_bytes)
+{
+    (void)options;
+    (void)snprintf(error, error_bytes, "%s", "");
+    return true;
+}
+
 void backplane_close(struct backplane *b)
 {
     for (uint32_t i = 0; i < PEERS_MAX; i++) {
