@@ -134,7 +134,7 @@ def failures_are_named(lab):
     said = refusal(lab, '--test', env={'BATON_RELAY_PROFILE': 'hasty',
                                        'TMPDIR': lab.folder})
     says(said, 'r1 ended')
-    says(said, 'expected default or fast')
+    says(said, 'expected default, fast or regions')
     equal('left over', list(pathlib.Path(lab.folder).glob('baton-dev-*')), [])
     says(refusal(lab, '--free-ports', '--data', 'no/such'), 'no/such')
     says(refusal(lab, '--test', '--web', '.'), 'has no client.js')

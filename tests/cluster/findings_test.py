@@ -184,7 +184,8 @@ def each_has_a_test_and_a_row(_lab):
         read('docs', 'reference', 'status.md'), re.M),
         [(name, 'critical' if grave == 'true' else 'warning')
          for name, grave in kinds])
-    tests = read(os.path.abspath(__file__)) + read('tests', 'cluster', 'health_test.py')
+    tests = (read(os.path.abspath(__file__))
+             + read('tests', 'cluster', 'health_test.py'))
     equal('without a test', [name for name, _ in kinds
                              if "'%s'" % name not in tests], [])
 

@@ -68,7 +68,7 @@ class App:
         self.passes(BATON_CLI=BATON)
         assert not (self.folder / 'used').exists(), 'the variable comes first'
         said = self.run(1, BATON_RELAY_PROFILE='hasty')
-        assert "didn't start" in said and 'default or fast' in said, said
+        assert "didn't start" in said and 'default, fast' in said, said
         assert (self.folder / 'used').exists(), '@baton/cli comes before PATH'
 
     def ends_with_the_test(self, code):

@@ -55,6 +55,7 @@ static const struct {
     {"quotas", "set quotas 7s"},
     {"memory", "set memory 7000000"},
     {"erasures", "set erasures on"},
+    {"priorities", "set priorities on"},
     {"disaster", "disaster recover"},
     {"relays", "relays 2"},
 };

@@ -250,11 +250,11 @@ static void formats(void **state)
     assert_int_equal(format(0), 1);
     assert_int_equal(unlink(lab_path(&lab, "journal")), 0);
     expect_last(3);
-    assert_int_equal(format(5), 1);
+    assert_int_equal(format(6), 1);
     assert_false(lab_open(&lab));
-    assert_non_null(strstr(lab.error, "of format 5, and this program reads "
-                                      "formats up to 4"));
-    assert_int_equal(format(1), 5);
+    assert_non_null(strstr(lab.error, "of format 6, and this program reads "
+                                      "formats up to 5"));
+    assert_int_equal(format(1), 6);
     expect_last(3);
 }
 
