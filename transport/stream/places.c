@@ -108,12 +108,19 @@ static enum place_result find_place(void *interfaces, const char *host,
     return ours ? PLACE_OPEN : PLACE_MISSING;
 }
 
+/* find_place() opens no socket. */
+static void close_none(void *interfaces)
+{
+    (void)interfaces;
+}
+
 bool places_check(const char *address, char *error, size_t error_bytes)
 {
     /* If the interfaces can't be listed, every address may be ours. */
     struct ifaddrs *interfaces = NULL;
     const bool listed = getifaddrs(&interfaces) == 0;
     const struct place_opener opener = {.open = find_place,
+                                        .close_all = close_none,
                                         .user = listed ? interfaces : NULL};
     const bool good = places_open(address, &opener, error, error_bytes);
     if (listed) {

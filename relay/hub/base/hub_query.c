@@ -97,6 +97,8 @@ void hub_receiver_of(const char *group, const Pb__KeptMessage *m,
                                   ? codec_text(m->to_device)
                                   : room_member_in(group, m->to_device);
     const size_t n = min_u64(user.n, NAME_BYTES_MAX);
-    memcpy(out, user.data, n);
+    if (n > 0) {
+        memcpy(out, user.data, n);
+    }
     out[n] = '\0';
 }
