@@ -139,12 +139,15 @@ class Talk:
         return self.devices[who].send(want_answer=True, **{op: fields})
 
     def go_through(self):
+        phone = self.devices['phone']
         for who, frame, answers in CONVERSATION:
+            if frame and frame.get('send', {}).get('name') == 'two':
+                # Messages follow the view, which isn't ordered with answers.
+                phone.knows('the tab', lambda: phone.group.get(
+                    'laptop', {}).get('tabs') == 2)
             number = self.says(who, frame) if frame else 0
             for answer in answers:
                 self.hears(*answer, number=number)
-        # A view isn't ordered with answers.
-        phone = self.devices['phone']
         phone.knows('the activity', lambda: phone.group['laptop']['activity'])
         seen = phone.group['laptop']
         equal('activity', seen['activity'], 'tippt "Grüße" \\ \U0001f600')

@@ -17,7 +17,11 @@ export const packed = join(temporary, "package");
 export const tool = (name: string): string => resolve("web/node_modules", name);
 
 export const run = (cwd: string, program: string, ...given: string[]) =>
-  promisify(execFile)(program, given, { cwd, encoding: "utf8" });
+  promisify(execFile)(program, given, {
+    cwd,
+    encoding: "utf8",
+    maxBuffer: 2 ** 24, // a bundle with React has over a MiB
+  });
 
 /** The paths of all files below a folder. */
 export const filesIn = (folder: string): string[] =>
