@@ -12,6 +12,10 @@
 
 /* more than all of a user's admissions need */
 #define ADMISSIONS_BYTES_MAX (512u << 10)
+/* Removals from rooms may exceed a namespace's limit by this part of it, or by
+ * these bytes. Otherwise a member could stay by filling the namespace. */
+#define REMOVALS_PART      64u
+#define REMOVALS_BYTES_MIN (64u << 10)
 
 static bool refuse_limit(struct apply *a, uint32_t reason, uint64_t limit)
 {
@@ -25,6 +29,7 @@ struct shared_growth {
     uint64_t freed_size;
     uint64_t added;
     uint64_t freed;
+    bool removes; /* a user from a room */
 };
 
 static void growth_frees(const struct registry *r, slot item,
@@ -34,25 +39,29 @@ static void growth_frees(const struct registry *r, slot item,
     g->freed += item_cost(r, item);
 }
 
-static uint64_t namespace_bytes_after(const struct registry *r,
-                                      const struct shared_place *p,
-                                      struct shared_growth g)
+static bool exceeds_namespace(const struct registry *r,
+                              const struct shared_place *p,
+                              struct shared_growth g)
 {
-    return tally_of(r, p->namespace_name)->bytes + g.added - g.freed +
-           place_cost(p);
+    const uint64_t max = tally_bytes_max(r, p->namespace_name);
+    const uint64_t after = tally_of(r, p->namespace_name)->bytes + g.added -
+                           g.freed + place_cost(p);
+    const uint64_t reserve =
+        g.removes ? max_u64(max / REMOVALS_PART, REMOVALS_BYTES_MIN) : 0;
+    return after > max && after - max > reserve;
 }
 
 static bool fits_namespace(struct apply *a, const struct shared_place *p,
                            struct shared_growth g)
 {
     const struct registry *r = a->r;
-    const uint64_t max = tally_bytes_max(r, p->namespace_name);
     const bool has_quota =
         p->namespace_ != 0 &&
         namespace_at(r, p->namespace_)->quota.of[QUOTA_SHARED_BYTES] != 0;
-    return namespace_bytes_after(r, p, g) <= max ||
-           refuse_limit(
-               a, has_quota ? REASON_SHARED_QUOTA : REASON_SHARED_SHARE, max);
+    return !exceeds_namespace(r, p, g) ||
+           refuse_limit(a,
+                        has_quota ? REASON_SHARED_QUOTA : REASON_SHARED_SHARE,
+                        tally_bytes_max(r, p->namespace_name));
 }
 
 /* The rule before COMMAND_VERSION_TENANTS: only the group's own old versions
@@ -145,13 +154,23 @@ static bool has_value(const struct registry *r, slot newest)
     return newest != 0 && !item_at(r, newest)->deleted;
 }
 
+static bool is_admission(struct bytes key)
+{
+    static const char prefix[] = ROOM_ADMISSION_PREFIX;
+    return bytes_same(
+        (struct bytes){key.data, min_u64(key.n, sizeof prefix - 1)},
+        (struct bytes){(const uint8_t *)prefix, sizeof prefix - 1});
+}
+
 static struct shared_growth growth_of_value(const struct registry *r,
                                             const struct item_seed *seed,
                                             slot newest)
 {
     struct shared_growth g = {.added_size = ITEM_SIZE + seed->key.n +
                                             seed->writer.n + seed->value.n,
-                              .added = seed_cost(seed)};
+                              .added = seed_cost(seed),
+                              .removes = is_admission(seed->key) &&
+                                         room_rights_read(seed->value) == 0};
     if (has_value(r, newest)) {
         growth_frees(r, newest, &g);
     }
@@ -163,14 +182,6 @@ struct key_use {
     uint64_t n;
     uint64_t bytes;
 };
-
-static bool is_admission(struct bytes key)
-{
-    static const char prefix[] = ROOM_ADMISSION_PREFIX;
-    return bytes_same(
-        (struct bytes){key.data, min_u64(key.n, sizeof prefix - 1)},
-        (struct bytes){(const uint8_t *)prefix, sizeof prefix - 1});
-}
 
 static struct key_use admissions_of(const struct registry *r,
                                     const struct shelf *shelf)
@@ -409,6 +420,5 @@ bool registry_write_exceeds(const struct registry *r,
             (void)messages_displaced(r, &p, &g);
         }
     }
-    return g.added > g.freed && namespace_bytes_after(r, &p, g) >
-                                    tally_bytes_max(r, p.namespace_name);
+    return g.added > g.freed && exceeds_namespace(r, &p, g);
 }

@@ -54,6 +54,18 @@ def admissions(lab):
               (400, 'INVALID'))
 
 
+def a_full_namespace_removes(lab):
+    """Otherwise a member could stay by filling the room's state."""
+    cluster, api = start(lab)
+    member = enter(api, 'bob')
+    equal('his write', put(member).status, 'OK')
+    lab.baton(cluster, 'quota', 'set', 'acme', 'shared_bytes=1')
+    equal('an admission', refusal(api, '/v1/admit', room=ROOM, user='carol',
+                                  rights=ALL), (429, 'LIMIT'))
+    api.ok('/v1/remove', room=ROOM, user='bob')
+    equal('he is out', member.until_closed().code, REMOVED)
+
+
 def routes(lab):
     cluster, relay = start(lab)
     alice = enter(relay, 'alice@example.com')
@@ -169,4 +181,4 @@ def erasing(lab):
 
 
 if __name__ == '__main__':
-    run([admissions, routes, watches, erasing])
+    run([admissions, a_full_namespace_removes, routes, watches, erasing])

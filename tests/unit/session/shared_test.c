@@ -647,6 +647,29 @@ static void test_admissions_have_their_own_limit(void **state)
     kit_fini(&k);
 }
 
+static void test_removals_have_a_bounded_reserve(void **state)
+{
+    (void)state;
+    struct kit k;
+    char name[32];
+    begin(&k, 4u << 20);
+    k.unchecked = true;
+    uint32_t n = 0;
+    do {
+        (void)snprintf(name, sizeof name, "ns/%u", n++);
+    } while (put(&k, name, "a", 1000)->status == BATON_OK);
+    do {
+        (void)snprintf(name, sizeof name, "ns/%u", n++);
+    } while (put(&k, name, "a", 4)->status == BATON_OK);
+    uint32_t removed_n = 0;
+    do {
+        (void)snprintf(name, sizeof name, "ns/gone%u", removed_n++);
+    } while (put(&k, name, ROOM_ADMISSION_PREFIX "0", 4)->status == BATON_OK);
+    assert_in_range(removed_n, 20, 1000);
+    assert_int_equal(put(&k, "other/g", "a", 1000)->status, BATON_OK);
+    kit_fini(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -655,6 +678,7 @@ int main(void)
         cmocka_unit_test(test_a_full_cluster_refuses),
         cmocka_unit_test(test_a_full_namespace_leaves_room),
         cmocka_unit_test(test_admissions_have_their_own_limit),
+        cmocka_unit_test(test_removals_have_a_bounded_reserve),
         cmocka_unit_test(test_a_walk_outlasts_changes),
         cmocka_unit_test(test_a_cursor_stays_in_its_namespace),
         cmocka_unit_test(test_large_values_ask_for_checkpoints),
