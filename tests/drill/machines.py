@@ -81,13 +81,14 @@ class Site:
         self.desk_number = int(hosts.OUTSIDE.split('.')[-1])
         self.ca = self.certificate = self.token = ''  # of the clients
         self.variables = {}  # for the commands
+        self.desk_variables = {}  # batond would take them for its settings
         self.old_versions = set()
         self.work = None
 
     def use_variables(self):
         """The operator has a certificate, and no context."""
         self.use_files(self.desk.etc + '/ca.pem', self.desk.etc + '/node.pem')
-        self.variables.update(
+        self.desk_variables.update(
             BATON_ENDPOINTS=self.cluster.endpoints(), BATON_TLS_CA=self.ca,
             BATON_TLS_CERT_KEY=self.certificate)
 
@@ -132,6 +133,7 @@ class Site:
             + ['bash', '-euo', 'pipefail', '-c', text], cwd=self.desk.root,
             env=clean_environment(dict(
                 self.variables, N=str(number),
+                **(self.desk_variables if machine is self.desk else {}),
                 PATH=os.path.abspath(BIN) + os.pathsep + os.environ['PATH'],
                 XDG_CONFIG_HOME=self.desk.root + '/.config')),
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
