@@ -53,3 +53,22 @@ export async function startRooms(stage, files) {
       }),
   };
 }
+
+export const shows = (tag, text) =>
+  `document.querySelector("${tag}")?.textContent.includes("${text}")`;
+
+/** Two users meet on the page of docs/build/rooms.md. Returns their tabs. */
+export async function chat(browser, url) {
+  const alice = await browser.open(`${url}?alice`);
+  await alice.until(shows("h1", "alice"));
+  const bob = await browser.open(`${url}?bob`);
+  await alice.until(shows("h1", "alice and bob"));
+  await bob.until(shows("h1", "alice and bob"));
+  await bob.evaluate(`{
+    const input = document.querySelector("input");
+    input.value = "hello";
+    input.dispatchEvent(new Event("change"));
+  }`);
+  await alice.until(shows("pre", "bob: hello"));
+  return [alice, bob];
+}

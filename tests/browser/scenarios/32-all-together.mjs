@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import path from "node:path";
 
 import { startProxy } from "../proxy.mjs";
+import { chat, shows } from "../rooms.mjs";
 
 const MANUAL = readFileSync("docs/build/rooms.md", "utf8");
 /* The proxy is the login service, too. */
@@ -29,24 +30,6 @@ const GUARDED = PRINTED.replace(
     });
     </script>`,
   );
-
-const shows = (tag, text) =>
-  `document.querySelector("${tag}")?.textContent.includes("${text}")`;
-
-async function chat(browser, url) {
-  const alice = await browser.open(`${url}?alice`);
-  await alice.until(shows("h1", "alice"));
-  const bob = await browser.open(`${url}?bob`);
-  await alice.until(shows("h1", "alice and bob"));
-  await bob.until(shows("h1", "alice and bob"));
-  await bob.evaluate(`{
-    const input = document.querySelector("input");
-    input.value = "hello";
-    input.dispatchEvent(new Event("change"));
-  }`);
-  await alice.until(shows("pre", "bob: hello"));
-  return [alice, bob];
-}
 
 /** Returns the close code for a device that has only the token. */
 const copy = (token, deviceKey) => `import("/baton/client.js")
