@@ -10,6 +10,9 @@
 #include "proto/codec.h"
 #include "proto/text/json.h"
 
+/* Lets scanners for leaked secrets recognize a new token. */
+#define TOKEN_PREFIX "baton_"
+
 /* Scripts rely on these values. */
 enum cli_exit {
     CLI_DONE = 0,

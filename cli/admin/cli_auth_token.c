@@ -9,8 +9,6 @@
 #include "client/system.h"
 #include "proto/text/digits.h"
 
-/* Lets scanners for leaked secrets recognize a token. */
-#define PREFIX       "baton_"
 #define RANDOM_BYTES 32
 
 static int file_failed(const struct cli *c, const char *path, const char *why)
@@ -26,8 +24,8 @@ static bool draw(char out[BEARER_BYTES_MAX + 1])
     if (!client_fill_random(random, sizeof random)) {
         return false;
     }
-    memcpy(out, PREFIX, sizeof PREFIX);
-    hex_write(out + strlen(PREFIX), random, sizeof random);
+    memcpy(out, TOKEN_PREFIX, sizeof TOKEN_PREFIX);
+    hex_write(out + strlen(TOKEN_PREFIX), random, sizeof random);
     return true;
 }
 

@@ -74,8 +74,10 @@ static void advise_node(const struct cert_call *k, const struct site_machine *m)
                  "Then run:\n",
                  m->id);
     if (k->replaces != 0) {
-        (void)printf("  baton member remove %llu\n",
-                     (unsigned long long)k->replaces);
+        (void)printf("  baton member replace %llu --client %s:%u\n",
+                     (unsigned long long)k->replaces, m->host,
+                     m->ports[SITE_CLIENT]);
+        return;
     }
     (void)printf("  baton member add %u --peer %s:%u --client %s:%u --http "
                  "%s:%u\n  baton member promote %u\n",

@@ -81,8 +81,9 @@ static void print_next(const struct site *site, const struct site_machines *all)
     }
     (void)printf("Then use the cluster, and set join = 1 in each batond.conf:\n"
                  "  baton context add %s %s/admin\n"
-                 "  baton --context %s status --wait 1m\n",
-                 site->cluster, dir, site->cluster);
+                 "  baton --context %s %s\n",
+                 site->cluster, dir, site->cluster,
+                 site->nodes.n < 3 ? "status --wait 1m" : "health --wait");
     for (size_t i = site->nodes.n; i < all->n; i++) {
         (void)printf("%s", i == site->nodes.n ? "For browsers:\n" : "");
         print_start(site, &all->all[i], false);

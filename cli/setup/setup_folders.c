@@ -8,8 +8,6 @@
 #include "proto/text/digits.h"
 
 #define SECRET_BYTES 32
-/* Lets scanners for leaked secrets recognize a token, as with `baton auth`. */
-#define TOKEN_PREFIX "baton_"
 
 /* A node and a relay may share /etc/baton, but not a group. So no file of one
  * has the name of a file of the other. */

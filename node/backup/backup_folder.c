@@ -16,7 +16,7 @@
 #define PLAIN             DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_-."
 #define PLAIN_BYTES_MAX   60u
 #define SERIAL_DIGITS_MAX 15u
-/* What follows the serial number; 9 stands for any digit. */
+/* The name's part after the serial number; 9 stands for any digit. */
 #define ENDING "-99999999T999999Z.snap"
 /* Backups leave a tenth of the data's disk free, but at most these bytes. */
 #define SPARE_SHARE     10u

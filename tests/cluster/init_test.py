@@ -219,10 +219,7 @@ def a_revoked_first_identity_stays_revoked(lab):
     new.start().status()
     equal('an empty node', site.answers_to_a_stranger(new), {'UNAVAILABLE'})
     cluster.leader([cluster.nodes[1], cluster.nodes[2]])
-    for line in re.findall(r'(?m)^  baton (member .*)', said):
-        site.ask(*ann, *line.split())
-        cluster.level([node for node in cluster
-                       if node is not new or 'remove' not in line])
+    site.ask(*ann, *re.search(r'baton (member replace .*)', said)[1].split())
     site.ask(*ann, 'transfer', '4')
     equal('the leader', cluster.leader(), new)
     still_revoked()
