@@ -8,31 +8,41 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
+#include <xxhash.h>
 
 #define BLOCK_BYTES 16u
 #define ID_BYTES    8u
 /* The first half of a nonce selects the record's key, and GCM gets the
  * second. */
 #define HALF_BYTES (CIPHER_NONCE_BYTES / 2)
+/* So many records share a first half. A system call and a new key for each
+ * would cost more than their encryption. */
+#define RUN_RECORDS 256u
 
 struct cipher {
     pthread_mutex_t lock;
     EVP_CIPHER_CTX *blocks; /* AES under the file's key */
     EVP_CIPHER_CTX *gcm;
     uint8_t k1[BLOCK_BYTES]; /* CMAC's first subkey */
+    bool keyed;
+    uint8_t keyed_for[HALF_BYTES]; /* `gcm` has the key of this first half */
+    struct {
+        uint8_t first[HALF_BYTES];
+        uint8_t seconds[RUN_RECORDS][HALF_BYTES];
+    } run;
+    uint32_t left_n; /* the run's unused second halves */
 };
 
 static int draw(uint8_t *out, size_t n)
 {
-    for (;;) {
-        const ssize_t got = getrandom(out, n, 0);
-        if (got == (ssize_t)n) {
-            return 0;
-        }
+    for (size_t at = 0; at < n;) {
+        const ssize_t got = getrandom(out + at, n - at, 0);
         if (got < 0 && errno != EINTR) {
             return errno;
         }
+        at += got < 0 ? 0 : (size_t)got;
     }
+    return 0;
 }
 
 int cipher_label_draw(const struct data_key *key, struct cipher_label *out)
@@ -121,8 +131,32 @@ void cipher_free(struct cipher *c)
     free(c);
 }
 
-/* Derives the record's key from its nonce, and begins GCM with it. */
-static void begin(struct cipher *c, const uint8_t *nonce, bool encrypts)
+/* A running machine can be copied with the rest of its run. The hash gives
+ * other records other nonces there, too, and the random bytes hide it. */
+static int next_nonce(struct cipher *c, struct bytes place,
+                      struct bytes content, uint8_t out[CIPHER_NONCE_BYTES])
+{
+    if (c->left_n == 0) {
+        const int rc = draw((uint8_t *)&c->run, sizeof c->run);
+        if (rc != 0) {
+            return rc;
+        }
+        c->left_n = RUN_RECORDS;
+    }
+    c->left_n--;
+    XXH128_canonical_t hash;
+    XXH128_canonicalFromHash(
+        &hash, XXH3_128bits_withSeed(content.data, content.n,
+                                     XXH3_64bits(place.data, place.n)));
+    memcpy(out, c->run.first, HALF_BYTES);
+    for (size_t i = 0; i < HALF_BYTES; i++) {
+        out[HALF_BYTES + i] = c->run.seconds[c->left_n][i] ^ hash.digest[i];
+    }
+    return 0;
+}
+
+/* Gives GCM the key that the nonce's first half selects. */
+static void derive(struct cipher *c, const uint8_t *nonce)
 {
     uint8_t key[2 * BLOCK_BYTES] = {0, 1, 'X', [BLOCK_BYTES] = 0, 2, 'X'};
     memcpy(key + BLOCK_BYTES - HALF_BYTES, nonce, HALF_BYTES);
@@ -131,10 +165,21 @@ static void begin(struct cipher *c, const uint8_t *nonce, bool encrypts)
         key[i] ^= c->k1[i % BLOCK_BYTES];
     }
     update(c->blocks, (struct bytes){key, sizeof key}, key);
-    const int done = EVP_CipherInit_ex(c->gcm, NULL, NULL, key,
-                                       nonce + HALF_BYTES, encrypts);
+    const int done = EVP_EncryptInit_ex(c->gcm, NULL, NULL, key, NULL);
     ASSERT(done == 1);
     explicit_bzero(key, sizeof key);
+    memcpy(c->keyed_for, nonce, HALF_BYTES);
+    c->keyed = true;
+}
+
+static void begin(struct cipher *c, const uint8_t *nonce, bool encrypts)
+{
+    if (!c->keyed || memcmp(c->keyed_for, nonce, HALF_BYTES) != 0) {
+        derive(c, nonce);
+    }
+    const int done = EVP_CipherInit_ex(c->gcm, NULL, NULL, NULL,
+                                       nonce + HALF_BYTES, encrypts);
+    ASSERT(done == 1);
 }
 
 int cipher_encrypt(struct cipher *c, struct bytes place, struct bytes content,
@@ -142,11 +187,12 @@ int cipher_encrypt(struct cipher *c, struct bytes place, struct bytes content,
 {
     uint8_t *tag = out + CIPHER_NONCE_BYTES + content.n;
     int n = 0;
-    const int rc = draw(out, CIPHER_NONCE_BYTES);
+    (void)pthread_mutex_lock(&c->lock);
+    const int rc = next_nonce(c, place, content, out);
     if (rc != 0) {
+        (void)pthread_mutex_unlock(&c->lock);
         return rc;
     }
-    (void)pthread_mutex_lock(&c->lock);
     begin(c, out, true);
     update(c->gcm, place, NULL);
     update(c->gcm, content, out + CIPHER_NONCE_BYTES);

@@ -8,8 +8,9 @@
  * caller names each record's *place* in the file, which the tag covers. So a
  * record opens neither in another file nor at another place.
  *
- * Each nonce comes from the kernel, and has 192 bits. So no counter has to
- * survive a crash, and a copied directory or process repeats none.
+ * Nonces are random, and their first half changes every 256 records. So no
+ * counter has to survive a crash, and a copied directory or process gives no
+ * two different records the same one.
  *
  * A cipher owns its memory. Any thread may use it; they take turns. */
 #ifndef HOST_CIPHER_CIPHER_H

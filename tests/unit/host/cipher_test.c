@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -79,6 +80,55 @@ static void a_record_opens_only_unchanged_and_at_home(void **state)
     cipher_free(other_file);
 }
 
+static void equal_records_get_different_nonces(void **state)
+{
+    (void)state;
+    static uint8_t records[600][CIPHER_ADDED_BYTES + 1];
+    const uint8_t key[DATA_KEY_BYTES] = {1};
+    struct cipher *writer = cipher_new_raw(key);
+    struct cipher *reader = cipher_new_raw(key);
+    uint8_t content[1];
+    for (size_t i = 0; i < countof(records); i++) {
+        assert_int_equal(
+            cipher_encrypt(writer, text(""), text("x"), records[i]), 0);
+        const struct bytes last = {records[i], sizeof records[i]};
+        const struct bytes old = {records[i / 2], sizeof records[i]};
+        assert_true(cipher_decrypt(reader, text(""), last, content));
+        assert_true(cipher_decrypt(writer, text(""), old, content));
+        for (size_t j = 0; j < i; j++) {
+            assert_memory_not_equal(records[i], records[j], CIPHER_NONCE_BYTES);
+        }
+    }
+    cipher_free(writer);
+    cipher_free(reader);
+}
+
+static void a_copied_process_repeats_no_nonce(void **state)
+{
+    (void)state;
+    static const char *const copies[][2] = {{"a", "x"}, {"a", "y"}, {"b", "x"}};
+    uint8_t(*records)[CIPHER_ADDED_BYTES + 1] =
+        mmap(NULL, countof(copies) * sizeof *records, PROT_READ | PROT_WRITE,
+             MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    struct cipher *c = cipher_new_raw((uint8_t[DATA_KEY_BYTES]){1});
+    assert_int_equal(cipher_encrypt(c, text(""), text("x"), records[0]), 0);
+    for (size_t i = 0; i < countof(copies); i++) {
+        int status = -1;
+        const pid_t copy = fork();
+        if (copy == 0) {
+            _exit(cipher_encrypt(c, text(copies[i][0]), text(copies[i][1]),
+                                 records[i]));
+        }
+        assert_int_equal(waitpid(copy, &status, 0), copy);
+        assert_int_equal(status, 0);
+        for (size_t j = 0; j < i; j++) {
+            assert_memory_not_equal(records[i], records[j], CIPHER_NONCE_BYTES);
+        }
+    }
+    assert_int_equal(munmap(records, countof(copies) * sizeof *records), 0);
+    cipher_free(c);
+}
+
 static bool read_text(const char *content, struct data_keys *out,
                       char error[256])
 {
@@ -133,6 +183,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_specification_s_vectors_open),
         cmocka_unit_test(a_record_opens_only_unchanged_and_at_home),
+        cmocka_unit_test(equal_records_get_different_nonces),
+        cmocka_unit_test(a_copied_process_repeats_no_nonce),
         cmocka_unit_test(files_of_keys_are_read),
         cmocka_unit_test(wrong_files_are_named_without_their_keys),
     };
