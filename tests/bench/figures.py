@@ -10,6 +10,7 @@ figures in the first rows."""
 import json
 import os
 import shutil
+import statistics
 import subprocess
 import sys
 import time
@@ -216,12 +217,12 @@ def restarted_s(node, sessions_n, **settings):
 
 
 def encrypted(lab):
-    """Three rounds with and without a key, in changing order."""
+    """Twelve rounds with and without a key, in changing order."""
     key = os.path.join(lab.folder, 'data.key')
     with open(key, 'w', encoding='ascii') as file:
         file.write(os.urandom(32).hex())
     rates = {'': [], key: []}
-    for path in ('', key, key, '', '', key):
+    for path in ('', key, key, '') * 6:
         cluster = lab.cluster(data_key_file=path, **DEFAULTS)
         r, how = bench(cluster, 'open', '--clients', '4', '--pipeline', '250',
                        '--total', '500000')
@@ -229,9 +230,9 @@ def encrypted(lab):
         for node in cluster:
             node.kill()
             shutil.rmtree(node.data)
+    without, keyed = map(statistics.median, rates.values())
     row('durable session opens a second, without and with a key',
-        '%s and %s: %.3f of the sum' % (
-            rates[''], rates[key], sum(rates[key]) / sum(rates[''])), '0.9', how)
+        'medians %d and %d: %.3f' % (without, keyed, keyed / without), '0.9', how)
     cluster = lab.cluster(**DEFAULTS)
     bench(cluster, 'open', '--clients', '4', '--pipeline', '250', '--total',
           '455000', '--keep', '--ttl', '10m')
