@@ -161,7 +161,12 @@ static void explain_end(struct dev *d, const struct dev_part *part)
         tail[n > 0 && tail[n - 1] == '\n' ? n - 1 : n] = 0;
         (void)fclose(log);
     }
-    const char *last = strrchr(tail, '\n');
+    char *last = strrchr(tail, '\n');
+    /* A server's last line has only its exit code. The reason is before it. */
+    if (last != NULL && strstr(last, " stopped code=") != NULL) {
+        *last = 0;
+        last = strrchr(tail, '\n');
+    }
     (void)snprintf(d->error, sizeof d->error, "%s ended; %.2000s says: %s",
                    part->name, path, last != NULL ? last + 1 : tail);
 }
@@ -278,6 +283,10 @@ int cli_dev(struct cli *c)
         return rc;
     }
     d.cli = c;
+    /* npm's launcher stands for this process, but can't pass on a SIGKILL. */
+    if (getenv("BATON_LAUNCHED") != NULL) {
+        cli_signals_of_parent();
+    }
     clean_environment();
     descriptors_reserve(DEV_CALLS_MAX + 2 * DEV_LINKS_MAX);
     cli_signals();

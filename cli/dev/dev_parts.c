@@ -21,7 +21,9 @@
 /* A command line, and the texts that it points to. */
 struct dev_command {
     const char *words[WORDS_MAX];
+    const char *folder; /* to run in; NULL: ours */
     char texts[3][DEV_LIST_BYTES];
+    char config[PATH_MAX];
 };
 
 void dev_parts_init(struct dev_parts *p, const struct dev_site *site)
@@ -73,6 +75,7 @@ static void node_command(const struct dev_site *s, const struct dev_part *part,
         "--clients",     dev_addresses(s, DEV_PORT_CLIENTS, NULL, c->texts[1]),
         "--http",        dev_addresses(s, DEV_PORT_HTTP, NULL, c->texts[2])};
     memcpy((void *)c->words, (const void *)words, sizeof words);
+    c->folder = s->data;
 }
 
 /* In a settings file, only quotes keep a # from beginning a comment. */
@@ -91,8 +94,11 @@ static bool relay_command(const struct dev_site *s, const struct dev_part *part,
     const char *q[] = {quote_for(s->data), quote_for(s->web),
                        quote_for(s->demo)};
     const char *file = file_of(part, "baton-relay.conf", c->texts[0]);
-    const char *const words[WORDS_MAX] = {s->relay, "--config", file};
+    const char *const words[WORDS_MAX] = {s->relay, "--config",
+                                          dev_path(s, file, c->config)};
     memcpy((void *)c->words, (const void *)words, sizeof words);
+    /* The user's variables may name files by relative paths. */
+    c->folder = NULL;
     return dev_write(
         s, file,
         "endpoints = %s\nlisten = 127.0.0.1:%u\nmesh-listen = 127.0.0.1:%u\n"
@@ -106,8 +112,7 @@ static bool relay_command(const struct dev_site *s, const struct dev_part *part,
 }
 
 /* Runs in the child, and doesn't return. */
-static void become(const struct dev_site *s, const struct dev_command *c,
-                   int log_fd, pid_t parent)
+static void become(const struct dev_command *c, int log_fd, pid_t parent)
 {
     static const char failed[] = "the program can't be started\n";
     sigset_t none;
@@ -117,7 +122,7 @@ static void become(const struct dev_site *s, const struct dev_command *c,
         setsid() > 0 && sigprocmask(SIG_SETMASK, &none, NULL) == 0 &&
         nothing >= 0 && dup2(nothing, STDIN_FILENO) >= 0 &&
         dup2(log_fd, STDOUT_FILENO) >= 0 && dup2(log_fd, STDERR_FILENO) >= 0 &&
-        chdir(s->data) == 0) {
+        (c->folder == NULL || chdir(c->folder) == 0)) {
         (void)execv(c->words[0], (char *const *)(uintptr_t)c->words);
     }
     (void)!write(log_fd, failed, sizeof failed - 1);
@@ -147,7 +152,7 @@ static bool start(const struct dev_parts *p, struct dev_part *part)
     const pid_t parent = getpid();
     const pid_t pid = fork();
     if (pid == 0) {
-        become(s, &command, log_fd, parent);
+        become(&command, log_fd, parent);
     }
     (void)close(log_fd);
     part->pid = pid > 0 ? pid : 0;

@@ -159,8 +159,8 @@ static bool make_folder(struct dev_site *s, const char *wish,
     const char *path = wish == NULL ? name : wish;
     if ((!is_new && (wish == NULL || errno != EEXIST)) ||
         realpath(path, s->data) == NULL) {
-        return fail(error, "the folder %s can't be made: %s", path,
-                    strerror(errno));
+        return fail(error, "the folder %s can't be made: %s; %s names another",
+                    path, strerror(errno), wish == NULL ? "TMPDIR" : "--data");
     }
     s->temporary = wish == NULL;
     if (strlen(s->data) >= PATH_MAX - NAME_ROOM) {

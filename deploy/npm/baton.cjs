@@ -33,10 +33,31 @@ function ownsTerminal() {
   return group == foreground;
 }
 
-const child = spawn(findProgram(), process.argv.slice(2), { stdio: "inherit" });
+/**
+ * npx and `npm run` pass a signal only to their shell, which ends without passing
+ * it on. A script with "&" may want the program to outlive that shell.
+ */
+function endWithShell(child) {
+  if (/^["']?baton\b[^&]*$/.test(process.env.npm_lifecycle_script ?? "")) {
+    const shell = process.ppid;
+    const timer = setInterval(() => {
+      if (process.ppid != shell) {
+        clearInterval(timer);
+        child.kill();
+      }
+    }, 100);
+  }
+}
+
+const words = process.argv.slice(2);
+// `baton dev` ends with this process, and doesn't mind a second SIGINT.
+const isDev = words[0] == "dev";
+const env = isDev ? { ...process.env, BATON_LAUNCHED: "1" } : process.env;
+const child = spawn(findProgram(), words, { stdio: "inherit", env });
+endWithShell(child);
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) {
   process.on(signal, () => {
-    if (signal != "SIGINT" || !ownsTerminal()) child.kill(signal);
+    if (signal != "SIGINT" || isDev || !ownsTerminal()) child.kill(signal);
   });
 }
 child.on("error", (error) => fail(error.message));

@@ -4,13 +4,15 @@ import http.client
 import json
 import os
 import pathlib
+import platform
+import pty
 import shutil
 import signal
 import socket
 import subprocess
 import urllib.parse
 
-from lab import BIN, PATIENCE, clean_environment, equal, run, until
+from lab import BIN, PATIENCE, clean_environment, equal, free_port, run, until
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BATON = os.path.abspath(os.path.join(BIN, 'baton'))
@@ -136,11 +138,69 @@ def failures_are_named(lab):
     says(said, 'r1 ended')
     says(said, 'expected default, fast or regions')
     equal('left over', list(pathlib.Path(lab.folder).glob('baton-dev-*')), [])
-    says(refusal(lab, '--free-ports', '--data', 'no/such'), 'no/such')
+    said = refusal(lab, '--test', env={'BATON_RELAY_KEYS': 'lost.json'})
+    says(said, 'lost.json')
+    said = refusal(lab, '--free-ports', '--data', 'no/such')
+    says(said, 'no/such')
+    says(said, '--data names another')
     says(refusal(lab, '--test', '--web', '.'), 'has no client.js')
     for wrong in ('--nodes 2', '--port-offset 60000', '--test --data x', 'x',
                   '--free-ports --port-offset 1'):
         refusal(lab, *wrong.split(), code=1)
+
+
+def damaged_data_is_named(lab):
+    dev = Dev(lab, '--free-ports')
+    dev.stop()
+    (dev.data / 'single/identity').write_text('damaged\n')
+    says(refusal(lab, '--free-ports'), 'the identity file is damaged')
+
+
+def a_relays_files_are_in_the_current_folder(lab):
+    pathlib.Path(lab.folder, 'hook').write_text('s' * 32)
+    Dev(lab, '--test', env={
+        'BATON_RELAY_BACKEND_URL': 'http://127.0.0.1:%d/' % free_port(),
+        'BATON_RELAY_WEBHOOK_SECRET_FILE': 'hook'})
+
+
+def launcher(lab):
+    """Lays out @baton/cli as npm does. Returns its command."""
+    cpu = {'x86_64': 'x64', 'aarch64': 'arm64'}[platform.machine()]
+    folder = pathlib.Path(lab.folder, 'node_modules/@baton')
+    (folder / 'cli').mkdir(parents=True)
+    (folder / 'cli/package.json').write_text(json.dumps(
+        {'optionalDependencies': {'@baton/cli-linux-' + cpu: '*'}}))
+    (folder / ('cli-linux-' + cpu)).mkdir()
+    (folder / ('cli-linux-' + cpu) / 'bin').symlink_to(os.path.dirname(BATON))
+    path = shutil.copy(ROOT / 'deploy/npm/baton.cjs', folder / 'cli')
+    os.chmod(path, 0o755)
+    return path
+
+
+def it_ends_with_npms_launcher(lab):
+    """npm passes SIGTERM only to its shell, which ends without passing it on."""
+    program = launcher(lab)
+    shell = pathlib.Path(lab.folder, 'shell')
+    shell.write_text('#!/bin/sh\n"%s" "$@"\nexit\n' % program)
+    shell.chmod(0o755)
+    terminal = pathlib.Path(lab.folder, 'terminal')
+    ends = pty.openpty()
+    lab.undo.extend(lambda end=end: os.close(end) for end in ends)
+    terminal.write_text('#!/bin/sh\nexec setsid --ctty "%s" "$@" <%s\n'
+                        % (program, os.ttyname(ends[1])))
+    terminal.chmod(0o755)
+    for start, number in ((program, signal.SIGKILL), (shell, signal.SIGTERM),
+                          (terminal, signal.SIGINT)):
+        dev = Dev(lab, '--free-ports', program=start,
+                  env={'npm_lifecycle_script': '"baton"'})
+        pids = [dev.said['pid']] + dev.pids()
+        dev.process.send_signal(number)
+        try:
+            until('the end after ' + number.name,
+                  lambda pids=pids: not any(map(alive, pids)))
+        except AssertionError:
+            os.kill(pids[0], signal.SIGKILL)
+            raise
 
 
 def it_runs_from_an_installed_tree(lab):
@@ -224,5 +284,6 @@ def the_counter_sees_two_leaders(lab):
 if __name__ == '__main__':
     run([data_and_tokens_outlast_a_restart, children_end_after_kill_9,
          a_test_server_ends_with_its_input, failures_are_named,
-         it_runs_from_an_installed_tree, routes_refuse_other_sites,
-         the_counter_sees_two_leaders])
+         damaged_data_is_named, a_relays_files_are_in_the_current_folder,
+         it_ends_with_npms_launcher, it_runs_from_an_installed_tree,
+         routes_refuse_other_sites, the_counter_sees_two_leaders])
