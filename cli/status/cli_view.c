@@ -189,6 +189,17 @@ static void mark_removed(struct view *v)
     }
 }
 
+/* The default endpoints are a guess: `baton dev` runs only the first node. */
+static void hide_guesses(const struct cli *c, struct view *v)
+{
+    if (c->endpoints != NULL || view_leader(v) == NULL) {
+        return;
+    }
+    for (struct view_node *n = v->nodes; n < v->nodes + v->nodes_n; n++) {
+        n->hidden |= n->status == NULL && n->id == 0;
+    }
+}
+
 /* Only the Raft leader knows all members. If it isn't an endpoint, a request
  * that only it answers reveals its address. */
 static void find_leader(struct cli *c, const struct view *v,
@@ -231,6 +242,7 @@ void view_take(struct cli *c, uint32_t timeout_ms, struct view *out)
     name_unreached(c, out);
     judge(out);
     mark_removed(out);
+    hide_guesses(c, out);
 }
 
 const Pb__Overview *view_ask_overview(struct cli *c, uint32_t at,

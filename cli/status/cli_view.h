@@ -21,7 +21,7 @@ struct view_node {
     uint64_t answered_ms;
     const char *http;
     bool removed; /* it has the cluster's data, but isn't a member */
-    bool hidden;  /* duplicate of a node with another address */
+    bool hidden;  /* a node with another address, or a wrong guess */
 };
 
 struct view {

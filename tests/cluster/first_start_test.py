@@ -4,6 +4,7 @@ import os
 import socket
 import ssl
 import stat
+import subprocess
 import sys
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
@@ -11,7 +12,7 @@ sys.path += [os.path.join(TESTS, 'drill'), os.path.join(TESTS, 'fault')]
 
 import hosts
 from drill import OWN, read, start_by_hand, start_by_init
-from lab import BIN, Lab, Node, Skip, equal, run, until
+from lab import BIN, Lab, Node, Skip, clean_environment, equal, run, until
 from machines import Site
 from work import context_of
 
@@ -95,9 +96,25 @@ def a_secret_comes_later(lab: Lab) -> None:
     assert not lacks_a_secret(site)
 
 
+def one_node_at_the_default_endpoints(lab: Lab) -> None:
+    """`baton dev` has one node, and the default names three."""
+    if not HOSTS:
+        raise Skip(hosts.missing())
+    lab.spawn('node', [
+        BIN + '/batond', '--id=1', '--data=' + lab.folder + '/data',
+        '--peers=1=127.0.0.1:7101', '--clients=1=127.0.0.1:7201',
+        '--cluster=dev', '--election-ms=300'], lab.folder + '/log')
+    for given, unreachable in (
+            ([], 0), (['--endpoints=127.0.0.1:7201,127.0.0.1:7202'], 1)):
+        said = subprocess.check_output(
+            [BIN + '/baton', *given, 'status', '--wait=15s'], text=True,
+            env=clean_environment())
+        equal(said, said.count('unreachable'), unreachable)
+
+
 if __name__ == '__main__':
     if hosts.enter():
         SPACE = hosts.Space()
         HOSTS += [SPACE.host() for _ in range(3)]
     run([init_installs_for_the_packages, the_sample_is_safe,
-         a_secret_comes_later])
+         a_secret_comes_later, one_node_at_the_default_endpoints])
