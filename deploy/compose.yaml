@@ -64,7 +64,8 @@ services:
     environment:
       BATON_ENDPOINTS: *endpoints
       BATON_RELAY_LISTEN: ":7401"
-      BATON_RELAY_ORIGIN: http://localhost:*,http://127.0.0.1:*
+      # Only this admits a page from a file. Each page still needs a token.
+      BATON_RELAY_ORIGIN: "*"
     volumes: ["relay:/var/lib/baton"]
     ports: ["127.0.0.1:7401:7401"]
 

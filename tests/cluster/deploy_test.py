@@ -122,10 +122,10 @@ def network(lab, names):
     return found
 
 
-def leads_through(relay, keys):
+def leads_through(relay, keys, **headers):
     token = relay.succeeds('baton-token', 'sign', '--keys', keys, '--ns',
                            'acme', '--user', 'alice').strip()
-    device = ws.Device(relay.host.address + ':7401', token)
+    device = ws.Device(relay.host.address + ':7401', token, **headers)
     device.grant()
     device.close()
 
@@ -302,7 +302,8 @@ def compose_runs(lab):
               one.get(port, '/readyz') == 200, SLOW)
         assert 'unknown_variable' not in container.process.said()
     running['node1'].succeeds('baton', 'status')
-    leads_through(running['relay'], '/var/lib/baton/keys.json')
+    # The manual's first page is opened as a file.
+    leads_through(running['relay'], '/var/lib/baton/keys.json', Origin='null')
 
 
 if __name__ == '__main__':
