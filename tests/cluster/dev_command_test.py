@@ -178,7 +178,7 @@ def launcher(lab):
 
 
 def it_ends_with_npms_launcher(lab):
-    """npm passes SIGTERM only to its shell, which ends without passing it on."""
+    """npm passes SIGTERM only to its shell, which doesn't pass it on."""
     program = launcher(lab)
     shell = pathlib.Path(lab.folder, 'shell')
     shell.write_text('#!/bin/sh\n"%s" "$@"\nexit\n' % program)
