@@ -250,8 +250,7 @@ ssize_t wrap_getrandom(void *out, size_t n, unsigned flags)
     for (size_t at = 0; at < n; at += sizeof(uint64_t)) {
         const uint64_t word =
             sim_mix(w->options.seed, 0x6c6d6462u + is_long, ++drawn[is_long]);
-        ASSERT(n - at >= sizeof word);
-        memcpy((uint8_t *)out + at, &word, sizeof word);
+        memcpy((uint8_t *)out + at, &word, min_u64(n - at, sizeof word));
     }
     return (ssize_t)n;
 }
