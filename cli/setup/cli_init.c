@@ -79,7 +79,7 @@ static void print_next(const struct site *site, const struct site_machines *all)
     for (size_t i = 0; i < site->nodes.n; i++) {
         print_start(site, &all->all[i], true);
     }
-    (void)printf("Then use the cluster, and set join = 1 in each batond.conf:\n"
+    (void)printf("Then use the cluster:\n"
                  "  baton context add %s %s/admin\n"
                  "  baton --context %s %s\n",
                  site->cluster, dir, site->cluster,

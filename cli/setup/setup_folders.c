@@ -27,6 +27,7 @@ static const char *const admin_secrets[] = {"http.token", "relay-http.token",
 static const char *const no_secrets[] = {NULL};
 
 static const char nodes_share[] = "data = $HERE/data\n"
+                                  "joined-file = $HERE/joined\n"
                                   "data-key-file = $HERE/data.key\n"
                                   "tls-ca = $HERE/ca.pem\n"
                                   "tls-cert-key = $HERE/node.pem\n"
@@ -175,9 +176,12 @@ static const char script_start[] =
 static const char script_of_node[] =
     "if [ -e /var/lib/baton/data.mdb ]; then\n"
     "    echo \"/var/lib/baton has another node's data, so nothing was "
-    "changed\" >&2\n"
+    "changed.\" >&2\n"
+    "    echo 'If that node is given up, stop it, and move its data away.' "
+    ">&2\n"
     "    exit 1\n"
-    "fi\n";
+    "fi\n"
+    "install -g baton -m 660 /dev/null /etc/baton/joined\n";
 
 /* The settings come last: an interrupted script then starts over. */
 static const char script_end[] =
@@ -239,10 +243,7 @@ void site_write_node(struct site *site, const struct site_machine *node,
                   "listen-peer = :%u\nlisten-client = :%u\nlisten-http = :%u\n",
                   ports[SITE_PEER], ports[SITE_CLIENT], ports[SITE_HTTP]);
     }
-    setup_put(&t, "\n%s\n\n%s",
-              joins ? "join = 1"
-                    : "# Set this after the first start. Nodes that lose their "
-                      "disks then found no\n# new cluster.\n#join = 1",
+    setup_put(&t, "%s\n%s", joins ? "join = 1\n" : "",
               site->s.failed ? "" : common.text);
     put_text(&f, "batond.conf", &t);
     put_script(&f, "batond.conf");

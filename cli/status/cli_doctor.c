@@ -71,7 +71,8 @@ static void examine_settings(const struct view_node *n, struct findings *f)
         }
     }
     /* The first start needs join = 0, and only the next one reads the file. */
-    if (setting_of(n, "join") == 0 && n->status->checkup->starts > 1) {
+    if (setting_of(n, "join") == 0 && setting_of(n, "joined-file") != 1 &&
+        n->status->checkup->starts > 1) {
         findings_add(f, FINDING_NO_JOIN, n->id,
                      "If the nodes ever start without their disks, they found "
                      "a new, empty cluster.");

@@ -20,6 +20,7 @@
 #include "node/backup/backup.h"
 #include "node/daemon/config.h"
 #include "node/daemon/http_server.h"
+#include "node/daemon/joined_file.h"
 #include "node/daemon/sizing.h"
 #include "node/recovery/recovery.h"
 #include "proto/codec.h"
@@ -101,6 +102,7 @@ struct batond {
     struct node *node;
     struct disk_space disk_space;
     struct backup_thread backup;
+    struct joined_file joined;
     struct notify notify;
     struct hello_secret secret;
     struct hello_secret secret_0_1;
@@ -409,6 +411,7 @@ static int open_all(struct batond *b)
         return fail(b, "listen", error);
     }
     backup_start(&b->backup, &b->config);
+    joined_file_start(&b->joined, &b->config, &b->boot);
     return 0;
 }
 
@@ -568,6 +571,7 @@ static int loop(struct batond *b)
         tls_look(transport_tls(b->transport));
         http_server_look(&b->http, false);
         backup_look(&b->backup, b->node);
+        joined_file_look(&b->joined, b->node);
         shrink_if_due(b);
         notify_if_due(b);
         if (node_stopped(b->node)) {

@@ -45,6 +45,7 @@ struct config {
     char profile[CONFIG_PATH_BYTES];
     char backup_dir[CONFIG_PATH_BYTES];
     char backup_every[CONFIG_PATH_BYTES];
+    char joined_file[CONFIG_PATH_BYTES];
     uint64_t backup_keep;
     uint64_t leader_priority;
     uint64_t join;
@@ -80,6 +81,7 @@ struct config {
     uint32_t commands_held; /* see node_options */
     struct node_first first;
     uint64_t backup_every_ms; /* 0 without backup-dir */
+    bool has_joined;          /* by joined_file; it sets `join`, too */
     uint64_t cluster_id;
     struct node_member members[RAFT_NODES_MAX];
     uint32_t members_n;

@@ -1,8 +1,12 @@
+#include <errno.h>
+#include <libgen.h>
 #include <openssl/crypto.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/stat.h>
+#include <unistd.h>
 #include <xxhash.h>
 
 #include "host/settings/dry_run.h"
@@ -445,6 +449,32 @@ static bool check_backups(const struct checking *k)
     return true;
 }
 
+/* The file may exist empty, for a node that can't write to its folder. */
+static bool take_joined(const struct checking *k)
+{
+    struct config *c = k->c;
+    char folder[sizeof c->joined_file];
+    struct stat file;
+    if (c->joined_file[0] == 0 || c->join != 0 || c->generation != 0) {
+        return true;
+    }
+    const bool exists = stat(c->joined_file, &file) == 0;
+    if (is_within(c->joined_file, c->data) ||
+        (exists && !S_ISREG(file.st_mode))) {
+        return complain(k, "joined-file", "expected a file outside `data`");
+    }
+    c->has_joined = exists && file.st_size > 0;
+    c->join = c->has_joined;
+    memcpy(folder, c->joined_file, sizeof folder);
+    return c->has_joined ||
+           access(exists ? c->joined_file : dirname(folder), W_OK) == 0 ||
+           complain(
+               k, "joined-file",
+               "%.200s can't be written: %s; let the node write it, or "
+               "remove this setting and set join = 1 after the first start",
+               c->joined_file, strerror(errno));
+}
+
 static bool take_data_keys(const struct checking *k)
 {
     struct config *c = k->c;
@@ -496,7 +526,7 @@ static bool check(struct config *c, char *error, size_t error_bytes)
     const struct checking k = {c, error, error_bytes};
     if (!check_needed(&k) || !take_profile(&k) || !check_pairs(&k) ||
         !take_release(&k) || !take_first(&k) || !check_backups(&k) ||
-        !take_data_keys(&k)) {
+        !take_joined(&k) || !take_data_keys(&k)) {
         return false;
     }
     if (!take_addresses(&k, &lists[CONFIG_PEER])) {

@@ -28,6 +28,7 @@ static const struct setting table[] = {
     {"http-open-metrics", SET_SWITCH(http_open_metrics, 1), "0", "Serve /metrics without a token."},
     {"http-idle-ms", SET_NUMBER(http_idle_ms, 1000, 86400000), "620000", "An HTTP connection closes after this time without a request. Keep it above your load balancer's idle timeout."},
     {"join", SET_SWITCH(join, 1), "0", "Start empty, and wait for baton member add."},
+    {"joined-file", SET_PATH(joined_file), "", "File outside `data` that the node writes once it is in a cluster. From then on, it implies join."},
     {"generation", SET_NUMBER(generation, 0, GENERATION_MAX), "0", "The number that batond recover or restore printed. Implies join. A node with data of a later one uses that."},
     {"compatible-with", SET_TEXT(compatible_with), "", "An older release, such as 0.3.0, to which the cluster can return while this is set. Newer features wait."},
     {"backup-dir", SET_PATH(backup_dir), "", "Existing directory, outside `data`, in which this node saves snapshots. Empty: it saves none."},

@@ -56,7 +56,9 @@ def init_installs_for_the_packages(lab: Lab) -> None:
     for machine in site.machines.values():
         greets_python(site, machine.node)
         equal('modes', {stat.S_IMODE(entry.stat().st_mode)
-                        for entry in os.scandir(machine.etc)}, {0o640})
+                        for entry in os.scandir(machine.etc)
+                        if entry.name != 'joined'}, {0o640})
+        until('it has joined', lambda at=machine.etc: read(at + '/joined'))
     machine = site.machines[1]
     before = read(machine.config)
     site.copy('cluster/node2', machine)

@@ -225,6 +225,33 @@ def a_revoked_first_identity_stays_revoked(lab):
     still_revoked()
 
 
+def missing_disks_found_no_second_cluster(lab):
+    """It would repeat epochs, and take the first tokens again."""
+    lab.alarms_expected = ('no node in `peers` has data',)
+    site = Site(lab, 1)
+    node, = site.cluster
+    joined = os.path.dirname(node.data) + '/joined'
+    site.cluster.start()
+    site.ask('state', 'set', 'acme/alice', 'key', 'kept')
+    node.kill()
+    os.rename(node.data, node.data + '.away')
+    says(node.start().status().self.note, 'no data')
+    until('the advice', lambda: joined in node.said())
+    says(site.ask('doctor', code=3), 'mount')
+    node.kill()
+
+    write(lab, joined, '')
+    site.cluster.start()
+    assert 'kept' not in site.ask('state', 'get', 'acme/alice')
+    assert 'no_join' not in site.ask('doctor', code=4)
+    node.kill()
+    for path, part in ((lab.folder + '/gone/joined', "can't be written"),
+                       (node.data + '/joined', 'outside `data`'),
+                       (lab.folder, 'expected a file')):
+        equal('exit code', node.start(joined_file=path).process.ended(), 2)
+        says(node.said().splitlines()[-1], 'joined-file', part)
+
+
 def an_empty_generation_admits_nobody(lab):
     """Nobody knows which tokens the lost data had revoked."""
     site = Site(lab, 1)
@@ -368,7 +395,7 @@ def names_addresses_and_ports(lab):
     says(files['node2/batond.conf'],
          'peers = 1=a.example:7101,2=a.example:7102,3=[fd00::1]:8000\n',
          'clients = 1=a.example:7201,2=a.example:7202,3=[fd00::1]:8100\n',
-         'listen-http = :7302\n', '#join = 1',
+         'listen-http = :7302\n', 'joined-file = $HERE/joined\n',
          'first-admin = ' + hashlib.sha256(
              files['admin/admin.token'].strip().encode()).hexdigest())
     says(files['relay1/baton-relay.conf'], 'advertise = r.example:7501\n')
@@ -423,6 +450,7 @@ def wrong_hashes_stop_a_node(lab):
 if __name__ == '__main__':
     run([copy_start_done, the_cluster_is_never_open,
          a_revoked_first_identity_stays_revoked,
+         missing_disks_found_no_second_cluster,
          an_empty_generation_admits_nobody, only_a_node_passes_as_one,
          settings_for_tls_are_named, certificates_and_authority_are_replaced,
          go_accepts_the_certificates, names_addresses_and_ports,

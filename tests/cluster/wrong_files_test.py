@@ -13,8 +13,8 @@ from typing import Callable
 from lab import BIN, Lab, clean_environment, free_port, run
 from tls_test import Authority
 
-# Folders, and a socket.
-NO_FILES = ('data', 'admin', 'web', 'demo', 'backup-dir')
+# Folders, a socket, and a file that the node writes (init_test.py).
+NO_FILES = ('data', 'admin', 'web', 'demo', 'backup-dir', 'joined-file')
 PR_CAPBSET_DROP = 24
 READ_ANY_FILE = (1, 2)  # CAP_DAC_OVERRIDE, CAP_DAC_READ_SEARCH
 

@@ -195,6 +195,7 @@ folders_of_init_run_as_services() {
     baton --context cluster/admin status --wait 2m >/srv/last.log
     soon relay_serves /readyz
     soon compgen -G '/var/backups/baton/*.snap'
+    soon test -s /etc/baton/joined
     [[ $(stat -c '%U:%G %a' /etc/baton/data.key) == 'root:baton 640' ]]
     if runuser -u baton-relay -- test -r /etc/baton/node.pem; then false; fi
     baton cert renew >/srv/last.log

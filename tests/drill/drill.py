@@ -80,7 +80,6 @@ def start_by_init(site: Site) -> None:
     site.run(manual.Command('', 'baton status --wait 1m'))
     refused = site.shell(site.desk, "baton --token-file '' sessions", 0)
     assert 'No identity' in refused.stdout, refused.stdout
-    set_join(site)
 
 
 def start_by_hand(site: Site, without: str = '') -> None:

@@ -16,6 +16,8 @@ data:
   # Pods with empty volumes must not found a new cluster. For the first start,
   # the ConfigMap baton-first-start overrides this.
   BATON_JOIN: "1"
+  # The folders are read-only here.
+  BATON_JOINED_FILE: ""
   BATON_DATA: /var/lib/baton/data
   BATON_ADMIN: /var/lib/baton/admin.sock
   {{- else }}
