@@ -212,9 +212,14 @@ int cli_settle(struct cli *c)
     if (s.failed) {
         return cli_usage(c, "%s", s.error);
     }
+    /* A forgotten variable must not send the command to another cluster than
+     * the one that it names. */
+    const bool named =
+        c->context != NULL && strcmp(c->context, CLI_NO_CONTEXT) != 0;
     for (enum context_setting i = 0; i < CONTEXT_SETTINGS; i++) {
         const char **place = place_of(c, i);
-        *place = override(&settled, i, *place, getenv(variables[i]));
+        *place =
+            override(&settled, i, *place, named ? NULL : getenv(variables[i]));
     }
     return check(c, &settled);
 }
@@ -411,6 +416,12 @@ static int add(struct cli *c, const char *const *args)
     }
     if (rc == CLI_DONE) {
         const bool first = !setup_exists(home_of(&s, "context").text);
+        if (setup_exists(path.text)) {
+            setup_fail(&s,
+                       "the context \"%s\" exists already: take another name, "
+                       "or run baton context remove first",
+                       args[0]);
+        }
         make_parents(path);
         setup_create(&s, path.text, text);
         if (first) {

@@ -2,6 +2,8 @@
  *
  *    flags, else variables, else the context --cli_settle()--> struct cli
  *
+ * With the flag --context, the variables don't count.
+ *
  * A context is a file of settings (host/settings/settings.h):
  *
  *    ~/.config/baton/contexts/NAME.conf

@@ -67,9 +67,15 @@ def flags_beat_variables_beat_the_file(lab):
             ((), {'BATON_CONTEXT': 'two'}, second),
             (('--context', 'one'), {'BATON_CONTEXT': 'two'}, first),
             (('--context', './admin'), {'BATON_CONTEXT': 'two'}, first),
+            (('--context', 'one'), {'BATON_ENDPOINTS': second}, first),
+            (('--context', 'one', '--endpoints', third), {}, third),
+            (('--context', 'none'), {'BATON_ENDPOINTS': second}, second),
             (('--context', 'none'), {}, '')):
         equal('with %r and %r' % (words, env),
               shown(lab, *words, **env)['endpoints'], expected)
+    equal("another cluster's token",
+          shown(lab, '--context', 'two', BATON_TOKEN_FILE=token)['token-file'],
+          '')
     baton(lab, 'context', 'use', 'two')
     equal('list', [json.loads(line) for line in baton(
         lab, '--json', 'context', 'list').splitlines()], [
@@ -97,7 +103,7 @@ def mistakes_are_named(lab):
     says(baton(lab, '--context', 'x', 'status', code=1), 'no context "x"')
     baton(lab, 'context', 'add', 'x', *endpoints)
     says(baton(lab, 'context', 'add', 'x', *endpoints, code=4),
-         'exists already')
+         'exists already', 'baton context remove')
     write(lab, '.config/baton/contexts/x.conf', '# mine\nendpoint = a:1\n')
     says(baton(lab, 'status', code=1), 'x.conf:2', 'did you mean endpoints')
     says(baton(lab, 'context', 'list'), 'x.conf:2')
