@@ -4,8 +4,8 @@
 image: baton:0.4.0
 imagePullSecrets: []
 
-# true: each Secret has a folder of `baton init`, with TLS and access control.
-# false: the cluster has neither, as in deploy/kubernetes/.
+# true: each Secret has a folder of `baton init`, with TLS, access control and
+# encrypted disks. false: the cluster has none of them, as in deploy/kubernetes/.
 folders: true
 
 # A pod for `kubectl exec deploy/baton-admin -- baton ...`, with the admin's
@@ -19,7 +19,7 @@ nodes:
   ids: [1, 2, 3]
   # Settings of batond, such as election-ms: 2000.
   settings: {}
-  # A Secret whose entry data.key encrypts the data and the backups.
+  # Without `folders`: a Secret whose entry data.key encrypts data and backups.
   dataKeySecret: ""
   storage: 10Gi
   storageClass: ""

@@ -221,29 +221,15 @@ class Kubernetes:
             pod.wait('readiness')
         del self.objects[first]
 
-    def change(self, arguments, listed):
-        """A command that timed out may have had its effect, and then its repeat
-        is refused. So a list of members that matches counts, too."""
-        pod = self.nodes[0]
-        until('member ' + arguments[0], lambda: (
-            pod.exec('baton', 'member', *arguments) or re.search(
-                listed, pod.succeeds('baton', 'member', 'list'), re.MULTILINE)),
-            SLOW)
-
     def replace_second_node(self):
         second = self.nodes[1]
         second.stop()
         os.rename(second.mounts['/var/lib/baton'], second.lab.folder + '/lost')
         os.mkdir(second.mounts['/var/lib/baton'])
-        self.change(['remove', '2'], r'\A(?![\s\S]*^2 )')
-        settings = self.objects['ConfigMap', 'baton']
-        settings['batond.conf'] = settings['batond.conf'].replace(' 2=', ' 4=')
         second.create(self.objects).wait('startup')
-        name = 'baton-1.nodes.baton.svc'
-        self.change(['add', '4', '--peer', name + ':7101', '--client',
-                     name + ':7201', '--http', name + ':7301'], '^4 ')
+        assert 'replaced node 2' in self.nodes[0].succeeds(
+            'baton', 'member', 'replace', '2')
         second.wait('readiness')
-        self.change(['promote', '4'], '^4 .*voter')
 
 
 def validators_find_mistakes(_lab):

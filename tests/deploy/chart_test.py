@@ -211,6 +211,8 @@ class Installation:
                 output('rm', '-r', pod.mounts['/var/lib/baton'])
                 os.mkdir(pod.mounts['/var/lib/baton'])
                 pod.create(self.server.data())
+            elif command.startswith('kubectl wait'):
+                self.nodes[int(command[-1])].wait('startup')
 
 
 def the_manuals_cluster_runs(lab):
@@ -221,7 +223,11 @@ def the_manuals_cluster_runs(lab):
         'kubectl label namespace baton '
         'pod-security.kubernetes.io/warn=restricted'
     )
-    server.follow('reference/kubernetes.md', 'dataKeySecret')
+    assert 'their own data.key' in server.shell(
+        'helm upgrade baton deploy/helm --reuse-values '
+        '--set nodes.dataKeySecret=other').stderr
+    server.must('baton cert renew')
+    server.follow('reference/kubernetes.md', 'kubectl replace')
     server.must(
         'helm upgrade baton deploy/helm --reuse-values --set backups.every=2s')
     cluster = Installation(lab, server)
@@ -239,10 +245,9 @@ def the_manuals_cluster_runs(lab):
             ['grep', '-rqs', 'needle',
              '%s/%s' % (lab.folder, pod.name)],
             check=False).returncode != 0, 'a name is in clear'
-    cluster.perform(server.follow('reference/kubernetes.md', '--replaces'))
-    until('node 4 votes', lambda: re.search(
-        '^4 .*(follower|leader)', cluster.admin.succeeds('baton', 'status'),
-        re.MULTILINE))
+    cluster.perform(server.follow('reference/kubernetes.md', 'member replace'))
+    cluster.nodes[1].wait('readiness')
+    cluster.admin.succeeds('baton', 'health', '--wait', '30s')
     assert 'kept' in cluster.admin.succeeds('baton', 'state', 'get',
                                             'acme/needle', 'k')
 

@@ -5,6 +5,9 @@
 {{- $scheme := ternary ", scheme: HTTPS" "" $folders }}
 {{- if and (not $folders) (ne (len $pods) (len $nodes.ids)) }}
 {{- fail "nodes.ids needs one id for each of nodes.replicas" }}
+{{- end }}
+{{- if and $folders $nodes.dataKeySecret }}
+{{- fail "nodes.dataKeySecret needs folders=false: the folders have their own data.key, and another key can't read their data" }}
 {{- end -}}
 apiVersion: v1
 kind: ConfigMap
