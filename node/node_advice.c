@@ -47,12 +47,13 @@ static void advise_joiner(struct node *n, uint64_t until_ms)
     const struct node_member *self = node_member_find(n, o->id);
     if (!n->advice.join_told && self != NULL) {
         n->advice.join_told = true;
-        node_log(n, 1,
-                 "waits_to_join why=\"it has no data, and join = 1\" "
-                 "action=\"baton member add %u --peer %s --client %s%s%s; if "
-                 "it was a member, mount its disk, or remove it first\"",
-                 o->id, self->peer, self->client,
-                 self->http[0] != 0 ? " --http " : "", self->http);
+        node_log(
+            n, 1,
+            "waits_to_join why=\"it has no data, and join = 1\" "
+            "action=\"baton member add %u --peer %s --client %s%s%s; if "
+            "it was a member, mount its disk, or run baton member replace %u\"",
+            o->id, self->peer, self->client,
+            self->http[0] != 0 ? " --http " : "", self->http, o->id);
     }
 }
 
@@ -73,7 +74,8 @@ const char *node_advice_for_lost(const struct node *n)
         }
     }
     return count == 0 || config_quorum(config, sound, count) > 0
-               ? "remove it from the cluster and add it again"
+               ? "mount its disk, or start it empty, and run baton member "
+                 "replace"
                : "the voters with data are no majority, so it can't be "
                  "removed: mount the missing disks, or if they are lost, run "
                  "batond recover --force-new-cluster on a node with data "
@@ -166,7 +168,7 @@ char *node_advice_note(const struct node *n)
 {
     const char *note = "";
     if (waits_to_join(n)) {
-        note = "no data: waits for baton member add";
+        note = "no data: waits for baton member add or replace";
     } else if (n->options.commands_held != 0 && !is_beyond_hold(n)) {
         note = "compatible-with keeps the way back open";
     } else if (node_access_is_closed(n)) {

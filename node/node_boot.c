@@ -337,8 +337,8 @@ static bool boot_all(struct node *n, const struct store_boot *found)
     n->clock_base_ms = n->now_ms;
     if (!boot_raft(n, found)) {
         node_die(n, "the log or the checkpoint on disk has an invalid "
-                    "configuration: remove this node from the cluster and add "
-                    "it again");
+                    "configuration: start this node empty, and run baton "
+                    "member replace");
         return false;
     }
     node_clock_observe(

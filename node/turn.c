@@ -75,8 +75,8 @@ void node_quarantine(struct node *n, const char *reason)
     (void)snprintf(n->quarantine_reason, sizeof n->quarantine_reason, "%s",
                    reason);
     node_alarm(n, 0,
-               "this node keeps out of the cluster: %s; stop it, remove it and "
-               "add it again",
+               "this node keeps out of the cluster: %s; start it empty, and "
+               "run baton member replace",
                reason);
     raft_step_down(n->raft, &in, "quarantined", &n->out);
     raft_mute(n->raft);

@@ -367,8 +367,8 @@ static void on_damage(int number)
 {
     static const char text[] =
         "batond: the data directory is damaged: the database in it can't be "
-        "read; move the directory away, remove this node from the cluster and "
-        "add it again\n";
+        "read; move the directory away, start the node, and run baton member "
+        "replace\n";
     (void)number;
     ssize_t n = write(STDERR_FILENO, text, sizeof text - 1);
     _exit(n > 0 ? 1 : 2);

@@ -382,8 +382,8 @@ bool node_load_rows(struct node *n, const struct census *census)
     if (!good && !node_rows_hold(n, &(struct census){{0}})) {
         node_die(n,
                  "the rows of the checkpoint at index %llu don't have its "
-                 "state hash: the data directory is damaged; remove this node "
-                 "from the cluster and add it again",
+                 "state hash: the data directory is damaged; start this node "
+                 "empty, and run baton member replace",
                  (unsigned long long)applied);
     } else if (registry_command_version(n->registry) > n->options.commands) {
         node_die(n,
@@ -396,8 +396,8 @@ bool node_load_rows(struct node *n, const struct census *census)
         node_die(n,
                  "the rows of the checkpoint at index %llu are as they were "
                  "written, but this version can't read them: start the one "
-                 "that wrote them, or remove this node from the cluster and "
-                 "add it again",
+                 "that wrote them, or start this node empty, and run baton "
+                 "member replace",
                  (unsigned long long)applied);
     }
     if (!good) {

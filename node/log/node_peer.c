@@ -479,9 +479,9 @@ static void compare_hash(struct node *n, raft_id from, raft_index index,
         node_quarantine(n, reason);
     } else if (!c->quarantined && majority_has(n, index, ours->hash)) {
         node_peer_keep_out(n, c, reason);
-        alarm_differs(
-            n, from, reason,
-            "is no longer counted; stop it, remove it and add it again");
+        alarm_differs(n, from, reason,
+                      "is no longer counted; start it empty, and run baton "
+                      "member replace");
     } else if (!c->quarantined && !majority_comes(n, index)) {
         alarm_differs(n, from, reason,
                       "or this one is wrong, and no majority can tell yet "

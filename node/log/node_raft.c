@@ -19,7 +19,7 @@ static const char *alarm_text(enum raft_alarm alarm)
         return "two leaders in one term";
     case RAFT_ALARM_ACK_REGRESSION:
         return "a node's log ends before what it has acknowledged: it lost "
-               "data; remove it from the cluster and add it again";
+               "data; start it empty, and run baton member replace";
     case RAFT_ALARM_STALE_LEADER:
         return "a deposed leader is still sending";
     case RAFT_ALARM_NONE:

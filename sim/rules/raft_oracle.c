@@ -365,7 +365,7 @@ void oracle_node_ended(struct sim_node *n, const char *why)
         n->world->coverage.crc_reject += !n->refused;
         n->refused = true;
     } else if (n->real == NULL && !n->up &&
-               strstr(why, "remove this node") != NULL) {
+               strstr(why, "start this node empty") != NULL) {
         sim_world_fail(n->world, SIM_UNSAFE, "S20",
                        "node %u doesn't start from its own data: %s", n->id,
                        why);

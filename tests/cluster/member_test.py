@@ -40,8 +40,7 @@ def fourth_node_joins(lab):
 
 
 def wiped_node_is_replaced(lab):
-    """The remedy that the alarm names: remove the node, then add it with an
-    empty directory."""
+    """By hand: remove the node, then add it with an empty directory."""
     lab.alarms_expected = ('another data directory',)
     cluster = lab.cluster()
     relay = Relay(cluster)

@@ -83,7 +83,7 @@ def advice_fits_the_loss(lab):
     survivor, second, third = cluster
     wipe(third)
     third.start(join=1)
-    assert 'remove it' in alarm_of(survivor, 'node 3 returned')
+    assert 'member replace' in alarm_of(survivor, 'node 3 returned')
     wipe(second)
     second.start(join=1)
     for node in (second, third):

@@ -259,7 +259,7 @@ def lose_a_disk(site):
     machine = site.machines[3]
     lose_disk(machine)
     machine.start()
-    status_says(site, 'remove it from the cluster and add it again')
+    status_says(site, 'run baton member replace')
     assert 'replaced node 3' in site.follow(NODES + 'Replace a node')
 
 
