@@ -134,7 +134,9 @@ static bool is_of_our_cluster(struct baton *b, uint32_t at, uint64_t cluster,
     static const char why[] = "another cluster has replaced ours";
     if (b->cluster != 0 && b->cluster != cluster) {
         if (generation_follows(b->cluster, cluster)) {
-            links_drop(b, at, "it's of the cluster before a recovery: stop it",
+            links_drop(b, at,
+                       "it's of the cluster before a recovery: stop it, and "
+                       "start it empty with the new `generation`",
                        now_ms);
             return false;
         }

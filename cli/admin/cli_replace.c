@@ -217,6 +217,12 @@ static int check_fresh(struct replacing *r)
     return same ? check_number(r) : CLI_DONE;
 }
 
+static bool has_just_begun(const struct replacing *r)
+{
+    return client_now_ms() <
+           r->start_ms + SILENT_ELECTIONS * r->v.overview->election_ms;
+}
+
 static int remove_lost(struct replacing *r, const Pb__MemberState *old)
 {
     const uint64_t election_ms = r->v.overview->election_ms;
@@ -225,7 +231,7 @@ static int remove_lost(struct replacing *r, const Pb__MemberState *old)
         return remove_node(r, old->node);
     }
     /* The leader may not have noticed the old node's end yet. */
-    if (client_now_ms() < r->start_ms + SILENT_ELECTIONS * election_ms) {
+    if (has_just_begun(r)) {
         return wait_for(r, "the leader still hears the old node %u", old->node);
     }
     return refuse(r,
@@ -334,11 +340,13 @@ static const struct view_node *find_fresh(const struct replacing *r)
 static int step(struct replacing *r)
 {
     const struct view *v = &r->v;
-    if (view_refusal(v) != NULL) {
+    const bool patient =
+        client_now_ms() < r->led_ms + r->c->timeout_ms || r->began;
+    if (view_refusal(v) != NULL || (v->best == NULL && !patient)) {
         return cli_status_exit(r->c, v);
     }
-    if (v->overview == NULL || v->best->node != v->leader) {
-        return client_now_ms() < r->led_ms + r->c->timeout_ms || r->began
+    if (v->best == NULL || v->overview == NULL || v->best->node != v->leader) {
+        return patient
                    ? wait_for(r, "no leader answers")
                    : cli_fail(r->c, BATON_NO_QUORUM,
                               "no leader answers, and a replacement needs a "
@@ -350,6 +358,11 @@ static int step(struct replacing *r)
     }
     const Pb__MemberState *old = health_member(v, r->order->node);
     r->fresh = find_fresh(r);
+    /* It may have been started a moment ago. */
+    if (r->fresh == NULL && has_just_begun(r)) {
+        return wait_for(r, "no new node answers in place of node %u",
+                        r->order->node);
+    }
     if (r->fresh == NULL || r->fresh->status->cluster != v->best->cluster) {
         return refuse(
             r,

@@ -67,8 +67,17 @@ static uint32_t new_id(struct cert_call *k)
     return (uint32_t)next;
 }
 
+static void advise_changes(const struct site *site, const char *examples)
+{
+    (void)printf("\nIts settings and secrets are those in %s/" SITE_AUTHORITY
+                 ". Repeat any change\nthat only the machines have, such as "
+                 "%s.\n",
+                 site->dir, examples);
+}
+
 static void advise_node(const struct cert_call *k, const struct site_machine *m)
 {
+    advise_changes(&k->site, "generation after a restore, secret or data.key");
     (void)printf("\nCopy the folder to its machine, and start the node:\n"
                  "  sh node%u/install.sh && systemctl enable --now batond\n"
                  "Then run:\n",
@@ -123,6 +132,7 @@ static int issue_relay(struct site *site, const char *host)
              !site->s.failed);
     site_write_relay(site, m);
     if (advises(site)) {
+        advise_changes(site, "origin, keys or relay.token");
         (void)printf("\nCopy the folder to its machine, and start the relay:\n"
                      "  sh %s/install.sh && systemctl enable --now "
                      "baton-relay\n",
@@ -214,7 +224,9 @@ static void visit_all(struct cert_call *k, cert_visitor *visitor)
     struct dirent **all = NULL;
     for (int i = 0; i < k->args_n; i++) {
         if (!visit(k, k->args[i], visitor)) {
-            setup_fail(&site->s, "%s has no folder \"%s\" with a certificate",
+            setup_fail(&site->s,
+                       "%s has no folder \"%s\" with a certificate: expected a "
+                       "name such as node1",
                        site->dir, k->args[i]);
         }
     }

@@ -170,7 +170,8 @@ static void examine_node(const struct view_node *n, struct findings *f)
                      "certificates and settings.");
         return;
     }
-    if (s->checkup->n_settings == 0) {
+    /* An empty node knows no identities, and other findings name it. */
+    if (s->checkup->n_settings == 0 && !health_is_empty(n)) {
         findings_add(
             f, FINDING_NOT_EXAMINED, n->id,
             "Only an identity that may read all namespaces sees the settings.");
@@ -481,7 +482,7 @@ int cli_doctor(struct cli *c)
     }
     view_take_overview(c, (struct view_question){.timeout_ms = c->timeout_ms},
                        &v);
-    if (v.best != NULL) {
+    if (v.best != NULL && view_refusal(&v) == NULL) {
         examine(c, &v, &findings);
         print(c, &v, &findings);
     }

@@ -69,8 +69,9 @@ static const struct {
                          "the node, copy the directory, and start it."},
     [FINDING_CERTIFICATE] =
         {"certificate", false,
-         "Renew it before then, as tls.md in the manual says. The node reads "
-         "the new file without a restart."},
+         "Run baton cert renew, or ask your own authority, and copy the new "
+         "files to nodes, relays and clients: see tls.md in the manual. No "
+         "restart is needed."},
     [FINDING_DISK_LOW] =
         {"disk_low", false,
          "Grow the disk, or delete other files, but nothing in `data`."},

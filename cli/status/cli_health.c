@@ -109,9 +109,8 @@ enum finding_kind health_fault(const struct view *v, const Pb__MemberState *m)
         return is_down(v, m) ? FINDING_DOWN : FINDING_UNREACHABLE;
     }
     if (is_down(v, m) || misses_leader(v, n)) {
-        return health_is_empty(n) && v->best->self->log_last > 1
-                   ? FINDING_NO_DATA
-                   : FINDING_CUT_OFF;
+        return health_is_empty(n) && view_has_data(v) ? FINDING_NO_DATA
+                                                      : FINDING_CUT_OFF;
     }
     if (n->status->self->disk_ms > HEALTH_DISK_MS_MAX) {
         return FINDING_DISK_HANGS;
@@ -278,6 +277,12 @@ static void describe_leaderless(const struct view *v, struct health *h)
 {
     ASSERT(v->best != NULL);
     const uint32_t needed = h->voters_n / 2 + 1;
+    if (!view_has_data(v)) {
+        (void)snprintf(h->text, sizeof h->text,
+                       "No node that answers has data. A new cluster starts "
+                       "only when all its nodes run.");
+        return;
+    }
     if (h->voters_n == 0) {
         (void)snprintf(h->text, sizeof h->text,
                        "The figures below may be old.");
@@ -396,10 +401,14 @@ static void explain_member(const struct view *v, const Pb__MemberState *m,
 void health_findings(const struct view *v, struct findings *out)
 {
     const struct health h = health_judge(v);
+    if (h.level == HEALTH_REFUSED) {
+        return;
+    }
     if (h.level == HEALTH_NO_LEADER) {
         findings_add(out, FINDING_NO_LEADER, 0,
-                     "The cluster takes no writes. It needs more than half of "
-                     "its nodes, running and connected.");
+                     "The cluster takes no writes. It needs %s its nodes, "
+                     "running and connected.",
+                     view_has_data(v) ? "more than half of" : "all");
     }
     if (v->overview == NULL) {
         if (v->best != NULL) {

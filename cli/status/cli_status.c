@@ -25,9 +25,18 @@ int cli_status_exit(const struct cli *c, const struct view *v)
         }
     }
     if (v->reached_n == 0) {
+        char text[sizeof v->nodes[0].why + 128];
+        (void)snprintf(text, sizeof text,
+                       "no node answered (%s): is the cluster running, and are "
+                       "the endpoints right? baton context show has them",
+                       v->nodes[0].why);
+        return cli_fail(c, BATON_NO_QUORUM, text);
+    }
+    if (v->leader == 0 && !view_has_data(v)) {
         return cli_fail(c, BATON_NO_QUORUM,
-                        "no node answered: is the cluster running, and are "
-                        "the endpoints right (--endpoints, BATON_ENDPOINTS)?");
+                        "there is no leader: start all nodes. If the cluster "
+                        "has run before, mount their disks; if those are lost, "
+                        "see recovery.md");
     }
     if (v->leader == 0) {
         return cli_fail(c, BATON_NO_QUORUM,
@@ -228,7 +237,7 @@ static void print_health(const struct cli *c, const struct view *v,
         health_json(w, h);
         findings_json(w, &findings);
         cli_json_end();
-    } else if (v->best != NULL) {
+    } else if (v->best != NULL && h->level != HEALTH_REFUSED) {
         (void)printf("%s  %s\n", h->word, h->text);
         findings_print(&findings);
         (void)printf("%s%s", findings.n > 0 ? "\n" : "",

@@ -41,9 +41,14 @@ static void take_answer(struct cli *c, const struct baton_event *e,
     n->refused = e->status == BATON_NOT_ALLOWED;
 }
 
+bool view_has_data(const struct view *v)
+{
+    return v->best != NULL && v->best->self->log_last > 1;
+}
+
 const char *view_refusal(const struct view *v)
 {
-    for (size_t i = 0; v->reached_n == 0 && i < v->nodes_n; i++) {
+    for (size_t i = 0; !view_has_data(v) && i < v->nodes_n; i++) {
         if (v->nodes[i].refused) {
             return v->nodes[i].why;
         }

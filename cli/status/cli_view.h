@@ -63,8 +63,10 @@ const struct view_node *view_find(const struct view *v, uint32_t id);
 const struct view_node *view_leader(const struct view *v);
 /* Returns the age of `best`; UNTOLD if that's from the Raft leader or NULL. */
 struct cli_age view_age(const struct view *v);
-/* Returns why access control refused us, if no node gave its status; else
- * NULL. */
+/* False also if none answered. A founder writes the first entry by itself. */
+bool view_has_data(const struct view *v);
+/* Returns why access control refused us, if no node with data gave its status;
+ * else NULL. An empty node has no rules, so it answers everybody. */
 const char *view_refusal(const struct view *v);
 /* True if a node that answered encrypts its directory. */
 bool view_is_encrypted(const struct view *v);

@@ -102,6 +102,7 @@ def mistakes_are_named(lab):
     says(baton(lab, 'context', 'use', 'x', code=4), 'no context "x"')
     says(baton(lab, '--context', 'x', 'status', code=1), 'no context "x"')
     baton(lab, 'context', 'add', 'x', *endpoints)
+    says(baton(lab, 'health', code=3), endpoints[1], 'baton context show')
     says(baton(lab, 'context', 'add', 'x', *endpoints, code=4),
          'exists already', 'baton context remove')
     write(lab, '.config/baton/contexts/x.conf', '# mine\nendpoint = a:1\n')

@@ -179,6 +179,9 @@ def the_cluster_is_never_open(lab):
     says(first.start().status().self.note, 'closed')
     equal('before the founding', site.answers_to_a_stranger(first),
           {'UNAVAILABLE'})
+    said = site.ask('doctor', code=3)
+    says(said, 'only when all its nodes run')
+    assert 'half' not in said and 'not_examined' not in said, said
     for node in others:
         node.start().status()
 
@@ -219,6 +222,9 @@ def a_revoked_first_identity_stays_revoked(lab):
     new.start().status()
     equal('an empty node', site.answers_to_a_stranger(new), {'UNAVAILABLE'})
     cluster.leader([cluster.nodes[1], cluster.nodes[2]])
+    for verb in ('health', 'doctor'):
+        text = site.ask('--endpoints', cluster.endpoints(), verb, code=4)
+        assert 'No identity' in text and 'leader' not in text, text
     site.ask(*ann, *re.search(r'baton (member replace .*)', said)[1].split())
     site.ask(*ann, 'transfer', '4')
     equal('the leader', cluster.leader(), new)
@@ -323,6 +329,8 @@ def settings_for_tls_are_named(lab):
     site, other = Site(lab, 1), Site(lab, 1, 'other')
     secure = ('--endpoints', site.cluster.start().endpoints())
     plain = ('--endpoints', lab.cluster(1).endpoints())
+    says(baton(lab, *secure, '--timeout', '200ms', 'member', 'replace', '1',
+               code=3), 'TLS are missing')
     for verb in ('status', 'sessions'):
         words = ('--timeout', '500ms', verb)
         for said, parts in (
@@ -399,7 +407,7 @@ def names_addresses_and_ports(lab):
          'first-admin = ' + hashlib.sha256(
              files['admin/admin.token'].strip().encode()).hexdigest())
     says(files['relay1/baton-relay.conf'], 'advertise = r.example:7501\n')
-    baton(lab, 'cert', 'issue', 'node', '--replaces', '3')
+    says(baton(lab, 'cert', 'issue', 'node', '--replaces', '3'), 'generation')
     baton(lab, 'cert', 'issue', 'node', 'a.example', '--id', '9')
     says(baton(lab, 'cert', 'issue', 'relay', '10.0.0.6'), 'cluster/relay2')
     says(read(lab.folder + '/cluster/node9/batond.conf'), '\njoin = 1\n',

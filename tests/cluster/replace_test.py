@@ -115,6 +115,9 @@ def killed_and_wiped_again(lab):
     node, other = cluster.followers()
     node.kill()
     refused(lab, cluster, 'no new node', node.id)
+    # At first, it waits for a node that may still be starting.
+    assert 'no new node' in lab.baton(cluster, 'member', 'replace', node.id,
+                                      '--wait', 0, code=3)['message']
     refused(lab, cluster, 'has a vote already', node.id, '--client',
             other.client)
     wipe(node, join=1)
