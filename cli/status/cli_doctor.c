@@ -401,7 +401,7 @@ static void examine(struct cli *c, const struct view *v, struct findings *f)
         if (n->status == NULL || n->hidden) {
             continue;
         }
-        if (m == NULL && v->overview != NULL) {
+        if (m == NULL && v->overview != NULL && view_has_data(v)) {
             findings_add(f, FINDING_STRANGER, n->id,
                          "It runs, but isn't a member of the cluster.");
             continue;

@@ -234,20 +234,25 @@ def a_revoked_first_identity_stays_revoked(lab):
 def missing_disks_found_no_second_cluster(lab):
     """It would repeat epochs, and take the first tokens again."""
     lab.alarms_expected = ('no node in `peers` has data',)
-    site = Site(lab, 1)
-    node, = site.cluster
-    joined = os.path.dirname(node.data) + '/joined'
-    site.cluster.start()
+    site = Site(lab, 2)
+    joined = {node: os.path.dirname(node.data) + '/joined'
+              for node in site.cluster.start()}
     site.ask('state', 'set', 'acme/alice', 'key', 'kept')
-    node.kill()
-    os.rename(node.data, node.data + '.away')
-    says(node.start().status().self.note, 'no data')
-    until('the advice', lambda: joined in node.said())
-    says(site.ask('doctor', code=3), 'mount')
-    node.kill()
+    for path in joined.values():
+        until('the note', lambda at=path: os.path.exists(at) and read(at))
+    for node in joined:
+        node.kill()
+        os.rename(node.data, node.data + '.away')
+    for node, path in joined.items():
+        says(node.start().status().self.note, 'no data')
+        until('the advice', lambda one=node, at=path: at in one.said())
+    said = site.ask('doctor', code=3)
+    assert 'mount' in said and 'stranger' not in said, said
 
-    write(lab, joined, '')
-    site.cluster.start()
+    for node, path in joined.items():
+        node.kill()
+        write(lab, path, '')
+    node = site.cluster.start().leader()
     assert 'kept' not in site.ask('state', 'get', 'acme/alice')
     assert 'no_join' not in site.ask('doctor', code=4)
     node.kill()
