@@ -6,24 +6,18 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
+
+#include "host/system_clock.h"
 
 #define TEXT_BYTES 4096
 #define PATH_BYTES 1024
 
 static uint64_t started_us;
 
-static uint64_t clock_us(clockid_t id)
-{
-    struct timespec now = {0};
-    (void)clock_gettime(id, &now);
-    return (uint64_t)now.tv_sec * 1000000u + (uint64_t)now.tv_nsec / 1000u;
-}
-
 void process_use_start(void)
 {
-    started_us = clock_us(CLOCK_REALTIME);
+    started_us = system_clock_us(CLOCK_REALTIME);
 }
 
 /* Reads the start of a file. The text is empty if that fails. */
@@ -146,7 +140,7 @@ void process_use_metrics(struct exposition *x)
     }
     const struct metric times[] = {
         {"process_cpu_seconds_total", "Processor time of all threads.",
-         clock_us(CLOCK_PROCESS_CPUTIME_ID)},
+         system_clock_us(CLOCK_PROCESS_CPUTIME_ID)},
         {"process_start_time_seconds",
          "When the process started, in seconds since 1970.", started_us},
     };

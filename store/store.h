@@ -153,7 +153,7 @@ struct store *store_open(const struct store_options *options,
                          struct store_boot *out_boot, char *error,
                          size_t error_bytes);
 /* Makes the checks of store_open() that need no lock, and changes nothing: the
- * directory's owner, and that we may write its files. */
+ * directory's owner, that we may write its files, and with `keys` its key. */
 MUST_USE bool store_check(const struct store_options *options, char *error,
                           size_t error_bytes);
 

@@ -467,6 +467,8 @@ bool store_boot_open(struct store *s, struct store_boot *out, char *error,
 /* Only verifies it, or the database in the file `copy` instead. Leaves its
  * transaction in s->boot_walk, for the caller to abort. */
 bool store_boot_look(struct store *s, const char *copy, struct store_look *out);
+/* store_peek.c. Returns false if the options' keys lack the database's. */
+bool store_peek_key(struct store *s, char *error, size_t error_bytes);
 
 /* --- store_convert.c: at a start. Both return 0, errno, an LMDB code or
  * STORE_DAMAGED. */

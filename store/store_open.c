@@ -326,7 +326,8 @@ bool store_check(const struct store_options *options, char *error,
         open_dir(s, error, error_bytes) &&
         find_identity(s, error, error_bytes) &&
         may_write(s, error, error_bytes) &&
-        (!s->identity.initialised || database_there(s, error, error_bytes));
+        (!s->identity.initialised || (database_there(s, error, error_bytes) &&
+                                      store_peek_key(s, error, error_bytes)));
     destroy(s);
     return good;
 }

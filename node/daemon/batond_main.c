@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "host/descriptors.h"
@@ -16,6 +15,7 @@
 #include "host/process_use.h"
 #include "host/settings/dry_run.h"
 #include "host/signals.h"
+#include "host/system_clock.h"
 #include "host/version.h"
 #include "node/backup/backup.h"
 #include "node/daemon/config.h"
@@ -70,22 +70,6 @@ static void on_store(void *arg)
     if (now != NULL) {
         transport_wake(now);
     }
-}
-
-/* A clock that continues during suspend and never goes back, because deadlines
- * are promises about real time. */
-static uint64_t clock_us(clockid_t id)
-{
-    struct timespec now;
-    if (clock_gettime(id, &now) != 0) {
-        return 0;
-    }
-    return (uint64_t)now.tv_sec * 1000000u + (uint64_t)now.tv_nsec / 1000u;
-}
-
-static uint64_t clock_ms(clockid_t id)
-{
-    return clock_us(id) / 1000u;
 }
 
 struct batond {
@@ -200,7 +184,7 @@ static bool open_store(struct batond *b, char *error, size_t error_bytes)
         .dir = c->data,
         .cluster = c->cluster_id,
         .node = (raft_id)c->id,
-        .keys = &c->data_keys,
+        .keys = dry_run_refused("data-key-file") ? NULL : &c->data_keys,
         .map_bytes = c->map_mb << 20,
         .map_bytes_wanted_max = b->sizing.database_bytes_max,
         .reserve_bytes = c->reserve_mb << 20,
@@ -227,7 +211,7 @@ static uint64_t random_seed(void)
 {
     uint64_t seed = 0;
     if (getrandom(&seed, sizeof seed, 0) != (ssize_t)sizeof seed) {
-        seed = clock_ms(CLOCK_REALTIME) ^ ((uint64_t)getpid() << 32);
+        seed = system_clock_ms(CLOCK_REALTIME) ^ ((uint64_t)getpid() << 32);
     }
     return seed;
 }
@@ -302,7 +286,8 @@ static bool open_node(struct batond *b, char *error, size_t error_bytes)
     o.host_metrics_arg = b;
     b->pairs_n = config_pairs(c, b->pairs);
     o.log_level = (int)c->level;
-    struct node_start start = {b->store, &b->boot, clock_ms(CLOCK_BOOTTIME)};
+    struct node_start start = {b->store, &b->boot,
+                               system_clock_ms(CLOCK_BOOTTIME)};
     b->node = node_open(&o, &start, error, error_bytes);
     return b->node != NULL;
 }
@@ -356,7 +341,7 @@ static bool open_transport(struct batond *b, char *error, size_t error_bytes)
     if (t == NULL) {
         return false;
     }
-    node_set_transport(b->node, t, clock_ms(CLOCK_BOOTTIME));
+    node_set_transport(b->node, t, system_clock_ms(CLOCK_BOOTTIME));
     return http_server_open(&b->http, c, t, error, error_bytes);
 }
 
@@ -459,7 +444,9 @@ static void one_turn(struct batond *b)
     struct transport_input input;
     struct store_event event;
     uint32_t level = 0;
-    turn_begin(b->node, clock_ms(CLOCK_BOOTTIME), clock_ms(CLOCK_REALTIME));
+    /* Deadlines are promises about real time, so a suspend must count. */
+    turn_begin(b->node, system_clock_ms(CLOCK_BOOTTIME),
+               system_clock_ms(CLOCK_REALTIME));
     while (store_next(b->store, &event)) {
         turn_store(b->node, &event);
     }
@@ -468,7 +455,7 @@ static void one_turn(struct batond *b)
     transport_set_mapped(b->transport, node_is_mapped(b->node));
     while (turn_takes_more(b->node) && transport_next(b->transport, &input)) {
         if (!input.with_last) {
-            turn_clock(b->node, clock_ms(CLOCK_BOOTTIME));
+            turn_clock(b->node, system_clock_ms(CLOCK_BOOTTIME));
         }
         turn_input(b->node, &input);
     }
@@ -483,7 +470,7 @@ static void one_turn(struct batond *b)
  * processes. */
 static int wait_or_look_ms(struct batond *b, uint64_t now_us)
 {
-    int ms = wait_ms(b, clock_ms(CLOCK_BOOTTIME));
+    int ms = wait_ms(b, system_clock_ms(CLOCK_BOOTTIME));
     if (!node_expects_soon(b->node)) {
         b->looking_since_us = 0;
         return ms;
@@ -520,7 +507,7 @@ static void reload(struct batond *b)
  * pages to its host may stop its disk meanwhile. */
 static void shrink_if_due(struct batond *b)
 {
-    const uint64_t now_ms = clock_ms(CLOCK_MONOTONIC_COARSE);
+    const uint64_t now_ms = system_clock_ms(CLOCK_MONOTONIC_COARSE);
     if (now_ms >= b->shrink_ms) {
         node_shrink(b->node);
         const bool more = transport_shrink(b->transport);
@@ -531,7 +518,7 @@ static void shrink_if_due(struct batond *b)
 
 static void notify_if_due(struct batond *b)
 {
-    const uint64_t now_ms = clock_ms(CLOCK_MONOTONIC_COARSE);
+    const uint64_t now_ms = system_clock_ms(CLOCK_MONOTONIC_COARSE);
     if (stop_asked) {
         notify_stopping(&b->notify, now_ms + STOP_MS);
     }
@@ -555,7 +542,7 @@ static int loop(struct batond *b)
     notify_open(&b->notify);
     for (;;) {
         transport_wait(b->transport,
-                       wait_or_look_ms(b, clock_us(CLOCK_MONOTONIC)));
+                       wait_or_look_ms(b, system_clock_us(CLOCK_MONOTONIC)));
         one_turn(b);
         if (node_fatal(b->node) != NULL) {
             log_write(LOG_ERROR, "fatal reason=\"%s\"", node_fatal(b->node));

@@ -423,7 +423,8 @@ static bool is_within(const char *path, const char *dir)
     while (n > 1 && dir[n - 1] == '/') {
         n--;
     }
-    return strncmp(path, dir, n) == 0 && (path[n] == '/' || path[n] == 0);
+    return n > 0 && strncmp(path, dir, n) == 0 &&
+           (path[n] == '/' || path[n] == 0);
 }
 
 static bool check_backups(const struct checking *k)
@@ -479,6 +480,11 @@ static bool take_data_keys(const struct checking *k)
 {
     struct config *c = k->c;
     char why[CONFIG_PATH_BYTES];
+    if (c->data_key_file[0] != 0 && is_within(c->data_key_file, c->data)) {
+        return complain(k, "data-key-file",
+                        "expected a file outside `data`, which is emptied when "
+                        "a node is replaced");
+    }
     if (c->data_key_file[0] != 0 &&
         !data_keys_read(c->data_key_file, &c->data_keys,
                         (struct file_error){why, sizeof why})) {

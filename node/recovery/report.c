@@ -7,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "host/system_clock.h"
 #include "proto/text/utf8.h"
 #include "session/shared/read.h"
 
@@ -37,9 +38,7 @@ void report_line(const char *word, const char *format, ...)
 
 uint64_t report_now_ms(void)
 {
-    struct timespec now = {0, 0};
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000u + (uint64_t)now.tv_nsec / 1000000u;
+    return system_clock_ms(CLOCK_REALTIME);
 }
 
 const char *report_time(uint64_t wall_ms, char out[REPORT_TIME_BYTES])

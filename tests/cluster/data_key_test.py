@@ -139,6 +139,10 @@ def encrypted_node(lab):
 
 def a_wrong_key_is_named(lab):
     cluster, node, users = encrypted_node(lab)
+    give_keys(lab, node, B)
+    says(batond('--check', *flags(node), code=2), id_of(A), 'wrong keys')
+    give_keys(lab, node, B, A)
+    batond('--check', *flags(node))
     node.kill()
     equal('in clear', users.found_in(node.data), [])
     before = content(node.data, without=['lock', 'lock.mdb'])
@@ -147,12 +151,14 @@ def a_wrong_key_is_named(lab):
         give_keys(lab, node, *keys)
         given = ['--data-key-file', key_file(lab, *keys)] if keys else []
         for text in (batond(*flags(node), code=1),
+                     batond('--check', *flags(node), code=2),
                      batond('doctor', node.data, *given, code=4),
                      recover(node, '--yes', code=1)):
             says(text, 'encrypted with key ' + id_of(A), words)
             assert 'damaged' not in text, text
     give_keys(lab, node, A[1:])
     says(batond(*flags(node), code=2), 'data-key-file', ':1: expected a key')
+    says(batond('--check', *flags(node), code=2), '1 fault')
     give_keys(lab, node, A)
     says(batond(*flags(node), '--compatible-with', '0.3.0', code=2),
          'finish the upgrade first')
@@ -164,6 +170,25 @@ def a_wrong_key_is_named(lab):
     equal('after a recovery', users.found_in(node.data), [])
     restart(lab, node, B)
     users.check(lab, cluster)
+
+
+def a_check_survives_a_damaged_database(lab):
+    _, node, _ = encrypted_node(lab)
+    node.kill()
+    # LMDB's first two pages lead to the others, whose absence is a SIGBUS.
+    os.truncate(os.path.join(node.data, 'data.mdb'),
+                2 * os.sysconf('SC_PAGESIZE'))
+    before = content(node.data)
+    batond('--check', *flags(node))
+    equal('its files', content(node.data), before)
+
+
+def the_key_stays_outside_the_data(lab):
+    node = lab.cluster(size=1, start=False).nodes[1]
+    os.makedirs(node.data, exist_ok=True)
+    inside = shutil.copy(key_file(lab, A), node.data)
+    says(batond(*flags(node), '--data-key-file', inside, code=2),
+         'data-key-file', 'outside `data`')
 
 
 def snapshots_are_encrypted(lab):
@@ -244,5 +269,6 @@ def releases_refuse_it(lab):
 
 if __name__ == '__main__':
     run([keys_change_node_by_node, a_wrong_key_is_named,
+         a_check_survives_a_damaged_database, the_key_stays_outside_the_data,
          snapshots_are_encrypted, backups_get_the_new_key_at_once,
          releases_refuse_it])
