@@ -29,6 +29,15 @@ void node_backup_request(struct node *n, uint64_t conn, Pb__GetSnapshot *get)
     }
 }
 
+static void drop_oldest(struct backups *b)
+{
+    ASSERT(b->unrecorded_n > 0);
+    b->unrecorded_n--;
+    memmove(b->unrecorded, b->unrecorded + 1,
+            b->unrecorded_n * sizeof b->unrecorded[0]);
+    b->ask_ms = 0;
+}
+
 void node_backup_reported(struct node *n,
                           const struct node_backup_report *report)
 {
@@ -37,7 +46,11 @@ void node_backup_reported(struct node *n,
         node_log(n, 2,
                  "backup_saved file=%s revision=%" PRIu64 " bytes=%" PRIu64,
                  report->file, report->revision, report->bytes);
-        (void)snprintf(b->unrecorded, sizeof b->unrecorded,
+        if (b->unrecorded_n == BACKUP_EVENTS_MAX) {
+            drop_oldest(b);
+        }
+        (void)snprintf(b->unrecorded[b->unrecorded_n++],
+                       sizeof b->unrecorded[0],
                        "backup %s saved at revision %" PRIu64, report->file,
                        report->revision);
         b->ask_ms = 0;
@@ -72,10 +85,10 @@ static void record(struct node *n, raft_id node, const char *text,
 void node_backup_send(struct node *n, raft_id to, Pb__PeerFrame *frame)
 {
     struct backups *b = &n->backups;
-    if (b->unrecorded[0] != '\0' && to == raft_leader(n->raft) &&
+    if (b->unrecorded_n > 0 && to == raft_leader(n->raft) &&
         n->now_ms >= b->ask_ms) {
         b->ask_ms = n->now_ms + n->options.election_ms;
-        frame->backup_saved = b->unrecorded;
+        frame->backup_saved = b->unrecorded[0];
     }
 }
 
@@ -84,7 +97,7 @@ void node_backup_heard(struct node *n, struct catchup *c,
 {
     if (frame->backup_saved[0] != '\0' && node_is_member(n, c->node) &&
         utf8_is_text(codec_text(frame->backup_saved),
-                     sizeof n->backups.unrecorded)) {
+                     sizeof n->backups.unrecorded[0])) {
         record(n, c->node, frame->backup_saved, &c->backup_recorded);
     }
 }
@@ -92,16 +105,18 @@ void node_backup_heard(struct node *n, struct catchup *c,
 void node_backup_tick(struct node *n)
 {
     struct backups *b = &n->backups;
-    if (b->unrecorded[0] != '\0') {
-        record(n, n->options.id, b->unrecorded, &b->recorded);
+    if (b->unrecorded_n > 0) {
+        record(n, n->options.id, b->unrecorded[0], &b->recorded);
     }
 }
 
 void node_backup_applied(struct node *n, const Pb__Command *command)
 {
+    struct backups *b = &n->backups;
     if (command->op_case == PB__COMMAND__OP_RECORD_ACTION &&
-        strcmp(command->record_action->text, n->backups.unrecorded) == 0) {
-        n->backups.unrecorded[0] = '\0';
+        b->unrecorded_n > 0 &&
+        strcmp(command->record_action->text, b->unrecorded[0]) == 0) {
+        drop_oldest(b);
     }
 }
 

@@ -13,12 +13,17 @@
 #include "node/node.h"
 #include "proto/codec.h"
 
+/* A backup needs a leader, so few events wait, unless that leader is of an
+ * older release. Then the oldest gives way. */
+#define BACKUP_EVENTS_MAX 8u
+
 struct backups {
     struct node_backup_report report;
     uint64_t conn; /* of the thread's last request */
-    /* the event that the history lacks; empty: none */
-    char unrecorded[NODE_BACKUP_NAME_BYTES + 80];
-    uint64_t ask_ms;   /* the leader isn't asked for it again before */
+    /* the events that the history lacks, oldest first */
+    char unrecorded[BACKUP_EVENTS_MAX][NODE_BACKUP_NAME_BYTES + 80];
+    uint32_t unrecorded_n;
+    uint64_t ask_ms;   /* the leader isn't asked for the oldest again before */
     uint64_t recorded; /* as `backup_recorded` in struct catchup */
 };
 

@@ -6,11 +6,11 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <sys/resource.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "host/detached.h"
 #include "host/snapshot/snapshot_fetch.h"
+#include "host/system_clock.h"
 #include "node/backup/backup_ask.h"
 #include "node/backup/backup_folder.h"
 #include "proto/text/utf8.h"
@@ -32,13 +32,6 @@ struct backup_work {
     struct snapshot_writer writer;
     bool scanned; /* the report has the last good file of earlier starts */
 };
-
-static uint64_t clock_ms(clockid_t id)
-{
-    struct timespec now = {0, 0};
-    (void)clock_gettime(id, &now);
-    return (uint64_t)now.tv_sec * 1000u + (uint64_t)now.tv_nsec / 1000000u;
-}
 
 /* --- the report ----------------------------------------------------------- */
 
@@ -135,7 +128,7 @@ static void write_head(struct backup_work *w, const Pb__SnapshotChunk *first,
 static bool fetch(struct backup_work *w)
 {
     const struct snapshot_source source = {ask, w};
-    const uint64_t saved_ms = clock_ms(CLOCK_REALTIME);
+    const uint64_t saved_ms = system_clock_ms(CLOCK_REALTIME);
     Pb__GetSnapshot op = PB__GET_SNAPSHOT__INIT;
     op.confirm = true;
     const Pb__ClientMessage *m = ask(w, &op);
@@ -219,7 +212,7 @@ static bool save(struct backup_work *w)
 
 /* Finds the last good file of earlier starts. Returns the time until the next
  * one is due. A file from before a recovery, with another key, or from the
- * future, delays none. */
+ * future, delays none. Nor does a file that is followed by a bad one. */
 static uint64_t scan(struct backup_work *w)
 {
     const uint64_t key = w->config->data_keys.all[0].id;
@@ -228,16 +221,19 @@ static uint64_t scan(struct backup_work *w)
     for (size_t i = w->folder.files_n; i-- > 0;) {
         const char *name = w->folder.files[i].name;
         const int fd = openat(w->folder.fd, name, O_RDONLY | O_CLOEXEC);
-        const bool sound = fd >= 0 && verify(file_of(w, fd), &s, error);
-        if (fd >= 0) {
-            (void)close(fd);
+        if (fd < 0) {
+            (void)fail(w, "%s can't be opened: %s", name, strerror(errno));
+            continue;
         }
+        const bool sound =
+            verify(file_of(w, fd), &s, error) || fail(w, "%s %s", name, error);
+        (void)close(fd);
         if (sound) {
-            const uint64_t now_ms = clock_ms(CLOCK_REALTIME);
+            const uint64_t now_ms = system_clock_ms(CLOCK_REALTIME);
             const uint64_t due_ms = s.saved_ms + w->config->backup_every_ms;
             take_good(w, name, &s);
             return s.cluster == w->config->cluster_id && s.key == key &&
-                           s.saved_ms <= now_ms
+                           s.saved_ms <= now_ms && i + 1 == w->folder.files_n
                        ? due_ms - min_u64(due_ms, now_ms)
                        : 0;
         }
@@ -248,7 +244,7 @@ static uint64_t scan(struct backup_work *w)
 /* Returns when the next step is due; 0: this one has failed. */
 static uint64_t step(struct backup_work *w)
 {
-    const uint64_t began_ms = clock_ms(CLOCK_BOOTTIME);
+    const uint64_t began_ms = system_clock_ms(CLOCK_BOOTTIME);
     uint64_t due_ms = 0;
     const int rc = backup_folder_open(&w->folder, w->config);
     if (rc != 0) {
@@ -256,7 +252,7 @@ static uint64_t step(struct backup_work *w)
     } else if (!w->scanned) {
         w->scanned = true;
         due_ms = scan(w);
-        due_ms += clock_ms(CLOCK_BOOTTIME);
+        due_ms += system_clock_ms(CLOCK_BOOTTIME);
     } else if (save(w)) {
         due_ms = began_ms + w->config->backup_every_ms;
     }
@@ -266,8 +262,8 @@ static uint64_t step(struct backup_work *w)
 
 static void sleep_until(uint64_t due_ms)
 {
-    for (uint64_t now_ms = clock_ms(CLOCK_BOOTTIME); now_ms < due_ms;
-         now_ms = clock_ms(CLOCK_BOOTTIME)) {
+    for (uint64_t now_ms = system_clock_ms(CLOCK_BOOTTIME); now_ms < due_ms;
+         now_ms = system_clock_ms(CLOCK_BOOTTIME)) {
         (void)poll(NULL, 0, (int)min_u64(due_ms - now_ms, SLEEP_MAX_MS));
     }
 }
@@ -284,7 +280,7 @@ static void *run(void *arg)
         w.report.failures_n += w.report.error[0] != '\0';
         publish(t, &w.report);
         if (due_ms == 0) {
-            due_ms = clock_ms(CLOCK_BOOTTIME) +
+            due_ms = system_clock_ms(CLOCK_BOOTTIME) +
                      min_u64(retry_ms, w.config->backup_every_ms);
             retry_ms = min_u64(2 * retry_ms, RETRY_MAX_MS);
         } else {

@@ -161,11 +161,12 @@ static void write_refusal(const struct node *n, const struct caller *caller,
                        "opened by another identity, or without one.",
                        name, (unsigned long long)verdict->lease);
     } else if (verdict->anywhere) {
-        (void)snprintf(out, REFUSAL_BYTES,
-                       "Identity \"%s\" has no verb but read on any namespace, "
-                       "so it can change nothing: `baton auth whoami` shows "
-                       "its roles.",
-                       name);
+        (void)snprintf(
+            out, REFUSAL_BYTES,
+            "Identity \"%s\" has no verb but read or snapshot on any "
+            "namespace, so it can change nothing: `baton auth "
+            "whoami` shows its roles.",
+            name);
     } else {
         write_lack(name, verdict, out);
     }

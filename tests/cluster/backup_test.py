@@ -107,11 +107,14 @@ def a_restart_keeps_the_schedule(lab):
     lab.baton(cluster, 'snapshot', 'save', os.path.join(lab.folder, 'by-hand'))
     equal('the files', os.listdir(folder), [first.file])
 
+    # The last good file is recent, but doesn't hide a damaged one after it.
     node.kill()
-    os.truncate(os.path.join(folder, first.file), first.bytes - 1)
+    damaged = first.file.replace('-000001-', '-000002-')
+    os.truncate(shutil.copy(os.path.join(folder, first.file),
+                            os.path.join(folder, damaged)), first.bytes - 1)
     node.start()
-    equal('after a damaged one', serial(
-        backup(node, 'a new one', lambda one: one.file).file), 2)
+    backup(node, 'a new one', lambda one: serial(one.file) == 3)
+    says(node.said(), 'backup_failed', damaged + ' is damaged')
 
 
 def waits_for(disk, node):
