@@ -17,7 +17,8 @@ void node_request_transfer(struct node *n, uint64_t conn,
     raft_id to = request->transfer->node;
     enum baton_status status = BATON_BUSY;
     if (n->changes.transfer_conn == 0) {
-        status = raft_transfer(n->raft, &in, to, &n->out);
+        status = raft_transfer(
+            n->raft, &in, to != 0 ? to : node_prefer_successor(n), &n->out);
     }
     if (status == BATON_OK) {
         n->changes.transfer_conn = conn;

@@ -82,26 +82,49 @@ bool node_prefer_is_overruled(const struct node *n)
 static bool is_fit(const struct node *n, const struct catchup *c,
                    const struct raft_peer_view *v)
 {
-    return c->priority > n->options.leader_priority && v->voter && c->up &&
-           !v->quarantined && !v->snapshot && !c->store_lags &&
+    return v->voter && c->up && !v->quarantined && !v->snapshot &&
+           !c->store_lags &&
            n->now_ms < v->heard_ms + n->options.election_ms / 2 &&
            min_u64(v->match, c->applied) >= n->preference.commit;
+}
+
+/* Returns the priority of a peer that is fit to lead; else 0. */
+static uint32_t priority_of(const struct node *n, const struct catchup *c)
+{
+    struct raft_peer_view views[RAFT_NODES_MAX * 2];
+    const uint32_t count = c->priority != 0 ? raft_peers(n->raft, views) : 0;
+    for (uint32_t v = 0; v < count; v++) {
+        if (views[v].id == c->node && is_fit(n, c, &views[v])) {
+            return c->priority;
+        }
+    }
+    return 0;
+}
+
+raft_id node_prefer_successor(const struct node *n)
+{
+    raft_id best = 0;
+    uint32_t highest = 0;
+    for (uint32_t i = 0; node_leads(n) && i < countof(n->catchups); i++) {
+        const uint32_t priority = priority_of(n, &n->catchups[i]);
+        if (priority > highest) {
+            highest = priority;
+            best = n->catchups[i].node;
+        }
+    }
+    return best;
 }
 
 /* Counts this look, and returns the fit voter with the highest priority. */
 static struct catchup *look(struct node *n)
 {
     struct preference *p = &n->preference;
-    struct raft_peer_view views[RAFT_NODES_MAX * 2];
-    const uint32_t count = raft_peers(n->raft, views);
     const bool same_term = p->look_term == raft_term_now(n->raft);
     struct catchup *best = NULL;
     for (uint32_t i = 0; i < countof(n->catchups); i++) {
         struct catchup *c = &n->catchups[i];
-        bool fit = false;
-        for (uint32_t v = 0; same_term && v < count; v++) {
-            fit = fit || (views[v].id == c->node && is_fit(n, c, &views[v]));
-        }
+        const bool fit =
+            same_term && priority_of(n, c) > n->options.leader_priority;
         c->fit_n = fit ? c->fit_n + 1 : 0;
         if (fit &&
             (best == NULL || c->priority > best->priority ||

@@ -40,6 +40,9 @@ void node_prefer_heard(struct node *n, struct catchup *c,
 /* The stream to the peer has opened or closed. */
 void node_prefer_forget(struct catchup *c);
 void node_prefer_tick(struct node *n);
+/* For a transfer without a target: the fit peer with the highest priority. 0:
+ * no fit peer has one. */
+raft_id node_prefer_successor(const struct node *n);
 /* An operator has begun a transfer, or has asked for one to this leader. */
 void node_prefer_transferred(struct node *n);
 /* True if only an operator's choice keeps us from handing over. */

@@ -57,6 +57,15 @@ def leadership_returns_to_the_preferred_node(lab):
     if far.status().self.term == status.term:  # a busy machine may elect
         says(lab.plain(cluster, 'status')[0], 'leads by baton transfer')
 
+    # Without a target, an operator's transfer goes to the preferred node. A
+    # busy machine may make that one lag.
+    def goes_to_the_best():
+        if transferred(cluster, far):
+            batond('--endpoints', cluster.endpoints(), 'transfer', 0,
+                   program='baton', code=None)
+        return near.status().self.role == 'leader'
+    until('the best one leads', goes_to_the_best, 60)
+
 
 def single_settings_override_the_profile(lab):
     node = lab.cluster(size=1, start=False, profile='regions').nodes[1]
