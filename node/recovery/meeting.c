@@ -232,12 +232,25 @@ static void print_missing(struct meeting *m)
     }
 }
 
-/* Such as a wrong certificate, or a node that still runs. */
-static void print_trouble(void *arg, int level, const char *line)
+/* The meeting's cluster id would only confuse the operator. */
+static const char *in_plain_words(const char *line)
+{
+    return strstr(line, " reason=cluster ") != NULL ||
+                   strstr(line, "this node is of cluster ") != NULL
+               ? "At an address in `peers`, batond still runs, or the command "
+                 "has another `cluster`."
+               : line;
+}
+
+/* Such as a wrong certificate. A lost stream is none: a command that is done
+ * closes its streams, and print_missing() names the others. */
+static void print_trouble(void *arg, int level, const char *logged)
 {
     struct meeting *m = arg;
+    const char *line = in_plain_words(logged);
     const uint64_t hash = XXH3_64bits(line, strlen(line));
-    bool known = level > LOG_WARN || m->troubles_n == TROUBLES_MAX;
+    bool known = level > LOG_WARN || m->troubles_n == TROUBLES_MAX ||
+                 strstr(line, "peer_down ") == line;
     for (uint32_t i = 0; i < m->troubles_n; i++) {
         known = known || m->troubles[i] == hash;
     }

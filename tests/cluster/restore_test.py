@@ -1,5 +1,6 @@
 """`restore --together`: one command on each node makes one cluster, or changes
 nothing."""
+import hashlib
 import os
 import pathlib
 import shutil
@@ -110,6 +111,8 @@ def nothing_changes_without_agreement(lab):
     waiting = [begin(lab, node, dark) for node in (first, second)]
     until('they wait for the running node', lambda: all(
         'for node 3:' in one.said() for one in waiting))
+    until('they name the reason', lambda: all(
+        'batond still runs' in one.said() for one in waiting))
     says(ends([begin(lab, third, dark)], 1)[0], 'stop the node first')
     waiting[1].signal(signal.SIGINT)
     waiting[1].ended()
@@ -119,6 +122,7 @@ def nothing_changes_without_agreement(lab):
     waiting[1:] = [begin(lab, second, dark), begin(lab, third, light)]
     for text in ends(waiting, 1):
         says(text, 'nothing was changed')
+        assert 'peer_down' not in text and 'of cluster' not in text, text
     says(waiting[2].said(), 'another snapshot', 'copy one file')
     equal('the files', all_files(), before)
     says(ends([begin(lab, first, dark, '--cluster', 'other')], 1)[0],
@@ -157,6 +161,50 @@ def an_encrypted_backup_restores_all_nodes(lab):
                              'theme')[0].strip(), 'dark')
 
 
+def each_node_restores_under_its_own_key(lab):
+    cluster = lab.cluster(start=False, reserve_mb=0, checkpoint_entries=16)
+    old, lost, new = (os.urandom(32).hex() for _ in range(3))
+
+    def give_keys(node, *keys):
+        path = pathlib.Path(node.data + '.keys')
+        path.touch(0o600)
+        path.write_text('\n'.join(keys) + '\n')
+        return path
+    for node in cluster:
+        node.settings['data-key-file'] = give_keys(node, lost)
+    first, second, third = with_files(lab, cluster)
+    path = os.path.join(lab.folder, 'baton.snap')
+    lab.baton(cluster, 'state', 'set', 'acme/needle', 'theme', 'dark')
+    lab.baton(cluster, 'snapshot', 'save', path, '--data-key-file',
+              give_keys(first, old))
+    for node in cluster:
+        node.kill()
+    give_keys(second, 'none', old)
+    before = content(third.data)
+    waiting = [begin(lab, node, path) for node in (first, second)]
+    says(ends([begin(lab, third, path)], 1)[0], 'wrong keys')
+    equal('its files', content(third.data), before)
+
+    # The others still wait, and no node needs the key of its old data.
+    give_keys(third, new, old)
+    ends(waiting + [begin(lab, third, path)], 0)
+    for node, key in ((first, old), (second, None), (third, new)):
+        for file in pathlib.Path(node.data).glob('*'):
+            assert not key or not file.is_file() or \
+                b'needle' not in file.read_bytes(), file
+        give_keys(node, key or 'none')
+        equal('its key', node.start().status().self.data_key,
+              hashlib.sha256(key.encode()).hexdigest()[:16] if key else '')
+    client = Relay(cluster)
+    for number in range(16):
+        client.open('acme/carol/laptop', 'tab%d' % number)
+    cluster.level()
+    cluster.same_state()
+    equal('a key', lab.plain(cluster, 'state', 'get', 'acme/needle',
+                             'theme')[0].strip(), 'dark')
+
+
 if __name__ == '__main__':
     run([one_command_on_each_node, nothing_changes_without_agreement,
-         an_encrypted_backup_restores_all_nodes])
+         an_encrypted_backup_restores_all_nodes,
+         each_node_restores_under_its_own_key])
