@@ -422,6 +422,7 @@ static bool breaks(const struct sim_action *x)
     case SIM_ADD:
     case SIM_PROMOTE:
     case SIM_REMOVE:
+    case SIM_DROP_LOG:
     case SIM_HEAL:
     case SIM_LOGIN:
     case SIM_OPERATE:
@@ -498,6 +499,7 @@ void sim_act(struct sim_world *w, const struct sim_action *x)
     case SIM_ADD:
     case SIM_PROMOTE:
     case SIM_REMOVE:
+    case SIM_DROP_LOG:
         if (is_node(w, x->a) && (x->b == 0 || is_node(w, x->b))) {
             change_members(w, x);
         }

@@ -46,8 +46,9 @@ enum sim_verb {
     /* adds a as a learner, after setting it up if needed; asks node b first; 0:
      * any */
     SIM_ADD,
-    SIM_PROMOTE, /* promotes learner a to voter; b as above */
-    SIM_REMOVE,  /* removes a; b as above */
+    SIM_PROMOTE,  /* promotes learner a to voter; b as above */
+    SIM_REMOVE,   /* removes a; b as above */
+    SIM_DROP_LOG, /* asks a to drop the log that it has applied */
     /* repairs the nodes in set v, all clients, and the links between all of
      * these and from clients to any node */
     SIM_HEAL,

@@ -148,12 +148,13 @@ static const struct {
     const char *verb;
     const char *rest;
 } simple[SIM_VERBS_N] = {
-    [SIM_CRASH] = {"crash", ""},     [SIM_STOP] = {"stop", ""},
-    [SIM_START] = {"restart", ""},   [SIM_WIPE] = {"wipe", ""},
-    [SIM_IMAGE] = {"image", ""},     [SIM_RESTORE] = {"restore", ""},
-    [SIM_PAUSE] = {"pause", ""},     [SIM_RESUME] = {"resume", ""},
-    [SIM_SUSPEND] = {"suspend", ""}, [SIM_STALL] = {"disk", " stall"},
-    [SIM_FULL] = {"disk", " full"},  [SIM_DISK_OK] = {"disk", " ok"},
+    [SIM_CRASH] = {"crash", ""},       [SIM_STOP] = {"stop", ""},
+    [SIM_START] = {"restart", ""},     [SIM_WIPE] = {"wipe", ""},
+    [SIM_IMAGE] = {"image", ""},       [SIM_RESTORE] = {"restore", ""},
+    [SIM_PAUSE] = {"pause", ""},       [SIM_RESUME] = {"resume", ""},
+    [SIM_SUSPEND] = {"suspend", ""},   [SIM_STALL] = {"disk", " stall"},
+    [SIM_FULL] = {"disk", " full"},    [SIM_DISK_OK] = {"disk", " ok"},
+    [SIM_DROP_LOG] = {"drop-log", ""},
 };
 
 void sim_action_text(const struct sim_action *x, char *out, size_t out_bytes)

@@ -69,6 +69,7 @@ enum step_verb {
     STEP_ADD,
     STEP_PROMOTE,
     STEP_REMOVE,
+    STEP_DROP_LOG,
     STEP_CALL,
     STEP_LOAD,
     STEP_NARROW,

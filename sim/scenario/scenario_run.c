@@ -271,6 +271,9 @@ static void once_on_host(struct telling *t, const struct step *s, uint32_t host)
     case STEP_DOWNGRADE:
         act(t, SIM_UPGRADE, host, 0, s->verb == STEP_UPGRADE);
         break;
+    case STEP_DROP_LOG:
+        act(t, SIM_DROP_LOG, host, 0, 0);
+        break;
     case STEP_WIPE:
         act(t, SIM_WIPE, host, 0, 0);
         break;

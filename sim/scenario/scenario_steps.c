@@ -7,14 +7,14 @@
 #include "sim/world/client.h"
 
 static const char *const step_words[STEP_VERBS_N] = {
-    "crash",   "stop",      "restart",  "wipe",    "image",    "restore",
-    "pause",   "suspend",   "resume",   "cut",     "mend",     "clog",
-    "flaky",   "isolate",   "mute",     "deaf",    "split",    "bridge",
-    "ring",    "chain",     "star",     "swizzle", "hostile",  "disk",
-    "clock",   "throttle",  "transfer", "add",     "promote",  "remove",
-    "call",    "load",      "narrow",   "slow",    "heal",     "election",
-    "upgrade", "downgrade", "reset",    "login",   "operator", "name",
-    "expect",
+    "crash",    "stop",     "restart",   "wipe",    "image",   "restore",
+    "pause",    "suspend",  "resume",    "cut",     "mend",    "clog",
+    "flaky",    "isolate",  "mute",      "deaf",    "split",   "bridge",
+    "ring",     "chain",    "star",      "swizzle", "hostile", "disk",
+    "clock",    "throttle", "transfer",  "add",     "promote", "remove",
+    "drop-log", "call",     "load",      "narrow",  "slow",    "heal",
+    "election", "upgrade",  "downgrade", "reset",   "login",   "operator",
+    "name",     "expect",
 };
 
 /* Names that other tools or shells use. */
@@ -405,6 +405,7 @@ static bool parse_verb(struct sentence *p, struct step *s)
         return parse_expect(p, s);
     case STEP_UPGRADE:
     case STEP_DOWNGRADE:
+    case STEP_DROP_LOG:
     case STEP_WIPE:
     case STEP_IMAGE:
     case STEP_RESTORE:

@@ -102,9 +102,9 @@ static void give_up_try(void *arg, uint64_t task, uint64_t serial);
 static void begin_try(struct sim_operator *o, struct task *t, raft_id node)
 {
     hang_up(o, t);
-    t->asked = node;
+    t->asked = t->verb == SIM_DROP_LOG ? t->node : node;
     t->stream = sim_net_dial(o->world->net, SIM_CLIENT, SIM_HOST_OF_OPERATOR,
-                             node, NULL);
+                             t->asked, NULL);
     later(o, t, TRY_US, give_up_try);
 }
 
@@ -246,6 +246,16 @@ static void ask_change(struct sim_operator *o, struct task *t)
     send(o, t, &request);
 }
 
+static void ask_drop(struct sim_operator *o, struct task *t)
+{
+    Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
+    Pb__DropLog op = PB__DROP_LOG__INIT;
+    op.through = UINT64_MAX;
+    request.op_case = PB__CLIENT_REQUEST__OP_DROP_LOG;
+    request.drop_log = &op;
+    send(o, t, &request);
+}
+
 /* --- answers -------------------------------------------------------------- */
 
 static void on_status(struct sim_operator *o, struct task *t,
@@ -296,7 +306,9 @@ void sim_operator_up(struct sim_operator *o, struct sim_stream *s)
         return;
     }
     authenticate(o, t);
-    if (t->expected == 0) {
+    if (t->verb == SIM_DROP_LOG) {
+        ask_drop(o, t);
+    } else if (t->expected == 0) {
         ask_status(o, t);
     } else {
         ask_change(o, t);
@@ -324,7 +336,8 @@ void sim_operator_frame(struct sim_operator *o, struct sim_stream *s,
         done(o, t);
     } else if (m->status == PB__STATUS__NOT_LEADER) {
         on_not_leader(o, t, m->leader);
-    } else if (is_settled(m->reason)) {
+    } else if (is_settled(m->reason) ||
+               (t->verb == SIM_DROP_LOG && m->status == PB__STATUS__OK)) {
         done(o, t);
     } else {
         try_later(o, t);

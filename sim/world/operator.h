@@ -20,7 +20,8 @@ struct sim_operator;
 struct sim_operator *sim_operator_new(struct sim_world *w);
 void sim_operator_free(struct sim_operator *o);
 /* Asks for SIM_ADD, SIM_PROMOTE or SIM_REMOVE of `node`, first through node
- * `via` (0: any). Requests beyond its capacity are dropped. */
+ * `via` (0: any). SIM_DROP_LOG goes to `node` itself. Requests beyond its
+ * capacity are dropped. */
 void sim_operator_ask(struct sim_operator *o, enum sim_verb verb, raft_id node,
                       raft_id via);
 /* True if requests are pending. */

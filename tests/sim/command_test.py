@@ -359,12 +359,14 @@ def load_off(folder):
 
 def named_faults_with_real_store(_folder):
     """Faults on a named disk also work with the real store: pages are torn
-    and calls fail."""
-    for name, counter in [('torn-write', 'torn_meta'),
-                          ('disk-fails-each-way', 'eio_abort')]:
+    and calls fail. Seeds from 750 encrypt the disks."""
+    for name, counter, seeds in [
+            ('torn-write', 'torn_meta', '1..2'),
+            ('disk-fails-each-way', 'eio_abort', '1..2'),
+            ('dropped-log', 'snapshots_installed', '749..750')]:
         done = subprocess.run(
             [REAL_STORE, 'run', 'sim/scenarios/%s.scn' % name, '--seeds',
-             '1..2', '--json'], check=False, cwd=ROOT,
+             seeds, '--json'], check=False, cwd=ROOT,
             stdout=subprocess.PIPE, timeout=280, universal_newlines=True)
         came = json.loads(done.stdout)
         equal(name, (done.returncode, came['verdict']), (0, 'pass'))
