@@ -502,12 +502,15 @@ int recovery_found(const struct settings_source *source)
         settings_line_open(&f.line, &f.request.config);
     }
     /* The clock is read again after the question, which may take long. */
-    const bool done =
-        load(&f) && confirm(&f) && choose(&f) && meet(&f) && replace(&f);
+    const bool met = load(&f) && confirm(&f) && choose(&f) && meet(&f);
+    const bool done = met && replace(&f);
     if (done && f.request.together) {
         finish_together(&f);
     } else if (done) {
         say_next(&f);
+    } else if (met && f.request.together) {
+        (void)refuse("the other nodes may have been restored: start none, and "
+                     "run the command again on all nodes");
     }
     replica_fini(&f.rebuild.replica);
     store_look_close(&f.look);

@@ -6,7 +6,7 @@ import pathlib
 import shutil
 import signal
 
-from lab import BIN, Relay, equal, run, until
+from lab import BIN, Relay, equal, no_larger_files, run, until
 from offline import batond, content, generation_in, says
 
 
@@ -29,11 +29,12 @@ def settings_of(node):
         return file.read()
 
 
-def begin(lab, node, path, *more):
+def begin(lab, node, path, *more, limits=None):
     log = os.path.join(lab.folder, 'restore%d.log' % len(lab.processes))
     return lab.spawn('restore %d' % node.id, [
         os.path.join(BIN, 'baton'), 'snapshot', 'restore', path, '--together',
-        '--yes', '--config', node.settings['config'], *more], log)
+        '--yes', '--config', node.settings['config'], *more], log,
+        limits=limits)
 
 
 def ends(commands, code):
@@ -129,6 +130,12 @@ def nothing_changes_without_agreement(lab):
          'another cluster')
     says(batond('recover', '--force-new-cluster', '--together', code=2),
          'only one node')
+
+    # A failure after the agreement is no longer one of all nodes.
+    waiting = [begin(lab, node, dark) for node in (first, second)]
+    full = begin(lab, third, dark, limits=no_larger_files(8192))
+    says(ends([full], 1)[0], 'again on all nodes')
+    ends(waiting, 0)
 
     # One node's knowledge of high epochs counts for all.
     above = 10 ** 15
