@@ -267,8 +267,11 @@ static void set_up(struct sim_world *w, struct sim_node *n)
     start(w, n);
 }
 
-static void change_members(struct sim_world *w, const struct sim_action *x)
+static void ask_operator(struct sim_world *w, const struct sim_action *x)
 {
+    if (!is_node(w, x->a) || (x->b != 0 && !is_node(w, x->b))) {
+        return;
+    }
     if (x->verb == SIM_ADD) {
         set_up(w, &w->nodes[x->a]);
     }
@@ -500,9 +503,7 @@ void sim_act(struct sim_world *w, const struct sim_action *x)
     case SIM_PROMOTE:
     case SIM_REMOVE:
     case SIM_DROP_LOG:
-        if (is_node(w, x->a) && (x->b == 0 || is_node(w, x->b))) {
-            change_members(w, x);
-        }
+        ask_operator(w, x);
         break;
     case SIM_HEAL:
         heal_set(w, x->v);
