@@ -143,6 +143,12 @@ bool dev_write(const struct dev_site *s, const char *name, const char *format,
     return close(fd) == 0 && written;
 }
 
+static bool has_file(const struct dev_site *s, const char *name)
+{
+    char path[PATH_MAX];
+    return access(dev_path(s, name, path), F_OK) == 0;
+}
+
 static bool make_folder(struct dev_site *s, const char *wish,
                         char error[DEV_ERROR_BYTES])
 {
@@ -165,6 +171,13 @@ static bool make_folder(struct dev_site *s, const char *wish,
     s->temporary = wish == NULL;
     if (strlen(s->data) >= PATH_MAX - NAME_ROOM) {
         return fail(error, "the path of %s is too long", path);
+    }
+    /* Our secret is written first. */
+    if (has_file(s, "env") && !has_file(s, "secret")) {
+        return fail(error,
+                    "%s/env would be overwritten: give --data a folder of its "
+                    "own",
+                    path);
     }
     /* The folder often lies in an app's repository, and has a secret. */
     return !is_new || dev_write(s, ".gitignore", "*\n") ||

@@ -182,6 +182,9 @@ static void look_at_guard(struct election *e)
         e->code = cli_fail(e->c, BATON_NOT_ALLOWED, why);
     } else if (e->yielding) {
         hand_over(e);
+    } else if (e->lost || client_now_ms() >= right_until(e).term_ms) {
+        cli_say(e->c, "the command has ended, and the right to lead is lost or "
+                      "wasn't renewed in time: start it again to contend");
     }
 }
 

@@ -458,7 +458,7 @@ def elect_without_a_cluster(lab):
     lead does, so long before another one could start."""
     cluster = lab.cluster()
     out = os.path.join(lab.folder, 'out')
-    elect(lab, cluster, out, 'one', '--ttl', '1s')
+    first = elect(lab, cluster, out, 'one', '--ttl', '1s')
     pid, _ = runs(out, 'one')
     for node in cluster:
         node.kill()
@@ -466,6 +466,8 @@ def elect_without_a_cluster(lab):
     until('the command has ended', lambda: not alive(pid))
     took = time.monotonic() - cut
     assert took < 1.1, 'it ran for %.2f s more, with a TTL of 1 s' % took
+    first.process.ended()
+    assert 'right to lead' in first.process.said(), first.process.said()
 
 
 if __name__ == '__main__':

@@ -149,6 +149,13 @@ def failures_are_named(lab):
         refusal(lab, *wrong.split(), code=1)
 
 
+def an_apps_own_files_stay(lab):
+    own = pathlib.Path(lab.folder, 'env')
+    own.write_text('mine')
+    says(refusal(lab, '--free-ports', '--data', '.'), 'a folder of its own')
+    equal('the file', own.read_text(), 'mine')
+
+
 def damaged_data_is_named(lab):
     dev = Dev(lab, '--free-ports')
     dev.stop()
@@ -284,6 +291,7 @@ def the_counter_sees_two_leaders(lab):
 if __name__ == '__main__':
     run([data_and_tokens_outlast_a_restart, children_end_after_kill_9,
          a_test_server_ends_with_its_input, failures_are_named,
+         an_apps_own_files_stay,
          damaged_data_is_named, a_relays_files_are_in_the_current_folder,
          it_ends_with_npms_launcher, it_runs_from_an_installed_tree,
          routes_refuse_other_sites, the_counter_sees_two_leaders])
