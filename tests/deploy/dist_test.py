@@ -69,8 +69,10 @@ def seeds_give_the_same_results_on_both(lab):
         programs[machine] = '%s/%s/baton-%s/bin/baton-sim' % (
             lab.folder, machine, VERSION)
     for seed in SEEDS:
+        # Under qemu, a long seed takes minutes.
         here, there = (
-            json.loads(output(*command, 'replay', str(seed), '--json'))
+            json.loads(output(*command, 'replay', str(seed), '--json',
+                              timeout=900))
             for command in ([programs[NATIVE]], [emulator(), programs[OTHER]]))
         for key in ('trace', 'verdict', 'commits', 'coverage'):
             equal('%s of seed %d' % (key, seed), there[key], here[key])

@@ -33,8 +33,9 @@ def enter_network():
 
 def output(*command, **options):
     options.setdefault('env', clean_environment())
+    options.setdefault('timeout', PATIENCE)
     made = subprocess.run(command, capture_output=True, text=True, check=False,
-                          stdin=subprocess.DEVNULL, timeout=PATIENCE, **options)
+                          stdin=subprocess.DEVNULL, **options)
     assert made.returncode == 0, '%s: exit code %d: %s%s' % (' '.join(
         command), made.returncode, made.stdout[-500:], made.stderr[-1500:])
     return made.stdout
