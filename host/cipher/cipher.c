@@ -15,8 +15,8 @@
 /* The first half of a nonce selects the record's key, and GCM gets the
  * second. */
 #define HALF_BYTES (CIPHER_NONCE_BYTES / 2)
-/* So many records share a first half. A system call and a new key for each
- * would cost more than their encryption. */
+/* The records of a *run* share a first half, and one draw of random bytes. A
+ * draw and a key for each record would cost more than its encryption. */
 #define RUN_RECORDS 256u
 
 struct cipher {
@@ -131,8 +131,9 @@ void cipher_free(struct cipher *c)
     free(c);
 }
 
-/* A running machine can be copied with the rest of its run. The hash gives
- * other records other nonces there, too, and the random bytes hide it. */
+/* A copy of a running machine has the same unused random bytes. So they are
+ * mixed with the record's hash: different records still get different nonces.
+ */
 static int next_nonce(struct cipher *c, struct bytes place,
                       struct bytes content, uint8_t out[CIPHER_NONCE_BYTES])
 {
