@@ -16,20 +16,42 @@ globalThis.baton = baton;
 
 export const ONLINE = 'baton.debug.snapshot().status.state == "online"';
 
+/**
+ * In a page: the names of its databases. WebKit also lists one that was only
+ * looked for, with version 0.
+ */
+export const BASES = `indexedDB.databases().then((bases) =>
+  bases.filter(({ version }) => version).map(({ name }) => name))`;
+
 /** In a page: all that the origin has stored, as one text. */
 export const STORED = `(async () => {
   const all = [{ ...localStorage }, { ...sessionStorage }];
-  const result = (request) => new Promise((done) => (request.onsuccess = () => done(request.result)));
+  const result = (request) => new Promise((done, fail) => {
+    request.onsuccess = () => done(request.result);
+    request.onerror = () => fail(request.error);
+  });
   for (const { name } of await indexedDB.databases()) {
-    const base = await result(indexedDB.open(name));
     all.push(name);
-    for (const store of base.objectStoreNames) {
+    // If it has just been deleted, opening must not create it again.
+    const opening = indexedDB.open(name);
+    opening.onupgradeneeded = () => opening.transaction.abort();
+    const base = await result(opening).catch((error) => {
+      if (error.name != "AbortError") throw error;
+    });
+    for (const store of base?.objectStoreNames ?? []) {
       all.push(await result(base.transaction(store).objectStore(store).getAll()));
     }
-    base.close();
+    base?.close();
   }
   return JSON.stringify(all);
 })()`;
+
+/** In a page: creates a database. The code in `fill` gets it as `base`. */
+export const createBase = (name, fill = "") => `new Promise((done) => {
+  const opening = indexedDB.open(${JSON.stringify(name)});
+  opening.onupgradeneeded = ({ target: { result: base } }) => { ${fill} };
+  opening.onsuccess = () => done(opening.result.close());
+})`;
 
 /**
  * Starts a site with its own relay. `open` gets options of connect(), and

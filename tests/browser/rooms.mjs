@@ -16,7 +16,7 @@ export const join = (name) => `baton.join("${name}").then((joined) => {
   room.on("status", (status) => (globalThis.roomStatus = status));
 })`;
 
-/* STORED opens each database, which would make one again that is just going. */
+/** In a page: the names of all that the origin has stored. */
 export const NAMES = `indexedDB.databases().then((bases) =>
   [...Object.keys(localStorage), ...bases.map(({ name }) => name)].join(" "))`;
 

@@ -1,6 +1,6 @@
 // Two users in one browser, without `scope`: they share nothing, and one signs
 // out while the other stays.
-import { ONLINE, startApp, STORED } from "../app.mjs";
+import { BASES, ONLINE, startApp, STORED } from "../app.mjs";
 import { eventually } from "../lab.mjs";
 
 const CLOSED = 'baton.debug.snapshot().status.state == "closed"';
@@ -100,12 +100,10 @@ export default {
         "no connection",
         async () => !(await relay.connections()),
       );
-      const left =
-        "[Object.keys(localStorage).sort(), await indexedDB.databases()]";
-      same("at the end", await bob.evaluate(`(async () => ${left})()`), [
-        ["baton-device", "baton-out"],
-        [],
-      ]);
+      const items = await bob.evaluate("Object.keys(localStorage).sort()");
+      same("at the end", items, ["baton-device", "baton-out"]);
+      // Her other tabs erase later, and open a database for that.
+      await bob.until(`${BASES}.then((names) => !names.length)`);
       return {};
     } finally {
       await phone.close();

@@ -4,7 +4,7 @@ import { createHmac } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 
-import { ONLINE } from "../app.mjs";
+import { BASES, createBase, ONLINE } from "../app.mjs";
 import { eventually } from "../lab.mjs";
 import { startProxy } from "../proxy.mjs";
 
@@ -33,7 +33,8 @@ globalThis.baton = baton;
 const SEATED = "globalThis.baton?.debug.snapshot().session";
 const OPENED = "prefs.ready.then(() => prefs.all(), ({ status }) => status)";
 const LOSE_KEY = `new Promise((done) => {
-  indexedDB.deleteDatabase("baton-key/" + baton.device).onsuccess = () => done(true);
+  const name = "baton-key/" + baton.device;
+  indexedDB.deleteDatabase(name).onsuccess = () => done(name);
 })`;
 const LEAD = `globalThis.terms = [];
   baton.on("quality", ({ via }) => (globalThis.via = via));
@@ -131,13 +132,20 @@ async function storedData(app, first, heard) {
   const second = await open();
   await eventually("the same key sends", () => heard.length);
   await second.evaluate('prefs.update("kept", (n) => n + 1)');
-  await leave(app, second, "lost", () => second.evaluate(LOSE_KEY));
+  // Another script then opens the database, which leaves an empty one.
+  await leave(app, second, "lost", async () =>
+    second.evaluate(createBase(await second.evaluate(LOSE_KEY))),
+  );
   const third = await open();
   await third.until("errors.filter((e) => /deviceKey/.test(e)).length == 2");
   await third.evaluate('baton.send("all", "new")');
   await eventually("the new key sends", () => heard.includes("new"));
   same("messages", heard, ["kept", "new"]);
   same("state", await third.evaluate(OPENED), { online: 1, kept: 2 });
+  const sibling = await open();
+  const jkt = await third.evaluate("key.jkt");
+  same("the new key in another tab", await sibling.evaluate("key.jkt"), jkt);
+  await sibling.close();
   return third;
 }
 
@@ -186,13 +194,7 @@ export default {
 
       const last = await storedData(app, first, heard);
       await last.evaluate("baton.signOut()");
-      const bases = await last.evaluate("indexedDB.databases()");
-      // WebKit lists one that was only looked for, with version 0.
-      same(
-        "databases",
-        bases.filter(({ version }) => version),
-        [],
-      );
+      same("databases", await last.evaluate(BASES), []);
       await last.close();
       await goodbyeIsProven(app, await changesItsWay(app, proxy));
       return {};

@@ -1,5 +1,6 @@
 /* Messages that outlive their page; loaded only if needed. The first tab of the
  * device with a connection sends them. If it closes, another tab continues. */
+import { committed, openWithin } from "../storage/base.js";
 import type { Core } from "../tab/part.js";
 import {
   BUSY,
@@ -12,6 +13,8 @@ import {
 } from "../wire/wire.js";
 
 const STORE = "sends";
+const STORES = { [STORE]: { autoIncrement: true } };
+const OPEN_MS = 10_000;
 const MOST = 1000;
 /* Pauses while the relay can't take a message. */
 const FIRST_MS = 1_000;
@@ -24,16 +27,6 @@ type Stored = TabSend & { jkt?: string };
 const isSettled = (status: number): boolean =>
   status >= 0 && ![UNKNOWN, BUSY, UNAVAILABLE].includes(status);
 
-function open(name: string): Promise<IDBDatabase> {
-  return new Promise((resolve, reject) => {
-    const request = indexedDB.open(name, 1);
-    request.onupgradeneeded = () =>
-      request.result.createObjectStore(STORE, { autoIncrement: true });
-    request.onsuccess = () => resolve(request.result);
-    request.onerror = () => reject(request.error!);
-  });
-}
-
 /**
  * Runs `act` in its own transaction and returns its result after the commit.
  */
@@ -41,15 +34,12 @@ async function inStore<T>(
   name: string,
   act: (store: IDBObjectStore) => IDBRequest<T>,
 ): Promise<T> {
-  const base = await open(name);
+  const base = await openWithin(OPEN_MS, name, STORES);
   try {
-    return await new Promise<T>((resolve, reject) => {
-      const change = base.transaction(STORE, "readwrite");
-      const request = act(change.objectStore(STORE));
-      change.oncomplete = () => resolve(request.result);
-      change.onerror = change.onabort = () =>
-        reject(change.error ?? new Error("the browser's storage refused"));
-    });
+    const change = base.transaction(STORE, "readwrite");
+    const request = act(change.objectStore(STORE));
+    await committed(change);
+    return request.result;
   } finally {
     base.close();
   }

@@ -1,6 +1,7 @@
 /* Keeps a device's state in IndexedDB, for all its tabs: the map of the last
  * user, and each user's unconfirmed writes. Any tab may save at any time, so
  * each transaction keeps the newer of two records. */
+import { committed, openWithin, result } from "../storage/base.js";
 import { isSameStream, type Copy, type Entry } from "./map.js";
 import {
   isLaterMine,
@@ -12,9 +13,13 @@ import {
   type Write,
 } from "./replica.js";
 
-/* Some browsers never answer if their storage is damaged. */
 const OPEN_MS = 3_000;
-const TABLES = { head: "at", entries: "key", mine: "key", writes: "id" };
+const TABLES = {
+  head: { keyPath: "at" },
+  entries: { keyPath: "key" },
+  mine: { keyPath: "key" },
+  writes: { keyPath: "id" },
+};
 
 export interface Saved {
   /** The user that was asked for, or else the last one if it may be; "": none. */
@@ -225,12 +230,6 @@ export const storeOn = (transact: Transact): Store => ({
   erase: (...given) => transact((t) => erase(t, ...given)),
 });
 
-const result = <T>(request: IDBRequest<T>): Promise<T> =>
-  new Promise((resolve, reject) => {
-    request.onsuccess = () => resolve(request.result);
-    request.onerror = () => reject(request.error!);
-  });
-
 const table = (store: IDBObjectStore): Table<unknown> => ({
   get: (key) => result(store.get(key)),
   all: () => result(store.getAll()),
@@ -240,19 +239,6 @@ const table = (store: IDBObjectStore): Table<unknown> => ({
   clear: () => store.clear(),
 });
 
-function openBase(name: string): Promise<IDBDatabase> {
-  return new Promise((resolve, reject) => {
-    const request = indexedDB.open(name, 1);
-    request.onupgradeneeded = () => {
-      for (const [store, keyPath] of Object.entries(TABLES)) {
-        request.result.createObjectStore(store, { keyPath });
-      }
-    };
-    result(request).then(resolve, reject);
-    setTimeout(reject, OPEN_MS, new Error("IndexedDB doesn't answer"));
-  });
-}
-
 /** undefined: there's no IndexedDB, or this page may not use it. */
 export async function openStore(
   name: string,
@@ -261,7 +247,7 @@ export async function openStore(
   // It stays open, so that a closing page can still start a transaction.
   let base: IDBDatabase | undefined;
   const open = async () => {
-    const opened = (base = await openBase(name));
+    const opened = (base = await openWithin(OPEN_MS, name, TABLES));
     opened.onclose = opened.onversionchange = () => {
       opened.close();
       base = undefined;
@@ -278,16 +264,12 @@ export async function openStore(
   return storeOn(async (act) => {
     const names = Object.keys(TABLES);
     const change = (base ?? (await open())).transaction(names, "readwrite");
-    const committed = new Promise((resolve, reject) => {
-      change.oncomplete = resolve;
-      change.onabort = () =>
-        reject(change.error ?? new Error("the browser's storage refused"));
-    });
+    const done = committed(change);
     const tables = names.map((name) => [name, table(change.objectStore(name))]);
     const acted = act(Object.fromEntries(tables) as Tables);
     if (!(acted instanceof Promise)) {
       change.commit?.();
     }
-    return (await Promise.all([acted, committed]))[0];
+    return (await Promise.all([acted, done]))[0];
   });
 }

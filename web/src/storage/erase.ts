@@ -11,6 +11,7 @@
  * Each room of a user has a home of its own (rooms/names.ts). The device's key
  * (trust/keys.ts) serves all its users, and goes with the last. */
 import { memberOf } from "../rooms/names.js";
+import { committed, result } from "./base.js";
 import type { Core, Unsent } from "../tab/part.js";
 import { openStore } from "../state/store.js";
 import { HOME, type Kin } from "../host/talk.js";
@@ -125,15 +126,10 @@ export const scrubItems = (whose: Whose): Items =>
 
 // --- IndexedDB ---
 
-const result = <T>(request: IDBRequest<T>): Promise<T> =>
-  new Promise((resolve, reject) => {
-    request.onsuccess = () => resolve(request.result);
-    request.onerror = () => reject(request.error!);
-  });
-
-/** Runs `act` on the only store of a database; undefined: there's none. */
+/** Runs `act` on a store, and creates no database. undefined: there's none. */
 async function inBase<T>(
   name: string,
+  store: string,
   act: (store: IDBObjectStore) => Promise<T>,
 ): Promise<T | undefined> {
   let base: IDBDatabase;
@@ -145,13 +141,12 @@ async function inBase<T>(
     return undefined;
   }
   try {
-    const [store] = base.objectStoreNames;
+    if (!base.objectStoreNames.contains(store)) {
+      return undefined; // another script has created the database
+    }
     const change = base.transaction(store, "readwrite");
-    const committed = new Promise((resolve, reject) => {
-      change.oncomplete = resolve;
-      change.onabort = () => reject(change.error!);
-    });
-    return (await Promise.all([act(change.objectStore(store)), committed]))[0];
+    const done = committed(change);
+    return (await Promise.all([act(change.objectStore(store)), done]))[0];
   } finally {
     base.close();
   }
@@ -162,11 +157,11 @@ function deleteBase(name: string): Promise<unknown> {
     const request = indexedDB.deleteDatabase(name);
     request.onsuccess = request.onerror = resolve;
     setTimeout(resolve, DELETE_MS);
-  });
+  }).catch(() => undefined); // there's no IndexedDB
 }
 
 const editFallback = (edit: Edit): Promise<Items | undefined> =>
-  inBase("baton", async (store) => {
+  inBase("baton", "items", async (store) => {
     const [keys, texts] = await Promise.all([
       result(store.getAllKeys()),
       result(store.getAll() as IDBRequest<string[]>),
@@ -179,16 +174,16 @@ const editFallback = (edit: Edit): Promise<Items | undefined> =>
 
 /** Returns the number of messages that waited. */
 async function eraseQueue(name: string): Promise<number> {
-  const count = await inBase(name, async (store) => {
+  const count = await inBase(name, "sends", async (store) => {
     const [waiting] = await Promise.all([
       result(store.count()),
       result(store.clear()),
     ]);
     return waiting;
   });
-  if (count != undefined) {
-    await deleteBase(name);
-  }
+  // Also without a store, because the name has the user's. WebKit even lists a
+  // database that was only looked for.
+  await deleteBase(name);
   return count ?? 0;
 }
 
@@ -241,13 +236,7 @@ async function eraseRoomBases(home: string, user?: string): Promise<Unsent> {
     if (store) {
       await deleteBase(`${home}/state`);
     }
-    const queue = `${home}/${user ?? last}`;
-    const messages = await eraseQueue(queue);
-    if (store) {
-      // WebKit lists a database after an attempt to open it, with the user's name.
-      await deleteBase(queue);
-    }
-    return { writes, messages };
+    return { writes, messages: await eraseQueue(`${home}/${user ?? last}`) };
   } finally {
     done.abort();
   }
@@ -300,8 +289,7 @@ export async function erase(whose: Whose, core?: Core): Promise<Unsent> {
   ];
   // Other tabs erase later, when the next user may have made a key.
   if (core && !left.some((items) => items && hasUsers(items, whose.home))) {
-    // It fails only where there's no IndexedDB.
-    await deleteBase(keyBase(deviceOf(whose.home))).catch(() => undefined);
+    await deleteBase(keyBase(deviceOf(whose.home)));
   }
   const homes = whose.user
     ? withoutRooms(homesIn(await baseNames(), whose.home))

@@ -1,23 +1,16 @@
 /* localStorage for workers and extensions, on IndexedDB; loaded only there. It
  * reads everything when it opens, and writes in the background. */
+import { openBase, result } from "./base.js";
 import type { Fallback } from "./storage.js";
 
 const STORE = "items";
-
-const result = <T>(request: IDBRequest<T>): Promise<T> =>
-  new Promise((resolve, reject) => {
-    request.onsuccess = () => resolve(request.result);
-    request.onerror = () => reject(request.error!);
-  });
 
 /**
  * Stores `value` under `key`, unless that has one. This is one transaction, so
  * a worker and a page that start together agree.
  */
 export async function open(key: string, value: string): Promise<Fallback> {
-  const opening = indexedDB.open("baton", 1);
-  opening.onupgradeneeded = () => opening.result.createObjectStore(STORE);
-  const base = await result(opening);
+  const base = await openBase("baton", { [STORE]: {} });
   base.onversionchange = () => base.close(); // the app deletes its databases
   const change = () => base.transaction(STORE, "readwrite").objectStore(STORE);
   const store = change();

@@ -87,7 +87,11 @@ test("an erased user's storage is cleared, also without a call of state()", asyn
     getAll: () => succeed([]),
     clear: () => cleared.push(name),
   });
-  const base = { transaction: () => ({ objectStore }), close: () => undefined };
+  const base = {
+    objectStoreNames: ["head"],
+    transaction: () => ({ objectStore }),
+    close: () => undefined,
+  };
   Object.assign(globalThis, { indexedDB: { open: () => succeed(base) } });
   t.after(() => Reflect.deleteProperty(globalThis, "indexedDB"));
   await open();
