@@ -57,13 +57,20 @@ def leadership_returns_to_the_preferred_node(lab):
     if far.status().self.term == status.term:  # a busy machine may elect
         says(lab.plain(cluster, 'status')[0], 'leads by baton transfer')
 
-    # Without a target, an operator's transfer goes to the preferred node. A
-    # busy machine may make that one lag.
+    # Without a target, an operator's transfer goes to the preferred node. Raft
+    # alone would take the first of two equal followers. A busy machine may make
+    # the preferred one lag.
     def goes_to_the_best():
-        if transferred(cluster, far):
-            batond('--endpoints', cluster.endpoints(), 'transfer', 0,
-                   program='baton', code=None)
-        return near.status().self.role == 'leader'
+        before = transferred(cluster, far)
+        if before is None:
+            return False
+        last = before.log_last
+        until('equal followers', lambda: min(
+            one.status().self.applied for one in cluster) >= last)
+        batond('--endpoints', cluster.endpoints(), 'transfer', 0,
+               program='baton', code=None)
+        after = near.status().self
+        return after.role == 'leader' and after.term == before.term + 1
     until('the best one leads', goes_to_the_best, 60)
 
 
