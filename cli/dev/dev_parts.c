@@ -15,7 +15,7 @@
 
 #define STOP_MS      10000
 #define STOP_POLL_MS 5
-#define WORDS_MAX    16
+#define WORDS_MAX    18
 #define FILE_BYTES   32
 
 /* A command line, and the texts that it points to. */
@@ -71,6 +71,7 @@ static void node_command(const struct dev_site *s, const struct dev_part *part,
         "--id",          part->name + 1,
         "--data",        part->folder,
         "--election-ms", election_ms,
+        "--http-hosts",  "localhost",
         "--peers",       dev_addresses(s, DEV_PORT_PEERS, NULL, c->texts[0]),
         "--clients",     dev_addresses(s, DEV_PORT_CLIENTS, NULL, c->texts[1]),
         "--http",        dev_addresses(s, DEV_PORT_HTTP, NULL, c->texts[2])};

@@ -37,6 +37,7 @@ struct config {
     char tls_cert_key[CONFIG_PATH_BYTES];
     char http_tls_cert_key[CONFIG_PATH_BYTES];
     char http_token_file[CONFIG_PATH_BYTES];
+    char http_hosts[CONFIG_LIST_BYTES];
     uint64_t http_open_metrics;
     uint64_t http_idle_ms;
     char log_level[CONFIG_PATH_BYTES];

@@ -25,6 +25,7 @@ static const struct setting table[] = {
     {"tls-cert-key", SET_PATH(tls_cert_key), "", "PEM file with this node's certificate and key. Required with tls-ca."},
     {"http-tls-cert-key", SET_PATH(http_tls_cert_key), "", "PEM file with a certificate chain and its key. Turns HTTP into HTTPS."},
     {"http-token-file", SET_PATH(http_token_file), "", "File with bearer tokens, one on each line. All HTTP but /healthz and /readyz then needs one."},
+    {"http-hosts", SET_LIST(http_hosts), "", "Names that the header Host may have: NAME,... An address always passes. Empty: any name."},
     {"http-open-metrics", SET_SWITCH(http_open_metrics, 1), "0", "Serve /metrics without a token."},
     {"http-idle-ms", SET_NUMBER(http_idle_ms, 1000, 86400000), "620000", "An HTTP connection closes after this time without a request. Keep it above your load balancer's idle timeout."},
     {"join", SET_SWITCH(join, 1), "0", "Start empty, and wait for baton member add."},

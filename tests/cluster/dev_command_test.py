@@ -240,6 +240,9 @@ def routes_refuse_other_sites(lab):
             status, _, answered = ask(dev.control, *question, **headers)
             readers = answered['access-control-allow-origin']
             equal(str((question, headers)), (status, readers), (403, None))
+    node = dev.port - 100
+    equal('at the node', [ask(node, '/status', Host=host)[0] for host in (
+        'other.example:%d' % node, 'localhost:%d' % node)], [403, 200])
     # A page can cause a GET without Origin, but must not run it as a script.
     equal('a GET', ask(dev.control, '/kill?name=n1')[0], 404)
     answered = ask(dev.control, '/token')[2]

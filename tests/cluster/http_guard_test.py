@@ -1,5 +1,5 @@
-"""TLS and bearer tokens for a node's HTTP, and tokens for a relay's status
-pages."""
+"""TLS, bearer tokens and names for a node's HTTP, and tokens for a relay's
+status pages."""
 import http.client
 import os
 import signal
@@ -83,6 +83,25 @@ def only_probes_are_open(lab):
     cluster.leader()
     equal('open metrics', [get(node.http, path).status for path in (
         '/metrics', '/metrics?a=1', '/status')], [200, 200, 401])
+
+
+def only_its_own_names_are_served(lab):
+    def statuses(host):
+        return {get(node.http, path, Host=host, Accept='text/html').status
+                for path in ('/', '/healthz', '/v1/sessions/acme')}
+    cluster = lab.cluster(size=1)
+    node = cluster.leader()
+    equal('without the setting', statuses('site.example'), {200})
+
+    node.kill()
+    node.start(http_hosts='localhost, Node.example:7301,')
+    cluster.leader()
+    for host in (node.http, '[::1]:80', 'localhost', 'LocalHost:1',
+                 'node.example'):
+        equal(host, statuses(host), {200})
+    for host in ('site.example', 'localhost.example', 'local', 'example',
+                 '127.0.0.1.example:80', 'localhost, Node.example'):
+        equal(host, statuses(host), {403})
 
 
 def roles_have_no_way_round(lab):
@@ -198,5 +217,6 @@ def tls_is_renewed(lab):
 
 if __name__ == '__main__':
     run([the_root_serves_people_and_programs, only_probes_are_open,
-         roles_have_no_way_round, tokens_rotate, a_relay_guards_its_metrics,
-         wrong_files_stop_the_start, tls_is_renewed])
+         only_its_own_names_are_served, roles_have_no_way_round, tokens_rotate,
+         a_relay_guards_its_metrics, wrong_files_stop_the_start,
+         tls_is_renewed])

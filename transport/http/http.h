@@ -8,9 +8,9 @@
  * and percent-encoding. So names may contain any character. After timeout_ms
  * the client gets 503, and a later answer is dropped.
  *
- * Only GET and HEAD (405), no bodies (413), no WebSockets (403). A malformed
- * escape or an encoded control character gets 400. Requests without a token
- * (401) and those for fixed files don't become inputs. */
+ * Only GET and HEAD (405), no bodies (413), no WebSockets and no foreign Host
+ * (403). A malformed escape or an encoded control character gets 400. Requests
+ * without a token (401) and those for fixed files don't become inputs. */
 #ifndef TRANSPORT_HTTP_HTTP_H
 #define TRANSPORT_HTTP_HTTP_H
 
@@ -28,12 +28,13 @@ struct http_file {
     const char *text;
 };
 
-/* The last three may be NULL, and must outlive the server. */
+/* The last four may be NULL, and must outlive the server. */
 struct http_options {
     const char *listen;            /* HOST:PORT */
     uint32_t connections_max;      /* 0: 256 */
     uint32_t timeout_ms;           /* 0: 5,000 */
     uint32_t idle_ms;              /* between two requests; 0: 60,000 */
+    const char *hosts;             /* NAME,... that Host may be; "": any */
     struct http_guard *guard;      /* tokens and TLS (http_guard.h) */
     const char *const *open_paths; /* need no token; the last one is NULL */
     const struct http_file *files; /* the last path is NULL */
