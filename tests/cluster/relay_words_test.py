@@ -11,6 +11,8 @@ from relay_upcall_test import App
 
 TAB = {'tab': 1}
 GROUP = dict(TAB, level='LEVEL_GROUP')
+# One for both conversations, because a challenge has its hash.
+BOUND = bound()
 
 
 def heard(who, kind, name):
@@ -156,7 +158,7 @@ class Talk:
         """Gets the frames that only some devices get."""
         self.says('laptop', {'room': {'number': 1, 'join': 'board-7'}})
         self.hears('laptop', 'room', {'number': 1, 'closed': 4201})
-        self.devices['bound'] = offer(relay, bound(), protocol=self.protocol)
+        self.devices['bound'] = offer(relay, BOUND, protocol=self.protocol)
         self.hears('bound', 'challenge', {})
         self.devices['paced'] = relay.device(
             user=self.user + '-paced', protocol=self.protocol, more=MARKS)

@@ -209,8 +209,10 @@ def signed(secret, text):
 
 
 def token(secret, user='alice', ns='acme', ttl=3600, **claims):
-    """Returns a token as a login service issues it, signed by HS256."""
-    said = dict({'sub': user, 'ns': ns, 'exp': int(time.time()) + ttl}, **claims)
+    """Returns a token as a login service issues it, signed by HS256. No two are
+    equal, so no test can depend on signing twice within a second."""
+    said = dict({'sub': user, 'ns': ns, 'exp': int(time.time()) + ttl,
+                 'jti': os.urandom(4).hex()}, **claims)
     text = '%s.%s' % (b64(b'{"alg":"HS256","typ":"JWT"}'),
                       b64(json.dumps(said).encode()))
     return signed(secret, text)
