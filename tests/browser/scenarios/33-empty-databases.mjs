@@ -1,5 +1,5 @@
-// A script that lists the origin's databases and opens each, as backups and
-// error reporters do, creates an empty one if the library has just deleted it.
+// A script that lists the origin's databases and opens each creates an empty
+// one if the library has just deleted it.
 import { BASES, createBase, ONLINE, startApp, STORED } from "../app.mjs";
 
 const PREFS = 'baton.state("prefs")';

@@ -1,19 +1,16 @@
 /* The build shortens each property that has a name from short.mjs, also one of
  * the browser's own objects. Tests of the sources don't notice that. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
 import { test } from "node:test";
 import type * as Compiler from "typescript";
 
+import { long } from "./shortened.js";
+
 const ts = createRequire(resolve("web/test.mjs"))(
   "typescript",
 ) as typeof Compiler;
-const long = /LONG = `([^`]*)`/
-  .exec(readFileSync("web/short.mjs", "utf8"))![1]
-  .trim()
-  .split(/\s+/);
 
 /** The type of the object whose property `name` names, if it does. */
 function ownerOf(checker: Compiler.TypeChecker, name: Compiler.Identifier) {

@@ -4,9 +4,10 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 
+import { long } from "./shortened.js";
+
 const read = (path: string): string =>
   readFileSync(`web/${path}`, "utf8").replace(/\/\*[^]*?\*\/|\/\/ .*/g, "");
-const long = /LONG = `([^`]*)`/.exec(read("short.mjs"))![1].trim().split(/\s+/);
 const sources = (
   readdirSync("web/src", { recursive: true }) as string[]
 ).filter((name) => /\.ts$/.test(name));
