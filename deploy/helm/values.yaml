@@ -1,7 +1,7 @@
 # docs/operate/install.md has the first start, and docs/reference/kubernetes.md
 # the rest. The objects have fixed names, so a namespace takes one release.
 
-image: baton:0.4.0
+image: baton:0.5.0
 imagePullSecrets: []
 
 # true: each Secret has a folder of `baton init`, with TLS, access control and

@@ -139,7 +139,7 @@ spec:
               app.kubernetes.io/name: baton
       containers:
         - name: batond
-          image: baton:0.4.0
+          image: baton:0.5.0
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

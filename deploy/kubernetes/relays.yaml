@@ -100,7 +100,7 @@ spec:
               app.kubernetes.io/name: baton-relay
       containers:
         - name: baton-relay
-          image: baton:0.4.0
+          image: baton:0.5.0
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
