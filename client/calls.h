@@ -165,6 +165,7 @@ struct ops_ordered {
     const char *sender;
     const char *kind;
     const char *receiver; /* as in PostMessage; NULL: none */
+    uint64_t fingerprint; /* as in PutKey; 0: that of the data's bytes */
 };
 enum baton_status ops_set(struct baton *b, struct ops_ordered how,
                           const struct baton_write *w, struct baton_reply *out);

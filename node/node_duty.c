@@ -451,18 +451,26 @@ static void see_nodes(struct node *n)
     }
 }
 
-/* Any command settles the time of undated items (session/wall.h), but an idle
- * cluster may have none before its next restart. */
-static void settle_wall(struct node *n)
+/* True if a command of that version settles the time of undated items
+ * (session/wall.h), or that the cluster erases idle groups' keys. */
+static bool would_settle(const struct registry *r, uint32_t version)
 {
-    if (!wall_is_unsettled(n->registry) || n->applied < n->duties.last_index) {
+    return (version >= COMMAND_VERSION_WALL && wall_is_unsettled(r)) ||
+           (version >= COMMAND_VERSION_SHARED &&
+            version < COMMAND_VERSION_KEEP && registry_keeps_state(r));
+}
+
+/* Any command would do, but an idle cluster may have none for a long time. */
+static void settle_version(struct node *n)
+{
+    if (n->applied < n->duties.last_index) {
         return;
     }
     raft_index index = 0;
     Pb__Touched nobody = PB__TOUCHED__INIT;
     Pb__Command command = own_command(n, PB__COMMAND__OP_TOUCHED);
     command.touched = &nobody;
-    if (command.version >= COMMAND_VERSION_WALL &&
+    if (would_settle(n->registry, command.version) &&
         node_propose_command(n, &command, &index) == BATON_OK) {
         n->duties.last_index = index;
     }
@@ -501,7 +509,7 @@ void node_duties(struct node *n)
         touch_leases(n);
     }
     see_nodes(n);
-    settle_wall(n);
+    settle_version(n);
 }
 
 void node_duty_applied(struct node *n, raft_index index,

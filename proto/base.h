@@ -59,7 +59,7 @@ static inline bool bytes_same(struct bytes a, struct bytes b)
 /* Versions of the wire protocol and of the commands in the log. They change
  * independently. */
 #define PROTOCOL_VERSION 1
-#define COMMAND_VERSION  9
+#define COMMAND_VERSION  10
 /* The first command version with: */
 /* EndGrace.wanted. Without it, a detached session keeps its name for its whole
  * grace. */
@@ -97,6 +97,14 @@ static inline bool bytes_same(struct bytes a, struct bytes b)
 /* Tenants: shares and quotas, the costs of shared data, the nodes' room,
  * forgetting a namespace, and the cluster map. */
 #define COMMAND_VERSION_TENANTS 9
+/* The fingerprint of a write or message. */
+#define COMMAND_VERSION_FINGERPRINT 10
+/* A reopened session outlasts a late goodbye. */
+#define COMMAND_VERSION_REOPEN 10
+/* A revocation can be lifted. */
+#define COMMAND_VERSION_LIFT 10
+/* A new cluster keeps idle groups' keys. */
+#define COMMAND_VERSION_KEEP 10
 /* An upgraded node in the simulator: a new version number with the same
  * commands. */
 #define COMMAND_VERSION_NEXT (COMMAND_VERSION + 1)

@@ -98,7 +98,13 @@
 #define POLICY_VALUE_BYTES_MAX  65536
 #define POLICY_SHARED_BYTES_MAX (1u << 20)
 #define POLICY_VERSIONS_KEPT    10
-#define POLICY_SHARED_KEEP_MS   (30ull * 86400000)
+/* Apps keep important data there, so by default no time erases a key. */
+#define POLICY_SHARED_KEEP_MS 0
+
+/* Without shared_keep_ms, the cluster looks at an idle group after each such
+ * time. It erases a group that has no key left. A cluster that had shared data
+ * before COMMAND_VERSION_KEEP erases any. Not a setting. */
+#define SHARED_IDLE_MS (30ull * 86400000)
 
 /* Kept messages bridge a tunnel or a relay's restart, not a night. */
 #define POLICY_MESSAGES_KEPT      256

@@ -16,6 +16,9 @@
 #define REVOKE_KEEP_MIN_MS     1000u
 #define REVOKE_KEEP_DEFAULT_MS (30ull * 86400000)
 #define REVOKE_KEEP_MAX_MS     KEY_TTL_MAX_MS
+/* Goes with `lift`. An older node drops that field, and would revoke instead if
+ * it didn't refuse this time. */
+#define REVOKE_KEEP_LIFT_MS 1u
 /* A relay accepts a token beyond its end, by at most this leeway. So nodes and
  * relays remember a revocation for that much longer. */
 #define REVOKE_LEEWAY_MS 3600000u

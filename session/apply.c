@@ -7,6 +7,7 @@
 #include "session/ops.h"
 #include "session/placement.h"
 #include "session/table/find.h"
+#include "session/views.h"
 
 void apply_refuse(struct apply *a, enum baton_status status, uint32_t reason,
                   int64_t detail)
@@ -155,14 +156,24 @@ static bool rules_have_changed(const struct registry *r, const Pb__Command *c)
     return rules != r->access_rules && (op_of(c)->sender & OP_CLIENT) != 0;
 }
 
+void apply_version(struct registry *r, uint32_t version)
+{
+    if (version <= registry_command_version(r)) {
+        return;
+    }
+    /* Each log begins with version 1, and then jumps to that of its founders.
+     * So no command needs to say that the cluster is new. */
+    r->shared.keeps_state =
+        version >= COMMAND_VERSION_KEEP && registry_keeps_state(r);
+    r->commands = version;
+}
+
 static void apply_command(struct apply *a, const Pb__Command *c)
 {
     /* node/log/node_apply.c stops a node that doesn't know the version:
      * otherwise its state would diverge. */
     ASSERT(c->version <= COMMAND_VERSION_NEXT);
-    if (c->version > registry_command_version(a->r)) {
-        a->r->commands = c->version;
-    }
+    apply_version(a->r, c->version);
     wall_apply(a->r, c);
     /* All fields of the union are pointers to messages. */
     if (op_of(c)->sender == OP_NOBODY || c->open_lease == NULL) {

@@ -30,4 +30,7 @@ void apply_refuse(struct apply *a, enum baton_status status, uint32_t reason,
  * OTHER_LEASE or ATTACHMENT. */
 slot apply_own_session(struct apply *a, uint64_t id, uint32_t attachment);
 
+/* Raises the registry's command version, if this one is newer. */
+void apply_version(struct registry *r, uint32_t version);
+
 #endif

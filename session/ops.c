@@ -561,6 +561,11 @@ static bool is_about_workers(const Pb__Command *c)
             c->update_session->set_weight);
 }
 
+static uint32_t version_to_revoke(const Pb__RevokeTokens *c)
+{
+    return c != NULL && c->lift ? COMMAND_VERSION_LIFT : COMMAND_VERSION_REVOKE;
+}
+
 enum baton_status registry_check_command(const Pb__Command *command,
                                          uint32_t *out_reason,
                                          int64_t *out_detail)
@@ -575,10 +580,10 @@ enum baton_status registry_check_command(const Pb__Command *command,
         *out_detail = COMMAND_VERSION_ACCESS;
         return BATON_UNSUPPORTED;
     }
-    if (command->version < COMMAND_VERSION_REVOKE &&
-        command->op_case == PB__COMMAND__OP_REVOKE) {
+    if (command->op_case == PB__COMMAND__OP_REVOKE &&
+        command->version < version_to_revoke(command->revoke)) {
         *out_reason = REASON_UPGRADE;
-        *out_detail = COMMAND_VERSION_REVOKE;
+        *out_detail = version_to_revoke(command->revoke);
         return BATON_UNSUPPORTED;
     }
     if (command->version < COMMAND_VERSION_TENANTS &&

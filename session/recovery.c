@@ -102,7 +102,7 @@ void registry_recover(struct registry *r, struct registry_jump jump,
     ASSERT(r->detached_n == r->sessions_live);
     ASSERT(r->batons_n == 0);
     r->applied = jump.index;
-    r->commands = COMMAND_VERSION;
+    apply_version(r, COMMAND_VERSION);
     r->nodes_n = 0;
     room_load(r, NULL);
     wall_settle(r, r->wall.undated_offset_ms);

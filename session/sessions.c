@@ -503,6 +503,17 @@ void session_close(struct apply *a, const Pb__Command *command)
     close_one(a, s, CAUSE_CLOSED, (struct bytes){c->state.data, c->state.len});
 }
 
+/* True if the attach could undo a later one. */
+static bool attach_is_late(const struct session *s, const Pb__Command *command)
+{
+    const Pb__AttachSession *c = command->attach_session;
+    if (c->to_close && (s->object.flags & FLAG_REOPENED) != 0) {
+        return true;
+    }
+    return command->version >= COMMAND_VERSION_WRITERS && c->attachment != 0 &&
+           c->attachment != s->attachment;
+}
+
 void session_attach(struct apply *a, const Pb__Command *command)
 {
     const Pb__AttachSession *c = command->attach_session;
@@ -518,8 +529,7 @@ void session_attach(struct apply *a, const Pb__Command *command)
         apply_refuse(a, BATON_NOT_ALLOWED, REASON_WRONG_SECRET, 0);
         return;
     }
-    if (command->version >= COMMAND_VERSION_WRITERS && c->attachment != 0 &&
-        c->attachment != session->attachment) {
+    if (attach_is_late(session, command)) {
         apply_refuse(a, BATON_CONFLICT, REASON_ATTACHMENT, session->attachment);
         return;
     }
@@ -532,6 +542,9 @@ void session_attach(struct apply *a, const Pb__Command *command)
     uint64_t old_id = lease_at(r, old)->id;
     session->attachment++;
     session->object.flags &= (uint16_t)~FLAG_HOLDER_GRACE_OVER;
+    if (c->reopens && a->version >= COMMAND_VERSION_REOPEN) {
+        session->object.flags |= FLAG_REOPENED;
+    }
     move_session(r, s, a->lease, false);
     if (session->extra != 0) {
         session_extra_need(r, session)->detached_ms = 0;
@@ -539,6 +552,7 @@ void session_attach(struct apply *a, const Pb__Command *command)
     }
     a->out->reply.id = session->id;
     a->out->reply.detail = session->attachment;
+    a->out->reply.epoch = (session->object.flags & FLAG_REOPENED) != 0;
     /* The previous lease receives the event, too, so that its relay stops
      * serving the session. */
     emit_session(a, EVENT_SESSION_ATTACHED, s)->previous_lease = old_id;

@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "proto/policy.h"
 #include "session/apply.h"
 #include "session/check.h"
 #include "session/commands.h"
@@ -100,6 +101,10 @@ void settings_policy(struct apply *a, const Pb__Command *command)
     if (status != BATON_OK) {
         apply_refuse(a, status, reason, detail);
         return;
+    }
+    if (!r->shared.keeps_state &&
+        policy.shared.shared_keep_ms == SHARED_IDLE_MS) {
+        policy.shared.shared_keep_ms = 0; /* this cluster's default */
     }
     slot s = find_namespace(r, check_bytes(c->namespace_));
     if (s == 0 && policy_is_default(&policy)) {

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "proto/policy.h"
 #include "session/election/election.h"
 #include "session/election/former.h"
 #include "session/partition/partitions.h"
@@ -183,6 +184,12 @@ enum baton_status registry_lease(const struct registry *r, uint64_t id,
     return BATON_OK;
 }
 
+bool registry_keeps_state(const struct registry *r)
+{
+    return r->shared.keeps_state ||
+           registry_command_version(r) < COMMAND_VERSION_SHARED;
+}
+
 enum baton_status registry_policy(const struct registry *r,
                                   struct bytes namespace_name,
                                   struct arena *arena, Pb__Policy *out)
@@ -195,6 +202,9 @@ enum baton_status registry_policy(const struct registry *r,
         policy_default(&policy);
     }
     policy_to_message(&policy, arena, out);
+    if (out->shared_keep_ms == 0 && !registry_keeps_state(r)) {
+        out->shared_keep_ms = SHARED_IDLE_MS;
+    }
     return BATON_OK;
 }
 

@@ -196,4 +196,7 @@ bool registry_worker_holds(const struct registry *r,
 bool registry_lease_at(const struct registry *r, uint32_t slot,
                        struct lease_view *out);
 
+/* True if idle groups keep their keys unless a policy has shared_keep_ms. */
+bool registry_keeps_state(const struct registry *r);
+
 #endif

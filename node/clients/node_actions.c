@@ -62,8 +62,9 @@ static void add_content(const struct registry *r, const Pb__Command *command,
     } else if (event->kind == PB__EVENT_KIND__ACCESS_CHANGED &&
                command->op_case == PB__COMMAND__OP_REVOKE) {
         event->text = take(a, TEXT_BYTES_MAX);
-        (void)snprintf(event->text, TEXT_BYTES_MAX,
-                       "revoked the tokens of %suser %016llx",
+        (void)snprintf(event->text, TEXT_BYTES_MAX, "%s of %suser %016llx",
+                       command->revoke->lift ? "lifted the revocation"
+                                             : "revoked the tokens",
                        command->revoke->device != 0 ? "a device of " : "",
                        (unsigned long long)command->revoke->user);
     } else if (event->kind == PB__EVENT_KIND__ACCESS_CHANGED) {

@@ -371,7 +371,8 @@ static bool take_release(const struct checking *k)
     static const struct {
         const char *name;
         uint32_t commands;
-    } releases[] = {{"0.3.0", 6}, {"def7b1d", 6}, {"0.2.0", 5}, {"0.1.0", 1}};
+    } releases[] = {
+        {"0.4.0", 9}, {"0.3.0", 6}, {"def7b1d", 6}, {"0.2.0", 5}, {"0.1.0", 1}};
     struct config *c = k->c;
     for (size_t i = 0; i < countof(releases); i++) {
         if (strcmp(c->compatible_with, releases[i].name) == 0) {
@@ -490,7 +491,9 @@ static bool take_data_keys(const struct checking *k)
                         (struct file_error){why, sizeof why})) {
         return complain(k, "data-key-file", "%s", why);
     }
-    return c->commands_held == 0 || data_keys_first(&c->data_keys) == NULL ||
+    return c->commands_held == 0 ||
+           c->commands_held >= COMMAND_VERSION_TENANTS ||
+           data_keys_first(&c->data_keys) == NULL ||
            complain(k, "data-key-file",
                     "release %s of compatible-with can't read encrypted data: "
                     "finish the upgrade first, or begin the file with a line "

@@ -61,6 +61,7 @@ void node_checkup(struct node *n, bool whole, struct arena *a,
     }
     c->joint = config_joint(raft_config_now(n->raft));
     c->starts = n->me.boot;
+    c->keeps_state = registry_keeps_state(n->registry);
     c->wall_ms = n->wall_ms;
     c->database_bytes = store.used_bytes;
     c->certificate_ends_ms = transport.tls_ends_s * 1000;

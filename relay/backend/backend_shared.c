@@ -59,8 +59,8 @@ static enum baton_status ask_post(struct backend_job *job,
     ASSERT(post.payload_n == n);
     char receiver[NAME_BYTES_MAX + 1];
     hub_receiver_of(job->request.user, &m, receiver);
-    const struct ops_ordered how = {call, order, job->writer, delivery.kind,
-                                    receiver};
+    const struct ops_ordered how = {call,          order,    job->writer,
+                                    delivery.kind, receiver, 0};
     const enum baton_status status =
         ops_post(job->client->baton, how, &post, NULL);
     free(payload);

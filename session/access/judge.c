@@ -256,7 +256,9 @@ static struct access_verdict operation(const struct judging *j, Pb__Command *c)
     case PB__COMMAND__OP_FORGET_NAMESPACE:
         return forget_namespace(j, c->forget_namespace);
     case PB__COMMAND__OP_REVOKE:
-        return need_in(j, VERB_WRITE | VERB_PASS, c->revoke->whose);
+        return need_in(
+            j, VERB_WRITE | VERB_PASS | (c->revoke->lift ? VERB_POLICY : 0),
+            c->revoke->whose);
     default:
         return need_admin(j);
     }

@@ -57,6 +57,7 @@ static slot add(struct registry *r, const Pb__Revocation *m)
     record->device = m->device;
     record->before_ms = m->before_ms;
     record->until_ms = m->until_ms;
+    record->lifted_ms = m->lifted_ms;
     record->account = m->account;
     r->accounts[account_of(m->account)].revocations_n++;
     record->older = r->revoked.newest;
@@ -95,6 +96,7 @@ static Pb__Revocation message_of(const struct revoked_record *record)
     m.device = record->device;
     m.before_ms = record->before_ms;
     m.until_ms = record->until_ms;
+    m.lifted_ms = record->lifted_ms;
     return m;
 }
 
@@ -112,13 +114,27 @@ void revoked_expire(struct registry *r)
 
 /* --- the command ---------------------------------------------------------- */
 
+static bool lifts(const Pb__Command *command)
+{
+    return command->version >= COMMAND_VERSION_LIFT && command->revoke->lift;
+}
+
+static bool has_valid_keep(const Pb__Command *command)
+{
+    const uint64_t keep_ms = command->revoke->keep_ms;
+    if (lifts(command)) {
+        return keep_ms == REVOKE_KEEP_LIFT_MS;
+    }
+    return keep_ms == 0 ||
+           (keep_ms >= REVOKE_KEEP_MIN_MS && keep_ms <= REVOKE_KEEP_MAX_MS);
+}
+
 enum baton_status revoked_check_command(const Pb__Command *command,
                                         uint32_t *out_reason,
                                         int64_t *out_detail)
 {
     const Pb__RevokeTokens *c = command->revoke;
-    if (c->keep_ms != 0 &&
-        (c->keep_ms < REVOKE_KEEP_MIN_MS || c->keep_ms > REVOKE_KEEP_MAX_MS)) {
+    if (!has_valid_keep(command)) {
         *out_reason = REASON_REVOKE_KEEP;
         *out_detail = REVOKE_KEEP_MAX_MS;
         return BATON_INVALID;
@@ -191,19 +207,29 @@ void revoked_apply(struct apply *a, const Pb__Command *command)
     m.until_ms = c->before_ms + keep_ms;
     m.expires_ms = a->time_ms + keep_ms + REVOKE_LEEWAY_MS;
     const slot old = find(r, &m);
+    Pb__Revocation was = PB__REVOCATION__INIT;
     if (old != 0) {
         const struct revoked_record *record = revoked_at(r, old);
-        m.before_ms = max_u64(m.before_ms, record->before_ms);
-        m.until_ms = max_u64(m.until_ms, record->until_ms);
+        was = message_of(record);
+        m.before_ms = max_u64(m.before_ms, was.before_ms);
+        m.until_ms = max_u64(m.until_ms, was.until_ms);
+        m.lifted_ms = was.lifted_ms;
         m.expires_ms = max_u64(m.expires_ms,
                                heap_at(&r->revoked.expiries, record->heap_at));
         drop(r, old);
     } else if (!has_room(a, m.account)) {
         return;
     }
+    /* Also without a record: relays remember what a restore has lost. */
+    if (lifts(command)) {
+        m.lifted_ms = max_u64(m.lifted_ms, m.before_ms);
+        m.before_ms = 0;
+        m.until_ms = 0;
+    }
     (void)add(r, &m);
-    a->out->reply.id = m.before_ms;
-    a->out->reply.detail = (int64_t)m.until_ms;
+    const Pb__Revocation *told = lifts(command) ? &was : &m;
+    a->out->reply.id = told->before_ms;
+    a->out->reply.detail = (int64_t)told->until_ms;
     (void)emit_session(a, EVENT_ACCESS_CHANGED, 0);
 }
 

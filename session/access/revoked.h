@@ -3,7 +3,8 @@
  *   oldest <-> @5 <-> @9 <-> @12 <-> newest     by revision, for readers
  *
  * They have a pool and a limit of their own, so full shared data blocks none,
- * and Forget doesn't touch them. Any entry removes some that are over.
+ * and Forget doesn't touch them. Any entry removes some that are over. A
+ * lifted one keeps its record as a tombstone, for relays that were cut off.
  *
  * Invariant: one record for each pair of digests, in list, table and heap. */
 #ifndef SESSION_ACCESS_REVOKED_H
@@ -24,6 +25,7 @@ struct revoked_record {
     uint64_t device;
     uint64_t before_ms;
     uint64_t until_ms;
+    uint64_t lifted_ms;
     uint32_t account;
     slot older;
     slot newer;

@@ -187,7 +187,7 @@ static void check_shelf(const struct registry *r, slot s,
     struct shared_place p;
     place_find(r, check_bytes(names), check_bytes(group), &p);
     ASSERT(p.shelf == s);
-    /* Data without sessions has an end. */
+    /* Data without sessions has a deadline. */
     ASSERT_IMPLIES(p.group == 0, shelf->until_ms != 0);
     ASSERT(shelf->idle_ms <= r->time_ms);
     ASSERT(shelf->purged <= r->applied);

@@ -2,16 +2,30 @@
 
 #include <string.h>
 
+#include "proto/policy.h"
 #include "session/emit.h"
 
 /* After the limit was lowered, each write frees so much more than it takes. */
 #define SHRINK_BYTES 4096u
 
+uint64_t change_kept_until_ms(const struct apply *a,
+                              const struct shared_place *p)
+{
+    const struct shelf *shelf = shelf_at(a->r, p->shelf);
+    if (p->policy.shared_keep_ms != 0) {
+        return shelf->idle_ms + p->policy.shared_keep_ms;
+    }
+    /* Keys that stay need another look, too: a policy may come, or they may
+     * expire. */
+    const bool stays = a->r->shared.keeps_state && shelf->keys_n > 0;
+    return (stays ? a->time_ms : shelf->idle_ms) + SHARED_IDLE_MS;
+}
+
 void change_used(struct apply *a, const struct shared_place *p)
 {
     struct shelf *shelf = shelf_at(a->r, p->shelf);
     shelf->idle_ms = a->time_ms;
-    shelf->until_ms = p->group != 0 ? 0 : a->time_ms + p->policy.shared_keep_ms;
+    shelf->until_ms = p->group != 0 ? 0 : change_kept_until_ms(a, p);
     shelf_changed(a->r, p->shelf);
 }
 

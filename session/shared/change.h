@@ -26,4 +26,8 @@ void change_drop_oldest_message(struct registry *r, slot shelf);
 struct event *change_emit(struct apply *a, const struct shared_place *p,
                           enum event_kind kind, struct bytes text);
 
+/* Returns the time until which the group's data stays without a session. */
+uint64_t change_kept_until_ms(const struct apply *a,
+                              const struct shared_place *p);
+
 #endif

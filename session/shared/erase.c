@@ -109,7 +109,7 @@ static bool expire_shelf(struct apply *a, struct shared_place *p)
         return false;
     }
     /* Sessions may have come, or the policy may allow more time by now. */
-    const uint64_t until_ms = shelf->idle_ms + p->policy.shared_keep_ms;
+    const uint64_t until_ms = change_kept_until_ms(a, p);
     if (p->group != 0 || (!empty && until_ms > a->time_ms)) {
         shelf->until_ms = p->group != 0 ? 0 : until_ms;
         shelf_changed(a->r, p->shelf);

@@ -72,7 +72,8 @@ static const struct shared_record *valid_mark(const struct registry *r, slot s,
     return s != 0 && record_at(r, s)->born > forgotten ? record_at(r, s) : NULL;
 }
 
-void order_repeat(struct apply *a, uint64_t revision)
+/* Answers that the write was applied before, with that revision. */
+static void order_repeat(struct apply *a, uint64_t revision)
 {
     a->out->reply.id = revision;
     a->out->reply.detail = 1;
@@ -119,8 +120,36 @@ static bool admit_after(struct apply *a, const Pb__WriteOrder *order,
     return order->sequence > last->mark.sequence || refuse_late(a);
 }
 
+/* Returns the mark of the write that `w` repeats; NULL: none. An id's first use
+ * has a mark under the id alone, so a repeat without a fingerprint finds it.
+ * Each use for other data has its own mark, and *name becomes that one's. */
+static const struct shared_record *find_first(const struct registry *r,
+                                              const struct ordered_write *w,
+                                              uint64_t forgotten,
+                                              uint64_t *name)
+{
+    const struct shared_record *first =
+        valid_mark(r, find(r, MARK_ID, *name, w->rest), forgotten);
+    if (w->fingerprint == 0 ||
+        (first != NULL && (first->mark.fingerprint == 0 ||
+                           first->mark.fingerprint == w->fingerprint))) {
+        return first;
+    }
+    const uint64_t own_name = name_of(*name, w->fingerprint);
+    *name = first != NULL ? own_name : *name;
+    return valid_mark(r, find(r, MARK_ID, own_name, w->rest), forgotten);
+}
+
 bool order_admit(struct apply *a, struct ordered_write *w)
 {
+    if (a->version < COMMAND_VERSION_FINGERPRINT || w->write_id == 0) {
+        w->fingerprint = 0;
+    }
+    /* With a fingerprint, a mark may tell which use of the id is repeated. */
+    if (w->kept != 0 && (w->fingerprint == 0 || a->r->shared.marks.n == 0)) {
+        order_repeat(a, w->kept);
+        return false;
+    }
     const struct registry *r = a->r;
     const bool ordered = w->order != NULL && w->order->writer != 0;
     /* A write without an order may repeat one that had one. */
@@ -135,18 +164,17 @@ bool order_admit(struct apply *a, struct ordered_write *w)
                 namespace_forgotten_at(a, w->place->namespace_name));
     /* Otherwise a user could use up the id or the writer of a removal. */
     const uint64_t head = w->admits ? name_of(group.head, 0) : group.head;
-    const uint64_t id_name = w->write_id == 0 ? 0 : name_of(head, id_number(w));
-    const struct shared_record *first =
-        valid_mark(r, find(r, MARK_ID, id_name, group.rest), forgotten);
-    if (first != NULL) {
-        order_repeat(a, first->mark.result);
+    uint64_t id_name = w->write_id == 0 ? 0 : name_of(head, id_number(w));
+    w->rest = group.rest;
+    const struct shared_record *first = find_first(r, w, forgotten, &id_name);
+    if (first != NULL || w->kept != 0) {
+        order_repeat(a, first != NULL ? first->mark.result : w->kept);
         return false;
     }
     if (!ordered) {
         return true;
     }
     w->id_name = id_name;
-    w->rest = group.rest;
     w->writer_name = name_of(head, w->order->writer);
     const struct shared_record *last = valid_mark(
         r, find(r, MARK_WRITER, w->writer_name, group.rest), forgotten);
@@ -182,6 +210,7 @@ void order_note(struct apply *a, const struct ordered_write *w)
     if (w->id_name != 0 && applied) {
         leave(a, &(struct shared_mark){.kind = MARK_ID,
                                        .name = w->id_name,
+                                       .fingerprint = w->fingerprint,
                                        .rest = w->rest,
                                        .result = reply->id,
                                        .applied = true});

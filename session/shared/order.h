@@ -17,6 +17,9 @@ struct ordered_write {
     struct bytes key;            /* empty: a message */
     bool admits; /* the key is an admission to a room, with marks of its own */
     uint64_t write_id;
+    uint64_t fingerprint;
+    /* revision of the kept version or message with that id; 0: none */
+    uint64_t kept;
     /* order_admit() sets the names of its marks; 0: it leaves no such mark */
     uint64_t id_name;
     uint64_t writer_name;
@@ -31,8 +34,5 @@ void order_note(struct apply *a, const struct ordered_write *w);
 void order_forget(struct apply *a, const struct shared_place *p);
 /* The same for all groups of a namespace, by one mark. */
 void order_forget_namespace(struct apply *a, struct bytes name);
-
-/* Answers that the write was applied before, with that revision. */
-void order_repeat(struct apply *a, uint64_t revision);
 
 #endif

@@ -108,7 +108,10 @@ enum mark_kind {
 struct shared_mark {
     uint64_t name; /* never 0 */
     uint64_t rest; /* of its group's short_digest; 0: unknown */
-    uint64_t source;
+    union {
+        uint64_t source;      /* of a writer */
+        uint64_t fingerprint; /* of an id's data; 0: unknown */
+    };
     uint64_t sequence;
     uint64_t result; /* Reply.id of the write */
     uint8_t kind;
@@ -157,6 +160,7 @@ struct shared_data {
     uint64_t marks_horizon; /* revision of the newest mark that gave way */
     uint64_t namespace_forgotten; /* revision of the last such event */
     uint64_t unwritten_bytes;     /* size of the items that have no row yet */
+    bool keeps_state;             /* as in ClusterRow */
     uint32_t shelves_n;
     uint32_t keys_n;
     uint32_t messages_n;

@@ -298,13 +298,12 @@ void shared_put(struct apply *a, const Pb__Command *command)
     struct ordered_write w = {.place = &p,
                               .order = c->order,
                               .key = check_bytes(c->key),
-                              .write_id = c->write_id};
+                              .write_id = c->write_id,
+                              .fingerprint = c->fingerprint};
     w.admits = shared_has_shares(a->r) && is_admission(w.key);
     const slot newest = item_find_key(a->r, p.shelf, w.key);
-    const uint64_t first = first_revision(a->r, newest, c->write_id);
-    if (first != 0) {
-        order_repeat(a, first);
-    } else if (order_admit(a, &w)) {
+    w.kept = first_revision(a->r, newest, c->write_id);
+    if (order_admit(a, &w)) {
         put(a, &p, c, newest);
         order_note(a, &w);
     }
@@ -386,12 +385,13 @@ void shared_post(struct apply *a, const Pb__Command *command)
     const Pb__PostMessage *c = command->post_message;
     struct shared_place p;
     place_of_path(a->r, c->group, &p);
-    struct ordered_write w = {
-        .place = &p, .order = c->order, .write_id = c->write_id};
+    struct ordered_write w = {.place = &p,
+                              .order = c->order,
+                              .write_id = c->write_id,
+                              .fingerprint = c->fingerprint};
     const slot first = item_find_message(a->r, p.shelf, c->write_id);
-    if (first != 0) {
-        order_repeat(a, item_at(a->r, first)->revision);
-    } else if (order_admit(a, &w)) {
+    w.kept = first == 0 ? 0 : item_at(a->r, first)->revision;
+    if (order_admit(a, &w)) {
         post(a, &p, command);
         order_note(a, &w);
     }

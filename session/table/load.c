@@ -83,6 +83,7 @@ static bool load_cluster(struct registry *r, const Pb__ClusterRow *row,
     r->shared.bytes_max = row->shared_bytes_max;
     r->shared.horizon = row->shared_horizon;
     r->shared.marks_horizon = row->marks_horizon;
+    r->shared.keeps_state = row->keeps_state;
     room_load(r, row->room);
     r->shared.namespace_forgotten = row->namespace_forgotten;
     r->access_on = row->access_on;
@@ -251,6 +252,7 @@ static void load_session_fields(struct registry *r, slot s,
     memcpy(session->secret, row->secret.data, sizeof session->secret);
     session->object.flags |=
         row->holder_grace_over ? FLAG_HOLDER_GRACE_OVER : 0;
+    session->object.flags |= row->reopened ? FLAG_REOPENED : 0;
     if ((row->detached_ms | row->cooldown_until_ms | row->demoted_until_ms |
          row->slow_since_ms) != 0) {
         *session_extra_need(r, session) = (struct session_extra){

@@ -46,6 +46,8 @@ struct object {
 #define FLAG_WORKER 512u
 /* device: it is a partition (session/partition/partitions.h) */
 #define FLAG_PARTITION 1024u
+/* session: a tab has resumed it without its id (AttachSession.reopens) */
+#define FLAG_REOPENED 2048u
 
 enum scope_phase {
     PHASE_IDLE = 0,     /* vacant or held */
@@ -117,7 +119,7 @@ struct shared_policy {
     uint32_t versions_kept;
     uint32_t messages_kept;
     uint32_t message_bytes_kept;
-    uint64_t shared_keep_ms;
+    uint64_t shared_keep_ms; /* 0: see SHARED_IDLE_MS */
     uint64_t message_keep_ms;
 };
 

@@ -150,6 +150,7 @@ static struct bytes encode_cluster(const struct registry *r,
     row.shared_horizon = r->shared.horizon;
     row.marks_horizon = r->shared.marks_horizon;
     row.namespace_forgotten = r->shared.namespace_forgotten;
+    row.keeps_state = r->shared.keeps_state;
     row.access_on = r->access_on;
     row.access_rules = r->access_rules;
     struct room_message room;
@@ -278,6 +279,7 @@ static struct bytes encode_session(const struct registry *r, slot s,
     row.detached = (session->object.flags & FLAG_DETACHED) != 0;
     row.holder_grace_over =
         (session->object.flags & FLAG_HOLDER_GRACE_OVER) != 0;
+    row.reopened = (session->object.flags & FLAG_REOPENED) != 0;
     row.opened_ms = session->opened_ms;
     row.score = session->score;
     row.policy_version = session->policy_version;

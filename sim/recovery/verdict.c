@@ -126,6 +126,7 @@ static const char *cluster_fault(struct comparing *c,
     was->applied = c->got->checkpoint.pos.index;
     was->n_nodes = 0;
     was->room = NULL;
+    was->keeps_state |= was->commands < COMMAND_VERSION_SHARED;
     was->commands = COMMAND_VERSION;
     was->wall_known = true;
     was->wall_offset_ms = is->wall_offset_ms;

@@ -111,7 +111,9 @@ static struct tenant_need of_operation(struct sim_world *w,
         /* In the log, a digest has replaced the names. */
         return c->revoke->user != 0
                    ? on(everything, 0)
-                   : on_path(c->revoke->whose, VERB_WRITE | VERB_PASS);
+                   : on_path(c->revoke->whose,
+                             VERB_WRITE | VERB_PASS |
+                                 (c->revoke->lift ? VERB_POLICY : 0));
     /* The Raft leader's own: only their place matters. */
     case PB__COMMAND__OP_END_GRACE:
         return on_session(w, c->end_grace->session, VERB_ADMIN);

@@ -13,6 +13,7 @@
 
 #include <cmocka.h>
 
+#include "proto/policy.h"
 #include "session/election/election.h"
 #include "session/table/state.h"
 #include "tests/unit/assert_stub.h"
@@ -88,6 +89,7 @@ static void test_entries(void **state)
     assert_int_equal(hash_of_entries(2), 0x23c8e4135811f137);
     assert_int_equal(hash_of_entries(4), 0xa578a1028023b780);
     assert_int_equal(hash_of_entries(8), 0xec71f11a6acdaf53);
+    assert_int_equal(hash_of_entries(9), 0x370f5535684c8db8);
 }
 
 /* A row without a policy means the default one, and so does a field that an
@@ -129,12 +131,13 @@ static void test_default_policy(void **state)
                    .value_bytes_max = 65536,
                    .shared_bytes_max = 1048576,
                    .versions_kept = 10,
-                   .shared_keep_ms = 2592000000,
+                   .shared_keep_ms = 0,
                    .messages_kept = 256,
                    .message_bytes_kept = 262144,
                    .message_keep_ms = 120000},
     };
     assert_true(policy_is_default(&expected));
+    assert_int_equal(SHARED_IDLE_MS, 2592000000);
 }
 
 /* Capacities decide whether an entry is refused. */
