@@ -89,15 +89,17 @@ uint32_t sim_node_drift_ppm(const struct sim_options *o)
 
 struct registry_limits sim_node_registry_limits(const struct sim_options *o)
 {
+    /* A sixteenth is for partitions, and a namespace gets only a share. */
+    const uint32_t devices_n = (uint32_t)max_u64(1024, 32ull * o->partitions_n);
     return (struct registry_limits){
         .namespaces_n = o->spaces_n > 1 ? 64 : 16,
         .groups_n = 256,
-        .devices_n = 1024,
+        .devices_n = devices_n,
         /* half of it is for rows that wait for removal */
         .sessions_n = 2 * o->sessions_max,
         .leases_n = 1024,
         .window_blocks_n = 8192,
-        .scope_extras_n = 1024,
+        .scope_extras_n = devices_n,
         .session_extras_n = 4096,
         .states_n = 64,
         /* so that a small pool runs short, too */
