@@ -122,6 +122,7 @@ static void take(struct sim_node *n, Pb__Event *const *events, size_t events_n)
         p = p->older;
     }
     ASSERT(p != NULL); /* some leader appended it */
+    n->world->sessions->served.lag_us = n->world->now_us - p->at_us;
     struct model_entry e = {.revision = index,
                             .term = term,
                             .time_ms = p->time_ms,

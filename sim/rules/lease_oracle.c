@@ -167,7 +167,7 @@ static void check_graces(struct sim_world *w, uint32_t space)
         const uint64_t due_us =
             max_u64(s->unserved_us + at_most_us(w, grace_ms), since_us);
         if (s->live && s->orphan && sim_space_of(s->group) == space &&
-            o->served.us > due_us + SLACK_US) {
+            served_decided_us(&o->served) > due_us + SLACK_US) {
             sim_world_fail(
                 w, SIM_UNSAFE, "S5",
                 "session %llu still exists, although it has had no client for "

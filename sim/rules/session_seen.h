@@ -90,7 +90,15 @@ struct served {
     uint64_t term_us; /* when the current leader began to commit */
     raft_term term;   /* of the last commit */
     uint64_t at_us;   /* time of the last commit */
+    uint64_t lag_us;  /* from the proposal of the last entry to its effect */
 };
+
+/* Returns the served time up to which the log shows the leader's decisions.
+ * Later ones may still wait for a slow majority. */
+static inline uint64_t served_decided_us(const struct served *s)
+{
+    return s->us - min_u64(s->us, s->lag_us);
+}
 
 /* An event that watches must report, in order. */
 struct told {

@@ -324,8 +324,8 @@ static void check_overdue(struct shared_oracle *o, uint32_t group)
     if (what != late->what) {
         *late = (struct shared_overdue){what, served->us};
     }
-    if (what != 0 &&
-        served->us > max_u64(late->served_us, served->term_us) + SLACK_US) {
+    if (what != 0 && served_decided_us(served) >
+                         max_u64(late->served_us, served->term_us) + SLACK_US) {
         sim_world_fail(
             o->world, SIM_NOT_LIVE, forgets ? "S29" : "S25",
             "%s %llu of %s is overdue after %llu ms with a leader",
