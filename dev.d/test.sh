@@ -46,7 +46,7 @@ run_tests() {
     ! grep -q '/deploy_test$' <<<"$chosen" || need_modules tests/deploy
     ! grep -q '/packages_test$' <<<"$chosen" || library_is_new || build_web
     # They use the library, or run baton dev, which needs it.
-    ! grep -Eq '/(dev|dev_command|tour|heal|faults_run|sdk|sdk_testing)_test$' \
+    ! grep -Eq '/(dev|dev_command|tour|heal|faults_run|sdk(_testing|_names)?)_test$' \
         <<<"$chosen" ||
         library_is_new || build_web
     ! grep -q '^browser/' <<<"$chosen" || need_modules tests/browser

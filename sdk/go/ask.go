@@ -194,14 +194,14 @@ func (c *Client) Demote(ctx context.Context, m Move) (uint64, error) {
 
 // Forget erases a user.
 func (c *Client) Forget(ctx context.Context, user string) error {
-	return c.call(ctx, "/v1/forget", fields{"user": user}, operatorWait, c.options.Timeout, &struct{}{})
+	return c.newRoute().call(ctx, "/v1/forget", fields{"user": user}, operatorWait, c.options.Timeout, &struct{}{})
 }
 
 // Revoke refuses the tokens that a user or device has got so far. A ttl of 0
 // stands for 30 days.
 func (c *Client) Revoke(ctx context.Context, s Scope, ttl time.Duration) error {
 	body := s.fields().with(fields{"ttl_ms": ttl.Milliseconds()})
-	return c.call(ctx, "/v1/revoke", body, 2*time.Second, c.options.Timeout, &struct{}{})
+	return c.newRoute().call(ctx, "/v1/revoke", body, 2*time.Second, c.options.Timeout, &struct{}{})
 }
 
 const statePath = "/v1/state"

@@ -6,24 +6,23 @@
 package baton
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log"
-	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 )
 
-// A relay that adds this much to a request's own waiting counts as failed.
-const patience = 2 * time.Second
+// A busy relay must not get a new connection for each of its refusals.
+const reconnectEvery = time.Second
 
 // Options configure a Client.
 type Options struct {
@@ -31,7 +30,8 @@ type Options struct {
 	Relays []string
 	// Token has the permission baton:backend. Default: $BATON_BACKEND_TOKEN.
 	Token string
-	// TokenFunc replaces Token. It is called for each request.
+	// TokenFunc replaces Token. It is called for each request, in a goroutine
+	// of its own.
 	TokenFunc func(context.Context) (string, error)
 	// Timeout is the time after which a call begins no retry. Default: 10 s.
 	Timeout time.Duration
@@ -48,6 +48,12 @@ type Client struct {
 	relay   atomic.Int32 // where new requests begin
 	quiet   atomic.Int64 // the log's next line waits for this reading of now()
 	closer  closer
+
+	dialer       *dialer // nil if the app's HTTPClient has its own
+	prefetched   sync.Once
+	reconnect    atomic.Int64 // by now(): when a refusal may close the idle connections
+	roundTrip    atomic.Int64 // the latest estimate of any route
+	hasSucceeded atomic.Bool  // so the URLs and the token were right
 }
 
 // New returns a client. It connects at its first call.
@@ -65,27 +71,42 @@ func New(o Options) (*Client, error) {
 	if o.Token == "" {
 		o.Token = os.Getenv("BATON_BACKEND_TOKEN")
 	}
-	if o.TokenFunc == nil {
-		if o.Token == "" {
-			return nil, errors.New("baton: expected a token in Token or BATON_BACKEND_TOKEN")
-		}
-		o.TokenFunc = func(context.Context) (string, error) { return o.Token, nil }
+	if o.TokenFunc == nil && o.Token == "" {
+		return nil, errors.New("baton: expected a token in Token or BATON_BACKEND_TOKEN")
 	}
 	if o.Timeout == 0 {
 		o.Timeout = 10 * time.Second
 	}
-	if o.HTTPClient == nil {
-		o.HTTPClient = &http.Client{
-			// Each call of Lead keeps a connection.
-			Transport:     &http.Transport{MaxIdleConnsPerHost: 1024, IdleConnTimeout: time.Minute},
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		}
-	}
-	return &Client{options: o}, nil
+	c := &Client{options: o}
+	c.options.HTTPClient, c.dialer = withDialer(o.HTTPClient)
+	return c, nil
 }
 
 // Close closes the idle connections. Contexts end the calls.
 func (c *Client) Close() { c.options.HTTPClient.CloseIdleConnections() }
+
+// prefetch looks up all relays, because a holder that must change relays has no
+// time for a slow look-up.
+func (c *Client) prefetch() {
+	for _, relay := range c.options.Relays {
+		if parsed, err := url.Parse(relay); err == nil && c.dialer != nil {
+			c.dialer.refresh(parsed.Hostname())
+		}
+	}
+}
+
+// leave returns the relay to try after this one has failed. Its URL may stand
+// for several relays, of which only a new connection reaches another.
+func (c *Client) leave(relay int32, failed *link) int32 {
+	if remote := failed.remote.Load(); remote != nil && c.dialer != nil {
+		c.dialer.avoid(*remote)
+	}
+	if due(&c.reconnect, reconnectEvery) {
+		c.Close()
+	}
+	c.relay.CompareAndSwap(relay, (relay+1)%int32(len(c.options.Relays)))
+	return c.relay.Load()
+}
 
 func (c *Client) report(err error) {
 	if c.options.OnError != nil {
@@ -111,12 +132,27 @@ type Error struct {
 	Code int `json:"code"`
 	// Revision is the key's current revision after a CONFLICT.
 	Revision uint64 `json:"revision"`
+
+	origin origin
+	cause  error // what TokenFunc has returned
 }
+
+type origin int
+
+const (
+	fromRelay origin = iota // also for the lack of an answer
+	fromProxy               // or from whatever a wrong URL names
+	fromTokenFunc
+)
 
 func (e *Error) Error() string { return "baton: " + e.Status + ": " + e.Message }
 
 // passes reports whether a repeat can succeed.
 func (e *Error) passes() bool {
+	if e.origin == fromProxy {
+		// With these codes, it may refuse one request for its size or content.
+		return e.Code != 400 && e.Code != 403 && e.Code != 413 && e.Code != 414 && e.Code != 431
+	}
 	return e.Code == 0 || e.Code == 503 || e.Code == 429 && e.Status == "BUSY"
 }
 
@@ -127,136 +163,19 @@ func asError(err error) *Error {
 	return e
 }
 
-// A route is one goroutine's way through the relays. It stays at a relay while
-// that answers, because moving a session costs a write in the cluster.
-type route struct {
-	client   *Client
-	relay    int32
-	failures int  // in a row
-	refused  bool // a token, since the last success
-	paused   bool // this process, during the last attempt
-}
+// hasCode ignores a proxy's codes, because they say nothing about a session.
+func (e *Error) hasCode(code int) bool { return e.origin == fromRelay && e.Code == code }
 
-func (c *Client) newRoute() *route { return &route{client: c, relay: c.relay.Load()} }
-
-func (r *route) url() string { return r.client.options.Relays[r.relay] }
-
-func (r *route) succeeded() { r.failures, r.refused = 0, false }
-
-func (r *route) noAnswer(err error) *Error {
-	status := "UNKNOWN"
-	if op := new(net.OpError); errors.As(err, &op) && op.Op == "dial" {
-		status = "UNAVAILABLE"
+// shown returns the error for the app, which gets that of its TokenFunc as it was.
+func shown(err error) error {
+	if cause := asError(err).cause; cause != nil {
+		return cause
 	}
-	return &Error{Status: status, Message: fmt.Sprintf("no answer from %s: %v", r.url(), err)}
-}
-
-// begin returns the body of an answer with the code 200, which the caller closes.
-func (r *route) begin(ctx context.Context, method, path string, header http.Header, body []byte) (io.ReadCloser, error) {
-	token, err := r.client.options.TokenFunc(ctx)
-	if err != nil {
-		return nil, err
-	}
-	request, err := http.NewRequestWithContext(ctx, method, r.url()+path, bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	request.Header = header
-	header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
-	answer, err := r.client.options.HTTPClient.Do(request)
-	if err != nil {
-		return nil, r.noAnswer(err)
-	}
-	code := answer.StatusCode
-	if code == http.StatusOK {
-		return answer.Body, nil
-	}
-	defer answer.Body.Close()
-	if e := (&Error{Code: code}); json.NewDecoder(answer.Body).Decode(e) == nil && e.Status != "" {
-		return nil, e
-	}
-	if code >= 500 || code == 429 { // from a proxy
-		return nil, r.noAnswer(errors.New(answer.Status))
-	}
-	return nil, &Error{Status: "INVALID", Code: code, Message: r.url() + " says " + answer.Status}
-}
-
-// post makes one attempt. With a nil out, it doesn't decode the answer.
-func (r *route) post(ctx context.Context, path string, body fields, limit time.Duration, out any) error {
-	text, err := json.Marshal(body)
-	if err != nil {
-		return err
-	}
-	defer func(sent time.Duration) { r.paused = now()-sent > limit*3/2 }(now())
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	answer, err := r.begin(ctx, "POST", path, http.Header{"Content-Type": {"application/json"}}, text)
-	if err != nil {
-		return err
-	}
-	defer answer.Close()
-	if text, err = io.ReadAll(answer); err == nil && out != nil {
-		err = json.Unmarshal(text, out)
-	}
-	if err != nil {
-		return r.noAnswer(err)
-	}
-	r.succeeded()
-	return nil
-}
-
-// retry prepares the next attempt, or returns the error that forbids one.
-func (r *route) retry(ctx context.Context, err error) error {
-	switch e := asError(err); {
-	case ctx.Err() != nil:
-	case e.Code == 401 && !r.refused:
-		r.refused = true // the token may have expired on its way
-	case e.passes():
-		r.moveOn(ctx, err)
-	default:
-		return err
-	}
-	return ctx.Err()
-}
-
-// moveOn takes the next relay, and pauses once all of them have failed.
-func (r *route) moveOn(ctx context.Context, err error) {
-	if r.paused {
-		return // the timeout says nothing about the relay
-	}
-	c, n := r.client, len(r.client.options.Relays)
-	c.report(err)
-	c.relay.CompareAndSwap(r.relay, (r.relay+1)%int32(n))
-	r.relay = c.relay.Load()
-	if r.failures++; r.failures >= n {
-		pause := shorter(time.Duration(r.failures)*50*time.Millisecond, 500*time.Millisecond)
-		sleep(ctx, pause/2+time.Duration(time.Now().UnixNano())%(pause/2))
-	}
-}
-
-// call repeats a request until it is answered, or the timeout is over. The
-// relay itself may need the time wait.
-func (c *Client) call(ctx context.Context, path string, body fields, wait, timeout time.Duration, out any) error {
-	r, deadline := c.newRoute(), now()+wait+timeout
-	for unknown := false; ; {
-		err := r.post(ctx, path, body, wait+patience, out)
-		if err == nil {
-			return nil
-		}
-		if final := r.retry(ctx, err); final != nil {
-			return final
-		}
-		if e := asError(err); unknown || e.Status == "UNKNOWN" {
-			unknown, e.Status = true, "UNKNOWN" // an earlier attempt may have taken effect
-		}
-		if now() >= deadline {
-			return err
-		}
-	}
+	return err
 }
 
 func ask[T any](ctx context.Context, c *Client, path string, body fields, wait time.Duration) (out T, err error) {
-	err = c.call(ctx, path, body, wait, c.options.Timeout, &out)
+	err = c.newRoute().call(ctx, path, body, wait, c.options.Timeout, &out)
 	return out, err
 }
 
@@ -310,6 +229,13 @@ func newID() string {
 
 func shorter(a, b time.Duration) time.Duration {
 	if a < b {
+		return a
+	}
+	return b
+}
+
+func longer(a, b time.Duration) time.Duration {
+	if a > b {
 		return a
 	}
 	return b

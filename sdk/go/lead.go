@@ -72,8 +72,10 @@ type candidate struct {
 // poll opens the missing sessions and renews the others, or else waits for news.
 func (s *candidate) poll(ctx context.Context, opens bool) (answer role, err error) {
 	if opens {
+		a := s.attempt(0, deadlineOf(ctx))
+		a.least = patience
 		// Only the answer tells which sessions to close, so ctx can't end this request.
-		err = s.post(context.Background(), sessionsPath, s.opening, patience, &answer)
+		err = s.post(context.Background(), sessionsPath, s.opening, a, &answer)
 	} else {
 		handles := make([]string, len(s.roles))
 		for slot := range handles {
@@ -81,7 +83,7 @@ func (s *candidate) poll(ctx context.Context, opens bool) (answer role, err erro
 		}
 		// Without "seen", each answer with a grant also has its state.
 		body := fields{"op": "renew", "sessions": handles, "wait_ms": s.wait.Milliseconds()}
-		err = s.post(ctx, sessionsPath, body, s.wait+s.patience, &answer)
+		err = s.post(ctx, sessionsPath, body, s.attempt(s.wait, deadlineOf(ctx)), &answer)
 	}
 	if answer.Sessions == nil {
 		answer.Sessions = []role{answer}
@@ -138,9 +140,9 @@ func (s *candidate) keep(ctx context.Context, term *Term, last *role) {
 		}
 		answer, sent := &role{}, now()
 		body := fields{"op": "renew", "session": last.Session, "seen": last.Seen}
-		err := s.post(ctx, sessionsPath, body.with(fields{"wait_ms": wait.Milliseconds()}), wait+s.patience, answer)
+		err := s.post(ctx, sessionsPath, body.with(fields{"wait_ms": wait.Milliseconds()}), s.attempt(wait, sent+term.left()), answer)
 		switch {
-		case s.leaving.Load(), asError(err).Code == 410, err == nil && answer.Epoch != term.Epoch:
+		case s.leaving.Load(), asError(err).hasCode(410), err == nil && answer.Epoch != term.Epoch:
 			term.end(ErrLost)
 			return
 		case err != nil:
@@ -165,7 +167,7 @@ func (s *candidate) leave(session string, state Payload) (refused error) {
 			return nil
 		}
 	}
-	if s.client.closeWithOthers(session) != nil {
+	if s.closeWithOthers(session) != nil {
 		_ = s.close(fields{"session": session})
 	}
 	return refused

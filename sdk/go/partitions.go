@@ -116,10 +116,10 @@ func (w *worker) step() bool {
 	if body == nil {
 		return false
 	}
-	ctx, limit := context.Background(), w.patience
+	ctx, a := context.Background(), w.attempt(0, w.until)
 	if w.calm && body["op"] == "renew" && p == nil {
 		body["seen"], body["wait_ms"] = w.seen, wait.Milliseconds()
-		ctx, limit = woken, limit+wait
+		ctx, a.wait = woken, wait
 	}
 	var answer role
 	var out any = &answer
@@ -128,7 +128,7 @@ func (w *worker) step() bool {
 		out = nil // thousands of partitions in each answer would make the next yields late
 	}
 	w.calm = false
-	if err := w.post(ctx, sessionsPath, body, limit, out); err != nil {
+	if err := w.post(ctx, sessionsPath, body, a, out); err != nil {
 		return ctx.Err() != nil || w.survives(woken, err, body, p)
 	}
 	w.weightless = w.weightless || body["op"] == "update"
@@ -185,9 +185,9 @@ func (w *worker) next() (fields, *part) {
 // survives prepares the next attempt, unless the session or the worker must end.
 func (w *worker) survives(woken context.Context, err error, body fields, p *part) bool {
 	switch e := asError(err); {
-	case e.Code == 410:
+	case e.hasCode(410):
 		return false
-	case e.Code == 409 && w.handle == "": // another worker has our name
+	case e.hasCode(409) && w.handle == "": // another worker has our name
 		w.client.report(err)
 		w.pause(woken)
 	case body["state_base64"] != nil && !e.passes() && e.Code != 401:
@@ -197,7 +197,7 @@ func (w *worker) survives(woken context.Context, err error, body fields, p *part
 		// The right outlasts any error, and another relay may renew it.
 		w.moveOn(woken, err)
 	case w.retry(context.Background(), err) != nil:
-		w.fail(err)
+		w.fail(shown(err))
 		return false
 	}
 	return true

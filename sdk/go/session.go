@@ -47,7 +47,17 @@ func (c *Client) newSession(group string, ttl time.Duration, options fields) (*s
 	s.wait, s.patience = s.ttl/10, shorter(s.ttl/10+time.Second/2, patience)
 	s.opening = fields{"op": "open", "user": group, "id": newID(), "long_right": true}
 	s.opening.with(options)["ttl_ms"] = s.ttl.Milliseconds()
+	c.prefetched.Do(c.prefetch)
 	return s, nil
+}
+
+// attempt describes a request that may wait. A deadline that has passed, such as
+// the end of a former right, is none.
+func (s *session) attempt(wait, deadline time.Duration) attempt {
+	if deadline <= now() {
+		deadline = never
+	}
+	return attempt{wait: wait, least: s.patience, deadline: deadline, expects: `"session`} // or "sessions"
 }
 
 // rightUntil leaves a margin for late timers.
@@ -61,7 +71,7 @@ func (s *session) pause(ctx context.Context) { sleep(ctx, shorter(s.wait, time.S
 func (s *session) close(body fields) error {
 	c := s.client
 	body["op"] = "close"
-	err := c.call(context.Background(), sessionsPath, body, 0, shorter(s.ttl, c.options.Timeout), &struct{}{})
+	err := s.fork().call(context.Background(), sessionsPath, body, 0, shorter(s.ttl, c.options.Timeout), &struct{}{})
 	if err == nil || asError(err).passes() {
 		return nil
 	}
@@ -92,15 +102,15 @@ func (c *Client) keepSpare(ctx context.Context) {
 	c.closer.spareDue.Store(int64(now() + delay))
 	for sleep(ctx, delay); ctx.Err() == nil; sleep(ctx, interval) {
 		if due(&c.closer.spareDue, interval) {
-			_ = c.newRoute().post(ctx, "/v1/leader", fields{"users": []string{}}, patience, nil)
+			_ = c.newRoute().post(ctx, "/v1/leader", fields{"users": []string{}}, attempt{least: patience, deadline: never, expects: `"leaders"`}, nil)
 		}
 	}
 }
 
 // closeWithOthers makes one attempt, for all closes that arrive while the one
 // before it is under way.
-func (c *Client) closeWithOthers(session string) error {
-	q := &c.closer
+func (s *session) closeWithOthers(session string) error {
+	q := &s.client.closer
 	q.mu.Lock()
 	if q.next == nil || len(q.next.sessions) == 1024 { // the relay's limit
 		q.next = &closeBatch{}
@@ -115,7 +125,11 @@ func (c *Client) closeWithOthers(session string) error {
 		q.next = nil
 		q.mu.Unlock()
 		body := fields{"op": "close", "sessions": batch.sessions}
-		batch.err = c.call(context.Background(), sessionsPath, body, 0, 0, &struct{}{})
+		r, ctx := s.fork(), context.Background()
+		batch.err = r.post(ctx, sessionsPath, body, attempt{least: patience, deadline: now() + s.ttl}, &struct{}{})
+		if batch.err != nil {
+			_ = r.retry(ctx, batch.err) // so that the single closes begin at the next relay
+		}
 	})
 	return batch.err
 }

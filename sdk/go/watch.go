@@ -4,14 +4,14 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
-	"net/http"
 	"net/url"
 	"strings"
 	"time"
 )
 
-// A relay sends a line each second, and refuses a stream within 6 s.
-const streamSilence, streamStart = 5 * time.Second, 7 * time.Second
+// A relay sends a line each second, and refuses a stream within 6 s, which the
+// patience on top covers.
+const streamSilence = 5 * time.Second
 
 // Event is a change. Its Type tells which fields it has: leader, presence,
 // state, false_claim, message, forgotten, reset or synced. Ignore other types.
@@ -51,7 +51,7 @@ type WatchOptions struct {
 // Watch calls handle for each event, in order, and resumes at another relay
 // without a gap. The event "reset" voids all earlier ones; the present leaders
 // and tabs follow, and then "synced". Watch returns when ctx ends, handle
-// returns an error, or the relay refuses the token or the options.
+// returns an error, or the relay refuses the options or a fixed token.
 func (c *Client) Watch(ctx context.Context, o WatchOptions, handle func(Event) error) error {
 	query := url.Values{"user": o.Users, "room": o.Rooms}
 	if len(o.Types) > 0 {
@@ -70,15 +70,23 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions, handle func(Event) e
 
 // follow reads one stream until that or handle fails, and advances after.
 func (r *route) follow(ctx context.Context, path string, after *string, handle func(Event) error) (byHandle bool, err error) {
-	ctx, cancel := context.WithCancel(ctx)
+	a := attempt{wait: streamSilence, least: patience, deadline: never}
+	header, err := r.begin(ctx, a)
+	if err != nil {
+		return false, err
+	}
+	stream, cancel := context.WithCancel(ctx)
 	defer cancel()
-	silence := time.AfterFunc(streamStart, cancel)
-	defer silence.Stop()
-	header := http.Header{}
+	silence := time.AfterFunc(r.limit(a), cancel)
+	defer func() {
+		if silence.Stop(); stream.Err() != nil && ctx.Err() == nil {
+			r.timedOut()
+		}
+	}()
 	if *after != "" {
 		header.Set("Last-Event-ID", *after)
 	}
-	answer, err := r.begin(ctx, "GET", path, header, nil)
+	answer, err := r.send(stream, "GET", path, header, nil)
 	if err != nil {
 		return false, err
 	}

@@ -11,6 +11,7 @@ from lab import run
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path += [os.path.join(TESTS, name) for name in ('sdk', 'fault')]
+import progress  # noqa: E402
 import scenarios  # noqa: E402
 import workers  # noqa: E402
 from crew import Crew  # noqa: E402
@@ -45,6 +46,8 @@ def rights_never_overlap(lab):
             (12, in_each_language(scenarios.BUSY)),
             (64, [(scenario,) for scenario in scenarios.ALL]
              + in_each_language(scenarios.WAITING)),
+            (64, [(scenario,) for scenario in progress.ALL]
+             + in_each_language(progress.EACH)),
             (12, [(scenarios.python_rules,)]
              + in_each_language(scenarios.ERASING))):
         with concurrent.futures.ThreadPoolExecutor(threads) as pool:

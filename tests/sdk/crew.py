@@ -71,10 +71,10 @@ class Lead:
         self.worker.order('end', of=self.n, **state)
         return self
 
-    def lasts(self, field, at_us):
+    def lasts(self, field, at_us, *patience):
         """Waits for a right whose `field` is later than that time."""
         until(self.name + ' goes on', lambda: self.has('result') or any(
-            one[field] > at_us for one in self.has('right')))
+            one[field] > at_us for one in self.has('right')), *patience)
         equal('the end of ' + self.name, self.has('result'), [])
 
     def renews(self):
@@ -209,8 +209,9 @@ class Crew:
         # For scenarios that neither harm a worker nor need special settings.
         self.regulars = {name: self.hire(name) for name in LANGUAGES}
 
-    def new_relay(self, **settings):
-        relay = Gateway(self.lab, self.cluster, 'r%d' % next(self.numbers),
+    def new_relay(self, cluster=None, **settings):
+        relay = Gateway(self.lab, cluster or self.cluster,
+                        'r%d' % next(self.numbers),
                         backend_requests_per_second=0, **settings)
         relay.url = 'http://' + relay.address
         return relay.start()

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"net/http"
 	"os"
 	"sync"
 	"syscall"
@@ -26,6 +27,7 @@ type order struct {
 	State                            any
 	HoldMs                           int64 `json:"hold_ms"`
 	StopMs                           int64 `json:"stop_ms"`
+	CancelMs                         int64 `json:"cancel_ms"`
 	Returns, Fails                   bool
 	Args                             []any
 	Options                          struct {
@@ -296,6 +298,11 @@ func (o order) obey(ctx context.Context) (any, error) {
 	case "hook":
 		return baton.CheckWebhook(o.Secret, o.Header, []byte(o.Body)), nil
 	}
+	if o.CancelMs > 0 {
+		hasty, cancel := context.WithTimeout(ctx, ms(o.CancelMs))
+		defer cancel()
+		return o.call(hasty)
+	}
 	return o.call(ctx)
 }
 
@@ -323,8 +330,20 @@ func main() {
 	if file := os.Getenv("TOKEN_FILE"); file != "" {
 		options.TokenFunc = func(context.Context) (string, error) {
 			token, err := os.ReadFile(file)
+			if string(token) == "hang" {
+				select {}
+			}
 			return string(token), err
 		}
+	}
+	if os.Getenv("REPORTS") != "" {
+		options.OnError = func(err error) { order{}.note("report", record{"message": err.Error()}) }
+	}
+	switch os.Getenv("OWN_CLIENT") {
+	case "plain":
+		options.HTTPClient = &http.Client{Transport: &http.Transport{}}
+	case "default":
+		options.HTTPClient = http.DefaultClient
 	}
 	var err error
 	if client, err = baton.New(options); err != nil {

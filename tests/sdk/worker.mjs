@@ -1,5 +1,6 @@
 // Takes the orders of workers.py with @baton/server.
 import { readFileSync } from "node:fs";
+import { Agent } from "node:https";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -11,14 +12,21 @@ import {
 } from "../../sdk/node/dist/index.js";
 import { now } from "../fault/records.mjs";
 
-const { WORKER, TOKEN_FILE, IMPATIENT } = process.env;
+const { WORKER, TOKEN_FILE, IMPATIENT, REPORTS, OWN_CLIENT } = process.env;
 const baton = new Baton({
   timeoutMs: IMPATIENT && 3000,
-  token: TOKEN_FILE && (async () => readFileSync(TOKEN_FILE, "utf8")),
+  token: TOKEN_FILE && token,
+  agent: OWN_CLIENT ? new Agent({ keepAlive: true }) : undefined,
+  onError: REPORTS && (({ message }) => note("report", 0, { message })),
 });
 const who = { page: WORKER, device: WORKER, pid: process.pid };
 const ends = new Map();
 const camel = (name) => name.replace(/_(.)/g, (_, c) => c.toUpperCase());
+
+async function token() {
+  const text = readFileSync(TOKEN_FILE, "utf8");
+  return text == "hang" ? new Promise(() => {}) : text;
+}
 
 function note(what, n, fields) {
   const record = { what, n, at_us: now(), ...who, ...fields };
@@ -105,8 +113,12 @@ const orders = {
       note("event", n, { event });
     }
   },
-  call: ({ name, args, options: { member, ...options } }) =>
-    baton[camel(name)](...args, { ...options, user: member }),
+  call: ({ name, args, cancel_ms, options: { member, ...options } }) =>
+    baton[camel(name)](...args, {
+      ...options,
+      user: member,
+      signal: cancel_ms && AbortSignal.timeout(cancel_ms),
+    }),
   sign: ({ secret, keys, user }) =>
     signToken(secret ?? JSON.parse(keys), {
       user,

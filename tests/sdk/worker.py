@@ -5,6 +5,7 @@ import asyncio
 import concurrent.futures
 import contextlib
 import json
+import logging
 import os
 import sys
 import threading
@@ -29,13 +30,29 @@ def note(what, order, **fields):
         default=lambda raw: {'hex': raw.hex()}).encode() + b'\n')
 
 
-def token():
+class Reports(logging.Handler):
+    def emit(self, record):
+        note('report', {'n': 0}, message=record.getMessage())
+
+
+def read_token():
     with open(os.environ['TOKEN_FILE'], encoding='ascii') as file:
         return file.read()
 
 
+def token():
+    text = read_token()
+    return threading.Event().wait() if text == 'hang' else text
+
+
+def token_async():
+    text = read_token()
+    return asyncio.Event().wait() if text == 'hang' else text
+
+
 def new(kind):
-    return kind(token=token if 'TOKEN_FILE' in os.environ else None,
+    function = token if kind is baton.Client else token_async
+    return kind(token=function if 'TOKEN_FILE' in os.environ else None,
                 **{'timeout': 3} if 'IMPATIENT' in os.environ else {})
 
 
@@ -223,6 +240,9 @@ async def obey_async(client, order):
             async for event in client.watch(**order['options']):
                 note('event', order, event=event)
         elif order['do'] == 'call':
+            if 'cancel_ms' in order:
+                asyncio.get_running_loop().call_later(
+                    order['cancel_ms'] / 1000, asyncio.current_task().cancel)
             found['value'] = await getattr(client, order['name'])(
                 *order['args'], **order['options'])
         else:
@@ -242,6 +262,9 @@ def serve():
                          daemon=True).start()
 
 
+if 'REPORTS' in os.environ:
+    logging.getLogger('baton').setLevel(logging.DEBUG)
+    logging.getLogger('baton').addHandler(Reports())
 if sys.argv[1] == 'asyncio':
     asyncio.run(serve_async())
 else:

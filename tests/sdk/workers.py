@@ -13,13 +13,21 @@ ms.
             goes on until `stop_ms` after its term
     end     ends the order `of`, whether that waits or leads; optional: `state`
     watch   options
-    call    name, args and options of a method, as Python has them
+    call    name, args and options of a method, as Python has them. It is
+            cancelled after `cancel_ms`, except with threads
     sign    secret or keys (a file's text), user
     hook    secret, header, body
 
 A lead records `begins`, and a share `takes`. Both record `right` and
 `right_ends` for the judge of tests/fault/users/rights.py. A watch records each
-`event`."""
+`event`.
+
+    variable     effect
+    IMPATIENT    calls time out after 3 s
+    TOKEN_FILE   a function reads each token there, and hangs if it reads `hang`
+    REPORTS      records each `report` of the client, with its `message`
+    OWN_CLIENT   the app's own agent or HTTP client: `plain`, or Go's `default`
+"""
 import collections
 import functools
 import itertools

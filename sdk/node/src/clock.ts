@@ -21,3 +21,18 @@ export function now(): number {
 /** Ends early if the signal aborts. */
 export const sleep = (ms: number, signal?: AbortSignal): Promise<void> =>
   setTimeout(ms, undefined, { signal }).catch(() => {});
+
+/** Returns undefined after that time, or when the signal aborts. `work` goes on. */
+export function within<T>(ms: number, work: Promise<T>, signal?: AbortSignal) {
+  let end: () => void;
+  let timer: NodeJS.Timeout;
+  return new Promise<T | undefined>((resolve, reject) => {
+    end = () => resolve(undefined);
+    timer = globalThis.setTimeout(end, ms);
+    signal?.addEventListener("abort", end);
+    work.then(resolve, reject);
+  }).finally(() => {
+    clearTimeout(timer);
+    signal?.removeEventListener("abort", end);
+  });
+}

@@ -15,6 +15,33 @@ export class BatonError extends Error {
   }
 }
 
+/** An answer that is no relay's: a proxy's, or that of a wrong URL. */
+export class ForeignAnswer extends BatonError {}
+
+/** The app's function hangs, or has thrown the `cause`. */
+export class NoToken extends BatonError {
+  constructor(thrown?: { cause: unknown }) {
+    super("UNAVAILABLE", "the token function gives no token");
+    Object.assign(this, thrown);
+  }
+}
+
+/** With these codes, a proxy may refuse one request for its size or content. */
+const ABOUT_THE_REQUEST = [400, 403, 413, 414, 431];
+
+/** True if a repeat can succeed. */
+export const passes = (error: unknown): boolean =>
+  error instanceof ForeignAnswer
+    ? !ABOUT_THE_REQUEST.includes(error.code)
+    : hasCode(error, 0, 503) ||
+      (hasCode(error, 429) && (error as BatonError).status == "BUSY");
+
+/** A proxy's codes don't count, because they say nothing about a session. */
+export const hasCode = (error: unknown, ...codes: number[]): boolean =>
+  error instanceof BatonError &&
+  !(error instanceof ForeignAnswer) &&
+  codes.includes(error.code);
+
 const REASONS = {
   handoff: "a successor waits",
   lost: "the baton was taken away",

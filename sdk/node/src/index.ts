@@ -1,4 +1,4 @@
 export { Baton, type Group, Room } from "./client.js";
-export * from "./errors.js";
+export { BatonError, TermEnded } from "./errors.js";
 export * from "./sign.js";
 export type * from "./types.js";

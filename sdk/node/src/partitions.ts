@@ -3,7 +3,8 @@ import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 
 import { now } from "./clock.js";
-import { hasCode, passes, type Relays } from "./relays.js";
+import { hasCode, passes } from "./errors.js";
+import type { Relays } from "./relays.js";
 import { type Job, type Part, Session } from "./session.js";
 import { type Grant, type HeldTerm, unwrapped } from "./term.js";
 

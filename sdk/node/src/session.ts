@@ -4,8 +4,9 @@
 import { randomUUID } from "node:crypto";
 
 import { now, sleep } from "./clock.js";
-import { TermEnded } from "./errors.js";
-import { hasCode, passes, PATIENCE_MS, type Relays, Route } from "./relays.js";
+import { hasCode, passes, TermEnded } from "./errors.js";
+import { PATIENCE_MS, type Relays } from "./relays.js";
+import { Route } from "./route.js";
 import { type Grant, HeldTerm } from "./term.js";
 import type { LeadOptions, PartitionOptions, Work } from "./types.js";
 import type { Fields } from "./wire.js";
@@ -77,6 +78,7 @@ export abstract class Session {
     this.opening = { ...fields, ...ours, op: "open", signal: undefined };
     this.route = new Route(relays);
     this.work = work;
+    relays.prefetch();
   }
 
   /** Makes the most urgent request, or sets `spent`. */
@@ -129,13 +131,17 @@ export abstract class Session {
     const longest = Math.min(this.waitMs, this.leaving ? 1000 : Infinity);
     const waitMs = waits ? longest : undefined;
     const patienceMs = fields.op == "open" ? Infinity : this.waitMs + 500;
-    const firstMs = (waitMs ?? 0) + Math.min(patienceMs, PATIENCE_MS);
     const body = { ...fields, session: this.session, waitMs };
-    const signal = waits ? this.#wake.signal : undefined;
-    // Thousands of partitions in each answer would make the next yields late.
-    const skips = fields.op == "yield";
     this.#calm = false;
-    return this.route.post(PATH, body, { firstMs, signal, skips });
+    return this.route.post(PATH, body, {
+      waitMs: waitMs ?? 0,
+      leastMs: Math.min(patienceMs, PATIENCE_MS),
+      deadline: now() < this.until ? this.until : Infinity,
+      signal: waits ? this.#wake.signal : undefined,
+      expects: '"session', // or "sessions"
+      // Thousands of partitions in each answer would make the next yields late.
+      skips: fields.op == "yield",
+    });
   }
 
   /** Opens or renews, and follows the answer. `fields` make it a request that doesn't wait. */
@@ -227,7 +233,7 @@ export abstract class Session {
    * Without an answer, the sessions expire.
    */
   protected async close(fields: Fields): Promise<unknown> {
-    const route = new Route(this.route.relays, undefined, this.route.relay);
+    const route = this.route.fork();
     try {
       await route.call(PATH, { op: "close", ...fields }, 0, this.#ttlMs);
     } catch (error) {

@@ -1,10 +1,10 @@
 import { BatonError } from "./errors.js";
-import type { Refusal, Route } from "./relays.js";
+import type { Refusal, Route } from "./route.js";
 import type { Change, WatchOptions } from "./types.js";
 import { decode } from "./wire.js";
 
-/** A relay refuses a stream within 6 s, and sends a line each second. */
-const SILENCE = { firstMs: 7000, nextMs: 5000 };
+/** A relay refuses a stream within 6 s, which the patience covers. It sends a line each second. */
+const SILENCE = { waitMs: 5000, nextMs: 5000 };
 
 type Said = Change | (Refusal & { type: "end" });
 

@@ -11,9 +11,11 @@ from urllib.parse import urlencode
 from ._http import fields_of
 from ._lead import Candidate
 from ._partitions import Worker
-from ._relays import Relays, Route, Token
+from ._relays import Relays
+from ._route import Route
 from ._term import AsyncTerm
 from ._time import milliseconds, within
+from ._tokens import Token
 from ._types import (BatonError, Consistency, Event, Fields, Group, Leader,
                      Presence, Right, Room, Sent, Version)
 
@@ -21,9 +23,9 @@ from ._types import (BatonError, Consistency, Event, Fields, Group, Leader,
 PRESENCE = 5.0
 REVOKE = 2.0
 OPERATOR = 30.0
-# A relay sends a watch a line each second, and refuses it within 6 s.
+# A relay sends a watch a line each second, and refuses it within 6 s, which
+# the patience on top covers.
 SILENCE = 5.0
-START = 7.0
 
 
 def _new_id() -> str:
@@ -65,7 +67,7 @@ class AsyncClient:
 
     async def aclose(self) -> None:
         """Closes the idle connections."""
-        self._relays.close()
+        self._relays.close_idle()
 
     def lead(self, group: str, *, ttl: float = 8, device: str | None = None,
              priority: int | None = None, features: Sequence[str] | None = None,
@@ -111,12 +113,12 @@ class AsyncClient:
         path = '/v1/watch?' + urlencode(
             {'user': users, 'room': rooms, 'types': ','.join(types) or ()},
             doseq=True)
-        route = Route(relays := self._relays)
+        route = Route(self._relays)
         while True:
             headers, rest = {'Last-Event-ID': after} if after else {}, b''
             try:
-                with await relays.exchange(route.relay, headers) as stream:
-                    await stream.ask(path, b'', START)
+                with await route.exchange(headers) as stream:
+                    await stream.ask(path, b'', SILENCE, route.patience())
                     while piece := await within(SILENCE, stream.read()):
                         *blocks, rest = (rest + piece).split(b'\n\n')
                         for block in blocks:

@@ -3,77 +3,79 @@ has no client for asyncio."""
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import dataclasses
 import json
-import ssl
-from urllib.parse import SplitResult
+import re
 
+from ._connections import Connection, Pool
 from ._time import now, within
 from ._types import BatonError
 
-# A relay that adds this much to a request's own waiting counts as failed.
+# What a relay may add to a request's own waiting, while answers are fast.
 PATIENCE = 2.0
 PIECE_BYTES = 65536
 # The errors of a broken connection or a malformed answer.
 BROKEN = (OSError, EOFError, ValueError, asyncio.LimitOverrunError)
 
-Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
-# Idle connections by event loop and relay, so that a forked child leaves its
-# parent's alone.
-Idle = dict[object, list[Connection]]
+
+class ForeignAnswer(BatonError):
+    """An answer that is no relay's: a proxy's, or that of a wrong URL."""
 
 
 @dataclasses.dataclass
 class Exchange:
     """One request and its answer. In its block, a failure of the connection
-    becomes a BatonError. It borrows a connection from `idle`, or adds one.
+    becomes a BatonError. It borrows a connection from the pool.
 
     It must not be an asynchronous generator. The end of an event loop closes
     those in any order, also one that a watch is still using."""
-    url: SplitResult
-    tls: ssl.SSLContext | None
-    idle: Idle
+    pool: Pool
     headers: dict[str, str]
-    _writer: asyncio.StreamWriter | None = None
+    connection: Connection | None = None
+    timed_out = False
     _chunked = _reusable = _finished = False
 
     def __enter__(self) -> Exchange:
         return self
 
     def __exit__(self, _: object, error: object, __: object) -> None:
-        if self._writer and self._reusable and self._finished:
-            self._spares().append((self._reader, self._writer))
-        elif self._writer:
-            self._writer.transport.abort()
+        if self.connection and self._reusable and self._finished:
+            self.pool.put(self.connection)
+        elif self.connection:
+            self.connection.close()
         if isinstance(error, BROKEN):
-            text = f'no answer from {self.url.geturl()}: {error}'
-            raise BatonError('UNKNOWN' if self._writer else 'UNAVAILABLE',
+            self.timed_out = isinstance(error, TimeoutError)
+            text = f'no answer from {self.pool.url.geturl()}: {error}'
+            raise BatonError('UNKNOWN' if self.connection else 'UNAVAILABLE',
                              text) from error
 
-    async def ask(self, path: str, body: bytes, limit: float) -> None:
+    async def ask(self, path: str, body: bytes, wait: float,
+                  patience: float) -> None:
         """Raises unless the answer has the code 200. Without a body, the
         request is a GET."""
-        headers = {'Host': self.url.netloc, **self.headers}
+        url = self.pool.url
+        headers = {'Host': url.netloc, **self.headers}
         if body:
             headers['Content-Type'] = 'application/json'
             headers['Content-Length'] = str(len(body))
-        lines = [f'{"POST" if body else "GET"} {self.url.path}{path} HTTP/1.1',
+        lines = [f'{"POST" if body else "GET"} {url.path}{path} HTTP/1.1',
                  *map(': '.join, headers.items()), '', '']
-        deadline = now() + limit
-        writer = await within(min(limit, PATIENCE), self._connect())
+        deadline = now() + wait + patience
+        writer = await within(patience, self._connect())
         writer.write('\r\n'.join(lines).encode() + body)
         code = await within(deadline - now(), self._read_head())
         if code == 200:
             return
-        text = await within(PATIENCE, self.rest())
-        try:
+        text = await within(deadline - now(), self.rest())
+        with contextlib.suppress(ValueError, KeyError, TypeError):
             said = json.loads(text)
-            raise BatonError(said['error'], said['message'], code,
-                             said.get('revision'))
-        except (ValueError, KeyError, TypeError):  # a proxy has answered
-            if code >= 500 or code == 429:
-                raise ConnectionError(f'HTTP {code}') from None
-        raise BatonError('INVALID', f'{self.url.netloc} says HTTP {code}', code)
+            if re.fullmatch('[A-Z_]+', said['error']):
+                raise BatonError(said['error'], said['message'], code,
+                                 said.get('revision'))
+        if code >= 500 or code == 429:
+            raise ConnectionError(f'HTTP {code}')
+        raise ForeignAnswer('INVALID', f'{url.netloc} says HTTP {code}', code)
 
     async def read(self) -> bytes:
         """Returns the next piece of the body, or nothing at its end."""
@@ -96,23 +98,11 @@ class Exchange:
             pieces.append(piece)
         return b''.join(pieces)
 
-    def _spares(self) -> list[Connection]:
-        return self.idle.setdefault((asyncio.get_running_loop(), self.url), [])
-
     async def _connect(self) -> asyncio.StreamWriter:
         """Keeps the connection even if a cancellation drops the result."""
-        while self._spares():
-            reader, writer = self._spares().pop()
-            if not reader.at_eof() and not writer.is_closing():
-                break
-            writer.transport.abort()
-        else:
-            tls = self.tls if self.url.scheme == 'https' else None
-            reader, writer = await asyncio.open_connection(
-                self.url.hostname, self.url.port or (443 if tls else 80),
-                ssl=tls)
-        self._reader, self._writer = reader, writer
-        return writer
+        self.connection = await self.pool.take()
+        self._reader = self.connection.reader
+        return self.connection.writer
 
     async def _read_head(self) -> int:
         head = await self._reader.readuntil(b'\r\n\r\n')

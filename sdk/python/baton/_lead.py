@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import os
 import socket
 import sys
@@ -9,7 +10,8 @@ from typing import Any, TypeVar, cast
 
 from ._http import PATIENCE
 from ._relays import Relays
-from ._session import PATH, Part, Session
+from ._route import code_of
+from ._session import EXPECTED, PATH, Part, Session
 from ._term import AsyncTerm
 from ._time import milliseconds, now, start, within
 from ._types import BatonError, Fields
@@ -28,6 +30,7 @@ class Candidate(Session):
             more['device'] = f'{socket.gethostname()}-{os.getpid()}'
         super().__init__(relays, group, ttl, **more)
         self._timeout = timeout
+        self._deadline = math.inf  # of the wait for a grant
         self._roles: dict[int, Fields] = {}  # of the living sessions, by slot
         self._opened: asyncio.Future[Fields] | None = None
         self._keeping: asyncio.Future[None] | None = None
@@ -56,6 +59,9 @@ class Candidate(Session):
 
     async def win(self, kind: type[T]) -> T:
         """Returns a term, and renews it from now on."""
+        self._route.relays.prefetch()
+        if self._timeout is not None:
+            self._deadline = now() + self._timeout
         await within(self._timeout, self._contend())
         term = kind(self._last['epoch'], self._last.get('state'), self._until(),
                     slot=self._last['slot'])
@@ -82,8 +88,10 @@ class Candidate(Session):
                 self._keeping.cancel()
                 await asyncio.wait([self._keeping])
 
-    async def _ask(self, fields: Fields, limit: float) -> Fields:
-        answer = await self._route.post(PATH, fields, limit)
+    async def _ask(self, fields: Fields, wait: float = 0) -> Fields:
+        answer = await self._route.post(
+            PATH, fields, wait=wait, least=self._patience if wait else PATIENCE,
+            deadline=self._deadline, expects=EXPECTED)
         roles = answer.setdefault('sessions', [dict(answer)])
         self._roles.update((slot, role) for slot, role in enumerate(roles)
                            if 'error' not in role)
@@ -98,7 +106,7 @@ class Candidate(Session):
                 if opens:
                     # This also renews the living sessions. Only its answer
                     # tells which sessions to close.
-                    self._opened = start(self._ask(self._opening, PATIENCE))
+                    self._opened = start(self._ask(self._opening))
                     answer = await asyncio.shield(self._opened)
                 else:
                     # Without `seen`, each grant comes with its state.
@@ -106,7 +114,7 @@ class Candidate(Session):
                         'op': 'renew', 'wait_ms': milliseconds(self._wait),
                         'sessions': [self._roles[slot]['session']
                                      for slot in sorted(self._roles)],
-                    }, self._wait + self._patience)
+                    }, self._wait)
             except BatonError as error:
                 await self._route.retry(error)
                 continue
@@ -130,10 +138,10 @@ class Candidate(Session):
                 await self._post({'op': 'renew', 'seen': self._last['seen']},
                                  self._calm)
             except Exception as error:
-                if self._leaving or getattr(error, 'code', None) == 410:
+                if self._leaving or code_of(error) == 410:
                     break
                 # The right holds, and another relay may renew it.
-                await self._route.move_on(error)
+                await self._route.retry(error, insists=True)
                 continue
             if self._last['epoch'] != part.epoch:
                 break

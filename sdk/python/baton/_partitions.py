@@ -8,11 +8,12 @@ import secrets
 import socket
 from typing import Any, Callable
 
-from ._relays import Relays, passes
+from ._relays import Relays
+from ._route import code_of, passes
 from ._session import Part, Session
 from ._term import AsyncTerm
 from ._time import now, start
-from ._types import BatonError, Fields, TermEnded
+from ._types import Fields, TermEnded
 
 # A worker that leaves waits this long for each request to yield. Other
 # hand-offs can delay one by the policy's yield_ms, and the last worker gets
@@ -44,6 +45,7 @@ class Worker(Session):
     async def run(self) -> BaseException | None:
         """Returns why the worker has left. It runs in the caller's task, so it
         can hand over also when the loop's end cancels all tasks at once."""
+        self._route.relays.prefetch()
         self._guard()
         # Nothing but the loop's end cancels this task.
         witness = start(asyncio.Event().wait())
@@ -149,7 +151,7 @@ class Worker(Session):
 
     async def _survives(self, error: Exception, carrier: Part | None) -> bool:
         """Prepares the next attempt. `carrier` has sent its state."""
-        code = error.code if isinstance(error, BatonError) else None
+        code = code_of(error)
         if code == 410:
             return False
         if code == 409 and not self._last:  # another worker has our name
@@ -158,13 +160,9 @@ class Worker(Session):
         elif carrier and not passes(error) and code != 401:
             self._route.relays.report(error)
             carrier.state = None
-        elif now() < self._until():
-            # The right outlasts any error, and another relay may renew it.
-            await self._route.move_on(error)
-        elif isinstance(error, BatonError):
-            await self._route.retry(error)
         else:
-            raise error
+            # A right outlasts any error, and another relay may renew it.
+            await self._route.retry(error, insists=now() < self._until())
         return True
 
     def _take(self, asked: Part | None) -> bool:

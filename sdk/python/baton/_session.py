@@ -4,16 +4,20 @@ from __future__ import annotations
 
 import asyncio
 import dataclasses
+import math
 import secrets
 from typing import Any, Callable
 
 from ._http import PATIENCE
-from ._relays import Relays, Route, passes
+from ._relays import Relays
+from ._route import Route, passes
 from ._term import AsyncTerm
 from ._time import milliseconds, now
 from ._types import Fields, Reason
 
 PATH = '/v1/sessions'
+# Each answer about sessions has this text, except that to a close.
+EXPECTED = b'"session'
 # Timers stand still while the machine sleeps, so we read the clock this often.
 LOOK = 0.25
 
@@ -99,8 +103,10 @@ class Session:
             if self._last.get('crowded'):
                 await asyncio.sleep(self._pause)
         sent, self._calm = now(), False
-        answer = await self._route.post(PATH, fields, self._patience + wait,
-                                        skips)
+        answer = await self._route.post(
+            PATH, fields, wait=wait, least=self._patience,
+            deadline=self._until() if sent < self._until() else math.inf,
+            expects=EXPECTED, skips=skips)
         if not skips:
             self._calm = answer['seen'] == self._last.get('seen')
             self._last, self._sent = answer, sent
@@ -109,7 +115,7 @@ class Session:
         """Returns a refusal. Without an answer, the sessions expire."""
         relays = self._route.relays
         try:
-            await Route(relays, self._route.relay).call(
+            await self._route.fork().call(
                 PATH, dict(fields, op='close'), 0,
                 min(self._ttl, relays.timeout))
         except Exception as error:

@@ -1,0 +1,182 @@
+"""Attempts and retries, by the rules of docs/reference/libraries.md."""
+from __future__ import annotations
+
+import asyncio
+import json
+import math
+import random
+from typing import Any
+
+from ._http import PATIENCE, Exchange, ForeignAnswer
+from ._relays import Relays, encode, with_bytes
+from ._time import now, within
+from ._tokens import NoToken, Tokens
+from ._types import BatonError, Fields
+
+PATIENCE_MAX = 10.0
+# A relay needs three round trips to the cluster to take a session over.
+ROUND_TRIPS = 4
+# A call that is cancelled after so much silence counts against its relay.
+SUSPECT = 0.25
+# With these codes, a proxy may refuse one request for its size or content.
+ABOUT_THE_REQUEST = (400, 403, 413, 414, 431)
+
+
+def code_of(error: Exception) -> int | None:
+    """Returns a relay's HTTP status, or 0 for the lack of an answer."""
+    if isinstance(error, BatonError) and not isinstance(error, ForeignAnswer):
+        return error.code
+    return None
+
+
+def passes(error: Exception) -> bool:
+    """True if a repeat can succeed."""
+    if isinstance(error, ForeignAnswer):
+        return error.code not in ABOUT_THE_REQUEST
+    return isinstance(error, BatonError) and (
+        error.code in (0, 503) or (error.code, error.status) == (429, 'BUSY'))
+
+
+class Route:
+    """One caller's way through the relays. It stays at a relay while that
+    answers, because moving a session costs a write in the cluster."""
+
+    def __init__(self, relays: Relays) -> None:
+        self.relays = relays
+        self._relay = relays.current
+        self._tokens = Tokens(relays.token, relays.report)
+        self._round_trip = relays.round_trip
+        self._has_succeeded = False
+        self._is_call = False  # a call has an end, unlike a session or a watch
+        # Since the last success:
+        self._failures = self._refusals = 0
+        self._backoff = 1.0
+        self._token_refused = False
+        # Of the last attempt:
+        self._exchange: Exchange | None = None
+        self._we_paused = False
+
+    def fork(self) -> Route:
+        """Returns a route for a request beside this one's."""
+        route = Route(self.relays)
+        route._relay, route._tokens = self._relay, self._tokens
+        return route
+
+    def succeeded(self) -> None:
+        self._has_succeeded = self.relays.has_succeeded = True
+        self._failures = self._refusals = 0
+        self._backoff = 1.0
+        self._token_refused = False
+
+    def patience(self, least: float = PATIENCE,
+                 left: float = math.inf) -> float:
+        """A relay that adds this much to a request's own waiting counts as
+        failed."""
+        left = min(left, 2 * PATIENCE_MAX)
+        seen = min(ROUND_TRIPS * self._round_trip, PATIENCE_MAX)
+        if not self._failures and self._backoff == 1:
+            return max(least, min(seen, left / 2))
+        usual = max(least, seen)
+        untried = len(self.relays.pools) - self._failures
+        return max(usual, min(usual * self._backoff, left / max(untried, 2)))
+
+    async def exchange(self, headers: dict[str, str],
+                       deadline: float = math.inf) -> Exchange:
+        """Begins an attempt."""
+        self._exchange, self._we_paused = None, False
+        if not all(value.isprintable() for value in headers.values()):
+            raise ValueError('an id has a control character')
+        token = await self._tokens.next(max(PATIENCE, (deadline - now()) / 2))
+        headers = dict(headers, Authorization='Bearer ' + token)
+        self._exchange = Exchange(self.relays.pools[self._relay], headers)
+        return self._exchange
+
+    async def post(self, path: str, fields: Fields, *, wait: float,
+                   deadline: float, least: float = PATIENCE,
+                   expects: bytes = b'{', skips: bool = False) -> Fields:
+        """Makes one attempt, for which the relay itself may `wait`. An answer
+        is of no use after `deadline`, and no relay's without `expects`. With
+        `skips`, it returns an empty answer."""
+        body = encode(fields)
+        with await self.exchange({}, deadline) as exchange:
+            sent = now()
+            patience = self.patience(least, deadline - sent - wait)
+            try:
+                await exchange.ask(path, body, wait, patience)
+            finally:
+                took = now() - sent
+                self._we_paused = took > 1.5 * (wait + patience)
+            text = await within(max(patience, PATIENCE), exchange.rest())
+            answer = {} if skips else json.loads(text)
+            if not isinstance(answer, dict) or expects not in text:
+                raise ValueError("the body is no relay's")
+        # A wait that news has ended tells nothing about the round trip.
+        if took >= wait and not self._we_paused:
+            self._round_trip = (self._round_trip + took - wait) / 2
+            self.relays.round_trip = self._round_trip
+        self.succeeded()
+        return with_bytes(answer)
+
+    async def call(self, path: str, fields: Fields, wait: float,
+                   timeout: float) -> Any:
+        """Repeats a request until it is answered, or the time is over."""
+        deadline = now() + wait + timeout
+        self._is_call, unknown = True, None
+        while True:
+            began = now()
+            try:
+                return await self.post(path, fields, wait=wait,
+                                       deadline=deadline)
+            except asyncio.CancelledError:
+                # Otherwise callers with short timeouts stay at a silent relay.
+                if self._exchange and now() - began > wait + SUSPECT:
+                    self.relays.leave(self._relay, self._exchange.connection)
+                raise
+            except BatonError as error:
+                unknown = error if error.status == 'UNKNOWN' else unknown
+                await self.retry(error)
+                if now() >= deadline:
+                    raise unknown or error
+
+    async def retry(self, error: Exception, insists: bool = False) -> None:
+        """Takes the next relay, and pauses once all of them have failed. Raises
+        an error that a repeat can't cure, unless the caller `insists`."""
+        relays, exchange = self.relays, self._exchange
+        if isinstance(error, BatonError) and error.code == 401:
+            self._tokens.discard()
+            if not self._token_refused:
+                self._token_refused = True  # it may have expired on its way
+                return
+        shown = isinstance(error, NoToken) and error.__cause__ or error
+        if not insists and not self._outlasts(error):
+            raise shown
+        if exchange and exchange.timed_out:
+            self._backoff *= 2
+            relays.close_idle()
+        if self._we_paused:
+            return  # the timeout says nothing about the relay
+        relays.report(shown)
+        if exchange:
+            self._relay = relays.leave(self._relay, exchange.connection)
+        self._failures += 1
+        if self._failures >= len(relays.pools) or not exchange:
+            await asyncio.sleep(min(0.05 * self._failures, 0.5)
+                                * random.uniform(0.5, 1))
+
+    def _outlasts(self, error: Exception) -> bool:
+        """Until the client's first success, an error may mean a wrong URL or
+        token."""
+        relays = self.relays
+        awaits_token = (relays.has_succeeded and not self._is_call
+                        and callable(relays.token))
+        if isinstance(error, NoToken):
+            return awaits_token or not error.__cause__
+        if isinstance(error, ForeignAnswer):
+            passing = self._has_succeeded or (relays.has_succeeded
+                                              and passes(error))
+        elif code_of(error) == 401:
+            passing = awaits_token
+        else:
+            return passes(error)
+        self._refusals += 1
+        return passing or self._refusals < len(relays.pools)
