@@ -74,6 +74,11 @@ static bool copy_options(struct transport *t, const struct transport_options *o)
 static bool make_self(struct transport *t, const struct transport_options *o,
                       char *error, size_t error_bytes)
 {
+    const char *fault = t->secret.n > 0 ? tls_library_fault() : NULL;
+    if (fault != NULL) {
+        (void)snprintf(error, error_bytes, "%s", fault);
+        return false;
+    }
     t->self = (struct hello){
         .version = PROTOCOL_VERSION,
         .cluster = o->cluster,

@@ -15,6 +15,8 @@
 /* A machine whose clock is behind ours accepts a new certificate, too. */
 #define BACKDATED_S (24L * 3600)
 #define SERIAL_BITS 127
+/* With an empty passphrase, OpenSSL doesn't ask for one. */
+#define NO_PASSPHRASE ((char[]){""})
 
 /* A certificate before its signature. A failed step clears `good`. */
 struct cert_draft {
@@ -28,7 +30,7 @@ static X509 *first_in(const char *text)
 {
     BIO *pem = BIO_new_mem_buf(text, -1);
     ASSERT(pem != NULL);
-    X509 *x = PEM_read_bio_X509(pem, NULL, NULL, NULL);
+    X509 *x = PEM_read_bio_X509(pem, NULL, NULL, NO_PASSPHRASE);
     BIO_free(pem);
     return x;
 }
@@ -131,8 +133,7 @@ void cert_issuer_open(struct setup *s, const char *path,
     BIO *pem = BIO_new_mem_buf(text.text, -1);
     ASSERT(pem != NULL);
     out->certificate = first_in(text.text);
-    /* With an empty passphrase, OpenSSL doesn't ask for one. */
-    out->key = PEM_read_bio_PrivateKey(pem, NULL, NULL, (char[]){""});
+    out->key = PEM_read_bio_PrivateKey(pem, NULL, NULL, NO_PASSPHRASE);
     BIO_free(pem);
     file_free(&text);
     if (out->certificate == NULL || out->key == NULL ||
@@ -222,8 +223,10 @@ bool cert_is_signed(const char *text, const char *authorities)
     ASSERT(pem != NULL);
     bool found = false;
     while (x != NULL && !found &&
-           (authority = PEM_read_bio_X509(pem, NULL, NULL, NULL)) != NULL) {
-        found = X509_verify(x, X509_get0_pubkey(authority)) == 1;
+           (authority = PEM_read_bio_X509(pem, NULL, NULL, NO_PASSPHRASE)) !=
+               NULL) {
+        EVP_PKEY *key = X509_get0_pubkey(authority);
+        found = key != NULL && X509_verify(x, key) == 1;
         X509_free(authority);
     }
     BIO_free(pem);

@@ -73,6 +73,11 @@ static bool read_tokens(struct http_guard *g, struct http_guard_fault *out)
     uint32_t line = 0;
     out->setting = "http-token-file";
     g->tokens_stamp = file_stamp(path);
+    const char *fault = tls_library_fault();
+    if (fault != NULL) {
+        (void)snprintf(out->why, sizeof out->why, "%s", fault);
+        return false;
+    }
     if (!file_read(path, limit, &file,
                    (struct file_error){out->why, sizeof out->why})) {
         return false;

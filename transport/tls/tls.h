@@ -85,7 +85,11 @@ const char *tls_public_fault(const struct tls_public *p);
 /* Returns when it expires, in seconds since 1970; 0 for NULL. */
 uint64_t tls_public_ends_s(const struct tls_public *p);
 
-/* Checks a file of authorities that libcurl will read at each connection. */
+/* OpenSSL's configuration can take all algorithms away. Returns a sentence
+ * about that, or NULL: hashes and HMACs then fail only without memory. */
+const char *tls_library_fault(void);
+
+/* Checks a file of authorities that libcurl will read. */
 MUST_USE bool tls_check_authorities(const char *path, char why[TLS_WHY_BYTES]);
 
 /* Returns how many sessions of this process failed for a reason that

@@ -27,6 +27,10 @@ struct tls_public {
 MUST_USE bool tls_load(const struct tls_files *files, struct tls_loaded *out,
                        const char **out_wrong, char why[TLS_WHY_BYTES]);
 void tls_unload(struct tls_loaded *l);
+/* Begins a connection with the context of a tls_public, and first replaces an
+ * expired key of its session tickets. Only for the thread of the handshakes,
+ * which alone uses that key. NULL: no memory. */
+MUST_USE SSL *tls_public_new(SSL_CTX *context, uint64_t now_s);
 
 /* --- tls.c. Begins a connection with the current certificate. NULL: no
  * memory. */

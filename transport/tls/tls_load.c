@@ -2,6 +2,7 @@
  * before peers do. */
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <openssl/rand.h>
 #include <openssl/x509_vfy.h>
 #include <openssl/x509v3.h>
 #include <stdarg.h>
@@ -13,6 +14,11 @@
 #include "host/settings/file.h"
 #include "transport/tls/tls_inner.h"
 #include "transport/tls/tls_thread.h"
+
+#define CHECK_CONFIGURATION "check openssl.cnf, or the file in OPENSSL_CONF"
+/* A stolen key of tickets opens the recorded TLS 1.2 sessions of this time. A
+ * new key costs each returning client one full handshake. */
+#define TICKET_KEY_S (6 * 3600)
 
 /* Writes a message that names the file, and returns false. */
 static bool wrong(char why[TLS_WHY_BYTES], const char *format, ...)
@@ -27,7 +33,13 @@ static bool wrong(char why[TLS_WHY_BYTES], const char *format, ...)
     return false;
 }
 
-/* Refuses keys with a passphrase, since a service can't ask for it. */
+static const char *last_reason(void)
+{
+    const char *text = ERR_reason_error_string(ERR_peek_last_error());
+    return text != NULL ? text : "no reason is known";
+}
+
+/* Refuses blocks with a passphrase, since a service can't ask for it. */
 static int no_passphrase(char *buffer, int bytes, int writing, void *arg)
 {
     (void)buffer;
@@ -83,7 +95,7 @@ static uint32_t add_blocks(X509_STORE *store, BIO *pem,
             (void)snprintf(skipped, TLS_WHY_BYTES,
                            "certificate %u of the authorities can't be used: "
                            "%s",
-                           i, ERR_reason_error_string(ERR_peek_last_error()));
+                           i, last_reason());
         }
         OPENSSL_free(name);
         OPENSSL_free(header);
@@ -153,72 +165,68 @@ static bool load_authorities(X509_STORE *store, const char *path,
                              path);
 }
 
-enum tls_own {
-    TLS_OWN, /* the context has certificate, chain and key */
-    TLS_NO_CERTIFICATE,
-    TLS_NO_KEY,
-    TLS_OTHER_KEY,
-};
-
-/* Reads PEM texts; `cert` and `key` may be the same. */
-static enum tls_own use_own(SSL_CTX *context, const char *cert, const char *key)
+/* OpenSSL judges the key and the signature of each certificate by its security
+ * level. */
+static bool use_chain(SSL_CTX *context, BIO *pem, const char *path,
+                      char why[TLS_WHY_BYTES])
 {
-    BIO *certs = BIO_new_mem_buf(cert, -1);
-    BIO *keys = BIO_new_mem_buf(key, -1);
-    ASSERT(certs != NULL && keys != NULL);
-    X509 *own = PEM_read_bio_X509(certs, NULL, NULL, NULL);
-    EVP_PKEY *its_key =
-        PEM_read_bio_PrivateKey(keys, NULL, no_passphrase, NULL);
-    enum tls_own result = own == NULL       ? TLS_NO_CERTIFICATE
-                          : its_key == NULL ? TLS_NO_KEY
-                                            : TLS_OWN;
-    if (result == TLS_OWN && (SSL_CTX_use_certificate(context, own) != 1 ||
-                              SSL_CTX_use_PrivateKey(context, its_key) != 1)) {
-        result = TLS_OTHER_KEY;
+    uint32_t n = 0;
+    X509 *x = NULL;
+    while ((x = PEM_read_bio_X509(pem, NULL, no_passphrase, NULL)) != NULL) {
+        const long used = n++ == 0 ? SSL_CTX_use_certificate(context, x)
+                                   : SSL_CTX_add1_chain_cert(context, x);
+        X509_free(x);
+        if (used != 1) {
+            return wrong(why, "%s: certificate %u can't be used: %s", path, n,
+                         last_reason());
+        }
     }
-    X509_free(own);
-    EVP_PKEY_free(its_key);
-    X509 *more = NULL;
-    while (result == TLS_OWN &&
-           (more = PEM_read_bio_X509(certs, NULL, NULL, NULL)) != NULL) {
-        const long added = SSL_CTX_add0_chain_cert(context, more);
-        ASSERT(added == 1);
-    }
-    BIO_free(certs);
-    BIO_free(keys);
-    ERR_clear_error();
-    return result;
+    return n > 0 || wrong(why, "%s: expected a certificate in PEM", path);
 }
 
-static bool load_own(SSL_CTX *context, const char *cert, const char *key,
-                     char why[TLS_WHY_BYTES])
+static bool use_key(SSL_CTX *context, BIO *pem, const char *path,
+                    char why[TLS_WHY_BYTES])
 {
-    struct file_text certs;
-    struct file_text keys;
-    if (!read_pem(cert, &certs, why)) {
-        return false;
-    }
-    if (!read_pem(key, &keys, why)) {
-        file_free(&certs);
-        return false;
-    }
-    const enum tls_own own = use_own(context, certs.text, keys.text);
-    file_free(&certs);
-    file_free(&keys);
-    switch (own) {
-    case TLS_OWN:
-        break;
-    case TLS_NO_CERTIFICATE:
-        return wrong(why, "%s: expected a certificate in PEM", cert);
-    case TLS_NO_KEY:
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(pem, NULL, no_passphrase, NULL);
+    if (key == NULL) {
         return wrong(why,
                      "%s: expected the certificate's key in PEM, without a "
                      "passphrase",
-                     key);
-    case TLS_OTHER_KEY:
-        return wrong(why, "%s: the key isn't that of the certificate", key);
+                     path);
     }
-    return true;
+    /* A context has a certificate for each type of key. It would accept a key
+     * of another type, and then have no current certificate. */
+    const bool fits =
+        X509_check_private_key(SSL_CTX_get0_certificate(context), key) == 1 &&
+        SSL_CTX_use_PrivateKey(context, key) == 1;
+    EVP_PKEY_free(key);
+    return fits ||
+           wrong(why, "%s: the key isn't that of the certificate", path);
+}
+
+static bool load_part(SSL_CTX *context, const char *path,
+                      bool (*use)(SSL_CTX *, BIO *, const char *, char *),
+                      char why[TLS_WHY_BYTES])
+{
+    struct file_text file;
+    if (!read_pem(path, &file, why)) {
+        return false;
+    }
+    BIO *pem = BIO_new_mem_buf(file.text, (int)file.n);
+    ASSERT(pem != NULL);
+    const bool good = use(context, pem, path, why);
+    BIO_free(pem);
+    file_free(&file);
+    ERR_clear_error();
+    return good;
+}
+
+/* `cert` and `key` may be the same file. */
+static bool load_own(SSL_CTX *context, const char *cert, const char *key,
+                     char why[TLS_WHY_BYTES])
+{
+    return load_part(context, cert, use_chain, why) &&
+           load_part(context, key, use_key, why);
 }
 
 static uint64_t seconds_of(const ASN1_TIME *time)
@@ -321,11 +329,25 @@ static void prefer_cheap_cipher(SSL_CTX *context)
     }
 }
 
-static SSL_CTX *context_of(const SSL_METHOD *method)
+const char *tls_library_fault(void)
+{
+    uint8_t hash[SHA256_DIGEST_LENGTH];
+    tls_start();
+    const bool works = SHA256((const uint8_t *)"", 0, hash) != NULL;
+    ERR_clear_error();
+    return works ? NULL : "OpenSSL offers no SHA-256: " CHECK_CONFIGURATION;
+}
+
+/* NULL: `why` has a sentence. */
+static SSL_CTX *context_of(const SSL_METHOD *method, char why[TLS_WHY_BYTES])
 {
     tls_start();
     SSL_CTX *context = SSL_CTX_new(method);
-    ASSERT(context != NULL);
+    if (context == NULL) {
+        (void)wrong(why, "OpenSSL offers no TLS (%s): " CHECK_CONFIGURATION,
+                    last_reason());
+        return NULL;
+    }
     (void)SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
     /* Idle connections hold no buffers. */
     (void)SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
@@ -358,8 +380,8 @@ struct tls_public *tls_public_open(const char *cert_file, const char *key_file,
 {
     struct tls_public *p = calloc(1, sizeof *p);
     ASSERT(p != NULL);
-    p->context = context_of(TLS_server_method());
-    if (!load_own(p->context, cert_file, key_file, why)) {
+    p->context = context_of(TLS_server_method(), why);
+    if (p->context == NULL || !load_own(p->context, cert_file, key_file, why)) {
         tls_public_close(p);
         return NULL;
     }
@@ -378,6 +400,19 @@ struct tls_public *tls_public_open(const char *cert_file, const char *key_file,
                     from, until);
     }
     return p;
+}
+
+/* The context's own data is the time at which its key expires. */
+SSL *tls_public_new(SSL_CTX *context, uint64_t now_s)
+{
+    uint8_t key[80]; /* its name, and the secrets for HMAC and AES */
+    if (now_s >= (uintptr_t)SSL_CTX_get_app_data(context) &&
+        RAND_priv_bytes(key, sizeof key) == 1 &&
+        SSL_CTX_set_tlsext_ticket_keys(context, key, sizeof key) == 1) {
+        (void)SSL_CTX_set_app_data(context, (uintptr_t)(now_s + TICKET_KEY_S));
+    }
+    OPENSSL_cleanse(key, sizeof key);
+    return SSL_new(context);
 }
 
 void tls_public_close(struct tls_public *p)
@@ -402,9 +437,11 @@ bool tls_load(const struct tls_files *files, struct tls_loaded *out,
               const char **out_wrong, char why[TLS_WHY_BYTES])
 {
     struct tls_loaded l = {
-        .server = files->foreign ? NULL : context_of(TLS_server_method()),
-        .client = context_of(TLS_client_method())};
-    if ((l.server != NULL &&
+        .server = files->foreign ? NULL : context_of(TLS_server_method(), why),
+        .client = context_of(TLS_client_method(), why)};
+    *out_wrong = files->ca;
+    if (l.client == NULL || (l.server == NULL && !files->foreign) ||
+        (l.server != NULL &&
          !fill(l.server, files, l.skipped, out_wrong, why)) ||
         !fill(l.client, files, l.skipped, out_wrong, why)) {
         tls_unload(&l);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "host/system_clock.h"
 #include "transport/tls/tls_inner.h"
 #include "transport/tls/tls_thread.h"
 
@@ -271,7 +272,9 @@ static bool make_ssl(struct tls_session *s)
 {
     const bool dials = s->role == TLS_DIALS;
     s->ssl =
-        s->identity != NULL ? tls_new(s->identity, !dials) : SSL_new(s->public);
+        s->identity != NULL
+            ? tls_new(s->identity, !dials)
+            : tls_public_new(s->public, system_clock_ms(CLOCK_BOOTTIME) / 1000);
     BIO *bio = s->ssl == NULL ? NULL : BIO_new(method);
     if (bio == NULL) {
         return false;

@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 
 #include "transport/internal.h"
+#include "transport/tls/tls_inner.h"
 #include "transport/tls/tls_thread.h"
 
 static void await(sem_t *s)
@@ -227,6 +228,26 @@ static void a_browser_needs_no_certificate(void **state)
     struct bytes wire = take_sent(&server);
     assert_int_equal(tls_session_read(client.session, &wire, got, 8), 4);
     free_both(&client, &server);
+}
+
+static void the_key_of_tickets_lasts_six_hours(void **state)
+{
+    (void)state;
+    static const uint64_t times_s[] = {100, 99 + 6 * 3600, 100 + 6 * 3600};
+    uint8_t keys[countof(times_s)][80];
+    char why[TLS_WHY_BYTES];
+    struct tls_public *p =
+        tls_public_open(in_dir("good.crt"), in_dir("good.key"), why);
+    assert_non_null(p);
+    for (size_t i = 0; i < countof(times_s); i++) {
+        SSL_free(tls_public_new(p->context, times_s[i]));
+        assert_int_equal(
+            SSL_CTX_get_tlsext_ticket_keys(p->context, keys[i], sizeof keys[i]),
+            1);
+    }
+    assert_memory_equal(keys[0], keys[1], sizeof keys[0]);
+    assert_memory_not_equal(keys[1], keys[2], sizeof keys[0]);
+    tls_public_close(p);
 }
 
 /* --- the thread ----------------------------------------------------------- */
@@ -467,6 +488,7 @@ int main(void)
         cmocka_unit_test(a_damaged_record_ends_the_session),
         cmocka_unit_test(both_sides_say_why),
         cmocka_unit_test(a_browser_needs_no_certificate),
+        cmocka_unit_test(the_key_of_tickets_lasts_six_hours),
         cmocka_unit_test(peers_and_later_steps_pass_a_crowd),
         cmocka_unit_test(handshakes_stall_no_connection),
         cmocka_unit_test(strangers_make_way_for_a_client),
