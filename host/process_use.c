@@ -43,16 +43,19 @@ static uint64_t bytes_after(const char *text, const char *name)
 
 /* `path` is a group's folder, whose first root_n bytes are the folder of the
  * top group. A container may see only the top one. Shortens `path`. */
-static uint64_t lowest_upwards(char *path, size_t root_n, const char *file)
+static uint64_t lowest_upwards(char *path, size_t root_n,
+                               const char *const *files)
 {
     uint64_t lowest = UINT64_MAX;
     for (;;) {
-        char name[PATH_BYTES + 32];
-        char text[TEXT_BYTES];
-        (void)snprintf(name, sizeof name, "%s/%s", path, file);
-        read_text(name, text);
-        const uint64_t limit = strtoull(text, NULL, 10); /* 0 for "max" */
-        lowest = limit == 0 ? lowest : min_u64(lowest, limit);
+        for (const char *const *file = files; *file != NULL; file++) {
+            char name[PATH_BYTES + 32];
+            char text[TEXT_BYTES];
+            (void)snprintf(name, sizeof name, "%s/%s", path, *file);
+            read_text(name, text);
+            const uint64_t limit = strtoull(text, NULL, 10); /* 0 for "max" */
+            lowest = limit == 0 ? lowest : min_u64(lowest, limit);
+        }
         char *slash = strrchr(path + root_n, '/');
         if (slash == NULL) {
             return lowest;
@@ -63,13 +66,14 @@ static uint64_t lowest_upwards(char *path, size_t root_n, const char *file)
 
 uint64_t process_use_group_limit(const char *root, const char *groups)
 {
-    /* Version 1 comes first: a machine with both limits memory there. */
+    /* Version 1 comes first: a machine with both limits memory there. Above
+     * memory.high, the kernel throttles a process almost to a halt. */
     static const struct {
         const char *mark;
         const char *folder;
-        const char *file;
-    } versions[] = {{":memory:", "/memory", "memory.limit_in_bytes"},
-                    {"0::", "", "memory.max"}};
+        const char *files[3];
+    } versions[] = {{":memory:", "/memory", {"memory.limit_in_bytes"}},
+                    {"0::", "", {"memory.max", "memory.high"}}};
     for (size_t i = 0; i < countof(versions); i++) {
         const char *group = strstr(groups, versions[i].mark);
         if (group == NULL) {
@@ -83,7 +87,7 @@ uint64_t process_use_group_limit(const char *root, const char *groups)
         if (n > 0 && (size_t)n < sizeof path) {
             return lowest_upwards(path,
                                   strlen(root) + strlen(versions[i].folder),
-                                  versions[i].file);
+                                  versions[i].files);
         }
     }
     return UINT64_MAX;

@@ -40,16 +40,24 @@ static void test_the_lowest_limit_counts(void **state)
 {
     (void)state;
     static const char *const files[][2] = {
-        {"a", NULL},      {"a/memory.max", "2000\n"},
-        {"a/free", NULL}, {"a/free/memory.max", "max\n"},
-        {"a/low", NULL},  {"a/low/memory.max", "1000\n"},
-        {"memory", NULL}, {"memory/memory.limit_in_bytes", "3000\n"},
+        {"a", NULL},
+        {"a/memory.max", "2000\n"},
+        {"a/free", NULL},
+        {"a/free/memory.max", "max\n"},
+        {"a/low", NULL},
+        {"a/low/memory.max", "1000\n"},
+        {"a/low/memory.high", "max\n"},
+        {"a/slow", NULL},
+        {"a/slow/memory.high", "500\n"},
+        {"memory", NULL},
+        {"memory/memory.limit_in_bytes", "3000\n"},
     };
     static const struct {
         const char *groups;
         uint64_t limit;
     } cases[] = {
         {"0::/a/low\n", 1000},
+        {"0::/a/slow/child\n", 500},
         {"0::/a/free\n", 2000},
         {"0::/\n", UINT64_MAX},
         {"", UINT64_MAX},
