@@ -55,7 +55,11 @@ static void give_up(struct baton *b, struct call *c)
     if (status == BATON_UNKNOWN) {
         (void)snprintf(text, sizeof text, "no answer in time: " MAYBE_DONE);
     } else if (c->place == PLACE_NODE) {
-        (void)snprintf(text, sizeof text, "no answer in time");
+        const struct client_link *l = &b->links[c->node];
+        const bool unresolved =
+            !l->up && strstr(l->why, LINK_UNRESOLVED) != NULL;
+        (void)snprintf(text, sizeof text, "%s",
+                       unresolved ? LINK_UNRESOLVED : "no answer in time");
     } else if (!links_any_up(b)) {
         (void)snprintf(text, sizeof text,
                        "nobody reachable in time (%s); nothing was done", last);
@@ -423,7 +427,9 @@ void attempts_link_down(struct baton *b, uint32_t at, const char *why)
     uint64_t now_ms = client_now_ms();
     b->calls.changed = true;
     for (struct call *c = next_open(b, NULL); c != NULL; c = next_open(b, c)) {
-        if (c->place == PLACE_NODE && c->node == at) {
+        /* A slow lookup says nothing about the node. */
+        if (c->place == PLACE_NODE && c->node == at &&
+            strstr(why, LINK_UNRESOLVED) == NULL) {
             answer_set(&c->answer, BATON_UNAVAILABLE, why);
             finish(b, c);
             continue;

@@ -19,4 +19,12 @@ static inline uint64_t system_clock_ms(clockid_t id)
     return system_clock_us(id) / 1000u;
 }
 
+/* Returns the clock's time after `ms`, for a wait with a deadline. */
+static inline struct timespec system_clock_in(clockid_t id, uint64_t ms)
+{
+    const uint64_t us = system_clock_us(id) + ms * 1000u;
+    return (struct timespec){(time_t)(us / 1000000u),
+                             (long)(us % 1000000u) * 1000};
+}
+
 #endif

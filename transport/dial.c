@@ -367,6 +367,17 @@ static void drain_inbox(struct link_loop *loop)
     }
 }
 
+/* The lookup and the connection each get dial_ms. */
+static void expire(struct link *l, uint64_t now_ms)
+{
+    uint64_t resolved_ms = 0;
+    if (l->dialer != NULL && !net_dial_resolved(l->dialer, &resolved_ms)) {
+        end(l, BATON_UNAVAILABLE, "%s: " LINK_UNRESOLVED, l->address);
+    } else if (resolved_ms == 0 || now_ms >= resolved_ms + l->loop->o.dial_ms) {
+        end(l, BATON_UNAVAILABLE, "%s didn't answer in time", l->address);
+    }
+}
+
 static void sweep(struct link_loop *loop)
 {
     uint64_t now = host_now_ms();
@@ -380,7 +391,7 @@ static void sweep(struct link_loop *loop)
         next = list_after(&loop->starting, n);
         struct link *l = LIST_OWNER(n, struct link, in_state);
         if (now >= l->deadline_ms) {
-            end(l, BATON_UNAVAILABLE, "%s didn't answer in time", l->address);
+            expire(l, now);
         }
     }
 }

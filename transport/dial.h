@@ -134,5 +134,7 @@ const char *link_why(const struct link *l);
 int link_status(const struct link *l);
 /* In that message, this marks a likely fault in the settings for TLS. */
 #define LINK_NO_TLS ": no TLS connection: "
+/* In link_why() if the lookup of the name goes on, for a later link. */
+#define LINK_UNRESOLVED "no name server has answered yet"
 
 #endif

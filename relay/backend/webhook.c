@@ -19,16 +19,17 @@
 #include "host/settings/file.h"
 #include "proto/list.h"
 #include "proto/text/digits.h"
-#include "relay/token/token_fetch.h"
+#include "relay/http_client.h"
 
 #define ATTEMPTS_MAX     8
 #define FIRST_RETRY_MS   1000
 #define RUNNING_MAX      16
-#define CONNECT_MS       5000L
 #define WHOLE_MS         10000
 #define IDLE_MS          60000
 #define SECRET_BYTES_MIN 32
 #define SECRET_BYTES_MAX 4096
+/* libcurl 7.88 sets no timer for the address that follows a silent one. */
+#define RUNNING_POLL_MS 100
 /* A stopping relay has only its drain window for the whole queue. */
 #define RUNNING_STOPPING_MAX 64
 /* A receiver's wrong date must not keep a call in the queue for days. */
@@ -43,14 +44,18 @@ struct hook_call {
     struct webhook_errand *errand; /* NULL: the webhook does the retries */
     struct webhook_subject subject;
     const char *namespace_name; /* stored behind the body */
-    struct curl_slist *headers; /* of the current attempt */
     size_t response_bytes_max;  /* 0: its body is ignored */
+    /* These three belong to the current attempt. */
+    struct curl_slist *headers;
+    struct curl_slist *addresses;
+    CURLSH *pool;
     char body[];
 };
 
 struct webhook {
     struct webhook_options o;
-    bool local; /* the URL names this machine */
+    struct http_client *client;
+    CURLSH *pool; /* the connections for new attempts; NULL: none yet */
     CURLM *multi;
     int news_fd;
     uint64_t told_ms; /* earliest time to log again */
@@ -114,7 +119,9 @@ static void end_attempt(struct webhook *w, struct hook_call *call,
                         const char *why, int64_t retry_after_s)
 {
     curl_slist_free_all(call->headers);
+    curl_slist_free_all(call->addresses);
     call->headers = NULL;
+    call->addresses = NULL;
     list_remove(&call->node);
     w->running--;
     if (call->errand != NULL) {
@@ -196,24 +203,39 @@ static bool set_up(const struct webhook *w, CURL *curl, struct hook_call *call)
 {
     return curl_easy_setopt(curl, CURLOPT_URL, w->o.url) == 0 &&
            curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https") == 0 &&
-           /* A proxy would resolve a loopback address to itself. */
-           (!w->local || curl_easy_setopt(curl, CURLOPT_PROXY, "") == 0) &&
-           (w->o.ca_file == NULL ||
-            (curl_easy_setopt(curl, CURLOPT_CAINFO, w->o.ca_file) == 0 &&
-             curl_easy_setopt(curl, CURLOPT_CAPATH, NULL) == 0)) &&
-           curl_easy_setopt(curl, CURLOPT_SSLVERSION,
-                            (long)CURL_SSLVERSION_TLSv1_2) == 0 &&
-           curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS) == 0 &&
+           http_client_set_up(w->client, curl, &call->addresses) &&
            curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)w->o.timeout_ms) ==
-               0 &&
-           curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L) == 0 &&
-           curl_easy_setopt(curl, CURLOPT_USERAGENT, "baton/" BATON_VERSION) ==
                0 &&
            curl_easy_setopt(curl, CURLOPT_HTTPHEADER, call->headers) == 0 &&
            curl_easy_setopt(curl, CURLOPT_POSTFIELDS, &call->body[0]) == 0 &&
            curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_body) == 0 &&
            curl_easy_setopt(curl, CURLOPT_WRITEDATA, (void *)call) == 0 &&
            curl_easy_setopt(curl, CURLOPT_PRIVATE, (void *)call) == 0;
+}
+
+static bool join_pool(struct webhook *w, CURL *curl, struct hook_call *call)
+{
+    if (w->pool == NULL && (w->pool = curl_share_init()) != NULL) {
+        (void)curl_share_setopt(w->pool, CURLSHOPT_SHARE,
+                                CURL_LOCK_DATA_CONNECT);
+    }
+    call->pool = w->pool;
+    return w->pool != NULL &&
+           curl_easy_setopt(curl, CURLOPT_SHARE, w->pool) == 0;
+}
+
+/* After a timeout, a NAT or a balancer may have forgotten all connections: the
+ * idle ones, and one of HTTP/2 that other attempts still use. So later attempts
+ * get a new pool. libcurl refuses to free the old one before its last attempt
+ * has ended. */
+static void leave_pool(struct webhook *w, CURLSH *pool, CURLcode result)
+{
+    if (result == CURLE_OPERATION_TIMEDOUT && pool == w->pool) {
+        w->pool = NULL;
+    }
+    if (pool != w->pool) {
+        (void)curl_share_cleanup(pool);
+    }
 }
 
 static void begin_attempt(struct webhook *w, struct hook_call *call)
@@ -223,6 +245,7 @@ static void begin_attempt(struct webhook *w, struct hook_call *call)
     list_append(&w->under_way, &call->node);
     w->running++;
     if (curl == NULL || !sign(w, call) || !set_up(w, curl, call) ||
+        !join_pool(w, curl, call) ||
         curl_multi_add_handle(w->multi, curl) != CURLM_OK) {
         curl_easy_cleanup(curl);
         end_attempt(w, call, "out of memory, or libcurl lacks something", 0);
@@ -282,8 +305,10 @@ static void take_results(struct webhook *w)
         }
         (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
         (void)curl_easy_getinfo(curl, CURLINFO_RETRY_AFTER, &retry_after_s);
+        http_client_note_result(w->client, curl);
         (void)curl_multi_remove_handle(w->multi, curl);
         curl_easy_cleanup(curl);
+        leave_pool(w, call->pool, code);
         (void)snprintf(why, sizeof why, "HTTP status %ld, expected 2xx",
                        status);
         end_attempt(w, call,
@@ -297,13 +322,17 @@ static void take_results(struct webhook *w)
 static void *run(void *arg)
 {
     struct webhook *w = arg;
+    http_client_resolve(w->client);
     for (;;) {
         int running = 0;
         (void)curl_multi_perform(w->multi, &running);
         (void)pthread_mutex_lock(&w->lock);
         take_results(w);
-        const uint64_t wait_ms = begin_due(w);
+        const uint64_t due_ms =
+            min_u64(begin_due(w), running > 0 ? RUNNING_POLL_MS : IDLE_MS);
         (void)pthread_mutex_unlock(&w->lock);
+        const uint64_t wait_ms =
+            min_u64(due_ms, http_client_refresh(w->client));
         (void)curl_multi_poll(w->multi, NULL, 0, (int)wait_ms, NULL);
     }
     return NULL;
@@ -364,13 +393,15 @@ struct webhook *webhook_open(const struct webhook_options *options, char *error,
     w->o.running_max = w->o.running_max == 0 ? RUNNING_MAX : w->o.running_max;
     w->o.timeout_ms = w->o.timeout_ms == 0 ? WHOLE_MS : w->o.timeout_ms;
     w->news_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    w->local = token_fetch_is_local(options->url);
+    w->client = http_client_open(
+        (struct http_client_options){options->url, options->ca_file});
     (void)pthread_mutex_init(&w->lock, NULL);
     list_init(&w->under_way);
     for (size_t i = 0; i < ATTEMPTS_MAX; i++) {
         list_init(&w->waiting[i]);
     }
-    if (w->news_fd >= 0 && webhook_read_secret(w, error, error_bytes) &&
+    if (w->news_fd >= 0 && w->client != NULL &&
+        webhook_read_secret(w, error, error_bytes) &&
         curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK &&
         (w->multi = curl_multi_init()) != NULL &&
         pthread_create(&thread, NULL, run, w) == 0) {
@@ -378,6 +409,7 @@ struct webhook *webhook_open(const struct webhook_options *options, char *error,
         return w;
     }
     (void)curl_multi_cleanup(w->multi);
+    http_client_close(w->client);
     if (w->news_fd >= 0) {
         (void)close(w->news_fd);
     }

@@ -1,6 +1,5 @@
 #include "relay/token/token_fetch.h"
 
-#include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,10 +8,10 @@
 #include <curl/curl.h>
 
 #include "proto/text/text.h"
+#include "relay/http_client.h"
 #include "relay/token/token_pace.h"
 
 #define BODY_BYTES_MAX (1024 * 1024)
-#define CONNECT_MS     5000L
 #define WHOLE_MS       10000L
 #define REDIRECTS_MAX  3L
 #define NAME_BYTES     256
@@ -39,27 +38,6 @@ static bool has_scheme(CURLU *parts, const char *scheme)
     return same;
 }
 
-static bool is_loopback(CURLU *parts)
-{
-    char *host = NULL;
-    struct in_addr four;
-    bool near =
-        curl_url_get(parts, CURLUPART_HOST, &host, 0) == 0 &&
-        (strcasecmp(host, "localhost") == 0 || strcmp(host, "[::1]") == 0 ||
-         (inet_pton(AF_INET, host, &four) == 1 &&
-          ntohl(four.s_addr) >> 24 == 127));
-    curl_free(host);
-    return near;
-}
-
-bool token_fetch_is_local(const char *url)
-{
-    CURLU *parts = parse(url);
-    const bool local = parts != NULL && is_loopback(parts);
-    curl_url_cleanup(parts);
-    return local;
-}
-
 const char *token_fetch_fault(const char *url)
 {
     const char *fault = NULL;
@@ -68,7 +46,7 @@ const char *token_fetch_fault(const char *url)
         (!has_scheme(parts, "https") && !has_scheme(parts, "http"))) {
         fault = "expected https://HOST/PATH, where the login service has its "
                 "JWKS";
-    } else if (!has_scheme(parts, "https") && !is_loopback(parts)) {
+    } else if (!has_scheme(parts, "https") && !http_client_is_loopback(parts)) {
         fault = "expected https://: with http://, others on the network could "
                 "replace the keys, so it works for this machine only";
     }
@@ -149,8 +127,7 @@ static void read_keys(const struct body *body, const char *name,
 
 /* --- the request ---------------------------------------------------------- */
 
-static bool set_up(CURL *curl, const struct token_fetch *from, CURLU *parts,
-                   struct body *body)
+static bool set_up(CURL *curl, CURLU *parts, struct body *body)
 {
     const bool safe = has_scheme(parts, "https");
     const char *scheme = safe ? "https" : "http";
@@ -160,19 +137,7 @@ static bool set_up(CURL *curl, const struct token_fetch *from, CURLU *parts,
            curl_easy_setopt(curl, CURLOPT_FOLLOWLOCATION, safe ? 1L : 0L) ==
                0 &&
            curl_easy_setopt(curl, CURLOPT_MAXREDIRS, REDIRECTS_MAX) == 0 &&
-           /* A proxy would resolve a loopback address to itself. */
-           (!is_loopback(parts) ||
-            curl_easy_setopt(curl, CURLOPT_PROXY, "") == 0) &&
-           (from->ca_file == NULL ||
-            (curl_easy_setopt(curl, CURLOPT_CAINFO, from->ca_file) == 0 &&
-             curl_easy_setopt(curl, CURLOPT_CAPATH, NULL) == 0)) &&
-           curl_easy_setopt(curl, CURLOPT_SSLVERSION,
-                            (long)CURL_SSLVERSION_TLSv1_2) == 0 &&
-           curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS) == 0 &&
            curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, WHOLE_MS) == 0 &&
-           curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L) == 0 &&
-           curl_easy_setopt(curl, CURLOPT_USERAGENT, "baton/" BATON_VERSION) ==
-               0 &&
            curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_body) == 0 &&
            curl_easy_setopt(curl, CURLOPT_WRITEDATA, body) == 0;
 }
@@ -208,18 +173,27 @@ void token_fetch(const struct token_fetch *from, struct token_fetched *out)
     struct body body = {malloc(BODY_BYTES_MAX), 0, false};
     CURLU *parts = parse(from->url);
     CURL *curl = curl_easy_init();
+    struct http_client *client = http_client_open(
+        (struct http_client_options){from->url, from->ca_file});
+    struct curl_slist *addresses = NULL;
     *out = (struct token_fetched){.keys = NULL};
+    if (client != NULL) {
+        http_client_resolve(client);
+    }
     if (parts != NULL) {
         show_address(parts, name);
     }
-    if (body.data != NULL && parts != NULL && curl != NULL &&
-        set_up(curl, from, parts, &body)) {
+    if (body.data != NULL && parts != NULL && curl != NULL && client != NULL &&
+        http_client_set_up(client, curl, &addresses) &&
+        set_up(curl, parts, &body)) {
         perform(curl, &body, name, out);
     } else {
         (void)snprintf(out->error, sizeof out->error,
                        "%s: out of memory, or libcurl lacks something", name);
     }
     curl_easy_cleanup(curl);
+    curl_slist_free_all(addresses);
+    http_client_close(client);
     curl_url_cleanup(parts);
     free(body.data);
 }

@@ -1,5 +1,5 @@
 /* token_fetch.h - gets the keys of a login service by one HTTPS request
- * (libcurl). Blocks for up to 10 s.
+ * (libcurl). Blocks for up to 11 s.
  *
  * http:// works only on this machine, without redirects. https:// follows up to
  * three redirects to https://. An answer has at most 1 MiB. The environment
@@ -11,9 +11,6 @@
 
 /* Returns why a URL isn't allowed, or NULL; static. */
 const char *token_fetch_fault(const char *url);
-
-/* True if the URL names this machine. */
-bool token_fetch_is_local(const char *url);
 
 struct token_fetch {
     const char *url;     /* checked by token_fetch_fault() */

@@ -2,6 +2,7 @@
 
 #include <netdb.h>
 #include <pthread.h>
+#include <resolv.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,25 +10,44 @@
 #include <sys/socket.h>
 
 #include "host/detached.h"
+#include "host/system_clock.h"
 #include "proto/text/address.h"
 
-/* One name being resolved. */
+/* A working name server answers sooner, and two such waits fit into the second
+ * that a client gives a lookup. */
+#define LATE_MS 400
+
+/* One name being resolved. The last of its threads frees it. */
 struct name_search {
     struct name_search *next;
     struct names_wait *waits;
+    pthread_cond_t settling;
+    uint32_t threads_n;
+    int servers_n; /* name servers that have had their turn */
+    bool settled;  /* it has addresses, or has failed */
     char host[HOST_BYTES_MAX + 1];
 };
 
-/* Guards the list. It is held while done() is called, so that names_forget()
+/* A name's recent addresses. */
+struct name_answer {
+    struct name_answer *next;
+    uint64_t until_ms;
+    struct names found;
+    char host[HOST_BYTES_MAX + 1];
+};
+
+/* Guards the lists. It is held while done() is called, so that names_forget()
  * knows whether it was. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct name_search *searches;
+static struct name_search *searches; /* until the system's lookup ends */
+static struct name_answer *answers;
 
 /* The searches' threads are gone, and one of them may have held the lock. */
 static void in_child(void)
 {
     lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
     searches = NULL;
+    answers = NULL;
 }
 
 __attribute__((constructor)) static void prepare_for_forks(void)
@@ -120,7 +140,92 @@ bool names_known(const char *host, struct names *out)
     return plain_host(host, plain) && look_up(plain, AI_NUMERICHOST, out) == 0;
 }
 
-/* --- asynchronous lookups ------------------------------------------------- */
+/* The resolver's state belongs to this thread. Returns false if the system has
+ * no such name server. */
+static bool begin_at_server(int server)
+{
+    if (res_init() != 0 || server >= _res.nscount) {
+        return false;
+    }
+    const struct sockaddr_in four = _res.nsaddr_list[server];
+    struct sockaddr_in6 *six = _res._u._ext.nsaddrs[server];
+    _res.nsaddr_list[server] = _res.nsaddr_list[0];
+    _res._u._ext.nsaddrs[server] = _res._u._ext.nsaddrs[0];
+    _res.nsaddr_list[0] = four;
+    _res._u._ext.nsaddrs[0] = six;
+    _res.options &= ~(unsigned long)RES_ROTATE;
+    return true;
+}
+
+/* --- with the lock held --------------------------------------------------- */
+
+/* NULL: there is none. Also frees the answers that have expired. */
+static struct name_answer *recent_answer(const char *host)
+{
+    const uint64_t now_ms = system_clock_ms(CLOCK_BOOTTIME);
+    struct name_answer *found = NULL;
+    for (struct name_answer **at = &answers; *at != NULL;) {
+        struct name_answer *a = *at;
+        if (now_ms >= a->until_ms) {
+            *at = a->next;
+            free(a);
+        } else {
+            found = strcmp(a->host, host) == 0 ? a : found;
+            at = &a->next;
+        }
+    }
+    return found;
+}
+
+/* A failed lookup has found no addresses, and ends the recent ones. */
+static void remember(const struct name_search *s, const struct names *found)
+{
+    struct name_answer *a = recent_answer(s->host);
+    if (a == NULL && (a = calloc(1, sizeof *a)) != NULL) {
+        memcpy(a->host, s->host, sizeof a->host);
+        a->next = answers;
+        answers = a;
+    }
+    if (a != NULL) {
+        a->found = *found;
+        a->until_ms =
+            found->n == 0 ? 0 : system_clock_ms(CLOCK_BOOTTIME) + NAMES_KEPT_MS;
+    }
+}
+
+static void answer(struct name_search *s, int error, const struct names *found)
+{
+    while (s->waits != NULL) {
+        struct names_wait *w = s->waits;
+        s->waits = w->next; /* done() may free it */
+        w->done(w, error, found);
+    }
+}
+
+static void answer_if_late(struct name_search *s)
+{
+    const struct name_answer *a =
+        s->servers_n > 1 ? recent_answer(s->host) : NULL;
+    if (a != NULL) {
+        answer(s, 0, &a->found);
+    }
+}
+
+static void settle(struct name_search *s, int error, const struct names *found)
+{
+    remember(s, found);
+    answer(s, error, found);
+    s->settled = true;
+    (void)pthread_cond_signal(&s->settling);
+}
+
+static void release(struct name_search *s)
+{
+    if (--s->threads_n == 0) {
+        (void)pthread_cond_destroy(&s->settling);
+        free(s);
+    }
+}
 
 static void unlist(const struct name_search *s)
 {
@@ -132,6 +237,8 @@ static void unlist(const struct name_search *s)
     *at = s->next;
 }
 
+/* --- asynchronous lookups ------------------------------------------------- */
+
 static void *search(void *arg)
 {
     struct name_search *s = arg;
@@ -139,13 +246,37 @@ static void *search(void *arg)
     int error = look_up(s->host, 0, &found);
     take_lock();
     unlist(s);
-    struct names_wait *next = NULL;
-    for (struct names_wait *w = s->waits; w != NULL; w = next) {
-        next = w->next; /* done() may free it */
-        w->done(w, error, &found);
-    }
+    settle(s, error, &found);
+    release(s);
     give_lock();
-    free(s);
+    return NULL;
+}
+
+static void *search_at_next_server(void *arg)
+{
+    struct name_search *s = arg;
+    const struct timespec until = system_clock_in(CLOCK_MONOTONIC, LATE_MS);
+    take_lock();
+    for (int late = 0; !s->settled && late == 0;) {
+        late = pthread_cond_clockwait(&s->settling, &lock, CLOCK_MONOTONIC,
+                                      &until);
+    }
+    if (!s->settled) {
+        const int server = s->servers_n++;
+        answer_if_late(s);
+        s->threads_n +=
+            s->servers_n < MAXNS && detached_start(search_at_next_server, s);
+        give_lock();
+        struct names found;
+        const bool has_found =
+            begin_at_server(server) && look_up(s->host, 0, &found) == 0;
+        take_lock();
+        if (has_found && !s->settled) {
+            settle(s, 0, &found);
+        }
+    }
+    release(s);
+    give_lock();
     return NULL;
 }
 
@@ -157,13 +288,16 @@ static struct name_search *start_search(const char *host)
         return NULL;
     }
     memcpy(s->host, host, strlen(host) + 1);
-    s->next = searches;
-    searches = s;
+    (void)pthread_cond_init(&s->settling, NULL);
+    s->servers_n = 1;
+    s->threads_n = 1;
     if (!detached_start(search, s)) {
-        unlist(s);
-        free(s);
+        release(s);
         return NULL;
     }
+    s->threads_n += detached_start(search_at_next_server, s);
+    s->next = searches;
+    searches = s;
     return s;
 }
 
@@ -181,6 +315,7 @@ bool names_find(struct names_wait *w, const char *host)
     if (s != NULL) {
         w->next = s->waits;
         s->waits = w;
+        answer_if_late(s);
     }
     give_lock();
     return s != NULL;

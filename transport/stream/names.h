@@ -1,11 +1,23 @@
 /* names.h - resolves host names. A name can have several addresses, and others
- * the next time, so nothing is cached.
+ * the next time, so each request asks the resolver.
  *
  *    names_find(wait, host) --a thread--> the system's resolver
  *                           --> wait->done(wait, error, found)
  *
  * A name server that doesn't answer blocks that thread, never a loop.
  * Simultaneous requests for one name share a thread.
+ *
+ * The resolver waits 5 s for a name server before it asks the next one, which
+ * is longer than most calls may take. So a lookup that is late gets help:
+ *
+ *    0 ms     the system's lookup
+ *    400 ms   the name's recent addresses answer, if it has any; another lookup
+ *             begins at the second name server
+ *    800 ms   another one at the third
+ *
+ * The first addresses win. Only the system's lookup can report a failure, since
+ * the other servers may not know private names. A lookup outlives its requests,
+ * so that a retry finds its result.
  *
  * Errors are getaddrinfo()'s, for gai_strerror(), and below 0. */
 #ifndef TRANSPORT_STREAM_NAMES_H
@@ -17,6 +29,8 @@
 #define NAMES_MAX 16
 /* The longest address, with its brackets. */
 #define NAMES_HOST_BYTES 64
+/* Addresses count as recent for this long, as in libcurl's cache. */
+#define NAMES_KEPT_MS 60000
 
 struct names {
     size_t n;
@@ -25,8 +39,8 @@ struct names {
 };
 
 struct names_wait {
-    /* Called on another thread; it must not call names.h. With error 0, `found`
-     * has at least one address. */
+    /* Called on another thread, or within names_find(); it must not call
+     * names.h. With error 0, `found` has at least one address. */
     void (*done)(struct names_wait *w, int error, const struct names *found);
     struct names_wait *next; /* private to names.c */
 };

@@ -106,6 +106,9 @@ bool net_is_nowhere(int error);
  * Never returns NULL: errors arrive in the inbox, too. */
 MUST_USE struct net_dialer *net_dial(struct inbox *inbox,
                                      const struct net_dial_options *o);
+/* False: the lookup of its name still runs. *out_at_ms is when that ended, or
+ * 0. */
+MUST_USE bool net_dial_resolved(struct net_dialer *d, uint64_t *out_at_ms);
 /* Call it before net_dialed() to take the result of a direct dial. NULL: it
  * failed, was cancelled, or is of another kind. */
 MUST_USE struct direct *net_dialed_direct(struct net_dialer *d);

@@ -57,6 +57,7 @@ struct dial {
     size_t hosts_n; /* number of hosts tried */
     size_t repeats_n;
     size_t repeated; /* the last attempt that was repeated */
+    uint64_t resolved_ms;
     bool looking;
     bool pausing;
     bool over;   /* no new attempts */
@@ -298,6 +299,7 @@ static void on_found(struct names_wait *w, int error, const struct names *found)
         (struct dial *)(void *)((char *)w - offsetof(struct dial, wait));
     take_lock(d);
     d->looking = false;
+    d->resolved_ms = host_now_ms();
     if (error != 0) {
         d->error = error;
     } else {
@@ -369,6 +371,16 @@ struct net_dialer *net_dial(struct inbox *inbox,
     post_if_done(d);
     give_lock(d);
     return &d->d;
+}
+
+bool net_dial_resolved(struct net_dialer *dialer, uint64_t *out_at_ms)
+{
+    struct dial *d = (struct dial *)(void *)dialer;
+    take_lock(d);
+    const bool resolved = !d->looking;
+    *out_at_ms = d->resolved_ms;
+    give_lock(d);
+    return resolved;
 }
 
 struct direct *net_dialed_direct(struct net_dialer *dialer)
