@@ -211,6 +211,9 @@ struct json_writer *cli_json_begin(void);
 void cli_json_end(void);
 /* cli_policy.c: writes the policy's fields as `policy set` reads them. */
 void cli_json_policy(struct json_writer *w, const Pb__Policy *p);
+/* Returns a client's text, such as a key or a reason, in the form of
+ * utf8_show(); static. */
+const char *cli_shown(const char *text);
 /* Returns "acme/alice/laptop"; static. */
 const char *cli_path(const Pb__Path *path);
 /* In a room, writes the field `user` for a member's device. */

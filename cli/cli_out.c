@@ -47,7 +47,7 @@ void cli_table_add(struct cli_table *t, const char *format, ...)
         t->cells = realloc(t->cells, t->cells_max * sizeof *t->cells);
         ASSERT(t->cells != NULL);
     }
-    t->cells[t->cells_n] = strdup(text);
+    t->cells[t->cells_n] = strdup(cli_shown(text));
     ASSERT(t->cells[t->cells_n] != NULL);
     t->cells_n++;
 }
@@ -151,6 +151,13 @@ void cli_json_member(struct json_writer *w, const char *group,
         json_key(w, "user");
         json_text(w, user);
     }
+}
+
+const char *cli_shown(const char *text)
+{
+    static char shown[4096];
+    utf8_show(codec_text(text), shown, sizeof shown);
+    return shown;
 }
 
 const char *cli_path(const Pb__Path *path)

@@ -74,7 +74,7 @@ static void leader_text(const Pb__LeaderResult *l, uint64_t revision)
                  cli_enum(&pb__grant_reason__descriptor, (int)l->reason),
                  l->handing_over ? ", being handed over" : "");
     if (l->relay[0] != '\0') {
-        (void)printf("relay     %s\n", l->relay);
+        (void)printf("relay     %s\n", cli_shown(l->relay));
     }
     (void)printf("revision  %llu\n", (unsigned long long)revision);
 }
@@ -347,7 +347,7 @@ static void explain_part(struct cli_table *t, const Pb__ScorePart *p)
 static void explain_text(const Pb__ExplainResult *x)
 {
     (void)printf("%s  epoch %llu  %s\n", cli_path(x->scope),
-                 (unsigned long long)x->epoch, x->why);
+                 (unsigned long long)x->epoch, cli_shown(x->why));
     if (x->n_candidates == 0) {
         (void)printf("no candidates\n");
         return;

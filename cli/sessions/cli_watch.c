@@ -196,7 +196,7 @@ static void event_text(const Pb__Event *e, uint64_t revision)
         (void)printf("  waits for the former holder");
     }
     if (e->text[0] != '\0') {
-        (void)printf("  %s", e->text);
+        (void)printf("  %s", cli_shown(e->text));
     }
     author_text(e);
     if (e->actor[0] != '\0') {

@@ -169,7 +169,7 @@ static void print_change(const struct cli *c, const char *what,
         return;
     }
     (void)printf("%-10llu %-8s %s%s%s\n", (unsigned long long)v->revision, what,
-                 v->key, v->deleted ? "" : "  ",
+                 cli_shown(v->key), v->deleted ? "" : "  ",
                  v->deleted ? "" : cli_version_text(v));
 }
 

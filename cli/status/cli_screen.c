@@ -115,7 +115,8 @@ static struct glyph take_glyph(struct bytes *text)
     uint32_t point = 0;
     const size_t n = utf8_next(*text, &point);
     const int width = n == 0 ? -1 : uc_width(point, "UTF-8");
-    const bool safe = width >= 0 && !uc_is_property_bidi_control(point);
+    const bool safe = width >= 0 && utf8_is_printable(point) &&
+                      !uc_is_property_bidi_control(point);
     const struct glyph g = {safe ? (struct bytes){text->data, n}
                                  : codec_text("?"),
                             safe ? width : 1};

@@ -116,8 +116,8 @@ void json_array_end(struct json_writer *w)
     end(w, ']');
 }
 
-/* Escapes an ASCII character that a JSON string can't contain. */
-static void put_escape(struct json_writer *w, uint8_t c)
+/* Escapes a quote, a backslash, or a character that isn't printable. */
+static void put_escape(struct json_writer *w, uint32_t c)
 {
     char short_form = 0;
     switch (c) {
@@ -148,9 +148,10 @@ static void put_escape(struct json_writer *w, uint8_t c)
         put_char(w, short_form);
         return;
     }
-    put(w, "\\u00", 4);
-    put_char(w, hex_digits[c >> 4]);
-    put_char(w, hex_digits[c & 15]);
+    put(w, "\\u", 2);
+    for (int shift = 12; shift >= 0; shift -= 4) {
+        put_char(w, hex_digits[c >> shift & 15]);
+    }
 }
 
 static bool is_escaped(uint8_t c)
@@ -169,6 +170,7 @@ static size_t plain_n(struct bytes text)
         if (c >= 0x80) {
             length =
                 utf8_next((struct bytes){text.data + n, text.n - n}, &point);
+            length = utf8_is_printable(point) ? length : 0;
         }
         if (length == 0) {
             break;
@@ -190,9 +192,10 @@ static void put_quoted(struct json_writer *w, struct bytes text)
         if (text.n == 0) {
             break;
         }
-        if (text.data[0] < 0x80) {
-            put_escape(w, text.data[0]);
-            n = 1;
+        uint32_t point = 0;
+        n = utf8_next(text, &point);
+        if (n > 0) {
+            put_escape(w, point);
         } else {
             put(w, "\xEF\xBF\xBD", 3);
             n = utf8_bad(text);

@@ -156,14 +156,18 @@ bool utf8_is_text(struct bytes in, size_t bytes_max)
     return in.n <= bytes_max && is_plain(in, 0);
 }
 
+/* No unprintable character has more than three bytes. */
+#define SHOWN_BYTES_MAX (3 * 4)
+
 /* Writes the first code point of `in` as printable text. *out_n: the bytes
- * read. Returns the bytes written, at most 8. */
-static size_t show_next(struct bytes in, char out[8], size_t *out_n)
+ * read. Returns the bytes written. */
+static size_t show_next(struct bytes in, char out[SHOWN_BYTES_MAX],
+                        size_t *out_n)
 {
     uint32_t point = 0;
     size_t n = utf8_next(in, &point);
     *out_n = n == 0 ? 1 : n;
-    if (n == 0 || point < 0x20 || (point >= 0x7F && point <= 0x9F)) {
+    if (n == 0 || !utf8_is_printable(point)) {
         size_t shown = 0;
         for (size_t i = 0; i < *out_n; i++) {
             static const char hex[] = "0123456789abcdef";
@@ -180,7 +184,7 @@ static size_t show_next(struct bytes in, char out[8], size_t *out_n)
 
 static size_t shown_bytes(struct bytes in)
 {
-    char part[8];
+    char part[SHOWN_BYTES_MAX];
     size_t sum = 0;
     for (size_t n = 0; in.n > 0; in.data += n, in.n -= n) {
         sum += show_next(in, part, &n);
@@ -200,7 +204,7 @@ void utf8_show(struct bytes in, char *out, size_t bytes)
     size_t at = 0;
     bool cut = false;
     for (size_t n = 0; in.n > 0; in.data += n, in.n -= n) {
-        char part[8];
+        char part[SHOWN_BYTES_MAX];
         size_t shown = show_next(in, part, &n);
         seen += shown;
         if (!cut && seen > head) {

@@ -23,7 +23,17 @@ bool utf8_is_ascii_name(struct bytes in);
 /* The same for labels and reasons, which may be empty and contain '/'. */
 bool utf8_is_text(struct bytes in, size_t bytes_max);
 
-/* Makes `in` printable on one line: control characters and malformed bytes
+/* False for control characters, the separators of lines and paragraphs, and the
+ * characters that set the direction of the following text. All of them can
+ * falsify the output around them. */
+static inline bool utf8_is_printable(uint32_t point)
+{
+    return point >= 0x20 && (point < 0x7F || point > 0x9F) &&
+           (point < 0x2028 || point > 0x202E) &&
+           (point < 0x2066 || point > 0x2069);
+}
+
+/* Makes `in` printable on one line: other characters and malformed bytes
  * become \xNN. Replaces the middle by "..." if `bytes` (at least 64) are too
  * few. */
 void utf8_show(struct bytes in, char *out, size_t bytes);

@@ -4,7 +4,7 @@ import os
 import subprocess
 
 import wire
-from lab import Relay, clean_environment, equal, path_of, run, until
+from lab import Lab, Relay, clean_environment, equal, path_of, run, until
 from members import add, newcomer
 
 GROUP = 'acme/alice'
@@ -268,7 +268,18 @@ def reads_by_http(lab):
     equal('sizes', [len(one['value']) for one in keys], [7] + [65536] * 3)
 
 
+def text_cannot_falsify_output(lab: Lab) -> None:
+    cluster, key = lab.cluster(size=1), 'a\u202eb\u2028c'
+    State(lab, cluster).set(key, '\x9b')
+    for command in (('state', 'get', GROUP), ('state', 'history', GROUP),
+                    ('events', '--from', '1')):
+        text = lab.plain(cluster, *command)[0]
+        assert text.isascii() and r'a\xe2\x80\xaeb' in text, text
+        text = lab.plain(cluster, '--json', *command)[0]
+        assert text.isascii() and json.dumps(key) in text, text
+
+
 run([versions_and_conditions, keys_of_the_leader, refusals_name_the_limit,
      old_versions_give_way_to_others, a_watch_outlives_the_leader,
      an_expiry_fails_no_read, state_outlives_the_nodes, reads_by_the_protocol,
-     reads_by_http])
+     reads_by_http, text_cannot_falsify_output])

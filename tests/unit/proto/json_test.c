@@ -76,6 +76,7 @@ static void test_escapes(void **state)
         {"\"\\", "\"\\\"\\\\\""},
         {"\b\f\n\r\t", "\"\\b\\f\\n\\r\\t\""},
         {"\x01\x0B\x1F\x7F ", "\"\\u0001\\u000b\\u001f\\u007f \""},
+        {"\xC2\x9B\xE2\x80\xA8\xE2\x81\xA9", "\"\\u009b\\u2028\\u2069\""},
         {"\xC3\xA9 \xE2\x82\xAC \xF0\x9F\x8E\xBC",
          "\"\xC3\xA9 \xE2\x82\xAC \xF0\x9F\x8E\xBC\""},
         {"\xFF", "\"" BAD "\""},
