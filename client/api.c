@@ -18,8 +18,8 @@
 #include "client/system.h"
 #include "client/watches.h"
 
-/* address space only; the system backs it where it's used */
-#define ARENA_BYTES (64u << 20)
+/* Enough for most messages. The loop enlarges it for others. */
+#define ARENA_BYTES (64u << 10)
 
 static enum baton_status complain(char *error, size_t error_bytes,
                                   enum baton_status status, const char *text)
@@ -125,7 +125,6 @@ static bool prepare(struct baton *b)
     calls_init(&b->calls);
     b->events.fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     b->events.without_json = b->options.without_json;
-    /* not client_alloc(), whose zeroing would touch all of it */
     b->arena_memory = malloc(ARENA_BYTES);
     if (b->events.fd < 0 || b->arena_memory == NULL) {
         return false;

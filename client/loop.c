@@ -6,6 +6,7 @@
 #include "client/roles.h"
 #include "client/system.h"
 #include "client/watches.h"
+#include "proto/frame.h"
 #include "proto/generation.h"
 
 /* Returns the id of the session that the call opened or attached; 0: none. */
@@ -87,11 +88,31 @@ static void settle(struct baton *b, uint64_t now_ms)
     }
 }
 
+/* NULL: the message is malformed, or memory is short. */
+static const Pb__ClientMessage *decode(struct baton *b, struct bytes body)
+{
+    /* A frame's empty fields take many times their size when decoded. */
+    static const size_t bytes_max = 64 * (size_t)FRAME_CLIENT_BYTES_MAX;
+    for (arena_reset(&b->arena);;) {
+        const Pb__ClientMessage *m = codec_decode_message(body, &b->arena);
+        const size_t bytes = 4 * b->arena.n;
+        if (m != NULL || !b->arena.full || bytes > bytes_max) {
+            return m;
+        }
+        uint8_t *memory = malloc(bytes);
+        if (memory == NULL) {
+            return NULL;
+        }
+        free(b->arena_memory);
+        b->arena_memory = memory;
+        arena_init(&b->arena, memory, bytes);
+    }
+}
+
 static void take_frame(struct baton *b, uint32_t from, struct bytes body,
                        uint64_t now_ms)
 {
-    arena_reset(&b->arena);
-    const Pb__ClientMessage *m = codec_decode_message(body, &b->arena);
+    const Pb__ClientMessage *m = decode(b, body);
     if (m == NULL) {
         links_drop(b, from, "it sent something that isn't a message", now_ms);
         return;

@@ -1,6 +1,7 @@
 /* baton_relay_main.c - the relay's process: settings, signals and the one loop
  * around edge.h and uplinks.h. */
 #include <errno.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -415,6 +416,11 @@ static bool open_edge(struct relay *r, char *error)
 
 static bool read_files(struct relay *r, char *error)
 {
+    const char *fault = tls_library_fault();
+    if (fault != NULL) {
+        (void)snprintf(error, ERROR_BYTES, "%s", fault);
+        return false;
+    }
     return open_keys(r, error) && check_authorities(&r->config, error) &&
            open_cluster_tls(r, error) && open_guard(r, error);
 }
@@ -613,12 +619,25 @@ static void end(struct relay *r, int code)
     _exit(code);
 }
 
+/* NNG alone starts a dozen threads or more, and a limit for data counts their
+ * whole stacks: 8 MiB each on most systems. Without `ulimit -s`, glibc chooses
+ * this size, too. */
+static void limit_stacks(void)
+{
+    pthread_attr_t attributes;
+    (void)pthread_attr_init(&attributes);
+    (void)pthread_attr_setstacksize(&attributes, 2u << 20);
+    (void)pthread_setattr_default_np(&attributes);
+    (void)pthread_attr_destroy(&attributes);
+}
+
 int main(int argc, char **argv)
 {
     static struct relay r;
     struct settings_source source = {argc, argv, environ};
     char error[ERROR_BYTES] = "";
     process_use_start();
+    limit_stacks();
     dry_run_take_flag(&source);
     enum settings_result read =
         relay_config_read(&r.config, &source, error, sizeof error);

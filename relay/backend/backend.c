@@ -237,9 +237,7 @@ struct backend_job *backend_start(struct backend *b,
     } else if (!client_fill_random(job->correlation_id,
                                    sizeof job->correlation_id) ||
                (job->client = backend_client(b, job->namespace_name)) == NULL) {
-        job_fail(
-            job, BATON_UNAVAILABLE,
-            "this relay is out of threads or descriptors: try another one");
+        job_fail(job, BATON_UNAVAILABLE, BACKEND_NO_CLIENT);
     } else {
         run(job);
     }

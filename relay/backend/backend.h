@@ -68,7 +68,7 @@ bool backend_is_idle(struct backend *b);
 /* Logs how many calls of the webhook end with the process, if any do. */
 void backend_tell_lost(struct backend *b);
 /* Opens another client of an uplink's cluster, whose events make backend_fd()
- * readable. The caller fetches them. NULL: out of threads or descriptors. */
+ * readable. The caller fetches them. NULL: it failed, and has logged why. */
 struct baton *backend_connect(const struct backend *b, uint32_t at);
 /* NULL: none is set. */
 struct webhook *backend_webhook(const struct backend *b);

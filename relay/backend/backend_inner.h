@@ -18,6 +18,9 @@
  * clients of their own, with longer leases. */
 #define BACKEND_LONG_LEASES  4
 #define BACKEND_RIGHT_MAX_MS 300000
+#define BACKEND_NO_CLIENT                                                      \
+    "this relay is out of memory, threads or descriptors, or can't use its "   \
+    "files; its log says which: try another one"
 
 /* The client of one cluster. */
 struct backend_client {

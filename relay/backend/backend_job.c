@@ -5,6 +5,8 @@
 #include <sys/epoll.h>
 
 #include "client/client.h"
+#include "client/system.h"
+#include "host/log/log.h"
 #include "proto/text/digits.h"
 #include "relay/backend/backend_inner.h"
 
@@ -16,6 +18,17 @@
 #define ANSWER_BYTES 512
 
 /* --- clients -------------------------------------------------------------- */
+
+static void tell_not_opened(const char *why)
+{
+    static uint64_t told_ms;
+    if (log_is_due(&told_ms, client_now_ms())) {
+        log_write(LOG_ERROR,
+                  "client_not_opened why=\"%s\" action=\"backends get 503; "
+                  "raise the relay's limits, or correct the file\"",
+                  why);
+    }
+}
 
 static struct baton *open_baton(const struct backend *b, uint32_t at,
                                 uint32_t ttl_ms)
@@ -35,12 +48,15 @@ static struct baton *open_baton(const struct backend *b, uint32_t at,
         .cluster_map = "", .token_file = c->cluster_token_file};
     struct baton *baton = NULL;
     struct epoll_event readable = {.events = EPOLLIN};
-    if (baton_open_for(&o, &without_map, &baton, NULL, 0) != BATON_OK) {
+    char why[512] = "";
+    if (baton_open_for(&o, &without_map, &baton, why, sizeof why) != BATON_OK) {
+        tell_not_opened(why);
         return NULL;
     }
     client_share(baton);
     if (epoll_ctl(b->epoll_fd, EPOLL_CTL_ADD, baton_fd(baton), &readable) !=
         0) {
+        tell_not_opened("out of memory");
         (void)baton_close(baton, BATON_LEAVE_ABANDON, 0);
         return NULL;
     }

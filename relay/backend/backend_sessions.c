@@ -103,9 +103,7 @@ void sessions_start(struct backend_job *job)
     request->arrived_ms = client_now_ms();
     if (!make_parts(request, &opened)) {
         free(request);
-        job_fail(
-            job, BATON_UNAVAILABLE,
-            "this relay is out of threads or descriptors: try another one");
+        job_fail(job, BATON_UNAVAILABLE, BACKEND_NO_CLIENT);
         return;
     }
     if (r->wait_ms > 0) {

@@ -6,7 +6,8 @@ import resource
 import signal
 
 import wire
-from lab import BIN, Relay, Skip, equal, path_of, run, until
+from gateway import Gateway
+from lab import BIN, Lab, Relay, Skip, equal, path_of, run, until
 
 MIB = 1 << 20
 # The settings and the size of a small machine in docs/reference/settings.md.
@@ -304,10 +305,27 @@ def two_gib_hold_a_million_users(lab):
     assert limits['sessions_max'] > 800000, limits  # with the longest names
 
 
+def small_relay_serves_backends(lab: Lab) -> None:
+    relay = Gateway(lab, lab.cluster(size=1))
+    relay.start(limits=limited(resource.RLIMIT_DATA, 256))
+    relay.device().grant()
+    pid, write = relay.process.pid, {'user': 'alice', 'kind': 'k', 'data': 1}
+    with open('/proc/%d/status' % pid, encoding='ascii') as file:
+        used = int(re.findall(r'VmData:\s*(\d+)', file.read())[0]) << 10
+    # The first call needs a thread, whose stack no longer fits.
+    resource.prlimit(pid, resource.RLIMIT_DATA, (used + 2 * MIB, 256 * MIB))
+    status, answer = relay.post('/v1/send', write)
+    assert status == 503 and 'memory' in answer['message'], answer
+    until('it logs why', lambda: relay.said('client_not_opened'))
+    resource.prlimit(pid, resource.RLIMIT_DATA, (256 * MIB, 256 * MIB))
+    relay.ok('/v1/send', **write)
+
+
 if __name__ == '__main__':
     run([refusal_names_the_setting, small_node_runs,
          full_map_ends_with_a_sentence, small_follower_lowers_the_limits,
          older_commands_get_advice, identities_have_one_limit,
          outgrown_node_stops_and_returns, memory_limits_the_data,
          defaults_fit_the_address_space, log_and_history_give_way,
-         memory_limits_the_watched_groups, two_gib_hold_a_million_users])
+         memory_limits_the_watched_groups, two_gib_hold_a_million_users,
+         small_relay_serves_backends])
