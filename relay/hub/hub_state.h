@@ -23,7 +23,7 @@
 #include "proto/backoff.h"
 #include "proto/feature.h"
 #include "proto/list.h"
-#include "relay/edge/rate.h"
+#include "proto/rate.h"
 #include "relay/hub/base/hub_call.h"
 #include "relay/hub/hub_lead.h"
 #include "relay/hub/hub_mail.h"

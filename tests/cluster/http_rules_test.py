@@ -76,6 +76,11 @@ BODIES = [
         chunk(bytes([one])) for one in BODY) + b'000\r\n\r\n', [200, OPEN]),
     ('extensions', post(CHUNKED) + chunk(BODY, b';c="d e";a=b')
      + chunk(b'', b';z'), [200, OPEN]),
+    ('many chunks', post(CHUNKED) + chunk(b' ') * 20000 + WHOLE, [200, OPEN]),
+    ('long extensions', post(CHUNKED) + chunk(b' ', b';' + b'a' * 999) * 50
+     + WHOLE, [413], '40960 bytes'),
+    ('a long trailer', post(CHUNKED) + chunk(BODY) + b'0\r\nA: ' + b'b' * 50000
+     + b'\r\n\r\n', [413], '40960 bytes'),
     ('trailers', post(CHUNKED) + chunk(BODY)
      + b'0\r\nContent-Encoding: gzip\r\nHost: y\r\n\r\n', [200, OPEN]),
     ('an offer of HTTP/2', post(LENGTH, *H2C) + BODY, [200, OPEN]),

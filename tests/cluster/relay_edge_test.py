@@ -133,7 +133,10 @@ def pages(lab):
     equal('gzipped', (headers['content-type'], headers['content-encoding'],
                       headers['vary'], body),
           ('text/javascript; charset=utf-8', 'gzip', 'accept-encoding', packed))
-    for other in ('br', 'gzip;q=0, br', None):
+    for offer in ('gzip;q=0.8', 'br;q=0, GZIP ; q=0.001', 'gzip;q=1.0'):
+        equal(offer, relay.get('/baton/client.js', Accept_Encoding=offer)[2],
+              packed)
+    for other in ('br', 'gzip;q=0, br', 'gzip; Q=0.000', 'nogzip', None):
         more = {'Accept_Encoding': other} if other else {}
         code, headers, body = relay.get('/baton/client.js', **more)
         equal(other, (headers.get('content-encoding'), body),

@@ -79,6 +79,9 @@ FRAMES = [
     ('fragments of a byte', fragments(*(bytes([one]) for one in HELLO)),
      [WELCOME]),
     ('empty fragments', fragments(b'', HELLO, b''), [WELCOME]),
+    ('a burst of pings', HI * 1000 + close(1000), [b'hi'] * 1000 + [1000]),
+    ('endless pongs', frame(PONG, b'') * 3000 + close(1000), [1008]),
+    ('endless empty fragments', fragments(*[b''] * 3000, HELLO), [1008]),
     ('pings between', fragments(HELLO[:9], HELLO[9:], b'', between=HI),
      [b'hi', b'hi', WELCOME]),
     ('nothing to continue', frame(CONTINUATION, HELLO), [1002]),
@@ -196,7 +199,11 @@ def check_frames(site):
 
 
 def frames(lab):
-    check_frames(Site(lab))
+    site = Site(lab)
+    check_frames(site)
+    socket = ws.Socket(site.relay.address, JSON)
+    socket.send_raw(HI * 3000 + close(1000))
+    equal('endless pings', heard(socket)[-1], 1008)
 
 
 def frames_with_tls(lab):

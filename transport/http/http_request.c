@@ -15,6 +15,9 @@
 #define LINE_MAX_BYTES (HTTP_TARGET_MAX + 512)
 /* The connection closes rather than drop a longer body. */
 #define DROPPED_BYTES_MAX (8u << 20)
+/* For a chunk's size and line ends. The rest of a body's framing, extensions
+ * and trailers, may be as long as a head (RFC 9112, 7.1.1). */
+#define CHUNK_FRAMING_BYTES 20
 /* CR LF CR LF */
 #define CHUNKS_TAIL 0x0d0a0d0au
 
@@ -26,7 +29,7 @@ static const char too_long[] = "the request's target is longer than 4096 bytes";
 static const char no_memory[] =
     "too many requests are on their way at once, and this was the slowest";
 _Static_assert(HTTP_TARGET_MAX == 4096, "as in the sentence");
-_Static_assert(HTTP_HEAD_MAX == 40960, "as in HTTP_HEAD_TOO_LONG");
+_Static_assert(HTTP_HEAD_MAX == 40960, "as in the sentences");
 
 #define NAME(text) {(const uint8_t *)(text), sizeof(text) - 1}
 static const struct bytes header_names[HTTP_HEADERS] = {
@@ -65,7 +68,9 @@ struct http_head {
 
 struct http_body {
     llhttp_t parser;
-    uint32_t tail; /* its last four bytes so far */
+    uint64_t read_n;
+    uint64_t needed_n; /* of those bytes: data and CHUNK_FRAMING_BYTES */
+    uint32_t tail;     /* its last four bytes so far */
     bool too_long;
 };
 
@@ -202,6 +207,7 @@ static int on_value(llhttp_t *parser, const char *at, size_t n)
 static int on_body(llhttp_t *parser, const char *at, size_t n)
 {
     struct http_conn *c = parser->data;
+    c->body->needed_n += n;
     if (!c->takes_body || c->body->too_long || c->evicted) {
         return 0;
     }
@@ -210,6 +216,13 @@ static int on_body(llhttp_t *parser, const char *at, size_t n)
         !http_hold(c, HELD_PART, (struct bytes){(const uint8_t *)at, n})) {
         ASSERT(c->evicted);
     }
+    return 0;
+}
+
+static int on_chunk(llhttp_t *parser)
+{
+    const struct http_conn *c = parser->data;
+    c->body->needed_n += CHUNK_FRAMING_BYTES;
     return 0;
 }
 
@@ -228,6 +241,7 @@ struct http_head *http_head_open(void)
         h->settings.on_header_field = on_name;
         h->settings.on_header_value = on_value;
         h->settings.on_headers_complete = on_end;
+        h->settings.on_chunk_header = on_chunk;
         h->settings.on_body = on_body;
         h->settings.on_message_complete = on_end;
     }
@@ -493,6 +507,12 @@ static bool parse_body(struct http_conn *c, bool *out_too_long)
     }
     const size_t used =
         result == HPE_OK ? in->n : (size_t)(llhttp_get_error_pos(parser) - at);
+    c->body->read_n += used;
+    if (c->body->read_n > c->body->needed_n + HTTP_HEAD_MAX) {
+        return refuse(
+            c, 413,
+            "the chunks' extensions and trailers are longer than 40960 bytes");
+    }
     for (size_t i = used - min_u64(used, sizeof c->body->tail); i < used; i++) {
         c->body->tail = c->body->tail << 8 | in->data[i];
     }

@@ -18,6 +18,7 @@
 #include <time.h>
 
 #include "proto/list.h"
+#include "proto/rate.h"
 #include "transport/http/http_listen.h"
 #include "transport/http/http_request.h"
 #include "transport/tls/tls_session.h"
@@ -81,6 +82,7 @@ struct http_conn {
     struct list_node in_ready;
     struct list_node in_stepped; /* under the lock */
     uint64_t since_ms;           /* in this phase */
+    rate_mark dataless;          /* frames of a WebSocket without data */
     int fd;
     uint32_t peer;
     uint32_t bytes_max; /* of a body or a message */

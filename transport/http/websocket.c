@@ -18,6 +18,8 @@
 #define PACKED_BIT 0x40
 /* A client that pings without reading gets no more pongs behind this much. */
 #define UNREAD_BYTES_MAX (1u << 20)
+/* The owner limits messages, and never sees frames that add nothing to one. */
+#define DATALESS_PER_SECOND 100
 
 /* The reader of frames. wslay's has 4 KiB, so a connection has one only until
  * its message is complete, and then leaves it to the next. */
@@ -183,6 +185,13 @@ static const char *frame_fault(const struct http_conn *c,
                : "a control frame is fragmented or has more than 125 bytes";
 }
 
+static bool is_dataless(const struct wslay_frame_iocb *frame)
+{
+    return frame->opcode == WSLAY_PING || frame->opcode == WSLAY_PONG ||
+           (frame->opcode == WSLAY_CONTINUATION_FRAME && frame->fin == 0 &&
+            frame->payload_length == 0);
+}
+
 static void take_close(struct http_conn *c, struct bytes payload)
 {
     const uint16_t code =
@@ -294,6 +303,11 @@ static bool take_piece(struct http_conn *c,
     f->frame_n = rest_n == 0 ? 0 : length - rest_n;
     /* wslay accepts only the shortest form of a length. */
     f->taken_n -= rest_n == 0 ? head_bytes(length) + MASK_BYTES + length : 0;
+    if (rest_n == 0 && is_dataless(frame) &&
+        !rate_pay(&c->dataless, c->d->now_ms, DATALESS_PER_SECOND)) {
+        return end(c, WSLAY_CODE_POLICY_VIOLATION,
+                   "too many pings, pongs or empty fragments");
+    }
     if (!wslay_is_ctrl_frame(frame->opcode)) {
         return take_data(c, frame, rest_n, out);
     }

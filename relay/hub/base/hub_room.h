@@ -7,7 +7,7 @@
 #define RELAY_HUB_BASE_HUB_ROOM_H
 
 #include "proto/list.h"
-#include "relay/edge/rate.h"
+#include "proto/rate.h"
 #include "relay/hub/base/hub_call.h"
 #include "relay/views/views.h"
 

@@ -7,8 +7,8 @@
  * Each action moves the mark by 1 s / per_second. An action that would move it
  * beyond the end is refused. With a mark of 0 or in the past, the whole burst
  * is available. */
-#ifndef RELAY_EDGE_RATE_H
-#define RELAY_EDGE_RATE_H
+#ifndef PROTO_RATE_H
+#define PROTO_RATE_H
 
 #include "proto/base.h"
 
