@@ -13,10 +13,11 @@
 #define REDIAL_MS 500u
 #define SWEEP_MS  200u
 
-/* A mail, or a change of a way. */
+/* A mail, a greeting, or a change of a way. */
 struct mesh_item {
     struct mesh_item *after;
     uint64_t lease;
+    struct sim_stream *stream; /* of a greeting; NULL: it was replaced */
     bool open;
     size_t n;
     uint8_t data[];
@@ -199,7 +200,9 @@ static void take_frame(struct backplane *b, struct sim_stream *s,
     const struct mesh_item *sender = map_get(&b->senders, s->id);
     struct greeting greeting;
     if (sender != NULL) {
-        (void)put(&b->mail, sender->lease, body);
+        if (sender->stream != NULL) {
+            (void)put(&b->mail, sender->lease, body);
+        }
         return;
     }
     ASSERT(body.n == sizeof greeting);
@@ -208,8 +211,17 @@ static void take_frame(struct backplane *b, struct sim_stream *s,
         process_close(b->process, &s);
         return;
     }
-    map_put(&b->senders, s->id,
-            put(&b->greetings, greeting.from, (struct bytes){NULL, 0}));
+    /* Late mail on a former stream would arrive out of order. */
+    for (struct mesh_item *old = b->greetings.first; old != NULL;
+         old = old->after) {
+        if (old->lease == greeting.from) {
+            process_close(b->process, &old->stream);
+        }
+    }
+    struct mesh_item *item =
+        put(&b->greetings, greeting.from, (struct bytes){NULL, 0});
+    item->stream = s;
+    map_put(&b->senders, s->id, item);
     (void)sim_net_send(b->process->world->net, s, 1, body);
 }
 
