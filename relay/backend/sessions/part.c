@@ -22,10 +22,10 @@ static void on_probed(struct waiter *w, const struct baton_reply *reply)
 {
     struct session_part *p = part_answered(w);
     if (reply->status == BATON_INVALID) {
-        part_fail(
-            p, BATON_UNSUPPORTED,
-            "the cluster's nodes are too old for such a session: open it with "
-            "user, device, ttl_ms and priority only");
+        part_fail(p, BATON_UNSUPPORTED,
+                  "the cluster's nodes are too old for such a session, or one "
+                  "of them has never joined: start and upgrade all of them, or "
+                  "open it with user, device, ttl_ms and priority only");
     } else if (!part_refused(p, reply)) {
         p->client->successors_wait = true;
     }
