@@ -74,44 +74,7 @@ struct http_body {
     bool too_long;
 };
 
-/* --- lists and targets ---------------------------------------------------- */
-
-static struct bytes trimmed(struct bytes b)
-{
-    while (b.n > 0 && (b.data[0] == ' ' || b.data[0] == '\t')) {
-        b = (struct bytes){b.data + 1, b.n - 1};
-    }
-    while (b.n > 0 && (b.data[b.n - 1] == ' ' || b.data[b.n - 1] == '\t')) {
-        b.n--;
-    }
-    return b;
-}
-
-struct bytes http_take_item(struct bytes *rest, char separator)
-{
-    const uint8_t *end = memchr(rest->data, separator, rest->n);
-    const struct bytes item = {
-        rest->data, end == NULL ? rest->n : (size_t)(end - rest->data)};
-    const size_t gone = item.n + (end != NULL);
-    *rest = (struct bytes){rest->data + gone, rest->n - gone};
-    return trimmed(item);
-}
-
-bool http_is_word(struct bytes item, const char *word)
-{
-    return item.n == strlen(word) &&
-           strncasecmp((const char *)item.data, word, item.n) == 0;
-}
-
-bool http_lists(const char *list, const char *word)
-{
-    for (struct bytes rest = codec_text(list); rest.n > 0;) {
-        if (http_is_word(http_take_item(&rest, ','), word)) {
-            return true;
-        }
-    }
-    return false;
-}
+/* --- tokens and targets --------------------------------------------------- */
 
 const char *http_bearer(const struct http_request *r)
 {
@@ -187,7 +150,8 @@ static int on_value(llhttp_t *parser, const char *at, size_t n)
 {
     const struct http_conn *c = parser->data;
     struct http_head *h = c->d->head;
-    const struct bytes value = trimmed((struct bytes){(const uint8_t *)at, n});
+    const struct bytes value =
+        http_trimmed((struct bytes){(const uint8_t *)at, n});
     if (c->body != NULL || h->header == HTTP_HEADERS || value.n == 0) {
         return 0;
     }

@@ -3,6 +3,7 @@
  *   httpd.c         the turn: events, new connections, time limits
  *   http_conn.c     one connection's phases and bytes, with TLS
  *   http_held.c     buffers under the cap
+ *   http_list.c     lists in headers and queries
  *   http_request.c  http_answer.c  websocket_accept.c  websocket.c
  *
  *        .---------------------------------------------.
@@ -182,6 +183,10 @@ void http_conn_free(struct http_conn *c);
 /* Gathers output for http_flush(). */
 void http_put(struct http_conn *c, struct bytes b);
 void http_put_text(struct http_conn *c, const char *text);
+
+/* --- http_list.c ---------------------------------------------------------- */
+/* Returns the text without the blanks around it. */
+struct bytes http_trimmed(struct bytes b);
 
 /* --- http_held.c ---------------------------------------------------------- */
 /* Appends to a buffer, and takes the room from the pool's oldest ones. False:
