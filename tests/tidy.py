@@ -60,8 +60,8 @@ SLEEP_PYTHON = re.compile(r'\btime\.sleep\s*\(|\bfrom time import.*\bsleep\b')
 # Tags that two files define. sim/ implements some types a second time, behind
 # the same header.
 TAGS_TWICE = {
-    'backplane', 'link', 'link_loop', 'link_state', 'store', 'store_read',
-    'transport',
+    'backplane', 'http_conn', 'link', 'link_loop', 'link_state', 'store',
+    'store_read', 'transport',
 }
 
 UNFINISHED = re.compile(r'\b(TODO|FIXME|XXX|HACK)\b')

@@ -13,7 +13,7 @@
 #include "sim/world/client.h"
 
 /* libbaton clients of one process */
-#define PROCESS_BATONS_MAX 4u
+#define PROCESS_BATONS_MAX 8u
 /* for one decoded frame */
 #define PROCESS_ARENA_BYTES (1u << 20)
 

@@ -11,6 +11,7 @@
 #include "relay/token/token_rooms.h"
 #include "relay/uplinks.h"
 #include "sim/relay/mesh.h"
+#include "sim/relay/relay_http.h"
 #include "sim/relay/relay_world.h"
 #include "sim/relay/room_oracle.h"
 #include "sim/relay/system.h"
@@ -49,6 +50,7 @@ struct sim_relay {
     struct uplinks uplinks;
     struct hub *hub;
     struct backend *backend;
+    struct edge *http;
     struct relay_socket sockets[CONNECTIONS_MAX];
     enum relay_phase phase;
     uint64_t phase_ends_ms;
@@ -187,47 +189,12 @@ static void take_page(struct sim_relay *r, const struct process_input *in)
 
 /* --- servers -------------------------------------------------------------- */
 
-/* As the kernel does, this goes on counting while the relay is paused. */
-static struct caller_state look_at(void *caller)
+static void take_server(struct sim_relay *r, const struct process_input *in)
 {
-    const struct sim_stream *s = caller;
-    const uint64_t now_us = relay_system_now()->world->now_us;
-    return (struct caller_state){.closed = !s->open[1],
-                                 .waited_ms = (now_us - s->input_us) / SIM_MS};
-}
-
-static void take_request(struct sim_relay *r, const struct process_input *in)
-{
-    char path[32];
     char name[16];
-    const uint8_t *feed = memchr(in->body.data, '\n', in->body.n);
-    ASSERT(feed != NULL);
-    const size_t path_n = (size_t)(feed - in->body.data);
-    (void)snprintf(path, sizeof path, "%.*s", (int)path_n,
-                   (const char *)in->body.data);
     sim_host_text(in->stream->hosts[0], name, sizeof name);
     const struct token_grant grant = grant_of(name, TOKEN_SCOPE_BACKEND);
-    (void)backend_start(
-        r->backend,
-        &(struct backend_question){.path = request_path(path),
-                                   .grant = &grant,
-                                   .body = {feed + 1, in->body.n - path_n - 1},
-                                   .caller = in->stream,
-                                   .look = look_at});
-}
-
-static void give_answers(struct sim_relay *r)
-{
-    struct backend_answer answer;
-    while (backend_next_answer(r->backend, &answer)) {
-        char *text = NULL;
-        const int n = asprintf(&text, "%u\n%s", answer.status, answer.json);
-        ASSERT(n > 0);
-        (void)sim_net_send(r->process.world->net, answer.caller, 1,
-                           codec_text(text));
-        free(text);
-        free(answer.json);
-    }
+    relay_http_take(r->http, in, &grant);
 }
 
 /* --- the process ---------------------------------------------------------- */
@@ -256,6 +223,7 @@ static void start(struct sim_process *p)
     ASSERT(opened);
     r->backend = backend_open(&r->uplinks, error, sizeof error);
     ASSERT(r->backend != NULL);
+    r->http = relay_http_open(&r->uplinks, r->backend);
     r->hub = r->uplinks.all[0].hub;
     r->phase = RELAY_SERVES;
     p->listens = true;
@@ -267,6 +235,7 @@ static void end(struct sim_process *p)
 {
     struct sim_relay *r = (struct sim_relay *)p;
     relay_system_of(p);
+    relay_http_close(r->http);
     (void)close(backend_fd(r->backend));
     cluster_close(r->uplinks.all[0].cluster);
     hub_close(r->hub);
@@ -285,8 +254,8 @@ static void take(struct sim_process *p, const struct process_input *in)
         sim_mesh_take(r->uplinks.all[0].backplane, in);
     } else if (from < SIM_HOST_OF_SERVER(0)) {
         take_page(r, in);
-    } else if (in->type == PROCESS_FRAME) {
-        take_request(r, in);
+    } else {
+        take_server(r, in);
     }
 }
 
@@ -331,6 +300,7 @@ static void stop(struct sim_process *p)
         p->world->coverage.relay_drains++;
         p->listens = false;
         uplinks_drain(&r->uplinks, p->now_ms);
+        relay_http_drain(r->http, p->now_ms + DRAIN_MS);
         enter(r, RELAY_DRAINS, DRAIN_MS + 1);
     } else if (r->phase == RELAY_LEAVES) {
         p->exits = over;
@@ -374,7 +344,7 @@ static uint64_t turn(struct sim_process *p)
     uint64_t next_ms = uplinks_turn(&r->uplinks, now);
     next_ms = min_u64(next_ms, backend_turn(r->backend, p->now_ms));
     flush_all(r);
-    give_answers(r);
+    next_ms = min_u64(next_ms, relay_http_turn(r->http, now));
     if (sim_chance(&c->random, CHECK_PERMILLE)) {
         hub_check(r->hub);
     }

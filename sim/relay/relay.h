@@ -2,8 +2,7 @@
  * of baton_relay_main.c, and the part of the edge that moves frames.
  *
  * On a page's stream, each frame is a TabFrame or a RelayFrame, and a token is
- * the user's name. On a server's stream, a request is the path, a line feed and
- * the body; its answer is the status, a line feed and the JSON. */
+ * the user's name. relay_http.h serves the servers. */
 #ifndef SIM_RELAY_RELAY_H
 #define SIM_RELAY_RELAY_H
 

@@ -3,9 +3,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "client/baton_slots.h"
 #include "sim/relay/page.h"
 #include "sim/relay/relay_world.h"
 #include "sim/relay/room_oracle.h"
+#include "sim/relay/server.h"
 #include "sim/workers/worker.h"
 
 /* Keys of falling sizes leave no room for the smallest write. */
@@ -22,6 +24,7 @@ const char *const relay_admin_words[ADMIN_VERBS_N] = {
 struct relay_admin_scope {
     struct user_name user;
     char device[NAME_BYTES_MAX + 1];
+    char slot_group[BATON_SLOT_GROUP_BYTES];
     struct baton_scope scope;
 };
 
@@ -66,10 +69,41 @@ static uint32_t partition_at(const struct sim_world *w, uint32_t host)
         (const struct sim_worker *)relay_world_at(w->relays, host);
     uint32_t partition = 0;
     while (k != NULL && partition + 1 < w->options.partitions_n &&
-           !k->tasks[partition].leads) {
+           !k->holder.tasks[partition].leads) {
         partition++;
     }
     return partition;
+}
+
+/* Returns a scope that the server's libraries lead, or else the baton. Its kind
+ * changes each second, so that both calls of a resignation mostly agree. */
+static uint32_t library_scope_at(const struct sim_world *w, uint32_t host)
+{
+    const struct server *s =
+        (const struct server *)relay_world_at(w->relays, host);
+    const uint32_t firsts[] = {0, WORKER_SLOT(0), WORKER_BATON};
+    for (uint32_t scope = firsts[w->now_us / SIM_S % countof(firsts)];
+         s != NULL && scope < WORKER_BATON; scope++) {
+        for (uint32_t i = 0; i < w->options.libraries_n; i++) {
+            if (s->libraries[i].holder.tasks[scope].leads) {
+                return scope;
+            }
+        }
+    }
+    return WORKER_BATON;
+}
+
+static void name_worker_scope(uint32_t scope, struct relay_admin_scope *out)
+{
+    const struct baton_pool pool = {RELAY_NAMESPACE, WORKER_GROUP, NULL};
+    out->scope = (struct baton_scope){RELAY_NAMESPACE, WORKER_GROUP, ""};
+    if (scope < WORKER_SLOT(0)) {
+        out->scope.device = baton_partition_name(scope, out->device);
+    } else if (scope < WORKER_BATON) {
+        const enum baton_status status = baton_slot_scope(
+            &pool, scope - WORKER_SLOT(0), out->slot_group, &out->scope);
+        ASSERT(status == BATON_OK);
+    }
 }
 
 /* `out` points into itself. */
@@ -77,11 +111,12 @@ static void name_scope(const struct sim_process *p, int64_t order,
                        struct relay_admin_scope *out)
 {
     const uint32_t whom = whom_of(order);
-    if (whom >= SIM_HOST_OF_WORKER(0)) {
-        (void)baton_partition_name(partition_at(p->world, whom), out->device);
-        out->scope = (struct baton_scope){
-            RELAY_NAMESPACE, WORKER_GROUP,
-            verb_of(order) == ADMIN_FORGET ? "" : out->device};
+    if (whom >= SIM_HOST_OF_SERVER(0)) {
+        const uint32_t scope = whom >= SIM_HOST_OF_WORKER(0)
+                                   ? partition_at(p->world, whom)
+                                   : library_scope_at(p->world, whom);
+        name_worker_scope(verb_of(order) == ADMIN_FORGET ? WORKER_BATON : scope,
+                          out);
         return;
     }
     const struct sim_page *page =

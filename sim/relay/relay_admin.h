@@ -20,7 +20,8 @@ enum relay_admin_verb {
 extern const char *const relay_admin_words[ADMIN_VERBS_N];
 
 /* The `v` of SIM_OPERATE. `whom` is the number of a user or room, a page's
- * host for its device, or a worker's for a partition that it has. */
+ * host for its device, a worker's for a partition that it has, or a server's
+ * for a scope that its libraries have. */
 #define ADMIN_ORDER(verb, whom) ((int64_t)(verb) << 8 | (int64_t)(whom))
 /* The `whom` of ADMIN_ADMIT and ADMIN_REMOVE. */
 #define ADMIN_SEAT(user, room) ((user) << 4 | (room))

@@ -2,6 +2,7 @@
 
 #include "sim/relay/relay_admin.h"
 #include "sim/relay/relay_world.h"
+#include "sim/relay/server.h"
 #include "sim/scenario/scenario.h"
 
 /* of the seeds that allow relays, which are one in three */
@@ -55,6 +56,10 @@ void relay_chaos_options(struct sim_options *o)
     }
     if (o->seed > SIM_MUTANT_SEEDS && o->users_n > 1 && sim_chance(&r, 600)) {
         o->rooms_n = (uint32_t)sim_between(&r, 1, SIM_ROOMS_MAX);
+    }
+    if (o->seed > SIM_MUTANT_SEEDS && o->servers_n > 0 && sim_chance(&r, 750)) {
+        o->libraries_n = (uint32_t)sim_between(&r, 1, SIM_LIBRARIES_MAX);
+        o->partitions_n = (uint32_t)sim_magnitude(&r, 1, SIM_PARTITIONS_MAX);
     }
 }
 
@@ -149,6 +154,18 @@ static void operate(struct relay_chaos *c, uint32_t page)
     }
     act(c, (struct sim_action){
                .verb = SIM_OPERATE, .a = SIM_HOST_OF_ADMIN, .v = order});
+}
+
+static void operate_on_library(struct relay_chaos *c)
+{
+    const uint32_t server =
+        SIM_HOST_OF_SERVER(draw_below(c, c->world->options.servers_n));
+    const uint32_t verb = sim_chance(&c->random, 150)
+                              ? ADMIN_FORGET
+                              : draw_below(c, ADMIN_FORGET);
+    act(c, (struct sim_action){.verb = SIM_OPERATE,
+                               .a = SIM_HOST_OF_ADMIN,
+                               .v = ADMIN_ORDER(verb, server)});
 }
 
 /* A caller is a page or a server. */
@@ -257,6 +274,9 @@ static void next(void *arg, uint64_t a, uint64_t b)
         hit(c, (enum relay_fault)fault);
         if (c->world->options.workers_n > 0) {
             hit_worker(c, (enum relay_fault)fault);
+        }
+        if (fault == RELAY_FAULT_OPERATOR && server_libraries_n(c->world) > 0) {
+            operate_on_library(c);
         }
     }
     sim_world_later(c->world, 1 + sim_seldom(&c->random, c->mean_us),

@@ -5,15 +5,17 @@
 
 bool relay_words_line(struct sentence *p)
 {
-    static const char *const words[] = {"pages", "servers", "users",
-                                        "rooms", "workers", "partitions"};
-    static const uint32_t least[] = {1, 0, 1, 0, 0, 1};
-    static const uint32_t most[] = {SIM_PAGES_MAX,   SIM_SERVERS_MAX,
-                                    SIM_USERS_MAX,   SIM_ROOMS_MAX,
-                                    SIM_WORKERS_MAX, SIM_PARTITIONS_MAX};
+    static const char *const words[] = {"pages",    "servers", "users",
+                                        "rooms",    "workers", "partitions",
+                                        "libraries"};
+    static const uint32_t least[] = {1, 0, 1, 0, 0, 1, 0};
+    static const uint32_t most[] = {
+        SIM_PAGES_MAX,   SIM_SERVERS_MAX,    SIM_USERS_MAX,    SIM_ROOMS_MAX,
+        SIM_WORKERS_MAX, SIM_PARTITIONS_MAX, SIM_LIBRARIES_MAX};
     struct sim_options *o = &p->s->options;
-    uint32_t *const numbers[] = {&o->pages_n, &o->servers_n, &o->users_n,
-                                 &o->rooms_n, &o->workers_n, &o->partitions_n};
+    uint32_t *const numbers[] = {
+        &o->pages_n,   &o->servers_n,    &o->users_n,    &o->rooms_n,
+        &o->workers_n, &o->partitions_n, &o->libraries_n};
     uint32_t which = 0;
     p->relays = words_place(p);
     o->pages_n = 4;
@@ -24,7 +26,8 @@ bool relay_words_line(struct sentence *p)
     }
     while (p->at < p->n) {
         if (!words_word(p,
-                        "pages, servers, users, rooms, workers or partitions",
+                        "pages, servers, users, rooms, workers, partitions or "
+                        "libraries",
                         words, countof(words), &which) ||
             !words_u32(p, least[which], most[which], numbers[which])) {
             return false;
@@ -69,6 +72,11 @@ static bool accept_page(struct sentence *p, struct target *out)
 static bool accept_worker(struct sentence *p, struct target *out)
 {
     return accept_host(p, SIM_HOST_OF_WORKER(0), p->s->options.workers_n, out);
+}
+
+static bool accept_server(struct sentence *p, struct target *out)
+{
+    return accept_host(p, SIM_HOST_OF_SERVER(0), p->s->options.servers_n, out);
 }
 
 static bool read_user(struct sentence *p, uint32_t *out)
@@ -121,7 +129,7 @@ bool relay_words_target(struct sentence *p, struct target *out)
     }
     return accept_host(p, SIM_HOST_OF_RELAY(0), o->relays_n, out) ||
            accept_page(p, out) || accept_worker(p, out) ||
-           accept_host(p, SIM_HOST_OF_SERVER(0), o->servers_n, out);
+           accept_server(p, out);
 }
 
 bool relay_words_means(const struct target *t)
@@ -166,7 +174,7 @@ bool relay_words_operator(struct sentence *p, struct step *s)
         return false;
     }
     const bool named = verb >= ADMIN_FILL || accept_room(p, &whom.index) ||
-                       accept_worker(p, &whom) ||
+                       accept_worker(p, &whom) || accept_server(p, &whom) ||
                        (verb != ADMIN_FORGET && accept_page(p, &whom));
     if (!named && !read_user(p, &whom.index)) {
         return false;

@@ -6,6 +6,7 @@
 
 #include "proto/room.h"
 #include "relay/relays.h"
+#include "sim/library/feed_oracle.h"
 #include "sim/relay/page.h"
 #include "sim/relay/page_oracle.h"
 #include "sim/relay/relay.h"
@@ -53,6 +54,7 @@ struct relay_world *relay_world_new(struct sim_world *w)
     r->oracle = page_oracle_new(w);
     r->rooms = room_oracle_new(w);
     r->workers = worker_oracle_new(w);
+    r->feeds = feed_oracle_new(w);
     r->arena_memory = malloc(PROCESS_ARENA_BYTES);
     ASSERT(r->arena_memory != NULL);
     arena_init(&r->arena, r->arena_memory, PROCESS_ARENA_BYTES);
@@ -77,6 +79,7 @@ void relay_world_free(struct relay_world *r)
     page_oracle_free(r->oracle);
     free(r->rooms);
     worker_oracle_free(r->workers);
+    feed_oracle_free(r->feeds);
     map_fini(&r->leases);
     free(r->arena_memory);
     free(r);
@@ -116,6 +119,7 @@ void relay_world_act(struct relay_world *r, const struct sim_action *x)
 bool relay_world_converged(struct relay_world *r, bool last)
 {
     return r == NULL || (worker_oracle_converged(r->workers, last) &&
+                         feed_oracle_converged(r->feeds, last) &&
                          room_oracle_converged(r->rooms, last) &&
                          page_oracle_converged(r->oracle, last));
 }
@@ -140,6 +144,7 @@ static bool is_ours(struct relay_world *r, const Pb__Event *e)
 static void note_event(struct relay_world *r, const Pb__Event *e)
 {
     room_oracle_event(r->rooms, e);
+    feed_oracle_committed(r->feeds, e);
     for (uint32_t user = 0; user < RELAY_GROUPS_MAX; user++) {
         if (e->kind == PB__EVENT_KIND__GRANTED && e->group_scope &&
             strcmp(e->group, relay_user_name(user).text) == 0) {

@@ -2,12 +2,13 @@
  *
  *   page.c ---relay protocol---> relay.c <--mesh.c--> relay.c
  *   server.c -------HTTP------->    |                    |
+ *   + sim/library/                  |                    |
  *   relay_admin.c -----------> libbaton --> the simulated nodes
  *   sim/workers/ ----------------^
  *
- * A relay runs the product's uplinks, hub, views and backend, on the real
- * libbaton. Only its sockets are simulated: relay.c replaces the edge, mesh.c
- * the backplane. page_oracle.h judges what pages and servers saw, and
+ * A relay runs the product's uplinks, hub, views, backend and feeds, on the
+ * real libbaton. Only its sockets are simulated: relay.c replaces the edge,
+ * mesh.c the backplane. page_oracle.h judges what pages and servers saw, and
  * relay_chaos.h draws their faults.
  *
  * The oracles of sim/rules/ know only the clients of sim/world/. So they don't
@@ -21,6 +22,7 @@
 /* begins the label of each lease of this part */
 #define RELAY_LABEL "relay-"
 
+struct feed_oracle;
 struct page_oracle;
 struct room_oracle;
 struct worker_oracle;
@@ -32,6 +34,7 @@ struct relay_world {
     struct page_oracle *oracle;
     struct room_oracle *rooms;
     struct worker_oracle *workers;
+    struct feed_oracle *feeds;
     struct map leases; /* of these processes */
     uint8_t *arena_memory;
     struct arena arena;
@@ -46,8 +49,8 @@ void relay_world_start(struct relay_world *r);
 struct sim_process *relay_world_at(const struct relay_world *r, uint32_t host);
 /* Applies SIM_LOGIN or SIM_OPERATE. */
 void relay_world_act(struct relay_world *r, const struct sim_action *x);
-/* True if pages and workers have all that they must get in the end. With
- * `last`, the first thing missing fails the run. */
+/* True if pages, workers and watches have all that they must get in the end.
+ * With `last`, the first thing missing fails the run. */
 bool relay_world_converged(struct relay_world *r, bool last);
 
 /* Removes the events of this part from the batch. */

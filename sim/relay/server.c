@@ -2,13 +2,10 @@
 
 #include <jansson.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "sim/relay/relay_world.h"
 
 #define TIMEOUT_MS 3000u
-#define RETRY_MS   300u
 #define RENEW_MS   1000u
 #define TTL_MS     5000u
 /* the mean time between two writes or messages */
@@ -17,17 +14,23 @@
 #define CLOSE_PERMILLE 30u
 #define MOVE_PERMILLE  100u
 
-#define HTTP_OK          200
-#define HTTP_WRONG       400
-#define HTTP_TOO_LONG    413
-#define HTTP_GONE        410
-#define HTTP_UNAVAILABLE 503
-
 const struct server *server_at(const struct sim_world *w, uint32_t number)
 {
     ASSERT(number < w->options.servers_n);
     return (const struct server *)relay_world_at(w->relays,
                                                  SIM_HOST_OF_SERVER(number));
+}
+
+uint32_t server_libraries_n(const struct sim_world *w)
+{
+    return w->options.servers_n * w->options.libraries_n;
+}
+
+const struct library *server_library(const struct sim_world *w, uint32_t number)
+{
+    const uint32_t each = w->options.libraries_n;
+    ASSERT(each > 0);
+    return &server_at(w, number / each)->libraries[number % each];
 }
 
 static struct page_oracle *oracle_of(const struct server *s)
@@ -37,44 +40,13 @@ static struct page_oracle *oracle_of(const struct server *s)
 
 /* --- requests ------------------------------------------------------------- */
 
-static void transmit(const struct server *s, const struct server_request *r)
-{
-    (void)sim_net_send(s->process.world->net, r->stream, 0,
-                       codec_text(r->text));
-}
-
-static void ask(struct server *s, struct server_request *r)
-{
-    if (r->stream == NULL) {
-        r->stream = process_dial_relay(&s->process, r->relay);
-    } else {
-        transmit(s, r);
-    }
-    r->waits = true;
-    r->sent_ms = s->process.now_ms;
-    r->due_ms = r->sent_ms + TIMEOUT_MS;
-}
-
-static void move_on(struct server *s, struct server_request *r)
-{
-    process_close(&s->process, &r->stream);
-    r->waits = false;
-    r->relay++;
-}
-
-static void retry(struct server *s, struct server_request *r)
-{
-    move_on(s, r);
-    r->due_ms = s->process.now_ms + RETRY_MS;
-}
-
 static void ask_lead(struct server *s)
 {
     struct sim_random *random = &s->process.client->random;
-    struct server_request *r = &s->lead;
+    struct relay_route *r = &s->lead;
     const bool load = process_has_load(&s->process);
     if (load && sim_chance(random, MOVE_PERMILLE)) {
-        move_on(s, r);
+        relay_route_retry(r);
     }
     if (s->session[0] == 0) {
         (void)snprintf(r->text, sizeof r->text,
@@ -82,7 +54,7 @@ static void ask_lead(struct server *s)
                        "\"device\":\"s%u\",\"ttl_ms\":%u,\"priority\":%d}",
                        s->author.user, s->process.number, TTL_MS,
                        (int)sim_below(random, 3) * 100 - 100);
-        ask(s, r);
+        relay_route_ask(r, TIMEOUT_MS);
         return;
     }
     const bool closes = load && sim_chance(random, CLOSE_PERMILLE);
@@ -93,14 +65,14 @@ static void ask_lead(struct server *s)
         s->session[0] = 0;
         s->until_ms = 0;
     }
-    ask(s, r);
+    relay_route_ask(r, TIMEOUT_MS);
 }
 
 /* A note's number is also its id, and its place in the writer's order. */
 static void make_note(struct server *s)
 {
     struct sim_random *random = &s->process.client->random;
-    struct server_request *r = &s->data;
+    struct relay_route *r = &s->data;
     const enum page_note_kind kind =
         sim_chance(random, 750) ? NOTE_WRITE : NOTE_MESSAGE;
     const uint32_t key = s->process.number % NOTE_KEYS;
@@ -130,7 +102,7 @@ static void ask_data(struct server *s)
         make_note(s);
     }
     if (s->note != 0) {
-        ask(s, &s->data);
+        relay_route_ask(&s->data, TIMEOUT_MS);
     } else {
         s->data.due_ms = s->process.now_ms + RENEW_MS;
     }
@@ -138,25 +110,20 @@ static void ask_data(struct server *s)
 
 /* --- answers -------------------------------------------------------------- */
 
-static uint64_t number_in(const json_t *answer, const char *field)
-{
-    return (uint64_t)json_integer_value(json_object_get(answer, field));
-}
-
 /* An earlier answer's promise holds, whatever later ones say. */
 static void take_lead(struct server *s, long status, const json_t *answer)
 {
     const char *session = json_string_value(json_object_get(answer, "session"));
-    const uint64_t leads_ms = number_in(answer, "leads_ms");
+    const uint64_t leads_ms = relay_route_number(answer, "leads_ms");
     s->lead.due_ms = s->process.now_ms + RENEW_MS;
-    if (status == HTTP_GONE) {
+    if (status == ROUTE_GONE) {
         s->session[0] = 0;
     } else if (session != NULL) {
         (void)snprintf(s->session, sizeof s->session, "%s", session);
     }
     if (leads_ms > 0) {
         s->process.world->coverage.server_leads++;
-        s->epoch = number_in(answer, "epoch");
+        s->epoch = relay_route_number(answer, "epoch");
         s->until_ms = max_u64(s->until_ms, s->lead.sent_ms + leads_ms);
         page_oracle_rights(oracle_of(s), s->author.host);
     }
@@ -164,37 +131,13 @@ static void take_lead(struct server *s, long status, const json_t *answer)
 
 static void take_data(struct server *s, long status, const json_t *answer)
 {
-    if (status == HTTP_OK) {
+    if (status == ROUTE_OK) {
         s->process.world->coverage.server_writes++;
         page_oracle_acknowledged(oracle_of(s), s->note,
-                                 number_in(answer, "revision"));
+                                 relay_route_number(answer, "revision"));
     }
     s->note = 0;
     s->data.due_ms = process_sometime_ms(&s->process, DATA_MS);
-}
-
-static void take_answer(struct server *s, struct server_request *r,
-                        struct bytes body)
-{
-    char text[1024];
-    char *json = NULL;
-    (void)snprintf(text, sizeof text, "%.*s", (int)body.n,
-                   (const char *)body.data);
-    const long status = strtol(text, &json, 10);
-    json_t *answer = json_loads(json, 0, NULL);
-    ASSERT(answer != NULL);
-    ASSERT(status != HTTP_WRONG && status != HTTP_TOO_LONG);
-    process_log(&s->process, "%s: %ld %s", strchr(r->text, '\n') + 1, status,
-                json + 1);
-    r->waits = false;
-    if (status == HTTP_UNAVAILABLE) {
-        retry(s, r);
-    } else if (r == &s->lead) {
-        take_lead(s, status, answer);
-    } else {
-        take_data(s, status, answer);
-    }
-    json_decref(answer);
 }
 
 /* --- the process ---------------------------------------------------------- */
@@ -202,59 +145,66 @@ static void take_answer(struct server *s, struct server_request *r,
 static void take(struct sim_process *p, const struct process_input *in)
 {
     struct server *s = (struct server *)p;
-    struct server_request *r =
-        in->stream == s->lead.stream ? &s->lead : &s->data;
-    if (in->stream != r->stream) {
-        return;
+    struct route_answer answer = {.json = NULL};
+    if (relay_route_take_answer(&s->lead, in, &answer)) {
+        take_lead(s, answer.status, answer.json);
+    } else if (relay_route_take_answer(&s->data, in, &answer)) {
+        take_data(s, answer.status, answer.json);
     }
-    if (in->type == PROCESS_UP) {
-        transmit(s, r);
-    } else if (in->type == PROCESS_FRAME) {
-        take_answer(s, r, in->body);
-    } else if (in->type == PROCESS_DOWN) {
-        retry(s, r);
+    json_decref(answer.json);
+    for (uint32_t i = 0; i < p->world->options.libraries_n; i++) {
+        library_take(&s->libraries[i], in);
     }
-}
-
-/* True if the next request is due. Ends one that has timed out. */
-static bool is_due(struct server *s, struct server_request *r)
-{
-    if (r->waits && s->process.now_ms >= r->due_ms) {
-        retry(s, r);
-    }
-    return s->process.now_ms >= r->due_ms;
 }
 
 static uint64_t turn(struct sim_process *p)
 {
     struct server *s = (struct server *)p;
-    if (is_due(s, &s->lead)) {
+    if (relay_route_is_due(&s->lead)) {
         ask_lead(s);
     }
-    if (is_due(s, &s->data)) {
+    if (relay_route_is_due(&s->data)) {
         ask_data(s);
     }
-    return min_u64(s->lead.due_ms, s->data.due_ms);
+    uint64_t next_ms = min_u64(s->lead.due_ms, s->data.due_ms);
+    for (uint32_t i = 0; i < p->world->options.libraries_n; i++) {
+        next_ms = min_u64(next_ms, library_turn(&s->libraries[i]));
+    }
+    return next_ms;
 }
 
 static void start(struct sim_process *p)
 {
     struct server *s = (struct server *)p;
-    *s = (struct server){
-        .process = *p, .lead.relay = p->number, .data.relay = p->number};
+    const struct relay_route route = {.process = p, .relay = p->number};
+    *s = (struct server){.process = *p, .lead = route, .data = route};
     const struct sim_options *o = &p->world->options;
     const bool in_room = o->rooms_n > 0 && p->number == 0;
     s->author =
         page_oracle_author(oracle_of(s), p->client->host,
                            in_room ? RELAY_ROOM(0) : p->number % o->users_n);
     s->lead.due_ms = in_room ? UINT64_MAX : 0;
+    for (uint32_t i = 0; i < o->libraries_n; i++) {
+        library_init(&s->libraries[i], p, i);
+    }
 }
 
-/* Its session ends by its TTL. */
+static void end(struct sim_process *p)
+{
+    for (uint32_t i = 0; i < p->world->options.libraries_n; i++) {
+        library_fini(&((struct server *)p)->libraries[i]);
+    }
+}
+
+/* Its plain session ends by its TTL. */
 static void stop(struct sim_process *p)
 {
+    const struct server *s = (const struct server *)p;
     p->exits = true;
+    for (uint32_t i = 0; i < p->world->options.libraries_n; i++) {
+        p->exits = p->exits && library_has_left(&s->libraries[i]);
+    }
 }
 
 const struct process_kind server_kind = {
-    sizeof(struct server), start, NULL, stop, take, turn};
+    sizeof(struct server), start, end, stop, take, turn};

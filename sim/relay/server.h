@@ -5,36 +5,35 @@
  * It has one request about its session at a time, and one about data. After an
  * error or a timeout, it repeats the request at the next relay. Only the
  * first server numbers its writes. With rooms, that one serves the first room,
- * and doesn't contend. */
+ * and doesn't contend.
+ *
+ * Beside that, it may run clients of a library (sim/library/library.h). */
 #ifndef SIM_RELAY_SERVER_H
 #define SIM_RELAY_SERVER_H
 
 #include "relay/backend/request.h"
+#include "sim/library/library.h"
 #include "sim/relay/page_oracle.h"
 #include "sim/relay/process.h"
-
-struct server_request {
-    struct sim_stream *stream; /* kept alive; NULL: none */
-    bool waits;                /* for an answer */
-    char text[256];
-    uint64_t sent_ms;
-    uint64_t due_ms; /* its timeout, or the time of the next request */
-    uint32_t relay;
-};
 
 struct server {
     struct sim_process process;
     struct author author;
-    struct server_request lead;
+    struct relay_route lead;
     char session[REQUEST_HANDLE_BYTES]; /* empty: none */
     uint64_t epoch;
     uint64_t until_ms; /* the end of its right to lead */
-    struct server_request data;
+    struct relay_route data;
     uint32_t note; /* that the request about data is for; 0: none */
+    struct library libraries[SIM_LIBRARIES_MAX];
 };
 
 extern const struct process_kind server_kind;
 
 const struct server *server_at(const struct sim_world *w, uint32_t number);
+/* These two count the libraries' clients across all servers. */
+uint32_t server_libraries_n(const struct sim_world *w);
+const struct library *server_library(const struct sim_world *w,
+                                     uint32_t number);
 
 #endif

@@ -90,6 +90,11 @@
  * shared_pages_moved, shared_pruned: two pages of a read had different
  *     revisions; a reader dropped a key whose deletion was no longer known
  * shared_history_erased: a client read an event without its group's name
+ * library_batons, library_slots, library_partitions: a library's work began
+ * library_waits_ended, library_losses, library_expiries: a waiting renewal
+ *     brought news; an answer lacked a part; a right ran out amid the work
+ * feed_resumes, feed_resets, feed_silences: a stream of /v1/watch went on from
+ *     its place; got another picture instead; was silent for 5 s
  * shared_before_upgrade, shared_after_upgrade: a cluster that started with
  *     an older version refused a write; accepted one */
 #ifndef SIM_RULES_COVER_H

@@ -62,14 +62,15 @@ void scenario_write_options(const struct sim_options *o, char *out,
         ASSERT(at < out_bytes);
     }
     if (o->relays_n > 0) {
-        char workers[48] = "";
+        char workers[72] = "";
         char rooms[24] = "";
         if (o->rooms_n > 0) {
             (void)snprintf(rooms, sizeof rooms, " rooms %u", o->rooms_n);
         }
-        if (o->workers_n > 0) {
-            (void)snprintf(workers, sizeof workers, " workers %u partitions %u",
-                           o->workers_n, o->partitions_n);
+        if (o->workers_n + o->libraries_n > 0) {
+            (void)snprintf(workers, sizeof workers,
+                           " libraries %u workers %u partitions %u",
+                           o->libraries_n, o->workers_n, o->partitions_n);
         }
         (void)snprintf(out + at, out_bytes - at,
                        "relays %u pages %u servers %u users %u%s%s\n",

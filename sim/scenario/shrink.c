@@ -328,6 +328,7 @@ static void simpler_options(struct shrinking *s)
     }
     less_of(s, offsetof(struct sim_options, workers_n), 0);
     less_of(s, offsetof(struct sim_options, partitions_n), 1);
+    less_of(s, offsetof(struct sim_options, libraries_n), 0);
     less_of(s, offsetof(struct sim_options, servers_n), 0);
     less_of(s, offsetof(struct sim_options, pages_n), 1);
     less_of(s, offsetof(struct sim_options, relays_n), 1);

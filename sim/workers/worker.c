@@ -1,15 +1,17 @@
 #include "sim/workers/worker.h"
 
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "client/calls.h"
 #include "sim/relay/relay_world.h"
 #include "sim/workers/worker_oracle.h"
 
-#define WEIGHT_MAX     4u
 #define CHANGE_MEAN_MS 20000u
 #define RETRY_MS       500u
 #define STOP_MEAN_MS   150u
+#define STATE_BYTES    24u
 #define DRAIN_MS       4000u
 /* It asks for its rights at least this often. */
 #define TURN_MS 100u
@@ -19,7 +21,7 @@ enum worker_tag {
     TAG_OPEN,
     TAG_WEIGHT,
     TAG_LEAVE,
-    TAG_STATE, /* + epoch * SIM_PARTITIONS_MAX + partition */
+    TAG_STATE, /* + the taker's worker_state() */
 };
 
 const struct sim_worker *worker_at(const struct sim_world *w, uint32_t number)
@@ -27,14 +29,6 @@ const struct sim_worker *worker_at(const struct sim_world *w, uint32_t number)
     ASSERT(number < w->options.workers_n);
     return (const struct sim_worker *)relay_world_at(
         w->relays, SIM_HOST_OF_WORKER(number));
-}
-
-uint64_t worker_works_ms(const struct sim_worker *k, uint32_t partition)
-{
-    const struct sim_process *p = &k->process;
-    const uint64_t now_ms = sim_clock_ms(&p->client->clock, p->world->now_us);
-    const uint64_t until_ms = k->tasks[partition].until_ms;
-    return p->client->up && until_ms > now_ms ? until_ms - now_ms : 0;
 }
 
 static struct sim_random *random_of(struct sim_worker *k)
@@ -51,19 +45,19 @@ static struct baton_handover handover_of(const struct sim_worker *k,
     return (struct baton_handover){
         .scope = {RELAY_NAMESPACE, WORKER_GROUP,
                   baton_partition_name(partition, name)},
-        .session = k->tasks[partition].session,
-        .epoch = k->tasks[partition].epoch};
+        .session = k->holder.tasks[partition].session,
+        .epoch = k->holder.tasks[partition].epoch};
 }
 
 static void begin(struct sim_worker *k, uint32_t partition,
                   const struct baton_event *granted)
 {
     char name[BATON_PARTITION_NAME_BYTES];
-    k->tasks[partition] = (struct worker_task){
+    k->holder.tasks[partition] = (struct worker_task){
         .session = granted->session, .epoch = granted->epoch, .leads = true};
     if (granted->state_bytes > 0) {
         const struct baton_call call = {
-            .tag = TAG_STATE + granted->epoch * SIM_PARTITIONS_MAX + partition};
+            .tag = TAG_STATE + worker_state(partition, granted->epoch)};
         const struct baton_handover h = handover_of(k, partition, name);
         (void)baton_state(k->process.batons[0], &call, &h, NULL);
     }
@@ -73,7 +67,7 @@ static void take_news(struct sim_worker *k, uint32_t partition,
                       const struct baton_event *e)
 {
     struct sim_process *p = &k->process;
-    struct worker_task *t = &k->tasks[partition];
+    struct worker_task *t = &k->holder.tasks[partition];
     if (e->type == BATON_GRANTED) {
         process_log(p, "gets %s under %llu", e->device,
                     (unsigned long long)e->epoch);
@@ -94,20 +88,22 @@ static void take_news(struct sim_worker *k, uint32_t partition,
 static void work(struct sim_worker *k, uint32_t partition)
 {
     struct sim_process *p = &k->process;
-    struct worker_task *t = &k->tasks[partition];
+    struct worker_task *t = &k->holder.tasks[partition];
     const struct baton_call call = {.tag = TAG_UNAWAITED};
-    const struct worker_state state = {partition, t->epoch};
     char name[BATON_PARTITION_NAME_BYTES];
     struct baton_handover h = handover_of(k, partition, name);
     if (t->ends_ms != 0 && p->now_ms >= t->ends_ms) {
-        h.state = &state;
-        h.state_n = sizeof state;
+        char state[STATE_BYTES];
+        h.state = state;
+        h.state_n = (size_t)snprintf(
+            state, sizeof state, "%llu",
+            (unsigned long long)worker_state(partition, t->epoch));
         (void)(t->leads ? baton_yield(p->batons[0], &call, &h, NULL)
                         : baton_stopped(p->batons[0], &call, &h));
         *t = (struct worker_task){0};
     } else if (t->leads) {
         t->until_ms = p->now_ms + baton_leads_ms(p->batons[0], &h);
-        worker_oracle_works(p->world->relays->workers, k, partition);
+        worker_oracle_works(p->world->relays->workers, &k->holder, partition);
     }
 }
 
@@ -116,17 +112,15 @@ static void work(struct sim_worker *k, uint32_t partition)
 static void call_if_due(struct sim_worker *k)
 {
     struct sim_process *p = &k->process;
-    char name[16];
     if (k->calls || p->now_ms < k->call_ms || k->has_left) {
         return;
     }
-    sim_host_text(p->client->host, name, sizeof name);
     const struct baton_worker_options o = {.namespace_name = RELAY_NAMESPACE,
                                            .group = WORKER_GROUP,
-                                           .name = name,
+                                           .name = k->holder.name,
                                            .partitions =
                                                p->world->options.partitions_n,
-                                           .weight = k->weight,
+                                           .weight = k->holder.weight,
                                            .secret = k->secret};
     if (k->session == 0) {
         const struct baton_call call = {.tag = TAG_OPEN};
@@ -134,7 +128,7 @@ static void call_if_due(struct sim_worker *k)
     } else if (!k->weight_is_set) {
         const struct baton_call call = {.tag = TAG_WEIGHT};
         k->calls = baton_worker_weight(p->batons[0], &call, k->session,
-                                       k->weight) == BATON_OK;
+                                       k->holder.weight) == BATON_OK;
         k->weight_is_set = k->calls;
     }
 }
@@ -151,17 +145,20 @@ static void take_answer(struct sim_worker *k, const struct baton_event *e)
     }
     if (e->tag == TAG_OPEN && ok) {
         k->session = e->reply->id;
+    } else if (e->tag == TAG_OPEN) {
+        process_log(p, "can't open: %s", e->reply->message);
     } else if (e->tag == TAG_WEIGHT &&
                (e->status == BATON_NOT_FOUND || e->status == BATON_EXPIRED)) {
         k->session = 0;
     } else if (e->tag == TAG_LEAVE) {
         p->exits = true;
     } else if (e->tag >= TAG_STATE && ok) {
-        const struct worker_state taker = {
-            (e->tag - TAG_STATE) % SIM_PARTITIONS_MAX,
-            (e->tag - TAG_STATE) / SIM_PARTITIONS_MAX};
-        worker_oracle_state(p->world->relays->workers, taker,
-                            (struct bytes){e->reply->state, e->reply->state_n});
+        char state[STATE_BYTES];
+        (void)snprintf(state, sizeof state, "%.*s", (int)e->reply->state_n,
+                       e->reply->state_n > 0 ? (const char *)e->reply->state
+                                             : "");
+        worker_oracle_state(p->world->relays->workers, e->tag - TAG_STATE,
+                            strtoull(state, NULL, 10));
     }
 }
 
@@ -172,7 +169,7 @@ static void leave(struct sim_worker *k, bool detach)
     const struct baton_call call = {.tag = TAG_LEAVE};
     Pb__CloseLease close = PB__CLOSE_LEASE__INIT;
     close.detach = detach;
-    memset(k->tasks, 0, sizeof k->tasks);
+    memset(k->holder.tasks, 0, sizeof k->holder.tasks);
     k->has_left = true;
     k->process.exits = b->lease.phase != LEASE_LIVE ||
                        ops_command(b, &call, &close.base, NULL) != BATON_OK;
@@ -183,11 +180,11 @@ static void stop(struct sim_process *p)
     struct sim_worker *k = (struct sim_worker *)p;
     bool leads = false;
     for (uint32_t i = 0; i < SIM_PARTITIONS_MAX; i++) {
-        leads = leads || k->tasks[i].leads;
+        leads = leads || k->holder.tasks[i].leads;
     }
     if (k->leave_ms == 0) {
         k->leave_ms = p->now_ms + DRAIN_MS;
-        k->weight = 0;
+        k->holder.weight = 0;
         k->weight_is_set = false;
         if (sim_chance(random_of(k), 500)) {
             leave(k, true);
@@ -205,10 +202,11 @@ static void start(struct sim_process *p)
                                           .ttl_ms = p->world->options.ttl_ms,
                                           .timeout_ms = SIM_CALL_MS};
     struct baton *b = NULL;
-    *k = (struct sim_worker){.process = *p,
-                             .weight = 1 + p->number % 2,
-                             .change_ms =
-                                 process_sometime_ms(p, CHANGE_MEAN_MS)};
+    *k = (struct sim_worker){
+        .process = *p,
+        .holder = {.process = p, .weight = 1 + p->number % 2},
+        .change_ms = process_sometime_ms(p, CHANGE_MEAN_MS)};
+    sim_host_text(p->client->host, k->holder.name, sizeof k->holder.name);
     for (size_t i = 0; i < sizeof k->secret; i++) {
         k->secret[i] = (uint8_t)sim_random(random_of(k));
     }
@@ -233,7 +231,8 @@ static uint64_t turn(struct sim_process *p)
     }
     if (p->now_ms >= k->change_ms && process_has_load(p) && k->leave_ms == 0) {
         k->change_ms = process_sometime_ms(p, CHANGE_MEAN_MS);
-        k->weight = (uint32_t)sim_between(random_of(k), 1, WEIGHT_MAX);
+        k->holder.weight =
+            (uint32_t)sim_between(random_of(k), 1, SIM_WEIGHT_MAX);
         k->weight_is_set = false;
     }
     call_if_due(k);

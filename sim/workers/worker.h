@@ -9,9 +9,17 @@
 
 #include "sim/relay/process.h"
 
-#define WORKER_GROUP "jobs"
+#define WORKER_GROUP   "jobs"
+#define SIM_WEIGHT_MAX 4u
 
-/* What a worker does with one partition. Times are by its clock. */
+/* The group's scopes by number: its partitions, the slots of its pool, and its
+ * baton. Only sim/library/ contends for the latter two. */
+#define WORKER_SLOTS      2u
+#define WORKER_SLOT(slot) (SIM_PARTITIONS_MAX + (slot))
+#define WORKER_BATON      WORKER_SLOT(WORKER_SLOTS)
+#define WORKER_SCOPES     (WORKER_BATON + 1u)
+
+/* What a holder does with one scope. Times are by its clock. */
 struct worker_task {
     uint64_t session;
     uint64_t epoch;
@@ -20,24 +28,29 @@ struct worker_task {
     bool leads;        /* from the grant to its yield or loss */
 };
 
+/* A worker or a library's client, as the oracle sees it. */
+struct worker_holder {
+    const struct sim_process *process;
+    char name[24];
+    uint32_t weight;
+    struct worker_task tasks[WORKER_SCOPES];
+};
+
 struct sim_worker {
     struct sim_process process;
+    struct worker_holder holder;
     uint8_t secret[BATON_SECRET_BYTES];
-    uint64_t session; /* 0: none */
-    uint32_t weight;
+    uint64_t session;   /* 0: none */
     bool weight_is_set; /* the cluster has it */
     bool calls;         /* an opening or a change of weight is under way */
     uint64_t call_ms;   /* none begins earlier */
     uint64_t change_ms; /* of its weight */
     uint64_t leave_ms;  /* after SIGTERM: it leaves then at the latest */
     bool has_left;
-    struct worker_task tasks[SIM_PARTITIONS_MAX];
 };
 
 extern const struct process_kind worker_kind;
 
 const struct sim_worker *worker_at(const struct sim_world *w, uint32_t number);
-/* Returns for how many ms of its clock it still works on the partition. */
-uint64_t worker_works_ms(const struct sim_worker *k, uint32_t partition);
 
 #endif

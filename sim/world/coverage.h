@@ -210,6 +210,20 @@
     X(pages_converged)                                                         \
     X(server_leads)                                                            \
     X(server_writes)                                                           \
+    X(library_batons)                                                          \
+    X(library_slots)                                                           \
+    X(library_partitions)                                                      \
+    X(library_waits_ended)                                                     \
+    X(library_handoffs)                                                        \
+    X(library_states)                                                          \
+    X(library_losses)                                                          \
+    X(library_expiries)                                                        \
+    X(feed_pictures)                                                           \
+    X(feed_events)                                                             \
+    X(feed_resumes)                                                            \
+    X(feed_resets)                                                             \
+    X(feed_silences)                                                           \
+    X(feeds_converged)                                                         \
     X(operator_orders)                                                         \
     X(partition_moves)                                                         \
     X(partition_states)                                                        \

@@ -19,6 +19,7 @@
 
 #define SIM_WORKERS_MAX    6u
 #define SIM_PARTITIONS_MAX 64u
+#define SIM_LIBRARIES_MAX  2u
 
 /* The oldest command version that a run can start with. */
 #define SIM_COMMANDS_MIN 3u
@@ -62,6 +63,7 @@ struct sim_options {
     uint32_t relays_n; /* 0: no pages, servers and workers either */
     uint32_t pages_n;
     uint32_t servers_n;
+    uint32_t libraries_n; /* clients of a library in each server */
     uint32_t users_n;
     uint32_t rooms_n;
     uint32_t workers_n;

@@ -1,0 +1,85 @@
+/* library_session.h - a library's loop for a baton, a slot or partitions, with
+ * long rights and waiting renewals (docs/reference/backend-sessions.md). Its
+ * requests are those of sdk/node/src/session.ts.
+ *
+ *   RUNS --> LEAVES --> CLOSES --> CLOSED --> RUNS, with a new id
+ *     '----- 410 -------^
+ *
+ * Unlike a library, it uses each right to its last millisecond. Its work stops
+ * slowly, and sometimes not before the right ends. sim/workers/worker_oracle.h
+ * judges that work. */
+#ifndef SIM_LIBRARY_LIBRARY_SESSION_H
+#define SIM_LIBRARY_LIBRARY_SESSION_H
+
+#include "relay/backend/request.h"
+#include "sim/library/relay_route.h"
+#include "sim/workers/worker.h"
+
+enum library_job {
+    LIBRARY_BATON,
+    LIBRARY_SLOT,
+    LIBRARY_PARTITIONS,
+    LIBRARY_JOBS_N,
+};
+
+enum library_phase {
+    LIBRARY_RUNS,
+    LIBRARY_LEAVES, /* it renews and hands over, but begins no work */
+    LIBRARY_CLOSES, /* it sends only its close, once all work has stopped */
+    LIBRARY_CLOSED,
+};
+
+enum library_request {
+    LIBRARY_RENEW, /* or open, or fetch a state */
+    LIBRARY_CONTEND,
+    LIBRARY_DROP_WEIGHT,
+    LIBRARY_YIELD,
+    LIBRARY_CLOSE_CONTENDERS,
+    LIBRARY_CLOSE,
+};
+
+/* What the session knows of a scope, beside the holder's task for it. */
+struct library_part {
+    bool unread;      /* the predecessor's state is still in the cluster */
+    bool over;        /* asked for, or lost: no work begins under this epoch */
+    bool lost;        /* an answer has lacked it */
+    uint64_t yielded; /* the last such epoch */
+};
+
+struct library_session {
+    struct relay_route route;
+    struct worker_holder *holder;
+    enum library_job job;
+    enum library_phase phase;
+    uint32_t first; /* its scopes are from here to before `end` */
+    uint32_t end;
+    struct library_part parts[WORKER_SCOPES];
+
+    uint32_t id;
+    uint32_t ttl_ms;
+    int priority;
+    bool keeps; /* a worker with a fixed name, which leaves by detaching */
+    char handle[REQUEST_HANDLE_BYTES];                   /* empty: none */
+    char contenders[WORKER_SLOTS][REQUEST_HANDLE_BYTES]; /* likewise */
+    bool all_contend; /* the last answer renewed each of them */
+    char seen[REQUEST_SEEN_BYTES];
+    bool calm;           /* the last answer had no news */
+    uint64_t listed_ms;  /* when that answer arrived */
+    uint64_t leave_ms;   /* the end of LIBRARY_RUNS, or of LIBRARY_LEAVES */
+    uint64_t give_up_ms; /* of the close under way; 0: none is */
+
+    enum library_request request; /* the last one */
+    uint32_t named;               /* its partition; WORKER_SCOPES: none */
+    bool may_wait;                /* it has wait_ms */
+};
+
+void library_session_init(struct library_session *s,
+                          struct worker_holder *holder, enum library_job job,
+                          const struct relay_route *route);
+/* Takes any input of the process. */
+void library_session_take(struct library_session *s,
+                          const struct process_input *in);
+/* Returns the time of the next turn. */
+uint64_t library_session_turn(struct library_session *s);
+
+#endif
