@@ -6,6 +6,7 @@ import { request as secure } from "node:https";
 import type { Socket } from "node:net";
 
 import { connect as connectAnywhere } from "./client.js";
+import { fetchHead, lookup, nameOf } from "./node-names.js";
 import { acceptKey, frame, Op, reader } from "./wire/frames.js";
 import type { Baton, Options, WebSocketClass, WebSocketLike } from "./types.js";
 
@@ -37,6 +38,7 @@ export class NodeWebSocket implements WebSocketLike {
     target.protocol = tls ? "https:" : "http:";
     const key = randomBytes(16).toString("base64");
     const request = (tls ? secure : plain)(target, {
+      lookup,
       headers: {
         Connection: "Upgrade",
         Upgrade: "websocket",
@@ -141,13 +143,27 @@ export class NodeWebSocket implements WebSocketLike {
   }
 }
 
+/** Node.js' own WebSocket, if it has one and the relay's name isn't slow. */
+function defaultClass(): WebSocketClass {
+  const own = globalThis.WebSocket as unknown as WebSocketClass | undefined;
+  class Socket extends NodeWebSocket {
+    /** For host/scout.ts. */
+    static readonly fetch = fetchHead;
+  }
+  return new Proxy(Socket, {
+    construct: (ours, [url, protocols]: [string, string[]]) =>
+      new (own && !nameOf(new URL(url).hostname).slow ? own : ours)(
+        url,
+        protocols,
+      ),
+  });
+}
+
 export const connect = (
   url: string | string[],
   options: Options = {},
 ): Promise<Baton> =>
   connectAnywhere(url, {
-    webSocket:
-      (globalThis.WebSocket as unknown as WebSocketClass | undefined) ??
-      NodeWebSocket,
+    webSocket: defaultClass(),
     ...options,
   });

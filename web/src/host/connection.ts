@@ -186,7 +186,8 @@ export class Connection {
   #dial(): void {
     this.#busy = true;
     this.#say({ state: "connecting" });
-    this.#expect(this.#failures % 3 ? limits.RECONNECT_MS : limits.CONNECT_MS);
+    const hurries = this.#failures && this.#failures < limits.HURRIED;
+    this.#expect(hurries ? limits.RECONNECT_MS : limits.CONNECT_MS);
     this.takeToken = (token) => {
       const next = this.#next;
       let socket: WebSocketLike;

@@ -9,10 +9,13 @@ export const LONGEST_BUSY_MS = 20_000;
  * browser doesn't delay the attempt that counts. */
 export const DOWN_MS = 10_000;
 /* Deadlines of an attempt to connect. Only slow networks need the longer one,
- * so it applies to every third attempt. The others end soon, because an attempt
- * that began while the network was down may never succeed. */
+ * so the first retries end soon: an attempt that began while the network was
+ * down may never succeed. */
 export const CONNECT_MS = 10_000;
 export const RECONNECT_MS = 4_000;
+/* After so many failures, each attempt gets the longer one again, because any
+ * relay may be the only one that works. */
+export const HURRIED = 3;
 /* Deadline for an answer on a connection that may be dead. */
 export const PROBE_MS = 2_000;
 /* With more unsent bytes, the network is slow, so requests wait. */

@@ -10,7 +10,7 @@ import type { Carried, Connection } from "./connection.js";
 import { Fallback } from "./fallback.js";
 import { Ghosts } from "./ghosts.js";
 import type { Host } from "./host.js";
-import { FIRST_MS } from "./limits.js";
+import { FIRST_MS, RECONNECT_MS } from "./limits.js";
 import { Nearby } from "./nearby.js";
 import type { Request } from "./outbox.js";
 import { Pace } from "./pace.js";
@@ -24,6 +24,10 @@ import type { RelayFrame, TabFrame } from "../wire/wire.js";
  * of a relay that returns arrive spread over this time. */
 const ROUND_MS = 1_500;
 const ANSWER_MS = 3_000;
+/* Devices leave a relay without a cluster spread over this time. */
+const LEAVE_MS = 2_000;
+
+type Fetch = (url: string, init: RequestInit) => Promise<{ status: number }>;
 
 /* A content security policy has refused a request, and would report each. */
 let forbidden = false;
@@ -32,8 +36,12 @@ globalThis.addEventListener?.("securitypolicyviolation", (event) => {
 });
 
 /** Resolves with `at` if the relay answers. */
-async function ask(url: string, at: number): Promise<number> {
-  const { status } = await fetch(url.replace("ws", "http"), {
+async function ask(
+  url: string,
+  at: number,
+  by: Fetch = fetch,
+): Promise<number> {
+  const { status } = await by(url.replace("ws", "http"), {
     method: "HEAD",
     mode: "no-cors",
     cache: "no-store",
@@ -50,6 +58,7 @@ export class Scout {
   down = false;
   readonly #urls: string[];
   readonly #connection: Connection;
+  readonly #fetch?: Fetch;
   readonly #pace: Pace;
   readonly #fallback?: Fallback;
   #timer?: ReturnType<typeof setTimeout>;
@@ -59,15 +68,19 @@ export class Scout {
   #stopped = 0;
   #seeking?: ReturnType<typeof setTimeout>;
   #tried?: WebSocketLike;
+  /** Other relays that were dialled since one had the cluster. */
+  #dialled = 0;
+  #leaving?: ReturnType<typeof setTimeout>;
 
   constructor(connection: Connection, host: Carried) {
     const { urls } = connection;
-    const socketClass: WebSocketClass & { direct?: boolean } =
+    const socketClass: WebSocketClass & { direct?: boolean; fetch?: Fetch } =
       connection.socketClass;
     // An app's own class may take another way than fetch().
     const direct =
       socketClass.direct ?? socketClass == (globalThis.WebSocket as unknown);
     this.#urls = direct ? urls : [];
+    this.#fetch = socketClass.fetch;
     this.#connection = connection;
     this.#pace = new Pace(connection, host);
     if (direct) {
@@ -99,9 +112,33 @@ export class Scout {
   hear(frame: RelayFrame): void {
     this.#pace.hear(frame);
     this.#fallback?.hear(frame);
-    if (frame.go_away) {
+    const { stale } = frame.cluster ?? this.#connection.status;
+    if (stale) {
+      this.#leaveStale();
+    } else if (frame.cluster || frame.ping?.echoes) {
+      this.#dialled = 0;
+    }
+    if (frame.go_away && !(stale && this.#leaving)) {
       // Without this part, the device stays until its relay closes.
       this.#seek(frame.go_away.window_ms);
+    }
+  }
+
+  /**
+   * Tries each other relay once, also past a silent one. A relay without a
+   * cluster sends its devices away, too, but ever more rarely.
+   */
+  #leaveStale(): void {
+    const connection = this.#connection;
+    if (!this.#leaving && this.#dialled < connection.urls.length - 1) {
+      this.#dialled++;
+      this.#seek(LEAVE_MS);
+      this.#leaving = setTimeout(() => {
+        this.#leaving = undefined;
+        if (connection.greeted && connection.status.stale) {
+          this.#leaveStale();
+        }
+      }, LEAVE_MS + RECONNECT_MS);
     }
   }
 
@@ -121,7 +158,8 @@ export class Scout {
 
   stop(): void {
     clearTimeout(this.#timer);
-    this.#timer = undefined;
+    clearTimeout(this.#leaving);
+    this.#timer = this.#leaving = undefined;
     this.#ended = this.#stopped = this.#begun;
     this.down = false;
     this.#fallback?.stay();
@@ -174,7 +212,9 @@ export class Scout {
     this.#plan();
     const at = forbidden
       ? 0
-      : await Promise.any(this.#urls.map(ask)).catch(() => -1);
+      : await Promise.any(
+          this.#urls.map((url, at) => ask(url, at, this.#fetch)),
+        ).catch(() => -1);
     // An answer counts also if a round before it still hangs.
     if (round > this.#ended) {
       const hangs = this.down || round > this.#ended + 1;
