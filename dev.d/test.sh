@@ -36,7 +36,8 @@ run_tests() {
     ! grep -q '^cluster/nng_versions_test$' <<<"$chosen" || need_nng_versions
     ! grep -Eq '^web/|^browser/' <<<"$chosen" || need_modules web
     ! grep -q '^sdk/socket.io$' <<<"$chosen" || need_socket_io
-    ! grep -Eq '^check/sdk$|^cluster/sdk_' <<<"$chosen" || need_sdk
+    ! grep -Eq '^check/sdk$|^cluster/(sdk|faults_run)_' <<<"$chosen" ||
+        need_sdk
     ! grep -q '/peers_test$' <<<"$chosen" || need_packages golang-go
     ! grep -q '/sdk_install_test$' <<<"$chosen" || need_modules examples/chat
     ! grep -q '^example/' <<<"$chosen" || need_packages redis-server

@@ -45,10 +45,11 @@ class Disk:
         with open(self.path, 'w', encoding='utf-8') as file:
             file.write(word)
 
-    def stall(self):
+    def stall(self, name=''):
+        """With `name`, only that file stalls."""
         self.file = open(self.path, 'w', encoding='utf-8')
         fcntl.flock(self.file, fcntl.LOCK_EX)
-        self.file.write('stall')
+        self.file.write(('stall ' + name).strip())
         self.file.flush()
 
     def release(self):

@@ -36,5 +36,10 @@ def promises_hold_in_pages(_lab):
            '--only', USERS_KINDS)
 
 
+def progress_under_lasting_faults(_lab):
+    passes('--lasting', '--seed', '1', '--rounds', '2', '--hold', '8',
+           '--only', 'hung-leader,forgotten')
+
+
 if __name__ == '__main__':
-    run([promises_hold, promises_hold_in_pages])
+    run([promises_hold, promises_hold_in_pages, progress_under_lasting_faults])

@@ -204,9 +204,9 @@ class Node:
         return {line.split()[0]: float(line.split()[1])
                 for line in text.splitlines() if not line.startswith('#')}
 
-    def get(self, path):
+    def get(self, path, patience=PATIENCE):
         """Sends an HTTP request. Returns (status, content type, text)."""
-        connection = http.client.HTTPConnection(self.http, timeout=PATIENCE)
+        connection = http.client.HTTPConnection(self.http, timeout=patience)
         try:
             connection.request('GET', path)
             answer = connection.getresponse()

@@ -14,6 +14,8 @@
  *     stall             the call waits while another process holds an exclusive
  *                       flock() on this file. So take the lock, write the word,
  *                       and release the lock to let the disk continue.
+ *     stall NAME        the same, only for files whose path contains NAME
+ *     slow N            the call takes N ms longer
  *     free N            statvfs() says that N MiB are free
  *     error N           the call fails with errno N (5 EIO, 28 ENOSPC)
  *
@@ -38,9 +40,19 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#define PATH_BYTES 1024
+
+/* `out_path` must be zeroed. Returns it; it stays empty after an error. */
+static const char *path_of(int fd, char out_path[PATH_BYTES])
+{
+    char link[32];
+    (void)snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    return readlink(link, out_path, PATH_BYTES - 1) > 0 ? out_path : "";
+}
+
 /* Waits while the disk stalls. Returns true, with errno set, if the call must
  * fail. */
-static int disk_fault(void)
+static int disk_fault(int fd)
 {
     const char *path = getenv("DISK_FAULT");
     char word[32] = "";
@@ -54,7 +66,12 @@ static int disk_fault(void)
     ssize_t n = read(control, word, sizeof(word) - 1);
     int failed = 0;
     if (n > 0 && strncmp(word, "stall", 5) == 0) {
-        (void)flock(control, LOCK_SH);
+        char file[PATH_BYTES] = "";
+        if (word[5] != ' ' || strstr(path_of(fd, file), word + 6) != NULL) {
+            (void)flock(control, LOCK_SH);
+        }
+    } else if (n > 0 && strncmp(word, "slow ", 5) == 0) {
+        (void)usleep((useconds_t)strtoul(word + 5, NULL, 10) * 1000);
     } else if (n > 0 && strncmp(word, "error ", 6) == 0) {
         failed = (int)strtol(word + 6, NULL, 10);
     }
@@ -68,18 +85,15 @@ static int disk_fault(void)
 static int is_hit(int fd)
 {
     const char *only = getenv("DISK_ONLY");
-    char link[32];
-    char path[1024] = "";
-    (void)snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    return only == NULL || (readlink(link, path, sizeof path - 1) > 0 &&
-                            strncmp(path, only, strlen(only)) == 0);
+    char path[PATH_BYTES] = "";
+    return only == NULL || strncmp(path_of(fd, path), only, strlen(only)) == 0;
 }
 
 static int fault(int fd)
 {
     struct stat st;
     return fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && is_hit(fd)
-               ? disk_fault()
+               ? disk_fault(fd)
                : 0;
 }
 
@@ -265,7 +279,8 @@ int statvfs(const char *path, struct statvfs *out)
     if (fd < 0) {
         return -1;
     }
-    const int result = is_hit(fd) && disk_fault() != 0 ? -1 : fstatvfs(fd, out);
+    const int result =
+        is_hit(fd) && disk_fault(fd) != 0 ? -1 : fstatvfs(fd, out);
     if (result == 0) {
         fake_free(out);
     }

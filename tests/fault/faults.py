@@ -4,6 +4,7 @@ docs/reference/guarantees.md.
 
     ./dev faults [--minutes N] [--seed S] [--nodes 3|5] [--only KIND,...]
     ./dev faults --users 3 ...      pages and a backend instead of libbaton
+    ./dev faults --lasting ...      faults that stay while progress is judged
 
 The same seed gives the same faults at the same offsets."""
 import argparse
@@ -18,6 +19,8 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(os.path.dirname(HERE), 'cluster'))
 
 import hosts
+import lasting.kinds
+import lasting.rounds
 import schedule
 import table
 import users.kinds
@@ -45,10 +48,10 @@ def plan(options, seconds, kinds):
                 schedule.TRACK_LENGTHS_S)),
             key=lambda fault: fault.at)
     whole = seconds / 3 if options.soak else seconds
-    lasting = [name for name in kinds if not KINDS[name].restarts]
+    gentle = [name for name in kinds if not KINDS[name].restarts]
     return (schedule.draw(options.seed, 0, whole, kinds, options.period)
             + schedule.draw('%d, later' % options.seed, whole, seconds,
-                            lasting, options.period))
+                            gentle, options.period))
 
 
 def play(stage, faults, seconds):
@@ -73,10 +76,9 @@ def play(stage, faults, seconds):
                    fault=at, track=KINDS[fault.kind].track if stage.cast else '')
 
 
-def run(options, lab, folder):
-    """Plays the whole schedule. Returns each node's history."""
-    space = hosts.Space() if options.network else None
-    stage = Stage(lab, space, folder, options)
+def announce(options, stage):
+    """Prints the schedule of the faults that the stage allows, and returns
+    it."""
     kinds = [name for name in options.only or KINDS
              if KINDS[name].needs <= stage.has()]
     for name in set(options.only or ()) - set(kinds):
@@ -84,11 +86,18 @@ def run(options, lab, folder):
             KINDS[name].needs - stage.has()))))
     if not kinds:
         raise AssertionError('no fault is left')
-    seconds = options.minutes * 60
-    faults = plan(options, seconds, kinds)
-    print('seed %d, %d nodes:' % (options.seed, options.nodes))
+    faults = plan(options, options.minutes * 60, kinds)
     for fault in faults:
         print('  %s' % fault)
+    return faults
+
+
+def run(options, lab, folder):
+    """Plays the whole schedule. Returns each node's history."""
+    space = hosts.Space() if options.network else None
+    stage = Stage(lab, space, folder, options)
+    print('seed %d, %d nodes:' % (options.seed, options.nodes))
+    faults = [] if options.lasting else announce(options, stage)
     stage.start()
     if options.soak:
         rate = stage.load(LOAD)
@@ -96,7 +105,10 @@ def run(options, lab, folder):
         stage.write('load', rate=rate)
     sampler = Sampler(stage.measured, stage.write)
     sampler.start()
-    play(stage, faults, seconds)
+    if options.lasting:
+        lasting.rounds.play(stage, options)
+    else:
+        play(stage, faults, options.minutes * 60)
     stage.note('end', label='end')
     sampler.measures = False
     histories = stage.settle()
@@ -107,11 +119,16 @@ def run(options, lab, folder):
     return histories
 
 
+def listed(kinds):
+    return ''.join('  %-17s %s\n' % (name, one.words)
+                   for name, one in kinds.items())
+
+
 def options_of(arguments):
     parser = argparse.ArgumentParser(
         prog='./dev faults', description=__doc__,
-        epilog='kinds of faults:\n' + '\n'.join(
-            '  %-17s %s' % (name, one.words) for name, one in KINDS.items()),
+        epilog='kinds of faults:\n%s\nwith --lasting:\n%s' % (
+            listed(KINDS), listed(lasting.kinds.KINDS)),
         formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('--minutes', type=float)
     parser.add_argument('--seed', type=int, default=random.randrange(1000000))
@@ -122,6 +139,13 @@ def options_of(arguments):
                         'and a backend; at least 2')
     parser.add_argument('--workers', action='store_true', help='with --users: '
                         'workers with the libraries for Node.js, Python and Go')
+    parser.add_argument('--lasting', action='store_true', help='rounds of '
+                        'faults that stay; implies --users 2 and --workers')
+    parser.add_argument('--rounds', type=int,
+                        help='with --lasting: stop after so many')
+    parser.add_argument('--hold', type=float, default=lasting.rounds.HOLD_S,
+                        metavar='SECONDS',
+                        help='with --lasting: the least length of a round')
     parser.add_argument('--tabs', type=int, default=0,
                         help='devices behind two relays, in Node.js')
     parser.add_argument('--browsers', type=int, default=0,
@@ -136,6 +160,10 @@ def options_of(arguments):
     parser.add_argument('--only', type=lambda text: text.split(','),
                         metavar='KIND,...', help='these kinds of faults')
     options = parser.parse_args(arguments)
+    if options.lasting:
+        options.users, options.workers = options.users or 2, True
+    elif options.rounds or options.hold != lasting.rounds.HOLD_S:
+        parser.error('--rounds and --hold need --lasting')
     if options.users:
         if options.users < 2 or options.soak or options.tabs or options.browsers \
                 or options.clients != CLIENTS:
@@ -147,14 +175,17 @@ def options_of(arguments):
     options.minutes = options.minutes or (30 if options.soak else 10)
     options.period = SOAK_PERIOD_S if options.soak else schedule.PERIOD_S
     options.rate = 2 if options.soak else 6  # calls a second of each client
+    # Of pages and the backend. An overloaded machine would look like a fault.
+    options.slowdown = 3 if options.lasting else 1
     # Settings of the nodes. History reaches these limits before the second
     # half of a soak begins, but reaches back further than the longest fault.
     options.settings = {'events_keep': 1000000, 'events_mb': 1,
                         'entries_mb': 8} if options.soak else {}
-    strange = set(options.only or []) - set(KINDS)
+    known = lasting.kinds.KINDS if options.lasting else KINDS
+    strange = set(options.only or []) - set(known)
     if strange:
         parser.error('unknown fault %s; choose from %s' % (
-            ', '.join(sorted(strange)), ', '.join(sorted(KINDS))))
+            ', '.join(sorted(strange)), ', '.join(sorted(known))))
     return options
 
 
@@ -163,10 +194,12 @@ def command_of(options):
         ' --soak' if options.soak else '', options.minutes, options.seed)
     for name, default in (('nodes', 3), ('users', 0), ('tabs', 0),
                           ('clients', 0 if options.users else CLIENTS),
-                          ('browsers', 0)):
+                          ('browsers', 0), ('rounds', None),
+                          ('hold', lasting.rounds.HOLD_S)):
         if getattr(options, name) != default:
-            text += ' --%s %d' % (name, getattr(options, name))
-    text += ' --workers' if options.workers else ''
+            text += ' --%s %g' % (name, getattr(options, name))
+    text += ' --lasting' if options.lasting else \
+        ' --workers' if options.workers else ''
     text += ' --tls' if options.tls else ''
     return text + (' --only ' + ','.join(options.only) if options.only else '')
 
@@ -177,8 +210,13 @@ def main():
         table.write(options.table)
         return 0
     options.network = hosts.enter()
+    if options.lasting and not options.network:
+        print('undecided: lasting faults need network namespaces\nagain: '
+              + command_of(options))
+        return 3
     folder = os.path.join('build', 'faults', '%s-%d' % (
-        'users' if options.users else 'seed', options.seed))
+        'lasting' if options.lasting else 'users' if options.users else 'seed',
+        options.seed))
     shutil.rmtree(folder, ignore_errors=True)
     os.makedirs(folder)
     lab = Lab()

@@ -9,7 +9,9 @@ A cut drops packets, as a broken cable does: neither side gets an error, and TCP
 retransmits. Only this process's open files keep the namespaces, so they vanish
 when it exits."""
 import ctypes
+import itertools
 import os
+import shlex
 import shutil
 import subprocess
 import sys
@@ -18,7 +20,7 @@ import sys
 NETWORK = '198.18.0'
 OUTSIDE = NETWORK + '.254'
 INSIDE = 'BATON_FAULTS_INSIDE'
-MARK = 7  # MARK = 7  # of streams that aren't redirected
+MARK = 7  # of streams that aren't redirected
 CLONE_NEWNET = 0x40000000
 LIBC = ctypes.CDLL(None, use_errno=True)
 TOOLS = ('ip', 'nft', 'nsenter', 'unshare')
@@ -106,6 +108,18 @@ table ip slow {
         run(*self.prefix, 'ss', '--kill', '--tcp', '--no-header', 'state',
             'established')
 
+    def streams(self) -> list[list[str]]:
+        """Returns both ends of each open stream, as HOST:PORT."""
+        return [line.split()[2:4] for line in run(
+            *self.prefix, 'ss', '--tcp', '--numeric', '--ipv4', '--no-header',
+            'state', 'established').splitlines()]
+
+    def mount(self, files: dict[str, str]) -> None:
+        """Commands on this host see each value in place of its key."""
+        self.prefix += ['unshare', '--mount', 'sh', '-c', ''.join(
+            'mount --bind %s && ' % shlex.join([own, path])
+            for path, own in files.items()) + 'exec "$@"', 'sh']
+
     def close(self):
         os.close(self.file)
 
@@ -116,6 +130,7 @@ class Space:
     def __init__(self):
         self.hosts = []
         self.cuts = set()
+        self.numbers = itertools.count(1)  # of the next hosts
         run('ip', 'link', 'set', 'lo', 'up')
         run('ip', 'link', 'add', 'hub', 'type', 'bridge')
         run('ip', 'addr', 'add', OUTSIDE + '/24', 'dev', 'hub')
@@ -125,15 +140,19 @@ table bridge faults {
     set cut {
         type ipv4_addr . ipv4_addr
     }
+    set forgotten {
+        type ipv4_addr . inet_service . ipv4_addr . inet_service
+    }
     chain forward {
         type filter hook forward priority 0
         ip saddr . ip daddr @cut drop
+        ip saddr . tcp sport . ip daddr . tcp dport @forgotten drop
     }
 }
 ''')
 
     def host(self):
-        self.hosts.append(Host(len(self.hosts) + 1))
+        self.hosts.append(Host(next(self.numbers)))
         return self.hosts[-1]
 
     def cut(self, pairs):
@@ -147,6 +166,15 @@ table bridge faults {
                     pairs, key=lambda pair: (pair[0].address,
                                              pair[1].address)))
         run('nft', '-f', '-', stdin=text)
+
+    def forget(self, some: list[Host]) -> None:
+        """Drops the packets of these hosts' open streams, as a NAT that has
+        lost its table does. New streams work. Replaces the former set."""
+        ways = {' . '.join(way).replace(':', ' . ') for host in some
+                for ends in host.streams() for way in (ends, ends[::-1])}
+        run('nft', '-f', '-', stdin='flush set bridge faults forgotten\n'
+            + ''.join('add element bridge faults forgotten { %s }\n' % way
+                      for way in ways))
 
     def close(self):
         for host in self.hosts:

@@ -292,7 +292,7 @@ def kept_waiting(records, stretch, allowed):
 
 
 TIMELY = ('a leader again in time', 'an answer again in time', 'the run ends',
-          'pages converge')
+          'pages converge', 'a term survives')
 # Longer than any allowed time without a leader.
 NEAR_US = 15000000
 

@@ -5,6 +5,7 @@ Nodes are n1, n2, ...; clients are c0, c1, ...; relays are r0, r1, ... After eac
 change, one line records the new state: the cut directions, and the processes
 that don't work.
 judge.py knows faults only from these lines."""
+import itertools
 import json
 import os
 import re
@@ -21,6 +22,7 @@ from certificates import ShortAuthority
 from disk import Disk, preload
 from gateway import SECRET, Gateway
 from lab import clean_environment, until
+from lasting.names import BALANCER, RELAY_PORT, NameServers
 from members import add, newcomer
 from users.cast import Cast
 
@@ -107,14 +109,23 @@ class Relay(Gateway):
             self.settings = {name: value for name, value in self.settings.items()
                              if not name.endswith('-per-second')}
         self.log = stage.file(self.name + '.log')
+        self.host_name = self.name + '.test'
+        if stage.dns:
+            self.address = self.settings['listen'] = '%s:%d' % (
+                host.address, RELAY_PORT)
+            stage.dns.addresses.update(
+                dict.fromkeys((self.host_name, BALANCER), host.address))
         self.secure = stage.secure_relays
         if self.secure:
             own = stage.authority.issue(
-                self.name, address=self.address.rsplit(':', 1)[0])
+                self.name, address='%s,DNS:%s,DNS:%s' % (
+                    self.address.rsplit(':', 1)[0], self.host_name, BALANCER))
             self.settings.update({'tls-cert': own, 'tls-key': own})
 
-    def url(self, scheme):
-        return '%s%s://%s' % (scheme, 's' if self.secure else '', self.address)
+    def url(self, scheme, name=None):
+        return '%s%s://%s' % (
+            scheme, 's' if self.secure else '',
+            '%s:%d' % (name, RELAY_PORT) if name else self.address)
 
     def start(self, env=None):
         return super().start()
@@ -149,6 +160,7 @@ class Stage:
         self.folder = folder
         self.clients_n = options.clients
         self.rate = options.rate
+        self.slowdown = options.slowdown
         self.slept_us = max(0, now_us() - time.monotonic_ns() // 1000)
         self.silent = {}  # owner of a cut: {(from, to)}
         self.away = {}    # name: reason why it doesn't work
@@ -161,6 +173,7 @@ class Stage:
         lab.flags = self.tls
         # Chromium doesn't know our authority.
         self.secure_relays = options.tls and not options.browsers
+        self.dns = NameServers(lab.folder) if options.lasting else None
         self.notes = open(self.file('faults.jsonl'), 'a', encoding='utf-8')
         self.cluster = lab.cluster(
             options.nodes, start=False,
@@ -183,10 +196,16 @@ class Stage:
         self.tabs = [Tabs(self, options.clients + at, self.host(),
                           chromium=at >= options.tabs)
                      for at in range(devices)]
+        if self.dns:
+            # A resolver sorts addresses by the bits that they share with its
+            # own. From here on, all nodes and relays are equally far away.
+            space.numbers = itertools.count(64)
         self.cast = Cast(self, options.users, options.workers) \
             if options.users else None
         self.devices = self.cast.devices if self.cast else self.tabs
         self.actors = self.cast.actors + self.cast.workers if self.cast else []
+        for one in self.actors if self.dns else []:
+            one.host.mount(self.dns.files)
         self.loads = []
         self.truth = None  # a watch from the first revision
         self.hosts = {one.name: one.host for one in list(self.cluster)
@@ -215,7 +234,8 @@ class Stage:
         return self.lab.spawn(
             one.name, (one.host.prefix if one.host else []) + command,
             self.file(one.name + '.log'),
-            dict(env or {}, SLEPT_US=str(self.slept_us)))
+            dict(env or {}, SLEPT_US=str(self.slept_us),
+                 SLOWDOWN=str(self.slowdown)))
 
     def adopt(self, node):
         """Gives a node a name, a persistent log file, and a disk that can
@@ -239,7 +259,7 @@ class Stage:
             self.cast.start()
         if self.clients:
             self.start_clients()
-        self.note('start', label='start')
+        self.note('start', label='start', slowdown=self.slowdown)
 
     def start_clients(self):
         self.lab.baton(self.cluster, 'policy', 'set', 'faults', '-',

@@ -11,6 +11,7 @@ import judge
 import picture
 import sizes
 from lab import BIN
+from lasting import waits
 from users import rules
 from users.records import History
 
@@ -62,7 +63,7 @@ def wall_offset():
 UNSURE = 0.1
 SHOWN = 3  # cases of each broken promise in the summary
 # It is also undecided if it can't tell whether these hold.
-ENDS = ('the run ends', 'flat under load', 'pages converge')
+ENDS = ('the run ends', 'flat under load', 'pages converge', 'a term survives')
 
 
 def sort_out(records, found):
@@ -110,10 +111,12 @@ def tell(folder, command, histories, failure, soak=False):
     begin = states[0]
     history = History(records)
     counted = rules.tally(history)
-    lacking = rules.too_little(counted, (states[-1] - begin) / 60e6)
+    slowdown = max(one.get('slowdown', 1) for one in records)
+    lacking = rules.too_little(counted, (states[-1] - begin) / 60e6 / slowdown)
     fits, said = (True, judged(counted)) if counted \
         else judge_answers(folder, records)
-    broken = rules.check(history)
+    phases = waits.longest(records)
+    broken = rules.check(history) + list(waits.check(history, phases))
     if not fits:
         broken.append(judge.Broken('answers fit', begin, said))
     if failure:
@@ -131,6 +134,7 @@ def tell(folder, command, histories, failure, soak=False):
     good = not broken and not undecided
     result = dict(
         command=command, good=good, undecided=undecided, why=why, users=counted,
+        waits=waits.by_kind(phases),
         growth=sizes.growth(records) if soak else [],
         flat=flatness(broken, unsure) if soak else '',
         calls=sum(one['what'] == 'call' for one in records),
@@ -161,6 +165,8 @@ def print_result(result, said, begin, path):
               'to %4.1f s' % (kind, len(each), *(
                   max(one[name] for one in each) / 1000
                   for name in ('leaderless_ms', 'answerless_ms'))))
+    if result['waits']:
+        print(waits.table(result['waits']))
     if result['flat']:
         print_growth(result)
     print_leaders(result)

@@ -7,7 +7,7 @@
 //
 // SETTINGS is JSON; cast.py makes it.
 import { history, now } from "../records.mjs";
-import { about, obey, oneOf, pause, show } from "./post.mjs";
+import { about, obey, oneOf, pause, show, SLOWDOWN } from "./post.mjs";
 
 const { base, relays, tokens } = JSON.parse(process.argv[2]);
 const note = history(`${base}.jsonl`, { device: "backend" });
@@ -116,7 +116,7 @@ async function write(worker) {
     });
     if (backlog) {
       backlog--;
-    } else if (now() - began > TIMEOUT_MS * 1000) {
+    } else if (now() - began > SLOWDOWN * TIMEOUT_MS * 1000) {
       backlog = BACKLOG;
     } else {
       await about(400);

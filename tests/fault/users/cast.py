@@ -1,7 +1,8 @@
 """The users of a stage: their devices, the app's backend, and an operator.
 
 Devices are p0, p1, ... Each user's first device knows only one relay, so it
-stays with a relay that the others leave. The second device has two tabs.
+stays with a relay that the others leave. The second device has two tabs. If
+the stage has name servers, the third one knows the relays by their names.
 
 Those two devices of each user are in the room of their namespace. The third
 one's token lacks that right. To the rules, a room is a user under the name of
@@ -96,7 +97,9 @@ class Device(Actor):
                  names: dict[str, list[str]]) -> None:
         user, place = divmod(number, DEVICES_EACH)
         self.user = user_of(user)
-        relays = [relay.url('ws') for relay in stage.relays]
+        self.relays = stage.relays if place \
+            else [stage.relays[user % len(stage.relays)]]
+        named = stage.dns and place == DEVICES_EACH - 1
         self.room = room_of(self.user) if place < MEMBERS_EACH else ''
         claim = {ROOM: rooms.ALL} if self.room else {}
         self.members = {
@@ -106,7 +109,8 @@ class Device(Actor):
             if room_of(other) == room_of(self.user)}
         super().__init__(stage, 'p%d' % number, 'device.mjs', {
             'library': LIBRARY, 'device': 'p%d' % number, 'home': self.user,
-            'relays': relays if place else [relays[user % len(relays)]],
+            'relays': [relay.url('ws', named and relay.host_name)
+                       for relay in self.relays],
             'tokens': {user: token_of(user, baton_rooms=claim)
                        for user in names},
             'room': {'name': ROOM, 'group': room_of(self.user),
@@ -195,6 +199,7 @@ class Cast:
         The rules decide about views that still differ."""
         homes = {one.name: one.user for one in self.devices}
         seats = {one.name: one.room for one in self.devices if one.room}
+        rested_us = jobs.workers.now_us()
         self.stage.write('rest', devices=homes, rooms=seats)
         for one in self.actors:
             one.order('rest')
@@ -206,4 +211,4 @@ class Cast:
                 break
             time.sleep(0.5)
         self.stage.write('views', views=found)
-        jobs.await_turns(self.workers)
+        jobs.await_turns(self.workers, rested_us)

@@ -5,14 +5,14 @@
 // SETTINGS is JSON; cast.py makes it.
 import { history } from "../records.mjs";
 import { Page, told } from "./page.mjs";
-import { obey, show } from "./post.mjs";
+import { obey, show, SLOWDOWN } from "./post.mjs";
 import { enter, knock } from "./room.mjs";
 
 const { library, base, device, relays, tokens, devices, home, room, tabs_n } =
   JSON.parse(process.argv[2]);
 const { connect } = await import(library);
 const note = history(`${base}.jsonl`, { device, pid: process.pid });
-const SHOW_MS = 500;
+const SHOW_MS = 500 * SLOWDOWN;
 
 let signedIn = home;
 let resting = false;

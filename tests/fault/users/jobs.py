@@ -7,6 +7,7 @@ import sys
 from typing import TYPE_CHECKING
 
 from lab import until
+from lasting.names import BALANCER
 
 sys.path.append(os.path.join(os.path.dirname(__file__), '..', '..', 'sdk'))
 import workers  # noqa: E402
@@ -16,32 +17,43 @@ if TYPE_CHECKING:
 
 # Some faults are longer than the TTL, and most terms meet one.
 TTL_MS = 4000
+# The libraries' own. It leaves time for a slow name server.
+DEFAULT_TTL_MS = 8000
 HOLD_MS = 2000
 PARTITIONS = 8
+SCOPES = ['job/job/0'] + ['part/parts/%d' % at for at in range(PARTITIONS)]
 # Longer than a session outlives its worker and its relay.
 TURN_S = 120.0
 
 
 class Worker(workers.Worker):
-    """Each begins at another relay."""
+    """Each begins at another relay. A `balanced` one has a single URL, and
+    only the work of lasting/probes.py."""
 
-    def __init__(self, stage: Stage, number: int, token: str) -> None:
+    def __init__(self, stage: Stage, number: int, token: str,
+                 balanced: bool) -> None:
         language = workers.LANGUAGES[number]
-        urls = [relay.url('http') for relay in stage.relays]
+        self.balanced = balanced
+        self.ttl_ms = DEFAULT_TTL_MS if stage.dns else TTL_MS
+        urls = [stage.relays[0].url('http', BALANCER)] if balanced else [
+            relay.url('http', stage.dns and relay.host_name)
+            for relay in stage.relays]
         first = number % len(urls)
         trust = dict.fromkeys(('SSL_CERT_FILE', 'NODE_EXTRA_CA_CERTS'),
                               stage.authority.certificate
                               ) if stage.secure_relays else {}
-        super().__init__(stage.lab, language, stage.file(language),
+        super().__init__(stage.lab, language,
+                         stage.file(language + '-balanced' * balanced),
                          urls[first:] + urls[:first], token, trust,
                          stage.host())
 
     def start(self, env: dict[str, str] | None = None) -> None:
         super().start(env)
-        self.order('lead', group='job', hold_ms=HOLD_MS,
-                   options={'ttl_ms': TTL_MS})
-        self.order('share', group='parts', count=PARTITIONS,
-                   options={'ttl_ms': TTL_MS, 'name': self.name})
+        if not self.balanced:
+            self.order('lead', group='job', hold_ms=HOLD_MS,
+                       options={'ttl_ms': self.ttl_ms})
+            self.order('share', group='parts', count=PARTITIONS,
+                       options={'ttl_ms': self.ttl_ms, 'name': self.name})
 
     def led_us(self) -> int:
         """Returns when its last term began, or 0."""
@@ -55,13 +67,13 @@ class Worker(workers.Worker):
 
 def hire(stage: Stage, token: str) -> list[Worker]:
     workers.build()
-    return [Worker(stage, number, token)
+    return [Worker(stage, number, token, balanced)
+            for balanced in ([False, True] if stage.dns else [False])
             for number in range(len(workers.LANGUAGES))]
 
 
-def await_turns(crew: list[Worker]) -> None:
-    since_us = workers.now_us()
-    for one in crew:
+def await_turns(crew: list[Worker], since_us: int) -> None:
+    for one in (one for one in crew if not one.balanced):
         until('the worker %s leads again' % one.name,
               lambda: one.led_us() > since_us, TURN_S)
         until('the worker %s has a partition again' % one.name,

@@ -31,6 +31,7 @@ export class Page {
   #said = {}; // the last activity and priority, if they were acknowledged
   #activities = new Map();
   #owners = "";
+  #seen = new Map(); // each writer's last write in the state
   #rested = new Set(); // senders whose messages arrived up to their rest
   #terms = 0;
   #links = 0; // rises with each change of the connection
@@ -171,6 +172,12 @@ export class Page {
   }
 
   #read(values) {
+    for (const { writer, n } of Object.values(values)) {
+      if (writer && n != this.#seen.get(writer)) {
+        this.#seen.set(writer, n);
+        this.#note("sees", { writer, n });
+      }
+    }
     const owners = [...new Set(Object.values(values).map(({ user }) => user))];
     if (`${owners.sort()}` != this.#owners) {
       this.#owners = `${owners}`;
@@ -224,9 +231,13 @@ export class Page {
       by: { ...by, [device]: (by[device] ?? 0) + 1 },
     });
     if (!this.#waiting.count) {
-      this.#call("count", {}, async () => {
+      this.#call("count", {}, async (n) => {
         const ttl = COUNT_TTL_MS;
-        const { by } = await this.#state.update("count", raise, { ttl });
+        const attempt = (value) => {
+          this.#note("attempts", { call: "count", n });
+          return raise(value);
+        };
+        const { by } = await this.#state.update("count", attempt, { ttl });
         return { by };
       });
     }

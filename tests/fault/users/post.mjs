@@ -8,6 +8,8 @@ import {
 } from "node:fs";
 
 const EVERY_MS = 100;
+/* Stretches the pauses between calls. */
+export const SLOWDOWN = Number(process.env.SLOWDOWN ?? 1);
 
 /** Calls `orders[name](...values)` for each line [name, ...values]. */
 export function obey(base, orders) {
@@ -20,7 +22,7 @@ export function obey(base, orders) {
       orders[name](...values);
       appendFileSync(`${base}.taken`, `${line}\n`);
     }
-  }, EVERY_MS);
+  }, SLOWDOWN * EVERY_MS);
 }
 
 export function show(base, views) {
@@ -31,6 +33,6 @@ export function show(base, views) {
 export const pause = (ms) => new Promise((go) => setTimeout(go, ms));
 
 /** Waits `ms` on average, so that processes don't work in step. */
-export const about = (ms) => pause(ms * (0.5 + Math.random()));
+export const about = (ms) => pause(SLOWDOWN * ms * (0.5 + Math.random()));
 
 export const oneOf = (list) => list[Math.floor(Math.random() * list.length)];

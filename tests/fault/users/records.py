@@ -8,9 +8,11 @@ piece of data names, and `writer` and `n` identify the call that made it.
     right           it may lead `scope` from `from_us` to `until_us` ...
     right_ends      ... unless it ends that `term` before
     asks, done, failed    call number `n` of its kind, and its end
+    attempts        an update() computes its value, again after each conflict
     heard, gap      a message; the event `gap`
     activity        a device's activity, seen over the connection `link`
     shows           the page's state has a value of that user
+    sees            the page's state has that write
     read, versions  the backend's linearizable reads
 
 The stage adds `killing` before it kills a process, `full` and `room` around a
