@@ -5,7 +5,8 @@
  * do: each needs a token, browsers delay them more after each failure, and one
  * that hangs blocks the next.
  *
- * It also passes the connection's events on to fallback.ts and pace.ts. */
+ * It also passes the connection's events on to fallback.ts, pace.ts and
+ * path.ts. */
 import type { Carried, Connection } from "./connection.js";
 import { Fallback } from "./fallback.js";
 import { Ghosts } from "./ghosts.js";
@@ -14,6 +15,7 @@ import { FIRST_MS, RECONNECT_MS } from "./limits.js";
 import { Nearby } from "./nearby.js";
 import type { Request } from "./outbox.js";
 import { Pace } from "./pace.js";
+import { Path } from "./path.js";
 import { Renewal } from "./renewal.js";
 import type { Outer } from "../rooms/memberships.js";
 import type { HostTab, ToHost, ToTab } from "./talk.js";
@@ -60,6 +62,7 @@ export class Scout {
   readonly #connection: Connection;
   readonly #fetch?: Fetch;
   readonly #pace: Pace;
+  readonly #path: Path;
   readonly #fallback?: Fallback;
   #timer?: ReturnType<typeof setTimeout>;
   /** Numbers the rounds; the result of one that was overtaken is void. */
@@ -83,6 +86,7 @@ export class Scout {
     this.#fetch = socketClass.fetch;
     this.#connection = connection;
     this.#pace = new Pace(connection, host);
+    this.#path = new Path(urls.length);
     if (direct) {
       this.#fallback = new Fallback(connection, this.#pace, () => !forbidden);
     }
@@ -106,6 +110,7 @@ export class Scout {
   /** The connection sends a frame. */
   post(frame: TabFrame, { length }: Uint8Array): void {
     this.#pace.sent(frame, length);
+    this.#path.sent(frame);
     this.#fallback?.sent(frame);
   }
 
@@ -121,6 +126,11 @@ export class Scout {
     if (frame.go_away && !(stale && this.#leaving)) {
       // Without this part, the device stays until its relay closes.
       this.#seek(frame.go_away.window_ms);
+    } else if (this.#path.isBroken(frame)) {
+      // The tab gets this frame first.
+      queueMicrotask(() =>
+        this.#connection.found(this.#connection.at + 1, true),
+      );
     }
   }
 

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, mock, test } from "node:test";
 import { Host } from "../../src/host/host.js";
 import type { HostPort, ToHost, ToTab } from "../../src/host/talk.js";
 import type { Baton } from "../../src/types.js";
-import type { TabFrame } from "../../src/wire/wire.js";
+import { EXPIRED, type TabFrame } from "../../src/wire/wire.js";
 import { pass, Relay, settle, useClock, type Line } from "../kit.js";
 
 let relay: Relay;
@@ -228,6 +228,36 @@ test("on request, it moves to the other relay within the window, without a pause
   assert.ok(relay.lines[0].ended);
   assert.notEqual(relay.lines[0].url, relay.lines[1].url);
   assert.equal(relay.line.last("hello")!.tabs[0].session, 101);
+});
+
+/** The relay pings, and after `ms` ends the tab's session for silence. */
+async function expireAfter(ms: number) {
+  const line = relay.line;
+  line.say({ ping: { seq: 1, echoes: 0, next_ms: 10_000 } });
+  await settle();
+  await pass(ms);
+  line.say({ status: EXPIRED, state: { tab: 1 } });
+  await settle();
+  await pass(500);
+}
+
+test("it leaves a relay that doesn't hear its echoes, until it has tried all", async () => {
+  baton = await relay.connect();
+  await settle();
+  await expireAfter(3000);
+  assert.equal(relay.lines.length, 2);
+  assert.notEqual(relay.lines[0].url, relay.lines[1].url);
+  await expireAfter(3000);
+  await expireAfter(3000);
+  assert.equal(relay.lines.length, 3);
+  assert.equal(baton.debug.snapshot().status.state, "online");
+});
+
+test("a page that answered too late keeps its relay", async () => {
+  baton = await relay.connect();
+  await settle();
+  await expireAfter(20);
+  assert.equal(relay.lines.length, 1);
 });
 
 test("if all relays restart, it stays until its own one ends", async () => {

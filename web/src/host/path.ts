@@ -1,0 +1,59 @@
+/* Notices that the way to the relay is cut or too slow, although the relay's
+ * frames still arrive. The sign is that the relay ends a tab's session for
+ * silence, while the tab has answered. */
+import { EXPIRED, type RelayFrame, type TabFrame } from "../wire/wire.js";
+
+/* A blocked page answers a ping just before it reads that its session has
+ * ended. An older answer was given in time. */
+const ANSWERED_MS = 1_000;
+/* If no relay is better, the device's own network is slow, and each move would
+ * interrupt its uploads. So after trying all relays, it stays for this long. */
+const STAY_MS = 60_000;
+
+export class Path {
+  readonly #relays: number;
+  /** The echoes that the relay hasn't counted yet, oldest first. */
+  #sent: { tabs: number[]; at: number }[] = [];
+  #counted = 0;
+  #moves = 0;
+  #movedAt = 0;
+
+  constructor(relays: number) {
+    this.#relays = relays;
+  }
+
+  sent({ hello, echo }: TabFrame): void {
+    if (hello) {
+      this.#sent = [];
+      this.#counted = 0;
+    }
+    if (echo) {
+      this.#sent.push({ tabs: echo.tabs ?? [], at: performance.now() });
+    }
+  }
+
+  /** Sees each frame of the relay. True: the device should try another one. */
+  isBroken({ ping, state, status }: RelayFrame): boolean {
+    const now = performance.now();
+    if (ping) {
+      this.#sent.splice(0, ping.echoes - this.#counted);
+      this.#counted = ping.echoes;
+    }
+    const unheard =
+      status == EXPIRED &&
+      this.#sent.some(
+        ({ tabs, at }) =>
+          state && tabs.includes(state.tab) && now - at > ANSWERED_MS,
+      );
+    if (now - this.#movedAt > STAY_MS) {
+      this.#moves = 0;
+    }
+    if (!unheard || this.#moves == this.#relays) {
+      return false;
+    }
+    this.#sent = []; // the device's other tabs end, too
+    this.#moves++;
+    this.#movedAt = now;
+    return true;
+  }
+}
