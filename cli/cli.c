@@ -9,6 +9,8 @@
 #include "client/token.h"
 
 #define OLD_HISTORY_MS 2000u
+/* libbaton needs about half of this to move a watch to a better node. */
+#define OLD_WATCH_MS 10000u
 
 /* Reads the program's own map, and checks the arguments against it. `aimed`:
  * --endpoints is given. Returns like cli_connect(). */
@@ -194,4 +196,13 @@ Pb__ClientMessage *cli_ask(struct cli *c, ProtobufCMessage *op,
         return NULL;
     }
     return m;
+}
+
+void cli_check_watch(const struct cli *c, bool *marked)
+{
+    const uint64_t age_ms = baton_watch_age_ms(c->b, 0);
+    if (age_ms > OLD_WATCH_MS && !*marked) {
+        cli_one_view(c, cli_age(age_ms, false));
+    }
+    *marked = age_ms > OLD_WATCH_MS;
 }

@@ -243,6 +243,10 @@ void cli_json_age(struct json_writer *w, struct cli_age age);
 void cli_json_one_view(struct json_writer *w, struct cli_age age);
 /* Prints the same mark to stderr. */
 void cli_one_view(const struct cli *c, struct cli_age age);
+/* Prints that mark once, when the command's watch has stopped to advance. Call
+ * it after CLI_WATCH_CHECK_MS without an event. *marked is first false. */
+void cli_check_watch(const struct cli *c, bool *marked);
+#define CLI_WATCH_CHECK_MS 1000
 
 /* Returns the exit code for a status. */
 int cli_exit_of(enum baton_status status);

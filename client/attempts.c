@@ -238,6 +238,10 @@ static void step_call(struct baton *b, struct call *c, uint64_t now_ms)
         enum call_verdict verdict = call_broken(&c->state, now_ms);
         ASSERT(verdict == CALL_AGAIN);
         links_unanswered(b, at, c->state.sent_ms, now_ms);
+        if (c->place == PLACE_ANY) {
+            /* Its disk may hang, while it answers all other requests. */
+            route_alone(&b->route, at, now_ms);
+        }
     }
     uint64_t wake = call_ready(&c->state, now_ms) ? try_send(b, c, now_ms)
                                                   : call_wake_ms(&c->state);

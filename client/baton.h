@@ -553,6 +553,11 @@ struct baton_watch {
     uint64_t from;
 };
 enum baton_status baton_watch(struct baton *b, const struct baton_watch *w);
+/* How long ago the watch's node last proved that it keeps up with the cluster:
+ * normally up to two seconds. A watch leaves a node that falls behind, so a
+ * growing age means that no reachable node follows a Raft leader. With tag 0,
+ * the highest age of all watches. 0: there is no such watch. */
+uint64_t baton_watch_age_ms(struct baton *b, uint64_t tag);
 /* Ends a watch. Events that already wait are still delivered. */
 enum baton_status baton_unwatch(struct baton *b, uint64_t tag);
 

@@ -18,11 +18,13 @@
  *    loop.c                            a turn: hands each input to its owner
  *    leases.c  locate.c                the lease and its right; the cluster
  *    watches.c                         streams of events from nodes
+ *    watch_progress.c                  whether those advance
  *    roles.c  group_set.c              the roles of the lease's sessions; the
  *                                      groups of a watch
  *    held.c                            their partitions
  *    news.c  watch_events.c            tell the program of roles and events
  *    attempts.c  losses.c              send and retry calls; report lost batons
+ *    + probes.c                        and find the nodes that keep up
  *    calls.c  links.c  token.c         open calls, connections, the token,
  *    + cluster_map.c  slot_names.c     and where a name belongs
  *    + room_names.c

@@ -4,6 +4,7 @@
 #define CLIENT_LINKS_H
 
 #include "client/baton.h"
+#include "client/probes.h"
 #include "proto/codec.h"
 #include "transport/dial.h"
 
@@ -12,6 +13,7 @@ struct client_link {
     uint64_t heard_ms;   /* links_heard_ms() */
     uint64_t received_n; /* bytes received by then */
     uint64_t pinged_ms;  /* > heard_ms: a ping is outstanding */
+    struct probes probes;
     bool up;
     char why[192]; /* it was closed last */
 };

@@ -218,7 +218,7 @@ static int next_wait_ms(const struct baton *b, uint64_t now_ms)
     uint64_t wake = b->calls.changed ? now_ms : b->calls.wake_ms;
     wake = min_u64(wake, lease_next_ms(b));
     if (b->locate.phase != LOCATE_ASKS) {
-        wake = min_u64(wake, watches_next_ms(b));
+        wake = min_u64(wake, watches_next_ms(b, now_ms));
     }
     wake = min_u64(wake, token_next_ms(b));
     if (wake == UINT64_MAX) {

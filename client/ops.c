@@ -8,6 +8,7 @@
 #include "client/group_set.h"
 #include "client/logic/logic_call.h"
 #include "client/system.h"
+#include "client/watch_progress.h"
 #include "client/watches.h"
 #include "proto/feature.h"
 #include "transport/dial.h"
@@ -504,6 +505,17 @@ void ops_watch_group(struct baton *b, uint64_t tag, const char *group,
     if (wakes) {
         link_loop_wake(b->loop);
     }
+}
+
+uint64_t baton_watch_age_ms(struct baton *b, uint64_t tag)
+{
+    if (client_is_inherited(b)) {
+        return 0;
+    }
+    (void)pthread_mutex_lock(&b->lock);
+    const uint64_t age_ms = watch_progress_age_ms(b, tag, client_now_ms());
+    (void)pthread_mutex_unlock(&b->lock);
+    return age_ms;
 }
 
 enum baton_status baton_unwatch(struct baton *b, uint64_t tag)

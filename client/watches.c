@@ -7,7 +7,9 @@
 #include "client/held.h"
 #include "client/names.h"
 #include "client/roles.h"
+#include "client/system.h"
 #include "client/watch_events.h"
+#include "client/watch_progress.h"
 #include "proto/backoff.h"
 
 /* A watch may be silent for long because nothing changes, or because its node
@@ -17,6 +19,9 @@
 #define QUIET_MAX_MS 5000
 #define PING_PARTS   5
 #define PING_MAX_MS  2000
+/* A watch looks this long for a node that keeps its next revision. After that,
+ * only nodes that have answered a probe count: the others may never answer. */
+#define SEARCH_MS 5000
 
 enum baton_status watch_add(struct baton *b, const struct baton_watch *w,
                             bool of_lease)
@@ -26,6 +31,7 @@ enum baton_status watch_add(struct baton *b, const struct baton_watch *w,
     }
     struct watcher *made = client_alloc(sizeof *made);
     made->of_lease = of_lease;
+    made->proven_ms = client_now_ms();
     if (w != NULL && (!names_keep(w->namespace_name, made->namespace_name) ||
                       !names_keep(w->group, made->group))) {
         free(made);
@@ -137,17 +143,56 @@ static void begin_again(struct baton *b, struct watcher *w, uint64_t now_ms,
     w->not_before_ms = now_ms + wait_ms;
 }
 
-/* Moves a watch to another node that hears the leader and may keep the next
+static void end_search(struct watcher *w)
+{
+    w->without = 0;
+    w->search_ms = 0;
+}
+
+static bool search_is_over(const struct watcher *w, uint64_t now_ms)
+{
+    return w->search_ms != 0 && now_ms >= w->search_ms + SEARCH_MS;
+}
+
+static void leave_node(struct baton *b, struct watcher *w, uint64_t now_ms)
+{
+    w->search_ms = w->search_ms == 0 ? now_ms : w->search_ms;
+    stop_stream(b, w);
+    begin_again(b, w, now_ms, 0);
+}
+
+/* Moves a watch to another node that may keep up, and may keep the next
  * revision. A lease's watch stays at the node that answers renewals. */
 static bool move(struct baton *b, struct watcher *w, uint64_t now_ms)
 {
-    if (w->of_lease || !route_has_other(&b->route, w->without, now_ms)) {
-        w->without = 0;
+    const route_set unproven =
+        search_is_over(w, now_ms) ? ~probes_current(b, w->proven_ms) : 0;
+    if (w->of_lease ||
+        !route_has_other(&b->route, w->without | unproven, now_ms)) {
+        end_search(w);
         return false;
     }
-    stop_stream(b, w);
-    begin_again(b, w, now_ms, 0);
+    leave_node(b, w, now_ms);
     return true;
+}
+
+/* Returns the node for the watch's next stream, or ROUTE_NONE. */
+static uint32_t choose_node(struct baton *b, const struct watcher *w,
+                            uint64_t now_ms)
+{
+    /* News of the client's own roles reaches the leader first. A watch that was
+     * refused also goes to the leader: the node that refused is still up, and
+     * would get the request again and again. */
+    if (w->of_lease || w->failures > 0) {
+        return links_leader(b, now_ms);
+    }
+    const route_set current = probes_current(b, w->proven_ms);
+    route_set best = current & ~w->without;
+    if (best == 0 && search_is_over(w, now_ms)) {
+        best = current;
+    }
+    return best != 0 ? (uint32_t)__builtin_ctz(best)
+                     : route_any(&b->route, w->without, now_ms);
 }
 
 /* Any answer will do. Returns the request's id, or 0 if it couldn't be sent. */
@@ -161,12 +206,7 @@ static uint64_t ask_status(struct baton *b, uint32_t at)
 
 static void open_stream(struct baton *b, struct watcher *w, uint64_t now_ms)
 {
-    /* News of the client's own roles reaches the leader first. A watch that was
-     * refused also goes to the leader: the node that refused is still up, and
-     * would get the request again and again. */
-    uint32_t at = w->of_lease || w->failures > 0
-                      ? links_leader(b, now_ms)
-                      : route_any(&b->route, w->without, now_ms);
+    const uint32_t at = choose_node(b, w, now_ms);
     if (at == ROUTE_NONE || !links_ready(b, at, now_ms)) {
         w->not_before_ms = now_ms + 20;
         return;
@@ -192,6 +232,7 @@ static void open_stream(struct baton *b, struct watcher *w, uint64_t now_ms)
     map_put(&b->streams, id, w);
     w->endpoint = at;
     w->opened_ms = now_ms;
+    w->behind_ms = 0;
     w->question = w->of_lease ? 0 : ask_status(b, at);
     if (w->set != NULL) {
         group_set_begin(w->set, op.from != 0);
@@ -279,12 +320,18 @@ void watches_step(struct baton *b, uint64_t now_ms)
             w->without |= 1u << w->endpoint;
             (void)move(b, w, now_ms);
         }
+        if (w->id != 0 && watch_progress_lags(b, w, now_ms)) {
+            route_alone(&b->route, w->endpoint, now_ms);
+            w->failures = 0;
+            leave_node(b, w, now_ms);
+        }
     }
+    watch_progress_step(b, now_ms);
 }
 
-uint64_t watches_next_ms(const struct baton *b)
+uint64_t watches_next_ms(const struct baton *b, uint64_t now_ms)
 {
-    uint64_t wake = UINT64_MAX;
+    uint64_t wake = watch_progress_next_ms(b, now_ms);
     bool full = b->events.n >= EVENTS_HELD_MAX / 2;
     for (const struct watcher *w = b->watchers; w != NULL; w = w->after) {
         if (w->id == 0 && (w->of_lease || !full)) {
@@ -433,7 +480,9 @@ static const char *take_part(struct baton *b, struct watcher *w,
     if (ended != NULL) {
         return ended;
     }
-    w->without = part->n_batches > 0 ? 0 : w->without;
+    if (part->n_batches > 0) {
+        end_search(w);
+    }
     if (part->synced &&
         watch_synced(&w->state, part->revision) == WATCH_DELIVER) {
         if (w->of_lease) {
@@ -512,6 +561,9 @@ static void question_answered(struct baton *b, uint64_t id)
 const char *watches_message(struct baton *b, uint32_t from,
                             const Pb__ClientMessage *m, uint64_t now_ms)
 {
+    if (watch_progress_take(b, from, m)) {
+        return NULL;
+    }
     struct watcher *w = map_get(&b->streams, m->id);
     if (w == NULL) {
         question_answered(b, m->id);

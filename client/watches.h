@@ -1,7 +1,9 @@
 /* watches.h - streams of events from nodes: the application's watches, and
  * one of the client's own, which reports the roles of its sessions.
  *
- * client/logic/logic_watch.h decides where each continues. */
+ * client/logic/logic_watch.h decides where each continues. The lease's watch
+ * follows the node that acknowledges renewals. Any other watch leaves a node
+ * that has fallen behind another one (watch_progress.h). */
 #ifndef CLIENT_WATCHES_H
 #define CLIENT_WATCHES_H
 
@@ -34,6 +36,13 @@ struct watcher {
      * ended. */
     uint64_t seen;
     route_set without; /* nodes that no longer keep the next revision */
+    uint64_t
+        search_ms; /* since when it looks for another node; 0: it doesn't */
+    /* Its node had all that was committed before this time (probes.h). At
+     * first, the time at which the watch was added. */
+    uint64_t proven_ms;
+    /* since when another node keeps up, and its own doesn't; 0: not so */
+    uint64_t behind_ms;
     struct client_watch state;
     char namespace_name[NAME_BYTES_MAX + 1];
     char group[NAME_BYTES_MAX + 1];
@@ -51,7 +60,7 @@ struct watch_groups {
 };
 
 void watches_step(struct baton *b, uint64_t now_ms);
-uint64_t watches_next_ms(const struct baton *b);
+uint64_t watches_next_ms(const struct baton *b, uint64_t now_ms);
 /* Returns why the client's lease has ended, if the message tells; else NULL. */
 const char *watches_message(struct baton *b, uint32_t from,
                             const Pb__ClientMessage *m, uint64_t now_ms);

@@ -35,6 +35,7 @@
 #include "node/node_backup.h"
 #include "node/node_boot.h"
 #include "node/node_duty.h"
+#include "node/node_lag.h"
 #include "node/node_member.h"
 #include "node/node_prefer.h"
 #include "node/node_room.h"
@@ -161,6 +162,7 @@ struct node {
     struct gate gate;                    /* node_access.c */
     struct duties duties;                /* node_duty.c */
     struct member_changes changes;       /* node_member.c */
+    struct lag lag;                      /* node_lag.c */
     struct preference preference;        /* node_prefer.c */
     struct backups backups;              /* node_backup.c */
     struct rooms rooms;                  /* node_room.c */

@@ -128,11 +128,6 @@ raft_index node_applied(const struct node *n)
 
 /* --- a turn --------------------------------------------------------------- */
 
-bool turn_is_alone(const struct node *n)
-{
-    return n->turn.alone;
-}
-
 bool turn_is_leaving(const struct node *n)
 {
     return n->stopping || n->quarantined || n->turn.failure[0] != 0;
@@ -369,23 +364,6 @@ static void end_promise(struct node *n)
     }
 }
 
-/* An election usually takes up to two timeouts. After three, the other nodes
- * may have a leader that we can't hear, so we tell our watches. */
-static void tell_alone(struct node *n)
-{
-    const uint64_t patience_ms = 3 * n->options.election_ms;
-    if (raft_role_now(n->raft) == RAFT_LEADER ||
-        n->now_ms < raft_last_contact_ms(n->raft) + patience_ms) {
-        n->turn.alone = false;
-    } else if (!n->turn.alone ||
-               n->now_ms >= n->turn.alone_told_ms + patience_ms) {
-        struct watch_env env = node_watch_env(n);
-        n->turn.alone = true;
-        n->turn.alone_told_ms = n->now_ms;
-        watches_tell_alone(n->watches, &env);
-    }
-}
-
 static void tick(struct node *n)
 {
     struct raft_in in = node_raft_in(n);
@@ -408,7 +386,7 @@ static void tick(struct node *n)
     node_pending_tick(n);
     node_reads_tick(n);
     node_snapshot_tick(n);
-    tell_alone(n);
+    node_lag_tick(n);
     node_trend_tick(n);
 }
 

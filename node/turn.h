@@ -15,8 +15,6 @@ struct turn {
     /* A bit for each client with an input. Some connections share one. */
     uint64_t clients[16];
     bool watches_more; /* some watches can continue at once */
-    bool alone;        /* we hear no leader, and told the watches here: */
-    uint64_t alone_told_ms;
     /* Stopping, by request or because the store failed. */
     bool transfer_sent;
     uint64_t stop_ms;
@@ -33,8 +31,6 @@ void node_log(struct node *n, int level, const char *format, ...)
 void node_die(struct node *n, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void node_quarantine(struct node *n, const char *reason);
-/* True while we hear no leader and have told our watches. */
-bool turn_is_alone(const struct node *n);
 /* True if this node stops, keeps out of the cluster, or has lost its disk. */
 bool turn_is_leaving(const struct node *n);
 /* Begins a task of the turn, with one of the budgets of work.h. */

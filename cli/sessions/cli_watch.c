@@ -346,13 +346,16 @@ static bool take(struct cli *c, const struct baton_event *e, int *out_code)
 static int follow(struct cli *c)
 {
     int code = CLI_DONE;
+    bool marked = false;
     for (;;) {
         (void)fflush(stdout);
         struct pollfd fds[] = {
             {.fd = baton_fd(c->b), .events = POLLIN},
             {.fd = cli_signal_fd(), .events = POLLIN},
         };
-        (void)poll(fds, countof(fds), -1);
+        if (poll(fds, countof(fds), CLI_WATCH_CHECK_MS) == 0) {
+            cli_check_watch(c, &marked);
+        }
         if (cli_signalled() != 0 || ferror(stdout)) {
             return code;
         }

@@ -285,6 +285,7 @@ int cli_state_watch(struct cli *c)
 {
     struct cli_key_arguments args;
     struct follower f = {.behind = true};
+    bool marked = false;
     cli_signals();
     int rc = take_read(c, false, &args, &f.read);
     if (rc != CLI_DONE) {
@@ -299,7 +300,10 @@ int cli_state_watch(struct cli *c)
         struct pollfd fds[] = {{.fd = baton_fd(c->b), .events = POLLIN},
                                {.fd = cli_signal_fd(), .events = POLLIN}};
         (void)fflush(stdout);
-        (void)poll(fds, countof(fds), f.behind ? RETRY_MS : -1);
+        if (poll(fds, countof(fds), f.behind ? RETRY_MS : CLI_WATCH_CHECK_MS) ==
+            0) {
+            cli_check_watch(c, &marked);
+        }
         if (cli_signalled() != 0 || ferror(stdout)) {
             break;
         }

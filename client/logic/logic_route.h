@@ -14,7 +14,7 @@
 #define ROUTE_BACKOFF_MIN_MS 50
 #define ROUTE_BACKOFF_MAX_MS 2000
 #define ROUTE_NONE           UINT32_MAX
-/* how long a node that hears no leader isn't used for watches */
+/* how long a node that is behind isn't used for watches */
 #define ROUTE_ALONE_MS 5000
 /* how long a node that didn't answer in time is avoided, if there's another */
 #define ROUTE_SILENT_MS 1000
@@ -27,7 +27,7 @@ struct route_endpoint {
     bool up;                           /* a stream to it is open */
     /* avoid it until then, because it didn't answer in time */
     uint64_t silent_until_ms;
-    /* no watches until then, because it hears no leader */
+    /* no watches until then, because it is behind */
     uint64_t alone_until_ms;
 };
 
@@ -61,13 +61,14 @@ uint32_t route_leader(const struct route *r, uint64_t now_ms);
 bool route_passes_on(const struct route *r, uint32_t at);
 /* A set of endpoints: bit 1 << index. */
 typedef uint32_t route_set;
+#define ROUTE_ALL UINT32_MAX
 /* The node for a request that any node can answer. Prefers nodes that hear the
  * leader and aren't in `without`, then open streams, then the leader. */
 uint32_t route_any(const struct route *r, route_set without, uint64_t now_ms);
 /* True if a node outside `without` may be reachable and hear the leader. An old
  * failure says nothing about now. */
 bool route_has_other(const struct route *r, route_set without, uint64_t now_ms);
-/* `at` reported that it hears no leader. */
+/* `at` is behind the cluster, or didn't answer a read of its own data. */
 void route_alone(struct route *r, uint32_t at, uint64_t now_ms);
 /* `from` named the leader. A new address is added if there's room; an unusable
  * one is ignored. */

@@ -313,15 +313,6 @@ void answer_renew(struct node *n, uint64_t conn, uint64_t id,
     (void)answer_send(n, conn, &m);
 }
 
-uint64_t answer_age_ms(const struct node *n)
-{
-    if (raft_role_now(n->raft) == RAFT_LEADER) {
-        return 0;
-    }
-    uint64_t heard = raft_last_contact_ms(n->raft);
-    return n->now_ms > heard ? n->now_ms - heard : 0;
-}
-
 bool answer_age_unknown(const struct node *n)
 {
     return !raft_contacted(n->raft);

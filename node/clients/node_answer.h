@@ -63,8 +63,6 @@ static inline char *answer_text(struct bytes text)
     return (char *)(uintptr_t)(text.n > 0 ? (const char *)text.data : "");
 }
 
-/* How old our data may be: the time since we heard a leader. */
-uint64_t answer_age_ms(const struct node *n);
 /* After a restart the data may be of any age, until a leader sends its commit
  * index. */
 bool answer_age_unknown(const struct node *n);

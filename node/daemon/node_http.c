@@ -497,10 +497,14 @@ static void http_ready(struct node *n, uint64_t ticket)
         reply_text(n, ticket, 503, "not ready: quarantined\n");
     } else if (n->stopping) {
         reply_text(n, ticket, 503, "not ready: stopping\n");
+    } else if (node_disk_hangs(n)) {
+        reply_text(n, ticket, 503, "not ready: its disk hangs\n");
     } else if (raft_leader(n->raft) == 0) {
         reply_text(n, ticket, 503, "not ready: no leader is known\n");
     } else if (n->applied == 0) {
         reply_text(n, ticket, 503, "not ready: nothing is applied yet\n");
+    } else if (node_lags(n)) {
+        reply_text(n, ticket, 503, "not ready: it is behind the leader\n");
     } else {
         reply_text(n, ticket, 200, "ready\n");
     }

@@ -16,7 +16,7 @@ static void answer_events(struct node *n, const struct history_read *h,
     result.n_batches = count;
     result.next = next;
     result.horizon = node_events_from(n);
-    result.age_ms = answer_age_ms(n);
+    result.age_ms = node_lag_ms(n);
     result.age_unknown = answer_age_unknown(n);
     m.result_case = PB__CLIENT_MESSAGE__RESULT_EVENTS;
     m.events = &result;

@@ -4,6 +4,9 @@
 /* A set gets few of its namespace's events, so it learns its position this
  * often. Its client's own readers resume from there. */
 #define SET_QUIET_MS 1000u
+/* A disk that answers no read for this long hangs. A merely busy one must not
+ * cost a watch its place in the history. */
+#define DISK_HANGS_MS 10000u
 
 static void tell_some_quiet(struct watches *ws, const struct watch_env *env)
 {
@@ -66,8 +69,42 @@ static bool advance_alone(struct watches *ws, const struct watch_env *env)
     return list_first(&ws->fresh) != NULL;
 }
 
+static bool waits_for_disk(const struct watches *ws,
+                           const struct watch_env *env, const struct watch *w)
+{
+    if (w->phase == WATCH_CONVOY || w->phase == WATCH_WAITING) {
+        return ws->convoys[w->convoy].asked_to != 0;
+    }
+    return w->phase == WATCH_READING ||
+           (w->phase == WATCH_LAGGING &&
+            w->next_revision < history_from(env->history));
+}
+
+/* The state needs no disk. Before a client accepts the reset, it asks other
+ * nodes for the events. */
+static void reset_if_disk_hangs(struct watches *ws, const struct watch_env *env)
+{
+    if (ws->reads_n == 0 && ws->convoys[CONVOY_LEASES].asked_to == 0 &&
+        ws->convoys[CONVOY_OTHERS].asked_to == 0) {
+        return;
+    }
+    if (ws->unanswered_ms == 0) {
+        ws->unanswered_ms = env->now_ms;
+    }
+    if (env->now_ms < ws->unanswered_ms + DISK_HANGS_MS) {
+        return;
+    }
+    ws->unanswered_ms = env->now_ms;
+    for (uint32_t slot = 1; slot <= ws->high; slot++) {
+        if (waits_for_disk(ws, env, &ws->slots[slot])) {
+            watch_begin_state(ws, slot, true);
+        }
+    }
+}
+
 bool watches_pump(struct watches *ws, const struct watch_env *env)
 {
+    reset_if_disk_hangs(ws, env);
     if (ws->sets.n > 0 && ws->quiet_n == 0 &&
         env->cluster_ms / SET_QUIET_MS != ws->quiet_period) {
         ws->quiet_period = env->cluster_ms / SET_QUIET_MS;

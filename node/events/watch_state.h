@@ -125,7 +125,10 @@ struct watches {
     uint32_t idle_n;       /* watches in a row that couldn't continue */
     uint64_t left;         /* of the running budget */
     uint32_t reads_n;      /* pending disk reads */
-    uint32_t *hits;        /* during publish: slots with events */
+    /* since when the disk has answered none of the pending reads, also of
+     * convoys; 0: none is pending */
+    uint64_t unanswered_ms;
+    uint32_t *hits; /* during publish: slots with events */
     uint32_t hits_n;
     uint64_t looked_n; /* see watches_looked() */
 };

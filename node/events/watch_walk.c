@@ -522,6 +522,7 @@ void watches_read(struct watches *ws, const struct watch_env *env, uint64_t id,
 {
     uint32_t slot = (uint32_t)(id & 0xffffffu);
     uint64_t serial = id >> 24;
+    ws->unanswered_ms = 0;
     if (slot == 0) {
         convoy_read(ws, env, (enum convoy_kind)serial, event);
         return;

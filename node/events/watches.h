@@ -6,6 +6,7 @@
  *    open(revision) of a set --> FILLING --it has its groups--> LAGGING
  *    LAGGING --older than memory--> READING (disk)
  *    READING, LAGGING --revision no longer kept--> STATE, with `reset`
+ *    any that waits for the disk --the disk hangs--> STATE, with `reset`
  *
  * STATE sends the groups in slot order, as the connection has room. Events
  * meanwhile are sent only for groups that were sent, at least in part: the
@@ -74,13 +75,14 @@ struct watch_env {
     uint8_t *frame;
     size_t frame_bytes;
     uint64_t cluster_ms; /* now */
+    uint64_t now_ms;     /* by the node's own clock */
     uint64_t applied;
     uint64_t horizon;  /* oldest revision on disk or in memory */
     uint64_t read_tag; /* tag for store reads; the watch's slot is added */
     /* WATCH_ROOM_BYTES, unless names are known to be short */
     uint64_t room_bytes;
     uint64_t seed; /* random and constant, for hashes of names */
-    bool alone;    /* we hear no leader: a new watch is told at once */
+    bool alone;    /* this node is behind: a new watch is told at once */
 };
 
 /* Returns NULL if memory is short. */
@@ -144,8 +146,8 @@ bool watches_lease_told(const struct watches *ws, uint64_t conn,
  * a reconnect, another node would search all events since their last one. Call
  * it between entries. watches_pump() continues if they are many. */
 void watches_tell_quiet(struct watches *ws, const struct watch_env *env);
-/* Tells all watches that we hear no leader, so that they can move to a node
- * that does. */
+/* Tells all watches that this node is behind (node_lag.h), so that they can
+ * move to another one. */
 void watches_tell_alone(const struct watches *ws, const struct watch_env *env);
 /* Handles the answer to a store read with our tag. */
 void watches_read(struct watches *ws, const struct watch_env *env,

@@ -20,13 +20,14 @@ struct watch_env node_watch_env(struct node *n)
         .frame = n->frame,
         .frame_bytes = FRAME_SCRATCH_BYTES,
         .cluster_ms = node_cluster_ms(n),
+        .now_ms = n->now_ms,
         .applied = n->applied,
         /* The history doesn't tell what a recovery lost and changed. */
         .horizon = max_u64(node_events_from(n), n->options.floor + 1),
         .read_tag = TAG(TAG_WATCH, 0),
         .room_bytes = n->options.watch_room_bytes,
         .seed = n->options.seed,
-        .alone = turn_is_alone(n),
+        .alone = node_lags(n),
     };
 }
 

@@ -579,5 +579,6 @@ void node_peer_frame(struct node *n, raft_id from, struct bytes body)
     } else {
         receive_other(n, from, frame);
     }
+    node_lag_heard(n, from, frame->applied);
     compare_hash(n, from, frame->hash_index, frame->hash);
 }

@@ -89,6 +89,6 @@ void node_policies_page(struct node *n, const struct read *read,
     out->next = oldest.more ? oldest.all[oldest.n - 1].born : 0;
     /* No namespace has the empty name. */
     out->defaults = policy_of(n, codec_text(""));
-    out->age_ms = answer_age_ms(n);
+    out->age_ms = node_lag_ms(n);
     out->age_unknown = answer_age_unknown(n);
 }

@@ -278,7 +278,7 @@ static enum baton_status why_no_index(struct node *n)
     if (n->quarantined || n->stopping) {
         return BATON_UNAVAILABLE;
     }
-    if (turn_is_alone(n)) {
+    if (node_lags(n)) {
         return BATON_NO_QUORUM;
     }
     return raft_contacted(n->raft) && !node_leader_is_too_old(n)

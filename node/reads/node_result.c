@@ -40,7 +40,7 @@ struct building {
 /* A confirmed read is up to date, also at a follower. */
 static uint64_t age_ms_of(const struct node *n, const struct read *read)
 {
-    return read->consistency == PB__CONSISTENCY__STALE ? answer_age_ms(n) : 0;
+    return read->consistency == PB__CONSISTENCY__STALE ? node_lag_ms(n) : 0;
 }
 
 static enum baton_status build_leader(struct node *n, const struct read *read,

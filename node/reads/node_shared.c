@@ -94,7 +94,7 @@ struct refusal node_shared_build(struct node *n, const struct named_read *named,
                                     out, &result.reason);
     if (result.status == BATON_OK) {
         out->gap |= read->messages && is_before_recovery(n, read->since);
-        out->age_ms = stale ? answer_age_ms(n) : 0;
+        out->age_ms = stale ? node_lag_ms(n) : 0;
         out->age_unknown = answer_age_unknown(n);
     }
     return result;

@@ -66,7 +66,7 @@ void node_usage_list(struct node *n, const struct read *read,
     }
     turn_charge(n, WORK_STEP, end - after);
     out->next = end < slots_n ? end : 0;
-    out->age_ms = answer_age_ms(n);
+    out->age_ms = node_lag_ms(n);
     out->age_unknown = answer_age_unknown(n);
 }
 
@@ -100,6 +100,6 @@ void node_usage_page(struct node *n, const struct read *read,
     out->n_by_shared_bytes = page.by_shared_bytes.n;
     out->next = page.next.at;
     out->place = page.next.place;
-    out->age_ms = answer_age_ms(n);
+    out->age_ms = node_lag_ms(n);
     out->age_unknown = answer_age_unknown(n);
 }

@@ -74,7 +74,8 @@ static bool is_surplus(const struct http_conn *c)
 }
 
 /* Leaves out the body's length and the empty line. */
-static void put_head(struct http_conn *c, const struct http_answer *a)
+static void put_head(struct http_conn *c, const struct http_answer *a,
+                     bool streams)
 {
     ASSERT(a->status >= 200 && a->status <= 599);
     /* After an eviction, further requests may be missing. */
@@ -95,6 +96,8 @@ static void put_head(struct http_conn *c, const struct http_answer *a)
         http_put_text(c, a->etag);
     } else {
         http_put_text(c, "\r\ncache-control: no-store");
+        /* A proxy that compresses a stream holds its parts back. */
+        http_put_text(c, streams ? ", no-transform" : "");
     }
     http_put_text(c, "\r\nx-content-type-options: nosniff\r\n");
     if (a->status == 401) {
@@ -120,7 +123,7 @@ void http_answer(struct http_conn *c, const struct http_answer *a)
     if (c->lost) {
         return;
     }
-    put_head(c, a);
+    put_head(c, a, false);
     http_put_text(c, "content-length: ");
     put_number(c, a->body.n, 10);
     http_put_text(c, "\r\n\r\n");
@@ -157,7 +160,7 @@ void http_answer_begin(struct http_conn *c, const struct http_answer *a)
         return;
     }
     c->last = c->last || c->is_old;
-    put_head(c, a);
+    put_head(c, a, true);
     http_put_text(c, c->is_old ? "\r\n" : "transfer-encoding: chunked\r\n\r\n");
     http_conn_enter(c, PHASE_STREAM);
     http_answer_more(c, a->body);
