@@ -15,8 +15,9 @@
 #include "relay/relays.h"
 #include "transport/stream/net.h"
 
-#define REFUSAL_MS 5000 /* between log lines about access control */
-#define MAIL_ARENA (256u << 10)
+#define REFUSAL_MS   5000 /* between log lines about access control */
+#define WATCH_AGE_MS 100  /* between looks at the age of all watches */
+#define MAIL_ARENA   (256u << 10)
 
 /* Reserved keys are sessions (hub_reserve.c). They must outlive a dead relay
  * for as long as others wait for them, which is up to twice the longest
@@ -56,6 +57,7 @@ struct cluster {
     uint64_t claims_ms;           /* when to check it again */
     uint64_t probe_ms;            /* no probe is sent before */
     uint64_t refusal_ms;          /* no refusal is logged before */
+    uint64_t watch_age_ms;        /* when to look at that age again */
     uint8_t *arena_memory;
     struct arena arena;
     struct timed_command timed[TIMED_MAX];
@@ -573,6 +575,10 @@ void cluster_take(struct cluster *c, struct slice slice)
         take_mail(c, slice);
     }
     pass_right(c, slice.now_ms);
+    if (slice.now_ms >= c->watch_age_ms) {
+        c->watch_age_ms = slice.now_ms + WATCH_AGE_MS;
+        hub_watch_age(c->o.hub, baton_watch_age_ms(c->o.baton, 0));
+    }
     cluster_give(c, slice.now_ms);
 }
 

@@ -251,6 +251,10 @@ static void tell_stale(struct uplink *up)
     }
 }
 
+/* A relay without the cluster doesn't learn of relays that start meanwhile. So
+ * after this time, it no longer believes that it is the only one. */
+#define RELAYS_OLD_MS 15000u
+
 /* A tick takes only some of the timers that are due. */
 static uint64_t tick(struct hub *h, struct slice slice)
 {
@@ -272,7 +276,7 @@ uint64_t uplinks_turn(struct uplinks *u, struct slice slice)
         cluster_take(up->cluster, slice);
         next_ms = min_u64(next_ms, tick(up->hub, slice));
         tell_stale(up);
-        if (!cluster_is_last(up->cluster)) {
+        if (up->stale && (!cluster_is_last(up->cluster) || baton_watch_age_ms(up->baton, 0) > RELAYS_OLD_MS)) {
             hub_send_elsewhere(up->hub);
         }
         cluster_give(up->cluster, slice.now_ms);

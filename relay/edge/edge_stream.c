@@ -42,7 +42,6 @@ struct edge_stream {
     uint64_t judged_n;          /* the revocations' read_n at that time */
     uint64_t wrote_ms;          /* or when the request came */
     uint64_t heard_ms;          /* when the cluster was last within reach */
-    struct event_place told;    /* the last id that it sent */
 };
 
 /* --- the end -------------------------------------------------------------- */
@@ -103,6 +102,11 @@ static void end(struct edge *e, struct edge_stream *s, struct edge_verdict v)
 static bool reaches_cluster(const struct edge_stream *s, uint64_t now_ms)
 {
     const struct revocations *list = &s->uplink->revocations;
+    /* The feed has its own connections, so answers to the relay's other calls
+     * say nothing about it. */
+    if (s->reader != NULL && feed_reader_status(s->reader).lags) {
+        return false;
+    }
     return list->unsupported ? !hub_is_stale(s->uplink->hub)
                              : revocations_cover(list, now_ms);
 }
@@ -153,12 +157,13 @@ static void begin(struct edge_stream *s)
     s->begun = true;
 }
 
-/* The id spares a stream with few events a long search of the history. */
+/* The id has the revision that the stream has reached. It also spares a stream
+ * with few events a long search of the history. */
 static size_t write_alive(const struct edge_stream *s, char *part)
 {
     char id[FEED_ID_BYTES];
     const struct event_place place = feed_reader_status(s->reader).place;
-    if (place.revision <= s->told.revision) {
+    if (place.revision == 0) {
         return (size_t)snprintf(part, PART_BYTES, ": alive\n\n");
     }
     event_place_write(place, id);
@@ -175,12 +180,10 @@ static bool write_part(struct edge *e, struct edge_stream *s, uint64_t now_ms)
     while (n < PART_BYTES && feed_read(s->reader, &steps, &event)) {
         memcpy(part + n, event.frame.data, event.frame.n);
         n += event.frame.n;
-        s->told = feed_reader_status(s->reader).place;
         e->counts.stream_events++;
     }
     if (n == 0 && now_ms >= s->wrote_ms + ALIVE_MS) {
         n = write_alive(s, part);
-        s->told = feed_reader_status(s->reader).place;
     }
     if (n > 0) {
         http_answer_more(s->link, (struct bytes){(uint8_t *)part, n});
@@ -306,7 +309,6 @@ void edge_stream_open(struct edge *e, const struct http_event *asked,
         .query = query,
         .judged_n = UINT64_MAX,
         .wrote_ms = client_now_ms(),
-        .told = query.after,
     };
     http_set_user(s->link, s);
     list_append(&e->streams.all, &s->node);

@@ -14,6 +14,8 @@
 #define PARTITIONS_A_TURN (4 * PARTITIONS_MAX)
 #define FREED_A_TURN      4096
 #define LOOK_MS           100
+/* A healthy watch's age stays below two seconds and a round trip. */
+#define LAG_MS 5000
 /* A reader that reconnects finds a namespace's rows still loaded. Feeds of a
  * few users don't linger, because watches are limited. */
 #define LINGER_MS 10000
@@ -465,6 +467,8 @@ static void look(struct feeds *all, uint64_t now_ms)
         struct namespace_feed *f = LIST_OWNER(n, struct namespace_feed, node);
         next = list_after(&all->feeds, n);
         drop_forgotten(f, now_ms);
+        f->lags = f->status == BATON_OK &&
+                  baton_watch_age_ms(f->baton, f->tag) > LAG_MS;
         if (list_first(&f->readers) != NULL) {
             f->used_ms = now_ms;
         } else if (f->status != BATON_OK || f->users.names_n > 0 ||

@@ -46,6 +46,7 @@ void feed_reader_close(struct feed_reader *r);
 
 struct feed_status {
     bool accepted;            /* the cluster has begun to answer the watch */
+    bool lags;                /* its node doesn't prove that it keeps up */
     enum baton_status status; /* not OK: no event follows */
     const char *message;
     /* No Forget that the feed has passed is newer than this revision. */

@@ -47,6 +47,7 @@ struct namespace_feed {
     char name[NAME_BYTES_MAX + 1];
     struct feed_query users; /* of its watch, with all types */
     bool accepted;
+    bool lags;
     bool synced;
     enum baton_status status;
     char message[BATON_MESSAGE_BYTES];

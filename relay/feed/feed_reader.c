@@ -59,6 +59,7 @@ struct feed_status feed_reader_status(const struct feed_reader *r)
 {
     const struct namespace_feed *f = r->feed;
     return (struct feed_status){.accepted = f->accepted,
+                                .lags = f->lags,
                                 .status = f->status,
                                 .message = f->message,
                                 .forgotten = f->forgotten.revision,

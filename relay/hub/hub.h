@@ -176,7 +176,7 @@ bool hub_hurries(struct hub *h);
  * ends. */
 void hub_drain(struct hub *h, uint64_t now_ms);
 /* Tells clients now and then to try another relay while this one can't reach
- * the cluster. Call it after each tick if other relays exist. */
+ * the cluster. Call it after each tick if other relays may exist. */
 void hub_send_elsewhere(struct hub *h);
 uint32_t hub_connections(const struct hub *h);
 

@@ -16,6 +16,8 @@
 #define STATE_KEPT_MS 60000
 /* the longest time between two events of one entry */
 #define SETTLING_MS 500
+/* ample time for the cluster to act on a hand-off's deadline */
+#define OVERDUE_MS 1000
 
 static Pb__Level level_of(const struct baton_event *e)
 {
@@ -286,6 +288,20 @@ void hub_level_again(struct hub *h, struct tab *t, Pb__Level level)
     } else {
         group->told = false;
         begin(h, t, level);
+    }
+}
+
+void hub_handoff_lapsed(struct hub *h, struct tab *t)
+{
+    for (int i = 0; i < HUB_LEVELS; i++) {
+        struct lead *l = &t->lead[i];
+        /* A renewal's answer follows all news of our roles. So one that was
+         * sent after the deadline proves that the tab has kept the baton. */
+        if (l->epoch != 0 && l->yield_ms != 0 && !l->given &&
+            h->right_until_ms > l->yield_ms + OVERDUE_MS + h->o.ttl_ms) {
+            l->yield_ms = 0;
+            hub_level_again(h, t, (Pb__Level)(i + 1));
+        }
     }
 }
 

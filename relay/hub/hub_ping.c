@@ -128,6 +128,7 @@ void hub_echo(struct hub *h, struct browser_conn *c, const Pb__TabEcho *echo)
         struct tab *t = hub_tab_of(c, echo->tabs[i]);
         if (t != NULL) {
             echoed(h, c, t, echo->seq);
+            hub_handoff_lapsed(h, t);
             hub_group_alone(h, t);
             again = again || hub_needs_ping(h, c, t);
         }

@@ -265,6 +265,7 @@ struct hub {
     uint64_t right_until_ms; /* of the lease */
     uint64_t proof_ms;       /* last sign that the cluster answers */
     uint64_t failed_ms;      /* last call without an answer */
+    uint64_t watch_age_ms;   /* see hub_watch_age() */
     uint64_t drain_ms;       /* 0: not draining */
     bool stale;
     /* while stale: when to send clients to other relays */

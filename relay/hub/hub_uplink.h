@@ -66,6 +66,9 @@ void hub_right(struct hub *h, uint64_t right_ms, uint64_t now_ms);
  * make a read that needs a majority, and report whether it succeeded. */
 bool hub_wants_probe(const struct hub *h);
 void hub_probed(struct hub *h, bool answered, uint64_t now_ms);
+/* Reports baton_watch_age_ms() of all watches. A relay whose calls succeed is
+ * still stale if its watches don't advance. */
+void hub_watch_age(struct hub *h, uint64_t age_ms);
 
 /* --- other relays --------------------------------------------------------- */
 bool hub_next_mail(struct hub *h, uint64_t *out_lease,

@@ -3,6 +3,8 @@
 #include "relay/hub/base/hub_base.h"
 
 #define STALE_MS 4000
+/* libbaton needs about half of this to move a watch to a better node. */
+#define WATCH_STALE_MS 10000
 
 void hub_answered(struct hub *h)
 {
@@ -32,6 +34,11 @@ void hub_probed(struct hub *h, bool answered, uint64_t now_ms)
     }
 }
 
+void hub_watch_age(struct hub *h, uint64_t age_ms)
+{
+    h->watch_age_ms = age_ms;
+}
+
 void hub_check_stale(struct hub *h)
 {
     bool asks = h->o.probes || h->sessions.n > 0 || h->calls.n > 0 ||
@@ -42,7 +49,8 @@ void hub_check_stale(struct hub *h)
     if (!asks || h->proof_ms == 0) {
         hub_answered(h); /* nothing was asked: silence proves nothing */
     }
-    bool stale = h->now_ms > h->proof_ms + silence_ms(h);
+    const bool lags = h->watch_age_ms > WATCH_STALE_MS;
+    bool stale = lags || h->now_ms > h->proof_ms + silence_ms(h);
     if (stale == h->stale) {
         return;
     }
@@ -50,7 +58,7 @@ void hub_check_stale(struct hub *h)
     h->elsewhere_ms = h->now_ms;
     Pb__Cluster cluster = PB__CLUSTER__INIT;
     cluster.stale = stale;
-    cluster.age_ms = h->now_ms - h->proof_ms;
+    cluster.age_ms = lags ? h->watch_age_ms : h->now_ms - h->proof_ms;
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     frame.body_case = PB__RELAY_FRAME__BODY_CLUSTER;
     frame.cluster = &cluster;

@@ -583,6 +583,45 @@ static void a_relay_without_cluster_sends_clients_away(void **state)
     say_expect(k, "");
 }
 
+static void a_relay_whose_watches_lag_is_stale(void **state)
+{
+    struct kit *k = *state;
+    (void)kit_hello(k, &laptop);
+    hub_watch_age(k->hub, 9000);
+    kit_wait(k, 100);
+    say_expect(k, LAPTOP_LEADS);
+    hub_watch_age(k->hub, 600000);
+    kit_wait(k, 100);
+    hub_send_elsewhere(k->hub);
+    kit_turn(k);
+    say_expect(k, "1: cluster stale\n"
+                  "1: go away within 5000\n");
+    hub_watch_age(k->hub, 0);
+    kit_wait(k, 100);
+    assert_false(hub_is_stale(k->hub));
+}
+
+/* A frozen tab misses the request to yield. If the successor leaves meanwhile,
+ * the cluster keeps the tab as the holder, so it must lead again. */
+static void a_failed_handoff_is_followed_by_new_grants(void **state)
+{
+    struct kit *k = *state;
+    const struct say *said = k->arg;
+    (void)kit_hello(k, &laptop);
+    kit_turn(k);
+    const uint64_t next = kit_open_elsewhere(k, "alice", "laptop", "chat");
+    assert_true(kit_offer(k, kit_scope(k, "alice", "laptop")));
+    kit_wait(k, 100);
+    assert_non_null(strstr(said->text, "revoke tab 1 device epoch 103"));
+    kit_close_elsewhere(k, next);
+    say_forget(k);
+    kit_wait(k, 3000);
+    assert_null(strstr(said->text, "grant"));
+    kit_wait(k, 5000);
+    assert_non_null(strstr(said->text, "grant tab 1 device epoch 103"));
+    assert_non_null(strstr(said->text, "grant tab 1 group epoch 104"));
+}
+
 static void the_relay_stops(void **state)
 {
     struct kit *k = *state;
@@ -623,6 +662,8 @@ int main(void)
         FLOW(the_cluster_is_away),
         FLOW(the_end_of_the_right_is_no_answer),
         FLOW(a_cluster_that_is_away_is_left_alone),
+        FLOW(a_relay_whose_watches_lag_is_stale),
+        FLOW(a_failed_handoff_is_followed_by_new_grants),
         FLOW(the_relay_stops),
         FLOW(a_relay_without_cluster_sends_clients_away),
     };
