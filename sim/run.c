@@ -10,6 +10,7 @@
 #include "sim/chaos/ambush.h"
 #include "sim/chaos/changes.h"
 #include "sim/chaos/chaos.h"
+#include "sim/chaos/lasting.h"
 #include "sim/history/history.h"
 #include "sim/recovery/disaster.h"
 #include "sim/relay/relay_chaos.h"
@@ -27,6 +28,10 @@
  * answers to a tenth of them. */
 #define OPS_MIN     20u
 #define LARGE_BYTES (128 << 10)
+
+/* L12: the time that the guarantees promise, and a watch's largest delay. */
+#define PROGRESS_US      (30 * SIM_S)
+#define PROGRESS_LATE_US (10 * SIM_S)
 
 static struct sim_result *result;
 
@@ -345,6 +350,30 @@ static bool await_pages(struct sim_world *w)
     return true;
 }
 
+/* L12, while faults last. The load runs for the first part of the promised
+ * time, because a crawling node would catch up without it. */
+static bool await_progress(struct sim_world *w)
+{
+    const uint64_t loaded_us =
+        max_u64(w->now_us, w->served_us + PROGRESS_US - PROGRESS_LATE_US);
+    const uint64_t until = loaded_us + PROGRESS_LATE_US;
+    bool goes = go_on(w, loaded_us - w->now_us);
+    /* A watch that was just opened or reset needs a moment for its state. */
+    for (uint32_t left = 20;
+         goes && !oracle_watches_advance(w, PROGRESS_LATE_US, left == 0);
+         left--) {
+        goes = left > 0 && go_on(w, 100 * SIM_MS);
+    }
+    w->load_off = true;
+    while (goes && !relay_world_delivered(w->relays, w->now_us >= until)) {
+        goes = w->now_us < until && go_on(w, 100 * SIM_MS);
+    }
+    goes = goes && await_told(w) && await_pages(w);
+    w->load_off = false;
+    w->coverage.progress_judged += goes;
+    return goes;
+}
+
 /* --- phases --------------------------------------------------------------- */
 
 /* The parts of a run that the seed draws. */
@@ -386,11 +415,12 @@ static bool settle(struct sim_world *w, struct drawn *d,
 {
     int64_t core = told == NULL ? 0 : (int64_t)told->core;
     w->load_off = false; /* the check is whether clients are served */
-    if (core != 0) {
-        sim_act(w, &(struct sim_action){.verb = SIM_HEAL, .v = core});
-    } else {
-        chaos_heal_core(d->chaos);
+    core = core != 0 ? core : chaos_draw_core(d->chaos);
+    w->faults_last = w->options.lasting;
+    if (w->faults_last && (told == NULL || told->swarm)) {
+        lasting_break(w, core);
     }
+    sim_act(w, &(struct sim_action){.verb = SIM_HEAL, .v = core});
     trace_phase(w, TRACE_CORE_HEALED);
     if (!await_leader(w) || !await_answers(w)) {
         return false;
@@ -400,6 +430,10 @@ static bool settle(struct sim_world *w, struct drawn *d,
         return false;
     }
     oracle_leases_served(w, w->served_us);
+    if (w->faults_last && !await_progress(w)) {
+        return false;
+    }
+    w->faults_last = false;
     remove_who_forgot(w);
     heal_all(w);
     trace_phase(w, TRACE_ALL_HEALED);

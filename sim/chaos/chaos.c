@@ -5,6 +5,7 @@
 
 #include "sim/chaos/amnesia.h"
 #include "sim/chaos/changes.h"
+#include "sim/chaos/lasting.h"
 #include "sim/chaos/long_cut.h"
 #include "sim/chaos/strain.h"
 #include "sim/rules/oracle.h"
@@ -664,36 +665,7 @@ bool chaos_roll_back(struct chaos *c)
 
 /* --- healing -------------------------------------------------------------- */
 
-/* Heals a majority of the nodes that have their data, and sometimes one that
- * lost it. */
-void chaos_heal_core(struct chaos *c)
+int64_t chaos_draw_core(struct chaos *c)
 {
-    struct sim_world *w = c->world;
-    const struct sim_members m = oracle_members(w);
-    const uint32_t voters_n = sim_members_n(sim_members_voters(&m));
-    int64_t core = 0;
-    uint32_t may = 0; /* voters that have their data */
-    for (raft_id id = 1; id <= w->nodes_n; id++) {
-        may |= sim_node_keeps_out(&w->nodes[id]) ? 0 : 1u << id;
-    }
-    may &= sim_members_voters(&m);
-    /* In a scenario, a majority may have lost its data. */
-    const uint32_t most = sim_members_n(may);
-    uint32_t n = (uint32_t)sim_between(
-        &c->random, most > voters_n / 2 ? voters_n / 2 + 1 : most, most);
-    while (n > 0) {
-        raft_id id = (raft_id)sim_between(&c->random, 1, w->nodes_n);
-        if ((may & ~core & SIM_SET(id)) != 0) {
-            core |= SIM_SET(id);
-            n--;
-        }
-    }
-    for (raft_id id = 1; id <= w->nodes_n; id++) {
-        if (sim_node_keeps_out(&w->nodes[id]) && sim_chance(&c->random, 500)) {
-            core |= SIM_SET(id);
-        }
-    }
-    /* Joint: a majority of both halves, and of the next configuration. */
-    core |= oracle_lacking(w, (uint32_t)core);
-    act(c, SIM_HEAL, 0, 0, core);
+    return lasting_core(c->world, &c->random);
 }

@@ -35,8 +35,8 @@ struct chaos;
 struct chaos *chaos_start(struct sim_world *w, bool on);
 void chaos_stop(struct chaos *c);
 void chaos_free(struct chaos *c);
-/* Repairs a random majority and all clients for good. Other faults stay. */
-void chaos_heal_core(struct chaos *c);
+/* Returns the set of nodes that are healed first: a random majority. */
+int64_t chaos_draw_core(struct chaos *c);
 
 /* Sometimes copies a follower's disk, and restores that copy when all nodes are
  * equal and idle. Then only acknowledgements of that node can be lost. False:

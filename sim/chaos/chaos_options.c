@@ -1,5 +1,6 @@
 #include "sim/chaos/changes.h"
 #include "sim/chaos/chaos.h"
+#include "sim/chaos/lasting.h"
 #include "sim/recovery/disaster.h"
 #include "sim/relay/relay_chaos.h"
 #include "sim/world/client.h"
@@ -113,5 +114,6 @@ void chaos_options(uint64_t seed, struct sim_options *out)
     tenant_options(out);
     changes_options(out);
     relay_chaos_options(out);
+    lasting_options(out);
     disaster_options(out);
 }

@@ -9,6 +9,8 @@
  * that opens it. */
 #define ID_GIVE 100u
 #define ID_OPEN 200u
+/* as in web/src/host/path.ts */
+#define ANSWERED_MS 1000u
 
 /* --- frames to the relay -------------------------------------------------- */
 
@@ -21,7 +23,7 @@ static void say(const struct browser *b, const Pb__TabFrame *f)
 
 struct tab_opening {
     Pb__TabOpen open;
-    char name[BATON_SECRET_BYTES + 16];
+    char name[BATON_SECRET_BYTES + 32];
     uint8_t secret[BATON_SECRET_BYTES];
     Pb__Capability priority;
     Pb__Capability *capabilities[1];
@@ -34,6 +36,10 @@ static void fill_open(struct browser *b, uint32_t i, struct tab_opening *out)
     (void)snprintf(out->name, sizeof out->name, "tab-%u-%u", b->life, i);
     memcpy(out->secret, out->name, sizeof out->secret);
     out->secret[sizeof out->secret - 1] ^= b->goodbyes[i];
+    if (b->renamed[i] > 0) {
+        (void)snprintf(out->name, sizeof out->name, "tab-%u-%u-%u", b->life, i,
+                       b->renamed[i]);
+    }
     pb__capability__init(&out->priority);
     out->priority.key = PB__CAPABILITY_KEY__PRIORITY;
     out->priority.value = b->priority;
@@ -179,6 +185,7 @@ static void take_ping(struct browser *b, const Pb__Ping *ping)
             }
         }
     }
+    b->counted = ping->echoes;
     b->echoes++;
     b->echo[b->echoes % BROWSER_ECHOS].sent_ms = b->now_ms;
     b->echo[b->echoes % BROWSER_ECHOS].tabs = bits;
@@ -257,6 +264,22 @@ static bool hears(const struct browser *b, uint32_t tab)
     ASSERT(tab >= 1 && tab <= BROWSER_TABS);
     const struct browser_tab *t = &b->tabs[tab - 1];
     return t->open && t->heard && !t->frozen;
+}
+
+bool browser_is_unheard(const struct browser *b, const Pb__RelayFrame *f)
+{
+    if (f->body_case != PB__RELAY_FRAME__BODY_STATE ||
+        f->status != PB__STATUS__EXPIRED) {
+        return false;
+    }
+    for (uint32_t n = b->echoes;
+         n > b->counted && n + BROWSER_ECHOS > b->echoes; n--) {
+        if ((b->echo[n % BROWSER_ECHOS].tabs >> (f->state->tab - 1) & 1) != 0 &&
+            b->now_ms > b->echo[n % BROWSER_ECHOS].sent_ms + ANSWERED_MS) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void browser_take(struct browser *b, const Pb__RelayFrame *f)

@@ -58,7 +58,9 @@ struct browser {
     /* Part of each tab's secret, so that a late goodbye can't end its next
      * session. */
     uint8_t goodbyes[BROWSER_TABS];
+    uint32_t renamed[BROWSER_TABS]; /* how often, because a name was in use */
     uint32_t echoes;
+    uint32_t counted; /* of them, by the relay's last ping */
     struct {
         uint64_t sent_ms;
         uint32_t tabs; /* as bits */
@@ -70,6 +72,8 @@ struct browser {
 void browser_greet(struct browser *b, Pb__TabHello hello);
 void browser_hang_up(struct browser *b);
 void browser_take(struct browser *b, const Pb__RelayFrame *f);
+/* True if the frame ends a tab for silence, although the tab has answered. */
+bool browser_is_unheard(const struct browser *b, const Pb__RelayFrame *f);
 /* Yields what is due. Returns the time of the next call. */
 uint64_t browser_step(struct browser *b);
 /* Does one random thing that a user or a browser does to a tab. */

@@ -246,6 +246,10 @@ static void take_frame(struct sim_page *p, const Pb__RelayFrame *f)
     } else if (body == PB__RELAY_FRAME__BODY_STATE && f->state->session != 0) {
         coverage->page_sessions_resumed += f->state->resumed != 0;
         page_oracle_session(page_oracle_of(p), p, f->state->session);
+    } else if (body == PB__RELAY_FRAME__BODY_STATE) {
+        process_log(&p->process, "tab %u ends: %s", f->state->tab, f->message);
+        p->browser.renamed[f->state->tab - 1] +=
+            f->status == PB__STATUS__CONFLICT;
     }
     browser_take(&p->browser, f);
     if (body == PB__RELAY_FRAME__BODY_GRANT ||
@@ -258,6 +262,9 @@ static void take_frame(struct sim_page *p, const Pb__RelayFrame *f)
     page_view_take(p, f);
     p->probed = false;
     p->watch_ms = p->process.now_ms + p->quiet_ms;
+    if (browser_is_unheard(&p->browser, f)) {
+        lose(p);
+    }
 }
 
 static void take_bytes(struct sim_page *p, struct bytes body)

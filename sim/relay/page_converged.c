@@ -1,4 +1,4 @@
-/* Checks what the pages have once all faults and the load have ended. */
+/* Checks what the pages have once the load has ended. */
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -69,6 +69,14 @@ static void check_written(const struct page_oracle *o, const struct sim_page *p,
     }
 }
 
+/* Activities travel between relays, not through the cluster (promise 65). */
+static bool relays_may_be_apart(const struct sim_page *p,
+                                const struct sim_page *other)
+{
+    return p->process.world->faults_last &&
+           p->stream->hosts[1] != other->stream->hosts[1];
+}
+
 /* A device whose last page froze stays in views for an hour. */
 static void check_pair(const struct sim_page *p, const struct sim_page *other,
                        struct lack *l)
@@ -86,7 +94,8 @@ static void check_pair(const struct sim_page *p, const struct sim_page *other,
     if (other->user != p->user) {
         return;
     }
-    if (other->view.activity != 0 && seen->activity != other->view.activity) {
+    if (other->view.activity != 0 && seen->activity != other->view.activity &&
+        !relays_may_be_apart(p, other)) {
         lacks(l, "P6", "p%u shows activity %u of p%u, not %u", page,
               seen->activity, device, other->view.activity);
     }
@@ -123,7 +132,16 @@ static void check_messages(const struct page_oracle *o,
     }
 }
 
-bool page_oracle_converged(struct page_oracle *o, bool last)
+static bool judge(struct sim_world *w, const struct lack *l, bool last)
+{
+    if (l->rule != NULL && last) {
+        sim_world_fail(w, SIM_NOT_LIVE, l->rule, "a path works, but %s",
+                       l->text);
+    }
+    return l->rule == NULL;
+}
+
+bool page_oracle_delivered(struct page_oracle *o, bool last)
 {
     struct sim_world *w = o->world;
     struct lack l = {NULL, ""};
@@ -137,18 +155,26 @@ bool page_oracle_converged(struct page_oracle *o, bool last)
         }
     }
     for (uint32_t i = 0; i < w->options.pages_n; i++) {
+        check_messages(o, page_at(w, i), &l);
+        check_written(o, page_at(w, i), &l);
+    }
+    return judge(w, &l, last);
+}
+
+bool page_oracle_converged(struct page_oracle *o, bool last)
+{
+    struct sim_world *w = o->world;
+    struct lack l = {NULL, ""};
+    if (!page_oracle_delivered(o, last)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < w->options.pages_n; i++) {
         const struct sim_page *p = page_at(w, i);
-        check_messages(o, p, &l);
-        check_written(o, p, &l);
         check_leaders(o, p, &l);
         for (uint32_t j = 0; j < w->options.pages_n; j++) {
             check_pair(p, page_at(w, j), &l);
         }
     }
-    if (l.rule != NULL && last) {
-        sim_world_fail(w, SIM_NOT_LIVE, l.rule, "no fault is active, but %s",
-                       l.text);
-    }
     w->coverage.pages_converged += l.rule == NULL;
-    return l.rule == NULL;
+    return judge(w, &l, last);
 }

@@ -58,7 +58,7 @@ static void put(struct sim_page *p)
 uint64_t page_state_step(struct sim_page *p)
 {
     struct page_state *s = &p->state;
-    if (s->write.note == 0 && s->due_n > 0) {
+    if (s->write.note == 0 && s->due_n > 0 && process_has_load(&p->process)) {
         s->due_n--;
         s->write.note =
             page_oracle_note(page_oracle_of(p), &p->author, NOTE_WRITE, s->key);

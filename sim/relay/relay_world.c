@@ -88,7 +88,8 @@ void relay_world_free(struct relay_world *r)
 void relay_world_start(struct relay_world *r)
 {
     for (uint32_t i = 0; r != NULL && i < SIM_PROCESSES_MAX; i++) {
-        if (r->processes[i] != NULL) {
+        if (r->processes[i] != NULL &&
+            !sim_stays_broken(r->world, SIM_HOST_OF_RELAY(0) + i)) {
             process_act(r->processes[i], SIM_RESUME);
             process_act(r->processes[i], SIM_START);
         }
@@ -114,6 +115,12 @@ void relay_world_act(struct relay_world *r, const struct sim_action *x)
         relay_admin_order(p, x->v);
     }
     sim_client_wake(p->client, r->world->now_us);
+}
+
+bool relay_world_delivered(struct relay_world *r, bool last)
+{
+    return r == NULL || (feed_oracle_converged(r->feeds, last) &&
+                         page_oracle_delivered(r->oracle, last));
 }
 
 bool relay_world_converged(struct relay_world *r, bool last)

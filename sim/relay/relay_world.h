@@ -43,7 +43,7 @@ struct relay_world {
 /* NULL: the run has no relays. The other functions accept that. */
 struct relay_world *relay_world_new(struct sim_world *w);
 void relay_world_free(struct relay_world *r);
-/* Starts and resumes all processes. */
+/* Starts and resumes all processes that don't stay broken. */
 void relay_world_start(struct relay_world *r);
 /* NULL: the host has none. */
 struct sim_process *relay_world_at(const struct relay_world *r, uint32_t host);
@@ -52,6 +52,8 @@ void relay_world_act(struct relay_world *r, const struct sim_action *x);
 /* True if pages, workers and watches have all that they must get in the end.
  * With `last`, the first thing missing fails the run. */
 bool relay_world_converged(struct relay_world *r, bool last);
+/* The same, for writes, messages and watches alone. */
+bool relay_world_delivered(struct relay_world *r, bool last);
 
 /* Removes the events of this part from the batch. */
 void relay_world_take_events(struct relay_world *r, Pb__EventBatch *batch);

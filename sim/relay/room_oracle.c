@@ -120,7 +120,7 @@ bool room_oracle_converged(struct room_oracle *o, bool last)
         if (last) {
             sim_world_fail(
                 o->world, SIM_NOT_LIVE, "P8",
-                "no fault is active, but p%u is still in %s without a right", i,
+                "a path works, but p%u is still in %s without a right", i,
                 relay_user_name(p->user).word);
         }
         return false;

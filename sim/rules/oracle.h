@@ -184,6 +184,9 @@ bool oracle_all_told(const struct sim_world *w);
 void oracle_told_end(struct sim_world *w);
 /* Checks at the end that all necessary reports were made. */
 void oracle_end(struct sim_world *w);
+/* L12: each watch has reported all events that are older than `late_us`. With
+ * `last`, a missing one fails the run. */
+bool oracle_watches_advance(struct sim_world *w, uint64_t late_us, bool last);
 
 /* --- lease_oracle.c: leases of ended clients ------------------------------ */
 

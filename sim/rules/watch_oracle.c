@@ -364,7 +364,7 @@ void oracle_told_end(struct sim_world *w)
     if (c != NULL) {
         sim_world_fail(
             w, SIM_NOT_LIVE, "L8",
-            "no fault is active, and client %u's session %llu holds under "
+            "a majority works, and client %u's session %llu holds under "
             "epoch %llu since %llu ms, but doesn't know it",
             c->number, (unsigned long long)r.session,
             (unsigned long long)r.epoch,
@@ -372,18 +372,47 @@ void oracle_told_end(struct sim_world *w)
     }
 }
 
+static uint32_t events_older_than(const struct sim_world *w, uint64_t us)
+{
+    const struct session_oracle *o = w->sessions;
+    uint32_t n = o->told_n;
+    while (n > 0 && o->told[n - 1].at_us + us > w->now_us) {
+        n--;
+    }
+    return n;
+}
+
+static bool lacks_events(const struct sim_client *c, uint32_t due)
+{
+    return c->up && !c->paused && c->watching &&
+           (!c->world->sessions->watch_synced[c->number] || next_told(c) < due);
+}
+
+bool oracle_watches_advance(struct sim_world *w, uint64_t late_us, bool last)
+{
+    const uint32_t due = events_older_than(w, late_us);
+    uint32_t i = 0;
+    while (i < w->clients_n && !lacks_events(w->clients[i], due)) {
+        i++;
+    }
+    if (i < w->clients_n && last) {
+        sim_world_fail(w, SIM_NOT_LIVE, "L12",
+                       "a majority works, but client %u's watch at node %u got "
+                       "%u of %u events",
+                       i, watched_at(w->clients[i]), w->sessions->watch_at[i],
+                       due);
+    }
+    return i == w->clients_n;
+}
+
 void oracle_end(struct sim_world *w)
 {
     struct session_oracle *o = w->sessions;
-    uint32_t due = o->told_n;
-    while (due > 0 && o->told[due - 1].at_us + LATE_US > w->now_us) {
-        due--;
-    }
+    const uint32_t due = events_older_than(w, LATE_US);
     /* L8: all watches have reported all events in time. */
     for (uint32_t i = 0; i < w->clients_n; i++) {
         const struct sim_client *c = w->clients[i];
-        if (c->up && !c->paused && c->watching && is_member(c, watched_at(c)) &&
-            (!o->watch_synced[i] || next_told(c) < due)) {
+        if (lacks_events(c, due) && is_member(c, watched_at(c))) {
             sim_world_fail(w, SIM_NOT_LIVE, "L8",
                            "client %u's watch got %u of %u events%s", i,
                            o->watch_at[i], due,

@@ -295,8 +295,20 @@ static void heal_node(struct sim_world *w, struct sim_node *n)
 
 static const struct sim_hostility calm = {.loss = 0};
 
+bool sim_stays_broken(const struct sim_world *w, uint32_t host)
+{
+    if (is_node(w, host)) {
+        return w->faults_last && (w->healed & SIM_SET(host)) == 0;
+    }
+    return w->faults_last && host >= SIM_HOST_OF_RELAY(0) &&
+           host + 1 < SIM_HOST_OF_RELAY(w->options.relays_n);
+}
+
 static void heal_links(struct sim_world *w, uint32_t a, uint32_t b)
 {
+    if (sim_stays_broken(w, a) || sim_stays_broken(w, b)) {
+        return;
+    }
     sim_net_cut(w->net, a, b, false);
     sim_net_cut(w->net, b, a, false);
     sim_net_slow(w->net, a, b, 0);
@@ -371,7 +383,7 @@ static void heal_set(struct sim_world *w, int64_t set)
 {
     w->healed = set;
     heal(w);
-    w->whole_us = all_healed(w) ? w->now_us : UINT64_MAX;
+    w->whole_us = all_healed(w) && !w->faults_last ? w->now_us : UINT64_MAX;
 }
 
 void sim_tend(struct sim_world *w)
@@ -385,6 +397,9 @@ void sim_tend(struct sim_world *w)
         if ((w->healed & SIM_SET(id)) != 0 && !w->nodes[id].up) {
             heal_node(w, &w->nodes[id]);
         }
+    }
+    if (w->faults_last) {
+        relay_world_start(w->relays); /* some may have been stopping */
     }
 }
 

@@ -93,6 +93,10 @@ void sim_act(struct sim_world *w, const struct sim_action *action);
 /* Returns why the action would do nothing now; NULL: it has an effect. */
 const char *sim_action_idle(const struct sim_world *w,
                             const struct sim_action *action);
+/* True if a healing repairs neither this host nor its links. While faults last
+ * (sim/chaos/lasting.h), these are the nodes outside the healed set, and all
+ * relays but the last. */
+bool sim_stays_broken(const struct sim_world *w, uint32_t host);
 /* Restarts repaired nodes whose process ended, like a supervisor. If they are
  * no majority any more after a change of members, repairs others too. Call it
  * now and then. */

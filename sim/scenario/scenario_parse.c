@@ -131,6 +131,7 @@ enum scenario_setting {
     SET_MEMORY,
     SET_ERASURES,
     SET_PRIORITIES,
+    SET_LASTING,
     SETTINGS_N,
 };
 
@@ -233,6 +234,8 @@ static bool parse_setting(struct sentence *p, enum scenario_setting which)
         return words_switch(p, &o->shared_tight);
     case SET_PRIORITIES:
         return words_switch(p, &o->priorities);
+    case SET_LASTING:
+        return words_switch(p, &o->lasting);
     case SET_ERASURES:
         return words_switch(p, &o->erasures);
     case SET_IDLE:
@@ -264,7 +267,7 @@ static bool parse_set(struct sentence *p)
         "changes",    "inflight",    "jitter", "crowd",      "choosy",
         "commands",   "shared",      "tight",  "idle",       "features",
         "namespaces", "access",      "quotas", "http",       "memory",
-        "erasures",   "priorities"};
+        "erasures",   "priorities",  "lasting"};
     uint32_t which = 0;
     do {
         if (!words_word(p, "a setting", words, countof(words), &which) ||

@@ -207,6 +207,7 @@
     X(page_activities)                                                         \
     X(page_former_leaders)                                                     \
     X(page_users_forgotten)                                                    \
+    X(progress_judged)                                                         \
     X(pages_converged)                                                         \
     X(server_leads)                                                            \
     X(server_writes)                                                           \

@@ -103,6 +103,7 @@ struct sim_options {
     enum sim_disaster disaster;
     bool lease_reads;
     bool priorities;   /* see sim_node_priority() */
+    bool lasting;      /* see sim/chaos/lasting.h */
     bool shared_tight; /* clients set small limits for shared data */
     bool erasures;     /* clients forget whole namespaces, too */
     bool choosy;       /* every third client declines some offers */

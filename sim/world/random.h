@@ -58,6 +58,7 @@ enum sim_extra {
     SIM_EXTRA_AMBUSH = 3009,     /* faults at a moment or a route; 1 in 4 */
     SIM_EXTRA_HTTP = 5000,       /* reads by HTTP; 1 in 5 */
     SIM_EXTRA_PRIORITIES = 6011, /* nodes with a leader-priority; 1 in 5 */
+    SIM_EXTRA_LASTING = 7001,    /* faults that stay; 1 in 4 */
 };
 /* Seeds up to this one have no tenants, ambush, relays or disaster. Tests
  * expect their runs. */

@@ -91,6 +91,7 @@ struct sim_world {
     bool requests;      /* log each request */
     uint32_t drift_ppm; /* the largest drift that a clock had */
     int64_t healed;     /* nodes that were healed and stay so: a set */
+    bool faults_last;   /* a healing leaves some broken: sim_stays_broken() */
     /* since when the healed nodes must answer; 0: not yet */
     uint64_t served_us;
     struct telling *telling;   /* scenario.h; NULL: everything is drawn */

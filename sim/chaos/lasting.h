@@ -1,0 +1,21 @@
+/* lasting.h - faults that stay while progress is judged (L12).
+ *
+ * In a run with the option `lasting`, the first healing repairs only a majority
+ * of the nodes, one relay, and the paths from all clients to these. Just before
+ * it, everything else breaks halfway: a disk hangs or crawls, a link is silent,
+ * slow or works in one direction. A host that is simply down is the easy case,
+ * because its clients notice that at once. */
+#ifndef SIM_CHAOS_LASTING_H
+#define SIM_CHAOS_LASTING_H
+
+#include "sim/world/world.h"
+
+/* Decides whether a drawn run has such faults. */
+void lasting_options(struct sim_options *o);
+/* Draws the set of nodes whose faults end first, in any run: a majority of
+ * those that have their data, and sometimes one that lost it. */
+int64_t lasting_core(struct sim_world *w, struct sim_random *r);
+/* Breaks the nodes outside the set `core`, and all relays but one. */
+void lasting_break(struct sim_world *w, int64_t core);
+
+#endif
