@@ -105,6 +105,8 @@ static inline bool bytes_same(struct bytes a, struct bytes b)
 #define COMMAND_VERSION_LIFT 10
 /* A new cluster keeps idle groups' keys. */
 #define COMMAND_VERSION_KEEP 10
+/* A user's data in rooms has a share of its namespace. */
+#define COMMAND_VERSION_MEMBER_SHARES 10
 /* An upgraded node in the simulator: a new version number with the same
  * commands. */
 #define COMMAND_VERSION_NEXT (COMMAND_VERSION + 1)

@@ -16,6 +16,16 @@
  * has its own, whatever the map says. */
 #define RELAYS_NAMESPACE "baton-relays"
 
+/* True for Baton's own namespaces, which no tenant may have. Takes a canonical
+ * name. */
+static inline bool namespace_is_reserved(struct bytes name)
+{
+    static const uint8_t relays[] = RELAYS_NAMESPACE;
+    static const uint8_t claims[] = CLAIMS_NAMESPACE;
+    return bytes_same(name, (struct bytes){relays, sizeof relays - 1}) ||
+           bytes_same(name, (struct bytes){claims, sizeof claims - 1});
+}
+
 /* True if the map leaves a cluster alone, with all namespaces. */
 static inline bool placement_is_alone(const Pb__ClusterMap *m)
 {

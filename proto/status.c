@@ -512,6 +512,12 @@ static const struct status_message by_reason[] = {
     {BATON_LIMIT, REASON_ADMISSIONS,
      "The user has all the {} admissions to rooms and removals that a user can "
      "have: end some, or use a pattern in the token's claim baton_rooms."},
+    {BATON_LIMIT, REASON_MEMBER_SHARE,
+     "The user's data in rooms would take more than its share of the "
+     "namespace, {} bytes: delete some, or raise the namespace's limit."},
+    {BATON_NOT_ALLOWED, REASON_RESERVED_NAMESPACE,
+     "The namespace is the relays' own, and serves all tenants: forget a user "
+     "or namespace of your app instead."},
     {BATON_LIMIT, REASON_SHARED_GROUP,
      "The group's keys would take more than the {} bytes that its policy "
      "allows: delete some, or raise shared_bytes_max."},

@@ -207,7 +207,9 @@ enum baton_reason {
     /* BUSY: `detail` is the limit that the namespace has run into too often. */
     REASON_AT_SESSIONS,
     REASON_AT_SHARED,
-    REASON_ADMISSIONS, /* LIMIT */
+    REASON_ADMISSIONS,         /* LIMIT */
+    REASON_RESERVED_NAMESPACE, /* NOT_ALLOWED */
+    REASON_MEMBER_SHARE,       /* LIMIT; detail: the user's share */
     REASON_END,
 };
 

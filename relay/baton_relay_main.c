@@ -319,10 +319,17 @@ static uint64_t random_seed(void)
     return seed;
 }
 
-static uint32_t connections_max(const struct relay_config *c)
+static uint32_t connections_limit(const struct relay_config *c)
 {
     return c->connections_max == 0 ? CONNECTIONS_MAX
                                    : (uint32_t)c->connections_max;
+}
+
+/* With the reserve for other namespaces. */
+static uint32_t connections_max(const struct relay_config *c)
+{
+    return (uint32_t)share_capacity(
+        share_among_namespaces(connections_limit(c)));
 }
 
 static bool open_uplinks(struct relay *r, char *error)
@@ -380,6 +387,7 @@ static bool open_edge(struct relay *r, char *error)
         .web = find_web(r),
         .demo = given(c->demo),
         .forwarded = (uint32_t)c->forwarded,
+        .connections_limit = connections_limit(c),
         .connections_max = connections_max(c),
         .connections_wanted = c->connections_max == 0
                                   ? CONNECTIONS_FEW

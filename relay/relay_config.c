@@ -57,9 +57,9 @@ static const struct setting table[] = {
     {"profile", SET_TEXT(profile), "default", "How soon a silent tab loses its roles: default (at most 6 s) or fast (1.5 s, more pings). regions: like default, with ttl-ms 10000, for nodes with that profile."},
     {"ttl-ms", SET_NUMBER(ttl_ms, 1000, 600000), "5000", "TTL of this relay's lease, at least 4000, with profile fast 3000."},
     {"label", SET_TEXT(label), "", "Name of this relay in audits and logs. Empty: its address."},
-    {"connections-max", SET_NUMBER(connections_max, 0, 1000000), "0", "Devices at once. 0: as many as file descriptors allow, at most 65,536."},
+    {"connections-max", SET_NUMBER(connections_max, 0, 1000000), "0", "Devices at once. Further namespaces have a reserve above it. 0: as many as file descriptors allow, at most 65,536."},
     {"user-connections-max", SET_NUMBER(user_connections_max, 1, 1000000), "64", "Devices of one user at once."},
-    {"memberships-max", SET_NUMBER(memberships_max, 1, 4000000), "262144", "Memberships of devices in rooms at once."},
+    {"memberships-max", SET_NUMBER(memberships_max, 1, 4000000), "262144", "Memberships of devices in rooms at once. Further namespaces have a reserve above it."},
     {"room-connections-max", SET_NUMBER(room_connections_max, 1, 1000000), "2000", "Devices in one room at once."},
     {"connects-per-second", SET_NUMBER(connects_per_second, 0, 1000000), "50", "New connections from one address; ten times as many in a burst. 0: no limit."},
     {"user-connects-per-second", SET_NUMBER(user_connects_per_second, 0, 1000000), "10", "The same for one user."},
@@ -80,7 +80,7 @@ static const struct setting table[] = {
     {"webhook-ca", SET_PATH(webhook_ca), "", "PEM file of the authority for webhook-url and backend-url. Empty: the system's authorities."},
     {"webhook-events", SET_LIST(webhook_events), "", "Also POST these events to webhook-url: leader, presence, state, false_claim, message. Empty: none."},
     {"webhook-namespaces", SET_LIST(webhook_namespaces), "", "The namespaces of webhook-events, up to 64. Empty: that of the setting namespace."},
-    {"webhook-queue", SET_NUMBER(webhook_queue, 1, 1000000), "10000", "POSTs that may wait for webhook-url."},
+    {"webhook-queue", SET_NUMBER(webhook_queue, 1, 1000000), "10000", "POSTs that may wait for webhook-url. Further namespaces have a reserve above it."},
     {"webhook-recheck-ms", SET_NUMBER(webhook_recheck_ms, 0, 600000), "25000", "A device that is gone this long after a message is named, too. 0: off."},
     {"backplane", SET_TEXT(backplane), "mesh", "How relays reach each other: mesh, none, or redis://[[USER]:PASSWORD@]HOST:PORT[/DATABASE or /PREFIX] (rediss:// with TLS)."},
     {"redis-ca", SET_PATH(redis_ca), "", "PEM file of the authority for rediss://. Empty: cluster-tls-ca, or else the system's authorities."},
@@ -414,8 +414,8 @@ static bool add_reported(struct relay_config *c, struct bytes given)
         }
     }
     memcpy(c->reported[c->reported_n++], name, form.n + 1);
-    return strchr(name, '*') == NULL && strcmp(name, CLAIMS_NAMESPACE) != 0 &&
-           strcmp(name, RELAYS_NAMESPACE) != 0;
+    return strchr(name, '*') == NULL &&
+           !namespace_is_reserved(codec_text(name));
 }
 
 static bool check_webhook_events(const struct relay_check *k)

@@ -64,8 +64,7 @@ static size_t match(struct bytes pattern, struct bytes key)
 
 static bool is_everywhere(struct bytes key)
 {
-    return key.n == 0 || same(key, codec_text(CLAIMS_NAMESPACE)) ||
-           same(key, codec_text(RELAYS_NAMESPACE));
+    return key.n == 0 || namespace_is_reserved(key);
 }
 
 static uint32_t owner_in(const Pb__ClusterMap *m, struct bytes name)

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "node/node_state.h"
+#include "proto/placement.h"
 #include "proto/text/digits.h"
 #include "session/access/revoked.h"
 #include "session/ops.h"
@@ -109,6 +110,23 @@ static enum baton_status check_revoke(const struct node *n,
     return BATON_OK;
 }
 
+/* The reservations of one user are an exception: those from release 0.2.0 have
+ * no parent, so an operator must forget their group, "#HASH". */
+static bool forgets_reserved(const Pb__Command *c)
+{
+    if (c->op_case == PB__COMMAND__OP_FORGET_NAMESPACE) {
+        return namespace_is_reserved(
+            codec_text(c->forget_namespace->namespace_));
+    }
+    if (c->op_case != PB__COMMAND__OP_FORGET) {
+        return false;
+    }
+    const Pb__Path *path = c->forget->group;
+    return namespace_is_reserved(codec_text(path->namespace_)) &&
+           (strcmp(path->namespace_, CLAIMS_NAMESPACE) != 0 ||
+            path->group[0] != '#');
+}
+
 /* A cluster at leases_max opens no lease, but must still let an operator raise
  * that limit. So SetLimits without a lease becomes the leader's own command. */
 static enum baton_status
@@ -151,6 +169,11 @@ static void request_command(struct node *n, uint64_t conn,
     node_access_sign(n, command, actor);
     if (node_names_command(n, command, &refusal)) {
         refusal.status = check_command(n, command, &refusal);
+    }
+    /* Not in the registry's check: older logs may have such commands. */
+    if (refusal.status == BATON_OK && forgets_reserved(command)) {
+        refusal =
+            (struct refusal){BATON_NOT_ALLOWED, REASON_RESERVED_NAMESPACE, 0};
     }
     if (refusal.reason == REASON_UPGRADE && !node_version_is_known(n)) {
         refusal = (struct refusal){BATON_BUSY, REASON_NONE, 0};

@@ -175,7 +175,8 @@ void node_meters_refused(struct node *n, const Pb__Command *command,
                          uint32_t reason)
 {
     if (reason != REASON_SESSIONS_QUOTA && reason != REASON_SESSIONS_SHARE &&
-        reason != REASON_SHARED_QUOTA && reason != REASON_SHARED_SHARE) {
+        reason != REASON_SHARED_QUOTA && reason != REASON_SHARED_SHARE &&
+        reason != REASON_MEMBER_SHARE) {
         return;
     }
     const struct bytes name = namespace_of(n, command);

@@ -10,7 +10,6 @@
 #include "relay/backend/ask/ask.h"
 #include "relay/backend/backend_inner.h"
 #include "relay/backend/request_body.h"
-#include "relay/relays.h"
 
 /* of one client, so that browsers get their turn */
 #define EVENTS_A_TURN 1024
@@ -42,10 +41,10 @@ struct backend *backend_open(const struct uplinks *uplinks, char *error,
     b->webhook = webhook;
     list_init(&b->answered);
     list_init(&b->settling);
-    list_init(&b->asks.waiting);
-    list_init(&b->renewals.woken);
-    list_init(&b->lookups.ready);
-    list_init(&b->lookups.later);
+    resource_init(&b->shares.requests, share_among_users(BACKEND_REQUESTS_MAX));
+    wait_init(b);
+    sessions_init(b);
+    absent_init(b);
     list_init(&b->forgotten.watches);
     for (size_t i = 0; i < countof(b->clients); i++) {
         b->clients[i].backend = b;
@@ -127,6 +126,7 @@ bool backend_next_answer(struct backend *b, struct backend_answer *out)
                                               job->json};
         list_remove(node);
         wait_fini(job);
+        resource_release(&job->place);
         request_fini(&job->request);
         json_decref(job->found);
         free(job);
@@ -222,10 +222,7 @@ struct backend_job *backend_start(struct backend *b,
     memcpy(job->writer, q->grant->user, sizeof job->writer);
     memcpy(job->body, body.text.data, body.text.n);
     free(body.inflated);
-    if (strcmp(job->namespace_name, CLAIMS_NAMESPACE) == 0 ||
-        strcmp(job->namespace_name, RELAYS_NAMESPACE) == 0) {
-        job_fail(job, BATON_NOT_ALLOWED, "this namespace is the relays' own");
-    } else if (lacking != 0) {
+    if (lacking != 0) {
         refuse_route(job, lacking);
     } else if (refused != 0) {
         job_finish(
@@ -234,6 +231,9 @@ struct backend_job *backend_start(struct backend *b,
     } else if (!request_read(q->path, (struct bytes){job->body, body.text.n},
                              &job->request, error)) {
         job_fail(job, BATON_INVALID, error);
+    } else if (!resource_take(&b->shares.requests, job_owner(job), 1,
+                              &job->place)) {
+        job_fail(job, BATON_BUSY, BACKEND_REQUESTS_TEXT);
     } else if (!client_fill_random(job->correlation_id,
                                    sizeof job->correlation_id) ||
                (job->client = backend_client(b, job->namespace_name)) == NULL) {
@@ -277,7 +277,8 @@ void backend_stop(struct backend *b, uint64_t until_ms)
 
 bool backend_is_idle(struct backend *b)
 {
-    return b->counts.jobs == 0 && b->lookups.n == 0 &&
+    return b->counts.jobs == 0 && b->lookups.first.held == 0 &&
+           b->lookups.second.held == 0 &&
            list_first(&b->upcalls.posts) == NULL &&
            (b->webhook == NULL || webhook_is_idle(b->webhook));
 }

@@ -47,6 +47,11 @@
 #include "relay/backend/webhook.h"
 #include "relay/uplinks.h"
 
+/* Requests between the end of their body and their answer, without those that
+ * may wait for long. */
+#define BACKEND_REQUESTS_MAX  512
+#define BACKEND_REQUESTS_TEXT "too many requests are under way: try again later"
+
 struct backend;
 struct backend_job;
 

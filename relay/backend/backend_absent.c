@@ -33,7 +33,9 @@
 
 struct lookup {
     struct waiter waiter;
-    struct list_node node;
+    struct list_node node;   /* in `later` */
+    struct share_hold place; /* in `first` or `second` */
+    struct share_hold turn;  /* in `ready` or `running` */
     struct backend *backend;
     struct backend_client *client;
     char namespace_name[NAME_BYTES_MAX + 1];
@@ -52,11 +54,32 @@ struct lookup {
     bool late; /* the second look */
 };
 
+void absent_init(struct backend *b)
+{
+    /* Second looks wait for long, and must leave room for first ones. */
+    resource_init(&b->lookups.first, share_among_users(LOOKUPS_MAX));
+    resource_init(&b->lookups.second, share_among_users(LOOKUPS_MAX / 2));
+    resource_init(&b->lookups.ready, (struct share_limits){0});
+    resource_init(&b->lookups.running, share_among_namespaces(RUNNING_MAX));
+    list_init(&b->lookups.later);
+}
+
+static void make_ready(struct lookup *l)
+{
+    json_decref(l->connected);
+    l->connected = NULL;
+    resource_hold(&l->backend->lookups.ready, resource_owner(&l->place), 1,
+                  &l->turn);
+}
+
 /* NULL: too many wait. */
 static struct lookup *add_lookup(struct backend *b, const char *namespace_name,
                                  const char *user, const char *device)
 {
-    struct lookup *l = b->lookups.n < LOOKUPS_MAX ? calloc(1, sizeof *l) : NULL;
+    const struct share_owner owner = {namespace_name, user};
+    struct lookup *l = resource_allows(&b->lookups.first, owner, 1)
+                           ? calloc(1, sizeof *l)
+                           : NULL;
     if (l == NULL) {
         b->counts.lookups_dropped++;
         return NULL;
@@ -66,22 +89,16 @@ static struct lookup *add_lookup(struct backend *b, const char *namespace_name,
                    namespace_name);
     (void)snprintf(l->user, sizeof l->user, "%s", user);
     (void)snprintf(l->device, sizeof l->device, "%s", device);
-    list_append(&b->lookups.ready, &l->node);
-    b->lookups.n++;
+    resource_hold(&b->lookups.first, owner, 1, &l->place);
+    make_ready(l);
     return l;
 }
 
-/* Ends this run. `next`: the list in which it waits again; NULL: it's over. */
-static void stop(struct lookup *l, struct list *next)
+static void end(struct lookup *l)
 {
-    l->backend->lookups.running--;
+    resource_release(&l->turn);
+    resource_release(&l->place);
     json_decref(l->connected);
-    l->connected = NULL;
-    if (next != NULL) {
-        list_append(next, &l->node);
-        return;
-    }
-    l->backend->lookups.n--;
     json_decref(l->devices);
     free(l);
 }
@@ -90,7 +107,7 @@ static void fail(struct lookup *l)
 {
     const bool again = ++l->tries < TRIES_MAX;
     l->backend->counts.lookups_dropped += !again;
-    stop(l, again ? &l->backend->lookups.ready : NULL);
+    (again ? make_ready : end)(l);
 }
 
 static struct baton_scope group_of(const struct lookup *l)
@@ -147,10 +164,10 @@ static void on_remembered(struct waiter *w, const struct baton_reply *reply)
 {
     struct lookup *l = LIST_OWNER(w, struct lookup, waiter);
     if (reply->status == BATON_OK) {
-        stop(l, NULL);
+        end(l);
     } else if (reply->status == BATON_CONFLICT) {
         /* Another device's write won, so these retries come to an end. */
-        stop(l, &l->backend->lookups.ready);
+        make_ready(l);
     } else {
         fail(l);
     }
@@ -162,7 +179,7 @@ static void remember(struct lookup *l, json_t *devices, uint64_t revision)
     const int64_t now_s = (int64_t)time(NULL);
     if (is_fresh(json_object_get(devices, l->device), now_s)) {
         json_decref(devices);
-        stop(l, NULL);
+        end(l);
         return;
     }
     (void)json_object_del(devices, l->device);
@@ -238,17 +255,21 @@ static void name_absent(struct lookup *l)
             (void)add_lookup(b, l->namespace_name, l->user, name);
         }
     }
-    /* Second looks must leave room for first ones. */
     const bool again = !l->late && json_object_size(l->connected) > 0 &&
                        b->config->webhook_recheck_ms != 0;
-    const bool room = b->lookups.n < LOOKUPS_MAX / 2;
-    b->counts.lookups_dropped += again && !room;
+    if (!again || !resource_take(&b->lookups.second, resource_owner(&l->turn),
+                                 1, &l->place)) {
+        b->counts.lookups_dropped += again;
+        end(l);
+        return;
+    }
     json_decref(l->devices);
     l->devices = json_incref(l->connected);
     l->late = true;
     l->tries = 0;
     l->due_ms = client_now_ms() + b->config->webhook_recheck_ms;
-    stop(l, again && room ? &b->lookups.later : NULL);
+    resource_release(&l->turn);
+    list_append(&b->lookups.later, &l->node);
 }
 
 static void ask_sessions(struct lookup *l, uint64_t cursor);
@@ -278,7 +299,7 @@ static void ask_sessions(struct lookup *l, uint64_t cursor)
 {
     (void)json_object_del(l->devices, l->device);
     if (json_object_size(l->devices) == 0) {
-        stop(l, NULL);
+        end(l);
         return;
     }
     if (cursor == 0) {
@@ -326,7 +347,8 @@ static void on_devices(struct waiter *w, const struct baton_reply *reply)
 
 static void start(struct lookup *l)
 {
-    l->backend->lookups.running++;
+    resource_hold(&l->backend->lookups.running, resource_owner(&l->place), 1,
+                  &l->turn);
     l->client = backend_client(l->backend, l->namespace_name);
     if (l->client == NULL) {
         fail(l);
@@ -368,23 +390,23 @@ uint64_t absent_tick(struct backend *b, uint64_t now_ms)
     uint64_t next_ms = UINT64_MAX;
     for (struct list_node *n = list_first(&b->lookups.later); n != NULL;
          n = list_first(&b->lookups.later)) {
-        const struct lookup *l = LIST_OWNER(n, struct lookup, node);
+        struct lookup *l = LIST_OWNER(n, struct lookup, node);
         if (l->due_ms > now_ms && !b->stops) {
             next_ms = l->due_ms;
             break;
         }
         list_remove(n);
-        list_append(&b->lookups.ready, n);
+        make_ready(l);
     }
-    struct list_node *next = list_first(&b->lookups.ready);
-    while (next != NULL && b->lookups.running < RUNNING_MAX) {
-        struct lookup *l = LIST_OWNER(next, struct lookup, node);
-        next = list_after(&b->lookups.ready, next);
-        list_remove(&l->node);
-        start(l);
+    /* A lookup that can't start is ready again at once, so the loop needs an
+     * end of its own. */
+    for (uint32_t n = 0; n < RUNNING_MAX; n++) {
+        struct share_hold *turn =
+            resource_next(&b->lookups.ready, &b->lookups.running);
+        if (turn == NULL) {
+            return next_ms;
+        }
+        start(LIST_OWNER(turn, struct lookup, turn));
     }
-    /* A lookup that couldn't start is in the list again. */
-    const bool more = b->lookups.running < RUNNING_MAX &&
-                      list_first(&b->lookups.ready) != NULL;
-    return more ? now_ms : next_ms;
+    return now_ms;
 }

@@ -47,7 +47,9 @@ void forgotten_post(struct backend *b, struct baton_scope user,
             return;
         }
     }
-    webhook_post(b->webhook, user.namespace_name, subject, body);
+    webhook_post(b->webhook,
+                 (struct share_owner){user.namespace_name, user.group}, subject,
+                 body);
 }
 
 static void take_record(struct backend *b, const Pb__Event *record)

@@ -66,6 +66,7 @@ struct backend_job {
     char writer[NAME_BYTES_MAX + 1];
     struct api_request request;
     uint8_t correlation_id[16];
+    struct share_hold place; /* in shares.requests, .asks or .renewals */
     json_t *found; /* backend_shared.c: the versions of earlier pages */
     size_t found_bytes;
     struct {
@@ -107,21 +108,28 @@ struct backend {
     struct {               /* backend_sessions.c */
         struct list woken; /* requests whose next round is due */
         struct heap deadlines;
-        size_t bytes; /* of those that may wait */
     } renewals;
+    struct {
+        struct resource requests;
+        struct resource asks;
+        struct resource sessions;
+        struct resource session_calls;
+        struct resource renewals; /* those that may wait */
+        struct resource renewal_bytes;
+    } shares;
     struct list answered;
     struct list settling; /* jobs of /v1/revoke whose answer waits */
     struct {
         struct list waiting;
-        uint32_t admitted_n;
     } asks;                  /* ask/ask_wait.c */
     struct webhook *webhook; /* NULL: none */
     bool stops;              /* second looks don't wait for their time */
     struct {
-        struct list ready;
+        struct resource first; /* each lookup counts in one of these two */
+        struct resource second;
+        struct resource ready;
+        struct resource running;
         struct list later; /* in the order of their times */
-        uint32_t n;        /* in both lists, and running */
-        uint32_t running;
     } lookups;
     struct {
         struct list watches;
@@ -171,6 +179,13 @@ static inline struct backend_job *job_of(struct waiter *w)
 static inline struct baton_scope job_group(const struct backend_job *job)
 {
     return (struct baton_scope){job->namespace_name, job->request.user, NULL};
+}
+/* A request counts for the user or room that it names, else for its token's. */
+static inline struct share_owner job_owner(const struct backend_job *job)
+{
+    const char *named = job->request.user;
+    return (struct share_owner){job->namespace_name,
+                                named[0] != 0 ? named : job->writer};
 }
 /* Opens an answer's object, with room for a few short fields and for
  * `more_bytes`. answer_end() returns its text, which the caller frees. */
@@ -231,6 +246,7 @@ struct order_steps {
 void order_run(struct backend_job *job, const struct order_steps *steps);
 
 /* --- backend_sessions.c --------------------------------------------------- */
+void sessions_init(struct backend *b);
 void sessions_start(struct backend_job *job);
 /* True for a renewal that has a place among those that wait. */
 bool sessions_may_wait(const struct backend_job *job);
@@ -258,6 +274,7 @@ void revoke_start(struct backend_job *job);
 uint64_t revoke_tick(struct backend *b, uint64_t now_ms);
 
 /* --- backend_absent.c ----------------------------------------------------- */
+void absent_init(struct backend *b);
 void absent_posted(struct backend *b, const struct hub_posted *posted);
 /* Returns the time of the next call. */
 uint64_t absent_tick(struct backend *b, uint64_t now_ms);

@@ -17,6 +17,20 @@
 /* of one relay; further renewals are answered without a wait */
 #define WAITING_MAX       4096
 #define WAITING_BYTES_MAX (64u << 20)
+/* Calls to the cluster at once. With the reserve, they are half of a client's
+ * CALLS_MAX. A round beyond its share is tried again after a pause. */
+#define ROUND_CALLS_MAX 16384
+#define ROUND_PAUSE_MS  5
+
+void sessions_init(struct backend *b)
+{
+    list_init(&b->renewals.woken);
+    resource_init(&b->shares.sessions, share_among_users(SESSIONS_MAX));
+    resource_init(&b->shares.session_calls, share_among_users(ROUND_CALLS_MAX));
+    resource_init(&b->shares.renewals, share_among_users(WAITING_MAX));
+    resource_init(&b->shares.renewal_bytes,
+                  share_among_users(WAITING_BYTES_MAX));
+}
 
 /* --- the beginning -------------------------------------------------------- */
 
@@ -45,11 +59,13 @@ static void admit_waiting(struct session_job *request)
                          request->job->request.sessions.body_bytes +
                          request->parts_n * (sizeof(struct session_part) +
                                              sizeof(struct session_named));
-    request->crowded = b->counts.renewals_waiting >= WAITING_MAX ||
-                       b->renewals.bytes + bytes > WAITING_BYTES_MAX;
+    const struct share_owner owner = job_owner(request->job);
+    request->crowded =
+        !resource_allows(&b->shares.renewal_bytes, owner, bytes) ||
+        !resource_take(&b->shares.renewals, owner, 1, &request->job->place);
     if (!request->crowded) {
-        request->waiting_bytes = bytes;
-        b->renewals.bytes += bytes;
+        resource_hold(&b->shares.renewal_bytes, owner, bytes,
+                      &request->waiting_bytes);
         b->counts.renewals_waiting++;
     }
 }
@@ -89,8 +105,9 @@ void sessions_start(struct backend_job *job)
         job_too_long(job, "a state has at most 65536 bytes");
         return;
     }
-    if (r->op == OP_OPEN && (job->backend->counts.sessions + n > SESSIONS_MAX ||
-                             !make_secret(job, opened.secret))) {
+    if (r->op == OP_OPEN &&
+        (!resource_allows(&job->backend->shares.sessions, job_owner(job), n) ||
+         !make_secret(job, opened.secret))) {
         job_fail(job, BATON_BUSY,
                  "this relay holds too many sessions: try another one");
         return;
@@ -127,8 +144,8 @@ static void finish(struct session_job *request)
     }
     heap_drop(&b->renewals.deadlines, &request->timer);
     list_remove(&request->woken);
-    b->renewals.bytes -= request->waiting_bytes;
-    b->counts.renewals_waiting -= request->waiting_bytes != 0;
+    b->counts.renewals_waiting -= resource_is_held(&request->waiting_bytes);
+    resource_release(&request->waiting_bytes);
     request->job->sessions = NULL;
     free(request);
 }
@@ -138,7 +155,7 @@ static uint64_t wait_until_ms(const struct session_job *request)
 {
     const struct backend_job *job = request->job;
     uint64_t wait_ms = min_u64(job->request.wait_ms, WAIT_MAX_MS);
-    if (request->waiting_bytes == 0 || job->caller == NULL ||
+    if (!resource_is_held(&request->waiting_bytes) || job->caller == NULL ||
         job->backend->stops) {
         return 0;
     }
@@ -170,32 +187,48 @@ static bool refreshes(struct session_job *request, bool has_news)
     return any;
 }
 
-static void advance(struct session_job *request)
+/* Returns true if the request is ready for its answer. */
+static bool run_round(struct session_job *request)
 {
     struct backend *b = request->job->backend;
     bool awaits = false;
-    if (request->calls_n > 0) {
-        return;
-    }
     for (uint32_t i = 0; i < request->parts_n; i++) {
         part_step(&request->parts[i]);
         awaits |= request->parts[i].stage == PART_AWAIT;
     }
     /* A call that was refused at once has woken the request again. */
     if (awaits || request->calls_n > 0 || list_is_in(&request->woken)) {
-        return;
+        return false;
     }
     const uint64_t until_ms = wait_until_ms(request);
     if (client_now_ms() < until_ms) {
         request->waited = true;
         heap_put(&b->renewals.deadlines,
                  (struct heap_item){until_ms, 0, &request->timer});
-        return;
+        return false;
     }
     const bool waited = request->waited && request->job->caller != NULL;
     request->waited = false;
-    if (!waited || !refreshes(request, until_ms == 0)) {
+    return !waited || !refreshes(request, until_ms == 0);
+}
+
+static void advance(struct session_job *request)
+{
+    struct backend *b = request->job->backend;
+    const struct share_owner owner = job_owner(request->job);
+    if (request->calls_n > 0) {
+        return;
+    }
+    resource_release(&request->calls);
+    if (!resource_allows(&b->shares.session_calls, owner, 1)) {
+        heap_put(&b->renewals.deadlines,
+                 (struct heap_item){client_now_ms() + ROUND_PAUSE_MS, 0,
+                                    &request->timer});
+    } else if (run_round(request)) {
         finish(request);
+    } else if (request->calls_n > 0) {
+        resource_hold(&b->shares.session_calls, owner, request->calls_n,
+                      &request->calls);
     }
 }
 
@@ -227,5 +260,6 @@ void sessions_abandon(struct backend_job *job)
 
 bool sessions_may_wait(const struct backend_job *job)
 {
-    return job->sessions != NULL && job->sessions->waiting_bytes != 0;
+    return job->sessions != NULL &&
+           resource_is_held(&job->sessions->waiting_bytes);
 }

@@ -28,7 +28,8 @@ bool upcalls_open(struct backend *b, char *error, size_t error_bytes)
         .url = c->backend_url,
         .secret_file = c->webhook_secret_file,
         .ca_file = setting_given(c->webhook_ca),
-        .running_max = UPCALLS_MAX,
+        /* The hubs limit them. No reserve is larger than its limit. */
+        .running_max = 2 * UPCALLS_MAX,
         .timeout_ms = (uint32_t)c->backend_timeout_ms,
         .response_bytes_max = (uint32_t)c->payload_kb << 10,
     };

@@ -43,8 +43,9 @@ struct hook_call {
     bool forgotten;                /* it gets no retry */
     struct webhook_errand *errand; /* NULL: the webhook does the retries */
     struct webhook_subject subject;
-    const char *namespace_name; /* stored behind the body */
-    size_t response_bytes_max;  /* 0: its body is ignored */
+    struct share_hold queued;  /* an errand has no names, and counts 0 */
+    struct share_hold turn;    /* in `untried`, `due` or `running` */
+    size_t response_bytes_max; /* 0: its body is ignored */
     /* These three belong to the current attempt. */
     struct curl_slist *headers;
     struct curl_slist *addresses;
@@ -66,7 +67,10 @@ struct webhook {
     struct heap retries;               /* the waiting calls that have failed */
     uint64_t stop_ms; /* the end of the drain window; 0: the relay goes on */
     struct list under_way;
-    uint32_t running;  /* their number */
+    struct resource queue;
+    struct resource untried;
+    struct resource due; /* retries */
+    struct resource running;
     char failure[128]; /* the latest one; empty: logged */
     struct webhook_counts counts;
 };
@@ -99,6 +103,8 @@ struct webhook_pause webhook_pause(uint32_t failures, int64_t retry_after_s)
 static void end_call(struct webhook *w, struct hook_call *call)
 {
     heap_drop(&w->retries, &call->place);
+    resource_release(&call->turn);
+    resource_release(&call->queued);
     w->counts.queued--;
     w->counts.untried -= call->failures == 0;
     if (call->errand != NULL) {
@@ -108,8 +114,14 @@ static void end_call(struct webhook *w, struct hook_call *call)
     free(call);
 }
 
+static void move_to(struct resource *s, struct hook_call *call)
+{
+    resource_hold(s, resource_owner(&call->queued), 1, &call->turn);
+}
+
 static void retry_at(struct webhook *w, struct hook_call *call, uint64_t at_ms)
 {
+    resource_release(&call->turn);
     heap_put(&w->retries,
              (struct heap_item){at_ms, call->subject.revision, &call->place});
 }
@@ -123,7 +135,6 @@ static void end_attempt(struct webhook *w, struct hook_call *call,
     call->headers = NULL;
     call->addresses = NULL;
     list_remove(&call->node);
-    w->running--;
     if (call->errand != NULL) {
         call->errand->delivered = why == NULL;
         call->errand->retry_after_s = retry_after_s;
@@ -243,7 +254,7 @@ static void begin_attempt(struct webhook *w, struct hook_call *call)
     CURL *curl = curl_easy_init();
     list_remove(&call->node);
     list_append(&w->under_way, &call->node);
-    w->running++;
+    move_to(&w->running, call);
     if (curl == NULL || !sign(w, call) || !set_up(w, curl, call) ||
         !join_pool(w, curl, call) ||
         curl_multi_add_handle(w->multi, curl) != CURLM_OK) {
@@ -256,20 +267,18 @@ static void begin_attempt(struct webhook *w, struct hook_call *call)
 static uint64_t begin_due(struct webhook *w)
 {
     const uint64_t now_ms = client_now_ms();
-    const uint32_t running_max =
-        w->stop_ms == 0 ? w->o.running_max : RUNNING_STOPPING_MAX;
-    while (w->running < running_max) {
-        struct list_node *first = list_first(&w->waiting[0]);
-        struct heap_item due;
-        if (first != NULL) {
-            begin_attempt(w, LIST_OWNER(first, struct hook_call, node));
-        } else if (heap_take(&w->retries, now_ms, &due)) {
-            begin_attempt(w, LIST_OWNER(due.place, struct hook_call, place));
-        } else {
+    struct heap_item due;
+    while (heap_take(&w->retries, now_ms, &due)) {
+        move_to(&w->due, LIST_OWNER(due.place, struct hook_call, place));
+    }
+    for (;;) {
+        struct share_hold *turn = resource_next(&w->untried, &w->running);
+        turn = turn != NULL ? turn : resource_next(&w->due, &w->running);
+        if (turn == NULL) {
             return min_u64(heap_at(&w->retries, 1) - now_ms, IDLE_MS);
         }
+        begin_attempt(w, LIST_OWNER(turn, struct hook_call, turn));
     }
-    return IDLE_MS;
 }
 
 static void note_response(CURL *curl, CURLcode code, struct webhook_response *r)
@@ -397,6 +406,10 @@ struct webhook *webhook_open(const struct webhook_options *options, char *error,
         (struct http_client_options){options->url, options->ca_file});
     (void)pthread_mutex_init(&w->lock, NULL);
     list_init(&w->under_way);
+    resource_init(&w->queue, share_among_namespaces(w->o.queue_max));
+    resource_init(&w->untried, (struct share_limits){0});
+    resource_init(&w->due, (struct share_limits){0});
+    resource_init(&w->running, share_among_namespaces(w->o.running_max));
     for (size_t i = 0; i < ATTEMPTS_MAX; i++) {
         list_init(&w->waiting[i]);
     }
@@ -418,37 +431,51 @@ struct webhook *webhook_open(const struct webhook_options *options, char *error,
     return NULL;
 }
 
-/* False: all calls in the queue are under way. */
-static bool drop_one(struct webhook *w)
+/* Drops a call of one of the namespace's largest users. False: all of those are
+ * under way. */
+static bool drop_one(struct webhook *w, const char *namespace_name)
 {
     for (size_t i = ATTEMPTS_MAX; i > 0; i--) {
-        struct list_node *n = list_first(&w->waiting[i - 1]);
-        if (n != NULL) {
-            list_remove(n);
-            end_call(w, LIST_OWNER(n, struct hook_call, node));
-            return true;
+        struct list *list = &w->waiting[i - 1];
+        for (struct list_node *n = list_first(list); n != NULL;
+             n = list_after(list, n)) {
+            struct hook_call *call = LIST_OWNER(n, struct hook_call, node);
+            if (resource_is_large(&call->queued) &&
+                strcmp(resource_owner(&call->queued).namespace_name,
+                       namespace_name) == 0) {
+                list_remove(n);
+                end_call(w, call);
+                return true;
+            }
         }
     }
     return false;
 }
 
-void webhook_post(struct webhook *w, const char *namespace_name,
+static void enqueue(struct webhook *w, struct share_owner owner,
+                    struct hook_call *call)
+{
+    resource_hold(&w->queue, owner, call->errand == NULL, &call->queued);
+    move_to(&w->untried, call);
+    list_append(&w->waiting[0], &call->node);
+    w->counts.queued++;
+    w->counts.untried++;
+}
+
+void webhook_post(struct webhook *w, struct share_owner owner,
                   struct webhook_subject subject, const char *body)
 {
     const size_t n = strlen(body) + 1;
-    const size_t name_n = strlen(namespace_name) + 1;
     (void)pthread_mutex_lock(&w->lock);
-    const bool full = w->counts.queued >= w->o.queue_max;
-    struct hook_call *call =
-        !full || drop_one(w) ? calloc(1, sizeof *call + n + name_n) : NULL;
+    const bool full = !resource_allows(&w->queue, owner, 1);
+    struct hook_call *call = !full || drop_one(w, owner.namespace_name)
+                                 ? calloc(1, sizeof *call + n)
+                                 : NULL;
     w->counts.dropped += full || call == NULL;
     if (call != NULL) {
         memcpy(call->body, body, n);
-        call->namespace_name = memcpy(call->body + n, namespace_name, name_n);
         call->subject = subject;
-        list_append(&w->waiting[0], &call->node);
-        w->counts.queued++;
-        w->counts.untried++;
+        enqueue(w, owner, call);
     }
     (void)pthread_mutex_unlock(&w->lock);
     (void)curl_multi_wakeup(w->multi);
@@ -461,15 +488,12 @@ void webhook_try(struct webhook *w, const char *body,
     struct hook_call *call = calloc(1, sizeof *call + n);
     ASSERT(call != NULL);
     memcpy(call->body, body, n);
-    call->namespace_name = "";
     call->subject.revision = UINT64_MAX; /* no Forget covers it */
     call->errand = errand;
     call->response_bytes_max = w->o.response_bytes_max;
     *errand = (struct webhook_errand){.over = false};
     (void)pthread_mutex_lock(&w->lock);
-    list_append(&w->waiting[0], &call->node);
-    w->counts.queued++;
-    w->counts.untried++;
+    enqueue(w, (struct share_owner){"", ""}, call);
     (void)pthread_mutex_unlock(&w->lock);
     (void)curl_multi_wakeup(w->multi);
 }
@@ -530,7 +554,8 @@ void webhook_each(struct webhook *w,
              n = list_after(list, n)) {
             const struct hook_call *call =
                 LIST_OWNER(n, struct hook_call, node);
-            visit(arg, call->namespace_name, call->subject.revision);
+            visit(arg, resource_owner(&call->queued).namespace_name,
+                  call->subject.revision);
         }
     }
     (void)pthread_mutex_unlock(&w->lock);
@@ -555,6 +580,7 @@ void webhook_stop(struct webhook *w, uint64_t until_ms)
 {
     (void)pthread_mutex_lock(&w->lock);
     w->stop_ms = until_ms;
+    w->running.limits = share_among_namespaces(RUNNING_STOPPING_MAX);
     for (size_t i = 1; i < ATTEMPTS_MAX; i++) {
         for (struct list_node *n = list_first(&w->waiting[i]); n != NULL;
              n = list_after(&w->waiting[i], n)) {
@@ -569,7 +595,8 @@ void webhook_stop(struct webhook *w, uint64_t until_ms)
 bool webhook_is_idle(struct webhook *w)
 {
     (void)pthread_mutex_lock(&w->lock);
-    const bool idle = w->running == 0 && w->counts.untried == 0 &&
+    const bool idle = w->running.held == 0 && w->due.held == 0 &&
+                      w->counts.untried == 0 &&
                       heap_at(&w->retries, 1) >= w->stop_ms;
     (void)pthread_mutex_unlock(&w->lock);
     return idle;

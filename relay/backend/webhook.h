@@ -5,14 +5,17 @@
  *                        '-------------' after 1, 2, 4 ... 64 s, or later by
  *                                        Retry-After; then dropped
  *
- * The queue is in memory. When it's full, the call with the most failures gives
- * way. Call all functions from one thread. */
+ * Namespaces have shares of the queue and of the attempts, and their users take
+ * turns. The queue is in memory. In a full share, a call of a user with many
+ * gives way: the one with the most failures. Call all functions from one
+ * thread. */
 #ifndef RELAY_BACKEND_WEBHOOK_H
 #define RELAY_BACKEND_WEBHOOK_H
 
 #include <string.h>
 
 #include "proto/base.h"
+#include "relay/resource.h"
 
 struct webhook;
 
@@ -67,7 +70,7 @@ static inline bool webhook_covers(struct webhook_subject until,
 }
 
 /* Copies the texts. */
-void webhook_post(struct webhook *w, const char *namespace_name,
+void webhook_post(struct webhook *w, struct share_owner owner,
                   struct webhook_subject subject, const char *body);
 
 struct webhook_response {

@@ -41,13 +41,28 @@ static uint32_t own_descriptors(const struct edge_options *o)
                              limit.rlim_cur - min_u64(limit.rlim_cur, others));
 }
 
+/* If descriptors are scarce, the reserve gets a quarter of MORE_FDS. */
+static void divide_connections(struct edge *e, uint32_t descriptors)
+{
+    const uint64_t spare =
+        descriptors - min_u64(descriptors, e->connections_max);
+    struct share_limits limits = share_among_namespaces(e->connections_max);
+    limits.reserve =
+        min_u64(limits.reserve, spare - min_u64(spare, MORE_FDS) * 3 / 4);
+    ASSERT(share_capacity(limits) <= e->o.connections_max);
+    resource_init(&e->shares.connections, limits);
+    limits.limit = descriptors - limits.reserve;
+    resource_init(&e->shares.descriptors, limits);
+}
+
 /* Some descriptors are reserved for pages, and for connections that are refused
  * because the relay is full. */
 static void limit_connections(struct edge *e, uint32_t descriptors)
 {
     const uint64_t room = descriptors - min_u64(MORE_FDS, descriptors / 2);
     e->connections_max =
-        (uint32_t)min_u64(max_u64(room, 1), e->o.connections_max);
+        (uint32_t)min_u64(max_u64(room, 1), e->o.connections_limit);
+    divide_connections(e, descriptors);
     if (e->connections_max < e->o.connections_wanted) {
         log_write(LOG_WARN,
                   "fewer_connections max=%u wanted=%u why=\"the process may "
@@ -98,6 +113,9 @@ struct edge *edge_open(const struct edge_options *options, char *error,
     list_init(&e->links.closed);
     list_init(&e->streams.all);
     list_init(&e->streams.ready);
+    resource_init(&e->shares.streams, share_among_users(EDGE_STREAMS_MAX));
+    resource_init(&e->shares.late_calls,
+                  share_among_users(BACKEND_REQUESTS_MAX));
     arena_init(&e->arena, e->arena_memory, sizeof e->arena_memory);
     if (edge_reload_tls(e, error, error_bytes) &&
         open_server(e, error, error_bytes)) {

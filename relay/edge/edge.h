@@ -43,7 +43,8 @@ struct edge_options {
     const char *demo; /* directory served as / and /demo/; NULL: none */
     /* number of our proxies that add an address to X-Forwarded-For */
     uint32_t forwarded;
-    uint32_t connections_max;
+    uint32_t connections_limit;  /* of one namespace */
+    uint32_t connections_max;    /* with the reserve (relay/resource.h) */
     uint32_t connections_wanted; /* the edge warns if fewer are possible */
     uint32_t spare_descriptors;  /* for others, beyond edge_descriptors() */
     /* Rate limits; 0: unlimited. */
@@ -74,7 +75,7 @@ struct edge *edge_open(const struct edge_options *options, char *error,
 
 /* For its port, and to wake edge_wait() or let it watch a descriptor. */
 struct httpd *edge_server(const struct edge *e);
-/* connections_max, or less if there are too few descriptors. */
+/* connections_limit, or less if there are too few descriptors. */
 uint32_t edge_connections_max(const struct edge *e);
 
 /* Sets the keys that verify tokens; they stay the caller's until replaced.

@@ -15,8 +15,6 @@
 #include "client/system.h"
 #include "relay/edge/edge_inner.h"
 
-/* requests of the backend, from the end of their body to their answer */
-#define STARTED_MAX 512
 /* A request needs a majority anyway, so it never starts with an outdated list
  * of revocations. It waits for the list about as long as a call would wait. */
 #define LIST_PATIENCE_MS 6000
@@ -36,10 +34,12 @@ struct edge_call {
     char encoding[64];      /* a longer one is unknown anyway */
     struct token_grant grant;
     struct backend_job *job;
+    struct share_hold descriptor;
     struct list_node in_waiting;
     uint64_t judged_n; /* the revocations that its token has passed */
     /* While it waits for the revocations of its token's cluster. */
     struct list_node in_late;
+    struct share_hold late_place;
     uint64_t complete_ms;
     uint8_t *body;
     size_t body_n;
@@ -49,7 +49,8 @@ struct edge_call {
 
 static void end_call(struct edge *e, struct edge_call *call)
 {
-    e->late_calls_n -= list_is_in(&call->in_late);
+    resource_release(&call->descriptor);
+    resource_release(&call->late_place);
     list_remove(&call->in_late);
     list_remove(&call->in_waiting);
     if (call->job != NULL) {
@@ -103,7 +104,8 @@ static bool refuse_token(struct edge *e, struct edge_call *call,
     }
     e->counts.refused_token++;
     edge_tell_token(e, why);
-    return refuse(e, call, VERDICT(401, BATON_NOT_ALLOWED, text));
+    const uint32_t code = why->verdict == TOKEN_RESERVED ? 403 : 401;
+    return refuse(e, call, VERDICT(code, BATON_NOT_ALLOWED, text));
 }
 
 static bool check_token(struct edge *e, struct edge_call *call,
@@ -267,14 +269,11 @@ static bool may_start(const struct edge *e, const struct edge_call *call)
 static void take_request(struct edge *e, struct edge_call *call,
                          struct bytes body)
 {
-    /* A job goes on after its caller has left. */
-    const struct backend_counts counts = backend_count(e->o.backend);
-    if (counts.jobs - counts.renewals_waiting + e->late_calls_n >=
-        STARTED_MAX) {
-        (void)refuse(
-            e, call,
-            VERDICT(503, BATON_BUSY,
-                    "too many requests are under way: try again later"));
+    const struct share_owner owner = {call->grant.namespace_name,
+                                      call->grant.user};
+    if (!resource_take(&e->shares.descriptors, edge_tenant(&call->grant), 1,
+                       &call->descriptor)) {
+        (void)refuse(e, call, VERDICT(503, BATON_BUSY, EDGE_FULL_TEXT));
         return;
     }
     call->complete_ms = client_now_ms();
@@ -282,12 +281,15 @@ static void take_request(struct edge *e, struct edge_call *call,
         start(e, call, body);
         return;
     }
+    if (!resource_take(&e->shares.late_calls, owner, 1, &call->late_place)) {
+        (void)refuse(e, call, VERDICT(503, BATON_BUSY, BACKEND_REQUESTS_TEXT));
+        return;
+    }
     call->body = malloc(body.n + 1);
     ASSERT(call->body != NULL);
     memcpy(call->body, body.data, body.n);
     call->body_n = body.n;
     list_append(&e->late_calls, &call->in_late);
-    e->late_calls_n++;
 }
 
 static void take_goodbye(struct edge *e, struct edge_call *call,
@@ -375,7 +377,7 @@ void edge_api_resume(struct edge *e, uint64_t now_ms)
         next = list_after(&e->late_calls, node);
         if (may_start(e, call)) {
             list_remove(node);
-            e->late_calls_n--;
+            resource_release(&call->late_place);
             start(e, call, (struct bytes){call->body, call->body_n});
         } else if (now_ms >= call->complete_ms + LIST_PATIENCE_MS) {
             (void)refuse(

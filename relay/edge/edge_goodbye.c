@@ -96,7 +96,7 @@ static struct edge_verdict tell_hub(struct edge *e, const struct goodbye *g,
     const hub_conn c = hub_connect(h, now_ms);
     if (c == 0) {
         e->counts.refused_busy++;
-        return (struct edge_verdict){503, BATON_BUSY, "this relay is full"};
+        return (struct edge_verdict){503, BATON_BUSY, EDGE_FULL_TEXT};
     }
     hub_only_leaves(h, c);
     hub_frame(h, c, g->hello, grant, now_ms);

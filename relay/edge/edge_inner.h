@@ -24,6 +24,7 @@
 #include "relay/edge/edge.h"
 #include "relay/edge/edge_queue.h"
 #include "relay/fair.h"
+#include "relay/resource.h"
 #include "relay/token/token_rooms.h"
 #include "transport/http/http_answer.h"
 #include "transport/http/http_request.h"
@@ -59,6 +60,8 @@ struct socket {
     /* when a doubtful token ends, in seconds; 0: it isn't doubtful */
     uint32_t doubt_s;
     struct token_stamp stamp;
+    struct share_hold place; /* in shares.connections, from its hello on */
+    struct share_hold descriptor;
     char *origin; /* of its page, for each token; NULL: a program */
     struct edge_backlog *backlog; /* messages that wait for a later turn */
     struct held_part *held;       /* messages that wait for a key or a proof */
@@ -67,6 +70,7 @@ struct socket {
 
 /* for all of a request's calls to the cluster */
 #define EDGE_ANSWER_MS 60000
+#define EDGE_FULL_TEXT "this relay is full"
 
 /* The rate limit of one address or user. */
 struct bucket {
@@ -94,8 +98,7 @@ struct edge {
     /* connections whose messages wait for a key, oldest first */
     struct list held;
     uint64_t held_bytes;
-    struct list late_calls; /* POSTs that wait for the revocations */
-    uint32_t late_calls_n;
+    struct list late_calls;    /* POSTs that wait for the revocations */
     struct list waiting_calls; /* POSTs whose job may wait for long */
     uint64_t waiting_look_ms;
     struct {
@@ -117,6 +120,14 @@ struct edge {
         struct list closed;  /* oldest first; their clients may not know yet */
         uint32_t closed_n;
     } links;
+    struct {
+        struct resource connections;
+        /* Sockets, streams and requests that wait for their answer. The server
+         * replaces its other connections when it is full. */
+        struct resource descriptors;
+        struct resource streams;
+        struct resource late_calls;
+    } shares;
     struct fair backlogs;
     uint64_t backlog_bytes;
     uint32_t calls_n;       /* the backend's requests that are under way */
@@ -135,6 +146,12 @@ struct edge {
 static inline struct hub *edge_hub(const struct edge *e, const struct socket *s)
 {
     return e->o.uplinks->all[s->uplink].hub;
+}
+
+/* For a resource that only namespaces divide. */
+static inline struct share_owner edge_tenant(const struct token_grant *grant)
+{
+    return (struct share_owner){grant->namespace_name, ""};
 }
 
 /* Returns the entry of e->sockets for a connection of an uplink's hub. */
@@ -174,6 +191,10 @@ struct edge_close {
  * client is refused, and *out is set. */
 struct socket *edge_socket_seat(struct edge *e, const struct http_event *asked,
                                 struct edge_close *out);
+/* Counts the socket for its namespace. False: that has no room, and the
+ * connection is being closed. */
+MUST_USE bool edge_socket_count(struct edge *e, struct socket *s,
+                                const struct token_grant *grant);
 void edge_socket_event(struct edge *e, const struct http_event *event);
 /* These three work for both kinds of link. */
 void edge_socket_send(const struct socket *s, struct bytes message);
@@ -259,7 +280,8 @@ void edge_api_resume(struct edge *e, uint64_t now_ms);
 void edge_api_flush(struct edge *e);
 
 /* --- edge_stream.c -------------------------------------------------------- */
-#define EDGE_WATCH_PATH "/v1/watch"
+#define EDGE_WATCH_PATH  "/v1/watch"
+#define EDGE_STREAMS_MAX 512
 /* Takes over a request whose token is a backend's. */
 void edge_stream_open(struct edge *e, const struct http_event *asked,
                       const struct token_grant *grant);

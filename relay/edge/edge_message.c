@@ -159,8 +159,9 @@ static void refuse_token(struct edge *e, const struct socket *s,
     e->counts.refused_token++;
     edge_tell_token(e, why);
     refuse(e, s,
-           why->verdict == TOKEN_WRONG_ORIGIN ? PB__CLOSE_CODE__CLOSE_FORBIDDEN
-                                              : PB__CLOSE_CODE__CLOSE_TOKEN,
+           why->verdict == TOKEN_WRONG_ORIGIN || why->verdict == TOKEN_RESERVED
+               ? PB__CLOSE_CODE__CLOSE_FORBIDDEN
+               : PB__CLOSE_CODE__CLOSE_TOKEN,
            reason);
 }
 
@@ -313,6 +314,9 @@ static bool check_token(struct edge *e, struct socket *s,
         e->counts.refused_rate++;
         refuse(e, s, PB__CLOSE_CODE__CLOSE_RATE,
                "this user connects too often");
+        return false;
+    }
+    if (good && hello && !edge_socket_count(e, s, out)) {
         return false;
     }
     if (good) {

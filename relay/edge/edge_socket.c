@@ -58,12 +58,13 @@ static Pb__CloseCode admit(struct edge *e, struct socket *s,
         return PB__CLOSE_CODE__CLOSE_FORBIDDEN;
     }
     /* Silent connections must not take the place of clients with a token. */
-    const bool room = e->connections < e->connections_max &&
-                      e->silent < e->connections_max / 2 + SILENT_MIN;
+    const bool room =
+        e->connections < share_capacity(e->shares.connections.limits) &&
+        e->silent < e->connections_max / 2 + SILENT_MIN;
     s->conn = room ? hub_connect(edge_hub(e, s), client_now_ms()) : 0;
     if (s->conn == 0) {
         e->counts.refused_busy++;
-        *out_why = "this relay is full";
+        *out_why = EDGE_FULL_TEXT;
         return PB__CLOSE_CODE__CLOSE_BUSY;
     }
     return PB__CLOSE_CODE__CLOSE_NONE;
@@ -118,6 +119,21 @@ void edge_socket_open(struct edge *e, const struct http_event *asked)
     }
 }
 
+bool edge_socket_count(struct edge *e, struct socket *s,
+                       const struct token_grant *grant)
+{
+    const struct share_owner owner = edge_tenant(grant);
+    if (resource_allows(&e->shares.descriptors, owner, 1) &&
+        resource_take(&e->shares.connections, owner, 1, &s->place)) {
+        resource_hold(&e->shares.descriptors, owner, 1, &s->descriptor);
+        return true;
+    }
+    e->counts.refused_busy++;
+    hub_close_connection(edge_hub(e, s), s->conn, PB__CLOSE_CODE__CLOSE_BUSY,
+                         EDGE_FULL_TEXT);
+    return false;
+}
+
 void edge_socket_move(struct edge *e, struct socket *s, uint32_t uplink)
 {
     if (uplink == s->uplink) {
@@ -140,6 +156,8 @@ void edge_socket_end(struct edge *e, struct socket *s)
     edge_message_drop(e, s);
     *edge_place(e, s->uplink, s->conn) = NULL;
     e->connections--;
+    resource_release(&s->place);
+    resource_release(&s->descriptor);
     e->silent -= s->token_s == 0;
     hub_disconnect(edge_hub(e, s), s->conn, client_now_ms());
     free(s->window);

@@ -15,12 +15,10 @@
 #include "proto/codec.h"
 #include "relay/edge/edge_inner.h"
 #include "relay/feed/feed.h"
-#include "relay/relays.h"
 
-#define STREAMS_MAX 512
-#define PART_BYTES  32768
-#define PART_STEPS  4096
-#define LOOK_MS     100
+#define PART_BYTES 32768
+#define PART_STEPS 4096
+#define LOOK_MS    100
 /* Changes gather for this long, so that a busy namespace costs each stream one
  * write for many. */
 #define GATHER_MS 5
@@ -35,6 +33,8 @@ struct edge_stream {
     struct list_node node;
     struct list_node in_ready;
     struct token_grant grant;
+    struct share_hold place;
+    struct share_hold descriptor;
     const struct uplink *uplink;
     struct feed_query query;
     struct feed_reader *reader; /* NULL until the token is judged */
@@ -51,6 +51,8 @@ static void free_stream(struct edge *e, struct edge_stream *s)
     feed_reader_close(s->reader);
     list_remove(&s->node);
     list_remove(&s->in_ready);
+    resource_release(&s->place);
+    resource_release(&s->descriptor);
     e->counts.streams--;
     free(s);
 }
@@ -274,6 +276,14 @@ void edge_stream_event(struct edge *e, const struct http_event *event)
     }
 }
 
+/* A stream counts for the first user that it names, else for its token's. */
+static struct share_owner owner_of(const struct token_grant *grant,
+                                   const struct feed_query *query)
+{
+    return (struct share_owner){
+        grant->namespace_name, query->names_n > 0 ? query->names : grant->user};
+}
+
 void edge_stream_open(struct edge *e, const struct http_event *asked,
                       const struct token_grant *grant)
 {
@@ -282,16 +292,16 @@ void edge_stream_open(struct edge *e, const struct http_event *asked,
     char error[FEED_ERROR_BYTES];
     struct feed_query query;
     struct edge_verdict v = {200, BATON_OK, ""};
-    if (strcmp(name, CLAIMS_NAMESPACE) == 0 ||
-        strcmp(name, RELAYS_NAMESPACE) == 0) {
-        v = (struct edge_verdict){403, BATON_NOT_ALLOWED,
-                                  "this namespace is the relays' own"};
-    } else if (e->counts.streams == STREAMS_MAX) {
+    if (!feed_query_read(asked->request->target, &query, error)) {
+        v = (struct edge_verdict){400, BATON_INVALID, error};
+    } else if (!resource_allows(&e->shares.streams, owner_of(grant, &query),
+                                1)) {
         v = (struct edge_verdict){
             503, BATON_BUSY,
             "this relay has too many streams: try another one"};
-    } else if (!feed_query_read(asked->request->target, &query, error)) {
-        v = (struct edge_verdict){400, BATON_INVALID, error};
+    } else if (!resource_allows(&e->shares.descriptors, edge_tenant(grant),
+                                1)) {
+        v = (struct edge_verdict){503, BATON_BUSY, EDGE_FULL_TEXT};
     }
     if (v.status != BATON_OK) {
         refuse(e, asked->conn, v);
@@ -310,6 +320,9 @@ void edge_stream_open(struct edge *e, const struct http_event *asked,
         .judged_n = UINT64_MAX,
         .wrote_ms = client_now_ms(),
     };
+    resource_hold(&e->shares.streams, owner_of(grant, &query), 1, &s->place);
+    resource_hold(&e->shares.descriptors, edge_tenant(grant), 1,
+                  &s->descriptor);
     http_set_user(s->link, s);
     list_append(&e->streams.all, &s->node);
     make_ready(e, s);

@@ -19,8 +19,8 @@
 /* A reader that reconnects finds a namespace's rows still loaded. Feeds of a
  * few users don't linger, because watches are limited. */
 #define LINGER_MS 10000
-/* A backlog may have the first size while all together stay below the second,
- * and always the third. */
+/* A backlog may have the first size while its namespace is within its share of
+ * the second, and always the third. */
 #define BACKLOG_BYTES       (16u << 20)
 #define BACKLOGS_BYTES      (128u << 20)
 #define BACKLOG_LEAST_BYTES (256u << 10)
@@ -38,6 +38,8 @@ struct feeds *feeds_open(const struct uplinks *uplinks, struct backend *backend)
     all->tags = FEED_READS_MAX;
     list_init(&all->feeds);
     list_init(&all->trash);
+    resource_init(&all->read_shares, share_among_namespaces(FEED_READS_LIMIT));
+    resource_init(&all->backlog_shares, share_among_namespaces(BACKLOGS_BYTES));
     return all;
 }
 
@@ -146,6 +148,7 @@ static void drop_until(struct namespace_feed *f, uint64_t number)
         (void)map_take(&f->backlog.by_number, next, c);
         f->backlog.bytes -= counted_bytes_of(c);
         f->all->counts.backlog_bytes -= bytes_of(c);
+        resource_resize(&f->backlog.memory, f->backlog.memory.n - bytes_of(c));
         free_row(f, c->replaced);
         c->replaced = NULL;
         if (!c->is_row) {
@@ -182,9 +185,9 @@ static void restart_before(struct namespace_feed *f, uint64_t number,
 
 static bool is_overfull(const struct namespace_feed *f)
 {
-    return f->backlog.bytes > (f->all->counts.backlog_bytes > BACKLOGS_BYTES
-                                   ? BACKLOG_LEAST_BYTES
-                                   : BACKLOG_BYTES);
+    const bool within = resource_allows(&f->all->backlog_shares,
+                                        (struct share_owner){f->name, ""}, 0);
+    return f->backlog.bytes > (within ? BACKLOG_BYTES : BACKLOG_LEAST_BYTES);
 }
 
 /* The slowest readers lose their places, until the backlog fits. */
@@ -283,6 +286,8 @@ static void append(struct namespace_feed *f, struct feed_change *c)
     map_put(&f->backlog.by_number, c->number, c);
     f->backlog.bytes += counted_bytes_of(c);
     f->all->counts.backlog_bytes += bytes_of(c);
+    resource_hold(&f->all->backlog_shares, (struct share_owner){f->name, ""},
+                  f->backlog.memory.n + bytes_of(c), &f->backlog.memory);
     if (c->type == FEED_FORGOTTEN) {
         f->forgotten.revision = c->place.revision;
         f->forgotten.number = c->number;
@@ -411,6 +416,7 @@ static void close_feed(struct namespace_feed *f)
     (void)map_take(&f->all->by_tag, f->tag, f);
     list_remove(&f->node);
     f->all->counts.feeds--;
+    resource_release(&f->backlog.memory);
     free(f);
 }
 

@@ -17,7 +17,8 @@
 #include "relay/feed/feed.h"
 
 /* reads of the history at once; a node has room for 64 of all clients */
-#define FEED_READS_MAX 8
+#define FEED_READS_LIMIT 8
+#define FEED_READS_MAX   16 /* with the reserve */
 
 /* One event for readers. */
 struct feed_change {
@@ -60,7 +61,8 @@ struct namespace_feed {
         uint64_t dropped;
         uint64_t whole; /* the last one of a complete revision */
         uint64_t last;
-        size_t bytes; /* those that count against its limit */
+        size_t bytes;             /* those that count against its limit */
+        struct share_hold memory; /* of all its changes */
     } backlog;
     struct {
         uint64_t revision; /* of the latest Forget, or of the state */
@@ -101,7 +103,7 @@ struct feed_reader {
 
 /* A call for a page of the history. Its tag is its index, from 1. */
 struct page_read {
-    bool used;
+    struct share_hold place;    /* not held: the index is free */
     struct feed_reader *reader; /* NULL: it no longer needs the page */
 };
 
@@ -113,6 +115,8 @@ struct feeds {
     struct map by_tag;
     uint64_t tags; /* the last watch's */
     struct page_read reads[FEED_READS_MAX];
+    struct resource read_shares;
+    struct resource backlog_shares;
     struct list trash;     /* rows, which are freed over several turns */
     uint32_t partitions_n; /* changed by one client's events in this turn */
     uint64_t now_ms;

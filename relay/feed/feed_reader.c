@@ -79,13 +79,15 @@ static void lose_place(struct feed_reader *r, const char *reason)
 static void ask_page(struct feed_reader *r)
 {
     struct feeds *all = r->feed->all;
-    size_t i = 0;
-    while (i < FEED_READS_MAX && all->reads[i].used) {
-        i++;
-    }
-    if (r->past.read != NULL || i == FEED_READS_MAX ||
-        all->now_ms < r->past.retry_ms) {
+    const struct share_owner owner = {r->feed->name, ""};
+    if (r->past.read != NULL || all->now_ms < r->past.retry_ms ||
+        !resource_allows(&all->read_shares, owner, 1)) {
         return;
+    }
+    size_t i = 0;
+    while (resource_is_held(&all->reads[i].place)) {
+        i++;
+        ASSERT(i < FEED_READS_MAX);
     }
     const struct baton_call call = {.tag = i + 1};
     const struct baton_query q = {.scope = {r->feed->name, NULL, NULL},
@@ -94,7 +96,8 @@ static void ask_page(struct feed_reader *r)
                                   .limit = PAGE_REVISIONS,
                                   .seen = r->began.revision};
     if (baton_events(r->feed->baton, &call, &q, NULL) == BATON_OK) {
-        all->reads[i] = (struct page_read){true, r};
+        resource_hold(&all->read_shares, owner, 1, &all->reads[i].place);
+        all->reads[i].reader = r;
         r->past.read = &all->reads[i];
     }
 }
@@ -126,7 +129,7 @@ void feed_reader_page(struct feeds *all, const struct baton_event *e,
 {
     ASSERT(e->tag >= 1 && e->tag <= FEED_READS_MAX);
     struct feed_reader *r = all->reads[e->tag - 1].reader;
-    all->reads[e->tag - 1] = (struct page_read){.used = false};
+    resource_release(&all->reads[e->tag - 1].place);
     if (r == NULL) {
         return;
     }

@@ -70,9 +70,12 @@ struct hub *hub_open(const struct hub_options *options)
     h->views = views_open(&v);
     ASSERT(h->views != NULL);
     /* The places of memberships take memory only once they are used. */
-    h->conns = hub_alloc((h->o.connections_max + h->o.memberships_max + 1) *
-                         sizeof *h->conns);
-    h->member_ids = hub_alloc(h->o.memberships_max * sizeof *h->member_ids);
+    resource_init(&h->memberships,
+                  share_among_namespaces(h->o.memberships_max));
+    const uint64_t members_max = share_capacity(h->memberships.limits);
+    h->conns =
+        hub_alloc((h->o.connections_max + members_max + 1) * sizeof *h->conns);
+    h->member_ids = hub_alloc(members_max * sizeof *h->member_ids);
     h->ids_n = h->o.connections_max;
     h->free_ids = hub_alloc(h->o.connections_max * sizeof *h->free_ids);
     for (uint32_t id = h->o.connections_max; id > 0; id--) {
@@ -81,6 +84,8 @@ struct hub *hub_open(const struct hub_options *options)
     }
     h->arena_memory = hub_alloc(ARENA_BYTES);
     arena_init(&h->arena, h->arena_memory, ARENA_BYTES);
+    hub_queues_init(h);
+    hub_writes_init(h);
     hub_upcalls_init(h);
     return h;
 }
@@ -150,6 +155,7 @@ static void free_rooms(struct hub *h)
 void hub_limit_upcalls(struct hub *h, uint32_t upcalls_max)
 {
     h->o.upcalls_max = upcalls_max;
+    h->upcalls.places.limits = share_among_namespaces(upcalls_max);
 }
 
 void hub_close(struct hub *h)
@@ -182,6 +188,8 @@ void hub_close(struct hub *h)
     free(h->steps.list);
     free(h->receivers);
     views_close(h->views);
+    resource_fini(&h->memberships);
+    resource_fini(&h->direct_bytes);
     map_fini(&h->devices);
     map_fini(&h->sessions);
     map_fini(&h->watches);

@@ -109,13 +109,14 @@ void hub_check(const struct hub *h)
         }
     }
     ASSERT(members_n == h->members_n);
+    ASSERT(members_n == h->memberships.held);
     ASSERT(conns_n == h->conns_n + members_n);
     ASSERT(h->conns_n + h->free_n == h->o.connections_max);
     for (uint32_t i = 0; i < h->devices.size; i++) {
         const struct hub_device *d = h->devices.entries[i].value;
         on_devices += d == NULL ? 0 : check_device(h, d);
     }
-    ASSERT(direct_bytes == h->direct_bytes);
+    ASSERT(direct_bytes == h->direct_bytes.held);
     ASSERT(on_conns == on_devices);
     ASSERT(on_conns == h->counts.tabs);
     uint32_t out = 0;

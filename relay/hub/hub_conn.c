@@ -16,7 +16,7 @@ static hub_conn take_id(struct hub *h, bool is_member)
         h->conns_n++;
         return h->free_ids[--h->free_n];
     }
-    ASSERT(h->members_n < h->o.memberships_max);
+    ASSERT(h->members_n < share_capacity(h->memberships.limits));
     const uint32_t free_n = free_member_ids(h);
     h->members_n++;
     return free_n > 0 ? h->member_ids[free_n - 1] : ++h->ids_n;
@@ -81,7 +81,7 @@ void hub_conn_end(struct hub *h, struct browser_conn *c)
         hub_room_drop(h, room);
     }
     heap_drop(&h->timers, &c->timer);
-    hub_queue_clear(h, c);
+    hub_queue_clear(c);
     return_id(h, c);
     hub_early_fini(c);
     hub_copies_forget(c);

@@ -158,6 +158,18 @@ static uint32_t count_user(const struct hub_room *room,
     return n;
 }
 
+/* Tokens that allow nothing must not lock out the user's other devices. */
+static bool user_is_full(const struct hub *h, const struct hub_room *room,
+                         const struct token_grant *grant)
+{
+    uint32_t n = room->conns_n;
+    for (const struct browser_conn *o = room->conns;
+         o != NULL && n >= h->o.user_connections_max; o = o->room_next) {
+        n -= grant->scopes != 0 && o->scopes == 0;
+    }
+    return n >= h->o.user_connections_max;
+}
+
 /* Returns the user's room, or NULL if it refuses the connection. */
 static struct hub_room *admit(struct hub *h, struct browser_conn *c,
                               const Pb__TabHello *hello,
@@ -174,7 +186,7 @@ static struct hub_room *admit(struct hub *h, struct browser_conn *c,
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_ROOMS,
                        "the user has too many devices in this room "
                        "(user-connections-max)");
-    } else if (!room->shared && room->conns_n >= h->o.user_connections_max) {
+    } else if (!room->shared && user_is_full(h, room, grant)) {
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_RATE,
                        "too many connections of this user");
     } else {

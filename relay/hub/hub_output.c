@@ -195,7 +195,7 @@ static bool hold_back(struct hub *h, struct browser_conn *c)
         c->out->first[HUB_PRESENCE]->packet->update = true;
     }
     c->out->held = true;
-    return hub_queue_presses(h, c->out);
+    return hub_queue_presses(h, c);
 }
 
 bool hub_hold_back(struct hub *h, hub_conn id)

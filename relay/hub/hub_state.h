@@ -30,6 +30,7 @@
 #include "relay/hub/hub_owner.h"
 #include "relay/hub/members/hub_member.h"
 #include "relay/hub/shared/hub_shared.h"
+#include "relay/resource.h"
 #include "relay/views/views.h"
 
 #define HUB_CAPABILITIES 9
@@ -151,6 +152,7 @@ struct browser_conn {
     char *spelling;
     struct tab *tabs;
     struct outbox *out;
+    struct share_hold direct_bytes; /* held from its first direct message on */
     uint32_t timer;
     uint64_t heard_ms;           /* time of the last TabEcho for any tab */
     uint64_t ping_ms[HUB_PINGS]; /* [n % HUB_PINGS]: when ping n was sent */
@@ -216,6 +218,7 @@ struct hub {
     /* the free ones above connections_max, up to ids_n */
     uint32_t *member_ids;
     uint32_t members_n;
+    struct resource memberships;
     uint32_t serial;
     /* queue of ids in [ready_at .. ready_n); skip those that aren't `ready` any
      * more */
@@ -223,7 +226,7 @@ struct hub {
     uint32_t ready_at;
     uint32_t ready_n;
     uint32_t ready_size;
-    uint64_t direct_bytes; /* of the direct messages in all queues */
+    struct resource direct_bytes; /* of the direct messages in all queues */
 
     hub_conn unshown; /* the next id that show_more() visits; 0: none */
 
@@ -248,7 +251,7 @@ struct hub {
     struct class_calls classes[CALL_CLASSES];
     struct user_calls urgent;
     struct writer *writers;
-    uint64_t writes_bytes; /* of all writers */
+    struct resource writes_bytes; /* of all writers */
     /* until then, calls leave out what an older cluster refuses */
     uint64_t plain_until_ms;
     bool hurries;
@@ -285,12 +288,13 @@ struct hub {
     struct posted *posted_first; /* for hub_next_posted() */
     struct posted *posted_last;
     struct step_queue steps;
-    struct {                 /* upcalls/hub_upcall.c */
-        struct map users;    /* by the address of their room */
-        struct list turns;   /* of users */
-        struct list waiting; /* oldest first */
+    struct {                   /* upcalls/hub_upcall.c */
+        struct map users;      /* by the address of their room */
+        struct resource turns; /* of users */
+        struct list waiting;   /* oldest first */
         struct list running;
-        uint64_t waiting_bytes;
+        struct resource places; /* of those that run */
+        struct resource waiting_bytes;
     } upcalls;
 
     struct correlation correlation; /* of the current frame or answer */

@@ -100,7 +100,7 @@ static void erase(struct hub *h, struct hub_room *r)
             hub_admission_expel(h, m->inner, PB__CLOSE_CODE__CLOSE_FORGOTTEN,
                                 "the user was erased");
         }
-        hub_queue_clear(h, c);
+        hub_queue_clear(c);
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_FORGOTTEN,
                        r->shared ? "the room was erased"
                                  : "the user was erased");

@@ -111,6 +111,7 @@ enum token_verdict {
     TOKEN_REVOKED, /* not from token_verify(): see token_revoked.h */
     TOKEN_TOO_LONG,
     TOKEN_UNPROVEN, /* it is bound to a key, and has no proof or a wrong one */
+    TOKEN_RESERVED, /* its namespace is one of Baton's own */
 };
 
 #define TOKEN_CLAIM_BYTES 64

@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "host/settings/settings.h"
+#include "proto/codec.h"
+#include "proto/placement.h"
 #include "proto/room.h"
 #include "proto/text/canon.h"
 #include "relay/json_scan.h"
@@ -291,6 +293,21 @@ static bool read_names(const json_t *claims, const struct token_rules *rules,
             read_name(claims, "dev", grant->device, why));
 }
 
+/* A page in one of Baton's own namespaces could pose as a relay, or end other
+ * tenants' reservations. Every token passes here, whatever it is used for. */
+static enum token_verdict check_namespace(const json_t *claims,
+                                          const struct token_rules *rules,
+                                          const struct token_grant *grant,
+                                          struct token_refusal *why)
+{
+    if (!namespace_is_reserved(codec_text(grant->namespace_name))) {
+        return TOKEN_OK;
+    }
+    const char *claim = choose(claims, grant, rules->namespace_claim, "ns");
+    return token_refuse(why, TOKEN_RESERVED, claim, find(claims, claim),
+                        "a namespace of your app");
+}
+
 /* --- scope ---------------------------------------------------------------- */
 
 static const char *const scope_words[] = {
@@ -485,8 +502,11 @@ enum token_verdict token_claims_read(const json_t *claims,
     if (verdict != TOKEN_OK) {
         return verdict;
     }
-    return read_scopes(claims, rules, grant, why) &&
-                   read_names(claims, rules, grant, why)
-               ? check_origin(claims, question->origin, why)
-               : TOKEN_BAD_CLAIMS;
+    if (!read_scopes(claims, rules, grant, why) ||
+        !read_names(claims, rules, grant, why)) {
+        return TOKEN_BAD_CLAIMS;
+    }
+    verdict = check_namespace(claims, rules, grant, why);
+    return verdict == TOKEN_OK ? check_origin(claims, question->origin, why)
+                               : verdict;
 }

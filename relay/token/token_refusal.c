@@ -57,6 +57,8 @@ const char *token_verdict_text(enum token_verdict verdict)
         return "the token is too long";
     case TOKEN_UNPROVEN:
         return "the token is bound to a device's key";
+    case TOKEN_RESERVED:
+        return "the token's namespace is the relays' own";
     case TOKEN_BAD_CLAIMS:
         break;
     }

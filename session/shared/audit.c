@@ -1,4 +1,6 @@
 /* The invariants of shared data, for registry_check(). */
+#include <string.h>
+
 #include "session/check.h"
 #include "session/due.h"
 #include "session/shared/family.h"
@@ -18,6 +20,7 @@ struct shared_sums {
     uint32_t chunks;
     uint32_t due;
     uint32_t old; /* shelves with old versions */
+    uint64_t member_bytes[ACCOUNTS_N];
 };
 
 static void check_record(const struct registry *r, slot s, uint64_t due_ms,
@@ -72,6 +75,10 @@ static void check_item(const struct registry *r, slot shelf, slot s,
     ASSERT(item->revision >= record_at(r, shelf)->born);
     ASSERT(facts.written_ms <= r->time_ms);
     sums->bytes += item_cost(r, s);
+    const uint32_t account = tally_account_of_item(r, s);
+    if (account != 0 && item->newer == 0) {
+        sums->member_bytes[account] += item_cost(r, s) + SHELF_COST;
+    }
     sums->sizes += item_size(r, s);
     sums->unwritten_bytes += record->object.row_hash == 0 ? item_size(r, s) : 0;
 }
@@ -312,4 +319,6 @@ void shared_check(const struct registry *r)
     ASSERT(sums.unwritten_bytes == shared->unwritten_bytes);
     ASSERT(sums.bytes <= cost_max(r->limits.shared_bytes));
     ASSERT(sums.due == shared->due.n);
+    ASSERT(memcmp(sums.member_bytes, shared->member_bytes,
+                  sizeof sums.member_bytes) == 0);
 }

@@ -80,6 +80,9 @@ static void erase_writer(struct registry *r, slot s, struct bytes user)
     record_get(r, s, (uint8_t *)names, n);
     names[n] = '\0';
     if (bytes_same(room_user_of(names + item->key_n), user)) {
+        if (item->newer == 0) {
+            tally_count_member(r, s, -1);
+        }
         memset(names + item->key_n, MEMBERS_ERASED, item->writer_n);
         blob_replace(&r->shared.cells, record_blob(r, s),
                      (struct bytes){(const uint8_t *)names, n});

@@ -28,6 +28,7 @@
 #include "proto/heap.h"
 #include "session/shared/cost.h"
 #include "session/shared/digest.h"
+#include "session/table/accounts.h"
 #include "session/table/cells.h"
 #include "session/table/objects.h"
 #include "session/table/table.h"
@@ -178,6 +179,7 @@ struct shared_data {
     uint32_t old_high;
     struct pool tallies;
     struct table tally_table;
+    uint64_t member_bytes[ACCOUNTS_N]; /* see tally.h */
     /* The views of the last event: chunks aren't contiguous. */
     char told_namespace[NAME_BYTES_MAX + 1];
     char told_group[NAME_BYTES_MAX + 1];

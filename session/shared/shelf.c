@@ -408,6 +408,7 @@ static void newest_begins(struct registry *r, struct shelf *shelf, slot s)
 {
     const struct shared_item *item = item_at(r, s);
     ASSERT(item->newer == 0);
+    tally_count_member(r, s, 1);
     index_add(r, s);
     if (item->deleted) {
         shelf->deleted_n++;
@@ -428,6 +429,7 @@ static void newest_ends(struct registry *r, struct shelf *shelf, slot s)
 {
     const struct shared_item *item = item_at(r, s);
     ASSERT(item->newer == 0);
+    tally_count_member(r, s, -1);
     index_remove(r, s);
     if (item->deleted) {
         shelf->deleted_n--;
@@ -484,6 +486,7 @@ static void message_link(struct registry *r, struct shelf *shelf, slot s)
     list_append(r, &shelf->messages, s);
     shelf->messages.bytes += item_size(r, s);
     r->shared.messages_n++;
+    tally_count_member(r, s, 1);
     shelf_keep(r, shelf, item_cost(r, s));
     if (write_id != 0) {
         record_at(r, s)->object.hash = hash_write_id(r, shelf->id, write_id);
@@ -496,6 +499,7 @@ static void message_unlink(struct registry *r, struct shelf *shelf, slot s)
     list_remove(r, &shelf->messages, s);
     shelf->messages.bytes -= item_size(r, s);
     r->shared.messages_n--;
+    tally_count_member(r, s, -1);
     shelf_keep(r, shelf, -(int64_t)item_cost(r, s));
     if (item_facts(item_at(r, s)).write_id != 0) {
         index_remove(r, s);

@@ -1,6 +1,7 @@
 #include "session/shared/tally.h"
 
-#include "proto/share.h"
+#include "proto/room.h"
+#include "session/check.h"
 #include "session/table/hash.h"
 #include "session/usage.h"
 
@@ -75,4 +76,74 @@ void tally_count(struct registry *r, slot tally, int64_t bytes)
     tally_at(r, tally)->bytes += (uint64_t)bytes;
     r->shared.kept_bytes += (uint64_t)bytes;
     ASSERT(tally_at(r, tally)->bytes <= r->shared.kept_bytes);
+}
+
+/* --- members of rooms ----------------------------------------------------- */
+
+/* This hash is part of the log's meaning, so it has no node's seed. */
+uint32_t tally_account(struct bytes namespace_name, struct bytes user)
+{
+    const uint64_t space = XXH3_64bits(namespace_name.data, namespace_name.n);
+    return user.n == 0
+               ? 0
+               : account_of(XXH3_64bits_withSeed(user.data, user.n, space));
+}
+
+/* A message's writer is "SENDER/RECEIVER" (members.h). */
+static struct bytes sender_in(const char *writer)
+{
+    size_t n = 0;
+    while (writer[n] != '/' && writer[n] != '\0') {
+        n++;
+    }
+    return (struct bytes){(const uint8_t *)writer, n};
+}
+
+uint32_t tally_account_of_item(const struct registry *r, slot item)
+{
+    const struct shared_item *of = item_at(r, item);
+    const slot shelf = item_shelf(r, item);
+    const size_t n = (size_t)of->key_n + of->writer_n;
+    char names[SHELF_NAME_BYTES_MAX + 1];
+    char text[KEY_BYTES_MAX + MESSAGE_WRITER_BYTES_MAX + 1];
+    if (tally_at(r, shelf_at(r, shelf)->tally)->rooms_n == 0 ||
+        room_of_group(shelf_names(r, shelf, names)) == NULL) {
+        return 0;
+    }
+    record_get(r, item, (uint8_t *)text, n);
+    text[n] = '\0';
+    return tally_account(check_bytes(names),
+                         of->key_n > 0 ? room_user_of(text + of->key_n)
+                                       : sender_in(text));
+}
+
+void tally_count_member(struct registry *r, slot item, int sign)
+{
+    const uint32_t account = tally_account_of_item(r, item);
+    if (account != 0) {
+        uint64_t *sum = &r->shared.member_bytes[account];
+        const uint64_t bytes = item_cost(r, item) + SHELF_COST;
+        ASSERT(sign > 0 || *sum >= bytes);
+        *sum = sign > 0 ? *sum + bytes : *sum - bytes;
+    }
+}
+
+/* An account may count too much, even users of other namespaces. The tally
+ * bounds that error: it costs a user at most the namespace's last 3 %. */
+struct share_use tally_member_use(const struct registry *r,
+                                  struct bytes namespace_name,
+                                  struct bytes user)
+{
+    const struct shared_tally *t = tally_of(r, namespace_name);
+    const uint64_t own =
+        r->shared.member_bytes[tally_account(namespace_name, user)];
+    const uint64_t cluster_max = shelf_bytes_max(r);
+    const uint64_t others =
+        min_u64(r->shared.kept_bytes - t->bytes, cluster_max);
+    return (struct share_use){
+        .own = min_u64(own, t->bytes),
+        .all = t->bytes,
+        .limit =
+            min_u64(tally_bytes_max(r, namespace_name), cluster_max - others),
+    };
 }

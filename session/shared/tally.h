@@ -4,6 +4,7 @@
 #ifndef SESSION_SHARED_TALLY_H
 #define SESSION_SHARED_TALLY_H
 
+#include "proto/share.h"
 #include "session/shared/shelf.h"
 
 static inline struct shared_tally *tally_at(const struct registry *r, slot s)
@@ -16,6 +17,24 @@ const struct shared_tally *tally_of(const struct registry *r,
                                     struct bytes namespace_name);
 /* Returns the most bytes to which a write may bring the namespace's tally. */
 uint64_t tally_bytes_max(const struct registry *r, struct bytes namespace_name);
+
+/* --- members of rooms ----------------------------------------------------- */
+/* A pattern in a token lets one user write into any number of rooms. So a user
+ * has a share of its namespace (proto/share.h), and an account
+ * (session/table/accounts.h). That counts the user's kept messages in rooms,
+ * and the keys there that the user wrote or deleted last. Each of them can keep
+ * a room's shelf alive, so each counts with SHELF_COST. */
+
+/* Returns 0 for an empty user. */
+uint32_t tally_account(struct bytes namespace_name, struct bytes user);
+/* Returns 0 unless a member has written the item in a room. */
+uint32_t tally_account_of_item(const struct registry *r, slot item);
+/* Call it with 1 when an item begins to count, and with -1 when it ends. */
+void tally_count_member(struct registry *r, slot item, int sign);
+/* Returns the user's part of its namespace's tally. */
+struct share_use tally_member_use(const struct registry *r,
+                                  struct bytes namespace_name,
+                                  struct bytes user);
 
 /* --- for shelf.c ---------------------------------------------------------- */
 /* Finds or makes a tally. A new one must get a shelf before the next search. */

@@ -29,7 +29,9 @@ struct shared_growth {
     uint64_t freed_size;
     uint64_t added;
     uint64_t freed;
-    bool removes; /* a user from a room */
+    bool removes;       /* a user from a room */
+    bool admits;        /* or removes */
+    const char *device; /* that writes */
 };
 
 static void growth_frees(const struct registry *r, slot item,
@@ -49,6 +51,32 @@ static bool exceeds_namespace(const struct registry *r,
     const uint64_t reserve =
         g.removes ? max_u64(max / REMOVALS_PART, REMOVALS_BYTES_MIN) : 0;
     return after > max && after - max > reserve;
+}
+
+/* Returns true, and the user's share (tally.h), if the write exceeds that. The
+ * share also covers the user's own group, or that could take the rest. */
+static bool exceeds_member(const struct registry *r,
+                           const struct shared_place *p, struct shared_growth g,
+                           uint64_t *out_max)
+{
+    if (r->commands < COMMAND_VERSION_MEMBER_SHARES ||
+        tally_of(r, p->namespace_name)->rooms_n == 0) {
+        return false;
+    }
+    const bool in_room = room_is_group(p->group_name);
+    const struct share_use use = tally_member_use(
+        r, p->namespace_name, in_room ? room_user_of(g.device) : p->group_name);
+    *out_max = share_max(use);
+    return use.own > 0 && (in_room || !g.admits) &&
+           use.own + g.added - g.freed + place_cost(p) > *out_max;
+}
+
+static bool fits_member(struct apply *a, const struct shared_place *p,
+                        struct shared_growth g)
+{
+    uint64_t max = 0;
+    return !exceeds_member(a->r, p, g, &max) ||
+           refuse_limit(a, REASON_MEMBER_SHARE, max);
 }
 
 static bool fits_namespace(struct apply *a, const struct shared_place *p,
@@ -96,7 +124,7 @@ static bool fits_cluster(struct apply *a, const struct shared_place *p,
     if (r->shared.kept_bytes + g.added - g.freed + place_cost(p) > max) {
         return refuse_limit(a, REASON_SHARED_CLUSTER, max);
     }
-    return fits_namespace(a, p, g);
+    return fits_namespace(a, p, g) && fits_member(a, p, g);
 }
 
 /* --- keys ----------------------------------------------------------------- */
@@ -162,6 +190,7 @@ static bool is_admission(struct bytes key)
         (struct bytes){(const uint8_t *)prefix, sizeof prefix - 1});
 }
 
+/* The seed's writer ends with a NUL, as in its command. */
 static struct shared_growth growth_of_value(const struct registry *r,
                                             const struct item_seed *seed,
                                             slot newest)
@@ -169,6 +198,8 @@ static struct shared_growth growth_of_value(const struct registry *r,
     struct shared_growth g = {.added_size = ITEM_SIZE + seed->key.n +
                                             seed->writer.n + seed->value.n,
                               .added = seed_cost(seed),
+                              .admits = is_admission(seed->key),
+                              .device = (const char *)seed->writer.data,
                               .removes = is_admission(seed->key) &&
                                          room_rights_read(seed->value) == 0};
     if (has_value(r, newest)) {
@@ -339,7 +370,8 @@ static struct shared_growth growth_of_message(const Pb__Command *command)
     const size_t n = members_of_message(command, names).n +
                      command->post_message->payload.len;
     return (struct shared_growth){.added_size = ITEM_SIZE + n,
-                                  .added = cost_of(ITEM_COST, n)};
+                                  .added = cost_of(ITEM_COST, n),
+                                  .device = command->post_message->sender};
 }
 
 static void post(struct apply *a, struct shared_place *p,
@@ -420,5 +452,7 @@ bool registry_write_exceeds(const struct registry *r,
             (void)messages_displaced(r, &p, &g);
         }
     }
-    return g.added > g.freed && exceeds_namespace(r, &p, g);
+    uint64_t max = 0;
+    return g.added > g.freed &&
+           (exceeds_namespace(r, &p, g) || exceeds_member(r, &p, g, &max));
 }

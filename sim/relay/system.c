@@ -81,10 +81,10 @@ struct webhook *webhook_open(const struct webhook_options *options, char *error,
     return NULL;
 }
 
-void webhook_post(struct webhook *w, const char *namespace_name,
+void webhook_post(struct webhook *w, struct share_owner owner,
                   struct webhook_subject subject, const char *body)
 {
-    (void)namespace_name;
+    (void)owner;
     (void)subject;
     (void)body;
     no_webhook(w);

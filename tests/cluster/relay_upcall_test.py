@@ -34,9 +34,10 @@ class App(http.server.ThreadingHTTPServer):
 
     request_queue_size = 128
 
-    def __init__(self, lab):
+    def __init__(self, lab, hold_s=PATIENCE):
         super().__init__(('127.0.0.1', 0), Handler)
         self.calls, self.go = [], threading.Event()
+        self.hold_s = hold_s
         self.url = 'http://127.0.0.1:%d/baton' % self.server_port
         self.secret_file = os.path.join(lab.folder, 'webhook-secret')
         self.settings = {'backend_url': self.url,
@@ -67,7 +68,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         call = json.loads(body)
         self.server.calls.append(call)
         if call['kind'] == 'hold':
-            self.server.go.wait(PATIENCE)
+            self.server.go.wait(self.server.hold_s)
         if call['kind'] != 'hang up':
             echo = (200, JSON, json.dumps(call.get('data')).encode())
             self.respond(*RESPONSES.get(call['kind'], echo))

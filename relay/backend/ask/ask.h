@@ -21,6 +21,7 @@ void ask_demote(struct backend_job *job);
 void ask_forget(struct backend_job *job);
 
 /* --- ask_wait.c ----------------------------------------------------------- */
+void wait_init(struct backend *b);
 /* How long a job waits for the cluster or the hub; like a call of libbaton. */
 #define ASK_PATIENCE_MS 5000
 

@@ -6,18 +6,24 @@
 #include "client/system.h"
 #include "relay/backend/ask/ask.h"
 
-/* Half of a relay's jobs, so that silent pages leave room for renewals. */
+/* Apart from other requests, so that silent pages leave room for those. */
 #define WAITING_MAX 256
+
+void wait_init(struct backend *b)
+{
+    list_init(&b->asks.waiting);
+    resource_init(&b->shares.asks, share_among_users(WAITING_MAX));
+}
 
 bool wait_admit(struct backend_job *job)
 {
-    if (job->backend->asks.admitted_n == WAITING_MAX) {
+    if (!resource_take(&job->backend->shares.asks, job_owner(job), 1,
+                       &job->place)) {
         job_fail(job, BATON_BUSY,
                  "too many requests wait for pages or hand-offs: try again "
                  "later");
         return false;
     }
-    job->backend->asks.admitted_n++;
     job->ask.admitted = true;
     return true;
 }
@@ -104,7 +110,6 @@ void wait_visit(struct backend_job *job, void (*ready)(struct backend_job *))
 void wait_fini(struct backend_job *job)
 {
     ASSERT(!list_is_in(&job->ask.in_waiting));
-    job->backend->asks.admitted_n -= job->ask.admitted;
     if (job->ask.visit != NULL) {
         hub_visit_close(wait_hub(job), job->ask.visit);
     }

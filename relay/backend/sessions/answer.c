@@ -80,8 +80,9 @@ static uint64_t give_right(const struct session_part *p,
     struct held_session *s = p->watch.session;
     const struct session_job *request = p->request;
     const uint64_t now_ms = client_now_ms();
-    const uint64_t from_ms =
-        request->waiting_bytes != 0 ? p->read_ms : request->arrived_ms;
+    const uint64_t from_ms = resource_is_held(&request->waiting_bytes)
+                                 ? p->read_ms
+                                 : request->arrived_ms;
     uint64_t until_ms = min_u64(from_ms + part_right_ms(p), s->ends_ms);
     until_ms = min_u64(until_ms, now_ms + baton_right_ms(p->client->baton));
     if (p->key.traits == 0) {

@@ -47,6 +47,12 @@ static void look_by(struct backend_client *c, uint64_t at_ms)
     c->sessions_look_ms = min_u64(c->sessions_look_ms, at_ms);
 }
 
+static void count_for_owner(struct held_session *s)
+{
+    resource_hold(&s->client->backend->shares.sessions,
+                  (struct share_owner){s->names[0], s->names[1]}, 1, &s->place);
+}
+
 struct held_session *held_find(const struct backend_client *c, uint64_t id)
 {
     return map_get(&c->sessions_by_id, id);
@@ -79,6 +85,7 @@ void held_verify(struct held_session *s, const struct session_key *key,
         s->verified = true;
         memcpy(s->names[0], namespace_name,
                strnlen(namespace_name, NAME_BYTES_MAX));
+        count_for_owner(s);
     }
 }
 
@@ -147,6 +154,7 @@ static void release(struct held_session *s)
     drop_partitions(s);
     list_remove(&s->node);
     c->backend->counts.sessions--;
+    resource_release(&s->place);
     free(s);
 }
 
@@ -363,6 +371,7 @@ void held_take_row(struct held_session *s, const Pb__SessionInfo *row,
     bool changed = false;
     memcpy(s->names[1], row->group, strnlen(row->group, NAME_BYTES_MAX));
     memcpy(s->names[2], row->device, strnlen(row->device, NAME_BYTES_MAX));
+    count_for_owner(s);
     s->read_revision = max_u64(s->read_revision, revision);
     for (enum session_baton baton = 0; baton < BATONS_N; baton++) {
         const bool group = baton == OF_GROUP;

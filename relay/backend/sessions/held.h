@@ -30,6 +30,7 @@ struct held_session {
     struct session_key key;
     bool verified; /* the cluster has accepted `key` for `names` */
     char names[3][NAME_BYTES_MAX + 1]; /* namespace, group, device */
+    struct share_hold place;           /* for the names that are known so far */
     uint64_t ends_ms;
     /* When the rights have run out that another relay may have given before the
      * session came here. */

@@ -83,9 +83,11 @@ struct session_job {
     uint64_t arrived_ms;
     uint32_t calls_n;
     uint32_t timer;
-    size_t waiting_bytes; /* 0: it has no place among the waiting renewals */
-    bool crowded;         /* it wanted one */
-    bool waited;          /* since its last reads */
+    /* not held: it has no place among the waiting renewals */
+    struct share_hold waiting_bytes;
+    struct share_hold calls; /* of the current round */
+    bool crowded;            /* it wanted one */
+    bool waited;             /* since its last reads */
     size_t state_bytes;
     uint32_t parts_n;
     struct session_part parts[];

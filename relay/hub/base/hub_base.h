@@ -67,6 +67,8 @@ void hub_step(struct hub *h, const char *what, const Pb__Delivery *d,
 struct browser_conn *hub_conn_of(const struct hub *h, hub_conn id);
 /* NULL: the connection has no memberships. */
 struct membership *hub_first_member(const struct browser_conn *c);
+/* Returns the user of a connection that has had its hello, also in a room. */
+struct share_owner hub_user_of(const struct browser_conn *c);
 struct tab *hub_tab_of(const struct browser_conn *c, uint32_t number);
 /* NULL: `level` is invalid. */
 struct lead *hub_lead_of(struct tab *t, Pb__Level level);

@@ -16,6 +16,12 @@ struct membership *hub_first_member(const struct browser_conn *c)
     return c->is_member || c->rooms == NULL ? NULL : c->rooms->first;
 }
 
+struct share_owner hub_user_of(const struct browser_conn *c)
+{
+    const struct hub_room *r = c->is_member ? c->member->outer->room : c->room;
+    return (struct share_owner){r->ns->name, group_name(r->group)};
+}
+
 struct tab *hub_tab_of(const struct browser_conn *c, uint32_t number)
 {
     struct tab *t = c->tabs;

@@ -9,7 +9,7 @@
 #define LONG_BYTES        8192
 #define LONG_MESSAGES_MAX 4
 /* Direct messages of one urgency are held back up to so many times queue_bytes,
- * and those of all connections up to HELD_BYTES. A quarter more is accepted,
+ * and a user's up to its share of HELD_BYTES. A quarter more is accepted,
  * for the time until the edge takes them. */
 #define HELD_QUEUES 4
 #define HELD_BYTES  (128u << 20)
@@ -17,6 +17,12 @@
  * the View that replaces them may have all its devices. */
 #define VIEWS_MIN     4
 #define TABS_PER_VIEW 4
+
+void hub_queues_init(struct hub *h)
+{
+    resource_init(&h->direct_bytes,
+                  share_among_users(HELD_BYTES + HELD_BYTES / 4));
+}
 
 void hub_make_ready(struct hub *h, struct browser_conn *c)
 {
@@ -63,10 +69,21 @@ uint64_t hub_queue_direct_bytes(const struct outbox *o)
                            o->bytes[HUB_BULK];
 }
 
-void hub_queue_clear(struct hub *h, struct browser_conn *c)
+static void count_direct(struct hub *h, struct browser_conn *c)
 {
+    const uint64_t bytes = hub_queue_direct_bytes(c->out);
+    if (resource_is_held(&c->direct_bytes)) {
+        resource_resize(&c->direct_bytes, bytes);
+    } else if (bytes > 0) {
+        resource_hold(&h->direct_bytes, hub_user_of(c), bytes,
+                      &c->direct_bytes);
+    }
+}
+
+void hub_queue_clear(struct browser_conn *c)
+{
+    resource_release(&c->direct_bytes);
     if (c->out != NULL) {
-        h->direct_bytes -= hub_queue_direct_bytes(c->out);
         for (int i = 0; i < HUB_CLASSES; i++) {
             clear_class(c->out, (enum hub_class)i);
         }
@@ -153,18 +170,21 @@ bool hub_queue_merge_views(struct browser_conn *c)
 
 /* True if a class of so many bytes is within so many quarters of the limits for
  * held messages. */
-static bool is_within(const struct hub *h, uint64_t bytes, uint64_t quarters)
+static bool is_within(const struct hub *h, const struct browser_conn *c,
+                      uint64_t bytes, uint64_t quarters)
 {
     return bytes <= (uint64_t)h->o.queue_bytes * HELD_QUEUES / 4 * quarters &&
-           h->direct_bytes <= HELD_BYTES / 4 * quarters;
+           resource_allows(&h->direct_bytes, hub_user_of(c),
+                           HELD_BYTES / 4 * (5 - quarters));
 }
 
-bool hub_queue_presses(const struct hub *h, const struct outbox *o)
+bool hub_queue_presses(const struct hub *h, const struct browser_conn *c)
 {
+    const struct outbox *o = c->out;
     const uint32_t most =
         (uint32_t)max_u64(o->bytes[HUB_NORMAL], o->bytes[HUB_BULK]);
     return o->first[HUB_CONTROL] != NULL || o->first[HUB_URGENT] != NULL ||
-           (most > 0 && !is_within(h, most, 4));
+           (most > 0 && !is_within(h, c, most, 4));
 }
 
 /* False: don't queue the frame. */
@@ -177,7 +197,8 @@ static bool make_room(struct hub *h, struct browser_conn *c,
     const bool paced =
         o->held || (c->features & PB__FEATURE__FEATURE_MARKS) != 0;
     if (o->first[class] == NULL || o->bytes[class] + n <= share ||
-        (paced && is_direct(class) && is_within(h, o->bytes[class] + n, 5))) {
+        (paced && is_direct(class) &&
+         is_within(h, c, o->bytes[class] + n, 5))) {
         return true;
     }
     switch (class) {
@@ -235,7 +256,7 @@ bool hub_send_packet(struct hub *h, struct browser_conn *c,
     o->last[class] = add;
     o->bytes[class] += p->n;
     o->frames[class]++;
-    h->direct_bytes += is_direct(class) ? p->n : 0;
+    count_direct(h, c);
     if (class == HUB_KEPT) {
         o->kept_urgent += p->urgency == PB__URGENCY__URGENCY_URGENT;
         o->kept_bulk += p->urgency == PB__URGENCY__URGENCY_BULK;
@@ -311,7 +332,7 @@ struct packet *hub_queue_take(struct hub *h, struct browser_conn *c,
     o->last[class] = first->next == NULL ? NULL : o->last[class];
     o->bytes[class] -= p->n;
     o->frames[class]--;
-    h->direct_bytes -= is_direct(class) ? p->n : 0;
+    count_direct(h, c);
     if (class == HUB_KEPT) {
         o->kept_urgent -= p->urgency == PB__URGENCY__URGENCY_URGENT;
         o->kept_bulk -= p->urgency == PB__URGENCY__URGENCY_BULK;

@@ -58,6 +58,7 @@ struct outbox { /* exists only while it has frames */
     bool held; /* see hub_hold_back() */
 };
 
+void hub_queues_init(struct hub *h);
 /* Queues a frame for one connection; `frame` stays the caller's. False: the
  * queue is full, which only happens to direct messages. */
 bool hub_send(struct hub *h, struct browser_conn *c, enum hub_class class,
@@ -78,10 +79,10 @@ void hub_queue_drop_updates(struct browser_conn *c);
  * them. False: they stay. */
 bool hub_queue_merge_views(struct browser_conn *c);
 /* True if the queue's next frame shouldn't be held back. */
-bool hub_queue_presses(const struct hub *h, const struct outbox *o);
+bool hub_queue_presses(const struct hub *h, const struct browser_conn *c);
 /* Accepts NULL. */
 uint64_t hub_queue_direct_bytes(const struct outbox *o);
-void hub_queue_clear(struct hub *h, struct browser_conn *c);
+void hub_queue_clear(struct browser_conn *c);
 void hub_make_ready(struct hub *h, struct browser_conn *c);
 void hub_tell_all(struct hub *h, const Pb__RelayFrame *frame);
 /* Takes the next frame of a queue that isn't empty; the caller drops it.

@@ -55,7 +55,7 @@ static void end_tabs(struct hub *h, struct browser_conn *c)
 void hub_admission_expel(struct hub *h, struct browser_conn *c,
                          Pb__CloseCode code, const char *why)
 {
-    hub_queue_clear(h, c);
+    hub_queue_clear(c);
     hub_conn_close(h, c, code, why);
     if (c->writer != NULL) {
         hub_writer_forget(h, c->writer);
@@ -73,6 +73,10 @@ void hub_admission_judge(struct hub *h, struct membership *m)
     if (m->has_admission && m->admitted == 0) {
         hub_admission_expel(h, c, PB__CLOSE_CODE__CLOSE_REMOVED,
                             "the backend has removed the user from this room");
+    } else if (m->outer->scopes == 0) {
+        hub_admission_expel(h, c, PB__CLOSE_CODE__CLOSE_FORBIDDEN,
+                            "the token's scope allows nothing: a token for "
+                            "rooms needs a permission, such as read");
     } else if ((rights & ROOM_READ) == 0) {
         hub_admission_expel(h, c, PB__CLOSE_CODE__CLOSE_FORBIDDEN,
                             "the user lacks the right read in this room: give "

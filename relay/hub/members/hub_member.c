@@ -50,6 +50,7 @@ static void end(struct hub *h, struct membership *m)
     }
     *at = m->next;
     all->n--;
+    resource_release(&m->place);
     list_remove(&m->in_ready);
     free(m);
 }
@@ -212,8 +213,9 @@ static Pb__CloseCode refusal(struct hub *h, const struct browser_conn *outer,
         return PB__CLOSE_CODE__CLOSE_ROOMS;
     }
     *why = "this relay has too many memberships (memberships-max)";
-    return h->members_n >= h->o.memberships_max ? PB__CLOSE_CODE__CLOSE_BUSY
-                                                : PB__CLOSE_CODE__CLOSE_NONE;
+    return resource_allows(&h->memberships, hub_user_of(outer), 1)
+               ? PB__CLOSE_CODE__CLOSE_NONE
+               : PB__CLOSE_CODE__CLOSE_BUSY;
 }
 
 /* NULL: refused, and the client has its answer. */
@@ -240,6 +242,7 @@ static struct membership *join(struct hub *h, struct browser_conn *outer,
     m->next = all->first;
     all->first = m;
     all->n++;
+    resource_hold(&h->memberships, hub_user_of(outer), 1, &m->place);
     hub_admission_ask(h, m);
     return m;
 }

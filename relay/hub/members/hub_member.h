@@ -20,6 +20,7 @@
 #include "client/room_names.h"
 #include "proto/list.h"
 #include "relay/hub/hub.h"
+#include "relay/resource.h"
 
 struct browser_conn;
 struct held_frame;
@@ -41,6 +42,7 @@ struct membership {
     struct list_node in_ready;
     struct browser_conn *outer;
     struct browser_conn *inner;
+    struct share_hold place;
     struct held_frame *held; /* oldest first; owned */
     uint32_t number;         /* the client's */
     uint8_t rights;          /* enum room_right; 0: not judged yet */

@@ -142,6 +142,7 @@ void hub_writer_leave(struct hub *h, struct browser_conn *c);
 /* Drop the writes that haven't begun: a writer's, or a room's. */
 void hub_writer_forget(struct hub *h, struct writer *w);
 void hub_writes_forget(struct hub *h, const struct hub_room *r);
+void hub_writes_init(struct hub *h);
 void hub_writes_fini(struct hub *h);
 
 /* --- hub_posted.c --------------------------------------------------------- */

@@ -9,7 +9,7 @@
 
 /* for all writers together */
 #define WRITES_BYTES_MAX (64u << 20)
-/* for one user's, unless a single writer may have more */
+/* for one group's, unless a single writer may have more */
 #define USER_WRITES_BYTES_MAX (WRITES_BYTES_MAX / 4)
 /* for one writer, in units of the connection's queue */
 #define WRITER_QUEUES 4
@@ -19,11 +19,10 @@ static uint64_t bytes_of(const struct packet *p)
     return sizeof(struct write_job) + sizeof *p + p->n;
 }
 
-static void free_job(struct hub *h, struct writer *w, struct write_job *j)
+static void free_job(struct writer *w, struct write_job *j)
 {
-    w->bytes -= bytes_of(j->packet);
+    resource_resize(&w->bytes, w->bytes.n - bytes_of(j->packet));
     w->room->writes_bytes -= bytes_of(j->packet);
-    h->writes_bytes -= bytes_of(j->packet);
     hub_packet_drop(j->packet);
     free(j);
 }
@@ -45,7 +44,7 @@ void hub_writer_end_job(struct hub *h, struct writer *w, bool send)
     w->waits = false;
     w->order.lateness = (struct order_lateness){0};
     w->forgotten = false;
-    free_job(h, w, j);
+    free_job(w, j);
 }
 
 void hub_writer_free(struct hub *h, struct writer *w)
@@ -60,8 +59,14 @@ void hub_writer_free(struct hub *h, struct writer *w)
     if (w->conn != NULL) {
         w->conn->writer = NULL;
     }
+    resource_release(&w->bytes);
     hub_room_drop(h, w->room);
     free(w);
+}
+
+void hub_writes_init(struct hub *h)
+{
+    resource_init(&h->writes_bytes, share_among_users(WRITES_BYTES_MAX));
 }
 
 void hub_writes_fini(struct hub *h)
@@ -69,6 +74,7 @@ void hub_writes_fini(struct hub *h)
     while (h->writers != NULL) {
         hub_writer_free(h, h->writers);
     }
+    resource_fini(&h->writes_bytes);
 }
 
 struct pending_call hub_writer_call(struct writer *w)
@@ -145,7 +151,7 @@ void hub_writer_forget(struct hub *h, struct writer *w)
     while (w->first->next != NULL) {
         struct write_job *j = w->first->next;
         w->first->next = j->next;
-        free_job(h, w, j);
+        free_job(w, j);
     }
 }
 
@@ -171,6 +177,7 @@ static struct writer *make_writer(struct hub *h, struct browser_conn *c)
     w->room = c->room;
     hub_room_hold(c->room);
     w->conn = c;
+    resource_hold(&h->writes_bytes, hub_user_of(c), 0, &w->bytes);
     w->order = hub_order_begin(h, c);
     w->next = h->writers;
     w->at = &h->writers;
@@ -184,10 +191,10 @@ static struct writer *make_writer(struct hub *h, struct browser_conn *c)
 static bool is_full(const struct hub *h, const struct browser_conn *c)
 {
     const uint64_t writer_max = (uint64_t)WRITER_QUEUES * h->o.queue_bytes;
-    return h->writes_bytes >= WRITES_BYTES_MAX ||
+    return !resource_allows(&h->writes_bytes, hub_user_of(c), 1) ||
            c->room->writes_bytes >=
                max_u64(USER_WRITES_BYTES_MAX, writer_max) ||
-           (c->writer != NULL && c->writer->bytes >= writer_max);
+           (c->writer != NULL && c->writer->bytes.n >= writer_max);
 }
 
 struct write_job *hub_writer_add(struct hub *h, struct browser_conn *c,
@@ -208,9 +215,8 @@ struct write_job *hub_writer_add(struct hub *h, struct browser_conn *c,
                             .packet = hub_packet(m),
                             .correlation = h->correlation,
                             .re = re};
-    w->bytes += bytes_of(j->packet);
+    resource_resize(&w->bytes, w->bytes.n + bytes_of(j->packet));
     w->room->writes_bytes += bytes_of(j->packet);
-    h->writes_bytes += bytes_of(j->packet);
     *(w->first == NULL ? &w->first : &w->last->next) = j;
     w->last = j;
     return j;
@@ -234,6 +240,7 @@ void hub_writer_answer(struct hub *h, const struct writer *w,
             write_job_is_message(w->first) &&
             (r->reason == REASON_SHARED_CLUSTER ||
              r->reason == REASON_SHARED_SHARE ||
+             r->reason == REASON_MEMBER_SHARE ||
              r->reason == REASON_SHARED_QUOTA || reason_is_throttle(r->reason));
         frame->retry_ms =
             status_is_temporary(r->status) || full ? HUB_RETRY_MS : 0;
@@ -255,6 +262,6 @@ void hub_writer_refuse_later(struct hub *h, struct writer *w, bool same)
             hub_answer(h, w->conn, j->re, BATON_UNAVAILABLE,
                        "an earlier write has failed: try both again");
         }
-        free_job(h, w, j);
+        free_job(w, j);
     }
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "relay/hub/base/hub_call.h"
+#include "relay/resource.h"
 
 struct write_job {
     struct write_job *next;
@@ -29,7 +30,7 @@ struct writer {
     struct browser_conn *conn; /* NULL: it has ended */
     struct write_job *first;
     struct write_job *last;
-    uint64_t bytes;
+    struct share_hold bytes; /* of its jobs */
     /* of a history: the next page, and the answer's frames, newest first */
     uint64_t page;
     struct outgoing *versions;

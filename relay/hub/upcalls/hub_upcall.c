@@ -8,8 +8,8 @@
 #include "proto/text/utf8.h"
 #include "relay/hub/base/hub_base.h"
 
-/* Memory of the upcalls that wait. Beyond the second limit, each user may still
- * add one, so that a few users can't shut out the others. */
+/* Memory of the upcalls that wait. Beyond its share of the second limit, a
+ * user may still have one. */
 #define USER_BYTES_MAX         (1u << 20)
 #define ALL_BYTES_MAX          (64u << 20)
 #define CONTENT_TYPE_BYTES_MAX 128
@@ -19,8 +19,8 @@
 
 /* It exists while it has upcalls. */
 struct upcall_user {
-    struct hub_room *room; /* a reference */
-    struct list_node turn; /* in upcalls.turns while one of them may start */
+    struct hub_room *room;  /* a reference */
+    struct share_hold turn; /* in upcalls.turns while one of them may start */
     struct list waiting;
     struct list running;
     uint32_t waiting_n;
@@ -32,6 +32,7 @@ struct upcall {
     struct list_node in_user;
     struct list_node in_hub;
     struct upcall_user *user;
+    struct share_hold hold; /* in upcalls.waiting_bytes or upcalls.places */
     struct packet *delivery;
     struct asker asker;
     uint64_t until_ms; /* the end of its wait */
@@ -68,13 +69,18 @@ static struct upcall_user *user_get(struct hub *h, struct hub_room *r)
     return u;
 }
 
+static struct share_owner owner_of(const struct upcall_user *u)
+{
+    return (struct share_owner){u->room->ns->name, group_name(u->room->group)};
+}
+
 /* Call it after each change: gives the user a turn, or frees an idle one. */
 static void user_settle(struct hub *h, struct upcall_user *u)
 {
     if (u->waiting_n == 0) {
-        list_remove(&u->turn);
-    } else if (!list_is_in(&u->turn)) {
-        list_append(&h->upcalls.turns, &u->turn);
+        resource_release(&u->turn);
+    } else {
+        resource_hold(&h->upcalls.turns, owner_of(u), 1, &u->turn);
     }
     if (u->waiting_n == 0 && u->running_n == 0) {
         (void)map_take(&h->upcalls.users, (uintptr_t)u->room, u);
@@ -97,13 +103,15 @@ static void enter(struct hub *h, struct upcall *call)
         list_append(&u->running, &call->in_user);
         list_append(&h->upcalls.running, &call->in_hub);
         u->running_n++;
+        resource_hold(&h->upcalls.places, owner_of(u), 1, &call->hold);
         h->counts.upcalls_running++;
     } else {
         list_append(&u->waiting, &call->in_user);
         list_append(&h->upcalls.waiting, &call->in_hub);
         u->waiting_n++;
         u->waiting_bytes += bytes_of(call);
-        h->upcalls.waiting_bytes += bytes_of(call);
+        resource_hold(&h->upcalls.waiting_bytes, owner_of(u), bytes_of(call),
+                      &call->hold);
         h->counts.upcalls_waiting++;
     }
 }
@@ -113,6 +121,7 @@ static void leave(struct hub *h, struct upcall *call)
     struct upcall_user *u = call->user;
     list_remove(&call->in_user);
     list_remove(&call->in_hub);
+    resource_release(&call->hold);
     if (call->runs) {
         ASSERT(u->running_n > 0);
         u->running_n--;
@@ -121,7 +130,6 @@ static void leave(struct hub *h, struct upcall *call)
         ASSERT(u->waiting_n > 0);
         u->waiting_n--;
         u->waiting_bytes -= bytes_of(call);
-        h->upcalls.waiting_bytes -= bytes_of(call);
         h->counts.upcalls_waiting--;
     }
 }
@@ -169,7 +177,8 @@ static bool is_full(const struct hub *h, const struct upcall_user *u)
 {
     return u->waiting_n >= UPCALLS_USER_WAITING_MAX ||
            u->waiting_bytes >= USER_BYTES_MAX ||
-           (u->waiting_n > 0 && h->upcalls.waiting_bytes >= ALL_BYTES_MAX);
+           (u->waiting_n > 0 &&
+            !resource_allows(&h->upcalls.waiting_bytes, owner_of(u), 1));
 }
 
 /* An idle tab holds its scope without a right to work. */
@@ -271,10 +280,12 @@ static bool follows_a_message(const struct upcall *call)
     return false;
 }
 
-/* Half of the places are kept for users who have none. */
-static bool is_crowded(const struct hub *h)
+/* Half of a namespace's places are kept for its users who have none. */
+static bool is_crowded(const struct hub *h, const struct hub_namespace *ns)
 {
-    return h->counts.upcalls_running >= h->o.upcalls_max / 2;
+    const struct resource *places = &h->upcalls.places;
+    return !resource_allows(places, (struct share_owner){ns->name, ""},
+                            resource_of_namespace(places, ns->name) + 1);
 }
 
 /* A crowd has left: users who were held to one place get their turns again. */
@@ -290,7 +301,8 @@ static void wake_running(struct hub *h)
 /* NULL: none may start before another one ends, or a queue has room. */
 static struct upcall *first_to_start(const struct hub *h, struct upcall_user *u)
 {
-    if (u->running_n >= (is_crowded(h) ? 1 : UPCALLS_USER_RUNNING_MAX)) {
+    if (u->running_n >=
+        (is_crowded(h, u->room->ns) ? 1 : UPCALLS_USER_RUNNING_MAX)) {
         return NULL;
     }
     for (struct list_node *n = list_first(&u->waiting); n != NULL;
@@ -332,16 +344,16 @@ static void check_epochs(const struct hub *h, struct upcall *call)
 
 bool hub_upcalls_are_due(struct hub *h)
 {
-    return h->counts.upcalls_running < h->o.upcalls_max &&
-           list_first(&h->upcalls.turns) != NULL;
+    return resource_next(&h->upcalls.turns, &h->upcalls.places) != NULL;
 }
 
 bool hub_next_upcall(struct hub *h, struct hub_upcall *out)
 {
-    while (hub_upcalls_are_due(h)) {
-        struct upcall_user *u =
-            LIST_OWNER(list_first(&h->upcalls.turns), struct upcall_user, turn);
-        list_remove(&u->turn);
+    for (struct share_hold *turn;
+         (turn = resource_next(&h->upcalls.turns, &h->upcalls.places)) !=
+         NULL;) {
+        struct upcall_user *u = LIST_OWNER(turn, struct upcall_user, turn);
+        resource_release(turn);
         struct upcall *call = first_to_start(h, u);
         if (call == NULL) {
             continue;
@@ -434,9 +446,10 @@ void hub_upcall_end(struct hub *h, struct upcall *call,
     h->counts.upcalls++;
     h->counts.upcalls_failed += !got;
     hub_step(h, got ? "delivered" : "lost", delivery_of(h, call), 0);
-    const bool crowded = is_crowded(h);
+    const struct hub_namespace *ns = call->user->room->ns;
+    const bool crowded = is_crowded(h, ns);
     user_settle(h, drop(h, call));
-    if (crowded && !is_crowded(h)) {
+    if (crowded && !is_crowded(h, ns)) {
         wake_running(h);
     }
 }
@@ -445,7 +458,9 @@ void hub_upcall_end(struct hub *h, struct upcall *call,
 
 void hub_upcalls_init(struct hub *h)
 {
-    list_init(&h->upcalls.turns);
+    resource_init(&h->upcalls.turns, (struct share_limits){0});
+    resource_init(&h->upcalls.places, share_among_namespaces(h->o.upcalls_max));
+    resource_init(&h->upcalls.waiting_bytes, share_among_users(ALL_BYTES_MAX));
     list_init(&h->upcalls.waiting);
     list_init(&h->upcalls.running);
 }
@@ -460,4 +475,7 @@ void hub_upcalls_fini(struct hub *h)
         user_settle(h, drop(h, LIST_OWNER(n, struct upcall, in_hub)));
     }
     map_fini(&h->upcalls.users);
+    resource_fini(&h->upcalls.turns);
+    resource_fini(&h->upcalls.places);
+    resource_fini(&h->upcalls.waiting_bytes);
 }

@@ -4,9 +4,10 @@
  *   TabSend --> waits --hub_next_upcall()--> runs --hub_upcall_end()--> answer
  *                 '--> refused: it waited too long, or its term is over
  *
- * The hub decides which upcall runs next, and the caller makes it. Users take
- * turns. A tab's messages run one at a time, in order; requests don't wait for
- * each other. An upcall that waits ends with its connection. */
+ * The hub decides which upcall runs next, and the caller makes it. Namespaces
+ * and their users take turns. A tab's messages run one at a time, in order;
+ * requests don't wait for each other. An upcall that waits ends with its
+ * connection. */
 #ifndef RELAY_HUB_UPCALLS_HUB_UPCALL_H
 #define RELAY_HUB_UPCALLS_HUB_UPCALL_H
 

@@ -1,5 +1,5 @@
-/* shared_members_test.c - a forgotten user in the data of rooms, and the
- * marks of admissions. */
+/* shared_members_test.c - a forgotten user in the data of rooms, the
+ * marks of admissions, and a member's share. */
 #include "session/shared/members.h"
 
 #include <setjmp.h>
@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "proto/codec.h"
+#include "proto/quota.h"
 #include "proto/room.h"
 #include "session/shared/read.h"
 #include "session/table/hash.h"
@@ -275,6 +276,106 @@ static void test_a_user_cant_use_up_a_removal(void **state)
     kit_fini(&k);
 }
 
+/* --- a member's share ----------------------------------------------------- */
+
+#define QUOTA_BYTES (64u << 10)
+
+static void begin_with_quota(struct kit *k, uint32_t version)
+{
+    const struct quota quota = {.of[QUOTA_SHARED_BYTES] = QUOTA_BYTES};
+    Pb__Quota message = quota_to_message(&quota);
+    Pb__SetQuota m = PB__SET_QUOTA__INIT;
+    Pb__Command c = PB__COMMAND__INIT;
+    kit_init(k);
+    k->version = version;
+    assert_int_equal(kit_lease(k, 1, "relay"), 1);
+    m.namespace_ = (char *)"ns";
+    m.quota = &message;
+    m.fields = 1u << QUOTA_SHARED_BYTES;
+    c.op_case = PB__COMMAND__OP_SET_QUOTA;
+    c.set_quota = &m;
+    assert_int_equal(kit_client(k, 1, &c)->status, BATON_OK);
+}
+
+enum filling {
+    BY_KEYS,
+    BY_DELETIONS,
+    BY_MESSAGES,
+    FILLINGS_N
+};
+
+/* Writes as bob. Returns the reason for a refusal. */
+static uint32_t leave_data(struct kit *k, const char *group, enum filling way)
+{
+    struct kit_path p;
+    Pb__Command c = PB__COMMAND__INIT;
+    Pb__PutKey key = PB__PUT_KEY__INIT;
+    Pb__PostMessage message = PB__POST_MESSAGE__INIT;
+    kit_path(&p, group);
+    key.group = message.group = &p.path;
+    key.writer = message.sender = (char *)"bob" HEX;
+    key.key = (char *)"a";
+    if (way == BY_MESSAGES) {
+        c.op_case = PB__COMMAND__OP_POST_MESSAGE;
+        c.post_message = &message;
+        return kit_client(k, 1, &c)->reason;
+    }
+    c.op_case = PB__COMMAND__OP_PUT_KEY;
+    c.put_key = &key;
+    const uint32_t reason = kit_client(k, 1, &c)->reason;
+    key.erase = true;
+    if (way == BY_DELETIONS) {
+        assert_int_equal(kit_client(k, 1, &c)->status, BATON_OK);
+    }
+    return reason;
+}
+
+static uint32_t make_rooms(struct kit *k, enum filling way)
+{
+    uint32_t reason = REASON_NONE;
+    for (uint32_t i = 0; reason == REASON_NONE; i++) {
+        char group[64];
+        (void)snprintf(group, sizeof group, BOARD "%u", i);
+        reason = leave_data(k, group, way);
+    }
+    return reason;
+}
+
+static void test_a_member_leaves_room_for_others(void **state)
+{
+    (void)state;
+    for (enum filling way = 0; way < FILLINGS_N; way++) {
+        struct kit k;
+        struct kit_rows rows = {.rows = NULL};
+        begin_with_quota(&k, COMMAND_VERSION);
+        put(&k, BOARD, "b", "bob" HEX);
+        assert_int_equal(make_rooms(&k, way), REASON_MEMBER_SHARE);
+        assert_in_range(k.r->shared.kept_bytes, QUOTA_BYTES * 96 / 100,
+                        QUOTA_BYTES * 98 / 100);
+        restart(&k, &rows);
+        put(&k, BOARD, "c", "alice" HEX);
+        assert_int_equal(leave_data(&k, LAST, way), REASON_MEMBER_SHARE);
+        assert_int_equal(leave_data(&k, "ns/bob", way), REASON_MEMBER_SHARE);
+        put(&k, BOARD, "b", "bob" HEX); /* it doesn't grow */
+        put(&k, "ns/alice", "a", "laptop");
+        put(&k, "ns/bob", ROOM_ADMISSION_PREFIX "1", "backend");
+        put(&k, "other/" ROOM_GROUP_PREFIX "board", "a", "bob" HEX);
+        assert_false(forget(&k, "ns/bob"));
+        assert_int_equal(leave_data(&k, LAST, way), REASON_NONE);
+        kit_rows_fini(&rows);
+        kit_fini(&k);
+    }
+}
+
+static void test_older_commands_know_no_members_share(void **state)
+{
+    (void)state;
+    struct kit k;
+    begin_with_quota(&k, COMMAND_VERSION_MEMBER_SHARES - 1);
+    assert_int_equal(make_rooms(&k, BY_KEYS), REASON_SHARED_QUOTA);
+    kit_fini(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -283,6 +384,8 @@ int main(void)
         cmocka_unit_test(test_the_walk_outlasts_its_place),
         cmocka_unit_test(test_a_second_forget_begins_again),
         cmocka_unit_test(test_a_user_cant_use_up_a_removal),
+        cmocka_unit_test(test_a_member_leaves_room_for_others),
+        cmocka_unit_test(test_older_commands_know_no_members_share),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
