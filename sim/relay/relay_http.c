@@ -184,6 +184,8 @@ struct edge *relay_http_open(struct uplinks *uplinks, struct backend *backend)
     e->o.uplinks = uplinks;
     e->o.backend = backend;
     e->o.feeds = feeds_open(uplinks, backend);
+    resource_init(&e->shares.streams, share_among_users(EDGE_STREAMS_MAX));
+    resource_init(&e->shares.descriptors, share_among_users(EDGE_STREAMS_MAX));
     list_init(&e->streams.all);
     list_init(&e->streams.ready);
     return e;
