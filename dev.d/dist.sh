@@ -168,7 +168,7 @@ build_dist() {
     library_is_new || build_web
     rm -rf build/dist
     build dist
-    version=$(build/stage/usr/bin/baton --version | cut -d ' ' -f 2)
+    version=$(cd site_scons && python3 -B -c 'import version; print(version.VERSION)')
     pack_sources "$PWD/build/dist/baton-$version-sources.tar" ||
         say "dev: the sources are incomplete, as it says above. You may use these" \
             "files, but the LGPL and the GPL forbid publishing them without the sources"

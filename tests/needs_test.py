@@ -1,6 +1,7 @@
 """How ./dev handles missing packages, with stubs for all tools. It installs
 them or prints the command for that."""
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -133,9 +134,24 @@ def old_node_without_network(folder):
     must('Node.js 20 or later is needed' in said, said)
 
 
+def dist_needs_no_earlier_build(folder: str) -> None:
+    """Its last steps find only what the target `dist` has made."""
+    os.symlink(ROOT + '/site_scons', folder + '/site_scons')
+    made = subprocess.run(['bash', '-euo', 'pipefail', '-c', '''
+        source "$0/dev.d/dist.sh"
+        need_packages() { :; }; make_root() { :; }; library_is_new() { :; }
+        build() { mkdir -p build/dist && touch build/dist/baton-cli.tgz; }
+        pack_sources() { touch "$1"; }
+        build_dist && cd build/dist && sha256sum --check SHA256SUMS''', ROOT],
+        cwd=folder, capture_output=True, text=True, timeout=300, check=False)
+    must(made.returncode == 0 and re.search(
+        r'baton-[\d.]+-sources.tar: OK', made.stdout), made.stdout + made.stderr)
+
+
 if __name__ == '__main__':
     # Another user needs access, and TMPDIR may be private.
     tempfile.tempdir = '/tmp'
     sys.exit(run_in_folders(packages_without_network, packages_from_new_lists,
                             packages_without_root, without_apt, old_node,
-                            old_node_without_network))
+                            old_node_without_network,
+                            dist_needs_no_earlier_build))
