@@ -85,6 +85,9 @@ MUST_USE bool backend_read_secret(struct backend *b, char *error,
 struct caller_state {
     bool closed;        /* the caller's side is */
     uint64_t waited_ms; /* since the request's last byte reached this machine */
+    /* It has reset the connection, or closed its side after waiting. A caller
+     * that half-closes does so with its request, and still reads the answer. */
+    bool hung_up;
 };
 
 struct backend_question {

@@ -138,6 +138,9 @@ void sessions_start(struct backend_job *job)
 static void finish(struct session_job *request)
 {
     struct backend *b = request->job->backend;
+    for (uint32_t i = 0; i < request->parts_n; i++) {
+        part_undo_abandoned(&request->parts[i]);
+    }
     sessions_answer(request);
     for (uint32_t i = 0; i < request->parts_n; i++) {
         part_fini(&request->parts[i]);

@@ -20,6 +20,8 @@
 #define LIST_PATIENCE_MS 6000
 /* how long a caller that has closed its side may wait for a page */
 #define HALF_CLOSED_MS 1000
+/* A half-close follows its request within this time, even if it is resent. */
+#define HALF_CLOSE_LAG_MS 250
 /* between two looks at the calls that wait; there may be thousands */
 #define WAITING_LOOK_MS 250
 /* The HTTP server's own timeout is a 503, which asks for a retry although the
@@ -229,8 +231,15 @@ static struct caller_state look_at(void *caller)
         0) {
         return (struct caller_state){.closed = false};
     }
-    return (struct caller_state){.closed = info.tcpi_state != TCP_ESTABLISHED,
-                                 .waited_ms = info.tcpi_last_data_recv};
+    const bool closed = info.tcpi_state != TCP_ESTABLISHED;
+    /* A FIN has an acknowledgement, so the kernel has noted its time. */
+    const bool closed_late =
+        closed &&
+        info.tcpi_last_data_recv > info.tcpi_last_ack_recv + HALF_CLOSE_LAG_MS;
+    return (struct caller_state){.closed = closed,
+                                 .waited_ms = info.tcpi_last_data_recv,
+                                 .hung_up = closed_late ||
+                                            info.tcpi_state == TCP_CLOSE};
 }
 
 /* The token is judged only now, since a body can take long. */

@@ -1,5 +1,5 @@
 """A write or message that arrives late undoes no later one of its writer: a
-backend, a page, or the `baton` command."""
+backend, a page, or the `baton` command. A late open leaves no session."""
 import concurrent.futures
 import json
 import signal
@@ -14,6 +14,7 @@ from gateway import Gateway, backend_token
 from lab import PATIENCE, Cluster, Lab, equal, run, until
 
 STALE = 'stale-value'
+SESSIONS = '/v1/sessions'
 KEY = {'user': 'alice', 'key': 'k'}
 # More than a key's kept versions, and than the messages that start() keeps.
 LATER = 12
@@ -263,9 +264,59 @@ def a_call_that_ended_unknown_passes_no_later_one(lab: Lab) -> None:
     equal('the key', value_of(relay), 1)
 
 
+def opening(user: str, **more: Any) -> dict[str, Any]:
+    """No test outlasts this session's TTL."""
+    return dict(op='open', user=user, id=user, ttl_ms=600000, **more)
+
+
+def a_woken_relay_opens_no_session_for_nobody(lab: Lab) -> None:
+    cluster, relay = start(lab)
+    relay.ok(SESSIONS, **opening('first'))
+    relay.process.signal(signal.SIGSTOP)
+    gone = [ask(relay, SESSIONS, **opening('gone%d' % n, **more))
+            for n, more in enumerate(({}, {'long_right': True}, {'slots': 2},
+                                      {'partitions': 4}))]
+    patient = ask(relay, SESSIONS, **opening('patient'))
+    for caller in gone:
+        caller.shutdown(socket.SHUT_WR)
+    time.sleep(FORSAKEN_S)  # tidy: sleeps, because the requests must age
+    relay.process.signal(signal.SIGCONT)
+    equal('answers', [status_of(one) for one in (patient, *gone)],
+          [200, 503, 503, 503, 503])
+    equal('sessions', len(lab.sessions(cluster, 'acme')), 2)
+
+
+def a_hang_up_undoes_an_open_under_way(lab: Lab) -> None:
+    cluster, other = start(lab)
+    snare = Snare(lab, cluster)
+    slow = Gateway(lab, snare, 'slow').start()
+    known = slow.ok(SESSIONS, **opening('known', tab='t'))
+    gone = [ask(slow, SESSIONS, **opening(STALE, tab='t'))]
+    assert snare.caught.wait(PATIENCE)
+    gone += [ask(slow, SESSIONS, **opening(user, tab='t'))
+             for user in ('known', 'moved', 'repeated')]
+    half = ask(slow, SESSIONS, **opening('half', tab='t'))
+    half.shutdown(socket.SHUT_WR)
+    moved = other.ok(SESSIONS, **opening('moved', tab='t'))
+    time.sleep(FORSAKEN_S)  # tidy: sleeps, because the requests must age
+    for caller in gone:
+        caller.close()
+    repeated = ask(slow, SESSIONS, **opening('repeated', tab='t'))
+    snare.release()
+    equal('answers', (status_of(half), status_of(repeated)), (200, 200))
+    until('only the abandoned session ends', lambda: sorted(
+        one['group'] for one in lab.sessions(cluster, 'acme'))
+        == ['acme/half', 'acme/known', 'acme/moved', 'acme/repeated'])
+    for relay, role in ((slow, known), (other, moved)):
+        equal('the epoch', relay.ok(SESSIONS, op='renew', session=role[
+            'session'])['epoch'], role['epoch'])
+
+
 if __name__ == '__main__':
     run([a_woken_relay_drops_old_requests,
          a_request_on_its_way_passes_no_later_one,
          ids_outlive_versions_and_messages, a_lower_sequence_changes_nothing,
          waiting_callers_get_through, a_page_that_has_moved_on_is_not_undone,
-         a_call_that_ended_unknown_passes_no_later_one])
+         a_call_that_ended_unknown_passes_no_later_one,
+         a_woken_relay_opens_no_session_for_nobody,
+         a_hang_up_undoes_an_open_under_way])

@@ -244,6 +244,7 @@ static void put_part(struct json_writer *w, const struct session_part *p)
         json_put_text(w, "message", failure.message);
         return;
     }
+    p->watch.session->answered = true;
     json_put_number(w, "ttl_ms", p->key.ttl_ms);
     if (key_is_worker(&p->key)) {
         put_worker(w, p, &seen);

@@ -210,6 +210,26 @@ static void on_expired(struct waiter *w, const struct baton_reply *reply)
     wake(s);
 }
 
+static void expire(struct held_session *s)
+{
+    const struct baton_call call = waiter_call(&s->waiter, on_expired);
+    s->closing = true;
+    waiter_asked(&s->waiter, key_is_worker(&s->key)
+                                 ? held_detach(s, &call)
+                                 : baton_session_close(s->client->baton, &call,
+                                                       s->key.id, NULL, 0));
+}
+
+/* Another relay gives a right only after it has taken the session, and then the
+ * cluster refuses our close. */
+void held_end_unused(struct held_session *s)
+{
+    if (!s->answered && s->brought_until_ms == 0 && s->attaching_n == 0 &&
+        !held_awaits_close(s) && list_first(&s->watches) == NULL) {
+        expire(s);
+    }
+}
+
 uint64_t sessions_tick(struct backend_client *c, uint64_t now_ms)
 {
     if (now_ms < c->sessions_look_ms) {
@@ -228,12 +248,7 @@ uint64_t sessions_tick(struct backend_client *c, uint64_t now_ms)
             look_by(c, end_ms(s));
             continue;
         }
-        const struct baton_call call = waiter_call(&s->waiter, on_expired);
-        s->closing = true;
-        waiter_asked(&s->waiter, key_is_worker(&s->key)
-                                     ? held_detach(s, &call)
-                                     : baton_session_close(c->baton, &call,
-                                                           s->key.id, NULL, 0));
+        expire(s);
     }
     c->sessions_look_ms = max_u64(c->sessions_look_ms, now_ms + LOOK_MS);
     return c->sessions_look_ms;

@@ -36,6 +36,7 @@ struct held_session {
      * session came here. */
     uint64_t brought_until_ms;
     uint32_t attaching_n;
+    bool answered; /* an answer of this relay has named it */
     bool expected; /* an attach without an answer may still take effect */
     bool closing;  /* a close is under way */
     bool doomed;   /* an earlier close may still take effect */
@@ -95,6 +96,9 @@ void held_bring(struct held_session *s);
 /* An attach had no effect. Frees a session that was held only for its sake,
  * because the key, and so its TTL, may be wrong. */
 void held_not_attached(struct held_session *s);
+/* Ends the session now, unless a caller may know of it or a request uses it.
+ * May free it. */
+void held_end_unused(struct held_session *s);
 /* Ends a worker's session, but lets another one with its name inherit. */
 enum baton_status held_detach(const struct held_session *s,
                               const struct baton_call *call);

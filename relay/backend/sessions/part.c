@@ -9,12 +9,49 @@
 
 /* A close takes its session back from renewals that cross it. */
 #define CLOSE_ATTACHES_MAX 3
-/* A request that is older, and whose caller has hung up, moves no session. */
+/* A request that is older, and whose caller has closed its side, opens and
+ * moves no session. */
 #define GIVEN_UP_MS 1000
 /* of all states in one answer */
 #define STATES_BYTES_MAX (1u << 20)
 /* A renewal that waits prolongs its session by up to this part of the TTL. */
 #define WAIT_CREDIT_DIVISOR 10
+
+/* --- callers that have left ----------------------------------------------- */
+
+static bool was_given_up(const struct backend_job *job)
+{
+    if (job->caller == NULL) {
+        return true;
+    }
+    const struct caller_state caller = job->look(job->caller);
+    return caller.closed && caller.waited_ms >= GIVEN_UP_MS;
+}
+
+static bool has_hung_up(const struct backend_job *job)
+{
+    return job->caller == NULL || job->look(job->caller).hung_up;
+}
+
+static void fail_late(struct session_part *p)
+{
+    part_fail(p, BATON_UNAVAILABLE, "this request has waited too long");
+}
+
+void part_undo_abandoned(struct session_part *p)
+{
+    if (part_asked(p)->op != OP_OPEN || !has_hung_up(p->request->job)) {
+        return;
+    }
+    struct held_session *s = held_find(p->client, p->key.id);
+    held_watch(&p->watch, NULL);
+    if (p->failure == NULL) {
+        fail_late(p);
+    }
+    if (part_owns(p, s)) {
+        held_end_unused(s);
+    }
+}
 
 /* --- opening -------------------------------------------------------------- */
 
@@ -52,6 +89,7 @@ static bool probes(struct session_part *p)
 static void on_opened(struct waiter *w, const struct baton_reply *reply)
 {
     struct session_part *p = part_answered(w);
+    p->may_reopen = reply->reason == REASON_TAB_IN_USE && p->key.id == 0;
     if (reply->reason == REASON_TAB_IN_USE) {
         p->key.id = (uint64_t)reply->detail;
         p->stage = PART_READ;
@@ -134,22 +172,13 @@ static void on_attached(struct waiter *w, const struct baton_reply *reply)
     }
 }
 
-static bool was_given_up(const struct backend_job *job)
-{
-    if (job->caller == NULL) {
-        return true;
-    }
-    const struct caller_state caller = job->look(job->caller);
-    return caller.closed && caller.waited_ms >= GIVEN_UP_MS;
-}
-
 static void attach(struct session_part *p)
 {
     struct backend_client *c = p->client;
     uint8_t secret[PART_SECRET_BYTES];
     const bool stays = p->key.traits != 0 && part_asked(p)->op != OP_CLOSE;
     if (stays && was_given_up(p->request->job)) {
-        part_fail(p, BATON_UNAVAILABLE, "this request has waited too long");
+        fail_late(p);
         return;
     }
     /* The end of our lease would cut off the right from its last relay. */
@@ -195,6 +224,7 @@ static void take_own(struct session_part *p, const Pb__ClientMessage *m)
     held_take_row(s, row, m->revision, p->read_ms);
     held_watch(&p->watch, s);
     p->lease = row->lease;
+    p->may_reopen = false;
     p->policy_read = false;
     p->acted = false;
     p->stage = PART_ACT;
@@ -488,9 +518,21 @@ static void step_act(struct session_part *p)
 
 void part_step(struct session_part *p)
 {
+    /* A repeated open may meet the session of the first one as that is undone.
+     */
+    if (p->stage == PART_ENDED && p->may_reopen) {
+        held_watch(&p->watch, NULL);
+        *p = (struct session_part){.request = p->request,
+                                   .client = p->client,
+                                   .key = p->key,
+                                   .watch = p->watch,
+                                   .stage = PART_OPEN};
+    }
     switch (p->stage) {
     case PART_OPEN:
-        if (!probes(p)) {
+        if (has_hung_up(p->request->job)) {
+            fail_late(p);
+        } else if (!probes(p)) {
             open_session(p);
         }
         break;
@@ -526,6 +568,9 @@ void part_begin(struct session_part *p)
     struct held_session *s = held_find(p->client, p->key.id);
     p->watch.wakes = &p->request->woken;
     p->stage = part_asked(p)->op == OP_OPEN ? PART_OPEN : PART_READ;
+    if (p->stage == PART_OPEN && was_given_up(p->request->job)) {
+        fail_late(p);
+    }
     /* A successor waits, and the close itself finds out about a move. */
     if (part_asked(p)->op == OP_CLOSE && p->key.traits != 0 &&
         part_owns(p, s)) {

@@ -64,6 +64,7 @@ struct session_part {
     enum part_action action; /* the next one, or the one under way */
     bool acted;              /* since the last read */
     bool yielded[BATONS_N];
+    bool may_reopen; /* its first open met a session, which isn't ours yet */
     uint8_t attaches_n;
     uint8_t ends;        /* held_ends() when the read began */
     uint32_t doubts;     /* the session's, then */
@@ -124,6 +125,9 @@ static inline const struct held_role *part_role(const struct session_part *p,
 void part_begin(struct session_part *p);
 /* Makes the part's next call, if it needs one. */
 void part_step(struct session_part *p);
+/* Call it before the answer. If the caller of an open has hung up, the part
+ * fails, and ends a session that would hold a baton for nobody. */
+void part_undo_abandoned(struct session_part *p);
 void part_fini(struct session_part *p);
 
 /* --- part_call.c ---------------------------------------------------------- */
