@@ -289,7 +289,7 @@ def relays_follow_without_a_restart(lab: Lab) -> None:
 
 
 def released_programs_are_refused(lab: Lab) -> None:
-    old = release.programs(release.LAST)
+    old = release.programs('0.3.0')
     first, second = clusters(lab)
     text = 'shop=' + second.endpoints()
     store(lab, first, text)

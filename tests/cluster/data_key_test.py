@@ -256,7 +256,7 @@ def releases_refuse_it(lab):
     node.kill()
     give_keys(lab, node)
     before = content(node.data, without=['lock', 'lock.mdb'])
-    for version in release.COMMITS:
+    for version in ('0.1.0', '0.3.0'):
         old = os.path.join(release.programs(version), 'batond')
         says(batond(*flags(node), program=old, code=1), 'format 5')
     says(batond('doctor', node.data, program=old, code=4), 'format 5')

@@ -163,11 +163,11 @@ def lag_and_a_change(lab):
 
 
 def older_nodes(lab):
-    """A rolling upgrade from the last release, guarded by health alone."""
+    """A rolling upgrade from 0.3.0, guarded by health alone."""
     cluster = lab.cluster(start=False)
     new = cluster.nodes[1].programs
     for node in cluster:
-        node.programs = release.programs(release.LAST)
+        node.programs = release.programs('0.3.0')
     cluster.start()
     for node in list(cluster)[:2]:
         survives(lab, cluster, cluster.followers()[:1])
@@ -175,7 +175,7 @@ def older_nodes(lab):
         cluster.leader()
         finds(lab, cluster, {'down': [node.id]})
         node.programs = new
-        node.start(compatible_with=release.LAST)
+        node.start(compatible_with='0.3.0')
     survives(lab, cluster)
     found = names(asked(lab, cluster, 'doctor', '--skip', 'clock_rate'))
     equal('findings', [found[name] for name in (

@@ -77,7 +77,7 @@ def keys_and_encryption_take_the_same_ways(lab: Lab) -> None:
 
 
 def an_older_relay_downgrades_nothing(lab: Lab) -> None:
-    program = os.path.join(release.programs(release.LAST), 'baton-relay')
+    program = os.path.join(release.programs('0.3.0'), 'baton-relay')
     behind_strict(lab, start_relays(lab, 1, program=program), STREAMS, 'old',
                   SECRET.decode())
 

@@ -91,8 +91,8 @@ def a_stream_of_one_user_has_the_namespaces_ids(lab):
 
 
 def older_nodes_send_the_whole_namespace(lab):
-    older = release.programs(release.LAST)
-    hold = {'compatible_with': release.LAST}
+    older = release.programs('0.3.0')
+    hold = {'compatible_with': '0.3.0'}
     cluster = lab.cluster(size=1, start=False)
     node = cluster.nodes[1].start(**hold)
     relay, client = Gateway(lab, cluster).start(), Relay(cluster)

@@ -218,7 +218,7 @@ def an_older_relay_admits_no_key(lab):
     """web/src/trust/trust.ts knows these relays by their words."""
     cluster = lab.cluster(size=1, compatible_with=release.FIRST)
     for version, words in ((release.FIRST, "isn't taken here"),
-                           (release.LAST, 'a header of JSON')):
+                           ('0.3.0', 'a header of JSON')):
         program = os.path.join(release.programs(version), 'baton-relay')
         relay = Gateway(lab, cluster, version, program=program)
         never_admitted(version, offer(relay.start(), bound()), words)

@@ -7,7 +7,6 @@ import time
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 
-import release
 import ws
 from gateway import SECRET, Gateway, backend_token
 from lab import Cluster, Lab, equal, run, until
@@ -283,7 +282,7 @@ def wrong_requests_are_refused(lab: Lab) -> None:
 
 
 def a_cluster_must_be_upgraded(lab: Lab) -> None:
-    cluster = lab.cluster(size=1, compatible_with=release.LAST)
+    cluster = lab.cluster(size=1, compatible_with='0.3.0')
     relay = ready(Gateway(lab, cluster).start())
     status, answer = relay.post('/v1/revoke', {'user': 'alice'})
     equal('answer', (status, answer['error']), (400, 'UNSUPPORTED'))

@@ -9,12 +9,9 @@ import wire
 from lab import Skip
 
 # The commit of each release that must keep working.
-COMMITS = {'0.1.0': 'd8ca49f', '0.3.0': 'def7b1d'}
+COMMITS = {'0.1.0': 'd8ca49f', '0.3.0': 'def7b1d', '0.4.0': 'e231f8b7'}
 FIRST, *_, LAST = COMMITS
-# Where those commits build each program.
-PROGRAMS = {'batond': 'build/release/node/batond',
-            'baton': 'build/release/client/baton',
-            'baton-relay': 'build/release/relay/baton-relay'}
+PROGRAMS = ('batond', 'baton', 'baton-relay')
 
 
 def must(command, **options):
@@ -30,17 +27,32 @@ def has_commit(commit):
         capture_output=True, check=False).returncode == 0
 
 
+def unpack(commit: str, folder: str, *paths: str) -> None:
+    must(['tar', '-x', '-C', folder],
+         input=must(['git', 'archive', commit, *paths], cwd=wire.ROOT))
+
+
 def build(commit, folder, optimized):
     source = folder + '-source'
     shutil.rmtree(source, ignore_errors=True)
     os.makedirs(os.path.join(source, 'kept'))
-    must(['tar', '-x', '-C', source],
-         input=must(['git', 'archive', commit], cwd=wire.ROOT))
+    unpack(commit, source)
+    # On Debian 12, ./dev has put these sources there.
+    os.mkdir(source + '/build')
+    os.symlink(wire.ROOT + '/build/llhttp', source + '/build/llhttp')
+    command = 'cli' if os.path.isdir(source + '/cli') else 'client'
+    paths = ['build/release/%s/%s' % pair
+             for pair in zip(('node', command, 'relay'), PROGRAMS)]
     # Without optimization it builds in a third of the time. A newer compiler's
     # warnings mustn't fail a source that can't change.
-    must(['scons', '-Q'] + list(PROGRAMS.values()), cwd=source,
-         env=dict(os.environ, CFLAGS='-w' if optimized else '-O0 -g0 -w'))
-    for name, path in PROGRAMS.items():
+    options, flags = [], '-w' if optimized else '-O0 -g0 -w'
+    if command == 'cli' and not optimized:
+        # Since 0.4.0, a variant does both, and links faster.
+        options, flags = ['quick=1'], ''
+        paths = [path.replace('release', 'quick') for path in paths]
+    must(['scons', '-Q', *options, *paths], cwd=source,
+         env=dict(os.environ, CFLAGS=flags))
+    for name, path in zip(PROGRAMS, paths):
         os.rename(os.path.join(source, path), os.path.join(source, 'kept', name))
     shutil.rmtree(folder, ignore_errors=True)
     os.rename(os.path.join(source, 'kept'), folder)

@@ -154,12 +154,12 @@ def refusals(lab):
         lab.baton(cluster, 'member', *wrong, code=1)
 
 
-def in_the_last_release(lab):
+def in_release_0_3(lab):
     """Its nodes can't free a number, so the machine gets a new one."""
     lab.alarms_expected = LOST
     cluster = lab.cluster(start=False)
     for node in cluster:
-        node.programs = release.programs(release.LAST)
+        node.programs = release.programs('0.3.0')
     cluster.start()
     node = cluster.followers()[0]
     number = node.id
@@ -179,4 +179,4 @@ def in_the_last_release(lab):
 
 if __name__ == '__main__':
     run([each_node_under_its_number, a_working_leader_moves,
-         killed_and_wiped_again, refusals, in_the_last_release])
+         killed_and_wiped_again, refusals, in_release_0_3])

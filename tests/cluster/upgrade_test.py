@@ -4,14 +4,16 @@ pass here."""
 import os
 import signal
 import subprocess
+import sys
 import threading
 import time
 
 import release
+import wire
 from any_node_test import answer_of, ask, tabs_in_parts
-from gateway import Gateway
+from gateway import Gateway, backend_token
 from http_guard_test import OLD, put
-from lab import BIN, PATIENCE, Relay, Session, equal, run, until
+from lab import BIN, PATIENCE, Lab, Relay, Session, equal, run, until
 from load import Load
 from tenants import Tenants
 
@@ -20,8 +22,9 @@ GROUP = {'namespace': 'acme', 'group': 'g'}
 # For each release: a command that it doesn't know, and its words for data that
 # a finished upgrade has written.
 NEWER = {'0.1.0': ('put_key', {'group': GROUP, 'key': 'k', 'value': b'v'}),
-         '0.3.0': ('revoke', {'whose': GROUP})}
-TOO_NEW = {'0.1.0': 'format', '0.3.0': 'version'}
+         '0.3.0': ('revoke', {'whose': GROUP}),
+         '0.4.0': ('revoke', {'whose': GROUP, 'lift': True, 'keep_ms': 1})}
+TOO_NEW = {'0.1.0': 'format', '0.3.0': 'version', '0.4.0': 'version'}
 
 
 class Rivals(threading.Thread):
@@ -210,6 +213,9 @@ def http_beside_an_old_leader(lab, version):
         Tenants(lab, cluster)
         cluster.level()
     status, answer = ask(node, '/v1/leader/acme/alice')
+    if version not in ('0.1.0', '0.3.0'):
+        equal('the group has ended with its lease', status, 404)
+        return
     equal('the refusal', (status, answer['error'], answer['leader_http']),
           (503, 'NOT_LEADER', cluster.leader().http))
 
@@ -239,6 +245,21 @@ def relays_change_between_the_rounds(lab, version):
     pass_message(phone, laptop, keep=True)
 
 
+def libraries_and_relays_mix(lab: Lab) -> None:
+    """Python stands for the three libraries, because it needs no build."""
+    cluster = lab.cluster(size=1, compatible_with=release.LAST)
+    old, new = (Gateway(lab, cluster, name) for name in ('old', 'new'))
+    old.program = release.programs(release.LAST) + '/baton-relay'
+    release.unpack(release.COMMITS[release.LAST], lab.folder, 'sdk/python')
+    code = 'import baton\nwith baton.lead("job") as term: print(term.epoch)'
+    epochs = [int(release.must([sys.executable, '-Bc', code], env={
+        'PYTHONPATH': root + '/sdk/python',
+        'BATON_RELAYS': 'http://' + relay.start().address,
+        'BATON_BACKEND_TOKEN': backend_token()}, timeout=60))
+        for root, relay in ((lab.folder, new), (wire.ROOT, old))]
+    assert 0 < epochs[0] < epochs[1], epochs
+
+
 def unknown_release_is_refused(lab):
     node = lab.cluster(size=1, start=False).nodes[1]
     equal('exit code', node.start(compatible_with='0.0.9').process.ended(), 2)
@@ -250,4 +271,4 @@ if __name__ == '__main__':
         + from_each_release(finished_upgrade_is_final)
         + from_each_release(relays_change_between_the_rounds)
         + from_each_release(http_beside_an_old_leader)
-        + [unknown_release_is_refused])
+        + [libraries_and_relays_mix, unknown_release_is_refused])

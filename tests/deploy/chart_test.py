@@ -20,8 +20,8 @@ import ws
 from deploy_test import SLOW, Pod, network, write
 from lab import BIN, clean_environment, equal, free_port, run, until
 
-# Its manifests must take today's as an update.
-RELEASED = 'def7b1d'
+# Their manifests must take today's as an update.
+RELEASED = ('def7b1d', 'e231f8b7')
 KINDS = 'configmap,secret,statefulset,deployment,networkpolicy'
 
 
@@ -277,8 +277,9 @@ def other_values_and_the_manifests_are_accepted(lab):
     for name in chart.NAMES:
         path = 'deploy/kubernetes/' + name
         equal(path, chart.read(ROOT + '/' + path), chart.rendered(name))
-        server.must('git -C %s show %s:%s | kubectl apply --filename -' %
-                    (ROOT, RELEASED, path))
+        for commit in RELEASED:
+            server.must('git -C %s show %s:%s | kubectl apply --filename -' %
+                        (ROOT, commit, path))
     server.must('kubectl apply --validate=strict --filename deploy/kubernetes/')
 
 

@@ -31,7 +31,7 @@ TLS = 'operate/tls.md#'
 UPGRADES = 'operate/upgrades.md#'
 RECOVERY = 'operate/recovery.md#'
 # The last release doesn't know this command.
-NEWER = 'baton revoke kept/nobody'
+NEWER = 'baton revoke kept/nobody --lift'
 
 
 def healthy(site):
