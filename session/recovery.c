@@ -79,6 +79,11 @@ uint64_t registry_recovery_span(const struct registry *r)
     return r->leases_live + 2 * r->sessions_live;
 }
 
+uint32_t registry_node_at(const struct registry *r, uint32_t i)
+{
+    return i < r->nodes_n ? r->nodes[i].node : 0;
+}
+
 void registry_recover(struct registry *r, struct registry_jump jump,
                       struct registry_out *scratch)
 {

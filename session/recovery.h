@@ -17,6 +17,9 @@ struct registry_jump {
  * cluster must not have reached them. */
 uint64_t registry_recovery_span(const struct registry *r);
 
+/* Returns the i-th member that the cluster has seen; 0 after the last. */
+uint32_t registry_node_at(const struct registry *r, uint32_t i);
+
 /* Ends all leases, detaches all sessions with a full grace, vacates all scopes,
  * and forgets all nodes. Cluster time stays. `scratch` gets no result. */
 void registry_recover(struct registry *r, struct registry_jump jump,

@@ -173,8 +173,13 @@ static enum store_found read_identity(int dir_fd, struct store_identity *out,
  * isn't one of them, since it is created after the identity. */
 static bool harmless(const char *name)
 {
-    static const char *const whole[] = {
-        ".", "..", STORE_FILE_ASIDE, STORE_FILE_LOCK, "lost+found", "pid"};
+    static const char *const whole[] = {".",
+                                        "..",
+                                        STORE_FILE_ASIDE,
+                                        STORE_FILE_LOCK,
+                                        STORE_FILE_PENDING,
+                                        "lost+found",
+                                        "pid"};
     static const char *const ends[] = {".conf", ".log", ".pem", ".sock"};
     for (size_t i = 0; i < countof(whole); i++) {
         if (strcmp(name, whole[i]) == 0) {

@@ -37,6 +37,7 @@
 #define STORE_FILE_READERS  "lock.mdb"
 #define STORE_FILE_JOURNAL  "journal"
 #define STORE_FILE_SEAL     "seal"
+#define STORE_FILE_PENDING  "restore.pending" /* node/recovery/pending.h */
 
 struct store_identity {
     uint64_t cluster;

@@ -96,6 +96,8 @@ static void write_head(struct save *s, const Pb__StatusResult *node)
     head.node = node->node;
     head.revision = s->revision;
     head.state_hash = s->m->snapshot->hash;
+    head.config = s->m->snapshot->config;
+    head.config_index = s->m->snapshot->config_index;
     head.saved_ms = (uint64_t)time(NULL) * 1000;
     head.stale = s->stale;
     head.version = node->self->version;

@@ -119,6 +119,8 @@ static void write_head(struct backup_work *w, const Pb__SnapshotChunk *first,
     head.node = (uint32_t)w->config->id;
     head.revision = first->index;
     head.state_hash = first->hash;
+    head.config = first->config;
+    head.config_index = first->config_index;
     head.saved_ms = saved_ms;
     head.version = version;
     part.head = &head;

@@ -107,6 +107,9 @@ static void send_page(struct node *n, const struct saving *to,
     chunk.index = event->checkpoint.pos.index;
     chunk.hash = to->hash;
     chunk.last = event->end;
+    const struct store_checkpoint *offered = node_checkpoint_offered(n);
+    chunk.config = codec_binary(offered->config);
+    chunk.config_index = offered->config_index;
     answer_init(n, &m, to->id);
     m.result_case = PB__CLIENT_MESSAGE__RESULT_SNAPSHOT;
     m.snapshot = &chunk;

@@ -10,6 +10,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "node/recovery/pending.h"
 #include "node/recovery/recovery.h"
 #include "node/recovery/report.h"
 #include "node/recovery/swap.h"
@@ -273,6 +274,10 @@ static int check(struct doctor *d)
             "a recovery was interrupted after it had written its data",
             "Start the node: it finishes the recovery, and logs "
             "the generation.");
+    }
+    if (pending_exists(d->dir_fd)) {
+        return verdict(DOCTOR_UNCHECKED, "a restore of all nodes is unfinished",
+                       "The node doesn't start: " PENDING_ADVICE ".");
     }
     const enum store_found found =
         store_identity_find(d->dir_fd, &d->id, name, sizeof name, &code);

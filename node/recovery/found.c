@@ -12,6 +12,7 @@
 
 #include "host/snapshot/snapshot_place.h"
 #include "node/recovery/meeting.h"
+#include "node/recovery/pending.h"
 #include "node/recovery/rebuild.h"
 #include "node/recovery/recovery.h"
 #include "node/recovery/report.h"
@@ -19,6 +20,7 @@
 #include "node/recovery/settings_line.h"
 #include "node/recovery/swap.h"
 #include "proto/text/utf8.h"
+#include "raft/config.h"
 
 /* A generation is ahead of the clock by its span: about a second at most. */
 #define WAIT_MS_MAX 5000u
@@ -31,8 +33,8 @@ struct founding {
     struct store_look look;
     struct snapshot_summary snapshot;
     struct rebuild rebuild;
-    struct meeting_terms terms;
-    struct settings_line line; /* only with --together */
+    struct meeting_result result; /* without --together, only the time */
+    struct settings_line line;    /* only with --together */
     char old[SWAP_OLD_BYTES];
 };
 
@@ -126,7 +128,9 @@ static bool lock_dir(struct founding *f)
                                 ": stop the node first",
                                 f->dir, pid);
     }
-    if (swap_is_pending(f->dir_fd)) {
+    /* The operator repeats a restore on all nodes, however far each came. */
+    if (swap_is_pending(f->dir_fd) &&
+        (!f->request.together || swap_finish(f->dir_fd, f->old) != 0)) {
         return refuse("%s has a recovery that was interrupted at its end: "
                       "start the node, which finishes it",
                       f->dir);
@@ -330,11 +334,11 @@ static void describe_source(struct founding *f)
 static void describe_result(const struct founding *f)
 {
     const struct config *c = &f->request.config;
-    char members[64];
-    (void)snprintf(members, sizeof members,
-                   f->request.together ? "the %u nodes in `peers`"
-                                       : "only node %u",
-                   f->request.together ? c->members_n : (uint32_t)c->id);
+    char members[64] = "the nodes that run this command";
+    if (!f->request.together) {
+        (void)snprintf(members, sizeof members, "only node %u",
+                       (uint32_t)c->id);
+    }
     report_line("result",
                 "A new cluster \"%s\" with %s. All leases end, and each baton "
                 "gets a new epoch. The old cluster's nodes can never rejoin "
@@ -382,35 +386,19 @@ static bool confirm(struct founding *f)
 
 /* --- the new cluster ------------------------------------------------------ */
 
-static bool meet(struct founding *f)
-{
-    char error[MEETING_ERROR_BYTES];
-    f->terms = (struct meeting_terms){.generation = f->rebuild.generation,
-                                      .wall_ms = report_now_ms()};
-    if (!f->request.together) {
-        return true;
-    }
-    if (!meeting_hold(&f->request.config, f->snapshot.sha256, &f->terms,
-                      error)) {
-        return refuse("%s; nothing was changed", error);
-    }
-    ASSERT(f->terms.generation >= f->rebuild.generation);
-    f->rebuild.generation = f->terms.generation;
-    return true;
-}
-
 static bool write_seed(struct founding *f)
 {
     char dir[CONFIG_PATH_BYTES + sizeof SWAP_NEW + 1];
     const struct config *c = &f->request.config;
     const struct seed_founders founders = {
-        c->members, f->request.together ? c->members_n : 0, f->terms.agreed};
+        f->result.members, f->result.founders.n, f->result.terms.agreed,
+        f->result.learners};
     const struct rebuild_target to = {.dir = dir,
                                       .keys = &c->data_keys,
                                       .name_id = config_name_id(c),
                                       .self = config_self(c),
                                       .founders = founders,
-                                      .now_ms = f->terms.wall_ms};
+                                      .now_ms = f->result.terms.wall_ms};
     (void)snprintf(dir, sizeof dir, "%s/" SWAP_NEW, c->data);
     const char *error = rebuild_write(&f->rebuild, &to);
     return error == NULL || refuse("%s; nothing was changed", error);
@@ -427,19 +415,29 @@ static void wait_for_clock(const struct founding *f)
     }
 }
 
+static bool check_written(const struct founding *f, int rc)
+{
+    return rc == 0 || refuse("%s can't be written: %s", f->dir, strerror(rc));
+}
+
+/* Writes the new data beside the old. */
+static bool prepare(struct founding *f)
+{
+    return check_written(f, swap_begin(f->dir_fd)) && write_seed(f);
+}
+
+static void discard(const struct founding *f)
+{
+    if (swap_abandon(f->dir_fd) != 0) {
+        (void)refuse("delete %s/" SWAP_UNFINISHED, f->dir);
+    }
+}
+
 static bool replace(struct founding *f)
 {
-    int rc = swap_begin(f->dir_fd);
-    if (rc != 0) {
-        return refuse("%s can't be written: %s", f->dir, strerror(rc));
-    }
-    if (!write_seed(f)) {
-        rc = swap_abandon(f->dir_fd);
-        return rc != 0 && refuse("delete %s/" SWAP_UNFINISHED, f->dir);
-    }
     store_look_close(&f->look);
     wait_for_clock(f);
-    rc = swap_commit(f->dir_fd);
+    int rc = swap_commit(f->dir_fd);
     rc = rc != 0 ? rc : swap_finish(f->dir_fd, f->old);
     return rc == 0 || refuse("%s can't be written: %s; batond doctor says how "
                              "to continue",
@@ -464,6 +462,90 @@ static void say_next(const struct founding *f)
         (void)printf("4. Delete %s/%s, which has the old files.\n", f->dir,
                      f->old);
     }
+}
+
+static bool found_alone(struct founding *f)
+{
+    f->result.terms.wall_ms = report_now_ms();
+    if (!prepare(f)) {
+        discard(f);
+        return false;
+    }
+    return replace(f);
+}
+
+/* --- with the other nodes ------------------------------------------------- */
+
+/* Returns true if the node may start again as long as it isn't prepared. One
+ * without data could found a cluster. One that joined after the snapshot may be
+ * unknown to the others, which then don't wait for it. */
+static bool find_members(struct founding *f, struct old_members *out)
+{
+    const struct rebuild *b = &f->rebuild;
+    struct old_members own;
+    if (b->source.file >= 0 && is_of_our_name(f, f->snapshot.cluster)) {
+        old_members_of_snapshot(&b->source, b->replica.registry, out);
+    }
+    if (!f->id.initialised ||
+        !old_members_of_data(f->dir, &f->id, b->source.keys, &own)) {
+        return false;
+    }
+    const bool known = config_has(&out->config, (raft_id)f->request.config.id);
+    (void)old_members_merge(out, &own);
+    return known || !old_members_changed(&own);
+}
+
+static enum meeting_outcome attempt(struct founding *f, struct meeting *m)
+{
+    const bool was_pending = pending_exists(f->dir_fd);
+    enum meeting_outcome outcome = MEETING_ABORTED;
+    if (!meeting_agree(m, &f->result)) {
+        return outcome;
+    }
+    f->rebuild.generation = f->result.terms.generation;
+    if (prepare(f) &&
+        check_written(f, pending_write(f->dir_fd, &f->result.founders))) {
+        outcome = meeting_commit(m);
+    } else {
+        meeting_abort(m);
+    }
+    if (outcome == MEETING_ABORTED && !was_pending) {
+        (void)check_written(f, pending_remove(f->dir_fd));
+    }
+    return outcome;
+}
+
+static bool found_together(struct founding *f)
+{
+    char error[MEETING_ERROR_BYTES];
+    struct meeting_options o = {
+        .config = &f->request.config,
+        .sha256 = f->snapshot.sha256,
+        .offer = {f->rebuild.generation, report_now_ms(), 0},
+        .earlier = pending_founders(f->dir_fd),
+        .without = f->request.without};
+    if (!find_members(f, &o.old) &&
+        !check_written(f, pending_write(f->dir_fd, &o.earlier))) {
+        return false;
+    }
+    struct meeting *m = meeting_open(&o, error);
+    enum meeting_outcome outcome = MEETING_ABORTED;
+    if (m != NULL) {
+        do {
+            outcome = attempt(f, m);
+        } while (outcome == MEETING_REPEAT);
+        meeting_close(m);
+    }
+    if (outcome == MEETING_COMMITTED) {
+        ASSERT(f->rebuild.generation >= o.offer.generation);
+        return replace(f);
+    }
+    discard(f);
+    return refuse(
+        "%s; nothing was changed%s", error,
+        pending_exists(f->dir_fd)
+            ? " in this node's data, but it doesn't start now: " PENDING_ADVICE
+            : ": correct that, and run the command again on all nodes");
 }
 
 static void finish_together(struct founding *f)
@@ -502,21 +584,19 @@ int recovery_found(const struct settings_source *source)
         settings_line_open(&f.line, &f.request.config);
     }
     /* The clock is read again after the question, which may take long. */
-    const bool met = load(&f) && confirm(&f) && choose(&f) && meet(&f);
-    const bool done = met && replace(&f);
+    const bool done =
+        load(&f) && confirm(&f) && choose(&f) &&
+        (f.request.together ? found_together(&f) : found_alone(&f));
     if (done && f.request.together) {
         finish_together(&f);
     } else if (done) {
         say_next(&f);
-    } else if (met && f.request.together) {
-        (void)refuse("the other nodes may have been restored: start none, and "
-                     "run the command again on all nodes");
     }
     replica_fini(&f.rebuild.replica);
     store_look_close(&f.look);
     if (f.request.together) {
         (void)fflush(NULL);
-        _exit(done ? 0 : 1); /* see meeting_hold() */
+        _exit(done ? 0 : 1); /* see meeting_open() */
     }
     return done ? 0 : 1;
 }

@@ -9,6 +9,7 @@
 #include "host/clock.h"
 #include "node/recovery/jump.h"
 #include "node/recovery/report.h"
+#include "raft/config.h"
 #include "store/store_identity.h"
 #include "transport/hello.h"
 
@@ -20,8 +21,17 @@
 /* Commands that start together have met by then, and print nothing. */
 #define QUIET_MS     1000u
 #define TROUBLES_MAX 12u
-#define OFFER_BYTES  1024u
-#define ARENA_BYTES  16384u
+/* Nodes that we don't wait for have this long to call; they dial each second.
+ */
+#define LISTEN_MS 3000u
+/* A commit waits this long for nodes that may not know of it. */
+#define COMMIT_MS 10000u
+/* A node that doesn't answer for this long is dialled at its next address. */
+#define SEEK_MS       3000u
+#define ADDRESSES_MAX 8u
+#define ATTENDEES_MAX TRANSPORT_PEERS_MAX
+#define LIST_BYTES    (ATTENDEES_MAX * 20)
+#define OFFER_BYTES   (3 * CONFIG_BYTES_MAX)
 
 struct attendee {
     raft_id id;
@@ -29,19 +39,30 @@ struct attendee {
     bool told; /* it was sent our present state */
     bool heard;
     struct meeting_terms terms; /* its offer, and what it has agreed to */
+    bool refuses, prepared, committed; /* as in RestoreOffer */
+    struct node_member member;         /* by its own settings */
+    /* From our settings, other nodes and the old members. Any may be outdated.
+     */
+    char addresses[ADDRESSES_MAX][NODE_ADDRESS_BYTES];
+    uint32_t addresses_n;
+    uint32_t dialled;
+    uint64_t dialled_ms; /* or when it was last up */
 };
 
 struct meeting {
-    const struct config *config;
-    const char *sha256;
+    struct meeting_options o;
     struct transport *transport;
-    struct attendee all[RAFT_NODES_MAX]; /* by id, with ourselves */
-    uint32_t ids[RAFT_NODES_MAX];
+    struct attendee all[ATTENDEES_MAX];
     uint32_t n;
     struct attendee *self;
-    char *error; /* not empty: we refuse */
-    uint64_t until_ms;
-    uint64_t printed; /* hash of the last list of missing nodes */
+    struct raft_nodes peers;
+    /* Not empty: we have agreed with these nodes, and ignore all others. */
+    struct raft_nodes founders;
+    bool outdated;     /* a founder has left that agreement */
+    uint64_t began_ms; /* of the present step */
+    char *error;       /* not empty: we refuse */
+    uint64_t until_ms; /* of linger() */
+    uint64_t printed;  /* hash of the last list of missing nodes */
     uint64_t troubles[TROUBLES_MAX]; /* hashes of printed lines */
     uint32_t troubles_n;
 };
@@ -57,7 +78,7 @@ __attribute__((format(printf, 2, 3))) static void
 refuse(struct meeting *m, const char *format, ...)
 {
     va_list args;
-    if (m->error[0] != '\0') {
+    if (m->error[0] != '\0' || m->self->committed) {
         return;
     }
     va_start(args, format);
@@ -67,23 +88,144 @@ refuse(struct meeting *m, const char *format, ...)
     tell_again(m);
 }
 
+/* --- the attendees -------------------------------------------------------- */
+
+static struct attendee *find(struct meeting *m, raft_id id)
+{
+    for (uint32_t i = 0; i < m->n; i++) {
+        if (m->all[i].id == id) {
+            return &m->all[i];
+        }
+    }
+    return NULL;
+}
+
+/* `address` may be empty. */
+static void invite(struct meeting *m, raft_id id, const char *address)
+{
+    struct attendee *a = find(m, id);
+    if (a == NULL && m->n == ATTENDEES_MAX) {
+        refuse(m, "the settings name too many nodes: correct `peers`");
+        return;
+    }
+    if (a == NULL) {
+        a = &m->all[m->n++];
+        a->id = a->member.id = id;
+    }
+    bool skip = address[0] == '\0' || a->addresses_n == ADDRESSES_MAX;
+    for (uint32_t i = 0; i < a->addresses_n; i++) {
+        skip = skip || strcmp(a->addresses[i], address) == 0;
+    }
+    if (!skip) {
+        a->dialled_ms = a->addresses_n == 0 ? host_now_ms() : a->dialled_ms;
+        (void)snprintf(a->addresses[a->addresses_n++], NODE_ADDRESS_BYTES, "%s",
+                       address);
+    }
+}
+
+static void invite_members(struct meeting *m)
+{
+    const struct old_members *old = &m->o.old;
+    raft_id ids[3 * RAFT_NODES_MAX];
+    const uint32_t n = config_members(&old->config, ids);
+    for (uint32_t i = 0; i < n; i++) {
+        invite(m, ids[i], "");
+    }
+    /* An address in `peers` is the operator's choice. */
+    for (uint32_t i = 0; i < old->addresses_n; i++) {
+        const struct node_member *one = &old->addresses[i];
+        if (old_members_changed(old) && !nodes_has(&m->peers, one->id) &&
+            !nodes_has(&m->o.without, one->id)) {
+            invite(m, one->id, one->peer);
+        }
+    }
+}
+
+static void dial(struct meeting *m)
+{
+    struct transport_peer peers[ATTENDEES_MAX];
+    const uint64_t now_ms = host_now_ms();
+    size_t n = 0;
+    for (uint32_t i = 0; i < m->n; i++) {
+        struct attendee *a = &m->all[i];
+        if (a == m->self || a->addresses_n == 0) {
+            continue;
+        }
+        if (a->up || m->founders.n > 0) {
+            a->dialled_ms = now_ms;
+        } else if (now_ms >= a->dialled_ms + SEEK_MS) {
+            a->dialled = (a->dialled + 1) % a->addresses_n;
+            a->dialled_ms = now_ms;
+        }
+        peers[n].node = a->id;
+        memcpy(peers[n++].address, a->addresses[a->dialled],
+               NODE_ADDRESS_BYTES);
+    }
+    transport_set_peers(m->transport, peers, n);
+}
+
+static bool is_present(const struct meeting *m, const struct attendee *a)
+{
+    return a == m->self || (a->heard && a->up);
+}
+
+static struct raft_nodes present(const struct meeting *m)
+{
+    struct raft_nodes nodes = {.n = 0};
+    for (uint32_t i = 0; i < m->n; i++) {
+        if (is_present(m, &m->all[i])) {
+            (void)old_members_insert(&nodes, m->all[i].id);
+        }
+    }
+    return nodes;
+}
+
+static bool is_missing(const struct meeting *m, const struct attendee *a)
+{
+    const struct attendance now = {m->peers, present(m)};
+    return !nodes_has(&now.present, a->id) &&
+           !nodes_has(&m->o.without, a->id) &&
+           (a->heard || nodes_has(&m->o.earlier, a->id) ||
+            old_members_need(&m->o.old, &now, a->id));
+}
+
+static bool is_complete(const struct meeting *m)
+{
+    for (uint32_t i = 0; i < m->n; i++) {
+        if (is_missing(m, &m->all[i])) {
+            return false;
+        }
+    }
+    /* A node's data names all members, unless a wiped node has founded a
+     * cluster alone. */
+    return (m->o.old.from_data && m->n > 1 && present(m).n == m->n) ||
+           host_now_ms() >= m->began_ms + LISTEN_MS;
+}
+
+static bool is_founder(const struct meeting *m, const struct attendee *a)
+{
+    return nodes_has(&m->founders, a->id);
+}
+
+static bool shares_our_hash(const struct meeting *m, const struct attendee *a)
+{
+    return a->terms.agreed != 0 && a->terms.agreed == m->self->terms.agreed;
+}
+
 /* --- offers --------------------------------------------------------------- */
 
 static void judge(struct meeting *m, raft_id from, const Pb__RestoreOffer *o)
 {
+    const char *sha256 = m->o.sha256;
     const uint64_t now_ms = report_now_ms();
     const uint64_t apart_ms =
         max_u64(now_ms, o->now_ms) - min_u64(now_ms, o->now_ms);
-    if (strcmp(o->sha256, m->sha256) != 0) {
+    if (strcmp(o->sha256, sha256) != 0) {
         refuse(m,
                "node %u restores another snapshot (SHA-256 %.16s) than this "
                "node (%.16s): copy one file to all nodes",
                from, o->sha256[0] != '\0' ? o->sha256 : "none",
-               m->sha256[0] != '\0' ? m->sha256 : "none");
-    } else if (o->n_voters != m->n ||
-               memcmp(o->voters, m->ids, m->n * sizeof m->ids[0]) != 0) {
-        refuse(m, "node %u has other nodes in `peers`: give all the same",
-               from);
+               sha256[0] != '\0' ? sha256 : "none");
     } else if (strcmp(o->version, BATON_VERSION) != 0) {
         refuse(m, "node %u has version %.64s, and this node %s: install one",
                from, o->version, BATON_VERSION);
@@ -92,31 +234,68 @@ static void judge(struct meeting *m, raft_id from, const Pb__RestoreOffer *o)
                "the clocks of node %u and this node differ by %llu s, and new "
                "epochs follow from them: set them",
                from, (unsigned long long)(apart_ms / 1000));
-    } else if (o->refuses) {
-        refuse(m, "node %u refuses: see the output of its command", from);
     }
+}
+
+static void learn(struct meeting *m, struct attendee *from,
+                  const Pb__RestoreOffer *o)
+{
+    struct old_members theirs;
+    for (size_t i = 0; i < o->n_reached; i++) {
+        invite(m, o->reached[i]->node, o->reached[i]->peer);
+        if (o->reached[i]->node == from->id) {
+            from->member = old_members_address(o->reached[i]);
+        }
+    }
+    if (!old_members_decode(codec_bytes(o->config), o->config_index, &theirs)) {
+        return;
+    }
+    theirs.from_data = o->config_from_data;
+    if (old_members_merge(&m->o.old, &theirs)) {
+        invite_members(m);
+        tell_again(m);
+    }
+}
+
+static void take_offer(struct meeting *m, struct attendee *a,
+                       const Pb__RestoreOffer *o)
+{
+    const bool is_new = !a->heard || o->wall_ms != a->terms.wall_ms;
+    const bool is_late = m->founders.n > 0 && !is_founder(m, a);
+    /* Later frames may have waited while we wrote, so their clock is old. */
+    if (is_new && !is_late) {
+        judge(m, a->id, o);
+    }
+    if (o->refuses && !is_late) {
+        refuse(m, "node %u refuses: see the output of its command", a->id);
+    }
+    learn(m, a, o);
+    a->heard = true;
+    a->terms = (struct meeting_terms){o->generation, o->wall_ms, o->agreed};
+    a->refuses = o->refuses;
+    a->prepared = o->prepared;
+    a->committed = o->committed;
+    m->outdated |= is_founder(m, a) &&
+                   (is_new || (o->agreed != 0 && !shares_our_hash(m, a)));
 }
 
 static void take_frame(struct meeting *m, struct attendee *a, struct bytes body)
 {
-    uint8_t memory[ARENA_BYTES];
+    uint8_t memory[2 * OFFER_BYTES];
     struct arena arena;
     arena_init(&arena, memory, sizeof memory);
     const Pb__PeerFrame *frame = codec_decode_peer(body, &arena);
-    const Pb__RestoreOffer *o = frame != NULL ? frame->restore : NULL;
-    if (o != NULL) {
-        judge(m, a->id, o);
-        a->heard = true;
-        a->terms = (struct meeting_terms){o->generation, o->wall_ms, o->agreed};
+    if (frame != NULL && frame->restore != NULL) {
+        take_offer(m, a, frame->restore);
     }
 }
 
 static void take(struct meeting *m, const struct transport_input *input)
 {
-    struct attendee *a = NULL;
-    for (uint32_t i = 0; i < m->n; i++) {
-        a = m->all[i].id == input->node ? &m->all[i] : a;
+    if (input->type == TRANSPORT_PEER_FRAME) {
+        invite(m, input->node, "");
     }
+    struct attendee *a = find(m, input->node);
     if (a == NULL || a == m->self) {
         return;
     }
@@ -124,59 +303,94 @@ static void take(struct meeting *m, const struct transport_input *input)
         take_frame(m, a, input->body);
     } else if (input->type == TRANSPORT_PEER_UP) {
         a->up = true;
-        a->told = false;
+        tell_again(m);
     } else if (input->type == TRANSPORT_PEER_DOWN) {
         a->up = false;
     }
 }
 
-/* A command that ends before it has agreed takes its offer along. */
-static bool is_present(const struct meeting *m, const struct attendee *a)
+/* The cluster that the present nodes would found. */
+static void combine(struct meeting *m, struct meeting_result *out)
 {
-    return a == m->self || (a->heard && (a->up || a->terms.agreed != 0));
-}
-
-/* `agreed` is 0 while an offer is missing. */
-static struct meeting_terms combine(const struct meeting *m)
-{
-    struct meeting_terms out = {0, 0, 0};
-    uint64_t hash = XXH3_64bits(m->sha256, strlen(m->sha256));
-    for (uint32_t i = 0; i < m->n; i++) {
-        const struct attendee *a = &m->all[i];
-        const uint64_t offer[] = {a->id, a->terms.generation, a->terms.wall_ms};
-        if (!is_present(m, a) || m->error[0] != '\0') {
-            return out;
-        }
+    uint64_t hash = XXH3_64bits(m->o.sha256, strlen(m->o.sha256));
+    struct meeting_terms *terms = &out->terms;
+    *out = (struct meeting_result){.founders = present(m)};
+    for (uint32_t i = 0; i < out->founders.n; i++) {
+        const struct attendee *a = find(m, out->founders.ids[i]);
+        ASSERT(a != NULL);
+        const bool learns = nodes_has(&m->o.old.config.learners, a->id);
+        const uint64_t offer[] = {a->id, a->terms.generation, a->terms.wall_ms,
+                                  learns};
         hash = XXH3_64bits_withSeed(offer, sizeof offer, hash);
-        out.generation = max_u64(out.generation, a->terms.generation);
-        out.wall_ms = max_u64(out.wall_ms, a->terms.wall_ms);
+        terms->generation = max_u64(terms->generation, a->terms.generation);
+        terms->wall_ms = max_u64(terms->wall_ms, a->terms.wall_ms);
+        out->members[i] = a->member;
+        memcpy(out->members[i].peer, a->addresses[a->dialled],
+               NODE_ADDRESS_BYTES);
+        if (learns) {
+            out->learners.ids[out->learners.n++] = a->id;
+        }
     }
-    out.agreed = hash | 1;
-    return out;
+    if (out->learners.n == out->founders.n) {
+        out->learners.n = 0; /* a cluster needs a voter */
+    }
+    terms->agreed = hash | 1;
 }
 
-static void tell(struct meeting *m)
+static size_t encode_old_members(const struct old_members *old,
+                                 uint8_t out[CONFIG_BYTES_MAX])
 {
-    uint8_t body[OFFER_BYTES];
+    uint8_t memory[CONFIG_BYTES_MAX];
+    struct arena scratch;
+    const struct wire_members with = {old->addresses, old->addresses_n, 0};
+    arena_init(&scratch, memory, sizeof memory);
+    return wire_config(&old->config, with, out, CONFIG_BYTES_MAX, &scratch);
+}
+
+static size_t encode_offer(struct meeting *m, uint8_t out[OFFER_BYTES])
+{
     char version[] = BATON_VERSION;
+    uint8_t config[CONFIG_BYTES_MAX];
+    Pb__Member members[ATTENDEES_MAX];
+    Pb__Member *reached[ATTENDEES_MAX];
     Pb__RestoreOffer offer = PB__RESTORE_OFFER__INIT;
     Pb__PeerFrame frame = PB__PEER_FRAME__INIT;
-    if (combine(m).agreed != m->self->terms.agreed) {
-        m->self->terms.agreed = combine(m).agreed;
-        tell_again(m);
+    for (uint32_t i = 0; i < m->n; i++) {
+        struct attendee *a = &m->all[i];
+        if (a == m->self || a->up) {
+            pb__member__init(&members[i]);
+            members[i].node = a->id;
+            members[i].peer = a->addresses[a->dialled];
+            members[i].client = a->member.client;
+            members[i].http = a->member.http;
+            reached[offer.n_reached++] = &members[i];
+        }
     }
-    offer.sha256 = (char *)(uintptr_t)m->sha256; /* encoding only reads it */
+    offer.reached = reached;
+    offer.sha256 = (char *)(uintptr_t)m->o.sha256; /* encoding only reads it */
     offer.version = version;
-    offer.voters = m->ids;
-    offer.n_voters = m->n;
+    offer.voters = m->peers.ids;
+    offer.n_voters = m->peers.n;
     offer.generation = m->self->terms.generation;
     offer.wall_ms = m->self->terms.wall_ms;
     offer.now_ms = report_now_ms();
     offer.agreed = m->self->terms.agreed;
     offer.refuses = m->error[0] != '\0';
+    offer.prepared = m->self->prepared;
+    offer.committed = m->self->committed;
+    offer.config.data = config;
+    offer.config.len = encode_old_members(&m->o.old, config);
+    offer.config_index = m->o.old.config.index;
+    offer.config_from_data = m->o.old.from_data;
     frame.version = PROTOCOL_VERSION;
     frame.restore = &offer;
-    const size_t n = codec_encode(&frame.base, body, sizeof body);
+    return codec_encode(&frame.base, out, (size_t)OFFER_BYTES);
+}
+
+static void tell(struct meeting *m)
+{
+    uint8_t body[OFFER_BYTES];
+    const size_t n = encode_offer(m, body);
     ASSERT(n > 0);
     for (uint32_t i = 0; i < m->n; i++) {
         struct attendee *a = &m->all[i];
@@ -188,47 +402,78 @@ static void tell(struct meeting *m)
     transport_flush(m->transport);
 }
 
-static bool is_over(const struct meeting *m)
+/* True if the present step can't end because of this node. */
+static bool is_awaited(const struct meeting *m, const struct attendee *a)
 {
-    const bool refuses = m->error[0] != '\0';
-    bool over = refuses || m->self->terms.agreed != 0;
-    for (uint32_t i = 0; i < m->n; i++) {
-        const struct attendee *a = &m->all[i];
-        if (a != m->self && refuses) {
-            over = over && a->told;
-        } else if (a != m->self) {
-            over = over && a->terms.agreed == m->self->terms.agreed &&
-                   (a->told || !a->up);
-        }
+    if (m->error[0] != '\0') {
+        return a != m->self && !a->told && !a->refuses;
     }
-    return over;
+    if (m->founders.n == 0) {
+        return is_missing(m, a) || (m->self->terms.agreed != 0 &&
+                                    is_present(m, a) && !shares_our_hash(m, a));
+    }
+    const bool done = m->self->committed ? a->committed : a->prepared;
+    return is_founder(m, a) && !(done && shares_our_hash(m, a));
+}
+
+static bool awaits_any(const struct meeting *m)
+{
+    bool any = false;
+    for (uint32_t i = 0; i < m->n; i++) {
+        any = any || is_awaited(m, &m->all[i]);
+    }
+    return any;
 }
 
 /* --- for the operator ----------------------------------------------------- */
 
-static void list_missing(const struct meeting *m, char *out, size_t out_bytes)
+/* Returns `out`, with the nodes for which `counts` is true. */
+static const char *list(const struct meeting *m,
+                        bool (*counts)(const struct meeting *m,
+                                       const struct attendee *a),
+                        char out[LIST_BYTES])
 {
     size_t n = 0;
     out[0] = '\0';
     for (uint32_t i = 0; i < m->n; i++) {
-        if (!is_present(m, &m->all[i])) {
-            n += (size_t)snprintf(out + n, out_bytes - n, "%snode %u",
+        if (counts(m, &m->all[i])) {
+            n += (size_t)snprintf(out + n, (size_t)LIST_BYTES - n, "%snode %u",
                                   n > 0 ? ", " : "", m->all[i].id);
         }
     }
+    return out;
 }
 
 static void print_missing(struct meeting *m)
 {
-    char missing[RAFT_NODES_MAX * 20];
-    list_missing(m, missing, sizeof missing);
-    const uint64_t hash = XXH3_64bits(missing, strlen(missing));
-    if (missing[0] != '\0' && hash != m->printed && m->error[0] == '\0') {
+    char nodes[LIST_BYTES];
+    const char *advice = "stop batond there, and run the same command. If a "
+                         "node is gone for good, "
+                         "press Ctrl-C, and add --without NODE on all others";
+    if (m->founders.n > 0 || list(m, is_missing, nodes)[0] == '\0') {
+        (void)list(m, is_awaited, nodes);
+        advice = "see the command's output there. If it was interrupted, run "
+                 "it again";
+    }
+    const uint64_t hash = XXH3_64bits(nodes, strlen(nodes)) + strlen(advice);
+    if (nodes[0] != '\0' && hash != m->printed) {
         m->printed = hash;
-        report_line("waiting",
-                    "for %s: stop batond there, and run the same command. "
-                    "Until then, Ctrl-C changes nothing.",
-                    missing);
+        report_line("waiting", "for %s: %s.", nodes, advice);
+    }
+}
+
+static bool is_left_out(const struct meeting *m, const struct attendee *a)
+{
+    return !is_founder(m, a);
+}
+
+static void print_founders(const struct meeting *m)
+{
+    char nodes[LIST_BYTES];
+    report_line("members", "%s", list(m, is_founder, nodes));
+    if (list(m, is_left_out, nodes)[0] != '\0') {
+        report_line("left out", "%s: never start these with their old data.",
+                    nodes);
     }
 }
 
@@ -270,10 +515,9 @@ static bool read_secret(const char *path, struct hello_secret *out, char *error)
 
 static bool open_transport(struct meeting *m)
 {
-    const struct config *c = m->config;
+    const struct config *c = m->o.config;
     struct hello_secret secret = {.n = 0};
     struct hello_secret other = {.n = 0};
-    struct transport_peer peers[RAFT_NODES_MAX];
     uint64_t incarnation = 0;
     if (!read_secret(c->secret_file, &secret, m->error) ||
         !read_secret(c->other_secret_file, &other, m->error)) {
@@ -297,63 +541,141 @@ static bool open_transport(struct meeting *m)
         .log_arg = m,
     };
     m->transport = transport_open(&o, m->error, MEETING_ERROR_BYTES);
-    for (uint32_t i = 0; i < c->members_n; i++) {
-        peers[i].node = c->members[i].id;
-        memcpy(peers[i].address, c->members[i].peer, sizeof peers[i].address);
-    }
-    if (m->transport != NULL) {
-        transport_set_peers(m->transport, peers, c->members_n);
-    }
     return m->transport != NULL;
 }
 
-static void invite(struct meeting *m, struct meeting_terms own)
+struct meeting *meeting_open(const struct meeting_options *options,
+                             char error[MEETING_ERROR_BYTES])
 {
-    const struct config *c = m->config;
-    m->n = c->members_n;
-    for (uint32_t i = 0; i < m->n; i++) {
-        uint32_t at = 0;
-        for (uint32_t j = 0; j < m->n; j++) {
-            at += c->members[j].id < c->members[i].id;
-        }
-        m->ids[at] = m->all[at].id = c->members[i].id;
-        m->self = c->members[i].id == c->id ? &m->all[at] : m->self;
+    const struct config *c = options->config;
+    struct meeting *m = calloc(1, sizeof *m);
+    ASSERT(m != NULL);
+    m->o = *options;
+    m->error = error;
+    error[0] = '\0';
+    m->self = &m->all[0];
+    for (uint32_t i = 0; i < c->members_n; i++) {
+        invite(m, c->members[i].id, c->members[i].peer);
+        (void)old_members_insert(&m->peers, c->members[i].id);
+        m->self = c->members[i].id == c->id ? &m->all[i] : m->self;
     }
-    ASSERT(m->self != NULL);
-    m->self->terms = (struct meeting_terms){own.generation, own.wall_ms, 0};
+    m->self->terms = options->offer;
+    m->self->member = *config_self(c);
+    for (uint32_t i = 0; i < options->earlier.n; i++) {
+        invite(m, options->earlier.ids[i], "");
+    }
+    invite_members(m);
+    (void)signal(SIGPIPE, SIG_IGN);
+    if (!open_transport(m)) {
+        free(m);
+        return NULL;
+    }
+    return m;
 }
 
-bool meeting_hold(const struct config *c, const char *sha256,
-                  struct meeting_terms *terms, char error[MEETING_ERROR_BYTES])
+static void exchange(struct meeting *m)
 {
-    const uint64_t began_ms = host_now_ms();
-    struct meeting m = {.config = c,
-                        .sha256 = sha256,
-                        .error = error,
-                        .until_ms = began_ms + WAIT_MINUTES * 60000ull};
     struct transport_input input;
-    char missing[RAFT_NODES_MAX * 20];
-    error[0] = '\0';
-    invite(&m, *terms);
-    (void)signal(SIGPIPE, SIG_IGN);
-    if (!open_transport(&m)) {
-        return false;
+    dial(m);
+    tell(m);
+    transport_wait(m->transport, LOOK_MS);
+    while (transport_next(m->transport, &input)) {
+        take(m, &input);
     }
-    for (tell(&m); !is_over(&m) && host_now_ms() < m.until_ms; tell(&m)) {
-        transport_wait(m.transport, LOOK_MS);
-        while (transport_next(m.transport, &input)) {
-            take(&m, &input);
+}
+
+static void begin_step(struct meeting *m)
+{
+    m->began_ms = host_now_ms();
+    m->printed = 0;
+    tell_again(m);
+}
+
+static void wait_once(struct meeting *m)
+{
+    char nodes[LIST_BYTES];
+    const uint64_t waited_ms = host_now_ms() - m->began_ms;
+    if (waited_ms >= WAIT_MINUTES * 60000ull) {
+        refuse(m, "%s didn't take part within %u minutes",
+               list(m, is_awaited, nodes), WAIT_MINUTES);
+    } else if (waited_ms >= QUIET_MS) {
+        print_missing(m);
+    }
+    exchange(m);
+}
+
+/* Lets the others learn of our refusal or commit. */
+static void linger(struct meeting *m)
+{
+    while (awaits_any(m) && host_now_ms() < m->until_ms) {
+        exchange(m);
+    }
+    tell(m);
+}
+
+bool meeting_agree(struct meeting *m, struct meeting_result *out)
+{
+    m->founders.n = 0;
+    m->outdated = m->self->prepared = false;
+    m->self->terms.agreed = 0;
+    for (begin_step(m); m->error[0] == '\0'; wait_once(m)) {
+        combine(m, out);
+        const uint64_t agreed = is_complete(m) ? out->terms.agreed : 0;
+        if (agreed != m->self->terms.agreed) {
+            m->self->terms.agreed = agreed;
+            tell_again(m);
         }
-        if (host_now_ms() >= began_ms + QUIET_MS) {
-            print_missing(&m);
+        if (agreed != 0 && !awaits_any(m)) {
+            m->founders = out->founders;
+            tell(m);
+            return true;
         }
     }
-    if (!is_over(&m)) {
-        list_missing(&m, missing, sizeof missing);
-        refuse(&m, "%s didn't take part within %u minutes",
-               missing[0] != '\0' ? missing : "a node", WAIT_MINUTES);
+    linger(m);
+    return false;
+}
+
+enum meeting_outcome meeting_commit(struct meeting *m)
+{
+    ASSERT(m->founders.n > 0);
+    m->self->prepared = true;
+    for (begin_step(m);; wait_once(m)) {
+        bool committed = m->error[0] == '\0' && !awaits_any(m);
+        bool aborted = false;
+        for (uint32_t i = 0; i < m->n; i++) {
+            const struct attendee *a = &m->all[i];
+            committed |= shares_our_hash(m, a) && a->committed;
+            aborted |= shares_our_hash(m, a) && a->refuses && !a->prepared;
+        }
+        if (committed) {
+            break;
+        }
+        if (m->error[0] != '\0') {
+            linger(m);
+            return aborted ? MEETING_ABORTED : MEETING_UNKNOWN;
+        }
+        if (m->outdated) {
+            return MEETING_REPEAT;
+        }
     }
-    transport_close(m.transport, CLOSE_MS);
-    *terms = combine(&m);
-    return error[0] == '\0';
+    m->error[0] = '\0';
+    m->self->committed = true;
+    m->until_ms = host_now_ms() + COMMIT_MS;
+    tell_again(m);
+    linger(m);
+    print_founders(m);
+    return MEETING_COMMITTED;
+}
+
+void meeting_abort(struct meeting *m)
+{
+    refuse(m, "this node couldn't write its new data");
+    exchange(m); /* streams may have timed out while the caller wrote */
+    linger(m);
+}
+
+void meeting_close(struct meeting *m)
+{
+    transport_close(m->transport, CLOSE_MS);
+    free(m);
 }

@@ -1,18 +1,30 @@
-/* meeting.h - lets the commands `batond restore --together` of all nodes in
- * `peers` agree, before any of them changes its directory.
+/* meeting.h - a two-phase commit among the commands `batond restore --together`
+ * of all nodes. It has no coordinator: each sends its state to all.
  *
- *   each sends its offer --> with all offers, each sends their hash
- *   --> with the same hash from all: the highest generation is the cluster's
+ *   meeting_agree()   each sends its offer. With all offers that it needs
+ *         |     ^     (old_members.h), it sends their hash. With the same hash
+ *         v     |     from all, the highest generation is the cluster's
+ *   the caller writes the new data beside the old, and the file of pending.h
+ *         |     |
+ *         v     | a command was restarted, or another one has come
+ *   meeting_commit()  each says that it is prepared. Once all are, the caller
+ *                     replaces the old data
  *
  * They use the nodes' addresses, certificates and secret, under a cluster id
  * that no node has. So an agreement also proves that all these nodes have
- * stopped, and the last offer is from a time after their last epoch. */
+ * stopped, and the last offer is from a time after their last epoch.
+ *
+ * Calls that wait print the nodes that they wait for, and end in ten minutes.
+ */
 #ifndef NODE_RECOVERY_MEETING_H
 #define NODE_RECOVERY_MEETING_H
 
 #include "node/daemon/config.h"
+#include "node/recovery/old_members.h"
 
 #define MEETING_ERROR_BYTES 1024
+
+struct meeting;
 
 struct meeting_terms {
     uint64_t generation;
@@ -20,11 +32,37 @@ struct meeting_terms {
     uint64_t agreed; /* only in the result: the same for all, and never 0 */
 };
 
-/* Waits for the others, and prints whom it waits for. `sha256` is that of the
- * snapshot, or empty. `terms` has our offer, and gets the result. NNG's threads
- * run afterwards, so end the process with _exit(). */
-MUST_USE bool meeting_hold(const struct config *c, const char *sha256,
-                           struct meeting_terms *terms,
-                           char error[MEETING_ERROR_BYTES]);
+struct meeting_options {
+    const struct config *config;
+    const char *sha256; /* of the snapshot, or empty */
+    struct meeting_terms offer;
+    struct old_members old;
+    struct raft_nodes earlier; /* founders of an unfinished attempt */
+    struct raft_nodes without; /* never waited for */
+};
+
+struct meeting_result {
+    struct meeting_terms terms;
+    struct raft_nodes founders;
+    struct raft_nodes learners;                 /* among them */
+    struct node_member members[RAFT_NODES_MAX]; /* one for each founder */
+};
+
+enum meeting_outcome {
+    MEETING_COMMITTED,
+    MEETING_REPEAT,  /* call meeting_agree() again */
+    MEETING_ABORTED, /* no node can commit this agreement */
+    MEETING_UNKNOWN, /* other nodes may have committed */
+};
+
+/* Keeps the options' pointers, and `error` for the message of any failure.
+ * NNG's threads run afterwards, so end the process with _exit(). */
+struct meeting *meeting_open(const struct meeting_options *options,
+                             char error[MEETING_ERROR_BYTES]);
+MUST_USE bool meeting_agree(struct meeting *m, struct meeting_result *out);
+MUST_USE enum meeting_outcome meeting_commit(struct meeting *m);
+/* In place of meeting_commit(): this node couldn't write its data. */
+void meeting_abort(struct meeting *m);
+void meeting_close(struct meeting *m);
 
 #endif

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "host/settings/dry_run.h"
+#include "node/recovery/pending.h"
 #include "node/recovery/swap.h"
 #include "proto/generation.h"
 #include "store/store_identity.h"
@@ -110,6 +111,13 @@ bool recovery_check_start(struct config *c, char *error, size_t error_bytes)
         return true;
     }
     bool good = !swap_is_pending(fd) || finish_swap(c, fd, error, error_bytes);
+    if (good && pending_exists(fd)) {
+        (void)snprintf(error, error_bytes,
+                       "%s: a restore of all nodes is unfinished here; unless "
+                       "it still runs, " PENDING_ADVICE,
+                       c->data);
+        good = false;
+    }
     if (good && store_identity_find(fd, &id, name, sizeof name, &failed) ==
                     STORE_FOUND_IDENTITY) {
         good = take_cluster(c, id.cluster, error, error_bytes);

@@ -6,7 +6,8 @@
  *   restore  a snapshot -----+-> replica --> jump --> seed --> swap
  *            nothing -------'               '-- rebuild --'
  *
- * With --together, a meeting of all nodes follows the jump. */
+ * With --together, all nodes meet before the seed, and again before the swap.
+ */
 #ifndef NODE_RECOVERY_RECOVERY_H
 #define NODE_RECOVERY_RECOVERY_H
 
@@ -26,8 +27,8 @@ int recovery_found(const struct settings_source *source);
 
 /* Before a start opens the store: finishes a recovery that a crash interrupted,
  * and takes the generation of the directory. Returns false, with a message, if
- * the directory is of another cluster. A dry run can't finish a recovery, and
- * empties c->data instead. */
+ * the directory is of another cluster or in an unfinished restore. A dry run
+ * can't finish a recovery, and empties c->data instead. */
 MUST_USE bool recovery_check_start(struct config *c, char *error,
                                    size_t error_bytes);
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "host/options.h"
+#include "node/recovery/old_members.h"
 #include "proto/codec.h"
 #include "proto/text/digits.h"
 #include "proto/text/utf8.h"
@@ -11,8 +12,9 @@
 static const char help[] =
     "usage: batond recover --force-new-cluster --config CONF [--yes] "
     "[--above EPOCH]\n"
-    "       batond restore FILE|--empty --config CONF [--together] [--yes] "
-    "[--above EPOCH]\n\n"
+    "       batond restore FILE|--empty --config CONF [--together [--without "
+    "NODES]]\n"
+    "                      [--yes] [--above EPOCH]\n\n"
     "Both make a new cluster, with epochs above all earlier ones. recover "
     "takes the\nnode's own data, after a majority was lost for good. restore "
     "takes a snapshot,\nor nothing. Stop all nodes first. The manual "
@@ -20,11 +22,13 @@ static const char help[] =
     "  FILE        may be a pipe; - is standard input, and needs --yes\n"
     "  --config    the node's settings; flags and variables work as in a "
     "start\n"
-    "  --together  run it on all nodes in `peers`, with the same file. Each "
+    "  --together  run it on all the cluster's nodes, with one file. Each "
     "waits for\n              the others, moves its old data aside, and puts "
     "`generation` into\n              CONF. Without it, this node becomes the "
     "only member: run it on\n              only one, and restore into an empty "
     "data directory\n"
+    "  --without   doesn't wait for these nodes, such as 4,5: they are gone "
+    "for good\n"
     "  --yes       doesn't ask. Without it and without a terminal, nothing "
     "changes\n"
     "  --above     the highest epoch that was ever granted, or more; needed "
@@ -36,6 +40,7 @@ struct own_flags {
     bool empty;
     bool help;
     const char *above;
+    const char *without;
     int kept_n; /* arguments that are left for the settings */
 };
 
@@ -46,6 +51,7 @@ static struct own_flags take_flags(struct recovery_request *out,
     const struct option_row table[] = {
         {"--yes", OPTION_FLAG, &out->yes},
         {"--together", OPTION_FLAG, &out->together},
+        {"--without", OPTION_TEXT, &flags.without},
         {"--help", OPTION_FLAG, &flags.help},
         {"-h", OPTION_FLAG, &flags.help},
         {"--above", OPTION_TEXT, &flags.above},
@@ -100,6 +106,12 @@ enum settings_result recovery_request_read(struct recovery_request *out,
     if (out->restores && flags.empty == (out->file != NULL)) {
         return wrong("restore needs either a snapshot's file or --empty: see "
                      "batond restore --help");
+    }
+    if (flags.without != NULL &&
+        (!out->together ||
+         !old_members_read_ids(flags.without, &out->without))) {
+        return wrong(
+            "--without needs --together, and numbers of nodes, such as 4,5");
     }
     if (flags.above != NULL &&
         (!decimal_read(flags.above, UINT64_MAX, &out->above) ||

@@ -5,9 +5,10 @@
 #include "node/daemon/config.h"
 
 struct recovery_request {
-    bool restores;    /* from a snapshot or nothing; else from its own data */
-    bool together;    /* with all nodes in `peers` */
-    const char *file; /* NULL: there is no snapshot */
+    bool restores; /* from a snapshot or nothing; else from its own data */
+    bool together; /* with all other nodes */
+    struct raft_nodes without; /* but not waiting for these */
+    const char *file;          /* NULL: there is no snapshot */
     bool yes;
     uint64_t above; /* 0: not given */
     struct config config;

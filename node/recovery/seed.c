@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "raft/config.h"
 #include "store/store_identity.h"
 
 #define BATCH_BYTES   ((uint64_t)1 << 20)
@@ -47,16 +48,16 @@ static struct bytes encode_config(struct seed *s, const struct seed_options *o)
         o->founders.n > 0
             ? (struct wire_members){o->founders.members, o->founders.n, 0}
             : (struct wire_members){o->self, 1, 0};
-    struct raft_config config = {.index = o->floor, .voters = {.n = with.n}};
+    struct raft_config config = {.index = o->floor,
+                                 .learners = o->founders.learners};
     uint8_t memory[4096];
     struct arena scratch;
     for (uint32_t i = 0; i < with.n; i++) {
-        uint32_t at = 0;
-        for (uint32_t j = 0; j < with.n; j++) {
-            at += with.members[j].id < with.members[i].id;
+        if (!nodes_has(&config.learners, with.members[i].id)) {
+            config.voters.ids[config.voters.n++] = with.members[i].id;
         }
-        config.voters.ids[at] = with.members[i].id;
     }
+    ASSERT(config_valid(&config));
     arena_init(&scratch, memory, sizeof memory);
     const size_t n =
         wire_config(&config, with, s->config, sizeof s->config, &scratch);

@@ -21,9 +21,10 @@ struct seed {
 
 /* The founders, if there are several. Each writes the same checkpoint. */
 struct seed_founders {
-    const struct node_member *members;
-    uint32_t n; /* 0: `self` is the only voter */
+    const struct node_member *members; /* by rising id */
+    uint32_t n;                        /* 0: `self` is the only voter */
     uint64_t chain;
+    struct raft_nodes learners; /* among the members */
 };
 
 struct seed_options {

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "node/recovery/pending.h"
 #include "store/store_identity.h"
 
 #define MOVING_OUT "recovery.out"
@@ -101,7 +102,7 @@ bool swap_is_pending(int dir_fd)
 static int move_out(int dir_fd)
 {
     char path[PATH_BYTES];
-    int rc = 0;
+    int rc = pending_remove(dir_fd);
     for (size_t i = 0; rc == 0 && i < countof(moved); i++) {
         (void)snprintf(path, sizeof path, MOVING_OUT "/%s", moved[i]);
         rc = unless_absent(renameat(dir_fd, moved[i], dir_fd, path));

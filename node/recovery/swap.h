@@ -3,7 +3,8 @@
  * move one by one. A folder in it says by its name how far that has come:
  *
  *   recovery.tmp       new/ is being written. The old store counts
- *   recovery.out       from here on, the new store counts. Old files move in
+ *   recovery.out       from here on, the new store counts. Old files move in,
+ *                      and the file of pending.h is removed
  *   recovery.in        new files move out of new/
  *   before-recovery.N  done. It has the old files, and is absent without any
  *

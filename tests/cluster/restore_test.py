@@ -131,11 +131,12 @@ def nothing_changes_without_agreement(lab):
     says(batond('recover', '--force-new-cluster', '--together', code=2),
          'only one node')
 
-    # A failure after the agreement is no longer one of all nodes.
+    # A failure after the agreement is one of all nodes, too.
     waiting = [begin(lab, node, dark) for node in (first, second)]
     full = begin(lab, third, dark, limits=no_larger_files(8192))
     says(ends([full], 1)[0], 'again on all nodes')
-    ends(waiting, 0)
+    ends(waiting, 1)
+    equal('the files', all_files(), before)
 
     # One node's knowledge of high epochs counts for all.
     above = 10 ** 15
