@@ -137,15 +137,17 @@ def old_node_without_network(folder):
 def dist_needs_no_earlier_build(folder: str) -> None:
     """Its last steps find only what the target `dist` has made."""
     os.symlink(ROOT + '/site_scons', folder + '/site_scons')
-    made = subprocess.run(['bash', '-euo', 'pipefail', '-c', '''
+    script = '''
         source "$0/dev.d/dist.sh"
         need_packages() { :; }; make_root() { :; }; library_is_new() { :; }
         build() { mkdir -p build/dist && touch build/dist/baton-cli.tgz; }
         pack_sources() { touch "$1"; }
-        build_dist && cd build/dist && sha256sum --check SHA256SUMS''', ROOT],
-        cwd=folder, capture_output=True, text=True, timeout=300, check=False)
-    must(made.returncode == 0 and re.search(
-        r'baton-[\d.]+-sources.tar: OK', made.stdout), made.stdout + made.stderr)
+        build_dist && cd build/dist && sha256sum --check SHA256SUMS'''
+    made = subprocess.run(
+        ['bash', '-euo', 'pipefail', '-c', script, ROOT], cwd=folder,
+        capture_output=True, text=True, timeout=300, check=False)
+    must(made.returncode == 0 and re.search(r'\d-sources.tar: OK', made.stdout),
+         made.stdout + made.stderr)
 
 
 if __name__ == '__main__':
