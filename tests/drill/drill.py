@@ -290,6 +290,8 @@ def main():
         work = go_through(site, space, (
             add_a_program, renew_certificates, replace_authority,
             lose_a_majority, lose_all_data, lose_a_disk))
+        for node in site.cluster:
+            node.kill()  # or it deletes old snapshots while grep lists them
         in_clear = site.shell(site.desk, 'grep -rlaF kept %s/node*/var %s' % (
             lab.folder, site.desk.root + '/baton.snap'), 0)
         equal('files with a namespace in clear',
