@@ -51,7 +51,7 @@ def good(kept: tuple[str, ...] = ()) -> list[Record]:
     return [one for n in range(1, END + 10) for one in second(n)] + [
         record(0, 'p2', 'status', state='online', stale=False),
         record(END, '', 'phase', since_us=us(BEGIN), until_us=us(END),
-               label='hung-leader, slow-dns', workers=['go'], majority=['n1'],
+               label='hung-leader, slow-dns', workers=['go'], connected=['n1'],
                pages=[{'page': page, 'user': USER, 'served': page != 'p2'}
                       for page in ('p0', 'p1', 'p2')],
                scopes=dict.fromkeys((JOB, PARTITION), us(13)), kept=kept)]

@@ -386,9 +386,9 @@ class Stage:
         """Returns the processes whose sizes must not grow over time."""
         return self.working() + self.relays + self.loads
 
-    def leader(self):
+    def leader(self, nodes=None):
         """Returns the Raft leader, or the first working node if none leads."""
-        nodes = self.working()
+        nodes = nodes or self.working()
         said = [(node, node.ask(0.5)) for node in nodes]
         leading = [(status.self.term, node.id, node) for node, status in said
                    if status and status.self.role == 'leader']

@@ -84,7 +84,7 @@ class Player:
         self.records.sort(key=judge.time_of)
 
     def promised(self, kinds: list[str], victims: Victims) -> Record:
-        """Returns the fields of the record `phase` (waits.py)."""
+        """Returns the fixed fields of the record `phase` (waits.py)."""
         stage, workers = self.stage, self.stage.cast.workers
         served = [one for one in stage.devices
                   if set(one.relays) - set(victims.relays)]
@@ -99,11 +99,18 @@ class Player:
                        'served': one in served}
                       for one in stage.devices for view in one.views()],
             'workers': names(workers),
-            'majority': [node.name for node in stage.cluster
-                         if node not in victims.nodes],
             'scopes': {scope: (ms + GRACE_MS) * 1000
                        for ms, scopes in ttls_ms for scope in scopes},
             'kept': own if kinds == [ALONE] else []}
+
+    def connected(self, victims: Victims) -> list[str]:
+        """Returns the nodes that must be ready. A victim may stay the Raft
+        leader without a node of the majority, which is then rightly not."""
+        leader = self.stage.leader(list(self.stage.cluster)).name
+        cut = [set(pair) for each in self.stage.silent.values()
+               for pair in each]
+        return [node.name for node in self.stage.cluster
+                if node not in victims.nodes and {node.name, leader} not in cut]
 
     def hold(self, kinds: list[str], victims: Victims, seconds: float) -> None:
         phase = dict(self.promised(kinds, victims), since_us=now_us())
@@ -111,7 +118,7 @@ class Player:
         least_us = now_us()
         while True:
             time.sleep(LOOK_S)
-            phase['until_us'] = now_us()
+            phase.update(connected=self.connected(victims), until_us=now_us())
             self.read()
             found = waits.of_phase(phase, self.records)
             if not any(one.is_open and one.since < least_us and not one.is_late

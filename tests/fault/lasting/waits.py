@@ -3,7 +3,7 @@ they are. Besides the records of users/records.py and of the workers, they read:
 
     phase       no fault began or ended from `since_us` to `until_us`. It lists
                 the `pages`, and whether each is `served` by a working relay;
-                the `workers`; the working `majority`; the `scopes`, each with
+                the `workers`; the `connected` nodes; the `scopes`, each with
                 its holder's TTL and grace; and those whose term must be `kept`
     orders      a worker's call number `n` begins; its `result` has a revision
     readiness   a node's answer to /readyz, and the index that it has applied
@@ -159,7 +159,7 @@ def holders(phase: Record, kinds: Kinds) -> Iterator[Span]:
 
 def readiness(phase: Record, kinds: Kinds) -> Iterator[Span]:
     """A node that says ready has what the others applied some time ago. The
-    nodes of the majority do say ready."""
+    working nodes that reach the Raft leader do say ready."""
     rule = 'readiness is true'
     cluster = Progress(kinds['readiness'], 'applied')
     for name, each in grouped(kinds['readiness'], 'name').items():
@@ -169,7 +169,7 @@ def readiness(phase: Record, kinds: Kinds) -> Iterator[Span]:
                 yield (rule, name + ', ready but behind,',
                        cluster.reached(one['applied'] + 1),
                        math.inf if one is each[-1] else one['asked_us'])
-            elif name in phase['majority']:
+            elif name in phase['connected']:
                 yield (rule, name + ', working but not ready,', one['at_us'],
                        ready.reached(one['at_us']))
 
