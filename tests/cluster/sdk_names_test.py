@@ -1,22 +1,26 @@
-"""The libraries of sdk/ connect although the first name server is silent, and
-only the last address of their relay's name works."""
+"""The libraries of sdk/, and @baton/client in Node.js, connect although the
+first name server is silent, or only the last address of a name works."""
 from __future__ import annotations
 
 import concurrent.futures
+import contextlib
 import os
 import socket
 import struct
 import sys
 import threading
+from typing import Iterator
 
 import alone
-from lab import Lab, free_port
+import ws
+from gateway import SECRET
+from lab import Lab, Process, free_port
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path += [os.path.join(TESTS, name) for name in ('sdk', 'fault')]
 import workers  # noqa: E402
 from balancer import SILENCE, UNAVAILABLE, Balancer  # noqa: E402
-from crew import Crew  # noqa: E402
+from crew import EXPIRY_S, Crew, until  # noqa: E402
 from progress import App  # noqa: E402
 
 # Resolvers keep this order, because all are equally near to 127.0.0.1.
@@ -51,16 +55,45 @@ def slow_names(crew: Crew, language: str) -> None:
     app.goes_on()
 
 
-def bad_addresses(crew: Crew, language: str) -> None:
+@contextlib.contextmanager
+def mostly_bad_name(crew: Crew) -> Iterator[str]:
     port = free_port()
     for host, says in ((STUCK, SILENCE), (REFUSING, UNAVAILABLE), (GOOD, None)):
         Balancer(crew.relay.address, says, (host, port))
     # With a full backlog, it is as silent as a machine that is off.
     with socket.create_server((OFF, port), backlog=0), \
             socket.create_connection((OFF, port)):
-        worker = crew.hire(language, 'http://relays.test:%d' % port)
+        yield 'relays.test:%d' % port
+
+
+def bad_addresses(crew: Crew, language: str) -> None:
+    with mostly_bad_name(crew) as name:
+        worker = crew.hire(language, 'http://' + name)
         worker.call('leader', worker.name)
         App(crew, worker, worker.name).goes_on()
+
+
+def online_page(crew: Crew, name: str, flag: str) -> Process:
+    user = 'page-%d' % next(crew.numbers)
+    page = crew.lab.spawn(
+        user, ['node', flag, os.path.join(workers.HERE, 'page.mjs'),
+               'ws://' + name, ws.token(SECRET, user)],
+        os.path.join(crew.lab.folder, user + '.log'))
+    until('it connects', lambda: 'state=online' in page.said(), EXPIRY_S)
+    return page
+
+
+def page_with_slow_names(crew: Crew, flag: str) -> None:
+    way = Balancer(crew.relay.address)
+    page = online_page(crew, way.address.replace('127.0.0.1', 'one.test'), flag)
+    way.switch(None)
+    until('it reconnects', lambda: page.said().count('state=online') > 1,
+          EXPIRY_S)
+
+
+def page_with_bad_addresses(crew: Crew, flag: str) -> None:
+    with mostly_bad_name(crew) as name:
+        online_page(crew, name, flag)
 
 
 def libraries_connect(lab: Lab) -> None:
@@ -71,11 +104,15 @@ def libraries_connect(lab: Lab) -> None:
         file.write('nameserver 127.0.0.2\nnameserver 127.0.0.3\n')
     threading.Thread(target=resolve_to_loopback, daemon=True,
                      args=(name_server('127.0.0.3'),)).start()
+    chosen = [(play, language) for play in (slow_names, bad_addresses)
+              for language in workers.LANGUAGES]
+    chosen += [(page_with_slow_names, '--experimental-websocket'),
+               (page_with_slow_names, '--no-experimental-websocket'),
+               (page_with_bad_addresses, '--no-experimental-websocket')]
     with name_server('127.0.0.2'), \
-            concurrent.futures.ThreadPoolExecutor(8) as pool:
-        plays = {(play.__name__, language): pool.submit(play, crew, language)
-                 for play in (slow_names, bad_addresses)
-                 for language in workers.LANGUAGES}
+            concurrent.futures.ThreadPoolExecutor(len(chosen)) as pool:
+        plays = {(play.__name__, how): pool.submit(play, crew, how)
+                 for play, how in chosen}
     failed = {name: one.exception() for name, one in plays.items()
               if one.exception()}
     assert not failed, failed

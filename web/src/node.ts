@@ -6,7 +6,7 @@ import { request as secure } from "node:https";
 import type { Socket } from "node:net";
 
 import { connect as connectAnywhere } from "./client.js";
-import { fetchHead, lookup, nameOf } from "./node-names.js";
+import { fetchHead, resolverOf } from "./node-names.js";
 import { acceptKey, frame, Op, reader } from "./wire/frames.js";
 import type { Baton, Options, WebSocketClass, WebSocketLike } from "./types.js";
 
@@ -37,6 +37,8 @@ export class NodeWebSocket implements WebSocketLike {
     const tls = target.protocol == "wss:" || target.protocol == "https:";
     target.protocol = tls ? "https:" : "http:";
     const key = randomBytes(16).toString("base64");
+    const resolver = resolverOf(url);
+    const { first, lookup } = resolver;
     const request = (tls ? secure : plain)(target, {
       lookup,
       headers: {
@@ -48,9 +50,13 @@ export class NodeWebSocket implements WebSocketLike {
       },
     });
     this.#abort = () => request.destroy();
-    request.on("error", (error) => this.#end(error.message));
+    request.on("error", (error) => {
+      resolver.avoid(first);
+      this.#end(error.message);
+    });
     request.on("response", (response) => {
-      response.resume();
+      resolver.avoid(first);
+      response.destroy(); // the next attempt must not get this connection
       this.#end(`refused with HTTP ${response.statusCode}`);
     });
     request.on("upgrade", (response, socket, head) => {
@@ -152,10 +158,7 @@ function defaultClass(): WebSocketClass {
   }
   return new Proxy(Socket, {
     construct: (ours, [url, protocols]: [string, string[]]) =>
-      new (own && !nameOf(new URL(url).hostname).slow ? own : ours)(
-        url,
-        protocols,
-      ),
+      new (own && !resolverOf(url).slow ? own : ours)(url, protocols),
   });
 }
 

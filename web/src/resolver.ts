@@ -12,16 +12,28 @@ const FRESH_MS = 250;
  * can't be cancelled, and takes one of Node.js's few threads.
  */
 export class Resolver {
-  /** The last look-up has kept a connection waiting, or still does. */
-  slow = false;
   readonly #host: string;
   #known: LookupAddress[] = [];
   /** The latest failure is last. */
   #failed: string[] = [];
-  #running?: { ended: Promise<Error | null>; late: Promise<null> };
+  #wasLate = false;
+  #running?: {
+    ended: Promise<Error | null>;
+    late: Promise<null>;
+  };
 
   constructor(url: string) {
     this.#host = new URL(url).hostname.replace(/^\[|\]$/g, "");
+  }
+
+  /** The name has addresses, but its last look-up was slow. */
+  get slow(): boolean {
+    return this.#known.length > 0 && this.#wasLate;
+  }
+
+  /** The address at which a new connection begins. */
+  get first(): string | undefined {
+    return this.#ordered().at(0)?.address;
   }
 
   /** For net.connect(), which takes the next address after 250 ms of silence. */
@@ -29,11 +41,17 @@ export class Resolver {
     if (host != this.#host || options.family || !options.all) {
       return dns.lookup(host, options, done); // for an app's own agent
     }
-    const { ended, late } = this.#refresh();
-    void Promise.race(this.#known.length ? [ended, late] : [ended]).then(
-      (error) => done(this.#known.length ? null : error, this.#ordered()),
-    );
+    void this.ready().then((error) => done(error, this.#ordered()));
   };
+
+  /** Looks the name up. Returns the error if no addresses are known then. */
+  async ready(): Promise<Error | null> {
+    const { ended, late } = this.#refresh();
+    const error = await Promise.race(
+      this.#known.length ? [ended, late] : [ended],
+    );
+    return this.#known.length ? null : error;
+  }
 
   /** Begins a look-up for a later connection. */
   prefetch(): void {
@@ -42,8 +60,8 @@ export class Resolver {
     }
   }
 
-  /** New connections try this address last. Default: the one that is first now. */
-  avoid(address = this.#ordered().at(0)?.address): void {
+  /** New connections try this address last. */
+  avoid(address = this.first): void {
     const stays = (one: string) =>
       one != address && this.#known.some((known) => known.address == one);
     if (address) {
@@ -60,17 +78,17 @@ export class Resolver {
     if (this.#running) {
       return this.#running;
     }
-    const began = performance.now();
+    let isLate = false;
     let timer: NodeJS.Timeout;
     const late = new Promise<null>((resolve) => {
       timer = setTimeout(() => {
-        this.slow = true;
+        this.#wasLate = isLate = true;
         resolve(null);
       }, FRESH_MS);
     });
     const ended = this.#resolve().finally(() => {
       clearTimeout(timer);
-      this.slow = performance.now() - began > FRESH_MS;
+      this.#wasLate = isLate;
       this.#running = undefined;
     });
     return (this.#running = { ended, late });

@@ -1,4 +1,9 @@
 export { Baton, type Group, Room } from "./client.js";
 export { BatonError, TermEnded } from "./errors.js";
-export * from "./sign.js";
+export {
+  checkWebhook,
+  type Claims,
+  type SigningKey,
+  signToken,
+} from "./sign.js";
 export type * from "./types.js";

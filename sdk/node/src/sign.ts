@@ -16,7 +16,8 @@ export interface Claims {
 }
 
 /** Reads a secret as relays read its file: without blanks or quotes around it. */
-const bare = (secret: string) => secret.trim().replace(/^(["'])(.*)\1$/, "$2");
+export const bare = (secret: string) =>
+  secret.trim().replace(/^(["'])(.*)\1$/, "$2");
 
 const part = (json: object) =>
   Buffer.from(JSON.stringify(json)).toString("base64url");

@@ -6,7 +6,7 @@ import type { Socket } from "socket.io";
 
 import { SCOPES } from "./rights.js";
 import { CLOSE, EVENT, type ToPage, type ToServer } from "./talk.js";
-import { Refusal, Tunnel } from "./tunnel.js";
+import { Refusal, type Relay, Tunnel } from "./tunnel.js";
 import type { Scope, Term } from "./types.js";
 
 /* A client has two while it moves to another relay. */
@@ -19,9 +19,19 @@ const LOGINS_AT_ONCE = 20;
 /* Frames that Socket.IO hasn't handed to its transport yet. */
 const UNSENT_BYTES = 262_144;
 
+/* PacketType.EVENT of Socket.IO's protocol */
+const EVENT_PACKET = 2;
+
+/** Methods of Socket.IO 4's sockets that its types declare private. */
+interface Inner {
+  notifyOutgoingListeners(packet: object): void;
+  packet(packet: object): void;
+  leaveAll(): void;
+}
+
 /** The app's options, with their defaults. */
 export interface Setup {
-  relays: string[];
+  relays: Relay[];
   /** Empty: the socket has none. */
   user(socket: Socket): Promise<string>;
   token(user: string, socket: Socket): string | Promise<string>;
@@ -52,6 +62,7 @@ export class Page {
       this.#tunnels.forEach(({ tunnel }) => tunnel.resume());
     };
     socket.conn.on("drain", drained);
+    this.#guardRooms();
     // Before "disconnect", when connection state recovery has saved the rooms.
     socket.on("disconnecting", () => {
       socket.conn.off("drain", drained);
@@ -87,8 +98,34 @@ export class Page {
     }
   }
 
+  /**
+   * With connection state recovery, each public way to emit leads through the
+   * app's adapter, which would store the frames and may delay them.
+   */
   #tell(message: ToPage): void {
-    this.#socket.emit(EVENT, message);
+    const socket = this.#socket as unknown as Inner;
+    const packet = { type: EVENT_PACKET, data: [EVENT, message] };
+    if (this.#socket.connected) {
+      socket.notifyOutgoingListeners(packet);
+      socket.packet(packet);
+    }
+  }
+
+  /**
+   * Apps often leave all rooms of a socket. Joining again after each leave()
+   * would make their loop over `socket.rooms` endless.
+   */
+  #guardRooms(): void {
+    const socket = this.#socket;
+    const inner = socket as unknown as Inner;
+    const leave = socket.leave.bind(socket);
+    const leaveAll = inner.leaveAll.bind(socket);
+    socket.leave = (room) =>
+      this.#rooms.includes(room) ? undefined : leave(room);
+    inner.leaveAll = () => {
+      leaveAll();
+      this.#placeInRooms();
+    };
   }
 
   #mayLogIn(): boolean {
@@ -162,7 +199,7 @@ export class Page {
     const headers: Record<string, string> = isIP(from)
       ? { "X-Forwarded-For": from }
       : {};
-    return { url: relays[this.#relay++ % relays.length], headers };
+    return { ...relays[this.#relay++ % relays.length], headers };
   }
 
   #placeInRooms(): void {
@@ -177,14 +214,15 @@ export class Page {
         }
       }
     }
-    for (const room of new Set([...this.#rooms, ...rooms])) {
+    const before = this.#rooms;
+    this.#rooms = rooms;
+    for (const room of new Set([...before, ...rooms])) {
       if (!rooms.includes(room)) {
         void this.#socket.leave(room);
       } else if (!this.#socket.rooms.has(room)) {
         void this.#socket.join(room);
       }
     }
-    this.#rooms = rooms;
     clearTimeout(this.#timer);
     if (rooms.length) {
       this.#timer = setTimeout(() => this.#placeInRooms(), ms).unref();

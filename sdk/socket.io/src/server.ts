@@ -1,8 +1,8 @@
 /* @baton/socket.io, the server's side. */
-import { createHmac } from "node:crypto";
-
 import type { Namespace, Server, Socket } from "socket.io";
 
+import { Resolver } from "../../../web/src/resolver.js";
+import { bare, signToken } from "../../node/src/sign.js";
 import { Page, roomOf, type Setup } from "./page.js";
 import { SCOPES } from "./rights.js";
 import { EVENT } from "./talk.js";
@@ -10,20 +10,13 @@ import type { Baton, Io, Options, Scope } from "./types.js";
 
 export type * from "./types.js";
 
-const TOKEN_SECONDS = 600;
 const QUIET_MS = 10_000;
 const STALE = "STALE_EPOCH";
 
-function sign(secret: string, ns: string | undefined, sub: string): string {
-  const iat = Math.floor(Date.now() / 1000);
-  const text = [
-    { alg: "HS256", typ: "JWT" },
-    { ns, sub, iat, exp: iat + TOKEN_SECONDS },
-  ]
-    .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
-    .join(".");
-  const mac = createHmac("sha256", secret.trim()).update(text);
-  return `${text}.${mac.digest("base64url")}`;
+/** As a key, because signToken() refuses a text that looks like a file of keys. */
+function sign(secret: string, namespace: string | undefined, user: string) {
+  const k = Buffer.from(bare(secret)).toString("base64url");
+  return signToken({ keys: [{ alg: "HS256", k }] }, { user, namespace });
 }
 
 /** When a relay is gone, thousands of sockets have the same error. */
@@ -51,7 +44,7 @@ function setupOf(options: Options<Socket>): Setup {
     throw new TypeError("attach() needs either `secret`, as text, or `token`");
   }
   return {
-    relays,
+    relays: relays.map((url) => ({ url, resolver: new Resolver(url) })),
     user: async (socket) => nameOf((await user(socket)) ?? ""),
     token: token ?? ((name) => sign(secret!, namespace, name)),
     address: address ?? ((socket) => socket.handshake.address),

@@ -3,6 +3,7 @@
  * only the page's own code keeps the page alive. */
 import WebSocket from "ws";
 
+import type { Resolver } from "../../../web/src/resolver.js";
 import { clock } from "../../../web/src/tab/clock.js";
 import { HELLO, TAB_FRAME, TOKEN } from "./fields.js";
 import { Message } from "./message.js";
@@ -28,11 +29,16 @@ export class Refusal extends Error {
   }
 }
 
+export interface Relay {
+  url: string;
+  resolver: Resolver;
+}
+
 /** The parts of a socket that a tunnel needs. */
 export interface Owner {
   /** May throw a Refusal. */
   token(): Promise<string>;
-  relay(): { url: string; headers: Record<string, string> };
+  relay(): Relay & { headers: Record<string, string> };
   opened(): void;
   deliver(frame: Buffer): void;
   /** The rights may have changed. */
@@ -115,8 +121,10 @@ export class Tunnel {
   }
 
   #dial(token: string): void {
-    const { url, headers } = this.#owner.relay();
+    const { url, resolver, headers } = this.#owner.relay();
+    const { first, lookup } = resolver;
     const relay = new WebSocket(url, "baton.v1", {
+      lookup,
       headers,
       handshakeTimeout: CONNECT_MS,
       maxPayload: RELAY_FRAME_BYTES,
@@ -133,9 +141,10 @@ export class Tunnel {
       }
       this.close(code, reason.toString());
     });
-    relay.on("error", (cause) =>
-      this.#fail(new Error(`relay ${url}: ${cause.message}`, { cause })),
-    );
+    relay.on("error", (cause) => {
+      resolver.avoid(first);
+      this.#fail(new Error(`relay ${url}: ${cause.message}`, { cause }));
+    });
   }
 
   #receive(data: Buffer): void {

@@ -207,6 +207,9 @@ describe("with a cluster", { concurrency: true }, () => {
       const { epoch } = await page.leads();
       const lapsed = await rightOf(app, page);
       const far = page.far();
+      // Socket.IO recovers a socket from the last event that its adapter has sent.
+      far.emit("ring");
+      await once(page.socket, "ring");
       page.socket.io.engine.close();
       await eventually("a new socket", () => page.far() && page.far() != far);
       assert.equal(app.baton.leads(far), undefined);
@@ -217,6 +220,40 @@ describe("with a cluster", { concurrency: true }, () => {
     });
     await page.client.close();
     await eventually("no room is left", () => page.far().rooms.size == 1);
+  });
+
+  it("frames avoid the adapter, also with recovery", async (t) => {
+    const app = await fencing(t, {}, { connectionStateRecovery: {} });
+    const { mock } = t.mock.method(app.io.of("/").adapter, "broadcast");
+    await (await open(t, app, "straight")).leads();
+    assert.equal(mock.callCount(), 0);
+  });
+
+  it("a leader stays in its rooms when the app leaves all", async (t) => {
+    const app = await fencing(t);
+    const page = await open(t, app, "tidy");
+    for (const leave of [
+      (socket) => socket.rooms.forEach((room) => socket.leave(room)),
+      (socket) => socket.leaveAll(),
+    ]) {
+      await eventually("it leads throughout", () => {
+        const far = page.far();
+        far?.join("lobby");
+        if (!far?.rooms.has('baton:leader:["tidy",null]')) {
+          return false;
+        }
+        leave(far);
+        app.baton.toLeader("tidy").emit("ring", `${leave}`);
+        assert.ok(!far.rooms.has("lobby"));
+        return app.baton.leads(far);
+      });
+      await eventually("it hears", () => page.heard.includes(`${leave}`));
+    }
+  });
+
+  it("a secret may have quotes, as in a relay's file", async (t) => {
+    const app = await fencing(t, { secret: `"${secret.trim()}"\n` });
+    await (await open(t, app, "quoted")).leads();
   });
 
   it("a client ends when its socket returns as another user", async (t) => {

@@ -1,5 +1,6 @@
 // The server's limits and checks, with a plain WebSocket server as the relay.
 import assert from "node:assert/strict";
+import dns from "node:dns";
 import { once } from "node:events";
 import net from "node:net";
 import { test } from "node:test";
@@ -17,7 +18,7 @@ const ECHO = field(4, [8, 1]);
 /** 64 KiB in a field that the server doesn't read. */
 const LONG = Buffer.from([0x12, 0x80, 0x80, 4, ...Buffer.alloc(65_536)]);
 
-async function start(t, options) {
+async function start(t, options, host = "127.0.0.1") {
   const relay = new WebSocketServer({ host: "127.0.0.1", port: 0 });
   const links = [];
   relay.on("connection", (ws, { headers }) => {
@@ -31,7 +32,7 @@ async function start(t, options) {
   });
   await once(relay, "listening");
   const app = await serve(t, {
-    relay: `ws://127.0.0.1:${relay.address().port}`,
+    relay: `ws://${host}:${relay.address().port}`,
     token: (user) => `for ${user}`,
     ...options,
   });
@@ -174,6 +175,19 @@ test("after a relay that fails, a socket takes the next one", async (t) => {
   }
   const named = app.errors.map(({ message }) => message.split(/: | /)[1]);
   assert.deepEqual(named.sort(), relay.sort());
+});
+
+test("a look-up that outlasts its tunnel serves the next ones", async (t) => {
+  const app = await start(t, {}, "relay.test");
+  const page = bare(t, app, "alice");
+  const waiting = [];
+  t.mock.method(dns, "lookup", (_host, _options, done) => waiting.push(done));
+  page.tell({ op: "open", id: "a", user: "alice" });
+  await page.next("close", "a");
+  waiting.pop()(null, [{ address: "127.0.0.1", family: 4 }]);
+  await page.open("b");
+  await page.open("c");
+  assert.equal(waiting.length, 1, "one look-up runs at a time");
 });
 
 test("a page's status says that its socket has no user", async (t) => {
