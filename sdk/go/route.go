@@ -21,8 +21,8 @@ import (
 const (
 	// A relay that adds so much to a request's own waiting counts as failed.
 	patience, patienceMax = 2 * time.Second, 10 * time.Second
-	// A relay needs three round trips to the cluster to take a session over.
-	roundTrips = 4
+	// A relay needs several round trips to the cluster to take a session over.
+	roundTrips = 6
 	// A call that is cancelled after so much silence counts against its relay.
 	suspect = 250 * time.Millisecond
 
@@ -124,7 +124,8 @@ func (r *route) limit(a attempt) time.Duration {
 	left := shorter(a.deadline-now()-a.wait, 2*patienceMax)
 	seen := shorter(roundTrips*r.roundTrip, patienceMax)
 	if r.failures == 0 && r.timeouts == 0 {
-		return a.wait + longer(a.least, shorter(seen, left/2))
+		// However short the time is, a move takes longer than a usual answer.
+		return a.wait + longer(a.least, shorter(seen, longer(left/3, r.roundTrip*3/2)))
 	}
 	usual, share := longer(a.least, seen), left/2
 	if untried := len(r.client.options.Relays) - r.failures; untried > 2 {

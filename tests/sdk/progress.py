@@ -182,7 +182,7 @@ def failing_tokens(crew: Crew, language: str, group: str) -> None:
 
 
 def a_slow_cluster(crew: Crew) -> None:
-    """Each answer takes 0.8 s, and a session's move needs three of them."""
+    """Each answer takes 0.8 s, and a session's move needs several."""
     cluster = crew.lab.cluster(size=1, start=False)
     net = Net(cluster, 'client', {1: 0})
     cluster.start()

@@ -17,8 +17,8 @@ import type { Abortable } from "./types.js";
 import { decode, encode } from "./wire.js";
 
 const PATIENCE_MAX_MS = 10_000;
-/** A relay needs three round trips to the cluster to take a session over. */
-const ROUND_TRIPS = 4;
+/** A relay needs several round trips to the cluster to take a session over. */
+const ROUND_TRIPS = 6;
 /** A call that is aborted after so much silence counts against its relay. */
 const SUSPECT_MS = 250;
 const NOT_SENT = ["connect", "getaddrinfo"];
@@ -95,7 +95,9 @@ export class Route {
     const leftMs = Math.min(deadline - now() - waitMs, 2 * PATIENCE_MAX_MS);
     const seenMs = Math.min(ROUND_TRIPS * this.#roundTripMs, PATIENCE_MAX_MS);
     if (!this.#failures && !this.#timeouts) {
-      return Math.max(leastMs, Math.min(seenMs, leftMs / 2));
+      // However short the time is, a move takes longer than a usual answer.
+      const answerMs = Math.min(1.5 * this.#roundTripMs, seenMs);
+      return Math.max(leastMs, answerMs, Math.min(seenMs, leftMs / 3));
     }
     const usualMs = Math.max(leastMs, seenMs);
     const untried = this.relays.urls.length - this.#failures;

@@ -14,8 +14,8 @@ from ._tokens import NoToken, Tokens
 from ._types import BatonError, Fields
 
 PATIENCE_MAX = 10.0
-# A relay needs three round trips to the cluster to take a session over.
-ROUND_TRIPS = 4
+# A relay needs several round trips to the cluster to take a session over.
+ROUND_TRIPS = 6
 # A call that is cancelled after so much silence counts against its relay.
 SUSPECT = 0.25
 # With these codes, a proxy may refuse one request for its size or content.
@@ -75,7 +75,9 @@ class Route:
         left = min(left, 2 * PATIENCE_MAX)
         seen = min(ROUND_TRIPS * self._round_trip, PATIENCE_MAX)
         if not self._failures and self._backoff == 1:
-            return max(least, min(seen, left / 2))
+            # Even with little time left, a move is slower than an answer.
+            answer = min(1.5 * self._round_trip, seen)
+            return max(least, answer, min(seen, left / 3))
         usual = max(least, seen)
         untried = len(self.relays.pools) - self._failures
         return max(usual, min(usual * self._backoff, left / max(untried, 2)))
