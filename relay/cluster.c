@@ -187,6 +187,8 @@ static enum baton_status attach_session(struct baton *b,
     op.session = h->session;
     op.secret = codec_binary((struct bytes){h->secret, BATON_SECRET_BYTES});
     op.attachment = h->attachment;
+    op.reopens = h->reopens;
+    op.to_close = h->to_close;
     if (h->device_key != NULL) {
         op.device_key = (char *)h->device_key;
     }

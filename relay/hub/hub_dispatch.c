@@ -92,6 +92,9 @@ static void fill_job(struct hub *h, struct pending_call *c,
     case HUB_ATTACH:
         /* A goodbye is final, so it may come from any connection. */
         out->attachment = t->wanted ? t->attachment : 0;
+        out->to_close = !t->wanted;
+        c->reopens = t->conflict || t->reopening;
+        out->reopens = c->reopens;
         break;
     case HUB_UPDATE:
         out->set_observer = (t->changed & HUB_OBSERVER) != 0;

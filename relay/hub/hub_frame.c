@@ -17,12 +17,11 @@ static void leave(struct hub *h, struct browser_conn *c,
         return;
     }
     struct hub_device *d = c->device;
-    t->goodbye = true;
     /* A goodbye by HTTP lacks the state if the browser had no room for it. */
-    hub_tab_leave(h, t,
-                  c->only_leaves && leave->state.len == 0
-                      ? hub_tab_deposit(t, h->now_ms)
-                      : codec_bytes(leave->state));
+    hub_tab_goodbye(h, t,
+                    c->only_leaves && leave->state.len == 0
+                        ? hub_tab_deposit(t, h->now_ms)
+                        : codec_bytes(leave->state));
     if (leave->frozen && !c->room->shared && !hub_device_has_tab_here(d)) {
         /* The last tab that was awake froze: keep showing the device. A shared
          * room doesn't, because no relay would see that user's removal. */

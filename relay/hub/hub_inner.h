@@ -101,6 +101,8 @@ const char *hub_tab_update(struct hub *h, struct tab *t,
 /* The client has closed the tab. `state` is for its successor. May free the
  * tab. */
 void hub_tab_leave(struct hub *h, struct tab *t, struct bytes state);
+/* The same for a TabLeave. If that may be late, the tab is only parked. */
+void hub_tab_goodbye(struct hub *h, struct tab *t, struct bytes state);
 /* The state that a page deposited shortly before it ended; empty: none. */
 struct bytes hub_tab_deposit(const struct tab *t, uint64_t ended_ms);
 /* Ends the tab in the same way and tells its client why. */

@@ -45,7 +45,7 @@ static void grant(struct hub *h, struct tab *t, Pb__Level level,
 {
     struct lead *l = hub_lead_of(t, level);
     struct browser_conn *c = t->conn;
-    if (c == NULL || l->epoch == 0) {
+    if (c == NULL || l->epoch == 0 || t->reopening) {
         return;
     }
     l->told = true;
@@ -107,6 +107,12 @@ void hub_group_alone(struct hub *h, struct tab *t)
     if (t->lead[HUB_DEVICE].epoch == 0) {
         begin(h, t, PB__LEVEL__LEVEL_GROUP);
     }
+}
+
+void hub_lead_begin(struct hub *h, struct tab *t)
+{
+    begin(h, t, PB__LEVEL__LEVEL_DEVICE);
+    hub_group_alone(h, t);
 }
 
 /* True if the tab's device can have its two batons at different tabs, as far as
@@ -258,8 +264,7 @@ static void lead_again(struct hub *h, struct tab *t)
     const bool asked = group->told && group->yield_ms != 0;
     device->told = false;
     group->told = asked;
-    begin(h, t, PB__LEVEL__LEVEL_DEVICE);
-    hub_group_alone(h, t);
+    hub_lead_begin(h, t);
     group->told = group->told && (device->told || device->epoch == 0);
     if (asked && group->told) {
         ask_to_yield(h, t, PB__LEVEL__LEVEL_GROUP);

@@ -61,6 +61,8 @@ void hub_group_alone(struct hub *h, struct tab *t);
 /* Grants a baton again if its hand-off has failed, and the tab never answered
  * the request to yield, as when it was frozen. */
 void hub_handoff_lapsed(struct hub *h, struct tab *t);
+/* Sends the grants that the tab hasn't got yet. */
+void hub_lead_begin(struct hub *h, struct tab *t);
 /* Ends all leadership of the tab and tells its client why. */
 void hub_lead_drop(struct hub *h, struct tab *t, const char *why);
 /* The client has stopped leading; the cluster is still to confirm. */

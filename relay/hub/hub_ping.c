@@ -87,6 +87,7 @@ static void echoed(struct hub *h, const struct browser_conn *c, struct tab *t,
                    uint32_t seq)
 {
     t->heard_ms = h->now_ms;
+    t->awaits_echo = false;
     if (seq + HUB_PINGS > c->pings) {
         t->alive_ms = max_u64(t->alive_ms, c->ping_ms[seq % HUB_PINGS]);
     }

@@ -5,7 +5,14 @@
  * A hello or an ATTACH can be late, and must not take the session from a later
  * connection. So each connection attaches the session, and names the attachment
  * that it replaces. If that's wrong, the answer has the right one. We use it
- * only after the tab has answered another ping, so it was still here then. */
+ * only after the tab has answered another ping, so it was still here then.
+ *
+ * A goodbye can be late, too, and closes its session without a wait for the
+ * tab's right. By then, the tab may have *reopened* that session by its name
+ * and secret alone. The cluster marks such a session before the tab gets a
+ * grant. From then on, a goodbye closes it only if it comes over the connection
+ * that is known to be the tab's newest. Otherwise the tab's silence ends the
+ * session. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -197,8 +204,17 @@ static void note_attachment(struct hub *h, struct tab *t,
                             const struct baton_reply *r)
 {
     t->attachment = (uint32_t)r->detail;
+    const bool was_reopening = t->reopening;
+    t->reopened = call->type == HUB_ATTACH && r->epoch != 0;
+    t->reopening = t->reopening && call->type == HUB_ATTACH && !call->reopens;
+    if (t->reopening) {
+        return; /* the call began earlier, so another one follows */
+    }
     if (call->serial == t->serial) {
         t->since = r->revision;
+    }
+    if (was_reopening && t->held) {
+        hub_lead_begin(h, t);
     }
     if (t->conn != NULL) {
         hub_activity_since(h, t->conn, t->since);

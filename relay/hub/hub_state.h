@@ -124,6 +124,11 @@ struct tab {
     /* `session` may be another user's (hub_owner.h) */
     bool unchecked;
     bool resumed;
+    /* The next three are about late goodbyes (hub_session.c). */
+    bool reopened;  /* the cluster has marked its session */
+    bool reopening; /* the cluster is still to mark it; grants wait for that */
+    /* it came from another connection, and its goodbye needs an echo first */
+    bool awaits_echo;
     bool meant;  /* a receiver of the current message */
     bool queued; /* its next call waits for its turn */
     char name[];

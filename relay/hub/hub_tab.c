@@ -131,6 +131,19 @@ void hub_tab_park(struct hub *h, struct tab *t)
     hub_tab_hurry(h, t);
 }
 
+void hub_tab_goodbye(struct hub *h, struct tab *t, struct bytes state)
+{
+    if (!t->awaits_echo) {
+        t->goodbye = true;
+        hub_tab_leave(h, t, state);
+        return;
+    }
+    /* A later tab may still have a right, and return. */
+    set_state(t, state);
+    t->deposited_ms = h->now_ms;
+    hub_tab_park(h, t);
+}
+
 struct bytes hub_tab_deposit(const struct tab *t, uint64_t ended_ms)
 {
     const bool fresh = ended_ms <= t->deposited_ms + DEPOSIT_MS;
@@ -244,12 +257,29 @@ static struct tab *make(const struct browser_conn *c, struct hub_device *d,
     return t;
 }
 
+/* True if a goodbye behind `open` can't be that of an earlier tab with the same
+ * name and secret. */
+static bool is_same_for_sure(const struct tab *t, const Pb__TabOpen *open)
+{
+    return open->session == t->session && t->since != 0 && !t->reopened;
+}
+
+/* True if a goodbye by HTTP must leave the tab alone. */
+static bool outlasts_goodbye(const struct tab *t, const Pb__TabOpen *open)
+{
+    return open->session != t->session ||
+           (t->conn != NULL && !is_same_for_sure(t, open));
+}
+
 /* The same tab opens again over another connection before its session was
  * closed. */
 static void take_over(struct hub *h, struct browser_conn *c, struct tab *t,
-                      uint32_t number)
+                      const Pb__TabOpen *open)
 {
     struct browser_conn *old = t->conn;
+    if (old != c) {
+        t->awaits_echo = !is_same_for_sure(t, open);
+    }
     if (old == c) {
         detach(h, t); /* the page woke up and starts again */
     } else if (old != NULL) {
@@ -263,7 +293,11 @@ static void take_over(struct hub *h, struct browser_conn *c, struct tab *t,
         }
     }
     hub_copies_return(c, t);
-    join(h, c, t, number);
+    join(h, c, t, open->tab);
+    if (t->session != 0 && open->session != t->session) {
+        t->reopening = true;
+        t->since = 0;
+    }
     t->restricted = is_restricted(c);
     t->resumed = true;
     h->counts.resumed++;
@@ -332,7 +366,8 @@ static const char *place_fault(const struct hub *h,
     *status = BATON_CONFLICT;
     if (t != NULL &&
         (memcmp(t->secret, open->secret.data, sizeof t->secret) != 0 ||
-         (!t->restricted && is_restricted(c)))) {
+         (!t->restricted && is_restricted(c)) ||
+         (c->only_leaves && outlasts_goodbye(t, open)))) {
         return hub_name_in_use;
     }
     *status = BATON_LIMIT;
@@ -389,7 +424,7 @@ bool hub_tab_open(struct hub *h, struct browser_conn *c,
         return false;
     }
     if (t != NULL) {
-        take_over(h, c, t, open->tab);
+        take_over(h, c, t, open);
     } else {
         t = make(c, d, &as);
         join(h, c, t, open->tab);

@@ -8,7 +8,7 @@
 /* --- cluster -------------------------------------------------------------- */
 enum hub_call_type {
     HUB_OPEN = 1, /* tab, secret, capabilities, observer, parent */
-    HUB_ATTACH,   /* session, secret, attachment */
+    HUB_ATTACH,   /* session, secret, attachment, reopens, to_close */
     HUB_UPDATE,   /* session, capabilities, observer if set_observer */
     HUB_CLOSE,    /* session, state */
     HUB_ANSWER,   /* session, epoch (of the offer), accept */
@@ -39,7 +39,9 @@ struct hub_call {
     const char *device_key; /* of an open or attach, likewise */
     uint64_t session;
     uint64_t epoch;
-    uint32_t attachment; /* as in AttachSession */
+    uint32_t attachment; /* these three as in AttachSession */
+    bool reopens;
+    bool to_close;
     bool accept;
     bool set_observer;
     bool observer;

@@ -55,8 +55,7 @@ struct browser {
 
     bool connected;
     struct browser_tab tabs[BROWSER_TABS]; /* a tab's number is its place + 1 */
-    /* Part of each tab's secret, so that a late goodbye can't end its next
-     * session. */
+    /* Part of each tab's secret. */
     uint8_t goodbyes[BROWSER_TABS];
     uint32_t renamed[BROWSER_TABS]; /* how often, because a name was in use */
     uint32_t echoes;

@@ -160,7 +160,7 @@ static void begin(struct sim_page *p, uint32_t user)
     p->browser = (struct browser){.life = p->author.id,
                                   .priority = priority,
                                   .now_ms = process->now_ms,
-                                  .renews = true,
+                                  .renews = p->author.id % 2 == 0,
                                   .random = {sim_random(random_of(p))},
                                   .say = say,
                                   .arg = p};

@@ -4,7 +4,7 @@ import http.client
 import wire
 import ws
 from gateway import SECRET, Gateway
-from lab import PATIENCE, equal, run
+from lab import PATIENCE, Lab, equal, run, until
 
 GROUP = 'LEVEL_GROUP'
 ORIGIN = 'https://app.example'
@@ -106,6 +106,36 @@ def others_are_refused(lab):
     equal('state', phone.grant(GROUP).state, b'half done')
 
 
+def a_late_one_spares_the_tab_that_returned(lab: Lab) -> None:
+    cluster = lab.cluster(size=1)
+    one, two = start(lab, cluster), start(lab, cluster, 'two')
+    for user, way in (('here', [one]), ('there', [two]), ('moved', [one, two]),
+                      ('closed', [one])):
+        tab = one.device(user)
+        tab.grant(GROUP)
+        first = tab.sessions[1]
+        late = body_of(tab, token=ws.token(SECRET, user))
+        if user == 'closed':
+            tab.answer(leave={'tab': 1})
+        named = None
+        for relay in way:
+            tab.close()
+            tab = relay.device(user, secret=tab.secret, sessions=named)
+            tab.grant(GROUP)
+            named = tab.sessions
+        equal('resumed', tab.sessions[1] == first, user != 'closed')
+        for relay in (one, two):
+            equal('answer', post(relay, late), 200)
+            # Each takes the relay a call, and a goodbye takes it up to three.
+            for device in 'abc':
+                relay.device(user + '-other', device + relay.address).grant()
+                tab.stay()
+        equal(user, len(lab.sessions(cluster, 'acme/' + user)), 1)
+        equal('its own goodbye', tab.answer(leave={'tab': 1}).status, 'OK')
+        until('the end of the session',
+              lambda: not lab.sessions(cluster, 'acme/' + user))
+
+
 if __name__ == '__main__':
     run([any_relay_takes_it, without_a_state_the_deposit_counts,
-         others_are_refused])
+         others_are_refused, a_late_one_spares_the_tab_that_returned])

@@ -13,7 +13,7 @@
  *   open lease=1 path=ns/g//worker partitions=8 weight=1 [replace=1]
  *   update lease=1 session=2 attachment=1 battery=20 observer=0 weight=2
  *   close lease=1 session=2 attachment=1 state=TEXT [detach=1]
- *   attach lease=4 session=2 secret=7 attachment=1
+ *   attach lease=4 session=2 secret=7 attachment=1 [reopens=1] [to_close=1]
  *   end-grace session=2 attachment=1
  *   handoff lease=1 scope=ns/g to=5 epoch=3
  *   answer lease=1 scope=ns/g session=5 offer=6 accept=1
@@ -300,6 +300,8 @@ static void run_attach(struct world *w, struct build *b, FILE *f)
     m.session = num(b, "session");
     m.secret = secret_of(b, "secret");
     m.attachment = (uint32_t)num(b, "attachment");
+    m.reopens = num(b, "reopens") != 0;
+    m.to_close = num(b, "to_close") != 0;
     b->command.op_case = PB__COMMAND__OP_ATTACH_SESSION;
     b->command.attach_session = &m;
     from_client(w, b, f);

@@ -73,6 +73,7 @@ struct pending_call {
     uint32_t serial;
     uint32_t re;
     bool accept;
+    bool reopens;          /* as in AttachSession */
     bool modern;           /* an older cluster refuses it */
     bool idle[HUB_LEVELS]; /* it reports the tab as idle */
     struct correlation correlation;

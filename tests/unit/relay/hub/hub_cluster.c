@@ -361,7 +361,8 @@ static void do_attach(struct kit *k, const struct hub_call *c,
         refuse(r, BATON_NOT_FOUND);
     } else if (memcmp(s->secret, c->secret, sizeof s->secret) != 0) {
         refuse(r, BATON_NOT_ALLOWED);
-    } else if (c->attachment != 0 && c->attachment != s->attachment) {
+    } else if ((c->attachment != 0 && c->attachment != s->attachment) ||
+               (c->to_close && s->reopened)) {
         refuse(r, BATON_CONFLICT);
         r->reason = REASON_ATTACHMENT;
         r->detail = s->attachment;
@@ -371,6 +372,8 @@ static void do_attach(struct kit *k, const struct hub_call *c,
         s->attached = true;
         s->attachment++;
         s->known = true;
+        s->reopened = s->reopened || c->reopens;
+        r->epoch = s->reopened;
         r->id = s->id;
         r->revision = k->revision;
         r->detail = s->attachment;

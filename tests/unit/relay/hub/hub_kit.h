@@ -30,6 +30,7 @@ struct kit_session {
     bool observer;
     bool open;
     bool attached; /* its lease is valid */
+    bool reopened;
     uint32_t attachment;
     uint64_t opened_ms;
     Pb__Capability told[9];

@@ -136,6 +136,37 @@ static void an_earlier_connection_doesnt_take_the_tab(void **state)
     say_expect(k, "3: close 4005 the device connected again\n");
 }
 
+static const struct kit_hello unnamed = {"alice", "phone", "app", 0};
+
+/* Until then, a late goodbye at another relay could close the session. */
+static void a_reopened_tab_leads_once_the_cluster_knows(void **state)
+{
+    struct kit *k = *state;
+    hub_disconnect(k->hub, 2, k->now_ms);
+    const struct tab *t =
+        hub_tab_of(hub_conn_of(k->hub, kit_hello(k, &unnamed)), 1);
+    assert_false(hub_leads(t));
+    kit_turn(k);
+    assert_true(kit_session(k, PHONE_SESSION)->reopened);
+    assert_true(hub_leads(t));
+}
+
+static void a_late_connections_goodbye_waits_for_the_tab(void **state)
+{
+    struct kit *k = *state;
+    Pb__TabLeave leave = PB__TAB_LEAVE__INIT;
+    Pb__TabFrame f = PB__TAB_FRAME__INIT;
+    leave.tab = 1;
+    f.op_case = PB__TAB_FRAME__OP_LEAVE;
+    f.leave = &leave;
+    const hub_conn late = kit_hello(k, &unnamed);
+    kit_send(k, late, &f);
+    kit_wait(k, 2000);
+    assert_true(kit_session(k, PHONE_SESSION)->open);
+    kit_wait(k, 2000);
+    assert_false(kit_session(k, PHONE_SESSION)->open);
+}
+
 /* --- activities ----------------------------------------------------------- */
 
 #define UPDATE_ID 50
@@ -420,6 +451,8 @@ int main(void)
         TEST(a_tab_recovers_from_an_attach_that_came_first),
         TEST(a_grant_behind_a_late_move_reaches_the_tab),
         TEST(an_earlier_connection_doesnt_take_the_tab),
+        TEST(a_reopened_tab_leads_once_the_cluster_knows),
+        TEST(a_late_connections_goodbye_waits_for_the_tab),
         TEST(an_earlier_connections_activity_is_dropped),
         TEST(only_a_living_connection_replaces_a_later_activity),
         TEST(an_activity_that_was_only_seen_replaces_none),

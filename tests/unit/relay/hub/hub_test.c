@@ -287,7 +287,7 @@ static void a_returning_tab_keeps_its_session(void **state)
     hub_disconnect(k->hub, c, k->now_ms);
     kit_wait(k, 2000);
     say_expect(k, LAPTOP_LEADS);
-    (void)kit_hello(k, &laptop);
+    (void)kit_hello(k, &(struct kit_hello){"alice", "laptop", laptop.tab, 102});
     kit_wait(k, 100);
     say_expect(k,
                "1: welcome acme/alice/laptop\n"

@@ -142,6 +142,7 @@ static void a_tab_without_work_for_its_device_keeps_the_group(void **state)
     open.name = (char *)"mail";
     open.idle_device = true;
     open.secret = codec_binary((struct bytes){secret, sizeof secret});
+    open.session = kit_scope(k, "alice", "")->holder;
     f.op_case = PB__TAB_FRAME__OP_OPEN;
     f.open = &open;
     kit_send(k, 1, &f);
