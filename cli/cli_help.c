@@ -266,19 +266,23 @@ const struct verb cli_verbs[] = {
      "  baton forget acme\n"
      "  baton events acme/alice --from 1\n",
      cli_forget},
-    {"revoke", "NS/G [--device D] [--ttl 30d]",
+    {"revoke", "NS/G [--device D] [--ttl 30d] [--lift]",
      "makes all relays refuse the tokens that a user has now",
      "Every relay refuses the user's tokens that were issued until now, and\n"
      "closes their connections within a second. The command takes up to a\n"
      "second; tokens that are issued afterwards work, if they have `iat`.\n"
+     "Without that claim, they are refused while the revocation lasts.\n"
      "\n"
      "  --device   only that device's tokens. Tokens without `dev` fit any\n"
      "             device, so the user's other devices must renew those, too\n"
      "  --ttl      how long the revocation lasts, 1s to 3650d; default 30d.\n"
      "             Give at least the lifetime of your tokens\n"
+     "  --lift     ends the revocation of the user, or of that device. Old\n"
+     "             tokens that haven't expired work again\n"
      "\n"
      "  baton revoke acme/alice\n"
-     "  baton revoke acme/alice --device phone --ttl 1h\n",
+     "  baton revoke acme/alice --device phone --ttl 1h\n"
+     "  baton revoke acme/alice --lift\n",
      cli_revoke},
     {"elect",
      "NS/G [--slots N [--pool NAME]] [--partitions N [--weight N]] [--feature "

@@ -153,6 +153,7 @@ static void judge_socket(struct edge *e, struct socket *s, struct sweep *sweep)
     if (judgement.standing == STANDING_GOOD ||
         hub_closing(edge_hub(e, s), s->conn, &closing) !=
             PB__CLOSE_CODE__CLOSE_NONE) {
+        s->doubt_s = 0; /* the revocation may have been lifted */
         return;
     }
     s->doubt_s = s->doubt_s != 0 ? s->doubt_s : sweep->now_s + DOUBT_S;

@@ -15,6 +15,9 @@ struct revoked_entry {
     uint64_t device;
     uint64_t before_ms;
     uint64_t until_ms;
+    /* A ring of the user's revoked devices and their sum. */
+    struct revoked_entry *next;
+    struct revoked_entry *prev;
     uint32_t place; /* in `ends` */
 };
 
@@ -66,8 +69,8 @@ static struct revoked_entry *find(const struct token_revoked *set,
 }
 
 /* Never shortens an entry: a restored cluster may lack a later revocation. */
-static void merge(struct token_revoked *set, const Pb__Revocation *m,
-                  uint64_t device)
+static struct revoked_entry *merge(struct token_revoked *set,
+                                   const Pb__Revocation *m, uint64_t device)
 {
     struct revoked_entry *e = find(set, m->user, device);
     if (e == NULL) {
@@ -75,19 +78,64 @@ static void merge(struct token_revoked *set, const Pb__Revocation *m,
         ASSERT(e != NULL);
         e->user = m->user;
         e->device = device;
+        e->next = e;
+        e->prev = e;
         map_put(&set->by_digests, e->user ^ device, e);
     }
     e->before_ms = max_u64(e->before_ms, m->before_ms);
     e->until_ms = max_u64(e->until_ms, m->until_ms);
     heap_put(&set->ends, (struct heap_item){e->until_ms + REVOKE_LEEWAY_MS,
                                             (uintptr_t)e, &e->place});
+    return e;
+}
+
+static void drop(struct token_revoked *set, struct revoked_entry *e)
+{
+    e->prev->next = e->next;
+    e->next->prev = e->prev;
+    heap_drop(&set->ends, &e->place);
+    (void)map_take(&set->by_digests, e->user ^ e->device, e);
+    free(e);
+}
+
+static void lift(struct token_revoked *set, const Pb__Revocation *m)
+{
+    struct revoked_entry *e = find(set, m->user, m->device);
+    if (e == NULL || e->before_ms > m->lifted_ms) {
+        return;
+    }
+    drop(set, e);
+    struct revoked_entry *sum = find(set, m->user, SOME_DEVICE);
+    if (sum == NULL) {
+        return;
+    }
+    sum->before_ms = 0;
+    sum->until_ms = 0;
+    for (e = sum->next; e != sum; e = e->next) {
+        sum->before_ms = max_u64(sum->before_ms, e->before_ms);
+        sum->until_ms = max_u64(sum->until_ms, e->until_ms);
+    }
+    if (sum->next == sum) {
+        drop(set, sum);
+    }
 }
 
 void token_revoked_add(struct token_revoked *set, const Pb__Revocation *m)
 {
-    merge(set, m, m->device);
-    if (m->device != ALL_DEVICES) {
-        merge(set, m, SOME_DEVICE);
+    lift(set, m);
+    if (m->until_ms == 0) {
+        return;
+    }
+    struct revoked_entry *e = merge(set, m, m->device);
+    if (m->device == ALL_DEVICES) {
+        return;
+    }
+    struct revoked_entry *sum = merge(set, m, SOME_DEVICE);
+    if (e->next == e) {
+        e->prev = sum;
+        e->next = sum->next;
+        e->next->prev = e;
+        sum->next = e;
     }
 }
 
@@ -95,9 +143,7 @@ void token_revoked_expire(struct token_revoked *set, uint64_t now_ms)
 {
     struct heap_item item;
     while (heap_take(&set->ends, now_ms, &item)) {
-        struct revoked_entry *e = (struct revoked_entry *)(uintptr_t)item.id;
-        (void)map_take(&set->by_digests, e->user ^ e->device, e);
-        free(e);
+        drop(set, (struct revoked_entry *)(uintptr_t)item.id);
     }
 }
 
@@ -127,10 +173,10 @@ struct token_judgement token_revoked_judge(const struct token_revoked *set,
     for (size_t i = 0; i < (stamp->any_device ? 3u : 2u); i++) {
         const struct revoked_entry *e = find(set, stamp->user, devices[i]);
         if (covers(e, stamp, now_ms)) {
-            return (struct token_judgement){devices[i] == SOME_DEVICE
-                                                ? STANDING_DOUBTFUL
-                                                : STANDING_REVOKED,
-                                            e->before_ms, e->until_ms};
+            return (struct token_judgement){
+                devices[i] == SOME_DEVICE ? STANDING_DOUBTFUL
+                                          : STANDING_REVOKED,
+                e->before_ms, e->until_ms, devices[i] != ALL_DEVICES};
         }
     }
     return (struct token_judgement){.standing = STANDING_GOOD};
@@ -142,10 +188,16 @@ void token_revoked_refusal(const struct token_stamp *stamp,
 {
     ASSERT(judgement.standing != STANDING_GOOD);
     *out = (struct token_refusal){.verdict = TOKEN_REVOKED, .claim = "iat"};
-    if (stamp->issued_ms != 0) {
-        (void)snprintf(out->found, sizeof out->found, "%llu",
-                       (unsigned long long)(stamp->issued_ms / 1000));
+    if (stamp->issued_ms == 0) {
+        /* The whole text must fit a WebSocket's reason for closing. */
+        (void)snprintf(
+            out->expected, sizeof out->expected,
+            "iat to tell new tokens from old; or run baton revoke --lift%s",
+            judgement.of_device ? " --device" : "");
+        return;
     }
+    (void)snprintf(out->found, sizeof out->found, "%llu",
+                   (unsigned long long)(stamp->issued_ms / 1000));
     (void)snprintf(
         out->expected, sizeof out->expected, "at least %llu%s",
         (unsigned long long)judgement.before_ms / 1000 + 1,

@@ -39,6 +39,7 @@ struct token_judgement {
     enum token_standing standing;
     uint64_t before_ms; /* of the revocation, unless the token is good */
     uint64_t until_ms;
+    bool of_device;
 };
 
 /* Returns the digest of "OUTER/INNER". */
@@ -47,6 +48,7 @@ uint64_t token_digest(const char *outer, const char *inner);
 struct token_stamp token_stamp_of(const struct token_grant *grant,
                                   const char *device, uint32_t leeway_s);
 
+/* First drops the revocation that `m` lifts. */
 void token_revoked_add(struct token_revoked *set, const Pb__Revocation *m);
 /* Drops the revocations that can't apply any more. */
 void token_revoked_expire(struct token_revoked *set, uint64_t now_ms);

@@ -142,6 +142,27 @@ def a_device_is_refused_under_any_name(lab: Lab) -> None:
     goes_on(tablet)
 
 
+def an_operator_lifts_it(lab: Lab) -> None:
+    cluster = lab.cluster(size=1)
+    relay = ready(Gateway(lab, cluster).start())
+    undated = ws.token(SECRET)
+    for device in ([], ['--device', 'phone']):
+        revoke = ('revoke', 'acme/alice', *device)
+        assert 'without iat' in lab.plain(cluster, *revoke)[0]
+        refused = greeting(relay, undated)
+        is_revoked(refused)
+        assert refused.reason.endswith(
+            ' '.join(['baton revoke --lift', *device[:1]])), refused.reason
+        assert lab.baton(cluster, *revoke, '--lift')['lifted']
+        admitted(relay, undated).close()
+    assert 'has no revocation' in lab.plain(cluster, *revoke, '--lift')[0]
+    lab.baton(cluster, *revoke, '--lift', '--ttl', '1h', code=1)
+    assert 'lifted the revocation of user' in lab.plain(
+        cluster, 'events', '--from', 1)[0]
+    held = lab.cluster(size=1, compatible_with='0.4.0')
+    assert 'finish upgrading' in lab.plain(held, *revoke, '--lift', code=4)[1]
+
+
 def it_outlives_restarts_forget_and_a_restore(lab: Lab) -> None:
     cluster = lab.cluster(size=1, checkpoint_entries=16)
     node, = cluster
@@ -294,7 +315,7 @@ def a_cluster_must_be_upgraded(lab: Lab) -> None:
 
 if __name__ == '__main__':
     run([a_user_is_refused_at_every_relay, a_device_is_refused_under_any_name,
-         it_outlives_restarts_forget_and_a_restore,
+         an_operator_lifts_it, it_outlives_restarts_forget_and_a_restore,
          a_paused_relay_and_an_outage, a_relay_that_starts_in_an_outage,
          it_expires_in_its_own_cluster,
          wrong_requests_are_refused, a_cluster_must_be_upgraded])

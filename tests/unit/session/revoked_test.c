@@ -25,6 +25,7 @@ static const struct reply *revoke_of(struct kit *k, uint64_t lease,
     kit_path(&path, whose);
     op.whose = &path.path;
     op.keep_ms = keep_ms;
+    op.lift = keep_ms == REVOKE_KEEP_LIFT_MS;
     c.version = COMMAND_VERSION;
     c.op_case = PB__COMMAND__OP_REVOKE;
     c.revoke = &op;
@@ -198,6 +199,66 @@ static void test_a_relay_judges_tokens(void **state)
     kit_fini(&k);
 }
 
+/* Updates the set, and judges Bob's token without `iat` and `dev`. */
+static struct token_judgement
+judge_bob(const struct kit *k, struct token_revoked *set, const char *device)
+{
+    const struct token_grant grant = {
+        .namespace_name = "acme", .user = "bob", .expires_at = UINT32_MAX};
+    const struct token_stamp stamp = token_stamp_of(&grant, device, 0);
+    const Pb__RevocationsResult page = page_after(k, 0);
+    for (size_t i = 0; i < page.n_revocations; i++) {
+        token_revoked_add(set, page.revocations[i]);
+    }
+    return token_revoked_judge(set, &stamp, WALL_MS);
+}
+
+static void test_a_lift_ends_one_revocation(void **state)
+{
+    struct token_revoked set = {0};
+    struct kit k;
+    (void)state;
+    kit_init(&k);
+    const uint64_t lease = kit_lease(&k, 1, "");
+    (void)revoke_of(&k, lease, "acme/bob/phone", 2 * MINUTE_MS);
+    (void)revoke_of(&k, lease, "acme/bob/tv", MINUTE_MS);
+    assert_int_equal(revoke_of(&k, lease, "acme/bob", REVOKE_KEEP_LIFT_MS)->id,
+                     0);
+    assert_int_equal(judge_bob(&k, &set, "phone").standing, STANDING_REVOKED);
+    (void)revoke_of(&k, lease, "acme/bob/phone", REVOKE_KEEP_LIFT_MS);
+    assert_int_equal(judge_bob(&k, &set, "phone").standing, STANDING_DOUBTFUL);
+    assert_int_equal(judge_bob(&k, &set, "phone").until_ms,
+                     BEFORE_MS + MINUTE_MS);
+    (void)revoke_of(&k, lease, "acme/bob/tv", REVOKE_KEEP_LIFT_MS);
+    assert_int_equal(judge_bob(&k, &set, "phone").standing, STANDING_GOOD);
+    assert_int_equal(set.by_digests.n, 0);
+    token_revoked_fini(&set);
+    kit_fini(&k);
+}
+
+static void test_a_relay_misses_the_lift_before_a_revocation(void **state)
+{
+    struct token_revoked set = {0};
+    struct kit_rows rows = {0};
+    struct kit k;
+    struct kit restarted;
+    (void)state;
+    kit_init(&k);
+    const uint64_t lease = kit_lease(&k, 1, "");
+    (void)revoke_of(&k, lease, "acme/bob", 0);
+    assert_int_equal(judge_bob(&k, &set, "tv").standing, STANDING_REVOKED);
+    (void)revoke_of(&k, lease, "acme/bob", REVOKE_KEEP_LIFT_MS);
+    (void)revoke_of(&k, lease, "acme/bob", MINUTE_MS);
+    kit_checkpoint(&k, &rows);
+    kit_restore(&k, &rows, &restarted);
+    assert_int_equal(judge_bob(&restarted, &set, "tv").until_ms,
+                     BEFORE_MS + MINUTE_MS);
+    token_revoked_fini(&set);
+    kit_rows_fini(&rows);
+    kit_fini(&restarted);
+    kit_fini(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -205,6 +266,8 @@ int main(void)
         cmocka_unit_test(test_replicas_agree_at_the_limit),
         cmocka_unit_test(test_pages_have_each_one_once),
         cmocka_unit_test(test_a_relay_judges_tokens),
+        cmocka_unit_test(test_a_lift_ends_one_revocation),
+        cmocka_unit_test(test_a_relay_misses_the_lift_before_a_revocation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
