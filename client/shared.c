@@ -1,4 +1,7 @@
 /* shared.c - the functions of baton.h for a group's keys and kept messages. */
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
 #include "client/order.h"
 
 _Static_assert(BATON_KEY_BYTES_MAX == KEY_BYTES_MAX, "as in the cluster");
@@ -14,6 +17,19 @@ static char *text_of(const char *text)
 }
 
 /* --- writes --------------------------------------------------------------- */
+
+/* That of a value is odd. */
+#define DELETION_FINGERPRINT 2u
+
+/* Clusters store fingerprints, so the hash must never change. */
+static uint64_t fingerprint_of(struct ops_ordered how, uint64_t write_id,
+                               ProtobufCBinaryData data)
+{
+    if (write_id == 0 || how.fingerprint != 0) {
+        return how.fingerprint;
+    }
+    return XXH3_64bits_withSeed(data.data, data.len, write_id) | 1;
+}
 
 /* Returns the fields that setting and deleting have in common. */
 static Pb__PutKey put_of(const struct baton_write *w, Pb__Path *group)
@@ -41,6 +57,7 @@ enum baton_status ops_set(struct baton *b, struct ops_ordered how,
     Pb__Path path = path_of(&w->scope);
     Pb__PutKey op = put_of(w, &path);
     op.value = codec_binary((struct bytes){w->value, w->value_n});
+    op.fingerprint = fingerprint_of(how, op.write_id, op.value);
     op.ttl_ms = w->ttl_ms;
     op.leader_only = w->leader_only;
     op.order = how.order;
@@ -54,6 +71,7 @@ enum baton_status ops_delete(struct baton *b, struct ops_ordered how,
     Pb__Path path = path_of(&w->scope);
     Pb__PutKey op = put_of(w, &path);
     op.erase = true;
+    op.fingerprint = op.write_id == 0 ? 0 : DELETION_FINGERPRINT;
     op.order = how.order;
     return ops_command(b, how.call, &op.base, out);
 }
@@ -70,6 +88,7 @@ enum baton_status ops_post(struct baton *b, struct ops_ordered how,
     op.group = &path;
     op.payload = codec_binary((struct bytes){p->payload, p->payload_n});
     op.write_id = p->write_id;
+    op.fingerprint = fingerprint_of(how, op.write_id, op.payload);
     op.order = how.order;
     op.sender = (char *)text_of(how.sender);
     op.kind = (char *)text_of(how.kind);

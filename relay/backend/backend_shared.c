@@ -10,11 +10,28 @@
 #include "client/calls.h"
 #include "client/system.h"
 #include "relay/backend/backend_inner.h"
+#include "relay/backend/json_hash.h"
 #include "relay/json_scan.h"
 
 /* of the versions in one answer, as JSON */
 #define FOUND_BYTES_MAX (8u << 20)
 #define PAGE_BYTES      (512u << 10)
+
+/* Returns the hash that tells a repeat from another request with its id. A
+ * retry may compute times and conditions again, so those don't count. Clusters
+ * store fingerprints, so the hash must never change. */
+static uint64_t fingerprint_of(const struct api_request *r)
+{
+    const char *const texts[] = {r->kind, r->member, r->device, r->tab};
+    uint64_t hash = r->id;
+    if (r->id == 0) {
+        return 0;
+    }
+    for (size_t i = 0; i < countof(texts); i++) {
+        hash = XXH3_64bits_withSeed(texts[i], strlen(texts[i]), hash);
+    }
+    return json_hash(r->data, hash) | 1;
+}
 
 /* --- messages ------------------------------------------------------------- */
 
@@ -59,8 +76,9 @@ static enum baton_status ask_post(struct backend_job *job,
     ASSERT(post.payload_n == n);
     char receiver[NAME_BYTES_MAX + 1];
     hub_receiver_of(job->request.user, &m, receiver);
-    const struct ops_ordered how = {call,          order,    job->writer,
-                                    delivery.kind, receiver, 0};
+    const struct ops_ordered how = {call,        order,
+                                    job->writer, delivery.kind,
+                                    receiver,    fingerprint_of(&job->request)};
     const enum baton_status status =
         ops_post(job->client->baton, how, &post, NULL);
     free(payload);
@@ -88,9 +106,9 @@ static void on_written(struct backend_job *job, const struct baton_reply *reply)
     }
 }
 
-/* The cluster recognizes a repeat by key and id alone. So a delete or a removal
- * gets another id than a set or an admission that the app has given the same
- * one. */
+/* While a version is kept, its key and id alone make a repeat. So a delete or a
+ * removal gets another id than a set or an admission that the app has given the
+ * same one. */
 static uint64_t write_id_of(const struct api_request *r)
 {
     static const char op[] = "delete";
@@ -118,9 +136,10 @@ static enum baton_status ask_write(struct backend_job *job,
         .base = r->if_revision,
         .write_id = write_id_of(r),
     };
-    return (r->op == OP_DELETE ? ops_delete : ops_set)(
-        job->client->baton, (struct ops_ordered){.call = call, .order = order},
-        &write, NULL);
+    const struct ops_ordered how = {
+        .call = call, .order = order, .fingerprint = fingerprint_of(r)};
+    return (r->op == OP_DELETE ? ops_delete : ops_set)(job->client->baton, how,
+                                                       &write, NULL);
 }
 
 void shared_write(struct backend_job *job)

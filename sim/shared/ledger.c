@@ -18,6 +18,7 @@ void ledger_set_policy(struct ledger *l, uint32_t space, const Pb__Policy *p)
         .group_bytes = or_else(p->shared_bytes_max, 1u << 20),
         .versions = or_else(p->versions_kept, 10),
         .keep_ms = or_else(p->shared_keep_ms, 30ull * 86400000),
+        .has_keep = p->shared_keep_ms != 0,
         .messages = or_else(p->messages_kept, 256),
         .message_bytes = or_else(p->message_bytes_kept, 256u << 10),
         .message_ms = or_else(p->message_keep_ms, 120000),
@@ -194,4 +195,19 @@ bool ledger_replaced(const struct ledger_item *item, uint64_t revision)
 bool ledger_over(const struct ledger_item *item, uint64_t time_ms)
 {
     return item->ttl_ms != 0 && item->written_ms + item->ttl_ms <= time_ms;
+}
+
+bool ledger_stays(const struct ledger *l, const struct ledger_group *g)
+{
+    if (g->limits.has_keep || l->first_version < COMMAND_VERSION_KEEP) {
+        return false;
+    }
+    for (uint32_t i = g->first; i < g->n; i++) {
+        const struct ledger_item *item = &g->items[i];
+        if (item->key != SHARED_MESSAGE && item->dropped == 0 &&
+            item->replaced == 0 && !item->deleted) {
+            return true;
+        }
+    }
+    return false;
 }

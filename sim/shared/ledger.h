@@ -56,6 +56,7 @@ struct ledger_limits {
     uint64_t group_bytes;
     uint64_t versions;
     uint64_t keep_ms;
+    bool has_keep; /* the policy sets keep_ms */
     uint64_t messages;
     uint64_t message_bytes;
     uint64_t message_ms;
@@ -99,9 +100,11 @@ enum ledger_mark_kind {
 
 struct ledger_mark {
     enum ledger_mark_kind kind;
-    uint32_t group;  /* or LEDGER_SPACE() */
-    uint32_t key;    /* of an id */
-    uint64_t number; /* the id, or the writer */
+    uint32_t group;       /* or LEDGER_SPACE() */
+    uint32_t key;         /* of an id */
+    uint64_t number;      /* the id, or the writer */
+    uint64_t fingerprint; /* of an id's data */
+    bool reused;          /* the id had a mark for other data */
     uint64_t revision;
     uint64_t source;
     uint64_t sequence;
@@ -128,7 +131,8 @@ struct ledger {
     uint64_t bytes;  /* of all kept items */
     uint64_t cost;   /* the same, once namespaces have shares */
     bool has_shares; /* the log has a command of COMMAND_VERSION_TENANTS */
-    uint32_t written_group;        /* by the current entry */
+    uint32_t first_version; /* the first one with shared data in the log */
+    uint32_t written_group; /* by the current entry */
     uint64_t cluster_bytes_before; /* the current entry */
     struct ledger_marks marks;
     uint32_t marks_max;
@@ -177,6 +181,8 @@ uint64_t ledger_bytes(const struct ledger_item *item);
 uint64_t ledger_cost(const struct ledger *l, const struct ledger_item *item);
 uint64_t ledger_group_cost(const struct ledger *l, uint32_t group);
 uint64_t ledger_cluster_bytes(const struct ledger *l);
+/* True if no idle time may erase the group's data. */
+bool ledger_stays(const struct ledger *l, const struct ledger_group *g);
 /* Returns the group's bytes that can't give way. */
 uint64_t ledger_firm_bytes(const struct ledger *l, uint32_t group);
 
@@ -194,6 +200,8 @@ struct ledger_write {
     uint32_t group;
     uint32_t key;
     uint64_t write_id;
+    uint64_t fingerprint; /* 0: it has none that counts */
+    uint64_t kept;        /* revision of a kept item with that id; 0: none */
     const Pb__WriteOrder *order; /* may be NULL */
 };
 /* Returns an outcome without a rule if the write is to be judged. Its outcome

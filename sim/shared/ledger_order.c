@@ -9,7 +9,8 @@
 static bool is_same(const struct ledger_mark *a, const struct ledger_mark *b)
 {
     return a->kind == b->kind && a->group == b->group && a->key == b->key &&
-           a->number == b->number;
+           a->number == b->number && a->reused == b->reused &&
+           (!a->reused || a->fingerprint == b->fingerprint);
 }
 
 static struct ledger_mark *find(const struct ledger_marks *list,
@@ -90,7 +91,22 @@ static struct ledger_mark id_mark(const struct ledger_write *w)
     return (struct ledger_mark){.kind = LEDGER_ID,
                                 .group = w->group,
                                 .key = w->key,
-                                .number = w->write_id};
+                                .number = w->write_id,
+                                .fingerprint = w->fingerprint};
+}
+
+/* Returns the mark of a write with this id whose data may be the same. */
+static const struct ledger_mark *same_write(const struct ledger *l,
+                                            const struct ledger_write *w)
+{
+    struct ledger_mark like = id_mark(w);
+    const struct ledger_mark *first = valid(l, like);
+    if (first != NULL && (first->fingerprint == 0 || w->fingerprint == 0 ||
+                          first->fingerprint == w->fingerprint)) {
+        return first;
+    }
+    like.reused = true;
+    return valid(l, like);
 }
 
 static struct ledger_mark writer_mark(const struct ledger_write *w)
@@ -137,7 +153,13 @@ struct ledger_outcome ledger_order_admit(struct ledger *l,
 {
     struct ledger_outcome refusal = {.rule = "S35", .status = BATON_CONFLICT};
     const struct ledger_mark *first =
-        w->version >= COMMAND_VERSION_WRITERS ? valid(l, id_mark(w)) : NULL;
+        w->version >= COMMAND_VERSION_WRITERS ? same_write(l, w) : NULL;
+    if (w->kept != 0) {
+        const bool by_mark = first != NULL && w->fingerprint != 0;
+        return (struct ledger_outcome){.rule = "S22",
+                                       .id = by_mark ? first->result : w->kept,
+                                       .detail = 1};
+    }
     if (first != NULL) {
         return repeat_of(l, first);
     }
@@ -201,6 +223,7 @@ void ledger_order_note(struct ledger *l, const struct ledger_write *w,
     }
     struct ledger_mark id = id_mark(w);
     struct ledger_mark writer = writer_mark(w);
+    id.reused = valid(l, id) != NULL;
     id.result = writer.result = o->id;
     writer.applied = o->status == BATON_OK;
     if (w->write_id != 0 && writer.applied) {

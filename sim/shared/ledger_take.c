@@ -270,7 +270,7 @@ static struct ledger_outcome write_in_order(struct ledger *l,
 {
     const Pb__Command *c = e->entry->command;
     const bool is_put = c->op_case == PB__COMMAND__OP_PUT_KEY;
-    const struct ledger_write w = {
+    struct ledger_write w = {
         .version = c->version,
         .group = ledger_group_of(c),
         .key = is_put ? shared_key_named(c->put_key->key) : SHARED_MESSAGE,
@@ -284,11 +284,12 @@ static struct ledger_outcome write_in_order(struct ledger *l,
                                        .status = BATON_LIMIT,
                                        .reason = REASON_FORGETTING};
     }
-    const uint64_t first = first_time(l, g, &w, c->lease);
-    struct ledger_outcome o =
-        first != 0
-            ? (struct ledger_outcome){.rule = "S22", .id = first, .detail = 1}
-            : ledger_order_admit(l, &w);
+    if (c->version >= COMMAND_VERSION_FINGERPRINT) {
+        w.fingerprint =
+            is_put ? c->put_key->fingerprint : c->post_message->fingerprint;
+    }
+    w.kept = first_time(l, g, &w, c->lease);
+    struct ledger_outcome o = ledger_order_admit(l, &w);
     if (o.rule == NULL) {
         o = is_put ? put_key(l, g, e) : post_message(l, g, e);
         ledger_order_note(l, &w, &o);
@@ -354,6 +355,9 @@ static struct ledger_outcome expire(struct ledger *l, struct ledger_group *g,
                      g->sessions_n,
                      (unsigned long long)(l->time_ms - g->used_ms),
                      (unsigned long long)g->limits.keep_ms);
+    }
+    if (ledger_stays(l, g)) {
+        ledger_wrong(l, "S25", "an idle group loses keys that no policy ends");
     }
     drop_all(l, g, "S25");
     l->coverage->shared_groups_expired++;
@@ -482,6 +486,10 @@ struct ledger_outcome ledger_take(struct ledger *l,
     l->time_ms = e->entry->time_ms;
     l->has_shares |= e->entry->command != NULL &&
                      e->entry->command->version >= COMMAND_VERSION_TENANTS;
+    if (l->first_version < COMMAND_VERSION_SHARED &&
+        e->entry->command != NULL) {
+        l->first_version = e->entry->command->version;
+    }
     l->written_group = group;
     l->cluster_bytes_before = ledger_cluster_bytes(l);
     if (e->counts && group < SHARED_GROUPS_N) {

@@ -44,6 +44,19 @@ static bool is_written(const struct ledger_item *item,
            strcmp(item->writer, w->writer) == 0;
 }
 
+/* True if another message with its id makes the write a repeat: that one is
+ * still kept, or its mark may lack a fingerprint. */
+static bool is_suppressed(const struct ledger *l,
+                          const struct ledger_item *item,
+                          const struct sharer_write *w,
+                          const struct baton_reply *reply)
+{
+    return w->write_id == SHARER_REUSED_ID && reply->detail == 1 &&
+           item != NULL && item->write_id == w->write_id &&
+           (ledger_kept(item, reply->revision) ||
+            l->first_version < COMMAND_VERSION_FINGERPRINT);
+}
+
 /* S17: only a cluster that isn't upgraded refuses shared data. */
 static void check_unsupported(struct sim_client *c,
                               const struct sharer_call *call)
@@ -77,9 +90,10 @@ bool shared_oracle_wrote(struct sim_client *c, const struct sharer_call *call,
                       due->reason == reply->reason && due->id == reply->id &&
                       due->detail == reply->detail;
     const struct ledger_group *g = &o->ledger.groups[call->group];
+    const struct ledger_item *item = ledger_find(g, reply->id);
     /* S22: the answer names an entry with this write, which has its effect. */
-    if (!same ||
-        (reply->id != 0 && !is_written(ledger_find(g, reply->id), w))) {
+    if (!same || (reply->id != 0 && !is_written(item, w) &&
+                  !is_suppressed(&o->ledger, item, w, reply))) {
         sim_world_fail(c->world, SIM_UNSAFE, "S22",
                        "client %u's write of \"%s\" was answered %s as of "
                        "revision %llu: id %llu, detail %lld; that isn't what "

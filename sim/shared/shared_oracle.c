@@ -291,8 +291,9 @@ static void check_erasure(struct shared_oracle *o, const char *name,
 static uint64_t first_overdue(const struct ledger *l,
                               const struct ledger_group *g)
 {
-    const bool unused =
-        g->sessions_n == 0 && g->used_ms + g->keep_ms <= l->time_ms;
+    const bool unused = g->sessions_n == 0 &&
+                        g->used_ms + g->keep_ms <= l->time_ms &&
+                        !ledger_stays(l, g);
     uint32_t messages_n = 0;
     for (uint32_t i = g->first; g->forgetting == 0 && i < g->n; i++) {
         const struct ledger_item *item = &g->items[i];

@@ -13,6 +13,9 @@
 #include "sim/shared/names.h"
 #include "sim/world/client.h"
 
+/* An app may use one write id for many messages. All other ids are odd. */
+#define SHARER_REUSED_ID 2u
+
 #define SHARER_CALLS_MAX    8u
 #define SHARER_OUTBOX_MAX   6u
 #define SHARER_POLICY_BYTES 256u

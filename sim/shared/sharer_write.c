@@ -64,6 +64,9 @@ static void make(struct sim_client *c, struct sharer_write *w)
     w->value = shared_value_of(data, w->value.n);
     free(data);
     w->write_id = sim_chance(&s->random, 50) ? 0 : sim_random(&s->random) | 1;
+    if (w->key == SHARED_MESSAGE && w->write_id % 3 == 1) {
+        w->write_id = SHARER_REUSED_ID;
+    }
     if (w->key != SHARED_MESSAGE) {
         (void)snprintf(w->writer, sizeof w->writer, "c%u", c->number);
     }

@@ -66,6 +66,7 @@ static Pb__PutKey *put_of(const struct datadriven_command *text)
     m.writer = word(text, "writer");
     m.base_revision = num(text, "base");
     m.write_id = num(text, "id");
+    m.fingerprint = num(text, "fingerprint");
     m.order = order_of(text);
     return &m;
 }
@@ -83,6 +84,7 @@ bool script_shared_command(const struct datadriven_command *text,
         post.group = group_of(text);
         post.payload = value_of(text);
         post.write_id = num(text, "id");
+        post.fingerprint = num(text, "fingerprint");
         post.order = order_of(text);
         out->op_case = PB__COMMAND__OP_POST_MESSAGE;
         out->post_message = &post;

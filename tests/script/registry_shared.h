@@ -2,7 +2,8 @@
  *
  *   put lease=1 group=ns/g key=K value=TEXT|bytes=N [erase=1] [expected=N]
  *       [ttl=N] [epoch=N] [leader=1] [writer=W] [base=N] [id=N]
- *   post lease=1 group=ns/g value=TEXT|bytes=N [id=N]
+ *       [fingerprint=N]
+ *   post lease=1 group=ns/g value=TEXT|bytes=N [id=N] [fingerprint=N]
  *   both take an order: by=N [number=N] [since=N] [source=N] [contend=N]
  *   forget lease=1 group=ns/g
  *   expire-shared group=ns/g [key=K]

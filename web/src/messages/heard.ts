@@ -8,7 +8,10 @@ const IDS_MAX = 2000;
 const WRITERS_MAX = 64;
 const EARLY_MAX = 256;
 
-/** In a room, another device's id has that device before it. */
+/**
+ * In a room, another device's id has that device before it. A backend's id has
+ * the message's revision.
+ */
 type Id = number | string;
 
 /** The part that the next page needs. */
@@ -58,7 +61,9 @@ export class Heard {
     const near = "target" in delivery;
     const writer = near ? 0 : delivery.writer;
     const apart = number && own && device != own && !near;
-    const id = apart ? `${device}/${number}` : number;
+    // A backend may use an id again, and its messages have no early copies.
+    const from = device || revision;
+    const id = apart || (revision && !device) ? `${from}/${number}` : number;
     const late = !!writer && !this.#raise(writer, sequence);
     const isNew = this.addId(id) && !late;
     if (revision) {

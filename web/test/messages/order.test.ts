@@ -62,6 +62,18 @@ for (const writer of [7, 0]) {
   });
 }
 
+test("a backend's id may come again with another revision", async () => {
+  const heard = listen(await openTab());
+  const backend = { device: "", tab: "", id: 7 };
+  await say(
+    start,
+    message(1, { ...backend, revision: 5 }),
+    message(2, { ...backend, revision: 6 }),
+    message(2, { ...backend, revision: 6 }),
+  );
+  assert.deepEqual(heard, [1, 2]);
+});
+
 test("an early copy waits for the first listener", async () => {
   const tab = await openTab();
   await say(start, message(1, { keep: true }), message(1, { revision: 5 }));
