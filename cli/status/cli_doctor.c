@@ -6,6 +6,7 @@
 
 #include "cli/status/cli_health.h"
 #include "client/system.h"
+#include "proto/policy.h"
 #include "proto/quota.h"
 
 /* The next three are the limits of deploy/monitoring/alerts.yml. */
@@ -446,14 +447,24 @@ static void print(const struct cli *c, const struct view *v,
                   const struct findings *f)
 {
     const struct health h = health_judge(v);
+    /* No finding, because an upgrade must not change the exit code. */
+    const bool erases =
+        v->best->checkup == NULL || !v->best->checkup->keeps_state;
     if (c->json) {
         struct json_writer *w = cli_json_begin();
         health_json(w, &h);
+        json_put_number(w, "shared_keep_ms", erases ? SHARED_IDLE_MS : 0);
         findings_json(w, f);
         cli_json_end();
         return;
     }
     (void)printf("%s  %s\n", h.word, h.text);
+    if (erases) {
+        (void)printf("This cluster erases a user's or room's state after 30 "
+                     "days without a session or\n"
+                     "a write, unless the namespace's policy has another "
+                     "shared_keep_ms.\n");
+    }
     findings_print(f);
     if (f->n == 0) {
         (void)printf("No findings.\n");
