@@ -14,6 +14,7 @@
 #include "session/shared/digest.h"
 #include "session/shared/read.h"
 #include "session/shared/usage.h"
+#include "session/table/state.h"
 #include "session/views.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/session/registry_kit.h"
@@ -150,6 +151,9 @@ static void test_largest_items_survive_a_restart(void **state)
     assert_int_equal(page.messages[0]->payload.len, PAYLOAD_BYTES_MAX);
     assert_memory_equal(page.messages[0]->payload.data, filler,
                         PAYLOAD_BYTES_MAX);
+    kit_wait(&k, 31ull * 86400000);
+    assert_int_equal(get(&k, group, 0).n_keys, 1);
+    k.r->shared.keeps_state = false; /* as in an older cluster */
     kit_wait(&k, 31ull * 86400000);
     assert_int_equal(get(&k, group, 0).n_keys, 0);
     kit_fini(&k);
