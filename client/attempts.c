@@ -377,6 +377,9 @@ bool attempts_answer(struct baton *b, uint32_t from, const Pb__ClientMessage *m,
     if (status == BATON_UNAVAILABLE) {
         route_no_leader(&b->route, from);
     }
+    if (status == BATON_UNAVAILABLE && c->place == PLACE_ANY) {
+        route_alone(&b->route, from, client_now_ms());
+    }
     if (c->place != PLACE_NODE &&
         token_asks_again(b, m, c->state.sent_ms, c->place == PLACE_LEADER)) {
         c->place = PLACE_LEADER;

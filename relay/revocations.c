@@ -97,6 +97,7 @@ static void take_page(struct revocations *r, const Pb__RevocationsResult *page,
         r->trying_ms = 0;
     } else if (r->confirms) {
         r->known_ms = r->asked_ms;
+        r->took_ms = r->turn_ms - min_u64(r->turn_ms, r->trying_ms);
         r->trying_ms = 0;
     } else {
         r->confirms = true;
@@ -131,6 +132,13 @@ bool revocations_cover(const struct revocations *r, uint64_t at_ms)
 {
     return r->unsupported ||
            (r->known_ms != 0 && at_ms < r->known_ms + REVOKE_FRESH_MS);
+}
+
+bool revocations_keep_up(const struct revocations *r, uint64_t now_ms)
+{
+    /* Until the next answer, the set ages by two round trips. */
+    const uint64_t trips_ms = 2 * min_u64(r->took_ms, READ_MS);
+    return revocations_cover(r, now_ms - min_u64(now_ms, trips_ms));
 }
 
 bool revocations_are_late(const struct revocations *r, uint64_t now_ms)

@@ -25,12 +25,13 @@ struct revocations_map {
 
 struct revocations {
     struct token_revoked set;
-    uint64_t read_n;    /* revocations that came from the cluster */
-    uint64_t cluster;   /* whose revision `since` is */
-    uint64_t since;     /* the last one read */
-    uint64_t asked_ms;  /* when the pending read was sent; 0: none */
-    uint64_t next_ms;   /* of the next read */
-    uint64_t known_ms;  /* the set has all that were made before */
+    uint64_t read_n;   /* revocations that came from the cluster */
+    uint64_t cluster;  /* whose revision `since` is */
+    uint64_t since;    /* the last one read */
+    uint64_t asked_ms; /* when the pending read was sent; 0: none */
+    uint64_t next_ms;  /* of the next read */
+    uint64_t known_ms; /* the set has all that were made before */
+    uint64_t took_ms;  /* for the last answer, without pauses of this process */
     uint64_t trying_ms; /* since then no answer has come; 0: none is awaited */
     uint64_t turn_ms;   /* of the last revocations_tick() */
     bool confirms;      /* the pending or next read is linearizable */
@@ -58,5 +59,8 @@ bool revocations_are_late(const struct revocations *r, uint64_t now_ms);
 
 /* True if the set has all revocations that had returned at that time. */
 bool revocations_cover(const struct revocations *r, uint64_t at_ms);
+/* True if the set is as new as the cluster's speed allows. With a slow cluster,
+ * it never covers the present. */
+bool revocations_keep_up(const struct revocations *r, uint64_t now_ms);
 
 #endif

@@ -356,7 +356,7 @@ static bool await_progress(struct sim_world *w)
 {
     const uint64_t loaded_us =
         max_u64(w->now_us, w->served_us + PROGRESS_US - PROGRESS_LATE_US);
-    const uint64_t until = loaded_us + PROGRESS_LATE_US;
+    const uint64_t until = loaded_us + PROGRESS_LATE_US + lasting_detours_us(w);
     bool goes = go_on(w, loaded_us - w->now_us);
     /* A watch that was just opened or reset needs a moment for its state. */
     for (uint32_t left = 20;

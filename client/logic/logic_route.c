@@ -241,6 +241,7 @@ void route_alone(struct route *r, uint32_t at, uint64_t now_ms)
 {
     ASSERT(at < r->endpoints_n);
     r->endpoints[at].alone_until_ms = now_ms + ROUTE_ALONE_MS;
+    pass_turn(r, at);
 }
 
 /* Looks for the node's number first: the address that it advertises may differ

@@ -109,8 +109,11 @@ static bool reaches_cluster(const struct edge_stream *s, uint64_t now_ms)
     if (s->reader != NULL && feed_reader_status(s->reader).lags) {
         return false;
     }
-    return list->unsupported ? !hub_is_stale(s->uplink->hub)
-                             : revocations_cover(list, now_ms);
+    if (list->unsupported) {
+        return !hub_is_stale(s->uplink->hub);
+    }
+    return s->reader == NULL ? revocations_cover(list, s->wrote_ms)
+                             : revocations_keep_up(list, now_ms);
 }
 
 /* The status is OK if the stream may go on. */

@@ -1,12 +1,15 @@
 #include "sim/chaos/lasting.h"
 
-#include "sim/relay/relay_world.h"
+#include "sim/relay/page.h"
 #include "sim/rules/oracle.h"
 #include "sim/scenario/scenario.h"
 
 /* Few seeds have relays, and most of the promise is about their clients. */
 #define WITH_RELAYS_PERMILLE 600u
 #define WITHOUT_PERMILLE     200u
+#define FURTHER_RELAY_US     (15 * SIM_S)
+/* A client needn't leave a link whose round trip is shorter. */
+#define SLOW_TRIP_US (4 * SIM_S)
 
 enum lasting_node_fault {
     NODE_DISK_HANGS,
@@ -42,6 +45,21 @@ void lasting_options(struct sim_options *o)
                                                 : WITHOUT_PERMILLE);
 }
 
+/* A new cluster needs all its nodes: to be founded, and to learn that they know
+ * more than the first commands. */
+static bool is_new(const struct sim_world *w)
+{
+    bool any_up = false;
+    for (raft_id id = 1; id <= w->nodes_n; id++) {
+        const struct sim_node *n = &w->nodes[id];
+        if (n->up && registry_command_version(node_registry(n->real)) > 1) {
+            return false;
+        }
+        any_up = any_up || n->up;
+    }
+    return w->coverage.elections == 0 || (any_up && w->options.lasting);
+}
+
 int64_t lasting_core(struct sim_world *w, struct sim_random *r)
 {
     const struct sim_members m = oracle_members(w);
@@ -56,8 +74,8 @@ int64_t lasting_core(struct sim_world *w, struct sim_random *r)
     const uint32_t most = sim_members_n(may);
     uint32_t n = (uint32_t)sim_between(
         r, most > voters_n / 2 ? voters_n / 2 + 1 : most, most);
-    if (w->coverage.elections == 0) {
-        n = most; /* only all nodes together found a cluster */
+    if (is_new(w)) {
+        n = most;
     } else if (w->options.lasting) {
         n = (uint32_t)min_u64(n, voters_n / 2 + 1);
     }
@@ -187,4 +205,21 @@ void lasting_break(struct sim_world *w, int64_t core)
             break_relay(w, &r, SIM_HOST_OF_RELAY(i), core);
         }
     }
+}
+
+uint64_t lasting_detours_us(const struct sim_world *w)
+{
+    uint64_t slowest_us = 0;
+    for (uint32_t a = 1; a < SIM_HOSTS_END; a++) {
+        for (uint32_t b = 1; b < a; b++) {
+            const uint64_t trip_us =
+                sim_net_extra_us(w->net, a, b) + sim_net_extra_us(w->net, b, a);
+            if (trip_us < SLOW_TRIP_US) {
+                slowest_us = max_u64(slowest_us, trip_us);
+            }
+        }
+    }
+    /* A page's waiting messages are kept one after the other. */
+    return (max_u64(w->options.relays_n, 2) - 2) * FURTHER_RELAY_US +
+           PAGE_WAITING_MAX * slowest_us;
 }

@@ -77,6 +77,7 @@ void browser_hang_up(struct browser *b)
 {
     b->connected = false;
     b->echoes = 0;
+    b->late_pings = 0;
     for (uint32_t i = 0; i < BROWSER_TABS; i++) {
         b->tabs[i].seated = false;
     }
@@ -162,6 +163,19 @@ static uint64_t counted_from(const struct browser *b, uint32_t i,
     return b->tabs[i].since_ms;
 }
 
+/* Returns a bit for each tab with an old echo that the relay hasn't counted. */
+static uint32_t tabs_unheard(const struct browser *b)
+{
+    uint32_t tabs = 0;
+    for (uint32_t n = b->echoes;
+         n > b->counted && n + BROWSER_ECHOS > b->echoes; n--) {
+        if (b->now_ms > b->echo[n % BROWSER_ECHOS].sent_ms + ANSWERED_MS) {
+            tabs |= b->echo[n % BROWSER_ECHOS].tabs;
+        }
+    }
+    return tabs;
+}
+
 static void take_ping(struct browser *b, const Pb__Ping *ping)
 {
     uint32_t tabs[BROWSER_TABS];
@@ -186,6 +200,7 @@ static void take_ping(struct browser *b, const Pb__Ping *ping)
         }
     }
     b->counted = ping->echoes;
+    b->late_pings = tabs_unheard(b) != 0 ? b->late_pings + 1 : 0;
     b->echoes++;
     b->echo[b->echoes % BROWSER_ECHOS].sent_ms = b->now_ms;
     b->echo[b->echoes % BROWSER_ECHOS].tabs = bits;
@@ -268,18 +283,9 @@ static bool hears(const struct browser *b, uint32_t tab)
 
 bool browser_is_unheard(const struct browser *b, const Pb__RelayFrame *f)
 {
-    if (f->body_case != PB__RELAY_FRAME__BODY_STATE ||
-        f->status != PB__STATUS__EXPIRED) {
-        return false;
-    }
-    for (uint32_t n = b->echoes;
-         n > b->counted && n + BROWSER_ECHOS > b->echoes; n--) {
-        if ((b->echo[n % BROWSER_ECHOS].tabs >> (f->state->tab - 1) & 1) != 0 &&
-            b->now_ms > b->echo[n % BROWSER_ECHOS].sent_ms + ANSWERED_MS) {
-            return true;
-        }
-    }
-    return false;
+    return f->body_case == PB__RELAY_FRAME__BODY_STATE &&
+           f->status == PB__STATUS__EXPIRED &&
+           (tabs_unheard(b) >> (f->state->tab - 1) & 1) != 0;
 }
 
 void browser_take(struct browser *b, const Pb__RelayFrame *f)

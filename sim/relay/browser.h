@@ -59,7 +59,8 @@ struct browser {
     uint8_t goodbyes[BROWSER_TABS];
     uint32_t renamed[BROWSER_TABS]; /* how often, because a name was in use */
     uint32_t echoes;
-    uint32_t counted; /* of them, by the relay's last ping */
+    uint32_t counted;    /* of them, by the relay's last ping */
+    uint32_t late_pings; /* in a row, that left before an old echo arrived */
     struct {
         uint64_t sent_ms;
         uint32_t tabs; /* as bits */

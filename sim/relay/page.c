@@ -12,6 +12,8 @@
 #define CONNECT_MS 4000u
 #define PROBE_MS   2000u
 #define RETRY_MS   500u
+/* as in web/src/host/path.ts */
+#define LATE_PINGS 5u
 /* the mean time between two steps of the load */
 #define ACT_MS 700u
 
@@ -262,7 +264,9 @@ static void take_frame(struct sim_page *p, const Pb__RelayFrame *f)
     page_view_take(p, f);
     p->probed = false;
     p->watch_ms = p->process.now_ms + p->quiet_ms;
-    if (browser_is_unheard(&p->browser, f)) {
+    if (browser_is_unheard(&p->browser, f) ||
+        (p->browser.late_pings >= LATE_PINGS &&
+         p->process.world->options.relays_n > 1)) {
         lose(p);
     }
 }

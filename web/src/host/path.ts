@@ -1,11 +1,14 @@
 /* Notices that the way to the relay is cut or too slow, although the relay's
  * frames still arrive. The sign is that the relay ends a tab's session for
- * silence, while the tab has answered. */
+ * silence, while the tab has answered. Or its pings keep leaving before the
+ * last answer has arrived, so that they give no right to lead. */
 import { EXPIRED, type RelayFrame, type TabFrame } from "../wire/wire.js";
 
 /* A blocked page answers a ping just before it reads that its session has
  * ended. An older answer was given in time. */
 const ANSWERED_MS = 1_000;
+/* So many such pings in a row are more than a burst of traffic explains. */
+const LATE_PINGS = 5;
 /* If no relay is better, the device's own network is slow, and each move would
  * interrupt its uploads. So after trying all relays, it stays for this long. */
 const STAY_MS = 60_000;
@@ -15,6 +18,7 @@ export class Path {
   /** The echoes that the relay hasn't counted yet, oldest first. */
   #sent: { tabs: number[]; at: number }[] = [];
   #counted = 0;
+  #latePings = 0;
   #moves = 0;
   #movedAt = 0;
 
@@ -25,7 +29,7 @@ export class Path {
   sent({ hello, echo }: TabFrame): void {
     if (hello) {
       this.#sent = [];
-      this.#counted = 0;
+      this.#counted = this.#latePings = 0;
     }
     if (echo) {
       this.#sent.push({ tabs: echo.tabs ?? [], at: performance.now() });
@@ -38,7 +42,10 @@ export class Path {
     if (ping) {
       this.#sent.splice(0, ping.echoes - this.#counted);
       this.#counted = ping.echoes;
+      const late = this.#sent.some(({ at }) => now - at > ANSWERED_MS);
+      this.#latePings = late ? this.#latePings + 1 : 0;
     }
+    const slow = this.#relays > 1 && this.#latePings >= LATE_PINGS;
     const unheard =
       status == EXPIRED &&
       this.#sent.some(
@@ -48,10 +55,11 @@ export class Path {
     if (now - this.#movedAt > STAY_MS) {
       this.#moves = 0;
     }
-    if (!unheard || this.#moves == this.#relays) {
+    if (!(unheard || slow) || this.#moves == this.#relays) {
       return false;
     }
     this.#sent = []; // the device's other tabs end, too
+    this.#latePings = 0;
     this.#moves++;
     this.#movedAt = now;
     return true;

@@ -253,6 +253,19 @@ test("it leaves a relay that doesn't hear its echoes, until it has tried all", a
   assert.equal(baton.debug.snapshot().status.state, "online");
 });
 
+test("it leaves a relay whose pings keep overtaking its echoes", async () => {
+  baton = await relay.connect();
+  await settle();
+  for (let seq = 1; seq <= 6; seq++) {
+    assert.equal(relay.lines.length, 1);
+    const echoes = Math.max(seq - 2, 0);
+    relay.line.say({ ping: { seq, echoes, next_ms: 1500 } });
+    await settle();
+    await pass(1500);
+  }
+  assert.equal(relay.lines.length, 2);
+});
+
 test("a page that answered too late keeps its relay", async () => {
   baton = await relay.connect();
   await settle();
