@@ -71,7 +71,8 @@ static int disk_fault(int fd)
             (void)flock(control, LOCK_SH);
         }
     } else if (n > 0 && strncmp(word, "slow ", 5) == 0) {
-        (void)usleep((useconds_t)strtoul(word + 5, NULL, 10) * 1000);
+        const useconds_t us = (useconds_t)strtoul(word + 5, NULL, 10) * 1000;
+        (void)usleep(us); /* tidy: sleeps, because the delay is the fault */
     } else if (n > 0 && strncmp(word, "error ", 6) == 0) {
         failed = (int)strtol(word + 6, NULL, 10);
     }
