@@ -391,7 +391,7 @@ const alone = (line: Line, { hello, open }: TabFrame): boolean => {
 
 test("connects while the cluster is down, and leads when it's back", async () => {
   relay.on = alone;
-  const connecting = relay.connect();
+  const connecting = relay.connect({}, "ws://one");
   await pass(300);
   baton = await connecting;
   const { status, session } = baton.debug.snapshot();

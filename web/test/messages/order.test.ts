@@ -110,7 +110,8 @@ test("messages that may overtake each other have different writers", async () =>
   );
 });
 
-test("a relay without the cluster gets waiting messages, and what came before", async () => {
+test("a relay without the cluster gets waiting messages, and what came before", async (t) => {
+  t.mock.method(Math, "random", () => 0.5); // it tries the other relay after 1 s
   relay.features = 511;
   const tab = await openTab();
   relay.on = (line, { id, send, hello }) => {
