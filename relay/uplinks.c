@@ -276,7 +276,8 @@ uint64_t uplinks_turn(struct uplinks *u, struct slice slice)
         cluster_take(up->cluster, slice);
         next_ms = min_u64(next_ms, tick(up->hub, slice));
         tell_stale(up);
-        if (up->stale && (!cluster_is_last(up->cluster) || baton_watch_age_ms(up->baton, 0) > RELAYS_OLD_MS)) {
+        if (up->stale && (!cluster_is_last(up->cluster) ||
+                          baton_watch_age_ms(up->baton, 0) > RELAYS_OLD_MS)) {
             hub_send_elsewhere(up->hub);
         }
         cluster_give(up->cluster, slice.now_ms);

@@ -35,7 +35,7 @@
  *    fields/fields_shared.c                route each
  *    + fields/fields_ask.c
  *    fields/fields.c  fields/capability.c  splits a body into its fields;
- *                                          names capabilities
+ *    + json_hash.c                         names capabilities; hashes data
  *
  * Only the callbacks that a caller passes along lead upwards: a call's
  * completion (struct waiter, struct order_steps, wait_step) and webhook_each().

@@ -12,7 +12,7 @@
 #define ELSEWHERE_MAX_MS 60000u
 /* If no relay has the cluster, the moves repeat in vain. So that time grows to
  * this much, or to ELSEWHERE_EACH_MS for each connection if that is more. */
-#define ELSEWHERE_FEW_MS 5000u
+#define ELSEWHERE_FEW_MS  5000u
 #define ELSEWHERE_EACH_MS 4u
 /* The work of one tick, in timers. A connection's timer also counts for each of
  * its tabs, and for closing it. */
@@ -416,9 +416,9 @@ void hub_send_elsewhere(struct hub *h)
     if (!h->stale || h->drain_ms != 0 || h->now_ms < h->elsewhere_ms) {
         return;
     }
-    const uint64_t longest_ms =
-        min_u64(max_u64((uint64_t)h->conns_n * ELSEWHERE_EACH_MS, ELSEWHERE_FEW_MS),
-                ELSEWHERE_MAX_MS);
+    const uint64_t longest_ms = min_u64(
+        max_u64((uint64_t)h->conns_n * ELSEWHERE_EACH_MS, ELSEWHERE_FEW_MS),
+        ELSEWHERE_MAX_MS);
     const uint64_t away_ms = max_u64(h->now_ms - h->proof_ms, h->watch_age_ms);
     const uint64_t window_ms =
         min_u64(max_u64(away_ms / 2, ELSEWHERE_MIN_MS), longest_ms);

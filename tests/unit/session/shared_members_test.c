@@ -217,6 +217,7 @@ static void test_the_walk_outlasts_its_place(void **state)
     expire.group = &p.path;
     c.op_case = PB__COMMAND__OP_EXPIRE_SHARED;
     c.expire_shared = &expire;
+    k.r->shared.keeps_state = false; /* as in an older cluster */
     k.time_ms += 31ull * 24 * 3600 * 1000;
     assert_int_equal(kit_leader(&k, &c)->status, BATON_OK);
     kit_checkpoint(&k, &rows);

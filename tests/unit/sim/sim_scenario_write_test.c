@@ -56,6 +56,7 @@ static const struct {
     {"memory", "set memory 7000000"},
     {"erasures", "set erasures on"},
     {"priorities", "set priorities on"},
+    {"lasting", "set lasting on"},
     {"disaster", "disaster recover"},
     {"relays", "relays 2"},
 };

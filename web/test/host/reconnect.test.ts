@@ -233,10 +233,19 @@ test("on request, it moves to the other relay within the window, without a pause
 /** The relay pings, and after `ms` ends the tab's session for silence. */
 async function expireAfter(ms: number) {
   const line = relay.line;
-  line.say({ ping: { seq: 1, echoes: 0, next_ms: 10_000 } });
+  line.say({ ping: { seq: 1, echoes: 0, right_ms: 0, next_ms: 10_000 } });
   await settle();
   await pass(ms);
-  line.say({ status: EXPIRED, state: { tab: 1 } });
+  line.say({
+    status: EXPIRED,
+    state: {
+      tab: 1,
+      session: 0,
+      device_role: 0,
+      group_role: 0,
+      resumed: false,
+    },
+  });
   await settle();
   await pass(500);
 }
@@ -259,7 +268,7 @@ test("it leaves a relay whose pings keep overtaking its echoes", async () => {
   for (let seq = 1; seq <= 6; seq++) {
     assert.equal(relay.lines.length, 1);
     const echoes = Math.max(seq - 2, 0);
-    relay.line.say({ ping: { seq, echoes, next_ms: 1500 } });
+    relay.line.say({ ping: { seq, echoes, right_ms: 0, next_ms: 1500 } });
     await settle();
     await pass(1500);
   }
