@@ -3,9 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/backoff.h"
 #include "proto/codec.h"
 
-#define RETRY_MS 300u
+#define RETRY_MS       300u
+#define TIMEOUT_MAX_MS 10000u
 
 #define STATUS_WRONG    400
 #define STATUS_TOO_LONG 413
@@ -25,7 +27,8 @@ void relay_route_ask(struct relay_route *r, uint64_t timeout_ms)
     }
     r->waits = true;
     r->sent_ms = r->process->now_ms;
-    r->due_ms = r->sent_ms + timeout_ms;
+    const struct backoff patience = {(uint32_t)timeout_ms, TIMEOUT_MAX_MS};
+    r->due_ms = r->sent_ms + backoff_ms(patience, r->timeouts_n + 1);
 }
 
 void relay_route_abort(struct relay_route *r)
@@ -45,6 +48,7 @@ void relay_route_retry(struct relay_route *r)
 bool relay_route_is_due(struct relay_route *r)
 {
     if (r->waits && r->process->now_ms >= r->due_ms) {
+        r->timeouts_n++;
         relay_route_retry(r);
     }
     return r->process->now_ms >= r->due_ms;
@@ -59,6 +63,8 @@ bool relay_route_take(struct relay_route *r, const struct process_input *in)
         transmit(r);
     } else if (in->type == PROCESS_DOWN) {
         relay_route_retry(r);
+    } else if (in->type == PROCESS_FRAME) {
+        r->timeouts_n = 0;
     }
     return in->type == PROCESS_FRAME;
 }

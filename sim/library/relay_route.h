@@ -18,11 +18,13 @@ struct relay_route {
     bool waits;                /* for an answer */
     char text[768];            /* the request, as sim/relay/relay_http.h says */
     uint64_t sent_ms;
-    uint64_t due_ms; /* its timeout, or the time of the next request */
+    uint64_t due_ms;     /* its timeout, or the time of the next request */
+    uint32_t timeouts_n; /* since the last frame */
     uint32_t relay;
 };
 
-/* Sends `text`. */
+/* Sends `text`. Like the libraries, it doubles the timeout after each one, up
+ * to 10 s, because the cluster may only be slow. */
 void relay_route_ask(struct relay_route *r, uint64_t timeout_ms);
 /* Closes the connection. The next request is due at once, at the same relay. */
 void relay_route_abort(struct relay_route *r);
