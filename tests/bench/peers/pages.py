@@ -19,8 +19,7 @@ QUOTES = {
     'README.md': {
         'open': 'durable writes, 1,000 in flight',
         'leader': 'linearizable reads, 1,000 in flight',
-        'one': 'a single write',
-        'kill': 'pause after `kill -9` of the leading node'},
+        'one': 'a single write'},
     'docs/start/performance.md': {
         'open': 'durable writes, 1,000 in flight',
         'one': 'a single write, median',
@@ -63,13 +62,15 @@ def updated(old: str, new: str, order: list[str]) -> str:
 
 def quote(table: str, words: dict[str, str], titles: dict[str, str]) -> str:
     """Returns the rows of `words` with a column for each service. `titles` has
-    their first cells in `table`."""
+    their first cells in `table`. Of several runs of a work, only the first
+    counts: the others had another figure for Baton."""
     figures: dict[str, dict[str, str]] = {}
     plain = set()
     for line in table.splitlines()[2:]:
         title, ours, peer, theirs, *_, command = cells_of(line)
         if title:
-            row = figures.setdefault(title, {'Baton': ours})
+            row = {'Baton': ours}
+            figures.setdefault(title, row)
         if PLAIN in command:
             plain.add(title)
         row[peer] = theirs
