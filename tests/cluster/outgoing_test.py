@@ -108,6 +108,18 @@ def redis_behind_a_silent_server_and_address(lab: Lab) -> None:
     pair_by(lab, 'redis://redis.test:%d/lab' % redis.port).arrives()
 
 
+def a_silent_address_never_wins(lab: Lab) -> None:
+    """NNG 1.5 calls some attempts connected before they are."""
+    resolve_by(lab, NameServer(lab, '127.0.5.1', 0, '127.0.0.1', '127.0.0.2'))
+    cluster, port = lab.cluster(size=1, start=False), free_port()
+    cluster.nodes[1].settings['listen-client'] = '127.0.0.2:%d' % port
+    cluster.nodes[1].client = 'two.test:%d' % port
+    cluster.start()
+    Silent(lab, '127.0.0.1', port)
+    for _ in range(20):
+        equal('leader', lab.baton(cluster, 'status')['leader'], '1')
+
+
 def a_lookup_outlasts_an_attempt(lab: Lab) -> None:
     """The faster server doesn't know the private names."""
     resolve_by(lab, NameServer(lab, '127.0.3.1', 2, '127.0.0.1'),
@@ -231,6 +243,7 @@ if __name__ == '__main__':
     os.environ['no_proxy'] = '.test'
     alone.run([only_the_last_name_server_answers,
                redis_behind_a_silent_server_and_address,
+               a_silent_address_never_wins,
                a_lookup_outlasts_an_attempt, recent_addresses_bridge_a_silence,
                a_timeout_ends_all_old_connections,
                a_silent_address_is_tried_once, the_systems_authorities])

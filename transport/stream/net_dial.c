@@ -39,6 +39,7 @@ struct attempt {
     nng_stream_dialer *nng;
     nng_aio *aio;
     nng_stream *stream; /* set if it connected */
+    bool premature;     /* see is_premature(): `stream` is only to be freed */
 };
 
 struct dial {
@@ -230,6 +231,25 @@ static void post_if_done(struct dial *d)
 
 /* --- other threads -------------------------------------------------------- */
 
+/* NNG 1.5 sometimes reports success before the address has answered. With one
+ * address that is harmless, but a silent one must not win against others. */
+static bool is_premature(const struct dial *d, nng_stream *stream)
+{
+    nng_sockaddr remote;
+    return d->to.n > 1 &&
+           nng_stream_get_addr(stream, NNG_OPT_REMADDR, &remote) != 0;
+}
+
+/* Tries the attempt's address again. Returns false if it can't. */
+static bool repeat(struct dial *d, const struct attempt *a)
+{
+    if (d->over || d->repeats_n == REPEATS_MAX) {
+        return false;
+    }
+    d->repeats_n++;
+    return begin(d, a->host);
+}
+
 static void on_attempt(void *arg)
 {
     struct attempt *a = arg;
@@ -240,8 +260,15 @@ static void on_attempt(void *arg)
     d->running_n--;
     if (rv == 0) {
         a->stream = nng_aio_get_output(a->aio, 0);
+        a->premature = is_premature(d, a->stream);
+    }
+    if (a->premature) {
+        nng_stream_close(a->stream);
+        rv = NNG_ETIMEDOUT;
+    }
+    if (rv == 0) {
         end(d);
-    } else {
+    } else if (!a->premature || !repeat(d, a)) {
         note_error(d, rv);
         (void)begin_next(d);
     }
@@ -415,7 +442,8 @@ void *net_dialed(struct net_dialer *dialer, nng_stream **out, int *out_error)
         nng_stream_dialer_close(a->nng);
         nng_stream_dialer_free(a->nng);
         nng_aio_free(a->aio);
-        if (a->stream != NULL && *out_error != 0 && user != NULL) {
+        if (a->stream != NULL && !a->premature && *out_error != 0 &&
+            user != NULL) {
             *out = a->stream;
             *out_error = 0;
         } else if (a->stream != NULL) {
