@@ -1,4 +1,4 @@
-# Made by ./dev chart from deploy/helm (f1678eeaffd8). Change your own copy:
+# Made by ./dev chart from deploy/helm (743bf5e5727b). Change your own copy:
 # docs/reference/kubernetes.md has the steps.
 # Without `from`, all pods reach the HTTP port.
 apiVersion: networking.k8s.io/v1
