@@ -184,6 +184,19 @@ static bool parse_jitter(struct sentence *p, bool *out_same_chance)
     return true;
 }
 
+static bool parse_switch(struct sentence *p, enum scenario_setting which)
+{
+    struct sim_options *o = &p->s->options;
+    bool *const switches[SETTINGS_N] = {
+        [SET_LEASE_READS] = &o->lease_reads, [SET_CHANGES] = &o->changes,
+        [SET_CHOOSY] = &o->choosy,           [SET_TIGHT] = &o->shared_tight,
+        [SET_PRIORITIES] = &o->priorities,   [SET_LASTING] = &o->lasting,
+        [SET_ERASURES] = &o->erasures,       [SET_IDLE] = &o->idle,
+        [SET_FEATURES] = &o->features,
+    };
+    return words_switch(p, switches[which]);
+}
+
 static bool parse_setting(struct sentence *p, enum scenario_setting which)
 {
     struct sim_options *o = &p->s->options;
@@ -208,40 +221,22 @@ static bool parse_setting(struct sentence *p, enum scenario_setting which)
         return words_u32(p, 0, 1000000, &o->log_keep_entries);
     case SET_CHUNK:
         return words_number(p, 0, 1 << 20, &o->read_bytes);
-    case SET_LEASE_READS:
-        return words_switch(p, &o->lease_reads);
     case SET_QUEUE:
         return words_number(p, 64u << 10, 64u << 20, &o->client_queue_bytes);
     case SET_EVENTS:
         return words_u32(p, 1, 1000000, &o->events_keep);
     case SET_SESSIONS:
         return words_u32(p, 1, 2048, &o->sessions_max);
-    case SET_CHANGES:
-        return words_switch(p, &o->changes);
     case SET_INFLIGHT:
         return words_u32(p, 1, 1024, &o->inflight_max);
     case SET_JITTER:
         return parse_jitter(p, &o->same_chance);
     case SET_CROWD:
         return words_u32(p, 0, SIM_CROWD_MAX, &o->crowd_n);
-    case SET_CHOOSY:
-        return words_switch(p, &o->choosy);
     case SET_COMMANDS:
         return words_u32(p, SIM_COMMANDS_MIN, COMMAND_VERSION, &o->commands);
     case SET_SHARED:
         return words_u32(p, 0, 1000, &o->shared_rate);
-    case SET_TIGHT:
-        return words_switch(p, &o->shared_tight);
-    case SET_PRIORITIES:
-        return words_switch(p, &o->priorities);
-    case SET_LASTING:
-        return words_switch(p, &o->lasting);
-    case SET_ERASURES:
-        return words_switch(p, &o->erasures);
-    case SET_IDLE:
-        return words_switch(p, &o->idle);
-    case SET_FEATURES:
-        return words_switch(p, &o->features);
     case SET_NAMESPACES:
         return words_u32(p, 1, SIM_SPACES_MAX, &o->spaces_n);
     case SET_ACCESS:
@@ -252,6 +247,16 @@ static bool parse_setting(struct sentence *p, enum scenario_setting which)
         return words_u32(p, 0, 1000, &o->http_rate);
     case SET_MEMORY:
         return words_u32(p, 0, 1u << 30, &o->small_bytes);
+    case SET_LEASE_READS:
+    case SET_CHANGES:
+    case SET_CHOOSY:
+    case SET_TIGHT:
+    case SET_PRIORITIES:
+    case SET_LASTING:
+    case SET_ERASURES:
+    case SET_IDLE:
+    case SET_FEATURES:
+        return parse_switch(p, which);
     case SETTINGS_N:
         break;
     }

@@ -4,6 +4,24 @@
 
 #include "sim/recovery/disaster.h"
 
+static void write_relays(const struct sim_options *o, char *out,
+                         size_t out_bytes)
+{
+    char workers[72] = "";
+    char rooms[24] = "";
+    if (o->rooms_n > 0) {
+        (void)snprintf(rooms, sizeof rooms, " rooms %u", o->rooms_n);
+    }
+    if (o->workers_n + o->libraries_n > 0) {
+        (void)snprintf(workers, sizeof workers,
+                       " libraries %u workers %u partitions %u", o->libraries_n,
+                       o->workers_n, o->partitions_n);
+    }
+    (void)snprintf(out, out_bytes,
+                   "relays %u pages %u servers %u users %u%s%s\n", o->relays_n,
+                   o->pages_n, o->servers_n, o->users_n, rooms, workers);
+}
+
 void scenario_write_options(const struct sim_options *o, char *out,
                             size_t out_bytes)
 {
@@ -63,19 +81,6 @@ void scenario_write_options(const struct sim_options *o, char *out,
         ASSERT(at < out_bytes);
     }
     if (o->relays_n > 0) {
-        char workers[72] = "";
-        char rooms[24] = "";
-        if (o->rooms_n > 0) {
-            (void)snprintf(rooms, sizeof rooms, " rooms %u", o->rooms_n);
-        }
-        if (o->workers_n + o->libraries_n > 0) {
-            (void)snprintf(workers, sizeof workers,
-                           " libraries %u workers %u partitions %u",
-                           o->libraries_n, o->workers_n, o->partitions_n);
-        }
-        (void)snprintf(out + at, out_bytes - at,
-                       "relays %u pages %u servers %u users %u%s%s\n",
-                       o->relays_n, o->pages_n, o->servers_n, o->users_n, rooms,
-                       workers);
+        write_relays(o, out + at, out_bytes - at);
     }
 }
