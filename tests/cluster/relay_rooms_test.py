@@ -413,6 +413,8 @@ def a_crowd_gets_in(lab):
             guest = Guest(relays[number % 2], 'u%d' % number, ANY, tabs=())
             members.append(guest.join(ROOM))
             sockets.register(guest.socket.sock, selectors.EVENT_READ, guest)
+            if number % 10 == 0:
+                hear(bool)  # the first members must answer their pings
         until('each knows all', lambda: hear(lambda: all(
             len(one.group) == len(members) for one in members)))
         members[0].send(send={'tab': 1, 'target': 'TARGET_ALL', 'keep': True})
