@@ -76,9 +76,8 @@ bool relay_route_take_answer(struct relay_route *r,
     if (!relay_route_take(r, in)) {
         return false;
     }
-    char *text = strndup((const char *)in->body.data, in->body.n);
+    char *text = process_text(in->body);
     char *json = NULL;
-    ASSERT(text != NULL);
     const long status = strtol(text, &json, 10);
     process_log(r->process, "r%u %s: %ld %s",
                 r->stream->hosts[1] - SIM_HOST_OF_RELAY(0),

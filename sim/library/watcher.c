@@ -101,8 +101,7 @@ void watcher_take(struct http_watcher *w, const struct process_input *in)
     if (!relay_route_take(&w->route, in)) {
         return;
     }
-    char *text = strndup((const char *)in->body.data, in->body.n);
-    ASSERT(text != NULL);
+    char *text = process_text(in->body);
     w->route.due_ms = w->route.process->now_ms + SILENCE_MS;
     for (char *rest = text; w->route.waits && rest != NULL && rest[0] != 0;) {
         take_line(w, strsep(&rest, "\n"));

@@ -229,6 +229,13 @@ void process_act(struct sim_process *p, enum sim_verb verb)
     sim_client_wake(c, p->world->now_us);
 }
 
+char *process_text(struct bytes frame)
+{
+    char *text = calloc(1, frame.n + 1);
+    ASSERT(text != NULL);
+    return memcpy(text, frame.data, frame.n);
+}
+
 void process_free(struct sim_process *p)
 {
     process_act(p, SIM_CRASH);

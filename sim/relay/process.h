@@ -97,4 +97,7 @@ bool process_accept(struct sim_process *p, struct sim_stream *s);
 /* It has opened a libbaton client, which ends with it. */
 void process_opened(struct sim_process *p, struct baton *b);
 
+/* Returns a copy of the frame that ends with a NUL. The caller frees it. */
+char *process_text(struct bytes frame);
+
 #endif

@@ -119,7 +119,7 @@ static void take_request(struct edge *e, const struct process_input *in,
                          const struct token_grant *grant)
 {
     struct http_conn *c = calloc(1, sizeof *c);
-    char *target = strndup((const char *)in->body.data, in->body.n);
+    char *target = process_text(in->body);
     ASSERT(c != NULL && target != NULL);
     char *body = strchr(target, '\n');
     ASSERT(body != NULL);
