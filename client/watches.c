@@ -466,6 +466,12 @@ static const char *take_part(struct baton *b, struct watcher *w,
         }
     }
     w->seen = max_u64(w->seen, part->revision);
+    /* The empty state of revision 0 is a state, too. Without `seen`, the next
+     * node would take the watch for a reader of past events, and skip erased
+     * ones without a reset. */
+    if (part->synced && w->seen == 0) {
+        w->seen = 1;
+    }
     if (part->reset) {
         reset(b, w);
     }

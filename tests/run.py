@@ -378,6 +378,9 @@ def all_tests():
             swarm('sim', 'alone', 'build/bin/baton-sim', 'bin', 700134, 700134),
             # A node is added again, and votes in a term of its former life.
             swarm('sim', 'again', 'build/bin/baton-sim', 'bin', 700384, 700384),
+            # A watch has the state of revision 0, and resumes over a Forget.
+            swarm('sim', 'empty', 'build/bin/baton-sim', 'bin', 98714892291,
+                  98714892291),
             swarm('sim', 'debug', 'build/debug/sim/baton-sim', 'debug',
                   201, 220),
             swarm('lmdb', 'release', lmdb % 'release', lmdb % 'release', 1, 50),
