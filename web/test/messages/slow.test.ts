@@ -57,7 +57,7 @@ test("quality reports changes, and the current one to a new listener", async () 
   const ping = async (rtt_ms: number) => {
     const seq = ++relay.pings;
     relay.line.say({
-      ping: { seq, echoes: 0, right_ms: 0, next_ms: 9000, rtt_ms },
+      ping: { seq, echoes: seq - 1, right_ms: 0, next_ms: 9000, rtt_ms },
     });
     await pass(300);
   };
