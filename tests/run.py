@@ -381,6 +381,9 @@ def all_tests():
             # A watch has the state of revision 0, and resumes over a Forget.
             swarm('sim', 'empty', 'build/bin/baton-sim', 'bin', 98714892291,
                   98714892291),
+            # A command is repeated after its identity has lost the verb.
+            swarm('sim', 'repeated', 'build/bin/baton-sim', 'bin', 98714892349,
+                  98714892349),
             swarm('sim', 'debug', 'build/debug/sim/baton-sim', 'debug',
                   201, 220),
             swarm('lmdb', 'release', lmdb % 'release', lmdb % 'release', 1, 50),

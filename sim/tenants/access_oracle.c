@@ -403,8 +403,13 @@ static void check_session(struct tenants *t, const struct tenant_answer *a)
 
 static void check_served(struct tenants *t, const struct tenant_answer *a)
 {
-    const struct inquiry q = inquiry_of(a);
+    struct inquiry q = inquiry_of(a);
     const Pb__ClientMessage *m = a->message;
+    /* A repeated command has no effect, and gets the reply of its first entry.
+     * The rules before that entry have allowed it. */
+    if (m->result_case == PB__CLIENT_MESSAGE__RESULT_REPLY && m->revision > 0) {
+        q.from = min_u64(q.from, m->revision - 1);
+    }
     const char *why = objection(t, &q);
     if (why != NULL) {
         fail_answer(t, a, "S32", why);
