@@ -38,7 +38,7 @@ enum library_request {
     LIBRARY_CLOSE,
 };
 
-/* What the session knows of a scope, beside the holder's task for it. */
+/* The session's view of a scope, beside the holder's task for it. */
 struct library_part {
     bool unread;      /* the predecessor's state is still in the cluster */
     bool over;        /* asked for, or lost: no work begins under this epoch */

@@ -19,7 +19,7 @@
 #define WORKER_BATON      WORKER_SLOT(WORKER_SLOTS)
 #define WORKER_SCOPES     (WORKER_BATON + 1u)
 
-/* What a holder does with one scope. Times are by its clock. */
+/* A holder's work on one scope. Times are by its clock. */
 struct worker_task {
     uint64_t session;
     uint64_t epoch;

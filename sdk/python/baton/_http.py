@@ -12,7 +12,7 @@ from ._connections import Connection, Pool
 from ._time import now, within
 from ._types import BatonError
 
-# What a relay may add to a request's own waiting, while answers are fast.
+# The time that a relay may add to a request's wait, while answers are fast.
 PATIENCE = 2.0
 PIECE_BYTES = 65536
 # The errors of a broken connection or a malformed answer.
