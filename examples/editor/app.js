@@ -15,15 +15,37 @@ async function token() {
 }
 const baton = await connect("/", { token });
 
+// A message has at most 64 KiB, so a long edit travels in parts.
+const PART = 32_000;
+function sendEdit(update) {
+  const count = Math.ceil(update.length / PART);
+  const sendPart = (_, n) => {
+    const part = update.slice(n * PART, (n + 1) * PART);
+    return baton.send("all", part, { kind: `edit-${n}-${count}` });
+  };
+  return Promise.all(Array.from({ length: count }, sendPart));
+}
+
+// A tab's parts come in order. After a lost one, "stored" causes a catchUp().
+const arriving = new Map();
+function receivePart(sender, n, count, bytes) {
+  const parts = n === 0 ? [] : arriving.get(sender);
+  arriving.delete(sender);
+  if (parts?.length !== n) return;
+  if (parts.push([...bytes]) < count) arriving.set(sender, parts);
+  else Y.applyUpdate(doc, Uint8Array.from(parts.flat()));
+}
+
 // Offline, messages wait. If one fails, catchUp() sends the edit again.
 doc.on("update", (update, origin) => {
-  if (origin === area)
-    baton.send("all", update, { kind: "edit" }).catch(catchUp);
+  if (origin === area) sendEdit(update).catch(catchUp);
 });
-baton.on("message", ({ kind, bytes }) => {
-  if (kind === "edit") Y.applyUpdate(doc, bytes);
+baton.on("message", ({ kind, bytes, device, tab }) => {
+  const [name, n, count] = kind.split("-");
+  if (name === "edit") receivePart(`${device}/${tab}`, +n, +count, bytes);
   if (kind === "stored" && lacksPartOf(bytes)) catchUp();
 });
+baton.on("gap", () => arriving.clear());
 baton.on("gap", catchUp);
 baton.on("status", ({ state }) =>
   state === "online" ? catchUp() : say("Offline"),
@@ -51,9 +73,7 @@ async function catchUp() {
     const vector = Y.encodeStateVectorFromUpdate(await load());
     area.disabled = false;
     say("Online");
-    await baton.send("all", Y.encodeStateAsUpdate(doc, vector), {
-      kind: "edit",
-    });
+    await sendEdit(Y.encodeStateAsUpdate(doc, vector));
   } catch (error) {
     say(`${error.message}. Trying again…`);
     setTimeout(catchUp, 2000);

@@ -44,6 +44,25 @@ export default {
     await shows(await (await site.device()).open(), merged);
   },
 
+  "a paste that is longer than a message arrives": async (site) => {
+    const pages = [await site.laptop.open(), await site.phone.open()];
+    await Promise.all(pages.map((page) => page.until("!area.disabled")));
+    // One of them doesn't lead, so the backend can't carry its paste.
+    let all = "";
+    for (const [at, page] of pages.entries()) {
+      const paste = `${String(at).repeat(69)}\n`.repeat(1000);
+      await type(page, 0, paste);
+      await type(page, 0, "!");
+      all = `!${paste}${all}`;
+      await pages[1 - at].until(`area.value.length == ${all.length}`);
+    }
+    await Promise.all(pages.map((page) => shows(page, all)));
+    await eventually(
+      "the backend's copy",
+      async () => (await stored(site.laptop)) === all,
+    );
+  },
+
   "the overview shows both devices and their leader": async (site) => {
     const page = await site.open(await site.overview());
     const leader = 'document.querySelector(".leads a")?.textContent';

@@ -22,24 +22,36 @@ function write(file, text) {
   fs.renameSync(`${file}.${process.pid}`, file);
 }
 
+// The file's text when a profile was refused. Only another text tries it again.
+const refusedIn = new Map();
+
 async function sync(term) {
   const text = read(FILE);
   if (text === "") return; // it's being saved
   // A missing file deletes nothing. A half-typed one throws.
   const synced = JSON.parse(read(SYNCED) || "{}");
   const edited = text ? JSON.parse(text) : synced;
+  // A profile that the cluster refuses stays in the file, and stops no other.
+  const [refused, former] = [{}, {}];
   for (const name in { ...synced, ...edited }) {
     if (same(synced[name], edited[name])) continue;
-    await (name in edited
-      ? profiles.set(name, edited[name])
-      : profiles.delete(name));
+    // Writing undefined deletes the key.
+    if (refusedIn.get(name) !== text)
+      await profiles.set(name, edited[name]).catch((error) => {
+        if (!["LIMIT", "INVALID"].includes(error.status)) throw error;
+        console.error(error.message);
+        refusedIn.set(name, text);
+      });
+    if (refusedIn.get(name) === text)
+      [refused[name], former[name]] = [edited[name], synced[name]];
   }
   if (!term.right()) return;
   // If the user has saved again meanwhile, the next round sends that.
-  const next = read(FILE) === text ? profiles.all() : edited;
+  const next = read(FILE) === text ? { ...profiles.all(), ...refused } : edited;
   if (next !== edited && !(text && same(next, edited)))
     write(FILE, `${JSON.stringify(next, null, 2)}\n`);
-  if (!same(next, synced)) write(SYNCED, JSON.stringify(next));
+  if (!same(next, synced))
+    write(SYNCED, JSON.stringify({ ...next, ...former }));
 }
 
 baton.lead("device", async (term) => {

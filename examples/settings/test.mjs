@@ -59,6 +59,18 @@ export default {
     return `median ${quantile(times, 0.5).toFixed(1)} ms from the file to another device`;
   },
 
+  "a profile that is too large stops no other": async (site) => {
+    const profiles = (await site.connect()).state("profiles");
+    await editor(site).leads();
+    await eventually("the file", () => existsSync(fileOf(site)));
+    const large = { theme: "x".repeat(70_000) };
+    save(site, { large, small: profile(11) });
+    await eventually("the file's change", () => profiles.get("small"));
+    await profiles.set("remote", profile(12));
+    await eventually("the other change", () => read(site).remote);
+    assert.deepEqual(read(site).large, large);
+  },
+
   "nothing is lost when the leader is killed": async (site) => {
     const profiles = (await site.connect()).state("profiles");
     await profiles.set("old", profile(10));
