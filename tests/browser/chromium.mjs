@@ -149,7 +149,7 @@ export class Chromium {
   /** `flags`: in addition to the usual ones; `hosts`: see confinedTo(). */
   constructor(settings = {}, parent = tmpdir()) {
     const { flags = [], hosts, preferences, incognito } = settings;
-    this.#processes = new Processes(parent, "chromium");
+    this.#processes = new Processes(parent, "chromium", settings.home);
     const profile = path.join(this.#processes.home, "profile");
     if (preferences) {
       mkdirSync(path.join(profile, "Default"), { recursive: true });
@@ -237,6 +237,10 @@ export class Chromium {
       );
     });
     return this.#attach(targetId);
+  }
+
+  kill() {
+    return this.#processes.kill();
   }
 
   asleep(ms) {

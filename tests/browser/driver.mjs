@@ -8,6 +8,8 @@
 //     open(url, { context })       a Page in a new tab, which hides the last one
 //     newContext()                 separate cookies, storage and workers
 //     asleep(ms), close()
+//     kill()                       kill -9; returns the setting `home`, with
+//                                  which a new Browser has the same profile
 //
 //   Page
 //     evaluate(expression)         its value as JSON has it; awaits a promise
@@ -110,8 +112,8 @@ export class Processes {
   #groups = [];
   #ends = [];
 
-  constructor(parent, name) {
-    this.home = mkdtempSync(path.join(parent, `baton-${name}-`));
+  constructor(parent, name, home) {
+    this.home = home ?? mkdtempSync(path.join(parent, `baton-${name}-`));
   }
 
   /** Starts a program in its own process group. */
@@ -144,9 +146,15 @@ export class Processes {
     this.#groups.forEach(({ pid }) => process.kill(-pid, "SIGCONT"));
   }
 
-  async close() {
+  /** @returns {Promise<string>} their home, which stays */
+  async kill() {
     this.#groups.splice(0).forEach(({ reaper }) => reaper.stdin.end());
     await Promise.all(this.#ends);
+    return this.home;
+  }
+
+  async close() {
+    await this.kill();
     rmSync(this.home, { recursive: true, force: true, maxRetries: 5 });
   }
 }

@@ -1,5 +1,5 @@
 // Controls Firefox by WebDriver BiDi, which it has built in.
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 
@@ -38,6 +38,9 @@ const PREFERENCES = {
   // By default, the tabs of a site share four processes, so kill() would end
   // several.
   "dom.ipc.processCount.webIsolated": 16,
+  // After kill(), it starts without its former tabs, and not in safe mode.
+  "browser.sessionstore.resume_from_crash": false,
+  "toolkit.startup.max_resumed_crashes": -1,
 };
 
 /** In Firefox's own window: the browsing context of a page. */
@@ -144,16 +147,19 @@ export class Firefox {
   #window;
 
   /** `awake`: all pages are visible. */
-  constructor({ preferences, awake = false } = {}, parent = tmpdir()) {
+  constructor({ preferences, awake = false, home } = {}, parent = tmpdir()) {
     this.#awake = awake;
-    this.#processes = new Processes(parent, "firefox");
+    this.#processes = new Processes(parent, "firefox", home);
     this.#ready = this.#start({ ...PREFERENCES, ...preferences });
     this.#ready.catch(() => {}); // the first command reports it
   }
 
   async #start(preferences) {
     const profile = path.join(this.#processes.home, "profile");
-    mkdirSync(profile);
+    mkdirSync(profile, { recursive: true });
+    // A killed Firefox leaves its port there.
+    const file = path.join(profile, "WebDriverBiDiServer.json");
+    rmSync(file, { force: true });
     const lines = Object.entries(preferences).map(
       ([name, value]) => `user_pref("${name}", ${JSON.stringify(value)});\n`,
     );
@@ -176,7 +182,6 @@ export class Firefox {
     );
     const listens = () => {
       try {
-        const file = path.join(profile, "WebDriverBiDiServer.json");
         return JSON.parse(readFileSync(file, "utf8"));
       } catch {
         return undefined;
@@ -245,6 +250,10 @@ export class Firefox {
 
   async newContext() {
     return (await this.send("browser.createUserContext")).userContext;
+  }
+
+  kill() {
+    return this.#processes.kill();
   }
 
   asleep(ms) {

@@ -91,7 +91,7 @@ export class WebKit {
    */
   constructor(how = {}, parent = tmpdir()) {
     this.#how = { windows: false, ephemeral: false, settings: {}, ...how };
-    this.#processes = new Processes(parent, "webkit");
+    this.#processes = new Processes(parent, "webkit", how.home);
     this.#input = this.#start();
     this.#usual = this.newContext();
     this.#usual.catch(() => {}); // the first command reports it
@@ -153,6 +153,10 @@ export class WebKit {
 
   newContext() {
     return this.send("context", { private: this.#how.ephemeral });
+  }
+
+  kill() {
+    return this.#processes.kill();
   }
 
   asleep(ms) {

@@ -75,3 +75,24 @@ def programs(version, optimized=False):
                            'git fetch --unshallow' % (commit, version))
             build(commit, folder, optimized)
     return folder
+
+
+def library(version: str) -> str:
+    """Returns the folder with the release's library for pages."""
+    commit = COMMITS[version]
+    source = os.path.join(wire.ROOT, 'build', 'released', commit + '-web')
+    folder = os.path.join(source, 'built')
+    web = 'relay/web' if version == '0.3.0' else 'web'
+    os.makedirs(os.path.dirname(source), exist_ok=True)
+    with open(source + '.lock', 'w', encoding='utf-8') as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        # The build copies this file last.
+        if not os.path.exists(os.path.join(folder, 'LICENSE')):
+            os.makedirs(source, exist_ok=True)
+            unpack(commit, source, web, 'LICENSE')
+            tools = os.path.join(source, web)
+            must(['npm', 'ci', '--prefer-offline', '--no-audit', '--no-fund'],
+                 cwd=tools)
+            must(['node', 'build.mjs', folder], cwd=tools)
+            shutil.rmtree(tools)
+    return folder

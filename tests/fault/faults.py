@@ -5,6 +5,7 @@ docs/reference/guarantees.md.
     ./dev faults [--minutes N] [--seed S] [--nodes 3|5] [--only KIND,...]
     ./dev faults --users 3 ...      pages and a backend instead of libbaton
     ./dev faults --lasting ...      faults that stay while progress is judged
+    ./dev faults --pages chromium   tabs of real browsers, which break, too
 
 The same seed gives the same faults at the same offsets."""
 import argparse
@@ -21,6 +22,10 @@ sys.path.insert(0, os.path.join(os.path.dirname(HERE), 'cluster'))
 import hosts
 import lasting.kinds
 import lasting.rounds
+import pages.kinds
+import pages.rounds
+import pages.rules
+import release
 import schedule
 import table
 import users.kinds
@@ -70,6 +75,9 @@ def play(stage, faults, seconds):
             running[at] = KINDS[fault.kind].begin(
                 stage, random.Random(fault.seed), at)
         next(running[at], None)
+        if stage.browser:
+            # A slow browser delays the schedule, and shortens no fault.
+            started = time.monotonic() - offset
         label = '%s %s' % (fault.kind, phase)
         print('%6.1f s  %s' % (time.monotonic() - started, label), flush=True)
         stage.note('fault', label=label, kind=fault.kind, phase=phase,
@@ -97,8 +105,12 @@ def run(options, lab, folder):
     space = hosts.Space() if options.network else None
     stage = Stage(lab, space, folder, options)
     print('seed %d, %d nodes:' % (options.seed, options.nodes))
-    faults = [] if options.lasting else announce(options, stage)
+    faults = [] if options.lasting or options.pages else announce(options, stage)
     stage.start()
+    if options.pages:
+        pages.rounds.play(stage, options, play)
+        stage.finish()
+        return {}
     if options.soak:
         rate = stage.load(LOAD)
         print('load: %d calls a second' % rate)
@@ -146,6 +158,11 @@ def options_of(arguments):
     parser.add_argument('--hold', type=float, default=lasting.rounds.HOLD_S,
                         metavar='SECONDS',
                         help='with --lasting: the least length of a round')
+    parser.add_argument('--pages', choices=('chromium', 'firefox', 'webkit'),
+                        help='instead of the clients: three such browsers with '
+                        'several tabs each, and three relays')
+    parser.add_argument('--released', choices=list(release.COMMITS)[1:],
+                        help='with --pages: half of the tabs run this library')
     parser.add_argument('--tabs', type=int, default=0,
                         help='devices behind two relays, in Node.js')
     parser.add_argument('--browsers', type=int, default=0,
@@ -164,6 +181,14 @@ def options_of(arguments):
         options.users, options.workers = options.users or 2, True
     elif options.rounds or options.hold != lasting.rounds.HOLD_S:
         parser.error('--rounds and --hold need --lasting')
+    if options.pages:
+        if options.users or options.soak or options.tabs or options.browsers \
+                or options.tls or options.clients != CLIENTS:
+            parser.error('--pages goes only with --released, --minutes, --seed, '
+                         '--nodes and --only')
+        options.clients = 0
+    elif options.released:
+        parser.error('--released needs --pages')
     if options.users:
         if options.users < 2 or options.soak or options.tabs or options.browsers \
                 or options.clients != CLIENTS:
@@ -181,7 +206,8 @@ def options_of(arguments):
     # half of a soak begins, but reaches back further than the longest fault.
     options.settings = {'events_keep': 1000000, 'events_mb': 1,
                         'entries_mb': 8} if options.soak else {}
-    known = lasting.kinds.KINDS if options.lasting else KINDS
+    known = lasting.kinds.KINDS if options.lasting else \
+        pages.kinds.all_kinds() if options.pages else KINDS
     strange = set(options.only or []) - set(known)
     if strange:
         parser.error('unknown fault %s; choose from %s' % (
@@ -193,13 +219,16 @@ def command_of(options):
     text = './dev faults%s --minutes %g --seed %d' % (
         ' --soak' if options.soak else '', options.minutes, options.seed)
     for name, default in (('nodes', 3), ('users', 0), ('tabs', 0),
-                          ('clients', 0 if options.users else CLIENTS),
+                          ('clients', 0 if options.users or options.pages
+                           else CLIENTS),
                           ('browsers', 0), ('rounds', None),
                           ('hold', lasting.rounds.HOLD_S)):
         if getattr(options, name) != default:
             text += ' --%s %g' % (name, getattr(options, name))
     text += ' --lasting' if options.lasting else \
         ' --workers' if options.workers else ''
+    text += ' --pages ' + options.pages if options.pages else ''
+    text += ' --released ' + options.released if options.released else ''
     text += ' --tls' if options.tls else ''
     return text + (' --only ' + ','.join(options.only) if options.only else '')
 
@@ -209,12 +238,16 @@ def main():
     if options.table:
         table.write(options.table)
         return 0
+    if options.released:
+        release.library(options.released)  # npm needs the machine's network
     options.network = hosts.enter()
-    if options.lasting and not options.network:
-        print('undecided: lasting faults need network namespaces\nagain: '
+    if (options.lasting or options.pages) and not options.network:
+        print('undecided: these faults need network namespaces\nagain: '
               + command_of(options))
         return 3
     folder = os.path.join('build', 'faults', '%s-%d' % (
+        '-'.join(filter(None, [options.pages, options.released]))
+        if options.pages else
         'lasting' if options.lasting else 'users' if options.users else 'seed',
         options.seed))
     shutil.rmtree(folder, ignore_errors=True)
@@ -228,6 +261,8 @@ def main():
         failure = str(error)
     finally:
         lab.end()
+    if options.pages:
+        return pages.rules.tell(folder, command_of(options), failure)
     return verdict.tell(folder, command_of(options), histories, failure,
                         options.soak)
 

@@ -103,10 +103,11 @@ table ip slow {
             stdin='table ip slow\ndelete table ip slow\n' + rules)
         self.end_streams()
 
-    def end_streams(self):
-        """Resets all open streams, as a restarted firewall does."""
+    def end_streams(self, *only: str):
+        """Resets all open streams, as a restarted firewall does. `only` is a
+        filter of ss."""
         run(*self.prefix, 'ss', '--kill', '--tcp', '--no-header', 'state',
-            'established')
+            'established', *only)
 
     def streams(self) -> list[list[str]]:
         """Returns both ends of each open stream, as HOST:PORT."""

@@ -24,6 +24,7 @@ from gateway import SECRET, Gateway
 from lab import clean_environment, until
 from lasting.names import BALANCER, RELAY_PORT, NameServers
 from members import add, newcomer
+from pages.cast import Browsers
 from users.cast import Cast
 
 TTL_MS = 2000
@@ -190,9 +191,11 @@ class Stage:
         self.clients = [Client(self, number, self.host())
                         for number in range(options.clients)]
         devices = options.tabs + options.browsers
+        self.browser = options.pages
+        has_app = options.users or options.pages
         self.relays = [
-            Relay(self, number, self.host(), fast=not options.users)
-            for number in range(3 if options.users else 2 if devices else 0)]
+            Relay(self, number, self.host(), fast=not has_app)
+            for number in range(3 if has_app else 2 if devices else 0)]
         self.tabs = [Tabs(self, options.clients + at, self.host(),
                           chromium=at >= options.tabs)
                      for at in range(devices)]
@@ -201,7 +204,8 @@ class Stage:
             # own. From here on, all nodes and relays are equally far away.
             space.numbers = itertools.count(64)
         self.cast = Cast(self, options.users, options.workers) \
-            if options.users else None
+            if options.users else Browsers(self, options.pages, options.released) \
+            if options.pages else None
         self.devices = self.cast.devices if self.cast else self.tabs
         self.actors = self.cast.actors + self.cast.workers if self.cast else []
         for one in self.actors if self.dns else []:
@@ -219,6 +223,7 @@ class Stage:
         found = {'network': self.space, 'relays': self.relays,
                  'tls': self.authority, 'clients': self.clients,
                  'users': self.cast, 'workers': self.cast and self.cast.workers,
+                 'pages': self.browser, 'Chromium': self.browser == 'chromium',
                  'five nodes': len(self.cluster.nodes) >= 5}
         return {name for name, there in found.items() if there}
 
