@@ -332,6 +332,8 @@ def all_tests():
     beside += [fuzz(name) for name in catalog.fuzz()]
     beside += [
         lines_test('check', 'tidy', [sys.executable, 'tests/tidy.py'], 60, []),
+        lines_test('check', 'snippets',
+                   ['node', 'tests/browser/snippets/check.mjs'], 60, []),
         lines_test('check', 'run', [sys.executable, 'tests/run_test.py'],
                    60, []),
         lines_test('check', 'needs', [sys.executable, 'tests/needs_test.py'],

@@ -9,7 +9,7 @@ import fnmatch
 QUICK = '''
     unit/* script/* fuzz/*
     check/tidy check/pure check/directions check/format check/mutants
-    check/settings check/run check/needs
+    check/settings check/run check/needs check/snippets
     sim/few sim/kept sim/queued sim/alone sim/again
     web/quick
     cluster/access_test cluster/admin_test cluster/catchup_test

@@ -1,5 +1,9 @@
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import * as fs from "node:fs";
+import path from "node:path";
 
+import { freePort } from "../kit/cluster.mjs";
 import { eventually } from "../kit/site.mjs";
 import { instances } from "./setup.mjs";
 
@@ -70,7 +74,47 @@ const scenario = (query) => async (site) => {
   return `the next tab leads after: ${figures.join(", ")}`;
 };
 
+/** Starts the smaller chat of the manual, as it is printed. Returns its URL. */
+async function startManual(site) {
+  const manual = fs.readFileSync("docs/build/socket-io.md", "utf8");
+  const block = (kind) => manual.split(`\`\`\`${kind}\n`)[1].split("```")[0];
+  const [cwd, port] = [site.lab.folder(), await freePort()];
+  ["public", "node_modules"].forEach((name) => fs.mkdirSync(`${cwd}/${name}`));
+  for (const name of [
+    "node_modules/express",
+    "node_modules/socket.io",
+    "../node_modules/@baton",
+  ]) {
+    fs.symlinkSync(
+      path.join(site.folder, name),
+      `${cwd}/node_modules/${path.basename(name)}`,
+    );
+  }
+  fs.cpSync(`${site.lab.env.DEV_DATA}/secret`, `${cwd}/secret`);
+  fs.writeFileSync(`${cwd}/public/index.html`, block("html"));
+  fs.writeFileSync(
+    `${cwd}/server.mjs`,
+    block("js")
+      .replace("3000", port)
+      .replace("ws://127.0.0.1:7401", site.relay.url),
+  );
+  const server = spawn(process.execPath, ["server.mjs"], { cwd });
+  server.stderr.pipe(process.stderr);
+  site.atEnd(() => server.kill("SIGKILL"));
+  const url = `http://127.0.0.1:${port}/`;
+  await eventually("the server", () => fetch(url).catch(() => false));
+  return url;
+}
+
 export default {
+  "the manual's page rings": async (site) => {
+    const page = await site.open(await startManual(site));
+    // It types until it leads.
+    await page.until(`(
+      document.querySelector("input").dispatchEvent(new Event("change", { bubbles: true })),
+      document.querySelector("pre").textContent.includes("Ring!"))`);
+  },
+
   "one tab rings, at either instance": scenario(""),
   "the same over long polling": scenario("&polling"),
 };

@@ -5,7 +5,7 @@ import path from "node:path";
 
 import { startApp } from "./app.mjs";
 
-const ALL_RIGHTS = ["read", "write", "send", "lead"];
+export const ALL_RIGHTS = ["read", "write", "send", "lead"];
 
 /** In a page: joins as `room`, and notes what it hears. */
 export const join = (name) => `baton.join("${name}").then((joined) => {
@@ -20,7 +20,7 @@ export const join = (name) => `baton.join("${name}").then((joined) => {
 export const NAMES = `indexedDB.databases().then((bases) =>
   [...Object.keys(localStorage), ...bases.map(({ name }) => name)].join(" "))`;
 
-function sign(lab, claims) {
+export function sign(lab, claims) {
   const secret = readFileSync(path.join(lab.env.DEV_DATA, "secret"), "ascii");
   const exp = Math.floor(Date.now() / 1000) + 3600;
   const text = [{ alg: "HS256" }, { ns: "demo", exp, ...claims }]
