@@ -1,5 +1,6 @@
 /* Handles one frame of a browser, when it arrives or after it has waited. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "proto/text/utf8.h"
 #include "relay/hub/hub_inner.h"
@@ -12,8 +13,7 @@ static void leave(struct hub *h, struct browser_conn *c,
     const Pb__TabLeave *leave = frame->leave;
     struct tab *t = hub_tab_of(c, leave->tab);
     if (t == NULL) {
-        hub_answer(h, c, frame->id, BATON_NOT_FOUND,
-                   "there is no tab with that number on this connection");
+        hub_answer(h, c, frame->id, BATON_NOT_FOUND, hub_no_tab);
         return;
     }
     struct hub_device *d = c->device;
@@ -52,8 +52,7 @@ static void update(struct hub *h, struct browser_conn *c,
 {
     struct tab *t = hub_tab_of(c, frame->update->tab);
     if (t == NULL) {
-        hub_answer(h, c, frame->id, BATON_NOT_FOUND,
-                   "there is no tab with that number on this connection");
+        hub_answer(h, c, frame->id, BATON_NOT_FOUND, hub_no_tab);
         return;
     }
     /* Each part is applied on its own. Clients send a change only once, so a
@@ -61,6 +60,10 @@ static void update(struct hub *h, struct browser_conn *c,
     const char *fault = hub_tab_update(h, t, frame->update);
     if (frame->update->set_activity && !set_activity(h, c, frame)) {
         fault = "an activity has at most 1,024 bytes of text";
+        if (strlen(frame->update->activity) > ACTIVITY_BYTES_MAX) {
+            hub_answer_too_long(h, c, frame->id, BATON_INVALID, fault);
+            return;
+        }
     }
     hub_answer(h, c, frame->id, fault == NULL ? BATON_OK : BATON_INVALID,
                fault == NULL ? "" : fault);

@@ -61,8 +61,7 @@ static struct tab *tab_of_request(struct hub *h, struct browser_conn *c,
 {
     struct tab *t = hub_tab_of(c, number);
     if (t == NULL) {
-        hub_answer(h, c, re, BATON_NOT_FOUND,
-                   "there is no tab with that number on this connection");
+        hub_answer(h, c, re, BATON_NOT_FOUND, hub_no_tab);
         return NULL;
     }
     if (hub_lead_of(t, level) == NULL) {

@@ -45,7 +45,10 @@ static void welcome(struct hub *h, struct browser_conn *c, uint32_t re)
 {
     Pb__Welcome w = PB__WELCOME__INIT;
     w.version = PROTOCOL_VERSION;
-    w.features = FEATURES | PB__FEATURE__FEATURE_PROOFS;
+    w.features =
+        FEATURES | PB__FEATURE__FEATURE_PROOFS | PB__FEATURE__FEATURE_REFUSALS;
+    /* While the hub asks again, the cluster may be another one. */
+    w.stream = h->cluster_call == 0 ? h->cluster : 0;
     w.message_bytes = h->o.message_bytes;
     w.frame_bytes = HUB_FRAME_BYTES_MAX;
     w.namespace_ = c->room->ns->name;

@@ -404,7 +404,12 @@ static void answer_asker(struct hub *h, const struct pending_call *call,
                          const struct baton_reply *r)
 {
     struct browser_conn *c = hub_conn_of(h, call->conn);
-    if (c != NULL && c->serial == call->serial) {
+    if (c == NULL || c->serial != call->serial) {
+        return;
+    }
+    if (hub_reply_is_too_long(r)) {
+        hub_answer_too_long(h, c, call->re, r->status, r->message);
+    } else {
         hub_answer(h, c, call->re, r->status, r->message);
     }
 }

@@ -468,7 +468,7 @@ void hub_reserve(struct hub *h, struct browser_conn *c,
     const char *fault = fault_of(c, ask, &status);
     if (fault == NULL && ask->tab != 0 && t == NULL) {
         status = BATON_NOT_FOUND;
-        fault = "there is no tab with that number on this connection";
+        fault = hub_no_tab;
     }
     if (fault != NULL) {
         hub_answer(h, c, frame->id, status, fault);

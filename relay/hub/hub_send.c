@@ -12,9 +12,6 @@
 
 #define HAD_MAX 64
 
-static const char no_tab[] =
-    "there is no tab with that number on this connection";
-
 /* Checks that a tab which speaks as the holder leads under that epoch. If not,
  * the cluster's log records the claim and the actual holder. */
 static bool may_speak_for(struct hub *h, const struct tab *t,
@@ -43,7 +40,7 @@ const char *hub_speaker_fault(struct hub *h, const struct browser_conn *c,
     const struct tab *t = hub_tab_of(c, said->tab);
     *status = BATON_NOT_FOUND;
     if (t == NULL || t->slot) {
-        return no_tab;
+        return hub_no_tab;
     }
     /* All clients of the group see the holder's session id, so naming it proves
      * nothing. */
@@ -258,6 +255,8 @@ void hub_message(struct hub *h, struct browser_conn *c, const Pb__TabSend *send,
     const char *fault = fault_of(h, c, send, &status);
     if (fault == NULL) {
         take(h, c, send, re);
+    } else if (status == BATON_INVALID && send->data.len > h->o.message_bytes) {
+        hub_answer_too_long(h, c, re, status, fault);
     } else {
         hub_answer(h, c, re, status, fault);
     }

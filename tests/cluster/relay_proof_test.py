@@ -63,13 +63,16 @@ def a_copied_token_is_refused(lab):
     owner.knows('both sessions', lambda: len(owner.sessions) == 2)
     assert owner.heard[1].welcome.features & 2048, owner.heard
 
+    # @baton/client 0.4.0 looks for "device's key" and "cnf.jkt" in a reason.
     never_admitted('as a bearer', ws.Device(relay.address, token),
+                   "device's key: expected a proof by a page with "
                    'deviceKey, or device-keys = lenient')
     never_admitted('unbound', offer(relay, ws.token(SECRET)),
                    'cnf.jkt is missing')
-    never_admitted('no proof', offer(other, token), 'no proof', 4007)
+    never_admitted('no proof', offer(other, token),
+                   "no proof of the device's key", 4007)
     for what, words, make in (
-            ('another key', 'not by another one',
+            ('another key', 'cnf.jkt, not by another one',
              lambda nonce: OTHER.proof('baton-proof', hash_of(token), nonce)),
             ('its signature', 'a new proof', lambda nonce: dict(
                 OTHER.proof('baton-proof', hash_of(token), nonce),
@@ -132,7 +135,7 @@ def a_renewal_keeps_its_key(lab):
     adds.send(proof=renew(adds, token, OWN)[1])
     refused('a first key', adds, "can't change")
     drops.send(token={'token': ws.token(SECRET)})
-    refused('no key', drops, "can't change")
+    refused('no key', drops, "can't change the device's key")
 
 
 def a_goodbye_needs_its_proof(lab):

@@ -275,18 +275,45 @@ bool hub_send(struct hub *h, struct browser_conn *c, enum hub_class class,
     return sent;
 }
 
-void hub_answer(struct hub *h, struct browser_conn *c, uint32_t re,
-                enum baton_status status, const char *message)
+const char hub_no_tab[] = "there is no tab with that number on this connection";
+
+static Pb__RelayFrame answer_of(uint32_t re, enum baton_status status,
+                                const char *message)
 {
-    if (re == 0) {
-        return;
-    }
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     frame.re = re;
     frame.status = (Pb__Status)status;
     frame.message = (char *)message;
     frame.retry_ms = status_is_temporary(status) ? HUB_RETRY_MS : 0;
-    (void)hub_send(h, c, HUB_CONTROL, &frame);
+    return frame;
+}
+
+void hub_answer(struct hub *h, struct browser_conn *c, uint32_t re,
+                enum baton_status status, const char *message)
+{
+    Pb__RelayFrame frame = answer_of(re, status, message);
+    if (message == hub_no_tab) {
+        frame.refusal = PB__REFUSAL__REFUSAL_NO_TAB;
+    }
+    if (re != 0) {
+        (void)hub_send(h, c, HUB_CONTROL, &frame);
+    }
+}
+
+void hub_answer_too_long(struct hub *h, struct browser_conn *c, uint32_t re,
+                         enum baton_status status, const char *message)
+{
+    Pb__RelayFrame frame = answer_of(re, status, message);
+    frame.refusal = PB__REFUSAL__REFUSAL_BYTES;
+    if (re != 0) {
+        (void)hub_send(h, c, HUB_CONTROL, &frame);
+    }
+}
+
+bool hub_reply_is_too_long(const struct baton_reply *r)
+{
+    return r->reason == REASON_STATE_BYTES || r->reason == REASON_VALUE_BYTES ||
+           r->reason == REASON_MESSAGE_BYTES;
 }
 
 void hub_tell_all(struct hub *h, const Pb__RelayFrame *frame)

@@ -65,9 +65,17 @@ bool hub_send(struct hub *h, struct browser_conn *c, enum hub_class class,
               const Pb__RelayFrame *frame);
 bool hub_send_packet(struct hub *h, struct browser_conn *c,
                      enum hub_class class, struct packet *p);
+/* The message for a request of an unknown tab. hub_answer() adds REFUSAL_NO_TAB
+ * to it. The library of 0.4.0 matches its words. */
+extern const char hub_no_tab[];
 /* Answers a request; does nothing if `re` is 0. */
 void hub_answer(struct hub *h, struct browser_conn *c, uint32_t re,
                 enum baton_status status, const char *message);
+/* The same, with REFUSAL_BYTES. */
+void hub_answer_too_long(struct hub *h, struct browser_conn *c, uint32_t re,
+                         enum baton_status status, const char *message);
+/* True if the cluster has refused a client's data for its size. */
+bool hub_reply_is_too_long(const struct baton_reply *r);
 /* The part of the queue that a class may fill. */
 uint32_t hub_share_of(const struct hub *h, enum hub_class class);
 /* HUB_SHARED and HUB_KEPT take any frame; ask this before you read a page. */

@@ -35,6 +35,9 @@ static const char *key_fault(const char *key, enum baton_status *status)
                                : NULL;
 }
 
+static const char value_too_long[] =
+    "a value has at most 65,536 bytes (value_bytes_max)";
+
 static const char *put_fault(struct hub *h, const struct browser_conn *c,
                              const Pb__TabPut *put, enum baton_status *status)
 {
@@ -47,7 +50,7 @@ static const char *put_fault(struct hub *h, const struct browser_conn *c,
     }
     *status = BATON_LIMIT;
     if (put->value.len > HUB_DATA_BYTES_MAX) {
-        return "a value has at most 65,536 bytes (value_bytes_max)";
+        return value_too_long;
     }
     const char *fault = key_fault(put->key, status);
     if (fault != NULL || put->epoch == 0) {
@@ -74,7 +77,9 @@ void hub_map_op(struct hub *h, struct browser_conn *c,
         fault = key_fault(frame->history->key, &status);
         job = &frame->history->base;
     }
-    if (fault != NULL) {
+    if (fault == value_too_long) {
+        hub_answer_too_long(h, c, frame->id, status, fault);
+    } else if (fault != NULL) {
         hub_answer(h, c, frame->id, status, fault);
     } else if (job != NULL) {
         hub_write(h, c, frame->id, job);

@@ -236,6 +236,9 @@ void hub_writer_answer(struct hub *h, const struct writer *w,
         frame->status = (Pb__Status)r->status;
         frame->message =
             r->status == BATON_OK ? (char *)"" : (char *)r->message;
+        if (hub_reply_is_too_long(r)) {
+            frame->refusal = PB__REFUSAL__REFUSAL_BYTES;
+        }
         const bool full =
             write_job_is_message(w->first) &&
             (r->reason == REASON_SHARED_CLUSTER ||
