@@ -1,5 +1,5 @@
-"""What a relay tells programs: the causes of refusals, its cluster's id, and the
-words that released libraries look for."""
+"""What a relay tells programs: the causes of refusals, its cluster's id, and
+the words that released libraries look for."""
 import json
 
 import ws
