@@ -84,9 +84,12 @@ watch_live() {
     wait "$live" || code=$?
     trap '' INT TERM HUP
     # Above 128, a signal ended the wait. It may have been for us, and the table
-    # is still ending.
+    # is still ending. A second wait could hang: if both happen at once, bash
+    # reaps the child without noting that.
     if ((code > 128)); then
-        wait "$live" || true
+        while kill -0 "$live" 2>/dev/null; do
+            sleep 0.02
+        done
     elif ((code > 0)); then
         say "dev: the table ended with code $code"
         exit 1
