@@ -1,3 +1,4 @@
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/node_state.h"
@@ -93,11 +94,17 @@ void node_read_continue(struct node *n, struct named_read *named)
     }
 }
 
+static bool is_full(const struct node *n)
+{
+    const struct reads *r = &n->reads;
+    return r->tail - r->head + r->deferred_n >= n->options.reads_max;
+}
+
 /* Gives the read its round. Returns false if it was refused instead. */
 static bool join_round(struct node *n, struct read *read)
 {
     read->consistency = PB__CONSISTENCY__LINEARIZABLE;
-    if (n->reads.tail - n->reads.head == n->options.reads_max) {
+    if (is_full(n)) {
         refuse(n, read, BATON_BUSY, REASON_READS_NODE,
                (int64_t)n->options.reads_max);
         return false;
@@ -326,6 +333,48 @@ static void list_at_leader(struct node *n, struct named_read *named)
     }
 }
 
+/* --- waiting for an expiry ------------------------------------------------ */
+
+struct deferred_read {
+    struct list_node in_deferred;
+    raft_index applied; /* when it was deferred */
+    struct named_read named;
+};
+
+/* The leader logs the expiry in a moment, but a slow disk delays its commit.
+ * Immediate retries would start rounds as fast as the network carries them. */
+static void defer(struct node *n, const struct named_read *named)
+{
+    struct deferred_read *d = is_full(n) ? NULL : calloc(1, sizeof *d);
+    if (d == NULL) {
+        refuse(n, &named->read, BATON_BUSY, REASON_READS_NODE,
+               (int64_t)n->options.reads_max);
+        return;
+    }
+    d->applied = n->applied;
+    memcpy(&d->named, named, node_read_bytes(named));
+    list_append(&n->reads.deferred, &d->in_deferred);
+    n->reads.deferred_n++;
+}
+
+/* Retries the reads that were deferred before `index` was applied. */
+static void retry_deferred(struct node *n, raft_index index)
+{
+    struct list_node *next = list_first(&n->reads.deferred);
+    while (next != NULL) {
+        struct deferred_read *d =
+            LIST_OWNER(next, struct deferred_read, in_deferred);
+        if (d->applied >= index) {
+            return;
+        }
+        next = list_after(&n->reads.deferred, next);
+        list_remove(&d->in_deferred);
+        n->reads.deferred_n--;
+        wait_for_round(n, &d->named);
+        free(d);
+    }
+}
+
 /* --- serving -------------------------------------------------------------- */
 
 /* R14: the read's round started after it, and everything committed by then is
@@ -403,6 +452,7 @@ static bool serve_lookup(struct node *n, const struct named_read *named,
 
 void node_reads_serve(struct node *n)
 {
+    retry_deferred(n, n->applied);
     turn_allow(n, BUDGET_URGENT);
     struct found found = {.from = n->reads.head};
     n->reads.more = false;
@@ -437,6 +487,8 @@ void node_reads_tick(struct node *n)
         return;
     }
     n->reads.scan_ms = n->now_ms + 20;
+    /* In the ring, they notice their deadline or a lost leadership. */
+    retry_deferred(n, UINT64_MAX);
     for (uint64_t i = n->reads.head; i < n->reads.tail; i++) {
         struct read *read = read_at(n, i);
         if (!read->done && read->deadline_ms <= n->now_ms) {
@@ -503,7 +555,7 @@ static void serve(struct node *n, struct named_read *named)
     }
     const struct refusal refusal = node_result_send(n, named);
     if (refusal.reason == REASON_EXPIRING) {
-        wait_for_round(n, named); /* the leader logs that expiry in a moment */
+        defer(n, named);
     } else if (refusal.status != BATON_OK) {
         refuse(n, read, refusal.status, refusal.reason, refusal.detail);
     }
@@ -513,6 +565,7 @@ static void serve(struct node *n, struct named_read *named)
 
 bool node_reads_init(struct node *n)
 {
+    list_init(&n->reads.deferred);
     n->reads.ring =
         reserve_take((size_t)n->options.reads_max * sizeof *n->reads.ring);
     n->reads.size = min_u64(RING_FIRST, n->options.reads_max);
@@ -521,13 +574,20 @@ bool node_reads_init(struct node *n)
 
 void node_reads_fini(struct node *n)
 {
+    struct list_node *next = list_first(&n->reads.deferred);
+    while (next != NULL) {
+        struct deferred_read *d =
+            LIST_OWNER(next, struct deferred_read, in_deferred);
+        next = list_after(&n->reads.deferred, next);
+        free(d);
+    }
     reserve_release(n->reads.ring,
                     (size_t)n->options.reads_max * sizeof *n->reads.ring);
 }
 
 bool node_reads_wait(const struct node *n)
 {
-    return n->reads.head < n->reads.tail;
+    return n->reads.head < n->reads.tail || n->reads.deferred_n > 0;
 }
 
 bool node_reads_more(const struct node *n)

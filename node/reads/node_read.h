@@ -3,7 +3,9 @@
  *   node_read_request --> at once: stale reads, or by the quorum lease
  *                     '-> the ring --> round confirmed and applied --> answer
  *
- * Costly reads then wait for their turn (node/clients/node_queue.h).
+ * Costly reads then wait for their turn (node/clients/node_queue.h). A read
+ * that meets an expired key is deferred until the log may have that expiry, and
+ * then enters the ring again.
  *
  * A client goes to the leader, but an HTTP request waits in the ring of any
  * node. Instead of a round, that node asks the leader for a linearizable
@@ -17,6 +19,7 @@
 #include "node/node.h"
 #include "node/reads/node_lookup.h"
 #include "proto/codec.h"
+#include "proto/list.h"
 #include "session/table/alike.h"
 
 /* The longest names of a read: namespace, group, no device, a key; each with a
@@ -121,6 +124,8 @@ struct reads {
     uint64_t tail;
     uint64_t roundless; /* the reads from here on have a round of ours */
     struct index_question asked;
+    struct list deferred;
+    uint32_t deferred_n; /* they count towards options.reads_max */
     uint64_t scan_ms;
     bool more; /* some waiting reads can continue at once */
 };
