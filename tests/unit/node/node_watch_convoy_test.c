@@ -206,6 +206,69 @@ static void test_a_heartbeat_notices_a_watch_in_a_convoy(void **state)
     rig_fini(r);
 }
 
+/* Time passes, and the disk answers nothing. */
+static void pump_after(struct rig *r, uint64_t ms)
+{
+    r->now_ms += ms;
+    for (int i = 0; i < 20; i++) {
+        (void)rig_pump(r);
+    }
+}
+
+/* The watch lacks `lacks_n` revisions, of which the first is only on disk. */
+static void resume_from_a_hanging_disk(struct rig *r, uint32_t lacks_n)
+{
+    rig_init(r, &rig_many, 1024);
+    const uint64_t lease = rig_lease(r, 1);
+    (void)fill(r, lease, 1);
+    const struct rig_filter f = {"ns", NULL, 0, r->kit.index + 1 - lacks_n};
+    assert_true(f.from < history_from(r->history));
+    const struct rig_client *live =
+        rig_watch(r, 1, (struct rig_filter){"ns", NULL, 0, 0});
+    const struct rig_client *c = rig_watch(r, 0, f);
+    pump_after(r, 1);
+    pump_after(r, 9999);
+    assert_int_equal(c->parts, 0);
+    pump_after(r, 1);
+    assert_true(c->synced);
+    (void)rig_quick_session(r, lease, "ns/later/d/t");
+    rig_assert_true_belief(r, c, f);
+
+    assert_int_equal(rig_disk(r), 1);
+    rig_settle(r);
+    assert_int_equal(c->batches, 1);
+    assert_int_equal(c->resets, 1);
+    assert_int_equal(live->resets, 0);
+    rig_fini(r);
+}
+
+static void test_a_hanging_disk_resets_a_convoy(void **state)
+{
+    resume_from_a_hanging_disk(*state, GROUPS_N);
+}
+
+static void test_a_hanging_disk_resets_a_single_watch(void **state)
+{
+    resume_from_a_hanging_disk(*state, 12);
+}
+
+static void test_a_slow_disk_resets_no_watch(void **state)
+{
+    struct rig *r = *state;
+    rig_init(r, &rig_many, 64u << 10);
+    const uint64_t from = fill(r, rig_lease(r, 1), 8);
+    const struct rig_client *c =
+        rig_watch(r, 0, (struct rig_filter){"ns", "g499", 0, from});
+    do {
+        pump_after(r, 1);
+        pump_after(r, 9000);
+    } while (rig_disk(r) > 0);
+    assert_true(r->now_ms > 3 * 9000);
+    assert_int_equal(c->batches, 8);
+    assert_int_equal(c->resets, 0);
+    rig_fini(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -218,6 +281,9 @@ int main(void)
         cmocka_unit_test(test_a_forgotten_group_resets_only_its_watches),
         cmocka_unit_test(test_a_heartbeat_finds_its_watch_told),
         cmocka_unit_test(test_a_heartbeat_notices_a_watch_in_a_convoy),
+        cmocka_unit_test(test_a_hanging_disk_resets_a_convoy),
+        cmocka_unit_test(test_a_hanging_disk_resets_a_single_watch),
+        cmocka_unit_test(test_a_slow_disk_resets_no_watch),
     };
     return cmocka_run_group_tests(tests, rig_make, rig_drop);
 }

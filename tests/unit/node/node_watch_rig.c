@@ -209,6 +209,7 @@ static struct watch_env env_of(struct rig *r)
         .frame_bytes = 2u << 20,
         .applied = r->kit.index,
         .horizon = r->horizon,
+        .now_ms = r->now_ms,
         .read_tag = RIG_READ_TAG,
         .room_bytes = WATCH_ROOM_BYTES,
     };

@@ -48,6 +48,7 @@ struct rig {
     struct arena decode;
     uint8_t *frame;
     uint64_t horizon;
+    uint64_t now_ms;
     uint64_t seen;             /* by the clients of new watches */
     bool set;                  /* new watches have one */
     const char *const *groups; /* or name these, with NULL at the end */
