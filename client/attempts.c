@@ -185,7 +185,7 @@ static uint32_t choose(struct baton *b, const struct call *c, uint64_t now_ms)
 {
     switch (c->place) {
     case PLACE_LEADER:
-        return links_leader(b, now_ms);
+        return probes_leader(b, now_ms);
     case PLACE_ANY:
         return route_any(&b->route, c->without, now_ms);
     case PLACE_NODE:
@@ -237,6 +237,7 @@ static void step_call(struct baton *b, struct call *c, uint64_t now_ms)
          * always be retried. */
         enum call_verdict verdict = call_broken(&c->state, now_ms);
         ASSERT(verdict == CALL_AGAIN);
+        probes_overdue(b, at);
         links_unanswered(b, at, c->state.sent_ms, now_ms);
         if (c->place == PLACE_ANY) {
             /* Its disk may hang, while it answers all other requests. */

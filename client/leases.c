@@ -120,12 +120,13 @@ static void renew(struct baton *b, uint64_t now_ms)
     if (events_stalled(b, now_ms)) {
         return;
     }
-    uint32_t at = links_leader(b, now_ms);
+    uint32_t at = probes_leader(b, now_ms);
     if (at == ROUTE_NONE || !links_ready(b, at, now_ms)) {
         return;
     }
     if (b->renew_unanswered >= RENEW_UNANSWERED_MAX) {
         b->renew_unanswered = 0;
+        probes_overdue(b, at);
         links_unanswered(
             b, at, b->lease.sent[b->lease.number % LEASE_SENT_MAX].sent_ms,
             now_ms);

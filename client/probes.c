@@ -1,6 +1,7 @@
 #include "client/probes.h"
 
 #include "client/client.h"
+#include "client/system.h"
 
 /* A probe's id is this plus the time at which it left. So any number of them
  * can be under way on a slow link, and a lost one needs no timeout. */
@@ -14,6 +15,10 @@ static void probe(struct baton *b, uint32_t at, uint64_t now_ms)
     Pb__ClientRequest request = request_of(&op.base);
     request.pass_on = true;
     (void)links_request(b, at, &request, PROBE_ID_FIRST + now_ms);
+    struct probes *p = &b->links[at].probes;
+    if (p->overdue && p->overdue_ms == 0) {
+        p->overdue_ms = now_ms;
+    }
 }
 
 void probes_send(struct baton *b, route_set nodes, uint64_t now_ms)
@@ -53,11 +58,57 @@ bool probes_take(struct baton *b, uint32_t from, const Pb__ClientMessage *m)
     /* Release 0.1.0 doesn't know the question, so its nodes are trusted. */
     p->refused =
         m->status != PB__STATUS__OK && m->status != PB__STATUS__UNSUPPORTED;
+    const uint64_t left_ms = min_u64(m->id - PROBE_ID_FIRST, p->sent_ms);
     if (!p->refused) {
-        const uint64_t left_ms = min_u64(m->id - PROBE_ID_FIRST, p->sent_ms);
         p->proven_ms = max_u64(p->proven_ms, left_ms);
     }
+    if (client_now_ms() < left_ms + CALL_ATTEMPT_MS) {
+        p->prompt_ms = m->status == PB__STATUS__OK ? left_ms : 0;
+        p->overdue = false;
+        p->overdue_ms = 0;
+    }
     return true;
+}
+
+void probes_overdue(struct baton *b, uint32_t at)
+{
+    b->links[at].probes.overdue = true;
+}
+
+void probes_behind(struct baton *b, uint32_t at)
+{
+    b->links[at].probes.refused = true;
+}
+
+/* Returns a node with a prompt proof from `since_ms` on, or ROUTE_NONE. */
+static uint32_t find_prompt(const struct baton *b, uint64_t since_ms)
+{
+    for (uint32_t at = 0; at < b->route.endpoints_n; at++) {
+        const struct probes *p = &b->links[at].probes;
+        if (b->links[at].up && !p->overdue && !p->refused &&
+            p->prompt_ms >= since_ms) {
+            return at;
+        }
+    }
+    return ROUTE_NONE;
+}
+
+uint32_t probes_leader(struct baton *b, uint64_t now_ms)
+{
+    const uint32_t at = links_leader(b, now_ms);
+    if (at == ROUTE_NONE || !b->links[at].up || !b->links[at].probes.overdue) {
+        return at;
+    }
+    probes_send(b, 1u << at, now_ms);
+    /* Usually only that request was slow, and the probe's answer comes soon. */
+    const uint64_t since_ms = b->links[at].probes.overdue_ms;
+    if (since_ms == 0 || now_ms < since_ms + PROBE_RETRY_MS) {
+        return at;
+    }
+    const uint32_t other = find_prompt(b, since_ms);
+    probes_send(b, other == ROUTE_NONE ? ROUTE_ALL : 1u << other, now_ms);
+    return other == ROUTE_NONE || now_ms < since_ms + CALL_ATTEMPT_MS ? at
+                                                                      : other;
 }
 
 route_set probes_current(const struct baton *b, uint64_t since_ms)

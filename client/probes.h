@@ -9,6 +9,9 @@
  * answered probe proves that the node had all that was committed when the probe
  * left (docs/internals/adr/0058-progress.md).
  *
+ * Probes also find a way around a node that keeps sending, but gets requests
+ * late or never. Its link isn't silent, so nothing else would close it.
+ *
  * Owner of `struct probes` in each link. Only the loop thread calls it. */
 #ifndef CLIENT_PROBES_H
 #define CLIENT_PROBES_H
@@ -28,6 +31,11 @@ struct probes {
     uint64_t sent_ms;   /* of the last one, or of the last attempt to connect */
     uint64_t proven_ms; /* when the newest answered one left; 0: none */
     bool refused;       /* the last answer proved nothing */
+    uint64_t
+        prompt_ms; /* like proven_ms, but answered within CALL_ATTEMPT_MS */
+    /* A request timed out, and no probe has had a prompt answer since. */
+    bool overdue;
+    uint64_t overdue_ms; /* when the first probe left after that; 0: none yet */
 };
 
 /* Probes each of the nodes that is due, and connects to it if needed. */
@@ -36,6 +44,13 @@ void probes_send(struct baton *b, route_set nodes, uint64_t now_ms);
 uint64_t probes_next_ms(const struct baton *b, route_set nodes);
 /* Returns false if the message doesn't answer a probe. */
 bool probes_take(struct baton *b, uint32_t from, const Pb__ClientMessage *m);
+/* A request to `at` got no answer in time. */
+void probes_overdue(struct baton *b, uint32_t at);
+/* `at` said that it is behind, which voids its last proof. */
+void probes_behind(struct baton *b, uint32_t at);
+/* Like links_leader(). But if that node is overdue, returns one that has passed
+ * a probe on promptly. If all nodes are slow, the choice doesn't change. */
+uint32_t probes_leader(struct baton *b, uint64_t now_ms);
 /* Returns the connected nodes with a proof after `since_ms`, except those whose
  * proof is more than PROBE_OWN_MS older than another's. */
 route_set probes_current(const struct baton *b, uint64_t since_ms);

@@ -184,7 +184,7 @@ static uint32_t choose_node(struct baton *b, const struct watcher *w,
      * refused also goes to the leader: the node that refused is still up, and
      * would get the request again and again. */
     if (w->of_lease || w->failures > 0) {
-        return links_leader(b, now_ms);
+        return probes_leader(b, now_ms);
     }
     const route_set current = probes_current(b, w->proven_ms);
     route_set best = current & ~w->without;
@@ -454,6 +454,7 @@ static const char *take_part(struct baton *b, struct watcher *w,
                              const Pb__WatchPart *part, uint64_t now_ms)
 {
     if (part->alone) {
+        probes_behind(b, w->endpoint);
         route_alone(&b->route, w->endpoint, now_ms);
         (void)move(b, w, now_ms);
         return NULL;

@@ -101,17 +101,21 @@ void oracle_calls(struct sim_client *c)
 
 /* With a working majority, every client gets answers, even if others nodes
  * fail. Its first node may hang or be cut off, but that can't cost it two calls
- * in a row. */
+ * in a row. A leader with a lasting fault may cost it two more. */
 static void check_served(struct sim_client *c, const struct sim_op *op)
 {
     struct sim_world *w = c->world;
     const struct raft_oracle *o = w->raft;
     const struct sim_node *leader = sim_world_leader(w);
     if (w->served_us == 0 || leader == NULL ||
-        (w->healed & SIM_SET(leader->id)) == 0 ||
         op->kind == SIM_OP_LEADER_STALE) {
         return;
     }
+    const bool broken = (w->healed & SIM_SET(leader->id)) == 0;
+    if (broken && !w->faults_last) {
+        return;
+    }
+    const uint64_t detour_us = broken ? 2 * SIM_CALL_MS * SIM_MS : 0;
     const uint64_t since_us =
         max_u64(w->served_us, o->reigns[o->reigns_n - 1].at_us);
     if (op->invoked_us < since_us || c->answered_us >= op->invoked_us) {
@@ -119,7 +123,7 @@ static void check_served(struct sim_client *c, const struct sim_op *op)
     }
     if (c->in_vain_us <= max_u64(since_us, c->answered_us)) {
         c->in_vain_us = w->now_us;
-    } else if (op->invoked_us >= c->in_vain_us) {
+    } else if (op->invoked_us >= c->in_vain_us + detour_us) {
         sim_world_fail(
             w, SIM_NOT_LIVE, "L4",
             "a majority works and answers others, but client %u's %s is its "

@@ -92,6 +92,33 @@ static void a_goodbye_moves_a_watch(void **state)
     assert_int_equal(fakes[1].watch_from, 100);
 }
 
+/* The node's proof is newer than the watch's, but older than its warning. */
+static void a_watch_does_not_return_to_a_node_that_is_behind(void **state)
+{
+    (void)state;
+    struct fake *f = &fakes[0];
+    struct baton_watch w = {.tag = 5, .namespace_name = "acme", .from = 100};
+    f->holds = PB__CLIENT_REQUEST__OP_GET_ACCESS;
+    assert_int_equal(baton_watch(client, &w), BATON_OK);
+    AWAIT(f->held.id != 0);
+    Pb__ClientMessage proof = PB__CLIENT_MESSAGE__INIT;
+    proof.id = f->held.id;
+    const uint64_t probed_ms = client_now_ms();
+    AWAIT(client_now_ms() > probed_ms);
+
+    Pb__WatchPart part = PB__WATCH_PART__INIT;
+    const uint64_t first_id = f->watch_id;
+    part.lagging = true;
+    fake_tell(f, &part);
+    AWAIT(f->watch_id != first_id || fakes[1].watch_id != 0);
+
+    fake_answer(f, f->held.conn, &proof);
+    part.lagging = false;
+    part.alone = true;
+    fake_tell(f, &part);
+    AWAIT(fakes[1].watch_id != 0);
+}
+
 /* The first node refuses watches, for example because it keeps out of the
  * cluster. The client has no other connection yet. */
 static void a_watch_that_is_refused_is_asked_for_elsewhere(void **state)
@@ -261,6 +288,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WITH_NODES(a_watch_goes_on_elsewhere),
         WITH_NODES(a_goodbye_moves_a_watch),
+        WITH_NODES(a_watch_does_not_return_to_a_node_that_is_behind),
         WITH_NODES(a_watch_that_is_refused_is_asked_for_elsewhere),
         WITH_NODES(a_compacted_watch_starts_over),
         WITH_NODES(a_slow_program_gets_all_of_the_state),
