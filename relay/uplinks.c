@@ -251,6 +251,17 @@ static void tell_stale(struct uplink *up)
     }
 }
 
+static void tell_slow(struct uplink *up)
+{
+    if (hub_is_slow(up->hub) && !up->slow) {
+        log_write(LOG_WARN,
+                  "cluster_slow why=\"the lease is renewed too late for tabs "
+                  "to keep leading\" action=\"check this relay's load and its "
+                  "links to the nodes, or raise ttl-ms\"");
+    }
+    up->slow = hub_is_slow(up->hub);
+}
+
 /* A relay without the cluster doesn't learn of relays that start meanwhile. So
  * after this time, it no longer believes that it is the only one. */
 #define RELAYS_OLD_MS 15000u
@@ -276,8 +287,10 @@ uint64_t uplinks_turn(struct uplinks *u, struct slice slice)
         cluster_take(up->cluster, slice);
         next_ms = min_u64(next_ms, tick(up->hub, slice));
         tell_stale(up);
-        if (up->stale && (!cluster_is_last(up->cluster) ||
-                          baton_watch_age_ms(up->baton, 0) > RELAYS_OLD_MS)) {
+        tell_slow(up);
+        if ((up->stale || up->slow) &&
+            (!cluster_is_last(up->cluster) ||
+             baton_watch_age_ms(up->baton, 0) > RELAYS_OLD_MS)) {
             hub_send_elsewhere(up->hub);
         }
         cluster_give(up->cluster, slice.now_ms);

@@ -35,6 +35,7 @@ struct uplink {
     struct cluster *cluster;
     struct revocations revocations;
     bool stale;   /* the log says that the cluster is away */
+    bool slow;    /* the log says that the cluster is slow */
     bool retired; /* the map no longer has its cluster; set by mapping.h */
 };
 

@@ -13,6 +13,7 @@
 #include "sim/chaos/lasting.h"
 #include "sim/history/history.h"
 #include "sim/recovery/disaster.h"
+#include "sim/relay/page_oracle.h"
 #include "sim/relay/relay_chaos.h"
 #include "sim/relay/relay_world.h"
 #include "sim/report/trace.h"
@@ -32,6 +33,8 @@
 /* L12: the time that the guarantees promise, and a watch's largest delay. */
 #define PROGRESS_US      (30 * SIM_S)
 #define PROGRESS_LATE_US (10 * SIM_S)
+/* L12: rights that come and go are no progress, so they must last this long. */
+#define STEADY_US (5 * SIM_S)
 
 static struct sim_result *result;
 
@@ -350,6 +353,22 @@ static bool await_pages(struct sim_world *w)
     return true;
 }
 
+/* L12: within a minute, a time begins in which each device keeps a leader. */
+static bool await_steady_leaders(struct sim_world *w)
+{
+    const uint64_t until = w->now_us + 60 * SIM_S;
+    uint64_t since_us = w->now_us;
+    while (w->relays != NULL && w->now_us < since_us + STEADY_US) {
+        if (!page_oracle_devices_led(w->relays->oracle, w->now_us >= until)) {
+            since_us = w->now_us;
+        }
+        if (since_us >= until || !go_on(w, 500 * SIM_MS)) {
+            break;
+        }
+    }
+    return w->failure.verdict == SIM_PASS;
+}
+
 /* L12, while faults last. The load runs for the first part of the promised
  * time, because a crawling node would catch up without it. */
 static bool await_progress(struct sim_world *w)
@@ -368,7 +387,7 @@ static bool await_progress(struct sim_world *w)
     while (goes && !relay_world_delivered(w->relays, w->now_us >= until)) {
         goes = w->now_us < until && go_on(w, 100 * SIM_MS);
     }
-    goes = goes && await_told(w) && await_pages(w);
+    goes = goes && await_told(w) && await_pages(w) && await_steady_leaders(w);
     w->load_off = false;
     w->coverage.progress_judged += goes;
     return goes;

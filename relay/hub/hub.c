@@ -322,6 +322,7 @@ void hub_right(struct hub *h, uint64_t right_ms, uint64_t now_ms)
         hub_answered(h);
     }
     h->right_until_ms = until_ms;
+    hub_check_right(h);
 }
 
 void hub_wall(struct hub *h, int64_t unix_ms, uint64_t now_ms)
@@ -413,17 +414,22 @@ void hub_drain(struct hub *h, uint64_t now_ms)
 
 void hub_send_elsewhere(struct hub *h)
 {
-    if (!h->stale || h->drain_ms != 0 || h->now_ms < h->elsewhere_ms) {
+    if ((!h->stale && !hub_is_slow(h)) || h->drain_ms != 0 ||
+        h->now_ms < h->elsewhere_ms) {
         return;
     }
     const uint64_t longest_ms = min_u64(
         max_u64((uint64_t)h->conns_n * ELSEWHERE_EACH_MS, ELSEWHERE_FEW_MS),
         ELSEWHERE_MAX_MS);
-    const uint64_t away_ms = max_u64(h->now_ms - h->proof_ms, h->watch_age_ms);
+    const uint64_t away_ms =
+        h->stale ? max_u64(h->now_ms - h->proof_ms, h->watch_age_ms)
+                 : h->now_ms - h->short_first_ms;
     const uint64_t window_ms =
         min_u64(max_u64(away_ms / 2, ELSEWHERE_MIN_MS), longest_ms);
     h->elsewhere_ms = h->now_ms + 2 * window_ms;
-    send_away(h, (uint32_t)window_ms, "this relay has lost the cluster");
+    send_away(h, (uint32_t)window_ms,
+              h->stale ? "this relay has lost the cluster"
+                       : "the cluster answers this relay too slowly");
 }
 
 static uint64_t count_leaders(const struct hub *h)

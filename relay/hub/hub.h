@@ -175,8 +175,8 @@ bool hub_hurries(struct hub *h);
  * cluster with BATON_LEAVE_RUNNING when hub_connections() is 0 or the window
  * ends. */
 void hub_drain(struct hub *h, uint64_t now_ms);
-/* Tells clients now and then to try another relay while this one can't reach
- * the cluster. Call it after each tick if other relays may exist. */
+/* Tells clients now and then to try another relay while this one is stale or
+ * slow. Call it after each tick if other relays may exist. */
 void hub_send_elsewhere(struct hub *h);
 uint32_t hub_connections(const struct hub *h);
 
@@ -205,6 +205,9 @@ struct hub_counts {
 struct hub_counts hub_count(const struct hub *h);
 /* True if no majority of the cluster has answered for some time. */
 bool hub_is_stale(const struct hub *h);
+/* True if the cluster answers, but has long renewed the lease too late for tabs
+ * to lead without gaps. Unlike a stale hub, a slow one still takes writes. */
+bool hub_is_slow(const struct hub *h);
 void hub_check(const struct hub *h);
 
 #endif

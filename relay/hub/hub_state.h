@@ -276,7 +276,11 @@ struct hub {
     uint64_t watch_age_ms;   /* see hub_watch_age() */
     uint64_t drain_ms;       /* 0: not draining */
     bool stale;
-    /* while stale: when to send clients to other relays */
+    /* The first and last time of a series in which the lease's right was too
+     * short for tabs; 0: none. */
+    uint64_t short_first_ms;
+    uint64_t short_last_ms;
+    /* while stale or slow: when to send clients to other relays */
     uint64_t elsewhere_ms;
 
     uint64_t lease; /* 0: none */

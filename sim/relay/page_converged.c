@@ -38,22 +38,21 @@ static void check_waiting(const struct sim_page *p, struct lack *l)
     }
 }
 
-/* Each device has a leader, and so has each user with a page. */
-static void check_leaders(const struct page_oracle *o, const struct sim_page *p,
-                          struct lack *l)
+/* The page's device has a leader, or its user has. */
+static void check_leader(const struct page_oracle *o, const struct sim_page *p,
+                         bool of_group, struct lack *l)
 {
     struct right_seen all[RIGHTS_MAX];
     const uint32_t n = page_oracle_all_rights(o, all);
-    bool device = false;
-    bool group = false;
     for (uint32_t i = 0; i < n; i++) {
-        device = device || (!all[i].of_group && all[i].host == p->author.host);
-        group = group || (all[i].of_group && all[i].user == p->user);
+        if (all[i].of_group == of_group &&
+            (of_group ? all[i].user == p->user
+                      : all[i].host == p->author.host)) {
+            return;
+        }
     }
-    if (!device || !group) {
-        lacks(l, "P6", "no tab may lead the %s of p%u",
-              device ? "group" : "device", p->process.number);
-    }
+    lacks(l, "P6", "no tab may lead the %s of p%u",
+          of_group ? "group" : "device", p->process.number);
 }
 
 static void check_written(const struct page_oracle *o, const struct sim_page *p,
@@ -170,11 +169,21 @@ bool page_oracle_converged(struct page_oracle *o, bool last)
     }
     for (uint32_t i = 0; i < w->options.pages_n; i++) {
         const struct sim_page *p = page_at(w, i);
-        check_leaders(o, p, &l);
+        check_leader(o, p, false, &l);
+        check_leader(o, p, true, &l);
         for (uint32_t j = 0; j < w->options.pages_n; j++) {
             check_pair(p, page_at(w, j), &l);
         }
     }
     w->coverage.pages_converged += l.rule == NULL;
     return judge(w, &l, last);
+}
+
+bool page_oracle_devices_led(struct page_oracle *o, bool last)
+{
+    struct lack l = {NULL, ""};
+    for (uint32_t i = 0; i < o->world->options.pages_n; i++) {
+        check_leader(o, page_at(o->world, i), false, &l);
+    }
+    return judge(o->world, &l, last);
 }

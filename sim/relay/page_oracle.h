@@ -101,6 +101,8 @@ void page_oracle_no_leader(struct page_oracle *o, const struct sim_page *p,
 /* True if the pages have all that they must get in the end: P6, and what P2
  * and P3 promise. With `last`, the first thing missing fails the run. */
 bool page_oracle_converged(struct page_oracle *o, bool last);
+/* The same, for the leaders of devices alone. */
+bool page_oracle_devices_led(struct page_oracle *o, bool last);
 /* The same, for writes and messages alone. */
 bool page_oracle_delivered(struct page_oracle *o, bool last);
 

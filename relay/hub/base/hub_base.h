@@ -26,6 +26,8 @@ void hub_slots_admit(struct hub *h, const struct browser_conn *c);
 /* --- hub_stale.c ---------------------------------------------------------- */
 /* Notes that the cluster answered. */
 void hub_answered(struct hub *h);
+/* Notes whether the lease's right is too short for tabs now. */
+void hub_check_right(struct hub *h);
 /* Tells all clients when the cluster becomes unreachable or reachable. */
 void hub_check_stale(struct hub *h);
 

@@ -5,6 +5,8 @@
 #define STALE_MS 4000
 /* libbaton needs about half of this to move a watch to a better node. */
 #define WATCH_STALE_MS 10000
+/* Late renewals for this long are more than an election or two explain. */
+#define SLOW_MS 10000
 
 void hub_answered(struct hub *h)
 {
@@ -68,4 +70,25 @@ void hub_check_stale(struct hub *h)
 bool hub_is_stale(const struct hub *h)
 {
     return h->stale;
+}
+
+void hub_check_right(struct hub *h)
+{
+    if (h->stale || h->now_ms > h->short_last_ms + h->o.ttl_ms) {
+        h->short_first_ms = 0;
+        h->short_last_ms = 0;
+    }
+    /* A tab's right must last until its next ping. Timely renewals always leave
+     * more than a third of the TTL. */
+    const uint64_t needed_ms = min_u64(h->o.ping_ms, h->o.ttl_ms / 3);
+    if (h->lease != 0 && h->right_until_ms < h->now_ms + needed_ms) {
+        h->short_first_ms =
+            h->short_first_ms == 0 ? h->now_ms : h->short_first_ms;
+        h->short_last_ms = h->now_ms;
+    }
+}
+
+bool hub_is_slow(const struct hub *h)
+{
+    return h->short_last_ms >= h->short_first_ms + SLOW_MS;
 }

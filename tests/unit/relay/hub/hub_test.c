@@ -601,6 +601,34 @@ static void a_relay_whose_watches_lag_is_stale(void **state)
     assert_false(hub_is_stale(k->hub));
 }
 
+/* Each renewal's answer leaves a right of about one second. */
+static void renew_late(struct kit *k, uint32_t times)
+{
+    k->away = true;
+    for (uint32_t i = 0; i < times; i++) {
+        k->proven_ms = k->now_ms + 1200 - k->ttl_ms;
+        kit_wait(k, 500);
+    }
+    k->away = false;
+}
+
+static void a_relay_with_late_renewals_sends_clients_away(void **state)
+{
+    struct kit *k = *state;
+    (void)kit_hello(k, &laptop);
+    kit_wait(k, 5000);
+    renew_late(k, 18);
+    assert_false(hub_is_slow(k->hub));
+    renew_late(k, 4);
+    assert_false(hub_is_stale(k->hub));
+    say_forget(k);
+    hub_send_elsewhere(k->hub);
+    kit_turn(k);
+    say_expect(k, "1: go away within 5000\n");
+    kit_wait(k, 6000);
+    assert_false(hub_is_slow(k->hub));
+}
+
 /* A frozen tab misses the request to yield. If the successor leaves meanwhile,
  * the cluster keeps the tab as the holder, so it must lead again. */
 static void a_failed_handoff_is_followed_by_new_grants(void **state)
@@ -663,6 +691,7 @@ int main(void)
         FLOW(the_end_of_the_right_is_no_answer),
         FLOW(a_cluster_that_is_away_is_left_alone),
         FLOW(a_relay_whose_watches_lag_is_stale),
+        FLOW(a_relay_with_late_renewals_sends_clients_away),
         FLOW(a_failed_handoff_is_followed_by_new_grants),
         FLOW(the_relay_stops),
         FLOW(a_relay_without_cluster_sends_clients_away),
