@@ -24,7 +24,7 @@
  *    held.c                            their partitions
  *    news.c  watch_events.c            tell the program of roles and events
  *    attempts.c  losses.c              send and retry calls; report lost batons
- *    + probes.c                        and find the nodes that keep up
+ *    probes.c                          finds the nodes that keep up
  *    calls.c  links.c  token.c         open calls, connections, the token,
  *    + cluster_map.c  slot_names.c     and where a name belongs
  *    + room_names.c
