@@ -589,7 +589,7 @@ void oracle_turn(struct sim_node *n)
         raft_seen_leader(n, seen, term);
         check_peers(n, seen, term);
         oracle_leader_works(n, seen->led_us);
-        seen->led_ms = sim_clock_ms(&n->clock, n->world->now_us);
+        raft_seen_leads_now(n, seen);
     }
     check_commit(n, seen);
     check_end(n, seen);

@@ -198,4 +198,7 @@ void raft_seen_added_again(struct raft_oracle *o, raft_id id, raft_term term);
 void raft_seen_leader(struct sim_node *n, struct node_seen *seen,
                       raft_term term);
 
+/* Notes for the rules about votes that the node leads at this moment. */
+void raft_seen_leads_now(struct sim_node *n, struct node_seen *seen);
+
 #endif

@@ -347,6 +347,20 @@ void oracle_promise_pauses(struct sim_node *n)
     }
 }
 
+void raft_seen_leads_now(struct sim_node *n, struct node_seen *seen)
+{
+    struct withholding *x = &n->world->raft->withholding[n->id];
+    seen->led_ms = sim_clock_ms(&n->clock, n->world->now_us);
+    if (seen->led_ms >= x->until_ms) {
+        return;
+    }
+    /* Once the only voter leads, no earlier leader relies on its promise. */
+    const struct sim_members members = oracle_members(n->world);
+    if (sim_members_voters(&members) == 1u << n->id) {
+        x->until_ms = seen->led_ms;
+    }
+}
+
 /* R15: a restarted node doesn't know what it last promised a leader. So it
  * votes for nobody during its election timeout, or its former one, whatever
  * happens meanwhile. Only a leader can lift that, by a transfer. */
