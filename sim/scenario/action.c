@@ -283,6 +283,10 @@ static void ask_operator(struct sim_world *w, const struct sim_action *x)
 static void heal_node(struct sim_world *w, struct sim_node *n)
 {
     n->power = SIM_POWER_NOW;
+    /* A crawling write may take minutes, so sim_node_disk() plans it again. */
+    if (w->options.lasting && n->faults.slow > 0) {
+        n->write_planned = false;
+    }
     n->faults = (struct sim_disk_faults){.stalled = false};
     if (n->slow > 0) {
         slow_down(n, 0);
