@@ -5,8 +5,6 @@ import { createRequire } from "node:module";
 import { basename, dirname, join, posix, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 
-import { shortNames } from "./short.mjs";
-
 // Unlike import, this also finds Debian's esbuild, which needs no npm.
 const { build, version } = createRequire(import.meta.url)("esbuild");
 
@@ -14,7 +12,7 @@ const here = dirname(fileURLToPath(import.meta.url));
 const src = join(here, "src");
 
 /** Sources whose built files have another name, which apps may rely on. */
-const BUILT_AS = { "storage/fallback": "shelf", "state/types": "state-types" };
+const BUILT_AS = { "state/types": "state-types" };
 
 /** The built files lie side by side: "lead/slots" becomes "slots". */
 const builtName = (source) => BUILT_AS[source] ?? posix.basename(source);
@@ -31,27 +29,25 @@ export const NO_URL = { define: { "import.meta.url": '""' } };
 
 /**
  * For Node.js, which prints the whole line of an uncaught error, and ignores
- * source maps by default. The file includes all parts.
+ * source maps by default.
  */
 export const READABLE = { ...NO_URL, minify: false };
 
 /**
- * Builds `source` as `file`. `external` gets each imported source or package,
- * and the import's kind. It returns the path that stays an import, or nothing
- * to include that module.
+ * Builds `source` as `file`. `external` gets each imported source or package.
+ * It returns the path that stays an import, or nothing to include that module.
  */
 export async function bundle(source, file, { external, ...more } = {}) {
   const plugin = {
     name: "external",
     setup: (bundler) =>
-      bundler.onResolve({ filter: /./ }, ({ path, kind, importer }) => {
+      bundler.onResolve({ filter: /./ }, ({ path, importer }) => {
         const from = relative(src, importer).replaceAll("\\", "/");
         const name = path.startsWith(".") ? imported(from, path) : path;
-        const kept = external?.(name, kind);
+        const kept = external?.(name);
         return kept ? { path: kept, external: true } : undefined;
       }),
   };
-  const { plugins, ...names } = shortNames();
   await build({
     absWorkingDir: here,
     entryPoints: source && [`src/${source}.ts`],
@@ -60,8 +56,7 @@ export async function bundle(source, file, { external, ...more } = {}) {
     format: "esm",
     target: "es2022",
     platform: source == "node" ? "node" : "browser",
-    plugins: [plugin, ...plugins],
-    ...names,
+    plugins: [plugin],
     minify: true,
     // Node.js may run the files for browsers, too. Debian 12's lacks the option.
     ...(!version.startsWith("0.17.") && { lineLimit: 200 }),
@@ -72,38 +67,21 @@ export async function bundle(source, file, { external, ...more } = {}) {
   });
 }
 
-/**
- * An `external` for bundle(). Each source that another loads with import() is a
- * part: a file of its own, with its own copy of the modules that it imports.
- */
-export const parts = (source, kind) =>
-  kind == "dynamic-import" && `./${builtName(source)}.js`;
-
 /** Makes a file a twentieth smaller than esbuild alone. */
 async function squeeze(file) {
   const { minify } = await import("terser");
-  const { reletter } = await import("./letters.mjs");
   const { code, map } = await minify(readFileSync(file, "utf8"), {
     module: true,
     ecma: 2020,
-    compress: {
-      passes: 3,
-      pure_getters: true,
-      sequences: false,
-      inline: 2,
-      hoist_funs: true,
-      lhs_constants: false,
-      unsafe_arrows: true,
-    },
+    compress: { passes: 2 },
+    format: { max_line_len: 2000 },
     sourceMap: {
       content: readFileSync(`${file}.map`, "utf8"),
       url: `${basename(file)}.map`,
       includeSources: true,
     },
   });
-  // It takes seconds, so it's only for the file that every page waits for.
-  const first = basename(file) == "client.js";
-  writeFileSync(file, first ? await reletter(code) : code);
+  writeFileSync(file, code);
   writeFileSync(`${file}.map`, map);
 }
 
@@ -112,25 +90,17 @@ async function squeeze(file) {
  * only esbuild.
  */
 export async function library(out, { quick = false } = {}) {
-  const sources = new Set(["client", "panel"]);
-  const external = (source, kind) => {
-    const kept = source == "client" ? "./client.js" : parts(source, kind);
-    if (kept) {
-      sources.add(source);
-    }
-    return kept;
-  };
-  for (const source of sources) {
-    const file = join(out, `${builtName(source)}.js`);
-    await bundle(source, file, { external });
-    if (!quick) {
-      await squeeze(file);
-    }
+  const file = (name) => join(out, name);
+  await bundle("client", file("client.js"));
+  await bundle("panel", file("panel.js"));
+  // The same library for a copy under any name: it starts no worker by itself.
+  await bundle("client", file("whole.js"), NO_URL);
+  await bundle("node", file("node.js"), READABLE);
+  const forBrowsers = ["client.js", "panel.js", "whole.js"];
+  for (const name of quick ? [] : forBrowsers) {
+    await squeeze(file(name));
   }
-  // Service workers have no import().
-  await bundle("client", join(out, "whole.js"), NO_URL);
-  await bundle("node", join(out, "node.js"), READABLE);
-  return [...sources, "whole", "node"].map((name) => `${builtName(name)}.js`);
+  return [...forBrowsers, "node.js"];
 }
 
 /**

@@ -30,13 +30,13 @@ function installTools() {
 }
 
 async function buildCode() {
-  const { bundle, declare, library, parts, NO_URL, READABLE } =
+  const { bundle, declare, library, NO_URL, READABLE } =
     await import("./bundle.mjs");
   const file = (name) => join(dist, name);
   await library(dist);
   const core = (name) => name == "client" && "./core.js";
   const peers = (name) => ({ react: "react", index: "@baton/client" })[name];
-  await bundle("client", file("core.js"), { ...NO_URL, external: parts });
+  await bundle("client", file("core.js"), NO_URL);
   await bundle("index", file("index.js"), { external: core, minify: false });
   // A bundler copies it under another name, so it has no imports and no map.
   await bundle(undefined, file("baton-worker.js"), {

@@ -1,16 +1,12 @@
 /* @baton/client. This file is the page's library. The page also starts it as a
  * SharedWorker, which then hosts the device's connection. */
 import { Host } from "./host/host.js";
-import { failure } from "./tab/requests.js";
-import { randomName } from "./tab/session.js";
-import {
-  inExtension,
-  needsFallback,
-  openFallback,
-  ownDevice,
-} from "./storage/storage.js";
+import { randomName } from "./bytes.js";
+import { failure } from "./errors.js";
+import { inExtension, Records } from "./storage/records.js";
+import { Prover } from "./trust/trust.js";
 import { Tab } from "./tab/tab.js";
-import { TALK, type HostPort } from "./host/talk.js";
+import { PROTOCOL, type HostPort } from "./host/protocol.js";
 import type { Baton, Options, WebSocketClass } from "./types.js";
 import { INVALID } from "./wire/wire.js";
 
@@ -23,7 +19,7 @@ interface WorkerScope {
 }
 const scope = globalThis as unknown as WorkerScope;
 const hosts =
-  !!scope.SharedWorkerGlobalScope && scope.name.startsWith(`["${TALK}"`);
+  !!scope.SharedWorkerGlobalScope && scope.name.startsWith(`["${PROTOCOL}"`);
 
 /**
  * This file's URL; empty if it was bundled into an app, because the worker
@@ -57,15 +53,16 @@ export async function connect(
   }
   const { webSocket, signal, transports = ["worker", "tab", "own"] } = options;
   const urls = [url].flat().map(socketUrl);
-  if (needsFallback()) {
-    await openFallback(randomName());
-  }
-  const device = options.device ?? ownDevice(randomName());
-  const Chosen = options.deviceKey
-    ? await (await import("./trust/trust.js")).keyed(Tab, options, device)
-    : Tab;
+  const calledAt = performance.now();
+  const records = await Records.open();
+  const device = options.device ?? records.defaultDevice;
+  const prover = options.deviceKey
+    ? await Prover.of(options.deviceKey, device)
+    : undefined;
   signal?.throwIfAborted();
-  const tab = new Chosen(options, {
+  const tab = new Tab(options, {
+    records,
+    prover,
     name: "",
     urls,
     device,
@@ -76,7 +73,7 @@ export async function connect(
     webSocket: webSocket ?? (WebSocket as unknown as WebSocketClass),
   });
   try {
-    await tab.start();
+    await tab.start(calledAt);
     signal?.throwIfAborted();
   } catch (error) {
     await tab.close();

@@ -153,7 +153,7 @@ export class NodeWebSocket implements WebSocketLike {
 function defaultClass(): WebSocketClass {
   const own = globalThis.WebSocket as unknown as WebSocketClass | undefined;
   class Socket extends NodeWebSocket {
-    /** For host/scout.ts. */
+    /** For host/prober.ts. */
     static readonly fetch = fetchHead;
   }
   return new Proxy(Socket, {

@@ -12,7 +12,7 @@ import {
 
 import { identityOf } from "./crypt/identity.js";
 import { claimsOf } from "./storage/claims.js";
-import { beginWait, share, type Seat } from "./react/clients.js";
+import { beginWait, share, type Mount } from "./react/clients.js";
 import {
   beginRoomWait,
   keysOf,
@@ -82,14 +82,14 @@ export function useBaton(
       ? JSON.stringify([url, scope, device, tab, identityOf(options)])
       : "";
   const claims = typeof token == "string" ? claimsOf(token) : "";
-  const [known, setKnown] = useState<[Seat, Connection]>();
+  const [known, setKnown] = useState<[Mount, Connection]>();
   const [turn, setTurn] = useState(0);
   // Each client keeps its own options, so that it never gets the next user's
   // token.
-  const seat = useMemo<Seat>(() => ({ options }), [key, claims, turn]);
+  const mount = useMemo<Mount>(() => ({ options }), [key, claims, turn]);
   useEffect(() => {
-    seat.options = options;
-    seat.client?.retry?.look();
+    mount.options = options;
+    mount.client?.retry?.look();
   });
   useEffect(() => {
     if (!key) {
@@ -98,10 +98,10 @@ export function useBaton(
     let mounted = true;
     let off: (() => void) | undefined;
     const show = (connection: Connection) =>
-      mounted && setKnown([seat, connection]);
+      mounted && setKnown([mount, connection]);
     const leave = share(
       key,
-      seat,
+      mount,
       ({ connected }) =>
         void connected.then(
           (baton) => {
@@ -118,8 +118,8 @@ export function useBaton(
       off?.();
       leave();
     };
-  }, [key, seat]);
-  return known?.[0] == seat ? known[1] : {};
+  }, [key, mount]);
+  return known?.[0] == mount ? known[1] : {};
 }
 
 /**

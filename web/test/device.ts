@@ -4,7 +4,7 @@ import { afterEach, beforeEach, mock } from "node:test";
 
 import { connect } from "../src/client.js";
 import { Host } from "../src/host/host.js";
-import type { HostPort, ToHost, ToTab } from "../src/host/talk.js";
+import type { HostPort, ToHost, ToTab } from "../src/host/protocol.js";
 import type { Baton, Options } from "../src/types.js";
 import type { RelayFrame } from "../src/wire/wire.js";
 import { Relay, settle, useClock } from "./kit.js";

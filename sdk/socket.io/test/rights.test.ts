@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { encode } from "../../../web/src/wire/codec.js";
-import { DEVICE, GROUP, schema } from "../../../web/src/wire/wire.js";
+import { LEVEL_DEVICE, LEVEL_GROUP, schema } from "../../../web/src/wire/wire.js";
 import { Message } from "../src/message.js";
 import { Rights, SCOPES } from "../src/rights.js";
 
@@ -27,12 +27,12 @@ const give = (how: string, level: number, more = {}) =>
 const update = (fields: object) => page({ update: { tab: 1, ...fields } });
 
 const hello = (session = 0) => page({ hello: { tabs: [{ tab: 1, session }] } });
-const leading = [hello(), state(4), grant(DEVICE), grant(GROUP)];
+const leading = [hello(), state(4), grant(LEVEL_DEVICE), grant(LEVEL_GROUP)];
 
 // prettier-ignore
 const scripts: Record<string, Step[]> = {
   "a right counts from the hello, not from its grant": [
-    hello(), 2000, state(4), grant(DEVICE), [3000, 0], 3000, [0, 0],
+    hello(), 2000, state(4), grant(LEVEL_DEVICE), [3000, 0], 3000, [0, 0],
   ],
   "a ping prolongs it from the last echo that the relay has counted": [
     ...leading, 1000, echo(1), 2000, echo(1), 2500, ping(1), [4000, 4000],
@@ -45,45 +45,45 @@ const scripts: Record<string, Step[]> = {
     ...leading, 3500, [0, 0], echo(1), ping(1), [6500, 6500],
   ],
   "a revocation ends it for good": [
-    ...leading, revoke(GROUP, 0), [3000, 0], 1000, echo(1), ping(1), [4000, 0],
+    ...leading, revoke(LEVEL_GROUP, 0), [3000, 0], 1000, echo(1), ping(1), [4000, 0],
   ],
   "a hand-off ends it at the deadline, or when the page yields": [
-    ...leading, revoke(DEVICE, 2100), echo(1), ping(1), [2000, 3000],
-    give("yielded", DEVICE), [0, 0],
+    ...leading, revoke(LEVEL_DEVICE, 2100), echo(1), ping(1), [2000, 3000],
+    give("yielded", LEVEL_DEVICE), [0, 0],
   ],
   "a grant that crosses a resignation is outdated, until that is refused": [
-    ...leading, give("resign", DEVICE), grant(DEVICE),
-    grant(GROUP, { epoch: 8 }), [0, 0], relay({ re: 5, status: 7 }),
-    grant(DEVICE), [3000, 0],
+    ...leading, give("resign", LEVEL_DEVICE), grant(LEVEL_DEVICE),
+    grant(LEVEL_GROUP, { epoch: 8 }), [0, 0], relay({ re: 5, status: 7 }),
+    grant(LEVEL_DEVICE), [3000, 0],
   ],
   "a page that names its successor leads on": [
-    ...leading, give("resign", GROUP, { to_device: "phone" }), [3000, 3000],
+    ...leading, give("resign", LEVEL_GROUP, { to_device: "phone" }), [3000, 3000],
   ],
   "a page without work doesn't lead": [
-    ...leading, update({ set_idle: true, idle_group: true }), grant(GROUP),
-    [3000, 0], update({ set_idle: true }), grant(GROUP, { idle: true }),
+    ...leading, update({ set_idle: true, idle_group: true }), grant(LEVEL_GROUP),
+    [3000, 0], update({ set_idle: true }), grant(LEVEL_GROUP, { idle: true }),
     [3000, 0], update({ set_observer: true, observer: true }), [0, 0],
   ],
   "a new session counts from its open": [
     ...leading, state(0), 5000, page({ open: { tab: 1 } }), 5500, state(9),
-    grant(DEVICE), [8000, 0],
+    grant(LEVEL_DEVICE), [8000, 0],
   ],
   "after a goodbye, no grant counts": [
     ...leading, page({ leave: { tab: 1 } }), [0, 0], page({ open: { tab: 1 } }),
-    state(4), grant(DEVICE), [0, 0], state(9), grant(DEVICE), [0, 0],
+    state(4), grant(LEVEL_DEVICE), [0, 0], state(9), grant(LEVEL_DEVICE), [0, 0],
   ],
   "the answer to an earlier frame with its id doesn't refuse a resignation": [
-    ...leading, page({ id: 5, open: { tab: 1 } }), give("resign", GROUP),
-    relay({ re: 5 }), grant(GROUP), [3000, 0],
+    ...leading, page({ id: 5, open: { tab: 1 } }), give("resign", LEVEL_GROUP),
+    relay({ re: 5 }), grant(LEVEL_GROUP), [3000, 0],
   ],
   "a second resignation doesn't take back the first": [
-    ...leading, give("resign", GROUP),
-    page({ id: 6, resign: { tab: 1, level: GROUP, epoch: 99 } }), grant(GROUP),
-    [3000, 0], relay({ re: 6, status: 7 }), grant(GROUP), [3000, 3000],
+    ...leading, give("resign", LEVEL_GROUP),
+    page({ id: 6, resign: { tab: 1, level: LEVEL_GROUP, epoch: 99 } }), grant(LEVEL_GROUP),
+    [3000, 0], relay({ re: 6, status: 7 }), grant(LEVEL_GROUP), [3000, 3000],
   ],
   "it ends with the session": [...leading, state(0), ping(0), [0, 0]],
   "a resumed session may get its grant before its state": [
-    hello(4), grant(DEVICE), state(4), [3000, 0],
+    hello(4), grant(LEVEL_DEVICE), state(4), [3000, 0],
   ],
   "a page can say goodbye for an earlier one": [
     ...leading, page({ open: { tab: 2, secret: Uint8Array.of(1) } }),
@@ -91,7 +91,7 @@ const scripts: Record<string, Step[]> = {
   ],
   "a slot isn't the device": [
     hello(), page({ open: { tab: 2, slot: "uploads/1" } }),
-    grant(DEVICE, { tab: 2 }), [0, 0],
+    grant(LEVEL_DEVICE, { tab: 2 }), [0, 0],
   ],
 };
 

@@ -1,74 +1,42 @@
-/* The part behind the option `encrypt`. It sits between a tab and its host, so
- * the tab's other parts have only plaintext, and the host only ciphertext:
+/* The option `encrypt`. It sits between a tab and its host, so the rest of the
+ * tab has only plaintext, and the host only ciphertext:
  *
  *    tab --outgoing.ts--> host        state --stored.ts--> IndexedDB
  *    tab <--incoming.ts-- host        term.state --handoff.ts--> goodbye
  *
- * The tab gets its way to the host only after this part and the keys have
- * loaded, so nothing can leave before. */
-import type { Store } from "../state/store.js";
-import { SCHEMA, type StateFrame } from "../state/wire.js";
+ * The tab gets its way to the host only after the keys are ready, so nothing can
+ * leave before. */
+import type { StateStore } from "../state/store.js";
 import type { connectHost } from "../tab/link.js";
-import type { Core } from "../tab/part.js";
 import type { Tab } from "../tab/tab.js";
 import type { Key } from "../types.js";
-import type { Tables } from "../wire/codec.js";
-import type { TabSend } from "../wire/wire.js";
+import type { Envelope } from "../host/protocol.js";
+import { fromUtf8 } from "../bytes.js";
 import { Handoff } from "./handoff.js";
 import { Incoming } from "./incoming.js";
 import { Outgoing, sealSend } from "./outgoing.js";
-import { isEncrypted, ringOf, type Ring } from "./ring.js";
+import { isEncrypted, keyringOf, type Keyring } from "./keyring.js";
 import { sealedStore } from "./stored.js";
-import { Turns } from "./turns.js";
+import { Sequencer } from "./sequencer.js";
 
 type Connect = typeof connectHost;
 
-/** The ciphers of each page's own tab, its rooms and its contenders. */
-const families = new WeakMap<Core, Set<Cipher>>();
-
-/** Lets the page's close() wait for Web Crypto, unless the user signs out. */
-function familyOf(page: Core): Set<Cipher> {
-  const family = families.get(page) ?? new Set();
-  if (!families.has(page)) {
-    const close = page.close.bind(page);
-    families.set(page, family);
-    page.on("out", () => family.clear());
-    page.close = async () => {
-      if (family.size) {
-        await Promise.all([...family].map((one) => one.finish()));
-      }
-      return close();
-    };
-  }
-  return family;
-}
-
 export class Cipher {
   readonly tab: Tab;
-  readonly ring: Ring;
-  readonly turns = new Turns();
-  /** Of shared state. */
-  readonly schema: Tables;
-  /** The frames of shared state with decrypted values, by their bytes. */
-  readonly opened = new WeakMap<Uint8Array, StateFrame>();
+  readonly keyring: Keyring;
+  readonly sequencer = new Sequencer();
   /** The page closes or freezes, so Web Crypto may never answer. */
   away = false;
-  /** The user has signed out. */
-  out = false;
   readonly #handoff: Handoff;
 
-  constructor(tab: Tab, ring: Ring) {
-    const family = familyOf(tab.linkOptions.page ?? tab).add(this);
+  constructor(tab: Tab, keyring: Keyring) {
     this.tab = tab;
-    this.ring = ring;
-    this.schema = tab.tools.tables(SCHEMA);
+    this.keyring = keyring;
     this.#handoff = new Handoff(this);
-    tab.on("out", () => (this.out = true));
     tab.on("leave", () => {
       this.away = true;
-      this.turns.hurry();
+      this.sequencer.hurry();
     });
-    tab.closed.addEventListener("abort", () => family.delete(this));
   }
 
   /**
@@ -90,7 +58,7 @@ export class Cipher {
           this.prepare();
         }
       });
-      const link = connect(options, (message) => incoming.hear(message));
+      const link = connect(options, (message) => incoming.receive(message));
       const outgoing = new Outgoing(this, link, incoming);
       this.away = false;
       return {
@@ -118,47 +86,30 @@ export class Cipher {
       lead.end("closed");
     }
     await this.#handoff.prepare();
-    await this.turns.after();
+    await this.sequencer.after();
   }
 
-  // --- for the other parts ---
+  // --- for storage ---
 
   /** Encrypts a message for storage. Calls resolve in their order. */
-  sealed(send: TabSend): Promise<TabSend> {
-    return this.turns.after(sealSend(this, send));
+  sealed(send: Envelope): Promise<Envelope> {
+    return this.sequencer.after(sealSend(this, send));
   }
 
-  store(inner: Store): Store {
+  store(inner: StateStore): StateStore {
     return sealedStore(this, inner);
   }
 
   /** The text of a cluster's value that isn't encrypted. */
   plaintextOf(value: Uint8Array): string | undefined {
-    return isEncrypted(value) ? undefined : new TextDecoder().decode(value);
+    return isEncrypted(value) ? undefined : fromUtf8(value);
   }
 }
 
-/** Calls `start` when the tab is ready to encrypt. */
-export async function protect(
-  tab: Tab,
-  start: () => Promise<void>,
-): Promise<void> {
-  const { encrypt, signal } = tab.options;
-  if (encrypt !== false) {
-    // The app may have wiped the key's bytes since, and a passphrase takes long.
-    const { page } = tab.linkOptions;
-    const shared = page?.options.encrypt === encrypt && page?.cipher?.ring;
-    const ring = await (shared || ringOf(encrypt as Key | Key[]));
-    if (tab.closed.aborted) {
-      return;
-    }
-    // A page without the option must neither read nor send this one's records.
-    tab.home = `${tab.home.slice(0, -1)},"encrypted"]`;
-    if (tab.linkOptions.room) {
-      tab.cursor = tab.tools.kept(`${tab.home}/cursor/`);
-    }
-    tab.cipher = new Cipher(tab, ring);
-  }
-  signal?.throwIfAborted();
-  return tab.closed.aborted ? undefined : start();
+export async function cipherFor(tab: Tab): Promise<Cipher> {
+  const { encrypt } = tab.options;
+  // The app may have wiped the key's bytes since, and a passphrase takes long.
+  const { page } = tab.linkOptions;
+  const shared = page?.options.encrypt === encrypt && page?.cipher?.keyring;
+  return new Cipher(tab, await (shared || keyringOf(encrypt as Key | Key[])));
 }

@@ -1,12 +1,12 @@
 /* term.state for a goodbye. A closing page can't wait for Web Crypto, and may
- * lead in more rooms and slots than it has pads. So this encrypts the state
- * ahead: after each assignment, grant and ping. Only a later one needs a pad. */
-import type { Kin } from "../host/talk.js";
+ * lead in more rooms and slots than it has keystreams. So this encrypts the state
+ * ahead: after each assignment, grant and ping. Only a later one needs a keystream. */
+import type { Will } from "../host/protocol.js";
 import { pack } from "../lead/lead.js";
-import { fromUtf8 } from "../wire/codec.js";
+import { fromUtf8 } from "../bytes.js";
 import type { Cipher } from "./crypt.js";
-import { termAt } from "./places.js";
-import type { Context } from "./ring.js";
+import { termAt } from "./contexts.js";
+import type { Context } from "./keyring.js";
 
 /** A goodbye reports a state that can't be sent. */
 const SILENT = { failed: () => undefined };
@@ -24,7 +24,7 @@ export class Handoff {
   #last: Promise<unknown> = Promise.resolve();
   #next?: Promise<void>;
 
-  /** Before the listeners of other parts, which may send the goodbye. */
+  /** Before other listeners, which may send the goodbye. */
   constructor(cipher: Cipher) {
     this.#cipher = cipher;
     cipher.tab.on("will", (will) => this.#replace(will));
@@ -34,7 +34,7 @@ export class Handoff {
     return `${this.#cipher.tab.leads.map(({ epoch }) => epoch)}`;
   }
 
-  get #place(): Context {
+  get #context(): Context {
     return termAt(this.#cipher.groupOf(), this.#cipher.tab.linkOptions.slot);
   }
 
@@ -55,7 +55,7 @@ export class Handoff {
   }
 
   async #seal(): Promise<void> {
-    const { tab, ring } = this.#cipher;
+    const { tab, keyring } = this.#cipher;
     const [device, user] = tab.leads.map(({ held, state }) =>
       held ? state : undefined,
     );
@@ -63,16 +63,16 @@ export class Handoff {
     const text = fromUtf8(plain);
     if (text != this.#current?.text) {
       const epochs = this.#epochs;
-      const sealed = text ? await ring.seal(plain, this.#place) : plain;
+      const sealed = text ? await keyring.seal(plain, this.#context) : plain;
       this.#prepared = { epochs, text, sealed };
     }
   }
 
-  #replace({ bye }: Kin): void {
+  #replace({ bye }: Will): void {
     const plain = bye!.state!;
     const { text, sealed } = this.#current ?? {};
     const changed = plain.length && fromUtf8(plain) != text;
-    const newer = changed && this.#cipher.ring.sealNow(plain, this.#place);
+    const newer = changed && this.#cipher.keyring.sealNow(plain, this.#context);
     bye!.state = plain.length ? newer || sealed : undefined;
   }
 }

@@ -1,4 +1,4 @@
-/* Compares the values of the option `encrypt`, without the part that encrypts. */
+/* Compares the values of the option `encrypt`. */
 import type { Options } from "../types.js";
 
 const numbers = new WeakMap<object, number>();

@@ -1,52 +1,52 @@
 /* Decrypts the content of a host's messages, and gives them to the tab in their
  * order. Content that doesn't decrypt is removed. */
-import type { ToTab } from "../host/talk.js";
-import type { KeyState, StateFrame } from "../state/wire.js";
+import type { Decrypted, Received, ToTab } from "../host/protocol.js";
 import type { Receive } from "../tab/link.js";
 import { nextTask } from "../tab/task.js";
 import {
-  INVALID,
-  LIMIT,
-  THREW,
-  type Delivery,
+  REFUSAL_BYTES,
+  FAILURE_ERROR,
+  type KeyState,
   type Grant,
   type RelayFrame,
 } from "../wire/wire.js";
 import type { Cipher } from "./crypt.js";
-import { messageAt, termAt, valueAt } from "./places.js";
-import { EXTRA_BYTES, type Ring } from "./ring.js";
+import { messageAt, termAt, valueAt } from "./contexts.js";
+import { EXTRA_BYTES, type Keyring } from "./keyring.js";
 import { unreadable } from "./unreadable.js";
 
 const NOTHING = new Uint8Array();
 
-/** A tab's word to the other tabs, for those that have its key. */
+/** A tab's broadcast to the other tabs, for those that have its key. */
 export interface Tagged {
   key_id: string;
-  told: unknown;
+  broadcast: object;
 }
 
 /** The fields that replace a value of the cluster. */
 export async function openValue(
-  ring: Ring,
+  keyring: Keyring,
   group: string,
   key: string,
   sealed: Uint8Array,
-): Promise<Pick<KeyState, "value" | "sealed" | "unreadable">> {
-  const { bytes = NOTHING, why } = await ring.open(sealed, valueAt(group, key));
+): Promise<{ value: Uint8Array } & Decrypted> {
+  const { bytes = NOTHING, why } = await keyring.open(
+    sealed,
+    valueAt(group, key),
+  );
   return { value: bytes, sealed, unreadable: why };
 }
 
 /** A relay's limits count the encrypted bytes, which the app doesn't know. */
-function explain(answer: Pick<RelayFrame, "status" | "message">): void {
-  const { status, message = "" } = answer;
-  if ((status == LIMIT || status == INVALID) && /bytes/.test(message)) {
+function explain(answer: RelayFrame): void {
+  if (answer.refusal == REFUSAL_BYTES) {
     answer.message += ` (encryption adds ${EXTRA_BYTES} bytes to a value or message)`;
   }
 }
 
 export class Incoming {
   readonly #cipher: Cipher;
-  readonly #receive: Receive;
+  readonly #deliver: Receive;
   /** The first one stays here until the tab has handled it. */
   readonly #waiting: (ToTab | Promise<ToTab>)[] = [];
   /** The tab's own knowledge may still wait in the queue. */
@@ -55,7 +55,7 @@ export class Incoming {
 
   constructor(cipher: Cipher, receive: Receive) {
     this.#cipher = cipher;
-    this.#receive = receive;
+    this.#deliver = receive;
     this.#user = cipher.tab.user;
   }
 
@@ -63,7 +63,7 @@ export class Incoming {
     this.#closed = true;
   }
 
-  hear(message: ToTab): void {
+  receive(message: ToTab): void {
     this.#user ||= message.status?.user ?? "";
     const opened = this.#open(message);
     if (opened instanceof Promise || this.#waiting.length) {
@@ -71,7 +71,7 @@ export class Incoming {
         void this.#work();
       }
     } else if (!this.#closed) {
-      this.#receive(opened);
+      this.#deliver(opened);
     }
   }
 
@@ -80,12 +80,12 @@ export class Incoming {
       try {
         const message = await this.#waiting[0];
         if (!this.#closed) {
-          this.#receive(message);
+          this.#deliver(message);
         }
       } catch (error) {
         this.#cipher.tab.failed(error);
       }
-      // Parts rely on a task for each message, as from a port.
+      // The tab relies on a task for each message, as from a port.
       if (this.#waiting.length > 1) {
         await nextTask();
       }
@@ -94,12 +94,16 @@ export class Incoming {
   }
 
   #open(message: ToTab): ToTab | Promise<ToTab> {
-    const { frame, raw = frame?.raw } = message;
-    const { delivery, grant } = frame ?? {};
-    const tagged = message.told as Tagged | undefined;
+    const { frame, delivery } = message;
+    const { grant, shared, versions } = frame ?? {};
+    const tagged = message.broadcast as Tagged | undefined;
     if (tagged) {
-      const known = this.#cipher.ring.has(tagged.key_id);
-      return { ...message, told: known ? tagged.told : undefined };
+      const known = this.#cipher.keyring.has(tagged.key_id);
+      return { ...message, broadcast: known ? tagged.broadcast : undefined };
+    }
+    // A host gives the updates of shared state to all its tabs.
+    if (shared && !this.#cipher.tab.states.sync) {
+      return {};
     }
     if (frame?.re) {
       explain(frame);
@@ -108,7 +112,10 @@ export class Incoming {
     const jobs = [
       delivery && this.#openDelivery(delivery),
       grant?.state.length && this.#openGrant(grant),
-      ...(raw ? this.#openValues(raw) : []),
+      ...this.#openValues([
+        ...(shared?.keys ?? []),
+        ...(versions?.versions ?? []),
+      ]),
     ].filter((job) => job instanceof Promise);
     return jobs.length ? Promise.all(jobs).then(() => message) : message;
   }
@@ -117,54 +124,39 @@ export class Incoming {
     return this.#cipher.groupOf(this.#user);
   }
 
-  async #openDelivery(delivery: Delivery): Promise<void> {
-    const { ring, tab } = this.#cipher;
+  async #openDelivery(delivery: Received): Promise<void> {
+    const { keyring, tab } = this.#cipher;
     const { data, device, answers, failed = 0 } = delivery;
-    if (answers && failed > THREW) {
+    if (answers && failed > FAILURE_ERROR) {
       delivery.data = NOTHING;
     } else if (device || answers || !tab.options.plainBackend) {
-      // Only the host's own copies have a `target`. Offline, their senders may
-      // not know the user.
-      const groups = "target" in delivery ? [this.#group, ""] : [this.#group];
-      const places = groups.map((group) => messageAt(group, delivery));
-      const { bytes = NOTHING, why } = await ring.open(data, ...places);
+      // Offline, a tab of the same host may not know the user.
+      const groups = delivery.local ? [this.#group, ""] : [this.#group];
+      const contexts = groups.map((group) => messageAt(group, delivery));
+      const { bytes = NOTHING, why } = await keyring.open(data, ...contexts);
       delivery.data = bytes;
       delivery.unreadable = why;
     }
   }
 
   async #openGrant(grant: Grant): Promise<void> {
-    const { ring, tab } = this.#cipher;
-    const place = termAt(this.#group, tab.linkOptions.slot);
-    const { bytes = NOTHING, why } = await ring.open(grant.state, place);
+    const { keyring, tab } = this.#cipher;
+    const context = termAt(this.#group, tab.linkOptions.slot);
+    const { bytes = NOTHING, why } = await keyring.open(grant.state, context);
     grant.state = bytes;
     if (why) {
       tab.failed(unreadable("the last leader's term.state", why));
     }
   }
 
-  /** A host gives the updates of shared state to all its tabs. */
-  #openValues(raw: Uint8Array): Promise<unknown>[] {
-    const { ring, tab, schema, opened } = this.#cipher;
-    if (!tab.fronts.size) {
-      return [];
-    }
-    let frame: unknown;
-    try {
-      frame = tab.tools.decode(schema, "RelayFrame", raw);
-    } catch (error) {
-      tab.failed(error);
-      return [];
-    }
-    const { shared, versions } = frame as StateFrame;
-    explain(frame as StateFrame);
-    opened.set(raw, frame as StateFrame);
-    return [...(shared?.keys ?? []), ...(versions?.versions ?? [])]
+  #openValues(values: KeyState[]): Promise<unknown>[] {
+    const { keyring } = this.#cipher;
+    return values
       .filter(({ deleted }) => !deleted)
       .map(async (one) =>
         Object.assign(
           one,
-          await openValue(ring, this.#group, one.key, one.value),
+          await openValue(keyring, this.#group, one.key, one.value),
         ),
       );
   }

@@ -1,45 +1,46 @@
 /* Encrypts the content of a tab's posts to its host, and keeps their order. */
-import type { ToHost } from "../host/talk.js";
-import { FIELDS, type Requests } from "../state/wire.js";
+import type { Ask, Envelope, ToHost } from "../host/protocol.js";
 import type { Link } from "../tab/link.js";
 import {
   INVALID,
   NOT_ALLOWED,
-  THREW,
-  TO_BACKEND,
-  type TabFrame,
-  type TabSend,
+  FAILURE_ERROR,
+  TARGET_BACKEND,
 } from "../wire/wire.js";
 import type { Cipher } from "./crypt.js";
 import type { Incoming, Tagged } from "./incoming.js";
-import { messageAt, termAt, valueAt } from "./places.js";
+import { messageAt, termAt, valueAt } from "./contexts.js";
 
 const NO_KEY =
   'the backend has no key, so nothing was sent: give connect() "plainBackend: true" to talk to it without encryption';
 
 /** An answer that says only that no handler ran. */
-const isEmpty = ({ failed = 0 }: TabSend): boolean => failed > THREW;
+const isEmpty = ({ failed = 0 }: Envelope): boolean => failed > FAILURE_ERROR;
 
-const isForBackend = ({ target, answers, device }: TabSend): boolean =>
-  target == TO_BACKEND || (!!answers && !device);
+const isForBackend = ({ target, answers, device }: Envelope): boolean =>
+  target == TARGET_BACKEND || (!!answers && !device);
 
 /**
- * Before a relay has named the user, a message is bound to none. Without
- * `first`, the host gives it only to its own tabs (messages/line.ts).
+ * Before a relay has named the user, a message is bound to none. Then the host
+ * may give it only to its own tabs.
  */
-const withData = (send: TabSend, group: string, data: Uint8Array): TabSend => ({
+const withData = (
+  send: Envelope,
+  group: string,
+  data: Uint8Array,
+): Envelope => ({
   ...send,
   data,
   sealed: true,
-  first: !!group && send.first,
+  route: group ? send.route : "local",
 });
 
 export async function sealSend(
   cipher: Cipher,
-  send: TabSend,
-): Promise<TabSend> {
+  send: Envelope,
+): Promise<Envelope> {
   const group = cipher.groupOf();
-  const data = await cipher.ring.seal(send.data, messageAt(group, send));
+  const data = await cipher.keyring.seal(send.data, messageAt(group, send));
   return withData(send, group, data);
 }
 
@@ -47,7 +48,7 @@ export class Outgoing {
   readonly #cipher: Cipher;
   readonly #link: Link;
   readonly #incoming: Incoming;
-  /** A message has found no pad, so no later one may pass it. */
+  /** A message has found no keystream, so no later one may pass it. */
   #stuck = false;
 
   constructor(cipher: Cipher, link: Link, incoming: Incoming) {
@@ -57,8 +58,8 @@ export class Outgoing {
   }
 
   post(message: ToHost): boolean | void {
-    const { ask, told, echo, deposit, inner } = message;
-    const { turns, ring, away, tab } = this.#cipher;
+    const { ask, broadcast, echo, deposit, inner } = message;
+    const { sequencer, keyring, away, tab } = this.#cipher;
     const link = this.#link;
     const send = ask?.send;
     if (send && isForBackend(send) && !isEmpty(send)) {
@@ -68,30 +69,31 @@ export class Outgoing {
     } else if (ask && this.#sealLater(ask)) {
       return;
     }
-    const tagged = told && ({ key_id: ring.id, told } satisfies Tagged);
-    const post = () => link.post(tagged ? { told: tagged } : message);
+    const tagged =
+      broadcast && ({ key_id: keyring.id, broadcast } satisfies Tagged);
+    const post = () => link.post(tagged ? { broadcast: tagged } : message);
     // Other tabs must not hear of a write before storage does. Rooms and
     // contenders have their own order.
-    if (away || echo || deposit || inner || (turns.isEmpty && !told)) {
+    if (away || echo || deposit || inner || (sequencer.isEmpty && !broadcast)) {
       return post();
     }
-    turns.add({ run: post, hurry: post });
+    sequencer.add({ run: post, hurry: post });
   }
 
-  #refuse({ id: re }: TabFrame, status: number, message: string): void {
+  #refuse({ id: re }: Ask, status: number, message: string): void {
     const frame = { re, status, message };
-    queueMicrotask(() => this.#incoming.hear({ frame }));
+    queueMicrotask(() => this.#incoming.receive({ frame }));
   }
 
   /** False: the request has nothing to encrypt. */
-  #sealLater(ask: TabFrame): boolean {
+  #sealLater(ask: Ask): boolean {
     const ready = this.#seal(ask)?.catch((error) =>
       this.#refuse(ask, INVALID, `it can't be encrypted: ${String(error)}`),
     );
     if (ready && this.#cipher.away) {
       this.#hurry(ask);
     } else if (ready) {
-      this.#cipher.turns.add({
+      this.#cipher.sequencer.add({
         ready,
         run: (sealed) => sealed && this.#link.post({ ask: sealed }),
         hurry: () => this.#hurry(ask),
@@ -101,13 +103,16 @@ export class Outgoing {
   }
 
   /**
-   * The page leaves. Only messages need a pad, since storage has its writes, and
+   * The page leaves. Only messages need a keystream, since storage has its writes, and
    * the goodbye its state. The tab treats the other answers as lost.
    */
-  #hurry({ id, send }: TabFrame): void {
+  #hurry({ id, send }: Ask): void {
     if (send && !this.#stuck) {
       const group = this.#cipher.groupOf();
-      const data = this.#cipher.ring.sealNow(send.data, messageAt(group, send));
+      const data = this.#cipher.keyring.sealNow(
+        send.data,
+        messageAt(group, send),
+      );
       this.#stuck = !data;
       if (data) {
         this.#link.post({ ask: { id, send: withData(send, group, data) } });
@@ -115,27 +120,22 @@ export class Outgoing {
     }
   }
 
-  #seal(ask: TabFrame): Promise<TabFrame> | undefined {
-    const { id, send, part, resign, yielded } = ask;
+  #seal(ask: Ask): Promise<Ask> | undefined {
+    const { id, send, put, resign, yielded } = ask;
     const cipher = this.#cipher;
-    const { ring, tab, schema } = cipher;
-    const { encode, decode } = tab.tools;
+    const { keyring, tab } = cipher;
     const group = cipher.groupOf();
     if (send && !send.sealed && !isEmpty(send)) {
       return sealSend(cipher, send).then((send) => ({ id, send }));
     }
-    if (part?.field == FIELDS.put) {
-      const put = decode(schema, "put", part.data) as Requests["put"];
-      return put.deleted
-        ? undefined
-        : ring.seal(put.value, valueAt(group, put.key)).then((value) => ({
-            id,
-            part: { ...part, data: encode(schema, "put", { ...put, value }) },
-          }));
+    if (put && !put.deleted) {
+      return keyring
+        .seal(put.value!, valueAt(group, put.key!))
+        .then((value) => ({ id, put: { ...put, value } }));
     }
     const plain = (resign ?? yielded)?.state;
     if (plain?.length) {
-      return ring
+      return keyring
         .seal(plain, termAt(group, tab.linkOptions.slot))
         .then((state) =>
           resign

@@ -1,16 +1,17 @@
 /* Encrypts the records of shared state on their way to IndexedDB. The map has
  * the cluster's own bytes there, so a page with other keys reads it anew. */
 import { textOf, type Entry } from "../state/map.js";
-import type { Mine, Write } from "../state/replica.js";
-import type { Changes, Saved, Store } from "../state/store.js";
-import { fromUtf8, toUtf8 } from "../wire/codec.js";
+import type { Confirmed } from "../state/replica.js";
+import type { Write } from "../state/write.js";
+import type { Changes, Removed, Saved, StateStore } from "../state/store.js";
+import { fromUtf8, toUtf8 } from "../bytes.js";
 import type { Cipher } from "./crypt.js";
 import { openValue } from "./incoming.js";
-import { storedAt } from "./places.js";
-import type { Ring } from "./ring.js";
+import { storedAt } from "./contexts.js";
+import type { Keyring } from "./keyring.js";
 import { unreadable } from "./unreadable.js";
 
-type Own = (Write | Mine) & { before?: string };
+type Own = (Write | Confirmed) & { before?: string };
 
 const plainOf = ({ text, before }: Own): Uint8Array =>
   toUtf8(JSON.stringify({ text, before }));
@@ -22,17 +23,17 @@ const withSealed = <T extends Own>(record: T, sealed: Uint8Array): T => ({
   sealed,
 });
 
-const seal = async <T extends Own>(ring: Ring, record: T): Promise<T> =>
-  withSealed(record, await ring.seal(plainOf(record), storedAt(record.key)));
+const seal = async <T extends Own>(keyring: Keyring, record: T): Promise<T> =>
+  withSealed(record, await keyring.seal(plainOf(record), storedAt(record.key)));
 
-const sealAll = <T extends Own>(ring: Ring, records: T[]): Promise<T[]> =>
-  Promise.all(records.map((record) => seal(ring, record)));
+const sealAll = <T extends Own>(keyring: Keyring, records: T[]): Promise<T[]> =>
+  Promise.all(records.map((record) => seal(keyring, record)));
 
-/** Returns the first writes, as far as the ring's pads reach. */
-function sealFirst(ring: Ring, writes: Write[]): Write[] {
+/** Returns the first writes, as far as the ring's keystreams reach. */
+function sealFirst(keyring: Keyring, writes: Write[]): Write[] {
   const first: Write[] = [];
   for (const write of writes) {
-    const sealed = ring.sealNow(plainOf(write), storedAt(write.key));
+    const sealed = keyring.sealNow(plainOf(write), storedAt(write.key));
     if (!sealed) {
       break;
     }
@@ -42,38 +43,45 @@ function sealFirst(ring: Ring, writes: Write[]): Write[] {
 }
 
 /** Returns why, if the page can't read the record. */
-async function open<T extends Own>(ring: Ring, stored: T): Promise<T | string> {
+async function open<T extends Own>(
+  keyring: Keyring,
+  stored: T,
+): Promise<T | string> {
   const { sealed, ...record } = stored;
-  const { bytes, why } = await ring.open(sealed!, storedAt(record.key));
+  const { bytes, why } = await keyring.open(sealed!, storedAt(record.key));
   return why ?? ({ ...record, ...JSON.parse(fromUtf8(bytes)) } as T);
 }
 
-async function sealChanges(ring: Ring, changes: Changes): Promise<Changes> {
+async function sealChanges(
+  keyring: Keyring,
+  changes: Changes,
+): Promise<Changes> {
   const { copy } = changes;
   const entries = copy.entries.map((entry) => ({ ...entry, text: undefined }));
-  const [mine, changed] = await Promise.all([
-    sealAll(ring, changes.mine),
-    sealAll(ring, changes.changed),
+  const [confirmed, changed] = await Promise.all([
+    sealAll(keyring, changes.confirmed),
+    sealAll(keyring, changes.changed),
   ]);
-  return { ...changes, copy: { ...copy, entries }, mine, changed };
+  return { ...changes, copy: { ...copy, entries }, confirmed, changed };
 }
 
 /** `skip` gets the writes that stay in storage for a page with their key. */
 async function openSaved(
   cipher: Cipher,
+  user: string,
   saved: Saved,
   skip: (write: Write, why: string) => void,
 ): Promise<Saved> {
-  const { ring } = cipher;
+  const { keyring } = cipher;
   const openEntry = async (entry: Entry): Promise<Entry> => {
-    const group = cipher.groupOf(saved.user);
-    const opened = await openValue(ring, group, entry.key, entry.sealed!);
+    const group = cipher.groupOf(user);
+    const opened = await openValue(keyring, group, entry.key, entry.sealed!);
     return { ...entry, text: textOf({ ...entry, ...opened }) };
   };
-  const [entries, mine, writes] = await Promise.all([
+  const [entries, confirmed, writes] = await Promise.all([
     Promise.all((saved.copy?.entries ?? []).map(openEntry)),
-    Promise.all(saved.mine.map((one) => open(ring, one))),
-    Promise.all(saved.writes.map((one) => open(ring, one))),
+    Promise.all(saved.confirmed.map((one) => open(keyring, one))),
+    Promise.all(saved.writes.map((one) => open(keyring, one))),
   ]);
   writes.forEach((why, at) => {
     if (typeof why == "string") {
@@ -83,13 +91,13 @@ async function openSaved(
   return {
     ...saved,
     copy: saved.copy && { ...saved.copy, entries },
-    mine: mine.filter((one) => typeof one != "string"),
+    confirmed: confirmed.filter((one) => typeof one != "string"),
     writes: writes.filter((one) => typeof one != "string"),
   };
 }
 
-export function sealedStore(cipher: Cipher, inner: Store): Store {
-  const { ring, turns, tab } = cipher;
+export function sealedStore(cipher: Cipher, inner: StateStore): StateStore {
+  const { keyring, sequencer, tab } = cipher;
   const skipped = new Set<number>();
   const skip = ({ id, key, outcome }: Write, why: string) => {
     if (!outcome && !skipped.has(id)) {
@@ -100,7 +108,7 @@ export function sealedStore(cipher: Cipher, inner: Store): Store {
   /** Starts a transaction in its turn. `now` replaces that without a later. */
   const inTurn = <T, R>(
     input: Promise<T>,
-    act: (input: T) => Promise<R> | undefined,
+    act: (input: T) => Promise<R>,
     now?: () => Promise<R>,
   ) =>
     new Promise<R>((resolve, reject) => {
@@ -109,37 +117,40 @@ export function sealedStore(cipher: Cipher, inner: Store): Store {
       if (hurry && cipher.away) {
         hurry();
       } else {
-        const run = (given?: T) => given && resolve(act(given)!);
-        turns.add({ ready, run, ...(hurry && { hurry }) });
+        const run = (given?: T) => given && resolve(act(given));
+        sequencer.add({ ready, run, ...(hurry && { hurry }) });
       }
     });
-  const add = (writes: Write[], removed: number[]) =>
-    cipher.out ? undefined : inner.add(writes, removed);
   const addLater = (writes: Write[], removed: number[], now?: typeof addNow) =>
     inTurn(
-      sealAll(ring, writes),
-      (all) => add(all, removed),
+      sealAll(keyring, writes),
+      (all) => inner.add(all, removed),
       now && (() => now(writes, removed)),
     );
-  /** The writes without a pad are stored only if the page goes on. */
-  async function addNow(writes: Write[], removed: number[]): Promise<void> {
-    const first = sealFirst(ring, writes);
+  /** The writes without a keystream are stored only if the page goes on. */
+  async function addNow(writes: Write[], removed: number[]): Promise<Removed> {
+    const first = sealFirst(keyring, writes);
     const rest = writes.slice(first.length);
-    await (rest.length
-      ? Promise.all([add(first, []), addLater(rest, removed)])
-      : add(first, removed));
+    return rest.length
+      ? (await Promise.all([inner.add(first, []), addLater(rest, removed)]))[1]
+      : inner.add(first, removed);
   }
   return {
     add: (writes, removed) => addLater(writes, removed, addNow),
     save: (changes) =>
-      inTurn(sealChanges(ring, changes), (sealed) =>
-        cipher.out ? undefined : inner.save(sealed),
-      ),
-    read: (...given) =>
-      inTurn(Promise.resolve(given), () => inner.read(...given)).then((saved) =>
-        openSaved(cipher, saved, skip),
-      ),
-    erase: (...given) =>
-      inTurn(Promise.resolve(given), () => inner.erase(...given)),
+      inTurn(sealChanges(keyring, changes), (sealed) => inner.save(sealed)),
+    async claim(write) {
+      const stored = await inTurn(seal(keyring, write), (one) =>
+        inner.claim(one),
+      );
+      const opened = stored && (await open(keyring, stored));
+      return typeof opened == "string" ? undefined : opened;
+    },
+    async read(query) {
+      const saved = await inTurn(Promise.resolve(query), () =>
+        inner.read(query),
+      );
+      return openSaved(cipher, query.user, saved, skip);
+    },
   };
 }

@@ -1,4 +1,4 @@
-/* How the other parts treat a value or message that doesn't decrypt. */
+/* How the library treats a value or message that doesn't decrypt. */
 import type { BatonError } from "../types.js";
 
 /**

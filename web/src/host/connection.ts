@@ -1,12 +1,26 @@
-/* A host's WebSocket, with its tokens and its attempts to connect.
+/* A host's connection to a relay, and all changes of its state.
  *
- *   a tab opens --> ask a tab for a token --> WebSocket --> hello
- *        ^                                                    |
- *        '-- roll: who is alive? <-- pause (full jitter) <-- lost */
+ *    idle --> authenticating --> dialing --> handshaking --> online
+ *     ^   a tab opens       token       open, hello      welcome |
+ *     |                                                          | lost, as in
+ *     |-- roll call <-- waiting (backoff with full jitter) <-----| each state
+ *     '-- a new tab <-- closed (refused for good) <--------------' before
+ *
+ * At a roll call, each living tab opens again. */
+import { refusalFrom } from "../wire/older-relays.js";
+import { Failover } from "./failover.js";
+import { Fallback } from "./fallback.js";
+import { Pace } from "./pace.js";
 import * as limits from "./limits.js";
-import type { Renewal } from "./renewal.js";
-import type { Scout } from "./scout.js";
-import { CONNECTING, type Ticket, type ToHost, type ToTab } from "./talk.js";
+import { Renewal } from "./renewal.js";
+import { Prober, type Fetch } from "./prober.js";
+import {
+  CONNECTING,
+  NO_TOKEN_SOURCE,
+  type Credentials,
+  type ToHost,
+  type ToTab,
+} from "./protocol.js";
 import type { Status, WebSocketClass, WebSocketLike } from "../types.js";
 import {
   CLOSE_BUSY,
@@ -14,6 +28,7 @@ import {
   CLOSE_FORBIDDEN,
   CLOSE_REPLACED,
   CLOSE_TOKENS,
+  FEATURE_REFUSALS,
   fromBytes,
   toBytes,
   type RelayFrame,
@@ -22,45 +37,59 @@ import {
 } from "../wire/wire.js";
 
 /** The functions of its host that a Connection uses. */
-export interface Carried {
+export interface ConnectionOwner {
   /** Posts to all tabs. */
-  tell(message: ToTab): void;
+  postToAll(message: ToTab): void;
   /** Asks a tab for a token, which it passes to token(). */
   askToken(): void;
   /** The socket is open: send the hello. */
-  greet(token: string, user: string): void;
-  receive(frame: RelayFrame, raw: Uint8Array): void;
+  sendHello(token: string, user: string): void;
+  receive(frame: RelayFrame): void;
   /** Nothing that was sent gets an answer any more. */
-  severed(): void;
+  disconnected(): void;
 }
 
+export type ConnectionState =
+  | "idle"
+  | "authenticating"
+  | "dialing"
+  | "handshaking"
+  | "online"
+  | "waiting"
+  | "closed";
+
+/** A class for Node.js says that it takes the same way as its fetch(). */
+type SocketClass = WebSocketClass & { direct?: boolean; fetch?: Fetch };
+
 export class Connection {
+  /** The state as apps see it. */
   status = CONNECTING;
-  /** The hello was sent. */
-  greeted = false;
   /** The last one; it stays while the device is offline. */
-  declare welcome?: Welcome;
+  welcome?: Welcome;
   /** Counts the relays' addresses, modulo their number. */
-  declare at: number;
+  at: number;
   /** The last id of a request. */
   ids = 0;
   /** Of the last hello, with the newest token. */
-  declare ticket?: Ticket;
+  credentials?: Credentials;
   /** The lifetime of the last token; 0: none was accepted. */
   token_ms = 0;
   /** Set while a tab is asked for a token. */
-  declare takeToken?: (token: string) => void;
-  /** Absent until their part has loaded. */
-  declare scout?: Scout;
-  declare renewal?: Renewal;
-  declare socket?: WebSocketLike;
-  declare readonly urls: string[];
-  /** The scout may replace it (fallback.ts). */
-  declare socketClass: WebSocketClass;
+  takeToken?: (token: string) => void;
+  readonly renewal: Renewal;
+  readonly pace: Pace;
+  /** Absent with an app's own class, which may take another way than fetch(). */
+  readonly fallback?: Fallback;
+  socket?: WebSocketLike;
+  readonly urls: string[];
+  /** The fallback may replace it. */
+  socketClass: WebSocketClass;
 
-  readonly #host: Carried;
+  readonly #host: ConnectionOwner;
+  readonly #failover: Failover;
+  readonly #prober?: Prober;
+  #state: ConnectionState = "idle";
   #next?: WebSocketLike; // to the relay that it moves to
-  #busy = false; // connecting, connected, or about to
   #failures = 0;
   #refusals = 0; // of tokens, in a row
   #retry?: ReturnType<typeof setTimeout>;
@@ -73,22 +102,41 @@ export class Connection {
 
   constructor(
     urls: string[],
-    socketClass: WebSocketClass,
-    host: Carried,
+    socketClass: SocketClass,
+    host: ConnectionOwner,
     at = Math.floor(Math.random() * urls.length),
   ) {
     this.urls = urls;
     this.socketClass = socketClass;
     this.#host = host;
     this.at = at;
+    this.renewal = new Renewal(this, host);
+    this.pace = new Pace(this, host);
+    this.#failover = new Failover(this);
+    if (
+      socketClass.direct ??
+      socketClass == (globalThis.WebSocket as unknown)
+    ) {
+      this.fallback = new Fallback(this);
+      this.#prober = new Prober(this, socketClass.fetch);
+    }
   }
 
-  /** The scout has found a relay; an attempt that began earlier may hang. */
+  get state(): ConnectionState {
+    return this.#state;
+  }
+
+  /** The hello was sent, so frames can follow. */
+  get isOpen(): boolean {
+    return this.#state == "handshaking" || this.#state == "online";
+  }
+
+  /** That relay answers; an attempt that began earlier may hang. */
   found(at: number, hangs: boolean): void {
-    if (hangs || this.#retry) {
+    if (hangs || this.#state == "waiting") {
       this.at = at;
       this.#drop();
-      this.#roll();
+      this.#callRoll();
     }
   }
 
@@ -114,12 +162,14 @@ export class Connection {
    */
   send(frame: TabFrame, bytes = toBytes(frame)): boolean {
     const socket = this.socket!;
-    const can = this.greeted && (socket.readyState ?? 1) == 1;
+    const can = this.isOpen && (socket.readyState ?? 1) == 1;
     if (can) {
       this.#paid =
         Math.max(this.#paid, performance.now()) +
         1000 / (this.welcome?.messages_per_second || 100);
-      this.scout?.post(frame, bytes);
+      this.pace.sent(frame, bytes.length);
+      this.#failover.sent(frame);
+      this.fallback?.sent(frame);
       socket.send(bytes.buffer);
     }
     return can;
@@ -127,27 +177,27 @@ export class Connection {
 
   /** A tab has opened before the hello. */
   start(): void {
-    if (this.status.state == "closed") {
+    if (this.#state == "closed") {
       // The other tabs may have frozen since then.
-      this.#say({ state: "connecting" });
-      this.#roll();
-    } else if (!this.#busy) {
-      this.#dial();
+      this.#setStatus({ state: "connecting" });
+      this.#callRoll();
+    } else if (this.#state == "idle") {
+      this.#authenticate();
     }
   }
 
   wake(): void {
-    if (this.greeted) {
+    if (this.isOpen) {
       this.#probe();
-    } else if (this.#retry) {
-      this.#roll();
+    } else if (this.#state == "waiting") {
+      this.#callRoll();
     } else {
       this.#failures = 0; // if the current attempt fails, the next follows soon
     }
   }
 
   stop(): void {
-    this.scout?.stop();
+    this.#prober?.stop();
     this.#drop();
   }
 
@@ -160,78 +210,85 @@ export class Connection {
       this.takeToken = undefined;
       this.#user = take ? user || this.status.user : this.#user;
       take?.(token);
-    } else if (take && !this.greeted) {
-      this.#lost(0, failed); // a failed renewal changes nothing yet
+    } else if (this.isOpen) {
+      this.renewal.onFailure();
+    } else if (take) {
+      this.#lost(0, failed);
     }
   }
 
   /** The tab that was asked for a token has left. */
   askAgain(): void {
     if (this.takeToken) {
-      if (this.greeted) {
+      if (this.isOpen) {
         this.#host.askToken();
       } else {
-        this.#roll();
+        this.#callRoll();
       }
     }
   }
 
   // --- connecting ---
 
-  #say(status: Partial<Status>): void {
+  #setStatus(status: Partial<Status>): void {
     this.status = { ...this.status, ...status };
-    this.#host.tell({ status: this.status });
+    this.#host.postToAll({ status: this.status, stream: this.welcome?.stream });
   }
 
-  #dial(): void {
-    this.#busy = true;
-    this.#say({ state: "connecting" });
+  #authenticate(): void {
     const hurries = this.#failures && this.#failures < limits.HURRIED;
+    this.#state = "authenticating";
+    this.#setStatus({ state: "connecting" });
     this.#expect(hurries ? limits.RECONNECT_MS : limits.CONNECT_MS);
-    this.takeToken = (token) => {
-      const next = this.#next;
-      let socket: WebSocketLike;
-      try {
-        socket = next ?? this.connect();
-      } catch (error) {
-        this.#lost(CLOSE_FINAL, String(error));
-        return;
-      }
-      const greet = () => {
-        this.scout?.stop();
-        this.greeted = true;
-        this.ticket = { url: this.#url, token };
-        this.#host.greet(token, this.#user || "*");
-      };
-      this.#next = undefined;
-      this.socket = socket;
-      socket.binaryType = "arraybuffer";
-      socket.onopen = greet;
-      socket.onmessage = ({ data }: { data: ArrayBuffer }) => {
-        try {
-          this.#receive(new Uint8Array(data));
-        } catch (error) {
-          this.#lost(0, String(error));
-        }
-      };
-      socket.onclose = ({ code, reason }: { code: number; reason: string }) =>
-        this.#lost(code, reason);
-      if (next) {
-        greet();
-      } else {
-        this.scout?.watch(socket);
-      }
-    };
-    if (!this.scout?.askToken()) {
+    this.takeToken = (token) => this.#dial(token);
+    if (!this.fallback?.giveToken()) {
       this.#host.askToken();
     }
+  }
+
+  #dial(token: string): void {
+    const next = this.#next;
+    let socket: WebSocketLike;
+    try {
+      socket = next ?? this.newSocket();
+    } catch (error) {
+      this.#lost(CLOSE_FINAL, String(error));
+      return;
+    }
+    this.#state = "dialing";
+    this.#next = undefined;
+    this.socket = socket;
+    socket.binaryType = "arraybuffer";
+    socket.onopen = () => this.#handshake(token);
+    socket.onmessage = ({ data }: { data: ArrayBuffer }) => {
+      try {
+        this.#receive(fromBytes(new Uint8Array(data)));
+      } catch (error) {
+        this.#lost(0, String(error));
+      }
+    };
+    socket.onclose = ({ code, reason }: { code: number; reason: string }) =>
+      this.#lost(code, reason);
+    if (next) {
+      this.#handshake(token);
+    } else {
+      this.fallback?.watch(socket);
+    }
+  }
+
+  #handshake(token: string): void {
+    this.#prober?.stop();
+    this.fallback?.cancel();
+    this.#state = "handshaking";
+    this.credentials = { url: this.#url, token };
+    this.#host.sendHello(token, this.#user || "*");
   }
 
   get #url(): string {
     return this.urls[this.at % this.urls.length];
   }
 
-  connect(): WebSocketLike {
+  newSocket(): WebSocketLike {
     return new this.socketClass(this.#url, ["baton.v1"]);
   }
 
@@ -240,11 +297,10 @@ export class Connection {
     this.#drop();
     this.#next = next;
     next.onclose = () => (this.#next = undefined);
-    this.#roll();
+    this.#callRoll();
   }
 
-  #receive(raw: Uint8Array): void {
-    const frame = fromBytes(raw);
+  #receive(frame: RelayFrame): void {
     const { re, welcome, ping, mark, cluster } = frame;
     if (welcome) {
       const user = `${welcome.namespace}/${welcome.group}`;
@@ -255,7 +311,8 @@ export class Connection {
       }
       this.welcome = welcome;
       if (!re) {
-        this.#say({
+        this.#state = "online";
+        this.#setStatus({
           ...CONNECTING,
           state: "online",
           relay: welcome.relay,
@@ -263,7 +320,7 @@ export class Connection {
         });
       }
       this.token_ms = welcome.token_ms;
-      this.renewal?.start();
+      this.renewal.onWelcome();
     }
     if (ping) {
       this.#quiet_ms = ping.next_ms + limits.PROBE_MS;
@@ -274,12 +331,17 @@ export class Connection {
     if (mark) {
       this.socket!.send(toBytes({ mark }).buffer); // the rate doesn't count it
     }
-    this.scout?.hear(frame);
+    if (frame.status && !((this.welcome?.features ?? 0) & FEATURE_REFUSALS)) {
+      frame.refusal = refusalFrom(frame.message);
+    }
+    this.pace.receive(frame);
+    this.fallback?.receive(frame);
+    this.#failover.receive(frame);
     if (cluster) {
-      this.#say({ stale: cluster.stale });
+      this.#setStatus({ stale: cluster.stale });
     }
     this.#expect(this.#quiet_ms);
-    this.#host.receive(frame, raw);
+    this.#host.receive(frame);
   }
 
   // --- losing it ---
@@ -301,7 +363,7 @@ export class Connection {
         this.#lost(
           0,
           this.takeToken && !asked
-            ? "no tab gave a token"
+            ? NO_TOKEN_SOURCE
             : "the relay doesn't answer",
         ),
       asked ? limits.PROBE_MS : 0,
@@ -311,18 +373,19 @@ export class Connection {
   #drop(): void {
     clearTimeout(this.#watch);
     clearTimeout(this.#retry);
-    this.renewal?.stop();
-    this.scout?.stay();
+    this.renewal.stop();
+    this.fallback?.cancel();
+    this.#failover.stop();
     for (const socket of [this.socket, this.#next]) {
       if (socket) {
         socket.onopen = socket.onmessage = socket.onclose = null;
         socket.close();
       }
     }
-    this.socket = this.#next = this.#retry = this.takeToken = undefined;
-    this.greeted = this.#busy = false;
+    this.socket = this.#next = this.takeToken = undefined;
+    this.#state = "idle";
     this.#paid = 0;
-    this.#host.severed();
+    this.#host.disconnected();
   }
 
   #lost(code: number, reason: string): void {
@@ -335,7 +398,8 @@ export class Connection {
       this.#refusals >
         (this.token_ms ? limits.REFUSALS : limits.FIRST_REFUSALS);
     if (over) {
-      this.scout?.stop();
+      this.#state = "closed";
+      this.#prober?.stop();
       this.token_ms = this.#refusals = this.#failures = 0;
     } else {
       this.#failures += code >= CLOSE_BUSY && code <= CLOSE_REPLACED ? 5 : 1;
@@ -343,23 +407,23 @@ export class Connection {
         code >= CLOSE_BUSY ? limits.LONGEST_BUSY_MS : limits.LONGEST_MS,
         (limits.FIRST_MS / 2) * 2 ** this.#failures,
       );
-      this.#busy = true;
+      this.#state = "waiting";
       this.#retry = setTimeout(
-        () => this.#roll(),
-        Math.random() * longest + (this.scout?.down ? limits.DOWN_MS : 0),
+        () => this.#callRoll(),
+        Math.random() * longest + (this.#prober?.down ? limits.DOWN_MS : 0),
       );
       if (code < CLOSE_BUSY) {
-        this.scout?.start();
+        this.fallback?.failed();
+        this.#prober?.start();
       }
     }
-    this.#say({ state: over ? "closed" : "offline", code, reason });
+    this.#setStatus({ state: over ? "closed" : "offline", code, reason });
   }
 
   /** The first tab that answers is asked for a token. */
-  #roll(): void {
+  #callRoll(): void {
     clearTimeout(this.#retry);
-    this.#retry = undefined;
-    this.#busy = false;
-    this.#host.tell({ roll: true });
+    this.#state = "idle";
+    this.#host.postToAll({ rollCall: true });
   }
 }

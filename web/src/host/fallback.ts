@@ -1,4 +1,4 @@
-/* Chooses between WebSockets and HTTP; loaded with the scout.
+/* Chooses between WebSockets and HTTP.
  *
  *   an attempt fails or hangs --> the other way opens --> it's the usual one
  *
@@ -10,7 +10,7 @@
 import type { Connection } from "./connection.js";
 import { HttpSocket, type Closed } from "./http.js";
 import { CONNECT_MS } from "./limits.js";
-import type { Pace } from "./pace.js";
+import { mayFetch } from "./prober.js";
 import type { WebSocketClass, WebSocketLike } from "../types.js";
 import type { RelayFrame, TabFrame } from "../wire/wire.js";
 
@@ -34,9 +34,7 @@ function explained(first: Closed, second: Closed): Closed {
 
 export class Fallback {
   readonly #connection: Connection;
-  readonly #pace: Pace;
   readonly #webSocket: WebSocketClass;
-  readonly #mayFetch: () => boolean;
   #tried?: WebSocketLike;
   #timer?: ReturnType<typeof setTimeout>;
   /** Nothing has come since the hello. Some proxies pass only the upgrade. */
@@ -48,14 +46,9 @@ export class Fallback {
   /** The token for the hello after a move; the app's function may be slow. */
   #spare?: string;
 
-  constructor(connection: Connection, pace: Pace, mayFetch: () => boolean) {
+  constructor(connection: Connection) {
     this.#connection = connection;
-    this.#pace = pace;
     this.#webSocket = connection.socketClass;
-    this.#mayFetch = mayFetch;
-    if (connection.socket && !connection.greeted) {
-      this.watch(connection.socket);
-    }
   }
 
   /** Follows a socket that connects, and has the connection's handlers. */
@@ -66,7 +59,7 @@ export class Fallback {
     let failed: Closed | undefined;
     let begun = false;
     const begin = () => {
-      if (!begun && this.#mayFetch()) {
+      if (!begun && mayFetch()) {
         begun = true;
         this.#dial(
           other,
@@ -83,7 +76,7 @@ export class Fallback {
     };
     this.#timer = setTimeout(begin, HEAD_START_MS);
     socket.onclose = (closed: Closed) => {
-      const refused = connection.greeted || closed.code >= CLOSE_RELAY;
+      const refused = connection.isOpen || closed.code >= CLOSE_RELAY;
       if (!refused) {
         failed = closed;
         begin();
@@ -95,10 +88,10 @@ export class Fallback {
   }
 
   /** Ends an attempt, a trial, or the wait for a move. */
-  stay(): void {
+  cancel(): void {
     const socket = this.#tried;
     clearTimeout(this.#timer);
-    this.#tried = this.#pace.drained = undefined;
+    this.#tried = this.#connection.pace.drained = undefined;
     if (socket) {
       socket.onopen = socket.onclose = null;
       socket.close();
@@ -107,7 +100,7 @@ export class Fallback {
 
   /** The connection was lost, and not by a relay's refusal. */
   failed(): void {
-    if (this.#mute && this.#mayFetch()) {
+    if (this.#mute && mayFetch()) {
       this.#choose(HttpSocket);
     }
     this.#mute = false;
@@ -117,7 +110,7 @@ export class Fallback {
     this.#mute ||= !!hello;
   }
 
-  hear({ ping }: RelayFrame): void {
+  receive({ ping }: RelayFrame): void {
     const now = performance.now();
     this.#mute = false;
     if (
@@ -160,10 +153,10 @@ export class Fallback {
       this.#webSocket,
       (socket) => {
         clearTimeout(this.#timer);
-        this.#timer = setTimeout(() => this.stay(), QUIET_MS);
-        this.#pace.drain(() => {
+        this.#timer = setTimeout(() => this.cancel(), QUIET_MS);
+        this.#connection.pace.drain(() => {
           HttpSocket.polls = false; // the network has changed
-          this.#spare = this.#connection.ticket!.token;
+          this.#spare = this.#connection.credentials!.token;
           this.#move(this.#webSocket, socket);
         });
       },
@@ -178,10 +171,10 @@ export class Fallback {
   ): void {
     const { urls, at } = this.#connection;
     const fail = (event: Closed) => {
-      this.stay();
+      this.cancel();
       closed(event);
     };
-    this.stay();
+    this.cancel();
     const socket = new way(urls[at % urls.length], ["baton.v1"]);
     this.#tried = socket;
     this.#timer = setTimeout(() => fail({ code: 0, reason: "" }), CONNECT_MS);

@@ -1,8 +1,13 @@
 /* The user's devices: adds up the relay's views and converts them for the
  * API. */
-import { describe } from "../tab/senses.js";
+import { describe } from "../tab/capabilities.js";
 import type { Device } from "../types.js";
-import type { DeviceView, GroupLeader, View } from "../wire/wire.js";
+import {
+  PRESENCE_OFFLINE,
+  type DeviceView,
+  type GroupLeader,
+  type View,
+} from "../wire/wire.js";
 
 export interface Group {
   devices: Record<string, DeviceView>;
@@ -10,7 +15,6 @@ export interface Group {
 }
 
 const PRESENCE = " active away frozen offline".split(" ");
-const OFFLINE = 4;
 
 /* The fields for each bit of a view's mask, by enum DeviceField. */
 const FIELDS = [
@@ -27,17 +31,17 @@ export function merge(
 ): Group {
   const devices = whole ? {} : { ...group.devices };
   for (const device in devices) {
-    if (devices[device].presence == OFFLINE) {
+    if (devices[device].presence == PRESENCE_OFFLINE) {
       delete devices[device]; // its end was reported before
     }
   }
-  for (const { device, mask, ...told } of views) {
+  for (const { device, mask, ...fields } of views) {
     const known = { ...devices[device], device, mask };
     devices[device] = known;
     FIELDS.forEach((names, bit) => {
       if (mask & (1 << bit)) {
         for (const name of names as ["presence"]) {
-          known[name] = told[name];
+          known[name] = fields[name];
         }
       }
     });

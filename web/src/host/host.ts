@@ -2,60 +2,71 @@
  *
  * A host decides nothing about leading. Only a tab whose own JavaScript
  * responds counts as alive: a frozen tab isn't in the next hello. */
-import { Connection, type Carried } from "./connection.js";
-import { Echoes } from "./echoes.js";
-import type { Ghosts } from "./ghosts.js";
-import { merge, type Group } from "./group.js";
-import * as limits from "./limits.js";
-import type { Nearby } from "./nearby.js";
-import { answer, Outbox } from "./outbox.js";
-import type { Rooms } from "./scout.js";
-import type { HostPort, HostTab, Kin, ToHost, ToTab } from "./talk.js";
+import { randomId } from "../bytes.js";
+import { Memberships } from "../rooms/memberships.js";
 import type { WebSocketClass } from "../types.js";
 import {
-  AWAY,
   CLOSE_FORGOTTEN,
+  FEATURE_BACKEND,
+  INVALID,
+  OK,
+  TARGET_BACKEND,
+  UNSUPPORTED,
   KNOWN_FEATURES,
   NOT_ALLOWED,
-  TO_DEVICE,
+  NOT_FOUND,
+  NOT_SENT,
+  PRESENCE_OFFLINE,
+  REFUSAL_NO_TAB,
+  TARGET_DEVICE,
   type Cursor,
-  type Delivery,
-  type Kept,
+  type DeviceView,
   type RelayFrame,
-  type TabFrame,
   type TabLeave,
-  type TabOpen,
+  type TabState,
   type View,
 } from "../wire/wire.js";
+import { Activity } from "./activity.js";
+import { Connection, type ConnectionOwner } from "./connection.js";
+import { DeadTabs } from "./dead-tabs.js";
+import { Deliveries } from "./deliveries.js";
+import { Echoes } from "./echoes.js";
+import { merge, type Group } from "./group.js";
+import * as limits from "./limits.js";
+import { LocalDelivery } from "./local-delivery.js";
+import { answer, Outbox, type Request } from "./outbox.js";
+import type {
+  Ask,
+  HostPort,
+  HostTab,
+  ToHost,
+  ToTab,
+  Will,
+} from "./protocol.js";
 
-export class Host implements Carried {
+export class Host implements ConnectionOwner {
   /** In a room, the relay chooses it (rooms/memberships.ts). */
-  declare device: string;
-  readonly #connection: Connection;
+  device: string;
+  /** Other tabs of the device can join this host. */
+  readonly shared: boolean;
+  readonly connection: Connection;
+  readonly tabs = new Map<number, HostTab>();
+  group: Group = { devices: {} };
+  /** It gives the tokens, for as long as it has a session. */
+  tokenSource?: HostTab;
+
   readonly #outbox: Outbox;
-  readonly #echoes = new Echoes((echo) => this.#connection.send({ echo }));
+  readonly #echoes = new Echoes((echo) => this.connection.send({ echo }));
+  readonly #deliveries = new Deliveries(this);
+  readonly #local = new LocalDelivery(this);
+  readonly #activity = new Activity(this);
+  readonly #deadTabs = new DeadTabs(this);
+  readonly #rooms = new Memberships(this);
   readonly #over = new AbortController();
-
-  readonly #tabs = new Map<number, HostTab>();
   #numbers = 0;
-  #teller?: HostTab; // was asked for a token
-  /** Set until the part with the following three has loaded, or failed to. */
-  #loading?: Promise<unknown>;
-  #ghosts?: Ghosts;
-  #rooms?: Rooms;
-  /** Only if this host has every tab of the device. */
-  #nearby?: Nearby;
-
-  #group: Group = { devices: {} };
   #view: Cursor = { revision: 0 };
-  /** A tab whose cursor is before this revision has missed kept messages. */
-  #passed = 0;
-  /** The relay's last place in the kept messages, for tabs that have none. */
-  #place?: Kept;
-  /** The last one that a tab has set; the group's view may show an older one. */
-  #activity?: string;
   /** With the frames' ids, it orders our activities at all relays. */
-  readonly #writer = Math.floor(Math.random() * 2 ** 53);
+  readonly #writer = randomId();
 
   constructor(
     urls: string[],
@@ -65,35 +76,32 @@ export class Host implements Carried {
     at?: number,
   ) {
     this.device = device;
-    this.#connection = new Connection(urls, socketClass, this, at);
-    this.#outbox = new Outbox(this.#connection);
-    // Now, because the relay that serves it is gone when it's needed.
-    this.#loading = import("./scout.js")
-      .then(({ equip }) => {
-        [this.#ghosts, this.#rooms, this.#nearby] = equip(
-          this,
-          this.#tabs,
-          this.#connection,
-          shared,
-          this.#over.signal,
-        );
-      })
-      .catch(() => undefined)
-      .then(() => (this.#loading = undefined));
+    this.shared = shared;
+    this.connection = new Connection(urls, socketClass, this, at);
+    this.#outbox = new Outbox(this.connection);
   }
 
   add(port: HostPort): HostTab {
     const number = ++this.#numbers;
-    const tab: HostTab = { port, number, session: 0, counted: 0, guests: {} };
-    this.#tabs.set(number, tab);
-    port.onmessage = ({ data }) => this.#hear(tab, data);
+    const tab: HostTab = {
+      port,
+      number,
+      name: "",
+      session: 0,
+      counted: 0,
+      contenders: {},
+    };
+    this.tabs.set(number, tab);
+    port.onmessage = ({ data }) => this.#fromTab(tab, data);
     // The refusal concerned other tabs' tokens: this tab tries again.
-    const { status } = this.#connection;
+    const { status, welcome } = this.connection;
     port.postMessage({
       status: status.state == "closed" ? undefined : status,
+      stream: welcome?.stream,
       // A new host knows no group yet, but the tab may still have the last one.
-      group: this.#view.revision ? this.#group : undefined,
-      kin: this.#ghosts?.kin(),
+      group: this.#view.revision ? this.group : undefined,
+      activity: this.#activity.text,
+      wills: this.#deadTabs.wills(),
     });
     return tab;
   }
@@ -105,302 +113,315 @@ export class Host implements Carried {
   /** Ends the connection; tabs have to find another host. */
   stop(): void {
     this.#over.abort(); // else its lock requests would block the next host's
-    this.#tabs.clear();
-    this.#connection.stop();
+    this.#rooms.stop();
+    this.tabs.clear();
+    this.connection.stop();
   }
 
   // --- tabs ---
 
-  /** The tabs of pages, without contenders for slots and without ghosts. */
-  get #pages(): HostTab[] {
-    return [...this.#tabs.values()].filter((tab) => !tab.slot && !tab.will);
+  /** The tabs of pages, without contenders for slots and without dead tabs. */
+  get pages(): HostTab[] {
+    return [...this.tabs.values()].filter((tab) => !tab.slot && !tab.will);
+  }
+
+  /** This device in the group's last view; undefined: it isn't there. */
+  get ownView(): DeviceView | undefined {
+    const view = this.group.devices[this.device];
+    return view?.presence == PRESENCE_OFFLINE ? undefined : view;
+  }
+
+  /** False: a tab may have another host, as one whose worker started too late. */
+  get hasAllTabs(): boolean {
+    const all = this.group.devices[this.device]?.tabs;
+    const here = this.pages.filter(({ session }) => session).length;
+    return all == undefined ? !this.connection.isOpen : all <= here;
   }
 
   /** Returns true for a goodbye that couldn't be sent. */
-  #hear(tab: HostTab, message: ToHost): boolean | void {
-    const { open, lock, echo, ask, token, failed, alarm, wake } = message;
-    const { bye, kin, told, guest, inner, deposit } = message;
+  #fromTab(tab: HostTab, message: ToHost): boolean | void {
+    const { open, lock, echo, ask, token, failed, proof, alarm } = message;
+    const { wake, bye, wills, broadcast, deposit } = message;
     if (message.member) {
-      return this.#soon(() => this.#rooms?.hear(tab, message));
+      return this.#rooms.fromTab(tab, message);
     }
-    if (!this.#tabs.has(tab.number)) {
+    if (!this.tabs.has(tab.number)) {
       return;
     }
-    if (guest) {
-      tab.guests[guest] ??= this.add({
-        postMessage: (inner) => tab.port.postMessage({ guest, inner }),
-        onmessage: null,
-      });
-      const unsent = this.#hear(tab.guests[guest], inner!);
-      if (inner!.bye) {
-        delete tab.guests[guest];
-      }
-      return unsent;
+    if (message.contender) {
+      return this.#fromContender(tab, message.contender, message.inner!);
     }
     if (lock != undefined && lock != tab.lock) {
-      tab.lock = lock;
-      if (lock) {
-        this.#soon(() => this.#ghosts?.watch(tab, lock, this.#over.signal));
-      } else {
-        tab.port.postMessage({ unlock: true });
-      }
+      this.#deadTabs.watch(tab, lock, this.#over.signal);
     }
     if (open) {
-      this.#open(tab, open, message.cursor);
+      this.#open(tab, message);
     }
     if (echo) {
-      this.#echoes.answer(tab.number, echo, this.#tabs.size);
+      this.#echoes.answer(tab.number, echo, this.tabs.size);
     }
-    if (ask?.send) {
-      // Else a message to a nearby tab could overtake one that took the relay.
-      this.#soon(() => this.#ask(tab, ask));
-    } else if (ask) {
+    if (ask) {
       this.#ask(tab, ask);
     }
     if (token != undefined || failed) {
-      this.#connection.token(message);
+      this.connection.token(message);
     }
-    if (message.raw) {
-      this.#connection.send({}, message.raw);
+    if (proof) {
+      this.connection.send({ proof });
     }
     if (alarm) {
       clearTimeout(tab.alarm); // each alarm sets the next
       tab.alarm = setTimeout(() => tab.port.postMessage({}), alarm);
     }
     if (wake) {
-      this.#connection.wake();
+      this.connection.wake();
     }
-    kin?.forEach((one) => this.#soon(() => this.#ghosts?.mourn(one)));
-    if (told) {
-      this.#pages.forEach((to) => to != tab && to.port.postMessage({ told }));
+    wills?.forEach((will) => this.#deadTabs.execute(will));
+    if (broadcast) {
+      this.pages.forEach(
+        (to) => to != tab && to.port.postMessage({ broadcast }),
+      );
     }
     if (deposit) {
-      tab.deposit = deposit;
-      // With the device's last page, this host may end before the goodbye.
-      this.#connection.send({ update: { ...deposit, tab: tab.number } });
-      setTimeout(() => (tab.deposit = undefined), limits.WILL_MS);
-      this.tell({ kin: this.#ghosts?.kin() });
+      this.#deadTabs.deposit(tab, deposit);
     }
     return bye && this.leave(tab, bye, message.will);
   }
 
-  #open(tab: HostTab, open: TabOpen, cursor?: Cursor): void {
-    if (
-      this.#connection.greeted &&
-      !tab.open &&
-      cursor &&
-      cursor.revision < this.#passed
-    ) {
-      tab.port.postMessage({ gap: true });
+  #fromContender(page: HostTab, contender: number, message: ToHost) {
+    page.contenders[contender] ??= this.add({
+      postMessage: (inner) => page.port.postMessage({ contender, inner }),
+      onmessage: null,
+    });
+    const unsent = this.#fromTab(page.contenders[contender], message);
+    if (message.bye) {
+      delete page.contenders[contender];
     }
-    if (!cursor && !open.slot) {
-      cursor = this.#place;
-      tab.port.postMessage({ frame: { kept: cursor } });
+    return unsent;
+  }
+
+  #open(tab: HostTab, { open, cursor, activity }: ToHost): void {
+    const { slot, name } = open!;
+    if (!slot) {
+      this.#deliveries.admit(tab, cursor);
+      this.#activity.inherit(activity);
+      if (!tab.name) {
+        this.#local.catchUp(tab);
+      }
     }
+    Object.assign(tab, { name, slot, ended: false });
     tab.open = { ...open, tab: tab.number };
-    tab.slot = open.slot;
-    tab.cursor = cursor;
-    tab.ended = false;
-    if (this.#connection.greeted) {
-      this.#connection.send({ open: tab.open });
+    if (this.connection.isOpen) {
+      this.connection.send({ open: tab.open });
     } else {
-      this.#connection.start();
+      this.connection.start();
     }
   }
 
-  /** Returns true if the relay couldn't be told. */
-  leave(tab: HostTab, leave: TabLeave = { frozen: false }, will?: Kin) {
-    if (!this.#tabs.delete(tab.number)) {
+  /** Returns true if the relay couldn't be informed. */
+  leave(tab: HostTab, leave: TabLeave = { frozen: false }, will?: Will) {
+    if (!this.tabs.delete(tab.number)) {
       return false;
     }
     this.#outbox.forget(tab);
-    const own = this.#group.devices[this.device];
+    const own = this.group.devices[this.device];
     if (own && tab.session && !tab.slot) {
       own.tabs--; // offline, the relay can't report it
     }
     const unsent = !(
-      tab.open &&
-      this.#connection.send({ leave: { ...leave, tab: tab.number } })
+      tab.open && this.connection.send({ leave: { ...leave, tab: tab.number } })
     );
     if (unsent && will) {
-      this.#soon(() => this.#ghosts?.mourn({ ...will, bye: leave }));
+      this.#deadTabs.execute({ ...will, bye: leave });
     }
-    this.#soon(() => this.tell({ kin: this.#ghosts?.kin() ?? [] }));
-    if (tab == this.#teller) {
-      this.#connection.askAgain();
+    this.#rooms.dropOrphans();
+    this.postToAll({ wills: this.#deadTabs.wills() ?? [] });
+    if (tab == this.tokenSource) {
+      this.connection.askAgain();
     }
-    if (!this.#pages.length && !leave.frozen) {
+    if (!this.pages.length && !leave.frozen) {
       this.stop(); // the next tab may belong to another user
     }
     return unsent;
   }
 
-  tell(message: ToTab): void {
-    if (this.#rooms?.receive(message)) {
-      return;
+  postToAll(message: ToTab): void {
+    const { rollCall, status } = message;
+    this.#rooms.follow(message);
+    if (status?.state == "closed" && status.code == CLOSE_FORGOTTEN) {
+      this.#deliveries.forget();
     }
-    if (message.status?.code == CLOSE_FORGOTTEN) {
-      this.#place = undefined;
-    }
-    const alone = !this.#pages[1] && this.#connection.ticket;
-    this.#tabs.forEach((tab) => {
-      if (message.roll) {
+    const alone = !this.pages[1] && this.connection.credentials;
+    this.tabs.forEach((tab) => {
+      if (rollCall) {
         tab.open = undefined;
       }
       tab.port.postMessage({ ...message, counted: tab.counted, alone });
     });
   }
 
-  /** Calls `act` as soon as the scout's part has loaded, or failed to. */
-  #soon<T>(act: () => T): T | void {
-    return this.#loading ? void this.#loading.then(act) : act();
-  }
-
   // --- requests ---
 
-  #ask(tab: HostTab, ask: TabFrame): void {
-    const { id = 0, send } = ask;
-    const { status, greeted } = this.#connection;
-    tab.flows ||= send?.first;
-    const inOrder = tab.flows || send?.first != false;
+  #ask(tab: HostTab, ask: Ask): void {
+    const { id = 0, ...operation } = ask;
+    const { send, update } = operation;
+    const { state, status } = this.connection;
     if (this.#outbox.refuses(tab, ask)) {
       return;
     }
-    if (send && this.#nearby?.deliver(tab, send, this.#group)) {
-      answer(tab, id, 0);
-    } else if (
-      inOrder &&
-      greeted &&
-      tab.open &&
-      !tab.ended &&
-      status.state == "online"
-    ) {
-      const kind = Object.keys(ask).find((key) => key != "id") as "send";
-      const op = { ...ask[kind]!, tab: tab.number };
-      // Without another tab, a message to the device isn't an error.
-      const lenient =
-        send?.target == TO_DEVICE &&
-        (send.device || this.device) == this.device;
-      this.#activity = ask.update?.activity ?? this.#activity;
-      this.#outbox.add(tab, { id, [kind]: op }, lenient);
+    const route = send?.route;
+    tab.isSending ||= route == "first";
+    const isInOrder = !route || (route != "local" && tab.isSending);
+    if (send && this.shared && this.#local.deliver(tab, send)) {
+      answer(tab, id, OK);
+    } else if (isInOrder && state == "online" && tab.open && !tab.ended) {
+      const [[kind, fields]] = Object.entries(operation);
+      if (update?.set_activity) {
+        this.#activity.set(update.activity ?? "");
+      }
+      this.#outbox.add(tab, { id, [kind]: { ...fields, tab: tab.number } });
     } else {
-      const closed = status.state == "closed";
-      tab.flows = false;
-      answer(tab, id, closed ? NOT_ALLOWED : AWAY, status.reason);
+      const isClosed = status.state == "closed";
+      tab.isSending &&= !route;
+      answer(tab, id, isClosed ? NOT_ALLOWED : NOT_SENT, status.reason);
+    }
+  }
+
+  #answer({ tab, re, frame: { send } }: Request, frame: RelayFrame): void {
+    const { status, refusal, sent } = frame;
+    const features = this.connection.welcome?.features ?? 0;
+    if (refusal == REFUSAL_NO_TAB) {
+      // Its session has ended while the page was blocked, so the request waits
+      // for the next one.
+      answer(tab, re, NOT_SENT);
+      return;
+    }
+    if (send && this.#local.settle(tab, send)) {
+      this.#deliveries.pass(sent?.revision ?? 0);
+    }
+    const { target, device = "" } = send ?? {};
+    if (
+      status == NOT_FOUND &&
+      target == TARGET_DEVICE &&
+      ["", this.device].includes(device)
+    ) {
+      answer(tab, re, OK); // it's no error that the device has no other tab
+    } else if (
+      status == INVALID &&
+      target == TARGET_BACKEND &&
+      !(features & FEATURE_BACKEND)
+    ) {
+      answer(tab, re, UNSUPPORTED, '"backend" needs a newer relay');
+    } else {
+      tab.port.postMessage({ frame: { ...frame, re } });
     }
   }
 
   // --- the connection ---
 
   /** The same tab gets a challenge for the token. */
-  askToken(question: ToTab = { needs_token: true }): void {
+  askToken(question: ToTab = { needsToken: true }): void {
     // A tab without a session may hang, or have crashed without a lock.
-    const open = this.#pages.filter((tab) => tab.open);
-    this.#teller = open.find((tab) => tab.session) ?? open[0];
-    this.#teller?.port.postMessage(question);
+    const open = this.pages.filter((tab) => tab.open);
+    const alive = open.filter((tab) => tab.session);
+    this.tokenSource =
+      alive.find((tab) => tab == this.tokenSource) ?? alive[0] ?? open[0];
+    this.tokenSource?.port.postMessage(question);
   }
 
-  greet(token: string, user: string): void {
-    const tabs = [...this.#tabs.values()].flatMap(({ open }) => open ?? []);
-    // The oldest cursor counts; the other tabs drop what they have seen.
-    const [kept = { revision: 0 }] = this.#pages
-      .flatMap(({ open, cursor }) => (open && cursor) ?? [])
-      .sort((a, b) => a.revision - b.revision);
-    this.#passed = kept.revision;
-    this.#connection.send({
+  sendHello(token: string, user: string, device = this.device): void {
+    const tabs = [...this.tabs.values()].flatMap(({ open }) => open ?? []);
+    this.connection.send({
       hello: {
         ...this.#view,
         version: 1,
         features: KNOWN_FEATURES,
         token,
-        device: this.device,
+        device,
         tabs: tabs.splice(0, limits.HELLO_TABS),
-        kept,
+        kept: this.#deliveries.resume(),
         user,
         writer: this.#writer,
       },
     });
-    tabs.forEach((open) => this.#connection.send({ open }));
+    tabs.forEach((open) => this.connection.send({ open }));
   }
 
-  /** Not with the hello, which may turn out to be another user's. */
-  #repeatActivity(): void {
-    const activity =
-      this.#activity ??
-      (this.#group.devices[this.device]?.activity || undefined);
-    const tab = this.#pages.find(({ open }) => open)?.number;
-    if (activity != undefined && tab) {
-      // The new relay doesn't know the activity. If the device has other
-      // connections, one of them may have replaced the view's.
-      const activity_seen = this.#activity == undefined && !this.#nearby;
-      this.#connection.send({
-        id: ++this.#connection.ids,
-        update: { tab, set_activity: true, activity, activity_seen },
-      });
-    }
-  }
-
-  severed(): void {
+  disconnected(): void {
     this.#outbox.lose();
     this.#echoes.reset();
-    this.#tabs.forEach((tab) => {
+    this.tabs.forEach((tab) => {
       tab.counted = 0;
-      tab.flows = false;
+      tab.isSending = false;
     });
   }
 
-  receive(frame: RelayFrame, raw: Uint8Array): void {
-    const { re, ping, state, offer, grant, revoke } = frame;
-    const { view, delivery, kept } = frame;
-    const { at, welcome } = this.#connection;
-    const about = state ?? offer ?? grant ?? revoke;
-    const tab = this.#tabs.get(about?.tab ?? 0);
+  receive(frame: RelayFrame): void {
+    const { re, welcome, ping, state, offer, grant, revoke } = frame;
+    const { view, delivery, kept, shared, room, challenge } = frame;
+    const { connection } = this;
+    const tab = this.tabs.get((state ?? offer ?? grant ?? revoke)?.tab ?? 0);
     this.#count((ping ?? grant)?.echoes ?? 0);
-    if (frame.welcome && !re) {
-      this.#repeatActivity();
+    if (welcome && !re) {
+      this.#activity.onWelcome();
     }
     if (ping) {
       this.#echoes.ping(ping.seq);
-      this.tell({ frame, kin: this.#ghosts?.kin(), at });
-    }
-    if (tab) {
-      tab.session = state?.session ?? tab.session;
-      tab.led ||= !!grant;
-      if (state?.session == 0) {
-        tab.ended = true;
-        tab.flows = false; // its messages under way return, and go first
-      }
-      tab.port.postMessage({
+      this.postToAll({
         frame,
-        counted: tab.counted,
-        features: welcome?.features,
+        wills: this.#deadTabs.wills(),
+        at: connection.at,
       });
     }
-    if (frame.challenge) {
-      this.askToken({ frame, ticket: this.#connection.ticket });
+    if (tab) {
+      if (state) {
+        this.#onState(tab, state);
+      }
+      tab.led ||= !!grant;
+      const features = connection.welcome?.features;
+      tab.port.postMessage({ frame, counted: tab.counted, features });
+    }
+    if (challenge) {
+      this.askToken({ frame, credentials: connection.credentials });
     }
     if (delivery) {
-      this.#deliver(delivery);
+      this.#deliveries.deliver(delivery);
     }
     if (kept) {
-      this.#place = { ...kept, gap: false };
-      this.#passed ||= kept.revision; // the hello had no cursor
-      this.#pages.forEach((to) => to.open && to.port.postMessage({ frame }));
+      this.#deliveries.move(kept);
     }
     if (view) {
-      this.#merge(view);
+      this.#onView(view);
     }
-    const known = Object.values(frame).some((body) => typeof body == "object");
-    if (!this.#outbox.settle(frame, raw) && !known) {
-      this.tell({ raw });
+    if (shared) {
+      this.pages.forEach(({ port }) => port.postMessage({ frame }));
     }
+    if (room) {
+      this.#rooms.receive(room);
+    }
+    const request = this.#outbox.settle(frame);
+    if (request) {
+      this.#answer(request, frame);
+    }
+  }
+
+  #onState(tab: HostTab, { session, resumed }: TabState): void {
+    if (!session) {
+      // Its messages under way return, and must go first.
+      tab.ended = true;
+      tab.isSending = false;
+      this.#outbox.giveBack(tab);
+    } else if (session != tab.session && !resumed) {
+      this.#activity.onNewSession();
+    }
+    tab.session = session;
   }
 
   /** The relay has counted so many echoes: those tabs may lead from now on. */
   #count(echoes: number): void {
     for (const { seq, tabs } of this.#echoes.count(echoes)) {
       for (const number of tabs) {
-        const tab = this.#tabs.get(number);
+        const tab = this.tabs.get(number);
         if (tab) {
           tab.counted = seq;
         }
@@ -408,32 +429,14 @@ export class Host implements Carried {
     }
   }
 
-  /**
-   * A kept message moves the cursor of each open tab. So it also goes to tabs
-   * that the relay didn't know yet, unless it's for one by name.
-   */
-  #deliver(delivery: Delivery): void {
-    const { revision, to_tab, tabs } = delivery;
-    if (revision) {
-      this.#passed = revision;
-      this.#place = { ...this.#place, revision };
-    }
-    for (const { number, open, port } of this.#pages) {
-      if (tabs.includes(number) || (open && revision && !to_tab)) {
-        port.postMessage({ frame: { delivery } });
-      } else if (open && revision) {
-        port.postMessage({ frame: { kept: { revision } } });
-      }
-    }
-  }
-
-  #merge(view: View): void {
+  #onView(view: View): void {
     const { whole, recovered, revision, stream } = view;
     const gap = whole && !recovered && this.#view.revision > 0;
-    this.#group = merge(this.#group, view);
+    this.group = merge(this.group, view);
+    this.postToAll({ group: this.group, gap });
     if (revision) {
       this.#view = { stream, revision };
+      this.#activity.onView();
     }
-    this.tell({ group: this.#group, gap });
   }
 }

@@ -3,6 +3,7 @@
  *
  * Both directions count from the link's start. So each request can be repeated,
  * also after a balancer has passed it to the wrong relay. */
+import { concat, fromUtf8 } from "../bytes.js";
 import type { WebSocketLike } from "../types.js";
 
 const [CONNECTING, OPEN, CLOSED] = [0, 1, 3];
@@ -35,15 +36,8 @@ export interface Closed {
   reason: string;
 }
 
-const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 const viewOf = ({ buffer, byteOffset }: Uint8Array): DataView =>
   new DataView(buffer, byteOffset);
-
-function join(parts: Uint8Array[]): Uint8Array<ArrayBuffer> {
-  const all = new Uint8Array(parts.reduce((n, { length }) => n + length, 0));
-  parts.reduce((at, part) => (all.set(part, at), at + part.length), 0);
-  return all;
-}
 
 export class HttpSocket implements WebSocketLike {
   /** A proxy on this network passes an answer on only when it's complete. */
@@ -78,7 +72,7 @@ export class HttpSocket implements WebSocketLike {
     if (this.readyState != OPEN) {
       return;
     }
-    const record = join([new Uint8Array(HEAD_BYTES), new Uint8Array(data)]);
+    const record = concat([new Uint8Array(HEAD_BYTES), new Uint8Array(data)]);
     viewOf(record).setUint32(0, data.byteLength);
     this.#records.push(record);
     this.bufferedAmount += record.length;
@@ -173,7 +167,7 @@ export class HttpSocket implements WebSocketLike {
         bytes += records[n++].length;
       }
       const step = closes && n == records.length ? "close" : "write";
-      const body = join([this.#secret!, ...records.slice(0, n)]);
+      const body = concat([this.#secret!, ...records.slice(0, n)]);
       const init = { body, signal, keepalive: closes };
       await this.#post(`${step}.${this.#id}.${this.#written}`, init);
       signal.throwIfAborted();
@@ -212,7 +206,7 @@ export class HttpSocket implements WebSocketLike {
       patience && step == "read" ? setTimeout(giveUp, patience) : undefined;
     let answer: Response | undefined;
     try {
-      const init = { body: join([this.#secret!]), signal };
+      const init = { body: concat([this.#secret!]), signal };
       answer = await this.#post(
         `${step}.${this.#id}.${this.#read}`,
         init,
@@ -236,7 +230,7 @@ export class HttpSocket implements WebSocketLike {
     let rest = new Uint8Array();
     for (let part; !(part = await reader.read()).done;) {
       arrived?.();
-      rest = join([rest, part.value]);
+      rest = concat([rest, part.value]);
       while (rest.length >= HEAD_BYTES && this.readyState != CLOSED) {
         const head = viewOf(rest).getUint32(0);
         const end = HEAD_BYTES + (head % CLOSE_BIT);
@@ -252,9 +246,9 @@ export class HttpSocket implements WebSocketLike {
   #record(head: number, data: Uint8Array): void {
     if (head >= CLOSE_BIT) {
       const code = viewOf(data).getUint16(0);
-      this.#end({ code, reason: text(data.subarray(2)) });
+      this.#end({ code, reason: fromUtf8(data.subarray(2)) });
     } else if (this.readyState == CONNECTING) {
-      this.#id = text(data.subarray(0, ID_DIGITS));
+      this.#id = fromUtf8(data.subarray(0, ID_DIGITS));
       this.#secret = data.subarray(ID_DIGITS);
       this.readyState = OPEN;
       this.onopen?.();

@@ -5,7 +5,7 @@
 export const FIRST_MS = 300;
 export const LONGEST_MS = 5_000;
 export const LONGEST_BUSY_MS = 20_000;
-/* While the scout reaches no relay, pauses are so much longer, so that the
+/* While the prober reaches no relay, pauses are so much longer, so that the
  * browser doesn't delay the attempt that counts. */
 export const DOWN_MS = 10_000;
 /* Deadlines of an attempt to connect. Only slow networks need the longer one,
@@ -39,13 +39,15 @@ export const FIRST_REFUSALS = 3;
 export const WILL_MS = 15_000;
 /* A closed tab's goodbye may arrive so long after its lock. */
 export const BYE_MS = 20;
-/* If a tab has rung (tab/alive.ts), the host waits up to so many times as long
- * for its state. */
-export const RUNG_WAITS = 10;
+/* If a tab has announced its end (tab/liveness.ts), the host waits up to so many
+ * times as long for its state. */
+export const CLOSING_WAITS = 10;
 /* The relay closes a connection that sends two tokens within two seconds. */
+export const TOKEN_GAP_MS = 2_100;
+/* No renewal is planned for sooner than this. */
 export const RENEWAL_MS = 3_000;
 export const TIMER_MAX_MS = 2 ** 31 - 1;
 /* The priority of a tab that is chosen only if there's no other candidate. It's
  * a weight and no exclusion, so that two reluctant devices don't pass the baton
  * back and forth. */
-export const RELUCTANT = -100;
+export const LAST_RESORT = -100;

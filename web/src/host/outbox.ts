@@ -2,20 +2,20 @@
  * or a slow link, and those that wait for an answer. */
 import type { Connection } from "./connection.js";
 import { HELD_MAX, PACE_MS } from "./limits.js";
-import type { HostTab } from "./talk.js";
+import type { Ask, HostTab } from "./protocol.js";
 import {
-  AWAY,
+  NOT_SENT,
   BUSY,
   LIMIT,
   LOST,
-  NOT_FOUND,
+  REFUSAL_BYTES,
+  type KeyState,
   toBytes,
   type RelayFrame,
-  type TabFrame,
 } from "../wire/wire.js";
 
-/* Places in the queue by enum Urgency. Claims and updates have place 0. */
-const PLACES = [2, 1, 3];
+/* Priorities in the queue by enum Urgency. Claims and updates have priority 0. */
+const PRIORITIES = [2, 1, 3];
 /* The limits of a relay that doesn't name its own. */
 const MESSAGE_BYTES = 4096;
 const FRAME_BYTES = 65_536;
@@ -25,11 +25,11 @@ export interface Request {
   /** The tab's id for it. */
   re: number;
   /** With the connection's id. */
-  frame: TabFrame;
+  frame: Ask;
   bytes: Uint8Array<ArrayBuffer>;
-  place: number;
-  /** It's no error if the message has no receiver. */
-  lenient?: boolean;
+  priority: number;
+  /** The parts of its answer so far, if it asks for a history. */
+  versions: KeyState[];
 }
 
 export function answer(
@@ -52,7 +52,7 @@ export class Outbox {
   }
 
   /** Refuses a message that is too long for the relay, as far as known. */
-  refuses(tab: HostTab, { id, send }: TabFrame): boolean {
+  refuses(tab: HostTab, { id, send }: Ask): boolean {
     const { welcome } = this.#connection;
     const most = welcome && (welcome.message_bytes || MESSAGE_BYTES);
     return !!send && this.#exceeds(tab, id!, send.data, most);
@@ -66,26 +66,35 @@ export class Outbox {
   ): boolean {
     if (length > most) {
       const text = `it has ${length} bytes, the relay's limit is ${most}: shorten it`;
-      answer(tab, re, LIMIT, text);
+      const frame = {
+        re,
+        status: LIMIT,
+        refusal: REFUSAL_BYTES,
+        message: text,
+      };
+      tab.port.postMessage({ frame });
     }
     return length > most;
   }
 
   /** Frames about leading leave at once; others wait for the rate limit. */
-  add(tab: HostTab, { id: re = 0, ...op }: TabFrame, lenient?: boolean): void {
+  add(tab: HostTab, { id: re = 0, ...op }: Ask): void {
     const connection = this.#connection;
-    const { send, part, claim, update } = op;
+    const { send, put, subscribe, history, claim, update } = op;
     const frame = { id: ++connection.ids, ...op };
     const bytes = toBytes(frame);
-    const place = (send ?? part) ? (PLACES[send?.urgency ?? 0] ?? 0) : 0;
-    const request = { tab, re, frame, bytes, place, lenient };
+    const priority =
+      (send ?? put ?? subscribe ?? history)
+        ? (PRIORITIES[send?.urgency ?? 0] ?? 0)
+        : 0;
+    const request = { tab, re, frame, bytes, priority, versions: [] };
     const held = this.#held;
     // The relay would close the connection for good.
     const most = connection.welcome!.frame_bytes || FRAME_BYTES;
     if (this.#exceeds(tab, re, bytes, most)) {
       return;
     }
-    if (!(place || claim || update)) {
+    if (!(priority || claim || update)) {
       // A leader's messages and writes must arrive before it gives up.
       this.#flow(!op.ready);
       this.#send(request);
@@ -93,7 +102,11 @@ export class Outbox {
       update ||
       held.filter((one) => one.tab == tab).length < HELD_MAX
     ) {
-      held.splice(held.filter((one) => one.place <= place).length, 0, request);
+      held.splice(
+        held.filter((one) => one.priority <= priority).length,
+        0,
+        request,
+      );
       this.#flow();
     } else {
       const text = `${HELD_MAX} requests wait for the relay already: await some`;
@@ -112,7 +125,7 @@ export class Outbox {
     clearTimeout(this.#pace);
     while (this.#held.length) {
       if (
-        (connection.scout?.holds(this.#held) && !hurried) ||
+        (connection.pace.holds(this.#held) && !hurried) ||
         connection.isFull
       ) {
         this.#pace = setTimeout(() => this.#flow(), PACE_MS);
@@ -122,25 +135,42 @@ export class Outbox {
     }
   }
 
-  /** Passes an answer to its tab. False: no request waits for this frame. */
-  settle(frame: RelayFrame, raw: Uint8Array): boolean {
-    const { tab, re, lenient } = this.#asked.get(frame.re!) ?? {};
-    const status = lenient && frame.status == NOT_FOUND ? 0 : frame.status;
-    tab?.port.postMessage({ frame: { ...frame, raw, re, status } });
+  /**
+   * Returns the request that the frame ends. The last part of a history gets the
+   * versions of all parts.
+   */
+  settle({ re = 0, status, versions }: RelayFrame): Request | undefined {
+    const request = this.#asked.get(re);
     this.#flow();
-    return this.#asked.delete(frame.re!);
+    if (request && versions) {
+      request.versions.push(...versions.versions);
+      versions.versions = request.versions;
+    }
+    const isLast = status || !versions?.more;
+    return isLast && this.#asked.delete(re) ? request : undefined;
   }
 
+  /** The tab leaves, so its last requests hurry. */
   forget(tab: HostTab): void {
     this.#flow(true);
-    const held = this.#held;
-    held.push(...held.splice(0).filter((one) => one.tab != tab));
+    this.#takeHeld(tab);
+  }
+
+  /** The tab's session has ended, so its requests wait for the next one. */
+  giveBack(tab: HostTab): void {
+    this.#takeHeld(tab).forEach(({ re }) => answer(tab, re, NOT_SENT));
+  }
+
+  #takeHeld(tab: HostTab): Request[] {
+    const all = this.#held.splice(0);
+    this.#held.push(...all.filter((one) => one.tab != tab));
+    return all.filter((one) => one.tab == tab);
   }
 
   /** The connection has ended. */
   lose(): void {
     this.#asked.forEach(({ tab, re }) => answer(tab, re, LOST));
     this.#asked.clear();
-    this.#held.splice(0).forEach(({ tab, re }) => answer(tab, re, AWAY));
+    this.#held.splice(0).forEach(({ tab, re }) => answer(tab, re, NOT_SENT));
   }
 }

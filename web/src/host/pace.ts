@@ -1,16 +1,19 @@
-/* Sends only as much as the link carries, and reports its quality; loaded with
- * the scout.
+/* Sends only as much as the link carries, and reports its quality.
  *
  * Nothing overtakes in the buffers of browsers, kernels and routers, and
  * `bufferedAmount` shows only the first. But an answer proves that all earlier
  * frames have arrived. So a window limits the bytes without that proof, and the
  * rest waits in the outbox. Its size follows relay/edge/window.h. */
-import type { Carried, Connection } from "./connection.js";
+import type { ConnectionOwner, Connection } from "./connection.js";
 import { HttpSocket } from "./http.js";
 import { HELD_MAX } from "./limits.js";
 import type { Request } from "./outbox.js";
 import type { Quality } from "../types.js";
-import { TO_BACKEND, type RelayFrame, type TabFrame } from "../wire/wire.js";
+import {
+  TARGET_BACKEND,
+  type RelayFrame,
+  type TabFrame,
+} from "../wire/wire.js";
 
 const WINDOW_MIN = 4_096;
 const WINDOW_FIRST = 16_384;
@@ -21,7 +24,7 @@ const DELAY_MS = 100;
 const PAUSE_MS = 10_000;
 /* With so few bytes under way, an answer measures the link's own round trip. */
 const EMPTY_BYTES = 1_024;
-/* The first place in the outbox that waits for the window. */
+/* The first priority in the outbox that waits for the window. */
 const NORMAL = 2;
 /* Between two reports. A smaller change of the round trip isn't one. */
 const REPORT_MS = 250;
@@ -40,7 +43,7 @@ export class Pace {
   /** Set while all requests wait; see drain(). */
   drained?: () => void;
   readonly #connection: Connection;
-  readonly #host: Carried;
+  readonly #host: ConnectionOwner;
   /** Requests without an answer, by id. The hello has 0. */
   readonly #flights = new Map<number, Flight>();
   #sent = 0;
@@ -54,11 +57,11 @@ export class Pace {
   #held: Request[] = [];
   #rtt = 0;
   #down = 0;
-  #told?: Quality;
-  #toldAt = -Infinity;
+  #reported?: Quality;
+  #reportedAt = -Infinity;
   #due = false;
 
-  constructor(connection: Connection, host: Carried) {
+  constructor(connection: Connection, host: ConnectionOwner) {
     this.#connection = connection;
     this.#host = host;
   }
@@ -85,7 +88,7 @@ export class Pace {
     // A full outbox would refuse messages that the network's buffers can take.
     return (
       held.length < HELD_MAX &&
-      (!!this.drained || (full && held[0].place >= NORMAL))
+      (!!this.drained || (full && held[0].priority >= NORMAL))
     );
   }
 
@@ -123,7 +126,7 @@ export class Pace {
     this.#flights.set(frame.id ?? 0, { at, end, ahead, frame });
   }
 
-  hear({ re = 0, welcome, state, ping, mark }: RelayFrame): void {
+  receive({ re = 0, welcome, state, ping, mark }: RelayFrame): void {
     const flight = (re || welcome) && this.#flights.get(re);
     if (flight) {
       this.#flights.delete(re);
@@ -133,7 +136,7 @@ export class Pace {
       this.#measure(ping.rtt_ms);
     }
     if (state) {
-      this.#told = undefined; // a new tab may need it
+      this.#reported = undefined; // a new tab may need it
     }
     if (this.drained) {
       this.#checkDrained();
@@ -143,7 +146,7 @@ export class Pace {
   }
 
   #land({ at, end, ahead, frame }: Flight): void {
-    const { send, part, claim } = frame;
+    const { send, put, history, claim } = frame;
     const bytes = end - this.#confirmed;
     if (bytes <= 0) {
       return; // a later request had its answer first
@@ -153,10 +156,18 @@ export class Pace {
     const took = Math.max(now - at, 1);
     this.#confirmed = end;
     this.#usedAt = used ? now : this.#usedAt;
-    if (send?.target == TO_BACKEND) {
+    if (send?.target == TARGET_BACKEND) {
       return;
     }
-    if (!(send?.keep || part || claim || frame.resign || frame.yielded)) {
+    if (!(
+      send?.keep ||
+      put ||
+      history ||
+      frame.subscribe ||
+      claim ||
+      frame.resign ||
+      frame.yielded
+    )) {
       this.#measure(took);
     }
     this.#base = ahead < EMPTY_BYTES ? took : Math.min(this.#base, took);
@@ -188,30 +199,30 @@ export class Pace {
     if (!this.#due) {
       this.#due = true;
       setTimeout(
-        () => this.#tell(),
-        Math.max(this.#toldAt + REPORT_MS - performance.now(), 0),
+        () => this.#sendReport(),
+        Math.max(this.#reportedAt + REPORT_MS - performance.now(), 0),
       );
     }
   }
 
-  #tell(): void {
-    const { socket, greeted } = this.#connection;
+  #sendReport(): void {
+    const { socket, isOpen } = this.#connection;
     const rtt = Math.ceil(this.#rtt);
     const up = this.#held.reduce((n, { bytes }) => n + bytes.length, 0);
     const via = socket instanceof HttpSocket ? "http" : "websocket";
-    const old = this.#told;
+    const old = this.#reported;
     this.#due = false;
-    this.#toldAt = performance.now();
+    this.#reportedAt = performance.now();
     if (
-      greeted &&
+      isOpen &&
       rtt &&
       (old?.via != via ||
         old.backlog.up != up ||
         old.backlog.down != this.#down ||
         Math.abs(rtt - old.rtt) > Math.max(RTT_MS, old.rtt * RTT_SHARE))
     ) {
-      this.#told = { rtt, backlog: { up, down: this.#down }, via };
-      this.#host.tell({ quality: this.#told });
+      this.#reported = { rtt, backlog: { up, down: this.#down }, via };
+      this.#host.postToAll({ quality: this.#reported });
     }
   }
 }

@@ -1,4 +1,4 @@
-/* Exact timers for hidden pages; loaded by a leader without a SharedWorker.
+/* Exact timers for hidden pages that lead without a SharedWorker.
  * Browsers run a hidden page's own timers once a second or less often; those of
  * a worker aren't throttled. If the page's policy forbids a worker, `works`
  * stays false. */
@@ -32,9 +32,6 @@ export class Alarm {
 
   constructor(act: () => void) {
     this.#act = act;
-    if (worker === undefined) {
-      worker = start();
-    }
   }
 
   get works(): boolean {
@@ -43,6 +40,9 @@ export class Alarm {
 
   /** Replaces the last time. The alarm may ring early, and is gone then. */
   set(ms: number): void {
+    if (worker === undefined) {
+      worker = start();
+    }
     if (worker) {
       acts.set(this.#id, this.#act);
       worker.postMessage([this.#id, ms]);

@@ -12,14 +12,14 @@ const LONGEST_MS = 30_000;
 const REST_FROM = 3;
 
 export class Job {
-  declare readonly warm?: boolean;
+  readonly warm?: boolean;
   /** While the function runs or has returned, until its signal aborts. */
-  declare term?: Term;
+  term?: Term;
   /** Warm code hasn't called ready() yet. */
-  declare prepares?: boolean;
+  prepares?: boolean;
   /** It doesn't count as work. */
   rests = false;
-  declare done?: Promise<unknown>;
+  done?: Promise<unknown>;
   readonly #lead: Lead;
   readonly #run: Run;
   #abort?: AbortController;

@@ -10,9 +10,10 @@
  * User code runs when a job starts or stops. It may call any function of Baton
  * there, so check the state again after these calls. */
 import { clock } from "../tab/clock.js";
-import { fromUtf8, toUtf8 } from "../wire/codec.js";
+import { parseJson, toUtf8 } from "../bytes.js";
+import type { Ask } from "../host/protocol.js";
 import { Job, type Run } from "./job.js";
-import { failure } from "../tab/requests.js";
+import { failure } from "../errors.js";
 import type { BatonError, LeadOptions, Scope } from "../types.js";
 import {
   INVALID,
@@ -20,7 +21,6 @@ import {
   type Grant,
   type Offer,
   type Revoke,
-  type TabFrame,
 } from "../wire/wire.js";
 
 type Granted = Pick<Grant, "epoch" | "state" | "idle">;
@@ -35,7 +35,7 @@ export interface Owner {
   readonly late: boolean;
   /** With the option `encrypt`, a goodbye needs term.state in advance. */
   readonly cipher?: { prepare(): void };
-  ask(frame: TabFrame): Promise<unknown>;
+  ask(frame: Ask): Promise<unknown>;
   /** Calls user code only after the caller has finished. */
   changed(why: string): void;
   /** The tab may hold something else now, so its report may change. */
@@ -84,16 +84,6 @@ export function pack(
   return new Uint8Array();
 }
 
-export function parse(data: Uint8Array | string): unknown {
-  try {
-    return JSON.parse(
-      typeof data == "string" ? data : fromUtf8(data),
-    ) as unknown;
-  } catch {
-    return undefined;
-  }
-}
-
 export class Lead {
   leads = false;
   epoch = 0;
@@ -105,8 +95,8 @@ export class Lead {
   held = 0;
   /** The functions of a term share this; each term has a new one. */
   shared: { state?: unknown } = {};
-  declare readonly scope: Scope;
-  declare readonly owner: Owner;
+  readonly scope: Scope;
+  readonly owner: Owner;
   readonly #level: number;
   readonly #above?: Lead;
   readonly #jobs = new Set<Job>();
@@ -146,7 +136,7 @@ export class Lead {
   }
 
   /** It has no work, but a state to pass on, which an idle tab can't. */
-  get lingers(): boolean {
+  get hasOnlyState(): boolean {
     return !this.hasWork && this.holds && this.state !== undefined;
   }
 
@@ -173,8 +163,8 @@ export class Lead {
    * the relay `knows` that word, the cluster may then take the baton at any
    * time, so only a later grant counts.
    */
-  tellIdle(knows: boolean): boolean {
-    const idle = !this.hasWork && !this.lingers;
+  reportIdle(knows: boolean): boolean {
+    const idle = !this.hasWork && !this.hasOnlyState;
     this.#idle = idle && knows;
     if (this.#idle) {
       this.hold();
@@ -198,7 +188,7 @@ export class Lead {
     if (offer && ![...this.#jobs].some((job) => job.prepares)) {
       this.#offer = 0;
       const ready = { level: this.#level, offer, accept: this.owner.hasWork };
-      this.quietly(this.owner.ask({ ready }));
+      this.ignoreHarmless(this.owner.ask({ ready }));
     }
   }
 
@@ -238,7 +228,9 @@ export class Lead {
       state:
         epoch == this.epoch
           ? this.state
-          : (parse(state) as Record<Scope, unknown> | undefined)?.[this.scope],
+          : (parseJson(state) as Record<Scope, unknown> | undefined)?.[
+              this.scope
+            ],
     };
     this.leads = true;
     this.epoch = epoch;
@@ -286,7 +278,7 @@ export class Lead {
         new Promise((done) => setTimeout(done, deadline_ms * 0.8)),
       ]);
       const yielded = { level: this.#level, epoch, state: this.#packed(above) };
-      this.quietly(this.#give(epoch, { yielded }));
+      this.ignoreHarmless(this.#give(epoch, { yielded }));
     } else {
       // The tab may keep the user; if not, the relay revokes that, too.
       this.drop(reason);
@@ -313,7 +305,7 @@ export class Lead {
    * Ignores errors that don't matter to the user: the term is over already, or
    * there's no successor. Reports a state that the cluster refused.
    */
-  quietly(asked: Promise<unknown>): void {
+  ignoreHarmless(asked: Promise<unknown>): void {
     asked.catch((error: BatonError) => {
       if (/INVALID|LIMIT/.test(error.status)) {
         this.owner.failed(error);
@@ -329,7 +321,7 @@ export class Lead {
     return above;
   }
 
-  async #give(epoch: number, frame: TabFrame): Promise<void> {
+  async #give(epoch: number, frame: Ask): Promise<void> {
     this.#stopped(epoch);
     try {
       await this.owner.ask(frame);

@@ -1,13 +1,16 @@
-/* A device's own election while no relay is reachable; loaded by lead() with
+/* A device's own election while no relay is reachable, for lead() with
  * `local`. The tab that holds a Web Lock leads. A tab that leads by the
  * cluster's election holds the same lock, so the two kinds of term don't
  * overlap. */
 import type { Run } from "./job.js";
 import { Lead, type Owner } from "./lead.js";
-import type { Core } from "../tab/part.js";
+import type { Core } from "../tab/core.js";
 import type { LeadOptions, Term } from "../types.js";
-import { digest, recall } from "../storage/users.js";
-import { DEVICE, INVALID, UNSUPPORTED } from "../wire/wire.js";
+import { digest } from "../bytes.js";
+import { failure } from "../errors.js";
+import { readHint, writeHint } from "../storage/local.js";
+import { releasedPrefix } from "../storage/released.js";
+import { LEVEL_DEVICE, INVALID, UNSUPPORTED } from "../wire/wire.js";
 
 /** Lower than any epoch of the cluster, and not that of warm code. */
 const LOCAL_EPOCH = -1;
@@ -27,16 +30,16 @@ interface Hold {
  * older libraries, whose pages may still be open.
  */
 function lockOf(core: Core): string {
-  const { tools, home } = core;
-  const name = `${home}/local`;
-  const subject = core.subject || recall(core)?.subject;
+  const { store, claims } = core;
+  const name = `${releasedPrefix(store.location)}/local`;
+  const subject = core.subject || store.loginsFor(claims)[0]?.subject;
   if (!subject) {
     return name;
   }
   const own = digest(subject);
-  const [first] = tools.kept<string[]>(name) ?? [];
+  const [first] = readHint<string[]>(name) ?? [];
   if (!first) {
-    tools.keep(name, [own]);
+    writeHint(name, [own]);
   }
   return (first ?? own) == own ? name : `${name}/${own}`;
 }
@@ -64,7 +67,7 @@ class Election {
       failed: (error) => core.failed(error),
       leeway: () => 0,
     };
-    this.lead = new Lead("device", DEVICE, owner);
+    this.lead = new Lead("device", LEVEL_DEVICE, owner);
     core.on("status", ({ state }) => {
       if (state == "online" || state == "closed") {
         this.#setOffline(false);
@@ -101,7 +104,11 @@ class Election {
       hold?.end.abort();
     } else if (!this.#local) {
       const hold = (this.#local = this.#hold(false));
-      const grant = { epoch: LOCAL_EPOCH, state: new Uint8Array() };
+      const grant = {
+        epoch: LOCAL_EPOCH,
+        state: new Uint8Array(),
+        idle: false,
+      };
       const current = () => this.#local == hold;
       void hold.got.then(() => current() && lead.grant(grant, Infinity));
       hold.end.signal.addEventListener("abort", () => {
@@ -181,13 +188,12 @@ function guarded(election: Election, run: Run): Run {
   };
 }
 
-export function lead(
+export function leadLocally(
   core: Core,
   scope: string,
   run: Run,
   { warm }: LeadOptions,
 ): () => void {
-  const { failure } = core.tools;
   if (scope != "device") {
     throw failure(INVALID, 'only the scope "device" has a local election');
   }

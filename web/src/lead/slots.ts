@@ -1,12 +1,12 @@
-/* At most N at once; loaded by lead() with `slots`. Each slot is a scope of its
+/* At most N at once, for lead() with `slots`. Each slot is a scope of its
  * own, and the page has a contender for each: a Tab that reaches the host
  * through the page's tab. While one contender leads, the others are closed. */
 import type { Run } from "./job.js";
 import type { Link, Receive } from "../tab/link.js";
-import type { Core } from "../tab/part.js";
-import type { Tab } from "../tab/tab.js";
-import type { LeadOptions, Term } from "../types.js";
-import { INVALID, SLOTS, UNSUPPORTED } from "../wire/wire.js";
+import type { Core } from "../tab/core.js";
+import { failure } from "../errors.js";
+import type { Term } from "../types.js";
+import { INVALID, FEATURE_SLOTS, UNSUPPORTED } from "../wire/wire.js";
 
 /* A relay takes so many contenders on one connection. */
 const SLOTS_MAX = 256;
@@ -14,32 +14,32 @@ const SLOTS_MAX = 256;
  * would cut its pauses short. */
 const FAILED_MS = 30_000;
 
-let guests = 0;
+let contenders = 0;
 
 /** A contender's way to the host. `refused`: the relay knows no slots. */
 function through(core: Core, receive: Receive, refused: () => void): Link {
-  const guest = ++guests;
-  const close = core.on("host", ({ roll, guest: to, inner }) => {
-    const state = to == guest && inner!.frame?.state;
+  const contender = ++contenders;
+  const close = core.on("host", ({ rollCall, contender: to, inner }) => {
+    const state = to == contender && inner!.frame?.state;
     if (state && state.session && !state.slot) {
       refused();
-    } else if (roll) {
-      receive({ roll }); // a new host knows only the page's tab
-    } else if (to == guest && !inner!.roll) {
+    } else if (rollCall) {
+      receive({ rollCall }); // a new host knows only the page's tab
+    } else if (to == contender && !inner!.rollCall) {
       receive(inner!);
     }
   });
-  queueMicrotask(() => receive({ roll: true }));
+  queueMicrotask(() => receive({ rollCall: true }));
   return {
     get transport() {
       return core.transport;
     },
-    post: (inner) => core.post({ guest, inner }),
+    post: (inner) => core.post({ contender, inner }),
     close,
   };
 }
 
-class Pool {
+export class Pool {
   readonly #core: Core;
   readonly #name: string;
   readonly #run: Run;
@@ -49,6 +49,10 @@ class Pool {
   #over = false;
 
   constructor(core: Core, name: string, run: Run, slots: number) {
+    if (!name || !Number.isInteger(slots) || slots < 1 || slots > SLOTS_MAX) {
+      const text = `lead() needs a name and 1 to ${SLOTS_MAX} slots, not "${name}" and ${slots}`;
+      throw failure(INVALID, text);
+    }
     this.#core = core;
     this.#name = name;
     this.#run = run;
@@ -64,7 +68,7 @@ class Pool {
     if (this.#over || this.#holder || !session || status.state == "closed") {
       return;
     }
-    if (!(this.#core.features & SLOTS)) {
+    if (!(this.#core.features & FEATURE_SLOTS)) {
       this.#refuse();
       return;
     }
@@ -76,25 +80,19 @@ class Pool {
   #refuse(): void {
     if (!this.#over) {
       this.end();
-      const { failure } = this.#core.tools;
       this.#core.failed(failure(UNSUPPORTED, "slots need a newer relay"));
     }
   }
 
   #contend(slot: number): Core {
     const core = this.#core;
-    // Not by an import, which would be a copy.
-    const contender = new (core.constructor as typeof Tab)(
+    const contender = core.newTab(
       { ...core.options, queue: "memory", signal: undefined, features: [] },
       {
-        ...core.linkOptions,
-        tab: core.tab,
-        page: core,
         slot: `${this.#name}/${slot}`,
         connect: (_, receive) => through(core, receive, () => this.#refuse()),
       },
     );
-    contender.on("error", (error) => core.failed(error));
     contender.lead("device", (term) => this.#lead(contender, slot, term));
     contender.start().catch((error) => core.failed(error));
     return contender;
@@ -124,7 +122,7 @@ class Pool {
     this.#contenders.forEach((contender, slot, all) => {
       if (contender != except) {
         all[slot] = undefined;
-        void contender?.close();
+        contender?.closeNow();
       }
     });
   }
@@ -139,26 +137,4 @@ class Pool {
     this.#over = true;
     this.leave();
   }
-}
-
-export function lead(
-  core: Core,
-  name: string,
-  run: Run,
-  { slots = 0 }: LeadOptions & { slots?: number },
-): () => void {
-  if (!name || !Number.isInteger(slots) || slots < 1 || slots > SLOTS_MAX) {
-    const text = `lead() needs a name and 1 to ${SLOTS_MAX} slots, not "${name}" and ${slots}`;
-    throw core.tools.failure(INVALID, text);
-  }
-  const pool = new Pool(core, name, run, slots);
-  const offs = [
-    core.on("session", () => pool.fill()),
-    core.on("leave", () => pool.leave()),
-  ];
-  pool.fill();
-  return () => {
-    offs.forEach((off) => off());
-    pool.end();
-  };
 }

@@ -1,9 +1,19 @@
-/* Requests to tabs and to the backend, and their answers; loaded at the first
- * one. Each is a direct message, sent at most once. */
+/* Requests to tabs and to the backend, and their answers. Each is a direct
+ * message, sent at most once. */
+import { fromUtf8, randomBytes } from "../bytes.js";
+import { failure } from "../errors.js";
+import { TIMER_MAX_MS } from "../host/limits.js";
+import type { Envelope, Received } from "../host/protocol.js";
 import { backendAnswer, backendError } from "./backend.js";
 import { UNREAD, unreadable } from "../crypt/unreadable.js";
-import { checkTarget, kindOf, letter, messageOf, senderOf } from "./mail.js";
-import type { Core } from "../tab/part.js";
+import {
+  checkTarget,
+  kindOf,
+  envelopeOf,
+  messageOf,
+  senderOf,
+} from "./envelope.js";
+import type { Core } from "../tab/core.js";
 import type {
   Handler,
   Message,
@@ -12,139 +22,80 @@ import type {
   Target,
 } from "../types.js";
 import {
-  AWAY,
+  NOT_SENT,
   INVALID,
   LOST,
-  NO_HANDLER,
+  FAILURE_NO_HANDLER,
   NOT_FOUND,
-  REQUESTS,
-  THREW,
-  TO_TAB,
+  FEATURE_REQUESTS,
+  FAILURE_ERROR,
+  TARGET_TAB,
   UNAVAILABLE,
   UNKNOWN,
   UNSUPPORTED,
-  type Delivery,
-  type TabSend,
 } from "../wire/wire.js";
 
 const TIMEOUT_MS = 10_000;
-const TIMER_MAX_MS = 2 ** 31 - 1;
 const REASON_MAX = 1000;
 const UNDELIVERED =
   "didn't get the request: it's away or busy, or its library is too old for requests";
 
-interface Calls {
-  /** The newest one answers. */
-  handlers: { handler: Handler }[];
-  /** By the requests' numbers. */
-  waiting: Map<string, (answer: Delivery) => void>;
-}
-
-const all = new WeakMap<Core, Calls>();
-
-function callsOf(core: Core): Calls {
-  const calls = all.get(core) ?? { handlers: [], waiting: new Map() };
-  all.set(core, calls);
-  return calls;
-}
-
 /** A random number of 56 bits, as the varint that goes on the wire. */
 const newNumber = (): Uint8Array =>
-  crypto
-    .getRandomValues(new Uint8Array(8))
-    .map((byte, at) => (at < 7 ? byte | 128 : (byte & 127) | 1));
+  randomBytes(8).map((byte, at) => (at < 7 ? byte | 128 : (byte & 127) | 1));
 
 /** Bytes stay bytes, as far as the receiver can tell: they aren't JSON. */
-function valueOf({ data, kind }: Delivery): unknown {
+function valueOf({ data, kind }: Received): unknown {
   if (kind == "bytes") {
     return data;
   }
   try {
-    return data.length ? JSON.parse(new TextDecoder().decode(data)) : undefined;
+    return data.length ? JSON.parse(fromUtf8(data)) : undefined;
   } catch {
     return data; // from a client in another language
   }
 }
 
-export function respond(core: Core, handler: Handler): () => void {
-  const calls = callsOf(core);
-  const entry = { handler };
-  calls.handlers.push(entry);
-  return () => {
-    calls.handlers = calls.handlers.filter((other) => other != entry);
-  };
-}
-
-/** Takes a request or an answer. */
-export async function take(core: Core, delivery: Delivery): Promise<void> {
-  const { handlers, waiting } = callsOf(core);
-  const { device, tab, request, answers } = delivery;
-  if (answers) {
-    waiting.get(String(answers))?.(delivery);
-    return;
-  }
-  const reply = async (data: unknown, failed?: number, kind = kindOf(data)) => {
-    const send = letter({ device, tab }, data, { keep: false, kind });
-    await core.ask({ send: { ...send, answers: request, failed } });
-  };
-  if (delivery.unreadable) {
-    const what = `a request from ${senderOf(delivery)}`;
-    core.failed(unreadable(what, delivery.unreadable));
-    return reply("", NO_HANDLER, UNREAD).catch(() => {});
-  }
-  const last = handlers.at(-1);
-  try {
-    const message: Message = messageOf(delivery);
-    await (last
-      ? reply(await last.handler(valueOf(delivery), message))
-      : reply("", NO_HANDLER));
-  } catch (error) {
-    // The asking tab reports it, or its timeout does.
-    await reply(String(error).slice(0, REASON_MAX), THREW).catch(() => {});
-  }
-}
-
-function failure(
-  core: Core,
+function requestError(
   status: number,
   text: string,
   maybeDone = status == UNKNOWN,
 ): RequestError {
-  return Object.assign(core.tools.failure(status, text), { maybeDone });
+  return Object.assign(failure(status, text), { maybeDone });
 }
 
-function errorOf(core: Core, answer: Delivery): RequestError {
+function errorOf(answer: Received): RequestError {
   const who = `${answer.device}/${answer.tab}`;
   if (answer.unreadable) {
     const error = unreadable(`the answer of ${who}`, answer.unreadable);
     return Object.assign(error, { maybeDone: true });
   }
-  if (answer.failed == NO_HANDLER && answer.kind == UNREAD) {
+  if (answer.failed == FAILURE_NO_HANDLER && answer.kind == UNREAD) {
     const error = unreadable("the request", `${who} can't decrypt it`);
     return Object.assign(error, { maybeDone: false });
   }
-  if (answer.failed == THREW) {
+  if (answer.failed == FAILURE_ERROR) {
     const text = `the handler of ${who} failed: ${String(valueOf(answer))}`;
-    return Object.assign(failure(core, UNKNOWN, text), { status: "FAILED" });
+    return Object.assign(requestError(UNKNOWN, text), { status: "FAILED" });
   }
-  return answer.failed == NO_HANDLER
-    ? failure(core, UNSUPPORTED, `${who} takes no requests: call respond()`)
-    : failure(core, UNAVAILABLE, `${who} ${UNDELIVERED}`);
+  return answer.failed == FAILURE_NO_HANDLER
+    ? requestError(UNSUPPORTED, `${who} takes no requests: call respond()`)
+    : requestError(UNAVAILABLE, `${who} ${UNDELIVERED}`);
 }
 
 /**
  * A request has one receiver: for a device, that's its leader tab. If it has
  * none, `otherwise` lets the relay choose a tab. An older relay refuses that.
  */
-function lettersOf(
+function envelopesOf(
   core: Core,
   to: Target,
   data: unknown,
   options: RequestOptions,
-): { send: TabSend; otherwise?: TabSend } {
+): { send: Envelope; otherwise?: Envelope } {
   checkTarget(to);
   if (to == "all") {
-    throw core.tools.failure(INVALID, 'a request has one receiver, not "all"');
+    throw failure(INVALID, 'a request has one receiver, not "all"');
   }
   const named = to == "device" ? {} : to;
   const one: Target =
@@ -155,85 +106,152 @@ function lettersOf(
           role: named.role ?? "leader",
         };
   const kind = to == "backend" ? options.kind : kindOf(data);
-  const plain = letter(one, data, { ...options, keep: false, kind });
+  const plain = envelopeOf(one, data, { ...options, keep: false, kind });
   const send = { ...plain, request: newNumber() };
   return typeof named == "string" || named.tab || named.role
     ? { send }
-    : { send, otherwise: { ...send, target: TO_TAB, name: "" } };
+    : { send, otherwise: { ...send, target: TARGET_TAB, name: "" } };
 }
 
-export function request(
-  core: Core,
-  to: Target,
-  data: unknown,
-  options: RequestOptions = {},
-): Promise<unknown> {
-  const { timeout = TIMEOUT_MS, signal } = options;
-  const { waiting } = callsOf(core);
-  const ends: (() => void)[] = [];
-  return new Promise((resolve, reject) => {
-    const { send, otherwise } = lettersOf(core, to, data, options);
-    let left = false; // it may have reached the relay
-    let over = false;
-    const giveUp = (why: string) => {
-      over = true;
-      reject(
-        left
-          ? failure(core, UNKNOWN, `${why}: the request may have been done`)
-          : failure(core, UNAVAILABLE, `${why}: the request wasn't sent`),
-      );
+/** A request of this tab that has no answer yet. */
+interface Pending {
+  /** Sends it, unless it may have left already. */
+  attempt(): Promise<void>;
+  settle(answer: Received): void;
+}
+
+export class Calls {
+  readonly #core: Core;
+  /** The newest one answers. */
+  #handlers: { handler: Handler }[] = [];
+  /** By the requests' numbers. */
+  readonly #pending = new Map<string, Pending>();
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
+
+  respond(handler: Handler): () => void {
+    const entry = { handler };
+    this.#handlers.push(entry);
+    return () => {
+      this.#handlers = this.#handlers.filter((other) => other != entry);
     };
-    const attempt = async () => {
-      if (left || over) {
-        return;
-      }
-      if (core.session && !(core.features & REQUESTS)) {
-        reject(failure(core, UNSUPPORTED, "requests need a newer relay"));
-        return;
-      }
-      left = true;
-      let answer = await core.once({ send });
-      if (answer.status == NOT_FOUND && otherwise && !over) {
-        answer = await core.once({ send: otherwise });
-      }
-      const { status = 0, message = "" } = answer;
-      left = status != AWAY;
-      if (to == "backend" && status == LOST) {
-        giveUp("the connection was lost");
-      } else if (to == "backend" && !status) {
-        resolve(backendAnswer(core, answer));
-      } else if (to == "backend" && left) {
-        reject(backendError(core, answer));
-      } else if (status && left && status != LOST) {
-        // After LOST, a tab's answer may still come on the next connection.
-        reject(failure(core, status, message, false));
-      }
-    };
-    const timer = setTimeout(
-      () => giveUp(`no answer within ${timeout} ms`),
-      Math.min(timeout, TIMER_MAX_MS),
-    );
-    waiting.set(String(send.request), (answer) =>
-      answer.failed || answer.unreadable
-        ? reject(errorOf(core, answer))
-        : resolve(valueOf(answer)),
-    );
-    ends.push(
-      () => clearTimeout(timer),
-      () => waiting.delete(String(send.request)),
-      core.on("session", () => void attempt()),
-      onAbort(core.closed, () => giveUp("the client is closed")),
-      onAbort(signal, () => giveUp("aborted")),
-    );
-    // Without a session, the answer couldn't find this tab.
-    if (core.session) {
-      void attempt();
+  }
+
+  /** Takes a request or an answer. */
+  async receive(delivery: Received): Promise<void> {
+    const core = this.#core;
+    const { device, tab, request, answers } = delivery;
+    if (answers) {
+      this.#pending.get(String(answers))?.settle(delivery);
+      return;
     }
-  })
-    .catch((error: Error) => {
-      throw Object.assign(error, { maybeDone: false }, { ...error });
+    const reply = async (
+      data: unknown,
+      failed?: number,
+      kind = kindOf(data),
+    ) => {
+      const send = envelopeOf({ device, tab }, data, { keep: false, kind });
+      await core.ask({ send: { ...send, answers: request, failed } });
+    };
+    if (delivery.unreadable) {
+      const what = `a request from ${senderOf(delivery)}`;
+      core.failed(unreadable(what, delivery.unreadable));
+      return reply("", FAILURE_NO_HANDLER, UNREAD).catch(() => {});
+    }
+    const last = this.#handlers.at(-1);
+    try {
+      const message: Message = messageOf(delivery);
+      await (last
+        ? reply(await last.handler(valueOf(delivery), message))
+        : reply("", FAILURE_NO_HANDLER));
+    } catch (error) {
+      // The asking tab reports it, or its timeout does.
+      await reply(String(error).slice(0, REASON_MAX), FAILURE_ERROR).catch(
+        () => {},
+      );
+    }
+  }
+
+  /** The tab has a new session. */
+  resume(): void {
+    this.#pending.forEach((request) => void request.attempt());
+  }
+
+  request(
+    to: Target,
+    data: unknown,
+    options: RequestOptions = {},
+  ): Promise<unknown> {
+    const { timeout = TIMEOUT_MS, signal } = options;
+    const core = this.#core;
+    const ends: (() => void)[] = [];
+    return new Promise((resolve, reject) => {
+      const { send, otherwise } = envelopesOf(core, to, data, options);
+      let left = false; // it may have reached the relay
+      let over = false;
+      const giveUp = (why: string) => {
+        over = true;
+        reject(
+          left
+            ? requestError(UNKNOWN, `${why}: the request may have been done`)
+            : requestError(UNAVAILABLE, `${why}: the request wasn't sent`),
+        );
+      };
+      const attempt = async () => {
+        if (left || over) {
+          return;
+        }
+        if (core.session && !(core.features & FEATURE_REQUESTS)) {
+          reject(requestError(UNSUPPORTED, "requests need a newer relay"));
+          return;
+        }
+        left = true;
+        let answer = await core.attempt({ send });
+        if (answer.status == NOT_FOUND && otherwise && !over) {
+          answer = await core.attempt({ send: otherwise });
+        }
+        const { status = 0, message = "" } = answer;
+        left = status != NOT_SENT;
+        if (to == "backend" && status == LOST) {
+          giveUp("the connection was lost");
+        } else if (to == "backend" && !status) {
+          resolve(backendAnswer(answer));
+        } else if (to == "backend" && left) {
+          reject(backendError(answer));
+        } else if (status && left && status != LOST) {
+          // After LOST, a tab's answer may still come on the next connection.
+          reject(requestError(status, message, false));
+        }
+      };
+      const timer = setTimeout(
+        () => giveUp(`no answer within ${timeout} ms`),
+        Math.min(timeout, TIMER_MAX_MS),
+      );
+      this.#pending.set(String(send.request), {
+        attempt,
+        settle: (answer) =>
+          answer.failed || answer.unreadable
+            ? reject(errorOf(answer))
+            : resolve(valueOf(answer)),
+      });
+      ends.push(
+        () => clearTimeout(timer),
+        () => this.#pending.delete(String(send.request)),
+        onAbort(core.closed, () => giveUp("the client is closed")),
+        onAbort(signal, () => giveUp("aborted")),
+      );
+      // Without a session, the answer couldn't find this tab.
+      if (core.session) {
+        void attempt();
+      }
     })
-    .finally(() => ends.forEach((end) => end()));
+      .catch((error: Error) => {
+        throw Object.assign(error, { maybeDone: false }, { ...error });
+      })
+      .finally(() => ends.forEach((end) => end()));
+  }
 }
 
 /* Requests share one listener for each signal, because Node.js warns of a leak

@@ -16,27 +16,27 @@ import type {
  * client stays that long, and with it the tab's session. */
 export const LINGER_MS = 500;
 /* enum CloseCode */
-const TOKEN_REFUSED = 4101;
+const CLOSE_TOKEN = 4101;
 const FORBIDDEN = 4201;
 const TOO_LARGE = 4204;
 
 /** A hook, for as long as its key and its token's user stay the same. */
-export interface Seat {
+export interface Mount {
   options: Options;
   client?: Client;
 }
 
 interface Hook {
   /** Shows the result of the client's newest connect(). */
-  seated: (client: Client) => void;
+  onClient: (client: Client) => void;
   /** Makes it choose a client again. */
   again: () => void;
 }
 
 const clients = new Map<string, Client>();
 
-/** For each write that waits for a client: the seats that were left since. */
-const waits = new Set<Set<Pick<Seat, "client">>>();
+/** For each write that waits for a client: the mounts that were left since. */
+const waits = new Set<Set<Pick<Mount, "client">>>();
 
 const tokenOf = async (
   { token = "" }: Options,
@@ -47,7 +47,7 @@ export class Client {
   connected: Promise<Baton>;
   baton?: Baton;
   /** The mounted hooks. */
-  readonly seats = new Map<Seat, Hook>();
+  readonly mounts = new Map<Mount, Hook>();
   /** Set while the relay refuses its tokens. */
   retry?: Retry;
   /** Of its first token; "": it has had none. */
@@ -57,7 +57,7 @@ export class Client {
   /** With that option, `token` can be called only once the library has. */
   deviceKey?: DeviceKey;
   readonly #key: string;
-  readonly #first: Seat;
+  readonly #first: Mount;
   #changed = false; // the last token had other claims
   #last = ""; // token
   #state: Status["state"] = "closed";
@@ -65,7 +65,7 @@ export class Client {
   #holds = 0;
   #timer?: ReturnType<typeof setTimeout>;
 
-  constructor(key: string, first: Seat) {
+  constructor(key: string, first: Mount) {
     const { token } = first.options;
     this.#key = key;
     this.#first = first;
@@ -100,7 +100,7 @@ export class Client {
       ({ code, status }: BatonError) => {
         // Another token may have the permissions, or be short enough.
         const forToken =
-          code == TOKEN_REFUSED ||
+          code == CLOSE_TOKEN ||
           code == TOO_LARGE ||
           (!code && status == "NOT_ALLOWED") ||
           (code == FORBIDDEN && !this.#changed);
@@ -112,8 +112,8 @@ export class Client {
 
   /** Of the hook that gives the tokens. */
   get #options(): Options {
-    const seats = [...this.seats.keys()];
-    return (seats.find((one) => one.options.token) ?? this.#first).options;
+    const mounts = [...this.mounts.keys()];
+    return (mounts.find((one) => one.options.token) ?? this.#first).options;
   }
 
   #token(options: Options): Promise<string> {
@@ -133,7 +133,7 @@ export class Client {
     if (state == "online") {
       accepted();
       this.#endRetry();
-    } else if (code == TOKEN_REFUSED) {
+    } else if (code == CLOSE_TOKEN) {
       this.#awaitToken();
     } else if (state == "closed" && (code == FORBIDDEN || !code)) {
       // Without a code, the user has signed out.
@@ -177,7 +177,7 @@ export class Client {
   #attempt(token: string): void {
     this.#last = token;
     if (this.baton) {
-      (this.baton as unknown as Session).tryToken();
+      (this.baton as unknown as Session).wakeNow();
     } else if (this.claims && claimsOf(token) != this.claims) {
       // Writes that wait for this client mustn't go to another user.
       this.#forget();
@@ -191,7 +191,7 @@ export class Client {
   reconnect(token?: string): void {
     this.#endRetry();
     this.connected = this.#connect(token);
-    this.seats.forEach((hook) => hook.seated(this));
+    this.mounts.forEach((hook) => hook.onClient(this));
   }
 
   /** After another user's token, the hooks go on with a client for that user. */
@@ -210,9 +210,9 @@ export class Client {
     }
   }
 
-  dismiss(chosen: (seat: Seat) => boolean): void {
-    for (const [seat, { again }] of this.seats) {
-      if (chosen(seat)) {
+  dismiss(chosen: (mount: Mount) => boolean): void {
+    for (const [mount, { again }] of this.mounts) {
+      if (chosen(mount)) {
         waits.forEach((left) => left.add({ client: this }));
         again();
       }
@@ -234,18 +234,18 @@ export class Client {
   }
 }
 
-/** False if the seat's token is another user's. May take a call of `token`. */
-function suits(client: Client, seat: Seat): boolean | Promise<boolean> {
-  const { token } = seat.options;
+/** False if the mount's token is another user's. May take a call of `token`. */
+function suits(client: Client, mount: Mount): boolean | Promise<boolean> {
+  const { token } = mount.options;
   const agree = (own: string) => !own || own == (client.claims || own);
-  if (!token || seat.client == client || !(client.claims || client.asking)) {
+  if (!token || mount.client == client || !(client.claims || client.asking)) {
     return true;
   }
   if (typeof token == "string" && client.claims) {
     return agree(claimsOf(token));
   }
-  const ask = () => tokenOf(seat.options, client.deviceKey);
-  const asked = seat.options.deviceKey
+  const ask = () => tokenOf(mount.options, client.deviceKey);
+  const asked = mount.options.deviceKey
     ? Promise.resolve(client.asking).then(ask)
     : ask();
   return Promise.all([asked, client.asking]).then(
@@ -255,13 +255,13 @@ function suits(client: Client, seat: Seat): boolean | Promise<boolean> {
 }
 
 /**
- * Calls `seated` with the hook's client, and `again` if the hook needs another
+ * Calls `onClient` with the hook's client, and `again` if the hook needs another
  * one. Returns a function that ends its use.
  */
 export function share(
   key: string,
-  seat: Seat,
-  seated: (client: Client) => void,
+  mount: Mount,
+  onClient: (client: Client) => void,
   again: () => void,
 ): () => void {
   let mounted = true;
@@ -270,12 +270,12 @@ export function share(
     const last = release;
     release = client.hold();
     last?.();
-    seat.client = client;
-    client.seats.set(seat, { seated, again });
+    mount.client = client;
+    client.mounts.set(mount, { onClient, again });
     if (client.retry && !client.baton) {
       client.reconnect();
     } else {
-      seated(client);
+      onClient(client);
       client.retry?.look();
     }
   };
@@ -287,14 +287,14 @@ export function share(
       } else if (suitable) {
         sit(known!);
       } else {
-        const client = new Client(key, seat);
+        const client = new Client(key, mount);
         clients.set(key, client);
         sit(client);
         // Hooks without a token follow the newest user.
         known?.dismiss(({ options }) => !options.token);
       }
     };
-    const suitable = !!known && suits(known, seat);
+    const suitable = !!known && suits(known, mount);
     if (typeof suitable == "boolean") {
       decide(suitable);
     } else {
@@ -303,12 +303,12 @@ export function share(
       void suitable.then((answer) => mounted && decide(answer));
     }
   };
-  waits.forEach((left) => left.delete(seat));
+  waits.forEach((left) => left.delete(mount));
   choose();
   return () => {
     mounted = false;
-    waits.forEach((left) => left.add(seat));
-    seat.client?.seats.delete(seat);
+    waits.forEach((left) => left.add(mount));
+    mount.client?.mounts.delete(mount);
     release?.();
   };
 }
@@ -319,7 +319,7 @@ export function share(
  * ends the wait, and says whether the write may go to that client.
  */
 export function beginWait(): (baton: Baton) => boolean {
-  const left = new Set<Pick<Seat, "client">>();
+  const left = new Set<Pick<Mount, "client">>();
   waits.add(left);
   return (baton) => {
     waits.delete(left);

@@ -1,32 +1,33 @@
 /* The host's end of rooms: a Host for each room that a tab of the device is in.
  * Its socket ends with the device's connection, so it reconnects as any host
  * does. It leaves the room with its last tab. */
-import type { Connection } from "../host/connection.js";
-import type { Host } from "../host/host.js";
-import type { Rooms } from "../host/scout.js";
-import type { HostPort, HostTab, Member, ToHost, ToTab } from "../host/talk.js";
-import { CLOSE_FINAL, ROOMS, type RelayFrame } from "../wire/wire.js";
+import { Host } from "../host/host.js";
+import type {
+  HostPort,
+  HostTab,
+  Member,
+  ToHost,
+  ToTab,
+} from "../host/protocol.js";
+import {
+  CLOSE_FINAL,
+  CLOSE_FORBIDDEN,
+  FEATURE_ROOMS,
+  type RoomFrame,
+  type RelayFrame,
+} from "../wire/wire.js";
 import { unnamedDevice } from "./names.js";
-import { RoomSocket } from "./socket.js";
-import { unwrap, WRAP_BYTES } from "./wire.js";
+import { RoomSocket, WRAP_BYTES } from "./socket.js";
 
 export const TOO_OLD = "this relay has no rooms: upgrade baton-relay";
 export const OTHER_USER = "the token is for another user";
 const MOVES = "the device changes its connection";
 
-/** The device's host, with what its memberships need. */
-export interface Outer {
-  host: Host;
-  tabs: Map<number, HostTab>;
-  connection: Connection;
-  shared: boolean;
-  over: AbortSignal;
-}
-
 /** A tab in a room, and the tab of its page. */
-interface Seat {
+interface MemberTab {
   tab: HostTab;
   page: HostTab;
+  canRefresh: boolean;
 }
 
 /** Sockets' numbers rise, also over all connections of a host. */
@@ -34,16 +35,16 @@ let sockets = 0;
 
 class Membership {
   socket?: RoomSocket;
-  readonly #outer: Outer;
+  readonly #outer: Host;
   readonly #user: string;
   readonly #host: Host;
-  readonly #seats = new Map<string, Seat>();
+  readonly #members = new Map<string, MemberTab>();
   readonly #ended: () => void;
   #admitted = false;
   /** Its host has given up, because the device's host has. */
   #suspended = false;
 
-  constructor(outer: Outer, { name, user }: Member, ended: () => void) {
+  constructor(outer: Host, { name, user }: Member, ended: () => void) {
     this.#outer = outer;
     this.#user = user;
     this.#ended = ended;
@@ -51,7 +52,7 @@ class Membership {
   }
 
   #makeHost(name: string): Host {
-    const { host, connection, shared } = this.#outer;
+    const { device: ownName, connection, shared } = this.#outer;
     const dialled = (socket: RoomSocket) => this.#dialled(socket);
     const left = (tab: HostTab) => this.#left(tab);
     class Socket extends RoomSocket {
@@ -60,23 +61,19 @@ class Membership {
         dialled(this);
       }
     }
-    // Not by an import, which would be a copy.
-    class RoomHost extends (host.constructor as typeof Host) {
+    class RoomHost extends Host {
       /** The relay makes the name in the room from the device's own. */
-      override greet(token: string, group: string): void {
-        const { device } = this;
-        this.device = host.device;
-        super.greet(token, group);
-        this.device = device;
+      override sendHello(token: string, group: string): void {
+        super.sendHello(token, group, ownName);
       }
 
-      override receive(frame: RelayFrame, raw: Uint8Array): void {
+      override receive(frame: RelayFrame): void {
         const { welcome } = frame;
         if (welcome) {
           this.device = welcome.device;
           welcome.frame_bytes &&= welcome.frame_bytes - WRAP_BYTES;
         }
-        super.receive(frame, raw);
+        super.receive(frame);
       }
 
       override leave(...given: Parameters<Host["leave"]>): boolean {
@@ -91,13 +88,14 @@ class Membership {
 
   // --- tabs ---
 
-  hear(page: HostTab, member: number, data: ToHost): boolean | void {
+  fromTab(page: HostTab, from: Member, data: ToHost): boolean | void {
+    const { number: member, canRefresh } = from;
     const key = `${page.number}/${member}`;
-    if (!this.#seats.has(key)) {
+    if (!this.#members.has(key)) {
       const port: HostPort = {
         onmessage: null,
         postMessage: (message) => {
-          if (message.needs_token) {
+          if (message.needsToken) {
             // The token of the device's connection counts for its rooms.
             port.onmessage!({ data: { token: "" } });
           } else {
@@ -107,19 +105,19 @@ class Membership {
           }
         },
       };
-      this.#seats.set(key, { tab: this.#host.add(port), page });
+      this.#members.set(key, { tab: this.#host.add(port), page, canRefresh });
     }
-    return this.#seats.get(key)!.tab.port.onmessage!({ data });
+    return this.#members.get(key)!.tab.port.onmessage!({ data });
   }
 
   /** Puts in what only the device's connection knows. */
   #translate(message: ToTab): ToTab {
     const { status, alone } = message;
-    const { ticket, status: own } = this.#outer.connection;
+    const { credentials, status: own } = this.#outer.connection;
     this.#admitted ||= status?.state == "online";
     return {
       ...message,
-      alone: alone && ticket,
+      alone: alone && credentials,
       status:
         status?.state == "closed" && this.#suspended
           ? { ...status, code: own.code }
@@ -128,9 +126,9 @@ class Membership {
   }
 
   #left(tab: HostTab): void {
-    this.#seats.forEach((seat, key) => {
-      if (seat.tab == tab) {
-        this.#seats.delete(key);
+    this.#members.forEach((member, key) => {
+      if (member.tab == tab) {
+        this.#members.delete(key);
       }
     });
     if (this.#host.isOver) {
@@ -138,9 +136,9 @@ class Membership {
     }
   }
 
-  /** A tab with a lock is the ghosts' job: its goodbye may still arrive. */
+  /** A tab with a lock is left to host/dead-tabs.ts: its goodbye may still arrive. */
   dropOrphans(): void {
-    for (const { tab, page } of [...this.#seats.values()]) {
+    for (const { tab, page } of [...this.#members.values()]) {
       if (!tab.lock && !this.#outer.tabs.has(page.number)) {
         this.#host.leave(tab, tab.deposit);
       }
@@ -162,18 +160,18 @@ class Membership {
   /** Opens or refuses a socket that waits, unless the device is connecting. */
   #answer(): void {
     const { socket } = this;
-    const { status, greeted, welcome } = this.#outer.connection;
+    const { status, state, welcome } = this.#outer.connection;
     if (!socket || socket.number || socket.isOver) {
       return;
     }
     this.#suspended = status.state == "closed";
     if (this.#suspended || status.state == "offline") {
       socket.end(this.#suspended ? CLOSE_FINAL : 0, status.reason);
-    } else if (status.state != "online" || !greeted) {
+    } else if (state != "online") {
       return;
     } else if (status.user != this.#user) {
       socket.end(CLOSE_FINAL, OTHER_USER);
-    } else if ((welcome!.features ?? 0) & ROOMS) {
+    } else if ((welcome!.features ?? 0) & FEATURE_ROOMS) {
       socket.open(++sockets);
     } else {
       // During an upgrade, the next relay may have rooms again.
@@ -181,9 +179,31 @@ class Membership {
     }
   }
 
+  /** The user may have got the right since the last token, so it asks for one. */
+  async receive(frame: RoomFrame): Promise<void> {
+    const socket = this.socket!;
+    const asker =
+      frame.closed == CLOSE_FORBIDDEN &&
+      !this.#admitted &&
+      [...this.#members.values()].find(({ canRefresh }) => canRefresh);
+    if (asker) {
+      this.#members.forEach((one) => (one.canRefresh = false));
+      this.#outer.tokenSource = asker.page;
+      const isNew = await this.#outer.connection.renewal.refresh();
+      if (socket.isOver) {
+        return;
+      }
+      if (isNew) {
+        socket.retry(++sockets);
+        return;
+      }
+    }
+    socket.take(frame);
+  }
+
   /** The device's connection has ended. */
-  sever(reason: string): void {
-    if (!this.#seats.size) {
+  disconnect(reason: string): void {
+    if (!this.#members.size) {
       this.stop(); // its tabs are frozen, and make a new one
     } else if (this.socket?.number) {
       this.socket.end(0, reason);
@@ -193,34 +213,41 @@ class Membership {
   /** The device's status has changed. */
   follow(): void {
     const { state } = this.#outer.connection.status;
-    const [seat] = this.#seats.values();
+    const [member] = this.#members.values();
     if (this.#suspended) {
       if (state == "online") {
         this.#suspended = false;
-        this.#host.tell({ roll: true });
+        this.#host.postToAll({ rollCall: true });
       }
     } else if (!this.socket?.isOver) {
       this.#answer();
     } else if (state == "online" || state == "closed") {
-      seat?.tab.port.onmessage!({ data: { wake: true } }); // ends its pause
+      member?.tab.port.onmessage!({ data: { wake: true } }); // ends its pause
     }
   }
 }
 
-export class Memberships implements Rooms {
-  readonly #outer: Outer;
+export class Memberships {
+  readonly #outer: Host;
   /** By user and room. */
   readonly #all = new Map<string, Membership>();
 
-  constructor(outer: Outer) {
+  constructor(outer: Host) {
     this.#outer = outer;
-    outer.over.addEventListener("abort", () =>
-      this.#all.forEach((one) => one.stop()),
-    );
   }
 
-  hear(page: HostTab, { member, inner }: ToHost): boolean | void {
-    const { user, name, number } = member!;
+  stop(): void {
+    this.#all.forEach((one) => one.stop());
+  }
+
+  /** A page has left the device's host. */
+  dropOrphans(): void {
+    this.#all.forEach((one) => one.dropOrphans());
+  }
+
+  /** Returns true for a goodbye that couldn't be sent. */
+  fromTab(page: HostTab, { member, inner }: ToHost): boolean | void {
+    const { user, name } = member!;
     const key = `${user}/${name}`;
     // The lock of a closed page may overtake the goodbyes of its tabs in rooms.
     if (
@@ -233,28 +260,27 @@ export class Memberships implements Rooms {
       const ended = () => void this.#all.delete(key);
       this.#all.set(key, new Membership(this.#outer, member!, ended));
     }
-    return this.#all.get(key)!.hear(page, number, inner!);
+    return this.#all.get(key)!.fromTab(page, member!, inner!);
   }
 
-  receive({ raw, roll, status, kin, frame }: ToTab): boolean {
-    const all = this.#all;
-    const down = raw && unwrap(raw);
-    if (down) {
-      // After a leave, frames for its number may still be under way.
-      all.forEach(
-        ({ socket }) => socket?.number == down.number && socket.take(down),
-      );
+  receive(frame: RoomFrame): void {
+    // After a leave, frames for its number may still be under way.
+    for (const one of this.#all.values()) {
+      if (one.socket?.number == frame.number) {
+        void one.receive(frame);
+      }
     }
-    if (roll || (status && status.state != "online")) {
-      all.forEach((one) => one.sever(status?.reason || MOVES));
+  }
+
+  /** Sees each message that the device's host posts to all its tabs. */
+  follow({ rollCall, status }: ToTab): void {
+    const all = this.#all;
+    if (rollCall || (status && status.state != "online")) {
+      all.forEach((one) => one.disconnect(status?.reason || MOVES));
     }
     if (status) {
       // Later, so that each page has its own status before that of its rooms.
       queueMicrotask(() => all.forEach((one) => one.follow()));
     }
-    if (kin && !frame) {
-      all.forEach((one) => one.dropOrphans());
-    }
-    return !!down;
   }
 }

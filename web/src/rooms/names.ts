@@ -18,7 +18,7 @@ export const unnamedDevice = (user: string): string =>
   `${bareUser(user)}@${"0".repeat(DIGITS)}`;
 
 /**
- * Gives a room a home of its own for each user, so that a browser's next user
+ * Gives a room a partition of the store for each user, so that a browser's next user
  * neither reads its stored state nor sends its stored writes.
  */
 export const scopeOf = (
@@ -31,8 +31,6 @@ export const scopeOf = (
   scope: JSON.stringify(scope ?? ""),
 });
 
-/** The user of a room's home. Empty for any other home. */
-export function memberOf(home: string): string {
-  const scope = (JSON.parse(home) as unknown[])[2];
-  return (scope as Record<string, string> | null)?.[MEMBER] ?? "";
-}
+/** The user in a result of scopeOf(). Empty for any other scope. */
+export const memberOf = (scope: unknown): string =>
+  (scope as Record<string, string> | null)?.[MEMBER] ?? "";

@@ -1,29 +1,36 @@
-/* A page's rooms, and their tabs' way to the host through the page's own tab. */
+/* baton.join(): a page's rooms.
+ *
+ * A room is a group like a user's, so a second Tab and a second Host serve it,
+ * with all their promises. Their link and their socket pass through the first
+ * pair:
+ *
+ *    page                               host
+ *    Room (room.ts)
+ *      Tab <- link (this file) ->       Host (memberships.ts)
+ *               |                         | socket (socket.ts)
+ *    the page's Tab <-------------->    the device's Host <---> relay */
 import { identityOf } from "../crypt/identity.js";
-import type { ToTab } from "../host/talk.js";
-import { recall } from "../storage/users.js";
+import type { ToTab } from "../host/protocol.js";
+import { errorFrom, failure } from "../errors.js";
 import type { Link } from "../tab/link.js";
-import type { Core } from "../tab/part.js";
-import { CLOSED } from "../tab/requests.js";
+import type { Core } from "../tab/core.js";
 import type { Room, RoomOptions } from "../types.js";
 import {
   CLOSE_FORBIDDEN,
   INVALID,
   NOT_ALLOWED,
-  TOKEN_REFUSED,
+  CLOSE_TOKEN,
   UNAVAILABLE,
 } from "../wire/wire.js";
 import { OTHER_USER } from "./memberships.js";
-import { Stay, type Page } from "./stay.js";
-
-const pages = new WeakMap<Core, Rooms>();
+import { RoomSession, type Page } from "./room-session.js";
 
 /** Numbers the links, so that a new one gets no message for an earlier one. */
 let links = 0;
 
-class Rooms implements Page {
+export class Rooms implements Page {
   readonly core: Core;
-  readonly stays = new Map<string, Stay>();
+  readonly sessions = new Map<string, RoomSession>();
   readonly #links = new Map<number, (message: ToTab) => void>();
   /** The links whose tabs hold a Web Lock. */
   readonly #locked = new Set<number>();
@@ -32,25 +39,34 @@ class Rooms implements Page {
   #away = false;
 
   constructor(core: Core) {
-    const { stays } = this;
+    const { sessions } = this;
     this.core = core;
-    core.roomNeedsLock = () => this.#locked.size > 0;
-    core.on("host", (message) => this.#hear(message));
+    core.on("host", (message) => this.#fromHost(message));
     core.on("status", () => this.#follow());
-    core.on("out", (unsent) => stays.forEach((stay) => stay.signOut(unsent)));
+    core.on("out", (unsent) =>
+      sessions.forEach((session) => session.signOut(unsent)),
+    );
     core.on("leave", (frozen) => {
       this.#away = true;
-      stays.forEach((stay) => stay.tab.depart(frozen));
+      sessions.forEach((session) => session.tab.depart(frozen));
     });
     core.closed.addEventListener("abort", () => this.#follow());
   }
 
-  link(name: string, user: string, hear: (message: ToTab) => void): Link {
+  /** A tab in one of the rooms holds its Web Lock. */
+  get needLock(): boolean {
+    return this.#locked.size > 0;
+  }
+
+  link(name: string, user: string, receive: (message: ToTab) => void): Link {
     const { core } = this;
-    const member = { number: ++links, name, user };
+    const canRefresh = typeof core.options.token == "function";
+    const member = { number: ++links, name, user, canRefresh };
     const { number } = member;
-    this.#links.set(number, hear);
-    queueMicrotask(() => this.#links.get(number)?.({ inner: { roll: true } }));
+    this.#links.set(number, receive);
+    queueMicrotask(() =>
+      this.#links.get(number)?.({ inner: { rollCall: true } }),
+    );
     return {
       get transport() {
         return core.transport;
@@ -69,30 +85,36 @@ class Rooms implements Page {
     };
   }
 
-  #hear(message: ToTab): void {
-    const { member, roll, counted } = message;
+  #fromHost(message: ToTab): void {
+    const { member, rollCall, counted } = message;
     if (member) {
       this.#links.get(member)?.(message);
-    } else if (roll && counted == undefined) {
+    } else if (rollCall && counted == undefined) {
       // A new host knows only the page's tab.
-      this.#links.forEach((hear) => hear({ inner: { roll } }));
+      this.#links.forEach((receive) => receive({ inner: { rollCall } }));
     }
     if (this.#away) {
       this.#away = false;
-      this.stays.forEach((stay) => stay.tab.tryToken());
+      this.sessions.forEach((session) => session.tab.wakeNow());
     }
   }
 
   #follow(): void {
     const { closed, user, status } = this.core;
     this.#waiting.splice(0).forEach((go) => go());
-    for (const stay of [...this.stays.values()]) {
+    for (const session of [...this.sessions.values()]) {
       if (closed.aborted) {
-        stay.end({ code: 0, reason: CLOSED }, UNAVAILABLE);
-      } else if (status.state == "closed" && status.code != TOKEN_REFUSED) {
-        stay.endWithClient(status);
-      } else if (user && user != stay.user) {
-        stay.endWithClient({ code: CLOSE_FORBIDDEN, reason: OTHER_USER }, user);
+        session.end(
+          { code: 0, reason: this.core.whyClosed.message },
+          UNAVAILABLE,
+        );
+      } else if (status.state == "closed" && status.code != CLOSE_TOKEN) {
+        session.endWithClient(status);
+      } else if (user && user != session.user) {
+        session.endWithClient(
+          { code: CLOSE_FORBIDDEN, reason: OTHER_USER },
+          user,
+        );
       }
     }
   }
@@ -102,12 +124,12 @@ class Rooms implements Page {
     const { core } = this;
     for (;;) {
       const { state, reason, code } = core.status;
-      const user = core.user || recall(core)?.user;
+      const user = core.user || core.store.loginsFor(core.claims)[0]?.user;
       if (state == "closed") {
-        throw Object.assign(core.tools.failure(NOT_ALLOWED, reason), { code });
+        throw Object.assign(failure(NOT_ALLOWED, reason), { code });
       }
       if (core.closed.aborted) {
-        throw core.tools.failure(UNAVAILABLE, CLOSED);
+        throw errorFrom(core.whyClosed);
       }
       if (user) {
         return user;
@@ -116,33 +138,24 @@ class Rooms implements Page {
     }
   }
 
-  async join(name: string, options: RoomOptions): Promise<Room> {
-    const leaving = this.stays.get(name)?.leaving;
+  async join(name: string, options: RoomOptions = {}): Promise<Room> {
+    if (typeof name != "string" || !/^[^/]+$/.test(name)) {
+      const text = `"${name}" isn't a name for join(): use text without "/"`;
+      throw failure(INVALID, text);
+    }
+    const leaving = this.sessions.get(name)?.leaving;
     if (leaving) {
       await leaving;
     }
     const user = await this.#user();
-    const stay = this.stays.get(name) ?? new Stay(this, name, user, options);
-    const keys = identityOf(stay.tab.options);
+    const session =
+      this.sessions.get(name) ?? new RoomSession(this, name, user, options);
+    const keys = identityOf(session.tab.options);
     if ("encrypt" in options && identityOf(options) != keys) {
       const text = `this page is in "${name}" with other keys: leave() first`;
-      throw this.core.tools.failure(INVALID, text);
+      throw failure(INVALID, text);
     }
-    this.stays.set(name, stay);
-    return stay.joined;
+    this.sessions.set(name, session);
+    return session.joined;
   }
-}
-
-export async function join(
-  core: Core,
-  name: string,
-  options: RoomOptions = {},
-): Promise<Room> {
-  if (typeof name != "string" || !/^[^/]+$/.test(name)) {
-    const text = `"${name}" isn't a name for join(): use text without "/"`;
-    throw core.tools.failure(INVALID, text);
-  }
-  const rooms = pages.get(core) ?? new Rooms(core);
-  pages.set(core, rooms);
-  return rooms.join(name, options);
 }

@@ -1,6 +1,6 @@
 /* The API of a room, on its Tab. A room's leader is that Tab's leader of the
  * scope "user", and its members are the users of the group's devices. */
-import { oneOf } from "../tab/requests.js";
+import { oneOf } from "../errors.js";
 import type {
   Device,
   Events,
@@ -13,7 +13,7 @@ import type {
   Target,
 } from "../types.js";
 import { bareUser, userOf } from "./names.js";
-import type { Stay } from "./stay.js";
+import type { RoomSession } from "./room-session.js";
 
 /* The most active first. */
 const PRESENCE = ["active", "away", "frozen"];
@@ -57,7 +57,7 @@ function targetOf(to: RoomTarget): Target {
 }
 
 /** Converts each event of the Tab; undefined: a room doesn't have it. */
-function convertersOf(stay: Stay) {
+function convertersOf(session: RoomSession) {
   return {
     leader: ({ scope, ...leader }: Events["leader"]) =>
       scope == "user" ? { ...leader, user: userOf(leader.device) } : undefined,
@@ -67,33 +67,28 @@ function convertersOf(stay: Stay) {
     message: withUser,
     status: (status: Events["status"]) => ({
       ...status,
-      user: stay.user,
-      code: stay.error?.code ?? status.code,
+      user: session.user,
     }),
   };
 }
 
-export function roomOf(stay: Stay): Room {
-  const { tab } = stay;
-  const converters = convertersOf(stay) as Partial<
+export function roomOf(session: RoomSession): Room {
+  const { tab } = session;
+  const converters = convertersOf(session) as Partial<
     Record<keyof RoomEvents, (event: never) => unknown>
   >;
-  const explained = <T>(call: Promise<T>) =>
-    call.catch((error: unknown) => {
-      throw stay.explain(error);
-    });
   return {
-    name: stay.name,
-    user: bareUser(stay.user),
+    name: session.name,
+    user: bareUser(session.user),
     get device() {
       return tab.device;
     },
     debug: tab.debug,
     state: tab.state,
     lead: (run, options) => tab.lead("user", run, { warm: options?.warm }),
-    resign: (options) => explained(tab.resign("user", options)),
-    update: (changes) => explained(tab.update(changes)),
-    leave: () => stay.leave(),
+    resign: (options) => tab.resign("user", options),
+    update: (changes) => tab.update(changes),
+    leave: () => session.leave(),
     on: (name, listener) =>
       tab.on(name, (event) => {
         const convert = converters[name];
@@ -102,14 +97,7 @@ export function roomOf(stay: Stay): Room {
           listener(converted as never);
         }
       }),
-    async send(to, data, options) {
-      stay.sending++;
-      try {
-        await tab.send(targetOf(to), data, options);
-      } finally {
-        stay.sending--;
-      }
-    },
+    send: async (to, data, options) => tab.send(targetOf(to), data, options),
     request: async (to, data, options) =>
       tab.request(targetOf(to), data, options),
     respond: (handler) =>

@@ -2,12 +2,19 @@
  * rate at the relay, so it writes to the device's socket directly. */
 import type { Connection } from "../host/connection.js";
 import type { WebSocketLike } from "../types.js";
-import { CLOSE_FINAL, CLOSE_TOKENS } from "../wire/wire.js";
-import { wrap, type RoomFrame, type TabRoom } from "./wire.js";
+import {
+  CLOSE_FINAL,
+  CLOSE_TOKENS,
+  toBytes,
+  type RoomFrame,
+  type TabRoom,
+} from "../wire/wire.js";
 
 /* Values of readyState. */
 const OPEN = 1;
 const CLOSED = 3;
+/** The most that a TabRoom adds to a frame after the first. */
+export const WRAP_BYTES = 16;
 
 type Handler<T> = ((event: T) => void) | null;
 
@@ -20,12 +27,13 @@ export class RoomSocket implements WebSocketLike {
   number = 0;
   isOver = false;
   readonly #connection: Connection;
-  /** The room's name, until the first frame has taken it. */
-  #join?: string;
+  readonly #room: string;
+  /** All frames so far, until the relay has answered. */
+  #unanswered?: ArrayBuffer[] = [];
 
   constructor(connection: Connection, room: string) {
     this.#connection = connection;
-    this.#join = room;
+    this.#room = room;
   }
 
   get readyState(): number {
@@ -38,8 +46,11 @@ export class RoomSocket implements WebSocketLike {
   }
 
   send(data: ArrayBuffer): void {
-    this.#write({ join: this.#join, frame: new Uint8Array(data) });
-    this.#join = undefined;
+    const isFirst = this.#unanswered?.push(data) == 1;
+    this.#write({
+      join: isFirst ? this.#room : "",
+      frame: new Uint8Array(data),
+    });
   }
 
   close(): void {
@@ -50,7 +61,7 @@ export class RoomSocket implements WebSocketLike {
 
   #write(room: Omit<TabRoom, "number">): void {
     if (this.readyState == OPEN) {
-      const { buffer } = wrap({ ...room, number: this.number });
+      const { buffer } = toBytes({ room: { ...room, number: this.number } });
       this.#connection.socket!.send(buffer);
     }
   }
@@ -62,8 +73,15 @@ export class RoomSocket implements WebSocketLike {
     this.onopen?.({});
   }
 
+  /** Joins again after a refusal, unnoticed by the membership's host. */
+  retry(number: number): void {
+    this.number = number;
+    this.#unanswered?.splice(0).forEach((data) => this.send(data));
+  }
+
   take({ frame, closed, reason }: RoomFrame): void {
     if (frame.length) {
+      this.#unanswered = undefined;
       this.onmessage?.({ data: frame.buffer });
     }
     // The user's rights have changed. No token was refused, so join again soon.

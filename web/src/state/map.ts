@@ -5,7 +5,9 @@
  * the update. It has no write that the cluster hasn't sent. */
 import { UNREADABLE } from "../crypt/unreadable.js";
 import type { Expiring } from "./time.js";
-import type { KeyState, Shared } from "./wire.js";
+import { fromUtf8 } from "../bytes.js";
+import type { Decrypted } from "../host/protocol.js";
+import { isSameStream, type KeyState, type Shared } from "../wire/wire.js";
 
 /** A value as JSON; undefined: the key is absent. */
 export type Text = string | undefined;
@@ -33,12 +35,12 @@ export const textOf = ({
   value,
   unreadable,
   revision,
-}: Pick<KeyState, "value" | "unreadable" | "revision">): string =>
+}: Pick<KeyState, "value" | "revision"> & Decrypted): string =>
   unreadable
     ? `${UNREADABLE}${unreadable} (revision ${revision})`
-    : new TextDecoder().decode(value);
+    : fromUtf8(value);
 
-export function entryOf(version: KeyState, now: number): Entry {
+export function entryOf(version: KeyState & Decrypted, now: number): Entry {
   const { key, revision, writer, based_on: base, id, ttl_ms, sealed } = version;
   return {
     ...(sealed && { sealed }),
@@ -51,9 +53,6 @@ export function entryOf(version: KeyState, now: number): Entry {
     expires: ttl_ms && now + ttl_ms,
   };
 }
-
-export const isSameStream = (a?: Uint8Array, b?: Uint8Array): boolean =>
-  String(a) == String(b);
 
 /** The value of an entry or a write, until it expires. */
 export const textAt = (

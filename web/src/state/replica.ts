@@ -1,8 +1,8 @@
 /* A tab's copy of one user's state. Pure: no clock, storage or network.
  *
- *    map      the cluster's map, complete at some revision
- *    writes   the device's unconfirmed writes, in one queue for each key
- *    mine     the device's last confirmed write of each key, to find conflicts
+ *    map         the cluster's map, complete at some revision
+ *    writes      the device's unconfirmed writes, in one queue for each key
+ *    confirmed   the device's last confirmed write of each key, to find conflicts
  *
  * A key shows its last write, or else the map's value. Only the first write of
  * a queue is sent. A write leaves its queue when it's refused, or when the map
@@ -12,54 +12,17 @@
  * merges them, so their order and number don't matter. */
 import { SharedMap, textAt, type Entry, type Text } from "./map.js";
 import type { Expiring } from "./time.js";
+import { isLaterWrite, markConfirmed, type Write } from "./write.js";
 
 export const WRITES_MAX = 1_000;
 export const WRITES_BYTES = 4 << 20;
-export const MINE_MAX = 512;
+export const CONFIRMED_MAX = 512;
 /* The base of a device without a map: older than any version. */
 const UNSEEN = 1;
 /* Ended writes that a late record can't bring back. */
 const ENDED_MAX = 4 * WRITES_MAX;
 
-/** Status 0 with revision 0: a later write replaced it, or nothing changed. */
-export interface Outcome {
-  status: number;
-  revision: number;
-  message?: string;
-}
-
-export interface Write extends Expiring {
-  id: number;
-  /** The page that made it. */
-  page: number;
-  /** Its place among the device's writes. */
-  order: number;
-  user: string;
-  /** No relay had named the user yet: `user` is the one before. */
-  guess: boolean;
-  /** With `guess`: of the page's token, if it had one. */
-  subject?: string;
-  /** Of its page's device key. Only a page with that key may send it. */
-  jkt?: string;
-  key: string;
-  text: Text;
-  epoch: number;
-  leaderOnly: boolean;
-  /** "merge" and "update" apply only while the key has the value `before`. */
-  kind: "set" | "merge" | "update";
-  before: Text;
-  /** The revision that the device had seen; else that of the last attempt. */
-  base: number;
-  /** An attempt may have taken effect, so the next one must be the same. */
-  tried: boolean;
-  /** Rises with each change of this record. */
-  turn: number;
-  outcome?: Outcome;
-  /** Only in storage: `text` and `before`, encrypted. */
-  sealed?: Uint8Array;
-}
-
-export interface Mine extends Expiring {
+export interface Confirmed extends Expiring {
   key: string;
   text: Text;
   revision: number;
@@ -69,21 +32,16 @@ export interface Mine extends Expiring {
   sealed?: Uint8Array;
 }
 
-/** True if record `a` of a write replaces its record `b`. */
-export const isLaterWrite = (a: Write, b: Write): boolean =>
-  !b.outcome && (!!a.outcome || a.turn > b.turn);
-
-export const isLaterMine = (a: Mine, b?: Mine): boolean =>
-  !b ||
-  a.revision > b.revision ||
-  (a.revision == b.revision && a.settled && !b.settled);
+/** Of two records for a key, the one with the higher rank counts. */
+export const rankOf = ({ revision, settled }: Confirmed): number =>
+  2 * revision + Number(settled);
 
 /**
  * Says whether the version after `mine` was written without knowing it.
  * `versions` are the key's, newest first. "perhaps": they no longer reach back.
  */
 export function wasOverwritten(
-  mine: Mine,
+  mine: Confirmed,
   versions: Entry[],
   now: number,
 ): "yes" | "no" | "perhaps" {
@@ -112,10 +70,12 @@ export function wasNotApplied(write: Write, versions: Entry[]): boolean {
 
 export class Replica {
   readonly map = new SharedMap();
-  readonly mine = new Map<string, Mine>();
+  readonly confirmed = new Map<string, Confirmed>();
   readonly #queues = new Map<string, Write[]>();
-  readonly #ended = new Set<number>();
-  #order = 0;
+  /** By id: the revision of each ended write; 0: it has changed nothing. */
+  readonly #ended = new Map<number, number>();
+  /** The highest of all known writes. */
+  order = 0;
 
   /** "": unknown. */
   constructor(public user: string) {}
@@ -135,6 +95,10 @@ export class Replica {
     return new Set([...this.map.entries.keys(), ...this.#queues.keys()]);
   }
 
+  first(key: string): Write | undefined {
+    return this.#queues.get(key)?.[0];
+  }
+
   last(key: string): Write | undefined {
     return this.#queues.get(key)?.at(-1);
   }
@@ -145,11 +109,7 @@ export class Replica {
   }
 
   /** The fields of a new write that say what it follows. */
-  place(
-    key: string,
-    now: number,
-    least: number,
-  ): Pick<Write, "order" | "base" | "before"> {
+  baseFor(key: string, now: number): Pick<Write, "base" | "before"> {
     // Behind a write, the page didn't see the map's newer values. For an absent
     // key, the map's revision covers its deletion.
     const base =
@@ -157,8 +117,7 @@ export class Replica {
       this.map.revisionOf(key) ||
       this.map.revision ||
       UNSEEN;
-    const order = Math.max(least, this.#order + 1);
-    return { order, base, before: textAt(now, this.shown(key)) };
+    return { base, before: textAt(now, this.shown(key)) };
   }
 
   /** True if the queues have room for `write` instead of `replaced`. */
@@ -170,9 +129,7 @@ export class Replica {
 
   /** A known write keeps its identity, and takes the record's fields. */
   learn(write: Write): void {
-    const queue = this.#queues.get(write.key) ?? [];
-    const known = queue.find(({ id }) => id == write.id);
-    this.#order = Math.max(this.#order, write.order);
+    const known = this.#queues.get(write.key)?.find(({ id }) => id == write.id);
     if (known) {
       if (isLaterWrite(write, known)) {
         // Each page's `expires` is an upper bound.
@@ -180,19 +137,29 @@ export class Replica {
         Object.assign(known, write, { expires });
       }
     } else if (!this.#ended.has(write.id) && !this.#isOver(write)) {
-      queue.push(write);
-      queue.sort((a, b) => a.order - b.order || a.id - b.id);
-      this.#queues.set(write.key, queue);
+      this.insert(write);
     }
   }
 
-  learnMine(mine: Mine): void {
-    if (isLaterMine(mine, this.mine.get(mine.key))) {
-      this.mine.delete(mine.key);
-      this.mine.set(mine.key, mine);
+  insert(write: Write): void {
+    const queue = [...(this.#queues.get(write.key) ?? []), write];
+    queue.sort((a, b) => a.order - b.order || a.id - b.id);
+    this.#queues.set(write.key, queue);
+    this.order = Math.max(this.order, write.order);
+  }
+
+  endedAt({ id }: Write): number | undefined {
+    return this.#ended.get(id);
+  }
+
+  learnConfirmed(mine: Confirmed): void {
+    const known = this.confirmed.get(mine.key);
+    if (!known || rankOf(mine) > rankOf(known)) {
+      this.confirmed.delete(mine.key);
+      this.confirmed.set(mine.key, mine);
     }
-    if (this.mine.size > MINE_MAX) {
-      this.mine.delete(this.mine.keys().next().value!);
+    if (this.confirmed.size > CONFIRMED_MAX) {
+      this.confirmed.delete(this.confirmed.keys().next().value!);
     }
   }
 
@@ -212,28 +179,43 @@ export class Replica {
 
   end(write: Write): void {
     this.drop(write);
-    if (this.#ended.add(write.id).size > ENDED_MAX) {
-      this.#ended.delete(this.#ended.values().next().value!);
+    if (this.#ended.set(write.id, write.outcome!.revision).size > ENDED_MAX) {
+      this.#ended.delete(this.#ended.keys().next().value!);
     }
   }
 
-  /** Removes the writes that are over, and returns them. */
-  finish(): Write[] {
+  /**
+   * Removes the writes that are over, and returns them. Another page's write
+   * that is replaced or refused can return: that page may end before storage has
+   * the change.
+   */
+  finish(ownPage: number): Write[] {
     return this.writes.filter((write) => {
       const { key } = write;
       const entry = this.map.entries.get(key);
       if (entry?.id == write.id) {
-        write.outcome = { status: 0, revision: entry.revision };
+        markConfirmed(write, entry.revision);
         write.text = entry.text; // another tab may have merged it
       }
       if (!this.#isOver(write)) {
         return false;
       }
-      this.end(write);
+      if (write.state == "confirmed" || write.page == ownPage) {
+        this.end(write);
+      } else {
+        this.drop(write);
+      }
       const { revision } = write.outcome!;
       if (revision) {
         const { text, expires, due } = write;
-        this.learnMine({ key, text, revision, expires, due, settled: false });
+        this.learnConfirmed({
+          key,
+          text,
+          revision,
+          expires,
+          due,
+          settled: false,
+        });
       }
       return true;
     });
@@ -241,7 +223,7 @@ export class Replica {
 
   /** The map is another cluster's now, so old revisions mean nothing. */
   forgetRevisions(): void {
-    this.mine.clear();
+    this.confirmed.clear();
     for (const write of this.writes) {
       write.base = UNSEEN;
       write.outcome &&= { ...write.outcome, revision: 0 };
@@ -252,8 +234,8 @@ export class Replica {
    * Confirmed writes that were replaced, perhaps by a device unaware of them;
    * not those that this device is about to overwrite.
    */
-  get replaced(): Mine[] {
-    return [...this.mine.values()].filter(
+  get replaced(): Confirmed[] {
+    return [...this.confirmed.values()].filter(
       ({ key, text, revision, settled }) => {
         const current = this.map.revisionOf(key);
         return (

@@ -3,16 +3,26 @@
  * A page sends its own writes. If it stays silent, because it's closed or
  * frozen, the other tabs send them. Two tabs may then send the same write: its
  * id makes the cluster apply it once. */
-import { entryOf, textAt, type Entry, type Text } from "./map.js";
+import { toUtf8 } from "../bytes.js";
+import type { Core } from "../tab/core.js";
 import {
-  wasNotApplied,
-  type Outcome,
-  type Replica,
-  type Write,
-} from "./replica.js";
+  CONFLICT,
+  isTemporary,
+  NOT_SENT,
+  UNKNOWN,
+  type RelayFrame,
+} from "../wire/wire.js";
+import type { Journal } from "./journal.js";
+import { entryOf, textAt, type Entry, type Text } from "./map.js";
+import { wasNotApplied, type Replica } from "./replica.js";
 import { steady } from "./time.js";
-import { NO_QUORUM, type StateFrame, type Wire } from "./wire.js";
-import { AWAY, BUSY, CONFLICT, UNAVAILABLE, UNKNOWN } from "../wire/wire.js";
+import {
+  markConfirmed,
+  markRefused,
+  markSent,
+  markUnsent,
+  type Write,
+} from "./write.js";
 
 /* Writes under way; more would only wait at the relay, ahead of messages. */
 const WINDOW = 32;
@@ -22,26 +32,20 @@ export const RETRY_MS = 500;
 const SILENCE_MS = 400;
 /* Only its page can repeat an update(), so the others wait longer for that. */
 const GONE_MS = 5_000;
-/* Age of a look into storage that still shows which writes are open. */
-const CHECK_MS = 1_000;
-
-export const isTemporary = (status: number): boolean =>
-  status < 0 || [NO_QUORUM, UNKNOWN, BUSY, UNAVAILABLE].includes(status);
 
 /** Computes a write's value from the key's current one. May throw. */
 export type Redo = (theirs: Text) => Text;
 
 export interface SenderOwner {
   readonly page: number;
-  /** When the last completed read of storage began. */
-  readonly checked: number;
-  check(): void;
+  readonly replica: Replica;
+  readonly journal: Journal;
+  /** See StateStore.claim(). */
+  claim(write: Write): Promise<Write | undefined>;
   /** "closed": no page here has opened the key's state, so nothing is known. */
   redoOf(write: Write): Redo | "closed" | undefined;
-  /** Changes the record, for all tabs. */
-  change(write: Write, fields: Partial<Write>): void;
-  /** Passes the changed records to the other tabs now. */
-  tellTabs(): void;
+  /** The write's state has changed. */
+  changed(write: Write): void;
   /** The write can't be applied to `theirs`; `error`: why not. */
   giveUp(write: Write, theirs?: Entry, error?: unknown): void;
   wake(at?: number): void;
@@ -57,7 +61,7 @@ interface Attempt {
 
 export class Sender {
   readonly #owner: SenderOwner;
-  readonly #wire: Wire;
+  readonly #core: Core;
   readonly #attempts = new WeakMap<Write, Attempt>();
   /** When a tab last spoke of a page's writes. */
   readonly #heard = new Map<number, number>();
@@ -65,9 +69,9 @@ export class Sender {
   #connected = 0;
   #busy = 0;
 
-  constructor(owner: SenderOwner, wire: Wire) {
+  constructor(core: Core, owner: SenderOwner) {
     this.#owner = owner;
-    this.#wire = wire;
+    this.#core = core;
   }
 
   /** The other pages begin to send now, too. */
@@ -76,7 +80,7 @@ export class Sender {
     this.#heard.clear();
   }
 
-  hear({ page }: Write): void {
+  heardOf({ page }: Write): void {
     this.#heard.set(page, steady());
   }
 
@@ -85,7 +89,8 @@ export class Sender {
   }
 
   /** Sends what is due. The map must be live. */
-  send(replica: Replica, now: number): void {
+  send(now: number): void {
+    const { replica } = this.#owner;
     for (const write of replica.heads) {
       const attempt = this.#attempts.get(write) ?? {};
       this.#attempts.set(write, attempt);
@@ -95,7 +100,7 @@ export class Sender {
         this.#isDue(replica, write, attempt, now) &&
         this.#prepare(replica, write, now)
       ) {
-        void this.#put(write, attempt, now);
+        void this.#try(write, attempt);
       }
     }
   }
@@ -120,24 +125,14 @@ export class Sender {
     if (busy || behind || !this.#reached(at, now)) {
       return false;
     }
-    if (write.page == this.#owner.page) {
-      return true;
-    }
-    const silent = this.#silentSince(write) + this.#silence_ms;
-    if (!this.#reached(silent, now)) {
-      return false;
-    }
-    // This tab may have missed the write's end.
-    const known = this.#owner.checked >= Math.max(silent, now - CHECK_MS);
-    if (!known) {
-      this.#owner.check();
-    }
-    return known;
+    return write.page == this.#owner.page
+      ? !this.#owner.journal.holds(write)
+      : this.#reached(this.#silentSince(write) + this.#silence_ms, now);
   }
 
   /** Bases a conditional write on the map. False: it can't be sent. */
   #prepare({ map }: Replica, write: Write, now: number): boolean {
-    if (write.kind == "set" || write.tried) {
+    if (write.kind == "set" || write.state == "sent") {
       return true;
     }
     const entry = map.entries.get(write.key);
@@ -167,60 +162,90 @@ export class Sender {
     return true;
   }
 
-  async #put(write: Write, attempt: Attempt, now: number): Promise<void> {
-    const { key, id, base, text, expires, epoch, tried: repeat } = write;
-    const deleted = text == undefined;
-    this.#owner.change(write, { tried: true });
-    const { turn } = write;
+  async #try(write: Write, attempt: Attempt): Promise<void> {
+    const owner = this.#owner;
+    const { replica } = owner;
+    // An earlier attempt may have taken effect.
+    let repeats = write.state == "sent";
+    let isWanted = true;
     attempt.busy = true;
     attempt.awaits = undefined;
     this.#busy++;
-    // First, so that they don't wait for the work that the request causes.
-    this.#owner.tellTabs();
-    let answer: Answer = await this.#wire.ask("put", {
-      key,
-      value: new TextEncoder().encode(text),
-      deleted,
-      id,
-      based_on: base,
-      conditional: write.kind != "set",
-      ttl_ms: expires && !deleted ? Math.max(1, expires - now) : 0,
-      epoch,
-      leader_only: write.leaderOnly && !deleted,
-    });
-    if (repeat && answer.status == CONFLICT && write.kind == "update") {
-      answer = await this.#verify({ ...write, base }, answer);
+    markSent(write);
+    if (write.page != owner.page) {
+      const stored = await owner.claim(write);
+      if (!stored) {
+        // Its page has ended it, or couldn't store it and must send it itself.
+        replica.drop(write);
+      } else if (stored.outcome) {
+        replica.learn(stored);
+      }
+      repeats ||= stored?.state == "sent";
+      isWanted = !!stored && !write.outcome && replica == owner.replica;
     }
+    const { turn } = write;
+    const answer = isWanted && (await this.#put(write, repeats));
     attempt.busy = false;
     this.#busy--;
-    const { status, retry_ms, written } = answer;
-    // Else another tab has made an attempt since, whose end is unknown.
-    const alone = write.turn == turn;
-    if (status == CONFLICT) {
-      attempt.awaits = written?.revision ?? 0;
-      if (alone) {
-        this.#owner.change(write, { tried: false });
+    if (answer && !write.outcome) {
+      // With a later turn, another tab has made an attempt whose end is unknown.
+      if (hadNoEffect(answer, repeats) && write.turn == turn) {
+        markUnsent(write);
       }
-    } else if (isTemporary(status) && !answer.final) {
-      attempt.at = steady() + (retry_ms || RETRY_MS);
-      if (status == AWAY && !repeat && alone) {
-        this.#owner.change(write, { tried: false });
-      }
-    } else if (!write.outcome) {
-      this.#owner.change(write, {
-        outcome: outcomeOf(answer, repeat && !!epoch),
-      });
+      this.#onAnswer(write, attempt, answer);
     }
-    this.#owner.wake();
+    owner.wake();
+  }
+
+  async #put(write: Write, repeats: boolean): Promise<Answer> {
+    const owner = this.#owner;
+    const { key, id, base, text, expires, epoch } = write;
+    const deleted = text == undefined;
+    owner.changed(write);
+    // First, so that the other tabs don't wait for the work of the request.
+    owner.journal.announce(owner.replica);
+    const answer = await this.#core.attempt({
+      put: {
+        key,
+        value: toUtf8(text),
+        deleted,
+        id,
+        based_on: base,
+        conditional: write.kind != "set",
+        ttl_ms: expires && !deleted ? Math.max(1, expires - steady()) : 0,
+        epoch,
+        leader_only: write.leaderOnly && !deleted,
+      },
+    });
+    return repeats && answer.status == CONFLICT && write.kind == "update"
+      ? this.#verify({ ...write, base }, answer)
+      : answer;
+  }
+
+  #onAnswer(write: Write, attempt: Attempt, answer: Answer): void {
+    const { status, message = "", retry_ms, written, final } = answer;
+    if (!status) {
+      markConfirmed(write, written?.revision ?? 0);
+    } else if (status == CONFLICT) {
+      attempt.awaits = written?.revision ?? 0;
+    } else if (isTemporary(status) && !final) {
+      attempt.at = steady() + (retry_ms || RETRY_MS);
+    } else {
+      markRefused(write, { status, message });
+    }
+    if (write.state != "sent") {
+      this.#owner.changed(write);
+    }
   }
 
   /**
    * The cluster knows a write's id only while it keeps that version. So after a
    * lost answer, CONFLICT may also mean that the update was applied long ago.
    */
-  async #verify(write: Write, conflict: StateFrame): Promise<Answer> {
-    const history = await this.#wire.history(write.key);
-    const versions = history.versions.map((version) => entryOf(version, 0));
+  async #verify(write: Write, conflict: RelayFrame): Promise<Answer> {
+    const history = await this.#core.attempt({ history: { key: write.key } });
+    const versions =
+      history.versions?.versions.map((one) => entryOf(one, 0)) ?? [];
     if (
       isTemporary(history.status) ||
       versions.some(({ id }) => id == write.id)
@@ -235,21 +260,9 @@ export class Sender {
   }
 }
 
-type Answer = StateFrame & { final?: boolean };
+type Answer = RelayFrame & { final?: boolean };
 
-/** `doubt`: a relay refuses an old leader's repeat, even if it was applied. */
-function outcomeOf(
-  { status, message, written }: Answer,
-  doubt: boolean,
-): Outcome {
-  if (!status) {
-    return { status, revision: written?.revision ?? 0 };
-  }
-  return doubt
-    ? {
-        status: UNKNOWN,
-        revision: 0,
-        message: `${message}; an earlier attempt may have been applied`,
-      }
-    : { status, revision: 0, message };
-}
+/** A relay may refuse a repeat without asking the cluster, which knows its id. */
+const hadNoEffect = ({ status }: Answer, repeats: boolean): boolean =>
+  status == CONFLICT ||
+  (!!status && !repeats && (status == NOT_SENT || !isTemporary(status)));

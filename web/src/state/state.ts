@@ -1,41 +1,32 @@
-/* The part behind baton.state(); loaded only if needed.
+/* baton.state(): the maps of one tab.
  *
  *    view.ts      one name: JSON values and listeners
  *    sync.ts      connects the replica to the relay, other tabs and storage
- *    replica.ts   pure: the map, and the writes that wait
+ *    replica.ts   pure: the map, and the writes that wait (write.ts)
  *
- * sender.ts, conflicts.ts and changes.ts each do one job of sync.ts. */
-import type { Core } from "../tab/part.js";
-import { openStore, type Store } from "./store.js";
+ * sender.ts, conflicts.ts and journal.ts each do one job of sync.ts. */
+import type { Core } from "../tab/core.js";
 import { Sync } from "./sync.js";
-import type { SharedState } from "./types.js";
-import { View, type Front } from "./view.js";
-import { INVALID } from "../wire/wire.js";
+import type { StateOptions } from "./types.js";
+import { View } from "./view.js";
 
-const syncs = new WeakMap<Core, Sync>();
+export class States {
+  /** Absent until the first call of state(). */
+  sync?: Sync;
+  readonly #core: Core;
 
-async function storeOf(core: Core, given?: Store): Promise<Store | undefined> {
-  const store = given ?? (await openStore(`${core.home}/state`, core.closed));
-  return store && (core.cipher?.store(store) ?? store);
-}
-
-/** `store` replaces IndexedDB. */
-export function open(
-  core: Core,
-  name: string,
-  front: Front,
-  store?: Store,
-): Promise<SharedState> {
-  if (typeof name != "string" || !/^[^/]+$/.test(name)) {
-    throw core.tools.failure(
-      INVALID,
-      `"${name}" isn't a name for state(): use text without "/"`,
-    );
+  constructor(core: Core) {
+    this.#core = core;
   }
-  const sync = syncs.get(core) ?? new Sync(core, storeOf(core, store));
-  const view = new View(core, sync, name, front);
-  syncs.set(core, sync);
-  sync.viewers.set(name, view);
-  sync.wake();
-  return view.open();
+
+  open(name: string, options?: StateOptions<Record<string, unknown>>): View {
+    const sync = (this.sync ??= new Sync(this.#core));
+    const view = sync.views.get(name) ?? new View(this.#core, sync, name);
+    view.options = options ?? view.options;
+    if (!sync.views.has(name)) {
+      sync.views.set(name, view);
+      sync.wake();
+    }
+    return view;
+  }
 }

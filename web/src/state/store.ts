@@ -1,275 +1,367 @@
-/* Keeps a device's state in IndexedDB, for all its tabs: the map of the last
- * user, and each user's unconfirmed writes. Any tab may save at any time, so
- * each transaction keeps the newer of two records. */
-import { committed, openWithin, result } from "../storage/base.js";
-import { isSameStream, type Copy, type Entry } from "./map.js";
+/* Shared state in the client's store. Any tab may save at any time, and can't
+ * read first (storage/database.ts), so each fact has a key of its own:
+ *
+ *    write, ID, 0                           a write, as its page has made it
+ *    write, ID, PAGE                        that page's last change of the write
+ *    map, USER, CLUSTER, REVISION           the list of the map's entries then
+ *    entry, USER, CLUSTER, NAME             one version of a key
+ *    confirmed, USER, CLUSTER, KEY, RANK    the device's last confirmed write
+ *
+ * A write exists as long as its first record does. A page removes the records
+ * that its new ones outdate, and a reader removes those that are left. */
+import { hex } from "../bytes.js";
+import type { RecordKey, StoredRecord } from "../storage/records.js";
+import type { Change, Store } from "../storage/store.js";
+import type { Copy, Entry } from "./map.js";
 import {
-  isLaterMine,
-  isLaterWrite,
-  MINE_MAX,
+  CONFIRMED_MAX,
+  rankOf,
   WRITES_BYTES,
   WRITES_MAX,
-  type Mine,
-  type Write,
+  type Confirmed,
 } from "./replica.js";
+import { isLaterWrite, type Write } from "./write.js";
 
-const OPEN_MS = 3_000;
-const TABLES = {
-  head: { keyPath: "at" },
-  entries: { keyPath: "key" },
-  mine: { keyPath: "key" },
-  writes: { keyPath: "id" },
-};
+export interface Query {
+  user: string;
+  /** A relay has named the user. */
+  sure: boolean;
+  /** Of the page's token and device key. */
+  subject: string;
+  jkt?: string;
+  /** Of the caller's map. Absent: it wants only the writes. */
+  revision?: number;
+}
 
 export interface Saved {
-  /** The user that was asked for, or else the last one if it may be; "": none. */
-  user: string;
+  writes: Write[];
+  /** Removed: a page wrote them offline, and the next user or key was another. */
+  dropped: Write[];
+  /** They wait for other relays, whose cluster no page has ever learned. */
+  stranded: Write[];
+  /** The cluster of the next two. */
+  stream?: Uint8Array;
   /** Absent unless it's newer than the caller's. */
   copy?: Copy;
-  writes: Write[];
-  mine: Mine[];
-  /** Removed: a page wrote them offline, and the next user or key was another. */
-  strays: Write[];
+  confirmed: Confirmed[];
 }
 
 export interface Changes {
   user: string;
   copy: Copy;
-  mine: Mine[];
-  /** Stored only if the write still is, so that none comes back. */
+  confirmed: Confirmed[];
   changed: Write[];
   removed: number[];
 }
 
-/** What a page's token says about its user. */
-export interface Reader {
-  subject: string;
-  jkt?: string;
-  mayBe(user: string): boolean;
+/** By id, for each removed write that existed: the other pages' last changes. */
+export type Removed = Map<number, Write[]>;
+
+/** Calls take effect in their order. */
+export interface StateStore {
+  add(writes: Write[], removed: number[]): Promise<Removed>;
+  save(changes: Changes): Promise<Removed>;
+  /**
+   * Records that this page sends another's write, and returns the write as it
+   * was stored; undefined: it's gone. So either this page learns of a removal,
+   * or the removing page learns of this attempt.
+   */
+  claim(write: Write): Promise<Write | undefined>;
+  read(query: Query): Promise<Saved>;
 }
 
-export interface Erased {
-  /** The ids of the writes that were open. */
-  writes: number[];
-  /** No other user has anything here. */
-  empty: boolean;
+interface MapRecord {
+  stream: Uint8Array;
+  revision: number;
+  names?: string[];
+  /** An older release's record has these instead of their names. */
+  entries?: Entry[];
 }
 
-/** Each call is one transaction, and they take effect in order. */
-export interface Store {
-  add(writes: Write[], removed: number[]): Promise<void>;
-  save(changes: Changes): Promise<void>;
-  /** `sure`: a relay has named the user. `revision`: of the caller's map. */
-  read(
-    user: string,
-    sure: boolean,
-    revision: number,
-    reader: Reader,
-  ): Promise<Saved>;
-  erase(user: string, subject?: string): Promise<Erased>;
-}
+const nameOf = ({ revision, key }: Entry): string => `${revision}/${key}`;
+const pageOf = ({ key }: StoredRecord) => key[2];
 
-/** The used part of an object store. */
-export interface Table<T> {
-  get(key: string | number): Promise<T | undefined>;
-  all(): Promise<T[]>;
-  keys(): Promise<(string | number)[]>;
-  put(record: T): void;
-  delete(key: string | number): void;
-  clear(): void;
-}
-export interface Tables {
-  head: Table<Omit<Copy, "entries"> & { at: 0; user: string }>;
-  entries: Table<Entry>;
-  mine: Table<Mine>;
-  writes: Table<Write>;
-}
-/** Runs `act` as a transaction; at once, unless `act` returns a promise. */
-export type Transact = <T>(act: (t: Tables) => T | Promise<T>) => Promise<T>;
+const ofKind = <T>(records: StoredRecord[], kind: string) =>
+  records.filter(({ key }) => key[0] == kind) as StoredRecord<T>[];
 
-function reset(t: Tables, user: string): void {
-  t.head.put({ at: 0, user, revision: 0 });
-  t.entries.clear();
-  t.mine.clear();
-}
-
-async function saveCopy(t: Tables, user: string, copy: Copy): Promise<boolean> {
-  const { stream, revision, entries } = copy;
-  const head = await t.head.get(0);
-  if (head?.user != user || !stream) {
-    return false;
+/** Returns the records of each write. */
+function byWrite(records: StoredRecord[]): StoredRecord<Write>[][] {
+  const groups = new Map<number, StoredRecord<Write>[]>();
+  for (const record of ofKind<Write>(records, "write")) {
+    const { id } = record.value;
+    groups.set(id, [...(groups.get(id) ?? []), record]);
   }
-  const since = isSameStream(head.stream, stream) ? head.revision : 0;
-  if (!since) {
-    reset(t, user);
-  }
-  if (revision > since) {
-    const live = new Set<unknown>(entries.map(({ key }) => key));
-    const gone = (await t.entries.keys()).filter((key) => !live.has(key));
-    gone.forEach((key) => t.entries.delete(key));
-    entries.forEach((entry) => entry.revision > since && t.entries.put(entry));
-    t.head.put({ at: 0, user, stream, revision });
-  }
-  return true;
+  return [...groups.values()];
 }
 
-async function save(t: Tables, changes: Changes): Promise<void> {
-  const current = await saveCopy(t, changes.user, changes.copy);
-  const mine = (current ? changes.mine : []).map(async (one) => {
-    if (isLaterMine(one, await t.mine.get(one.key))) {
-      t.mine.put(one);
-    }
-  });
-  const writes = changes.changed.map(async (write) => {
-    const stored = await t.writes.get(write.id);
-    if (stored && isLaterWrite(write, stored)) {
-      t.writes.put({ ...write, guess: stored.guess });
-    }
-  });
-  await Promise.all([...mine, ...writes]);
-  changes.removed.forEach((id) => t.writes.delete(id));
-  if (mine.length && (await t.mine.keys()).length > 2 * MINE_MAX) {
-    const all = (await t.mine.all()).sort((a, b) => b.revision - a.revision);
-    all.slice(MINE_MAX).forEach(({ key }) => t.mine.delete(key));
-  }
+/** undefined: the write was removed. */
+function merged(records: StoredRecord<Write>[]): Write | undefined {
+  const first = records.find((record) => !pageOf(record))?.value;
+  const later = (a: Write, b: Write) =>
+    isLaterWrite(b, a) || (a.guess && !isLaterWrite(a, b)) ? b : a;
+  return first && records.map(({ value }) => value).reduce(later, first);
 }
 
-/** True if the tokens of the write's page and of this one may be one user's. */
-const mayOwn = (write: Write, subject?: string): boolean =>
-  !write.guess || !write.subject || !subject || write.subject == subject;
+export class PlainStateStore implements StateStore {
+  readonly #store: Store;
+  readonly #page: number;
+  /** The map that this page last saw in storage, with the start of its keys. */
+  #map?: { prefix: RecordKey; revision: number; names: string[] };
+  /** The records of confirmed writes that this page has stored, by key. */
+  readonly #confirmed = new Map<string, RecordKey>();
+  /** The first records of writes that an older release has made, by id. */
+  readonly #released = new Map<number, StoredRecord>();
 
-/** Returns the user's writes, and removes those that no page needs. */
-async function readWrites(
-  t: Tables,
-  user: string,
-  sure: boolean,
-  { subject, jkt }: Reader,
-) {
-  const all = (await t.writes.all())
-    .filter((write) => mayOwn(write, subject))
-    .sort((a, b) => b.order - a.order);
-  const writes: Write[] = [];
-  const strays: Write[] = [];
-  // An outcome stays for the write's page, which may be frozen or closed.
-  let outcomes = 0;
-  let bytes = 0;
-  for (const write of all) {
-    const checked = sure && write.guess;
-    bytes += write.outcome ? ((write.text ?? write.sealed)?.length ?? 0) : 0;
-    if (write.outcome && (++outcomes > WRITES_MAX || bytes > WRITES_BYTES)) {
-      t.writes.delete(write.id);
-    } else if (write.jkt && write.jkt != jkt) {
-      if (sure && (write.user || user) == user) {
-        t.writes.delete(write.id);
-        strays.push(write);
-      }
-    } else if (checked && write.user && write.user != user) {
-      t.writes.delete(write.id);
-      strays.push(write);
-    } else if (checked) {
-      t.writes.put(Object.assign(write, { user, guess: false }));
-      writes.push(write);
-    } else if (write.user == user) {
-      writes.push(write);
-    }
+  constructor(store: Store, page: number) {
+    this.#store = store;
+    this.#page = page;
   }
-  return { writes, strays };
-}
 
-async function read(
-  t: Tables,
-  asked: string,
-  sure: boolean,
-  known: number,
-  reader: Reader,
-) {
-  const head = await t.head.get(0);
-  const user =
-    asked || (head?.user && reader.mayBe(head.user) ? head.user : "");
-  const saved: Saved = {
-    user,
-    mine: [],
-    ...(await readWrites(t, user, sure, reader)),
-  };
-  if (head?.user == user) {
-    const { stream, revision } = head;
-    saved.mine = await t.mine.all();
-    if (revision > known) {
-      saved.copy = { stream, revision, entries: await t.entries.all() };
-    }
-  } else if (sure) {
-    reset(t, user);
+  // --- writing ---
+
+  add(writes: Write[], removed: number[]): Promise<Removed> {
+    return this.#commit(removed, {
+      user: writes[0]?.user,
+      put: writes.map((write) => [["write", write.id, 0], write]),
+    });
   }
-  return saved;
-}
 
-async function erase(t: Tables, user: string, subject?: string) {
-  const [head, all] = await Promise.all([t.head.get(0), t.writes.all()]);
-  const others = !!head?.user && head.user != user;
-  if (!others) {
-    reset(t, "");
-  }
-  const own = all.filter((write) =>
-    write.user ? write.user == user : mayOwn(write, subject),
-  );
-  own.forEach(({ id }) => t.writes.delete(id));
-  return {
-    writes: own.filter(({ outcome }) => !outcome).map(({ id }) => id),
-    empty: !others && own.length == all.length,
-  };
-}
-
-export const storeOn = (transact: Transact): Store => ({
-  add: (writes, removed) =>
-    transact((t) => {
-      writes.forEach((write) => t.writes.put(write));
-      removed.forEach((id) => t.writes.delete(id));
-    }),
-  save: (changes) => transact((t) => save(t, changes)),
-  read: (...given) => transact((t) => read(t, ...given)),
-  erase: (...given) => transact((t) => erase(t, ...given)),
-});
-
-const table = (store: IDBObjectStore): Table<unknown> => ({
-  get: (key) => result(store.get(key)),
-  all: () => result(store.getAll()),
-  keys: () => result(store.getAllKeys()) as Promise<string[]>,
-  put: (record) => store.put(record),
-  delete: (key) => store.delete(key),
-  clear: () => store.clear(),
-});
-
-/** undefined: there's no IndexedDB, or this page may not use it. */
-export async function openStore(
-  name: string,
-  closed: AbortSignal,
-): Promise<Store | undefined> {
-  // It stays open, so that a closing page can still start a transaction.
-  let base: IDBDatabase | undefined;
-  const open = async () => {
-    const opened = (base = await openWithin(OPEN_MS, name, TABLES));
-    opened.onclose = opened.onversionchange = () => {
-      opened.close();
-      base = undefined;
+  async save(changes: Changes): Promise<Removed> {
+    const { user, copy, confirmed, changed, removed } = changes;
+    const change = {
+      user,
+      remove: [] as RecordKey[],
+      put: changed.map((write) => this.#ownRecord(write)),
     };
-    return opened;
-  };
-  try {
-    await open();
-  } catch {
-    return undefined;
-  }
-  // Later, because the last writes are saved at that moment.
-  closed.addEventListener("abort", () => setTimeout(() => base?.close()));
-  return storeOn(async (act) => {
-    const names = Object.keys(TABLES);
-    const change = (base ?? (await open())).transaction(names, "readwrite");
-    const done = committed(change);
-    const tables = names.map((name) => [name, table(change.objectStore(name))]);
-    const acted = act(Object.fromEntries(tables) as Tables);
-    if (!(acted instanceof Promise)) {
-      change.commit?.();
+    if (copy.stream) {
+      const prefix = [user, hex(copy.stream)];
+      this.#saveMap(prefix, copy, change);
+      confirmed.forEach((one) => this.#saveConfirmed(prefix, one, change));
     }
-    return (await Promise.all([acted, done]))[0];
-  });
+    for (const { id, outcome } of changed) {
+      if (outcome) {
+        // If this fails, the write's outcome keeps it from being sent again.
+        this.#released.get(id)?.remove!().catch(() => undefined);
+      }
+    }
+    try {
+      return await this.#commit(removed, change);
+    } catch (error) {
+      this.#map = undefined; // the next save has all entries
+      throw error;
+    }
+  }
+
+  async claim(write: Write): Promise<Write | undefined> {
+    const { id, user } = write;
+    const records = await this.#store.transact<Write>({
+      read: [["write", id]],
+      user,
+      put: [this.#ownRecord(write)],
+    });
+    if (this.#released.has(id)) {
+      const all = await this.#store.read<Write>("write");
+      records.push(...all.filter((one) => one.remove && one.value.id == id));
+    }
+    return merged(records);
+  }
+
+  #ownRecord(write: Write): [RecordKey, unknown] {
+    return [["write", write.id, this.#page], write];
+  }
+
+  async #commit(removed: number[], change: Change): Promise<Removed> {
+    const read = removed.map((id) => ["write", id]);
+    const remove = [...read, ...(change.remove ?? [])];
+    const found = await this.#store.transact({ ...change, read, remove });
+    const isOthers = (one: StoredRecord) =>
+      pageOf(one) && pageOf(one) != this.#page;
+    return new Map(
+      byWrite(found)
+        .filter(merged)
+        .map((records) => [
+          records[0].value.id,
+          records.filter(isOthers).map(({ value }) => value),
+        ]),
+    );
+  }
+
+  /** An entry that a map lacks is in no later map, so any page may remove it. */
+  #saveMap(prefix: RecordKey, copy: Copy, { put, remove }: Change): void {
+    const { stream, revision, entries } = copy;
+    const old = `${this.#map?.prefix}` == `${prefix}` ? this.#map : undefined;
+    if (old && old.revision >= revision) {
+      return;
+    }
+    const names = entries.map(nameOf);
+    const outdated = new Set(old?.names);
+    entries.forEach((entry, at) => {
+      if (!outdated.delete(names[at])) {
+        put!.push([["entry", ...prefix, names[at]], entry]);
+      }
+    });
+    outdated.forEach((name) => remove!.push(["entry", ...prefix, name]));
+    remove!.push(["map", ...prefix, old?.revision ?? 0]);
+    put!.push([["map", ...prefix, revision], { stream, revision, names }]);
+    this.#map = { prefix, revision, names };
+  }
+
+  #saveConfirmed(prefix: RecordKey, one: Confirmed, change: Change): void {
+    const key = ["confirmed", ...prefix, one.key, rankOf(one)];
+    change.remove!.push(this.#confirmed.get(one.key) ?? key);
+    change.put!.push([key, one]);
+    if (this.#confirmed.set(one.key, key).size > CONFIRMED_MAX) {
+      this.#confirmed.clear();
+    }
+  }
+
+  // --- reading ---
+
+  async read(query: Query, withEntries = !query.revision): Promise<Saved> {
+    const { user, revision } = query;
+    const store = this.#store;
+    const kinds = ["write"];
+    if (revision != undefined) {
+      kinds.push("map", "confirmed", ...(withEntries ? ["entry"] : []));
+    }
+    const all = await store.read(...kinds);
+    const own = all.filter((one) => one.user == user && store.isOfCluster(one));
+    const isCurrent = ({ value }: StoredRecord<MapRecord>) =>
+      +(hex(value.stream) == store.cluster);
+    const [map, ...older] = ofKind<MapRecord>(own, "map").sort(
+      (a, b) =>
+        isCurrent(b) - isCurrent(a) || b.value.revision - a.value.revision,
+    );
+    const isNewer = map?.value.revision > revision!;
+    if (isNewer && !withEntries) {
+      return this.read(query, true);
+    }
+    const garbage: StoredRecord[] = older.filter((one) => !one.remove);
+    const saved = this.#writesIn(all, query, garbage);
+    if (map) {
+      saved.stream = map.value.stream;
+      saved.copy = isNewer ? this.#copyIn(own, map, garbage) : undefined;
+      saved.confirmed = confirmedIn(own, hex(saved.stream), garbage);
+      this.#retire(older, map, saved).catch(() => undefined);
+    }
+    store.remove(garbage).catch(() => undefined); // the next read tries again
+    return saved;
+  }
+
+  #writesIn(all: StoredRecord[], query: Query, garbage: StoredRecord[]): Saved {
+    const { user, sure, subject, jkt } = query;
+    const store = this.#store;
+    const saved: Saved = {
+      writes: [],
+      dropped: [],
+      stranded: [],
+      confirmed: [],
+    };
+    // An outcome stays for the write's page, which may be frozen or closed.
+    let outcomes = 0;
+    let bytes = 0;
+    const isOneTooMany = ({ text, sealed }: Write) =>
+      ++outcomes > WRITES_MAX ||
+      (bytes += (text ?? sealed)?.length ?? 0) > WRITES_BYTES;
+    const newestFirst = byWrite(all).sort(
+      ([a], [b]) => b.value.order - a.value.order,
+    );
+    for (const records of newestFirst) {
+      const write = merged(records);
+      if (!write || (write.outcome && isOneTooMany(write))) {
+        garbage.push(...records);
+        continue;
+      }
+      if (write.guess && write.subject && subject && write.subject != subject) {
+        continue; // its page had another user's token
+      }
+      const mayBeUsers = (write.user || user) == user;
+      const hasOtherKey = !!write.jkt && write.jkt != jkt;
+      if (!records.some(store.isOfCluster)) {
+        if (sure && mayBeUsers && !store.clusterOf(records[0])) {
+          saved.stranded.push(write);
+        }
+      } else if (
+        sure &&
+        (hasOtherKey ? mayBeUsers : write.guess && !mayBeUsers)
+      ) {
+        garbage.push(...records);
+        saved.dropped.push(write);
+      } else if (!hasOtherKey && (sure ? mayBeUsers : write.user == user)) {
+        saved.writes.push({ ...write, user, guess: write.guess && !sure });
+        records.forEach(
+          (one) => one.remove && this.#released.set(write.id, one),
+        );
+      }
+    }
+    return saved;
+  }
+
+  /** undefined: a failed transaction has left the map incomplete. */
+  #copyIn(
+    own: StoredRecord[],
+    map: StoredRecord<MapRecord>,
+    garbage: StoredRecord[],
+  ): Copy | undefined {
+    const { stream, revision, names, entries = [] } = map.value;
+    if (names) {
+      const wanted = new Set(names);
+      for (const record of ofKind<Entry>(own, "entry")) {
+        if (
+          record.key[2] == hex(stream) &&
+          wanted.delete(nameOf(record.value))
+        ) {
+          entries.push(record.value);
+        } else {
+          garbage.push(record);
+        }
+      }
+      if (wanted.size) {
+        return undefined;
+      }
+      entries.sort((a, b) => a.revision - b.revision);
+      this.#map = { prefix: map.key.slice(1, 3), revision, names };
+    }
+    return { stream, revision, entries };
+  }
+
+  /** Removes an older release's map once this store has a newer one. */
+  async #retire(
+    older: StoredRecord<MapRecord>[],
+    { user, value, remove }: StoredRecord<MapRecord>,
+    { confirmed }: Saved,
+  ): Promise<void> {
+    const outdated = older.filter(
+      (one) => one.remove && one.value.revision != value.revision,
+    );
+    if (outdated.length && !remove && !this.#released.size) {
+      const change = { user, put: [], remove: [] };
+      const prefix = [user, hex(value.stream)];
+      confirmed.forEach((one) => this.#saveConfirmed(prefix, one, change));
+      await this.#store.transact(change);
+      await this.#store.remove(outdated);
+    }
+  }
+}
+
+/** Returns each key's latest confirmed write, the oldest first. */
+function confirmedIn(
+  own: StoredRecord[],
+  cluster: string,
+  garbage: StoredRecord[],
+): Confirmed[] {
+  const latest = new Map<string, Confirmed>();
+  const records = ofKind<Confirmed>(own, "confirmed").sort(
+    (a, b) => rankOf(b.value) - rankOf(a.value),
+  );
+  for (const record of records) {
+    const { value, key, remove } = record;
+    const counts = (remove ? record.cluster : key[2]) == cluster;
+    if (counts && !latest.has(value.key) && latest.size < CONFIRMED_MAX) {
+      latest.set(value.key, value);
+    } else if (!remove) {
+      garbage.push(record);
+    }
+  }
+  return [...latest.values()].reverse();
 }

@@ -2,68 +2,49 @@
  * tab has one, for all names of baton.state().
  *
  * Each input changes the replica and calls wake(). Then #step() ends the writes
- * that are over, sends those that are due, and tells everyone. */
-import type { Core, Unsent } from "../tab/part.js";
-import { Conflicts } from "./conflicts.js";
-import { Changes, type Told } from "./changes.js";
-import { isSameStream, type Entry, type Text } from "./map.js";
-import { Offline } from "./offline.js";
-import {
-  Replica,
-  WRITES_BYTES,
-  WRITES_MAX,
-  type Outcome,
-  type Write,
-} from "./replica.js";
-import {
-  isTemporary,
-  RETRY_MS,
-  Sender,
-  type Redo,
-  type SenderOwner,
-} from "./sender.js";
-import type { Saved, Store } from "./store.js";
-import { steady } from "./time.js";
-import {
-  FEATURE_STATE,
-  FORGOTTEN,
-  UNSUPPORTED,
-  Wire,
-  type StateFrame,
-} from "./wire.js";
+ * that are over, sends those that are due, and informs storage, the other tabs
+ * and the app. */
+import { randomId } from "../bytes.js";
+import { errorFrom, failure, type Refusal } from "../errors.js";
+import { TIMER_MAX_MS } from "../host/limits.js";
+import { nextOrder } from "../storage/local.js";
+import type { Core, Unsent } from "../tab/core.js";
 import type { Status } from "../types.js";
-import { mayBe, recall } from "../storage/users.js";
 import {
   CONFLICT,
+  FEATURE_STATE,
+  isSameStream,
+  isTemporary,
   LIMIT,
-  LOST,
   NOT_ALLOWED,
   STALE_EPOCH,
   UNAVAILABLE,
   UNKNOWN,
+  UNSUPPORTED,
+  type RelayFrame,
 } from "../wire/wire.js";
+import { Conflicts } from "./conflicts.js";
+import { Journal, type Broadcast, type JournalOwner } from "./journal.js";
+import type { Entry, Text } from "./map.js";
+import { Offline } from "./offline.js";
+import { Replica, WRITES_BYTES, WRITES_MAX } from "./replica.js";
+import { RETRY_MS, Sender, type Redo, type SenderOwner } from "./sender.js";
+import { PlainStateStore, type Saved, type StateStore } from "./store.js";
+import { steady } from "./time.js";
+import type { View } from "./view.js";
+import {
+  inDoubt,
+  markConfirmed,
+  markRefused,
+  markReplaced,
+  markSent,
+  type Write,
+} from "./write.js";
 
-const TIMER_MAX_MS = 2 ** 31 - 1;
 /* A closing page may still write, in its own listeners for pagehide. */
 const LEAVE_MS = 500;
-const REPLACED: Outcome = { status: 0, revision: 0 };
 
-/** 53 bits, so that it's exact as a number. */
-function randomId(): number {
-  const [high, low] = crypto.getRandomValues(new Uint32Array(2));
-  return (high >>> 11) * 2 ** 32 + low || 1;
-}
-
-/** The part of the map that one name of baton.state() shows. */
-export interface Viewer {
-  readonly merges: boolean;
-  merge(write: Write, theirs: Text): Text;
-  conflict(key: string, mine: Text, theirs?: Entry, certain?: boolean): void;
-  /** Something may have changed. */
-  show(now: number): void;
-}
-
-export type Wish = Pick<
+export type NewWrite = Pick<
   Write,
   "key" | "text" | "kind" | "expires" | "epoch" | "leaderOnly"
 > & { redo?: Redo; signal?: AbortSignal };
@@ -76,57 +57,65 @@ interface Call {
   reject(error: unknown): void;
   redo?: Redo;
   signal?: AbortSignal;
+  /** `redo` or merge() has thrown this. */
+  error?: unknown;
 }
 
-export class Sync implements SenderOwner {
+export class Sync implements SenderOwner, JournalOwner {
   readonly page = randomId();
-  readonly viewers = new Map<string, Viewer>();
-  readonly wire: Wire;
+  readonly views = new Map<string, View>();
   readonly offline: Offline;
+  readonly journal: Journal;
   replica = new Replica("");
-  checked = 0;
   /** The map follows the cluster. */
   live = false;
   /** Storage was read. */
   loaded = false;
   status?: Status;
   /** Why there's no shared state for this page now. */
-  refusal?: Outcome;
+  refusal?: Refusal;
 
   readonly #core: Core;
-  readonly #changes: Changes;
+  readonly #store: StateStore;
   readonly #sender: Sender;
   readonly #conflicts: Conflicts;
   readonly #calls = new Map<number, Call>();
+  /** The ids of the writes in storage, at the last read. */
+  #stored = new Set<number>();
+  /** The ids of the stranded writes that the app knows of. */
+  readonly #reported = new Set<number>();
   #sure = false; // a relay has named the user
-  #out = false; // the user has signed out
-  #connection = 0; // rises when one ends
-  #subscribed = false;
-  #reading: Promise<void>;
-  #reads = 0; // under way
+  /** Identifies the current subscription. */
+  #subscription?: object;
+  #reading = Promise.resolve();
+  /** Nothing is sent during these reads, since they may find earlier writes. */
+  #reads = 0;
   #due = false;
   #timer?: ReturnType<typeof setTimeout>;
   #timer_at = Infinity;
 
-  constructor(core: Core, store: Promise<Store | undefined>) {
+  constructor(core: Core) {
+    const store = new PlainStateStore(core.store, this.page);
     this.#core = core;
-    this.wire = new Wire(core);
+    this.#store = core.cipher?.store(store) ?? store;
     this.offline = new Offline(core);
-    this.#changes = new Changes(core);
-    this.#sender = new Sender(this, this.wire);
-    this.#conflicts = new Conflicts(this, this.#changes);
-    this.#reading = store.then((opened) => {
-      this.#changes.store = this.#out ? undefined : opened;
+    this.journal = new Journal(core, this.#store, this);
+    this.#sender = new Sender(core, this);
+    this.#conflicts = new Conflicts(core, this);
+    core.on("status", (status) => this.#onStatus(status));
+    core.on("host", ({ frame, broadcast }) => {
+      if (frame?.shared) {
+        this.#onShared(frame);
+      } else if (broadcast) {
+        this.#onBroadcast(broadcast);
+      }
     });
-    core.on("status", (status) => this.#online(status));
-    core.on("session", () => this.#join());
-    core.on("frame", (raw) => this.#receive(this.wire.receive(raw)));
-    core.on("told", (told) => this.#hear(told as Told));
+    core.on("cluster", () => this.#read());
+    core.on("poll", () => this.#poll());
     core.on("leave", () => {
-      core.tell({ state_leaves: true } satisfies Told);
-      this.#disconnect();
+      core.broadcast({ leaves: true } satisfies Broadcast);
+      this.#unsubscribe();
     });
-    core.on("out", (unsent) => this.#signOut(unsent));
     core.closed.addEventListener("abort", () => this.#close());
     if (core.closed.aborted) {
       this.#close();
@@ -137,115 +126,105 @@ export class Sync implements SenderOwner {
     return this.#core.linkOptions.prover?.jkt;
   }
 
-  viewerOf(key: string): Viewer | undefined {
-    return this.viewers.get(key.slice(0, key.indexOf("/")));
-  }
-
-  error({ status, message = "" }: Outcome): Error {
-    return this.#core.tools.failure(status, message);
+  viewOf(key: string): View | undefined {
+    return this.views.get(key.slice(0, key.indexOf("/")));
   }
 
   // --- the connection ---
 
-  #online(status: Status): void {
-    const { state, user, code, reason } = status;
+  #onStatus(status: Status): void {
+    const { state, user, reason } = status;
+    const { closed, session, store, claims } = this.#core;
     const before = this.status;
+    const assumed = this.#sure ? "" : this.replica.user;
     this.status = status;
-    if (this.#core.closed.aborted) {
+    if (closed.aborted) {
       return;
     }
-    if (state != "online" || !this.#core.session) {
-      this.#disconnect();
+    if (state != "online" || !session) {
+      this.#unsubscribe();
     }
     if (user) {
-      this.#become(user);
+      this.#confirmUser(user);
     } else if (
-      !this.#sure &&
-      this.replica.user &&
-      !mayBe(this.#core, this.replica.user)
+      assumed &&
+      claims &&
+      !store.loginsFor(claims).some((login) => login.user == assumed)
     ) {
-      this.#replace(""); // the first token has come, and isn't the last user's
+      this.#changeUser(""); // the first token has come, and isn't the last user's
     }
     if (state == "closed") {
-      if (code == FORGOTTEN) {
-        this.#forget(reason);
-      }
-      this.refusal = { status: NOT_ALLOWED, revision: 0, message: reason };
-      this.#release(NOT_ALLOWED, reason);
+      this.refusal = { status: NOT_ALLOWED, message: reason };
+      this.#endCalls(this.refusal);
     } else if (before?.state == "closed") {
       this.refusal = undefined;
     }
     // The tab may have been frozen, while the others went on.
     this.#read();
     if (!before) {
-      this.#join();
+      this.subscribe();
     }
   }
 
-  #disconnect(): void {
-    this.#connection++;
-    this.live = this.#subscribed = false;
+  #unsubscribe(): void {
+    this.#subscription = undefined;
+    this.live = false;
     this.replica.map.interrupt();
-    this.wire.lose(LOST);
   }
 
-  #join(): void {
+  /** Asks for the changes after this tab's map, if the tab has a session. */
+  subscribe(): void {
     const { session, features } = this.#core;
-    if (!session || this.status?.state != "online" || this.#subscribed) {
+    this.#unsubscribe();
+    if (!session || this.status?.state != "online") {
       return;
     }
-    this.#subscribed = true;
     if (features & FEATURE_STATE) {
-      this.#subscribe(this.#connection);
+      void this.#askForChanges((this.#subscription = {}));
     } else {
       const message = "this relay has no shared state: upgrade baton-relay";
-      this.#refuse({ status: UNSUPPORTED, revision: 0, message });
+      this.#refuse({ status: UNSUPPORTED, message });
     }
   }
 
-  /** After the pending read of storage, whose map may be newer. */
-  #subscribe(connection: number): void {
-    void this.#reading.then(async () => {
-      if (connection != this.#connection) {
-        return;
-      }
-      const { stream, revision } = this.replica.map;
-      const answer = await this.wire.ask("subscribe", { stream, revision });
-      if (!answer.status || connection != this.#connection) {
-        return;
-      }
-      if (isTemporary(answer.status)) {
-        setTimeout(() => this.#subscribe(connection), RETRY_MS);
-      } else {
-        this.#refuse({ ...answer, revision: 0 });
-      }
+  async #askForChanges(subscription: object): Promise<void> {
+    await this.#reading; // the stored map may be newer
+    if (subscription != this.#subscription) {
+      return;
+    }
+    const { stream, revision } = this.replica.map;
+    const { status, message = "" } = await this.#core.attempt({
+      subscribe: { stream, revision },
     });
+    if (isTemporary(status)) {
+      setTimeout(() => void this.#askForChanges(subscription), RETRY_MS);
+    } else if (status && subscription == this.#subscription) {
+      this.#refuse({ status, message });
+    }
   }
 
-  #receive(frame?: StateFrame): void {
-    if (!frame?.shared || !this.#subscribed) {
+  #onShared({ shared, status, message = "" }: RelayFrame): void {
+    if (!this.#subscription) {
       return;
     }
-    const { shared, status, message } = frame;
     if (status) {
-      this.#refuse({ status, revision: 0, message });
+      this.#refuse({ status, message });
       return;
     }
-    const { map } = this.replica;
-    const { stream } = map;
-    const { expiry } = this.#changes;
-    expiry.tune(shared.wall_ms ?? 0, !this.live);
-    const result = map.take(shared, steady());
+    const { replica } = this;
+    const { stream } = replica.map;
+    const { expiry } = this.journal;
+    expiry.tune(shared!.wall_ms, !this.live);
+    const result = replica.map.take(shared!, steady());
     if (result == "gap") {
-      this.live = false;
-      this.#subscribe(this.#connection);
+      this.subscribe();
     } else if (result == "current") {
-      if (stream && !isSameStream(stream, map.stream)) {
-        this.replica.forgetRevisions();
+      if (stream && !isSameStream(stream, replica.map.stream)) {
+        replica.forgetRevisions();
       }
       if (!this.live) {
-        const { writes, mine } = this.replica;
-        [...writes, ...mine.values()].forEach((one) => expiry.align(one));
+        const { writes, confirmed } = replica;
+        [...writes, ...confirmed.values()].forEach((one) => expiry.align(one));
         this.#sender.connect();
       }
       this.live = true;
@@ -255,226 +234,234 @@ export class Sync implements SenderOwner {
   }
 
   /** Writes that may be applied already wait for a relay that can tell. */
-  #refuse(refusal: Outcome): void {
-    const { status, message } = refusal;
+  #refuse(refusal: Refusal): void {
     this.refusal = refusal;
     this.live = false;
     for (const { write } of this.#calls.values()) {
-      if (!write.tried && !write.outcome) {
-        this.change(write, { outcome: { status, revision: 0, message } });
+      if (write.state == "unsent") {
+        markRefused(write, refusal);
       }
     }
     this.wake();
   }
 
-  /** Ends the calls, but not their writes: those that are stored go on. */
-  #release(status: number, why: string): void {
+  /** Ends all calls. Their stored writes go on, unless `drops` chooses them. */
+  #endCalls(refusal: Refusal, drops?: (write: Write) => boolean): void {
     for (const [id, { write, resolve, reject }] of this.#calls) {
-      this.#calls.delete(id);
-      const kept = this.#changes.keeps(write);
-      const rest = kept
-        ? "; the write is stored, and is sent when its user connects again"
-        : write.tried
-          ? "; the write may have been applied"
-          : "";
-      if (write.outcome?.revision) {
+      if (write.state == "confirmed") {
+        this.#calls.delete(id);
         resolve(write.text);
+      } else if (write.outcome) {
+        continue;
+      } else if (drops?.(write) || !this.journal.keeps(write)) {
+        markRefused(write, refusal);
       } else {
-        reject(this.#core.tools.failure(rest ? UNKNOWN : status, why + rest));
-      }
-      if (!kept && !write.outcome) {
-        this.change(write, { outcome: REPLACED });
+        const rest =
+          "the write is stored, and is sent when its user connects again";
+        this.#calls.delete(id);
+        reject(failure(UNKNOWN, `${refusal.message}; ${rest}`));
       }
     }
+    this.#finish();
+    this.journal.flush(this.replica);
   }
 
   #close(): void {
-    const message = "the client is closed: call connect() again";
-    this.refusal = { status: UNAVAILABLE, revision: 0, message };
-    this.#disconnect();
+    this.refusal = this.#core.whyClosed;
+    this.#unsubscribe();
     this.loaded = true;
-    this.#release(UNAVAILABLE, message);
+    this.#endCalls(this.refusal);
     this.#step();
   }
 
   // --- the user ---
 
-  #become(user: string): void {
-    const { replica } = this;
+  #confirmUser(user: string): void {
+    const { replica, journal } = this;
     if (replica.user && replica.user != user) {
-      this.#replace(user);
+      this.#changeUser(user);
     } else if (!this.#sure) {
       replica.user = user;
       for (const write of replica.writes) {
-        const unsaved = !this.#changes.keeps(write);
+        const wasKept = journal.keeps(write);
         Object.assign(write, { user, guess: false });
-        if (unsaved && this.#calls.has(write.id)) {
-          this.#changes.add(write);
+        if (this.#calls.has(write.id)) {
+          journal[wasKept ? "change" : "add"](write);
         }
       }
     }
     this.#sure = true;
   }
 
-  #replace(user: string): void {
-    const why = `the user isn't ${this.replica.user} any more`;
-    for (const { write } of this.#calls.values()) {
-      if (write.guess) {
-        const outcome = { status: NOT_ALLOWED, revision: 0, message: why };
-        this.change(write, { outcome });
-      }
-    }
-    this.#finish();
-    this.#release(NOT_ALLOWED, why);
-    this.#changes.flush(this.replica);
+  #changeUser(user: string): void {
+    const message = `the user isn't ${this.replica.user} any more`;
+    this.#endCalls({ status: NOT_ALLOWED, message }, ({ guess }) => guess);
     this.replica = new Replica(user);
   }
 
-  #signOut({ writes }: Unsent): void {
+  /** The user's data is about to be erased. Adds the open writes to `unsent`. */
+  dropData(refusal: Refusal, unsent: Unsent): void {
     const open = this.replica.writes.filter(({ outcome }) => !outcome);
-    writes.push(...open.map(({ id }) => id));
-    this.#out = true;
-    this.#changes.store = undefined;
-    this.#release(UNAVAILABLE, "the user has signed out");
+    unsent.writes.push(...open.map(({ id }) => id));
+    this.views.forEach((view) => unsent.writes.push(...view.deferredKeys));
+    this.#endCalls(refusal, () => true);
     this.replica = new Replica("");
-  }
-
-  #forget(message: string): void {
-    const { user, writes } = this.replica;
-    for (const write of writes) {
-      write.outcome = { status: NOT_ALLOWED, revision: 0, message };
-    }
-    this.#finish();
-    this.replica = new Replica(user);
-    this.#reading = this.#reading
-      .then(async () => void (await this.#changes.store?.erase(user)))
-      .catch(this.#changes.fail);
   }
 
   // --- storage and other tabs ---
 
-  check(): void {
-    if (!this.#reads) {
-      this.#read();
-    }
-  }
-
   #read(): void {
     this.#reads++;
     this.#reading = this.#reading.then(async () => {
-      const { replica } = this;
-      this.#changes.flush(replica);
-      const began = steady();
-      const others = replica.writes.filter(({ id }) => !this.#calls.has(id));
-      const sure = this.#sure && this.status?.state == "online";
-      const core = this.#core;
-      const user = replica.user || (recall(core)?.user ?? "");
-      const saved = await this.#changes.store
-        ?.read(user, sure, replica.map.revision, {
-          subject: core.subject,
-          jkt: this.#jkt,
-          mayBe: (last) => mayBe(core, last),
-        })
-        .catch(this.#changes.fail);
-      if (replica == this.replica) {
-        this.#load(saved ?? undefined, others, began);
-      }
+      await this.#load(true);
       this.#reads--;
       this.loaded = true;
       this.wake();
     });
   }
 
-  #load(saved: Saved | undefined, others: Write[], began: number): void {
-    const { replica } = this;
-    if (saved && !replica.user) {
-      replica.user = saved.user;
-    }
-    if (saved && saved.user != replica.user) {
-      return; // a relay has named the user meanwhile; another read follows
-    }
-    this.checked = began;
-    // Storage lacks a write that its page has ended, or couldn't store. Only
-    // that page may send the latter, so drop it when it's in the way.
-    const stored = new Set(saved?.writes.map(({ id }) => id));
-    for (const write of others) {
-      const ended = !!saved && this.#changes.keeps(write);
-      if (!stored.has(write.id) && (ended || this.live)) {
-        replica.drop(write);
-      }
-    }
-    const { unpack } = this.#changes.expiry;
-    if (saved?.copy) {
-      replica.map.load({
-        ...saved.copy,
-        entries: saved.copy.entries.map(unpack),
+  /** Finds the writes of tabs that have crashed, or have another host. */
+  #poll(): void {
+    if (this.live && this.#core.store.isDurable) {
+      this.#reading = this.#reading.then(async () => {
+        await this.#load(false);
+        this.wake();
       });
-    }
-    saved?.mine.forEach((mine) => replica.learnMine(unpack(mine)));
-    saved?.writes.forEach((write) => replica.learn(unpack(write)));
-    const strays = saved?.strays.filter(({ outcome }) => !outcome) ?? [];
-    for (const { key, user, jkt } of strays) {
-      const why =
-        jkt && jkt != this.#jkt
-          ? "it was made with another deviceKey"
-          : `it may be ${user}'s or ${replica.user}'s. Name the user in connect()'s option "scope"`;
-      const message = `an offline write of "${key}" is dropped: ${why}`;
-      this.#core.failed(this.#core.tools.failure(NOT_ALLOWED, message));
     }
   }
 
-  #hear({ state, state_leaves }: Told): void {
-    if (state_leaves) {
+  async #load(withMap: boolean): Promise<void> {
+    const { replica, journal } = this;
+    const { store, claims, subject } = this.#core;
+    if (!store.isDurable) {
+      return;
+    }
+    replica.user ||= store.loginsFor(claims)[0]?.user ?? "";
+    journal.flush(replica);
+    const { user } = replica;
+    const others = replica.writes.filter(({ page }) => page != this.page);
+    const saved = await this.#store
+      .read({
+        user,
+        sure: this.#sure && this.status?.state == "online",
+        subject,
+        jkt: this.#jkt,
+        revision: withMap ? replica.map.revision : undefined,
+      })
+      .catch(journal.fail);
+    // If a relay has named another user meanwhile, another read follows.
+    if (saved && replica == this.replica && user == replica.user) {
+      this.#stored = new Set(saved.writes.map(({ id }) => id));
+      // Their pages have ended these writes, and this tab has missed that.
+      others
+        .filter((write) => journal.keeps(write) && !this.#stored.has(write.id))
+        .filter((write) => !this.#sender.isBusy(write))
+        .forEach((write) => replica.drop(write));
+      this.#learn(saved);
+      this.#report(saved);
+    }
+  }
+
+  #learn({ copy, stream, confirmed, writes }: Saved): void {
+    const { replica, journal } = this;
+    const { unpack } = journal.expiry;
+    if (copy) {
+      replica.map.load({ ...copy, entries: copy.entries.map(unpack) });
+    }
+    if (isSameStream(stream, replica.map.stream)) {
+      confirmed.forEach((one) => replica.learnConfirmed(unpack(one)));
+    }
+    for (const write of writes.map(unpack)) {
+      const revision = replica.endedAt(write);
+      if (revision && !write.outcome && write.page != this.page) {
+        markConfirmed(write, revision); // its page has ended before it could
+        journal.change(write);
+      }
+      replica.learn(write);
+    }
+  }
+
+  #report({ dropped, stranded }: Saved): void {
+    const report = (
+      status: number,
+      { id, key, outcome }: Write,
+      rest: string,
+    ) => {
+      if (!outcome && !this.#reported.has(id)) {
+        this.#reported.add(id);
+        this.#core.failed(
+          failure(status, `an offline write of "${key}" ${rest}`),
+        );
+      }
+    };
+    for (const write of dropped) {
+      const why =
+        write.jkt && write.jkt != this.#jkt
+          ? "it was made with another deviceKey"
+          : `it may be ${write.user}'s or ${this.replica.user}'s. Name the user in connect()'s option "scope"`;
+      report(NOT_ALLOWED, write, `is dropped: ${why}`);
+    }
+    for (const write of stranded) {
+      const rest =
+        "waits for relays that no page has reached: list one of them";
+      report(UNAVAILABLE, write, rest);
+    }
+  }
+
+  #onBroadcast({ state, leaves }: Broadcast): void {
+    if (leaves) {
       setTimeout(() => this.#core.closed.aborted || this.#read(), LEAVE_MS);
     }
     if (state?.user == this.replica.user) {
       for (const write of state.writes) {
-        this.replica.learn(this.#changes.expiry.unpack(write));
-        this.#sender.hear(write);
+        this.replica.learn(this.journal.expiry.unpack(write));
+        this.#sender.heardOf(write);
       }
       this.wake();
     }
   }
 
   async saved(): Promise<boolean> {
-    this.#changes.flush(this.replica);
+    const { journal } = this;
+    journal.flush(this.replica);
     const writes = [...this.#calls.values()].map(({ write }) => write);
-    await this.#changes.added;
+    await journal.added;
     return writes.every(
-      (write) => this.#changes.keeps(write) || !this.#calls.has(write.id),
+      (write) =>
+        journal.isStored(write) || (write.outcome && write.state != "replaced"),
     );
   }
 
   // --- writes ---
 
-  write({ redo, signal, ...wish }: Wish): Promise<Text> {
+  write({ redo, signal, ...fields }: NewWrite): Promise<Text> {
     if (this.refusal) {
-      throw this.error(this.refusal);
+      throw errorFrom(this.refusal);
     }
     const { replica, page } = this;
     const write: Write = {
-      ...wish,
-      ...replica.place(wish.key, steady(), this.#changes.nextOrder),
+      ...fields,
+      ...replica.baseFor(fields.key, steady()),
       id: randomId(),
+      state: "unsent",
+      turn: 0,
+      order: nextOrder(replica.order),
       page,
       user: replica.user,
       guess: !this.#sure,
       subject: this.#sure ? undefined : this.#core.subject,
       jkt: this.#jkt,
-      tried: false,
-      turn: 0,
     };
     const old = this.#replaceable(write);
     if (!replica.fits(write, old?.write)) {
       const message = `at most ${WRITES_MAX} writes with ${WRITES_BYTES} bytes can wait for the cluster: await some`;
-      throw this.#core.tools.failure(LIMIT, message);
+      throw failure(LIMIT, message);
     }
     const call = { ...old, write, redo, signal } as Call;
     if (old) {
       write.before = old.write.before;
-      old.write.outcome = REPLACED;
+      markReplaced(old.write);
       replica.end(old.write);
-      this.#changes.remove(old.write);
       this.#calls.delete(old.write.id);
     } else {
       call.done = new Promise((resolve, reject) =>
@@ -483,8 +470,8 @@ export class Sync implements SenderOwner {
     }
     signal?.addEventListener("abort", this.#wakeNow);
     this.#calls.set(write.id, call);
-    replica.learn(write);
-    this.#changes.add(write);
+    replica.insert(write);
+    this.journal.add(write, old?.write);
     this.wake();
     return call.done;
   }
@@ -492,92 +479,123 @@ export class Sync implements SenderOwner {
   /** An unsent write of the same kind gives way, so that few are sent. */
   #replaceable({ key, kind, epoch, leaderOnly }: Write): Call | undefined {
     const last = this.replica.last(key);
-    const same =
-      last?.kind == kind &&
-      last.epoch == epoch &&
-      last.leaderOnly == leaderOnly;
-    return same &&
-      kind != "update" &&
-      !last.tried &&
-      !last.outcome &&
-      !this.#sender.isBusy(last)
+    if (last?.state != "unsent" || kind == "update") {
+      return undefined;
+    }
+    const isAlike =
+      last.kind == kind && last.epoch == epoch && last.leaderOnly == leaderOnly;
+    // Otherwise, writes that come faster than storage commits would never leave.
+    const isDue =
+      this.live && this.journal.holds(last) && last == this.replica.first(key);
+    return isAlike && !isDue && !this.#sender.isBusy(last)
       ? this.#calls.get(last.id)
       : undefined;
   }
 
-  change(write: Write, fields: Partial<Write>): void {
-    Object.assign(write, fields).turn++;
+  /** It goes first again, so that it can't overwrite the write after it. */
+  revive(replaced: Write): void {
+    const write = { ...replaced };
     if (write.user == this.replica.user) {
-      this.#changes.change(write);
+      markSent(write);
+      this.replica.insert(write);
+      this.journal.add(write);
     }
-    const { outcome } = fields;
-    if (
-      outcome?.status &&
-      outcome.status != CONFLICT &&
-      !this.#calls.has(write.id)
-    ) {
+  }
+
+  /** If storage fails, a write that it had at the last read still goes out. */
+  async claim(write: Write): Promise<Write | undefined> {
+    const { pack, unpack } = this.journal.expiry;
+    const stored =
+      this.journal.keeps(write) &&
+      (await this.#store
+        .claim(pack(write))
+        .catch(() => this.#stored.has(write.id) && pack(write)));
+    return stored ? unpack(stored) : undefined;
+  }
+
+  changed(write: Write): void {
+    const { status = 0, message } = write.outcome ?? {};
+    if (write.user == this.replica.user) {
+      this.journal.change(write);
+    }
+    if (status && status != CONFLICT && !this.#calls.has(write.id)) {
       // Its page is gone, so no promise reports it.
-      const message = `a stored write of "${write.key}" was refused: ${outcome.message}`;
-      this.#core.failed(this.error({ ...outcome, message }));
+      const text = `a stored write of "${write.key}" was refused: ${message}`;
+      this.#core.failed(failure(status, text));
     }
     this.wake();
   }
 
-  tellTabs(): void {
-    this.#changes.tell(this.replica);
-  }
-
   redoOf(write: Write): Redo | "closed" | undefined {
-    const viewer = this.viewerOf(write.key);
-    const merge: Redo = (theirs) => viewer!.merge(write, theirs);
+    const view = this.viewOf(write.key);
+    const merge: Redo = (theirs) => view!.merge(write, theirs);
     return (
       this.#calls.get(write.id)?.redo ??
-      (viewer ? (viewer.merges ? merge : undefined) : "closed")
+      (view ? (view.merges ? merge : undefined) : "closed")
     );
   }
 
   giveUp(write: Write, theirs?: Entry, error?: unknown): void {
     const call = this.#calls.get(write.id);
     const message = `"${write.key}" has changed, and the page that wrote it didn't answer`;
-    this.change(write, { outcome: { status: CONFLICT, revision: 0, message } });
-    if (error && call) {
-      this.#reject(call, error);
-    } else if (error) {
-      this.#core.failed(error);
-    }
-    if (!call?.redo) {
-      this.viewerOf(write.key)?.conflict(write.key, write.text, theirs);
+    markRefused(write, { status: CONFLICT, message });
+    const report = () => {
+      this.changed(write);
+      if (call) {
+        call.error = error;
+      } else if (error) {
+        this.#core.failed(error);
+      }
+      if (!call?.redo) {
+        this.viewOf(write.key)?.conflict(write.key, write.text, theirs);
+      }
+    };
+    if (write.page == this.page) {
+      report();
+    } else {
+      // This tab may have missed the write's end.
+      void this.claim(write).then(
+        (stored) => stored && !stored.outcome && report(),
+      );
+      this.wake();
     }
   }
 
   #finish(): void {
+    const { replica, journal } = this;
     for (const { write, signal } of this.#calls.values()) {
       if (signal?.aborted && !write.outcome && !this.#sender.isBusy(write)) {
-        const { tried } = write;
-        const message = `the term is over${tried ? "; the write may have been applied" : ""}`;
-        const status = tried ? UNKNOWN : STALE_EPOCH;
-        write.outcome = { status, revision: 0, message };
+        markRefused(write, {
+          status: STALE_EPOCH,
+          message: "the term is over",
+        });
       }
     }
-    for (const write of this.replica.finish()) {
+    for (const write of replica.finish(this.page)) {
       const call = this.#calls.get(write.id);
+      const outcome = write.outcome!;
       this.#calls.delete(write.id);
-      this.#changes[call ? "remove" : "end"](write);
-      this.#changes.keep(this.replica.mine.get(write.key));
-      if (!write.outcome!.status) {
+      journal.keep(replica.confirmed.get(write.key));
+      if (write.page != this.page) {
+        // Its page may have ended, and then only this tab knows the outcome.
+        if (write.state == "confirmed" && this.#stored.has(write.id)) {
+          journal.change(write);
+        }
+      } else if (write.state == "confirmed") {
+        journal.remove(write);
         call?.resolve(write.text);
-      } else if (call) {
-        this.#reject(call, this.error(write.outcome!));
+      } else {
+        // Another tab's attempt was refused, but this one's is still under way.
+        const busy = this.#sender.isBusy(write);
+        journal.remove(write, (doubt) =>
+          call?.reject(
+            doubt || busy
+              ? errorFrom(inDoubt(outcome))
+              : (call.error ?? errorFrom(outcome)),
+          ),
+        );
       }
     }
-  }
-
-  /**
-   * The page may react by ending, which aborts its transactions. If storage
-   * still had the write then, the next page would send it.
-   */
-  #reject({ reject }: Call, error: unknown): void {
-    this.#changes.afterFlush(() => reject(error));
   }
 
   // --- steps ---
@@ -607,10 +625,10 @@ export class Sync implements SenderOwner {
     clearTimeout(this.#timer);
     this.#finish();
     if (this.live && !this.#reads) {
-      this.#sender.send(this.replica, now);
+      this.#sender.send(now);
       this.#conflicts.find(now);
     }
-    this.#changes.flush(this.replica);
-    this.viewers.forEach((viewer) => viewer.show(now));
+    this.journal.flush(this.replica);
+    this.views.forEach((view) => view.show(now));
   }
 }

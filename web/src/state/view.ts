@@ -3,11 +3,13 @@
 import { isUnreadable, unreadable } from "../crypt/unreadable.js";
 import { userOf } from "../rooms/names.js";
 import { Emitter } from "../tab/events.js";
-import type { Core } from "../tab/part.js";
+import type { Core } from "../tab/core.js";
 import { entryOf, textAt, type Entry, type Text } from "./map.js";
-import type { Write } from "./replica.js";
-import { isTemporary, RETRY_MS, type Redo } from "./sender.js";
-import type { Sync, Viewer } from "./sync.js";
+import type { Write } from "./write.js";
+import { errorFrom, failure } from "../errors.js";
+import { toUtf8 } from "../bytes.js";
+import { RETRY_MS, type Redo } from "./sender.js";
+import type { Sync } from "./sync.js";
 import { steady } from "./time.js";
 import type {
   Reencrypted,
@@ -23,6 +25,7 @@ import {
   CONFLICT,
   EXPIRED,
   INVALID,
+  isTemporary,
   LIMIT,
   NOT_FOUND,
   STALE_EPOCH,
@@ -37,14 +40,11 @@ const READY_MS = 10_000;
 const FIRST_MS = 1_000;
 
 type Values = Record<string, unknown>;
-export interface Front {
-  options?: StateOptions<Values>;
-}
 interface ViewEvents extends StateEvents<Values> {
   change: string[];
 }
 
-const bytesOf = (text = ""): number => new TextEncoder().encode(text).length;
+const bytesOf = (text = ""): number => toUtf8(text).length;
 
 /** Other writers, such as the command line, may store plain text. */
 function parse(text: Text): unknown {
@@ -65,13 +65,20 @@ function checkReadable(key: string, text: Text): void {
   }
 }
 
-export class View implements Viewer {
+export class View {
+  readonly api: SharedState;
+  /** Resolves when calls have something to work on. Until then, they wait. */
+  readonly opened: Promise<void>;
+  options?: StateOptions<Values>;
   readonly #core: Core;
   readonly #sync: Sync;
   readonly #prefix: string;
-  readonly #front: Front;
+  readonly #name: string;
+  /** The calls that wait for `opened`, and the values of their writes by key. */
+  #deferred?: (() => void)[] = [];
+  readonly #deferredTexts = new Map<string, Text>();
   readonly #events = new Emitter<ViewEvents>();
-  readonly #opened = steady();
+  readonly #createdAt = steady();
   /** Each returns true when it's done. */
   readonly #waiting = new Set<(now: number) => boolean>();
   #shown = new Map<string, string>();
@@ -79,36 +86,32 @@ export class View implements Viewer {
   #reported = new Set<string>();
   #status: StateStatus = { source: "none", pending: 0 };
 
-  constructor(core: Core, sync: Sync, name: string, front: Front) {
+  constructor(core: Core, sync: Sync, name: string) {
     this.#core = core;
     this.#sync = sync;
+    this.#name = name;
     this.#prefix = `${name}/`;
-    this.#front = front;
-  }
-
-  /** Resolves with the API, when its calls have something to work on. */
-  async open(): Promise<SharedState> {
-    const sync = this.#sync;
-    await this.#until((now) => this.#isKnown(now, FIRST_MS));
-    const ready = this.#until((now) => this.#isReady(now, READY_MS)).then(
+    this.opened = this.#until((now) => this.#isKnown(now, FIRST_MS)).then(
       () => {
-        if (sync.refusal) {
-          throw sync.error(sync.refusal);
-        }
-        this.#checkOpen();
+        const calls = this.#deferred!;
+        this.#deferred = undefined;
+        this.#deferredTexts.clear();
+        calls.forEach((call) => call());
+        sync.wake();
       },
     );
-    ready.catch(() => undefined); // each write reports it, too
-    return {
-      ready,
+    this.api = {
+      ready: this.#whenOpen(() => this.#ready()),
       get: (key) => parse(this.#text(this.#prefix + key)),
       all: () => this.#values(this.#texts(steady())),
       set: async (key, value, options) =>
-        void (await this.#write(key, this.#json(value), options)),
-      delete: async (key, options) =>
-        void (await this.#write(key, undefined, options)),
+        this.#set(key, this.#json(value), options),
+      delete: (key, options) => this.#set(key, undefined, options),
       update: (key, change, options) =>
-        this.#update(key, change, options) as Promise<never>,
+        this.#whenOpen(
+          () => this.#update(key, change, options),
+          key,
+        ) as Promise<never>,
       subscribe: (key: unknown, listener?: unknown) =>
         this.#subscribe(
           listener ? (key as string) : undefined,
@@ -118,12 +121,41 @@ export class View implements Viewer {
       history: async (key) => (await this.#history(key)).map(([one]) => one),
       restore: (key, revision, options) =>
         this.#restore(key, revision, options),
-      reencrypt: (options) => this.#reencrypt(options),
-      saved: () => sync.saved(),
+      reencrypt: (options) => this.#whenOpen(() => this.#reencrypt(options)),
+      saved: () => this.#whenOpen(() => sync.saved()),
     };
+    this.api.ready.catch(() => undefined); // each write reports it, too
+  }
+
+  get deferredKeys(): string[] {
+    return [...this.#deferredTexts.keys()];
   }
 
   // --- waiting ---
+
+  /** Keeps the order of calls. `key`: the call writes that key. */
+  #whenOpen<T>(call: () => Promise<T>, key?: string): Promise<T> {
+    const deferred = this.#deferred;
+    if (!deferred) {
+      return call();
+    }
+    if (key != undefined) {
+      this.#deferredTexts.set(
+        this.#prefix + key,
+        this.#text(this.#prefix + key),
+      );
+    }
+    return new Promise((resolve) => deferred.push(() => resolve(call())));
+  }
+
+  async #ready(): Promise<void> {
+    this.#checkName();
+    await this.#until((now) => this.#isReady(now, READY_MS));
+    if (this.#sync.refusal) {
+      throw errorFrom(this.#sync.refusal);
+    }
+    this.#checkOpen();
+  }
 
   #until(done: (now: number) => boolean): Promise<void> {
     return new Promise((resolve) => {
@@ -136,7 +168,7 @@ export class View implements Viewer {
 
   #isReady(now: number, patience_ms: number): boolean {
     const { loaded, live, refusal, status } = this.#sync;
-    const at = this.#opened + patience_ms;
+    const at = this.#createdAt + patience_ms;
     const away = status?.state != "online" || status.stale;
     const ready = live || !!refusal || away || now >= at;
     if (!ready) {
@@ -153,6 +185,9 @@ export class View implements Viewer {
 
   #text(key: string): Text {
     const { offline, replica } = this.#sync;
+    if (this.#deferredTexts.has(key)) {
+      return this.#deferredTexts.get(key);
+    }
     return offline.left ? textAt(steady(), replica.shown(key)) : undefined;
   }
 
@@ -171,6 +206,9 @@ export class View implements Viewer {
         }
       }
     }
+    this.#deferredTexts.forEach((text, key) =>
+      text ? texts.set(this.#short(key), text) : texts.delete(this.#short(key)),
+    );
     return texts;
   }
 
@@ -243,7 +281,7 @@ export class View implements Viewer {
   ): () => void {
     let remove: (() => void) | undefined;
     const start = (now: number) => {
-      if (isTime(now)) {
+      if (!this.#deferred && isTime(now)) {
         remove = this.#events.add(name, (event) => listener(event));
         try {
           listener(first());
@@ -297,19 +335,22 @@ export class View implements Viewer {
     const sync = this.#sync;
     await this.#until(() => sync.live || !!sync.refusal);
     if (sync.refusal) {
-      throw sync.error(sync.refusal);
+      throw errorFrom(sync.refusal);
     }
   }
 
   async #history(key: string): Promise<[Version, Text][]> {
-    const sync = this.#sync;
     for (const whole = this.#key(key); ;) {
       await this.#live();
-      const { status, message, retry_ms, versions } =
-        await sync.wire.history(whole);
+      const {
+        status,
+        message = "",
+        retry_ms,
+        versions,
+      } = await this.#core.attempt({ history: { key: whole } });
       const now = Date.now(); // these times are for display
       if (!status) {
-        return versions.map((version) => {
+        return (versions?.versions ?? []).map((version) => {
           const { text, revision, writer, expires } = entryOf(version, now);
           const { wall_ms: time, leader_only: leaderOnly } = version;
           const value = parse(text);
@@ -336,7 +377,7 @@ export class View implements Viewer {
 
   #check(good: unknown, status: number, message: string): void {
     if (!good) {
-      throw this.#core.tools.failure(status, message);
+      throw failure(status, message);
     }
   }
 
@@ -348,7 +389,17 @@ export class View implements Viewer {
     );
   }
 
+  #checkName(): void {
+    const name = this.#name;
+    this.#check(
+      typeof name == "string" && /^[^/]+$/.test(name),
+      INVALID,
+      `"${name}" isn't a name for state(): use text without "/"`,
+    );
+  }
+
   #key(key: string): string {
+    this.#checkName();
     const whole = this.#prefix + key;
     this.#check(
       key != undefined &&
@@ -375,6 +426,15 @@ export class View implements Viewer {
       `the value has ${bytes} bytes as JSON, the limit is ${VALUE_BYTES}: split it into several keys`,
     );
     return text;
+  }
+
+  #set(key: string, text: Text, options?: WriteOptions): Promise<void> {
+    if (this.#deferred) {
+      this.#deferredTexts.set(this.#prefix + key, text);
+    }
+    return this.#whenOpen(
+      async () => void (await this.#write(key, text, options)),
+    );
   }
 
   #write(key: string, text: Text, options: WriteOptions = {}, redo?: Redo) {
@@ -439,16 +499,16 @@ export class View implements Viewer {
   }
 
   async #reencrypt({ plaintext, term }: ReencryptOptions = {}) {
-    const { cipher, tools } = this.#core;
+    const { cipher } = this.#core;
     this.#check(cipher, INVALID, "reencrypt() needs the option `encrypt`");
     await this.#live();
     const outdated = (now: number) =>
       this.#entries(now).filter(
         ({ text, sealed }) =>
-          isUnreadable(text) || !cipher!.ring.isCurrent(sealed!),
+          isUnreadable(text) || !cipher!.keyring.isCurrent(sealed!),
       );
     const changed: Redo = () => {
-      throw tools.failure(CONFLICT, "the value has changed");
+      throw failure(CONFLICT, "the value has changed");
     };
     const now = steady();
     const written: string[] = [];
@@ -475,20 +535,20 @@ export class View implements Viewer {
   }
 
   get merges(): boolean {
-    return !!this.#front.options?.merge;
+    return !!this.options?.merge;
   }
 
   merge({ key, before, text }: Write, theirs: Text): Text {
     checkReadable(key, theirs);
     const [base, mine, other] = [before, text, theirs].map(parse);
     return this.#json(
-      this.#front.options!.merge!(base, mine, other, this.#short(key)),
+      this.options!.merge!(base, mine, other, this.#short(key)),
     );
   }
 
   conflict(key: string, mine: Text, theirs?: Entry, certain = true): void {
     const conflict = {
-      name: this.#prefix.slice(0, -1),
+      name: this.#name,
       key: this.#short(key),
       mine: parse(mine),
       theirs: parse(textAt(steady(), theirs)),

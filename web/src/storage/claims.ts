@@ -1,6 +1,9 @@
 /* Tells tokens of different users apart before a relay has seen them. Only the
  * relay knows which claims name the user, so tabs share a connection only if
  * all claims are equal, except those that each new token has its own of. */
+import { fromUtf8 } from "../bytes.js";
+import type { Login } from "./store.js";
+
 const FLEETING =
   /,?\s*"(exp|iat|nbf|\w*jti|sid|nonce|auth_time|\w+_hash|event_id|session_state|uti|aio|rh)":[^,}]*/g;
 
@@ -18,3 +21,27 @@ export function claimsOf(token = ""): string {
 /** The claims that stay when the user's name or permissions change. */
 export const subjectOf = (claims: string): string =>
   /"sub":/.test(claims) ? `${claims.match(/"(sub|ns)": ?.[^"]*/g)}` : claims;
+
+function hasValue(claims: string, name: string): boolean {
+  const bytes = Uint8Array.from(claims, (one) => one.charCodeAt(0));
+  const text = fromUtf8(bytes).replace(/\\u(\w{4})/g, (_, digits: string) =>
+    String.fromCharCode(parseInt(digits, 16)),
+  );
+  return text.includes(JSON.stringify(name));
+}
+
+/** Returns the parts of "namespace/user" that are values of the claims. */
+export const namesIn = (claims: string, user: string): string[] =>
+  user.split("/").filter((name) => hasValue(claims, name));
+
+/** False if the claims aren't that login's user's, as far as a page can tell. */
+export function fitsClaims(login: Login, claims: string): boolean {
+  const own = subjectOf(claims);
+  const {
+    subject = own,
+    names = login.user.split("/").slice(claims.includes('"ns":') ? 0 : 1),
+  } = login;
+  return (
+    !claims || (subject == own && names.every((one) => hasValue(claims, one)))
+  );
+}

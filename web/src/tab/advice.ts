@@ -1,31 +1,30 @@
-/* Says in the console why there's no connection, and what to do; loaded when an
- * attempt has failed. It also clears an erased user's stored state, because this
- * page may not have loaded that part. */
-import { eraseRoomsOf, scrubItems } from "../storage/erase.js";
-import type { Core } from "./part.js";
-import { openStore } from "../state/store.js";
-import type { HostStatus } from "../host/talk.js";
+/* Says in the console why there's no connection, and what to do. */
+import type { Core } from "./core.js";
+import { CONNECTING, NO_TOKEN, NO_TOKEN_SOURCE } from "../host/protocol.js";
+import { NO_PROOFS } from "../trust/trust.js";
 import {
   CLOSE_BUSY,
   CLOSE_FINAL,
   CLOSE_FORGOTTEN,
-  TOKEN_REFUSED,
+  CLOSE_TOKEN,
 } from "../wire/wire.js";
 
-/** The last advice in each outage. */
-const given = new WeakMap<object, string>();
-
-function adviceFor(urls: string[], { code, reason }: HostStatus): string {
-  if (/too old for deviceKey/.test(reason)) {
+function adviceFor({ status, claims, linkOptions }: Core): string {
+  const { code, reason } = status;
+  const { urls, prover } = linkOptions;
+  if (reason == NO_PROOFS) {
     return "An older relay can't check the key, and would admit a copied token";
   }
-  if (/cnf\.jkt|device's key/.test(reason)) {
+  const keyDiffers = prover
+    ? !claims.includes(prover.jkt)
+    : claims.includes('"jkt"');
+  if (code == CLOSE_TOKEN && keyDiffers) {
     return "Connect with the option deviceKey, and put the jkt that `token` gets into the claim cnf.jkt";
   }
-  if (code == TOKEN_REFUSED) {
+  if (code == CLOSE_TOKEN) {
     return "The relay refuses the token: check that it's fresh, and signed with a key that the relay knows";
   }
-  if (/^no (token|tab gave)/.test(reason)) {
+  if (reason.startsWith(NO_TOKEN) || reason == NO_TOKEN_SOURCE) {
     return "Check the function that you gave as `token`: it must return the token as text";
   }
   if (code == CLOSE_FORGOTTEN) {
@@ -43,31 +42,23 @@ function adviceFor(urls: string[], { code, reason }: HostStatus): string {
     : "Check the address, that the relay runs, and that its --origin allows this page; Baton keeps trying";
 }
 
-async function erase(
-  { home, closed, subject }: Core,
-  user: string,
-): Promise<void> {
-  scrubItems({ home, user, subject });
-  await (await openStore(`${home}/state`, closed))?.erase(user);
-  await eraseRoomsOf({ home, user, subject });
-}
-
-/** Each advice appears once for an `outage`. */
-export function advise(
-  outage: object,
-  urls: string[],
-  status: HostStatus,
-  core: Core,
-): void {
-  if (status.code == CLOSE_FORGOTTEN) {
-    erase(core, status.user).catch((error) => core.failed(error));
-  }
-  const advice = adviceFor(urls, status);
-  if (advice != given.get(outage)) {
-    given.set(outage, advice);
-    const why = status.reason || "no answer";
-    console.warn(
-      `Baton can't connect to ${urls.join(", ")} (${why}). ${advice}.`,
-    );
-  }
+/** Advises when an attempt has failed, not just a connection; once an outage. */
+export function adviseOnFailure(core: Core): void {
+  let given = "";
+  let before = CONNECTING;
+  core.on("host", () => {
+    const { status, linkOptions } = core;
+    const { state, reason } = status;
+    const hasFailed =
+      state == "closed" || (state == "offline" && before.state != "online");
+    if (state == "online") {
+      given = "";
+    } else if (hasFailed && status != before && adviceFor(core) != given) {
+      given = adviceFor(core);
+      console.warn(
+        `Baton can't connect to ${linkOptions.urls.join(", ")} (${reason || "no answer"}). ${given}.`,
+      );
+    }
+    before = status;
+  });
 }

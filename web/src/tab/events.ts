@@ -18,6 +18,10 @@ export class Emitter<Events> {
     return !!this.#listeners.get(name)?.has(listener);
   }
 
+  listens(name: keyof Events): boolean {
+    return !!this.#listeners.get(name)?.size;
+  }
+
   /** False: there's no listener, and `make` isn't called. */
   emit<K extends keyof Events>(name: K, make: () => Events[K]): boolean {
     const all = [...(this.#listeners.get(name) ?? [])];

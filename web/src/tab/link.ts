@@ -6,27 +6,19 @@
  *            BroadcastChannel
  *    own     each tab has its own connection
  *
- * After each change of the host, the tab gets `roll` and introduces itself. */
+ * After each change of the host, the tab gets a roll call and introduces itself. */
 import { Host } from "../host/host.js";
-import type { HostPort, ToHost, ToTab } from "../host/talk.js";
-import type { Core } from "./part.js";
+import type { HostPort, ToHost, ToTab } from "../host/protocol.js";
+import { TabHost } from "../host/tab-host.js";
+import type { Records } from "../storage/records.js";
+import type { Prover } from "../trust/trust.js";
+import type { Core } from "./core.js";
 import type { Transport, WebSocketClass } from "../types.js";
 
 /* a busy machine may take this long to start a worker */
 const WORKER_MS = 10_000;
 /* Firefox connects new ports to a worker that has crashed, and never answers. */
 const RESTARTS = !/Firefox/.test(globalThis.navigator?.userAgent);
-
-/** A device's key (trust/trust.ts). */
-export interface Prover {
-  readonly jkt: string;
-  /** Returns the TabFrame that ends a goodbye by HTTP. */
-  signGoodbye(
-    token: string,
-    session: number,
-    device: string,
-  ): Promise<Uint8Array>;
-}
 
 export interface LinkOptions {
   /**
@@ -40,6 +32,7 @@ export interface LinkOptions {
   transports: Transport[];
   worker: string | URL;
   webSocket: WebSocketClass;
+  records: Records;
   /** With the option deviceKey. */
   prover?: Prover;
   /** Index of the address that the last host was connected to, if known. */
@@ -102,7 +95,7 @@ function worker(
   const timer = setTimeout(() => fail(), WORKER_MS);
   let lock: string | undefined;
   let gone: AbortController | undefined;
-  let dozes = false;
+  let isUnlocked = false;
   // The worker lives in the process of some tab and dies if that crashes. Only
   // the lost lock reveals this. Chrome doesn't freeze a page that waits for a
   // lock, so a tab that has given its own back only looks now and then.
@@ -114,7 +107,7 @@ function worker(
   const watch = () => {
     gone?.abort();
     gone = new AbortController();
-    void (dozes || look({ signal: gone.signal }));
+    void (isUnlocked || look({ signal: gone.signal }));
   };
   const poll = setInterval(() => look({ ifAvailable: true }), WORKER_MS);
   shared.onerror = () => fail();
@@ -129,7 +122,7 @@ function worker(
   return {
     post: (message) => {
       if (message.lock != undefined) {
-        dozes = !message.lock;
+        isUnlocked = !message.lock;
         watch();
       }
       port.postMessage(message);
@@ -149,12 +142,12 @@ export function connectHost(o: LinkOptions, receive: Receive): Link {
   const left = o.transports.filter((way) => way != "worker" || o.worker);
   const link: Link = { transport: "own", post: () => {}, close: () => {} };
   let turn = 0;
-  const next = async (again?: boolean) => {
+  const next = (again?: boolean) => {
     link.close();
     const transport = again ? link.transport : (left.shift() ?? "own");
     const mine = ++turn;
     link.transport = transport;
-    const hear: Receive = (message) => {
+    const onMessage: Receive = (message) => {
       if (turn == mine) {
         o.at = message.at ?? o.at;
         receive(message);
@@ -164,21 +157,18 @@ export function connectHost(o: LinkOptions, receive: Receive): Link {
       if (!again && transport == "worker") {
         o.worker = ""; // a page's policy would report each further attempt
       }
-      void next(again);
+      next(again);
     };
     try {
       let way: Way;
       if (transport == "worker") {
-        way = worker(o, hear, fail);
+        way = worker(o, onMessage, fail);
       } else if (transport == "tab") {
-        link.close = () => void turn++;
-        const { Neighbours } = await import("../host/neighbours.js");
-        if (turn != mine) {
-          return; // closed in the meantime
-        }
-        way = new Neighbours(o, hear, fail, () => hostHere(o, hear, true));
+        way = new TabHost(o, onMessage, fail, () =>
+          hostHere(o, onMessage, true),
+        );
       } else {
-        way = hostHere(o, hear, false);
+        way = hostHere(o, onMessage, false);
       }
       link.post = (message) => way.post(message);
       link.close = () => way.close();
@@ -186,8 +176,8 @@ export function connectHost(o: LinkOptions, receive: Receive): Link {
       fail(); // not supported by this browser, or not for this origin
       return;
     }
-    queueMicrotask(() => hear({ roll: true }));
+    queueMicrotask(() => onMessage({ rollCall: true }));
   };
-  void next();
+  next();
   return link;
 }

@@ -1,8 +1,8 @@
 /* A tab's report about itself. Changes during a pending report are sent
  * together in the next one. */
 import type { Owner } from "../lead/lead.js";
-import { RELUCTANT } from "../host/limits.js";
-import { describe, sense } from "./senses.js";
+import { LAST_RESORT } from "../host/limits.js";
+import { describe, readCapabilities } from "./capabilities.js";
 import type { Capabilities, Changes, Options } from "../types.js";
 import type { TabFrame, TabOpen } from "../wire/wire.js";
 
@@ -14,24 +14,27 @@ type Whole = Required<
     "capabilities" | "idle" | "late" | "idle_device" | "idle_group" | "features"
   >
 >;
-interface Teller extends Pick<Owner, "hasWork" | "holds" | "late" | "ask"> {
-  tellIdle(): boolean[];
+interface ReportOwner extends Pick<
+  Owner,
+  "hasWork" | "holds" | "late" | "ask"
+> {
+  reportIdle(): boolean[];
 }
 
 export class Report {
   readonly #set: Capabilities;
   readonly #eligible: NonNullable<Options["eligible"]>;
-  readonly #owner: Teller;
+  readonly #owner: ReportOwner;
   #activity?: string;
   #features: string[];
-  #told = {} as Whole;
+  #reported = {} as Whole;
   #asked: NonNullable<TabFrame["update"]> = {};
   #last: Promise<unknown> = Promise.resolve();
   #next?: Promise<void>;
 
   constructor(
     { capabilities, eligible = {}, features = [] }: Options,
-    owner: Teller,
+    owner: ReportOwner,
   ) {
     this.#set = { ...capabilities };
     this.#features = [features].flat();
@@ -40,22 +43,22 @@ export class Report {
   }
 
   get idle(): boolean {
-    return this.#told.idle;
+    return this.#reported.idle;
   }
 
   /** Returns the complete report, for a new session. */
   whole(): Whole {
-    const [idle_device, idle_group] = this.#owner.tellIdle();
+    const [idle_device, idle_group] = this.#owner.reportIdle();
     const { hasWork, holds, late } = this.#owner;
     const { tab = true, device = true } = this.#eligible;
-    const { battery = 100, charging } = describe(sense(this.#set));
+    const { battery = 100, charging } = describe(readCapabilities(this.#set));
     const able =
       device == "unless-battery-low"
         ? charging || Number(battery) > LOW_PERCENT
         : device;
     // Without a function in lead(), `idle` excludes the tab. The low priority
     // is for relays that don't know `idle`.
-    const priority = able && hasWork ? (this.#set.priority ?? 0) : RELUCTANT;
+    const priority = able && hasWork ? (this.#set.priority ?? 0) : LAST_RESORT;
     // The new session gets this report, so drop older changes that waited.
     Object.assign(this.#asked, {
       capabilities: [],
@@ -64,8 +67,8 @@ export class Report {
       set_idle: false,
       set_features: false,
     });
-    return (this.#told = {
-      capabilities: sense({ ...this.#set, priority }),
+    return (this.#reported = {
+      capabilities: readCapabilities({ ...this.#set, priority }),
       idle: !tab || !(hasWork || holds),
       late,
       idle_device,
@@ -80,15 +83,15 @@ export class Report {
     this.#activity = activity ?? this.#activity;
     this.#next ??= this.#last.then(() => {
       this.#next = undefined;
-      const told = this.#tell();
-      this.#last = told.catch(() => undefined);
-      return told;
+      const sent = this.#send();
+      this.#last = sent.catch(() => undefined);
+      return sent;
     });
     return this.#next;
   }
 
-  async #tell(): Promise<void> {
-    const before = this.#told;
+  async #send(): Promise<void> {
+    const before = this.#reported;
     const now = this.whole();
     const activity = this.#activity;
     const capabilities = now.capabilities.filter(

@@ -1,50 +1,40 @@
 /* A tab's requests, pending or waiting for a session. */
-import type { BatonError } from "../types.js";
+import { errorFrom, type Refusal } from "../errors.js";
+import type { Ask } from "../host/protocol.js";
 import {
-  AWAY,
-  INVALID,
   LIMIT,
   LOST,
+  NOT_SENT,
   STALE_EPOCH,
-  UNAVAILABLE,
   UNKNOWN,
   type RelayFrame,
-  type TabFrame,
 } from "../wire/wire.js";
 
-/* Names by enum Status. */
-const STATUS =
-  "OK NOT_LEADER NO_QUORUM UNKNOWN NOT_FOUND EXPIRED STALE_EPOCH CONFLICT NOT_ALLOWED INVALID LIMIT COMPACTED WINDOW BUSY UNSUPPORTED UNAVAILABLE".split(
-    " ",
-  );
 export const WAITING_MAX = 1000;
-export const CLOSED = "the client is closed: call connect() again";
 const TIMES_MAX = 100;
 
-export function failure(status: number, message: string): BatonError {
-  const word = STATUS[status] ?? `${status}`;
-  return Object.assign(new Error(message || word), { status: word });
-}
-
-/** Throws if the value isn't in the list, with the allowed ones. */
-export function oneOf(known: string[], what: string, value: unknown): void {
-  if (!value || !known.includes(value as string)) {
-    const names = known.filter(Boolean).join(", ");
-    throw failure(INVALID, `"${String(value)}" isn't a ${what}: ${names}`);
-  }
-}
+export const MAY_BE_DONE: Refusal = {
+  status: UNKNOWN,
+  message: "the connection was lost: the request may have taken effect",
+};
+export const TOO_MANY: Refusal = {
+  status: LIMIT,
+  message: `${WAITING_MAX} requests wait for a connection already`,
+};
 
 export class Requests {
   /** Recent round trips in ms. */
   readonly times: number[] = [];
-  readonly #post: (frame: TabFrame) => void;
+  readonly #post: (frame: Ask) => void;
   readonly #asked = new Map<number, (answer: RelayFrame) => void>();
   #waiting: (() => void)[] = []; // for a session
   #ids = 0;
-  #closed = false;
+  /** Counts the calls of resume(). */
+  #round = 0;
+  #closed?: Refusal;
 
   /** `post` may call answer() before it returns. */
-  constructor(post: (frame: TabFrame) => void) {
+  constructor(post: (frame: Ask) => void) {
     this.#post = post;
   }
 
@@ -63,23 +53,24 @@ export class Requests {
     this.#asked.get(frame.re!)?.(frame);
   }
 
-  /** There's a session: sends waiting requests in order. */
-  go(): void {
+  /** There's a session, or a final refusal: repeats the waiting requests. */
+  resume(): void {
+    this.#round++;
     this.#waiting.splice(0).forEach((go) => go());
   }
 
   /** Pending requests will get no answer any more. */
-  lose(status: typeof AWAY | typeof LOST): void {
+  lose(status: typeof NOT_SENT | typeof LOST): void {
     this.#asked.forEach((answer) => answer({ status }));
   }
 
-  close(): void {
-    this.#closed = true;
-    this.go();
+  close(why: Refusal): void {
+    this.#closed = why;
+    this.resume();
   }
 
   /** Resolves with any answer, also if there's no connection. */
-  once(frame: TabFrame): Promise<RelayFrame> {
+  attempt(frame: Ask): Promise<RelayFrame> {
     return new Promise((resolve) => {
       const id = ++this.#ids;
       const sent = performance.now();
@@ -99,30 +90,28 @@ export class Requests {
    * Waits for a session if there's none. Repeats the request if its answer was
    * lost, unless it could take effect twice.
    */
-  async ask(frame: TabFrame): Promise<RelayFrame> {
+  async ask(frame: Ask): Promise<RelayFrame> {
     for (;;) {
       if (this.#closed) {
-        throw failure(UNAVAILABLE, CLOSED);
+        throw errorFrom(this.#closed);
       }
-      const answer = await this.once(frame);
-      const { status = 0, message = "" } = answer;
+      const round = this.#round;
+      const answer = await this.attempt(frame);
+      const { status = 0 } = answer;
       // A resignation may be done already, perhaps by an earlier attempt.
       if (!status || (frame.resign && status == STALE_EPOCH)) {
         return answer;
       }
       if (status > 0) {
-        throw failure(status, message);
+        throw errorFrom(answer);
       }
       if (status == LOST && (frame.send ?? frame.resign?.to_device)) {
-        const text =
-          "the connection was lost: the request may have taken effect";
-        throw failure(UNKNOWN, text);
+        throw errorFrom(MAY_BE_DONE);
       }
       if (this.#waiting.length >= WAITING_MAX) {
-        const text = `${WAITING_MAX} requests wait for a connection already`;
-        throw failure(LIMIT, text);
+        throw errorFrom(TOO_MANY);
       }
-      if (!this.#closed) {
+      if (round == this.#round) {
         await new Promise<void>((go) => this.#waiting.push(go));
       }
     }

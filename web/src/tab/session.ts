@@ -1,55 +1,62 @@
-/* A tab's side of the protocol: its way to the host, its session, and its
- * rights to lead. tab.ts adds the API.
+/* A tab's session, and all changes of its state. tab.ts adds the API.
  *
- * A tab belongs to one user for good. Its first token chooses its host, so that
- * tabs of different users share nothing. The first welcome names the user, and
- * the host refuses a connection as any other. */
-import type { Alive } from "./alive.js";
-import type { Timer } from "./background.js";
-import { claimsOf, subjectOf } from "../storage/claims.js";
-import { clock } from "./clock.js";
+ *    starting --> detached --> opening --> open
+ *       first token  ^   roll call |         | a new host or connection: opening
+ *                    |- refused, expired ----|
+ *                    '- away <-- leaving <---' the page freezes or closes
+ *
+ * "detached": the tab has a host, but has asked for no session. The session's
+ * number stays while the tab reconnects, so that a relay can resume it. */
+import { randomBytes, randomName } from "../bytes.js";
 import type { Cipher } from "../crypt/crypt.js";
-import { Emitter } from "./events.js";
-import { Lead, pack, type Owner } from "../lead/lead.js";
-import { follow, hidden } from "./lifecycle.js";
-import { connectHost, type Link, type LinkOptions } from "./link.js";
-import type { CoreEvents } from "./part.js";
-import { Report } from "./report.js";
-import { failure, Requests } from "./requests.js";
-import { findBattery, isPhone } from "./senses.js";
-import { keep, kept } from "../storage/storage.js";
+import { failure, type Refusal } from "../errors.js";
 import {
   CONNECTING,
-  HOME,
-  TALK,
+  PROTOCOL,
+  type Ask,
   type HostStatus,
-  type Kin,
   type ToHost,
   type ToTab,
-} from "../host/talk.js";
+  type Will,
+} from "../host/protocol.js";
+import { Alarm } from "../lead/alarm.js";
+import { Lead, pack, type Owner } from "../lead/lead.js";
+import { subjectOf } from "../storage/claims.js";
+import { storeGoodbye, takeGoodbyes } from "../storage/goodbyes.js";
+import { Store } from "../storage/store.js";
 import type { Options, Scope, Transport } from "../types.js";
 import {
-  AWAY,
   CLOSE_FORGOTTEN,
+  CLOSE_TOKEN,
   CONFLICT,
-  DEVICE,
   EXPIRED,
-  GROUP,
-  IDLE_SCOPES,
+  FEATURE_IDLE_SCOPES,
   INVALID,
+  LEVEL_DEVICE,
+  LEVEL_GROUP,
   LIMIT,
   LOST,
   NOT_ALLOWED,
-  TOKEN_REFUSED,
-  type Cursor,
+  NOT_SENT,
+  ROLE_BACKUP,
+  UNAVAILABLE,
   type RelayFrame,
-  type TabFrame,
   type TabOpen,
   type TabState,
 } from "../wire/wire.js";
+import { isPhone, watchCapabilities } from "./capabilities.js";
+import { clock } from "./clock.js";
+import type { CoreEvents } from "./core.js";
+import { Emitter } from "./events.js";
+import { follow, hidden } from "./lifecycle.js";
+import { connectHost, type Link, type LinkOptions } from "./link.js";
+import { Liveness } from "./liveness.js";
+import { Report } from "./report.js";
+import { Requests } from "./requests.js";
+import { Tokens } from "./tokens.js";
 
-/* enum Role */
-const BACKUP = 3;
+type State = "starting" | "detached" | "opening" | "open" | "leaving" | "away";
+
 const START_MS = 5_000;
 /* Without a majority there's no session. But a refusal follows directly after
  * the welcome. */
@@ -63,102 +70,99 @@ const HIDDEN_TIMER_MS = 1_000;
 const LEEWAY_MS = 100;
 /* A name may have 128 bytes; this leaves room for a randomName() after it. */
 const NAME_BYTES = 115;
-/* The user of no token. */
-const NOBODY = "/";
 
-const random = (bytes: number): Uint8Array =>
-  crypto.getRandomValues(new Uint8Array(bytes));
-export const randomName = (): string =>
-  Array.from(random(6), (byte) => byte.toString(36).padStart(2, "0")).join("");
-
-/* `declare` keeps a field's empty definition out of client.js. */
 export abstract class Session implements Owner {
-  declare device: string;
-  declare tab: string;
-  declare readonly options: Options;
-  declare home: string;
-  declare cipher?: Cipher;
-  /** Of its first token (storage/claims.ts); "": it has had none. */
+  device: string;
+  tab: string;
+  readonly options: Options;
+  readonly linkOptions: LinkOptions;
+  readonly store: Store;
+  readonly leads: [Lead, Lead];
+  cipher?: Cipher;
   claims = "";
   subject = "";
-  /** "": no relay has named it yet. */
   user = "";
   session = 0;
   features = 0;
   status = CONNECTING;
-  /** The tab's place in the kept messages. */
-  declare cursor?: Cursor & { user?: string };
+  whyClosed: Refusal = {
+    status: UNAVAILABLE,
+    message: "the client is closed: call connect() again",
+  };
+  /** The session gave up without work, so it has a cooldown. */
+  inCooldown = false;
 
-  declare readonly linkOptions: LinkOptions;
-  declare readonly leads: [Lead, Lead];
-  declare protected readonly requests: Requests;
-  declare protected readonly told: Report;
+  protected readonly requests = new Requests((ask) => this.#send(ask));
+  protected readonly reporter: Report;
   protected readonly events = new Emitter<CoreEvents>();
   protected roles = [0, 0];
   protected pings = 0;
-  /** The session gave up without work, so it has a cooldown. */
-  tired = false;
 
+  #state: State = "starting";
   #link!: Link;
-  #here = false; // false: closed or frozen
   readonly #closed = new AbortController();
   readonly closed = this.#closed.signal;
+  readonly #tokens = new Tokens(this, (claims) => this.#chooseHost(claims));
+  readonly #liveness = new Liveness(this);
+  /** The caller of start(), and the timer that ends its wait. */
   #first?: { resolve(): void; reject(error: unknown): void };
   #patience?: ReturnType<typeof setTimeout>;
-  #alive?: Alive; // absent until its part has loaded
-  #kin?: Kin[];
-  /** The token that chose the host, until that asks for one. */
-  #spare?: ToHost;
+  /** Set while the tab reads the stored data that a session needs. */
+  #loading?: Promise<void>;
+  /** Other tabs' wills, for the next host. */
+  #wills?: Will[];
 
-  #secret = random(16);
-  #open?: TabOpen; // the last one sent
-  #opened = false; // the host knows that this tab is alive
-  #since = 0; // time of that
-  #opening = false; // no state has answered that yet
-  #lookedOn = false; // it was an observer before this connection
+  #secret = randomBytes(16);
+  #lastOpen?: TabOpen;
+  #openedAt = 0;
+  #wasObserver = false; // before this connection
   #tries = 0;
-  #again?: ReturnType<typeof setTimeout>;
+  #retry?: ReturnType<typeof setTimeout>;
 
-  // times of answered pings, by number
+  /** The times of the answered pings, by their numbers. */
   readonly #answered = new Map<number, number>();
   #timer?: ReturnType<typeof setTimeout>;
-  #alarm?: Timer; // absent until its part has loaded
+  readonly #alarm = new Alarm(() => this.#check());
 
   constructor(options: Options, link: LinkOptions) {
+    const { device, urls } = link;
+    const scope = options.scope ?? "";
+    // A key that is undefined by mistake must not mean plaintext.
+    const encrypted = "encrypt" in options && options.encrypt !== false;
+    const user = new Lead("user", LEVEL_GROUP, this);
     this.options = options;
     this.linkOptions = link;
-    this.device = link.device;
+    this.device = device;
     this.tab = link.tab;
-    this.home = this.#name(HOME, options.scope ?? "");
-    this.requests = new Requests((ask) => {
-      const { state, reason } = this.status;
-      const refused = state == "closed" && !this.session;
-      // A leader may send a last message while it closes, because its session
-      // ends only with the goodbye.
-      const here = this.#here || (ask.send && this.session);
-      if (here && !refused) {
-        this.#link.post({ ask });
-      } else {
-        const status = refused ? NOT_ALLOWED : AWAY;
-        this.requests.answer({ re: ask.id, status, message: reason });
-      }
-    });
-    this.told = new Report(options, this);
-    const user = new Lead("user", GROUP, this);
-    this.leads = [new Lead("device", DEVICE, this, user), user];
+    this.store = new Store(link.records, { device, scope, encrypted, urls });
+    this.store.stopped = !!link.slot; // a contender has no data
+    this.reporter = new Report(options, this);
+    this.leads = [new Lead("device", LEVEL_DEVICE, this, user), user];
   }
 
   abstract changed(why: string): void;
   abstract rested(scope: Scope): void;
+  abstract failed(error: unknown): void;
+  abstract setStatus(status: HostStatus): void;
+  /** Reads the stored data for the tab's token. */
+  protected abstract load(): Promise<void>;
+  /** A host needs these, so that the tab misses nothing. */
+  protected abstract get resumption(): Pick<ToHost, "cursor" | "activity">;
+  /** The tab has a session on a new connection, or a new session. */
+  protected abstract restore(): void;
+  /** Repeats the requests that wait, so that they are sent or refused. */
+  protected abstract retryWaiting(): void;
+  /** The tab must notice a crash of its host for another's sake. */
+  protected abstract get needsLock(): boolean;
+
+  // --- start and end ---
 
   /**
    * Resolves when a relay has welcomed the tab, or the first attempt failed or
    * takes too long. The library keeps trying.
    */
-  start(): Promise<void> {
-    const { closed } = this;
-    const { signal, lifecycle } = this.options;
-    findBattery(() => this.report());
+  protected async connect(calledAt: number): Promise<void> {
+    watchCapabilities(() => this.report(), this.closed);
     follow(
       {
         leave: (frozen) => this.depart(frozen),
@@ -171,124 +175,103 @@ export abstract class Session implements Owner {
           this.report();
         },
       },
-      lifecycle?.resignOnFreeze != false,
-      closed,
-    );
-    signal?.addEventListener("abort", () => this.close(), { signal: closed });
-    import("./background.js").then(
-      ({ equip }) => {
-        [this.#alive, this.#alarm] = equip(this, () => this.#check());
-        this.#alive.check(this.#here);
-        this.#check();
-      },
-      () => undefined, // then only the relay's pings reveal a crash
+      this.options.lifecycle?.resignOnFreeze != false,
+      this.closed,
     );
     if (this.linkOptions.connect) {
-      this.#arrive();
+      this.#chooseHost("");
     } else {
-      void this.#giveToken();
+      void this.#tokens.start();
     }
-    return new Promise<void>((resolve, reject) => {
+    await new Promise<void>((resolve, reject) => {
       this.#first = { resolve, reject };
-      this.#patience = setTimeout(() => {
-        if (!this.#link) {
-          this.#choose("");
-        }
-        resolve();
-      }, START_MS);
+      this.#patience = setTimeout(
+        resolve,
+        calledAt + START_MS - performance.now(),
+      );
     }).finally(() => clearTimeout(this.#patience));
+    this.#tokens.stopWaiting();
+    await this.#loading;
   }
 
-  async close(): Promise<void> {
+  closeNow(): void {
     this.#first?.resolve();
     this.#closed.abort();
     this.depart(false);
-    this.requests.close();
+    this.requests.close(this.whyClosed);
   }
-
-  emit<K extends keyof CoreEvents>(name: K, make: () => CoreEvents[K]) {
-    return this.events.emit(name, make);
-  }
-
-  failed(error: unknown): void {
-    if (!this.emit("error", () => error)) {
-      console.error(error);
-    }
-  }
-
-  // --- start and end ---
 
   get transport(): Transport {
     return this.#link?.transport;
   }
 
+  get #hasHost(): boolean {
+    return ["detached", "opening", "open"].includes(this.#state);
+  }
+
   post(message: ToHost): boolean | void {
-    // Parts and user code may run while the tab leaves.
-    return (this.#here || !!this.session) && this.#link.post(message);
+    // The app's code may run while the tab leaves.
+    return (this.#hasHost || !!this.session) && this.#link.post(message);
   }
 
-  #name(version: string, scope: unknown): string {
-    return JSON.stringify([
-      version,
-      this.device,
-      scope,
-      ...this.linkOptions.urls,
-    ]);
-  }
-
-  /** Joins the host for these claims. Tabs without a token have their own. */
-  #choose(claims: string): void {
+  /** Tabs share a host if they have the same claims and key, or no token. */
+  #chooseHost(claims: string): void {
+    const { device, urls, prover } = this.linkOptions;
+    const sharers = [this.options.scope, claims, prover?.jkt];
     this.depart(false);
     this.claims = claims;
     this.subject = subjectOf(claims);
-    this.cursor =
-      kept(`${this.home}/cursor/${this.subject}`) ??
-      kept(`${this.home}/cursor`);
-    this.linkOptions.name = this.#name(TALK, [this.options.scope, claims]);
+    this.linkOptions.name = JSON.stringify([
+      PROTOCOL,
+      device,
+      sharers,
+      ...urls,
+    ]);
+    if (this.store.isDurable) {
+      const loading = (this.#loading = this.load().then(() => {
+        if (this.#loading == loading) {
+          this.#loading = undefined;
+          this.#open();
+        }
+      }));
+    }
     this.#arrive();
   }
 
   #arrive(): void {
     const { connect = connectHost } = this.linkOptions;
-    if (this.closed.aborted) {
-      return;
+    if (!this.closed.aborted) {
+      const way = this.cipher?.around(connect) ?? connect;
+      this.#state = "detached";
+      this.#link = way(this.linkOptions, (message) => this.receive(message));
+      this.#wills = takeGoodbyes(this.store.location);
+      this.#liveness.check(true);
     }
-    this.#here = true;
-    const way = this.cipher?.around(connect) ?? connect;
-    this.#link = way(this.linkOptions, (message) => this.receive(message));
-    this.#kin = kept(this.home);
-    if (this.#kin) {
-      keep(this.home);
-    }
-    this.#alive?.check(true);
   }
 
-  #will(frozen: boolean, held = this.leads.filter((lead) => lead.held)): Kin {
+  #will(frozen: boolean, held = this.leads.filter((lead) => lead.held)): Will {
     const [device, user] = this.leads.map((lead) =>
       held.includes(lead) ? lead.state : undefined,
     );
     const will = {
-      open: { ...this.#open!, session: this.session },
+      open: { ...this.#lastOpen, session: this.session },
       bye: { frozen, state: pack({ device, user }, this) },
       user: this.user,
     };
     if (held.length) {
-      this.#alive?.ring();
-      this.emit("will", () => will);
+      this.#liveness.announceClosing();
+      this.events.emit("will", () => will);
     }
     return will;
   }
 
-  /**
-   * The page's code may stop after this, so everything must be done before it
-   * returns.
-   */
+  /** The page's code may stop after this, so it leaves nothing for later. */
   depart(frozen: boolean): void {
-    if (!this.#here) {
+    if (!this.#hasHost) {
       return;
     }
-    this.emit("leave", () => frozen);
-    this.#here = false;
+    this.events.emit("leave", () => frozen);
+    this.#state = "leaving";
     const held = this.leads.filter((lead) => lead.held);
     this.leads.forEach((lead) => lead.drop(frozen ? "frozen" : "closed"));
     // Listeners of the signal may have set a state.
@@ -298,36 +281,36 @@ export abstract class Session implements Owner {
       will: this.session ? will : undefined,
     });
     if (held.length && (unsent || this.status.state != "online")) {
-      // There may be no other tab to say it; then the next page does.
-      keep(this.home, [...(kept<Kin[]>(this.home) ?? []), will]);
+      storeGoodbye(this.store.location, will);
     }
+    this.#state = "away";
     this.#link.close();
-    this.#alive?.release();
+    this.#liveness.release();
     this.session = 0;
     // If another tab thinks that this one crashed, it can close only the old
     // session, not the next one.
-    this.#secret = random(16);
+    this.#secret = randomBytes(16);
     clearTimeout(this.#timer);
-    clearTimeout(this.#again);
+    clearTimeout(this.#retry);
     this.requests.lose(LOST);
   }
 
-  #wake(): void {
+  /** `opens`: the tab doesn't wait for its next attempt. */
+  #wake(opens = this.#state == "detached" && !this.#retry): void {
     this.#check();
-    if (this.#here) {
-      this.#link.post({ wake: true });
-      if (!this.#opened) {
-        this.#introduce();
-      }
-    } else if (this.#link) {
+    if (this.#state == "away") {
       this.#arrive();
+    } else if (this.#hasHost) {
+      this.#link.post({ wake: true });
+      if (opens) {
+        this.#open();
+      }
     }
   }
 
-  /** React's hooks have a new token: don't wait for the next attempt. */
-  tryToken(): void {
-    this.#opened = false;
-    this.#wake();
+  /** React's hooks have a new token, or a room's page has returned. */
+  wakeNow(): void {
+    this.#wake(true);
   }
 
   #mayConnect(): boolean {
@@ -335,119 +318,90 @@ export abstract class Session implements Owner {
     return !hidden() || when == "always" || (when == "desktop" && !isPhone());
   }
 
-  #introduce(): void {
+  /** Asks for a session, or resumes the old one. */
+  #open(): void {
     // Pings for other tabs arrive here too and must not extend rights from the
     // last connection.
     this.leads.forEach((lead) => lead.hold());
-    this.#opened = this.#here && this.#mayConnect();
-    if (!this.#opened) {
-      return; // continues when the page becomes visible
+    clearTimeout(this.#retry);
+    this.#retry = undefined;
+    if (!this.#hasHost) {
+      return;
     }
-    this.#since = clock();
-    this.#opening = true;
+    if (this.#loading || !this.#mayConnect()) {
+      this.#state = "detached";
+      return;
+    }
+    this.#state = "opening";
+    this.#openedAt = clock();
     this.#answered.clear();
-    this.#lookedOn = this.told.idle;
-    this.#open = {
-      tab: 0,
+    this.#wasObserver = this.reporter.idle;
+    this.#lastOpen = {
       name: this.tab,
-      ...this.told.whole(),
+      ...this.reporter.whole(),
       observer: this.options.eligible?.tab == false,
       session: this.session,
       secret: this.#secret,
       slot: this.linkOptions.slot,
     };
-    const lock = this.#alive?.lock || undefined; // "" would give one back
-    this.#link.post({ lock, open: this.#open, cursor: this.cursor });
+    const lock = this.#liveness.lock || undefined; // "" would give one back
+    this.#link.post({ lock, open: this.#lastOpen, ...this.resumption });
   }
 
   /** Opens a new session, which may lead immediately. */
   #reopen(): void {
-    void this.once({ leave: { frozen: false } });
+    void this.attempt({ leave: { frozen: false } });
     this.session = 0;
-    this.#introduce();
+    this.#open();
   }
 
-  #introduceIn(ms: number): void {
-    clearTimeout(this.#again);
-    this.#again = setTimeout(() => this.#introduce(), ms);
-  }
-
-  async #getToken(): Promise<ToHost> {
-    let { token = "" } = this.options;
-    try {
-      token =
-        typeof token == "string"
-          ? token
-          : await (token as () => string | Promise<string>)();
-      if (typeof token != "string") {
-        throw new TypeError(`token() gave ${token}, not text`);
-      }
-      // a token from a file may end with a newline
-      return { token: token.trim() };
-    } catch (error) {
-      return { failed: `no token: ${String(error)}` };
-    }
-  }
-
-  async #giveToken(): Promise<void> {
-    const given = this.#spare ?? (await this.#getToken());
-    const claims = claimsOf(given.token);
-    this.#spare = undefined;
-    if (!this.#link || (claims && !this.claims)) {
-      this.#spare = given;
-      this.#choose(claims);
-    } else {
-      // Before the first welcome, only the claims show a change of the user.
-      const user =
-        this.user || (subjectOf(claims) == this.subject ? "" : NOBODY);
-      this.post({ ...given, user });
-    }
+  #openIn(ms: number): void {
+    clearTimeout(this.#retry);
+    this.#retry = setTimeout(() => this.#open(), ms);
   }
 
   // --- messages from the host ---
 
   /** Returns false if the tab has left. */
   protected receive(message: ToTab): boolean {
-    const { roll, needs_token, frame, counted, status, kin } = message;
+    const { rollCall, frame, counted, status, wills } = message;
     if (!frame?.ping) {
       this.#check(); // a ping may extend the right first
     }
-    if (!this.#here) {
+    if (!this.#hasHost) {
       return false;
     }
-    this.#kin = kin ?? this.#kin;
+    this.#wills = wills ?? this.#wills;
     this.features = message.features ?? this.features;
-    if (kin && !frame) {
+    if (wills && !frame) {
       // The last host may report a goodbye after the next one has started.
-      this.post({ kin: kin.filter(({ bye }) => bye) });
+      this.post({ wills: wills.filter(({ bye }) => bye) });
     }
-    if (message.unlock && !this.#alive?.lock) {
-      this.#alive?.release();
+    if (message.unlock && !this.#liveness.lock) {
+      this.#liveness.release();
     }
-    if (roll) {
+    if (rollCall) {
       if (counted == undefined) {
         // It's a new host, which knows nothing of pending requests.
-        this.requests.lose(this.session ? LOST : AWAY);
+        this.requests.lose(this.user ? LOST : NOT_SENT);
       }
-      this.#introduce();
+      this.#open();
     }
-    if (needs_token) {
-      void this.#giveToken();
-    }
+    this.#tokens.receive(message);
     if (status) {
-      this.#online(status);
+      this.#onStatus(this.#tokens.explain(status));
     }
     if (frame) {
-      this.#frame(frame, counted ?? 0);
+      this.#onFrame(frame, counted ?? 0);
     }
     return true;
   }
 
-  #frame(frame: RelayFrame, counted: number): void {
+  #onFrame(frame: RelayFrame, counted: number): void {
     const { re, ping, state, offer, grant, revoke } = frame;
     const lead = this.leads[((offer ?? grant ?? revoke)?.level ?? 0) - 1];
     // The right starts when we sent the last answer that the relay has counted.
-    const from = this.#answered.get(counted) ?? this.#since;
+    const from = this.#answered.get(counted) ?? this.#openedAt;
     if (ping) {
       this.pings++;
       this.#answered.set(ping.seq, clock());
@@ -461,14 +415,14 @@ export abstract class Session implements Owner {
       this.#check();
     }
     if (state) {
-      if (state.resumed && this.#lookedOn && !this.features) {
+      if (state.resumed && this.#wasObserver && !this.features) {
         this.#reopen(); // with an older relay, an observer stays one forever
         return;
       }
       if (state.session) {
-        this.#seated(state);
+        this.#onSession(state);
       } else {
-        this.#refused(frame);
+        this.#onRefusal(frame);
       }
     }
     if (offer) {
@@ -482,79 +436,71 @@ export abstract class Session implements Owner {
       void lead?.revoke(revoke);
     }
     if (re) {
-      // The relay has ended the session while the page was blocked. It has done
-      // nothing, so the request waits for the next session.
-      const ended = /no tab with that/.test(frame.message!);
-      this.requests.answer(ended ? { re, status: AWAY } : frame);
+      this.requests.answer(frame);
     }
   }
 
-  #online(status: HostStatus): void {
+  #onStatus(status: HostStatus): void {
     const { state, reason, code } = status;
     const before = this.status;
-    this.user ||= status.user;
-    if (state != "connecting") {
-      this.#spare = undefined; // it would be old when the host asks
-    }
     if (state == "closed") {
-      // Waiting requests must be refused, also those that were lost just now
-      // and are about to wait.
-      setTimeout(() => this.requests.go(), 0);
       this.#first?.reject(
         Object.assign(failure(NOT_ALLOWED, reason), { code }),
       );
       if (code == CLOSE_FORGOTTEN) {
         this.leads.forEach((lead) => lead.drop(reason)); // its session is gone
       }
-      if (code == TOKEN_REFUSED && typeof this.options.token == "function") {
-        this.#introduceIn(TOKEN_MS * (1 + Math.random()));
+      if (code == CLOSE_TOKEN && typeof this.options.token == "function") {
+        this.#openIn(TOKEN_MS * (1 + Math.random()));
       }
-    } else if (state == "offline" && code != TOKEN_REFUSED) {
+    } else if (state == "offline" && code != CLOSE_TOKEN) {
       this.#first?.resolve();
     } else if (state == "online") {
       clearTimeout(this.#patience);
       this.#patience = setTimeout(() => this.#first?.resolve(), REFUSAL_MS);
     }
     // After refused tokens, the tab stays closed until one is accepted.
-    const tries = before.state == "closed" && before.code == TOKEN_REFUSED;
+    const tries = before.state == "closed" && before.code == CLOSE_TOKEN;
     if (!tries || state == "online") {
-      this.status = status;
-      this.moved(before);
+      this.setStatus(status);
+    }
+    if (state == "closed") {
+      this.retryWaiting();
     }
   }
 
-  /** The status has changed. */
-  protected abstract moved(before: HostStatus): void;
-
-  #seated({ session, resumed, device_role, group_role }: TabState): void {
-    if (session != this.session) {
+  #onSession({ session, resumed, device_role, group_role }: TabState): void {
+    const isNew = session != this.session;
+    if (isNew) {
       this.leads.forEach((lead) => lead.drop("its session has ended"));
       this.changed(resumed ? "session resumed" : "session opened");
-      this.tired = false;
+      this.inCooldown = false;
+    }
+    if (!this.#hasHost) {
+      return; // a term's listener has closed the client
     }
     this.session = session;
     this.roles = [device_role, group_role];
     this.#tries = 0;
-    clearTimeout(this.#again);
+    clearTimeout(this.#retry);
     this.#first?.resolve();
-    this.requests.go();
-    this.report(); // lead() may have been called since the open
     // Not earlier, because the last host's message that the tab left may
     // arrive after this one's start.
-    this.post({ kin: this.#kin });
-    if (this.#opening) {
-      this.#opening = false;
-      this.emit("session", () => undefined);
+    this.post({ wills: this.#wills });
+    if (isNew || this.#state != "open") {
+      this.#state = "open";
+      this.restore();
     }
   }
 
-  #refused({ status = 0, message = "", retry_ms }: RelayFrame): void {
+  #onRefusal({ status = 0, message = "", retry_ms }: RelayFrame): void {
+    this.#state = "detached";
     this.session = 0;
     this.leads.forEach((lead) => lead.drop(message));
     this.changed(`no session: ${message}`);
     if (status == NOT_ALLOWED || status == INVALID) {
       this.#first?.reject(failure(status, message));
-      this.#online({ ...this.status, state: "closed", reason: message });
+      this.#onStatus({ ...this.status, state: "closed", reason: message });
       return; // it would be refused again
     }
     if (status == LIMIT) {
@@ -562,19 +508,19 @@ export abstract class Session implements Owner {
     }
     if (status == CONFLICT) {
       const { tab } = this.linkOptions;
-      const room = new Uint8Array(NAME_BYTES);
-      const { read } = new TextEncoder().encodeInto(tab, room);
+      const start = new Uint8Array(NAME_BYTES);
+      const { read } = new TextEncoder().encodeInto(tab, start);
       this.tab = `${tab.slice(0, read)}-${randomName()}`;
     }
     const soon = status == CONFLICT || status == EXPIRED;
-    this.#introduceIn(retry_ms || (soon ? this.#tries * OFTEN_MS : SELDOM_MS));
+    this.#openIn(retry_ms || (soon ? this.#tries * OFTEN_MS : SELDOM_MS));
     this.#tries++;
   }
 
   // --- leading ---
 
   get late(): boolean {
-    return hidden() && this.transport != "worker" && !this.#alarm?.works;
+    return hidden() && this.transport != "worker" && !this.#alarm.works;
   }
 
   get hasWork(): boolean {
@@ -587,13 +533,13 @@ export abstract class Session implements Owner {
 
   /** The relay can leave a scope to other tabs. A slot is a single scope. */
   get knowsIdle(): boolean {
-    return !this.linkOptions.slot && !!(this.features & IDLE_SCOPES);
+    return !this.linkOptions.slot && !!(this.features & FEATURE_IDLE_SCOPES);
   }
 
   /** For the report: whether the tab is idle, by scope. */
-  tellIdle(): boolean[] {
+  reportIdle(): boolean[] {
     return this.leads.map(
-      (lead) => lead.tellIdle(this.knowsIdle) && !this.linkOptions.slot,
+      (lead) => lead.reportIdle(this.knowsIdle) && !this.linkOptions.slot,
     );
   }
 
@@ -601,19 +547,21 @@ export abstract class Session implements Owner {
     return this.late ? HIDDEN_TIMER_MS + LEEWAY_MS : LEEWAY_MS;
   }
 
+  /** Ends the terms whose time is over, and plans the next check. */
   #check(): void {
     const ms = Math.min(...this.leads.map((lead) => lead.check()));
     clearTimeout(this.#timer);
-    if (!this.#here) {
+    if (!this.#hasHost) {
       return;
     }
     // The backup must notice at once if the host crashes with the leader.
-    this.#alive?.check(this.holds || this.roles[0] == BACKUP || !hidden());
+    const isBackup = this.roles[0] == ROLE_BACKUP;
+    this.#liveness.check(this.holds || isBackup || !hidden() || this.needsLock);
     if (ms < Infinity) {
       this.#timer = setTimeout(() => this.#check(), ms);
       // A hidden page's own timers may be late.
       if (this.transport != "worker") {
-        this.#alarm?.set(ms);
+        this.#alarm.set(ms);
       } else if (hidden()) {
         this.post({ alarm: ms });
       }
@@ -622,21 +570,42 @@ export abstract class Session implements Owner {
 
   report(): void {
     if (this.session) {
-      if (this.tired && this.hasWork && !this.holds && this.#mayConnect()) {
+      if (
+        this.inCooldown &&
+        this.hasWork &&
+        !this.holds &&
+        this.#mayConnect()
+      ) {
         this.#reopen();
       } else {
-        void this.told.change({}).catch(() => undefined);
+        void this.reporter.change({}).catch(() => undefined);
       }
     }
   }
 
   // --- requests ---
 
-  ask(frame: TabFrame): Promise<RelayFrame> {
+  ask(frame: Ask): Promise<RelayFrame> {
     return this.requests.ask(frame);
   }
 
-  once(frame: TabFrame): Promise<RelayFrame> {
-    return this.requests.once(frame);
+  attempt(frame: Ask): Promise<RelayFrame> {
+    return this.requests.attempt(frame);
+  }
+
+  #send(ask: Ask): void {
+    const { state, reason } = this.status;
+    // A leader may send a last message while it closes, because its session
+    // ends only with the goodbye.
+    const canPost = this.#hasHost || (ask.send && this.session);
+    const isRefused = state == "closed" && !this.session;
+    if (canPost && !isRefused) {
+      this.#link.post({ ask });
+    } else {
+      // A room that has ended has its own status for that.
+      const isRoomOver = this.linkOptions.room && this.closed.aborted;
+      const status = isRefused && !isRoomOver ? NOT_ALLOWED : NOT_SENT;
+      this.requests.answer({ re: ask.id, status, message: reason });
+    }
   }
 }

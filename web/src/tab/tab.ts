@@ -1,19 +1,30 @@
 /* One tab: the API's functions, on top of its session. */
-import { clock } from "./clock.js";
-import { decode, encode, tables } from "../wire/codec.js";
+import { cipherFor } from "../crypt/crypt.js";
+import { oneOf, type Refusal } from "../errors.js";
 import { devicesOf, type Group } from "../host/group.js";
+import type { HostStatus, ToTab } from "../host/protocol.js";
+import { passOnIfIdle } from "../lead/idle.js";
 import type { Run } from "../lead/job.js";
 import type { Lead } from "../lead/lead.js";
-import type * as Calls from "../messages/calls.js";
-import type { Messages } from "../messages/messages.js";
-import type { Core, CoreEvents } from "./part.js";
-import { failure, oneOf } from "./requests.js";
-import { checkChanges } from "./senses.js";
+import { leadLocally } from "../lead/local.js";
+import { Pool } from "../lead/slots.js";
+import { Messages } from "../messages/messages.js";
+import { Rooms } from "../rooms/page.js";
+import { States } from "../state/state.js";
+import { eraseForgotten } from "../storage/erase.js";
+import { signOut, watchSignOut } from "../storage/sign-out.js";
+import { dropUnstored } from "../trust/keys.js";
+import { CLOSE_FORGOTTEN, NOT_ALLOWED } from "../wire/wire.js";
+import { adviseOnFailure } from "./advice.js";
+import { repeatGoodbyeByHttp } from "./beacon.js";
+import { checkChanges } from "./capabilities.js";
+import { clock } from "./clock.js";
+import type { Core, CoreEvents, Unsent } from "./core.js";
+import type { LinkOptions } from "./link.js";
 import { Session } from "./session.js";
-import { states } from "../state/front.js";
-import { keep, kept } from "../storage/storage.js";
-import type { HostStatus, ToTab } from "../host/talk.js";
 import type {
+  Baton,
+  Options,
   Changes,
   Handler,
   Leader,
@@ -37,7 +48,8 @@ const SCOPES: Scope[] = ["device", "user"];
  * candidate again. */
 const ROLES = " observer candidate backup candidate".split(" ");
 const LOG_MAX = 100;
-const EARLY_MAX = 16;
+/* A connected tab looks so often for data that other pages have left. */
+const POLL_MS = 10_000;
 const CLAIM_MS = 30_000;
 
 export class Tab extends Session implements Core {
@@ -48,7 +60,6 @@ export class Tab extends Session implements Core {
       return this.requests.times.at(-1)!;
     },
   };
-  readonly tools = { tables, encode, decode, failure, keep, kept };
   readonly counts = {
     sent: 0,
     lost: 0,
@@ -57,97 +68,158 @@ export class Tab extends Session implements Core {
     gaps: 0,
     last: "",
   };
-  readonly fronts: Core["fronts"] = new Map();
-  readonly state = states(this);
+  readonly states = new States(this);
   group: Group = { devices: {} };
-  /** The host's last word on that (host/talk.ts). */
-  declare alone?: ToTab["alone"];
-  declare calls?: Promise<typeof Calls>;
 
-  #messages?: Messages;
-  #loading?: Promise<Messages>;
-  /** The host's news about messages, until that part has loaded. */
-  readonly #early: ToTab[] = [];
+  readonly #messages = new Messages(this);
+  readonly #pools = new Set<Pool>();
+  /** The page's tabs in rooms, and its contenders for slots. */
+  readonly #children = new Set<Tab>();
+  #rooms?: Rooms;
+  #activity?: string;
   #quality?: [Quality];
+  #polledAt = performance.now();
   #shown = ["", ""]; // the leaders in the last event
   readonly #log: { time: number; text: string }[] = [];
 
-  override start(): Promise<void> {
-    const start = () => super.start();
-    // A key that is undefined by mistake must not mean plaintext.
-    return "encrypt" in this.options
-      ? import("../crypt/crypt.js").then(({ protect }) => protect(this, start))
-      : start();
+  // --- start and end ---
+
+  async start(calledAt = performance.now()): Promise<void> {
+    const { closed, options, linkOptions } = this;
+    if (this.store.location.encrypted) {
+      this.cipher = await cipherFor(this);
+      options.signal?.throwIfAborted();
+    }
+    if (closed.aborted) {
+      return;
+    }
+    options.signal?.addEventListener("abort", () => this.close(), {
+      signal: closed,
+    });
+    this.on("leave", () => this.#pools.forEach((pool) => pool.leave()));
+    // Contenders and tabs in rooms share the user and connection of their page.
+    if (!linkOptions.page) {
+      watchSignOut(this);
+      adviseOnFailure(this);
+      this.on("out", () => dropUnstored(this.device));
+    }
+    const connected = this.connect(calledAt);
+    repeatGoodbyeByHttp(this);
+    return connected;
   }
 
-  /** Starts a part when it has loaded; returns a function that ends it. */
-  #use<P>(part: Promise<P>, start: (part: P) => () => void): () => void {
-    let ended = false;
-    let end: (() => void) | undefined;
-    part
-      .then((loaded) => ended || (end = start(loaded)))
-      .catch((error) => this.failed(error));
-    return () => {
-      ended = true;
-      end?.();
-    };
+  newTab(options: Options, link: Partial<LinkOptions>): Tab {
+    const child = new Tab(options, {
+      ...this.linkOptions,
+      tab: this.tab,
+      page: this,
+      ...link,
+    });
+    this.#children.add(child);
+    child.closed.addEventListener("abort", () => this.#children.delete(child));
+    return child;
   }
 
-  // --- news ---
+  async close(): Promise<void> {
+    const ciphers = [this, ...this.#children].flatMap(
+      (tab) => tab.cipher ?? [],
+    );
+    if (ciphers.length && !this.closed.aborted) {
+      await Promise.all(ciphers.map((cipher) => cipher.finish()));
+    }
+    this.closeNow();
+    this.store.records.close();
+  }
+
+  signOut(): Promise<SignedOut> {
+    return signOut(this);
+  }
+
+  dropData(refusal: Refusal, unsent: Unsent = { writes: [], messages: 0 }) {
+    unsent.messages += this.#messages.queue.open;
+    this.#messages.inbox.clear();
+    this.states.sync?.dropData(refusal, unsent);
+    this.store.stopped = true;
+    return unsent;
+  }
+
+  // --- the session ---
+
+  protected load(): Promise<void> {
+    return this.#messages.inbox.load();
+  }
+
+  protected get resumption() {
+    return { cursor: this.#messages.inbox.cursor, activity: this.#activity };
+  }
+
+  /**
+   * Brings a session up to all that the app has asked for. The relay knows only
+   * the tab's report, and the host restores the device's activity.
+   */
+  protected restore(): void {
+    this.retryWaiting();
+    this.#messages.calls.resume();
+    this.states.sync?.subscribe();
+    this.#pools.forEach((pool) => pool.fill());
+    this.report(); // lead() may have been called since the open
+  }
+
+  protected retryWaiting(): void {
+    this.requests.resume();
+    this.#messages.queue.resume();
+  }
+
+  /** Only the page's own tab notices that its host has ended. */
+  protected get needsLock(): boolean {
+    return !!this.#rooms?.needLock;
+  }
 
   protected override receive(message: ToTab): boolean {
-    const { group, gap, frame, raw, told, alone, quality } = message;
+    const { group, frame, cursor, quality, activity } = message;
+    const stream = message.stream ?? (cursor ?? frame?.shared)?.stream;
+    const isNewCluster = stream && this.store.learnCluster(stream);
     if (!super.receive(message)) {
       return false;
+    }
+    if (isNewCluster) {
+      this.emit("cluster", () => undefined);
     }
     if (group) {
       this.group = group;
       this.emit("presence", () => ({ devices: devicesOf(group) }));
       this.#showLeaders();
+      passOnIfIdle(this);
     }
-    if (gap || frame?.delivery || frame?.kept) {
-      if (this.#messages) {
-        this.#messages.hear(message);
-      } else {
-        this.#early.push(message);
-        // The first place can't wait: a hello without one starts at the present.
-        if (frame?.kept && !this.cursor) {
-          keep(
-            `${this.home}/cursor/${this.subject}`,
-            (this.cursor = { ...frame.kept, user: this.user }),
-          );
-        }
-      }
-    }
-    // A leader may send as its page closes, which can't wait for a download.
-    if (
-      gap ||
-      frame?.delivery ||
-      frame?.grant ||
-      this.#early[EARLY_MAX] ||
-      this.options.queue
-    ) {
-      void this.#load();
-    }
-    this.alone = alone ?? this.alone;
     if (quality) {
       this.#quality = [quality];
       this.emit("quality", () => quality);
     }
-    if (raw) {
-      this.emit("frame", () => raw);
+    if (frame?.ping && performance.now() > this.#polledAt + POLL_MS) {
+      this.#polledAt = performance.now();
+      this.emit("poll", () => undefined);
     }
-    if (told) {
-      this.emit("told", () => told);
-    }
+    this.#activity = activity ?? this.#activity;
     this.emit("host", () => message);
+    this.#messages.receive(message);
     return true;
   }
 
-  protected moved(before: HostStatus): void {
-    const { state, reason } = this.status;
-    if (state != before.state && state != "connecting") {
+  setStatus(status: HostStatus): void {
+    const { state, reason, code, user } = status;
+    const { store, linkOptions } = this;
+    if (state != this.status.state && state != "connecting") {
       this.#note(reason ? `${state}: ${reason}` : state);
+    }
+    this.status = status;
+    if (user && !this.user && state != "closed") {
+      this.user = user;
+      store.learnUser(user, this.claims);
+      this.#messages.inbox.confirmUser(user);
+    }
+    if (state == "closed" && code == CLOSE_FORGOTTEN && !linkOptions.page) {
+      this.dropData({ status: NOT_ALLOWED, message: reason });
+      eraseForgotten(store, user).catch((error) => this.failed(error));
     }
     this.emit("status", () => this.#fullStatus());
   }
@@ -168,14 +240,20 @@ export class Tab extends Session implements Core {
     scope: string,
     given: (term: never) => unknown,
     options: LeadOptions & { slots?: number } = {},
-  ) {
+  ): () => void {
     const run = given as Run;
-    const slots = options.slots != undefined;
-    if (slots || options.local) {
-      return this.#use(
-        slots ? import("../lead/slots.js") : import("../lead/local.js"),
-        ({ lead }) => lead(this, scope, run, options),
-      );
+    const { slots, local } = options;
+    // A mistake with these options is reported, and doesn't throw.
+    try {
+      if (slots != undefined) {
+        return this.#leadSlot(new Pool(this, scope, run, slots));
+      }
+      if (local) {
+        return leadLocally(this, scope, run, options);
+      }
+    } catch (error) {
+      queueMicrotask(() => this.failed(error));
+      return () => {};
     }
     const off = this.#leadOf(scope).handle(run, options);
     this.report();
@@ -185,9 +263,19 @@ export class Tab extends Session implements Core {
     };
   }
 
+  #leadSlot(pool: Pool): () => void {
+    this.#pools.add(pool);
+    pool.fill();
+    return () => {
+      this.#pools.delete(pool);
+      pool.end();
+    };
+  }
+
   rested(scope: Scope): void {
     this.report();
-    this.emit("rested", () => scope);
+    // A caller that ends one function and starts another at once keeps the baton.
+    setTimeout(() => passOnIfIdle(this, scope), 0);
   }
 
   async resign(
@@ -198,30 +286,14 @@ export class Tab extends Session implements Core {
     await this.#leadOf(scope).resign(reason, device);
   }
 
-  // --- requests ---
+  // --- messages, state and rooms ---
 
-  tell(told: unknown): void {
-    this.post({ told });
+  broadcast(broadcast: object): void {
+    this.post({ broadcast });
   }
 
-  #load(): Promise<Messages> {
-    if (!this.#loading) {
-      this.#loading = import("../messages/messages.js").then(({ Messages }) => {
-        const messages = (this.#messages = new Messages(this));
-        this.#early.splice(0).forEach((message) => messages.hear(message));
-        return messages;
-      });
-      this.#loading.catch((error) => this.failed(error));
-    }
-    return this.#loading;
-  }
-
-  async send(
-    to: Target,
-    data: unknown,
-    how?: Term | SendOptions,
-  ): Promise<void> {
-    return (this.#messages ?? (await this.#load())).send(to, data, how);
+  send(to: Target, data: unknown, how?: Term | SendOptions): Promise<void> {
+    return this.#messages.send(to, data, how);
   }
 
   async request<T>(
@@ -229,16 +301,15 @@ export class Tab extends Session implements Core {
     data: unknown,
     options?: RequestOptions,
   ): Promise<T> {
-    const { request } = await import("../messages/calls.js");
-    return request(this, to, data, options) as Promise<T>;
+    return this.#messages.calls.request(to, data, options) as Promise<T>;
   }
 
   respond(handler: Handler<never>): () => void {
-    return this.#use(
-      (this.calls = import("../messages/calls.js")),
-      ({ respond }) => respond(this, handler as Handler),
-    );
+    return this.#messages.calls.respond(handler as Handler);
   }
+
+  readonly state: Baton["state"] = (name, options) =>
+    this.states.open(name, options as never).api as never;
 
   async claim(key: string, { ttl = CLAIM_MS } = {}): Promise<boolean> {
     const { claimed } = await this.ask({ claim: { key, ttl_ms: ttl } });
@@ -247,18 +318,11 @@ export class Tab extends Session implements Core {
 
   async update(changes: Changes): Promise<void> {
     checkChanges(changes);
-    return this.told.change(changes);
+    return this.reporter.change(changes);
   }
 
-  async join(name: string, options?: RoomOptions): Promise<Room> {
-    const { join } = await import("../rooms/rooms.js");
-    return join(this, name, options);
-  }
-
-  signOut(): Promise<SignedOut> {
-    return import("./background.js")
-      .then(({ signOut }) => signOut(this))
-      .finally(() => this.close());
+  join(name: string, options?: RoomOptions): Promise<Room> {
+    return (this.#rooms ??= new Rooms(this)).join(name, options);
   }
 
   // --- events ---
@@ -279,13 +343,30 @@ export class Tab extends Session implements Core {
         known[name]?.forEach((event) => listener(event));
       }
       if (name == "message" || name == "gap") {
-        this.#load().then(
-          (messages) => messages.flush(),
-          () => undefined,
-        );
+        this.#messages.inbox.drain();
       }
     });
     return off;
+  }
+
+  emit<K extends keyof CoreEvents>(name: K, make: () => CoreEvents[K]) {
+    return this.events.emit(name, make);
+  }
+
+  listens(name: keyof CoreEvents): boolean {
+    return this.events.listens(name);
+  }
+
+  failed(error: unknown): void {
+    const { page } = this.linkOptions;
+    if (this.emit("error", () => error)) {
+      return;
+    }
+    if (page) {
+      page.failed(error);
+    } else {
+      console.error(error);
+    }
   }
 
   #note(text: string): void {
@@ -345,7 +426,7 @@ export class Tab extends Session implements Core {
         leads ? "leader" : ROLES[this.roles[at]],
       ),
       right: both(({ leads, until }) => (leads ? until - clock() : 0)),
-      queue: this.requests.size + (this.#messages?.waiting ?? 0),
+      queue: this.requests.size + this.#messages.queue.waiting,
       messages: { ...this.counts },
       rtt: this.requests.rtt,
       pings: this.pings,

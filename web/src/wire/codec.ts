@@ -1,186 +1,158 @@
-/* Protocol Buffers with tables: one line of text per message, which makes the
- * codec smaller than a single generated class.
- *
- *    message field other_field:s third5*other ...
- *
- * A field's name is followed by its number, unless that's the next one, then by
- * ":" or, for a repeated field, "*", and its kind. Kinds: u unsigned up to
- * 2^53, i zigzag, o bool, s string, b bytes, r a varint kept as bytes (64-bit
- * values that are only sent back), or a message's name. Without a kind, it's
- * the message with the field's name, or else u. Fields that aren't in the table
- * are skipped. test/wire/codec.test.ts compares the tables with relay.proto. */
+/* Protocol Buffers, by the tables of fields.ts. An "opaque" field is a
+ * varint that stays as its bytes, because a number holds only 53 bits. */
+import { concat, fromUtf8, toUtf8 } from "../bytes.js";
+import { FIELDS } from "./fields.js";
 
 export type Message = Record<string, unknown>;
 
-interface Field {
-  name: string;
-  number: number;
-  many: boolean;
-  kind: string;
-}
+/* Wire types. */
+const VARINT = 0;
+const FIXED_64 = 1;
+const DELIMITED = 2;
 
-const ZERO: Message = { u: 0, i: 0, o: false, s: "", b: new Uint8Array() };
+const NUMBERS = ["uint", "sint", "bool"];
+const ZERO: Message = {
+  uint: 0,
+  sint: 0,
+  bool: false,
+  string: "",
+  bytes: new Uint8Array(),
+};
 
-/* No coder is made at import, because Jest's jsdom has none. */
-export const toUtf8 = (text: string): Uint8Array =>
-  new TextEncoder().encode(text);
-export const fromUtf8 = (bytes: Uint8Array): string =>
-  new TextDecoder().decode(bytes);
-
-export type Tables = Map<string, Field[]>;
-
-export function tables(schema: string): Tables {
-  return new Map(
-    schema
-      .trim()
-      .split("\n")
-      .map((line) => {
-        const [type, ...fields] = line.split(" ");
-        let last = 0;
-        return [
-          type,
-          fields.map((field) => {
-            const [, name, number, how, kind] = /([a-z_]+)(\d*)(\W?)(\w*)/.exec(
-              field,
-            )!;
-            last = +number || last + 1;
-            return {
-              name,
-              number: last,
-              many: how == "*",
-              kind: kind || (schema.includes(`\n${name} `) ? name : "u"),
-            };
-          }),
-        ];
-      }),
-  );
-}
-
-function putVarint(out: number[], value: number): void {
-  while (value > 127) {
-    out.push((value % 128) | 128);
-    value = Math.floor(value / 128);
+function varint(value: number): number[] {
+  const bytes = [];
+  for (; value > 127; value = Math.floor(value / 128)) {
+    bytes.push((value % 128) | 128);
   }
-  out.push(value);
+  return [...bytes, value];
 }
 
-function putValue(
-  all: Tables,
-  out: number[],
-  { number, kind }: Field,
+function encodeField(
+  number: number,
+  kind: string,
   value: unknown,
-): void {
-  if ("uio".includes(kind)) {
+): ArrayLike<number>[] {
+  const key = (wireType: number) => varint(number * 8 + wireType);
+  if (NUMBERS.includes(kind)) {
     const n = Number(value);
-    putVarint(out, number * 8);
-    const whole = kind != "i" ? n : n < 0 ? -2 * n - 1 : 2 * n;
+    const unsigned = kind != "sint" ? n : n < 0 ? -2 * n - 1 : 2 * n;
     // An invalid number would make the relay refuse the whole frame. With 0, it
     // refuses only this request.
-    putVarint(out, whole > 0 && whole < 2 ** 53 ? whole : 0);
-    return;
+    const isValid = unsigned > 0 && unsigned < 2 ** 53;
+    return [key(VARINT), varint(isValid ? unsigned : 0)];
   }
-  const bytes =
-    kind == "s"
-      ? toUtf8(value as string)
-      : all.has(kind)
-        ? encode(all, kind, value as Message)
-        : (value as Uint8Array);
-  putVarint(out, number * 8 + (kind == "r" ? 0 : 2));
-  if (kind != "r") {
-    putVarint(out, bytes.length);
+  let bytes = value as Uint8Array;
+  if (kind == "string") {
+    bytes = toUtf8(value as string);
+  } else if (FIELDS[kind]) {
+    bytes = encode(kind, value as Message);
   }
-  for (const byte of bytes) {
-    out.push(byte);
-  }
+  return kind == "opaque"
+    ? [key(VARINT), bytes]
+    : [key(DELIMITED), varint(bytes.length), bytes];
 }
 
 /** Leaves out fields that are 0, empty or missing, like proto3. */
-export function encode(
-  all: Tables,
-  type: string,
-  message: object,
-): Uint8Array<ArrayBuffer> {
-  const out: number[] = [];
-  for (const field of all.get(type)!) {
-    const value = (message as Message)[field.name];
-    const values = field.many ? (value as unknown[] | undefined) : [value];
-    for (const one of values ?? []) {
-      if (one || field.many) {
-        putValue(all, out, field, one);
+export function encode(type: string, message: object): Uint8Array<ArrayBuffer> {
+  const parts = [];
+  for (const [name, [number, kind, repeated]] of Object.entries(FIELDS[type])) {
+    const value = (message as Message)[name];
+    if (value) {
+      for (const one of repeated ? (value as unknown[]) : [value]) {
+        parts.push(...encodeField(number, kind, one));
       }
     }
   }
-  return new Uint8Array(out);
+  return concat(parts);
 }
 
-/**
- * Throws a RangeError for malformed bytes. Missing fields are 0 or empty,
- * missing messages are undefined.
- */
-export function decode(all: Tables, type: string, data: Uint8Array): Message {
-  let at = 0;
-  const skip = (n: number): number => {
-    at += n;
-    if (at > data.length) {
+class Reader {
+  at = 0;
+
+  constructor(readonly data: Uint8Array) {}
+
+  /** Returns the position before the step. */
+  #advance(bytes: number): number {
+    this.at += bytes;
+    if (this.at > this.data.length) {
       throw new RangeError("the frame is cut off");
     }
-    return at - n;
-  };
-  const varint = (): number => {
+    return this.at - bytes;
+  }
+
+  varint(): number {
     let value = 0;
     for (let scale = 1; ; scale *= 128) {
-      const byte = data[skip(1)];
+      const byte = this.data[this.#advance(1)];
       value += (byte & 127) * scale;
       if (byte < 128) {
         return value;
       }
     }
-  };
-  const fields = all.get(type)!;
-  const result: Message = {};
-  for (const { name, many, kind } of fields) {
-    result[name] = many ? [] : ZERO[kind];
   }
-  const read = (kind: string, wire: number): unknown => {
-    if (wire == 0) {
-      const from = at;
-      const n = varint();
-      return kind == "r"
-        ? data.slice(from, at)
-        : kind == "o"
-          ? !!n
-          : kind != "i"
-            ? n
-            : n % 2
-              ? -(n + 1) / 2
-              : n / 2;
+
+  number(kind: string): unknown {
+    const start = this.at;
+    const n = this.varint();
+    switch (kind) {
+      case "opaque":
+        return this.data.slice(start, this.at);
+      case "bool":
+        return !!n;
+      case "sint":
+        return n % 2 ? -(n + 1) / 2 : n / 2;
+      default:
+        return n;
     }
-    const n = wire == 2 ? varint() : wire == 1 ? 8 : 4;
-    const bytes = data.slice(skip(n), at);
-    return kind == "s"
-      ? fromUtf8(bytes)
-      : all.has(kind)
-        ? decode(all, kind, bytes)
-        : bytes;
-  };
-  while (at < data.length) {
-    const key = varint();
-    const wire = key & 7;
-    const field = fields.find(({ number }) => number == key >>> 3);
-    const { name = "", many = false, kind = "" } = field ?? {};
-    if (many && wire == 2 && "uio".includes(kind)) {
+  }
+
+  value(kind: string, wireType: number): unknown {
+    if (wireType == VARINT) {
+      return this.number(kind);
+    }
+    const fixed = wireType == FIXED_64 ? 8 : 4;
+    const start = this.#advance(wireType == DELIMITED ? this.varint() : fixed);
+    const bytes = this.data.subarray(start, this.at);
+    if (kind == "string") {
+      return fromUtf8(bytes);
+    }
+    return FIELDS[kind] ? decode(kind, bytes) : bytes.slice();
+  }
+}
+
+/**
+ * Throws a RangeError for malformed bytes, and skips unknown fields. Missing
+ * fields are 0 or empty, but missing messages and opaque numbers are absent.
+ */
+export function decode(type: string, data: Uint8Array): Message {
+  const fields = FIELDS[type];
+  const reader = new Reader(data);
+  const result: Message = {};
+  const names: string[] = [];
+  for (const name in fields) {
+    const [number, kind, repeated] = fields[name];
+    names[number] = name;
+    if (repeated || kind in ZERO) {
+      result[name] = repeated ? [] : ZERO[kind];
+    }
+  }
+  while (reader.at < data.length) {
+    const key = reader.varint();
+    const wireType = key & 7;
+    const name = names[key >>> 3];
+    const [, kind = "", repeated] = fields[name] ?? [];
+    const list = result[name] as unknown[];
+    if (!name) {
+      reader.value(kind, wireType);
+    } else if (!repeated) {
+      result[name] = reader.value(kind, wireType);
+    } else if (wireType == DELIMITED && NUMBERS.includes(kind)) {
       // Packed numbers have no keys.
-      const end = varint() + at;
-      while (at < end) {
-        (result[name] as unknown[]).push(read(kind, 0));
+      for (const end = reader.varint() + reader.at; reader.at < end;) {
+        list.push(reader.number(kind));
       }
     } else {
-      const value = read(kind, wire);
-      if (many) {
-        (result[name] as unknown[]).push(value);
-      } else if (field) {
-        result[name] = value;
-      }
+      list.push(reader.value(kind, wireType));
     }
   }
   return result;

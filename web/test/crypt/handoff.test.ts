@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, test } from "node:test";
 
 import type { Options, Term } from "../../src/types.js";
-import { DEVICE } from "../../src/wire/wire.js";
+import { LEVEL_DEVICE } from "../../src/wire/wire.js";
 import { ALICE, decrypt, hub, ONE, TWO, until, useHub } from "./hub.js";
 
 let page: EventTarget;
@@ -24,7 +24,7 @@ async function leader(state?: Uint8Array, options?: Options) {
   let term: Term | undefined;
   opened.baton.lead("device", (given) => void (term = given));
   await until(() => line.last("update"));
-  const right = { level: DEVICE, epoch: 5, right_ms: 60_000, echoes: 0 };
+  const right = { level: LEVEL_DEVICE, epoch: 5, right_ms: 60_000, echoes: 0 };
   line.say({ grant: { ...right, tab: 1, state: state! } });
   await until(() => term);
   await opened.baton.send("all", 0); // its part has loaded
@@ -52,7 +52,7 @@ test("a resigning leader passes its state only to a page with the key", async ()
 test("a leader that must yield encrypts the state of its cleanup", async () => {
   const { term, line } = await leader();
   term.signal.onabort = () => (term.state = "secret");
-  const revoke = { tab: 1, level: DEVICE, epoch: 5, deadline_ms: 1000 };
+  const revoke = { tab: 1, level: LEVEL_DEVICE, epoch: 5, deadline_ms: 1000 };
   line.say({ revoke: { ...revoke, reason: "" } });
   await until(() => line.last("yielded"));
   assert.equal(stateOf(line.last("yielded")), "secret");

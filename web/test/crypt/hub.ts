@@ -8,7 +8,7 @@ import { SCHEMA, type Requests } from "../../src/state/wire.js";
 import type { Baton, BatonError, Options } from "../../src/types.js";
 import { decode, encode, tables } from "../../src/wire/codec.js";
 import {
-  TO_BACKEND,
+  TARGET_BACKEND,
   type Delivery,
   type TabFrame,
   type TabSend,
@@ -87,7 +87,7 @@ export class Hub extends Relay {
   #pass(from: Line, send: TabSend): void {
     const { device, tabs } = from.last("hello")!;
     this.sent.push(send);
-    if (send.target != TO_BACKEND) {
+    if (send.target != TARGET_BACKEND) {
       const sender = { device, tab: tabs[0].name, session: 1, level: 0 };
       const delivery = this.lie({ ...send, ...sender, tabs: [], epoch: 0 });
       for (const line of this.lines) {

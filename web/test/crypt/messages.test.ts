@@ -4,7 +4,7 @@ import { pbkdf2Sync } from "node:crypto";
 import { test } from "node:test";
 
 import type { Key } from "../../src/types.js";
-import { NO_HANDLER, type Delivery } from "../../src/wire/wire.js";
+import { FAILURE_NO_HANDLER, type Delivery } from "../../src/wire/wire.js";
 import { tokenOf } from "../kit.js";
 import { ALICE, decrypt, hub, ONE, TWO, until, useHub } from "./hub.js";
 
@@ -186,7 +186,7 @@ test("the backend is refused in both directions, unless the app allows it", asyn
   await assert.rejects(strict.baton.request("backend", "secret"), refusal);
   hub.deliver(hub.line, request);
   await until(() => hub.sent.length);
-  assert.equal(hub.sent.pop()!.failed, NO_HANDLER);
+  assert.equal(hub.sent.pop()!.failed, FAILURE_NO_HANDLER);
 
   const { baton, heard, errors } = await hub.open("tv", { plainBackend: true });
   baton.respond((data) => `${data}!`);

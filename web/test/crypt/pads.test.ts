@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 
-import { Pads } from "../../src/crypt/pads.js";
+import { Keystreams } from "../../src/crypt/keystreams.js";
 import { until } from "./hub.js";
 
 const name = "AES-GCM";
@@ -14,7 +14,7 @@ test("a pad gives the bytes of AES-GCM, for each length", async () => {
   const lengths = [0, 1, 15, 16, 17, 31, 32, 1024, 1025, 16_384, 131_072];
   for (const more of [0, 1, 15, 16, 17, 300]) {
     const key = await keyOf(more % 2 ? 128 : 256);
-    const pads = await Pads.of(key);
+    const pads = await Keystreams.of(key);
     for (const length of lengths) {
       const [plain, additionalData] = [randomBytes(length), randomBytes(more)];
       const sealed = pads.seal(plain, additionalData)!;
@@ -26,7 +26,7 @@ test("a pad gives the bytes of AES-GCM, for each length", async () => {
 });
 
 test("a pad serves once, and a new one replaces it", async () => {
-  const pads = await Pads.of(await keyOf(256));
+  const pads = await Keystreams.of(await keyOf(256));
   const nonces: string[] = [];
   const seal = (bytes: number) => {
     const sealed = pads.seal(new Uint8Array(bytes), new Uint8Array());

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { beforeEach, test } from "node:test";
 
 import type { BatonError, Room, Term } from "../../src/types.js";
-import { DEVICE, GROUP } from "../../src/wire/wire.js";
+import { LEVEL_DEVICE, LEVEL_GROUP } from "../../src/wire/wire.js";
 import { Rooms } from "../rooms/kit.js";
 import { ALICE, decrypt, hub, ONE, TWO, until, useHub } from "./hub.js";
 
@@ -19,7 +19,7 @@ async function lead(room: Room): Promise<Term> {
   let term: Term | undefined;
   room.lead((given) => void (term = given));
   await until(() => rooms.line.last("update"));
-  rooms.grant(GROUP, 7, 60_000);
+  rooms.grant(LEVEL_GROUP, 7, 60_000);
   await until(() => term);
   return term!;
 }
@@ -102,7 +102,7 @@ test("a slot's state is bound to that slot", async () => {
     (line.say({ state: { ...seat, resumed: false, slot: true } }), true);
   baton.lead("uploads", (given) => void (term = given), { slots: 1 });
   await until(() => line.last("open")?.slot);
-  hub.grant(DEVICE, 7, 60_000);
+  hub.grant(LEVEL_DEVICE, 7, 60_000);
   await until(() => term);
   term!.state = "secret";
   await baton.close();

@@ -4,13 +4,13 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, mock, test } from "node:test";
 
 import type { LinkOptions } from "../../src/tab/link.js";
-import { Neighbours } from "../../src/host/neighbours.js";
-import type { HostPort, ToTab } from "../../src/host/talk.js";
+import { TabHost } from "../../src/host/tab-host.js";
+import type { HostPort, ToTab } from "../../src/host/protocol.js";
 import { pass, settle, useClock } from "../kit.js";
 
 /** Grants the lock to each waiting tab, in order. */
 const asked: (() => void)[] = [];
-const tabs: Neighbours[] = [];
+const tabs: TabHost[] = [];
 
 beforeEach(() => {
   useClock();
@@ -38,7 +38,7 @@ function join() {
     post: () => undefined,
     close: () => undefined,
   });
-  const tab = new Neighbours(
+  const tab = new TabHost(
     { name: "neighbours" } as LinkOptions,
     (message) => void heard.push(message),
     () => assert.fail("there are locks"),
@@ -98,7 +98,7 @@ test("a late message of the replaced host doesn't silence the new one", async (t
   };
   asked[0]();
   assert.deepEqual(await tell(1), [1]);
-  replaced.postMessage({ to: "*", from: "replaced", data: { roll: true } });
+  replaced.postMessage({ to: "*", from: "replaced", data: { rollCall: true } });
   await settle();
   assert.deepEqual(await tell(2), [1]);
   await pass(1000);

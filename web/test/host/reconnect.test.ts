@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, mock, test } from "node:test";
 
 import { Host } from "../../src/host/host.js";
-import type { HostPort, ToHost, ToTab } from "../../src/host/talk.js";
+import type { HostPort, ToHost, ToTab } from "../../src/host/protocol.js";
 import type { Baton } from "../../src/types.js";
 import { EXPIRED, type TabFrame } from "../../src/wire/wire.js";
 import { pass, Relay, settle, useClock, type Line } from "../kit.js";
@@ -36,10 +36,10 @@ function join(name: string, token?: string) {
     postMessage: (message) => {
       heard.push(message);
       setImmediate(() => {
-        if (message.needs_token && tab.token) {
+        if (message.needsToken && tab.token) {
           say({ token: tab.token });
         }
-        if (message.roll && !tab.frozen) {
+        if (message.rollCall && !tab.frozen) {
           say({ open });
         }
       });

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { mock, test } from "node:test";
 
-import { EXPIRED, GROUP, NOT_FOUND, STALE_EPOCH } from "../../src/wire/wire.js";
+import { EXPIRED, LEVEL_GROUP, NOT_FOUND, STALE_EPOCH } from "../../src/wire/wire.js";
 import { pass, settle } from "../kit.js";
 import { baton, open, relay, useRelay } from "../page.js";
 
@@ -36,7 +36,7 @@ async function lead(): Promise<void> {
   await open();
   baton.lead("user", () => undefined);
   await baton.send("all", 0);
-  relay.grant(GROUP, 7);
+  relay.grant(LEVEL_GROUP, 7);
   await settle();
 }
 

@@ -5,10 +5,10 @@ import { afterEach, beforeEach, mock, test } from "node:test";
 
 import { decode } from "../../src/wire/codec.js";
 import { Host } from "../../src/host/host.js";
-import { BYE_MS, RUNG_WAITS } from "../../src/host/limits.js";
-import type { HostPort, Kin, ToHost } from "../../src/host/talk.js";
+import { BYE_MS, CLOSING_WAITS } from "../../src/host/limits.js";
+import type { HostPort, Will, ToHost } from "../../src/host/protocol.js";
 import type { Term } from "../../src/types.js";
-import { GROUP, schema, type TabFrame } from "../../src/wire/wire.js";
+import { LEVEL_GROUP, schema, type TabFrame } from "../../src/wire/wire.js";
 import { openTab, page, relay, useDevice } from "../device.js";
 import { pass, settle } from "../kit.js";
 
@@ -37,7 +37,7 @@ async function lead() {
   let term!: Term;
   baton.lead("user", (got) => void (term = got));
   await settle();
-  relay.grant(GROUP, 7);
+  relay.grant(LEVEL_GROUP, 7);
   relay.ping(5000);
   await settle();
   term.state = "half done";
@@ -105,15 +105,15 @@ async function inWebKit() {
 
 test("a goodbye that was sent isn't left to the next host", async () => {
   const { host, post } = await inWebKit();
-  const told: Kin[][] = [];
+  const told: Will[][] = [];
   host.add({
     onmessage: null,
-    postMessage: ({ kin }) => kin && told.push(kin),
+    postMessage: ({ wills }) => wills && told.push(wills),
   });
-  relay.grant(GROUP, 7);
+  relay.grant(LEVEL_GROUP, 7);
   await settle();
   post({ deposit: { frozen: false } });
-  post({ kin: told.at(-1) }); // as each tab returns it
+  post({ wills: told.at(-1) }); // as each tab returns it
   post({ bye: { frozen: false } });
   assert.deepEqual([told.at(-2)!.length, told.at(-1)], [1, []]);
   host.stop();
@@ -135,7 +135,7 @@ test("in WebKit, the host waits for a state that a tab has announced", async () 
   const { tab, post } = await inWebKit();
   tab.ring();
   await end(tab);
-  await pass((RUNG_WAITS / 2) * BYE_MS, BYE_MS);
+  await pass((CLOSING_WAITS / 2) * BYE_MS, BYE_MS);
   assert.equal(relay.line.last("leave"), undefined);
   const state = new TextEncoder().encode("late");
   post({ deposit: { frozen: false, state } });
@@ -147,7 +147,7 @@ test("in WebKit, that wait has an end", async () => {
   const { tab } = await inWebKit();
   tab.ring();
   await end(tab);
-  await pass((RUNG_WAITS + 1) * BYE_MS, BYE_MS);
+  await pass((CLOSING_WAITS + 1) * BYE_MS, BYE_MS);
   assert.ok(relay.line.last("leave"));
 });
 
@@ -156,7 +156,7 @@ async function closeWith(token: number, state: number) {
   const baton = await openTab({ token: "t".repeat(token) });
   baton.lead("user", (term) => void (term.state = "s".repeat(state)));
   await settle();
-  relay.grant(GROUP, 7);
+  relay.grant(LEVEL_GROUP, 7);
   relay.ping(5000);
   await settle();
   fire("pagehide");

@@ -7,7 +7,7 @@ import { createContext, runInContext } from "node:vm";
 
 import { connect } from "../../src/client.js";
 import { Host } from "../../src/host/host.js";
-import type { HostPort, ToHost, ToTab } from "../../src/host/talk.js";
+import type { HostPort, ToHost, ToTab } from "../../src/host/protocol.js";
 import type { Baton, Options, Term } from "../../src/types.js";
 import { pass, Relay, settle, useClock } from "../kit.js";
 
@@ -181,7 +181,7 @@ test("a page hidden just as the network fails is woken by the worker", async () 
 test("another tab's pings don't prolong the right of a hidden tab that may not connect", async () => {
   const [{ signal }] = await leadByWorker({ connectWhenHidden: "never" });
   hide();
-  SharedHost.tell({ roll: true });
+  SharedHost.tell({ rollCall: true });
   const ping = { seq: 2, echoes: 0, right_ms: 9 * RIGHT_MS, next_ms: 1000 };
   SharedHost.tell({ frame: { ping } });
   mock.timers.setTime(Date.now() + RIGHT_MS);

@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
 
-import type { Core } from "../../src/tab/part.js";
+import type { Core } from "../../src/tab/core.js";
 import { encode, tables, toUtf8 } from "../../src/wire/codec.js";
 import {
   EXPIRED,
   INVALID,
   NOT_ALLOWED,
-  TO_BACKEND,
+  TARGET_BACKEND,
 } from "../../src/wire/wire.js";
 import { openTab, relay, say, useDevice } from "../device.js";
 import { pass, settle } from "../kit.js";
@@ -51,8 +51,8 @@ test("each tab of a host gets its own answer, and no tab gets the message", asyn
   assert.deepEqual(
     sends().map(({ send }) => [send!.tab, send!.target, send!.keep]),
     [
-      [1, TO_BACKEND, false],
-      [2, TO_BACKEND, false],
+      [1, TARGET_BACKEND, false],
+      [2, TARGET_BACKEND, false],
     ],
   );
   reply(sends()[1].id, 403, '{"why": "no"}');

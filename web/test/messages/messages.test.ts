@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { mock, test } from "node:test";
 
-import type { Core } from "../../src/tab/part.js";
+import type { Core } from "../../src/tab/core.js";
 import type { Baton } from "../../src/types.js";
 import {
   CLOSE_FORGOTTEN,
   NOT_FOUND,
-  TO_TAB,
+  TARGET_TAB,
   type Delivery,
   type RelayFrame,
 } from "../../src/wire/wire.js";
@@ -227,7 +227,7 @@ test("a request for a device without a leader tab goes to another tab", async ()
   const tab = await openTab();
   relay.on = (line, { id, send }) => {
     if (send) {
-      line.say({ re: id, status: send.target == TO_TAB ? 0 : NOT_FOUND });
+      line.say({ re: id, status: send.target == TARGET_TAB ? 0 : NOT_FOUND });
     }
     return !!send;
   };
@@ -238,7 +238,7 @@ test("a request for a device without a leader tab goes to another tab", async ()
   const asked = tab.request({ device: "tv" }, 1);
   await settle();
   const { target, device, name, request } = relay.line.last("send")!;
-  assert.deepEqual([target, device, name], [TO_TAB, "tv", ""]);
+  assert.deepEqual([target, device, name], [TARGET_TAB, "tv", ""]);
   const answer = { ...from, tabs: [1], answers: request, data: json("done") };
   await say({ delivery: answer });
   assert.equal(await asked, "done");

@@ -6,7 +6,7 @@ import { encode, tables } from "../../src/wire/codec.js";
 import type { Baton, Term } from "../../src/types.js";
 import {
   CONFLICT,
-  GROUP,
+  LEVEL_GROUP,
   type Delivery,
   type RelayFrame,
 } from "../../src/wire/wire.js";
@@ -151,7 +151,7 @@ test("the device's own tabs get no message before an earlier one of a leader", a
     }),
   );
   const right = { epoch: 9, right_ms: 5000, echoes: 0, state: Uint8Array.of() };
-  await say(start, { grant: { tab: 1, level: GROUP, ...right } });
+  await say(start, { grant: { tab: 1, level: LEVEL_GROUP, ...right } });
   relay.on = (line, { id, send }) => {
     if (send) {
       line.say(sent(id!, 4 + send.sequence!));

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { Target } from "../../src/types.js";
-import { TO_DEVICE, TO_LEADER, TO_TAB } from "../../src/wire/wire.js";
+import { TARGET_DEVICE, TARGET_LEADER, TARGET_TAB } from "../../src/wire/wire.js";
 import { settle } from "../kit.js";
 import { baton, open, relay, useRelay } from "../page.js";
 
@@ -42,10 +42,10 @@ test("send() and request() refuse a target that they don't know", async () => {
 test("a message, a device and optional fields are targets", async () => {
   await open();
   for (const [to, target] of [
-    [{ device: "tv", tab: "a", epoch: 0, kind: "", data: 1 }, TO_TAB],
-    [{ device: "tv", tab: "", epoch: 0, presence: "active" }, TO_DEVICE],
-    [{ device: "tv", tab: undefined, role: undefined }, TO_DEVICE],
-    [{ device: "tv", role: "leader" }, TO_LEADER],
+    [{ device: "tv", tab: "a", epoch: 0, kind: "", data: 1 }, TARGET_TAB],
+    [{ device: "tv", tab: "", epoch: 0, presence: "active" }, TARGET_DEVICE],
+    [{ device: "tv", tab: undefined, role: undefined }, TARGET_DEVICE],
+    [{ device: "tv", role: "leader" }, TARGET_LEADER],
   ] as [Target, number][]) {
     await baton.send(to, 1, { keep: false });
     const sent = relay.line.last("send")!;

@@ -15,7 +15,7 @@ import {
   useSharedState,
 } from "../../src/react.js";
 import type { RoomOptions } from "../../src/types.js";
-import { CLOSE_REMOVED, GROUP, type DeviceView } from "../../src/wire/wire.js";
+import { CLOSE_REMOVED, LEVEL_GROUP, type DeviceView } from "../../src/wire/wire.js";
 import { pass, settle } from "../kit.js";
 import { relay, useRelay } from "../page.js";
 import { deviceOf, Rooms } from "../rooms/kit.js";
@@ -87,7 +87,7 @@ test("the hooks work with a room", async () => {
   const device = deviceOf("bob");
   const devices = [{ device, mask: 1, presence: 1 } as DeviceView];
   const from = { device, tab: "t", session: 1, level: 0, epoch: 0 };
-  rooms.grant(GROUP, 7);
+  rooms.grant(LEVEL_GROUP, 7);
   rooms.line.say(
     { view: { revision: 2, whole: true, recovered: false, devices } },
     { delivery: { ...from, tabs: [1], data: new Uint8Array() } },

@@ -2,7 +2,7 @@
 import { FEATURE_STATE, SCHEMA, type Requests } from "../../src/state/wire.js";
 import { schema as rooms, type TabRoom } from "../../src/rooms/wire.js";
 import { decode, encode, tables } from "../../src/wire/codec.js";
-import { ROOMS, type TabFrame } from "../../src/wire/wire.js";
+import { FEATURE_ROOMS, type TabFrame } from "../../src/wire/wire.js";
 import { Line, Relay } from "../kit.js";
 import { Cluster } from "../state/cluster.js";
 
@@ -20,7 +20,7 @@ export class Rooms extends Relay {
 
   constructor(outer: Relay) {
     super();
-    outer.features |= ROOMS;
+    outer.features |= FEATURE_ROOMS;
     outer.on = (line) => {
       const { room } = decode(rooms, "TabFrame", line.raw.at(-1)!);
       return !!room && (this.#take(line, room as Required<TabRoom>), true);
@@ -57,7 +57,7 @@ export class Rooms extends Relay {
     if (hello) {
       line.say({
         welcome: {
-          features: 511 | FEATURE_STATE | ROOMS,
+          features: 511 | FEATURE_STATE | FEATURE_ROOMS,
           namespace: "acme",
           group: `baton-room:${line.url}`,
           device: OWN,

@@ -7,11 +7,11 @@ import {
   CLOSE_FORBIDDEN,
   CLOSE_REMOVED,
   CLOSE_ROOMS,
-  DEVICE,
-  GROUP,
-  ROOMS,
-  TO_USER,
-  TOKEN_REFUSED,
+  LEVEL_DEVICE,
+  LEVEL_GROUP,
+  FEATURE_ROOMS,
+  TARGET_USER,
+  CLOSE_TOKEN,
   type DeviceView,
 } from "../../src/wire/wire.js";
 import { openTab, page, relay, useDevice } from "../device.js";
@@ -54,7 +54,7 @@ async function lead(room: Room): Promise<Term[]> {
   const terms: Term[] = [];
   room.lead((term) => void terms.push(term));
   await settle();
-  rooms.grant(GROUP, 7);
+  rooms.grant(LEVEL_GROUP, 7);
   await settle();
   return terms;
 }
@@ -98,7 +98,7 @@ test("a member can pose neither as the leader nor as a repeat", async () => {
     return { delivery: { ...sender, tabs: [1], id: 7, level, data: bytes(1) } };
   };
   // Each member leads its own device.
-  rooms.line.say(from("eve", DEVICE), from("bob", GROUP), from("bob", GROUP));
+  rooms.line.say(from("eve", LEVEL_DEVICE), from("bob", LEVEL_GROUP), from("bob", LEVEL_GROUP));
   await settle();
   assert.deepEqual(
     messages.map(({ user, scope, epoch }) => [user, scope, epoch]),
@@ -179,7 +179,7 @@ test("a user is a target only in a room", async () => {
   const room = await baton.join("board");
   await room.send({ user: "bob" }, 1);
   const { target, device, keep } = rooms.line.last("send")!;
-  assert.deepEqual([target, device, keep], [TO_USER, "bob", true]);
+  assert.deepEqual([target, device, keep], [TARGET_USER, "bob", true]);
   assert.equal(relay.line.last("send"), undefined);
   const invalid = { status: "INVALID" };
   for (const to of [{ user: "" }, { user: 1 }, "backend", "device", null]) {
@@ -260,7 +260,7 @@ for (const [code, status] of [
 }
 
 test("an older relay gets no frame for a room", async () => {
-  relay.features &= ~ROOMS;
+  relay.features &= ~FEATURE_ROOMS;
   await assert.rejects(join(), { status: "UNSUPPORTED", message: /upgrade/ });
   assert.equal(rooms.lines.length, 0);
 });
@@ -269,7 +269,7 @@ test("a room waits while an upgrade gives it an older relay", async () => {
   const room = await join();
   const statuses = collect(room, "status");
   for (const state of ["offline", "online"]) {
-    relay.features ^= ROOMS;
+    relay.features ^= FEATURE_ROOMS;
     relay.line.end(1006, "");
     await pass(2000);
     assert.equal(statuses.at(-1)!.state, state);
@@ -300,7 +300,7 @@ test("a removed member's tabs close, and say why", async () => {
 test("a room joins again whenever the user's rights change", async () => {
   const room = await join();
   for (let times = 0; times < 6; times++) {
-    rooms.line.end(TOKEN_REFUSED, "the rights have changed");
+    rooms.line.end(CLOSE_TOKEN, "the rights have changed");
     await until(() => rooms.lines.length == times + 2, 250);
     assert.equal(statusOf(room).state, "online");
   }
@@ -310,11 +310,11 @@ test("a room is closed while tokens are refused, and then returns", async () => 
   const baton = await openTab({ token: () => tokenOf("alice") });
   const room = await baton.join("board");
   const { on } = relay;
-  relay.on = (line) => (line.end(TOKEN_REFUSED, "expired"), true);
-  relay.line.end(TOKEN_REFUSED, "expired");
+  relay.on = (line) => (line.end(CLOSE_TOKEN, "expired"), true);
+  relay.line.end(CLOSE_TOKEN, "expired");
   await until(() => statusOf(baton).state == "closed", 1000);
   const { state, code } = statusOf(room);
-  assert.deepEqual([state, code], ["closed", TOKEN_REFUSED]);
+  assert.deepEqual([state, code], ["closed", CLOSE_TOKEN]);
   await assert.rejects(room.send("all", 1), { status: "NOT_ALLOWED" });
   relay.on = on;
   await until(() => statusOf(baton).state == "online", 1000);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, mock, test } from "node:test";
 
-import { FORGOTTEN, type Requests } from "../../src/state/wire.js";
+import { CLOSE_FORGOTTEN, type Requests } from "../../src/state/wire.js";
 import type { SharedState, StateOptions, Term } from "../../src/types.js";
 import { useClock } from "../kit.js";
 import { turn, World, type Device, type Page } from "./world.js";
@@ -365,7 +365,7 @@ test("an erased user leaves nothing on the device", async () => {
   await world.until(state.set("a", 1));
   const waiting = state.set("b", 1);
   await turn();
-  phone.cut({ state: "closed", code: FORGOTTEN, reason: "erased" });
+  phone.cut({ state: "closed", code: CLOSE_FORGOTTEN, reason: "erased" });
   await refuses(waiting, "NOT_ALLOWED");
   assert.deepEqual(state.all(), {});
   phone.restart();

@@ -8,8 +8,8 @@ import { mock } from "node:test";
 
 import { decode, encode, tables } from "../../src/wire/codec.js";
 import { Emitter } from "../../src/tab/events.js";
-import type { Core, CoreEvents } from "../../src/tab/part.js";
-import { failure } from "../../src/tab/requests.js";
+import type { Core, CoreEvents } from "../../src/tab/core.js";
+import { failure } from "../../src/errors.js";
 import { storeOn, type Store, type Table } from "../../src/state/store.js";
 import {
   FEATURE_STATE,
@@ -26,7 +26,7 @@ import type {
   Status,
 } from "../../src/types.js";
 import {
-  AWAY,
+  NOT_SENT,
   LOST,
   type RelayFrame,
   type TabFrame,
@@ -206,7 +206,7 @@ export class Device {
 
   ask({ part }: TabFrame, answer: (frame: RelayFrame) => void): void {
     if (this.status.state != "online") {
-      answer({ status: AWAY });
+      answer({ status: NOT_SENT });
       return;
     }
     const re = ++this.#ids;
@@ -317,7 +317,7 @@ export class Page {
   #once(frame: TabFrame): Promise<RelayFrame> {
     return new Promise((resolve) => {
       if (!this.isHere) {
-        resolve({ status: AWAY });
+        resolve({ status: NOT_SENT });
         return;
       }
       this.#asked.add(resolve);

@@ -1,0 +1,92 @@
+/* Gives the relay's messages to the host's tabs. The connection has one position
+ * in the kept messages, and each tab has its own. A tab that opens behind the
+ * connection's position has missed messages, and gets a gap. */
+import {
+  isSameStream,
+  type Cursor,
+  type Delivery,
+  type Kept,
+} from "../wire/wire.js";
+import type { Host } from "./host.js";
+import type { HostTab } from "./protocol.js";
+
+export class Deliveries {
+  readonly #host: Host;
+  /** The relay's last position, for tabs that have none. */
+  #position?: Cursor;
+  /** A tab whose cursor is before this revision has missed kept messages. */
+  #passed = 0;
+
+  constructor(host: Host) {
+    this.#host = host;
+  }
+
+  /** Returns the cursor for a hello: the oldest. Tabs drop what they have seen. */
+  resume(): Cursor {
+    const [oldest = { revision: 0 }] = this.#host.pages
+      .flatMap(({ open, cursor }) => (open && cursor) ?? [])
+      .sort((a, b) => a.revision - b.revision);
+    this.#passed = oldest.revision;
+    return oldest;
+  }
+
+  forget(): void {
+    this.#position = undefined;
+  }
+
+  /** The tab is about to open with this cursor. */
+  admit(tab: HostTab, cursor?: Cursor): void {
+    const position = this.#position;
+    tab.cursor = cursor ?? position;
+    if (!cursor) {
+      tab.port.postMessage({ cursor: position });
+    } else if (this.#host.connection.isOpen && !tab.open) {
+      if (position?.stream && !isSameStream(cursor.stream, position.stream)) {
+        tab.port.postMessage({ cursor: position, gap: true });
+      } else if (cursor.revision < this.#passed) {
+        tab.port.postMessage({ gap: true });
+      }
+    }
+  }
+
+  /** Tabs that open from now on don't get the kept message with that revision. */
+  pass(revision: number): void {
+    this.#passed = Math.max(this.#passed, revision);
+  }
+
+  /**
+   * A kept message moves the cursor of each open tab. So it also goes to tabs
+   * that have no session at the relay just now.
+   */
+  deliver(delivery: Delivery): void {
+    const { revision, to_tab, tabs } = delivery;
+    if (revision) {
+      this.pass(revision);
+      this.#position = { ...this.#position, revision };
+    }
+    for (const { number, open, port } of this.#host.pages) {
+      const moves = open && revision;
+      if (
+        tabs.includes(number) ||
+        (moves && (!to_tab || to_tab == open.name))
+      ) {
+        port.postMessage({ delivery });
+      } else if (moves) {
+        port.postMessage({ cursor: { revision } });
+      }
+    }
+  }
+
+  /** The position moves without a message. */
+  move({ stream, revision, gap }: Kept): void {
+    const cursor = (this.#position = { stream, revision });
+    if (gap || !this.#passed) {
+      this.#passed = revision;
+    }
+    for (const { open, port } of this.#host.pages) {
+      if (open) {
+        port.postMessage({ cursor, gap });
+      }
+    }
+  }
+}

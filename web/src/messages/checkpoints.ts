@@ -1,0 +1,88 @@
+/* The device's position in the kept messages, in storage. Each tab stores its own
+ * checkpoint. A new tab merges those that it finds, and replaces them. */
+import { hex, randomId } from "../bytes.js";
+import type { StoredRecord } from "../storage/records.js";
+import type { Core } from "../tab/core.js";
+import { isSameStream, type Cursor } from "../wire/wire.js";
+import type { MessageId, Seen } from "./duplicates.js";
+
+/** The listeners of a tab have got all messages up to this cursor. */
+export interface Checkpoint extends Cursor, Seen {
+  /** Later messages that they may have got, too. */
+  inDoubt?: MessageId[];
+  /** Of the tab's token. */
+  subject?: string;
+}
+
+export class Checkpoints {
+  /** The user whose checkpoints were loaded; "": unknown. */
+  user = "";
+  readonly #core: Core;
+  readonly #page = randomId();
+  #subject = "";
+  #saves = 0;
+  #loaded: StoredRecord<Checkpoint>[] = [];
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
+
+  /** False: there's no storage, or no later page could tell the user. */
+  get canSave(): boolean {
+    const { store, user } = this.#core;
+    return store.isDurable && !!(user || (this.user && store.cluster));
+  }
+
+  /**
+   * Returns the checkpoints for the tab's token, the furthest first. At unknown
+   * relays it guesses their cluster: a relay answers a wrong guess with a gap.
+   */
+  async load(): Promise<Checkpoint[]> {
+    const { store, claims, subject } = this.#core;
+    const all = (await store.read<Checkpoint>("cursor")).filter(
+      (one) => !store.cluster || store.isOfCluster(one),
+    );
+    const [login] = store.loginsFor(claims);
+    this.#subject = subject || (login?.subject ?? "");
+    // Release 0.3.0 has stored one cursor, without a user.
+    const fitting = all.filter(
+      ({ user, value }) =>
+        !user || (login ? user == login.user : value.subject == subject),
+    );
+    const rank = ({ user, value }: StoredRecord<Checkpoint>) =>
+      2 * Number(!!user) + Number(hex(value.stream) == store.cluster);
+    const [best] = fitting.sort(
+      (a, b) => rank(b) - rank(a) || b.value.revision - a.value.revision,
+    );
+    this.user = best?.user || (login?.user ?? "");
+    this.#loaded = fitting.filter(({ user }) => !user || user == best.user);
+    return this.#loaded
+      .map(({ value }) => value)
+      .filter(
+        ({ stream }) => !stream || isSameStream(stream, best.value.stream),
+      );
+  }
+
+  async save(checkpoint: Checkpoint): Promise<void> {
+    const { store } = this.#core;
+    const user = this.#core.user || this.user;
+    const own = ["cursor", this.#page];
+    // Pages of 0.4.0 still need their cursor, unless the cluster has gone back.
+    const replaced = this.#loaded.filter(
+      (one) =>
+        (one.user || user) == user &&
+        store.isOfCluster(one) &&
+        (!one.remove || !one.user || one.value.revision > checkpoint.revision),
+    );
+    // A new key each time, so that a reader removes only what it has merged.
+    await store.transact({
+      remove: [own, ...replaced.map(({ key }) => key)],
+      user,
+      put: [
+        [[...own, ++this.#saves], { ...checkpoint, subject: this.#subject }],
+      ],
+    });
+    this.#loaded = this.#loaded.filter((one) => !replaced.includes(one));
+    replaced.forEach((one) => void one.remove?.());
+  }
+}

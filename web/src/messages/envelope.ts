@@ -1,0 +1,129 @@
+/* Converts a message between the API and the protocol. */
+import { hex, parseJson, randomBytes, toUtf8 } from "../bytes.js";
+import type { Envelope } from "../host/protocol.js";
+import { failure, oneOf } from "../errors.js";
+import type { Message, Scope, SendOptions, Target } from "../types.js";
+import {
+  LEVEL_DEVICE,
+  LEVEL_GROUP,
+  INVALID,
+  LIMIT,
+  type Delivery,
+} from "../wire/wire.js";
+
+/* Names by enum Target and enum Urgency. */
+const TARGETS = " tab device leader backup all backend user".split(" ");
+const URGENCIES = ["normal", "urgent", "bulk"];
+const DATA_BYTES = 65_536;
+
+const SCOPES: Scope[] = ["device", "user"];
+
+const isObject = (value: unknown): boolean => Object(value) === value;
+
+/** Marks bytes, so that their receiver doesn't read them as JSON. */
+export const kindOf = (data: unknown): string =>
+  data instanceof Uint8Array ? "bytes" : "";
+
+/** Throws for a target that would reach other tabs than its caller means. */
+export function checkTarget(to: Target): void {
+  if (!to || typeof to != "object") {
+    oneOf(["leader", "backup", "all", "device", "backend"], "target", to);
+    return;
+  }
+  const { device, tab, role } = to;
+  // The library's own objects that name a tab are targets, too: a Message,
+  // Device or Leader, a Snapshot, and a client.
+  const whole =
+    "tab" in to &&
+    !("user" in to) &&
+    ["epoch", "session", "send"].some((name) => name in to);
+  for (const name of whole ? [] : Object.keys(to)) {
+    oneOf(["device", "tab", "role"], "field of a target", name);
+  }
+  if (role != undefined) {
+    oneOf(["leader", "backup"], "role", role);
+  }
+  if (!(device || tab || role) || [device, tab].some(isObject)) {
+    const text = "a target needs the name of a device or tab, or a role";
+    throw failure(INVALID, text);
+  }
+}
+
+/** All tabs of a room's member. */
+export interface UserTarget {
+  user: string;
+}
+
+export const isUserTarget = (to: unknown): to is UserTarget =>
+  isObject(to) &&
+  `${Object.keys(to as object)}` == "user" &&
+  typeof (to as UserTarget).user == "string" &&
+  !!(to as UserTarget).user;
+
+/** `device` is the user's name for the target "user". */
+function addressOf(to: Target | UserTarget) {
+  if (typeof to == "string") {
+    return { target: to };
+  }
+  if (isUserTarget(to)) {
+    return { target: "user", device: to.user };
+  }
+  const { device, tab, role } = to;
+  return { target: role ?? (tab ? "tab" : "device"), device, tab };
+}
+
+export function envelopeOf(
+  to: Target | UserTarget,
+  data: unknown,
+  { term: given, keep, urgency = "normal", kind }: SendOptions,
+): Envelope {
+  const term = given?.local ? undefined : given; // the cluster doesn't know it
+  const bytes =
+    data instanceof Uint8Array ? data : toUtf8(JSON.stringify(data));
+  if (bytes.length > DATA_BYTES) {
+    throw failure(
+      LIMIT,
+      `a message has up to ${DATA_BYTES} bytes, this one ${bytes.length}: send where to find it`,
+    );
+  }
+  const { target, device, tab } = addressOf(to);
+  oneOf(URGENCIES, "level of urgency", urgency);
+  const correlation_id = randomBytes(16);
+  return {
+    target: TARGETS.indexOf(target),
+    device,
+    name: tab,
+    data: bytes,
+    level: term && (term.scope == "device" ? LEVEL_DEVICE : LEVEL_GROUP),
+    epoch: term?.epoch,
+    keep:
+      !/leader|backup|backend/.test(target) &&
+      (keep ?? (to == "all" || !!device)),
+    id: correlation_id.reduce((id, byte) => (id % 2 ** 45) * 256 + byte, 0),
+    urgency: URGENCIES.indexOf(urgency),
+    kind: kind || (to == "backend" ? kindOf(data) : kind),
+    correlation_id,
+  };
+}
+
+/** For errors. */
+export const senderOf = ({ device, tab }: Delivery): string =>
+  device ? `${device}/${tab}` : "the backend";
+
+export function messageOf(delivery: Delivery): Message {
+  const { kind = "", recovered = false, device, tab, epoch } = delivery;
+  const { correlation_id, level, data: bytes } = delivery;
+  return {
+    id: hex(correlation_id),
+    kind,
+    recovered,
+    device,
+    tab,
+    scope: SCOPES[level - 1],
+    epoch,
+    bytes,
+    get data() {
+      return parseJson(bytes);
+    },
+  };
+}

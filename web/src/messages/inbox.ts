@@ -1,0 +1,298 @@
+/* A tab's messages from its host to the app's listeners: once, and in order.
+ *
+ *    host --> queue --> storage: "in doubt" --> listeners --> storage: cursor
+ *
+ * The browser may die between a listener and the next commit. So a kept message
+ * is first stored as in doubt, and a page that gets it again reports a gap. Kept
+ * messages also wait here for the page's first listener. The stored cursor stays
+ * before them, so the next page gets them if no listener comes. */
+import { unreadable } from "../crypt/unreadable.js";
+import type { Envelope, Received } from "../host/protocol.js";
+import type { Core } from "../tab/core.js";
+import {
+  isSameStream,
+  TARGET_ALL,
+  TARGET_DEVICE,
+  TARGET_USER,
+  URGENCY_URGENT,
+  type Cursor,
+} from "../wire/wire.js";
+import { Checkpoints } from "./checkpoints.js";
+import { Duplicates, idOf, type MessageId } from "./duplicates.js";
+import { messageOf, senderOf } from "./envelope.js";
+
+/* Kept messages that wait for a listener. */
+const WAITING_MAX = 256;
+const IN_DOUBT_MAX = 1000;
+
+/** A message, a gap, or only a step of the cursor. */
+interface Item {
+  delivery?: Received;
+  id?: MessageId;
+  gap?: boolean;
+  /** The tab's cursor after this item. */
+  cursor?: Cursor;
+  /** Storage knows that a listener may get the message. */
+  isAnnounced?: boolean;
+}
+
+const isKept = ({ revision, keep }: Received): boolean => !!revision || keep;
+
+export class Inbox {
+  /** The position of the last received message; a new connection resumes there. */
+  cursor?: Cursor;
+  readonly #core: Core;
+  readonly #checkpoints: Checkpoints;
+  readonly #duplicates = new Duplicates();
+  #queue: Item[] = [];
+  /** The position of the last item that has left the queue. */
+  #handled?: Cursor;
+  /** The messages that an earlier page may have shown. */
+  #inDoubt = new Set<MessageId>();
+  /** A gap waits for its first listener. */
+  #gapWaits = false;
+  /** The checkpoint has changed since the last save. */
+  #isDirty = false;
+  /** The items that the running save announces. */
+  #saving?: Item[];
+  #isAway = false;
+  #hasFailed = false;
+
+  constructor(core: Core) {
+    this.#core = core;
+    this.#checkpoints = new Checkpoints(core);
+    core.on("leave", () => this.#leave());
+    core.on("host", () => {
+      if (this.#isAway) {
+        this.#isAway = false;
+        this.drain();
+      }
+    });
+  }
+
+  /** Reads the device's position for the tab's token. */
+  async load(): Promise<void> {
+    const found = await this.#checkpoints.load().catch(() => {
+      this.#reportGap();
+      return [];
+    });
+    const { stream, revision = 0 } = found[0] ?? {};
+    this.cursor = this.#handled = stream && { stream, revision };
+    this.#queue.forEach((item) => (item.cursor = this.cursor));
+    this.#inDoubt = new Set(
+      found.flatMap(({ inDoubt = [] }) => inDoubt).slice(-IN_DOUBT_MAX),
+    );
+    found.forEach((checkpoint) => this.#duplicates.merge(checkpoint));
+  }
+
+  /** A relay has named the user. One subject can be several users. */
+  confirmUser(user: string): void {
+    if (this.cursor && (this.#checkpoints.user || user) != user) {
+      this.cursor = undefined;
+      this.addGap();
+    }
+  }
+
+  clear(): void {
+    this.#queue = [];
+    this.cursor = this.#handled = undefined;
+  }
+
+  /**
+   * This tab sends the message, so it's no receiver. `isOwed`: another tab wrote
+   * it while this one was open.
+   */
+  exclude({ id = 0, target, keep }: Envelope, isOwed = false): void {
+    const isKnown =
+      !isOwed ||
+      this.#duplicates.hasId(id) ||
+      this.#queue.some((item) => item.id == id);
+    if (!isKnown && keep && target == TARGET_ALL) {
+      this.addGap();
+    }
+    if (!isOwed && [TARGET_ALL, TARGET_DEVICE, TARGET_USER].includes(target)) {
+      this.#duplicates.addId(id);
+    }
+  }
+
+  // --- from the host ---
+
+  add(delivery: Received): void {
+    const { linkOptions, device } = this.#core;
+    const { revision, urgency } = delivery;
+    const id = idOf(delivery, linkOptions.room && device);
+    // The relay starts at the oldest cursor of the host's tabs.
+    if (revision && !this.#advance({ revision })) {
+      return;
+    }
+    if (!isKept(delivery) && (urgency == URGENCY_URGENT || !this.#listens)) {
+      this.#deliver(id, delivery);
+    } else {
+      this.#push({ delivery, id });
+    }
+  }
+
+  /** The cursor moves without a message. With a gap, it may go back. */
+  move(to: Cursor, gap?: boolean): void {
+    if (this.#advance(to, gap)) {
+      this.#push({ gap });
+    }
+  }
+
+  addGap(): void {
+    this.#push({ gap: true });
+  }
+
+  /** Returns false if the tab has passed that position already. */
+  #advance(
+    { stream = this.cursor?.stream, revision }: Cursor,
+    forced?: boolean,
+  ) {
+    const old = this.cursor;
+    const isNew =
+      forced ||
+      !old ||
+      revision > old.revision ||
+      !isSameStream(stream, old.stream);
+    if (isNew) {
+      this.cursor = { stream, revision };
+    }
+    return isNew;
+  }
+
+  #push(item: Item): void {
+    const last = this.#queue.at(-1);
+    if (item.gap && !this.#listens) {
+      this.#reportGap(); // the queue may wait for ever
+      item.gap = false;
+    }
+    if (last && !item.delivery && !item.gap) {
+      last.cursor = this.cursor;
+    } else {
+      this.#queue.push({ ...item, cursor: this.cursor });
+    }
+    this.drain();
+  }
+
+  // --- to the listeners ---
+
+  get #listens(): boolean {
+    return this.#core.listens("message");
+  }
+
+  /** True for a kept message that a listener should get. */
+  #isDue = ({ delivery, id }: Item): boolean =>
+    !!delivery &&
+    isKept(delivery) &&
+    !delivery.unreadable &&
+    !this.#duplicates.has(id!, delivery);
+
+  /** Passes on all that needn't wait. Call it when there is a new listener. */
+  drain(): void {
+    this.#gapWaits &&= !this.#core.emit("gap", () => undefined);
+    while (this.#queue.length && !this.#isAway && !this.#mustWait()) {
+      const item = this.#queue.shift()!;
+      const { delivery, id, gap, cursor } = item;
+      const isDue = this.#isDue(item);
+      this.#isDirty ||= isDue || cursor != this.#handled;
+      this.#handled = cursor;
+      if (gap || (isDue && !this.#listens)) {
+        this.#reportGap();
+      }
+      if (delivery) {
+        this.#deliver(id!, delivery);
+      }
+    }
+    if (!this.#saving && !this.#isAway) {
+      this.#save(this.#listens ? this.#queue.filter(this.#isDue) : []);
+    }
+  }
+
+  #mustWait(): boolean {
+    const [first] = this.#queue;
+    if (!this.#isDue(first)) {
+      return false;
+    }
+    return this.#listens
+      ? !first.isAnnounced && this.#checkpoints.canSave
+      : this.#queue.length <= WAITING_MAX;
+  }
+
+  #deliver(id: MessageId, delivery: Received): void {
+    const core = this.#core;
+    const isNew = !this.#duplicates.has(id, delivery);
+    const breaksOrder =
+      this.#inDoubt.delete(id) || this.#duplicates.isLate(delivery);
+    this.#duplicates.add(id, delivery);
+    if (!isNew) {
+      return;
+    }
+    if (delivery.unreadable) {
+      const what = `a message from ${senderOf(delivery)}`;
+      core.failed(unreadable(what, delivery.unreadable));
+    }
+    if (isKept(delivery) && (breaksOrder || delivery.unreadable)) {
+      this.#reportGap();
+    }
+    if (!delivery.unreadable) {
+      core.emit("message", () => {
+        core.counts.delivered++;
+        core.counts.recovered += Number(!!delivery.recovered);
+        return messageOf(delivery);
+      });
+    }
+  }
+
+  #reportGap(): void {
+    this.#core.counts.gaps++;
+    this.#gapWaits = !this.#core.emit("gap", () => undefined);
+  }
+
+  // --- storage ---
+
+  /** Stores the checkpoint, with `announced` as the next messages to be shown. */
+  #save(announced: Item[]): void {
+    // A page without any listener leaves its gap to the next page.
+    const keepsGap = this.#gapWaits && !this.#listens;
+    if (
+      !this.#checkpoints.canSave ||
+      keepsGap ||
+      !(this.#isDirty || announced[0])
+    ) {
+      return;
+    }
+    const batch = (this.#saving = announced.slice(0, IN_DOUBT_MAX));
+    this.#isDirty = false;
+    void this.#checkpoints
+      .save({
+        revision: 0,
+        ...this.#handled,
+        ...this.#duplicates.seen,
+        inDoubt: [...this.#inDoubt, ...batch.map(({ id }) => id!)],
+      })
+      .catch((cause) => this.#fail(cause))
+      .then(() => {
+        if (this.#saving == batch) {
+          this.#saving = undefined;
+          batch.forEach((item) => (item.isAnnounced = true));
+          this.drain();
+        }
+      });
+  }
+
+  /** The page closes or freezes, so it takes its announcements back. */
+  #leave(): void {
+    this.#isAway = true;
+    this.#isDirty ||= this.#queue.length > 0;
+    this.#queue.forEach((item) => (item.isAnnounced = false));
+    this.#save([]);
+  }
+
+  #fail(cause: unknown): void {
+    if (!this.#hasFailed && !this.#core.closed.aborted) {
+      this.#hasFailed = true;
+      const text = `the position in the messages can't be stored, so the next page may get some again: ${String(cause)}`;
+      this.#core.failed(new Error(text, { cause }));
+    }
+  }
+}

@@ -1,0 +1,236 @@
+/* Passes a tab's changes to storage and to the device's other tabs, in one batch
+ * for each step.
+ *
+ * Another tab may send any stored write. So this page treats a write as replaced
+ * or refused only once storage has removed it, and has said that no other tab
+ * had claimed it (store.ts). */
+import { NO_ANSWER } from "../storage/database.js";
+import type { Core } from "../tab/core.js";
+import { CONFLICT } from "../wire/wire.js";
+import type { Confirmed, Replica } from "./replica.js";
+import type { Removed, StateStore } from "./store.js";
+import { Expiry } from "./time.js";
+import type { Write } from "./write.js";
+
+/** The message for the host's other tabs. */
+export interface Broadcast {
+  state?: { user: string; writes: Write[] };
+  /** The tab closes or freezes; its last writes reach only storage. */
+  leaves?: boolean;
+}
+
+export interface JournalOwner {
+  /** Another tab has sent a write that this one has replaced. */
+  revive(write: Write): void;
+  wake(): void;
+}
+
+/** `doubt`: another tab may have applied the write. */
+type OnRemoved = (doubt: boolean) => void;
+
+const idsOf = (writes: Write[]) => writes.map(({ id }) => id);
+
+function takeAll<T>(set: Set<T>): T[] {
+  const all = [...set];
+  set.clear();
+  return all;
+}
+
+/** Only an answer with CONFLICT proves that earlier attempts had no effect. */
+const wasClaimed = ({ id, outcome, turn }: Write, removed: Removed): boolean =>
+  !!removed
+    .get(id)
+    ?.some(
+      (other) =>
+        other.state == "confirmed" ||
+        (other.state == "sent" &&
+          !(outcome?.status == CONFLICT && other.turn < turn - 1)),
+    );
+
+export class Journal {
+  readonly expiry = new Expiry();
+  /** Resolves when storage has answered for all added writes. */
+  added: Promise<unknown> = Promise.resolve();
+  readonly #core: Core;
+  readonly #store: StateStore;
+  readonly #owner: JournalOwner;
+
+  // The next batch.
+  readonly #unannounced = new Set<Write>();
+  readonly #new = new Set<Write>();
+  readonly #changed = new Set<Write>();
+  readonly #replaced = new Set<Write>();
+  readonly #confirmed = new Set<Confirmed>();
+  #removed = new Map<Write, OnRemoved | undefined>();
+  #revision = 0; // of the map, when it was last saved
+
+  /** "pending": the write may be in storage, now or later. */
+  readonly #storage = new WeakMap<Write, "pending" | "stored" | "failed">();
+  /** Writes that wait until storage has removed the ones that they replace. */
+  readonly #held = new WeakSet<Write>();
+  /** Replaced writes that storage still has, because it refused the next ones. */
+  readonly #leftovers = new Set<Write>();
+  #hasFailed = false;
+
+  constructor(core: Core, store: StateStore, owner: JournalOwner) {
+    this.#core = core;
+    this.#store = store;
+    this.#owner = owner;
+  }
+
+  add(write: Write, replaced?: Write): void {
+    this.#new.add(write);
+    this.#unannounced.add(write);
+    if (replaced) {
+      this.#unannounced.add(replaced);
+      this.#new.delete(replaced);
+      this.#changed.delete(replaced);
+      if (this.#mayBeStored(replaced) || this.holds(replaced)) {
+        this.#replaced.add(replaced);
+        this.#held.add(write);
+      }
+    }
+  }
+
+  change(write: Write): void {
+    this.#changed.add(write);
+    this.#unannounced.add(write);
+  }
+
+  /** Only a write's own page removes it, because it needs the outcome. */
+  remove(write: Write, then?: OnRemoved): void {
+    this.#unannounced.add(write);
+    this.#new.delete(write);
+    this.#changed.delete(write);
+    if (this.#mayBeStored(write)) {
+      this.#removed.set(write, then);
+    } else {
+      then?.(false);
+    }
+    for (const old of this.#leftovers) {
+      if (old.key == write.key && this.#leftovers.delete(old)) {
+        this.#removed.set(old, undefined);
+      }
+    }
+  }
+
+  keep(confirmed?: Confirmed): void {
+    if (confirmed) {
+      this.#confirmed.add(confirmed);
+    }
+  }
+
+  /**
+   * True if the write is meant to outlive its page. A term doesn't. Without a
+   * user, a later page couldn't tell whose write it is.
+   */
+  keeps(write: Write): boolean {
+    const { options, store } = this.#core;
+    const owned = !!(write.user || options.scope);
+    const failed = this.#storage.get(write) == "failed";
+    return store.isDurable && owned && !write.epoch && !failed;
+  }
+
+  isStored(write: Write): boolean {
+    return this.#storage.get(write) == "stored";
+  }
+
+  /** True if the write must not be sent yet. */
+  holds(write: Write): boolean {
+    return this.#held.has(write);
+  }
+
+  #mayBeStored(write: Write): boolean {
+    return (this.#storage.get(write) ?? "failed") != "failed";
+  }
+
+  announce({ user }: Replica): void {
+    const writes = takeAll(this.#unannounced).map(this.expiry.pack);
+    if (writes.length) {
+      this.#core.broadcast({ state: { user, writes } } satisfies Broadcast);
+    }
+  }
+
+  flush(replica: Replica): void {
+    this.#flushNew();
+    this.#flushChanges(replica);
+    this.announce(replica);
+  }
+
+  /** A replaced write leaves storage in the transaction that adds the next. */
+  #flushNew(): void {
+    const all = takeAll(this.#new);
+    const kept = all.filter((write) => this.keeps(write));
+    const replaced = takeAll(this.#replaced);
+    if (!kept.length && !replaced.length) {
+      return;
+    }
+    const mark = (state: "pending" | "stored" | "failed") =>
+      kept.forEach((write) => this.#storage.set(write, state));
+    mark("pending");
+    kept.forEach((write) => this.#changed.delete(write));
+    const adding = this.#store
+      .add(kept.map(this.expiry.pack), idsOf(replaced))
+      .then(
+        (removed) => {
+          mark("stored");
+          replaced
+            .filter((write) => wasClaimed(write, removed))
+            .forEach((write) => this.#owner.revive(write));
+        },
+        (error) => {
+          mark(error == NO_ANSWER ? "pending" : "failed");
+          replaced.forEach((write) => this.#leftovers.add(write));
+          this.fail(error);
+        },
+      );
+    this.added = Promise.all([this.added, adding]).then(() => {
+      if (all.filter((write) => this.#held.delete(write)).length) {
+        this.#owner.wake();
+      }
+    });
+  }
+
+  /** A confirmed write leaves storage together with the map that includes it. */
+  #flushChanges({ user, map }: Replica): void {
+    const { pack } = this.expiry;
+    const changed = takeAll(this.#changed).filter((one) => this.keeps(one));
+    const confirmed = takeAll(this.#confirmed);
+    const removing = this.#removed;
+    const news =
+      changed.length || confirmed.length || map.revision != this.#revision;
+    if (!removing.size && !(news && this.#core.store.isDurable)) {
+      return;
+    }
+    const { copy } = map;
+    this.#removed = new Map();
+    this.#revision = map.revision;
+    void this.#store
+      .save({
+        user,
+        copy: { ...copy, entries: copy.entries.map(pack) },
+        confirmed: confirmed.map(pack),
+        changed: changed.map(pack),
+        removed: idsOf([...removing.keys()]),
+      })
+      .catch(this.fail)
+      .then((removed) =>
+        removing.forEach((then, write) =>
+          then?.(
+            removed?.has(write.id)
+              ? wasClaimed(write, removed)
+              : this.#mayBeStored(write),
+          ),
+        ),
+      );
+  }
+
+  /** Reports the first failure of storage; later calls try it again. */
+  fail = (cause: unknown): undefined => {
+    if (!this.#hasFailed && !this.#core.closed.aborted) {
+      this.#hasFailed = true;
+      const text = `shared state can't be stored, so unconfirmed writes end with this page: ${String(cause)}`;
+      this.#core.failed(new Error(text, { cause }));
+    }
+  };
+}

@@ -1,0 +1,142 @@
+/* Transactions in IndexedDB that no page can hold up.
+ *
+ * An ordinary transaction waits for its page after each request, so a frozen or
+ * blocked page would stop all others. Here, a transaction makes all its requests
+ * at once and commits, and the browser finishes it without the page. The price:
+ * no write can depend on a read of the same transaction. */
+
+/* Storage counts as stalled after so many seconds without an answer. */
+const PATIENCE_SECONDS = 5;
+
+/** A transaction that fails with this error may still commit later. */
+export const NO_ANSWER = new Error("IndexedDB doesn't answer");
+
+/** Counts single seconds, so that the time of a blocked page doesn't count. */
+export function inTime<T>(answer: Promise<T>): Promise<T> {
+  let timer: ReturnType<typeof setTimeout>;
+  return new Promise<T>((resolve, reject) => {
+    const wait = (seconds: number) => {
+      if (seconds) {
+        timer = setTimeout(() => wait(seconds - 1), 1000);
+      } else {
+        reject(NO_ANSWER);
+      }
+    };
+    wait(PATIENCE_SECONDS);
+    answer.then(resolve, reject);
+  }).finally(() => clearTimeout(timer));
+}
+
+export const resultOf = <T>(request: IDBRequest<T>): Promise<T> =>
+  new Promise((resolve, reject) => {
+    request.onsuccess = () => resolve(request.result);
+    request.onerror = () => reject(request.error!);
+  });
+
+/** Makes a transaction's requests, and returns those whose results it needs. */
+export type Requests = (...tables: IDBObjectStore[]) => IDBRequest[] | void;
+
+export class Database {
+  readonly name: string;
+  readonly #tables: string[];
+  readonly #creates: boolean;
+  /** It stays open, so that a closing page can still start a transaction. */
+  #connection?: IDBDatabase;
+  #opening?: Promise<IDBDatabase>;
+  /** While a transaction is overdue, callers don't wait for later ones. */
+  #overdue = 0;
+
+  /** Without `creates`, transactions fail unless the database exists. */
+  constructor(name: string, tables: string[], creates = true) {
+    this.name = name;
+    this.#tables = tables;
+    this.#creates = creates;
+  }
+
+  /** Resolves with the results after the commit. Calls take effect in order. */
+  async transact<T extends unknown[]>(requests: Requests): Promise<T> {
+    const committed = this.#run(requests);
+    const ended = committed.catch(() => undefined);
+    if (this.#overdue) {
+      throw NO_ANSWER;
+    }
+    try {
+      return (await inTime(committed)) as T;
+    } catch (error) {
+      if (error == NO_ANSWER) {
+        this.#overdue++;
+        void ended.then(() => this.#overdue--);
+      }
+      throw error;
+    }
+  }
+
+  /** Stores the value unless the key has one, and resolves with the winner. */
+  async agree<T>(key: string, value: T): Promise<T> {
+    const adding = this.transact((table) => {
+      // Firefox would report the expected error to the page.
+      table.add(value, key).onerror = (event) => event.preventDefault();
+    });
+    await adding.catch(() => undefined);
+    const [stored] = await this.transact<[T?]>((table) => [table.get(key)]);
+    return stored ?? adding.then(() => value);
+  }
+
+  /** Open transactions still commit, and a later one opens it again. */
+  close(): void {
+    this.#connection?.close();
+    this.#connection = this.#opening = undefined;
+  }
+
+  async #run(requests: Requests): Promise<unknown[]> {
+    try {
+      this.#connection ??= await (this.#opening ??= this.#open());
+      const transaction = this.#connection.transaction(
+        this.#tables,
+        "readwrite",
+      );
+      const tables = this.#tables.map((name) => transaction.objectStore(name));
+      const reads = requests(...tables) ?? [];
+      transaction.commit();
+      return new Promise((resolve, reject) => {
+        transaction.oncomplete = () => resolve(reads.map((one) => one.result));
+        transaction.onabort = () =>
+          reject(
+            transaction.error ?? new Error("the browser's storage refused"),
+          );
+      });
+    } catch (error) {
+      this.close();
+      throw error;
+    }
+  }
+
+  async #open(version?: number): Promise<IDBDatabase> {
+    const opening = indexedDB.open(this.name, version);
+    opening.onupgradeneeded = () =>
+      this.#creates
+        ? this.#tables.forEach((name) => opening.result.createObjectStore(name))
+        : opening.transaction!.abort();
+    const connection = await resultOf(opening);
+    // A script that opens each database of the origin may have created this one
+    // without tables. Deleting it could lose what another tab stores meanwhile.
+    if (this.#creates && !version && !connection.objectStoreNames.length) {
+      connection.close();
+      return this.#open(2);
+    }
+    connection.onclose = connection.onversionchange = () => {
+      connection.close();
+      this.close();
+    };
+    return connection;
+  }
+}
+
+/** Doesn't wait for a frozen page that has the database open. */
+export function deleteDatabase(name: string): Promise<unknown> {
+  return new Promise((resolve) => {
+    const request = indexedDB.deleteDatabase(name);
+    request.onsuccess = request.onerror = resolve;
+    setTimeout(resolve, 1000);
+  }).catch(() => undefined); // there's no IndexedDB
+}

@@ -1,0 +1,101 @@
+/* The library's one database. It has the device's name, and a table of records
+ * for all users, rooms and clusters. docs/internals/browser-library.md lists them.
+ *
+ * No write depends on a read (database.ts), so no two pages write different
+ * facts under one key. A reader merges the records of several pages. */
+import { randomName } from "../bytes.js";
+import { Database, NO_ANSWER } from "./database.js";
+import { withLocal } from "./local.js";
+import { DEVICE_KEY, Released } from "./released.js";
+
+/** [device, partition, kind, ...]; see Store. */
+export type RecordKey = (string | number)[];
+
+export interface StoredRecord<T = unknown> {
+  key: RecordKey;
+  /** "namespace/user", or a room's group; "": unknown. */
+  user: string;
+  /** The relays of the page that wrote it, and their cluster if it knew that. */
+  urls: string[];
+  cluster?: string;
+  value: T;
+  /** Only for a record that lies in the storage of an older release. */
+  remove?(): Promise<unknown>;
+}
+
+/** One transaction. Its steps run in this order. */
+export interface Batch {
+  /** Each key here and in `remove` also stands for all that begin with it. */
+  read?: RecordKey[];
+  remove?: RecordKey[];
+  put?: StoredRecord[];
+}
+
+/* An array sorts behind each text and number. */
+const under = (prefix: RecordKey) => IDBKeyRange.bound(prefix, [...prefix, []]);
+
+/** An extension's pages must use what its service worker has, too. */
+export const inExtension = (): boolean =>
+  /extension:/.test(globalThis.location?.protocol);
+
+export class Records {
+  /** False: there's no IndexedDB, or this page may not use it. */
+  available = "indexedDB" in globalThis;
+  /** The name of the device, unless the app gives one. */
+  defaultDevice = "";
+  readonly released = new Released(this);
+  readonly #database = new Database("baton-store", ["records"]);
+
+  static async open(): Promise<Records> {
+    const records = new Records();
+    const hint = withLocal((local) => local.getItem(DEVICE_KEY));
+    const name = await records.#deviceName(hint).catch((error) => {
+      records.available &&= error == NO_ANSWER;
+      return hint ?? randomName();
+    });
+    withLocal((local) => local.setItem(DEVICE_KEY, name));
+    records.defaultDevice = name;
+    return records;
+  }
+
+  /** Pages of older releases know only the hint, so the hint wins. */
+  async #deviceName(hint?: string | null): Promise<string> {
+    const database = this.#database;
+    const [stored] = await database.transact<[string?]>((table) => {
+      if (hint && !inExtension()) {
+        table.put(hint, DEVICE_KEY);
+      }
+      return [table.get(DEVICE_KEY)];
+    });
+    return (
+      stored ??
+      database.agree(
+        DEVICE_KEY,
+        (await this.released.deviceName()) ?? hint ?? randomName(),
+      )
+    );
+  }
+
+  /**
+   * Returns the first part of a device's keys. The default device's keys lack
+   * its name, so that they stay valid if an older release replaces a lost hint.
+   */
+  keyOf(device: string): string {
+    return device == this.defaultDevice ? "" : device;
+  }
+
+  async transact(batch: Batch): Promise<StoredRecord[]> {
+    const { read = [], remove = [], put = [] } = batch;
+    const found = await this.#database.transact<StoredRecord[][]>((table) => {
+      const reads = read.map((key) => table.getAll(under(key)));
+      remove.forEach((key) => table.delete(under(key)));
+      put.forEach((record) => table.put(record, record.key));
+      return reads;
+    });
+    return found.flat();
+  }
+
+  close(): void {
+    this.#database.close();
+  }
+}
