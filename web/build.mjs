@@ -7,14 +7,19 @@ import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 
 import { declare, library } from "./bundle.mjs";
+import { releasedParts } from "./released/parts.mjs";
 
 const here = dirname(fileURLToPath(import.meta.url));
 const quick = process.argv[2] == "--quick";
 const out = resolve(process.argv[quick ? 3 : 2] ?? join(here, "../build/web"));
 
 mkdirSync(out, { recursive: true });
+const names = [
+  ...(await releasedParts(out)),
+  ...(await library(out, { quick })),
+];
 // Relays send the compressed files, which all browsers accept.
-for (const name of await library(out, { quick })) {
+for (const name of names) {
   const file = join(out, name);
   writeFileSync(`${file}.gz`, gzipSync(readFileSync(file), { level: 9 }));
 }
