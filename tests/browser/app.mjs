@@ -81,5 +81,5 @@ export async function startApp(stage, files = {}) {
       route: () => stage.lab.relayUrl("r2"),
       ...options,
     });
-  return { relay: site.relay, open, same, client };
+  return { origin: site.origin, relay: site.relay, open, same, client };
 }

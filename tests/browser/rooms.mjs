@@ -33,8 +33,12 @@ export function sign(lab, claims) {
 /** Its users may join the rooms whose names begin with the stage's user. */
 export async function startRooms(stage, files) {
   const app = await startApp(stage, files);
-  const tokenOf = (sub, rights = ALL_RIGHTS) =>
-    sign(stage.lab, { sub, baton_rooms: { [`${stage.user}*`]: rights } });
+  const tokenOf = (sub, rights = ALL_RIGHTS, claims = {}) =>
+    sign(stage.lab, {
+      sub,
+      baton_rooms: { [`${stage.user}*`]: rights },
+      ...claims,
+    });
   return {
     ...app,
     tokenOf,

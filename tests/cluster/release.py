@@ -79,20 +79,12 @@ def programs(version, optimized=False):
 
 def library(version: str) -> str:
     """Returns the folder with the release's library for pages."""
-    commit = COMMITS[version]
-    source = os.path.join(wire.ROOT, 'build', 'released', commit + '-web')
-    folder = os.path.join(source, 'built')
-    web = 'relay/web' if version == '0.3.0' else 'web'
-    os.makedirs(os.path.dirname(source), exist_ok=True)
-    with open(source + '.lock', 'w', encoding='utf-8') as lock:
+    folder = os.path.join(wire.ROOT, 'build', 'released', 'web-' + version)
+    os.makedirs(os.path.dirname(folder), exist_ok=True)
+    with open(folder + '.lock', 'w', encoding='utf-8') as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        # The build copies this file last.
-        if not os.path.exists(os.path.join(folder, 'LICENSE')):
-            os.makedirs(source, exist_ok=True)
-            unpack(commit, source, web, 'LICENSE')
-            tools = os.path.join(source, web)
-            must(['npm', 'ci', '--prefer-offline', '--no-audit', '--no-fund'],
-                 cwd=tools)
-            must(['node', 'build.mjs', folder], cwd=tools)
-            shutil.rmtree(tools)
+        if not os.path.exists(folder):
+            must(['node', 'web/released/archive.mjs', 'unpack', version,
+                  folder + '.new'], cwd=wire.ROOT)
+            os.rename(folder + '.new', folder)
     return folder

@@ -238,8 +238,6 @@ def main():
     if options.table:
         table.write(options.table)
         return 0
-    if options.released:
-        release.library(options.released)  # npm needs the machine's network
     options.network = hosts.enter()
     if (options.lasting or options.pages) and not options.network:
         print('undecided: these faults need network namespaces\nagain: '
