@@ -120,6 +120,8 @@ def pages(lab):
     code, headers, body = relay.get('/baton/client.js')
     equal('page', (code, headers['content-type'], body),
           (200, 'text/javascript; charset=utf-8', b'export {};\n'))
+    equal('a browser asks for a newer file', headers['cache-control'],
+          'no-cache')
     equal('again', relay.get('/baton/client.js',
                              If_None_Match=headers['etag'])[0], 304)
     code, headers, body = relay.get('/baton/client.js', 'HEAD')
