@@ -32,6 +32,7 @@ const CASES = {
   "0.3.0": { version: "0.3.0", list: "longer" },
   "0.3.0-moved": { version: "0.3.0", list: "other" },
   "0.4.0-moved": { version: "0.4.0", list: "other" },
+  "room-moved": { version: "0.4.0", list: "other", inRoom: true },
   room: { version: "0.4.0", list: "longer", inRoom: true },
   keys: {
     version: "0.4.0",
@@ -131,14 +132,20 @@ class Profile {
       await this.#page.evaluate("baton.close()");
     }
     await this.#page.close();
-    await this.#open(TODAY, this.#case.list);
     // Only a relay can tell that an unknown address leads to the same cluster.
-    if (this.#hasState && this.#case.list != "other") {
+    if (this.#case.list == "other") {
+      return;
+    }
+    await this.#open(TODAY, this.#case.list);
+    if (this.#hasState) {
       await this.#expect(ALL, { theme: "dark", draft: 1 });
     }
   }
 
   async catchUp() {
+    if (this.#case.list == "other") {
+      await this.#open(TODAY, "other");
+    }
     await this.#page.until(ONLINE);
     await this.#expect(IDENTITY, this.#identity);
     await eventually("queued messages arrive", () =>
