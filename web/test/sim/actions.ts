@@ -1,0 +1,119 @@
+/* The ordinary things that users and the app do. */
+import type { Target } from "./api.js";
+import type { Client } from "./client.js";
+import type { Page } from "./page.js";
+import type { Random } from "./random.js";
+import { REFUSED_KEY } from "./server/shared-data.js";
+import type { Profile, World } from "./world.js";
+
+const TABS_MAX = 4;
+
+/** Where a step happens. */
+export interface Place {
+  world: World;
+  random: Random;
+  profile: Profile;
+  /** One of the browser's running pages, if it has any. */
+  page?: Page;
+}
+export type Action = (place: Place) => void;
+type Use = (client: Client, random: Random) => void;
+
+function write(client: Client, random: Random): void {
+  const keys = [
+    "title",
+    `draft-${client.page.tab.browser.name}`,
+    `item-${random.below(1000)}.`,
+  ];
+  for (let left = random.pick([1, 1, 1, 2, 4]); left > 0; left--) {
+    client.write(
+      random.chance(0.15) ? "update" : "set",
+      random.chance(0.04) ? REFUSED_KEY : random.pick(keys),
+    );
+  }
+  if (random.chance(0.7)) {
+    client.saved();
+  }
+}
+
+/** Saves a draft, and edits it again while other writes keep storage busy. */
+function edit(client: Client, random: Random): void {
+  const { tab } = client.page;
+  const draft = `draft-${tab.browser.name}`;
+  client.write("set", draft);
+  client.saved();
+  tab.setTimer(
+    () => client.open && write(client, random),
+    random.scaled(1, 300),
+  );
+}
+
+function send(client: Client, random: Random): void {
+  const others = client.devices.filter(
+    ({ device }) => device != client.handle.device,
+  );
+  const targets: Target[] = [
+    "all",
+    "all",
+    ...others.slice(0, 1).map(({ device }) => ({ device })),
+  ];
+  if (client.inRoom) {
+    targets.push({ user: "alice" }, { user: "bob" });
+  }
+  for (let left = random.pick([1, 1, 2, 5]); left > 0; left--) {
+    client.send(random.pick(targets), true);
+  }
+}
+
+function sendUnkept(client: Client, random: Random): void {
+  client.send(
+    random.pick(["all", "leader", client.inRoom ? "all" : "device"] as const),
+    false,
+  );
+}
+
+function useNow(page: Page, random: Random, use: Use): void {
+  const clients = page.clients.filter(({ open }) => open);
+  if (clients.length) {
+    use(random.pick(clients), random);
+  }
+}
+
+/** Perhaps writes or sends, in the page's current task. */
+export function perhapsCall(page: Page, random: Random): void {
+  if (random.chance(0.5)) {
+    useNow(page, random, random.pick([write, write, send]));
+  }
+}
+
+/** Acts in a task of the page, if that is connected. */
+export const inPage =
+  (act: (page: Page, random: Random) => void): Action =>
+  ({ page, random }) =>
+    page?.tab.post(() => page.clients[0]?.open && act(page, random));
+
+const withClient = (use: Use): Action =>
+  inPage((page, random) => useNow(page, random, use));
+
+export const open: Action = ({ world, profile, random }) => {
+  if (world.pagesOf(profile).length < TABS_MAX) {
+    world.open(profile, random);
+  }
+};
+
+/** Each action with its weight. */
+export const ACTIONS: Record<string, [number, Action]> = {
+  open: [1, open],
+  write: [4, withClient(write)],
+  edit: [2, withClient(edit)],
+  send: [6, withClient(send)],
+  "send-unkept": [2, withClient(sendUnkept)],
+  request: [1, withClient((client) => client.request())],
+  activity: [2, withClient((client) => client.setActivity())],
+  join: [1, inPage((page) => page.world.hasRoom && page.join())],
+  upgrade: [
+    1,
+    ({ world, profile, random }) =>
+      profile.releasedShare && world.upgrade(profile, random),
+  ],
+};

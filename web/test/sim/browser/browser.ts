@@ -1,0 +1,70 @@
+/* A browser's profile: its tabs and workers, and everything that they share. */
+import type { Library } from "../library.js";
+import type { Scheduler } from "../scheduler.js";
+import type { Relay } from "../server/relay.js";
+import type { SimBroadcastChannel } from "./channels.js";
+import { Disk } from "./idb-backend.js";
+import { LocalStorage } from "./local-storage.js";
+import { LockTable } from "./locks.js";
+import { Network } from "./network.js";
+import type { WorkerRealm } from "./shared-worker.js";
+import type { Tab } from "./tab.js";
+
+export interface BrowserSettings {
+  name: string;
+  hasSharedWorker: boolean;
+  latencyMs: number;
+  commitMs: number;
+}
+
+export class Browser {
+  readonly name: string;
+  readonly hasSharedWorker: boolean;
+  /** Both lists include those that have ended. */
+  readonly tabs: Tab[] = [];
+  readonly workers: WorkerRealm[] = [];
+  readonly channels = new Set<SimBroadcastChannel>();
+  readonly locks = new LockTable();
+  readonly localStorage: LocalStorage;
+  readonly disk: Disk;
+  readonly network: Network;
+  clockErrorMs = 0;
+
+  constructor(
+    readonly scheduler: Scheduler,
+    settings: BrowserSettings,
+    relays: Relay[],
+    readonly libraries: Library[],
+  ) {
+    this.name = settings.name;
+    this.hasSharedWorker = settings.hasSharedWorker;
+    this.localStorage = new LocalStorage(scheduler, this.name);
+    this.disk = new Disk(scheduler, settings.commitMs);
+    this.network = new Network(scheduler, relays, settings.latencyMs);
+  }
+
+  setNetwork(state: Network["state"]): void {
+    const isNoticed = state == "offline" || this.network.state == "offline";
+    this.scheduler.log?.("fault", this.name, `the network is ${state}`);
+    this.network.change(state);
+    if (isNoticed) {
+      [...this.tabs, ...this.workers].forEach((realm) =>
+        realm.post(() => realm.fire(state)),
+      );
+    }
+  }
+
+  kill(): void {
+    [...this.tabs, ...this.workers].forEach((realm) => realm.end());
+    for (const { transactions } of this.disk.databases.values()) {
+      transactions.forEach((transaction) => transaction.fail(null));
+    }
+    this.localStorage.loseUncommitted();
+  }
+
+  losePower(): void {
+    this.network.sockets.forEach((socket) => socket.cut({}));
+    this.kill();
+    this.disk.databases.forEach((database) => database.loseUnflushed());
+  }
+}

@@ -1,0 +1,170 @@
+/* What saved() covered arrives or is reported, and a rejected write has no effect
+ * unless it says UNKNOWN (guarantees 51, 53, 64 to 66). */
+import { isDeepStrictEqual } from "node:util";
+
+import { STATE_NAME } from "../client.js";
+import { describe, type History, type Write } from "../history.js";
+import { REFUSED_KEY } from "../server/shared-data.js";
+import type { World } from "../world.js";
+import { valueOf, type Violations } from "./rule.js";
+
+/** The values that the cluster has ever had. */
+const appliedValues = ({ cluster }: World): Set<string> =>
+  new Set(
+    [...cluster.groups.values()].flatMap(({ data }) =>
+      data.versions.map(({ value }) => valueOf(value)),
+    ),
+  );
+
+/** Two pages' writes have an order only if one was safe before the other began. */
+const precedes = (a: Write, b: Write): boolean =>
+  a.client == b.client
+    ? a.serial < b.serial
+    : Math.min(a.savedAt, a.call.endedAt) < b.call.at;
+
+/** The write itself, and those of its browser that may take its place. */
+const withSuccessors = (history: History, write: Write): Write[] =>
+  history.writes.filter(
+    (other) =>
+      other.key == write.key &&
+      other.client.sharesStorageWith(write.client) &&
+      !precedes(other, write),
+  );
+
+/** True if its promise, an `error` that names its key, or a `conflict` told the app. */
+function isReported(
+  history: History,
+  { client, call, key, value }: Write,
+): boolean {
+  const reports = history.clients
+    .filter(({ page }) => page.profile == client.page.profile)
+    .flatMap((other) => other.reports);
+  return (
+    call.outcome == "rejected" ||
+    reports.some(
+      ({ text, at }) => at >= call.at && (text == value || text.includes(key)),
+    )
+  );
+}
+
+/** A sign-out must admit that it drops a write which was saved before. */
+const isErased = ({ client, savedAt }: Write): boolean =>
+  client.removed ||
+  client.page
+    .signOuts()
+    .some(
+      ({ at, result, page }) =>
+        at <= savedAt ||
+        !page.judged ||
+        (result as { dropped: boolean } | undefined)?.dropped != false,
+    );
+
+export function* checkSavedWrites(world: World): Violations {
+  const { history } = world;
+  const applied = appliedValues(world);
+  for (const write of history.writes) {
+    const { judged } = write.client.page;
+    if (
+      applied.has(write.value) ||
+      write.savedAt == Infinity ||
+      !(judged || write.inherited) ||
+      isErased(write)
+    ) {
+      continue;
+    }
+    if (
+      !withSuccessors(history, write).some(
+        (other) => applied.has(other.value) || isReported(history, other),
+      )
+    ) {
+      const what =
+        write.key == REFUSED_KEY
+          ? "a refused write isn't reported"
+          : "a write is lost";
+      yield [
+        `saved: ${what}${judged ? "" : " after an upgrade"}`,
+        describe(write.call),
+      ];
+    }
+  }
+}
+
+export function* checkWriteEffects(world: World): Violations {
+  const { history, cluster } = world;
+  const applied = appliedValues(world);
+  const writes = new Map(
+    history.writes
+      .filter(({ client }) => client.page.judged)
+      .map((write) => [write.value, write]),
+  );
+  for (const write of writes.values()) {
+    const { call } = write;
+    if (
+      call.outcome == "rejected" &&
+      call.status != "UNKNOWN" &&
+      applied.has(write.value)
+    ) {
+      yield [
+        `rejected: a write is applied after ${call.status}`,
+        describe(call),
+      ];
+    }
+    if (
+      call.outcome == "resolved" &&
+      !withSuccessors(history, write).some(({ value }) => applied.has(value))
+    ) {
+      yield ["state: a confirmed write isn't in the cluster", describe(call)];
+    }
+  }
+  for (const group of cluster.groups.values()) {
+    const log = group.data.versions.flatMap(
+      ({ value }) => writes.get(valueOf(value)) ?? [],
+    );
+    for (const [i, write] of log.entries()) {
+      const later = log
+        .slice(0, i)
+        .find(
+          (other) =>
+            other.key == write.key &&
+            other.client.sharesDeviceWith(write.client) &&
+            precedes(write, other),
+        );
+      if (write.client.group != group) {
+        yield ["users: a write reaches another group", describe(write.call)];
+      } else if (log.indexOf(write) < i) {
+        yield ["state: a write is applied twice", describe(write.call)];
+      } else if (later) {
+        yield [
+          "state: an old write replaces a later one",
+          `${describe(write.call)} follows ${describe(later.call)}`,
+        ];
+      }
+    }
+  }
+}
+
+/** In the end, each page shows the cluster's map, and nothing is pending. */
+export function* checkConvergence(world: World): Violations {
+  for (const client of world.liveClients()) {
+    const shown = client.shownState();
+    const stored = Object.fromEntries(
+      client.group.data
+        .latest()
+        .map(({ key, value }) => [
+          key.slice(STATE_NAME.length + 1),
+          valueOf(value),
+        ]),
+    );
+    if (!isDeepStrictEqual(shown, stored)) {
+      const key = Object.keys({ ...shown, ...stored }).find(
+        (name) => shown[name] !== stored[name],
+      )!;
+      yield [
+        "state: a page's map differs from the cluster's",
+        `${client.name} has ${shown[key]} for ${key}, not ${stored[key]}`,
+      ];
+    } else if (client.pendingWrites) {
+      yield ["state: writes stay pending", client.name];
+    }
+  }
+}

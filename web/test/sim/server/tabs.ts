@@ -1,0 +1,307 @@
+/* A connection's tabs, their sessions and their grants, after
+ * relay/hub/hub_tab.c and hub_lead.c. */
+import type { Connection } from "./connection.js";
+import type { Session } from "./election.js";
+import {
+  CLOSE,
+  type Level,
+  type TabOpen,
+  type TabResign,
+  type TabUpdate,
+} from "./frames.js";
+import { SILENT_TAB_MS } from "./pings.js";
+
+const LEVELS: Level[] = ["LEVEL_DEVICE", "LEVEL_GROUP"];
+/* A follower's session waits this long for its tab to reconnect. */
+const RETURN_MS = 10_000;
+
+export class RelayTab {
+  session?: Session;
+  heardAt: number;
+  unansweredSince?: number;
+  /** Until its echo, a goodbye may be that of an earlier tab with its name. */
+  awaitsEcho = false;
+  /** The roles and epochs that the client knows. */
+  roles = "";
+  readonly granted = new Map<Level, number>();
+  /** Resignations that wait for the cluster. */
+  resigning = 0;
+
+  constructor(
+    readonly connection: Connection,
+    readonly open: TabOpen,
+  ) {
+    this.heardAt = connection.scheduler.now;
+  }
+
+  get connected(): boolean {
+    return this.connection.tabs.all.get(this.open.tab) == this;
+  }
+}
+
+export class Tabs {
+  /** By the client's numbers. */
+  readonly all = new Map<number, RelayTab>();
+
+  constructor(readonly connection: Connection) {}
+
+  open(open: TabOpen, re = 0): void {
+    const { connection } = this;
+    const { group, device, relay } = connection;
+    const numbered = this.all.get(open.tab)?.open ?? open;
+    if (
+      !open.tab ||
+      !open.name ||
+      open.secret.length != 16 ||
+      numbered.name != open.name
+    ) {
+      return connection.refuse(
+        "a tab needs a free number, a name and a secret",
+      );
+    }
+    const tab = new RelayTab(connection, {
+      ...open,
+      observer: open.observer || open.idle,
+    });
+    this.all.set(open.tab, tab);
+    group.presence.tabOpened(device);
+    connection.feed.forgetCopies();
+    const known = group.election.find(device, open.name);
+    if (known && !known.closing && relay.remembers(known.tab.connection)) {
+      this.#attach(tab, re);
+    } else {
+      relay.call(() => this.#attach(tab, re));
+    }
+  }
+
+  update(tab: RelayTab, update: TabUpdate): void {
+    const { group, relay, pings } = this.connection;
+    if (update.set_observer) {
+      tab.open.observer = update.observer;
+    }
+    if (update.set_idle) {
+      tab.open.idle_device = update.idle_device;
+      tab.open.idle_group = update.idle_group;
+    }
+    if (update.set_observer || update.set_idle) {
+      relay.call(() => group.election.settle());
+    }
+    if (update.set_late) {
+      tab.open.late = update.late;
+      pings.schedule();
+    }
+    if (update.set_activity) {
+      group.presence.setActivity(this.connection, update);
+    }
+  }
+
+  resign(tab: RelayTab, { level, epoch }: TabResign, re: number): void {
+    const { group, device, relay } = this.connection;
+    tab.resigning++;
+    relay.call(() => {
+      const baton = group.election.baton(level, device);
+      const holds = baton.holder?.tab == tab && baton.epoch == epoch;
+      tab.resigning--;
+      if (holds) {
+        tab.granted.delete(level);
+        tab.granted.delete("LEVEL_GROUP");
+        group.election.release(baton, true);
+      }
+      this.connection.answer(re, holds ? {} : { status: "STALE_EPOCH" });
+      this.connection.refreshSoon();
+    });
+  }
+
+  leave(tab: RelayTab, frozen: boolean): void {
+    this.#detach(tab, frozen && !this.connection.isMember);
+    if (!tab.awaitsEcho) {
+      this.#closeSession(tab, true);
+    }
+  }
+
+  /** Ends the tabs that haven't answered the ping of that time. */
+  expireSilent(askedAt: number): void {
+    for (const tab of this.all.values()) {
+      if ((tab.unansweredSince ?? Infinity) <= askedAt) {
+        this.#end(
+          tab,
+          "EXPIRED",
+          "the tab didn't answer pings, so its session was closed: open it again",
+        );
+        this.#closeSession(tab, false);
+      }
+    }
+  }
+
+  disconnect(): void {
+    this.all.forEach((tab) => this.#detach(tab));
+  }
+
+  /** Tells each tab how its roles have changed. */
+  refresh(): void {
+    for (const tab of this.all.values()) {
+      if (
+        tab.session &&
+        !this.connection.group.election.sessions.has(tab.session)
+      ) {
+        this.#end(tab, "EXPIRED", "the session has ended: open the tab again");
+      } else if (tab.session && !tab.resigning) {
+        this.#tellState(tab);
+        LEVELS.forEach((level) => this.#tellBaton(tab, level));
+      }
+    }
+  }
+
+  #attach(tab: RelayTab, re: number): void {
+    const { connection } = this;
+    const { election } = connection.group;
+    const known = election.find(connection.device, tab.open.name);
+    if (known && String(known.tab.open.secret) != String(tab.open.secret)) {
+      return this.#end(
+        tab,
+        "CONFLICT",
+        "another tab of this device has that name: open it under another one",
+        re,
+      );
+    }
+    if (known && known.tab.connection.serial > connection.serial) {
+      return connection.close(CLOSE.replaced, "the device connected again");
+    }
+    if (known) {
+      this.#takeOver(known, tab);
+    }
+    tab.session = known ?? election.open(connection.device, tab);
+    if (connection.relay.hasCluster) {
+      election.settle();
+    } else {
+      connection.relay.call(() => election.settle());
+    }
+    if (tab.connected) {
+      this.#tellState(tab, !!known, re);
+    } else {
+      this.#awaitReturn(tab);
+    }
+  }
+
+  #takeOver(session: Session, tab: RelayTab): void {
+    const former = session.tab;
+    const other = former.connection;
+    session.tab = tab;
+    session.closing = false;
+    session.reopened ||= tab.open.session != session.id;
+    if (other == this.connection) {
+      return this.#detach(former);
+    }
+    tab.awaitsEcho = session.reopened;
+    if (former.connected) {
+      other.tabs.#end(
+        former,
+        "CONFLICT",
+        "the tab moved to another connection",
+      );
+      if (!other.tabs.all.size) {
+        other.close(CLOSE.replaced, "the device connected again");
+      }
+    }
+  }
+
+  #end(tab: RelayTab, status: string, message: string, re = 0): void {
+    if (tab.connected) {
+      this.connection.send({
+        re,
+        status,
+        message,
+        state: { tab: tab.open.tab },
+      });
+      this.#detach(tab);
+    }
+  }
+
+  #detach(tab: RelayTab, frozen = false): void {
+    if (tab.connected) {
+      this.all.delete(tab.open.tab);
+      this.connection.group.presence.tabLeft(this.connection.device, frozen);
+      this.#awaitReturn(tab);
+    }
+  }
+
+  #awaitReturn(tab: RelayTab): void {
+    const { scheduler, group, relay } = this.connection;
+    const ms =
+      tab.granted.size && relay.state != "down" ? SILENT_TAB_MS : RETURN_MS;
+    scheduler.after(ms, () =>
+      group.cluster.decisions.send(
+        () =>
+          tab.session?.tab == tab && group.election.close(tab.session, false),
+      ),
+    );
+  }
+
+  #closeSession(tab: RelayTab, stopped: boolean): void {
+    const { group, relay } = this.connection;
+    if (tab.session) {
+      tab.session.closing = true;
+    }
+    relay.call(
+      () =>
+        tab.session?.tab == tab &&
+        group.election.close(tab.session, stopped && !tab.awaitsEcho),
+    );
+  }
+
+  #tellState(tab: RelayTab, resumed = false, re = 0): void {
+    const { group, device } = this.connection;
+    const follower = tab.open.observer ? "ROLE_OBSERVER" : "ROLE_CANDIDATE";
+    const [device_role, group_role] = LEVELS.map((level) =>
+      group.election.baton(level, device).holder == tab.session
+        ? "ROLE_LEADER"
+        : follower,
+    );
+    if (tab.roles != device_role + group_role) {
+      tab.roles = device_role + group_role;
+      this.connection.send({
+        re,
+        state: {
+          tab: tab.open.tab,
+          session: tab.session!.id,
+          device_role,
+          group_role,
+          resumed,
+        },
+      });
+    }
+  }
+
+  #tellBaton(tab: RelayTab, level: Level): void {
+    const { connection } = this;
+    const { group, device, pings, scheduler } = connection;
+    const { holder, epoch, idle, beginsAt } = group.election.baton(
+      level,
+      device,
+    );
+    const granted = tab.granted.get(level);
+    if (granted && granted != epoch) {
+      tab.granted.delete(level);
+      connection.send({ revoke: { tab: tab.open.tab, level, epoch: granted } });
+    }
+    const waits =
+      Math.max(
+        beginsAt,
+        group.election.baton("LEVEL_DEVICE", device).beginsAt,
+      ) > scheduler.now;
+    if (holder == tab.session && granted != epoch && !waits) {
+      tab.granted.set(level, epoch);
+      connection.send({
+        grant: {
+          tab: tab.open.tab,
+          level,
+          epoch,
+          idle,
+          right_ms: pings.prolong(tab),
+          echoes: pings.echoes,
+        },
+      });
+      pings.schedule();
+    }
+  }
+}
