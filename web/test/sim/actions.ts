@@ -36,7 +36,7 @@ function write(client: Client, random: Random): void {
   }
 }
 
-/** Saves a draft, and edits it again while other writes keep storage busy. */
+/** Saves a draft, and writes more a moment later. */
 function edit(client: Client, random: Random): void {
   const { tab } = client.page;
   const draft = `draft-${tab.browser.name}`;
@@ -83,6 +83,18 @@ function useNow(page: Page, random: Random, use: Use): void {
 export function perhapsCall(page: Page, random: Random): void {
   if (random.chance(0.5)) {
     useNow(page, random, random.pick([write, write, send]));
+  }
+}
+
+/** Replaces the page's last saved value, behind writes that keep storage busy. */
+export async function writeLastEdit(page: Page): Promise<void> {
+  const saved = page.world.history.writes.findLast(
+    ({ client, savedAt }) =>
+      client.page == page && client.open && savedAt < Infinity,
+  );
+  for (const key of saved ? ["scroll", "scroll", "scroll", saved.key] : []) {
+    saved!.client.write("set", key);
+    await Promise.resolve();
   }
 }
 

@@ -1,8 +1,8 @@
 /* Everything that may disturb the library, by the names that options use. */
 import {
   inPage,
-  open,
   perhapsCall,
+  writeLastEdit,
   type Action,
   type Place,
 } from "./actions.js";
@@ -47,6 +47,7 @@ function reopen({ profile, settings }: Page, { world, random }: Place): void {
 function close(page: Page, place: Place): void {
   note(place, page.tab, "closes");
   page.tab.post(() => perhapsCall(page, place.random));
+  page.tab.post(() => place.random.chance(0.5) && writeLastEdit(page));
   page.tab.close();
 }
 
@@ -161,8 +162,11 @@ const BROWSER_FAULTS: Record<string, Action> = {
     const { world, profile, random } = place;
     world.pagesOf(profile).forEach((page) => close(page, place));
     loseNetwork("offline")(place);
-    world.healAfter(200, () => open(place));
-    world.healAfter(random.scaled(200, 2000), () => open(place));
+    for (const ms of [200, random.scaled(200, 2000)]) {
+      world.healAfter(ms, () =>
+        world.open(profile, random, { greets: random.chance(0.7) }),
+      );
+    }
   },
   reset: (place) => {
     const { browser } = place.profile;
@@ -194,6 +198,21 @@ const ofRelay =
     }
   };
 
+/** The page may lose its session while many of its messages wait at the relay. */
+function sendAroundDialog(
+  { tab, clients }: Page,
+  place: Place,
+  ms: number,
+): void {
+  const send = () => clients[0]?.open && clients[0].send("all", true);
+  for (let i = 0; i < 12; i++) {
+    tab.post(send);
+  }
+  note(place, tab, `blocks for ${seconds(ms)}`);
+  place.world.healAfter(ms);
+  tab.block(ms, send);
+}
+
 const SERVER_FAULTS: Record<string, Action> = {
   "relay-restart": ofRelay((relay, place) => {
     lasting(place, relay, "is down", () => relay.start());
@@ -219,6 +238,13 @@ const SERVER_FAULTS: Record<string, Action> = {
       const ms = lasting(place, { name: "cluster" }, "has no majority");
       relays.forEach((relay) => relay.loseCluster(ms));
       cluster.decisions.stallUntil(scheduler.now + ms);
+      if (place.page && place.random.chance(0.3)) {
+        sendAroundDialog(
+          place.page,
+          place,
+          ms * place.random.between(0.7, 1.1),
+        );
+      }
     }
   },
   demote: ofPage(({ settings }, place) => {
@@ -229,11 +255,25 @@ const SERVER_FAULTS: Record<string, Action> = {
       group.election.release(group.election.baton("LEVEL_GROUP"), false);
     }
   }),
-  remove: ofPage(({ settings }, place) => {
-    const room = place.world.cluster.group(ROOM_GROUP);
-    note(place, { name: settings.user }, "is removed from the room");
-    room.removed.add(settings.user);
-    room.commit();
+  remove: ofPage((page, place) => {
+    const { world, random } = place;
+    const { user } = page.settings;
+    const room = world.cluster.group(ROOM_GROUP);
+    const member = page.clients.find((client) => client.inRoom && client.open);
+    // A write is under way, and its answer may be lost.
+    page.tab.post(() => member?.write("set", "title"));
+    const losesAnswer = member && random.chance(0.5);
+    if (losesAnswer) {
+      BROWSER_FAULTS.stall(place);
+    }
+    world.healAfter(random.scaled(5, 500), () => {
+      note(place, { name: user }, "is removed from the room");
+      room.removed.add(user);
+      room.commit();
+      if (losesAnswer) {
+        BROWSER_FAULTS.reset(place);
+      }
+    });
   }),
 };
 

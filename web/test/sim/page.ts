@@ -20,6 +20,8 @@ export interface PageSettings {
   joins: boolean;
   /** The app adds its listener for messages, and opens its state, this late. */
   setupMs: number;
+  /** It sends the device's other tabs a message as soon as it can. */
+  greets?: boolean;
 }
 
 export class Page {
@@ -183,6 +185,9 @@ export class Page {
         if (settings.leads && client.open) {
           baton.lead("device", client.leader("device"));
           baton.lead("user", client.leader("user"));
+        }
+        if (settings.greets) {
+          client.send("device", false);
         }
         if (settings.joins) {
           this.join();

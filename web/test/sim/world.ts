@@ -69,6 +69,7 @@ export class World {
         this.#newProfile(random, "desktop", [random.pick(["alice", "bob"])]),
       );
     }
+    this.relays[1].isCurrent &&= random.chance(0.7);
   }
 
   /** The clients that the rules expect to work. */

@@ -1,7 +1,13 @@
 /* A device's connection to its user's group after the hello, or its membership
  * in a room. After relay/hub/hub_hello.c and hub_frame.c. */
 import type { Scheduler } from "../scheduler.js";
-import { COMMIT_MS, NAMESPACE, ROOM_PREFIX, type Group } from "./cluster.js";
+import {
+  COMMIT_MS,
+  NAMESPACE,
+  ROOM_PREFIX,
+  STREAM,
+  type Group,
+} from "./cluster.js";
 import { Feed } from "./feed.js";
 import {
   CLOSE,
@@ -93,6 +99,7 @@ export class Connection {
     return {
       welcome: {
         ...WELCOME,
+        ...(this.relay.isCurrent && { features: 16_383, stream: STREAM }),
         group: this.group.name,
         device: this.device,
         relay: this.relay.name,
@@ -191,6 +198,7 @@ export class Connection {
     if (!tab) {
       this.answer(id, {
         status: "NOT_FOUND",
+        refusal: this.relay.isCurrent && "REFUSAL_NO_TAB",
         message: "there is no tab with that number on this connection",
       });
     } else if (update) {
