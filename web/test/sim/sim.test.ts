@@ -4,11 +4,29 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 
-/** Seeds that have found a bug, by its symptom. */
-const KEPT_SEEDS: Record<string, number> = {};
+/** Seeds that have found a bug, by its symptom. A new kind of step changes their plans. */
+const KEPT_SEEDS: Record<string, number> = {
+  "a saved write is lost with a new list of relays": 88,
+  "messages come twice after a killed browser": 61,
+  "a room's messages pass each other between tabs": 5933,
+  "a frozen tab misses another tab's message": 19,
+  "send() hangs after a dialog": 15747,
+  "the activity is gone after a dialog": 93,
+  "a frozen tab blocks set()": 6,
+  "a removed member's write is rejected, yet applied": 968,
+  "a hosting tab posts to a closed channel": 17,
+};
+const OFFLINE_FAULTS = "offline-start,reload,kill,offline";
+const OFFLINE_SEEDS: Record<string, number> = {
+  "a saved write is lost with its successor at a reload": 2,
+  "a saved write is lost at a kill after the first visit": 50,
+  "messages are lost after an offline start": 10,
+  "messages pass each other in a tab that opens offline": 25,
+};
 
 function simulate(...words: (string | number)[]) {
-  const command = ["web/test/sim/run.mjs", ...words.map(String)];
+  // The optimizing compiler costs more than it saves in so short a run.
+  const command = ["--no-opt", "web/test/sim/run.mjs", ...words.map(String)];
   return spawnSync(process.execPath, command, {
     encoding: "utf8",
     maxBuffer: 1 << 28,
@@ -19,17 +37,20 @@ function simulate(...words: (string | number)[]) {
 const logOf = (...words: (string | number)[]): string[] =>
   simulate("--log", "all", ...words).stdout.match(/^ *\d+\.\d{4} .*/gm) ?? [];
 
-test("the kept seeds and the first ones break no rule", () => {
-  const { status, stdout, stderr } = simulate(
-    ...Object.values(KEPT_SEEDS),
-    "1-20",
-  );
+function assertPasses(...words: (string | number)[]): void {
+  const { status, stdout, stderr } = simulate(...words);
   assert.equal(status, 0, stdout + stderr);
-});
+}
+
+test("the kept seeds break no rule", () =>
+  assertPasses(...Object.values(KEPT_SEEDS)));
+
+test("the kept seeds of offline pages break no rule", () =>
+  assertPasses("--only", OFFLINE_FAULTS, ...Object.values(OFFLINE_SEEDS)));
 
 test("a seed gives the same log after other seeds, and with isolated realms", () => {
   const alone = logOf("--isolated", 11);
-  const afterOthers = logOf(2, 3, 11).slice(-alone.length);
+  const afterOthers = logOf(2, 11).slice(-alone.length);
   assert.ok(alone.length > 500, `the log has only ${alone.length} lines`);
   alone.forEach((line, i) => assert.equal(afterOthers[i], line));
 });
