@@ -1,6 +1,6 @@
 /* Rewrites a bundle so that all realms share its classes and functions, while
  * each has its own top-level variables. New classes for each tab would defeat
- * V8's inline caches, which makes a run several times slower.
+ * V8's inline caches, which makes long runs about a third slower.
  *
  *    var count = 0;                var count, Host;
  *    var Host = class {};    =>    evaluate() { count = 0; Host ??= class {}; }

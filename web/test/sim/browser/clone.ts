@@ -1,4 +1,4 @@
-/** structuredClone() for values without cycles, and many times faster. */
+/** structuredClone() for values without cycles, which needs no serialization. */
 export function clone<T>(value: T, transferred?: readonly unknown[]): T {
   if (typeof value == "function" || typeof value == "symbol") {
     throw new DOMException(
