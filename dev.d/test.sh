@@ -26,6 +26,7 @@ run_tests() {
     ! grep -Fxq "$slow" <<<"$chosen" || need_packages "${TEST_PACKAGES[@]}"
     ! grep -Eq '^browser/scenarios|^sim/page_|^example/|overview_' <<<"$chosen" ||
         need_browser chromium
+    ! grep -q '/faults_run_test$' <<<"$chosen" || need_browser chromium
     ! grep -q '^browser/firefox' <<<"$chosen" || need_browser firefox
     ! grep -q '^browser/webkit' <<<"$chosen" || need_browser webkit
     ! grep -Eq '^cluster/(alerts|metrics)_' <<<"$chosen" || need_prometheus
@@ -50,6 +51,7 @@ run_tests() {
     ! grep -Eq '/(dev|dev_command|tour|heal|faults_run|sdk(_testing|_names)?)_test$' \
         <<<"$chosen" ||
         library_is_new || build_web
-    ! grep -q '^browser/' <<<"$chosen" || need_modules tests/browser
+    ! grep -Eq '^browser/|/faults_run_' <<<"$chosen" ||
+        need_modules tests/browser
     exec python3 tests/run.py "$@"
 }

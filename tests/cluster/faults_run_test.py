@@ -36,10 +36,16 @@ def promises_hold_in_pages(_lab):
            '--only', USERS_KINDS)
 
 
+def promises_hold_in_browsers(_lab):
+    passes('--pages', 'chromium', '--minutes', '0.1', '--seed', '1',
+           '--only', 'reload-tab,offline-reload,kill-relays')
+
+
 def progress_under_lasting_faults(_lab):
     passes('--lasting', '--seed', '1', '--rounds', '2', '--hold', '8',
            '--only', 'hung-leader,forgotten')
 
 
 if __name__ == '__main__':
-    run([promises_hold, promises_hold_in_pages, progress_under_lasting_faults])
+    run([promises_hold, promises_hold_in_pages, promises_hold_in_browsers,
+         progress_under_lasting_faults])
