@@ -34,6 +34,7 @@ async function buildCode() {
     await import("./bundle.mjs");
   const file = (name) => join(dist, name);
   await library(dist);
+  await (await import("./released/parts.mjs")).releasedParts(dist);
   const core = (name) => name == "client" && "./core.js";
   const peers = (name) => ({ react: "react", index: "@baton/client" })[name];
   await bundle("client", file("core.js"), NO_URL);

@@ -1,5 +1,6 @@
 /* @baton/client. This file is the page's library. The page also starts it as a
  * SharedWorker, which then hosts the device's connection. */
+import { hostReleasedTabs } from "./host/released.js";
 import { Host } from "./host/host.js";
 import { randomName } from "./bytes.js";
 import { failure } from "./errors.js";
@@ -20,6 +21,7 @@ interface WorkerScope {
 const scope = globalThis as unknown as WorkerScope;
 const hosts =
   !!scope.SharedWorkerGlobalScope && scope.name.startsWith(`["${PROTOCOL}"`);
+const hostsReleased = hostReleasedTabs();
 
 /**
  * This file's URL; empty if it was bundled into an app, because the worker
@@ -47,7 +49,7 @@ export async function connect(
   url: string | string[],
   options: Options = {},
 ): Promise<Baton> {
-  if (hosts) {
+  if (hosts || hostsReleased) {
     // an app that runs in our worker stops here: it's no tab
     return new Promise(() => {});
   }
