@@ -1,10 +1,13 @@
 /* Conversions between bytes and text, and random values. */
 
 /* No coder is made at import, because Jest's jsdom has none. */
+let encoder: TextEncoder | undefined;
+let decoder: TextDecoder | undefined;
+
 export const toUtf8 = (text?: string): Uint8Array<ArrayBuffer> =>
-  new TextEncoder().encode(text);
+  (encoder ??= new TextEncoder()).encode(text);
 export const fromUtf8 = (bytes: Uint8Array): string =>
-  new TextDecoder().decode(bytes);
+  (decoder ??= new TextDecoder()).decode(bytes);
 
 export const hex = (bytes: ArrayLike<number> = []): string =>
   Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");

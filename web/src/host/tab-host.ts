@@ -159,8 +159,12 @@ export class TabHost implements Way {
     channel.onmessage = this.#channel.onmessage;
     const guest: Guest = {
       onmessage: null,
-      postMessage: (data) =>
-        channel.postMessage({ to: id, from: this.#id, data }),
+      postMessage: (data) => {
+        // Answers may still come for a guest that has left.
+        if (this.#guests.get(id) == guest) {
+          channel.postMessage({ to: id, from: this.#id, data });
+        }
+      },
       close: () => channel.close(),
     };
     this.#guests.set(id, guest);

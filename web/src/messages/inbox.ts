@@ -87,7 +87,7 @@ export class Inbox {
 
   /** A relay has named the user. One subject can be several users. */
   confirmUser(user: string): void {
-    if (this.cursor && (this.#checkpoints.user || user) != user) {
+    if (user && this.cursor && (this.#checkpoints.user || user) != user) {
       this.cursor = undefined;
       this.addGap();
     }

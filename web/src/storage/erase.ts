@@ -70,6 +70,18 @@ export async function eraseRoom(store: Store): Promise<Unsent> {
   return erase(store, "", chosen);
 }
 
+/** A page of 0.4.0 has signed the user out, and has erased only its own storage. */
+export async function eraseLeftovers(
+  store: Store,
+  user: string,
+  stamp: number,
+) {
+  const own = (await readAll(store)).filter((one) => ownerOf(one) == user);
+  if (!own.some(({ value }) => (value as Login).stamp == stamp)) {
+    await store.records.transact({ remove: own.map(({ key }) => key) });
+  }
+}
+
 /** The cluster has forgotten the user. */
 export async function eraseForgotten(store: Store, user: string) {
   dropGoodbyes(user);

@@ -11,8 +11,8 @@ import type { Core, Unsent } from "../tab/core.js";
 import { nextTask } from "../tab/task.js";
 import type { SignedOut } from "../types.js";
 import { UNAVAILABLE } from "../wire/wire.js";
-import { eraseSignedOut, type Identity } from "./erase.js";
-import { readHint, writeHint } from "./local.js";
+import { eraseLeftovers, eraseSignedOut, type Identity } from "./erase.js";
+import { readHint, withLocal, writeHint } from "./local.js";
 import { releasedPrefix } from "./released.js";
 
 /** The name of the channel, and the key of the stamps. */
@@ -64,6 +64,23 @@ function concerns(call: Call, core: Core): boolean {
 
 const readStamps = (): Stamps => readHint(NAME) ?? {};
 const stampKey = ({ device }: Core, name: string) => digest(device + name);
+
+/** 0: the user has never signed out. undefined: a worker can't tell. */
+export const stampOf = (core: Core, user: string): number | undefined =>
+  withLocal(() => readStamps()[stampKey(core, user)] ?? 0);
+
+/** Finishes the sign-outs of pages of 0.4.0. Returns true if there were any. */
+export async function finishSignOuts(core: Core): Promise<boolean> {
+  const erasing = core.store
+    .loginsFor("")
+    .flatMap(({ user, stamp: before }) => {
+      const stamp = stampOf(core, user);
+      const isNew = stamp && stamp < STAMP_MIN && stamp != (before ?? stamp);
+      return isNew ? eraseLeftovers(core.store, user, stamp) : [];
+    });
+  await Promise.all(erasing).catch((error) => core.failed(error));
+  return erasing.length > 0;
+}
 
 function listen(receive: (notice: Notice) => void) {
   const channel = new BroadcastChannel(NAME);

@@ -19,6 +19,8 @@ export interface Login {
   number: number;
   /** With the option offlineFor: Date.now() at a relay's last frame. */
   heard?: number;
+  /** The stamp of the user's last sign-out before it (sign-out.ts). */
+  stamp?: number;
 }
 
 export interface Location {
@@ -176,13 +178,14 @@ export class Store {
   }
 
   /** A relay has named the user of a token. */
-  learnUser(user: string, claims: string): void {
+  learnUser(user: string, claims: string, stamp?: number): void {
     this.ownLogin = {
       user,
       subject: subjectOf(claims),
       names: namesIn(claims, user),
       number: Math.max(this.#logins[0]?.value.number ?? 0, Date.now()) + 1,
       heard: Date.now(),
+      stamp,
     };
     this.#saveLogin();
   }

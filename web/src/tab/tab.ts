@@ -12,7 +12,12 @@ import { Messages } from "../messages/messages.js";
 import { Rooms } from "../rooms/page.js";
 import { States } from "../state/state.js";
 import { eraseForgotten } from "../storage/erase.js";
-import { signOut, watchSignOut } from "../storage/sign-out.js";
+import {
+  finishSignOuts,
+  signOut,
+  stampOf,
+  watchSignOut,
+} from "../storage/sign-out.js";
 import { dropUnstored } from "../trust/keys.js";
 import { CLOSE_FORGOTTEN, NOT_ALLOWED } from "../wire/wire.js";
 import { adviseOnFailure } from "./advice.js";
@@ -145,8 +150,13 @@ export class Tab extends Session implements Core {
 
   // --- the session ---
 
-  protected load(): Promise<void> {
-    return this.#messages.inbox.load();
+  protected async load(): Promise<void> {
+    const { inbox } = this.#messages;
+    await inbox.load();
+    if (await finishSignOuts(this)) {
+      await inbox.load();
+    }
+    inbox.confirmUser(this.user); // a connected host names the user at once
   }
 
   protected get resumption() {
@@ -214,7 +224,7 @@ export class Tab extends Session implements Core {
     this.status = status;
     if (user && !this.user && state != "closed") {
       this.user = user;
-      store.learnUser(user, this.claims);
+      store.learnUser(user, this.claims, stampOf(this, user));
       this.#messages.inbox.confirmUser(user);
     }
     if (state == "closed" && code == CLOSE_FORGOTTEN && !linkOptions.page) {
