@@ -1,15 +1,16 @@
 /* A browser with several tabs in one process: a SharedWorker with a real host,
- * Web Locks, localStorage and the page's events. All tabs share one document. */
+ * Web Locks, storage and the page's events. All tabs share one document. */
 import { afterEach, beforeEach, mock } from "node:test";
 
 import { connect } from "../src/client.js";
 import { Host } from "../src/host/host.js";
 import type { HostPort, ToHost, ToTab } from "../src/host/protocol.js";
 import type { Baton, Options } from "../src/types.js";
-import type { RelayFrame } from "../src/wire/wire.js";
-import { Relay, settle, useClock } from "./kit.js";
+import { FakeIndexedDB } from "./indexeddb.js";
+import { Relay, settle, useClock, type Outgoing } from "./kit.js";
 
 export let relay: Relay;
+export let storage: FakeIndexedDB;
 export let page: EventTarget & { hidden: boolean };
 /** The names of the locks that are held. */
 export const locks = new Map<string, Promise<unknown>>();
@@ -53,7 +54,9 @@ export function useDevice(): void {
     relay = new Relay();
     relay.features = 255;
     page = Object.assign(new EventTarget(), { hidden: false });
+    storage = new FakeIndexedDB();
     globals = {
+      ...storage.globals,
       document: page,
       SharedWorker: Worker,
       WebSocket: class {},
@@ -62,6 +65,7 @@ export function useDevice(): void {
       localStorage: {
         getItem: (key: string) => stored.get(key) ?? null,
         setItem: (key: string, value: string) => stored.set(key, value),
+        removeItem: (key: string) => stored.delete(key),
       },
     };
     for (const [name, value] of Object.entries(globals)) {
@@ -88,7 +92,7 @@ export async function openTab(options: Options = {}): Promise<Baton> {
   return tab;
 }
 
-export async function say(...frames: RelayFrame[]): Promise<void> {
+export async function say(...frames: Outgoing[]): Promise<void> {
   relay.line.say(...frames);
   await settle();
 }

@@ -5,7 +5,21 @@ import { mock } from "node:test";
 import { connect } from "../src/client.js";
 import { decode, encode } from "../src/wire/codec.js";
 import type { Baton, Options, WebSocketClass } from "../src/types.js";
-import { schema, type RelayFrame, type TabFrame } from "../src/wire/wire.js";
+import type { RelayFrame, TabFrame } from "../src/wire/wire.js";
+
+/** A message before encoding: any field may be missing, at any depth. */
+export type DeepPartial<T> = T extends Uint8Array
+  ? T
+  : { [K in keyof T]?: DeepPartial<T[K]> };
+/** A message after decoding, which fills in the missing fields. */
+export type Decoded<T> = T extends Uint8Array
+  ? T
+  : { [K in keyof T]-?: Decoded<T[K]> };
+
+/** A frame that a test makes the relay send. */
+export type Outgoing = DeepPartial<RelayFrame>;
+/** A frame that the relay has received. */
+export type Incoming = Partial<Decoded<TabFrame>>;
 
 /** Runs everything that is due without a step of the clock. */
 export async function settle(): Promise<void> {
@@ -62,8 +76,8 @@ export async function pass(ms: number, step = 50): Promise<void> {
 
 export class Line {
   readonly url: string;
-  readonly got: TabFrame[] = [];
-  /** The same frames as bytes, for operations whose tables are in a part. */
+  readonly got: Incoming[] = [];
+  /** The same frames as bytes. */
   readonly raw: Uint8Array[] = [];
   /** Length of the longest frame so far, in bytes. */
   longest = 0;
@@ -105,10 +119,10 @@ export class Line {
   send(data: ArrayBuffer): void {
     this.raw.push(new Uint8Array(data));
     this.longest = Math.max(this.longest, data.byteLength);
-    const all = decode(schema, "TabFrame", new Uint8Array(data));
+    const all = decode("TabFrame", new Uint8Array(data));
     const frame = Object.fromEntries(
       Object.entries(all).filter(([, value]) => value),
-    ) as TabFrame;
+    ) as Incoming;
     this.got.push(frame);
     this.#relay.take(this, frame);
   }
@@ -120,9 +134,9 @@ export class Line {
 
   /* Sends frames as the relay does. Node delivers frames that arrived together
    * in one go. */
-  say(...frames: (RelayFrame | Uint8Array)[]): void {
+  say(...frames: (Outgoing | Uint8Array)[]): void {
     const all = frames.map((frame) =>
-      frame instanceof Uint8Array ? frame : encode(schema, "RelayFrame", frame),
+      frame instanceof Uint8Array ? frame : encode("RelayFrame", frame),
     );
     setImmediate(() => {
       for (const bytes of all) {
@@ -140,7 +154,7 @@ export class Line {
   }
 
   /** The newest frame with that operation. */
-  last<K extends keyof TabFrame>(op: K): NonNullable<TabFrame[K]> | undefined {
+  last<K extends keyof Incoming>(op: K): NonNullable<Incoming[K]> | undefined {
     return this.got.findLast((frame) => frame[op])?.[op] ?? undefined;
   }
 }
@@ -166,7 +180,9 @@ export class Relay {
   /** Ten times as many in a burst. */
   messages_per_second = 100;
   message_bytes?: number;
-  on?: (line: Line, frame: TabFrame) => boolean;
+  /** The cluster's id in its welcome; relays up to 0.4.0 send none. */
+  stream?: Uint8Array;
+  on?: (line: Line, frame: Incoming) => boolean;
 
   get line(): Line {
     return this.lines.at(-1)!;
@@ -182,7 +198,7 @@ export class Relay {
     } as unknown as WebSocketClass;
   }
 
-  take(line: Line, frame: TabFrame): void {
+  take(line: Line, frame: Incoming): void {
     const now = performance.now();
     line.paid = Math.max(line.paid, now) + 1000 / this.messages_per_second;
     if (line.paid > now + 10_000) {
@@ -231,6 +247,7 @@ export class Relay {
         relay: "r1",
         messages_per_second,
         message_bytes: this.message_bytes,
+        stream: this.stream,
       },
     });
   }

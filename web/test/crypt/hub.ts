@@ -4,19 +4,15 @@ import assert from "node:assert/strict";
 import { createDecipheriv } from "node:crypto";
 import { afterEach, beforeEach } from "node:test";
 
-import { SCHEMA, type Requests } from "../../src/state/wire.js";
 import type { Baton, BatonError, Options } from "../../src/types.js";
-import { decode, encode, tables } from "../../src/wire/codec.js";
 import {
   TARGET_BACKEND,
   type Delivery,
-  type TabFrame,
   type TabSend,
 } from "../../src/wire/wire.js";
-import { Relay, tokenOf, type Line } from "../kit.js";
+import { Relay, tokenOf, type Incoming, type Line } from "../kit.js";
 import { Cluster } from "../state/cluster.js";
 
-const schema = tables(`${SCHEMA}TabFrame id subscribe14 put history`);
 const DEADLINE_MS = 20_000;
 
 export const [ONE, TWO] = [1, 2].map((byte) => new Uint8Array(32).fill(byte));
@@ -51,7 +47,7 @@ export interface Page {
 
 export class Hub extends Relay {
   readonly cluster = new Cluster();
-  readonly sent: TabSend[] = [];
+  readonly sent: Required<TabSend>[] = [];
   readonly pages: Page[] = [];
   /** Changes a message on its way. */
   lie = (delivery: Delivery): Delivery => delivery;
@@ -59,9 +55,8 @@ export class Hub extends Relay {
   override messages_per_second = 10_000;
   readonly #subscribers = new Set<Line>();
 
-  override on = (line: Line, { id: re, send }: TabFrame): boolean => {
-    const frame = decode(schema, "TabFrame", line.raw.at(-1)!);
-    const { subscribe, put, history } = frame as Partial<Requests>;
+  override on = (line: Line, frame: Incoming): boolean => {
+    const { id: re, send, subscribe, put, history } = frame;
     const { device } = line.last("hello")!;
     if (send) {
       this.#pass(line, send);
@@ -69,10 +64,7 @@ export class Hub extends Relay {
       const answers = history
         ? this.cluster.history(history.key)
         : [put ? this.cluster.put(put, device) : {}];
-      this.#say(
-        line,
-        answers.map((answer) => ({ ...answer, re })),
-      );
+      line.say(...answers.map((answer) => ({ ...answer, re })));
       this.#subscribers.add(line);
       this.publish();
       return true;
@@ -80,16 +72,19 @@ export class Hub extends Relay {
     return false;
   };
 
-  #say(line: Line, frames: object[]): void {
-    line.say(...frames.map((one) => encode(schema, "RelayFrame", one)));
-  }
-
-  #pass(from: Line, send: TabSend): void {
+  #pass(from: Line, send: Required<TabSend>): void {
     const { device, tabs } = from.last("hello")!;
     this.sent.push(send);
     if (send.target != TARGET_BACKEND) {
       const sender = { device, tab: tabs[0].name, session: 1, level: 0 };
-      const delivery = this.lie({ ...send, ...sender, tabs: [], epoch: 0 });
+      const plain = { epoch: 0, revision: 0, recovered: false, backend: false };
+      const delivery = this.lie({
+        ...send,
+        ...sender,
+        ...plain,
+        tabs: [],
+        to_tab: "",
+      });
       for (const line of this.lines) {
         const { device: to = "" } = line.last("hello") ?? {};
         if (line != from && (send.device || to) == to) {
@@ -100,13 +95,13 @@ export class Hub extends Relay {
   }
 
   deliver(line: Line, delivery: Partial<Delivery>): void {
-    line.say({ delivery: { ...delivery, tabs: [1] } as Delivery });
+    line.say({ delivery: { ...delivery, tabs: [1] } });
   }
 
   publish(): void {
     const parts = this.cluster.changes({ revision: 0 });
     const frames = parts.map((shared) => ({ shared }));
-    this.#subscribers.forEach((line) => this.#say(line, frames));
+    this.#subscribers.forEach((line) => line.say(...frames));
   }
 
   /** Writes as a program without a key does. */

@@ -1,12 +1,11 @@
 /* Rooms for the relay in memory: each membership is a line of a second relay. */
-import { FEATURE_STATE, SCHEMA, type Requests } from "../../src/state/wire.js";
-import { schema as rooms, type TabRoom } from "../../src/rooms/wire.js";
-import { decode, encode, tables } from "../../src/wire/codec.js";
-import { FEATURE_ROOMS, type TabFrame } from "../../src/wire/wire.js";
-import { Line, Relay } from "../kit.js";
+import {
+  FEATURE_ROOMS,
+  FEATURE_STATE,
+  type TabRoom,
+} from "../../src/wire/wire.js";
+import { Line, Relay, type Incoming } from "../kit.js";
 import { Cluster } from "../state/cluster.js";
-
-const state = tables(`${SCHEMA}TabFrame id subscribe14 put history`);
 
 export const deviceOf = (user: string, digit = "a"): string =>
   `${user}@${digit.repeat(16)}`;
@@ -21,17 +20,13 @@ export class Rooms extends Relay {
   constructor(outer: Relay) {
     super();
     outer.features |= FEATURE_ROOMS;
-    outer.on = (line) => {
-      const { room } = decode(rooms, "TabFrame", line.raw.at(-1)!);
-      return !!room && (this.#take(line, room as Required<TabRoom>), true);
-    };
+    outer.on = (line, { room }) => !!room && (this.#take(line, room), true);
     this.welcomes = false;
     this.on = (line, frame) => this.#answer(line, frame);
   }
 
   #take(outer: Line, { number, join, frame, leave }: Required<TabRoom>): void {
-    const say = (room: object) =>
-      outer.say(encode(rooms, "RelayFrame", { room: { ...room, number } }));
+    const say = (room: object) => outer.say({ room: { ...room, number } });
     if (join) {
       const line = new Line(this, join);
       line.onmessage = ({ data }: { data: ArrayBuffer }) =>
@@ -49,7 +44,8 @@ export class Rooms extends Relay {
     }
   }
 
-  #answer(line: Line, { id: re, hello }: TabFrame): boolean {
+  #answer(line: Line, frame: Incoming): boolean {
+    const { id: re, hello, subscribe, put, history } = frame;
     if (hello && this.refusal) {
       line.end(...this.refusal);
       return true;
@@ -66,8 +62,6 @@ export class Rooms extends Relay {
         },
       });
     }
-    const frame = decode(state, "TabFrame", line.raw.at(-1)!);
-    const { subscribe, put, history } = frame as Partial<Requests>;
     if (!(subscribe ?? put ?? history)) {
       return false;
     }
@@ -79,7 +73,7 @@ export class Rooms extends Relay {
       ...answers.map((answer) => ({ ...answer, re })),
       ...cluster.changes({ revision: 0 }).map((shared) => ({ shared })),
     ];
-    line.say(...frames.map((one) => encode(state, "RelayFrame", one)));
+    line.say(...frames);
     return true;
   }
 }

@@ -1,19 +1,17 @@
 /* The shared state of one user as relay.proto describes it: a slow, plain model
  * of cluster and relay. */
-import type {
-  KeyState,
-  Requests,
-  Shared,
-  StateFrame,
-} from "../../src/state/wire.js";
 import {
   CONFLICT,
   LIMIT,
   NOT_ALLOWED,
   STALE_EPOCH,
+  type Cursor,
+  type KeyState,
+  type RelayFrame,
+  type Shared,
+  type TabPut,
 } from "../../src/wire/wire.js";
 
-type Answer = Partial<StateFrame>;
 type Logged = KeyState & { expires: number };
 
 const STREAM = Uint8Array.of(7);
@@ -56,7 +54,7 @@ export class Cluster {
     );
   }
 
-  put(put: Requests["put"], writer: string): Answer {
+  put(put: Required<TabPut>, writer: string): RelayFrame {
     const versions = this.versions(put.key);
     const current = versions[0]?.deleted ? undefined : versions[0];
     const repeat = versions.findLast(({ id }) => id == put.id);
@@ -85,6 +83,7 @@ export class Cluster {
     this.log.push({
       ...put,
       writer,
+      expired: false,
       revision: ++this.revision,
       wall_ms: performance.now(),
       leader_only: put.leader_only || (!put.deleted && !!current?.leader_only),
@@ -104,7 +103,7 @@ export class Cluster {
   }
 
   /** An update in parts of two keys. */
-  changes({ stream, revision: since }: Requests["subscribe"]): Shared[] {
+  changes({ stream, revision: since }: Cursor): Shared[] {
     const whole = String(stream) != String(this.stream);
     const latest = this.latest();
     const keys = latest
@@ -137,9 +136,9 @@ export class Cluster {
   }
 
   /** An answer in parts of four versions. */
-  history(key: string): Answer[] {
+  history(key: string): RelayFrame[] {
     const left = this.versions(key);
-    const parts: Answer[] = [];
+    const parts: RelayFrame[] = [];
     do {
       const versions = left.splice(0, 4);
       parts.push({ versions: { versions, more: left.length > 0 } });
