@@ -21,6 +21,7 @@ export class Checkpoints {
   readonly #page = randomId();
   #subject = "";
   #saves = 0;
+  #hasCursor = false;
   #loaded: StoredRecord<Checkpoint>[] = [];
 
   constructor(core: Core) {
@@ -63,7 +64,7 @@ export class Checkpoints {
       );
   }
 
-  async save(checkpoint: Checkpoint): Promise<void> {
+  async save(checkpoint: Checkpoint, strict: boolean): Promise<void> {
     const { store } = this.#core;
     const user = this.#core.user || this.user;
     const own = ["cursor", this.#page];
@@ -76,12 +77,15 @@ export class Checkpoints {
     );
     // A new key each time, so that a reader removes only what it has merged.
     await store.transact({
+      // Without any cursor, the next page would start at the present.
+      strict: strict || !this.#hasCursor,
       remove: [own, ...replaced.map(({ key }) => key)],
       user,
       put: [
         [[...own, ++this.#saves], { ...checkpoint, subject: this.#subject }],
       ],
     });
+    this.#hasCursor = !!checkpoint.stream;
     this.#loaded = this.#loaded.filter((one) => !replaced.includes(one));
     replaced.forEach((one) => void one.remove?.());
   }

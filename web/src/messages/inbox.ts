@@ -264,12 +264,15 @@ export class Inbox {
     const batch = (this.#saving = announced.slice(0, IN_DOUBT_MAX));
     this.#isDirty = false;
     void this.#checkpoints
-      .save({
-        revision: 0,
-        ...this.#handled,
-        ...this.#duplicates.seen,
-        inDoubt: [...this.#inDoubt, ...batch.map(({ id }) => id!)],
-      })
+      .save(
+        {
+          revision: 0,
+          ...this.#handled,
+          ...this.#duplicates.seen,
+          inDoubt: [...this.#inDoubt, ...batch.map(({ id }) => id!)],
+        },
+        batch.length > 0,
+      )
       .catch((cause) => this.#fail(cause))
       .then(() => {
         if (this.#saving == batch) {

@@ -57,7 +57,7 @@ export class StoredQueue {
         order,
         jkt: linkOptions.prover?.jkt,
       };
-      await store.transact({ user, put: [[key, record]] });
+      await store.transact({ user, put: [[key, record]], strict: true });
     } catch {
       remove(); // a stalled transaction may still commit
       return undefined;

@@ -50,7 +50,7 @@ const wasClaimed = ({ id, outcome, turn }: Write, removed: Removed): boolean =>
 export class Journal {
   readonly expiry = new Expiry();
   /** Resolves when storage has answered for all added writes. */
-  added: Promise<unknown> = Promise.resolve();
+  #added: Promise<unknown> = Promise.resolve();
   readonly #core: Core;
   readonly #store: StateStore;
   readonly #owner: JournalOwner;
@@ -67,7 +67,7 @@ export class Journal {
   /** "pending": the write may be in storage, now or later. */
   readonly #storage = new WeakMap<Write, "pending" | "stored" | "failed">();
   /** Writes that wait until storage has removed the ones that they replace. */
-  readonly #held = new WeakSet<Write>();
+  readonly #held = new WeakMap<Write, Promise<unknown> | undefined>();
   /** Replaced writes that storage still has, because it refused the next ones. */
   readonly #leftovers = new Set<Write>();
   #hasFailed = false;
@@ -87,7 +87,7 @@ export class Journal {
       this.#changed.delete(replaced);
       if (this.#mayBeStored(replaced) || this.holds(replaced)) {
         this.#replaced.add(replaced);
-        this.#held.add(write);
+        this.#held.set(write, undefined);
       }
     }
   }
@@ -140,6 +140,27 @@ export class Journal {
     return this.#held.has(write);
   }
 
+  /** A held write is due: ends the hold as soon as that's safe. */
+  release(write: Write): void {
+    const releasing =
+      this.#held.get(write) ??
+      this.sync().then(() => {
+        this.#held.delete(write);
+        this.#owner.wake();
+      });
+    this.#held.set(write, releasing);
+  }
+
+  /** Resolves with true when the added writes outlast a loss of power. */
+  async sync(): Promise<boolean> {
+    this.#flushNew();
+    await this.#added;
+    return this.#core.store.records.flush().then(
+      () => true,
+      () => false,
+    );
+  }
+
   #mayBeStored(write: Write): boolean {
     return (this.#storage.get(write) ?? "failed") != "failed";
   }
@@ -159,8 +180,7 @@ export class Journal {
 
   /** A replaced write leaves storage in the transaction that adds the next. */
   #flushNew(): void {
-    const all = takeAll(this.#new);
-    const kept = all.filter((write) => this.keeps(write));
+    const kept = takeAll(this.#new).filter((write) => this.keeps(write));
     const replaced = takeAll(this.#replaced);
     if (!kept.length && !replaced.length) {
       return;
@@ -184,11 +204,7 @@ export class Journal {
           this.fail(error);
         },
       );
-    this.added = Promise.all([this.added, adding]).then(() => {
-      if (all.filter((write) => this.#held.delete(write)).length) {
-        this.#owner.wake();
-      }
-    });
+    this.#added = Promise.all([this.#added, adding]).then(() => undefined);
   }
 
   /** A confirmed write leaves storage together with the map that includes it. */
@@ -212,6 +228,12 @@ export class Journal {
         confirmed: confirmed.map(pack),
         changed: changed.map(pack),
         removed: idsOf([...removing.keys()]),
+      })
+      .then(async (removed) => {
+        if ([...removing.values()].some(Boolean)) {
+          await this.#core.store.records.flush(); // a rejection follows
+        }
+        return removed;
       })
       .catch(this.fail)
       .then((removed) =>

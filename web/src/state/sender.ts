@@ -125,9 +125,15 @@ export class Sender {
     if (busy || behind || !this.#reached(at, now)) {
       return false;
     }
-    return write.page == this.#owner.page
-      ? !this.#owner.journal.holds(write)
-      : this.#reached(this.#silentSince(write) + this.#silence_ms, now);
+    const { page, journal } = this.#owner;
+    if (journal.holds(write)) {
+      journal.release(write);
+      return false;
+    }
+    return (
+      write.page == page ||
+      this.#reached(this.#silentSince(write) + this.#silence_ms, now)
+    );
   }
 
   /** Bases a conditional write on the map. False: it can't be sent. */

@@ -425,10 +425,11 @@ export class Sync implements SenderOwner, JournalOwner {
     const { journal } = this;
     journal.flush(this.replica);
     const writes = [...this.#calls.values()].map(({ write }) => write);
-    await journal.added;
+    const isOnDisk = writes.length > 0 && (await journal.sync());
     return writes.every(
       (write) =>
-        journal.isStored(write) || (write.outcome && write.state != "replaced"),
+        (isOnDisk && journal.isStored(write)) ||
+        (write.outcome && write.state != "replaced"),
     );
   }
 

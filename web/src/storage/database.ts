@@ -53,9 +53,15 @@ export class Database {
     this.#creates = creates;
   }
 
-  /** Resolves with the results after the commit. Calls take effect in order. */
-  async transact<T extends unknown[]>(requests: Requests): Promise<T> {
-    const committed = this.#run(requests);
+  /**
+   * Resolves with the results after the commit. Calls take effect in order. Each
+   * commit outlasts the browser; a `strict` one also a loss of power.
+   */
+  async transact<T extends unknown[]>(
+    requests: Requests,
+    strict = false,
+  ): Promise<T> {
+    const committed = this.#run(requests, strict);
     const ended = committed.catch(() => undefined);
     if (this.#overdue) {
       throw NO_ANSWER;
@@ -76,7 +82,7 @@ export class Database {
     const adding = this.transact((table) => {
       // Firefox would report the expected error to the page.
       table.add(value, key).onerror = (event) => event.preventDefault();
-    });
+    }, true);
     await adding.catch(() => undefined);
     const [stored] = await this.transact<[T?]>((table) => [table.get(key)]);
     return stored ?? adding.then(() => value);
@@ -88,12 +94,13 @@ export class Database {
     this.#connection = this.#opening = undefined;
   }
 
-  async #run(requests: Requests): Promise<unknown[]> {
+  async #run(requests: Requests, strict: boolean): Promise<unknown[]> {
     try {
       this.#connection ??= await (this.#opening ??= this.#open());
       const transaction = this.#connection.transaction(
         this.#tables,
         "readwrite",
+        { durability: strict ? "strict" : "relaxed" },
       );
       const tables = this.#tables.map((name) => transaction.objectStore(name));
       const reads = requests(...tables) ?? [];

@@ -54,7 +54,7 @@ async function erase(
   const { records, location } = store;
   if (records.available) {
     await Promise.all([
-      records.transact({ remove: chosen.map(({ key }) => key) }),
+      records.transact({ remove: chosen.map(({ key }) => key), strict: true }),
       ...chosen.map((record) => record.remove?.()),
     ]);
     await records.released.sweep(location, user);
@@ -78,7 +78,10 @@ export async function eraseLeftovers(
 ) {
   const own = (await readAll(store)).filter((one) => ownerOf(one) == user);
   if (!own.some(({ value }) => (value as Login).stamp == stamp)) {
-    await store.records.transact({ remove: own.map(({ key }) => key) });
+    await store.records.transact({
+      remove: own.map(({ key }) => key),
+      strict: true,
+    });
   }
 }
 

@@ -14,7 +14,8 @@ export function withLocal<T>(use: (storage: Storage) => T): T | undefined {
 
 /** Bytes return as an array of numbers. */
 export const readHint = <T>(key: string): T | undefined =>
-  withLocal((local) => parseJson(local.getItem(key) ?? "") as T) ?? undefined;
+  withLocal((local) => parseJson(local.getItem(key) ?? "null") as T) ??
+  undefined;
 
 /** An empty list removes the hint. */
 export function writeHint(key: string, value: object): void {

@@ -29,6 +29,8 @@ export interface Batch {
   read?: RecordKey[];
   remove?: RecordKey[];
   put?: StoredRecord[];
+  /** It outlasts a loss of power, and so do all earlier ones. */
+  strict?: boolean;
 }
 
 /* An array sorts behind each text and number. */
@@ -91,8 +93,17 @@ export class Records {
       remove.forEach((key) => table.delete(under(key)));
       put.forEach((record) => table.put(record, record.key));
       return reads;
-    });
+    }, batch.strict);
     return found.flat();
+  }
+
+  /** Resolves when all commits so far outlast a loss of power. */
+  async flush(): Promise<void> {
+    // A transaction without a change would write nothing to the disk.
+    await this.#database.transact(
+      (table) => [table.put(0, "flush"), table.delete("flush")],
+      true,
+    );
   }
 
   close(): void {

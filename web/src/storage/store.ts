@@ -37,6 +37,7 @@ export interface Change {
   /** The user of the new records. */
   user?: string;
   put?: [RecordKey, unknown][];
+  strict?: boolean;
 }
 
 /* Without its login, a user's page shows no stored state until it connects. */
@@ -80,6 +81,7 @@ export class Store {
     const { cluster } = this;
     const whole = (key: RecordKey) => [...this.#prefix, ...key];
     const found = await this.records.transact({
+      strict: change.strict,
       read: read?.map(whole),
       remove: remove?.map(whole),
       put: put?.map(([key, value]) => ({

@@ -73,9 +73,6 @@ function parseType(message: string): MessageType {
 const typeOf = (name: string): MessageType =>
   types.get(name) ?? parseType(name);
 
-export const hasField = (type: string, name: string): boolean =>
-  typeOf(type).byName.has(name);
-
 // --- encoding ---
 
 function writeVarint(out: number[], value: number | bigint): void {

@@ -4,7 +4,7 @@ import { COMMIT_MS, type Cluster } from "./cluster.js";
 import type { Connection } from "./connection.js";
 import { Endpoint } from "./endpoint.js";
 import { CLOSE, type TabFrame } from "./frames.js";
-import { decode, hasField } from "./protobuf.js";
+import { decode } from "./protobuf.js";
 
 const STALE_MS = 4000;
 export const DRAIN_MS = 5000;
@@ -18,7 +18,7 @@ export interface Socket {
 export class Relay {
   state: "up" | "draining" | "down" = "up";
   /** Unlike a released relay, it sends Welcome.stream and RelayFrame.refusal. */
-  isCurrent = hasField("Welcome", "stream");
+  isCurrent = true;
   hasCluster = true;
   /** The clients know that the cluster is away. */
   stale = false;
