@@ -29,8 +29,8 @@ export class Activity {
     this.#change(text);
   }
 
-  /** A tab knows this activity from its last host. */
-  inherit(text?: string): void {
+  /** A tab asks for a session. It knows this activity from its last host. */
+  onOpen(text?: string): void {
     this.#text ??= text;
   }
 
@@ -42,10 +42,12 @@ export class Activity {
     }
   }
 
-  onNewSession(): void {
+  /** The relay has answered a tab's open. */
+  onSession(): void {
     this.#sessionAt = performance.now();
     if (this.#text && !this.#shown) {
       this.#isPending = false;
+      this.onView();
     }
   }
 
@@ -54,7 +56,9 @@ export class Activity {
     if (shown == undefined || shown == (this.#text ?? "")) {
       this.#isPending = false;
     } else if (!this.#isPending) {
-      const isFresh = performance.now() < this.#sessionAt + SETTLE_MS;
+      const isFresh =
+        this.#host.pages.some((tab) => tab.isOpening) ||
+        performance.now() < this.#sessionAt + SETTLE_MS;
       if (!shown && (isFresh || this.#host.hasAllTabs)) {
         this.#send(false);
       } else {

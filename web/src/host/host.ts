@@ -204,12 +204,12 @@ export class Host implements ConnectionOwner {
     const { slot, name } = open!;
     if (!slot) {
       this.#deliveries.admit(tab, cursor);
-      this.#activity.inherit(activity);
+      this.#activity.onOpen(activity);
       if (!tab.name) {
         this.#local.catchUp(tab);
       }
     }
-    Object.assign(tab, { name, slot, ended: false });
+    Object.assign(tab, { name, slot, ended: false, isOpening: true });
     tab.open = { ...open, tab: tab.number };
     if (this.connection.isOpen) {
       this.connection.send({ open: tab.open });
@@ -405,14 +405,15 @@ export class Host implements ConnectionOwner {
     }
   }
 
-  #onState(tab: HostTab, { session, resumed }: TabState): void {
+  #onState(tab: HostTab, { session }: TabState): void {
     if (!session) {
       // Its messages under way return, and must go first.
       tab.ended = true;
       tab.isSending = false;
       this.#outbox.giveBack(tab);
-    } else if (session != tab.session && !resumed) {
-      this.#activity.onNewSession();
+    } else if (tab.isOpening) {
+      tab.isOpening = false;
+      this.#activity.onSession();
     }
     tab.session = session;
   }

@@ -226,6 +226,8 @@ export interface HostTab {
   deposit?: TabLeave;
   /** None of its messages waits for a repeat (messages/send-queue.ts). */
   isSending?: boolean;
+  /** The relay hasn't answered its last open. */
+  isOpening?: boolean;
   /** The relay has ended its session, and it hasn't opened again. */
   ended?: boolean;
   /** It has had a grant, so others keep its will. */

@@ -5,7 +5,8 @@
  *                    |- refused, expired ----|
  *                    '- away <-- leaving <---' the page freezes or closes
  *
- * "detached": the tab has a host, but has asked for no session. The session's
+ * "detached": the tab has a host, but has asked for no session. "deferred" is the
+ * same, until storage is read or the page becomes visible. The session's
  * number stays while the tab reconnects, so that a relay can resume it. */
 import { randomBytes, randomName } from "../bytes.js";
 import type { Cipher } from "../crypt/crypt.js";
@@ -55,7 +56,14 @@ import { Report } from "./report.js";
 import { Requests } from "./requests.js";
 import { Tokens } from "./tokens.js";
 
-type State = "starting" | "detached" | "opening" | "open" | "leaving" | "away";
+type State =
+  | "starting"
+  | "detached"
+  | "deferred"
+  | "opening"
+  | "open"
+  | "leaving"
+  | "away";
 
 const START_MS = 5_000;
 /* Without a majority there's no session. But a refusal follows directly after
@@ -206,7 +214,7 @@ export abstract class Session implements Owner {
   }
 
   get #hasHost(): boolean {
-    return ["detached", "opening", "open"].includes(this.#state);
+    return ["detached", "deferred", "opening", "open"].includes(this.#state);
   }
 
   post(message: ToHost): boolean | void {
@@ -296,7 +304,7 @@ export abstract class Session implements Owner {
   }
 
   /** `opens`: the tab doesn't wait for its next attempt. */
-  #wake(opens = this.#state == "detached" && !this.#retry): void {
+  #wake(opens = this.#state == "deferred"): void {
     this.#check();
     if (this.#state == "away") {
       this.#arrive();
@@ -324,12 +332,11 @@ export abstract class Session implements Owner {
     // last connection.
     this.leads.forEach((lead) => lead.hold());
     clearTimeout(this.#retry);
-    this.#retry = undefined;
     if (!this.#hasHost) {
       return;
     }
     if (this.#loading || !this.#mayConnect()) {
-      this.#state = "detached";
+      this.#state = "deferred";
       return;
     }
     this.#state = "opening";
