@@ -3,7 +3,7 @@
 // Each note is a key of shared state, so Baton keeps offline edits and brings
 // them to the other devices. Its value is a list of texts: one, or several that
 // are in conflict. The policy limits the keys of a user, by default to 256.
-import { connect } from "./baton/whole.js"; // service workers have no import()
+import { connect } from "./baton/whole.js"; // the build for service workers
 
 const manifest = globalThis.chrome?.runtime?.getManifest?.();
 export const APP = manifest?.homepage_url ?? `${location.origin}/`;

@@ -46,6 +46,15 @@ export const STORED = `(async () => {
   return JSON.stringify(all);
 })()`;
 
+/** In a page: the keys in the library's database, which must exist. */
+export const KEYS = `new Promise((done) => {
+  indexedDB.open("baton-store").onsuccess = ({ target: { result: base } }) => {
+    const keys = base.transaction("records").objectStore("records").getAllKeys();
+    keys.onsuccess = () => done(keys.result);
+    base.close();
+  };
+})`;
+
 /** In a page: creates a database. The code in `fill` gets it as `base`. */
 export const createBase = (name, fill = "") => `new Promise((done) => {
   const opening = indexedDB.open(${JSON.stringify(name)});

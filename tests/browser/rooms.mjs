@@ -16,10 +16,6 @@ export const join = (name) => `baton.join("${name}").then((joined) => {
   room.on("status", (status) => (globalThis.roomStatus = status));
 })`;
 
-/** In a page: the names of all that the origin has stored. */
-export const NAMES = `indexedDB.databases().then((bases) =>
-  [...Object.keys(localStorage), ...bases.map(({ name }) => name)].join(" "))`;
-
 export function sign(lab, claims) {
   const secret = readFileSync(path.join(lab.env.DEV_DATA, "secret"), "ascii");
   const exp = Math.floor(Date.now() / 1000) + 3600;

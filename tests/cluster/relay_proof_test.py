@@ -218,7 +218,7 @@ def the_setting_decides(lab):
 
 
 def an_older_relay_admits_no_key(lab):
-    """web/src/trust/trust.ts knows these relays by their words."""
+    """web/src/wire/older-relays.ts knows these relays by their words."""
     cluster = lab.cluster(size=1, compatible_with=release.FIRST)
     for version, words in ((release.FIRST, "isn't taken here"),
                            ('0.3.0', 'a header of JSON')):

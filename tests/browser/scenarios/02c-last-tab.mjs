@@ -8,10 +8,6 @@ const LEAD = `void baton.lead("user", (term) => {
   globalThis.leads = true;
 })`;
 
-/* The page has downloaded the part that says its goodbye by HTTP. */
-const ARMED = `performance.getEntriesByType("resource").some(({ name }) => /beacon/.test(name))
-  && import("/baton/beacon.js")`;
-
 async function closeLast(stage, transports) {
   const { relay, open, client, same } = await startApp(stage);
   const page = await open({ device: stage.user, transports });
@@ -22,7 +18,6 @@ async function closeLast(stage, transports) {
     let term;
     phone.lead("user", (got) => void (term = got));
     await page.until("baton.debug.snapshot().devices.length == 2");
-    await page.until(ARMED);
     const from = Date.now();
     await page.close();
     await eventually("the phone leads", () => term);

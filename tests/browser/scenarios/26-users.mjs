@@ -1,6 +1,6 @@
 // Two users in one browser, without `scope`: they share nothing, and one signs
 // out while the other stays.
-import { BASES, ONLINE, startApp, STORED } from "../app.mjs";
+import { BASES, KEYS, ONLINE, startApp, STORED } from "../app.mjs";
 import { eventually } from "../lab.mjs";
 
 const CLOSED = 'baton.debug.snapshot().status.state == "closed"';
@@ -102,8 +102,8 @@ export default {
       );
       const items = await bob.evaluate("Object.keys(localStorage).sort()");
       same("at the end", items, ["baton-device", "baton-out"]);
-      // Her other tabs erase later, and open a database for that.
-      await bob.until(`${BASES}.then((names) => !names.length)`);
+      same("databases", await bob.evaluate(BASES), ["baton-store"]);
+      same("records", await bob.evaluate(KEYS), ["baton-device"]);
       return {};
     } finally {
       await phone.close();

@@ -8,9 +8,6 @@ const LEAD = `void room.lead((got) => {
   got.state = (got.state ?? 0) + 1;
 })`;
 const LEADS = "globalThis.term?.signal.aborted === false";
-/* The page has downloaded the part that says its goodbye by HTTP. */
-const ARMED = `performance.getEntriesByType("resource").some(({ name }) => /beacon/.test(name))
-  && import("/baton/beacon.js")`;
 
 /** Messages, requests and versions name their users. */
 async function talk({ same }, [one, two], room, alice) {
@@ -70,7 +67,6 @@ async function meet(stage, app, transport) {
     await two.until(`said.length == 3 && ${LEADS}`);
     room.lead((got) => void (term = got));
     await room.debug.ping();
-    await two.until(ARMED);
     const from = Date.now();
     await two.close();
     await eventually("he leads", () => term);

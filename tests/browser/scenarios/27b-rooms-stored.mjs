@@ -2,7 +2,7 @@
 // removal and a sign-out.
 import { STORED } from "../app.mjs";
 import { eventually } from "../lab.mjs";
-import { join, NAMES, startRooms } from "../rooms.mjs";
+import { join, startRooms } from "../rooms.mjs";
 
 const AURA = 'room.state("aura")';
 const ALL = `${AURA}.ready.then(() => ${AURA}.all())`;
@@ -85,8 +85,7 @@ export default {
     let rest;
     await eventually(
       () => `his data of the room are gone from ${rest}`,
-      async () =>
-        !/baton-member[^,]*bob/.test((rest = await bob.evaluate(NAMES))),
+      async () => !/colour|baton-member[^,]*bob/.test((rest = await stored())),
     );
     same("his next join", await bob.evaluate(refusal(join(name))), 4206);
     return {};

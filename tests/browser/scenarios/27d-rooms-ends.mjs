@@ -2,7 +2,7 @@
 // of an erased room and of an erased user.
 import { STORED } from "../app.mjs";
 import { eventually } from "../lab.mjs";
-import { join, NAMES, startRooms } from "../rooms.mjs";
+import { join, startRooms } from "../rooms.mjs";
 
 const WORKER = `import { connect } from "/baton/whole.js";
 onmessage = (event) => event.waitUntil((async ({ relay, token, name }) => {
@@ -45,7 +45,9 @@ async function forget(app, page, name, body) {
   await eventually(
     () => `the room's data are gone from ${rest}`,
     async () =>
-      !/baton-member[^,]*alice/.test((rest = await page.evaluate(NAMES))),
+      !/mauve|baton-member[^,]*alice/.test(
+        (rest = await page.evaluate(STORED)),
+      ),
   );
 }
 

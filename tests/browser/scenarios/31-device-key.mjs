@@ -4,7 +4,7 @@ import { createHmac } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 
-import { BASES, createBase, ONLINE } from "../app.mjs";
+import { BASES, createBase, KEYS, ONLINE } from "../app.mjs";
 import { eventually } from "../lab.mjs";
 import { startProxy } from "../proxy.mjs";
 
@@ -194,7 +194,8 @@ export default {
 
       const last = await storedData(app, first, heard);
       await last.evaluate("baton.signOut()");
-      same("databases", await last.evaluate(BASES), []);
+      same("databases", await last.evaluate(BASES), ["baton-store"]);
+      same("records", await last.evaluate(KEYS), ["baton-device"]);
       await last.close();
       await goodbyeIsProven(app, await changesItsWay(app, proxy));
       return {};

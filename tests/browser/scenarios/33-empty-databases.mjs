@@ -1,17 +1,9 @@
 // A script that lists the origin's databases and opens each creates an empty
-// one if the library has just deleted it.
-import { BASES, createBase, ONLINE, startApp, STORED } from "../app.mjs";
+// one if that database has just been deleted.
+import { BASES, createBase, KEYS, ONLINE, startApp, STORED } from "../app.mjs";
 
 const PREFS = 'baton.state("prefs")';
-
-/** Returns the names of the databases that a user has until the sign-out. */
-async function namesOfUser(open) {
-  const page = await open();
-  await page.evaluate(`${PREFS}.set("note", "first")`);
-  const names = await page.evaluate(BASES);
-  await page.evaluate("baton.signOut()");
-  return [page, names];
-}
+const STORE = "baton-store";
 
 export default {
   title: "another script leaves empty databases under the library's names",
@@ -20,15 +12,9 @@ export default {
     const app = await startApp(stage);
     const { relay, same } = app;
     const open = () => app.open({ queue: "indexeddb" });
-    const [script, names] = await namesOfUser(open);
-    same("databases of queue and state", names.length, 2);
-    const leaveEmpty = async (all) => {
-      for (const name of all) {
-        await script.evaluate(createBase(name));
-      }
-    };
-
-    await leaveEmpty(names);
+    const script = await stage.browser.open(`${app.origin}/empty.html`);
+    await script.until("location.host");
+    await script.evaluate(createBase(STORE));
     const pages = await Promise.all([open(), open(), open()]);
     await relay.restart(async () => {
       for (const [at, page] of pages.entries()) {
@@ -51,17 +37,21 @@ export default {
         messages: 3,
       });
     });
-    same("databases after a sign-out", await script.evaluate(BASES), []);
+    same("after a sign-out", await script.evaluate(KEYS), ["baton-device"]);
 
-    // This page opens none of them before it signs out. "baton" is the app's.
+    // Earlier releases have used these names, but this "baton" is the app's.
     const plain = await app.open({});
-    await leaveEmpty(names);
+    const device = await plain.evaluate("baton.device");
+    const prefix = JSON.stringify(["baton-4", device, "", new URL(relay.url)]);
+    for (const rest of ["state", `demo/${stage.user}`]) {
+      await script.evaluate(createBase(`${prefix}/${rest}`));
+    }
     await script.evaluate(
       createBase("baton", 'base.createObjectStore("notes").put("mine", 1)'),
     );
     await plain.evaluate("baton.signOut()");
-    same("the app's database", await script.evaluate(BASES), ["baton"]);
-    same("its data", /mine/.test(await script.evaluate(STORED)), true);
+    same("databases", (await script.evaluate(BASES)).sort(), ["baton", STORE]);
+    same("the app's data", /mine/.test(await script.evaluate(STORED)), true);
     return {};
   },
 };
