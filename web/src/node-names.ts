@@ -16,7 +16,7 @@ export function resolverOf(url: string): Resolver {
   return resolver;
 }
 
-/** The scout's request. fetch() can't take the addresses of a slow name. */
+/** The prober's request. fetch() can't take the addresses of a slow name. */
 export async function fetchHead(url: string, init: RequestInit) {
   const { protocol } = new URL(url);
   const resolver = resolverOf(url);

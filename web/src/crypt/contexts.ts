@@ -1,4 +1,4 @@
-/* The contexts that bind encrypted bytes to their place. Each begins with the
+/* The contexts that bind encrypted bytes to their use. Each begins with the
  * group: "namespace/user", or a room's. docs/reference/encryption.md lists them. */
 import type { TabSend } from "../wire/wire.js";
 import type { Context } from "./keyring.js";

@@ -1,4 +1,4 @@
-/* A ring of keys, and the format of encrypted bytes (docs/reference/encryption.md):
+/* The app's keys, and the format of encrypted bytes (docs/reference/encryption.md):
  *
  *    0xb1 | key id: 4 | nonce: 12 | AES-GCM's ciphertext | its tag: 16
  *
@@ -30,7 +30,7 @@ const KINDS =
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
-/** The place of some bytes. They decrypt only there. */
+/** Encrypted bytes decrypt only in the same context (contexts.ts). */
 export type Context = (string | number)[];
 
 /** `why` says why there are no bytes. */

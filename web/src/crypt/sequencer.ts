@@ -5,7 +5,7 @@ export interface Step<T> {
   /** The step waits for this, which must not reject. */
   ready?: Promise<T>;
   run(result: T): void;
-  /** Replaces run() if the page has no later. Absent: the step keeps waiting. */
+  /** Replaces run() if the page can't wait. Absent: the step keeps waiting. */
   hurry?(): void;
 }
 

@@ -1,5 +1,5 @@
 /* Encrypts the records of shared state on their way to IndexedDB. The map has
- * the cluster's own bytes there, so a page with other keys reads it anew. */
+ * the cluster's own bytes there, so a page with other keys decrypts it again. */
 import { textOf, type Entry } from "../state/map.js";
 import type { Confirmed } from "../state/replica.js";
 import type { Write } from "../state/write.js";
@@ -29,7 +29,7 @@ const seal = async <T extends Own>(keyring: Keyring, record: T): Promise<T> =>
 const sealAll = <T extends Own>(keyring: Keyring, records: T[]): Promise<T[]> =>
   Promise.all(records.map((record) => seal(keyring, record)));
 
-/** Returns the first writes, as far as the ring's keystreams reach. */
+/** Returns the first writes, as far as the prepared keystreams reach. */
 function sealFirst(keyring: Keyring, writes: Write[]): Write[] {
   const first: Write[] = [];
   for (const write of writes) {
@@ -105,7 +105,7 @@ export function sealedStore(cipher: Cipher, inner: StateStore): StateStore {
       tab.failed(unreadable(`a stored write of "${key}"`, why));
     }
   };
-  /** Starts a transaction in its turn. `now` replaces that without a later. */
+  /** Starts transactions in order. A page that can't wait runs `now` instead. */
   const inTurn = <T, R>(
     input: Promise<T>,
     act: (input: T) => Promise<R>,

@@ -6,7 +6,7 @@
  *     |-- roll call <-- waiting (backoff with full jitter) <-----| each state
  *     '-- a new tab <-- closed (refused for good) <--------------' before
  *
- * At a roll call, each living tab opens again. */
+ * A roll call asks all tabs to open their sessions again. Frozen ones miss it. */
 import { refusalFrom } from "../wire/older-relays.js";
 import { Failover } from "./failover.js";
 import { Fallback } from "./fallback.js";

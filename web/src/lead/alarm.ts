@@ -38,7 +38,7 @@ export class Alarm {
     return works;
   }
 
-  /** Replaces the last time. The alarm may ring early, and is gone then. */
+  /** Replaces the last time. The alarm may fire early, and is gone then. */
   set(ms: number): void {
     if (worker === undefined) {
       worker = start();

@@ -1,4 +1,4 @@
-/* One tab's part in one scope.
+/* One tab's candidacy in one scope.
  *
  *    --offer--> (warm code prepares) --ready--> --grant--> leads
  *       leads --revoke with deadline--> yields, with its state
@@ -31,7 +31,7 @@ export interface Owner {
   readonly hasWork: boolean;
   /** The tab holds a baton, or is giving it up. */
   readonly holds: boolean;
-  /** The tab's timers may ring a second late. */
+  /** The tab's timers may fire a second late. */
   readonly late: boolean;
   /** With the option `encrypt`, a goodbye needs term.state in advance. */
   readonly cipher?: { prepare(): void };
@@ -246,7 +246,7 @@ export class Lead {
     this.#grant = undefined;
   }
 
-  /** Ends the part for good. */
+  /** Ends the offer or term for good. */
   drop(why: string): void {
     this.hold();
     this.held = this.#offer = 0;

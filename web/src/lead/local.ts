@@ -91,7 +91,7 @@ class Election {
     this.check();
   }
 
-  /** Starts or ends this tab's part in the local election. */
+  /** Starts or ends this tab's candidacy in the local election. */
   check(): void {
     const { lead } = this;
     const eligible = this.#core.options.eligible?.tab != false;

@@ -99,6 +99,6 @@ export interface Room extends Pick<Baton, "state" | "debug"> {
   ): () => void;
   /** Like baton.update(), for this room's presence and election. */
   update(changes: Changes): Promise<void>;
-  /** Ends this tab's part. The device stays while another tab is in the room. */
+  /** This tab leaves. The device stays while another tab is in the room. */
   leave(): Promise<void>;
 }

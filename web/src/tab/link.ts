@@ -61,8 +61,8 @@ export interface Hosting extends Way {
 }
 
 /**
- * Messages to the host are delivered immediately, because a freezing page has
- * no later. Messages from it arrive one by one, as from a worker, so that each
+ * Messages to the host are delivered immediately, because a freezing page
+ * can't wait. Messages from it arrive one by one, as from a worker, so that each
  * is fully handled before the next.
  */
 function hostHere(o: LinkOptions, receive: Receive, shared: boolean): Hosting {
