@@ -11,13 +11,7 @@ import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 
 /** These need Chromium, npm or bundlers, or much processor time. */
-const SLOW = [
-  "tab/browser",
-  "package/package",
-  "package/lint",
-  "package/platform",
-  "state/random",
-];
+const SLOW = ["tab/browser", "package/package", "package/lint", "state/random"];
 
 const here = dirname(fileURLToPath(import.meta.url));
 const root = join(here, "..");

@@ -1,5 +1,7 @@
 /* As much of IndexedDB as storage/database.ts uses: transactions that make all
  * their requests at once. sim/browser has a whole one, for its own scheduler. */
+import type { TestContext } from "node:test";
+
 import {
   compare,
   rangeOf,
@@ -81,7 +83,7 @@ class Transaction {
 
 export class FakeIndexedDB {
   readonly #databases = new Map<string, Tables>();
-  #stalled?: (() => void)[];
+  #isStalled = false;
 
   get globals() {
     return { indexedDB: this, IDBKeyRange: SimKeyRange };
@@ -92,20 +94,13 @@ export class FakeIndexedDB {
     return this.#databases.get("baton-store")!.get("records")!;
   }
 
-  /** No request gets an answer until resume(). */
+  /** No request gets an answer from now on. */
   stall(): void {
-    this.#stalled ??= [];
-  }
-
-  resume(): void {
-    this.#stalled?.forEach((step) => setImmediate(step));
-    this.#stalled = undefined;
+    this.#isStalled = true;
   }
 
   schedule(step: () => void): void {
-    if (this.#stalled) {
-      this.#stalled.push(step);
-    } else {
+    if (!this.#isStalled) {
       setImmediate(step);
     }
   }
@@ -145,4 +140,14 @@ export class FakeIndexedDB {
     await new Promise<void>((go) => this.schedule(go));
     return [...this.#databases.keys()].map((name) => ({ name }));
   }
+}
+
+/** Gives one test an empty IndexedDB. */
+export function useStorage(t: TestContext): FakeIndexedDB {
+  const storage = new FakeIndexedDB();
+  for (const [name, value] of Object.entries(storage.globals)) {
+    Reflect.set(globalThis, name, value);
+    t.after(() => Reflect.deleteProperty(globalThis, name));
+  }
+  return storage;
 }

@@ -3,12 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
 
-import { open } from "../../src/state/state.js";
-import { storeOn } from "../../src/state/store.js";
 import type { Tab } from "../../src/tab/tab.js";
 import type { Conflict, Options } from "../../src/types.js";
-import { tokenOf } from "../kit.js";
-import { memoryTables } from "../state/world.js";
+import { settle, tokenOf } from "../kit.js";
+import { useStorage, type FakeIndexedDB } from "../indexeddb.js";
 import { ALICE, decrypt, hub, ONE, TWO, until, useHub } from "./hub.js";
 
 useHub();
@@ -24,19 +22,19 @@ async function notesOf(device: string, options?: Options) {
 
 /** A device's storage, which its pages share. */
 class Disk {
-  readonly #tables = memoryTables();
-  readonly #store = storeOn(async (act) => act(this.#tables));
+  constructor(readonly storage: FakeIndexedDB) {}
 
   async text(): Promise<string> {
-    const all = Object.values(this.#tables).map((table) => table.all());
-    return inspect(await Promise.all(all), { depth: null });
+    await settle();
+    return inspect(this.storage.records.getAll(), { depth: null });
   }
 
   async page(options?: Options) {
     const page = await hub.open("pc", options);
     const tab = page.baton as Tab;
-    tab.fronts.set("notes", { written: new Set() });
-    return { ...page, tab, notes: await open(tab, "notes", {}, this.#store) };
+    const view = tab.states.open("notes");
+    await view.opened;
+    return { ...page, tab, notes: view.api };
   }
 }
 
@@ -168,8 +166,8 @@ test("reencrypt() never brings back a value that was replaced meanwhile", async 
   assert.equal(`${hub.value("notes/a")}`, "2");
 });
 
-test("storage has ciphertext, which only a page with the key reads and sends", async () => {
-  const disk = new Disk();
+test("storage has ciphertext, which only a page with the key reads and sends", async (t) => {
+  const disk = new Disk(useStorage(t));
   const first = await disk.page();
   await first.notes.set("a", "secret 1");
   cut();
@@ -192,7 +190,7 @@ test("storage has ciphertext, which only a page with the key reads and sends", a
 });
 
 test("the writes of a closing page reach storage without Web Crypto", async (t) => {
-  const disk = new Disk();
+  const disk = new Disk(useStorage(t));
   const { tab, notes } = await disk.page();
   await notes.set("a", 1);
   const never = () => new Promise(() => {});
@@ -220,8 +218,8 @@ test("the writes of a closing page reach storage without Web Crypto", async (t) 
   });
 });
 
-test("writes beyond a frozen page's pads are stored when it runs again", async () => {
-  const disk = new Disk();
+test("writes beyond a frozen page's pads are stored when it runs again", async (t) => {
+  const disk = new Disk(useStorage(t));
   const { tab, notes } = await disk.page();
   const long = "secret".repeat(4000);
   tab.depart(true);

@@ -8,7 +8,7 @@ import { Host } from "../../src/host/host.js";
 import { BYE_MS, CLOSING_WAITS } from "../../src/host/limits.js";
 import type { HostPort, Will, ToHost } from "../../src/host/protocol.js";
 import type { Term } from "../../src/types.js";
-import { LEVEL_GROUP, schema, type TabFrame } from "../../src/wire/wire.js";
+import { LEVEL_GROUP, type TabFrame } from "../../src/wire/wire.js";
 import { openTab, page, relay, useDevice } from "../device.js";
 import { pass, settle } from "../kit.js";
 
@@ -18,7 +18,7 @@ let posts: { url: string; keepalive?: boolean; frame: TabFrame }[];
 beforeEach(() => {
   posts = [];
   mock.method(globalThis, "fetch", (url: URL, how: RequestInit) => {
-    const frame = decode(schema, "TabFrame", how.body as Uint8Array);
+    const frame = decode("TabFrame", how.body as Uint8Array);
     posts.push({ url: url.href, keepalive: how.keepalive, frame });
     return Promise.resolve(new Response());
   });

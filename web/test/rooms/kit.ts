@@ -45,7 +45,7 @@ export class Rooms extends Relay {
   }
 
   #answer(line: Line, frame: Incoming): boolean {
-    const { id: re, hello, subscribe, put, history } = frame;
+    const { hello } = frame;
     if (hello && this.refusal) {
       line.end(...this.refusal);
       return true;
@@ -62,18 +62,6 @@ export class Rooms extends Relay {
         },
       });
     }
-    if (!(subscribe ?? put ?? history)) {
-      return false;
-    }
-    const { cluster } = this;
-    const answers = history
-      ? cluster.history(history.key)
-      : [put ? cluster.put(put, OWN) : {}];
-    const frames = [
-      ...answers.map((answer) => ({ ...answer, re })),
-      ...cluster.changes({ revision: 0 }).map((shared) => ({ shared })),
-    ];
-    line.say(...frames);
-    return true;
+    return this.cluster.serve(line, frame, OWN);
   }
 }

@@ -1,44 +1,24 @@
-/* baton.state() in the whole client: before its part has loaded, and with an
+/* baton.state() in the whole client: before it has a map, and with an
  * older relay. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
-import { decode, encode, tables } from "../../src/wire/codec.js";
-import { FEATURE_STATE, SCHEMA, type Requests } from "../../src/state/wire.js";
+import { FEATURE_STATE } from "../../src/wire/wire.js";
+import { useStorage } from "../indexeddb.js";
 import { pass } from "../kit.js";
 import { baton, open, relay, useRelay } from "../page.js";
 import { Cluster } from "./cluster.js";
 
 useRelay();
 
-const schema = tables(`${SCHEMA}TabFrame id subscribe14 put history`);
-
 function serveState(): Cluster {
   const cluster = new Cluster();
   relay.features |= FEATURE_STATE;
-  relay.on = (line, { id: re }) => {
-    const frame = decode(schema, "TabFrame", line.raw.at(-1)!);
-    const { subscribe, put, history } = frame as Partial<Requests>;
-    const answers = history
-      ? cluster.history(history.key)
-      : put
-        ? [cluster.put(put, "phone")]
-        : [{}];
-    const ours = !!(subscribe ?? put ?? history);
-    const frames = [
-      ...answers.map((answer) => ({ ...answer, re })),
-      ...cluster.changes({ revision: 0 }).map((shared) => ({ shared })),
-    ];
-    if (ours) {
-      line.say(...frames.map((one) => encode(schema, "RelayFrame", one)));
-    }
-    return ours;
-  };
+  relay.on = (line, frame) => cluster.serve(line, frame, "phone");
   return cluster;
 }
 
-test("calls before the part has loaded keep their order", async () => {
+test("calls before the first map keep their order", async () => {
   const cluster = serveState();
   await open();
   const prefs = baton.state<{ n: number }>("prefs");
@@ -75,59 +55,15 @@ test("an older relay gets no request, and the page a clear error", async () => {
 });
 
 test("an erased user's storage is cleared, also without a call of state()", async (t) => {
-  const cleared: string[] = [];
-  const succeed = (result: unknown) => {
-    const request = { result, onsuccess: () => undefined };
-    setImmediate(() => request.onsuccess());
-    return request;
-  };
-  const objectStore = (name: string) => ({
-    put: () => undefined,
-    get: () => succeed(undefined),
-    getAll: () => succeed([]),
-    clear: () => cleared.push(name),
-  });
-  const base = {
-    objectStoreNames: ["head"],
-    transaction: () => ({ objectStore }),
-    close: () => undefined,
-  };
-  Object.assign(globalThis, { indexedDB: { open: () => succeed(base) } });
-  t.after(() => Reflect.deleteProperty(globalThis, "indexedDB"));
+  const storage = useStorage(t);
+  const stored = () => JSON.stringify(storage.records.getAll());
+  serveState();
   await open();
+  await baton.state("prefs").set("theme", "dark");
+  await baton.close();
+  await open();
+  assert.match(stored(), /dark/);
   relay.line.end(4205, "the user was erased");
   await pass(100);
-  assert.deepEqual(cleared, ["entries", "mine"]);
-});
-
-/** Returns the text of a message in relay.proto, without comments. */
-function declared(message: string): string {
-  const text = readFileSync("proto/baton/v1/relay.proto", "utf8");
-  const pattern = new RegExp(`^message ${message} \\{.*?\\}`, "ms");
-  return pattern.exec(text.replace(/\/\/.*/g, ""))![0];
-}
-
-test("the tables match relay.proto", () => {
-  const names: Record<string, string> = {
-    subscribe: "TabSubscribe",
-    put: "TabPut",
-    history: "TabHistory",
-    version: "KeyState",
-  };
-  const nameOf = (table: string) =>
-    names[table] ?? table[0].toUpperCase() + table.slice(1);
-  const types: Record<string, string> = {
-    u: "uint\\d+|Status",
-    r: "uint64",
-    o: "bool",
-    s: "string",
-    b: "bytes",
-  };
-  for (const [table, fields] of schema) {
-    for (const { name, number, many, kind } of fields) {
-      const type = `${many ? "repeated " : ""}(${types[kind] ?? nameOf(kind)})`;
-      const field = new RegExp(`[{;]\\s+${type} ${name} = ${number};`);
-      assert.match(declared(nameOf(table)), field);
-    }
-  }
+  assert.doesNotMatch(stored(), /dark|alice/);
 });

@@ -11,6 +11,7 @@ import {
   type Shared,
   type TabPut,
 } from "../../src/wire/wire.js";
+import type { Incoming, Line } from "../kit.js";
 
 type Logged = KeyState & { expires: number };
 
@@ -90,6 +91,22 @@ export class Cluster {
       expires: put.ttl_ms && performance.now() + put.ttl_ms,
     });
     return { written: { revision: this.revision } };
+  }
+
+  /** Answers a request of shared state, with the whole map. False: it's none. */
+  serve(line: Line, frame: Incoming, writer: string): boolean {
+    const { id: re, subscribe, put, history } = frame;
+    if (!(subscribe ?? put ?? history)) {
+      return false;
+    }
+    const answers = history
+      ? this.history(history.key)
+      : [put ? this.put(put, writer) : {}];
+    line.say(
+      ...answers.map((answer) => ({ ...answer, re })),
+      ...this.changes({ revision: 0 }).map((shared) => ({ shared })),
+    );
+    return true;
   }
 
   expire(): void {

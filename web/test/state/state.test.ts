@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, mock, test } from "node:test";
 
-import { CLOSE_FORGOTTEN, type Requests } from "../../src/state/wire.js";
+import { CLOSE_FORGOTTEN, type TabPut } from "../../src/wire/wire.js";
 import type { SharedState, StateOptions, Term } from "../../src/types.js";
 import { useClock } from "../kit.js";
 import { turn, World, type Device, type Page } from "./world.js";
@@ -100,7 +100,9 @@ test("bad input is refused before it shows", async () => {
   );
   await refuses(state.set("a", 1, { ttl: 0 }), "INVALID");
   await refuses(state.set("a", 1, { leaderOnly: true }), "INVALID");
-  assert.throws(() => phone.page().state("a/b"), { status: "INVALID" });
+  const misnamed = await world.until(phone.page().state("a/b"));
+  await refuses(misnamed.ready, "INVALID");
+  await refuses(misnamed.set("a", 1), "INVALID");
   assert.equal(phone.puts, 0);
 });
 
@@ -195,7 +197,7 @@ test("a device that never had the map causes a conflict, a backend doesn't", asy
   const value = new TextEncoder().encode("plain text");
   world
     .cluster()
-    .put({ key: "prefs/b", value, id: 1 } as Requests["put"], "backend");
+    .put({ key: "prefs/b", value, id: 1 } as Required<TabPut>, "backend");
   tablet.connect();
   await world.run();
   assert.deepEqual(here.all(), { a: "tablet", b: "plain text" });

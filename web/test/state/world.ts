@@ -1,4 +1,4 @@
-/* Devices with tabs that run the state part, on a clock and a network that the
+/* Devices with tabs that run shared state, on a clock and a network that the
  * test controls. Each arrow is a queue, so that a test can delay, interleave
  * and lose messages:
  *
@@ -6,18 +6,14 @@
  *     '-----> storage of the device */
 import { mock } from "node:test";
 
-import { decode, encode, tables } from "../../src/wire/codec.js";
-import { Emitter } from "../../src/tab/events.js";
+import type { Ask, ToTab } from "../../src/host/protocol.js";
+import { States } from "../../src/state/state.js";
+import { eraseForgotten } from "../../src/storage/erase.js";
+import type { Batch, RecordKey, Records } from "../../src/storage/records.js";
+import { Store } from "../../src/storage/store.js";
 import type { Core, CoreEvents } from "../../src/tab/core.js";
-import { failure } from "../../src/errors.js";
-import { storeOn, type Store, type Table } from "../../src/state/store.js";
-import {
-  FEATURE_STATE,
-  FIELDS,
-  SCHEMA,
-  type Requests,
-} from "../../src/state/wire.js";
-import { open } from "../../src/state/state.js";
+import { Emitter } from "../../src/tab/events.js";
+import { decode, encode } from "../../src/wire/codec.js";
 import type {
   Conflict,
   Options,
@@ -26,41 +22,43 @@ import type {
   Status,
 } from "../../src/types.js";
 import {
-  NOT_SENT,
+  CLOSE_FORGOTTEN,
+  FEATURE_STATE,
+  fromBytes,
   LOST,
+  NOT_ALLOWED,
+  NOT_SENT,
+  UNAVAILABLE,
+  type Cursor,
   type RelayFrame,
-  type TabFrame,
 } from "../../src/wire/wire.js";
+import { Table } from "../indexeddb.js";
+import type { Incoming } from "../kit.js";
+import { SimKeyRange } from "../sim/browser/idb-keys.js";
 import { Cluster } from "./cluster.js";
 
 type Queue = (() => unknown)[];
 
-const schema = tables(SCHEMA);
 export const turn = (): Promise<void> => new Promise(setImmediate);
 
-function memoryTable<T>(key: keyof T & string): Table<T> {
-  const records = new Map<string | number, T>();
-  return {
-    get: async (name) => structuredClone(records.get(name)),
-    all: async () => structuredClone([...records.values()]),
-    keys: async () => [...records.keys()],
-    put: (record) =>
-      records.set(record[key] as string, structuredClone(record)),
-    delete: (name) => records.delete(name),
-    clear: () => records.clear(),
-  };
-}
-
-export const memoryTables = () => ({
-  head: memoryTable<never>("at"),
-  entries: memoryTable<never>("key"),
-  mine: memoryTable<never>("key"),
-  writes: memoryTable<never>("id"),
-});
+const under = (key: RecordKey) => SimKeyRange.bound(key, [...key, []]);
 
 export class World {
   readonly devices: Device[] = [];
   readonly #clusters = new Map<string, Cluster>();
+
+  /** Shared state has only a rising number in localStorage, so all devices share one. */
+  constructor() {
+    const items = new Map<string, string>();
+    const value = {
+      getItem: items.get.bind(items),
+      setItem: items.set.bind(items),
+    };
+    Object.defineProperty(globalThis, "localStorage", {
+      value,
+      configurable: true,
+    });
+  }
 
   /** Of that user. */
   cluster(user = "alice"): Cluster {
@@ -124,34 +122,38 @@ export class Device {
   readonly down: Queue = [];
   /** Makes each transaction fail. */
   broken?: Error;
-  store?: Store;
-  /** Its localStorage. */
-  readonly items = new Map<string, object>();
+  readonly #records = new Table();
   readonly #disk: Queue = [];
   readonly #asked = new Map<number, (frame: RelayFrame) => void>();
   #ids = 0;
-  #cursor?: Requests["subscribe"];
+  #cursor?: Cursor;
   #fresh = false; // the next update is due even without a change
 
   constructor(
     readonly world: World,
     readonly name: string,
-  ) {
-    const all = memoryTables();
-    this.store = storeOn(async (act) => {
-      await new Promise((go) => this.#disk.push(() => go(0)));
-      if (this.broken) {
-        throw this.broken;
-      }
-      return act(all);
-    });
+  ) {}
+
+  /** As Records.transact(). */
+  async transact(batch: Batch): Promise<unknown[]> {
+    const { read = [], remove = [], put = [] } = structuredClone(batch);
+    await new Promise<void>((go) => this.#disk.push(go));
+    if (this.broken) {
+      throw this.broken;
+    }
+    const found = read.flatMap((key) => this.#records.getAll(under(key)));
+    remove.forEach((key) => this.#records.delete(under(key)));
+    put.forEach((record) => this.#records.put(record, record.key));
+    return found;
   }
 
   get queues(): Queue[] {
     const due =
       this.#cursor &&
       (this.#fresh || this.#cursor.revision < this.#cluster.revision);
-    const tabs = [...this.tabs].flatMap((tab) => [tab.inbox, tab.outbox]);
+    const tabs = [...this.tabs]
+      .filter((tab) => tab.isLoaded)
+      .flatMap((tab) => [tab.inbox, tab.outbox]);
     return [
       ...tabs,
       this.#disk,
@@ -204,33 +206,30 @@ export class Device {
     this.restart();
   }
 
-  ask({ part }: TabFrame, answer: (frame: RelayFrame) => void): void {
+  ask(frame: Ask, answer: (frame: RelayFrame) => void): void {
     if (this.status.state != "online") {
       answer({ status: NOT_SENT });
       return;
     }
     const re = ++this.#ids;
-    const [op] = Object.entries(FIELDS).find(([, n]) => n == part!.field)!;
-    const request = decode(schema, op, part!.data) as never;
+    const request = decode("TabFrame", encode("TabFrame", frame));
     this.#asked.set(re, answer);
-    this.up.push(() =>
-      this.#serve(op, request).forEach((one) => this.#send({ ...one, re })),
-    );
+    this.up.push(() => this.#send({ ...this.#serve(request), re }));
   }
 
-  #serve(
-    op: string,
-    request: Requests["put"] & Requests["subscribe"],
-  ): object[] {
-    if (op == "subscribe") {
-      this.#cursor = request;
-      this.#fresh = true;
-      return [{}];
+  #serve({ subscribe, put, history }: Incoming): RelayFrame {
+    if (put) {
+      this.puts++;
+      return this.#cluster.put(put, this.name);
     }
-    this.puts += Number(op == "put");
-    return op == "put"
-      ? [this.#cluster.put(request, this.name)]
-      : this.#cluster.history(request.key);
+    if (history) {
+      // The host joins the parts.
+      const versions = this.#cluster.versions(history.key);
+      return { versions: { versions, more: false } };
+    }
+    this.#cursor = subscribe;
+    this.#fresh = true;
+    return {};
   }
 
   #update(): void {
@@ -242,24 +241,29 @@ export class Device {
     this.#fresh = false;
   }
 
-  #send(frame: { re?: number; shared?: object }): void {
-    const raw = encode(schema, "RelayFrame", frame);
+  #send(frame: RelayFrame): void {
+    const raw = encode("RelayFrame", frame);
     this.down.push(() => {
       const answer = this.#asked.get(frame.re!);
       this.#asked.delete(frame.re!);
       if (answer) {
-        answer({ raw });
+        answer(fromBytes(raw));
       } else {
-        this.tabs.forEach((tab) => tab.post("frame", raw));
+        this.tabs.forEach((tab) => tab.post({ frame: fromBytes(raw) }));
       }
     });
   }
 }
 
+/** Takes the place of tab/tab.ts. */
 export class Page {
   readonly inbox: Queue = [];
   readonly outbox: Queue = [];
   alive = true;
+  /** It has read the stored logins. */
+  isLoaded = false;
+  readonly #loading: Promise<unknown>;
+  readonly #states: States;
   readonly #events = new Emitter<CoreEvents>();
   readonly #closed = new AbortController();
   readonly #asked = new Set<(frame: RelayFrame) => void>();
@@ -274,13 +278,14 @@ export class Page {
     this.#status = device.status;
     this.#core = {
       options,
-      tools: {
-        ...{ tables, encode, decode, failure },
-        keep: (key: string, value: object) => device.items.set(key, value),
-        kept: (key: string) => device.items.get(key),
-      },
+      store: new Store(this.#records, {
+        device: device.name,
+        scope: options.scope ?? "",
+        encrypted: false,
+        urls: ["ws://one"],
+      }),
       linkOptions: { prover: jkt && { jkt } },
-      home: "home",
+      whyClosed: { status: UNAVAILABLE, message: "the client is closed" },
       status: device.status,
       user: "",
       claims: "",
@@ -295,26 +300,28 @@ export class Page {
       emit: (_: "conflict", make: () => Conflict) =>
         !this.alive || device.conflicts.push(make()),
       failed: (error: unknown) => this.alive && device.errors.push(error),
-      tell: (told: unknown) => this.#tell(structuredClone(told)),
-      once: (frame: TabFrame) => this.#once(frame),
+      broadcast: (value: object) => this.#broadcast(structuredClone(value)),
+      attempt: (frame: Ask) => this.#attempt(frame),
     };
+    this.#states = new States(this.#core as unknown as Core);
+    this.#loading = this.#core.store.read().then(() => (this.isLoaded = true));
   }
 
   get isHere(): boolean {
     return this.device.tabs.has(this);
   }
 
-  #tell(told: unknown): void {
+  #broadcast(broadcast: object): void {
     if (this.isHere) {
       this.outbox.push(() =>
         this.device.tabs.forEach(
-          (tab) => tab != this && tab.post("told", structuredClone(told)),
+          (tab) => tab != this && tab.post(structuredClone({ broadcast })),
         ),
       );
     }
   }
 
-  #once(frame: TabFrame): Promise<RelayFrame> {
+  #attempt(frame: Ask): Promise<RelayFrame> {
     return new Promise((resolve) => {
       if (!this.isHere) {
         resolve({ status: NOT_SENT });
@@ -327,51 +334,64 @@ export class Page {
     });
   }
 
-  post<K extends keyof CoreEvents>(name: K, event: CoreEvents[K]): void {
+  post(message: ToTab): void {
     this.inbox.push(() => {
-      this.#events.emit(name, () => event);
-      if (name == "frame") {
-        this.#events.emit("host", () => ({ raw: event as Uint8Array }));
+      const stream = message.frame?.shared?.stream;
+      if (stream && this.#core.store.learnCluster(stream)) {
+        this.#events.emit("cluster", () => undefined);
       }
+      this.#events.emit("host", () => message);
     });
+  }
+
+  #setStatus(status: Status): void {
+    const { user, code, reason } = status;
+    const { store } = this.#core;
+    this.#status = this.#core.status = status;
+    if (user && !this.#core.user) {
+      this.#core.user = user;
+      store.learnUser(user, "");
+    }
+    if (code == CLOSE_FORGOTTEN && user) {
+      const refusal = { status: NOT_ALLOWED, message: reason };
+      this.#states.sync?.dropData(refusal, { writes: [], messages: 0 });
+      store.stopped = true;
+      void eraseForgotten(store, user);
+    }
+    this.#events.emit("status", () => status);
   }
 
   /** Tells the tab the device's status, and gives it a session. */
   greet(): void {
     const { status, features } = this.device;
-    this.inbox.push(() => {
-      this.#status = this.#core.status = status;
-      this.#core.user ||= status.user;
-      this.#events.emit("status", () => status);
-    });
+    this.inbox.push(() => this.#setStatus(status));
     if (status.state == "online") {
       this.inbox.push(() => {
         Object.assign(this.#core, { session: 1, features });
-        this.#events.emit("session", () => undefined);
+        this.#states.sync?.subscribe();
       });
     }
   }
 
   /** A dead page reaches no storage. */
-  get #store(): Store | undefined {
-    const { store } = this.device;
-    return (
-      store &&
-      new Proxy(store, {
-        get: (_, name: keyof Store) =>
-          name in store && !this.alive
-            ? () => new Promise(() => {})
-            : store[name],
-      })
-    );
+  get #records(): Records {
+    return {
+      available: true,
+      keyOf: () => "",
+      released: { read: async () => [], sweep: async () => undefined },
+      transact: (batch: Batch) =>
+        this.alive ? this.device.transact(batch) : new Promise(() => {}),
+    } as unknown as Records;
   }
 
-  state<T extends object = Record<string, unknown>>(
+  async state<T extends object = Record<string, unknown>>(
     name: string,
     options?: StateOptions<T>,
   ): Promise<SharedState<T>> {
-    const core = this.#core as unknown as Core;
-    return open(core, name, { options } as never, this.#store) as never;
+    await this.#loading;
+    const view = this.#states.open(name, options as never);
+    await view.opened;
+    return view.api as never;
   }
 
   /** As a frozen or cached page, it leaves its host. */

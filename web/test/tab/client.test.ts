@@ -530,3 +530,28 @@ test("a device that is only reported as offline has all its fields", async () =>
     },
   ]);
 });
+
+test("the device's activity returns in a new session", async () => {
+  await open();
+  const show = async (revision: number, presence: number, activity: string) => {
+    const devices = [
+      { device: "phone", mask: 31, presence, tabs: 1, activity },
+    ];
+    relay.line.say({ view: { revision, devices } });
+    await settle();
+  };
+  await baton.update({ activity: "typing" });
+  await show(5, 1, "typing");
+  const before = relay.line.got.length;
+  relay.line.say({ status: 5, state: { tab: 1, session: 0 } });
+  await show(6, 4, "");
+  await pass(100);
+  assert.equal(baton.debug.snapshot().session, 102);
+  await show(7, 1, "");
+  assert.deepEqual(
+    relay.line.got
+      .slice(before)
+      .flatMap(({ update }) => update?.activity || []),
+    ["typing"],
+  );
+});

@@ -90,7 +90,6 @@ for (const [by_ms, opens] of [
   test(`a page that starts offline ${by_ms} ms later`, async () => {
     await leaveWrites(LIMITED);
     phone.restart();
-    phone.items.set("home/users", [{ user: "alice", subject: "", names: [] }]);
     setWallClock(by_ms);
     const state = await prefs(LIMITED);
     const ready = world.until(state.ready);

@@ -1,98 +1,18 @@
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { execFileSync, spawnSync } from "node:child_process";
 import { test } from "node:test";
 
 import { decode, encode, type Message } from "../../src/wire/codec.js";
-import { schema } from "../../src/wire/wire.js";
 
 /* Relative to the repository's root, where the tests run. */
 const PROTO = "proto/baton/v1/relay.proto";
-const TYPES = "proto/baton/v1/types.proto";
 
-/* The tables' names in relay.proto, besides TabOpen for `open`. */
-const NAMES: Record<string, string> = {
-  Welcome: "Welcome",
-  Ping: "Ping",
-  State: "TabState",
-  Offer: "Offer",
-  Grant: "Grant",
-  Revoke: "Revoke",
-  Device: "DeviceView",
-  Leader: "GroupLeader",
-  View: "View",
-  Delivery: "Delivery",
-  Claimed: "Claimed",
-  GoAway: "GoAway",
-  Cluster: "Cluster",
-  Cursor: "Cursor",
-  Kept: "Kept",
-  Mark: "Mark",
-  Challenge: "Challenge",
-  Capability: "Capability",
-  TabFrame: "TabFrame",
-  RelayFrame: "RelayFrame",
-};
-function fullName(table: string): string {
-  const name = table.replace(/(^|_)./g, (start) => start.at(-1)!.toUpperCase());
-  return NAMES[name] ?? `Tab${name}`;
-}
-
-const SCALARS: Record<string, string> = {
-  uint32: "u",
-  uint64: "u",
-  sint32: "i",
-  bool: "o",
-  string: "s",
-  bytes: "b",
-};
-
-/**
- * Returns "1 name type repeated" for each field of a message in the .proto
- * file.
- */
-function fieldsOf(message: string): Map<string, string> {
-  const text = readFileSync(PROTO, "utf8") + readFileSync(TYPES, "utf8");
-  const plain = text.replace(/\/\/.*/g, "");
-  const start = plain.indexOf(`message ${message} {`);
-  assert.notEqual(start, -1, `no message ${message}`);
-  let depth = 0;
-  let end = start;
-  do {
-    end++;
-    depth += { "{": 1, "}": -1 }[plain[end]] ?? 0;
-  } while (depth > 0 || !plain.slice(start, end).includes("{"));
-  const found = plain
-    .slice(start, end)
-    .matchAll(/(repeated )?(\w+) (\w+) = (\d+);/g);
-  return new Map(
-    [...found].map(([, many, type, name, number]) => [
-      name,
-      `${number}${many ? "*" : ""} ${type}`,
-    ]),
-  );
-}
-
-test("the tables match relay.proto", () => {
-  for (const [short, fields] of schema) {
-    const declared = fieldsOf(fullName(short));
-    for (const { name, number, many, kind } of fields) {
-      const said = declared.get(name);
-      assert.ok(said, `${short}.${name} isn't in ${PROTO}`);
-      const [place, type] = said.split(" ");
-      assert.equal(`${number}${many ? "*" : ""}`, place, `${short}.${name}`);
-      const scalar = SCALARS[type] ?? (schema.has(kind) ? fullName(kind) : "u");
-      if (kind == "r") {
-        assert.equal(type, "uint64", `${short}.${name}`);
-      } else {
-        assert.equal(
-          schema.has(kind) ? fullName(kind) : kind,
-          schema.has(kind) ? type : scalar,
-          `${short}.${name}`,
-        );
-      }
-    }
-  }
+test("the generated types and tables match relay.proto", () => {
+  const { status, stderr } = spawnSync(process.execPath, [
+    "web/wire.mjs",
+    "--check",
+  ]);
+  assert.equal(status, 0, `${stderr}`);
 });
 
 function protoc(
@@ -117,6 +37,7 @@ const relayFrames: [string, Message][] = [
     'welcome { version: 1 namespace: "acme" group: "alice" device: "phone" token_ms: 4294967295 relay: "r1" }',
     {
       welcome: {
+        version: 1,
         namespace: "acme",
         group: "alice",
         device: "phone",
@@ -230,13 +151,10 @@ for (const [text, message] of relayFrames) {
   const title = text.split(" ", 1)[0];
   test(`reads the output of protoc: ${title}`, () => {
     const data = protoc("encode", "RelayFrame", text);
-    assert.deepEqual(known(decode(schema, "RelayFrame", data)), known(message));
+    assert.deepEqual(known(decode("RelayFrame", data)), known(message));
     // protoc must read what we write.
-    const again = encode(schema, "RelayFrame", message);
-    assert.equal(
-      read("RelayFrame", again),
-      read("RelayFrame", data).replace("  version: 1\n", ""),
-    );
+    const again = encode("RelayFrame", message);
+    assert.equal(read("RelayFrame", again), read("RelayFrame", data));
   });
 }
 
@@ -262,16 +180,13 @@ test("protoc reads a hello with all fields", () => {
     stream: bytes(0x80, 1),
     revision: 9,
   };
-  const data = encode(schema, "TabFrame", { id: 1, hello });
+  const data = encode("TabFrame", { id: 1, hello });
   const text = read("TabFrame", data);
   assert.match(text, /session: 1099511627776/);
   assert.match(text, /stream: 128/);
   assert.match(text, /value: -5/);
   assert.match(text, /key: CHARGING\n/);
-  assert.deepEqual(
-    known(decode(schema, "TabFrame", data)),
-    known({ id: 1, hello }),
-  );
+  assert.deepEqual(known(decode("TabFrame", data)), known({ id: 1, hello }));
 });
 
 test("unpacked, packed and unknown fields", () => {
@@ -279,7 +194,7 @@ test("unpacked, packed and unknown fields", () => {
   // type.
   const inner = [8, 1, 8, 2, 0x98, 6, 5, 0x9a, 6, 1, 0, 0x9d, 6, 1, 2, 3, 4];
   const data = bytes(0x6a, inner.length, ...inner);
-  const { delivery } = decode(schema, "RelayFrame", data);
+  const { delivery } = decode("RelayFrame", data);
   assert.deepEqual((delivery as { tabs: number[] }).tabs, [1, 2]);
 });
 
@@ -288,7 +203,7 @@ test("a truncated message is refused, without reading beyond its end", () => {
   let refused = 0;
   for (let n = 1; n < data.length; n++) {
     try {
-      decode(schema, "RelayFrame", data.subarray(0, n));
+      decode("RelayFrame", data.subarray(0, n));
     } catch (error) {
       assert.ok(error instanceof RangeError, String(error));
       refused++;
@@ -303,7 +218,7 @@ test("random bytes give a message or a RangeError", () => {
   for (let run = 0; run < 20_000; run++) {
     const data = Uint8Array.from({ length: next() % 40 }, next);
     try {
-      decode(schema, "RelayFrame", data);
+      decode("RelayFrame", data);
     } catch (error) {
       assert.ok(error instanceof RangeError, String(error));
     }

@@ -1,0 +1,109 @@
+/* The browser's one store, with several clusters, and when it stalls. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import type { BatonError } from "../../src/types.js";
+import { FEATURE_STATE } from "../../src/wire/wire.js";
+import { useStorage } from "../indexeddb.js";
+import { pass, Relay, settle, tokenOf } from "../kit.js";
+import { baton, collect, open, relay, use, useRelay } from "../page.js";
+import { Cluster } from "../state/cluster.js";
+
+useRelay();
+
+function serve(relay: Relay, id: number): Cluster {
+  const cluster = new Cluster();
+  relay.features |= FEATURE_STATE;
+  relay.stream = cluster.stream = Uint8Array.of(id);
+  relay.on = (line, frame) => cluster.serve(line, frame, "phone");
+  return cluster;
+}
+
+async function cut(relay: Relay): Promise<void> {
+  relay.up = false;
+  relay.line.end(1006, "");
+  await settle();
+}
+
+/** Returns "OK" or an error's status for each call, or "open" if it hangs. */
+async function endsOf(...calls: Promise<unknown>[]): Promise<string[]> {
+  const ends = calls.map(() => "open");
+  calls.forEach((call, at) =>
+    call.then(
+      () => (ends[at] = "OK"),
+      (error: BatonError) => (ends[at] = error.status ?? error.message),
+    ),
+  );
+  for (let seconds = 0; seconds < 60 && ends.includes("open"); seconds++) {
+    if (relay.line?.open) {
+      relay.ping();
+    }
+    await pass(1000, 500);
+  }
+  return ends;
+}
+
+test("two clusters on one origin keep their writes apart", async (t) => {
+  useStorage(t);
+  const options = { token: tokenOf("alice") };
+  const sites = ["a", "b"].map((name, at) => {
+    const relay = new Relay();
+    return { name, relay, cluster: serve(relay, at + 1) };
+  });
+  for (const { name, relay } of sites) {
+    use(await relay.connect(options, `ws://${name}`));
+    const prefs = baton.state("prefs");
+    await prefs.ready;
+    await pass(2000, 250);
+    assert.deepEqual(prefs.all(), {});
+    await cut(relay);
+    prefs.set(name, 1).catch(() => undefined);
+    assert.ok(await prefs.saved());
+    await baton.close();
+  }
+  for (const { name, relay, cluster } of sites) {
+    relay.up = true;
+    use(await relay.connect(options, `ws://another-relay-of-${name}`));
+    await baton.state("prefs").ready;
+    await pass(2000, 250);
+    assert.deepEqual(cluster.values("prefs"), { [name]: 1 });
+    await baton.close();
+  }
+});
+
+for (const when of ["before", "after"]) {
+  test(`every call ends if IndexedDB stalls ${when} connect()`, async (t) => {
+    const storage = useStorage(t);
+    const cluster = serve(relay, 1);
+    if (when == "before") {
+      storage.stall();
+    }
+    assert.deepEqual(await endsOf(open({ queue: "indexeddb" })), ["OK"]);
+    storage.stall();
+    const errors = collect("error");
+    const messages = collect("message");
+    const prefs = baton.state("prefs");
+    relay.line.say({ delivery: { tabs: [1], id: 1, revision: 5 } });
+    assert.deepEqual(
+      await endsOf(
+        prefs.ready,
+        prefs.set("a", 1),
+        prefs.update("b", () => 2),
+        baton.send("all", 1),
+      ),
+      ["OK", "OK", "OK", "OK"],
+    );
+    assert.deepEqual(cluster.values("prefs"), { a: 1, b: 2 });
+    assert.equal(messages.length, 1);
+    assert.match(String(errors), /IndexedDB doesn't answer/);
+
+    await cut(relay);
+    const waiting = [prefs.set("c", 3), baton.send("all", 2)];
+    const saved = prefs.saved();
+    assert.deepEqual(await endsOf(saved), ["OK"]);
+    assert.equal(await saved, false);
+    const [out, ...ends] = await endsOf(baton.signOut(), ...waiting);
+    assert.match(out, /IndexedDB doesn't answer/);
+    assert.deepEqual(ends, ["UNKNOWN", "UNAVAILABLE"]);
+  });
+}
