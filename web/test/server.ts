@@ -6,18 +6,14 @@ import type { AddressInfo, Socket } from "node:net";
 
 import { decode, encode } from "../src/wire/codec.js";
 import { acceptKey, frame, Op, reader } from "../src/wire/frames.js";
-import {
-  schema,
-  type RelayFrame,
-  type TabFrame,
-  type TabOpen,
-} from "../src/wire/wire.js";
+import type { TabOpen } from "../src/wire/wire.js";
+import type { Decoded, Incoming, Outgoing } from "./kit.js";
 
 const PING_MS = 500;
 const TIMEOUT_MS = 1500;
 const TYPES: Record<string, string> = { js: "text/javascript" };
 
-interface Seat extends TabOpen {
+interface Seat extends Decoded<TabOpen> {
   line: Line;
   device: string;
   heard: number;
@@ -42,8 +38,8 @@ class Line {
     this.path = path;
   }
 
-  say(message: RelayFrame): void {
-    const data = encode(schema, "RelayFrame", message);
+  say(message: Outgoing): void {
+    const data = encode("RelayFrame", message);
     this.#socket.write(frame(Op.Binary, data, false));
   }
 
@@ -161,8 +157,8 @@ export class FakeRelay {
         if (op == Op.Close) {
           socket.end(frame(Op.Close, data, false));
         } else if (op == Op.Binary) {
-          const all = decode(schema, "TabFrame", new Uint8Array(data));
-          this.#take(line, all as TabFrame);
+          const all = decode("TabFrame", new Uint8Array(data));
+          this.#take(line, all as Incoming);
         }
       },
       { bytes: 65_536 },
@@ -179,7 +175,7 @@ export class FakeRelay {
     return this.seats.find((seat) => seat.line == line && seat.tab == tab);
   }
 
-  #take(line: Line, all: TabFrame): void {
+  #take(line: Line, all: Incoming): void {
     const { id, hello, echo, open, update, leave, send } = all;
     const { yielded, resign } = all;
     if (send && this.deaf) {
@@ -261,7 +257,7 @@ export class FakeRelay {
     }
   }
 
-  #open(line: Line, open: TabOpen): void {
+  #open(line: Line, open: Decoded<TabOpen>): void {
     const old = this.seats.find(({ session }) => session == open.session);
     const session = open.session || ++this.#session;
     const resumed = !!old;

@@ -8,13 +8,13 @@ import { Host } from "../../src/host/host.js";
 import { BYE_MS, CLOSING_WAITS } from "../../src/host/limits.js";
 import type { HostPort, Will, ToHost } from "../../src/host/protocol.js";
 import type { Term } from "../../src/types.js";
-import { LEVEL_GROUP, type TabFrame } from "../../src/wire/wire.js";
+import { LEVEL_GROUP } from "../../src/wire/wire.js";
 import { openTab, page, relay, useDevice } from "../device.js";
-import { pass, settle } from "../kit.js";
+import { pass, settle, type Incoming } from "../kit.js";
 
 useDevice();
 
-let posts: { url: string; keepalive?: boolean; frame: TabFrame }[];
+let posts: { url: string; keepalive?: boolean; frame: Incoming }[];
 beforeEach(() => {
   posts = [];
   mock.method(globalThis, "fetch", (url: URL, how: RequestInit) => {
@@ -44,7 +44,7 @@ async function lead() {
   return { baton, term };
 }
 
-const stateOf = ({ leave }: TabFrame) => new TextDecoder().decode(leave!.state);
+const stateOf = ({ leave }: Incoming) => new TextDecoder().decode(leave!.state);
 
 test("a device's last page also says its goodbye by HTTP, once", async () => {
   const { term } = await lead();

@@ -4,7 +4,7 @@ import { getEventListeners } from "node:events";
 import { test } from "node:test";
 
 import type { Core } from "../../src/tab/core.js";
-import { encode, tables, toUtf8 } from "../../src/wire/codec.js";
+import { toUtf8 } from "../../src/bytes.js";
 import {
   EXPIRED,
   INVALID,
@@ -16,18 +16,12 @@ import { pass, settle } from "../kit.js";
 
 useDevice();
 
-const REPLY = tables(
-  "RelayFrame re status reply22\nreply http_status data:b content_type:s",
-);
-
 const sends = () => relay.line.got.filter(({ send }) => send);
 
 function reply(re: number | undefined, http_status: number, body = ""): void {
   const status = http_status < 300 ? 0 : NOT_ALLOWED;
   const data = toUtf8(body);
-  relay.line.say(
-    encode(REPLY, "RelayFrame", { re, status, reply: { http_status, data } }),
-  );
+  relay.line.say({ re, status, reply: { http_status, data } });
 }
 
 /** The relay leaves messages unanswered. */

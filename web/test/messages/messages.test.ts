@@ -2,17 +2,15 @@
 import assert from "node:assert/strict";
 import { mock, test } from "node:test";
 
-import type { Core } from "../../src/tab/core.js";
 import type { Baton } from "../../src/types.js";
 import {
   CLOSE_FORGOTTEN,
   NOT_FOUND,
   TARGET_TAB,
   type Delivery,
-  type RelayFrame,
 } from "../../src/wire/wire.js";
-import { openTab, page, relay, say, useDevice } from "../device.js";
-import { pass, settle } from "../kit.js";
+import { openTab, page, relay, say, storage, useDevice } from "../device.js";
+import { pass, settle, type Outgoing } from "../kit.js";
 
 useDevice();
 
@@ -21,7 +19,7 @@ const json = (data: unknown) => new TextEncoder().encode(JSON.stringify(data));
 const from = { device: "laptop", tab: "t", session: 3, level: 0, epoch: 0 };
 
 /** A kept message whose data and id are its revision. */
-const kept = (revision: number, more: Partial<Delivery> = {}): RelayFrame => ({
+const kept = (revision: number, more: Partial<Delivery> = {}): Outgoing => ({
   delivery: {
     ...from,
     tabs: [],
@@ -277,14 +275,14 @@ test("no message overtakes one that waits for the next connection", async () => 
   await Promise.all(sent);
 });
 
-test("a tab has its place before its messages' part has loaded", async () => {
+test("a tab has its place before it sends or listens", async () => {
   await openTab();
   await say({ kept: { stream, revision: 4 } });
   await reconnect();
   assert.deepEqual(relay.line.last("hello")!.kept, { stream, revision: 4 });
 });
 
-test("a page that never loaded that part leaves its place to the next host", async () => {
+test("a page that never listened leaves its place to the next host", async () => {
   const deaf = await openTab();
   await say({ kept: { stream, revision: 4 } });
   await deaf.close();
@@ -297,7 +295,7 @@ test("a page that never loaded that part leaves its place to the next host", asy
 
 for (const online of [true, false]) {
   test(`without storage, a tab that joins ${online ? "online" : "offline"} gets the host's place`, async () => {
-    mock.method(localStorage, "getItem", () => null);
+    Reflect.deleteProperty(globalThis, "indexedDB");
     const first = await openTab();
     await say({ kept: { stream, revision: 4, gap: true } }, kept(5));
     relay.up = online;
@@ -319,19 +317,17 @@ test("a tab whose place is before the start of a new host has a gap", async () =
   await say({ kept: { stream, revision: 4 } });
   await first.close();
   await settle();
-  const read = mock.method(localStorage, "getItem", () => null);
+  Reflect.deleteProperty(globalThis, "indexedDB");
   await openTab();
   await say({ kept: { stream, revision: 9 } });
-  read.mock.restore();
-  const { home, subject, tools } = first as Core;
-  tools.keep(`${home}/cursor/${subject}`, { stream, revision: 4 });
+  Object.assign(globalThis, { indexedDB: storage });
   const heard = listen(await openTab());
   await settle();
   assert.deepEqual(heard, ["gap"]);
 });
 
 test("a host forgets its place when the user is erased", async () => {
-  mock.method(localStorage, "getItem", () => null);
+  Reflect.deleteProperty(globalThis, "indexedDB");
   listen(await openTab());
   await say({ kept: { stream, revision: 4 } });
   relay.line.end(CLOSE_FORGOTTEN, "erased");

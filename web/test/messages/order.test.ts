@@ -2,16 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { encode, tables } from "../../src/wire/codec.js";
 import type { Baton, Term } from "../../src/types.js";
-import {
-  CONFLICT,
-  LEVEL_GROUP,
-  type Delivery,
-  type RelayFrame,
-} from "../../src/wire/wire.js";
+import { CONFLICT, LEVEL_GROUP, type Delivery } from "../../src/wire/wire.js";
 import { openTab, relay, say, useDevice } from "../device.js";
-import { pass, settle } from "../kit.js";
+import { pass, settle, type Outgoing } from "../kit.js";
 
 useDevice();
 
@@ -19,7 +13,7 @@ const stream = Uint8Array.of(0x81, 1);
 const start = { kept: { stream, revision: 4 } };
 
 /** A message whose data, id and sequence are `n`. */
-const message = (n: number, more: Partial<Delivery>): RelayFrame => ({
+const message = (n: number, more: Partial<Delivery>): Outgoing => ({
   delivery: {
     ...{ device: "laptop", tab: "t", session: 3, level: 0, epoch: 0 },
     tabs: [1],
@@ -30,11 +24,7 @@ const message = (n: number, more: Partial<Delivery>): RelayFrame => ({
   },
 });
 
-const sent = (re: number, revision: number): Uint8Array =>
-  encode(tables("RelayFrame re sent21\nsent revision"), "RelayFrame", {
-    re,
-    sent: { revision },
-  });
+const sent = (re: number, revision: number) => ({ re, sent: { revision } });
 
 const sends = () => relay.line.got.flatMap(({ send }) => send ?? []);
 
@@ -214,7 +204,7 @@ test("a new connection gets the last activity, not the view's", async () => {
     const view = { device: "phone", mask: 8, activity: "in a call" };
     await say({
       view: { revision: 5, whole: true, recovered: true, devices: [view] },
-    } as RelayFrame);
+    });
     relay.line.end(1006, "");
     await pass(1000);
     const { update } = relay.line.got.find((one) => one.update?.set_activity)!;

@@ -95,6 +95,18 @@ test("the files for workers import nothing", () => {
   }
 });
 
+test("no call depends on a later download", () => {
+  const scripts = filesIn(installed).filter((path) => /\.[cm]?js$/.test(path));
+  const imports = scripts.flatMap(
+    (path) =>
+      read(installed, path)
+        .match(/\bimport\(/g)
+        ?.map(() => path) ?? [],
+  );
+  // A worker that a page of an earlier release has started loads that release.
+  assert.deepEqual(imports, ["dist/client.js"]);
+});
+
 const SERVER = `const { createElement } = await load("react");
 const { renderToString } = await load("react-dom/server");
 const { useBaton, useLeader, useSharedState } = await load("@baton/client/react");
@@ -364,47 +376,42 @@ const output = { path: process.cwd() + "/webpack", publicPath: "/webpack/" };
 webpack({ mode: "production", entry: "./app.js", output }, (error, stats) =>
   console.error(error ?? stats.toString("errors-warnings")));`;
 
-test(
-  "Vite and webpack bring the worker and the parts along",
-  withBrowser,
-  async () => {
-    const page = (script: string) =>
-      `<script type="module" src="${script}"></script>`;
-    writeFileSync(join(app, "index.html"), page("/app.js"));
-    writeFileSync(join(app, "app.js"), BUNDLED);
-    relay.files["/webpack/index.html"] = page("/webpack/main.js");
-    const tries = Object.entries({ vite: VITE, webpack: WEBPACK }).map(
-      async ([name, script]) => {
-        writeFileSync(join(app, `${name}.mjs`), script);
-        const { stderr } = await run(app, process.execPath, `${name}.mjs`);
-        assert.match(stderr.trim(), /^(webpack compiled successfully)?$/);
-        for (const file of filesIn(join(app, name))) {
-          relay.files[`/${name}/${file}`] = read(app, name, file);
-          assert.ok(
-            !read(app, name, file).includes(temporary),
-            `${file} names this machine`,
-          );
-        }
-        const tab = await browser.open(
-          `${url}/${name}/index.html?device=${name}`,
+test("Vite and webpack bring the worker along", withBrowser, async () => {
+  const page = (script: string) =>
+    `<script type="module" src="${script}"></script>`;
+  writeFileSync(join(app, "index.html"), page("/app.js"));
+  writeFileSync(join(app, "app.js"), BUNDLED);
+  relay.files["/webpack/index.html"] = page("/webpack/main.js");
+  const tries = Object.entries({ vite: VITE, webpack: WEBPACK }).map(
+    async ([name, script]) => {
+      writeFileSync(join(app, `${name}.mjs`), script);
+      const { stderr } = await run(app, process.execPath, `${name}.mjs`);
+      assert.match(stderr.trim(), /^(webpack compiled successfully)?$/);
+      for (const file of filesIn(join(app, name))) {
+        relay.files[`/${name}/${file}`] = read(app, name, file);
+        assert.ok(
+          !read(app, name, file).includes(temporary),
+          `${file} names this machine`,
         );
-        await tab.until("!!globalThis.baton?.debug.snapshot().session");
-        assert.equal(
-          await tab.run("baton.debug.snapshot().status.transport"),
-          "worker",
-        );
-        assert.deepEqual(await tab.run("warnings"), []);
-        const loads =
-          'baton.state("prefs").ready.catch((error) => error.status)';
-        assert.equal(await tab.run(loads), "UNSUPPORTED");
-        await tab.run("sendEncrypted()");
-        assert.match(relay.relayed.at(-1)!, /^\ufffd(?!.*secret)/s);
-        await tab.close();
-      },
-    );
-    await Promise.all(tries);
-  },
-);
+      }
+      const tab = await browser.open(
+        `${url}/${name}/index.html?device=${name}`,
+      );
+      await tab.until("!!globalThis.baton?.debug.snapshot().session");
+      assert.equal(
+        await tab.run("baton.debug.snapshot().status.transport"),
+        "worker",
+      );
+      assert.deepEqual(await tab.run("warnings"), []);
+      const loads = 'baton.state("prefs").ready.catch((error) => error.status)';
+      assert.equal(await tab.run(loads), "UNSUPPORTED");
+      await tab.run("sendEncrypted()");
+      assert.match(relay.relayed.at(-1)!, /^\ufffd(?!.*secret)/s);
+      await tab.close();
+    },
+  );
+  await Promise.all(tries);
+});
 
 /* The second relay is away, so its state changes only in the device's tabs. */
 const REACT = `import { createElement as h, StrictMode } from "react";

@@ -98,7 +98,11 @@ test("a member can pose neither as the leader nor as a repeat", async () => {
     return { delivery: { ...sender, tabs: [1], id: 7, level, data: bytes(1) } };
   };
   // Each member leads its own device.
-  rooms.line.say(from("eve", LEVEL_DEVICE), from("bob", LEVEL_GROUP), from("bob", LEVEL_GROUP));
+  rooms.line.say(
+    from("eve", LEVEL_DEVICE),
+    from("bob", LEVEL_GROUP),
+    from("bob", LEVEL_GROUP),
+  );
   await settle();
   assert.deepEqual(
     messages.map(({ user, scope, epoch }) => [user, scope, epoch]),
@@ -283,7 +287,10 @@ test("a removed member's tabs close, and say why", async () => {
   await both[0].state("aura").set("colour", "red");
   rooms.on = () => true;
   const refused = { status: "NOT_ALLOWED", message: "removed" };
-  const waiting = assert.rejects(both[0].state("aura").set("n", 1), refused);
+  const waiting = assert.rejects(both[0].state("aura").set("n", 1), {
+    status: "UNKNOWN",
+    message: /^removed; .* may have been applied/,
+  });
   await settle();
   rooms.line.end(CLOSE_REMOVED, "removed");
   await settle();

@@ -123,7 +123,7 @@ test("signOut() ends the user's clients of this device, and counts what they dro
   );
 });
 
-test("signOut() reports writes that wait for the state's code", async () => {
+test("signOut() reports writes that wait for the first map", async () => {
   await open();
   const prefs = baton.state("prefs");
   const unsent = [

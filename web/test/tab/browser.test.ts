@@ -307,9 +307,6 @@ test(
 /** Opens a page that stores its messages, and disconnects it. */
 async function openOffline(device: string, tab: string): Promise<Page> {
   const page = await open("worker&queue=indexeddb", device, tab);
-  await page.until(
-    `performance.getEntriesByName(location.origin + "/baton/queue.js").length`,
-  );
   relay.leave();
   await page.until(`baton.debug.snapshot().status.state == "offline"`);
   return page;
@@ -449,11 +446,9 @@ test(
     await author.run(`baton.send("all", 1)`);
     // Keep the storage busy until there's a connection.
     await author.run(`(async () => {
-      const all = await indexedDB.databases();
-      const { name } = all.find(({ name }) => name.includes("late"));
-      const opening = indexedDB.open(name);
+      const opening = indexedDB.open("baton-store");
       await new Promise((done) => (opening.onsuccess = done));
-      const store = opening.result.transaction("sends", "readwrite").objectStore("sends");
+      const store = opening.result.transaction("records", "readwrite").objectStore("records");
       const spin = () => (store.count().onsuccess = () => globalThis.free || spin());
       spin();
       void baton.send("all", 2);

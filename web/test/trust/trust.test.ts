@@ -3,16 +3,14 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 
-import { decode, tables, toUtf8 } from "../../src/wire/codec.js";
+import { toUtf8 } from "../../src/bytes.js";
 import { keyPairOf } from "../../src/trust/keys.js";
-import { SCHEMA } from "../../src/trust/trust.js";
 import type { DeviceKey } from "../../src/types.js";
 import { pass, tokenOf, until } from "../kit.js";
 import { baton, open, relay, useRelay } from "../page.js";
 
 useRelay();
 
-const schema = tables(SCHEMA);
 const ECDSA = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 const hash = (text: string) =>
   createHash("sha256").update(text).digest("base64url");
@@ -24,9 +22,10 @@ const token = (key: DeviceKey) => {
 };
 
 const proofs = () =>
-  relay.line.raw.flatMap(
-    (raw) => decode(schema, "TabFrame", raw).proof ?? [],
-  ) as Record<"key" | "signature", Uint8Array<ArrayBuffer>>[];
+  relay.line.got.flatMap(({ proof }) => proof ?? []) as Record<
+    "key" | "signature",
+    Uint8Array<ArrayBuffer>
+  >[];
 
 /** Challenges the tab, and checks its answer. */
 async function proves(nonce: string, sent: string): Promise<void> {
