@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { encode } from "../../../web/src/wire/codec.js";
-import { LEVEL_DEVICE, LEVEL_GROUP, schema } from "../../../web/src/wire/wire.js";
+import { LEVEL_DEVICE, LEVEL_GROUP } from "../../../web/src/wire/wire.js";
 import { Message } from "../src/message.js";
 import { Rights, SCOPES } from "../src/rights.js";
 
@@ -96,7 +96,7 @@ const scripts: Record<string, Step[]> = {
 };
 
 const message = (type: string, frame: object) =>
-  new Message(Buffer.from(encode(schema, type, frame)));
+  new Message(Buffer.from(encode(type, frame)));
 
 for (const [title, steps] of Object.entries(scripts)) {
   test(title, () => {

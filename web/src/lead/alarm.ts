@@ -40,7 +40,7 @@ export class Alarm {
 
   /** Replaces the last time. The alarm may fire early, and is gone then. */
   set(ms: number): void {
-    if (worker === undefined) {
+    if (worker === undefined && globalThis.Worker) {
       worker = start();
     }
     if (worker) {

@@ -573,7 +573,7 @@ test("a refused session rejects connect(); a later one closes with the reason", 
 test("a message to the device goes through the relay if another host has some of its tabs", async () => {
   const tabs = ["a", "b", "c"].map((name) => join(name, "t"));
   const heard = () =>
-    tabs.map((tab) => tab.heard.filter(({ frame }) => frame?.delivery).length);
+    tabs.map((tab) => tab.heard.filter(({ delivery }) => delivery).length);
   const send = { target: 2, data: new Uint8Array() };
   const say = async () => {
     tabs[0].say({ ask: { id: 1, send } });

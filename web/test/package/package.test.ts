@@ -95,16 +95,11 @@ test("the files for workers import nothing", () => {
   }
 });
 
-test("no call depends on a later download", () => {
-  const scripts = filesIn(installed).filter((path) => /\.[cm]?js$/.test(path));
-  const imports = scripts.flatMap(
-    (path) =>
-      read(installed, path)
-        .match(/\bimport\(/g)
-        ?.map(() => path) ?? [],
-  );
-  // A worker that a page of an earlier release has started loads that release.
-  assert.deepEqual(imports, ["dist/client.js"]);
+/* size.test.ts checks the files that relays serve. */
+test("no entry loads code later", () => {
+  for (const name of ["index", "core", "react", "panel"]) {
+    assert.doesNotMatch(read(installed, `dist/${name}.js`), /\bimport\(/, name);
+  }
 });
 
 const SERVER = `const { createElement } = await load("react");

@@ -377,6 +377,7 @@ export class Page {
   get #records(): Records {
     return {
       available: true,
+      flush: () => this.#records.transact({}),
       keyOf: () => "",
       released: { read: async () => [], sweep: async () => undefined },
       transact: (batch: Batch) =>
