@@ -53,6 +53,10 @@ export class Database {
     this.#creates = creates;
   }
 
+  get isStalled(): boolean {
+    return this.#overdue > 0;
+  }
+
   /**
    * Resolves with the results after the commit. Calls take effect in order. Each
    * commit outlasts the browser; a `strict` one also a loss of power.
@@ -63,7 +67,7 @@ export class Database {
   ): Promise<T> {
     const committed = this.#run(requests, strict);
     const ended = committed.catch(() => undefined);
-    if (this.#overdue) {
+    if (this.isStalled) {
       throw NO_ANSWER;
     }
     try {

@@ -63,19 +63,21 @@ export class Records {
   /** Pages of older releases know only the hint, so the hint wins. */
   async #deviceName(hint?: string | null): Promise<string> {
     const database = this.#database;
-    const [stored] = await database.transact<[string?]>((table) => {
-      if (hint && !inExtension()) {
-        table.put(hint, DEVICE_KEY);
+    const [stored] = await database.transact<[string?]>((table) => [
+      table.get(DEVICE_KEY),
+    ]);
+    // Full storage refuses the name, but its unsent writes must still go out.
+    if (hint && !inExtension()) {
+      if (hint != stored) {
+        database
+          .transact((table) => [table.put(hint, DEVICE_KEY)])
+          .catch(() => {});
       }
-      return [table.get(DEVICE_KEY)];
-    });
-    return (
-      stored ??
-      database.agree(
-        DEVICE_KEY,
-        (await this.released.deviceName()) ?? hint ?? randomName(),
-      )
-    );
+      return hint;
+    }
+    const name =
+      stored ?? (await this.released.deviceName()) ?? hint ?? randomName();
+    return stored ?? database.agree(DEVICE_KEY, name).catch(() => name);
   }
 
   /**

@@ -124,11 +124,17 @@ export class Released {
    */
   async sweep(own: Location, user: string): Promise<void> {
     const prefix = [this.#records.keyOf(own.device)];
-    const left = (await this.read(prefix, own)).filter((one) => one.user);
+    const left = (await this.read(prefix, own)).filter(
+      ({ user, key }) => user || key[2] == "write",
+    );
     const { named, databases } = await this.#list(prefix, own);
-    const isOver = ({ prefix, path }: Source) =>
+    // A database that a frozen page holds may have another user's writes.
+    const isUnread = (name: string) =>
+      this.#databases.get(name)?.isStalled &&
+      !name.startsWith(releasedPrefix(own));
+    const isOver = ({ name, prefix, path }: Source) =>
       (user && path.join("/") == user) ||
-      !left.some(({ key }) => key[1] == prefix[1]);
+      !(isUnread(name) || left.some(({ key }) => key[1] == prefix[1]));
     await Promise.all([
       ...named.filter(isOver).map(({ name }) => this.#writeItem(name)),
       ...databases.filter(isOver).map(({ name }) => deleteDatabase(name)),
