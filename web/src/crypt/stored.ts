@@ -3,7 +3,13 @@
 import { textOf, type Entry } from "../state/map.js";
 import type { Confirmed } from "../state/replica.js";
 import type { Write } from "../state/write.js";
-import type { Changes, Removed, Saved, StateStore } from "../state/store.js";
+import type {
+  Changes,
+  WriteName,
+  Found,
+  Saved,
+  StateStore,
+} from "../state/store.js";
 import { fromUtf8, toUtf8 } from "../bytes.js";
 import type { Cipher } from "./crypt.js";
 import { openValue } from "./incoming.js";
@@ -121,14 +127,18 @@ export function sealedStore(cipher: Cipher, inner: StateStore): StateStore {
         sequencer.add({ ready, run, ...(hurry && { hurry }) });
       }
     });
-  const addLater = (writes: Write[], removed: number[], now?: typeof addNow) =>
+  const addLater = (
+    writes: Write[],
+    removed: WriteName[],
+    now?: typeof addNow,
+  ) =>
     inTurn(
       sealAll(keyring, writes),
       (all) => inner.add(all, removed),
       now && (() => now(writes, removed)),
     );
   /** The writes without a keystream are stored only if the page goes on. */
-  async function addNow(writes: Write[], removed: number[]): Promise<Removed> {
+  async function addNow(writes: Write[], removed: WriteName[]): Promise<Found> {
     const first = sealFirst(keyring, writes);
     const rest = writes.slice(first.length);
     return rest.length

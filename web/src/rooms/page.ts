@@ -95,7 +95,7 @@ export class Rooms implements Page {
     }
     if (this.#away) {
       this.#away = false;
-      this.sessions.forEach((session) => session.tab.wakeNow());
+      this.sessions.forEach((session) => session.tab.wake());
     }
   }
 

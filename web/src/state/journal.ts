@@ -3,12 +3,13 @@
  *
  * Another tab may send any stored write. So this page treats a write as replaced
  * or refused only once storage has removed it, and has said that no other tab
- * had claimed it (store.ts). */
+ * had claimed it (store.ts). A new write leaves only once storage has named the
+ * earlier writes of its key, which tabs with another host may have made. */
 import { NO_ANSWER } from "../storage/database.js";
 import type { Core } from "../tab/core.js";
 import { CONFLICT } from "../wire/wire.js";
 import type { Confirmed, Replica } from "./replica.js";
-import type { Removed, StateStore } from "./store.js";
+import type { Found, StateStore } from "./store.js";
 import { Expiry } from "./time.js";
 import type { Write } from "./write.js";
 
@@ -22,13 +23,13 @@ export interface Broadcast {
 export interface JournalOwner {
   /** Another tab has sent a write that this one has replaced. */
   revive(write: Write): void;
+  /** Storage had these open writes before a new one of the same key. */
+  foundEarlier(ids: number[]): void;
   wake(): void;
 }
 
 /** `doubt`: another tab may have applied the write. */
 type OnRemoved = (doubt: boolean) => void;
-
-const idsOf = (writes: Write[]) => writes.map(({ id }) => id);
 
 function takeAll<T>(set: Set<T>): T[] {
   const all = [...set];
@@ -37,7 +38,7 @@ function takeAll<T>(set: Set<T>): T[] {
 }
 
 /** Only an answer with CONFLICT proves that earlier attempts had no effect. */
-const wasClaimed = ({ id, outcome, turn }: Write, removed: Removed): boolean =>
+const wasClaimed = ({ id, outcome, turn }: Write, removed: Found): boolean =>
   !!removed
     .get(id)
     ?.some(
@@ -66,6 +67,8 @@ export class Journal {
 
   /** "pending": the write may be in storage, now or later. */
   readonly #storage = new WeakMap<Write, "pending" | "stored" | "failed">();
+  /** New writes for which storage hasn't answered yet. */
+  readonly #adding = new WeakSet<Write>();
   /** Writes that wait until storage has removed the ones that they replace. */
   readonly #held = new WeakMap<Write, Promise<unknown> | undefined>();
   /** Replaced writes that storage still has, because it refused the next ones. */
@@ -85,7 +88,7 @@ export class Journal {
       this.#unannounced.add(replaced);
       this.#new.delete(replaced);
       this.#changed.delete(replaced);
-      if (this.#mayBeStored(replaced) || this.holds(replaced)) {
+      if (this.#mayBeStored(replaced) || this.#held.has(replaced)) {
         this.#replaced.add(replaced);
         this.#held.set(write, undefined);
       }
@@ -135,13 +138,25 @@ export class Journal {
     return this.#storage.get(write) == "stored";
   }
 
-  /** True if the write must not be sent yet. */
+  /** True if the write waits for an answer of storage. */
   holds(write: Write): boolean {
-    return this.#held.has(write);
+    return this.#adding.has(write) || this.#held.has(write);
   }
 
-  /** A held write is due: ends the hold as soon as that's safe. */
-  release(write: Write): void {
+  /**
+   * The write is due. False: it must wait for storage, which wakes the owner.
+   * `hurries`: the page ends, and an app's last write shouldn't wait for the next.
+   */
+  mayLeave(write: Write, hurries: boolean): boolean {
+    if (this.#held.has(write)) {
+      this.#release(write);
+      return false;
+    }
+    const isNew = this.#new.has(write) && this.keeps(write);
+    return hurries || !(isNew || this.#adding.has(write));
+  }
+
+  #release(write: Write): void {
     const releasing =
       this.#held.get(write) ??
       this.sync().then(() => {
@@ -188,23 +203,30 @@ export class Journal {
     const mark = (state: "pending" | "stored" | "failed") =>
       kept.forEach((write) => this.#storage.set(write, state));
     mark("pending");
-    kept.forEach((write) => this.#changed.delete(write));
-    const adding = this.#store
-      .add(kept.map(this.expiry.pack), idsOf(replaced))
-      .then(
-        (removed) => {
-          mark("stored");
-          replaced
-            .filter((write) => wasClaimed(write, removed))
-            .forEach((write) => this.#owner.revive(write));
-        },
-        (error) => {
-          mark(error == NO_ANSWER ? "pending" : "failed");
-          replaced.forEach((write) => this.#leftovers.add(write));
-          this.fail(error);
-        },
-      );
-    this.#added = Promise.all([this.#added, adding]).then(() => undefined);
+    for (const write of kept) {
+      this.#changed.delete(write);
+      this.#adding.add(write);
+    }
+    const adding = this.#store.add(kept.map(this.expiry.pack), replaced).then(
+      (found) => {
+        const isOpen = (id: number) =>
+          !found.get(id)!.some((one) => one.outcome);
+        mark("stored");
+        this.#owner.foundEarlier([...found.keys()].filter(isOpen));
+        replaced
+          .filter((write) => wasClaimed(write, found))
+          .forEach((write) => this.#owner.revive(write));
+      },
+      (error) => {
+        mark(error == NO_ANSWER ? "pending" : "failed");
+        replaced.forEach((write) => this.#leftovers.add(write));
+        this.fail(error);
+      },
+    );
+    this.#added = Promise.all([this.#added, adding]).then(() => {
+      kept.forEach((write) => this.#adding.delete(write));
+      this.#owner.wake();
+    });
   }
 
   /** A confirmed write leaves storage together with the map that includes it. */
@@ -227,7 +249,7 @@ export class Journal {
         copy: { ...copy, entries: copy.entries.map(pack) },
         confirmed: confirmed.map(pack),
         changed: changed.map(pack),
-        removed: idsOf([...removing.keys()]),
+        removed: [...removing.keys()],
       })
       .then(async (removed) => {
         if ([...removing.values()].some(Boolean)) {

@@ -148,7 +148,7 @@ export class Replica {
     this.order = Math.max(this.order, write.order);
   }
 
-  endedAt({ id }: Write): number | undefined {
+  endedAt(id: number): number | undefined {
     return this.#ended.get(id);
   }
 

@@ -88,9 +88,9 @@ export class Sender {
     return !!this.#attempts.get(write)?.busy;
   }
 
-  /** Sends what is due. The map must be live. */
-  send(now: number): void {
-    const { replica } = this.#owner;
+  /** Sends what is due. The map must be live. `leaves`: the page does. */
+  send(now: number, leaves = false): void {
+    const { replica, page, journal } = this.#owner;
     for (const write of replica.heads) {
       const attempt = this.#attempts.get(write) ?? {};
       this.#attempts.set(write, attempt);
@@ -98,6 +98,9 @@ export class Sender {
         this.#busy < WINDOW &&
         !write.outcome &&
         this.#isDue(replica, write, attempt, now) &&
+        (write.page == page
+          ? journal.mayLeave(write, leaves)
+          : !leaves && this.#isAbandoned(write, now)) &&
         this.#prepare(replica, write, now)
       ) {
         void this.#try(write, attempt);
@@ -122,18 +125,11 @@ export class Sender {
     const behind = awaits
       ? map.revision < awaits
       : awaits == 0 && !!write.base && map.revisionOf(write.key) == write.base;
-    if (busy || behind || !this.#reached(at, now)) {
-      return false;
-    }
-    const { page, journal } = this.#owner;
-    if (journal.holds(write)) {
-      journal.release(write);
-      return false;
-    }
-    return (
-      write.page == page ||
-      this.#reached(this.#silentSince(write) + this.#silence_ms, now)
-    );
+    return !busy && !behind && this.#reached(at, now);
+  }
+
+  #isAbandoned(write: Write, now: number): boolean {
+    return this.#reached(this.#silentSince(write) + this.#silence_ms, now);
   }
 
   /** Bases a conditional write on the map. False: it can't be sent. */

@@ -1,8 +1,8 @@
 /* Shared state in the client's store. Any tab may save at any time, and can't
  * read first (storage/database.ts), so each fact has a key of its own:
  *
- *    write, ID, 0                           a write, as its page has made it
- *    write, ID, PAGE                        that page's last change of the write
+ *    write, KEY, ID, 0                      a write, as its page has made it
+ *    write, KEY, ID, PAGE                   that page's last change of the write
  *    map, USER, CLUSTER, REVISION           the list of the map's entries then
  *    entry, USER, CLUSTER, NAME             one version of a key
  *    confirmed, USER, CLUSTER, KEY, RANK    the device's last confirmed write
@@ -46,21 +46,25 @@ export interface Saved {
   confirmed: Confirmed[];
 }
 
+export type WriteName = Pick<Write, "key" | "id">;
+
 export interface Changes {
   user: string;
   copy: Copy;
   confirmed: Confirmed[];
   changed: Write[];
-  removed: number[];
+  removed: WriteName[];
 }
 
-/** By id, for each removed write that existed: the other pages' last changes. */
-export type Removed = Map<number, Write[]>;
+/** By id, for each write that a transaction found: the other pages' last changes. */
+export type Found = Map<number, Write[]>;
 
 /** Calls take effect in their order. */
 export interface StateStore {
-  add(writes: Write[], removed: number[]): Promise<Removed>;
-  save(changes: Changes): Promise<Removed>;
+  /** Finds the earlier writes of these keys. */
+  add(writes: Write[], removed: WriteName[]): Promise<Found>;
+  /** Finds the writes that it removes. */
+  save(changes: Changes): Promise<Found>;
   /**
    * Records that this page sends another's write, and returns the write as it
    * was stored; undefined: it's gone. So either this page learns of a removal,
@@ -79,7 +83,8 @@ interface MapRecord {
 }
 
 const nameOf = ({ revision, key }: Entry): string => `${revision}/${key}`;
-const pageOf = ({ key }: StoredRecord) => key[2];
+const pageOf = ({ key }: StoredRecord) => key[3];
+const keyOf = ({ key, id }: WriteName): RecordKey => ["write", key, id];
 
 const ofKind = <T>(records: StoredRecord[], kind: string) =>
   records.filter(({ key }) => key[0] == kind) as StoredRecord<T>[];
@@ -119,14 +124,17 @@ export class PlainStateStore implements StateStore {
 
   // --- writing ---
 
-  add(writes: Write[], removed: number[]): Promise<Removed> {
+  add(writes: Write[], removed: WriteName[]): Promise<Found> {
     return this.#commit(removed, {
+      read: [...new Set([...writes, ...removed].map(({ key }) => key))].map(
+        (key) => ["write", key],
+      ),
       user: writes[0]?.user,
-      put: writes.map((write) => [["write", write.id, 0], write]),
+      put: writes.map((write) => [[...keyOf(write), 0], write]),
     });
   }
 
-  async save(changes: Changes): Promise<Removed> {
+  async save(changes: Changes): Promise<Found> {
     const { user, copy, confirmed, changed, removed } = changes;
     const change = {
       user,
@@ -155,7 +163,7 @@ export class PlainStateStore implements StateStore {
   async claim(write: Write): Promise<Write | undefined> {
     const { id, user } = write;
     const records = await this.#store.transact<Write>({
-      read: [["write", id]],
+      read: [keyOf(write)],
       user,
       put: [this.#ownRecord(write)],
     });
@@ -167,13 +175,13 @@ export class PlainStateStore implements StateStore {
   }
 
   #ownRecord(write: Write): [RecordKey, unknown] {
-    return [["write", write.id, this.#page], write];
+    return [[...keyOf(write), this.#page], write];
   }
 
-  async #commit(removed: number[], change: Change): Promise<Removed> {
-    const read = removed.map((id) => ["write", id]);
+  async #commit(removed: WriteName[], change: Change): Promise<Found> {
+    const read = removed.map(keyOf);
     const remove = [...read, ...(change.remove ?? [])];
-    const found = await this.#store.transact({ ...change, read, remove });
+    const found = await this.#store.transact({ read, ...change, remove });
     const isOthers = (one: StoredRecord) =>
       pageOf(one) && pageOf(one) != this.#page;
     return new Map(

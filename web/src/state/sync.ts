@@ -84,6 +84,8 @@ export class Sync implements SenderOwner, JournalOwner {
   #stored = new Set<number>();
   /** The ids of the stranded writes that the app knows of. */
   readonly #reported = new Set<number>();
+  /** The ids of the writes that have caused the last read. */
+  #examined: number[] = [];
   #sure = false; // a relay has named the user
   /** Identifies the current subscription. */
   #subscription?: object;
@@ -113,6 +115,9 @@ export class Sync implements SenderOwner, JournalOwner {
     core.on("cluster", () => this.#read());
     core.on("poll", () => this.#poll());
     core.on("leave", () => {
+      if (this.live && !this.#reads) {
+        this.#sender.send(steady(), true);
+      }
       core.broadcast({ leaves: true } satisfies Broadcast);
       this.#unsubscribe();
     });
@@ -320,6 +325,21 @@ export class Sync implements SenderOwner, JournalOwner {
     });
   }
 
+  foundEarlier(ids: number[]): void {
+    const { replica } = this;
+    const unknown = ids.filter(
+      (id) =>
+        !this.#calls.has(id) &&
+        replica.endedAt(id) == undefined &&
+        !replica.writes.some((write) => write.id == id),
+    );
+    // Another user's or cluster's writes stay unknown after the read.
+    if (unknown.some((id) => !this.#examined.includes(id))) {
+      this.#examined = unknown;
+      this.#read();
+    }
+  }
+
   /** Finds the writes of tabs that have crashed, or have another host. */
   #poll(): void {
     if (this.live && this.#core.store.isDurable) {
@@ -372,7 +392,7 @@ export class Sync implements SenderOwner, JournalOwner {
       confirmed.forEach((one) => replica.learnConfirmed(unpack(one)));
     }
     for (const write of writes.map(unpack)) {
-      const revision = replica.endedAt(write);
+      const revision = replica.endedAt(write.id);
       if (revision && !write.outcome && write.page != this.page) {
         markConfirmed(write, revision); // its page has ended before it could
         journal.change(write);

@@ -275,7 +275,7 @@ export class Released {
       const { id, user, tried, outcome } = write;
       const ended = outcome?.status ? "refused" : "confirmed";
       return {
-        key: ["write", id, 0],
+        key: ["write", write.key, id, 0],
         user,
         value: { ...write, state: outcome ? ended : tried ? "sent" : "unsent" },
         remove: () => transact((...tables) => [tables[3].delete(id)]),

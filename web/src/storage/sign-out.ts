@@ -137,6 +137,7 @@ async function follow(
 /** Closes the tab when its user signs out in another one. */
 export function watchSignOut(core: Core): void {
   let channel: BroadcastChannel | undefined;
+  /** The stamps when the page first left; it has heard each sign-out before. */
   let away: { since: number; stamps: Stamps } | undefined;
   const open = () => {
     if (!core.closed.aborted) {
@@ -153,16 +154,16 @@ export function watchSignOut(core: Core): void {
   const close = () => (channel = void channel?.close());
   core.closed.addEventListener("abort", close);
   core.on("leave", () => {
-    away = { since: Date.now(), stamps: readStamps() };
+    away = { since: Date.now(), stamps: away?.stamps ?? readStamps() };
     close();
   });
-  core.on("host", () => {
-    if (away) {
+  core.on("host", ({ frame, status }) => {
+    // The stamp may reach this page's localStorage only after it has woken.
+    if (away && (!channel || status || frame?.state || frame?.ping)) {
       const { user, subject } = identityOf(core);
       const { since, stamps } = away;
       const key = stampKey(core, user || subject);
       const stamp = readStamps()[key];
-      away = undefined;
       if (stamp && stamp != stamps[key]) {
         void follow(
           core,

@@ -177,7 +177,7 @@ export abstract class Session implements Owner {
         warn: () => this.holds && this.post({ deposit: this.#will(false).bye }),
         // WebKit has released its lock, so another tab leads already.
         restored: () => this.holds && this.depart(true),
-        wake: () => this.#wake(),
+        wake: () => this.wake(),
         seen: () => {
           this.#check(); // its timers depend on visibility
           this.report();
@@ -304,7 +304,7 @@ export abstract class Session implements Owner {
   }
 
   /** `opens`: the tab doesn't wait for its next attempt. */
-  #wake(opens = this.#state == "deferred"): void {
+  wake(opens = this.#state == "deferred"): void {
     this.#check();
     if (this.#state == "away") {
       this.#arrive();
@@ -316,9 +316,9 @@ export abstract class Session implements Owner {
     }
   }
 
-  /** React's hooks have a new token, or a room's page has returned. */
+  /** React's hooks have a new token. */
   wakeNow(): void {
-    this.#wake(true);
+    this.wake(true);
   }
 
   #mayConnect(): boolean {

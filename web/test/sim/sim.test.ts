@@ -15,6 +15,10 @@ const KEPT_SEEDS: Record<string, number> = {
   "a frozen tab blocks set()": 6,
   "a removed member's write is rejected, yet applied": 968,
   "a hosting tab posts to a closed channel": 17,
+  "a saved write is lost with the power": 111,
+  "a room's activity is gone after a freeze": 112,
+  "a frozen tab misses a sign-out": 2168,
+  "a write overtakes an earlier one of a tab with another host": 2196,
 };
 const OFFLINE_FAULTS = "offline-start,reload,kill,offline";
 const OFFLINE_SEEDS: Record<string, number> = {

@@ -368,7 +368,7 @@ test("an erased user leaves nothing on the device", async () => {
   const waiting = state.set("b", 1);
   await turn();
   phone.cut({ state: "closed", code: CLOSE_FORGOTTEN, reason: "erased" });
-  await refuses(waiting, "UNKNOWN", /^erased/);
+  await refuses(waiting, "NOT_ALLOWED");
   assert.deepEqual(state.all(), {});
   phone.restart();
   assert.deepEqual((await prefs(phone)).all(), {});

@@ -156,6 +156,9 @@ export class Tabs {
     const { connection } = this;
     const { election } = connection.group;
     const known = election.find(connection.device, tab.open.name);
+    if ((this.all.get(tab.open.tab) ?? tab) != tab) {
+      return; // a repeated open has replaced this one
+    }
     if (known && String(known.tab.open.secret) != String(tab.open.secret)) {
       return this.#end(
         tab,
