@@ -32,7 +32,7 @@ export interface Owner {
   /** The tab holds a baton, or is giving it up. */
   readonly holds: boolean;
   /** The tab's timers may fire a second late. */
-  readonly late: boolean;
+  readonly hasLateTimers: boolean;
   /** With the option `encrypt`, a goodbye needs term.state in advance. */
   readonly cipher?: { prepare(): void };
   ask(frame: Ask): Promise<unknown>;

@@ -59,7 +59,7 @@ class Election {
     const owner: Owner = {
       hasWork: true,
       holds: false,
-      late: false,
+      hasLateTimers: false,
       ask: () => Promise.resolve(),
       changed: (why) => core.changed(`locally: ${why}`),
       report: () => this.check(),

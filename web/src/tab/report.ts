@@ -16,7 +16,7 @@ type Whole = Required<
 >;
 interface ReportOwner extends Pick<
   Owner,
-  "hasWork" | "holds" | "late" | "ask"
+  "hasWork" | "holds" | "hasLateTimers" | "ask"
 > {
   reportIdle(): boolean[];
 }
@@ -49,7 +49,7 @@ export class Report {
   /** Returns the complete report, for a new session. */
   whole(): Whole {
     const [idle_device, idle_group] = this.#owner.reportIdle();
-    const { hasWork, holds, late } = this.#owner;
+    const { hasWork, holds, hasLateTimers } = this.#owner;
     const { tab = true, device = true } = this.#eligible;
     const { battery = 100, charging } = describe(readCapabilities(this.#set));
     const able =
@@ -70,7 +70,7 @@ export class Report {
     return (this.#reported = {
       capabilities: readCapabilities({ ...this.#set, priority }),
       idle: !tab || !(hasWork || holds),
-      late,
+      late: hasLateTimers,
       idle_device,
       idle_group,
       features: this.#features,

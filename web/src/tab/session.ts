@@ -526,7 +526,7 @@ export abstract class Session implements Owner {
 
   // --- leading ---
 
-  get late(): boolean {
+  get hasLateTimers(): boolean {
     return hidden() && this.transport != "worker" && !this.#alarm.works;
   }
 
@@ -551,7 +551,7 @@ export abstract class Session implements Owner {
   }
 
   leeway(): number {
-    return this.late ? HIDDEN_TIMER_MS + LEEWAY_MS : LEEWAY_MS;
+    return this.hasLateTimers ? HIDDEN_TIMER_MS + LEEWAY_MS : LEEWAY_MS;
   }
 
   /** Ends the terms whose time is over, and plans the next check. */
