@@ -85,7 +85,7 @@ export class FakeIndexedDB {
   readonly #databases = new Map<string, Tables>();
   #isStalled = false;
 
-  get globals() {
+  get globals(): object {
     return { indexedDB: this, IDBKeyRange: SimKeyRange };
   }
 

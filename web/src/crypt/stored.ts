@@ -156,6 +156,8 @@ export function sealedStore(cipher: Cipher, inner: StateStore): StateStore {
       const opened = stored && (await open(keyring, stored));
       return typeof opened == "string" ? undefined : opened;
     },
+    isOpen: (write) =>
+      inTurn(Promise.resolve(write), () => inner.isOpen(write)),
     async read(query) {
       const saved = await inTurn(Promise.resolve(query), () =>
         inner.read(query),

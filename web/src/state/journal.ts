@@ -7,11 +7,10 @@
  * earlier writes of its key, which tabs with another host may have made. */
 import { NO_ANSWER } from "../storage/database.js";
 import type { Core } from "../tab/core.js";
-import { CONFLICT } from "../wire/wire.js";
 import type { Confirmed, Replica } from "./replica.js";
 import type { Found, StateStore } from "./store.js";
 import { Expiry } from "./time.js";
-import type { Write } from "./write.js";
+import { followsAttempt, type Write } from "./write.js";
 
 /** The message for the host's other tabs. */
 export interface Broadcast {
@@ -37,15 +36,13 @@ function takeAll<T>(set: Set<T>): T[] {
   return all;
 }
 
-/** Only an answer with CONFLICT proves that earlier attempts had no effect. */
-const wasClaimed = ({ id, outcome, turn }: Write, removed: Found): boolean =>
+const wasClaimed = (write: Write, removed: Found): boolean =>
   !!removed
-    .get(id)
+    .get(write.id)
     ?.some(
       (other) =>
         other.state == "confirmed" ||
-        (other.state == "sent" &&
-          !(outcome?.status == CONFLICT && other.turn < turn - 1)),
+        (other.state == "sent" && !followsAttempt(write, other)),
     );
 
 export class Journal {

@@ -71,6 +71,8 @@ export interface StateStore {
    * or the removing page learns of this attempt.
    */
   claim(write: Write): Promise<Write | undefined>;
+  /** True if storage has the write, without an outcome. */
+  isOpen(write: WriteName): Promise<boolean>;
   read(query: Query): Promise<Saved>;
 }
 
@@ -160,12 +162,23 @@ export class PlainStateStore implements StateStore {
     }
   }
 
-  async claim(write: Write): Promise<Write | undefined> {
-    const { id, user } = write;
-    const records = await this.#store.transact<Write>({
-      read: [keyOf(write)],
-      user,
+  claim(write: Write): Promise<Write | undefined> {
+    return this.#find(write, {
+      user: write.user,
       put: [this.#ownRecord(write)],
+    });
+  }
+
+  async isOpen(write: WriteName): Promise<boolean> {
+    const stored = await this.#find(write);
+    return !!stored && !stored.outcome;
+  }
+
+  async #find(write: WriteName, change?: Change): Promise<Write | undefined> {
+    const { id } = write;
+    const records = await this.#store.transact<Write>({
+      ...change,
+      read: [keyOf(write)],
     });
     if (this.#released.has(id)) {
       const all = await this.#store.read<Write>("write");

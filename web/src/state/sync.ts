@@ -33,6 +33,7 @@ import { PlainStateStore, type Saved, type StateStore } from "./store.js";
 import { steady } from "./time.js";
 import type { View } from "./view.js";
 import {
+  followsAttempt,
   inDoubt,
   markConfirmed,
   markRefused,
@@ -397,7 +398,19 @@ export class Sync implements SenderOwner, JournalOwner {
         markConfirmed(write, revision); // its page has ended before it could
         journal.change(write);
       }
-      replica.learn(write);
+      this.#learnWrite(write);
+    }
+  }
+
+  /** If a tab has given up on this page's write too early, the relay decides. */
+  #learnWrite(record: Write): void {
+    const own = this.#calls.get(record.id)?.write;
+    const missesAttempt =
+      own?.state == "sent" &&
+      record.outcome?.status == CONFLICT &&
+      (this.#sender.isBusy(own) || !followsAttempt(record, own));
+    if (!missesAttempt) {
+      this.replica.learn(record);
     }
   }
 
@@ -434,7 +447,7 @@ export class Sync implements SenderOwner, JournalOwner {
     }
     if (state?.user == this.replica.user) {
       for (const write of state.writes) {
-        this.replica.learn(this.journal.expiry.unpack(write));
+        this.#learnWrite(this.journal.expiry.unpack(write));
         this.#sender.heardOf(write);
       }
       this.wake();
@@ -574,10 +587,12 @@ export class Sync implements SenderOwner, JournalOwner {
     if (write.page == this.page) {
       report();
     } else {
-      // This tab may have missed the write's end.
-      void this.claim(write).then(
-        (stored) => stored && !stored.outcome && report(),
-      );
+      // This tab may have missed the write's end. It stores the refusal only
+      // with the report, since it may end before storage answers.
+      void this.#store
+        .isOpen(write)
+        .catch(() => this.#stored.has(write.id))
+        .then((isOpen) => isOpen && !this.#core.closed.aborted && report());
       this.wake();
     }
   }

@@ -9,7 +9,7 @@
  * Any tab of the device may advance a write. Tabs exchange whole records,
  * directly and through storage, and isLaterWrite() decides between two. */
 import type { Refusal } from "../errors.js";
-import { UNKNOWN } from "../wire/wire.js";
+import { CONFLICT, UNKNOWN } from "../wire/wire.js";
 import type { Text } from "./map.js";
 import type { Expiring } from "./time.js";
 
@@ -85,6 +85,10 @@ export function markRefused(write: Write, refusal: Refusal): void {
   const why = write.state == "sent" ? inDoubt(refusal) : refusal;
   enter(write, "refused", { ...why, revision: 0 });
 }
+
+/** Only an answer with CONFLICT, one turn after an attempt, proves it had no effect. */
+export const followsAttempt = (refused: Write, sent: Write): boolean =>
+  refused.outcome?.status == CONFLICT && refused.turn > sent.turn + 1;
 
 const finality = ({ state, outcome }: Write): number =>
   state == "confirmed" ? 2 : outcome ? 1 : 0;

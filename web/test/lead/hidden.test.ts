@@ -156,14 +156,18 @@ async function leadByWorker(lifecycle?: Options["lifecycle"]): Promise<Term[]> {
   await settle();
   const roles = { device_role: 2, group_role: 2 };
   SharedHost.tell({
-    frame: { state: { tab: 1, session: 5, ...roles, resumed: false } },
+    frame: {
+      state: { tab: 1, session: 5, ...roles, resumed: false, slot: false },
+    },
   });
   const baton = await connecting;
   batons.push(baton);
   const terms: Term[] = [];
   baton.lead("user", (term) => void terms.push(term));
   const grant = { tab: 1, level: 2, epoch: 7, right_ms: RIGHT_MS, echoes: 0 };
-  SharedHost.tell({ frame: { grant: { ...grant, state: new Uint8Array() } } });
+  SharedHost.tell({
+    frame: { grant: { ...grant, idle: false, state: new Uint8Array() } },
+  });
   assert.equal(terms.length, 1);
   return terms;
 }
@@ -182,7 +186,13 @@ test("another tab's pings don't prolong the right of a hidden tab that may not c
   const [{ signal }] = await leadByWorker({ connectWhenHidden: "never" });
   hide();
   SharedHost.tell({ rollCall: true });
-  const ping = { seq: 2, echoes: 0, right_ms: 9 * RIGHT_MS, next_ms: 1000 };
+  const ping = {
+    seq: 2,
+    echoes: 0,
+    right_ms: 9 * RIGHT_MS,
+    rtt_ms: 0,
+    next_ms: 1000,
+  };
   SharedHost.tell({ frame: { ping } });
   mock.timers.setTime(Date.now() + RIGHT_MS);
   SharedHost.tell({});

@@ -269,6 +269,28 @@ test("a closed page's update becomes a conflict if the key has changed", async (
   );
 });
 
+test("that conflict is reported, whenever the next page ends", async () => {
+  const there = await prefs(laptop);
+  for (let steps = 0; steps < 4; steps++) {
+    const key = `k${steps}`;
+    const here = await prefs(phone);
+    phone.cut();
+    void here.update(key, () => "mine");
+    await world.until(there.set(key, "theirs"));
+    phone.restart();
+    await prefs(phone.connect());
+    mock.timers.tick(6_000);
+    await turn();
+    for (let left = steps; left && world.queues.length; left--) {
+      await world.deliver(world.queues[0]);
+    }
+    phone.restart();
+    await prefs(phone.connect());
+    await world.run(6_000);
+    assert.equal(phone.conflicts.at(-1)?.key, key);
+  }
+});
+
 test("a key expires, also offline", async () => {
   const state = await prefs(phone);
   const seen: unknown[] = [];
