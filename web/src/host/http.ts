@@ -4,6 +4,7 @@
  * Both directions count from the link's start. So each request can be repeated,
  * also after a balancer has passed it to the wrong relay. */
 import { concat, fromUtf8 } from "../bytes.js";
+import { StreamLimit } from "./stream-limit.js";
 import type { WebSocketLike } from "../types.js";
 
 const [CONNECTING, OPEN, CLOSED] = [0, 1, 3];
@@ -29,6 +30,10 @@ const BATCH_FRAMES = 256;
 /* A stream begins at once, unless a proxy holds it back. It gets this time, and
  * twice that of the open. */
 const STREAM_MS = 300;
+/* A link that may not stream gives the relay this time to add records to an
+ * answer. If none come, it frees the connection, and pauses. */
+const SHORT_POLL_MS = 50;
+const PAUSE_MS = 200;
 const CLOSE_MS = 5_000;
 
 export interface Closed {
@@ -62,6 +67,8 @@ export class HttpSocket implements WebSocketLike {
   /** Bytes of the records that have arrived. */
   #read = 0;
   #reading = new AbortController();
+  #hasStreamed = false;
+  #limit?: StreamLimit;
 
   constructor(url: string) {
     this.#url = new URL(url.replace("ws", "http"));
@@ -92,6 +99,7 @@ export class HttpSocket implements WebSocketLike {
     this.#reading.abort();
     this.#writing?.abort();
     if (opened) {
+      this.#limit?.close();
       // If it fails, the relay finds the link silent.
       this.#write(AbortSignal.timeout(CLOSE_MS), true).catch(() => undefined);
     }
@@ -187,23 +195,54 @@ export class HttpSocket implements WebSocketLike {
     if (this.readyState == CONNECTING) {
       throw new Error("the answer isn't a relay's");
     }
-    let patience = STREAM_MS + 2 * (performance.now() - began);
-    for (let failed = false; this.readyState == OPEN; patience = 0) {
-      failed = !(await this.#listen(patience, failed));
+    if (this.readyState == OPEN) {
+      await this.#readAll(STREAM_MS + 2 * (performance.now() - began));
     }
   }
 
-  /** Reads one answer. False: it was cut off. */
-  async #listen(patience: number, failed: boolean): Promise<boolean> {
+  /** `patience`: an answer begins within this time, unless a proxy holds it back. */
+  async #readAll(patience: number): Promise<void> {
+    let streams = false;
+    let failed = false;
+    this.#limit = new StreamLimit(
+      this.#url.origin,
+      () => streams && this.#reading.abort(),
+    );
+    while (this.readyState == OPEN) {
+      const before = this.#read;
+      streams = this.#limit.acquire();
+      failed = !(await this.#listen(streams, patience, failed));
+      if (!streams && this.#read == before) {
+        await new Promise((go) => setTimeout(go, PAUSE_MS));
+      }
+    }
+  }
+
+  /** Reads one answer, as a stream or a short poll. False: it was cut off. */
+  async #listen(
+    streams: boolean,
+    patience: number,
+    failed: boolean,
+  ): Promise<boolean> {
     const reading = (this.#reading = new AbortController());
     const { signal } = reading;
-    const step = HttpSocket.polls ? "poll" : "read";
+    const step = streams && !HttpSocket.polls ? "read" : "poll";
     const giveUp = () => {
-      HttpSocket.polls = true;
+      HttpSocket.polls ||= streams;
       reading.abort();
     };
-    const timer =
-      patience && step == "read" ? setTimeout(giveUp, patience) : undefined;
+    const isTimed = !streams || (step == "read" && !this.#hasStreamed);
+    let timer = isTimed ? setTimeout(giveUp, patience) : undefined;
+    let bytes = 0;
+    const arrived = (more: number) => {
+      clearTimeout(timer);
+      this.#hasStreamed ||= streams;
+      bytes += more;
+      // Each answer begins with an empty record. A poll with more ends by itself.
+      if (!streams && bytes <= HEAD_BYTES) {
+        timer = setTimeout(giveUp, SHORT_POLL_MS);
+      }
+    };
     let answer: Response | undefined;
     try {
       const init = { body: concat([this.#secret!]), signal };
@@ -212,7 +251,7 @@ export class HttpSocket implements WebSocketLike {
         init,
         failed,
       );
-      await this.#take(answer, () => clearTimeout(timer));
+      await this.#take(answer, arrived);
       return true;
     } catch (error) {
       if (!answer && !signal.aborted) {
@@ -225,11 +264,14 @@ export class HttpSocket implements WebSocketLike {
   }
 
   /** Takes an answer's whole records as they arrive. */
-  async #take(answer: Response, arrived?: () => void): Promise<void> {
+  async #take(
+    answer: Response,
+    arrived?: (bytes: number) => void,
+  ): Promise<void> {
     const reader = answer.body!.getReader();
     let rest = new Uint8Array();
     for (let part; !(part = await reader.read()).done;) {
-      arrived?.();
+      arrived?.(part.value.length);
       rest = concat([rest, part.value]);
       while (rest.length >= HEAD_BYTES && this.readyState != CLOSED) {
         const head = viewOf(rest).getUint32(0);
