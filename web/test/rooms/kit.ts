@@ -31,8 +31,10 @@ export class Rooms extends Relay {
       const line = new Line(this, join);
       line.onmessage = ({ data }: { data: ArrayBuffer }) =>
         say({ frame: new Uint8Array(data) });
-      line.onclose = ({ code, reason }: { code: number; reason: string }) =>
+      line.onclose = ({ code, reason }: { code: number; reason: string }) => {
+        line.onclose = null; // a relay refuses a join only once
         say({ closed: code, reason });
+      };
       this.#numbered.set(number, line);
     }
     const line = this.#numbered.get(number)!;
