@@ -60,9 +60,16 @@ function buildTypes() {
   }
   write(
     "client.d.ts",
-    read("client").replaceAll('"@baton/client"', '"./library/types.js"'),
+    read("client").replaceAll('"@baton/client"', '"./library/client.js"'),
   );
-  for (const file of ["types.d.ts", "state-types.d.ts"]) {
+  for (const name of [
+    "client",
+    "errors",
+    "types",
+    "room-types",
+    "state-types",
+  ]) {
+    const file = `${name}.d.ts`;
     fs.cpSync(join(library, file), join(dist, "library", file));
   }
   fs.rmSync(made, { recursive: true });

@@ -3,14 +3,21 @@
 import { hostReleasedTabs } from "./host/released.js";
 import { Host } from "./host/host.js";
 import { randomName } from "./bytes.js";
-import { failure } from "./errors.js";
+import type { BatonError } from "./errors.js";
+import {
+  checkConnectOptions,
+  hasToken,
+  NEEDS_TOKEN,
+  socketUrls,
+} from "./tab/options.js";
 import { inExtension, Records } from "./storage/records.js";
 import { Prover } from "./trust/trust.js";
 import { Tab } from "./tab/tab.js";
 import { PROTOCOL, type HostPort } from "./host/protocol.js";
 import type { Baton, Options, WebSocketClass } from "./types.js";
-import { INVALID } from "./wire/wire.js";
+import { CLOSE_TOKEN } from "./wire/wire.js";
 
+export { BatonError } from "./errors.js";
 export type * from "./types.js";
 
 interface WorkerScope {
@@ -31,20 +38,18 @@ const ownFile = (): string =>
   /client\.js/.test(import.meta.url) ? import.meta.url : "";
 
 /**
- * Accepts a path, and http: URLs, which older browsers refuse for a WebSocket.
- */
-function socketUrl(url: string): string {
-  try {
-    return new URL(url, globalThis.location?.href).href.replace(/^http/, "ws");
-  } catch {
-    throw failure(INVALID, `connect() needs wss://HOST, not "${url}"`);
-  }
-}
-
-/**
  * Resolves when a relay has welcomed this tab, or after 5 s; the library keeps
  * trying by itself. Rejects if a relay refuses for good, or `signal` aborts.
  */
+export function connect<Data = unknown, Activity = string>(
+  url: string | string[],
+  options?: Options,
+): Promise<Baton<Data, Activity>>;
+// ReturnType<> takes the last signature, and would ignore the defaults above.
+export function connect(
+  url: string | string[],
+  options?: Options,
+): Promise<Baton>;
 export async function connect(
   url: string | string[],
   options: Options = {},
@@ -54,7 +59,8 @@ export async function connect(
     return new Promise(() => {});
   }
   const { webSocket, signal, transports = ["worker", "tab", "own"] } = options;
-  const urls = [url].flat().map(socketUrl);
+  const urls = socketUrls(url);
+  checkConnectOptions(options);
   const calledAt = performance.now();
   const records = await Records.open();
   const device = options.device ?? records.defaultDevice;
@@ -79,6 +85,9 @@ export async function connect(
     signal?.throwIfAborted();
   } catch (error) {
     await tab.close();
+    if (!hasToken(options) && (error as BatonError)?.code == CLOSE_TOKEN) {
+      (error as BatonError).message = NEEDS_TOKEN;
+    }
     throw error;
   }
   return tab;

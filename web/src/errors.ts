@@ -1,6 +1,39 @@
 /* The errors of rejected calls. */
-import type { BatonError } from "./types.js";
 import { INVALID, STATUS_NAMES } from "./wire/wire.js";
+
+/** A newer relay may add others, so any text fits the type. */
+type ErrorStatus =
+  | "BUSY"
+  | "CONFLICT"
+  | "EXPIRED"
+  | "FAILED"
+  | "INVALID"
+  | "LIMIT"
+  | "NOT_ALLOWED"
+  | "NOT_FOUND"
+  | "NO_QUORUM"
+  | "REFUSED"
+  | "STALE_EPOCH"
+  | "UNAVAILABLE"
+  | "UNKNOWN"
+  | "UNREADABLE"
+  | "UNSUPPORTED"
+  | (string & {});
+
+/** The error of a rejected call. */
+export class BatonError extends Error {
+  override name = "BatonError";
+  status: ErrorStatus;
+  /**
+   * The code with which the relay closed the connection; from connect() or join().
+   */
+  declare code?: number;
+
+  constructor(status: ErrorStatus, message: string) {
+    super(message);
+    this.status = status;
+  }
+}
 
 /** Why a call can't succeed. `status` is a value of enum Status. */
 export interface Refusal {
@@ -10,7 +43,7 @@ export interface Refusal {
 
 export function failure(status: number, message: string): BatonError {
   const name = STATUS_NAMES[status] ?? `${status}`;
-  return Object.assign(new Error(message || name), { status: name });
+  return new BatonError(name, message || name);
 }
 
 export const errorFrom = ({ status = 0, message = "" }: Partial<Refusal>) =>

@@ -3,6 +3,7 @@
 import { connect as connectAnywhere } from "./client.js";
 import type { Baton, Options } from "./types.js";
 
+export { BatonError } from "./client.js";
 export type * from "./types.js";
 
 let said = false;
@@ -29,10 +30,10 @@ function explain(worker: string | URL): void {
   );
 }
 
-export async function connect(
+export const connect: typeof connectAnywhere = async (
   url: string | string[],
   options: Options = {},
-): Promise<Baton> {
+): Promise<Baton> => {
   const { worker = workerUrl(), transports, webSocket } = options;
   const baton = await connectAnywhere(url, { ...options, worker });
   const wanted = !webSocket && (transports?.[0] ?? "worker") == "worker";
@@ -46,4 +47,4 @@ export async function connect(
     });
   }
   return baton;
-}
+};

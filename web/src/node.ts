@@ -10,6 +10,7 @@ import { fetchHead, resolverOf } from "./node-names.js";
 import { acceptKey, frame, Op, reader } from "./wire/frames.js";
 import type { Baton, Options, WebSocketClass, WebSocketLike } from "./types.js";
 
+export { BatonError } from "./client.js";
 export type * from "./types.js";
 
 const MESSAGE_BYTES = 1 << 20;
@@ -162,7 +163,7 @@ function defaultClass(): WebSocketClass {
   });
 }
 
-export const connect = (
+export const connect: typeof connectAnywhere = (
   url: string | string[],
   options: Options = {},
 ): Promise<Baton> =>

@@ -55,7 +55,7 @@ function device(view: Device, leading: boolean, mine: boolean): Node {
   const { presence, tabs, activity, capabilities } = view;
   const { battery, charging, network } = capabilities;
   const facts = [
-    activity,
+    typeof activity == "string" ? activity : JSON.stringify(activity),
     battery != undefined ? `${battery} %${charging ? " ⚡" : ""}` : "",
     network ?? "",
     tabs ? `${tabs} ${tabs == 1 ? "tab" : "tabs"}` : "",
@@ -106,7 +106,8 @@ export class BatonPanel extends Base {
   get baton(): Baton | undefined {
     return this.#baton;
   }
-  set baton(baton: Baton | undefined) {
+  set baton(given: Pick<Baton, "debug" | "close"> | undefined) {
+    const baton = given as Baton | undefined; // with any type parameters
     this.#baton = baton;
     this.#follow();
   }

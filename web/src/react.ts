@@ -11,6 +11,7 @@ import {
 } from "react";
 
 import { identityOf } from "./crypt/identity.js";
+import { BatonError } from "./index.js";
 import { claimsOf } from "./storage/claims.js";
 import { beginWait, share, type Mount } from "./react/clients.js";
 import {
@@ -21,7 +22,6 @@ import {
 } from "./react/joins.js";
 import type {
   Baton,
-  BatonError,
   Device,
   Member,
   Message,
@@ -37,17 +37,19 @@ import type {
   WriteOptions,
 } from "./types.js";
 
-export interface Connection {
+export { BatonError };
+
+export interface Connection<Data = unknown, Activity = string> {
   /** undefined until connect() has resolved. */
-  baton?: Baton;
+  baton?: Baton<Data, Activity>;
   status?: Status;
   /** Why connect() has failed. */
   error?: BatonError;
 }
 
-export interface RoomConnection {
+export interface RoomConnection<Data = unknown, Activity = string> {
   /** undefined until join() has resolved. */
-  room?: Room;
+  room?: Room<Data, Activity>;
   status?: Status;
   /** Why join() has failed. */
   error?: BatonError;
@@ -72,6 +74,14 @@ function useLatest<T>(value: T): { current: T } {
  * one. The newest `token` is used, also after a refused one; other options
  * count once.
  */
+export function useBaton<Data = unknown, Activity = string>(
+  url: string | string[] | null | undefined,
+  options?: Options,
+): Connection<Data, Activity>;
+export function useBaton(
+  url: string | string[] | null | undefined,
+  options?: Options,
+): Connection;
 export function useBaton(
   url: string | string[] | null | undefined,
   options: Options = {},
@@ -127,8 +137,18 @@ export function useBaton(
  * a given `encrypt` is undefined. A change of the keys joins again. The other
  * hooks take the room in place of `baton`.
  */
+export function useRoom<Data = unknown, Activity = string>(
+  baton: Pick<Baton, "join"> | undefined,
+  name: string | null | undefined,
+  options?: RoomOptions,
+): RoomConnection<Data, Activity>;
 export function useRoom(
   baton: Baton | undefined,
+  name: string | null | undefined,
+  options?: RoomOptions,
+): RoomConnection;
+export function useRoom(
+  baton: Pick<Baton, "join"> | undefined,
   name: string | null | undefined,
   options: RoomOptions = {},
 ): RoomConnection {
@@ -138,7 +158,7 @@ export function useRoom(
   useEffect(
     () =>
       name && !lacksKey(wish.options)
-        ? shareRoom(baton, name, wish.options, (joined) =>
+        ? shareRoom(baton as Baton | undefined, name, wish.options, (joined) =>
             setKnown([wish, joined]),
           )
         : undefined,
@@ -147,20 +167,23 @@ export function useRoom(
   return known?.[0] == wish ? known[1] : {};
 }
 
-type Run = (term: Term) => unknown;
+type Run<State = unknown> = (term: Term<State>) => unknown;
 
 /**
  * Makes this tab a candidate while the component is mounted, and returns true
  * while it leads. Each term calls the newest `run`.
  */
-export function useLeader(
-  baton: Baton | undefined,
+export function useLeader<State = unknown>(
+  baton: Pick<Baton, "lead"> | undefined,
   scope: Scope,
-  run?: Run,
+  run?: Run<State>,
 ): boolean;
-export function useLeader(room: Room | undefined, run?: Run): boolean;
+export function useLeader<State = unknown>(
+  room: Pick<Room, "lead" | "leave"> | undefined,
+  run?: Run<State>,
+): boolean;
 export function useLeader(
-  source: Baton | Room | undefined,
+  source: Pick<Baton, "lead"> | Pick<Room, "lead" | "leave"> | undefined,
   second?: Scope | Run,
   third?: Run,
 ): boolean {
@@ -185,7 +208,12 @@ export function useLeader(
 const NOBODY: never[] = [];
 
 /** Returns the user's devices, or a room's members; none until they are known. */
-export function usePresence(baton: Baton | undefined): Device[];
+export function usePresence<Data = unknown, Activity = string>(
+  baton: Baton<Data, Activity> | undefined,
+): Device<Activity>[];
+export function usePresence<Data = unknown, Activity = string>(
+  room: Room<Data, Activity> | undefined,
+): Member<Activity>[];
 export function usePresence(room: Room | undefined): Member[];
 export function usePresence(source: Baton | Room | undefined): unknown[] {
   const [known, setKnown] = useState<[Baton | Room, unknown[]]>();
@@ -204,14 +232,14 @@ export function usePresence(source: Baton | Room | undefined): unknown[] {
  * Calls the newest `listener` for each message while the component is mounted,
  * and the newest `onGap` when messages may have been missed.
  */
-export function useMessages(
-  baton: Baton | undefined,
-  listener: (message: Message) => void,
+export function useMessages<Data = unknown, Activity = string>(
+  baton: Baton<Data, Activity> | Baton | undefined,
+  listener: (message: Message<Data>) => void,
   onGap?: () => void,
 ): void;
-export function useMessages(
-  room: Room | undefined,
-  listener: (message: RoomMessage) => void,
+export function useMessages<Data = unknown, Activity = string>(
+  room: Room<Data, Activity> | Room | undefined,
+  listener: (message: RoomMessage<Data>) => void,
   onGap?: () => void,
 ): void;
 export function useMessages(
@@ -251,7 +279,7 @@ async function nextSource(
   if (!endWait(source)) {
     const text =
       "the write is dropped: its client has ended before it connected";
-    throw Object.assign(new Error(text), { status: "NOT_ALLOWED" });
+    throw new BatonError("NOT_ALLOWED", text);
   }
   return source;
 }
@@ -263,18 +291,18 @@ const NO_MAP: StateStatus = { source: "none", pending: 0 };
  * while the key is absent; it isn't written.
  */
 export function useSharedState<V>(
-  source: Baton | Room | undefined,
+  source: Pick<Baton, "state"> | undefined,
   name: string,
   key: string,
   fallback: V,
 ): [V, SetShared<V>, StateStatus];
 export function useSharedState<V = unknown>(
-  source: Baton | Room | undefined,
+  source: Pick<Baton, "state"> | undefined,
   name: string,
   key: string,
 ): [V | undefined, SetShared<V | undefined>, StateStatus];
 export function useSharedState(
-  source: Baton | Room | undefined,
+  source: Pick<Baton, "state"> | undefined,
   name: string,
   key: string,
   fallback?: unknown,
@@ -302,7 +330,7 @@ export function useSharedState(
   const early = useRef<((source: Source) => void)[]>([]);
   useEffect(() => {
     if (source) {
-      early.current.splice(0).forEach((write) => write(source));
+      early.current.splice(0).forEach((write) => write(source as Source));
     }
   }, [source]);
   const set = useCallback<SetShared<unknown>>(

@@ -1,7 +1,9 @@
 /* The API of @baton/client. */
+import type { BatonError } from "./errors.js";
 import type { Room, RoomOptions } from "./rooms/room-types.js";
 import type { Conflict, SharedState, StateOptions } from "./state/types.js";
 
+export type { BatonError };
 export type * from "./rooms/room-types.js";
 export type * from "./state/types.js";
 
@@ -11,7 +13,7 @@ export type * from "./state/types.js";
  */
 export type Scope = "device" | "user";
 
-export interface Term {
+export interface Term<State = unknown> {
   readonly scope: Scope;
   /**
    * Rises with each new holder. Send it with each write, so that your storage
@@ -38,7 +40,7 @@ export interface Term {
    * any JSON value up to 65,000 bytes. A longer one is left out and reported by
    * on("error"). A tab's functions for one scope share it.
    */
-  state: unknown;
+  state: State | undefined;
   /**
    * Resolves when this tab leads. With `warm`, it also says that the current
    * holder may stop.
@@ -60,7 +62,7 @@ export interface LeadOptions {
 }
 
 /** The term of one of at most `slots` workers. */
-export interface SlotTerm extends Omit<Term, "scope"> {
+export interface SlotTerm<State = unknown> extends Omit<Term<State>, "scope"> {
   /** The name given to lead(). */
   readonly scope: string;
   /** From 0 to `slots` - 1. Each slot has its own epochs and state. */
@@ -115,12 +117,12 @@ export interface Capabilities {
   priority?: number | null;
 }
 
-export interface Changes extends Capabilities {
+export interface Changes<Activity = string> extends Capabilities {
   /**
-   * The user's activity here, for the user's other devices; up to 1,024
-   * bytes.
+   * The user's activity here, for the user's other devices: text or any JSON
+   * value, up to 1,024 bytes. null clears it.
    */
-  activity?: string;
+  activity?: Activity;
   /** Replaces those given to connect(). */
   features?: string[];
 }
@@ -155,12 +157,13 @@ export type Key =
 export interface Options {
   /**
    * Called before each connection, and before the old token expires. It gets an
-   * argument only with `deviceKey`.
+   * argument only with `deviceKey`. With null, the client stays offline, and
+   * asks again.
    */
   token?:
     | string
-    | (() => string | Promise<string>)
-    | ((key: DeviceKey) => string | Promise<string>);
+    | (() => string | null | Promise<string | null>)
+    | ((key: DeviceKey) => string | null | Promise<string | null>);
   /**
    * Proves a key to the relay, so that the tokens work on no other device.
    * true: the library makes one that can't be exported, and keeps it.
@@ -265,21 +268,22 @@ export interface Leader {
   isMe: boolean;
 }
 
-export interface Device {
+export interface Device<Activity = string> {
   device: string;
   presence: "active" | "away" | "frozen" | "offline";
   /** The device's leader tab and its epoch; empty and 0 if none leads. */
   tab: string;
   epoch: number;
   tabs: number;
-  activity: string;
+  /** Empty if it has none. */
+  activity: Activity | "";
   /** Of its leader tab, or of another tab if none leads. */
   capabilities: Capabilities;
   /** Of any of its tabs. */
   features: string[];
 }
 
-export interface Message {
+export interface Message<Data = unknown> {
   /** Marks the message in the logs of relays and nodes; empty from old pages. */
   id: string;
   kind: string;
@@ -293,7 +297,7 @@ export interface Message {
   epoch: number;
   bytes: Uint8Array;
   /** The bytes parsed as JSON; undefined if they aren't. */
-  readonly data: unknown;
+  readonly data: Data;
 }
 
 export interface Status {
@@ -323,10 +327,10 @@ export interface Quality {
   via: "websocket" | "http";
 }
 
-export interface Events {
+export interface Events<Data = unknown, Activity = string> {
   leader: Leader;
-  presence: { devices: Device[] };
-  message: Message;
+  presence: { devices: Device<Activity>[] };
+  message: Message<Data>;
   /** Messages or events may be lost. The current state is complete. */
   gap: undefined;
   /** Of any name in state(). */
@@ -404,7 +408,14 @@ export interface SignedOut {
   messages: number;
 }
 
-export interface Baton {
+/** A buffer, a typed array, a DataView or a Blob. */
+export type Bytes =
+  | ArrayBufferLike
+  | ArrayBufferView
+  | { readonly size: number; arrayBuffer(): Promise<ArrayBuffer> };
+
+/** `Data` and `Activity` are your types of messages and activities. */
+export interface Baton<Data = unknown, Activity = string> {
   readonly device: string;
   readonly tab: string;
   /**
@@ -413,15 +424,15 @@ export interface Baton {
    * a function that ends this. Without a call of lead(), the tab stays an
    * observer.
    */
-  lead(
+  lead<State = unknown>(
     scope: Scope,
-    run: (term: Term) => unknown,
+    run: (term: Term<State>) => unknown,
     options?: LeadOptions,
   ): () => void;
   /** Runs `run` in at most `slots` of the user's tabs that use this name. */
-  lead(
+  lead<State = unknown>(
     name: string,
-    run: (term: SlotTerm) => unknown,
+    run: (term: SlotTerm<State>) => unknown,
     options: { slots: number },
   ): () => void;
   /**
@@ -430,17 +441,23 @@ export interface Baton {
    */
   on<K extends keyof Events>(
     name: K,
-    listener: (event: Events[K]) => void,
+    listener: (event: Events<Data, Activity>[K]) => void,
   ): () => void;
   /** Reports changes of this tab. Calls in quick succession share a message. */
-  update(changes: Changes): Promise<void>;
+  update(
+    changes: Changes<string extends Activity ? unknown : Activity | null>,
+  ): Promise<void>;
   /**
    * Sends bytes as they are, anything else as JSON; up to 65,536 bytes. With a
    * term, the message is sent as the leader, and refused if the term is over.
    * For "backend", it resolves when the backend has accepted the message, or
    * rejects with a BackendError.
    */
-  send(to: Target, data: unknown, options?: Term | SendOptions): Promise<void>;
+  send(
+    to: Target,
+    data: Data | Bytes,
+    options?: Term | SendOptions,
+  ): Promise<void>;
   /**
    * Asks one tab, and resolves with the answer of its handler. For a device,
    * that's its leader tab, or else its newest. Rejects with a RequestError.
@@ -478,6 +495,10 @@ export interface Baton {
    * offline, and rejects if the relay refuses. Until the room is closed, each
    * call with its name gives the same object.
    */
+  join<RoomData = unknown, RoomActivity = string>(
+    name: string,
+    options?: RoomOptions,
+  ): Promise<Room<RoomData, RoomActivity>>;
   join(name: string, options?: RoomOptions): Promise<Room>;
   close(): Promise<void>;
   /**
@@ -490,18 +511,6 @@ export interface Baton {
     /** Measures one round trip to the relay. */
     ping(): Promise<number>;
   };
-}
-
-/**
- * The error of a rejected promise; `status` is a name of enum Status, such as
- * "STALE_EPOCH".
- */
-export interface BatonError extends Error {
-  status: string;
-  /**
-   * The code with which the relay closed the connection; from connect() or join().
-   */
-  code?: number;
 }
 
 export interface RequestError extends BatonError {

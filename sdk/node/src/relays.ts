@@ -12,6 +12,8 @@ export const PATIENCE_MS = 2000;
 const POOL = { keepAlive: true, timeout: 60_000 };
 /** A busy relay must not get a new connection for each of its refusals. */
 const RECONNECT_MS = 1000;
+/** Warnings may have the app's ids, so their number has no end. */
+const WARNINGS_MAX = 1000;
 
 const isHttp = (url: string) => /^https?:\/\//.test(url) && URL.canParse(url);
 
@@ -30,6 +32,7 @@ export class Relays {
   readonly #resolvers: Resolver[];
   readonly #plain: http.Agent;
   readonly #secure: http.Agent;
+  readonly #warnings = new Set<string>();
   #prefetched = false;
   #quietUntil = -Infinity;
   #reconnectAt = -Infinity;
@@ -93,6 +96,14 @@ export class Relays {
       this.current = (relay + 1) % this.urls.length;
     }
     return this.current;
+  }
+
+  /** Names each mistake of the app once. */
+  warn(text: string): void {
+    if (!this.#warnings.has(text) && this.#warnings.size < WARNINGS_MAX) {
+      this.#warnings.add(text);
+      console.warn(`baton: ${text}`);
+    }
   }
 
   report(error: unknown): void {

@@ -191,7 +191,8 @@ export class Route {
   /** Makes one attempt, and returns the answer. */
   async post<T>(path: string, fields: object, attempt: Attempt): Promise<T> {
     const headers = { "Content-Type": "application/json" };
-    const pieces = this.stream(path, { ...attempt, headers }, encode(fields));
+    const body = await encode(fields, (loss) => this.relays.warn(loss));
+    const pieces = this.stream(path, { ...attempt, headers }, body);
     const json = await text(pieces);
     const answer = decode<T>(attempt.skips ? "{}" : json);
     if (!answer || !json.includes(attempt.expects ?? "{")) {

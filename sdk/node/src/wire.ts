@@ -1,5 +1,14 @@
 // The relays' JSON has names like `ttl_ms`, and bytes in fields like
 // `data_base64`. Callers see `ttlMs`, and bytes in `data`.
+import { BatonError } from "./errors.js";
+import {
+  copyBytes,
+  describeLoss,
+  isBinary,
+  isBlob,
+  isEmptied,
+  readBlob,
+} from "./values.js";
 
 export type Fields = Record<string, unknown>;
 
@@ -7,12 +16,31 @@ const BYTES = "_base64";
 /** An app's own values stay as they are. */
 const OPAQUE = ["data", "value", "state"];
 
-export function encode(fields: object): string {
+/** Throws if JSON leaves nothing of a value. A baton moves on without its state. */
+function check(name: string, value: unknown, warn: (loss: string) => void) {
+  const json = JSON.stringify(value);
+  const loss = describeLoss(name, value, json);
+  if (loss && name != "state" && isEmptied(value, json)) {
+    throw new BatonError("INVALID", loss, 400);
+  }
+  if (loss) {
+    warn(loss);
+  }
+}
+
+export async function encode(
+  fields: object,
+  warn: (loss: string) => void,
+): Promise<string> {
   const body: Fields = {};
   for (const [name, value] of Object.entries(fields)) {
-    if (value instanceof Uint8Array) {
-      body[name + BYTES] = Buffer.from(value).toString("base64");
+    if (isBinary(value)) {
+      const bytes = isBlob(value) ? await readBlob(value) : copyBytes(value);
+      body[name + BYTES] = Buffer.from(bytes).toString("base64");
     } else {
+      if (OPAQUE.includes(name)) {
+        check(name, value, warn);
+      }
       body[name.replace(/[A-Z]/g, (big) => `_${big.toLowerCase()}`)] = value;
     }
   }

@@ -5,6 +5,7 @@ import type { Socket } from "socket.io-client";
 
 import { CLOSE, EVENT, type ToPage, type ToServer } from "./talk.js";
 
+export { BatonError } from "@baton/client";
 export type * from "@baton/client";
 
 /** The server makes the tokens, and each page has its own socket. */
@@ -136,6 +137,14 @@ class Tunnel implements WebSocketLike {
  * Like connect() of @baton/client, as the user that the server knows for this
  * socket. The client outlives the socket's reconnects.
  */
+export function connect<Data = unknown, Activity = string>(
+  socket: Socket,
+  options?: SocketOptions,
+): Promise<Baton<Data, Activity>>;
+export function connect(
+  socket: Socket,
+  options?: SocketOptions,
+): Promise<Baton>;
 export function connect(
   socket: Socket,
   options: SocketOptions = {},

@@ -33,7 +33,7 @@ export class Cipher {
     this.tab = tab;
     this.keyring = keyring;
     this.#handoff = new Handoff(this);
-    tab.on("leave", () => {
+    tab.events.add("leave", () => {
       this.away = true;
       this.sequencer.hurry();
     });

@@ -27,7 +27,7 @@ export class Handoff {
   /** Before other listeners, which may send the goodbye. */
   constructor(cipher: Cipher) {
     this.#cipher = cipher;
-    cipher.tab.on("will", (will) => this.#replace(will));
+    cipher.tab.events.add("will", (will) => this.#replace(will));
   }
 
   get #epochs(): string {

@@ -1,5 +1,5 @@
 /* How the library treats a value or message that doesn't decrypt. */
-import type { BatonError } from "../types.js";
+import { BatonError } from "../errors.js";
 
 /**
  * Starts the text of such a value in a tab's map; the reason follows. Neither
@@ -14,6 +14,4 @@ export const isUnreadable = (text?: string): text is string =>
   !!text?.startsWith(UNREADABLE);
 
 export const unreadable = (what: string, why: string): BatonError =>
-  Object.assign(new Error(`${what} can't be read: ${why}`), {
-    status: "UNREADABLE",
-  });
+  new BatonError("UNREADABLE", `${what} can't be read: ${why}`);

@@ -2,6 +2,7 @@
  * API. */
 import { describe } from "../tab/capabilities.js";
 import type { Device } from "../types.js";
+import { decodeActivity } from "../wire/activity.js";
 import {
   PRESENCE_OFFLINE,
   type DeviceView,
@@ -72,7 +73,7 @@ export const devicesOf = (group: Group): Device[] =>
     tab: view.tab || "",
     epoch: view.epoch || 0,
     tabs: view.tabs || 0,
-    activity: view.activity || "",
+    activity: decodeActivity(view.activity) as string, // or the app's own type
     features: view.features ?? [],
     capabilities: describe(view.capabilities ?? []),
   }));

@@ -1,6 +1,7 @@
 /* One function given to lead(). It gets a Term of its own in each term of the
  * tab. If it throws, it starts again after a growing pause. From the third
  * failure in a row, it rests during the pause, so that another tab can lead. */
+import { toJson } from "../arguments.js";
 import type { Lead } from "./lead.js";
 import type { Term } from "../types.js";
 
@@ -10,6 +11,15 @@ const FIRST_MS = 250;
 /* The longest pause. A function that ran for so long starts counting anew. */
 const LONGEST_MS = 30_000;
 const REST_FROM = 3;
+
+/** Warns early, because nobody reads the console of a page that closes. */
+function checkState({ owner }: Lead, state: unknown): void {
+  try {
+    toJson(owner, "term.state", state, true);
+  } catch {
+    // The hand-over reports a state that has no JSON.
+  }
+}
 
 export class Job {
   readonly warm?: boolean;
@@ -65,6 +75,7 @@ export class Job {
     const lead = this.#lead;
     const { signal } = (this.#abort = new AbortController());
     let shared: Lead["shared"] = {};
+    let isChecked = false;
     const granted = new Promise<void>((resolve, reject) => {
       this.#granted = () => {
         this.prepares = false;
@@ -83,6 +94,10 @@ export class Job {
         return shared.state;
       },
       set state(state) {
+        if (!isChecked) {
+          isChecked = true;
+          checkState(lead, state);
+        }
         shared.state = state;
         lead.owner.cipher?.prepare();
       },

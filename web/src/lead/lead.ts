@@ -9,12 +9,14 @@
  *
  * User code runs when a job starts or stops. It may call any function of Baton
  * there, so check the state again after these calls. */
+import { warn } from "../arguments.js";
 import { clock } from "../tab/clock.js";
 import { parseJson, toUtf8 } from "../bytes.js";
 import type { Ask } from "../host/protocol.js";
 import { Job, type Run } from "./job.js";
 import { failure } from "../errors.js";
 import type { BatonError, LeadOptions, Scope } from "../types.js";
+import { describeLoss } from "../values.js";
 import {
   INVALID,
   LIMIT,
@@ -68,7 +70,11 @@ export function pack(
   const fail = (status: number, why: string) =>
     owner.failed(failure(status, `term.state wasn't handed over: ${why}`));
   try {
-    const bytes = toUtf8(JSON.stringify(state));
+    const json = JSON.stringify(state);
+    for (const part of Object.values(state)) {
+      warn(owner, describeLoss("term.state", part, json));
+    }
+    const bytes = toUtf8(json);
     const { length } = bytes;
     if (length > STATE_BYTES) {
       fail(

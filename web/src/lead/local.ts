@@ -75,11 +75,11 @@ class Election {
         this.#calm ??= setTimeout(() => this.#setOffline(true), CALM_MS);
       }
     });
-    core.on("leave", () => {
+    core.events.add("leave", () => {
       this.#here = false;
       this.#setOffline(false);
     });
-    core.on("host", () => (this.#here = true));
+    core.events.add("host", () => (this.#here = true));
   }
 
   #setOffline(offline: boolean): void {

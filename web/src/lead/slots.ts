@@ -19,16 +19,19 @@ let contenders = 0;
 /** A contender's way to the host. `refused`: the relay knows no slots. */
 function through(core: Core, receive: Receive, refused: () => void): Link {
   const contender = ++contenders;
-  const close = core.on("host", ({ rollCall, contender: to, inner }) => {
-    const state = to == contender && inner!.frame?.state;
-    if (state && state.session && !state.slot) {
-      refused();
-    } else if (rollCall) {
-      receive({ rollCall }); // a new host knows only the page's tab
-    } else if (to == contender && !inner!.rollCall) {
-      receive(inner!);
-    }
-  });
+  const close = core.events.add(
+    "host",
+    ({ rollCall, contender: to, inner }) => {
+      const state = to == contender && inner!.frame?.state;
+      if (state && state.session && !state.slot) {
+        refused();
+      } else if (rollCall) {
+        receive({ rollCall }); // a new host knows only the page's tab
+      } else if (to == contender && !inner!.rollCall) {
+        receive(inner!);
+      }
+    },
+  );
   queueMicrotask(() => receive({ rollCall: true }));
   return {
     get transport() {

@@ -1,5 +1,6 @@
 /* Requests to tabs and to the backend, and their answers. Each is a direct
  * message, sent at most once. */
+import { checkOptions } from "../arguments.js";
 import { fromUtf8, randomBytes } from "../bytes.js";
 import { failure } from "../errors.js";
 import { TIMER_MAX_MS } from "../host/limits.js";
@@ -8,9 +9,9 @@ import { backendAnswer, backendError } from "./backend.js";
 import { UNREAD, unreadable } from "../crypt/unreadable.js";
 import {
   checkTarget,
-  kindOf,
   envelopeOf,
   messageOf,
+  payloadOf,
   senderOf,
 } from "./envelope.js";
 import type { Core } from "../tab/core.js";
@@ -21,6 +22,7 @@ import type {
   RequestOptions,
   Target,
 } from "../types.js";
+import { isBlob, readBlob } from "../values.js";
 import {
   NOT_SENT,
   INVALID,
@@ -105,8 +107,9 @@ function envelopesOf(
           device: named.device ?? (named.role ? "" : core.device),
           role: named.role ?? "leader",
         };
-  const kind = to == "backend" ? options.kind : kindOf(data);
-  const plain = envelopeOf(one, data, { ...options, keep: false, kind });
+  const payload = payloadOf(core, "data", data);
+  const kind = to == "backend" ? options.kind : payload.kind;
+  const plain = envelopeOf(one, payload, { ...options, keep: false, kind });
   const send = { ...plain, request: newNumber() };
   return typeof named == "string" || named.tab || named.role
     ? { send }
@@ -147,12 +150,15 @@ export class Calls {
       this.#pending.get(String(answers))?.settle(delivery);
       return;
     }
-    const reply = async (
-      data: unknown,
-      failed?: number,
-      kind = kindOf(data),
-    ) => {
-      const send = envelopeOf({ device, tab }, data, { keep: false, kind });
+    const reply = async (data: unknown, failed?: number, kind?: string) => {
+      const payload = payloadOf(core, "answer", data);
+      const send = envelopeOf({ device, tab }, payload, {
+        keep: false,
+        kind: kind ?? payload.kind,
+      });
+      if (isBlob(data)) {
+        send.data = await readBlob(data);
+      }
       await core.ask({ send: { ...send, answers: request, failed } });
     };
     if (delivery.unreadable) {
@@ -186,11 +192,18 @@ export class Calls {
   ): Promise<unknown> {
     const { timeout = TIMEOUT_MS, signal } = options;
     const core = this.#core;
+    checkOptions(
+      core,
+      "request()",
+      options,
+      "term urgency timeout signal kind",
+    );
     const ends: (() => void)[] = [];
     return new Promise((resolve, reject) => {
       const { send, otherwise } = envelopesOf(core, to, data, options);
       let left = false; // it may have reached the relay
       let over = false;
+      let isRead = !isBlob(data);
       const giveUp = (why: string) => {
         over = true;
         reject(
@@ -200,7 +213,7 @@ export class Calls {
         );
       };
       const attempt = async () => {
-        if (left || over) {
+        if (left || over || !isRead) {
           return;
         }
         if (core.session && !(core.features & FEATURE_REQUESTS)) {
@@ -210,7 +223,9 @@ export class Calls {
         left = true;
         let answer = await core.attempt({ send });
         if (answer.status == NOT_FOUND && otherwise && !over) {
-          answer = await core.attempt({ send: otherwise });
+          answer = await core.attempt({
+            send: { ...otherwise, data: send.data },
+          });
         }
         const { status = 0, message = "" } = answer;
         left = status != NOT_SENT;
@@ -243,8 +258,15 @@ export class Calls {
         onAbort(signal, () => giveUp("aborted")),
       );
       // Without a session, the answer couldn't find this tab.
-      if (core.session) {
-        void attempt();
+      const start = () => void (core.session && attempt());
+      if (isBlob(data)) {
+        readBlob(data).then((bytes) => {
+          send.data = bytes;
+          isRead = true;
+          start();
+        }, reject);
+      } else {
+        start();
       }
     })
       .catch((error: Error) => {

@@ -1,8 +1,10 @@
 /* Converts a message between the API and the protocol. */
+import { toJson } from "../arguments.js";
 import { hex, parseJson, randomBytes, toUtf8 } from "../bytes.js";
 import type { Envelope } from "../host/protocol.js";
 import { failure, oneOf } from "../errors.js";
 import type { Message, Scope, SendOptions, Target } from "../types.js";
+import { copyBytes, isBinary, isBlob } from "../values.js";
 import {
   LEVEL_DEVICE,
   LEVEL_GROUP,
@@ -20,10 +22,6 @@ const SCOPES: Scope[] = ["device", "user"];
 
 const isObject = (value: unknown): boolean => Object(value) === value;
 
-/** Marks bytes, so that their receiver doesn't read them as JSON. */
-export const kindOf = (data: unknown): string =>
-  data instanceof Uint8Array ? "bytes" : "";
-
 /** Throws for a target that would reach other tabs than its caller means. */
 export function checkTarget(to: Target): void {
   if (!to || typeof to != "object") {
@@ -35,8 +33,7 @@ export function checkTarget(to: Target): void {
   // Device or Leader, a Snapshot, and a client.
   const whole =
     "tab" in to &&
-    !("user" in to) &&
-    ["epoch", "session", "send"].some((name) => name in to);
+    ("send" in to || (!("user" in to) && ("epoch" in to || "session" in to)));
   for (const name of whole ? [] : Object.keys(to)) {
     oneOf(["device", "tab", "role"], "field of a target", name);
   }
@@ -72,20 +69,43 @@ function addressOf(to: Target | UserTarget) {
   return { target: role ?? (tab ? "tab" : "device"), device, tab };
 }
 
+/** A message's content. `bytes` is empty for a Blob, which its sender must read. */
+export interface Payload {
+  bytes: Uint8Array;
+  /** Marks bytes, so that their receiver doesn't read them as JSON. */
+  kind: "bytes" | "";
+}
+
+/** `owner` is for warnings. */
+export function payloadOf(
+  owner: object,
+  name: "data" | "answer",
+  data: unknown,
+): Payload {
+  const kind = isBinary(data) ? "bytes" : "";
+  let bytes: Uint8Array = new Uint8Array();
+  if (!kind) {
+    // A handler may return a value by accident, such as that of map.set().
+    bytes = toUtf8(toJson(owner, name, data, name == "answer"));
+  } else if (!isBlob(data)) {
+    bytes = copyBytes(data);
+  }
+  const size = isBlob(data) ? data.size : bytes.length;
+  if (size > DATA_BYTES) {
+    throw failure(
+      LIMIT,
+      `a message has up to ${DATA_BYTES} bytes, this one ${size}: send where to find it`,
+    );
+  }
+  return { bytes, kind };
+}
+
 export function envelopeOf(
   to: Target | UserTarget,
-  data: unknown,
+  payload: Payload,
   { term: given, keep, urgency = "normal", kind }: SendOptions,
 ): Envelope {
   const term = given?.local ? undefined : given; // the cluster doesn't know it
-  const bytes =
-    data instanceof Uint8Array ? data : toUtf8(JSON.stringify(data));
-  if (bytes.length > DATA_BYTES) {
-    throw failure(
-      LIMIT,
-      `a message has up to ${DATA_BYTES} bytes, this one ${bytes.length}: send where to find it`,
-    );
-  }
   const { target, device, tab } = addressOf(to);
   oneOf(URGENCIES, "level of urgency", urgency);
   const correlation_id = randomBytes(16);
@@ -93,7 +113,7 @@ export function envelopeOf(
     target: TARGETS.indexOf(target),
     device,
     name: tab,
-    data: bytes,
+    data: payload.bytes,
     level: term && (term.scope == "device" ? LEVEL_DEVICE : LEVEL_GROUP),
     epoch: term?.epoch,
     keep:
@@ -101,7 +121,7 @@ export function envelopeOf(
       (keep ?? (to == "all" || !!device)),
     id: correlation_id.reduce((id, byte) => (id % 2 ** 45) * 256 + byte, 0),
     urgency: URGENCIES.indexOf(urgency),
-    kind: kind || (to == "backend" ? kindOf(data) : kind),
+    kind: kind || (to == "backend" ? payload.kind : kind),
     correlation_id,
   };
 }

@@ -61,8 +61,8 @@ export class Inbox {
   constructor(core: Core) {
     this.#core = core;
     this.#checkpoints = new Checkpoints(core);
-    core.on("leave", () => this.#leave());
-    core.on("host", () => {
+    core.events.add("leave", () => this.#leave());
+    core.events.add("host", () => {
       if (this.#isAway) {
         this.#isAway = false;
         this.drain();

@@ -9,12 +9,19 @@
  *    host/deliveries.ts        chooses the receiving tabs on the other device
  *    receive(), below
  *    inbox.ts                  drops copies, stores the cursor, calls listeners */
+import { checkOptions } from "../arguments.js";
 import { hex } from "../bytes.js";
-import type { ToTab } from "../host/protocol.js";
+import type { Envelope, ToTab } from "../host/protocol.js";
 import type { Core } from "../tab/core.js";
 import type { SendOptions, Target, Term } from "../types.js";
+import { isBlob, readBlob } from "../values.js";
 import { Calls } from "./calls.js";
-import { checkTarget, envelopeOf, isUserTarget } from "./envelope.js";
+import {
+  checkTarget,
+  envelopeOf,
+  isUserTarget,
+  payloadOf,
+} from "./envelope.js";
 import { Inbox } from "./inbox.js";
 import { SendQueue } from "./send-queue.js";
 
@@ -23,12 +30,20 @@ export class Messages {
   readonly queue: SendQueue;
   readonly calls: Calls;
   readonly #core: Core;
+  /** The messages that wait until a Blob is read, and the turn of the last one. */
+  #delayed = 0;
+  #lastTurn?: Promise<unknown>;
 
   constructor(core: Core) {
     this.#core = core;
     this.inbox = new Inbox(core);
     this.queue = new SendQueue(core, this.inbox);
     this.calls = new Calls(core);
+  }
+
+  /** The number of calls of send() that haven't ended. */
+  get open(): number {
+    return this.queue.open + this.#delayed;
   }
 
   async send(
@@ -41,18 +56,39 @@ export class Messages {
     if (!(linkOptions.room && isUserTarget(to))) {
       checkTarget(to);
     }
-    const envelope = envelopeOf(to, data, options);
+    checkOptions(this.#core, "send()", options, "term keep urgency kind");
+    const payload = payloadOf(this.#core, "data", data);
+    const envelope = envelopeOf(to, payload, options);
     // A term ends with its page, and the backend's verdict needs its caller.
     const mayBeStored = !options.term && to != "backend";
     this.inbox.exclude(envelope);
     counts.last = hex(envelope.correlation_id);
     try {
+      if (isBlob(data) || this.#delayed) {
+        this.#delayed++;
+        try {
+          await this.#readInTurn(envelope, data);
+        } finally {
+          this.#delayed--;
+        }
+      }
       await this.queue.add(envelope, mayBeStored);
       counts.sent++;
     } catch (error) {
       counts.lost++;
       throw error;
     }
+  }
+
+  /** Reading a Blob takes time, and later messages must not overtake it. */
+  #readInTurn(envelope: Envelope, data: unknown): Promise<void> {
+    const turn = Promise.resolve(this.#lastTurn).then(async () => {
+      if (isBlob(data)) {
+        envelope.data = await readBlob(data);
+      }
+    });
+    this.#lastTurn = turn.catch(() => undefined);
+    return turn;
   }
 
   receive({ delivery, cursor, gap }: ToTab): void {

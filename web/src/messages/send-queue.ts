@@ -77,8 +77,8 @@ export class SendQueue {
     if (core.options.queue == "indexeddb") {
       this.#storage = new StoredQueue(core);
     }
-    core.on("poll", () => void this.#adopt(false));
-    core.on("cluster", () => void this.#adopt(false));
+    core.events.add("poll", () => void this.#adopt(false));
+    core.events.add("cluster", () => void this.#adopt(false));
     core.on("status", () => this.#onStatus());
     core.closed.addEventListener("abort", () =>
       this.#waiting.forEach((message) => this.#end(message, core.whyClosed)),

@@ -41,7 +41,7 @@ export class StoredQueue {
 
   constructor(core: Core) {
     this.#core = core;
-    core.on("leave", () => this.unlock());
+    core.events.add("leave", () => this.unlock());
   }
 
   /** undefined: the browser refuses to store the message. */

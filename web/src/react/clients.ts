@@ -41,7 +41,8 @@ const waits = new Set<Set<Pick<Mount, "client">>>();
 const tokenOf = async (
   { token = "" }: Options,
   deviceKey?: DeviceKey,
-): Promise<string> => (typeof token == "string" ? token : token(deviceKey!));
+): Promise<string | null> =>
+  typeof token == "string" ? token : token(deviceKey!);
 
 export class Client {
   connected: Promise<Baton>;
@@ -116,12 +117,12 @@ export class Client {
     return (mounts.find((one) => one.options.token) ?? this.#first).options;
   }
 
-  #token(options: Options): Promise<string> {
+  #token(options: Options): Promise<string | null> {
     const asked = tokenOf(options, this.deviceKey).then((token) => {
-      const claims = claimsOf(token);
+      const claims = claimsOf(token ?? "");
       this.claims ||= claims;
       this.#changed = claims != this.claims;
-      this.#last = token;
+      this.#last = token ?? "";
       return token;
     });
     this.asking = options.token ? asked.catch(() => undefined) : undefined;
@@ -249,7 +250,7 @@ function suits(client: Client, mount: Mount): boolean | Promise<boolean> {
     ? Promise.resolve(client.asking).then(ask)
     : ask();
   return Promise.all([asked, client.asking]).then(
-    ([own]) => agree(claimsOf(own)),
+    ([own]) => agree(claimsOf(own ?? "")),
     () => true, // as a hook without a token
   );
 }

@@ -16,7 +16,7 @@ export function accepted(): void {
 }
 
 /** The option `token`, without need of an argument. */
-export type Giver = string | (() => Promise<string>) | undefined;
+export type Giver = string | (() => Promise<string | null>) | undefined;
 
 export interface Refused {
   /** The hooks' newest option. */

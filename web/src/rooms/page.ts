@@ -41,12 +41,12 @@ export class Rooms implements Page {
   constructor(core: Core) {
     const { sessions } = this;
     this.core = core;
-    core.on("host", (message) => this.#fromHost(message));
+    core.events.add("host", (message) => this.#fromHost(message));
     core.on("status", () => this.#follow());
-    core.on("out", (unsent) =>
+    core.events.add("out", (unsent) =>
       sessions.forEach((session) => session.signOut(unsent)),
     );
-    core.on("leave", (frozen) => {
+    core.events.add("leave", (frozen) => {
       this.#away = true;
       sessions.forEach((session) => session.tab.depart(frozen));
     });

@@ -78,7 +78,7 @@ export class RoomSession {
     ));
     tab.device = unnamedDevice(user);
     // The relay may also refuse the tab's session for good.
-    tab.on("host", () => {
+    tab.events.add("host", () => {
       const { state, code, reason } = tab.status;
       if (state == "closed" && code != CLOSE_TOKEN) {
         this.end({ code, reason });

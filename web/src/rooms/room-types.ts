@@ -1,7 +1,7 @@
 /* The API of baton.join(). docs/build/rooms.md explains it. */
 import type {
   Baton,
-  Changes,
+  Bytes,
   Device,
   Events,
   Leader,
@@ -17,21 +17,21 @@ import type {
 export type RoomOptions = Pick<Options, "encrypt" | "plainBackend">;
 
 /** A user who is in the room. */
-export interface Member {
+export interface Member<Activity = string> {
   /** As the relay has verified it. */
   user: string;
   /** Of the user's most active device. */
   presence: "active" | "away" | "frozen";
-  devices: MemberDevice[];
+  devices: MemberDevice<Activity>[];
 }
 
 /** Its name is valid only in this room. */
-export type MemberDevice = Pick<
-  Device,
+export type MemberDevice<Activity = string> = Pick<
+  Device<Activity>,
   "device" | "presence" | "tabs" | "activity"
 >;
 
-export interface RoomMessage extends Message {
+export interface RoomMessage<Data = unknown> extends Message<Data> {
   /** The verified sender; empty for your backend. */
   user: string;
 }
@@ -41,14 +41,14 @@ export interface RoomLeader extends Omit<Leader, "scope"> {
   user: string;
 }
 
-export interface RoomEvents extends Pick<
+export interface RoomEvents<Data = unknown, Activity = string> extends Pick<
   Events,
   "gap" | "conflict" | "status" | "error"
 > {
   leader: RoomLeader;
   /** Sorted by user, and with this one. */
-  presence: { members: Member[] };
-  message: RoomMessage;
+  presence: { members: Member<Activity>[] };
+  message: RoomMessage<Data>;
 }
 
 /** A single tab: the leader, or the sender of a message. */
@@ -57,7 +57,10 @@ export type RoomTab = "leader" | "backup" | { device: string; tab?: string };
 /** Also "all" other tabs in the room, or those of one user. */
 export type RoomTarget = RoomTab | "all" | { user: string };
 
-export interface Room extends Pick<Baton, "state" | "debug"> {
+export interface Room<Data = unknown, Activity = string> extends Pick<
+  Baton,
+  "state" | "debug"
+> {
   readonly name: string;
   /** This page's user, as other members see it. */
   readonly user: string;
@@ -67,6 +70,10 @@ export interface Room extends Pick<Baton, "state" | "debug"> {
    * Calls `run` whenever this tab leads the room: one tab of one member does.
    * Returns a function that ends this.
    */
+  lead<State = unknown>(
+    run: (term: Term<State>) => unknown,
+    options?: Pick<LeadOptions, "warm">,
+  ): () => void;
   lead(
     run: (term: Term) => unknown,
     options?: Pick<LeadOptions, "warm">,
@@ -79,12 +86,12 @@ export interface Room extends Pick<Baton, "state" | "debug"> {
    */
   on<K extends keyof RoomEvents>(
     name: K,
-    listener: (event: RoomEvents[K]) => void,
+    listener: (event: RoomEvents<Data, Activity>[K]) => void,
   ): () => void;
   /** Like baton.send(). Messages to "all", a user or a device are kept. */
   send(
     to: RoomTarget,
-    data: unknown,
+    data: Data | Bytes,
     options?: Term | SendOptions,
   ): Promise<void>;
   /** Like baton.request(). */
@@ -98,7 +105,7 @@ export interface Room extends Pick<Baton, "state" | "debug"> {
     handler: (data: T, from: RoomMessage) => unknown,
   ): () => void;
   /** Like baton.update(), for this room's presence and election. */
-  update(changes: Changes): Promise<void>;
+  update: Baton<Data, Activity>["update"];
   /** This tab leaves. The device stays while another tab is in the room. */
   leave(): Promise<void>;
 }

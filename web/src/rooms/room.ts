@@ -1,9 +1,11 @@
 /* The API of a room, on its Tab. A room's leader is that Tab's leader of the
  * scope "user", and its members are the users of the group's devices. */
+import { checkName, checkOptions, isListener } from "../arguments.js";
 import { oneOf } from "../errors.js";
 import type {
   Device,
   Events,
+  LeadOptions,
   Member,
   Message,
   Room,
@@ -15,6 +17,7 @@ import type {
 import { bareUser, userOf } from "./names.js";
 import type { RoomSession } from "./room-session.js";
 
+const EVENTS = "leader presence message gap conflict status error";
 /* The most active first. */
 const PRESENCE = ["active", "away", "frozen"];
 
@@ -85,22 +88,32 @@ export function roomOf(session: RoomSession): Room {
     },
     debug: tab.debug,
     state: tab.state,
-    lead: (run, options) => tab.lead("user", run, { warm: options?.warm }),
+    lead: (run: (term: never) => unknown, options?: LeadOptions) => {
+      checkOptions(tab, "lead()", options, "warm");
+      return tab.lead("user", run, { warm: options?.warm });
+    },
     resign: (options) => tab.resign("user", options),
     update: (changes) => tab.update(changes),
     leave: () => session.leave(),
-    on: (name, listener) =>
-      tab.on(name, (event) => {
+    on: (name, listener) => {
+      checkName(tab, "event", name, EVENTS);
+      if (!isListener(tab, "on()", listener)) {
+        return () => {};
+      }
+      return tab.on(name, (event) => {
         const convert = converters[name];
         const converted = convert ? convert(event as never) : event;
         if (converted || !convert) {
           listener(converted as never);
         }
-      }),
+      });
+    },
     send: async (to, data, options) => tab.send(targetOf(to), data, options),
     request: async (to, data, options) =>
       tab.request(targetOf(to), data, options),
     respond: (handler) =>
-      tab.respond((data, from) => handler(data, withUser(from))),
+      isListener(tab, "respond()", handler)
+        ? tab.respond((data, from) => handler(data, withUser(from)))
+        : () => {},
   };
 }

@@ -17,7 +17,7 @@ export class Offline {
     this.#core = core;
     if (core.options.offlineFor != undefined) {
       // A status doesn't count: after a sleep, a dead connection is "online".
-      core.on(
+      core.events.add(
         "host",
         ({ frame }) => (frame?.ping || frame?.shared) && this.#note(),
       );

@@ -5,6 +5,7 @@
  *    replica.ts   pure: the map, and the writes that wait (write.ts)
  *
  * sender.ts, conflicts.ts and journal.ts each do one job of sync.ts. */
+import { checkOptions } from "../arguments.js";
 import type { Core } from "../tab/core.js";
 import { Sync } from "./sync.js";
 import type { StateOptions } from "./types.js";
@@ -20,6 +21,7 @@ export class States {
   }
 
   open(name: string, options?: StateOptions<Record<string, unknown>>): View {
+    checkOptions(this.#core, "state()", options, "merge");
     const sync = (this.sync ??= new Sync(this.#core));
     const view = sync.views.get(name) ?? new View(this.#core, sync, name);
     view.options = options ?? view.options;

@@ -106,16 +106,16 @@ export class Sync implements SenderOwner, JournalOwner {
     this.#sender = new Sender(core, this);
     this.#conflicts = new Conflicts(core, this);
     core.on("status", (status) => this.#onStatus(status));
-    core.on("host", ({ frame, broadcast }) => {
+    core.events.add("host", ({ frame, broadcast }) => {
       if (frame?.shared) {
         this.#onShared(frame);
       } else if (broadcast) {
         this.#onBroadcast(broadcast);
       }
     });
-    core.on("cluster", () => this.#read());
-    core.on("poll", () => this.#poll());
-    core.on("leave", () => {
+    core.events.add("cluster", () => this.#read());
+    core.events.add("poll", () => this.#poll());
+    core.events.add("leave", () => {
       if (this.live && !this.#reads) {
         this.#sender.send(steady(), true);
       }

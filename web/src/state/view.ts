@@ -1,5 +1,12 @@
 /* One name of baton.state(): the keys "NAME/..." of the user's map, with JSON
  * values, and the listeners for them. */
+import {
+  checkName,
+  checkOptions,
+  isListener,
+  requireFunction,
+  toJson,
+} from "../arguments.js";
 import { isUnreadable, unreadable } from "../crypt/unreadable.js";
 import { userOf } from "../rooms/names.js";
 import { Emitter } from "../tab/events.js";
@@ -105,7 +112,7 @@ export class View {
       get: (key) => parse(this.#text(this.#prefix + key)),
       all: () => this.#values(this.#texts(steady())),
       set: async (key, value, options) =>
-        this.#set(key, this.#json(value), options),
+        this.#set(key, this.#json(key, value), options),
       delete: (key, options) => this.#set(key, undefined, options),
       update: (key, change, options) =>
         this.#whenOpen(
@@ -300,6 +307,9 @@ export class View {
   }
 
   #subscribe(key: string | undefined, listener: (...given: unknown[]) => void) {
+    if (!isListener(this.#core, "subscribe()", listener)) {
+      return () => {};
+    }
     const tell = (changed: string[]) => {
       if (key == undefined) {
         listener(this.#values(this.#shown), [...changed]);
@@ -319,6 +329,10 @@ export class View {
     name: K,
     listener: (event: ViewEvents[K]) => void,
   ): () => void {
+    checkName(this.#core, "event of state()", name, "conflict status");
+    if (!isListener(this.#core, "on()", listener)) {
+      return () => {};
+    }
     const status = () => this.#status as ViewEvents[K];
     return name == "status"
       ? this.#listen(name, listener, status, () => true)
@@ -412,8 +426,8 @@ export class View {
   }
 
   /** undefined deletes; any other value must have a JSON form. */
-  #json(value: unknown): Text {
-    const text = JSON.stringify(value) as Text;
+  #json(key: string, value: unknown): Text {
+    const text = toJson(this.#core, this.#prefix + key, value);
     const bytes = bytesOf(text);
     this.#check(
       (text || value === undefined) && !(value instanceof Promise),
@@ -439,6 +453,7 @@ export class View {
 
   #write(key: string, text: Text, options: WriteOptions = {}, redo?: Redo) {
     const { ttl, term, leaderOnly = false } = options;
+    checkOptions(this.#core, "a write", options, "ttl term leaderOnly");
     this.#checkOpen();
     this.#check(
       ttl == undefined || (ttl > 0 && Number.isFinite(ttl)),
@@ -477,10 +492,11 @@ export class View {
     change: (value: unknown) => unknown,
     options?: WriteOptions,
   ) {
+    requireFunction("update()", change);
     this.#checkOpen();
     const redo: Redo = (text) => {
       checkReadable(this.#prefix + key, text);
-      return this.#json(change(parse(text)));
+      return this.#json(key, change(parse(text)));
     };
     const text = redo(this.#text(this.#prefix + key));
     return parse(await this.#write(key, text, options, redo));
@@ -498,7 +514,9 @@ export class View {
     await this.#write(key, found![1], options);
   }
 
-  async #reencrypt({ plaintext, term }: ReencryptOptions = {}) {
+  async #reencrypt(given: ReencryptOptions = {}) {
+    checkOptions(this.#core, "reencrypt()", given, "plaintext term");
+    const { plaintext, term } = given;
     const { cipher } = this.#core;
     this.#check(cipher, INVALID, "reencrypt() needs the option `encrypt`");
     await this.#live();
@@ -542,6 +560,7 @@ export class View {
     checkReadable(key, theirs);
     const [base, mine, other] = [before, text, theirs].map(parse);
     return this.#json(
+      this.#short(key),
       this.options!.merge!(base, mine, other, this.#short(key)),
     );
   }

@@ -153,11 +153,11 @@ export function watchSignOut(core: Core): void {
   // An open channel would keep the page out of some back-forward caches.
   const close = () => (channel = void channel?.close());
   core.closed.addEventListener("abort", close);
-  core.on("leave", () => {
+  core.events.add("leave", () => {
     away = { since: Date.now(), stamps: away?.stamps ?? readStamps() };
     close();
   });
-  core.on("host", ({ frame, status }) => {
+  core.events.add("host", ({ frame, status }) => {
     // The stamp may reach this page's localStorage only after it has woken.
     if (away && (!channel || status || frame?.state || frame?.ping)) {
       const { user, subject } = identityOf(core);

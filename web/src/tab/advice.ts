@@ -1,4 +1,5 @@
 /* Says in the console why there's no connection, and what to do. */
+import { hasToken } from "./options.js";
 import type { Core } from "./core.js";
 import { CONNECTING, NO_TOKEN, NO_TOKEN_SOURCE } from "../host/protocol.js";
 import { NO_PROOFS } from "../trust/trust.js";
@@ -46,12 +47,13 @@ function adviceFor({ status, claims, linkOptions }: Core): string {
 export function adviseOnFailure(core: Core): void {
   let given = "";
   let before = CONNECTING;
-  core.on("host", () => {
+  core.events.add("host", () => {
     const { status, linkOptions } = core;
-    const { state, reason } = status;
+    const { state, reason, code } = status;
     const hasFailed =
       state == "closed" || (state == "offline" && before.state != "online");
-    if (state == "online") {
+    // connect() has said that the token is missing.
+    if (state == "online" || (code == CLOSE_TOKEN && !hasToken(core.options))) {
       given = "";
     } else if (hasFailed && status != before && adviceFor(core) != given) {
       given = adviceFor(core);

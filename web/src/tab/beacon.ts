@@ -88,13 +88,13 @@ export function repeatGoodbyeByHttp(core: Core): void {
       will = undefined;
     }
   };
-  core.on("host", ({ alone }) => {
+  core.events.add("host", ({ alone }) => {
     credentials = alone ?? credentials;
     if (credentials && core.holds) {
       sign(credentials);
     }
   });
-  core.on("will", (newest) => {
+  core.events.add("will", (newest) => {
     will = newest;
     send();
   });

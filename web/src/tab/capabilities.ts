@@ -14,7 +14,9 @@ const WORDS: Record<string, string[]> = {
   network: " ethernet wifi 4g 3g slow offline".split(" "),
 };
 
-export function checkChanges(changes: Changes): void {
+export const CAPABILITIES = KEYS.join(" ").trim();
+
+export function checkChanges(changes: Changes<unknown>): void {
   for (const [name, value] of Object.entries(changes)) {
     oneOf(["activity", "features", ...KEYS], "field", name);
     if (WORDS[name] && value && value != "auto") {

@@ -5,6 +5,7 @@ import type { Ask, HostStatus, ToHost, ToTab, Will } from "../host/protocol.js";
 import type { Store } from "../storage/store.js";
 import type { Baton, Counts, Events, Options, Transport } from "../types.js";
 import type { RelayFrame } from "../wire/wire.js";
+import type { Emitter } from "./events.js";
 import type { LinkOptions } from "./link.js";
 import type { Tab } from "./tab.js";
 
@@ -54,10 +55,8 @@ export interface Core extends Baton {
   /** The tab's user for good; empty until a relay has named it. */
   readonly user: string;
 
-  on<K extends keyof CoreEvents>(
-    name: K,
-    listener: (event: CoreEvents[K]) => void,
-  ): () => void;
+  /** The library listens here for its own events; on() is for those of the API. */
+  readonly events: Emitter<CoreEvents>;
   /** False: there's no listener, and `make` isn't called. */
   emit<K extends keyof CoreEvents>(name: K, make: () => CoreEvents[K]): boolean;
   listens(name: keyof CoreEvents): boolean;

@@ -102,7 +102,7 @@ export abstract class Session implements Owner {
 
   protected readonly requests = new Requests((ask) => this.#send(ask));
   protected readonly reporter: Report;
-  protected readonly events = new Emitter<CoreEvents>();
+  readonly events = new Emitter<CoreEvents>();
   protected roles = [0, 0];
   protected pings = 0;
 

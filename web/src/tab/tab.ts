@@ -1,4 +1,10 @@
 /* One tab: the API's functions, on top of its session. */
+import {
+  checkName,
+  checkOptions,
+  isListener,
+  requireFunction,
+} from "../arguments.js";
 import { cipherFor } from "../crypt/crypt.js";
 import { oneOf, type Refusal } from "../errors.js";
 import { devicesOf, type Group } from "../host/group.js";
@@ -19,6 +25,7 @@ import {
   watchSignOut,
 } from "../storage/sign-out.js";
 import { dropUnstored } from "../trust/keys.js";
+import { encodeActivity } from "../wire/activity.js";
 import { CLOSE_FORGOTTEN, NOT_ALLOWED } from "../wire/wire.js";
 import { adviseOnFailure } from "./advice.js";
 import { repeatGoodbyeByHttp } from "./beacon.js";
@@ -52,6 +59,7 @@ const SCOPES: Scope[] = ["device", "user"];
  * whether it leads. If it led at the last report and doesn't now, it's a
  * candidate again. */
 const ROLES = " observer candidate backup candidate".split(" ");
+const EVENTS = "leader presence message gap conflict status quality error";
 const LOG_MAX = 100;
 /* A connected tab looks so often for data that other pages have left. */
 const POLL_MS = 10_000;
@@ -101,12 +109,12 @@ export class Tab extends Session implements Core {
     options.signal?.addEventListener("abort", () => this.close(), {
       signal: closed,
     });
-    this.on("leave", () => this.#pools.forEach((pool) => pool.leave()));
+    this.events.add("leave", () => this.#pools.forEach((pool) => pool.leave()));
     // Contenders and tabs in rooms share the user and connection of their page.
     if (!linkOptions.page) {
       watchSignOut(this);
       adviseOnFailure(this);
-      this.on("out", () => dropUnstored(this.device));
+      this.events.add("out", () => dropUnstored(this.device));
     }
     const connected = this.connect(calledAt);
     repeatGoodbyeByHttp(this);
@@ -141,7 +149,7 @@ export class Tab extends Session implements Core {
   }
 
   dropData(refusal: Refusal, unsent: Unsent = { writes: [], messages: 0 }) {
-    unsent.messages += this.#messages.queue.open;
+    unsent.messages += this.#messages.open;
     this.#messages.inbox.clear();
     this.states.sync?.dropData(refusal, unsent);
     this.store.stopped = true;
@@ -253,6 +261,8 @@ export class Tab extends Session implements Core {
   ): () => void {
     const run = given as Run;
     const { slots, local } = options;
+    checkOptions(this, "lead()", options, "warm local slots");
+    requireFunction("lead()", run);
     // A mistake with these options is reported, and doesn't throw.
     try {
       if (slots != undefined) {
@@ -290,8 +300,10 @@ export class Tab extends Session implements Core {
 
   async resign(
     scope: Scope,
-    { reason, to }: { reason?: string; to?: string } = {},
+    options: { reason?: string; to?: string } = {},
   ): Promise<void> {
+    const { reason, to } = options;
+    checkOptions(this, "resign()", options, "reason to");
     const device = to == "backup" ? "" : to;
     await this.#leadOf(scope).resign(reason, device);
   }
@@ -315,23 +327,35 @@ export class Tab extends Session implements Core {
   }
 
   respond(handler: Handler<never>): () => void {
-    return this.#messages.calls.respond(handler as Handler);
+    return isListener(this, "respond()", handler)
+      ? this.#messages.calls.respond(handler as Handler)
+      : () => {};
   }
 
   readonly state: Baton["state"] = (name, options) =>
     this.states.open(name, options as never).api as never;
 
-  async claim(key: string, { ttl = CLAIM_MS } = {}): Promise<boolean> {
+  async claim(key: string, options: { ttl?: number } = {}): Promise<boolean> {
+    const { ttl = CLAIM_MS } = options;
+    checkOptions(this, "claim()", options, "ttl");
     const { claimed } = await this.ask({ claim: { key, ttl_ms: ttl } });
     return !!claimed?.won;
   }
 
-  async update(changes: Changes): Promise<void> {
+  async update(changes: Changes<unknown>): Promise<void> {
     checkChanges(changes);
-    return this.reporter.change(changes);
+    const { activity, ...others } = changes;
+    // The other changes count even if the activity is refused. Both share a report.
+    const sent = this.reporter.change(others);
+    if (activity === undefined) {
+      return sent;
+    }
+    sent.catch(() => undefined);
+    return this.reporter.change({ activity: encodeActivity(this, activity) });
   }
 
   join(name: string, options?: RoomOptions): Promise<Room> {
+    checkOptions(this, "join()", options, "encrypt plainBackend");
     return (this.#rooms ??= new Rooms(this)).join(name, options);
   }
 
@@ -341,6 +365,10 @@ export class Tab extends Session implements Core {
     name: K,
     listener: (event: CoreEvents[K]) => void,
   ) {
+    checkName(this, "event", name, EVENTS);
+    if (!isListener(this, "on()", listener)) {
+      return () => {};
+    }
     const off = this.events.add(name, listener);
     queueMicrotask(() => {
       const known: { [K in keyof CoreEvents]?: CoreEvents[K][] } = {
