@@ -2,7 +2,7 @@
  * for each step.
  *
  * Another tab may send any stored write. So this page treats a write as replaced
- * or refused only once storage has removed it, and has said that no other tab
+ * or refused only once storage has that, and has said that no other tab
  * had claimed it (store.ts). A new write leaves only once storage has named the
  * earlier writes of its key, which tabs with another host may have made. */
 import { NO_ANSWER } from "../storage/database.js";
@@ -28,7 +28,7 @@ export interface JournalOwner {
 }
 
 /** `doubt`: another tab may have applied the write. */
-type OnRemoved = (doubt: boolean) => void;
+type Report = (doubt: boolean) => void;
 
 function takeAll<T>(set: Set<T>): T[] {
   const all = [...set];
@@ -59,7 +59,8 @@ export class Journal {
   readonly #changed = new Set<Write>();
   readonly #replaced = new Set<Write>();
   readonly #confirmed = new Set<Confirmed>();
-  #removed = new Map<Write, OnRemoved | undefined>();
+  readonly #removed = new Set<Write>();
+  #refused = new Map<Write, Report>();
   #revision = 0; // of the map, when it was last saved
 
   /** "pending": the write may be in storage, now or later. */
@@ -98,18 +99,39 @@ export class Journal {
   }
 
   /** Only a write's own page removes it, because it needs the outcome. */
-  remove(write: Write, then?: OnRemoved): void {
+  remove(write: Write): void {
+    this.#end(write);
+    if (this.#mayBeStored(write)) {
+      this.#removed.add(write);
+    }
+  }
+
+  /**
+   * Stores a refusal, calls `report`, and only then removes the write. So no
+   * later page sends it, and one reports it if this page has ended too early.
+   */
+  refuse(write: Write, report: Report): void {
+    this.#end(write);
+    if (this.#mayBeStored(write)) {
+      this.#changed.add(write);
+      this.#refused.set(write, report);
+    } else {
+      report(false);
+    }
+  }
+
+  /** The app knows of the write's refusal. If this fails, it hears of it again. */
+  discard(write: Write): void {
+    this.#store.add([], [write]).catch(() => undefined);
+  }
+
+  #end(write: Write): void {
     this.#unannounced.add(write);
     this.#new.delete(write);
     this.#changed.delete(write);
-    if (this.#mayBeStored(write)) {
-      this.#removed.set(write, then);
-    } else {
-      then?.(false);
-    }
     for (const old of this.#leftovers) {
       if (old.key == write.key && this.#leftovers.delete(old)) {
-        this.#removed.set(old, undefined);
+        this.#removed.add(old);
       }
     }
   }
@@ -231,14 +253,18 @@ export class Journal {
     const { pack } = this.expiry;
     const changed = takeAll(this.#changed).filter((one) => this.keeps(one));
     const confirmed = takeAll(this.#confirmed);
-    const removing = this.#removed;
+    const removed = takeAll(this.#removed);
+    const refused = this.#refused;
     const news =
-      changed.length || confirmed.length || map.revision != this.#revision;
-    if (!removing.size && !(news && this.#core.store.isDurable)) {
+      changed.length ||
+      removed.length ||
+      confirmed.length ||
+      map.revision != this.#revision;
+    if (!refused.size && !(news && this.#core.store.isDurable)) {
       return;
     }
     const { copy } = map;
-    this.#removed = new Map();
+    this.#refused = new Map();
     this.#revision = map.revision;
     void this.#store
       .save({
@@ -246,23 +272,19 @@ export class Journal {
         copy: { ...copy, entries: copy.entries.map(pack) },
         confirmed: confirmed.map(pack),
         changed: changed.map(pack),
-        removed: [...removing.keys()],
-      })
-      .then(async (removed) => {
-        if ([...removing.values()].some(Boolean)) {
-          await this.#core.store.records.flush(); // a rejection follows
-        }
-        return removed;
+        removed,
+        refused: [...refused.keys()],
       })
       .catch(this.fail)
-      .then((removed) =>
-        removing.forEach((then, write) =>
-          then?.(
-            removed?.has(write.id)
-              ? wasClaimed(write, removed)
+      .then((found) =>
+        refused.forEach((report, write) => {
+          report(
+            found?.has(write.id)
+              ? wasClaimed(write, found)
               : this.#mayBeStored(write),
-          ),
-        ),
+          );
+          this.discard(write);
+        }),
       );
   }
 

@@ -39,6 +39,8 @@ export interface Saved {
   dropped: Write[];
   /** They wait for other relays, whose cluster no page has ever learned. */
   stranded: Write[];
+  /** Their own pages have stored a refusal, but haven't reported it yet. */
+  refused: Write[];
   /** The cluster of the next two. */
   stream?: Uint8Array;
   /** Absent unless it's newer than the caller's. */
@@ -54,6 +56,8 @@ export interface Changes {
   confirmed: Confirmed[];
   changed: Write[];
   removed: WriteName[];
+  /** Those of `changed` whose calls are about to be rejected. */
+  refused: WriteName[];
 }
 
 /** By id, for each write that a transaction found: the other pages' last changes. */
@@ -63,7 +67,7 @@ export type Found = Map<number, Write[]>;
 export interface StateStore {
   /** Finds the earlier writes of these keys. */
   add(writes: Write[], removed: WriteName[]): Promise<Found>;
-  /** Finds the writes that it removes. */
+  /** Finds the refused writes. */
   save(changes: Changes): Promise<Found>;
   /**
    * Records that this page sends another's write, and returns the write as it
@@ -137,8 +141,10 @@ export class PlainStateStore implements StateStore {
   }
 
   async save(changes: Changes): Promise<Found> {
-    const { user, copy, confirmed, changed, removed } = changes;
+    const { user, copy, confirmed, changed, removed, refused } = changes;
     const change = {
+      read: refused.map(keyOf),
+      strict: refused.length > 0,
       user,
       remove: [] as RecordKey[],
       put: changed.map((write) => this.#ownRecord(write)),
@@ -192,9 +198,8 @@ export class PlainStateStore implements StateStore {
   }
 
   async #commit(removed: WriteName[], change: Change): Promise<Found> {
-    const read = removed.map(keyOf);
-    const remove = [...read, ...(change.remove ?? [])];
-    const found = await this.#store.transact({ read, ...change, remove });
+    const remove = [...removed.map(keyOf), ...(change.remove ?? [])];
+    const found = await this.#store.transact({ ...change, remove });
     const isOthers = (one: StoredRecord) =>
       pageOf(one) && pageOf(one) != this.#page;
     return new Map(
@@ -276,6 +281,7 @@ export class PlainStateStore implements StateStore {
       writes: [],
       dropped: [],
       stranded: [],
+      refused: [],
       confirmed: [],
     };
     // An outcome stays for the write's page, which may be frozen or closed.
@@ -309,6 +315,10 @@ export class PlainStateStore implements StateStore {
         garbage.push(...records);
         saved.dropped.push(write);
       } else if (!hasOtherKey && (sure ? mayBeUsers : write.user == user)) {
+        const own = records.find((one) => pageOf(one) == write.page)?.value;
+        if (own?.state == "refused" && write.state == "refused") {
+          saved.refused.push(own);
+        }
         saved.writes.push({ ...write, user, guess: write.guess && !sure });
         records.forEach(
           (one) => one.remove && this.#released.set(write.id, one),

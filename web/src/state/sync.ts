@@ -18,13 +18,13 @@ import {
   LIMIT,
   NOT_ALLOWED,
   STALE_EPOCH,
-  UNAVAILABLE,
   UNKNOWN,
   UNSUPPORTED,
   type RelayFrame,
 } from "../wire/wire.js";
 import { Conflicts } from "./conflicts.js";
 import { Journal, type Broadcast, type JournalOwner } from "./journal.js";
+import { Losses } from "./losses.js";
 import type { Entry, Text } from "./map.js";
 import { Offline } from "./offline.js";
 import { Replica, WRITES_BYTES, WRITES_MAX } from "./replica.js";
@@ -80,11 +80,10 @@ export class Sync implements SenderOwner, JournalOwner {
   readonly #store: StateStore;
   readonly #sender: Sender;
   readonly #conflicts: Conflicts;
+  readonly #losses: Losses;
   readonly #calls = new Map<number, Call>();
   /** The ids of the writes in storage, at the last read. */
   #stored = new Set<number>();
-  /** The ids of the stranded writes that the app knows of. */
-  readonly #reported = new Set<number>();
   /** The ids of the writes that have caused the last read. */
   #examined: number[] = [];
   #sure = false; // a relay has named the user
@@ -105,6 +104,7 @@ export class Sync implements SenderOwner, JournalOwner {
     this.journal = new Journal(core, this.#store, this);
     this.#sender = new Sender(core, this);
     this.#conflicts = new Conflicts(core, this);
+    this.#losses = new Losses(core, this);
     core.on("status", (status) => this.#onStatus(status));
     core.events.add("host", ({ frame, broadcast }) => {
       if (frame?.shared) {
@@ -379,7 +379,7 @@ export class Sync implements SenderOwner, JournalOwner {
         .filter((write) => !this.#sender.isBusy(write))
         .forEach((write) => replica.drop(write));
       this.#learn(saved);
-      this.#report(saved);
+      this.#losses.report(saved);
     }
   }
 
@@ -411,33 +411,6 @@ export class Sync implements SenderOwner, JournalOwner {
       (this.#sender.isBusy(own) || !followsAttempt(record, own));
     if (!missesAttempt) {
       this.replica.learn(record);
-    }
-  }
-
-  #report({ dropped, stranded }: Saved): void {
-    const report = (
-      status: number,
-      { id, key, outcome }: Write,
-      rest: string,
-    ) => {
-      if (!outcome && !this.#reported.has(id)) {
-        this.#reported.add(id);
-        this.#core.failed(
-          failure(status, `an offline write of "${key}" ${rest}`),
-        );
-      }
-    };
-    for (const write of dropped) {
-      const why =
-        write.jkt && write.jkt != this.#jkt
-          ? "it was made with another deviceKey"
-          : `it may be ${write.user}'s or ${this.replica.user}'s. Name the user in connect()'s option "scope"`;
-      report(NOT_ALLOWED, write, `is dropped: ${why}`);
-    }
-    for (const write of stranded) {
-      const rest =
-        "waits for relays that no page has reached: list one of them";
-      report(UNAVAILABLE, write, rest);
     }
   }
 
@@ -548,14 +521,12 @@ export class Sync implements SenderOwner, JournalOwner {
   }
 
   changed(write: Write): void {
-    const { status = 0, message } = write.outcome ?? {};
+    const { status } = write.outcome ?? {};
     if (write.user == this.replica.user) {
       this.journal.change(write);
     }
     if (status && status != CONFLICT && !this.#calls.has(write.id)) {
-      // Its page is gone, so no promise reports it.
-      const text = `a stored write of "${write.key}" was refused: ${message}`;
-      this.#core.failed(failure(status, text));
+      this.#losses.reportRefusal(write); // its page is gone, so no promise does
     }
     this.wake();
   }
@@ -623,7 +594,7 @@ export class Sync implements SenderOwner, JournalOwner {
       } else {
         // Another tab's attempt was refused, but this one's is still under way.
         const busy = this.#sender.isBusy(write);
-        journal.remove(write, (doubt) =>
+        journal.refuse(write, (doubt) =>
           call?.reject(
             doubt || busy
               ? errorFrom(inDoubt(outcome))

@@ -15,6 +15,7 @@ const KEPT_SEEDS: Record<string, number> = {
   "a frozen tab blocks set()": 6,
   "a removed member's write is rejected, yet applied": 968,
   "a hosting tab posts to a closed channel": 17,
+  "a page ends between a refusal and its rejection": 2370,
   "a saved write is lost with the power": 111,
   "a room's activity is gone after a freeze": 112,
   "a frozen tab misses a sign-out": 2168,
