@@ -202,6 +202,9 @@ export class Lead {
     if (this.#shut || grant.epoch == this.#gave) {
       return;
     }
+    if (this.#gave && grant.epoch > this.#gave) {
+      this.forgetResignation();
+    }
     this.#grant = grant.idle || this.#idle ? undefined : grant;
     this.held = grant.epoch;
     if (this.epoch != grant.epoch) {
@@ -337,6 +340,11 @@ export class Lead {
       }
       this.owner.report();
     }
+  }
+
+  /** The baton that it gave up has moved on, though no answer has said so yet. */
+  forgetResignation(): void {
+    this.#stopped(0);
   }
 
   #stopped(epoch: number): void {

@@ -28,12 +28,6 @@ export class Checkpoints {
     this.#core = core;
   }
 
-  /** False: there's no storage, or no later page could tell the user. */
-  get canSave(): boolean {
-    const { store, user } = this.#core;
-    return store.isDurable && !!(user || (this.user && store.cluster));
-  }
-
   /**
    * Returns the checkpoints for the tab's token, the furthest first. At unknown
    * relays it guesses their cluster: a relay answers a wrong guess with a gap.
@@ -51,12 +45,14 @@ export class Checkpoints {
         !user || (login ? user == login.user : value.subject == subject),
     );
     const rank = ({ user, value }: StoredRecord<Checkpoint>) =>
-      2 * Number(!!user) + Number(hex(value.stream) == store.cluster);
+      4 * Number(!!value.stream) +
+      2 * Number(!!user) +
+      Number(hex(value.stream) == store.cluster);
     const [best] = fitting.sort(
       (a, b) => rank(b) - rank(a) || b.value.revision - a.value.revision,
     );
     this.user = best?.user || (login?.user ?? "");
-    this.#loaded = fitting.filter(({ user }) => !user || user == best.user);
+    this.#loaded = fitting.filter(({ user }) => !user || user == this.user);
     return this.#loaded
       .map(({ value }) => value)
       .filter(
@@ -64,14 +60,19 @@ export class Checkpoints {
       );
   }
 
-  async save(checkpoint: Checkpoint, strict: boolean): Promise<void> {
+  async save(given: Checkpoint, strict: boolean): Promise<void> {
     const { store } = this.#core;
-    const user = this.#core.user || this.user;
+    const user = this.#core.user || (store.cluster ? this.user : "");
+    // Without a user, the cursor is a guess. The ids of shown messages still count.
+    const checkpoint = user
+      ? given
+      : { ...given, stream: undefined, revision: 0 };
     const own = ["cursor", this.#page];
     // Pages of 0.4.0 still need their cursor, unless the cluster has gone back.
     const replaced = this.#loaded.filter(
       (one) =>
         (one.user || user) == user &&
+        (checkpoint.stream || !one.value.stream) &&
         store.isOfCluster(one) &&
         (!one.remove || !one.user || one.value.revision > checkpoint.revision),
     );

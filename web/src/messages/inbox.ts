@@ -214,7 +214,7 @@ export class Inbox {
       return false;
     }
     return this.#listens
-      ? !first.isAnnounced && this.#checkpoints.canSave
+      ? !first.isAnnounced && this.#core.store.isDurable
       : this.#queue.length <= WAITING_MAX;
   }
 
@@ -255,7 +255,7 @@ export class Inbox {
     // A page without any listener leaves its gap to the next page.
     const keepsGap = this.#gapWaits && !this.#listens;
     if (
-      !this.#checkpoints.canSave ||
+      !this.#core.store.isDurable ||
       keepsGap ||
       !(this.#isDirty || announced[0])
     ) {

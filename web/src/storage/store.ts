@@ -53,14 +53,17 @@ export class Store {
   /** The user's data is erased, so this client must store no more. */
   stopped = false;
   ownLogin?: Login;
+  readonly #page?: Store;
   readonly #prefix: RecordKey;
   /** The newest first. */
   #logins: StoredRecord<Login>[] = [];
   /** As a relay has named it. */
   #cluster?: string;
 
-  constructor(records: Records, location: Location) {
+  /** `page`: for a room, the store of its page, which has the same cluster. */
+  constructor(records: Records, location: Location, page?: Store) {
     const { device, scope, encrypted } = location;
+    this.#page = page;
     this.records = records;
     this.location = location;
     this.#prefix = [records.keyOf(device), JSON.stringify([scope, encrypted])];
@@ -146,7 +149,11 @@ export class Store {
 
   /** This client's cluster; undefined: no page has connected to its relays. */
   get cluster(): string | undefined {
-    return this.#cluster ?? this.#clusterAt(this.location.urls);
+    return (
+      this.#cluster ??
+      this.#page?.cluster ??
+      this.#clusterAt(this.location.urls)
+    );
   }
 
   /** undefined: no page has connected to the record's relays. */
@@ -161,9 +168,10 @@ export class Store {
 
   /** A relay has named its cluster. Returns true if that's news to the page. */
   learnCluster(stream: Uint8Array): boolean {
-    const before = this.cluster;
-    if (hex(stream) != this.#cluster) {
-      this.#cluster = hex(stream);
+    const before = this.#cluster ?? this.#clusterAt(this.location.urls);
+    const cluster = hex(stream);
+    if (cluster != this.#cluster) {
+      this.#cluster = cluster;
       this.#saveLogin();
     }
     return this.#cluster != before;

@@ -142,7 +142,11 @@ export abstract class Session implements Owner {
     this.linkOptions = link;
     this.device = device;
     this.tab = link.tab;
-    this.store = new Store(link.records, { device, scope, encrypted, urls });
+    this.store = new Store(
+      link.records,
+      { device, scope, encrypted, urls },
+      link.page?.store,
+    );
     this.store.stopped = !!link.slot; // a contender has no data
     this.reporter = new Report(options, this);
     this.leads = [new Lead("device", LEVEL_DEVICE, this, user), user];
@@ -480,6 +484,7 @@ export abstract class Session implements Owner {
     const isNew = session != this.session;
     if (isNew) {
       this.leads.forEach((lead) => lead.drop("its session has ended"));
+      this.leads.forEach((lead) => lead.forgetResignation());
       this.changed(resumed ? "session resumed" : "session opened");
       this.inCooldown = false;
     }

@@ -15,6 +15,8 @@ const KEPT_SEEDS: Record<string, number> = {
   "a frozen tab blocks set()": 6,
   "a removed member's write is rejected, yet applied": 968,
   "a hosting tab posts to a closed channel": 17,
+  "no tab leads after a freeze during resign()": 5016,
+  "a room's message comes again at renamed relays": 5188,
   "a page ends between a refusal and its rejection": 2370,
   "a saved write is lost with the power": 111,
   "a room's activity is gone after a freeze": 112,
