@@ -293,6 +293,7 @@ export class Page {
       closed: this.#closed.signal,
       session: 0,
       features: 0,
+      events: this.#events,
       on: (name: "status", listener: (status: Status) => void) => {
         this.#events.add(name, listener);
         queueMicrotask(() => name == "status" && listener(this.#status));

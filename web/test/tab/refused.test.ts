@@ -66,7 +66,10 @@ test("no request makes a frame that is too long for the relay", async () => {
   await settle();
   const long = "ü".repeat(40_000);
   const limit = { status: "LIMIT", message: /80\d+ bytes, .* 65536/ };
-  await assert.rejects(baton.update({ activity: long }), limit);
+  await assert.rejects(baton.update({ activity: long }), {
+    status: "INVALID",
+    message: /1,024 bytes/,
+  });
   await assert.rejects(baton.claim(long, { ttl: 1000 }), limit);
   await assert.rejects(baton.send({ device: long }, 1), limit);
   await assert.rejects(baton.resign("user", { to: long }), limit);
