@@ -3,7 +3,12 @@
 import assert from "node:assert/strict";
 import { mock, test } from "node:test";
 
-import { EXPIRED, LEVEL_GROUP, NOT_FOUND, STALE_EPOCH } from "../../src/wire/wire.js";
+import {
+  EXPIRED,
+  LEVEL_GROUP,
+  NOT_FOUND,
+  STALE_EPOCH,
+} from "../../src/wire/wire.js";
 import { pass, settle } from "../kit.js";
 import { baton, open, relay, useRelay } from "../page.js";
 

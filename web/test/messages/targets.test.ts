@@ -3,7 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { Target } from "../../src/types.js";
-import { TARGET_DEVICE, TARGET_LEADER, TARGET_TAB } from "../../src/wire/wire.js";
+import {
+  TARGET_DEVICE,
+  TARGET_LEADER,
+  TARGET_TAB,
+} from "../../src/wire/wire.js";
 import { settle } from "../kit.js";
 import { baton, open, relay, useRelay } from "../page.js";
 

@@ -15,7 +15,11 @@ import {
   useSharedState,
 } from "../../src/react.js";
 import type { RoomOptions } from "../../src/types.js";
-import { CLOSE_REMOVED, LEVEL_GROUP, type DeviceView } from "../../src/wire/wire.js";
+import {
+  CLOSE_REMOVED,
+  LEVEL_GROUP,
+  type DeviceView,
+} from "../../src/wire/wire.js";
 import { pass, settle } from "../kit.js";
 import { relay, useRelay } from "../page.js";
 import { deviceOf, Rooms } from "../rooms/kit.js";

@@ -10,7 +10,8 @@ const battery = Object.assign(new EventTarget(), MAINS);
 const navigator = { getBattery: () => Promise.resolve(battery) };
 Object.defineProperty(globalThis, "navigator", { value: navigator });
 Object.defineProperty(globalThis, "document", { value: {} });
-const { watchCapabilities, readCapabilities } = await import("../../src/tab/capabilities.js");
+const { watchCapabilities, readCapabilities } =
+  await import("../../src/tab/capabilities.js");
 await new Promise<void>((done) => watchCapabilities(done));
 
 /** The order matters, because a known kind stays. */
@@ -21,6 +22,9 @@ for (const [what, now, kind] of [
 ] as const) {
   test(`a computer that is ${what}: ${kind ? "laptop" : "unknown"}`, () => {
     Object.assign(battery, now);
-    assert.equal(readCapabilities({}).find(({ key }) => key == KIND)?.value, kind);
+    assert.equal(
+      readCapabilities({}).find(({ key }) => key == KIND)?.value,
+      kind,
+    );
   });
 }
