@@ -1,10 +1,12 @@
 /* Gives a connection its next token: before the old one expires, and when a room
  * needs new rights. */
+import { claimsOf, subjectOf } from "../storage/claims.js";
 import type { Connection, ConnectionOwner } from "./connection.js";
 import { RENEWAL_MS, TIMER_MAX_MS, TOKEN_GAP_MS } from "./limits.js";
 
-/* refresh() waits so long for the app's function and the relay. */
-const REFRESH_MS = 5_000;
+/* refresh() waits so long for the app's function and the relay. After 5 s, join()
+ * would resolve as if the device were offline. */
+const REFRESH_MS = 4_500;
 
 type Refreshed = (isNew: boolean) => void;
 
@@ -34,7 +36,11 @@ export class Renewal {
   /** Asks for a token soon. Resolves with true if the relay has got a new one. */
   refresh(): Promise<boolean> {
     return new Promise((resolve) => {
-      this.#waiting.push(resolve);
+      const timer = setTimeout(() => resolve(false), REFRESH_MS);
+      this.#waiting.push((isNew) => {
+        clearTimeout(timer);
+        resolve(isNew);
+      });
       if (!this.#served.length) {
         this.#finish(false);
       }
@@ -75,12 +81,18 @@ export class Renewal {
     } else if (this.#waiting.length) {
       this.#served = this.#waiting.splice(0);
       this.#refresh = setTimeout(() => this.#finish(false), REFRESH_MS);
-      this.#ask();
+      this.#ask(true);
     }
   }
 
-  #ask(): void {
-    this.#connection.takeToken = (token) => this.#send(token);
+  /** `isEarly`: the old token still works, so an error's text must not replace it. */
+  #ask(isEarly = false): void {
+    const connection = this.#connection;
+    const subject = (token: string) => subjectOf(claimsOf(token));
+    connection.takeToken = (token) =>
+      isEarly && subject(token) != subject(connection.credentials!.token)
+        ? this.#finish(false)
+        : this.#send(token);
     this.#host.askToken();
   }
 

@@ -29,8 +29,8 @@ export class Checkpoints {
   }
 
   /**
-   * Returns the checkpoints for the tab's token, the furthest first. At unknown
-   * relays it guesses their cluster: a relay answers a wrong guess with a gap.
+   * Returns the checkpoints for the tab's token, the best first. Other relays'
+   * checkpoints come last, because those may serve another cluster.
    */
   async load(): Promise<Checkpoint[]> {
     const { store, claims, subject } = this.#core;
@@ -44,10 +44,13 @@ export class Checkpoints {
       ({ user, value }) =>
         !user || (login ? user == login.user : value.subject == subject),
     );
-    const rank = ({ user, value }: StoredRecord<Checkpoint>) =>
-      4 * Number(!!value.stream) +
-      2 * Number(!!user) +
-      Number(hex(value.stream) == store.cluster);
+    const rank = (one: StoredRecord<Checkpoint>) =>
+      [
+        one.value.stream,
+        one.user,
+        store.sharesRelay(one),
+        hex(one.value.stream) == store.cluster,
+      ].reduce((sum, is) => 2 * sum + Number(!!is), 0);
     const [best] = fitting.sort(
       (a, b) => rank(b) - rank(a) || b.value.revision - a.value.revision,
     );
@@ -73,7 +76,7 @@ export class Checkpoints {
       (one) =>
         (one.user || user) == user &&
         (checkpoint.stream || !one.value.stream) &&
-        store.isOfCluster(one) &&
+        store.sharesRelay(one) &&
         (!one.remove || !one.user || one.value.revision > checkpoint.revision),
     );
     // A new key each time, so that a reader removes only what it has merged.

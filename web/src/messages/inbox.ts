@@ -49,6 +49,8 @@ export class Inbox {
   #handled?: Cursor;
   /** The messages that an earlier page may have shown. */
   #inDoubt = new Set<MessageId>();
+  /** A page with other relays may have shown the messages up to this revision. */
+  #inDoubtUntil = 0;
   /** A gap waits for its first listener. */
   #gapWaits = false;
   /** The checkpoint has changed since the last save. */
@@ -82,6 +84,8 @@ export class Inbox {
     this.#inDoubt = new Set(
       found.flatMap(({ inDoubt = [] }) => inDoubt).slice(-IN_DOUBT_MAX),
     );
+    const furthest = Math.max(0, ...found.map((one) => one.revision));
+    this.#inDoubtUntil = furthest > revision ? furthest : 0;
     found.forEach((checkpoint) => this.#duplicates.merge(checkpoint));
   }
 
@@ -222,7 +226,9 @@ export class Inbox {
     const core = this.#core;
     const isNew = !this.#duplicates.has(id, delivery);
     const breaksOrder =
-      this.#inDoubt.delete(id) || this.#duplicates.isLate(delivery);
+      this.#inDoubt.delete(id) ||
+      (delivery.recovered && delivery.revision <= this.#inDoubtUntil) ||
+      this.#duplicates.isLate(delivery);
     this.#duplicates.add(id, delivery);
     if (!isNew) {
       return;
@@ -232,6 +238,7 @@ export class Inbox {
       core.failed(unreadable(what, delivery.unreadable));
     }
     if (isKept(delivery) && (breaksOrder || delivery.unreadable)) {
+      this.#inDoubtUntil = 0;
       this.#reportGap();
     }
     if (!delivery.unreadable) {

@@ -3,11 +3,12 @@
  *    send(), below             checks it, and makes its envelope (envelope.ts)
  *    send-queue.ts             keeps its order, and repeats it after a failure
  *    tab/requests.ts           posts it to the host of the device's connection
+ *    tab/link.ts               carries it there; crypt/ encrypts it before
  *    host/host.ts              gives it to the host's own tabs (local-delivery.ts)
  *    host/outbox.ts            sends it at the relay's rate
  *       ... the relay; for a kept message, also the cluster ...
  *    host/deliveries.ts        chooses the receiving tabs on the other device
- *    receive(), below
+ *    receive(), below          gets it from Tab.receive()
  *    inbox.ts                  drops copies, stores the cursor, calls listeners */
 import { checkOptions } from "../arguments.js";
 import { hex } from "../bytes.js";

@@ -19,6 +19,7 @@ import {
   FEATURE_KEPT,
   FEATURE_WRITERS,
   isTemporary,
+  isUnanswered,
   LOST,
   TARGET_BACKEND,
   type RelayFrame,
@@ -145,7 +146,8 @@ export class SendQueue {
 
   #onStatus(): void {
     const { state, stale } = this.#core.status;
-    // No session comes while the cluster is away, but early copies need none.
+    // No session comes while the cluster is away. But without one, the relay still
+    // gives connected devices an early copy of a kept message.
     const needNone = this.#waiting.every(
       ({ envelope }) => envelope.keep && !envelope.epoch,
     );
@@ -190,7 +192,7 @@ export class SendQueue {
     void this.#core.attempt({ send }).then((answer) => {
       if (message.attempt == send) {
         message.attempt = undefined;
-        if (route == "first" && answer.status! < 0) {
+        if (route == "first" && isUnanswered(answer.status)) {
           this.#blockedRound = round;
         }
         this.#onAnswer(message, answer);
@@ -220,9 +222,9 @@ export class SendQueue {
     // and has gone on to later messages. An early copy may have arrived.
     if (status == CONFLICT || (status == LOST && !isRepeatable)) {
       this.#end(message, MAY_BE_DONE);
-    } else if (status < 0 && closed.aborted) {
+    } else if (isUnanswered(status) && closed.aborted) {
       this.#end(message, whyClosed);
-    } else if (status < 0) {
+    } else if (isUnanswered(status)) {
       this.#wait(message);
     } else if (message.stored && (isTemporary(status) || retry_ms)) {
       // Its send() has resolved, so it also waits for room in a full cluster.

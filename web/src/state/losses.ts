@@ -47,7 +47,7 @@ export class Losses {
     }
     for (const write of stranded) {
       const rest =
-        "waits for relays that no page has reached: list one of them";
+        "waits for other relays, which may serve another cluster: list one of them";
       report(UNAVAILABLE, write, rest);
     }
   }

@@ -7,11 +7,13 @@
  *    entry, USER, CLUSTER, NAME             one version of a key
  *    confirmed, USER, CLUSTER, KEY, RANK    the device's last confirmed write
  *
+ * CLUSTER has the cluster's id and the page's relays.
+ *
  * A write exists as long as its first record does. A page removes the records
  * that its new ones outdate, and a reader removes those that are left. */
-import { hex } from "../bytes.js";
+import { digest, hex } from "../bytes.js";
 import type { RecordKey, StoredRecord } from "../storage/records.js";
-import type { Change, Store } from "../storage/store.js";
+import { overlap, type Change, type Store } from "../storage/store.js";
 import type { Copy, Entry } from "./map.js";
 import {
   CONFIRMED_MAX,
@@ -20,7 +22,10 @@ import {
   WRITES_MAX,
   type Confirmed,
 } from "./replica.js";
+import { mayContinue, type MapAt } from "./same-cluster.js";
 import { isLaterWrite, type Write } from "./write.js";
+
+const MAPS_MAX = 4;
 
 export interface Query {
   user: string;
@@ -31,14 +36,18 @@ export interface Query {
   jkt?: string;
   /** Of the caller's map. Absent: it wants only the writes. */
   revision?: number;
+  /** The caller's map, if it follows the cluster. */
+  live?: MapAt;
 }
 
 export interface Saved {
   writes: Write[];
   /** Removed: a page wrote them offline, and the next user or key was another. */
   dropped: Write[];
-  /** They wait for other relays, whose cluster no page has ever learned. */
+  /** They wait for other relays, which may serve another cluster. */
   stranded: Write[];
+  /** Writes for other relays can be judged only with a live map. */
+  needsLiveMap?: boolean;
   /** Their own pages have stored a refusal, but haven't reported it yet. */
   refused: Write[];
   /** The cluster of the next two. */
@@ -92,6 +101,9 @@ const nameOf = ({ revision, key }: Entry): string => `${revision}/${key}`;
 const pageOf = ({ key }: StoredRecord) => key[3];
 const keyOf = ({ key, id }: WriteName): RecordKey => ["write", key, id];
 
+const clusterIn = ({ key, cluster, remove }: StoredRecord) =>
+  remove ? cluster : `${key[2]}`.split("/")[0];
+
 const ofKind = <T>(records: StoredRecord[], kind: string) =>
   records.filter(({ key }) => key[0] == kind) as StoredRecord<T>[];
 
@@ -116,6 +128,9 @@ function merged(records: StoredRecord<Write>[]): Write | undefined {
 export class PlainStateStore implements StateStore {
   readonly #store: Store;
   readonly #page: number;
+  readonly #relays: string;
+  /** Other lists of relays that serve the same cluster. */
+  readonly #sameCluster = new Set<string>();
   /** The map that this page last saw in storage, with the start of its keys. */
   #map?: { prefix: RecordKey; revision: number; names: string[] };
   /** The records of confirmed writes that this page has stored, by key. */
@@ -126,6 +141,7 @@ export class PlainStateStore implements StateStore {
   constructor(store: Store, page: number) {
     this.#store = store;
     this.#page = page;
+    this.#relays = digest(`${store.location.urls}`);
   }
 
   // --- writing ---
@@ -150,7 +166,7 @@ export class PlainStateStore implements StateStore {
       put: changed.map((write) => this.#ownRecord(write)),
     };
     if (copy.stream) {
-      const prefix = [user, hex(copy.stream)];
+      const prefix = this.#prefixOf(user, copy.stream);
       this.#saveMap(prefix, copy, change);
       confirmed.forEach((one) => this.#saveConfirmed(prefix, one, change));
     }
@@ -191,6 +207,10 @@ export class PlainStateStore implements StateStore {
       records.push(...all.filter((one) => one.remove && one.value.id == id));
     }
     return merged(records);
+  }
+
+  #prefixOf(user: string, stream: Uint8Array): RecordKey {
+    return [user, `${hex(stream)}/${this.#relays}`];
   }
 
   #ownRecord(write: Write): [RecordKey, unknown] {
@@ -251,7 +271,7 @@ export class PlainStateStore implements StateStore {
       kinds.push("map", "confirmed", ...(withEntries ? ["entry"] : []));
     }
     const all = await store.read(...kinds);
-    const own = all.filter((one) => one.user == user && store.isOfCluster(one));
+    const own = all.filter((one) => one.user == user && store.sharesRelay(one));
     const isCurrent = ({ value }: StoredRecord<MapRecord>) =>
       +(hex(value.stream) == store.cluster);
     const [map, ...older] = ofKind<MapRecord>(own, "map").sort(
@@ -262,7 +282,26 @@ export class PlainStateStore implements StateStore {
     if (isNewer && !withEntries) {
       return this.read(query, true);
     }
-    const garbage: StoredRecord[] = older.filter((one) => !one.remove);
+    await this.#compareClusters(all, query);
+    // Each list of relays has its own map, and only the newest ones stay.
+    const lists = ofKind<MapRecord>(all, "map")
+      .filter(
+        (one) => one.user == user && !one.remove && store.isOfCluster(one),
+      )
+      .sort((a, b) => b.value.revision - a.value.revision);
+    const surplus = [
+      ...new Set([map, ...lists].map((one) => one?.key[2])),
+    ].slice(MAPS_MAX);
+    const garbage = [
+      ...older.filter(
+        (one) =>
+          !one.remove &&
+          (one.key[2] == map.key[2] || clusterIn(one) != clusterIn(map)),
+      ),
+      ...all.filter(
+        ({ key }) => withEntries && key[1] == user && surplus.includes(key[2]),
+      ),
+    ];
     const saved = this.#writesIn(all, query, garbage);
     if (map) {
       saved.stream = map.value.stream;
@@ -272,6 +311,36 @@ export class PlainStateStore implements StateStore {
     }
     store.remove(garbage).catch(() => undefined); // the next read tries again
     return saved;
+  }
+
+  #isOwn = (record: StoredRecord): boolean =>
+    this.#store.sharesRelay(record) || this.#sameCluster.has(`${record.urls}`);
+
+  async #compareClusters(all: StoredRecord[], { user, live }: Query) {
+    const store = this.#store;
+    const unproven = ofKind(all, "write").filter(
+      (one) => !this.#isOwn(one) && store.isOfCluster(one),
+    );
+    if (!live || !unproven.length) {
+      return;
+    }
+    const maps = await store.read("map", "entry");
+    for (const urls of new Map(
+      unproven.map(({ urls }) => [`${urls}`, urls]),
+    ).values()) {
+      const theirs = maps.filter(
+        (one) => one.user == user && overlap(one.urls, urls),
+      );
+      const heads = ofKind<MapRecord>(theirs, "map").map(({ value }) => value);
+      const revision = Math.max(0, ...heads.map((head) => head.revision));
+      const entries = [
+        ...heads.flatMap((head) => head.entries ?? []),
+        ...ofKind<Entry>(theirs, "entry").map(({ value }) => value),
+      ];
+      if (mayContinue({ revision, entries }, live)) {
+        this.#sameCluster.add(`${urls}`);
+      }
+    }
   }
 
   #writesIn(all: StoredRecord[], query: Query, garbage: StoredRecord[]): Saved {
@@ -304,8 +373,11 @@ export class PlainStateStore implements StateStore {
       }
       const mayBeUsers = (write.user || user) == user;
       const hasOtherKey = !!write.jkt && write.jkt != jkt;
-      if (!records.some(store.isOfCluster)) {
-        if (sure && mayBeUsers && !store.clusterOf(records[0])) {
+      if (!records.some(this.#isOwn)) {
+        const mayBeOwn =
+          store.isOfCluster(records[0]) || !store.clusterOf(records[0]);
+        saved.needsLiveMap ||= mayBeOwn && !query.live;
+        if (query.live && mayBeUsers && mayBeOwn) {
           saved.stranded.push(write);
         }
       } else if (
@@ -338,12 +410,10 @@ export class PlainStateStore implements StateStore {
     if (names) {
       const wanted = new Set(names);
       for (const record of ofKind<Entry>(own, "entry")) {
-        if (
-          record.key[2] == hex(stream) &&
-          wanted.delete(nameOf(record.value))
-        ) {
+        const isOfMap = record.key[2] == map.key[2];
+        if (isOfMap && wanted.delete(nameOf(record.value))) {
           entries.push(record.value);
-        } else {
+        } else if (isOfMap || clusterIn(record) != hex(stream)) {
           garbage.push(record);
         }
       }
@@ -351,7 +421,10 @@ export class PlainStateStore implements StateStore {
         return undefined;
       }
       entries.sort((a, b) => a.revision - b.revision);
-      this.#map = { prefix: map.key.slice(1, 3), revision, names };
+      const prefix = this.#prefixOf(map.user, stream);
+      if (map.key[2] == prefix[1]) {
+        this.#map = { prefix, revision, names };
+      }
     }
     return { stream, revision, entries };
   }
@@ -367,7 +440,7 @@ export class PlainStateStore implements StateStore {
     );
     if (outdated.length && !remove && !this.#released.size) {
       const change = { user, put: [], remove: [] };
-      const prefix = [user, hex(value.stream)];
+      const prefix = this.#prefixOf(user, value.stream);
       confirmed.forEach((one) => this.#saveConfirmed(prefix, one, change));
       await this.#store.transact(change);
       await this.#store.remove(outdated);
@@ -386,8 +459,8 @@ function confirmedIn(
     (a, b) => rankOf(b.value) - rankOf(a.value),
   );
   for (const record of records) {
-    const { value, key, remove } = record;
-    const counts = (remove ? record.cluster : key[2]) == cluster;
+    const { value, remove } = record;
+    const counts = clusterIn(record) == cluster;
     if (counts && !latest.has(value.key) && latest.size < CONFIRMED_MAX) {
       latest.set(value.key, value);
     } else if (!remove) {

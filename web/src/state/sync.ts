@@ -86,6 +86,8 @@ export class Sync implements SenderOwner, JournalOwner {
   #stored = new Set<number>();
   /** The ids of the writes that have caused the last read. */
   #examined: number[] = [];
+  /** See Saved.needsLiveMap. */
+  #needsLiveMap = false;
   #sure = false; // a relay has named the user
   /** Identifies the current subscription. */
   #subscription?: object;
@@ -368,6 +370,7 @@ export class Sync implements SenderOwner, JournalOwner {
         subject,
         jkt: this.#jkt,
         revision: withMap ? replica.map.revision : undefined,
+        live: this.live ? replica.map.copy : undefined,
       })
       .catch(journal.fail);
     // If a relay has named another user meanwhile, another read follows.
@@ -378,6 +381,7 @@ export class Sync implements SenderOwner, JournalOwner {
         .filter((write) => journal.keeps(write) && !this.#stored.has(write.id))
         .filter((write) => !this.#sender.isBusy(write))
         .forEach((write) => replica.drop(write));
+      this.#needsLiveMap = !!saved.needsLiveMap;
       this.#learn(saved);
       this.#losses.report(saved);
     }
@@ -631,6 +635,10 @@ export class Sync implements SenderOwner, JournalOwner {
     this.#timer_at = Infinity;
     clearTimeout(this.#timer);
     this.#finish();
+    if (this.live && this.#needsLiveMap) {
+      this.#needsLiveMap = false;
+      this.#read();
+    }
     if (this.live && !this.#reads) {
       this.#sender.send(now);
       this.#conflicts.find(now);

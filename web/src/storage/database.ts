@@ -53,10 +53,6 @@ export class Database {
     this.#creates = creates;
   }
 
-  get isStalled(): boolean {
-    return this.#overdue > 0;
-  }
-
   /**
    * Resolves with the results after the commit. Calls take effect in order. Each
    * commit outlasts the browser; a `strict` one also a loss of power.
@@ -67,7 +63,7 @@ export class Database {
   ): Promise<T> {
     const committed = this.#run(requests, strict);
     const ended = committed.catch(() => undefined);
-    if (this.isStalled) {
+    if (this.#overdue) {
       throw NO_ANSWER;
     }
     try {
@@ -89,7 +85,11 @@ export class Database {
     }, true);
     await adding.catch(() => undefined);
     const [stored] = await this.transact<[T?]>((table) => [table.get(key)]);
-    return stored ?? adding.then(() => value);
+    if (!stored) {
+      // A browser may return null for a value that it can't read any more.
+      await this.transact((table) => [table.put(value, key)], true);
+    }
+    return stored ?? value;
   }
 
   /** Open transactions still commit, and a later one opens it again. */

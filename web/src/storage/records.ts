@@ -52,7 +52,8 @@ export class Records {
     const records = new Records();
     const hint = withLocal((local) => local.getItem(DEVICE_KEY));
     const name = await records.#deviceName(hint).catch((error) => {
-      records.available &&= error == NO_ANSWER;
+      // If the page may use localStorage, the failure can pass, and is reported.
+      records.available &&= error == NO_ANSWER || hint !== undefined;
       return hint ?? randomName();
     });
     withLocal((local) => local.setItem(DEVICE_KEY, name));

@@ -77,6 +77,7 @@ export const withLongNames = <T extends object>(record: T): T =>
 export class Released {
   readonly #records: Records;
   readonly #databases = new Map<string, Database>();
+  readonly #unread = new Set<string>();
 
   constructor(records: Records) {
     this.#records = records;
@@ -110,7 +111,9 @@ export class Released {
         ? this.#readMessages(source)
         : this.#readState(source, wants("entry"));
       // A frozen page may hold the database. A later read finds its records.
-      return recordsOf(source, await reading.catch(() => []));
+      const found = await reading.catch(() => undefined);
+      this.#unread[found ? "delete" : "add"](source.name);
+      return recordsOf(source, found ?? []);
     });
     return [
       ...sources.named.map((one) => recordsOf(one, this.#readItem(one, items))),
@@ -128,10 +131,9 @@ export class Released {
       ({ user, key }) => user || key[2] == "write",
     );
     const { named, databases } = await this.#list(prefix, own);
-    // A database that a frozen page holds may have another user's writes.
+    // A database that couldn't be read may have another user's writes.
     const isUnread = (name: string) =>
-      this.#databases.get(name)?.isStalled &&
-      !name.startsWith(releasedPrefix(own));
+      this.#unread.has(name) && !name.startsWith(releasedPrefix(own));
     const isOver = ({ name, prefix, path }: Source) =>
       (user && path.join("/") == user) ||
       !(isUnread(name) || left.some(({ key }) => key[1] == prefix[1]));

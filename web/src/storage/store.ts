@@ -44,7 +44,7 @@ export interface Change {
 const LOGINS_MAX = 32;
 
 const plain = (url: string): string => url.replace(/\/$/, "");
-const overlap = (a: string[], b: string[]): boolean =>
+export const overlap = (a: string[], b: string[]): boolean =>
   a.some((url) => b.map(plain).includes(plain(url)));
 
 export class Store {
@@ -161,9 +161,13 @@ export class Store {
     return this.#clusterAt(urls) ?? cluster;
   }
 
+  /** Only this proves the cluster: two with one name have the same id. */
+  sharesRelay = ({ urls }: StoredRecord): boolean =>
+    overlap(urls, this.location.urls);
+
   /** A cluster that replaces another behind a relay inherits its records. */
   isOfCluster = (record: StoredRecord): boolean =>
-    overlap(record.urls, this.location.urls) ||
+    this.sharesRelay(record) ||
     (!!this.cluster && this.clusterOf(record) == this.cluster);
 
   /** A relay has named its cluster. Returns true if that's news to the page. */

@@ -30,9 +30,13 @@ export const CLOSE_FINAL = 4200;
 /** All bits of enum Feature up to the newest that this library uses. */
 export const KNOWN_FEATURES = 2 * FEATURE_REFUSALS - 1;
 
+export const isUnanswered = (status = 0): boolean =>
+  status == NOT_SENT || status == LOST;
+
 /** True if the same request may succeed later. */
 export const isTemporary = (status = 0): boolean =>
-  status < 0 || [NO_QUORUM, UNKNOWN, BUSY, UNAVAILABLE].includes(status);
+  isUnanswered(status) ||
+  [NO_QUORUM, UNKNOWN, BUSY, UNAVAILABLE].includes(status);
 
 export const isSameStream = (a?: Uint8Array, b?: Uint8Array): boolean =>
   String(a) == String(b);
