@@ -2,13 +2,16 @@
  * lost with a relay, and when the device has had no session for a moment. The
  * tabs remember it for the next host. */
 import type { Host } from "./host.js";
+import type { KnownActivity } from "./protocol.js";
 
 /* After a new session, a view may show the loss so much later. */
 const SETTLE_MS = 5_000;
 
 export class Activity {
   readonly #host: Host;
-  #text?: string;
+  #known?: KnownActivity;
+  /** A tab has brought it from its last host, and another may bring a later one. */
+  #isInherited = true;
   /** A tab of this host has set it. Else another connection may know better. */
   #isOwn = false;
   /** No view has shown it since it was sent. */
@@ -19,8 +22,12 @@ export class Activity {
     this.#host = host;
   }
 
-  get text(): string | undefined {
-    return this.#text;
+  get known(): KnownActivity | undefined {
+    return this.#known;
+  }
+
+  get #text(): string | undefined {
+    return this.#known?.text;
   }
 
   /** A tab sends this activity to the relay. */
@@ -30,15 +37,24 @@ export class Activity {
   }
 
   /** A tab asks for a session. It knows this activity from its last host. */
-  onOpen(text?: string): void {
-    this.#text ??= text;
+  onOpen(known?: KnownActivity): void {
+    const old = this.#known;
+    if (known && this.#isInherited && known.since > (old?.since ?? 0)) {
+      this.#known = known;
+      this.#host.postToAll({ activity: known });
+      if (old && old.text != known.text && this.#host.connection.isOpen) {
+        this.#send(false);
+      }
+    }
   }
 
   /** Not with the hello, which may turn out to be another user's. */
   onWelcome(): void {
     this.#sessionAt = performance.now();
     if (this.#isOwn || this.#text) {
-      this.#send(!this.#isOwn);
+      // A tab with another host may have set a later one meanwhile.
+      const isLast = this.#isPending || this.#host.hasAllTabs;
+      this.#send(!(this.#isOwn && isLast));
     }
   }
 
@@ -73,10 +89,11 @@ export class Activity {
     return this.#host.ownView && (this.#host.ownView.activity ?? "");
   }
 
-  #change(activity: string): void {
-    if (activity != this.#text) {
-      this.#text = activity;
-      this.#host.postToAll({ activity });
+  #change(text: string): void {
+    this.#isInherited = false;
+    if (text != this.#text) {
+      this.#known = { text, since: Date.now() };
+      this.#host.postToAll({ activity: this.#known });
     }
   }
 

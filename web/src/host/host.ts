@@ -93,6 +93,12 @@ export class Host implements ConnectionOwner {
     };
     this.tabs.set(number, tab);
     port.onmessage = ({ data }) => this.#fromTab(tab, data);
+    this.#greet(tab);
+    return tab;
+  }
+
+  /** Tells a tab what the others know already. */
+  #greet({ port }: HostTab): void {
     // The refusal concerned other tabs' tokens: this tab tries again.
     const { status, welcome } = this.connection;
     port.postMessage({
@@ -100,10 +106,9 @@ export class Host implements ConnectionOwner {
       stream: welcome?.stream,
       // A new host knows no group yet, but the tab may still have the last one.
       group: this.#view.revision ? this.group : undefined,
-      activity: this.#activity.text,
+      activity: this.#activity.known,
       wills: this.#deadTabs.wills(),
     });
-    return tab;
   }
 
   get isOver(): boolean {
@@ -207,6 +212,8 @@ export class Host implements ConnectionOwner {
       this.#activity.onOpen(activity);
       if (!tab.name) {
         this.#local.catchUp(tab);
+      } else if (tab.open && tab.session) {
+        this.#greet(tab); // it may have listened to another host meanwhile
       }
     }
     Object.assign(tab, { name, slot, ended: false, isOpening: true });

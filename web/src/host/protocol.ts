@@ -105,7 +105,7 @@ export interface ToHost {
   /** With `open`: the tab's position in the kept messages. */
   cursor?: Cursor;
   /** With `open`: the device's activity, as the tab last knew it. */
-  activity?: string;
+  activity?: KnownActivity;
   /** A Web Lock that the tab holds while it lives; empty: none any more. */
   lock?: string;
   /** The number of the answered ping. */
@@ -165,7 +165,7 @@ export interface ToTab {
   /** With `status`: the cluster's id, if the relay has named it. */
   stream?: Uint8Array;
   /** The device's, for the tab's next host. */
-  activity?: string;
+  activity?: KnownActivity;
   /** Events or messages were missed. */
   gap?: boolean;
   status?: HostStatus;
@@ -234,4 +234,10 @@ export interface HostTab {
   led?: boolean;
   /** It stands for a dead tab, and only says this goodbye. */
   will?: Will;
+}
+
+export interface KnownActivity {
+  text: string;
+  /** When a host has first seen it, by the wall clock. */
+  since: number;
 }

@@ -89,7 +89,7 @@ export class Tab extends Session implements Core {
   /** The page's tabs in rooms, and its contenders for slots. */
   readonly #children = new Set<Tab>();
   #rooms?: Rooms;
-  #activity?: string;
+  #activity: ToTab["activity"];
   #quality?: [Quality];
   #polledAt = performance.now();
   #shown = ["", ""]; // the leaders in the last event

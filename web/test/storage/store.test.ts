@@ -71,6 +71,37 @@ test("two clusters on one origin keep their writes apart", async (t) => {
   }
 });
 
+test("two clusters with one id keep their maps and writes apart", async (t) => {
+  useStorage(t);
+  const options = { token: tokenOf("alice") };
+  const sites = ["a", "b"].map((name) => {
+    const relay = new Relay();
+    return { name, relay, cluster: serve(relay, 1) };
+  });
+  for (const { name, relay } of sites) {
+    use(await relay.connect(options, `ws://${name}`));
+    collect("error");
+    const prefs = baton.state("prefs");
+    await prefs.ready;
+    await pass(2000, 250);
+    assert.deepEqual(prefs.all(), {});
+    assert.deepEqual(await endsOf(prefs.set(name, 1)), ["OK"]);
+    await cut(relay);
+    prefs.set(name, 2).catch(() => undefined);
+    assert.ok(await prefs.saved());
+    await baton.close();
+  }
+  for (const { name, relay, cluster } of sites) {
+    relay.up = true;
+    use(await relay.connect(options, `ws://${name}`));
+    collect("error");
+    await baton.state("prefs").ready;
+    await pass(2000, 250);
+    assert.deepEqual(cluster.values("prefs"), { [name]: 2 });
+    await baton.close();
+  }
+});
+
 for (const when of ["before", "after"]) {
   test(`every call ends if IndexedDB stalls ${when} connect()`, async (t) => {
     const storage = useStorage(t);
