@@ -197,9 +197,12 @@ const orders = {
   /** As confirm() does. The app goes on before any news can arrive. */
   block(ms) {
     work();
-    const request = new XMLHttpRequest();
-    request.open("GET", `/wait?ms=${ms}`, false);
-    request.send();
+    // WebKit gives up on a long synchronous request.
+    for (let left = ms; left > 0; left -= 4000) {
+      const request = new XMLHttpRequest();
+      request.open("GET", `/wait?ms=${Math.min(left, 4000)}`, false);
+      request.send();
+    }
     work();
   },
   async reload(busy) {

@@ -5,6 +5,12 @@
  * at once and commits, and the browser finishes it without the page. The price:
  * no write can depend on a read of the same transaction. */
 
+/* If a page ends after commit(), WebKit applies the deletions and drops the puts.
+ * Without that call, it applies nothing. It waits for the page in both cases. */
+const IS_COMMIT_ATOMIC = !/AppleWebKit(?!.*Chrom)/.test(
+  globalThis.navigator?.userAgent,
+);
+
 /* Storage counts as stalled after so many seconds without an answer. */
 const PATIENCE_SECONDS = 5;
 
@@ -108,7 +114,9 @@ export class Database {
       );
       const tables = this.#tables.map((name) => transaction.objectStore(name));
       const reads = requests(...tables) ?? [];
-      transaction.commit();
+      if (IS_COMMIT_ATOMIC) {
+        transaction.commit();
+      }
       return new Promise((resolve, reject) => {
         transaction.oncomplete = () => resolve(reads.map((one) => one.result));
         transaction.onabort = () =>
