@@ -4,12 +4,7 @@
  * blocked page would stop all others. Here, a transaction makes all its requests
  * at once and commits, and the browser finishes it without the page. The price:
  * no write can depend on a read of the same transaction. */
-
-/* If a page ends after commit(), WebKit applies the deletions and drops the puts.
- * Without that call, it applies nothing. It waits for the page in both cases. */
-const IS_COMMIT_ATOMIC = !/AppleWebKit(?!.*Chrom)/.test(
-  globalThis.navigator?.userAgent,
-);
+import { isWebKit } from "../engine.js";
 
 /* Storage counts as stalled after so many seconds without an answer. */
 const PATIENCE_SECONDS = 5;
@@ -114,7 +109,9 @@ export class Database {
       );
       const tables = this.#tables.map((name) => transaction.objectStore(name));
       const reads = requests(...tables) ?? [];
-      if (IS_COMMIT_ATOMIC) {
+      // If the page ends now, WebKit would commit the deletions without the puts.
+      // It waits for the page in any case.
+      if (!isWebKit()) {
         transaction.commit();
       }
       return new Promise((resolve, reject) => {

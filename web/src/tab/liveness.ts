@@ -7,14 +7,14 @@
  * lock, which a leader steals when it's about to close. Locks keep their order,
  * so a tab that hasn't stolen this closing lock has crashed. */
 import { randomName } from "../bytes.js";
+import { isWebKit } from "../engine.js";
 import type { Core } from "./core.js";
 
 const UNNEEDED_MS = 20_000;
 
 /** Returns the name of a tab's closing lock, if this browser needs one. */
 export const closingLockOf = (lock: string): string | false =>
-  // Chrome says AppleWebKit/537.
-  /Kit.6/.test(globalThis.navigator?.userAgent) && lock && `${lock}!`;
+  isWebKit() && lock && `${lock}!`;
 
 export class Liveness {
   /** The name of the lock that the host should watch. */
