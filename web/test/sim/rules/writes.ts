@@ -1,4 +1,4 @@
-/* What saved() covered arrives or is reported, and a rejected write has no effect
+/* A saved write arrives or is reported, and a rejected write has no effect
  * unless it says UNKNOWN (guarantees 51, 53, 64 to 66). */
 import { isDeepStrictEqual } from "node:util";
 
