@@ -156,7 +156,6 @@ void raft_on_vote(struct raft *r, const struct raft_in *in,
                   const struct raft_message *m, struct raft_out *out);
 void raft_on_vote_reply(struct raft *r, const struct raft_in *in,
                         const struct raft_message *m, struct raft_out *out);
-bool raft_disk_stalled(const struct raft *r, uint64_t now_ms);
 
 /* --- transfer.c */
 void raft_transfer_tick(struct raft *r, const struct raft_in *in,

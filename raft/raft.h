@@ -336,6 +336,8 @@ const struct raft_config *raft_config_at(const struct raft *r,
 /* Returns when a follower last heard its leader, or a leader its quorum. If
  * never, returns the time of the start. */
 uint64_t raft_last_contact_ms(const struct raft *r);
+/* True if a write of term, vote or log has been pending for stall_ms. */
+bool raft_disk_stalled(const struct raft *r, uint64_t now_ms);
 /* True if that happened since the start. */
 bool raft_contacted(const struct raft *r);
 /* Returns the oldest round that reads wait for; 0: none. */

@@ -412,6 +412,40 @@ bool node_peers_lag(const struct node *n)
            config_quorum(raft_config_now(n->raft), ready, count) == 0;
 }
 
+/* A follower with a stalled disk answers heartbeats. So it can keep a leader in
+ * office that commits nothing, and whose other followers refuse to vote. If no
+ * other majority is possible, the leader stays for reads and renewals. */
+static bool blocks_a_majority(struct node *n)
+{
+    struct raft_peer_view peers[RAFT_PEERS_MAX];
+    struct config_value stores[RAFT_PEERS_MAX + 1];
+    struct config_value may_vote[RAFT_PEERS_MAX];
+    const uint32_t count = raft_peers(n->raft, peers);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct raft_peer_view *p = &peers[i];
+        const struct catchup *c = node_catchup(n, p->id);
+        const bool heard = n->now_ms < p->heard_ms + n->options.election_ms;
+        const bool unfit =
+            p->quarantined || (heard && c != NULL && c->disk_stalled);
+        stores[i] = (struct config_value){p->id, heard && !unfit};
+        may_vote[i] = (struct config_value){p->id, !unfit};
+    }
+    stores[count] = (struct config_value){n->options.id, 1};
+    const struct raft_config *config = raft_config_now(n->raft);
+    return config_quorum(config, stores, count + 1) == 0 &&
+           config_quorum(config, may_vote, count) != 0;
+}
+
+static void make_way_for_majority(struct node *n)
+{
+    if (raft_role_now(n->raft) == RAFT_LEADER && blocks_a_majority(n)) {
+        const struct raft_in in = node_raft_in(n);
+        raft_step_down(n->raft, &in, "its quorum needs a stalled disk",
+                       &n->out);
+        node_act(n);
+    }
+}
+
 /* --- state hashes --------------------------------------------------------- */
 
 static bool majority_has(const struct node *n, raft_index index, uint64_t hash)
@@ -535,6 +569,7 @@ void node_peer_frame(struct node *n, raft_id from, struct bytes body)
     if (c != NULL) {
         c->applied = frame->applied;
         c->store_lags = frame->store_lags;
+        c->disk_stalled = frame->disk_stalled;
         c->answers = c->answers || c->greeted;
         c->spoke = node_is_member(n, from);
         c->empty = frame->term == 0;
@@ -581,4 +616,7 @@ void node_peer_frame(struct node *n, raft_id from, struct bytes body)
     }
     node_lag_heard(n, from, frame->applied);
     compare_hash(n, from, frame->hash_index, frame->hash);
+    if (frame->disk_stalled) {
+        make_way_for_majority(n);
+    }
 }

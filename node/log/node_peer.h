@@ -50,6 +50,7 @@ struct catchup {
     raft_index hash_index; /* its last state hash */
     uint64_t hash;
     bool store_lags;
+    bool disk_stalled;
     bool quarantined;
     /* why its state is wrong, repeated in every frame to it; empty: it isn't */
     char verdict[160];

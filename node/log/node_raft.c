@@ -35,6 +35,7 @@ void node_send_peer(struct node *n, raft_id to, Pb__PeerFrame *frame)
     frame->applied = n->applied;
     frame->store_lags =
         raft_role_now(n->raft) != RAFT_LEADER && node_queue_store_lags(n);
+    frame->disk_stalled = raft_disk_stalled(n->raft, n->now_ms);
     frame->quarantined = n->quarantined;
     if (n->quarantined) {
         frame->quarantine_reason = n->quarantine_reason;
