@@ -199,6 +199,7 @@ def same_conversation(lab):
         names = one[2].get('welcome'), other[2].get('welcome')
         for welcome in names if names[0] else ():
             assert welcome.pop('group') in [talk.user for talk in talks]
+            welcome.pop('stream')  # 0 while the relay asks for the cluster's id
         equal('as JSON', other, one)
     # The conversation has every kind of frame.
     kinds = {kind for _, kind, _ in protobuf} | {'answer', 'view'}

@@ -22,7 +22,6 @@ type ErrorStatus =
 
 /** The error of a rejected call. */
 export class BatonError extends Error {
-  override name = "BatonError";
   status: ErrorStatus;
   /**
    * The code with which the relay closed the connection; from connect() or join().
@@ -34,6 +33,8 @@ export class BatonError extends Error {
     this.status = status;
   }
 }
+// As a field, it would show in the error's copies and in its JSON.
+BatonError.prototype.name = "BatonError";
 
 /** Why a call can't succeed. `status` is a value of enum Status. */
 export interface Refusal {

@@ -79,7 +79,7 @@ export class Activity {
         this.#send(false);
       } else {
         this.#isOwn = false;
-        this.#change(shown);
+        this.#change(shown, true);
       }
     }
   }
@@ -89,15 +89,16 @@ export class Activity {
     return this.#host.ownView && (this.#host.ownView.activity ?? "");
   }
 
-  #change(text: string): void {
+  #change(text: string, isSeen = false): void {
     this.#isInherited = false;
-    if (text != this.#text) {
-      this.#known = { text, since: Date.now() };
+    if (text != this.#text || isSeen != this.#known?.isSeen) {
+      this.#known = { text, since: Date.now(), isSeen };
       this.#host.postToAll({ activity: this.#known });
     }
   }
 
-  #send(activity_seen: boolean): void {
+  #send(mayBeOld: boolean): void {
+    const activity_seen = mayBeOld || this.#known?.isSeen;
     const { pages, connection } = this.#host;
     const tab = pages.find(({ open, ended }) => open && !ended)?.number;
     if (tab) {

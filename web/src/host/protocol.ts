@@ -240,4 +240,6 @@ export interface KnownActivity {
   text: string;
   /** When a host has first seen it, by the wall clock. */
   since: number;
+  /** It comes from a view, so another connection may have set a later one. */
+  isSeen?: boolean;
 }

@@ -2,6 +2,7 @@
  * checkpoint. A new tab merges those that it finds, and replaces them. */
 import { hex, randomId } from "../bytes.js";
 import type { StoredRecord } from "../storage/records.js";
+import type { Change } from "../storage/store.js";
 import type { Core } from "../tab/core.js";
 import { isSameStream, type Cursor } from "../wire/wire.js";
 import type { MessageId, Seen } from "./duplicates.js";
@@ -34,7 +35,12 @@ export class Checkpoints {
    */
   async load(): Promise<Checkpoint[]> {
     const { store, claims, subject } = this.#core;
-    const all = (await store.read<Checkpoint>("cursor")).filter(
+    const stored = await store.read<Checkpoint>("cursor");
+    const fallback = store.readFallback<Checkpoint>();
+    for (const { value } of fallback) {
+      value.stream &&= Uint8Array.from(value.stream);
+    }
+    const all = [...stored, ...fallback].filter(
       (one) => !store.cluster || store.isOfCluster(one),
     );
     const [login] = store.loginsFor(claims);
@@ -80,7 +86,7 @@ export class Checkpoints {
         (!one.remove || !one.user || one.value.revision > checkpoint.revision),
     );
     // A new key each time, so that a reader removes only what it has merged.
-    await store.transact({
+    const change: Change = {
       // Without any cursor, the next page would start at the present.
       strict: strict || !this.#hasCursor,
       remove: [own, ...replaced.map(({ key }) => key)],
@@ -88,7 +94,14 @@ export class Checkpoints {
       put: [
         [[...own, ++this.#saves], { ...checkpoint, subject: this.#subject }],
       ],
-    });
+    };
+    try {
+      await store.transact(change);
+    } catch (error) {
+      store.writeFallback(change);
+      throw error;
+    }
+    store.writeFallback({ remove: change.remove });
     this.#hasCursor = !!checkpoint.stream;
     this.#loaded = this.#loaded.filter((one) => !replaced.includes(one));
     replaced.forEach((one) => void one.remove?.());

@@ -51,6 +51,8 @@ export class Inbox {
   #inDoubt = new Set<MessageId>();
   /** A page with other relays may have shown the messages up to this revision. */
   #inDoubtUntil = 0;
+  /** One gap covers all of those. */
+  #hasReportedDoubt = false;
   /** A gap waits for its first listener. */
   #gapWaits = false;
   /** The checkpoint has changed since the last save. */
@@ -86,6 +88,7 @@ export class Inbox {
     );
     const furthest = Math.max(0, ...found.map((one) => one.revision));
     this.#inDoubtUntil = furthest > revision ? furthest : 0;
+    this.#hasReportedDoubt = false;
     found.forEach((checkpoint) => this.#duplicates.merge(checkpoint));
   }
 
@@ -225,9 +228,11 @@ export class Inbox {
   #deliver(id: MessageId, delivery: Received): void {
     const core = this.#core;
     const isNew = !this.#duplicates.has(id, delivery);
-    const breaksOrder =
+    const isInDoubt =
       this.#inDoubt.delete(id) ||
-      (delivery.recovered && delivery.revision <= this.#inDoubtUntil) ||
+      (!!delivery.recovered && delivery.revision <= this.#inDoubtUntil);
+    const breaksOrder =
+      (isInDoubt && !this.#hasReportedDoubt) ||
       this.#duplicates.isLate(delivery);
     this.#duplicates.add(id, delivery);
     if (!isNew) {
@@ -238,7 +243,7 @@ export class Inbox {
       core.failed(unreadable(what, delivery.unreadable));
     }
     if (isKept(delivery) && (breaksOrder || delivery.unreadable)) {
-      this.#inDoubtUntil = 0;
+      this.#hasReportedDoubt ||= isInDoubt;
       this.#reportGap();
     }
     if (!delivery.unreadable) {

@@ -26,6 +26,8 @@ export interface Confirmed extends Expiring {
   key: string;
   text: Text;
   revision: number;
+  /** Of its write. Older releases have stored none. */
+  order?: number;
   /** The version after it is known, and a conflict was reported. */
   settled: boolean;
   /** Only in storage: `text`, encrypted. */
@@ -120,6 +122,12 @@ export class Replica {
     return { base, before: textAt(now, this.shown(key)) };
   }
 
+  /** No attempt of the write can have taken effect up to this revision. */
+  revisionBefore({ key, base, order }: Write): number {
+    const last = this.confirmed.get(key);
+    return Math.max(base, last && !(last.order! > order) ? last.revision : 0);
+  }
+
   /** True if the queues have room for `write` instead of `replaced`. */
   fits(write: Write, replaced?: Write): boolean {
     const all = [...this.writes.filter((one) => one != replaced), write];
@@ -207,11 +215,12 @@ export class Replica {
       }
       const { revision } = write.outcome!;
       if (revision) {
-        const { text, expires, due } = write;
+        const { text, order, expires, due } = write;
         this.learnConfirmed({
           key,
           text,
           revision,
+          order,
           expires,
           due,
           settled: false,

@@ -10,6 +10,7 @@ import {
   isTemporary,
   NOT_SENT,
   UNKNOWN,
+  type KeyState,
   type RelayFrame,
 } from "../wire/wire.js";
 import type { Journal } from "./journal.js";
@@ -174,19 +175,27 @@ export class Sender {
     attempt.awaits = undefined;
     this.#busy++;
     markSent(write);
-    if (write.page != owner.page) {
-      const stored = await owner.claim(write);
-      if (!stored) {
-        // Its page has ended it, or couldn't store it and must send it itself.
+    if (write.page != owner.page || this.#mayBeTakenOver(write)) {
+      const stored = await this.#claim(write);
+      // Its page has ended it, or couldn't store it and must send it itself.
+      const isGone = !stored && write.page != owner.page;
+      if (isGone) {
         replica.drop(write);
-      } else if (stored.outcome) {
+      } else if (stored?.outcome) {
         replica.learn(stored);
       }
       repeats ||= stored?.state == "sent";
-      isWanted = !!stored && !write.outcome && replica == owner.replica;
+      isWanted = !isGone && !write.outcome && replica == owner.replica;
     }
     const { turn } = write;
-    const answer = isWanted && (await this.#put(write, repeats));
+    let answer: Answer | undefined;
+    if (isWanted && this.#mayBeOutdated(write, repeats)) {
+      answer = await this.#refuseIfOutdated(write);
+      isWanted = !answer && !write.outcome && replica == owner.replica;
+    }
+    if (isWanted) {
+      answer = await this.#put(write, repeats);
+    }
     attempt.busy = false;
     this.#busy--;
     if (answer && !write.outcome) {
@@ -197,6 +206,60 @@ export class Sender {
       this.#onAnswer(write, attempt, answer);
     }
     owner.wake();
+  }
+
+  /** This page may have been blocked, while others sent the write and later ones. */
+  #mayBeTakenOver(write: Write): boolean {
+    return (
+      write.kind == "set" &&
+      this.#owner.journal.isStored(write) &&
+      Math.abs(Date.now() - write.madeAt!) > SILENCE_MS
+    );
+  }
+
+  /** An answer that has waited for a blocked page is out of date. */
+  async #claim(write: Write): Promise<Write | undefined> {
+    const askedAt = steady();
+    const stored = await this.#owner.claim(write);
+    if (!stored || stored.outcome || steady() < askedAt + SILENCE_MS) {
+      return stored;
+    }
+    const again = await this.#owner.claim(write);
+    return again && !again.outcome ? stored : again;
+  }
+
+  /**
+   * Storage loses its last changes in a stall or a loss of power. It may then hold
+   * a write that was confirmed long ago. A conditional one can do no harm.
+   */
+  #mayBeOutdated(write: Write, repeats: boolean): boolean {
+    const { replica, journal, page } = this.#owner;
+    return (
+      write.kind == "set" &&
+      (write.page != page || (repeats && journal.keeps(write))) &&
+      replica.map.revisionOf(write.key) > replica.revisionBefore(write)
+    );
+  }
+
+  /** The cluster has forgotten such a write's id, and would apply it again. */
+  async #refuseIfOutdated(write: Write): Promise<Answer | undefined> {
+    const { replica, journal } = this.#owner;
+    const { key, id, order, madeAt = order } = write;
+    const history = await this.#core.attempt({ history: { key } });
+    if (isTemporary(history.status)) {
+      return { ...history, status: UNKNOWN };
+    }
+    const versions = history.versions?.versions ?? [];
+    const before = replica.revisionBefore(write);
+    // An offline page's map may have lacked earlier versions, so the time counts too.
+    const isLater = ({ writer, wall_ms }: KeyState) =>
+      writer == this.#core.device && journal.expiry.toLocal(wall_ms) > madeAt;
+    const isOutdated =
+      versions.every((one) => one.id != id && one.revision > before) &&
+      // The oldest one may have been under way when the page made this write.
+      versions.slice(0, -1).some(isLater);
+    const message = `this device has since changed "${key}" too often to tell if the write was applied`;
+    return isOutdated ? { status: UNKNOWN, message, final: true } : undefined;
   }
 
   async #put(write: Write, repeats: boolean): Promise<Answer> {

@@ -457,6 +457,7 @@ export class Sync implements SenderOwner, JournalOwner {
       state: "unsent",
       turn: 0,
       order: nextOrder(replica.order),
+      madeAt: Date.now(),
       page,
       user: replica.user,
       guess: !this.#sure,

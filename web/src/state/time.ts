@@ -42,6 +42,11 @@ export class Expiry {
     }
   }
 
+  /** Converts a time of the relay's clock to one of Date.now(). */
+  toLocal(relay_ms: number): number {
+    return relay_ms + (this.#known && Date.now() - steady() - this.#known);
+  }
+
   /** Gives a record its `due`, or corrects its `expires` by that. */
   align<T extends Expiring>(record: T): T {
     const offset = record.expires && this.#known;

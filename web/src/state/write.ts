@@ -35,6 +35,8 @@ export interface Write extends Expiring {
   page: number;
   /** Its position among the device's writes. */
   order: number;
+  /** By Date.now(). Older releases have stored none. */
+  madeAt?: number;
   user: string;
   /** No relay had named the user yet: `user` is the one before. */
   guess: boolean;

@@ -5,12 +5,14 @@
  * at once and commits, and the browser finishes it without the page. The price:
  * no write can depend on a read of the same transaction. */
 import { isWebKit } from "../engine.js";
+import { failure } from "../errors.js";
+import { UNAVAILABLE } from "../wire/wire.js";
 
 /* Storage counts as stalled after so many seconds without an answer. */
 const PATIENCE_SECONDS = 5;
 
 /** A transaction that fails with this error may still commit later. */
-export const NO_ANSWER = new Error("IndexedDB doesn't answer");
+export const NO_ANSWER = failure(UNAVAILABLE, "IndexedDB doesn't answer");
 
 /** Counts single seconds, so that the time of a blocked page doesn't count. */
 export function inTime<T>(answer: Promise<T>): Promise<T> {
@@ -62,7 +64,8 @@ export class Database {
     requests: Requests,
     strict = false,
   ): Promise<T> {
-    const committed = this.#run(requests, strict);
+    // No caller waits for these, so flushes would only prolong the stall.
+    const committed = this.#run(requests, strict && !this.#overdue);
     const ended = committed.catch(() => undefined);
     if (this.#overdue) {
       throw NO_ANSWER;

@@ -4,6 +4,7 @@ import type { Write } from "../state/write.js";
 import type { Unsent } from "../tab/core.js";
 import { keyDatabase } from "../trust/keys.js";
 import { deleteDatabase } from "./database.js";
+import { fallbackRecords, replaceFallback } from "./fallback.js";
 import { dropGoodbyes } from "./goodbyes.js";
 import { ORDER_HINT, writeHint } from "./local.js";
 import type { StoredRecord } from "./records.js";
@@ -41,6 +42,7 @@ async function readAll({ records, location }: Store): Promise<StoredRecord[]> {
   const reads = records.available && [
     records.transact({ read: [prefix] }),
     records.released.read(prefix, location),
+    fallbackRecords().filter(({ key }) => key[0] == prefix[0]),
   ];
   return (await Promise.all(reads || [])).flat();
 }
@@ -52,6 +54,7 @@ async function erase(
   chosen: StoredRecord[],
 ): Promise<Unsent> {
   const { records, location } = store;
+  replaceFallback(({ key }) => chosen.some((one) => `${one.key}` == `${key}`));
   if (records.available) {
     await Promise.all([
       records.transact({ remove: chosen.map(({ key }) => key), strict: true }),

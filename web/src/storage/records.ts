@@ -40,6 +40,14 @@ const under = (prefix: RecordKey) => IDBKeyRange.bound(prefix, [...prefix, []]);
 export const inExtension = (): boolean =>
   /extension:/.test(globalThis.location?.protocol);
 
+/* If IndexedDB stalls at the first visit, the tabs agree on this hint's name. */
+const PROPOSAL_KEY = `${DEVICE_KEY}-proposal`;
+
+const proposedName = (): string =>
+  withLocal(
+    (local) => local.getItem(DEVICE_KEY) ?? local.getItem(PROPOSAL_KEY),
+  ) ?? randomName();
+
 export class Records {
   /** False: there's no IndexedDB, or this page may not use it. */
   available = "indexedDB" in globalThis;
@@ -51,12 +59,16 @@ export class Records {
   static async open(): Promise<Records> {
     const records = new Records();
     const hint = withLocal((local) => local.getItem(DEVICE_KEY));
+    if (!hint) {
+      withLocal((local) => local.setItem(PROPOSAL_KEY, proposedName()));
+    }
     const name = await records.#deviceName(hint).catch((error) => {
       // If the page may use localStorage, the failure can pass, and is reported.
       records.available &&= error == NO_ANSWER || hint !== undefined;
-      return hint ?? randomName();
+      return proposedName();
     });
     withLocal((local) => local.setItem(DEVICE_KEY, name));
+    withLocal((local) => local.removeItem(PROPOSAL_KEY));
     records.defaultDevice = name;
     return records;
   }
@@ -76,9 +88,12 @@ export class Records {
       }
       return hint;
     }
-    const name =
-      stored ?? (await this.released.deviceName()) ?? hint ?? randomName();
-    return stored ?? database.agree(DEVICE_KEY, name).catch(() => name);
+    if (stored) {
+      return stored;
+    }
+    const released = await this.released.deviceName();
+    const name = () => released ?? proposedName();
+    return database.agree(DEVICE_KEY, name()).catch(name);
   }
 
   /**

@@ -64,6 +64,8 @@ function concerns(call: Call, core: Core): boolean {
 
 const readStamps = (): Stamps => readHint(NAME) ?? {};
 const stampKey = ({ device }: Core, name: string) => digest(device + name);
+/** Stands for the user in a sign-out for which no relay had named one. */
+const anyUserOf = (subject: string) => `?${subject}`;
 
 /** 0: the user has never signed out. undefined: a worker can't tell. */
 export const stampOf = (core: Core, user: string): number | undefined =>
@@ -162,13 +164,15 @@ export function watchSignOut(core: Core): void {
     if (away && (!channel || status || frame?.state || frame?.ping)) {
       const { user, subject } = identityOf(core);
       const { since, stamps } = away;
-      const key = stampKey(core, user || subject);
-      const stamp = readStamps()[key];
-      if (stamp && stamp != stamps[key]) {
+      const now = readStamps();
+      const key = [user || subject, anyUserOf(subject)]
+        .map((name) => stampKey(core, name))
+        .find((one) => now[one] && now[one] != stamps[one]);
+      if (key) {
         void follow(
           core,
           listen(() => {}),
-          stamp,
+          now[key],
           since,
         );
       }
@@ -209,7 +213,7 @@ export async function signOut(core: Core): Promise<SignedOut> {
   const own = devices.find(({ device }) => device == core.device);
   const tabs = (status.state == "online" && own?.tabs) || Infinity;
   const stamps = Object.entries(readStamps()).slice(-STAMPS_MAX);
-  for (const name of [user, subject]) {
+  for (const name of [user || anyUserOf(subject), subject]) {
     stamps.push([stampKey(core, name), stamp]);
   }
   writeHint(NAME, Object.fromEntries(stamps));

@@ -6,6 +6,7 @@
  * connection leaves a *login*, by which later pages find both while offline. */
 import { hex } from "../bytes.js";
 import { fitsClaims, namesIn, subjectOf } from "./claims.js";
+import { fallbackRecords, replaceFallback } from "./fallback.js";
 import type { RecordKey, Records, StoredRecord } from "./records.js";
 
 export interface Login {
@@ -42,6 +43,9 @@ export interface Change {
 
 /* Without its login, a user's page shows no stored state until it connects. */
 const LOGINS_MAX = 32;
+
+const isUnder = (prefix: RecordKey, key: RecordKey): boolean =>
+  prefix.every((part, at) => part == key[at]);
 
 const plain = (url: string): string => url.replace(/\/$/, "");
 export const overlap = (a: string[], b: string[]): boolean =>
@@ -80,22 +84,38 @@ export class Store {
       return [];
     }
     const { read, remove, user = "", put } = change;
-    const { urls } = this.location;
-    const { cluster } = this;
     const whole = (key: RecordKey) => [...this.#prefix, ...key];
     const found = await this.records.transact({
       strict: change.strict,
       read: read?.map(whole),
       remove: remove?.map(whole),
-      put: put?.map(([key, value]) => ({
-        key: whole(key),
-        user,
-        urls,
-        cluster,
-        value,
-      })),
+      put: put?.map(([key, value]) => this.#record(key, user, value)),
     });
     return this.#withoutPrefix(found);
+  }
+
+  #record(key: RecordKey, user: string, value: unknown): StoredRecord {
+    const { cluster, location } = this;
+    const { urls } = location;
+    return { key: [...this.#prefix, ...key], user, urls, cluster, value };
+  }
+
+  /** This partition's records in fallback.ts. */
+  readFallback<T>(): StoredRecord<T>[] {
+    return this.#withoutPrefix(
+      fallbackRecords().filter(({ key }) => isUnder(this.#prefix, key)),
+    );
+  }
+
+  /** Makes a change in fallback.ts. */
+  writeFallback({ remove = [], user = "", put = [] }: Change): void {
+    if (this.isDurable) {
+      replaceFallback(
+        ({ key }) =>
+          remove.some((old) => isUnder([...this.#prefix, ...old], key)),
+        ...put.map(([key, value]) => this.#record(key, user, value)),
+      );
+    }
   }
 
   #withoutPrefix<T>(records: StoredRecord[]): StoredRecord<T>[] {

@@ -3,10 +3,11 @@ import type { Target } from "./api.js";
 import type { Client } from "./client.js";
 import type { Page } from "./page.js";
 import type { Random } from "./random.js";
-import { REFUSED_KEY } from "./server/shared-data.js";
+import { REFUSED_KEY, VERSIONS_KEPT } from "./server/shared-data.js";
 import type { Profile, World } from "./world.js";
 
 const TABS_MAX = 4;
+const KEYSTROKE_MS = 300;
 
 /** Where a step happens. */
 export interface Place {
@@ -46,6 +47,19 @@ function edit(client: Client, random: Random): void {
     () => client.open && write(client, random),
     random.scaled(1, 300),
   );
+  if (random.chance(0.15)) {
+    keepTyping(client, draft, 3 * VERSIONS_KEPT);
+  }
+}
+
+/** Writes so often that the cluster forgets the ids of the first writes. */
+function keepTyping(client: Client, key: string, left: number): void {
+  client.page.tab.setTimer(() => {
+    if (client.open && left) {
+      client.write("set", key);
+      keepTyping(client, key, left - 1);
+    }
+  }, KEYSTROKE_MS);
 }
 
 function send(client: Client, random: Random): void {

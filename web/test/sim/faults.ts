@@ -145,7 +145,10 @@ const BROWSER_FAULTS: Record<string, Action> = {
   power: endBrowser("losePower"),
   "busy-disk": (place) => {
     const { world, random, profile } = place;
-    const ms = random.scaled(100, 2500);
+    // The library goes on without storage after 5 s.
+    const ms =
+      random.scaled(100, 2500) +
+      (random.chance(0.5) ? random.scaled(4000, 20_000) : 0);
     note(place, profile.browser, `commits nothing for ${seconds(ms)}`);
     profile.browser.disk.busyUntil = world.scheduler.now + ms;
     world.healAfter(ms);

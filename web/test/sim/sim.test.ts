@@ -25,6 +25,8 @@ const KEPT_SEEDS: Record<string, number> = {
   "a room's activity is gone after a freeze": 112,
   "a frozen tab misses a sign-out": 2168,
   "a write overtakes an earlier one of a tab with another host": 2196,
+  "a frozen tab misses a sign-out that knew no user": 20293,
+  "a tab sends its write again after a dialog, over later ones": 140,
 };
 const OFFLINE_FAULTS = "offline-start,reload,kill,offline";
 const OFFLINE_SEEDS: Record<string, number> = {
@@ -32,6 +34,11 @@ const OFFLINE_SEEDS: Record<string, number> = {
   "a saved write is lost at a kill after the first visit": 50,
   "messages are lost after an offline start": 10,
   "messages pass each other in a tab that opens offline": 25,
+};
+const DISK_FAULTS = "busy-disk,reload,power,offline-start,busy-disk";
+const DISK_SEEDS: Record<string, number> = {
+  "messages come again after a reload with stalled storage": 60,
+  "a confirmed write is sent again, and replaces later ones": 56,
 };
 
 function simulate(...words: (string | number)[]) {
@@ -57,6 +64,9 @@ test("the kept seeds break no rule", () =>
 
 test("the kept seeds of offline pages break no rule", () =>
   assertPasses("--only", OFFLINE_FAULTS, ...Object.values(OFFLINE_SEEDS)));
+
+test("the kept seeds of failing disks break no rule", () =>
+  assertPasses("--only", DISK_FAULTS, ...Object.values(DISK_SEEDS)));
 
 test("a seed gives the same log after other seeds, and with isolated realms", () => {
   const alone = logOf("--isolated", 11);

@@ -531,27 +531,44 @@ test("a device that is only reported as offline has all its fields", async () =>
   ]);
 });
 
+async function showOwnDevice(
+  revision: number,
+  presence: number,
+  activity: string,
+) {
+  const devices = [{ device: "phone", mask: 31, presence, tabs: 1, activity }];
+  relay.line.say({ view: { revision, devices } });
+  await settle();
+}
+
 test("the device's activity returns in a new session", async () => {
   await open();
-  const show = async (revision: number, presence: number, activity: string) => {
-    const devices = [
-      { device: "phone", mask: 31, presence, tabs: 1, activity },
-    ];
-    relay.line.say({ view: { revision, devices } });
-    await settle();
-  };
   await baton.update({ activity: "typing" });
-  await show(5, 1, "typing");
+  await showOwnDevice(5, 1, "typing");
   const before = relay.line.got.length;
   relay.line.say({ status: 5, state: { tab: 1, session: 0 } });
-  await show(6, 4, "");
+  await showOwnDevice(6, 4, "");
   await pass(100);
   assert.equal(baton.debug.snapshot().session, 102);
-  await show(7, 1, "");
+  await showOwnDevice(7, 1, "");
   assert.deepEqual(
     relay.line.got
       .slice(before)
       .flatMap(({ update }) => update?.activity || []),
     ["typing"],
+  );
+});
+
+test("an activity that was only seen in a view returns as seen", async () => {
+  await open();
+  await showOwnDevice(5, 1, "set through another connection");
+  relay.line.say({ status: 5, state: { tab: 1, session: 0 } });
+  await showOwnDevice(6, 4, "");
+  await pass(100);
+  await showOwnDevice(7, 1, "");
+  const updates = relay.line.got.filter(({ update }) => update?.activity);
+  assert.deepEqual(
+    updates.map(({ update }) => !!update!.activity_seen),
+    [true],
   );
 });

@@ -29,6 +29,7 @@ export class Browser {
   readonly disk: Disk;
   readonly network: Network;
   clockErrorMs = 0;
+  readonly killedAt: number[] = [];
 
   constructor(
     readonly scheduler: Scheduler,
@@ -55,6 +56,7 @@ export class Browser {
   }
 
   kill(): void {
+    this.killedAt.push(this.scheduler.now);
     [...this.tabs, ...this.workers].forEach((realm) => realm.end());
     for (const { transactions } of this.disk.databases.values()) {
       transactions.forEach((transaction) => transaction.fail(null));

@@ -87,6 +87,12 @@ export function* checkArrivals(world: World): Violations {
   }
 }
 
+/** The disk took nothing, `error` said so, and then the browser lost its memory. */
+const leftNoTrace = ({ reports, page }: Client, from: number, to: number) =>
+  reports.some(
+    ({ text, at }) => at <= from && text.includes("get some again"),
+  ) && page.tab.browser.killedAt.some((at) => at >= from && at <= to);
+
 /** A page gets no message that its device got in a page before it. */
 function* checkEarlierPages(
   history: History,
@@ -102,6 +108,7 @@ function* checkEarlierPages(
       first != undefined &&
       earlier.sharesDeviceWith(client) &&
       !earlier.erased &&
+      !leftNoTrace(earlier, first, at) &&
       !hasGap(client, 0, at)
     ) {
       const when = !judged

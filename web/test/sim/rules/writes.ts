@@ -4,7 +4,8 @@ import { isDeepStrictEqual } from "node:util";
 
 import { STATE_NAME } from "../client.js";
 import { describe, type History, type Write } from "../history.js";
-import { REFUSED_KEY } from "../server/shared-data.js";
+import type { Group } from "../server/cluster.js";
+import { REFUSED_KEY, VERSIONS_KEPT } from "../server/shared-data.js";
 import type { World } from "../world.js";
 import { valueOf, type Violations } from "./rule.js";
 
@@ -89,6 +90,21 @@ export function* checkSavedWrites(world: World): Violations {
   }
 }
 
+/**
+ * For a write that was applied twice. False: other devices' versions had pushed
+ * it out of the key's history, where guarantee 51 ends.
+ */
+function isRecognizable({ value }: Write, { data }: Group): boolean {
+  const repeat = data.versions.findLast((one) => valueOf(one.value) == value)!;
+  const [oldest, ...others] = data.versions
+    .filter((one) => one.key == repeat.key && one.revision < repeat.revision)
+    .slice(-VERSIONS_KEPT);
+  return (
+    valueOf(oldest.value) == value ||
+    others.some(({ writer }) => writer == repeat.writer)
+  );
+}
+
 export function* checkWriteEffects(world: World): Violations {
   const { history, cluster } = world;
   const applied = appliedValues(world);
@@ -132,7 +148,9 @@ export function* checkWriteEffects(world: World): Violations {
       if (write.client.group != group) {
         yield ["users: a write reaches another group", describe(write.call)];
       } else if (log.indexOf(write) < i) {
-        yield ["state: a write is applied twice", describe(write.call)];
+        if (isRecognizable(write, group)) {
+          yield ["state: a write is applied twice", describe(write.call)];
+        }
       } else if (later) {
         yield [
           "state: an old write replaces a later one",

@@ -6,7 +6,7 @@ import type { Message } from "./messages.js";
 
 /** The cluster refuses each write of this key, as it does at a limit. */
 export const REFUSED_KEY = "too-much";
-const VERSIONS_KEPT = 10;
+export const VERSIONS_KEPT = 10;
 const SUPERSEDED = {
   status: "CONFLICT",
   message: "the writer has made a later write",
@@ -54,9 +54,7 @@ export class SharedData {
 
   put(put: TabPut, writer: string): RelayFrame {
     const { key, value, based_on, id } = put;
-    const first = this.versions.find(
-      (version) => version.id == id && version.key == key,
-    );
+    const first = this.history(key).find((version) => version.id == id);
     if (first) {
       return { written: { revision: first.revision } };
     }
