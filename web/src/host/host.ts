@@ -413,9 +413,9 @@ export class Host implements ConnectionOwner {
   }
 
   #onState(tab: HostTab, { session }: TabState): void {
+    tab.ended = !session; // a refusal may have answered an earlier open
     if (!session) {
       // Its messages under way return, and must go first.
-      tab.ended = true;
       tab.isSending = false;
       this.#outbox.giveBack(tab);
     } else if (tab.isOpening) {

@@ -126,7 +126,9 @@ export class TabHost implements Way {
         return;
       }
     }
-    const { wills, frame } = data.member ? data.inner! : data;
+    const { wills, frame, delivery, cursor, gap, group } = data.member
+      ? data.inner!
+      : data;
     const isFromHost = !this.#hostId || from == this.#hostId;
     if (asks) {
       if (this.#host) {
@@ -150,6 +152,9 @@ export class TabHost implements Way {
         this.#silence_ms = next_ms + this.#answer_ms;
       }
       this.#listen(this.#silence_ms);
+      this.#receive(data);
+    } else if (to == this.#id && (delivery || cursor || (gap && !group))) {
+      // That host may still be the true one, and repeats no message.
       this.#receive(data);
     }
   }

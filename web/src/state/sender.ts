@@ -33,6 +33,8 @@ export const RETRY_MS = 500;
 const SILENCE_MS = 400;
 /* Only its page can repeat an update(), so the others wait longer for that. */
 const GONE_MS = 5_000;
+/* The length of a key's history, unless a policy shortens it. */
+const VERSIONS_KEPT = 10;
 
 /** Computes a write's value from the key's current one. May throw. */
 export type Redo = (theirs: Text) => Text;
@@ -254,7 +256,12 @@ export class Sender {
     // An offline page's map may have lacked earlier versions, so the time counts too.
     const isLater = ({ writer, wall_ms }: KeyState) =>
       writer == this.#core.device && journal.expiry.toLocal(wall_ms) > madeAt;
+    // A shorter history may begin with the key's first version.
+    const isCut =
+      versions.length >= VERSIONS_KEPT ||
+      (versions.at(-1)?.based_on ?? 0) > before;
     const isOutdated =
+      isCut &&
       versions.every((one) => one.id != id && one.revision > before) &&
       // The oldest one may have been under way when the page made this write.
       versions.slice(0, -1).some(isLater);

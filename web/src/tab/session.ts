@@ -492,6 +492,8 @@ export abstract class Session implements Owner {
       return; // a term's listener has closed the client
     }
     this.session = session;
+    // The refusal of an earlier open may have chosen yet another name.
+    this.tab = this.#lastOpen?.name ?? this.tab;
     this.roles = [device_role, group_role];
     this.#tries = 0;
     clearTimeout(this.#retry);

@@ -40,6 +40,12 @@ const DISK_SEEDS: Record<string, number> = {
   "messages come again after a reload with stalled storage": 60,
   "a confirmed write is sent again, and replaces later ones": 56,
 };
+const PAUSE_FAULTS = "block,freeze,busy-disk,reload,stall,reset";
+const PAUSE_SEEDS: Record<string, number> = {
+  "a tab drops its host's messages after a former host has woken": 157,
+  "calls hang after the late refusal of an earlier open": 537,
+  "a write to a new key counts as outdated": 103,
+};
 
 function simulate(...words: (string | number)[]) {
   // The optimizing compiler costs more than it saves in so short a run.
@@ -67,6 +73,9 @@ test("the kept seeds of offline pages break no rule", () =>
 
 test("the kept seeds of failing disks break no rule", () =>
   assertPasses("--only", DISK_FAULTS, ...Object.values(DISK_SEEDS)));
+
+test("the kept seeds of paused tabs break no rule", () =>
+  assertPasses("--only", PAUSE_FAULTS, ...Object.values(PAUSE_SEEDS)));
 
 test("a seed gives the same log after other seeds, and with isolated realms", () => {
   const alone = logOf("--isolated", 11);

@@ -134,7 +134,7 @@ for (const when of ["before", "after"]) {
     assert.deepEqual(await endsOf(saved), ["OK"]);
     assert.equal(await saved, false);
     const [out, ...ends] = await endsOf(baton.signOut(), ...waiting);
-    assert.match(out, /IndexedDB doesn't answer/);
+    assert.equal(out, "UNAVAILABLE");
     assert.deepEqual(ends, ["UNKNOWN", "UNAVAILABLE"]);
   });
 }
