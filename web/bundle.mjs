@@ -73,8 +73,9 @@ async function squeeze(file) {
   const { code, map } = await minify(readFileSync(file, "utf8"), {
     module: true,
     ecma: 2020,
-    compress: { passes: 2 },
-    format: { max_line_len: 2000 },
+    // The last two would shorten the text, but make it compress worse.
+    compress: { passes: 3, sequences: false, lhs_constants: false },
+    format: { max_line_len: 8000 },
     sourceMap: {
       content: readFileSync(`${file}.map`, "utf8"),
       url: `${basename(file)}.map`,

@@ -36,7 +36,6 @@ export class DeadTabs {
       return;
     }
     this.#known.add(lock);
-    const closingLock = closingLockOf(lock);
     let waits = 0;
     const watched = navigator.locks
       .request(lock, { signal }, async () => {
@@ -53,11 +52,9 @@ export class DeadTabs {
         }
       })
       .catch(() => undefined);
-    if (closingLock) {
-      navigator.locks
-        .request(closingLock, () => watched)
-        .catch(() => (waits = CLOSING_WAITS));
-    }
+    navigator.locks
+      .request(closingLockOf(lock), () => watched)
+      .catch(() => (waits = CLOSING_WAITS));
   }
 
   /** The next host needs these to say goodbye for this one's tabs. */

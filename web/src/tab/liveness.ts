@@ -2,19 +2,17 @@
  * and so learns of a crash at once. Chrome doesn't freeze a page with a lock,
  * so a hidden follower gives it back after a while.
  *
- * WebKit passes locks and messages through different processes, so the host can
- * get a closed tab's lock before its state. There, the host holds a second
- * lock, which a leader steals when it's about to close. Locks keep their order,
- * so a tab that hasn't stolen this closing lock has crashed. */
+ * Locks and messages take different ways, so the host can get a closed tab's
+ * lock before its state. Therefore the host holds a second lock, which a leader
+ * steals when it's about to close. Locks keep their order, so a tab that hasn't
+ * stolen this closing lock has crashed. */
 import { randomName } from "../bytes.js";
 import { isWebKit } from "../engine.js";
 import type { Core } from "./core.js";
 
 const UNNEEDED_MS = 20_000;
 
-/** Returns the name of a tab's closing lock, if this browser needs one. */
-export const closingLockOf = (lock: string): string | false =>
-  isWebKit() && lock && `${lock}!`;
+export const closingLockOf = (lock: string): string => `${lock}!`;
 
 export class Liveness {
   /** The name of the lock that the host should watch. */
@@ -56,11 +54,11 @@ export class Liveness {
   }
 
   /** Announces a state to the host. */
-  announceClosing(): void {
-    const closingLock = closingLockOf(this.lock);
-    if (closingLock) {
+  announceClosing(frozen: boolean): void {
+    // Other browsers may keep a page with a lock out of the back-forward cache.
+    if (this.lock && (!frozen || isWebKit())) {
       navigator.locks
-        .request(closingLock, { steal: true }, () => undefined)
+        .request(closingLockOf(this.lock), { steal: true }, () => undefined)
         .catch(() => undefined);
     }
   }

@@ -78,8 +78,8 @@ test("it doesn't for the back-forward cache, or for close()", async () => {
   assert.deepEqual(posts, []);
 });
 
-/** A host in WebKit, with a tab whose locks and messages the test moves. */
-async function inWebKit() {
+/** A host with a tab whose locks and messages the test moves. */
+async function hostWithTab() {
   const tab = { ring: () => {}, end: () => {} };
   const request = (name: string, ...rest: unknown[]) =>
     new Promise((resolve, reject) => {
@@ -89,8 +89,7 @@ async function inWebKit() {
         tab.ring = () => reject(new Error("stolen"));
       }
     });
-  const userAgent = "AppleWebKit/605.1.15";
-  Object.assign(navigator, { userAgent, locks: { request, query: settle } });
+  Object.assign(navigator, { locks: { request, query: settle } });
   const port: HostPort = { onmessage: null, postMessage: () => {} };
   const post = (data: ToHost) => port.onmessage!({ data });
   const host = new Host(["ws://one"], "phone", relay.socket, true);
@@ -104,7 +103,7 @@ async function inWebKit() {
 }
 
 test("a goodbye that was sent isn't left to the next host", async () => {
-  const { host, post } = await inWebKit();
+  const { host, post } = await hostWithTab();
   const told: Will[][] = [];
   host.add({
     onmessage: null,
@@ -125,14 +124,14 @@ async function end(tab: { end(): void }): Promise<void> {
   await settle();
 }
 
-test("in WebKit, a crash is reported without a timer", async () => {
-  const { tab } = await inWebKit();
+test("a crash is reported without a timer", async () => {
+  const { tab } = await hostWithTab();
   await end(tab);
   assert.ok(relay.line.last("leave"));
 });
 
-test("in WebKit, the host waits for a state that a tab has announced", async () => {
-  const { tab, post } = await inWebKit();
+test("the host waits for a state that a tab has announced", async () => {
+  const { tab, post } = await hostWithTab();
   tab.ring();
   await end(tab);
   await pass((CLOSING_WAITS / 2) * BYE_MS, BYE_MS);
@@ -143,8 +142,8 @@ test("in WebKit, the host waits for a state that a tab has announced", async () 
   assert.equal(stateOf({ leave: relay.line.last("leave") }), "late");
 });
 
-test("in WebKit, that wait has an end", async () => {
-  const { tab } = await inWebKit();
+test("that wait has an end", async () => {
+  const { tab } = await hostWithTab();
   tab.ring();
   await end(tab);
   await pass((CLOSING_WAITS + 1) * BYE_MS, BYE_MS);
