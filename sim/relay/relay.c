@@ -273,6 +273,7 @@ static void leave(struct sim_relay *r)
     const struct baton_call call = {.tag = CLUSTER_TAG_OWN};
     Pb__CloseLease op = PB__CLOSE_LEASE__INIT;
     op.detach = true;
+    op.running = true;
     enter(r, RELAY_LEAVES, CLOSE_MS);
     r->process.exits = b->lease.phase != LEASE_LIVE ||
                        ops_command(b, &call, &op.base, NULL) != BATON_OK;
@@ -312,13 +313,15 @@ static void stop(struct sim_process *p)
     }
 }
 
-/* Nothing but libbaton runs any more. */
+/* Nothing but libbaton runs any more. The real relay fetches no event now, so
+ * it confirms no loss: its pages and servers may still have their rights. */
 static uint64_t await_leave(struct sim_relay *r)
 {
     struct sim_process *p = &r->process;
     struct baton_event e;
     for (uint32_t i = 0; i < p->batons_n; i++) {
         while (baton_poll(p->batons[i], 0, &e)) {
+            (void)baton_stopping(p->batons[i]);
             p->exits = p->exits || e.tag == CLUSTER_TAG_OWN;
         }
     }
