@@ -340,6 +340,9 @@ struct baton_session_options {
  * before this returns. CONFLICT: the tab's name is in use by session `detail`.
  * INVALID, LIMIT. EXPIRED: the lease has ended; the next call opens a new one.
  *
+ * After UNKNOWN, call it again. Session `detail` of a CONFLICT may then be your
+ * own: baton_session_attach() with your `secret` succeeds only if it is.
+ *
  * The name becomes free when the old session closes, at the latest a grace (30
  * s by default) after the end of its lease. */
 enum baton_status baton_session_open(struct baton *b,
@@ -353,7 +356,7 @@ enum baton_status baton_session_open(struct baton *b,
  *
  * If the name is in use, call this about every second. The answer is CONFLICT
  * while the other process runs, and after it was killed until its lease has
- * ended, which takes at most its TTL. */
+ * ended, which takes at most its TTL. After UNKNOWN, first try to attach. */
 enum baton_status baton_session_replace(struct baton *b,
                                         const struct baton_call *call,
                                         const struct baton_session_options *o,

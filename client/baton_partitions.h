@@ -40,9 +40,12 @@ struct baton_worker_options {
  * epochs. So leave by BATON_LEAVE_DETACH before a restart.
  *
  * CONFLICT with REASON_TAB_IN_USE: the name's lease still lives; call it again
- * about every second. With REASON_PARTITION_COUNT: the other workers share
- * `detail` partitions. UNSUPPORTED until all nodes know partitions; a Raft
- * leader that doesn't answers INVALID with REASON_DEVICE. */
+ * about every second. After UNKNOWN, that lease may be your own, so first try
+ * to attach session `detail` with your `secret`.
+ *
+ * CONFLICT with REASON_PARTITION_COUNT: the other workers share `detail`
+ * partitions. UNSUPPORTED until all nodes know partitions; a Raft leader that
+ * doesn't answers INVALID with REASON_DEVICE. */
 enum baton_status baton_worker_open(struct baton *b,
                                     const struct baton_call *call,
                                     const struct baton_worker_options *o,

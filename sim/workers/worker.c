@@ -133,10 +133,28 @@ static void call_if_due(struct sim_worker *k)
     }
 }
 
+/* The session that has the name may come from an opening without an answer.
+ * Returns true if an attach is under way, whose answer counts as the opening's.
+ */
+static bool attaches(struct sim_worker *k, const struct baton_reply *opening)
+{
+    const struct baton_call call = {.tag = TAG_OPEN};
+    k->may_be_open = opening->status == BATON_UNKNOWN ||
+                     (k->may_be_open && opening->status != BATON_OK);
+    return k->may_be_open && !k->has_left &&
+           opening->reason == REASON_TAB_IN_USE &&
+           baton_session_attach(k->process.batons[0], &call,
+                                (uint64_t)opening->detail, k->secret,
+                                NULL) == BATON_OK;
+}
+
 static void take_answer(struct sim_worker *k, const struct baton_event *e)
 {
     struct sim_process *p = &k->process;
     const bool ok = e->status == BATON_OK;
+    if (e->tag == TAG_OPEN && attaches(k, e->reply)) {
+        return;
+    }
     if (e->tag == TAG_OPEN || e->tag == TAG_WEIGHT) {
         k->calls = false;
         k->call_ms = ok ? 0 : p->now_ms + RETRY_MS;

@@ -41,6 +41,7 @@ struct sim_worker {
     struct worker_holder holder;
     uint8_t secret[BATON_SECRET_BYTES];
     uint64_t session;   /* 0: none */
+    bool may_be_open;   /* an opening has ended as UNKNOWN */
     bool weight_is_set; /* the cluster has it */
     bool calls;         /* an opening or a change of weight is under way */
     uint64_t call_ms;   /* none begins earlier */
