@@ -298,7 +298,9 @@ def tutorial(folder):
     figure(r'without an answer (\d+) ms', out)
     other = 'set election 4000ms'
     must('`%s`' % other in text, other)
-    code, out, _ = run(story.replace('set election 1000ms', other))
+    # The page shows only the first seed's failure.
+    code, out, _ = run(story.replace('set election 1000ms', other),
+                       '--seeds', '1..2')
     must(code == 2 and 'line 13 expected clients to be without an answer for '
          'at most 8 s' in out, out)
     figure(r'at most 8 s: it was (\S+) s,', out)
