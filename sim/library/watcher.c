@@ -16,6 +16,9 @@
 #define AWAY_PERMILLE    300u
 #define ANOTHER_PERMILLE 200u
 #define AWAY_MAX_MS      5000u
+/* While faults last, a hang-up costs the time away and 15 s at a broken relay.
+ * A later one than this wouldn't fit into the promised 30 s. */
+#define LAST_HANG_UP_US (10 * SIM_S)
 
 static struct sim_world *world_of(const struct http_watcher *w)
 {
@@ -46,11 +49,18 @@ void watcher_fini(struct http_watcher *w)
     feed_seen_fini(&w->seen);
 }
 
+static bool progress_is_due(const struct sim_world *w)
+{
+    return w->faults_last && w->served_us != 0 &&
+           w->now_us > w->served_us + LAST_HANG_UP_US;
+}
+
 static void hang_up_sometimes(struct http_watcher *w)
 {
     struct sim_process *p = w->route.process;
     struct sim_random *random = &p->client->random;
-    if (!process_has_load(p) || !sim_chance(random, HANG_UP_PERMILLE)) {
+    if (!process_has_load(p) || progress_is_due(p->world) ||
+        !sim_chance(random, HANG_UP_PERMILLE)) {
         return;
     }
     relay_route_retry(&w->route);
