@@ -72,6 +72,22 @@ static void tenant_options(struct sim_options *out)
     }
 }
 
+/* Both need the current commands from the start. */
+static void quota_and_erasure_options(struct sim_options *out)
+{
+    struct sim_random quotas =
+        sim_random_of(out->seed, SIM_FOR_EXTRAS, SIM_EXTRA_QUOTAS);
+    struct sim_random erasures =
+        sim_random_of(out->seed, SIM_FOR_EXTRAS, SIM_EXTRA_ERASURES);
+    if (out->seed <= SIM_MUTANT_SEEDS || out->commands < COMMAND_VERSION) {
+        return;
+    }
+    if (sim_chance(&quotas, 300) && (out->spaces_n > 1 || out->access_us > 0)) {
+        out->quotas_us = sim_magnitude(&quotas, 200, 5000) * SIM_MS;
+    }
+    out->erasures = sim_chance(&erasures, 300) && out->shared_rate > 0;
+}
+
 void chaos_options(uint64_t seed, struct sim_options *out)
 {
     static const uint32_t sizes[] = {1, 2, 3, 3, 3, 3, 4, 5, 5, 5, 5, 7};
@@ -112,6 +128,7 @@ void chaos_options(uint64_t seed, struct sim_options *out)
     extra_options(out);
     shared_options(out);
     tenant_options(out);
+    quota_and_erasure_options(out);
     changes_options(out);
     relay_chaos_options(out);
     lasting_options(out);

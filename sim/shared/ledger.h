@@ -126,6 +126,7 @@ struct ledger {
     /* revision of each namespace's unfinished ForgetNamespace; 0: none */
     uint64_t erasing[SIM_SPACES_MAX];
     uint64_t quotas[SIM_SPACES_MAX]; /* of bytes; 0: none */
+    bool quota_ends[SIM_SPACES_MAX]; /* with that erasure: an admin asked */
     uint64_t revision;
     uint64_t time_ms;
     uint64_t bytes;  /* of all kept items */

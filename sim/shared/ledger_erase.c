@@ -23,6 +23,8 @@ static void end(struct ledger *l, uint32_t space)
         }
     }
     l->erasing[space] = 0;
+    l->quotas[space] = l->quota_ends[space] ? 0 : l->quotas[space];
+    l->quota_ends[space] = false;
     l->coverage->namespaces_forgotten++;
     ledger_set_policy(l, space, &defaults);
     ledger_order_forget(l, LEDGER_SPACE(space));
@@ -33,8 +35,9 @@ struct ledger_outcome ledger_erase(struct ledger *l,
 {
     const Pb__Command *c = e->command;
     if (c->op_case == PB__COMMAND__OP_FORGET_NAMESPACE) {
-        uint64_t *began =
-            &l->erasing[sim_space_named(c->forget_namespace->namespace_)];
+        const uint32_t space = sim_space_named(c->forget_namespace->namespace_);
+        uint64_t *began = &l->erasing[space];
+        l->quota_ends[space] |= !c->forget_namespace->keep_quota;
         *began = *began != 0 ? *began : l->revision;
         return (struct ledger_outcome){.rule = "S29", .id = *began};
     }
