@@ -223,13 +223,13 @@ def lines_test(kind, name, arguments, seconds, targets, env=None):
     return Test(kind, name, run, targets)
 
 
-# Tests with real processes mostly wait, so two run at once, each with its own
+# Tests with real processes mostly wait, so three run at once, each with its own
 # ports (tests/cluster/lab.py). These need the cores, or measure waits.
 ALONE = ('faults_run_test', 'growth_test', 'heal_test', 'overview_test',
          'peers_test', 'drill_test', 'upgrade_test', 'dev_test', 'tour_test')
 # These always run the programs that have the sanitizers.
 SANITIZED = ('wrong_files_test',)
-LANES = 2
+LANES = 3
 LANE = threading.local()
 
 
@@ -241,7 +241,8 @@ def cluster(path, kind='cluster'):
         folder = ('build/debug/bin' if options.debug or sanitized
                   else 'build/bin')
         return {'BATON_BIN': os.path.join(ROOT, folder),
-                'TEST_LANE': str(getattr(LANE, 'number', 0))}
+                'TEST_LANE': str(getattr(LANE, 'number', 0)),
+                'TEST_LANES': str(LANES)}
     return lines_test(kind, os.path.basename(path)[:-len('.py')],
                       [sys.executable, path], 900,
                       ['bin-debug' if '--debug' in sys.argv or sanitized

@@ -71,11 +71,12 @@ def claims() -> int:
 
 def free_port():
     """Returns a port below the range for outgoing connections, because it
-    must still be free when the node restarts. Of two tests that run at once,
-    one takes the even ports."""
+    must still be free when the node restarts. Tests that run at once take
+    ports with different remainders."""
     while True:
         port = random.randrange(
-            10000 + int(os.environ.get('TEST_LANE', 0)), 30000, 2)
+            10000 + int(os.environ.get('TEST_LANE', 0)), 30000,
+            int(os.environ.get('TEST_LANES', 1)))
         if port in TAKEN:
             continue
         file = claims()
