@@ -277,8 +277,9 @@ export class Host implements ConnectionOwner {
       return;
     }
     const route = send?.route;
-    tab.isSending ||= route == "first";
-    const isInOrder = !route || (route != "local" && tab.isSending);
+    // After a message has returned, later ones must not pass it (send-queue.ts).
+    tab.maySend ||= route == "first";
+    const isInOrder = !route || (route != "local" && tab.maySend);
     if (send && this.shared && this.#local.deliver(tab, send)) {
       answer(tab, id, OK);
     } else if (isInOrder && state == "online" && tab.open && !tab.ended) {
@@ -289,7 +290,7 @@ export class Host implements ConnectionOwner {
       this.#outbox.add(tab, { id, [kind]: { ...fields, tab: tab.number } });
     } else {
       const isClosed = status.state == "closed";
-      tab.isSending &&= !route;
+      tab.maySend &&= !route;
       answer(tab, id, isClosed ? NOT_ALLOWED : NOT_SENT, status.reason);
     }
   }
@@ -359,7 +360,7 @@ export class Host implements ConnectionOwner {
     this.#echoes.reset();
     this.tabs.forEach((tab) => {
       tab.counted = 0;
-      tab.isSending = false;
+      tab.maySend = false;
     });
   }
 
@@ -416,7 +417,7 @@ export class Host implements ConnectionOwner {
     tab.ended = !session; // a refusal may have answered an earlier open
     if (!session) {
       // Its messages under way return, and must go first.
-      tab.isSending = false;
+      tab.maySend = false;
       this.#outbox.giveBack(tab);
     } else if (tab.isOpening) {
       tab.isOpening = false;

@@ -225,7 +225,7 @@ export interface HostTab {
   contenders: Record<number, HostTab>;
   deposit?: TabLeave;
   /** None of its messages waits for a repeat (messages/send-queue.ts). */
-  isSending?: boolean;
+  maySend?: boolean;
   /** The relay hasn't answered its last open. */
   isOpening?: boolean;
   /** The relay has ended its session, and it hasn't opened again. */

@@ -153,8 +153,11 @@ export class TabHost implements Way {
       }
       this.#listen(this.#silence_ms);
       this.#receive(data);
-    } else if (to == this.#id && (delivery || cursor || (gap && !group))) {
-      // That host may still be the true one, and repeats no message.
+    } else if (
+      to == this.#id &&
+      (delivery?.keep || delivery?.revision || cursor || (gap && !group))
+    ) {
+      // That host may still be the true one, and repeats no kept message.
       this.#receive(data);
     }
   }

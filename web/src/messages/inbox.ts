@@ -33,7 +33,7 @@ interface Item {
   /** The tab's cursor after this item. */
   cursor?: Cursor;
   /** Storage knows that a listener may get the message. */
-  isAnnounced?: boolean;
+  isRecorded?: boolean;
 }
 
 const isKept = ({ revision, keep }: Received): boolean => !!revision || keep;
@@ -57,7 +57,7 @@ export class Inbox {
   #gapWaits = false;
   /** The checkpoint has changed since the last save. */
   #isDirty = false;
-  /** The items that the running save announces. */
+  /** The items that the running save records as in doubt. */
   #saving?: Item[];
   #isAway = false;
   #hasFailed = false;
@@ -221,7 +221,7 @@ export class Inbox {
       return false;
     }
     return this.#listens
-      ? !first.isAnnounced && this.#core.store.isDurable
+      ? !first.isRecorded && this.#core.store.isDurable
       : this.#queue.length <= WAITING_MAX;
   }
 
@@ -262,18 +262,18 @@ export class Inbox {
 
   // --- storage ---
 
-  /** Stores the checkpoint, with `announced` as the next messages to be shown. */
-  #save(announced: Item[]): void {
+  /** Stores the checkpoint, with `next` as the messages that are about to be shown. */
+  #save(next: Item[]): void {
     // A page without any listener leaves its gap to the next page.
     const keepsGap = this.#gapWaits && !this.#listens;
     if (
       !this.#core.store.isDurable ||
       keepsGap ||
-      !(this.#isDirty || announced[0])
+      !(this.#isDirty || next[0])
     ) {
       return;
     }
-    const batch = (this.#saving = announced.slice(0, IN_DOUBT_MAX));
+    const batch = (this.#saving = next.slice(0, IN_DOUBT_MAX));
     this.#isDirty = false;
     void this.#checkpoints
       .save(
@@ -289,17 +289,17 @@ export class Inbox {
       .then(() => {
         if (this.#saving == batch) {
           this.#saving = undefined;
-          batch.forEach((item) => (item.isAnnounced = true));
+          batch.forEach((item) => (item.isRecorded = true));
           this.drain();
         }
       });
   }
 
-  /** The page closes or freezes, so it takes its announcements back. */
+  /** The page closes or freezes, so no waiting message stays in doubt. */
   #leave(): void {
     this.#isAway = true;
     this.#isDirty ||= this.#queue.length > 0;
-    this.#queue.forEach((item) => (item.isAnnounced = false));
+    this.#queue.forEach((item) => (item.isRecorded = false));
     this.#save([]);
   }
 

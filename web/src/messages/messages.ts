@@ -2,14 +2,19 @@
  *
  *    send(), below             checks it, and makes its envelope (envelope.ts)
  *    send-queue.ts             keeps its order, and repeats it after a failure
- *    tab/requests.ts           posts it to the host of the device's connection
+ *    tab/requests.ts           core.attempt(): numbers it, and awaits the answer
+ *    tab/session.ts            #send() posts it to the host of the connection
  *    tab/link.ts               carries it there; crypt/ encrypts it before
  *    host/host.ts              gives it to the host's own tabs (local-delivery.ts)
  *    host/outbox.ts            sends it at the relay's rate
  *       ... the relay; for a kept message, also the cluster ...
  *    host/deliveries.ts        chooses the receiving tabs on the other device
  *    receive(), below          gets it from Tab.receive()
- *    inbox.ts                  drops copies, stores the cursor, calls listeners */
+ *    inbox.ts                  drops copies, stores the cursor, calls listeners
+ *
+ * The cluster stores a *kept* message for devices that are away. That's the default
+ * for "all" and for a device. Other messages are *direct*. Connected tabs may get an
+ * *early copy* of a kept message, before the cluster has it. */
 import { checkOptions } from "../arguments.js";
 import { hex } from "../bytes.js";
 import type { Envelope, ToTab } from "../host/protocol.js";

@@ -4,7 +4,7 @@ import type { Write } from "../state/write.js";
 import type { Unsent } from "../tab/core.js";
 import { keyDatabase } from "../trust/keys.js";
 import { deleteDatabase } from "./database.js";
-import { fallbackRecords, replaceFallback } from "./fallback.js";
+import { replaceFallback } from "./fallback.js";
 import { dropGoodbyes } from "./goodbyes.js";
 import { ORDER_HINT, writeHint } from "./local.js";
 import type { StoredRecord } from "./records.js";
@@ -25,6 +25,10 @@ const isInScope = ({ location }: Store, record: StoredRecord): boolean =>
 const ownerOf = (record: StoredRecord): string =>
   memberOf(scopeOf(record)) || record.user;
 
+/** It doesn't wait for IndexedDB, which has failed if there are such records. */
+export const eraseFallback = (user: string): void =>
+  replaceFallback((record) => (ownerOf(record) || user) == user);
+
 function unsentIn(records: StoredRecord[]): Unsent {
   const ofKind = (kind: string) => records.filter(({ key }) => key[2] == kind);
   const writes = ofKind("write") as StoredRecord<Write>[];
@@ -42,7 +46,6 @@ async function readAll({ records, location }: Store): Promise<StoredRecord[]> {
   const reads = records.available && [
     records.transact({ read: [prefix] }),
     records.released.read(prefix, location),
-    fallbackRecords().filter(({ key }) => key[0] == prefix[0]),
   ];
   return (await Promise.all(reads || [])).flat();
 }
@@ -54,7 +57,6 @@ async function erase(
   chosen: StoredRecord[],
 ): Promise<Unsent> {
   const { records, location } = store;
-  replaceFallback(({ key }) => chosen.some((one) => `${one.key}` == `${key}`));
   if (records.available) {
     await Promise.all([
       records.transact({ remove: chosen.map(({ key }) => key), strict: true }),
@@ -67,6 +69,7 @@ async function erase(
 
 /** The user may not read the store's room any more. */
 export async function eraseRoom(store: Store): Promise<Unsent> {
+  replaceFallback((one) => isInScope(store, one));
   const chosen = (await readAll(store)).filter(
     (one) => isInScope(store, one) && store.isOfCluster(one),
   );
@@ -81,6 +84,7 @@ export async function eraseLeftovers(
 ) {
   const own = (await readAll(store)).filter((one) => ownerOf(one) == user);
   if (!own.some(({ value }) => (value as Login).stamp == stamp)) {
+    eraseFallback(user);
     await store.records.transact({
       remove: own.map(({ key }) => key),
       strict: true,
@@ -91,6 +95,7 @@ export async function eraseLeftovers(
 /** The cluster has forgotten the user. */
 export async function eraseForgotten(store: Store, user: string) {
   dropGoodbyes(user);
+  eraseFallback(user);
   const chosen = (await readAll(store)).filter(
     (one) => ownerOf(one) == user && store.isOfCluster(one),
   );
@@ -117,6 +122,7 @@ export async function eraseSignedOut(
     );
   };
   dropGoodbyes(user);
+  eraseFallback(user);
   const all = await readAll(store);
   const logins = all.filter(({ key }) => key[2] == "login");
   const isNewer = ({ value, remove }: StoredRecord) => {

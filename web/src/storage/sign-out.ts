@@ -11,7 +11,12 @@ import type { Core, Unsent } from "../tab/core.js";
 import { nextTask } from "../tab/task.js";
 import type { SignedOut } from "../types.js";
 import { UNAVAILABLE } from "../wire/wire.js";
-import { eraseLeftovers, eraseSignedOut, type Identity } from "./erase.js";
+import {
+  eraseFallback,
+  eraseLeftovers,
+  eraseSignedOut,
+  type Identity,
+} from "./erase.js";
 import { readHint, withLocal, writeHint } from "./local.js";
 import { releasedPrefix } from "./released.js";
 
@@ -65,7 +70,8 @@ function concerns(call: Call, core: Core): boolean {
 const readStamps = (): Stamps => readHint(NAME) ?? {};
 const stampKey = ({ device }: Core, name: string) => digest(device + name);
 /** Stands for the user in a sign-out for which no relay had named one. */
-const anyUserOf = (subject: string) => `?${subject}`;
+const anyUserOf = ({ store }: Core, subject: string) =>
+  `?${subject || releasedPrefix(store.location)}`;
 
 /** 0: the user has never signed out. undefined: a worker can't tell. */
 export const stampOf = (core: Core, user: string): number | undefined =>
@@ -165,7 +171,7 @@ export function watchSignOut(core: Core): void {
       const { user, subject } = identityOf(core);
       const { since, stamps } = away;
       const now = readStamps();
-      const key = [user || subject, anyUserOf(subject)]
+      const key = [user || subject, anyUserOf(core, subject)]
         .map((name) => stampKey(core, name))
         .find((one) => now[one] && now[one] != stamps[one]);
       if (key) {
@@ -213,11 +219,12 @@ export async function signOut(core: Core): Promise<SignedOut> {
   const own = devices.find(({ device }) => device == core.device);
   const tabs = (status.state == "online" && own?.tabs) || Infinity;
   const stamps = Object.entries(readStamps()).slice(-STAMPS_MAX);
-  for (const name of [user || anyUserOf(subject), subject]) {
+  for (const name of [user || anyUserOf(core, subject), subject]) {
     stamps.push([stampKey(core, name), stamp]);
   }
   writeHint(NAME, Object.fromEntries(stamps));
   core.store.forgetUser(user);
+  eraseFallback(user);
   const end = () => announce({ [ENDED]: stamp });
   globalThis.addEventListener?.("pagehide", end, { once: true });
   const dropped = await Promise.all([

@@ -53,10 +53,12 @@ export class Liveness {
       .catch(() => undefined);
   }
 
-  /** Announces a state to the host. */
-  announceClosing(frozen: boolean): void {
-    // Other browsers may keep a page with a lock out of the back-forward cache.
-    if (this.lock && (!frozen || isWebKit())) {
+  /**
+   * Announces a state to the host. Only WebKit needs that before the page `ends`;
+   * other browsers may keep a page with a lock out of the back-forward cache.
+   */
+  announceClosing(ends: boolean): void {
+    if (this.lock && (ends || isWebKit())) {
       navigator.locks
         .request(closingLockOf(this.lock), { steal: true }, () => undefined)
         .catch(() => undefined);

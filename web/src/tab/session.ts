@@ -271,7 +271,7 @@ export abstract class Session implements Owner {
       user: this.user,
     };
     if (held.length) {
-      this.#liveness.announceClosing(frozen);
+      this.#liveness.announceClosing(this.#state == "leaving" && !frozen);
       this.events.emit("will", () => will);
     }
     return will;

@@ -138,3 +138,23 @@ for (const when of ["before", "after"]) {
     assert.deepEqual(ends, ["UNKNOWN", "UNAVAILABLE"]);
   });
 }
+
+test("signOut() erases the cursor that a stall has put into localStorage", async (t) => {
+  const storage = useStorage(t);
+  const items = new Map<string, string>();
+  Reflect.set(globalThis, "localStorage", {
+    getItem: (key: string) => items.get(key) ?? null,
+    setItem: (key: string, value: string) => items.set(key, value),
+    removeItem: (key: string) => items.delete(key),
+  });
+  t.after(() => Reflect.deleteProperty(globalThis, "localStorage"));
+  await endsOf(open());
+  storage.stall();
+  collect("error");
+  collect("message");
+  relay.line.say({ delivery: { tabs: [1], id: 1, revision: 5 } });
+  await pass(6000, 100);
+  assert.match(items.get("baton-cursors")!, /"revision":5/);
+  assert.deepEqual(await endsOf(baton.signOut()), ["UNAVAILABLE"]);
+  assert.equal(items.get("baton-cursors"), undefined);
+});
