@@ -223,13 +223,13 @@ def lines_test(kind, name, arguments, seconds, targets, env=None):
     return Test(kind, name, run, targets)
 
 
-# Tests with real processes mostly wait, so three run at once, each with its own
+# Tests with real processes mostly wait, so four run at once, each with its own
 # ports (tests/cluster/lab.py). These need the cores, or measure waits.
 ALONE = ('faults_run_test', 'growth_test', 'heal_test', 'overview_test',
          'peers_test', 'drill_test', 'upgrade_test', 'dev_test', 'tour_test')
 # These always run the programs that have the sanitizers.
 SANITIZED = ('wrong_files_test',)
-LANES = 3
+LANES = 4
 LANE = threading.local()
 
 
