@@ -74,8 +74,13 @@ async function squeeze(file) {
     module: true,
     ecma: 2020,
     // The last two would shorten the text, but make it compress worse.
-    compress: { passes: 3, sequences: false, lhs_constants: false },
-    format: { max_line_len: 8000 },
+    compress: {
+      passes: 3,
+      keep_fargs: false,
+      sequences: false,
+      lhs_constants: false,
+    },
+    format: { max_line_len: 16_000 },
     sourceMap: {
       content: readFileSync(`${file}.map`, "utf8"),
       url: `${basename(file)}.map`,

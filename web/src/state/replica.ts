@@ -122,6 +122,21 @@ export class Replica {
     return { base, before: textAt(now, this.shown(key)) };
   }
 
+  /**
+   * True if a later write of the device has passed this one, as it can while
+   * storage stalls. A page without a map may not have known the device's order.
+   */
+  isSuperseded({ key, kind, base, order }: Write): boolean {
+    const last = this.confirmed.get(key);
+    return (
+      kind == "set" &&
+      base > UNSEEN &&
+      !!last &&
+      last.revision > base &&
+      last.order! > order
+    );
+  }
+
   /** No attempt of the write can have taken effect up to this revision. */
   revisionBefore({ key, base, order }: Write): number {
     const last = this.confirmed.get(key);
@@ -162,6 +177,7 @@ export class Replica {
 
   learnConfirmed(mine: Confirmed): void {
     const known = this.confirmed.get(mine.key);
+    this.order = Math.max(this.order, mine.order ?? 0);
     if (!known || rankOf(mine) > rankOf(known)) {
       this.confirmed.delete(mine.key);
       this.confirmed.set(mine.key, mine);

@@ -9,6 +9,7 @@ import {
   CONFLICT,
   isTemporary,
   NOT_SENT,
+  OK,
   UNKNOWN,
   type KeyState,
   type RelayFrame,
@@ -195,7 +196,9 @@ export class Sender {
       answer = await this.#refuseIfOutdated(write);
       isWanted = !answer && !write.outcome && replica == owner.replica;
     }
-    if (isWanted) {
+    if ((isWanted || answer) && replica.isSuperseded(write)) {
+      answer = { status: OK };
+    } else if (isWanted) {
       answer = await this.#put(write, repeats);
     }
     attempt.busy = false;
