@@ -76,6 +76,7 @@ async function squeeze(file) {
     // The last two would shorten the text, but make it compress worse.
     compress: {
       passes: 3,
+      pure_getters: true,
       keep_fargs: false,
       sequences: false,
       lhs_constants: false,

@@ -89,7 +89,8 @@ export class Inbox {
     const furthest = Math.max(0, ...found.map((one) => one.revision));
     this.#inDoubtUntil = furthest > revision ? furthest : 0;
     this.#hasReportedDoubt = false;
-    found.forEach((checkpoint) => this.#duplicates.merge(checkpoint));
+    // The best one goes last, because the oldest writers give way.
+    found.reverse().forEach((checkpoint) => this.#duplicates.merge(checkpoint));
   }
 
   /** A relay has named the user. One subject can be several users. */

@@ -12,6 +12,7 @@
  * A write exists as long as its first record does. A page removes the records
  * that its new ones outdate, and a reader removes those that are left. */
 import { digest, hex } from "../bytes.js";
+import { NO_ANSWER } from "../storage/database.js";
 import type { RecordKey, StoredRecord } from "../storage/records.js";
 import { overlap, type Change, type Store } from "../storage/store.js";
 import type { Copy, Entry } from "./map.js";
@@ -179,7 +180,10 @@ export class PlainStateStore implements StateStore {
     try {
       return await this.#commit(removed, change);
     } catch (error) {
-      this.#map = undefined; // the next save has all entries
+      // The next save has all entries. In a stall, that would only add to the backlog.
+      if (error != NO_ANSWER) {
+        this.#map = undefined;
+      }
       throw error;
     }
   }

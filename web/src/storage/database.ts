@@ -81,6 +81,11 @@ export class Database {
     }
   }
 
+  /** A transaction would get NO_ANSWER now, so it needs only its changes. */
+  get isStalled(): boolean {
+    return this.#overdue > 0;
+  }
+
   /** Stores the value unless the key has one, and resolves with the winner. */
   async agree<T>(key: string, value: T): Promise<T> {
     const adding = this.transact((table) => {

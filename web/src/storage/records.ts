@@ -106,8 +106,11 @@ export class Records {
 
   async transact(batch: Batch): Promise<StoredRecord[]> {
     const { read = [], remove = [], put = [] } = batch;
+    const { isStalled } = this.#database;
     const found = await this.#database.transact<StoredRecord[][]>((table) => {
-      const reads = read.map((key) => table.getAll(under(key)));
+      const reads = isStalled
+        ? []
+        : read.map((key) => table.getAll(under(key)));
       remove.forEach((key) => table.delete(under(key)));
       put.forEach((record) => table.put(record, record.key));
       return reads;

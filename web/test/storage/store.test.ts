@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { Records } from "../../src/storage/records.js";
 import type { BatonError } from "../../src/types.js";
 import { FEATURE_STATE } from "../../src/wire/wire.js";
 import { useStorage } from "../indexeddb.js";
@@ -157,4 +158,19 @@ test("signOut() erases the cursor that a stall has put into localStorage", async
   assert.match(items.get("baton-cursors")!, /"revision":5/);
   assert.deepEqual(await endsOf(baton.signOut()), ["UNAVAILABLE"]);
   assert.equal(items.get("baton-cursors"), undefined);
+});
+
+test("during a stall, a change stores one entry instead of the whole map", async (t) => {
+  const storage = useStorage(t);
+  serve(relay, 1);
+  await endsOf(open());
+  collect("error");
+  const prefs = baton.state("prefs");
+  await endsOf(prefs.set("a", 1), prefs.set("b", 1));
+  storage.stall();
+  await endsOf(prefs.set("c", 1));
+  const { mock } = t.mock.method(Records.prototype, "transact");
+  await endsOf(prefs.set("d", 1));
+  const puts = mock.calls.flatMap((call) => call.arguments[0].put ?? []);
+  assert.equal(puts.filter(({ key }) => key[2] == "entry").length, 1);
 });
