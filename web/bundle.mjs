@@ -67,20 +67,29 @@ export async function bundle(source, file, { external, ...more } = {}) {
   });
 }
 
+/**
+ * The client's inner parts. Under these names they could collide with fields that
+ * an app adds to its client. None is ever stored or posted.
+ */
+const CLIENT_PARTS = /^(store|states|cipher|reporter|linkOptions|whyClosed)$/;
+
 /** Makes a file a twentieth smaller than esbuild alone. */
 async function squeeze(file) {
   const { minify } = await import("terser");
   const { code, map } = await minify(readFileSync(file, "utf8"), {
     module: true,
     ecma: 2020,
-    // The last two would shorten the text, but make it compress worse.
+    // The last four would shorten the text, but make it compress worse.
     compress: {
       passes: 3,
       pure_getters: true,
       keep_fargs: false,
+      comparisons: false,
+      if_return: false,
       sequences: false,
       lhs_constants: false,
     },
+    mangle: { properties: { regex: CLIENT_PARTS, builtins: true } },
     format: { max_line_len: 16_000 },
     sourceMap: {
       content: readFileSync(`${file}.map`, "utf8"),

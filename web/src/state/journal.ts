@@ -71,6 +71,8 @@ export class Journal {
   readonly #held = new WeakMap<Write, Promise<unknown> | undefined>();
   /** Replaced writes that storage still has, because it refused the next ones. */
   readonly #leftovers = new Set<Write>();
+  /** Keys with a replaced write that was erased, perhaps after another tab sent it. */
+  readonly #keysInDoubt = new Set<string>();
   #hasFailed = false;
 
   constructor(core: Core, store: StateStore, owner: JournalOwner) {
@@ -116,7 +118,7 @@ export class Journal {
       this.#changed.add(write);
       this.#refused.set(write, report);
     } else {
-      report(false);
+      report(this.#held.has(write)); // its call is also the replaced write's
     }
   }
 
@@ -232,9 +234,13 @@ export class Journal {
           !found.get(id)!.some((one) => one.outcome);
         mark("stored");
         this.#owner.foundEarlier([...found.keys()].filter(isOpen));
-        replaced
-          .filter((write) => wasClaimed(write, found))
-          .forEach((write) => this.#owner.revive(write));
+        for (const write of replaced) {
+          if (wasClaimed(write, found)) {
+            this.#owner.revive(write);
+          } else if (this.isStored(write) && !found.has(write.id)) {
+            this.#keysInDoubt.add(write.key);
+          }
+        }
       },
       (error) => {
         mark(error == NO_ANSWER ? "pending" : "failed");
@@ -279,7 +285,7 @@ export class Journal {
       .then((found) =>
         refused.forEach((report, write) => {
           report(
-            found?.has(write.id)
+            found?.has(write.id) && !this.#keysInDoubt.has(write.key)
               ? wasClaimed(write, found)
               : this.#mayBeStored(write),
           );

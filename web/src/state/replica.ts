@@ -12,7 +12,7 @@
  * merges them, so their order and number don't matter. */
 import { SharedMap, textAt, type Entry, type Text } from "./map.js";
 import type { Expiring } from "./time.js";
-import { isLaterWrite, markConfirmed, type Write } from "./write.js";
+import { isLaterId, isLaterWrite, markConfirmed, type Write } from "./write.js";
 
 export const WRITES_MAX = 1_000;
 export const WRITES_BYTES = 4 << 20;
@@ -126,15 +126,13 @@ export class Replica {
    * True if a later write of the device has passed this one, as it can while
    * storage stalls. A page without a map may not have known the device's order.
    */
-  isSuperseded({ key, kind, base, order }: Write): boolean {
+  isSuperseded({ key, id, kind, base, order }: Write, device: string): boolean {
+    const entry = this.map.entries.get(key);
     const last = this.confirmed.get(key);
-    return (
-      kind == "set" &&
-      base > UNSEEN &&
-      !!last &&
-      last.revision > base &&
-      last.order! > order
-    );
+    const byItsPage = entry?.writer == device && isLaterId(entry.id, id);
+    const byAnother =
+      base > UNSEEN && !!last && last.revision > base && last.order! > order;
+    return kind == "set" && (byItsPage || byAnother);
   }
 
   /** No attempt of the write can have taken effect up to this revision. */

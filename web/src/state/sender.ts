@@ -192,11 +192,14 @@ export class Sender {
     }
     const { turn } = write;
     let answer: Answer | undefined;
-    if (isWanted && this.#mayBeOutdated(write, repeats)) {
+    if (isWanted && this.#mayBeOutdated(write)) {
       answer = await this.#refuseIfOutdated(write);
       isWanted = !answer && !write.outcome && replica == owner.replica;
     }
-    if ((isWanted || answer) && replica.isSuperseded(write)) {
+    if (
+      (isWanted || answer) &&
+      replica.isSuperseded(write, this.#core.device)
+    ) {
       answer = { status: OK };
     } else if (isWanted) {
       answer = await this.#put(write, repeats);
@@ -237,11 +240,11 @@ export class Sender {
    * Storage loses its last changes in a stall or a loss of power. It may then hold
    * a write that was confirmed long ago. A conditional one can do no harm.
    */
-  #mayBeOutdated(write: Write, repeats: boolean): boolean {
-    const { replica, journal, page } = this.#owner;
+  #mayBeOutdated(write: Write): boolean {
+    const { replica, page } = this.#owner;
     return (
       write.kind == "set" &&
-      (write.page != page || (repeats && journal.keeps(write))) &&
+      write.page != page &&
       replica.map.revisionOf(write.key) > replica.revisionBefore(write)
     );
   }
@@ -260,11 +263,8 @@ export class Sender {
     const isLater = ({ writer, wall_ms }: KeyState) =>
       writer == this.#core.device && journal.expiry.toLocal(wall_ms) > madeAt;
     // A shorter history may begin with the key's first version.
-    const isCut =
-      versions.length >= VERSIONS_KEPT ||
-      (versions.at(-1)?.based_on ?? 0) > before;
     const isOutdated =
-      isCut &&
+      versions.length >= VERSIONS_KEPT &&
       versions.every((one) => one.id != id && one.revision > before) &&
       // The oldest one may have been under way when the page made this write.
       versions.slice(0, -1).some(isLater);

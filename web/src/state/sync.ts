@@ -34,6 +34,7 @@ import { steady } from "./time.js";
 import type { View } from "./view.js";
 import {
   followsAttempt,
+  idAfter,
   inDoubt,
   markConfirmed,
   markRefused,
@@ -94,6 +95,7 @@ export class Sync implements SenderOwner, JournalOwner {
   #reading = Promise.resolve();
   /** Nothing is sent during these reads, since they may find earlier writes. */
   #reads = 0;
+  #lastId = this.page;
   #due = false;
   #timer?: ReturnType<typeof setTimeout>;
   #timer_at = Infinity;
@@ -453,7 +455,7 @@ export class Sync implements SenderOwner, JournalOwner {
     const write: Write = {
       ...fields,
       ...replica.baseFor(fields.key, steady()),
-      id: randomId(),
+      id: (this.#lastId = idAfter(this.#lastId)),
       state: "unsent",
       turn: 0,
       order: nextOrder(replica.order),

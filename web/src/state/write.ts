@@ -8,6 +8,7 @@
  *
  * Any tab of the device may advance a write. Tabs exchange whole records,
  * directly and through storage, and isLaterWrite() decides between two. */
+import { randomId } from "../bytes.js";
 import type { Refusal } from "../errors.js";
 import { CONFLICT, UNKNOWN } from "../wire/wire.js";
 import type { Text } from "./map.js";
@@ -56,6 +57,15 @@ export interface Write extends Expiring {
   /** Only in storage: `text` and `before`, encrypted. */
   sealed?: Uint8Array;
 }
+
+/* A page's ids rise in random steps from a random start. So the cluster's map shows
+ * that a page has made a later write, even if storage has lost that fact. */
+const ID_STEP = 2 ** 12;
+
+export const idAfter = (id: number): number => id + 1 + (randomId() % ID_STEP);
+
+export const isLaterId = (a: number, b: number): boolean =>
+  a > b && a < b + ID_STEP ** 2;
 
 function enter(write: Write, state: WriteState, outcome?: Outcome): void {
   write.state = state;

@@ -184,7 +184,8 @@ test("a hidden follower gives its lock back, and takes one when it leads", async
   }
   assert.equal(locks.size, 0);
   await grant(2, 7);
-  assert.deepEqual([locks.size, user.living()], [1, [7]]);
+  // The host holds the closing lock of that one.
+  assert.deepEqual([locks.size, user.living()], [2, [7]]);
   assert.equal(relay.line.last("leave"), undefined);
 });
 

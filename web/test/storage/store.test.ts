@@ -174,3 +174,28 @@ test("during a stall, a change stores one entry instead of the whole map", async
   const puts = mock.calls.flatMap((call) => call.arguments[0].put ?? []);
   assert.equal(puts.filter(({ key }) => key[2] == "entry").length, 1);
 });
+
+test("a stored write isn't sent after a later one of its page", async (t) => {
+  const storage = useStorage(t);
+  const cluster = serve(relay, 1);
+  await endsOf(open());
+  collect("error");
+  const prefs = baton.state("prefs");
+  await endsOf(prefs.ready);
+  await cut(relay);
+  void prefs.set("draft", "old");
+  await endsOf(prefs.saved());
+  // Storage never learns that the next write replaces this one.
+  const stall = t.mock.method(storage, "schedule", () => undefined);
+  const later = prefs.set("draft", "new");
+  relay.up = true;
+  assert.deepEqual(await endsOf(later), ["OK"]);
+  await baton.close();
+  stall.mock.restore();
+
+  await endsOf(open());
+  await endsOf(baton.state("prefs").ready);
+  await pass(3000, 100);
+  assert.deepEqual(cluster.values("prefs"), { draft: "new" });
+  assert.equal(baton.state("prefs").get("draft"), "new");
+});
