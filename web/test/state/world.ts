@@ -278,6 +278,7 @@ export class Page {
     this.#status = device.status;
     this.#core = {
       options,
+      device: device.name,
       store: new Store(this.#records, {
         device: device.name,
         scope: options.scope ?? "",
