@@ -124,14 +124,23 @@ export class Replica {
 
   /**
    * True if a later write of the device has passed this one, as it can while
-   * storage stalls. A page without a map may not have known the device's order.
+   * storage stalls. A page without a map may not have known the device's order,
+   * and an order beyond the wall clock shows that the clock has gone back.
    */
-  isSuperseded({ key, id, kind, base, order }: Write, device: string): boolean {
+  isSuperseded(
+    { key, id, kind, base, order }: Write,
+    device: string,
+    wall_ms: number,
+  ): boolean {
     const entry = this.map.entries.get(key);
     const last = this.confirmed.get(key);
     const byItsPage = entry?.writer == device && isLaterId(entry.id, id);
     const byAnother =
-      base > UNSEEN && !!last && last.revision > base && last.order! > order;
+      base > UNSEEN &&
+      !!last &&
+      last.revision > base &&
+      last.order! > order &&
+      last.order! < wall_ms;
     return kind == "set" && (byItsPage || byAnother);
   }
 

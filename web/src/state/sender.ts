@@ -198,7 +198,7 @@ export class Sender {
     }
     if (
       (isWanted || answer) &&
-      replica.isSuperseded(write, this.#core.device)
+      replica.isSuperseded(write, this.#core.device, Date.now())
     ) {
       answer = { status: OK };
     } else if (isWanted) {

@@ -26,6 +26,7 @@ const KEPT_SEEDS: Record<string, number> = {
   "a frozen tab misses a sign-out": 2168,
   "a write overtakes an earlier one of a tab with another host": 2196,
   "a frozen tab misses a sign-out that knew no user": 20293,
+  "a new write counts as passed after the clock has gone back": 41470,
   "a replaced write is rejected, yet applied": 40610,
   "a write to a key with a short history counts as outdated": 40651,
   "a write follows a later one that has passed it in a stall": 30591,
