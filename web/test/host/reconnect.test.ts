@@ -557,7 +557,7 @@ test("a refused session rejects connect(); a later one closes with the reason", 
   await settle();
   refuse();
   await refused;
-  const connecting = relay.connect();
+  const connecting = relay.connect({}, "ws://one");
   await pass(300);
   baton = await connecting;
   refuse();
