@@ -129,7 +129,7 @@ export class TabHost implements Way {
     const { wills, frame, delivery, cursor, gap, group } = data.member
       ? data.inner!
       : data;
-    const isFromHost = !this.#hostId || from == this.#hostId;
+    const isFromHost = !this.#host && (!this.#hostId || from == this.#hostId);
     if (asks) {
       if (this.#host) {
         this.#write(from, {});

@@ -82,6 +82,9 @@ test("the kept seeds of failing disks break no rule", () =>
 test("the kept seeds of paused tabs break no rule", () =>
   assertPasses("--only", PAUSE_FAULTS, ...Object.values(PAUSE_SEEDS)));
 
+test("a hosting tab doesn't take a former host's status", () =>
+  assertPasses("--only", "clock,block,freeze,reload,kill,offline", 399));
+
 test("a seed gives the same log after other seeds, and with isolated realms", () => {
   const alone = logOf("--isolated", 11);
   const afterOthers = logOf(2, 11).slice(-alone.length);
