@@ -73,20 +73,26 @@ func (l *link) trace(ctx context.Context) context.Context {
 			remote := fmt.Sprint(got.Conn.RemoteAddr())
 			l.remote.Store(&remote)
 			l.conn.Store(&got.Conn)
+			// The transport closes the connection of an abandoned request. That must
+			// drop the unsent bytes, or TCP could deliver a write after later ones.
+			if tcp, ok := withoutTLS(got.Conn).(interface{ SetLinger(int) error }); ok {
+				tcp.SetLinger(0)
+			}
 		},
 	})
 }
 
+func withoutTLS(conn net.Conn) net.Conn {
+	if secure, ok := conn.(*tls.Conn); ok {
+		return secure.NetConn()
+	}
+	return conn
+}
+
 // close ends the connection. With an app's HTTP/2, a timeout ends only the stream.
 func (l *link) close() {
-	conn := l.conn.Load()
-	if conn == nil {
-		return
-	}
-	if secure, ok := (*conn).(*tls.Conn); ok {
-		secure.NetConn().Close() // the goodbye of TLS could block
-	} else {
-		(*conn).Close()
+	if conn := l.conn.Load(); conn != nil {
+		withoutTLS(*conn).Close() // the goodbye of TLS could block
 	}
 }
 

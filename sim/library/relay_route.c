@@ -33,6 +33,11 @@ void relay_route_ask(struct relay_route *r, uint64_t timeout_ms)
 
 void relay_route_abort(struct relay_route *r)
 {
+    /* The libraries reset the connection, so that TCP can't deliver a request
+     * after its successors. */
+    if (r->stream != NULL) {
+        sim_net_drop_unsent(r->process->world->net, r->stream, 0);
+    }
     process_close(r->process, &r->stream);
     r->waits = false;
     r->due_ms = r->process->now_ms;

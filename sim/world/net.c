@@ -192,6 +192,12 @@ void sim_net_close(struct sim_net *net, struct sim_stream *s, uint32_t side,
     }
 }
 
+void sim_net_drop_unsent(struct sim_net *net, struct sim_stream *s,
+                         uint32_t side)
+{
+    wire_forget(net, s, side);
+}
+
 void sim_net_process_died(struct sim_net *net, uint32_t host, bool silently)
 {
     for (uint64_t id = 1; id <= net->streams_n; id++) {

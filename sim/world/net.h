@@ -126,6 +126,10 @@ uint64_t sim_net_room(const struct sim_net *net, const struct sim_stream *s,
  * arrives. */
 void sim_net_close(struct sim_net *net, struct sim_stream *s, uint32_t side,
                    const char *why);
+/* Drops the side's frames that wait for TCP's next retry, as SO_LINGER with no
+ * time does. Close the side next. */
+void sim_net_drop_unsent(struct sim_net *net, struct sim_stream *s,
+                         uint32_t side);
 
 /* A host's process has ended, so its streams break. `silently`: the machine is
  * off, too. Other hosts learn of it only when they send something after its

@@ -23,6 +23,7 @@ class Stream:
                  says: bytes | None) -> None:
         host, port = target.split(':')
         self.says = says
+        self.was_reset = False
         self.ends = near, socket.create_connection((host, int(port)))
         for source, sink in (self.ends, self.ends[::-1]):
             source.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -31,13 +32,20 @@ class Stream:
 
     def copy(self, source: socket.socket, sink: socket.socket) -> None:
         with source, contextlib.suppress(OSError):
-            while data := source.recv(65536):
+            while data := self.receive(source):
                 if self.says is None:
                     sink.sendall(data)
                 elif data.startswith((b'GET ', b'POST ')):
                     source.sendall(self.says)
         if self.says != SILENCE:
             self.close()
+
+    def receive(self, source: socket.socket) -> bytes:
+        try:
+            return source.recv(65536)
+        except ConnectionResetError:
+            self.was_reset |= source is self.ends[0]
+            raise
 
     def close(self) -> None:
         for end in self.ends:

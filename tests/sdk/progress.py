@@ -89,6 +89,26 @@ def forgotten_with_http2(crew: Crew) -> None:
         app.goes_on()
 
 
+def abandoned_writes(crew: Crew, language: str, group: str) -> None:
+    """After an ordinary close, TCP would go on sending the write, and could
+    deliver it after later ones. A reset drops it."""
+    file = crew.authority.certificate
+    for scheme, relay, own in (('http://', crew.relay, ''),
+                               ('https://', crew.secure, ''),
+                               ('https://', crew.secure, 'plain')):
+        link = Balancer(relay.address)
+        worker = crew.hire(language, scheme + link.address, OWN_CLIENT=own,
+                           SSL_CERT_FILE=file, NODE_EXTRA_CA_CERTS=file)
+        for ending in ({}, {'cancel_ms': 1000}):
+            worker.call('set_state', group, 'a/b', 1)
+            stream = link.streams[-1]
+            link.spoil(SILENCE)
+            worker.result(worker.order('call', name='set_state',
+                                       args=[group, 'a/b', 2], **ending))
+            until('it resets the connection', lambda: stream.was_reset)
+        crew.kill(worker)
+
+
 def a_bad_relay_behind_a_balancer(crew: Crew, language: str,
                                   group: str) -> None:
     """Only a new connection leads to another relay."""
@@ -204,5 +224,5 @@ def a_slow_cluster(crew: Crew) -> None:
 
 
 EACH = (foreign_answers, failing_tokens, forgotten_connections,
-        a_bad_relay_behind_a_balancer, relays_that_stay_bad)
+        abandoned_writes, a_bad_relay_behind_a_balancer, relays_that_stay_bad)
 ALL = (a_slow_cluster, forgotten_with_http2, hasty_callers)

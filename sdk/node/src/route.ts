@@ -12,6 +12,7 @@ import {
   passes,
 } from "./errors.js";
 import { PATIENCE_MS, type Relays } from "./relays.js";
+import { reset } from "./reset.js";
 import { Tokens } from "./tokens.js";
 import type { Abortable } from "./types.js";
 import { decode, encode } from "./wire.js";
@@ -114,8 +115,12 @@ export class Route {
     const tokenMs = Math.max(PATIENCE_MS, (deadline - now()) / 2);
     const Authorization = `Bearer ${await this.#tokens.next(tokenMs, signal)}`;
     const headers = { ...attempt.headers, Authorization };
-    const options = { method: body ? "POST" : "GET", headers, signal };
+    const options = { method: body ? "POST" : "GET", headers };
+    signal?.throwIfAborted();
     const request = this.relays.request(this.#relay, path, options);
+    const abort = () => reset(request, "aborted");
+    signal?.addEventListener("abort", abort);
+    request.on("close", () => signal?.removeEventListener("abort", abort));
     request.on("socket", (socket) => {
       this.#address = socket.remoteAddress;
       if (socket.connecting) {
@@ -136,7 +141,7 @@ export class Route {
     let timedOut = false;
     const late = () => {
       timedOut = true;
-      request.destroy(new Error("timeout"));
+      reset(request, "timeout");
     };
     let timer = setTimeout(late, limitMs);
     let answer: http.IncomingMessage;

@@ -8,6 +8,7 @@ import ipaddress
 import itertools
 import socket
 import ssl
+import struct
 from typing import Any, NamedTuple
 from urllib.parse import SplitResult
 
@@ -27,10 +28,19 @@ Address = tuple[socket.AddressFamily, tuple[Any, ...]]
 class Connection(NamedTuple):
     reader: asyncio.StreamReader
     writer: asyncio.StreamWriter
+    sock: socket.socket
     address: Address
 
     def close(self) -> None:
         self.writer.transport.abort()
+
+    def reset(self) -> None:
+        """Closes, and drops the unsent bytes. Otherwise TCP could deliver an
+        abandoned write after later ones."""
+        with contextlib.suppress(OSError):  # it may be closed already
+            self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER,
+                                 struct.pack('ii', 1, 0))
+        self.close()
 
 
 class Resolver:
@@ -160,7 +170,7 @@ class Pool:
         except BaseException:
             self.resolver.avoid(address)  # its handshake fails or hangs
             raise
-        return Connection(reader, writer, address)
+        return Connection(reader, writer, sock, address)
 
     def put(self, connection: Connection) -> None:
         idle = self._idle[asyncio.get_running_loop()]

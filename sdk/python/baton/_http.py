@@ -34,7 +34,7 @@ class Exchange:
     headers: dict[str, str]
     connection: Connection | None = None
     timed_out = False
-    _chunked = _reusable = _finished = False
+    _answered = _chunked = _reusable = _finished = False
 
     def __enter__(self) -> Exchange:
         return self
@@ -42,8 +42,10 @@ class Exchange:
     def __exit__(self, _: object, error: object, __: object) -> None:
         if self.connection and self._reusable and self._finished:
             self.pool.put(self.connection)
-        elif self.connection:
+        elif self.connection and self._answered:
             self.connection.close()
+        elif self.connection:
+            self.connection.reset()
         if isinstance(error, BROKEN):
             self.timed_out = isinstance(error, TimeoutError)
             text = f'no answer from {self.pool.url.geturl()}: {error}'
@@ -106,6 +108,7 @@ class Exchange:
 
     async def _read_head(self) -> int:
         head = await self._reader.readuntil(b'\r\n\r\n')
+        self._answered = True
         first, *rest = head.decode('latin-1').lower().split('\r\n')
         version, code, *_ = first.split()
         said = fields_of(rest, ':')
