@@ -68,10 +68,17 @@ export async function bundle(source, file, { external, ...more } = {}) {
 }
 
 /**
- * The client's inner parts. Under these names they could collide with fields that
- * an app adds to its client. None is ever stored or posted.
+ * Inner names that the minifier may shorten: none is ever stored or posted. The
+ * client's own parts could otherwise collide with fields that an app adds to it.
  */
-const CLIENT_PARTS = /^(store|states|cipher|reporter|linkOptions|whyClosed)$/;
+const INNER_NAMES = [
+  "store|states|cipher|reporter|linkOptions|whyClosed", // of the client
+  "transact|isDurable|isOfCluster|clusterOf|sharesRelay|loginsFor|ownLogin", // of its store
+  "readFallback|writeFallback|defaultDevice|isStalled|lockAndRead",
+  "replica|journal|expiry|learnConfirmed|revisionOf|revisionBefore", // of its state
+  "forgetRevisions|isSuperseded|foundEarlier|mayTakeOver|reportRefusal",
+  "postToAll|hasAllTabs|hasOnlyState|dropOrphans|sendHello|onWelcome", // of its host
+].join("|");
 
 /** Makes a file a twentieth smaller than esbuild alone. */
 async function squeeze(file) {
@@ -89,7 +96,9 @@ async function squeeze(file) {
       sequences: false,
       lhs_constants: false,
     },
-    mangle: { properties: { regex: CLIENT_PARTS, builtins: true } },
+    mangle: {
+      properties: { regex: RegExp(`^(${INNER_NAMES})$`), builtins: true },
+    },
     format: { max_line_len: 16_000 },
     sourceMap: {
       content: readFileSync(`${file}.map`, "utf8"),

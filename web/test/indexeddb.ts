@@ -74,6 +74,9 @@ class Transaction {
   }
 
   commit(): void {
+    if (this.storage.dropsTransactions) {
+      return;
+    }
     this.storage.schedule(() => {
       this.#steps.forEach((step) => step());
       this.oncomplete?.();
@@ -82,6 +85,8 @@ class Transaction {
 }
 
 export class FakeIndexedDB {
+  /** They never end, as behind a blocked tab of WebKit that is then killed. */
+  dropsTransactions = false;
   readonly #databases = new Map<string, Tables>();
   #isStalled = false;
 

@@ -1,11 +1,13 @@
 /* The device's position in the kept messages, in storage. Each tab stores its own
  * checkpoint. A new tab merges those that it finds, and replaces them. */
 import { hex, randomId } from "../bytes.js";
+import { NO_ANSWER } from "../storage/database.js";
 import type { StoredRecord } from "../storage/records.js";
 import type { Change } from "../storage/store.js";
 import type { Core } from "../tab/core.js";
 import { isSameStream, type Cursor } from "../wire/wire.js";
 import type { MessageId, Seen } from "./duplicates.js";
+import { StallMarker } from "./stall-marker.js";
 
 /** The listeners of a tab have got all messages up to this cursor. */
 export interface Checkpoint extends Cursor, Seen {
@@ -18,7 +20,10 @@ export interface Checkpoint extends Cursor, Seen {
 export class Checkpoints {
   /** The user whose checkpoints were loaded; "": unknown. */
   user = "";
+  /** An earlier page may have shown messages beyond the loaded checkpoints. */
+  mayLag = false;
   readonly #core: Core;
+  #marker?: StallMarker;
   readonly #page = randomId();
   #subject = "";
   #saves = 0;
@@ -35,7 +40,9 @@ export class Checkpoints {
    */
   async load(): Promise<Checkpoint[]> {
     const { store, claims, subject } = this.#core;
+    const marked = (this.#marker ??= new StallMarker(store.location)).load();
     const stored = await store.read<Checkpoint>("cursor");
+    this.mayLag = await marked;
     const fallback = store.readFallback<Checkpoint>();
     for (const { value } of fallback) {
       value.stream &&= Uint8Array.from(value.stream);
@@ -69,6 +76,7 @@ export class Checkpoints {
       );
   }
 
+  /** `strict`: listeners get messages next. */
   async save(given: Checkpoint, strict: boolean): Promise<void> {
     const { store } = this.#core;
     const user = this.#core.user || (store.cluster ? this.user : "");
@@ -99,8 +107,12 @@ export class Checkpoints {
       await store.transact(change);
     } catch (error) {
       store.writeFallback(change);
+      if (strict && error == NO_ANSWER) {
+        await this.#marker?.set();
+      }
       throw error;
     }
+    this.#marker?.clear();
     store.writeFallback({ remove: change.remove });
     this.#hasCursor = !!checkpoint.stream;
     this.#loaded = this.#loaded.filter((one) => !replaced.includes(one));

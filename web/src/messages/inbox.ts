@@ -80,6 +80,9 @@ export class Inbox {
       this.#reportGap();
       return [];
     });
+    if (this.#checkpoints.mayLag) {
+      this.#reportGap();
+    }
     const { stream, revision = 0 } = found[0] ?? {};
     this.cursor = this.#handled = stream && { stream, revision };
     this.#queue.forEach((item) => (item.cursor = this.cursor));

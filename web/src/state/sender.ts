@@ -44,6 +44,8 @@ export interface SenderOwner {
   readonly page: number;
   readonly replica: Replica;
   readonly journal: Journal;
+  /** For another page's write. False: the owner reads storage first, and wakes. */
+  mayTakeOver(write: Write): boolean;
   /** See StateStore.claim(). */
   claim(write: Write): Promise<Write | undefined>;
   /** "closed": no page here has opened the key's state, so nothing is known. */
@@ -104,7 +106,9 @@ export class Sender {
         this.#isDue(replica, write, attempt, now) &&
         (write.page == page
           ? journal.mayLeave(write, leaves)
-          : !leaves && this.#isAbandoned(write, now)) &&
+          : !leaves &&
+            this.#isAbandoned(write, now) &&
+            this.#owner.mayTakeOver(write)) &&
         this.#prepare(replica, write, now)
       ) {
         void this.#try(write, attempt);

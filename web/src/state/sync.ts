@@ -87,6 +87,8 @@ export class Sync implements SenderOwner, JournalOwner {
   #stored = new Set<number>();
   /** The ids of the writes that have caused the last read. */
   #examined: number[] = [];
+  /** The other pages' writes that have caused a read. */
+  readonly #readFor = new WeakSet<Write>();
   /** See Saved.needsLiveMap. */
   #needsLiveMap = false;
   #sure = false; // a relay has named the user
@@ -514,6 +516,18 @@ export class Sync implements SenderOwner, JournalOwner {
       this.replica.insert(write);
       this.journal.add(write);
     }
+  }
+
+  /** This tab may have missed earlier writes of the key, or dropped them in a stall. */
+  mayTakeOver(write: Write): boolean {
+    if (this.#stored.has(write.id) || this.#readFor.has(write)) {
+      return true;
+    }
+    this.#readFor.add(write);
+    if (!this.#reads) {
+      this.#read();
+    }
+    return false;
   }
 
   /** If storage fails, a write that it had at the last read still goes out. */

@@ -15,7 +15,7 @@ const PATIENCE_SECONDS = 5;
 export const NO_ANSWER = failure(UNAVAILABLE, "IndexedDB doesn't answer");
 
 /** Counts single seconds, so that the time of a blocked page doesn't count. */
-export function inTime<T>(answer: Promise<T>): Promise<T> {
+function inTime<T>(answer: Promise<T>): Promise<T> {
   let timer: ReturnType<typeof setTimeout>;
   return new Promise<T>((resolve, reject) => {
     const wait = (seconds: number) => {
@@ -156,11 +156,25 @@ export class Database {
   }
 }
 
-/** Doesn't wait for a frozen page that has the database open. */
-export function deleteDatabase(name: string): Promise<unknown> {
+/** Doesn't wait for a frozen page that has the database open, nor for a stall. */
+function briefly(ask: () => IDBOpenDBRequest): Promise<unknown> {
   return new Promise((resolve) => {
-    const request = indexedDB.deleteDatabase(name);
-    request.onsuccess = request.onerror = resolve;
+    resultOf(ask()).then((connection) => resolve(connection?.close()), resolve);
     setTimeout(resolve, 1000);
   }).catch(() => undefined); // there's no IndexedDB
+}
+
+export const createEmptyDatabase = (name: string): Promise<unknown> =>
+  briefly(() => indexedDB.open(name));
+
+export const deleteDatabase = (name: string): Promise<unknown> =>
+  briefly(() => indexedDB.deleteDatabase(name));
+
+/** Returns undefined in Firefox before 126, which can't list them. */
+export async function databaseNames(): Promise<string[] | undefined> {
+  try {
+    return (await inTime(indexedDB.databases())).map(({ name }) => name!);
+  } catch {
+    return undefined;
+  }
 }

@@ -15,7 +15,12 @@
  *
  * Items are in localStorage; for workers and extensions, in the database "baton". */
 import { hex, parseJson } from "../bytes.js";
-import { Database, deleteDatabase, inTime, type Requests } from "./database.js";
+import {
+  Database,
+  databaseNames,
+  deleteDatabase,
+  type Requests,
+} from "./database.js";
 import { withLocal } from "./local.js";
 import type { RecordKey, Records, StoredRecord } from "./records.js";
 import type { Location } from "./store.js";
@@ -299,15 +304,6 @@ export class Released {
       mine.forEach((one) => add("confirmed", one));
     }
     return found;
-  }
-}
-
-/** Returns undefined in Firefox before 126, which can't list them. */
-async function databaseNames(): Promise<string[] | undefined> {
-  try {
-    return (await inTime(indexedDB.databases())).map(({ name }) => name!);
-  } catch {
-    return undefined;
   }
 }
 

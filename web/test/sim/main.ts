@@ -16,6 +16,8 @@ Runs the seeds, and groups their failures. A single seed prints its log.
 
   --library FILE   the library under test; default: web/src/client.ts
   --beside FILE    a released library, which tabs load until their browser's upgrade
+  --webkit         the browsers name WebKit, where a paused tab holds up storage;
+                   add --without freeze-for-good
   --without A,B    skips these faults; a seed's other steps stay
   --only A,B       draws only these faults, or "none"
   --kind TEXT      counts only failures whose kind has this text
@@ -46,6 +48,7 @@ function readArguments() {
         seconds: text,
         log: text,
         shrink: flag,
+        webkit: flag,
         isolated: flag,
       },
     });
@@ -111,7 +114,7 @@ async function runSeed(seed: number): Promise<History> {
   const plan = planOf(seed, drawn).filter(
     ({ name }) => !skipped.includes(name),
   );
-  let run: Run = { seed, plan, library, released };
+  let run: Run = { seed, plan, library, released, isWebKit: options.webkit };
   const [failure] = options.shrink ? counted(await simulate(run)) : [];
   if (failure) {
     run = await shrink(run, failure.kind);

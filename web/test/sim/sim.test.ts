@@ -85,6 +85,9 @@ test("the kept seeds of paused tabs break no rule", () =>
 test("a hosting tab doesn't take a former host's status", () =>
   assertPasses("--only", "clock,block,freeze,reload,kill,offline", 399));
 
+test("in WebKit, a tab takes a blocked tab's writes over in their order", () =>
+  assertPasses("--webkit", "--only", "block,freeze,kill,reload,block", 18));
+
 test("a seed gives the same log after other seeds, and with isolated realms", () => {
   const alone = logOf("--isolated", 11);
   const afterOthers = logOf(2, 11).slice(-alone.length);

@@ -32,6 +32,7 @@ export interface Run {
   plan: Step[];
   library: Library;
   released?: Library;
+  isWebKit?: boolean;
   logger?: (scheduler: Scheduler) => Log;
 }
 
@@ -180,12 +181,13 @@ export async function simulate({
   plan,
   library,
   released,
+  isWebKit,
   logger,
 }: Run): Promise<History> {
   const random = new Random(seed);
   const scheduler = new Scheduler(new Random(random.uint32()));
   scheduler.log = logger?.(scheduler);
-  const world = new World(scheduler, random, library, released);
+  const world = new World(scheduler, random, library, released, isWebKit);
   const uncaught = (error: unknown) => recordUncaught(world, error);
   process.on("unhandledRejection", uncaught).on("uncaughtException", uncaught);
   try {

@@ -47,6 +47,7 @@ export class World {
     random: Random,
     readonly library: Library,
     readonly released?: Library,
+    readonly isWebKit?: boolean,
   ) {
     this.cluster = new Cluster(scheduler, random.pick([4, 256, 256, 256]));
     this.relays = ["r1", "r2"].map((name) => new Relay(this.cluster, name));
@@ -133,6 +134,7 @@ export class World {
     const { scheduler, library, released } = this;
     const machine = {
       name,
+      isWebKit: this.isWebKit,
       hasSharedWorker: random.chance(0.6),
       latencyMs: random.pick([1, 10, 60]),
       commitMs: random.pick([1, 5, 25]),

@@ -122,8 +122,9 @@ for (const when of ["before", "after"]) {
         prefs.set("a", 1),
         prefs.update("b", () => 2),
         baton.send("all", 1),
+        new Promise((heard) => baton.on("message", heard)),
       ),
-      ["OK", "OK", "OK", "OK"],
+      ["OK", "OK", "OK", "OK", "OK"],
     );
     assert.deepEqual(cluster.values("prefs"), { a: 1, b: 2 });
     assert.equal(messages.length, 1);
@@ -154,10 +155,30 @@ test("signOut() erases the cursor that a stall has put into localStorage", async
   collect("error");
   collect("message");
   relay.line.say({ delivery: { tabs: [1], id: 1, revision: 5 } });
-  await pass(6000, 100);
+  await endsOf(new Promise((heard) => baton.on("message", heard)));
   assert.match(items.get("baton-cursors")!, /"revision":5/);
   assert.deepEqual(await endsOf(baton.signOut()), ["UNAVAILABLE"]);
   assert.equal(items.get("baton-cursors"), undefined);
+});
+
+test("gap precedes a message that a killed browser had shown in a stall", async (t) => {
+  const storage = useStorage(t);
+  async function visit(stalls: boolean): Promise<string[]> {
+    const events: string[] = [];
+    await endsOf(open());
+    storage.dropsTransactions = stalls;
+    collect("error");
+    baton.on("gap", () => events.push("gap"));
+    baton.on("message", () => events.push("message"));
+    relay.line.say({ delivery: { tabs: [1], id: 1, revision: 5 } });
+    await pass(6000, 100);
+    await endsOf(baton.close());
+    storage.dropsTransactions = false;
+    return events;
+  }
+  assert.deepEqual(await visit(true), ["message"]);
+  assert.deepEqual(await visit(false), ["gap", "message"]);
+  assert.deepEqual(await storage.databases(), [{ name: "baton-store" }]);
 });
 
 test("during a stall, a change stores one entry instead of the whole map", async (t) => {

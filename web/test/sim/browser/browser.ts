@@ -13,6 +13,7 @@ import type { Tab } from "./tab.js";
 export interface BrowserSettings {
   name: string;
   hasSharedWorker: boolean;
+  isWebKit?: boolean;
   latencyMs: number;
   commitMs: number;
 }
@@ -20,6 +21,7 @@ export interface BrowserSettings {
 export class Browser {
   readonly name: string;
   readonly hasSharedWorker: boolean;
+  readonly userAgent: string;
   /** Both lists include those that have ended. */
   readonly tabs: Tab[] = [];
   readonly workers: WorkerRealm[] = [];
@@ -39,6 +41,9 @@ export class Browser {
   ) {
     this.name = settings.name;
     this.hasSharedWorker = settings.hasSharedWorker;
+    this.userAgent = settings.isWebKit
+      ? "Mozilla/5.0 (Macintosh) AppleWebKit/605.1.15 Safari/605.1.15"
+      : "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 Chrome/156";
     this.localStorage = new LocalStorage(scheduler, this.name);
     this.disk = new Disk(scheduler, settings.commitMs);
     this.network = new Network(scheduler, relays, settings.latencyMs);

@@ -94,7 +94,7 @@ function randomness(realm: Realm): Globals {
 }
 
 function communication(
-  { network, channels, locks }: Browser,
+  { network, channels, locks, userAgent }: Browser,
   realm: Realm,
 ): Globals {
   return {
@@ -107,8 +107,7 @@ function communication(
     fetch: (url: string | URL, init?: RequestInit) =>
       network.fetch(realm, String(url), init),
     navigator: {
-      userAgent:
-        "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 Chrome/156",
+      userAgent,
       locks: new SimLockManager(locks, realm),
       get onLine() {
         return network.state != "offline";

@@ -89,9 +89,11 @@ export function* checkArrivals(world: World): Violations {
 
 /** The disk took nothing, `error` said so, and then the browser lost its memory. */
 const leftNoTrace = ({ reports, page }: Client, from: number, to: number) =>
+  page.tab.browser.disk.busyUntil > 0 &&
   reports.some(
     ({ text, at }) => at <= from && text.includes("get some again"),
-  ) && page.tab.browser.killedAt.some((at) => at >= from && at <= to);
+  ) &&
+  page.tab.browser.killedAt.some((at) => at >= from && at <= to);
 
 /** A page gets no message that its device got in a page before it. */
 function* checkEarlierPages(
