@@ -76,8 +76,13 @@ const INNER_NAMES = [
   "transact|isDurable|isOfCluster|clusterOf|sharesRelay|loginsFor|ownLogin", // of its store
   "readFallback|writeFallback|defaultDevice|isStalled|lockAndRead",
   "replica|journal|expiry|learnConfirmed|revisionOf|revisionBefore", // of its state
-  "forgetRevisions|isSuperseded|foundEarlier|mayTakeOver|reportRefusal",
+  "forgetRevisions|isSuperseded|foundEarlier|mayTakeOver|moveBehind|reportRefusal",
   "postToAll|hasAllTabs|hasOnlyState|dropOrphans|sendHello|onWelcome", // of its host
+  "takeToken|askToken|giveToken|tokenSource|socketClass|onSession|onView|onRefusal",
+  "ignoreHarmless|forgetResignation|inCooldown|answerOffer|reportIdle|knowsIdle", // of leading
+  "inbox|addGap|addId|hasId|mayLag|confirmUser|retryWaiting|stopWaiting", // of messages
+  "sequencer|sealNow|plaintextOf|signGoodbye", // of encryption and keys
+  "dropData|closeNow|endWithClient|announceClosing|deferredKeys", // of its end
 ].join("|");
 
 /** Makes a file a twentieth smaller than esbuild alone. */

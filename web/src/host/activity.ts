@@ -17,6 +17,9 @@ export class Activity {
   /** No view has shown it since it was sent. */
   #isPending = false;
   #sessionAt = -Infinity;
+  #requestId = -1;
+  /** The last request named a tab that got no session. */
+  #wasRefused = false;
 
   constructor(host: Host) {
     this.#host = host;
@@ -61,10 +64,16 @@ export class Activity {
   /** The relay has answered a tab's open. */
   onSession(): void {
     this.#sessionAt = performance.now();
-    if (this.#text && !this.#shown) {
+    if (this.#wasRefused) {
+      this.#send(!this.#isPending);
+    } else if (this.#text && !this.#shown) {
       this.#isPending = false;
       this.onView();
     }
+  }
+
+  onRefusal(requestId?: number): void {
+    this.#wasRefused ||= requestId == this.#requestId;
   }
 
   onView(): void {
@@ -103,8 +112,10 @@ export class Activity {
     const tab = pages.find(({ open, ended }) => open && !ended)?.number;
     if (tab) {
       this.#isPending = !activity_seen;
+      this.#wasRefused = false;
+      this.#requestId = ++connection.ids;
       connection.send({
-        id: ++connection.ids,
+        id: this.#requestId,
         update: {
           tab,
           set_activity: true,

@@ -372,6 +372,8 @@ export class Host implements ConnectionOwner {
     this.#count((ping ?? grant)?.echoes ?? 0);
     if (welcome && !re) {
       this.#activity.onWelcome();
+    } else if (frame.status) {
+      this.#activity.onRefusal(re);
     }
     if (ping) {
       this.#echoes.ping(ping.seq);

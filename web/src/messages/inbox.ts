@@ -8,6 +8,7 @@
  * before them, so the next page gets them if no listener comes. */
 import { unreadable } from "../crypt/unreadable.js";
 import type { Envelope, Received } from "../host/protocol.js";
+import { userOf } from "../rooms/names.js";
 import type { Core } from "../tab/core.js";
 import {
   isSameStream,
@@ -113,12 +114,17 @@ export class Inbox {
    * This tab sends the message, so it's no receiver. `isOwed`: another tab wrote
    * it while this one was open.
    */
-  exclude({ id = 0, target, keep }: Envelope, isOwed = false): void {
+  exclude({ id = 0, target, device, keep }: Envelope, isOwed = false): void {
     const isKnown =
       !isOwed ||
       this.#duplicates.hasId(id) ||
       this.#queue.some((item) => item.id == id);
-    if (!isKnown && keep && target == TARGET_ALL) {
+    const own = this.#core.device;
+    const isForAllTabs =
+      target == TARGET_ALL ||
+      (target == TARGET_USER && device == userOf(own)) ||
+      (target == TARGET_DEVICE && (device || own) == own);
+    if (!isKnown && keep && isForAllTabs) {
       this.addGap();
     }
     if (!isOwed && [TARGET_ALL, TARGET_DEVICE, TARGET_USER].includes(target)) {

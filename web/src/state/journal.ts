@@ -22,8 +22,8 @@ export interface Broadcast {
 export interface JournalOwner {
   /** Another tab has sent a write that this one has replaced. */
   revive(write: Write): void;
-  /** Storage had these open writes before a new one of the same key. */
-  foundEarlier(ids: number[]): void;
+  /** Storage had these open writes before the `added` ones of the same keys. */
+  foundEarlier(ids: number[], added: Write[]): void;
   wake(): void;
 }
 
@@ -233,7 +233,7 @@ export class Journal {
         const isOpen = (id: number) =>
           !found.get(id)!.some((one) => one.outcome);
         mark("stored");
-        this.#owner.foundEarlier([...found.keys()].filter(isOpen));
+        this.#owner.foundEarlier([...found.keys()].filter(isOpen), kept);
         for (const write of replaced) {
           if (wasClaimed(write, found)) {
             this.#owner.revive(write);

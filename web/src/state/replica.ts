@@ -70,6 +70,8 @@ export function wasNotApplied(write: Write, versions: Entry[]): boolean {
   return !oldest || (write.base ? oldest.revision <= write.base : !oldest.base);
 }
 
+const byOrder = (a: Write, b: Write) => a.order - b.order || a.id - b.id;
+
 export class Replica {
   readonly map = new SharedMap();
   readonly confirmed = new Map<string, Confirmed>();
@@ -165,6 +167,7 @@ export class Replica {
         // Each page's `expires` is an upper bound.
         const expires = Math.min(known.expires, write.expires);
         Object.assign(known, write, { expires });
+        this.#queues.get(write.key)!.sort(byOrder);
       }
     } else if (!this.#ended.has(write.id) && !this.#isOver(write)) {
       this.insert(write);
@@ -173,9 +176,28 @@ export class Replica {
 
   insert(write: Write): void {
     const queue = [...(this.#queues.get(write.key) ?? []), write];
-    queue.sort((a, b) => a.order - b.order || a.id - b.id);
+    queue.sort(byOrder);
     this.#queues.set(write.key, queue);
     this.order = Math.max(this.order, write.order);
+  }
+
+  /**
+   * Moves an unsent write and its page's later ones behind those with these ids.
+   * Returns the moved writes.
+   */
+  moveBehind(write: Write, ids: number[]): Write[] {
+    const queue = this.#queues.get(write.key) ?? [];
+    const rest = queue.filter(({ order }) => order >= write.order);
+    const own = rest.filter(({ page }) => page == write.page);
+    const isAhead = rest.some(
+      (one) => !own.includes(one) && ids.includes(one.id),
+    );
+    if (!isAhead || own.some(({ state }) => state != "unsent")) {
+      return [];
+    }
+    own.forEach((one) => (one.order = ++this.order));
+    queue.sort(byOrder);
+    return own;
   }
 
   endedAt(id: number): number | undefined {

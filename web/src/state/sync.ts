@@ -322,18 +322,24 @@ export class Sync implements SenderOwner, JournalOwner {
 
   // --- storage and other tabs ---
 
-  #read(): void {
+  #read(then?: () => void): void {
     this.#reads++;
     this.#reading = this.#reading.then(async () => {
       await this.#load(true);
+      then?.();
       this.#reads--;
       this.loaded = true;
       this.wake();
     });
   }
 
-  foundEarlier(ids: number[]): void {
+  foundEarlier(ids: number[], added: Write[]): void {
     const { replica } = this;
+    // A blocked page has only the wall clock for its order, and that can go back.
+    const reorder = () =>
+      added
+        .flatMap((write) => replica.moveBehind(write, ids))
+        .forEach((write) => this.changed(write));
     const unknown = ids.filter(
       (id) =>
         !this.#calls.has(id) &&
@@ -343,7 +349,9 @@ export class Sync implements SenderOwner, JournalOwner {
     // Another user's or cluster's writes stay unknown after the read.
     if (unknown.some((id) => !this.#examined.includes(id))) {
       this.#examined = unknown;
-      this.#read();
+      this.#read(reorder);
+    } else {
+      reorder();
     }
   }
 

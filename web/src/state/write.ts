@@ -107,4 +107,5 @@ const finality = ({ state, outcome }: Write): number =>
 
 /** True if record `a` of a write replaces its record `b`. */
 export const isLaterWrite = (a: Write, b: Write): boolean =>
-  finality(a) > finality(b) || (!b.outcome && a.turn > b.turn);
+  finality(a) > finality(b) ||
+  (!b.outcome && (a.turn - b.turn || a.order - b.order) > 0);

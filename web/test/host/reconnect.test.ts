@@ -275,6 +275,38 @@ test("it leaves a relay whose pings keep overtaking its echoes", async () => {
   assert.equal(relay.lines.length, 2);
 });
 
+test("it leaves a relay whose next idle ping lacks its echo", async () => {
+  baton = await relay.connect();
+  await settle();
+  for (const [at, echoes] of [0, 1, 1].entries()) {
+    assert.equal(relay.lines.length, 1);
+    relay.line.say({
+      ping: { seq: at + 1, echoes, right_ms: 0, next_ms: 10_000 },
+    });
+    await settle();
+    await pass(at < 2 ? 10_000 : 500);
+  }
+  assert.equal(relay.lines.length, 2);
+});
+
+for (const [right_ms, lines] of [
+  [2600, 2],
+  [3100, 1],
+]) {
+  test(`with rights of ${right_ms} ms for two pings, it uses ${lines} relays`, async () => {
+    baton = await relay.connect();
+    await settle();
+    for (let seq = 1; seq <= 7; seq++) {
+      relay.line.say({
+        ping: { seq, echoes: seq - 1, right_ms, next_ms: 1500 },
+      });
+      await settle();
+      await pass(1500);
+    }
+    assert.equal(relay.lines.length, lines);
+  });
+}
+
 test("a page that answered too late keeps its relay", async () => {
   baton = await relay.connect();
   await settle();

@@ -34,6 +34,7 @@ export class Client {
   /** The texts of `error` events, and the values that have lost a conflict. */
   readonly reports: { text: string; at: number }[] = [];
   devices: Device[] = [];
+  readonly seenActivities = new Set<unknown>();
   pendingWrites = 0;
   readonly #history: History;
   readonly #prefix: string;
@@ -263,6 +264,7 @@ export class Client {
           ? event.members.flatMap((member) => member.devices)
           : event.devices;
       this.devices = devices.filter(({ presence }) => presence != "offline");
+      devices.forEach(({ activity }) => this.seenActivities.add(activity));
     });
     handle.on("conflict", ({ key, mine }) => {
       this.#log("conflict", key, mine);

@@ -27,6 +27,8 @@ export interface PageSettings {
 export class Page {
   readonly tab: Tab;
   readonly openedAt: number;
+  /** As the app has listed them. Each list has its own host. */
+  relays = "";
   /** For the user's group, and for each time that it has joined the room. */
   readonly clients: Client[] = [];
   baton?: Baton;
@@ -167,6 +169,7 @@ export class Page {
       globalsOf(tab.browser, tab, tab.document),
     );
     const { urls } = this.world;
+    this.relays = String(urls);
     const options = {
       token: () => this.#token(),
       worker: library.url,

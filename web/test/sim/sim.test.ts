@@ -32,6 +32,9 @@ const KEPT_SEEDS: Record<string, number> = {
   "a write follows a later one that has passed it in a stall": 30591,
   "another tab sends a replaced write during a stall": 30828,
   "a tab sends its write again after a dialog, over later ones": 140,
+  "a tab sends another's message for their user, and misses it": 51245,
+  "a blocked tab's write goes first after the clock has gone back": 51103,
+  "the activity is gone after its tab's name was refused": 52084,
 };
 const OFFLINE_FAULTS = "offline-start,reload,kill,offline";
 const OFFLINE_SEEDS: Record<string, number> = {

@@ -5,9 +5,16 @@ import { describe, type History, type Operation } from "../history.js";
 import type { World } from "../world.js";
 import type { Violations } from "./rule.js";
 
+/** Two hosts are two writers, which know of each other only through presence. */
+const learnsOf = ({ client }: Operation, later: Operation): boolean =>
+  client.page.relays == later.client.page.relays ||
+  client.seenActivities.has(later.value);
+
 /** Calls of two tabs have an order only if one ended before the other began. */
 const precedes = (a: Operation, b: Operation): boolean =>
-  a.client == b.client ? a.serial < b.serial : a.call.endedAt < b.call.at;
+  a.client == b.client
+    ? a.serial < b.serial
+    : a.call.endedAt < b.call.at && learnsOf(a, b);
 
 /** The activities that may be the last one of this client's device. */
 function lastActivities(history: History, client: Client): Operation[] {
