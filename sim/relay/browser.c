@@ -11,6 +11,7 @@
 #define ID_OPEN 200u
 /* as in web/src/host/path.ts */
 #define ANSWERED_MS 1000u
+#define LOST_MS     8000u
 
 /* --- frames to the relay -------------------------------------------------- */
 
@@ -78,6 +79,7 @@ void browser_hang_up(struct browser *b)
     b->connected = false;
     b->echoes = 0;
     b->late_pings = 0;
+    b->echo_is_lost = false;
     for (uint32_t i = 0; i < BROWSER_TABS; i++) {
         b->tabs[i].seated = false;
     }
@@ -176,6 +178,20 @@ static uint32_t tabs_unheard(const struct browser *b)
     return tabs;
 }
 
+static void judge_path(struct browser *b, const Pb__Ping *ping)
+{
+    const bool lapsed = b->right_until_ms != 0 && b->now_ms > b->right_until_ms;
+    b->right_until_ms =
+        ping->echoes > b->counted && ping->right_ms != 0
+            ? b->echo[ping->echoes % BROWSER_ECHOS].sent_ms + ping->right_ms
+            : 0;
+    b->counted = ping->echoes;
+    b->late_pings = lapsed || tabs_unheard(b) != 0 ? b->late_pings + 1 : 0;
+    b->echo_is_lost =
+        b->echoes > b->counted &&
+        b->now_ms > b->echo[(b->counted + 1) % BROWSER_ECHOS].sent_ms + LOST_MS;
+}
+
 static void take_ping(struct browser *b, const Pb__Ping *ping)
 {
     uint32_t tabs[BROWSER_TABS];
@@ -199,8 +215,7 @@ static void take_ping(struct browser *b, const Pb__Ping *ping)
             }
         }
     }
-    b->counted = ping->echoes;
-    b->late_pings = tabs_unheard(b) != 0 ? b->late_pings + 1 : 0;
+    judge_path(b, ping);
     b->echoes++;
     b->echo[b->echoes % BROWSER_ECHOS].sent_ms = b->now_ms;
     b->echo[b->echoes % BROWSER_ECHOS].tabs = bits;

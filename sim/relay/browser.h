@@ -59,8 +59,11 @@ struct browser {
     uint8_t goodbyes[BROWSER_TABS];
     uint32_t renamed[BROWSER_TABS]; /* how often, because a name was in use */
     uint32_t echoes;
-    uint32_t counted;    /* of them, by the relay's last ping */
-    uint32_t late_pings; /* in a row, that left before an old echo arrived */
+    uint32_t counted;        /* of them, by the relay's last ping */
+    uint64_t right_until_ms; /* by the last ping; 0: it gave no right */
+    /* in a row, that came after that time or lacked an old echo */
+    uint32_t late_pings;
+    bool echo_is_lost; /* the last ping lacked a much older echo */
     struct {
         uint64_t sent_ms;
         uint32_t tabs; /* as bits */

@@ -265,7 +265,7 @@ static void take_frame(struct sim_page *p, const Pb__RelayFrame *f)
     p->probed = false;
     p->watch_ms = p->process.now_ms + p->quiet_ms;
     if (browser_is_unheard(&p->browser, f) ||
-        (p->browser.late_pings >= LATE_PINGS &&
+        ((p->browser.late_pings >= LATE_PINGS || p->browser.echo_is_lost) &&
          p->process.world->options.relays_n > 1)) {
         lose(p);
     }

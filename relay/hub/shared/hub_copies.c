@@ -138,7 +138,10 @@ void hub_copies_take(struct hub *h, const struct hub_room *r,
     }
     const enum sender_place place =
         hub_sender_place(r, mail, copy->message->delivery, copy->since);
+    /* The cluster may have refused this message, and kept a later one. */
+    const bool may_be_passed =
+        copy->later_from != 0 && r->newest_kept >= copy->later_from;
     if (place != SENDER_MOVED) {
-        deliver(h, r, copy, place == SENDER_LOST);
+        deliver(h, r, copy, place == SENDER_LOST || may_be_passed);
     }
 }

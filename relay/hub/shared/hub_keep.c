@@ -22,6 +22,7 @@ static void copy_job(struct hub *h, const struct writer *w, struct write_job *j,
     copy.previous = previous;
     copy.after = max_u64(j->after, w->posted);
     copy.since = j->since;
+    copy.later_from = max_u64(w->answered, group_revision(w->room->group)) + 1;
     if (previous != 0 || copy.after != UINT64_MAX) {
         copy.message = (Pb__KeptMessage *)(uintptr_t)write_job_unpack(h, j);
         hub_copies_send(h, w->room, &copy);
@@ -120,6 +121,23 @@ static bool post_waits(struct hub *h, struct writer *w)
     return w->waits;
 }
 
+/* A client that misses a refusal sends that message again. Without sequence
+ * numbers, the cluster would then keep it after the later ones. */
+static void await_refusal_read(struct hub *h, struct writer *w,
+                               uint64_t revision)
+{
+    const Pb__KeptMessage *m = write_job_unpack(h, w->first);
+    if (m->delivery->writer != 0) {
+        return;
+    }
+    if (w->conn == NULL) {
+        hub_writer_refuse_later(h, w, true);
+    } else {
+        hub_order_pause(h, w->conn, revision);
+        w->order.waits = w->first->next != NULL;
+    }
+}
+
 static void post_refused(struct hub *h, struct writer *w,
                          const struct baton_reply *r)
 {
@@ -137,6 +155,7 @@ static void post_refused(struct hub *h, struct writer *w,
     }
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     hub_writer_answer(h, w, r, &frame);
+    await_refusal_read(h, w, r->revision);
 }
 
 static void post_kept(struct hub *h, struct writer *w,
@@ -161,6 +180,7 @@ static void post_kept(struct hub *h, struct writer *w,
 
 bool hub_keep_done(struct hub *h, struct writer *w, const struct baton_reply *r)
 {
+    w->answered = max_u64(w->answered, r->revision);
     if (status_is_temporary(r->status)) {
         return !post_waits(h, w);
     }

@@ -181,6 +181,7 @@ void hub_kept_page(struct hub *h, struct hub_room *r,
         }
     }
     for (size_t i = 0; page != NULL && i < page->n_messages; i++) {
+        r->newest_kept = max_u64(r->newest_kept, page->messages[i]->revision);
         spread(h, r, page->messages[i]);
     }
     for (struct browser_conn *c = r->conns; c != NULL; c = c->room_next) {

@@ -25,6 +25,7 @@ bool hub_order_echo(struct browser_conn *c, uint32_t seq)
         return false;
     }
     o->ping = 0;
+    o->paused = false;
     o->since = o->ping_since;
     return true;
 }
@@ -40,11 +41,19 @@ void hub_order_ask(struct hub *h, struct browser_conn *c, uint64_t revision)
     }
 }
 
+void hub_order_pause(struct hub *h, struct browser_conn *c, uint64_t revision)
+{
+    c->order.paused = true;
+    c->order.ping = 0; /* an earlier ping's echo wouldn't show that */
+    hub_order_ask(h, c, revision);
+}
+
 struct writer_order hub_order_begin(const struct hub *h,
                                     const struct browser_conn *c)
 {
     return (struct writer_order){.source = max_u64(h->o.seed + c->serial, 1),
-                                 .since = c->order.since};
+                                 .since = c->order.since,
+                                 .waits = c->order.paused};
 }
 
 Pb__WriteOrder *hub_order_of(struct hub *h, const struct writer_order *o,

@@ -21,6 +21,7 @@ struct conn_order {
     uint64_t since;      /* the client used the connection at this revision */
     uint64_t ping_since; /* `since` after the echo of `ping` */
     uint32_t ping;       /* 0: none is awaited */
+    bool paused;         /* new writers wait for that echo */
 };
 
 /* Part of a connection's writer, which may outlive the connection. */
@@ -46,6 +47,8 @@ void hub_order_ping(struct browser_conn *c);
 MUST_USE bool hub_order_echo(struct browser_conn *c, uint32_t seq);
 /* Makes sure that a ping is under way whose echo proves that revision. */
 void hub_order_ask(struct hub *h, struct browser_conn *c, uint64_t revision);
+/* Pauses new writers until the client has read all answers so far. */
+void hub_order_pause(struct hub *h, struct browser_conn *c, uint64_t revision);
 
 struct writer_order hub_order_begin(const struct hub *h,
                                     const struct browser_conn *c);

@@ -191,6 +191,21 @@ static void a_full_cluster_refuses_but_connected_devices_hear(void **state)
                   "1: answer re 9 LIMIT\n");
 }
 
+/* A client that has missed the refusal would repeat message 1 after 2. */
+static void unnumbered_messages_wait_until_a_refusal_is_read(void **state)
+{
+    struct kit *k = *state;
+    k->shelf->refusal = BATON_LIMIT;
+    k->stuck = 1;
+    send_to(k, 1, "tablet");
+    k->shelf->refusal = BATON_OK;
+    const uint64_t revision = k->revision;
+    send_to(k, 2, "tablet");
+    assert_int_equal(k->revision, revision);
+    kit_read(k, 1);
+    assert_int_equal(k->revision, revision + 1);
+}
+
 static void writes_dont_wait_behind_a_message(void **state)
 {
     struct kit *k = *state;
@@ -283,6 +298,7 @@ static void mail_copy(struct kit *k, const struct mailed_copy *c,
     copy.previous = c->previous;
     copy.after = c->after;
     copy.since = since;
+    copy.later_from = since + 1;
     Pb__RelayMail mail = PB__RELAY_MAIL__INIT;
     mail.from = c->from;
     mail.namespace_ = (char *)"acme";
@@ -322,6 +338,18 @@ static void mailed_copies_count_only_in_order(void **state)
     }
 }
 
+static void an_unnumbered_copy_follows_no_later_message(void **state)
+{
+    struct kit *k = *state;
+    const uint64_t session = kit_open_elsewhere(k, "alice", "tablet", "app");
+    kit_wait(k, 100);
+    send_to(k, 2, "");
+    say_forget(k);
+    mail_copy(k, &(struct mailed_copy){.from = KIT_OTHER_LEASE, .id = 1},
+              session);
+    say_expect(k, "");
+}
+
 /* A relay that was paused offers copies of messages that their tab has repeated
  * elsewhere. Once that tab has closed, the view doesn't show its move. */
 static void a_closed_tabs_copy_needs_a_sequence(void **state)
@@ -347,11 +375,13 @@ int main(void)
         TEST(copies_continue_if_both_return_to_this_relay),
         TEST(a_client_without_a_cursor_gets_only_the_copy),
         TEST(a_full_cluster_refuses_but_connected_devices_hear),
+        TEST(unnumbered_messages_wait_until_a_refusal_is_read),
         TEST(writes_dont_wait_behind_a_message),
         TEST(waiting_messages_end_with_their_connection),
         TEST(a_waiting_message_ends_with_its_term),
         TEST(copies_go_to_other_relays),
         TEST(mailed_copies_count_only_in_order),
+        TEST(an_unnumbered_copy_follows_no_later_message),
         TEST(a_closed_tabs_copy_needs_a_sequence),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
