@@ -25,6 +25,8 @@ import { messageOf, senderOf } from "./envelope.js";
 /* Kept messages that wait for a listener. */
 const WAITING_MAX = 256;
 const IN_DOUBT_MAX = 1000;
+/* In less time, no other tab connects for the first time and leaves again. */
+const FRESH_MS = 1000;
 
 /** A message, a gap, or only a step of the cursor. */
 interface Item {
@@ -60,6 +62,7 @@ export class Inbox {
   #isDirty = false;
   /** The items that the running save records as in doubt. */
   #saving?: Item[];
+  #loadedAt = Infinity;
   #isAway = false;
   #hasFailed = false;
 
@@ -77,6 +80,7 @@ export class Inbox {
 
   /** Reads the device's position for the tab's token. */
   async load(): Promise<void> {
+    this.#loadedAt = performance.now();
     const found = await this.#checkpoints.load().catch(() => {
       this.#reportGap();
       return [];
@@ -151,8 +155,19 @@ export class Inbox {
 
   /** The cursor moves without a message. With a gap, it may go back. */
   move(to: Cursor, gap?: boolean): void {
+    if (!this.cursor && performance.now() > this.#loadedAt + FRESH_MS) {
+      void this.#checkStart(to);
+    }
     if (this.#advance(to, gap)) {
       this.#push({ gap });
+    }
+  }
+
+  /** The tab found no cursor, but another tab may have stored one since. */
+  async #checkStart(start: Cursor): Promise<void> {
+    const [best] = await new Checkpoints(this.#core).load().catch(() => []);
+    if (best?.stream && best.revision < start.revision) {
+      this.addGap();
     }
   }
 

@@ -257,8 +257,13 @@ export class Memberships {
       return;
     }
     if (!this.#all.has(key)) {
-      const ended = () => void this.#all.delete(key);
-      this.#all.set(key, new Membership(this.#outer, member!, ended));
+      const made: Membership = new Membership(this.#outer, member!, () => {
+        // It ends again if a closed tab's lock is freed late, and may have a successor.
+        if (this.#all.get(key) == made) {
+          this.#all.delete(key);
+        }
+      });
+      this.#all.set(key, made);
     }
     return this.#all.get(key)!.fromTab(page, member!, inner!);
   }

@@ -71,7 +71,7 @@ export class Journal {
   readonly #held = new WeakMap<Write, Promise<unknown> | undefined>();
   /** Replaced writes that storage still has, because it refused the next ones. */
   readonly #leftovers = new Set<Write>();
-  /** Keys with a replaced write that was erased, perhaps after another tab sent it. */
+  /** Keys with a replaced write that another tab has or may have applied. */
   readonly #keysInDoubt = new Set<string>();
   #hasFailed = false;
 
@@ -235,9 +235,11 @@ export class Journal {
         mark("stored");
         this.#owner.foundEarlier([...found.keys()].filter(isOpen), kept);
         for (const write of replaced) {
-          if (wasClaimed(write, found)) {
+          const others = found.get(write.id);
+          const isApplied = others?.some(({ state }) => state == "confirmed");
+          if (!isApplied && wasClaimed(write, found)) {
             this.#owner.revive(write);
-          } else if (this.isStored(write) && !found.has(write.id)) {
+          } else if (isApplied || (this.isStored(write) && !others)) {
             this.#keysInDoubt.add(write.key);
           }
         }

@@ -15,6 +15,9 @@ import type { Page } from "./page.js";
 import { checkNewTerm } from "./rules/rights.js";
 import type { Group } from "./server/cluster.js";
 
+/* More than a round trip to a relay. */
+const RESTORE_MS = 500;
+
 export const STATE_NAME = "notes";
 /* A new device needs a moment to get its first cursor and to store it. */
 const SUBSCRIBE_MS = 2000;
@@ -34,12 +37,14 @@ export class Client {
   /** The texts of `error` events, and the values that have lost a conflict. */
   readonly reports: { text: string; at: number }[] = [];
   devices: Device[] = [];
+  /** Without those that may have crossed its host's restore of a lost one. */
   readonly seenActivities = new Set<unknown>();
   pendingWrites = 0;
   readonly #history: History;
   readonly #prefix: string;
   #state?: SharedState;
   #listens = false;
+  #activityLostAt = -Infinity;
   #workingSince = Infinity;
 
   constructor(
@@ -264,7 +269,12 @@ export class Client {
           ? event.members.flatMap((member) => member.devices)
           : event.devices;
       this.devices = devices.filter(({ presence }) => presence != "offline");
-      devices.forEach(({ activity }) => this.seenActivities.add(activity));
+      const own = this.devices.find(({ device }) => device == handle.device);
+      if (!own?.activity) {
+        this.#activityLostAt = this.seenActivities.size ? this.#now : -Infinity;
+      } else if (this.#now > this.#activityLostAt + RESTORE_MS) {
+        this.seenActivities.add(own.activity);
+      }
     });
     handle.on("conflict", ({ key, mine }) => {
       this.#log("conflict", key, mine);

@@ -35,6 +35,9 @@ const KEPT_SEEDS: Record<string, number> = {
   "a tab sends another's message for their user, and misses it": 51245,
   "a blocked tab's write goes first after the clock has gone back": 51103,
   "the activity is gone after its tab's name was refused": 52084,
+  "a reloaded page loses its room to the former page's end": 56407,
+  "a frozen tab sends a write again that another has confirmed": 55737,
+  "a tab that froze in the first visit starts after the device's cursor": 57642,
 };
 const OFFLINE_FAULTS = "offline-start,reload,kill,offline";
 const OFFLINE_SEEDS: Record<string, number> = {
