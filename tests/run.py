@@ -387,6 +387,9 @@ def all_tests():
             # A command is repeated after its identity has lost the verb.
             swarm('sim', 'repeated', 'build/bin/baton-sim', 'bin', 98714892349,
                   98714892349),
+            # A long catch-up comes from a disk with short reads.
+            swarm('sim', 'split', 'build/bin/baton-sim', 'bin', 98756021432,
+                  98756021432),
             swarm('sim', 'debug', 'build/debug/sim/baton-sim', 'debug',
                   201, 220),
             swarm('lmdb', 'release', lmdb % 'release', lmdb % 'release', 1, 50),

@@ -401,6 +401,21 @@ static void check_ack(struct sim_node *n, raft_index index)
     }
 }
 
+/* A simulated disk with short reads splits a catch-up into a frame for each
+ * entry. L10 doesn't count those and their answers, which can't repeat. */
+static bool continues_split_append(struct sim_node *n, raft_id to,
+                                   const Pb__PeerFrame *f)
+{
+    const bool appends = f->type == RAFT_APPEND && f->n_entries > 0;
+    if (n->world->options.read_bytes == 0 ||
+        !(appends || (f->type == RAFT_APPEND_REPLY && f->success))) {
+        return false;
+    }
+    const raft_index before = n->frames[to].index;
+    n->frames[to].index = f->index + f->n_entries;
+    return appends ? f->index == before : f->index > before;
+}
+
 void oracle_peer_send(struct sim_node *n, raft_id to, struct bytes body)
 {
     struct raft_oracle *o = n->world->raft;
@@ -424,7 +439,9 @@ void oracle_peer_send(struct sim_node *n, raft_id to, struct bytes body)
                                          (f->success ? TRACE_SUCCESS : 0) |
                                          (f->force ? TRACE_FORCE : 0))});
     cover_peer_sends(n, to, f);
-    oracle_frame(n, to);
+    if (!continues_split_append(n, to, f)) {
+        oracle_frame(n, to);
+    }
     if (f->type == RAFT_HEARTBEAT) {
         read_oracle_round(
             &o->reads, n,

@@ -36,6 +36,7 @@ struct sim_budget {
     uint32_t n;
     uint64_t forgiven; /* all events beyond the limit: answers to a burst */
     uint64_t waited;   /* frames from that node that waited during a pause */
+    raft_index index;  /* the end of the last append or acknowledgement */
 };
 
 /* When a machine loses power: now, or at its next write, with the named effect
