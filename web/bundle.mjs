@@ -74,10 +74,12 @@ export async function bundle(source, file, { external, ...more } = {}) {
 const INNER_NAMES = [
   "store|states|cipher|reporter|linkOptions|whyClosed", // of the client
   "transact|isDurable|isOfCluster|clusterOf|sharesRelay|loginsFor|ownLogin", // of its store
-  "readFallback|writeFallback|defaultDevice|isStalled|lockAndRead",
+  "readFallback|writeFallback|defaultDevice|isStalled|lockAndRead|learnCluster|noteContact",
   "replica|journal|expiry|learnConfirmed|revisionOf|revisionBefore", // of its state
+  "queueOf|viewOf|isBusy|isStored|endedAt|mayLeave|baseFor|heardOf|toLocal|redoOf|giveUp",
   "forgetRevisions|isSuperseded|foundEarlier|mayTakeOver|moveBehind|reportRefusal",
   "postToAll|hasAllTabs|hasOnlyState|dropOrphans|sendHello|onWelcome", // of its host
+  "newSocket|askAgain|giveBack|isBroken|catchUp|ownView|fromTab|disconnected",
   "takeToken|askToken|giveToken|tokenSource|socketClass|onSession|onView|onRefusal",
   "ignoreHarmless|forgetResignation|inCooldown|answerOffer|reportIdle|knowsIdle", // of leading
   "inbox|addGap|addId|hasId|mayLag|confirmUser|retryWaiting|stopWaiting", // of messages

@@ -35,7 +35,6 @@ struct writer {
     uint64_t page;
     struct outgoing *versions;
     uint64_t posted;        /* revision of its last confirmed message */
-    uint64_t answered;      /* revision of the last answer about a message */
     uint64_t copy_again_ms; /* when to offer all copies again; 0: no need */
     struct writer_order order;
     bool calling;

@@ -1,7 +1,7 @@
 /* The device's position in the kept messages, in storage. Each tab stores its own
  * checkpoint. A new tab merges those that it finds, and replaces them. */
 import { hex, randomId } from "../bytes.js";
-import { NO_ANSWER } from "../storage/database.js";
+import { databaseNames, NO_ANSWER } from "../storage/database.js";
 import type { StoredRecord } from "../storage/records.js";
 import type { Change } from "../storage/store.js";
 import type { Core } from "../tab/core.js";
@@ -23,7 +23,7 @@ export class Checkpoints {
   /** An earlier page may have shown messages beyond the loaded checkpoints. */
   mayLag = false;
   readonly #core: Core;
-  #marker?: StallMarker;
+  readonly #marker = new StallMarker();
   readonly #page = randomId();
   #subject = "";
   #saves = 0;
@@ -40,9 +40,9 @@ export class Checkpoints {
    */
   async load(): Promise<Checkpoint[]> {
     const { store, claims, subject } = this.#core;
-    const marked = (this.#marker ??= new StallMarker(store.location)).load();
+    const listing = databaseNames();
     const stored = await store.read<Checkpoint>("cursor");
-    this.mayLag = await marked;
+    const databases = (await listing) ?? [];
     const fallback = store.readFallback<Checkpoint>();
     for (const { value } of fallback) {
       value.stream &&= Uint8Array.from(value.stream);
@@ -68,6 +68,7 @@ export class Checkpoints {
       (a, b) => rank(b) - rank(a) || b.value.revision - a.value.revision,
     );
     this.user = best?.user || (login?.user ?? "");
+    this.mayLag = this.#marker.find(databases, store.location, this.user);
     this.#loaded = fitting.filter(({ user }) => !user || user == this.user);
     return this.#loaded
       .map(({ value }) => value)
@@ -108,11 +109,11 @@ export class Checkpoints {
     } catch (error) {
       store.writeFallback(change);
       if (strict && error == NO_ANSWER) {
-        await this.#marker?.set();
+        await this.#marker.set(store.location, user);
       }
       throw error;
     }
-    this.#marker?.clear();
+    this.#marker.clear();
     store.writeFallback({ remove: change.remove });
     this.#hasCursor = !!checkpoint.stream;
     this.#loaded = this.#loaded.filter((one) => !replaced.includes(one));

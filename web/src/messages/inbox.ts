@@ -65,11 +65,19 @@ export class Inbox {
   #loadedAt = Infinity;
   #isAway = false;
   #hasFailed = false;
+  /** A save has failed. The next one removes its fallback and its marker. */
+  #mustRetry = false;
 
   constructor(core: Core) {
     this.#core = core;
     this.#checkpoints = new Checkpoints(core);
     core.events.add("leave", () => this.#leave());
+    core.events.add("poll", () => {
+      if (this.#mustRetry) {
+        this.#isDirty = true;
+        this.drain();
+      }
+    });
     core.events.add("host", () => {
       if (this.#isAway) {
         this.#isAway = false;
@@ -299,7 +307,7 @@ export class Inbox {
       return;
     }
     const batch = (this.#saving = next.slice(0, IN_DOUBT_MAX));
-    this.#isDirty = false;
+    this.#isDirty = this.#mustRetry = false;
     void this.#checkpoints
       .save(
         {
@@ -329,6 +337,7 @@ export class Inbox {
   }
 
   #fail(cause: unknown): void {
+    this.#mustRetry = true;
     if (!this.#hasFailed && !this.#core.closed.aborted) {
       this.#hasFailed = true;
       const text = `the position in the messages can't be stored, so the next page may get some again: ${String(cause)}`;

@@ -4,36 +4,30 @@
  * last changes of localStorage. So the marker is the name of an empty database,
  * which no transaction can hold up. */
 import { digest, randomId } from "../bytes.js";
-import {
-  createEmptyDatabase,
-  databaseNames,
-  deleteDatabase,
-} from "../storage/database.js";
+import { createEmptyDatabase, deleteDatabase } from "../storage/database.js";
 import type { Location } from "../storage/store.js";
 
+const prefixOf = ({ device, scope }: Location, user: string): string =>
+  `baton-stall/${digest(JSON.stringify([device, scope, user]))}/`;
+
 export class StallMarker {
-  readonly #prefix: string;
-  readonly #own: string;
+  readonly #page = randomId();
   /** The markers that the next stored checkpoint outdates. */
   #names: string[] = [];
 
-  constructor({ device, scope }: Location) {
-    this.#prefix = `baton-stall/${digest(JSON.stringify([device, scope]))}/`;
-    this.#own = this.#prefix + randomId();
+  /** True if a page of that user has left one among these databases. */
+  find(databases: string[], location: Location, user: string): boolean {
+    const prefix = prefixOf(location, user);
+    this.#names = databases.filter((name) => name.startsWith(prefix));
+    return this.#names.length > 0;
   }
 
-  /** True if another page has left one. */
-  async load(): Promise<boolean> {
-    const all = (await databaseNames()) ?? [];
-    this.#names = all.filter((name) => name.startsWith(this.#prefix));
-    return this.#names.some((name) => name != this.#own);
-  }
-
-  /** Creates it each time, because a page that has loaded it deletes it. */
-  async set(): Promise<void> {
-    const creating = createEmptyDatabase(this.#own);
-    if (!this.#names.includes(this.#own)) {
-      this.#names.push(this.#own);
+  /** Creates it each time, because a page that has found it deletes it. */
+  async set(location: Location, user: string): Promise<void> {
+    const name = prefixOf(location, user) + this.#page;
+    const creating = createEmptyDatabase(name);
+    if (!this.#names.includes(name)) {
+      this.#names.push(name);
       await creating;
     }
   }

@@ -99,12 +99,16 @@ export class Replica {
     return new Set([...this.map.entries.keys(), ...this.#queues.keys()]);
   }
 
+  queueOf(key: string): Write[] {
+    return this.#queues.get(key) ?? [];
+  }
+
   first(key: string): Write | undefined {
-    return this.#queues.get(key)?.[0];
+    return this.queueOf(key)[0];
   }
 
   last(key: string): Write | undefined {
-    return this.#queues.get(key)?.at(-1);
+    return this.queueOf(key).at(-1);
   }
 
   /** The write or entry that the key shows. */
@@ -161,13 +165,13 @@ export class Replica {
 
   /** A known write keeps its identity, and takes the record's fields. */
   learn(write: Write): void {
-    const known = this.#queues.get(write.key)?.find(({ id }) => id == write.id);
+    const known = this.queueOf(write.key).find(({ id }) => id == write.id);
     if (known) {
       if (isLaterWrite(write, known)) {
         // Each page's `expires` is an upper bound.
         const expires = Math.min(known.expires, write.expires);
         Object.assign(known, write, { expires });
-        this.#queues.get(write.key)!.sort(byOrder);
+        this.queueOf(write.key).sort(byOrder);
       }
     } else if (!this.#ended.has(write.id) && !this.#isOver(write)) {
       this.insert(write);
@@ -175,22 +179,23 @@ export class Replica {
   }
 
   insert(write: Write): void {
-    const queue = [...(this.#queues.get(write.key) ?? []), write];
+    const queue = [...this.queueOf(write.key), write];
     queue.sort(byOrder);
     this.#queues.set(write.key, queue);
     this.order = Math.max(this.order, write.order);
   }
 
   /**
-   * Moves an unsent write and its page's later ones behind those with these ids.
-   * Returns the moved writes.
+   * Moves an unsent write and its page's later ones behind those with these ids
+   * that were made before the clock went back. Returns the moved writes.
    */
-  moveBehind(write: Write, ids: number[]): Write[] {
-    const queue = this.#queues.get(write.key) ?? [];
+  moveBehind(write: Write, ids: number[], wall_ms: number): Write[] {
+    const queue = this.queueOf(write.key);
     const rest = queue.filter(({ order }) => order >= write.order);
     const own = rest.filter(({ page }) => page == write.page);
     const isAhead = rest.some(
-      (one) => !own.includes(one) && ids.includes(one.id),
+      (one) =>
+        !own.includes(one) && ids.includes(one.id) && one.madeAt! > wall_ms,
     );
     if (!isAhead || own.some(({ state }) => state != "unsent")) {
       return [];

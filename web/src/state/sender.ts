@@ -133,7 +133,26 @@ export class Sender {
     const behind = awaits
       ? map.revision < awaits
       : awaits == 0 && !!write.base && map.revisionOf(write.key) == write.base;
-    return !busy && !behind && this.#reached(at, now);
+    return (
+      !busy &&
+      !behind &&
+      this.#reached(at, now) &&
+      !this.#isOvertaken(write, now)
+    );
+  }
+
+  /** In a stall, a later write may have left first. Its outcome decides about this one. */
+  #isOvertaken(write: Write, now: number): boolean {
+    return this.#owner.replica
+      .queueOf(write.key)
+      .some(
+        (later) =>
+          later != write &&
+          later.state != "unsent" &&
+          (later.state == "confirmed" ||
+            this.isBusy(later) ||
+            !this.#reached(this.#silentSince(later) + GONE_MS, now)),
+      );
   }
 
   #isAbandoned(write: Write, now: number): boolean {

@@ -338,7 +338,7 @@ export class Sync implements SenderOwner, JournalOwner {
     // A blocked page has only the wall clock for its order, and that can go back.
     const reorder = () =>
       added
-        .flatMap((write) => replica.moveBehind(write, ids))
+        .flatMap((write) => replica.moveBehind(write, ids, Date.now()))
         .forEach((write) => this.changed(write));
     const unknown = ids.filter(
       (id) =>
