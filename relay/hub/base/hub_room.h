@@ -34,8 +34,8 @@ struct hub_room {
     /* revision of the last kept message that the watch has reported, or of the
      * group's state */
     uint64_t kept_at;
-    uint64_t newest_kept; /* highest revision of a message that was read */
-    uint64_t read_to;     /* revision of the last read of kept messages */
+    struct recent_senders senders;
+    uint64_t read_to; /* revision of the last read of kept messages */
     /* until then, presence changes are delayed, or an empty room stays */
     uint32_t timer;
     bool shared; /* its devices belong to several users (proto/room.h) */

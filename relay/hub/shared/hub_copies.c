@@ -129,6 +129,37 @@ void hub_copies_send(struct hub *h, const struct hub_room *r,
     hub_post_all(h, r, &mail);
 }
 
+void hub_copies_note_kept(struct hub_room *r, const Pb__Delivery *d)
+{
+    struct recent_senders *s = &r->senders;
+    const uint64_t device = order_name(0, d->device);
+    struct recent_sender *oldest = &s->all[0];
+    for (size_t i = 0; i < countof(s->all); i++) {
+        struct recent_sender *one = &s->all[i];
+        if (one->device == device) {
+            one->revision = max_u64(one->revision, d->revision);
+            return;
+        }
+        oldest = one->revision < oldest->revision ? one : oldest;
+    }
+    s->evicted = max_u64(s->evicted, oldest->revision);
+    *oldest = (struct recent_sender){device, d->revision};
+}
+
+/* The cluster may have refused the copy's message, and kept a later one. */
+static bool may_be_passed(const struct recent_senders *s,
+                          const Pb__MailCopy *copy)
+{
+    const uint64_t device = order_name(0, copy->message->delivery->device);
+    uint64_t newest = s->evicted;
+    for (size_t i = 0; i < countof(s->all); i++) {
+        if (s->all[i].device == device) {
+            newest = max_u64(newest, s->all[i].revision);
+        }
+    }
+    return copy->later_from != 0 && newest >= copy->later_from;
+}
+
 void hub_copies_take(struct hub *h, const struct hub_room *r,
                      const Pb__RelayMail *mail)
 {
@@ -138,10 +169,8 @@ void hub_copies_take(struct hub *h, const struct hub_room *r,
     }
     const enum sender_place place =
         hub_sender_place(r, mail, copy->message->delivery, copy->since);
-    /* The cluster may have refused this message, and kept a later one. */
-    const bool may_be_passed =
-        copy->later_from != 0 && r->newest_kept >= copy->later_from;
     if (place != SENDER_MOVED) {
-        deliver(h, r, copy, place == SENDER_LOST || may_be_passed);
+        deliver(h, r, copy,
+                place == SENDER_LOST || may_be_passed(&r->senders, copy));
     }
 }

@@ -22,7 +22,9 @@ static void copy_job(struct hub *h, const struct writer *w, struct write_job *j,
     copy.previous = previous;
     copy.after = max_u64(j->after, w->posted);
     copy.since = j->since;
-    copy.later_from = max_u64(w->answered, group_revision(w->room->group)) + 1;
+    const uint64_t last_kept =
+        copy.after == UINT64_MAX ? w->posted : copy.after;
+    copy.later_from = max_u64(last_kept, group_revision(w->room->group)) + 1;
     if (previous != 0 || copy.after != UINT64_MAX) {
         copy.message = (Pb__KeptMessage *)(uintptr_t)write_job_unpack(h, j);
         hub_copies_send(h, w->room, &copy);
@@ -180,7 +182,6 @@ static void post_kept(struct hub *h, struct writer *w,
 
 bool hub_keep_done(struct hub *h, struct writer *w, const struct baton_reply *r)
 {
-    w->answered = max_u64(w->answered, r->revision);
     if (status_is_temporary(r->status)) {
         return !post_waits(h, w);
     }

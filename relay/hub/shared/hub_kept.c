@@ -105,7 +105,7 @@ static void take(struct hub *h, struct browser_conn *c, uint64_t revision,
     k->untold = m == NULL || m->delivery == NULL || !deliver(h, c, m);
 }
 
-static void spread(struct hub *h, const struct hub_room *r,
+static void spread(struct hub *h, struct hub_room *r,
                    const Pb__SharedMessage *kept)
 {
     /* Any client of the cluster can post, so the payload may be anything. */
@@ -120,6 +120,7 @@ static void spread(struct hub *h, const struct hub_room *r,
         m->delivery->revision = kept->revision;
         m->delivery->target = m->target;
         m->delivery->to_tab = m->to_tab;
+        hub_copies_note_kept(r, m->delivery);
     }
     for (struct browser_conn *c = r->conns; c != NULL; c = c->room_next) {
         if (c->kept.at.asked && c->kept.at.revision < kept->revision) {
@@ -181,7 +182,6 @@ void hub_kept_page(struct hub *h, struct hub_room *r,
         }
     }
     for (size_t i = 0; page != NULL && i < page->n_messages; i++) {
-        r->newest_kept = max_u64(r->newest_kept, page->messages[i]->revision);
         spread(h, r, page->messages[i]);
     }
     for (struct browser_conn *c = r->conns; c != NULL; c = c->room_next) {

@@ -59,6 +59,16 @@ struct map_place {
     bool refused; /* its client knows that the cluster refuses the read */
 };
 
+/* The devices whose kept messages a room has read last, each with the highest
+ * revision. */
+struct recent_senders {
+    struct recent_sender {
+        uint64_t device; /* a hash of its name */
+        uint64_t revision;
+    } all[4];
+    uint64_t evicted; /* no other device's revision is higher */
+};
+
 /* The operation of the last call given out. */
 struct shared_op {
     Pb__Path path;
@@ -119,6 +129,8 @@ void hub_copies_take(struct hub *h, const struct hub_room *r,
 void hub_copies_return(const struct browser_conn *c, struct tab *t);
 bool hub_copies_has(const struct browser_conn *c, uint64_t id);
 void hub_copies_forget(struct browser_conn *c);
+/* Call it for each kept message that the room has read. */
+void hub_copies_note_kept(struct hub_room *r, const Pb__Delivery *d);
 
 /* --- hub_write.c, hub_writer.c, hub_keep.c -------------------------------- */
 /* Queues a TabPut or TabHistory behind the connection's earlier ones, and

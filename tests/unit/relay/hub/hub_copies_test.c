@@ -342,12 +342,19 @@ static void an_unnumbered_copy_follows_no_later_message(void **state)
 {
     struct kit *k = *state;
     const uint64_t session = kit_open_elsewhere(k, "alice", "tablet", "app");
+    const hub_conn tablet =
+        kit_hello(k, &(struct kit_hello){"alice", "tablet", "other", 0});
     kit_wait(k, 100);
-    send_to(k, 2, "");
-    say_forget(k);
-    mail_copy(k, &(struct mailed_copy){.from = KIT_OTHER_LEASE, .id = 1},
-              session);
-    say_expect(k, "");
+    for (uint64_t id = 1; id <= 2; id++) {
+        Pb__TabSend later = PB__TAB_SEND__INIT;
+        later.id = 10 + id;
+        send_as(k, id == 1 ? 1 : tablet, later);
+        say_forget(k);
+        mail_copy(k, &(struct mailed_copy){.from = KIT_OTHER_LEASE, .id = id},
+                  session);
+        say_expect(k,
+                   id == 1 ? "2: delivery from tablet/app to 1:  early\n" : "");
+    }
 }
 
 /* A relay that was paused offers copies of messages that their tab has repeated
