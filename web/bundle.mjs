@@ -85,6 +85,7 @@ const INNER_NAMES = [
   "inbox|addGap|addId|hasId|mayLag|confirmUser|retryWaiting|stopWaiting", // of messages
   "sequencer|sealNow|plaintextOf|signGoodbye", // of encryption and keys
   "dropData|closeNow|endWithClient|announceClosing|deferredKeys", // of its end
+  "isOver|isFull|isCurrent|needLock|needsLock|learnUser|forgetUser|resumption",
 ].join("|");
 
 /** Makes a file a twentieth smaller than esbuild alone. */

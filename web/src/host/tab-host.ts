@@ -126,7 +126,7 @@ export class TabHost implements Way {
         return;
       }
     }
-    const { wills, frame, delivery, cursor, gap, group } = data.member
+    const { wills, frame, status, delivery, cursor, gap, group } = data.member
       ? data.inner!
       : data;
     const isFromHost = !this.#host && (!this.#hostId || from == this.#hostId);
@@ -143,7 +143,7 @@ export class TabHost implements Way {
       }
     } else if (
       (to == "*" || to == this.#id) &&
-      (isFromHost || (wills && !frame)) // a goodbye
+      (isFromHost || (wills && !frame && !status)) // a goodbye
     ) {
       this.#known ||= !!own && isFromHost;
       const next_ms = data.frame?.ping?.next_ms;

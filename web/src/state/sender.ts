@@ -283,14 +283,23 @@ export class Sender {
     const versions = history.versions?.versions ?? [];
     const before = replica.revisionBefore(write);
     // An offline page's map may have lacked earlier versions, so the time counts too.
-    const isLater = ({ writer, wall_ms }: KeyState) =>
-      writer == this.#core.device && journal.expiry.toLocal(wall_ms) > madeAt;
+    const isRecent = (one: KeyState) =>
+      one.revision > before && journal.expiry.toLocal(one.wall_ms) > madeAt;
+    const own = versions.filter(
+      (one) => one.writer == this.#core.device && isRecent(one),
+    );
+    // Its page had seen a version that is newer than this write.
+    const isPassed = own.some(({ based_on }) =>
+      versions.some((one) => one.revision == based_on && isRecent(one)),
+    );
     // A shorter history may begin with the key's first version.
-    const isOutdated =
+    const mayBeForgotten =
       versions.length >= VERSIONS_KEPT &&
-      versions.every((one) => one.id != id && one.revision > before) &&
+      versions.every((one) => one.revision > before) &&
       // The oldest one may have been under way when the page made this write.
-      versions.slice(0, -1).some(isLater);
+      own.some((one) => one != versions.at(-1));
+    const isOutdated =
+      (isPassed || mayBeForgotten) && versions.every((one) => one.id != id);
     const message = `this device has since changed "${key}" too often to tell if the write was applied`;
     return isOutdated ? { status: UNKNOWN, message, final: true } : undefined;
   }
