@@ -390,6 +390,9 @@ def all_tests():
             # A long catch-up comes from a disk with short reads.
             swarm('sim', 'split', 'build/bin/baton-sim', 'bin', 98756021432,
                   98756021432),
+            # A namespace refuses a quota while it's being erased.
+            swarm('sim', 'erasing', 'build/bin/baton-sim', 'bin', 98757586525,
+                  98757586525),
             swarm('sim', 'debug', 'build/debug/sim/baton-sim', 'debug',
                   201, 220),
             swarm('lmdb', 'release', lmdb % 'release', lmdb % 'release', 1, 50),

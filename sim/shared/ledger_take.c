@@ -438,7 +438,8 @@ static void on_settings(struct ledger *l, const struct ledger_entry *e)
         ledger_set_policy(l, sim_space_named(c->set_policy->namespace_),
                           c->set_policy->policy);
     } else if (c->op_case == PB__COMMAND__OP_SET_QUOTA &&
-               (c->set_quota->fields & 2) != 0) {
+               (c->set_quota->fields & 2) != 0 &&
+               l->erasing[sim_space_named(c->set_quota->namespace_)] == 0) {
         l->quotas[sim_space_named(c->set_quota->namespace_)] =
             c->set_quota->quota->shared_bytes;
     } else if (c->op_case == PB__COMMAND__OP_SET_LIMITS &&

@@ -94,15 +94,17 @@ static void follow_erasures(struct tenant_quotas *q,
                             const struct model_entry *e, bool counts)
 {
     const Pb__Command *c = e->command;
-    if (counts && c->op_case == PB__COMMAND__OP_FORGET_NAMESPACE &&
-        !c->forget_namespace->keep_quota) {
-        q->ends[sim_space_named(c->forget_namespace->namespace_)] = true;
+    if (counts && c->op_case == PB__COMMAND__OP_FORGET_NAMESPACE) {
+        const uint32_t space = sim_space_named(c->forget_namespace->namespace_);
+        q->erasing[space] = true;
+        q->ends[space] |= !c->forget_namespace->keep_quota;
     }
     for (size_t i = 0; i < e->events_n; i++) {
         if (e->events[i]->kind != PB__EVENT_KIND__NAMESPACE_FORGOTTEN) {
             continue;
         }
         const uint32_t space = sim_space_named(e->events[i]->namespace_);
+        q->erasing[space] = false;
         if (q->ends[space]) {
             q->committed[space] = (struct quota){{0}};
             q->ends[space] = false;
@@ -114,7 +116,8 @@ void quotas_entry(struct tenants *t, const struct model_entry *e, bool counts)
 {
     const Pb__Command *c = e->command;
     follow_erasures(&t->quotas, e, counts);
-    if (counts && c->op_case == PB__COMMAND__OP_SET_QUOTA) {
+    if (counts && c->op_case == PB__COMMAND__OP_SET_QUOTA &&
+        !t->quotas.erasing[sim_space_named(c->set_quota->namespace_)]) {
         const struct quota asked = quota_from_message(c->set_quota->quota);
         struct quota *quota =
             &t->quotas.committed[sim_space_named(c->set_quota->namespace_)];

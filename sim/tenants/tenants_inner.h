@@ -56,6 +56,7 @@ struct tenant_prober {
 struct tenant_quotas {
     struct sim_random random;
     struct quota committed[SIM_SPACES_MAX];
+    bool erasing[SIM_SPACES_MAX]; /* so the namespace refuses a new quota */
     bool ends[SIM_SPACES_MAX]; /* with the running erasure of its namespace */
 };
 
