@@ -82,7 +82,7 @@ const INNER_NAMES = [
   "newSocket|askAgain|giveBack|isBroken|catchUp|ownView|fromTab|disconnected",
   "takeToken|askToken|giveToken|tokenSource|socketClass|onSession|onView|onRefusal",
   "ignoreHarmless|forgetResignation|inCooldown|answerOffer|reportIdle|knowsIdle", // of leading
-  "inbox|addGap|addId|hasId|mayLag|confirmUser|retryWaiting|stopWaiting", // of messages
+  "isRefused|mayBeStored|isRecorded|inbox|addGap|addId|hasId|mayLag|confirmUser|retryWaiting|stopWaiting", // of messages
   "sequencer|sealNow|plaintextOf|signGoodbye", // of encryption and keys
   "dropData|closeNow|endWithClient|announceClosing|deferredKeys", // of its end
   "isOver|isFull|isCurrent|needLock|needsLock|learnUser|forgetUser|resumption",

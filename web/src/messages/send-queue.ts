@@ -47,6 +47,8 @@ interface Outgoing {
   mayBeStored?: boolean;
   storing?: Promise<StoredMessage | undefined>;
   stored?: StoredMessage;
+  /** By storage. */
+  isRefused?: boolean;
 }
 
 export class SendQueue {
@@ -286,8 +288,9 @@ export class SendQueue {
     const { status, user } = this.#core;
     const isOffline = status.state != "online";
     for (const message of isOffline && user ? this.#waiting : []) {
-      // The attempt may still find all its receivers among the host's tabs.
-      if (message.attempt) {
+      // The attempt may still find all its receivers among the host's tabs. And
+      // another tab would send stored messages before one that storage has refused.
+      if (message.attempt || message.isRefused) {
         break;
       }
       if (message.mayBeStored && !message.storing) {
@@ -308,6 +311,7 @@ export class SendQueue {
       after: this.#revision,
     });
     message.stored = await message.storing;
+    message.isRefused = !message.stored;
     if (message.stored) {
       message.caller!.resolve();
       message.caller = undefined;

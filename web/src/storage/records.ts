@@ -79,6 +79,8 @@ export class Records {
     const [stored] = await database.transact<[string?]>((table) => [
       table.get(DEVICE_KEY),
     ]);
+    // A tab that gave up on a stall may have chosen a name meanwhile.
+    hint ??= stored && withLocal((local) => local.getItem(DEVICE_KEY));
     // Full storage refuses the name, but its unsent writes must still go out.
     if (hint && !inExtension()) {
       if (hint != stored) {

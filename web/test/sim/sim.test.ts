@@ -37,6 +37,8 @@ const KEPT_SEEDS: Record<string, number> = {
   "the activity is gone after its tab's name was refused": 52084,
   "a reloaded page loses its room to the former page's end": 56407,
   "a frozen tab sends a write again that another has confirmed": 55737,
+  "two tabs name their device differently after a loss of power": 59979,
+  "stored messages pass one that a stall has kept in memory": 56529,
   "a hosting tab stays offline after a former host's greeting": 55891,
   "a loss of power brings back a write that later ones had passed": 51949,
   "a tab that froze in the first visit starts after the device's cursor": 57642,
