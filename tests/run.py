@@ -393,6 +393,9 @@ def all_tests():
             # A namespace refuses a quota while it's being erased.
             swarm('sim', 'erasing', 'build/bin/baton-sim', 'bin', 98757586525,
                   98757586525),
+            # A page repeats a refused message after its writer's mark is gone.
+            swarm('sim', 'refused', 'build/bin/baton-sim', 'bin', 98757587504,
+                  98757587504),
             swarm('sim', 'debug', 'build/debug/sim/baton-sim', 'debug',
                   201, 220),
             swarm('lmdb', 'release', lmdb % 'release', lmdb % 'release', 1, 50),

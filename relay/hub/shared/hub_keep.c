@@ -123,19 +123,18 @@ static bool post_waits(struct hub *h, struct writer *w)
     return w->waits;
 }
 
-/* A client that misses a refusal sends that message again. Without sequence
- * numbers, the cluster would then keep it after the later ones. */
+/* A client that misses a refusal sends that message again. Without a mark of
+ * its sequence, the cluster would then keep it after the later ones. */
 static void await_refusal_read(struct hub *h, struct writer *w,
-                               uint64_t revision)
+                               const struct baton_reply *r)
 {
-    const Pb__KeptMessage *m = write_job_unpack(h, w->first);
-    if (m->delivery->writer != 0) {
-        return;
+    if (r->status == BATON_CONFLICT || hub_reply_is_too_long(r)) {
+        return; /* a repeat fails, too */
     }
     if (w->conn == NULL) {
         hub_writer_refuse_later(h, w, true);
     } else {
-        hub_order_pause(h, w->conn, revision);
+        hub_order_pause(h, w->conn, r->revision);
         w->order.waits = w->first->next != NULL;
     }
 }
@@ -157,7 +156,7 @@ static void post_refused(struct hub *h, struct writer *w,
     }
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     hub_writer_answer(h, w, r, &frame);
-    await_refusal_read(h, w, r->revision);
+    await_refusal_read(h, w, r);
 }
 
 static void post_kept(struct hub *h, struct writer *w,

@@ -192,7 +192,7 @@ static void a_full_cluster_refuses_but_connected_devices_hear(void **state)
 }
 
 /* A client that has missed the refusal would repeat message 1 after 2. */
-static void unnumbered_messages_wait_until_a_refusal_is_read(void **state)
+static void later_messages_wait_until_a_refusal_is_read(void **state)
 {
     struct kit *k = *state;
     k->shelf->refusal = BATON_LIMIT;
@@ -382,7 +382,7 @@ int main(void)
         TEST(copies_continue_if_both_return_to_this_relay),
         TEST(a_client_without_a_cursor_gets_only_the_copy),
         TEST(a_full_cluster_refuses_but_connected_devices_hear),
-        TEST(unnumbered_messages_wait_until_a_refusal_is_read),
+        TEST(later_messages_wait_until_a_refusal_is_read),
         TEST(writes_dont_wait_behind_a_message),
         TEST(waiting_messages_end_with_their_connection),
         TEST(a_waiting_message_ends_with_its_term),
