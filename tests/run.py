@@ -396,6 +396,9 @@ def all_tests():
             # A page repeats a refused message after its writer's mark is gone.
             swarm('sim', 'refused', 'build/bin/baton-sim', 'bin', 98757587504,
                   98757587504),
+            # A follower drops entries with later stamps than its new leader's.
+            swarm('sim', 'stamps', 'build/bin/baton-sim', 'bin', 98760432507,
+                  98760432507),
             swarm('sim', 'debug', 'build/debug/sim/baton-sim', 'debug',
                   201, 220),
             swarm('lmdb', 'release', lmdb % 'release', lmdb % 'release', 1, 50),

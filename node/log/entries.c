@@ -60,6 +60,7 @@ void entries_reset(struct entries *e, struct raft_pos before, uint64_t chain)
     e->before_chain = chain;
     e->before_known = true;
     e->head = 0;
+    e->time_ms = 0;
 }
 
 static struct entry_record *record_at(const struct entries *e, raft_index index)
@@ -151,7 +152,9 @@ void entries_append(struct entries *e, const struct store_entry *entry)
         memcpy(ring_at(&e->bytes, at), entry->data.data, entry->data.n);
     }
     e->head = at + entry->data.n;
-    e->time_ms = max_u64(e->time_ms, entry->time_ms);
+    /* A replaced entry may have had a later stamp. Keeping that one would put
+     * this node's clock ahead of the log, and expire keys early. */
+    e->time_ms = entry->time_ms;
 }
 
 void entries_truncate(struct entries *e, raft_index from)

@@ -46,7 +46,7 @@ raft_index entries_last(const struct entries *e);
 /* Returns the chain hash at `index`, or at the position before the first entry.
  * False: unknown. */
 bool entries_chain(const struct entries *e, raft_index index, uint64_t *out);
-/* Returns the time stamp of the last entry. Stamps never go back. */
+/* Returns the stamp of the last appended entry. A log's stamps never fall. */
 uint64_t entries_time_ms(const struct entries *e);
 /* Sets the lowest stamp for the next entry, after a start or an install. */
 void entries_set_time(struct entries *e, uint64_t time_ms);

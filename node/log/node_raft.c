@@ -121,8 +121,11 @@ static void hold(struct node *n, const struct raft_send *send)
         return;
     }
     if (n->held.n == HELD_MAX) {
-        node_log(n, 1, "held_full dropped=%d to=%u", (int)send->message.type,
-                 send->message.to);
+        if (!n->held.overflowed) {
+            node_log(n, 1, "held_full dropped=%d to=%u",
+                     (int)send->message.type, send->message.to);
+        }
+        n->held.overflowed = true;
         return;
     }
     n->held.all[(n->held.head + n->held.n) % HELD_MAX] =
@@ -137,6 +140,7 @@ void node_release_held(struct node *n)
         send_message(n, &n->held.all[n->held.head].message);
         n->held.head = (n->held.head + 1) % HELD_MAX;
         n->held.n--;
+        n->held.overflowed = false;
     }
 }
 

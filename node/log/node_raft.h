@@ -24,6 +24,7 @@ struct held_messages {
     struct held all[HELD_MAX];
     uint32_t head;
     uint32_t n;
+    bool overflowed; /* and logged, since the last message left */
 };
 
 struct batches {

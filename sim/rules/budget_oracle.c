@@ -1,6 +1,7 @@
 /* Checks costs and delays. L3: a new leader commits soon. L9: a leader whose
  * disk hangs or fails is replaced soon. L10: limits on messages. L11: nothing
  * happens without requests. */
+#include "node/log/node_raft.h"
 #include "sim/rules/oracle.h"
 #include "sim/rules/raft_seen.h"
 
@@ -112,6 +113,11 @@ void oracle_frame(struct sim_node *n, raft_id to)
     struct sim_budget *b = &n->frames[to];
     const struct sim_options *o = &w->options;
     uint64_t most = FRAMES_A_SECOND + 4000 / o->heartbeat_ms + 20ull * o->rate;
+    /* Answers that have waited for a stalled disk leave at once. */
+    if (n->real != NULL) {
+        b->held = max_u64(b->held, node_held_n(n->real));
+    }
+    most += b->held;
     b->n++;
     if (b->n > most &&
         b->forgiven < b->waited + sim_net_released(w->net, to, n->id)) {
@@ -127,6 +133,7 @@ void oracle_frame(struct sim_node *n, raft_id to)
     if (w->now_us >= b->since_us + SIM_S) {
         b->since_us = w->now_us;
         b->n = 0;
+        b->held = 0;
     }
 }
 

@@ -36,6 +36,7 @@ struct sim_budget {
     uint32_t n;
     uint64_t forgiven; /* all events beyond the limit: answers to a burst */
     uint64_t waited;   /* frames from that node that waited during a pause */
+    uint64_t held;     /* the most answers that waited for the disk */
     raft_index index;  /* the end of the last append or acknowledgement */
 };
 

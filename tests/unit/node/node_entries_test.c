@@ -183,6 +183,9 @@ static void test_time_never_falls(void **state)
     assert_int_equal(entries_time_ms(e), 20);
     entries_set_time(e, 50);
     assert_int_equal(entries_time_ms(e), 50);
+    /* A new leader's entry brings that leader's time. */
+    append(e, 2, 1);
+    assert_int_equal(entries_time_ms(e), 20);
     entries_free(e);
 }
 
