@@ -86,6 +86,8 @@ const INNER_NAMES = [
   "sequencer|sealNow|plaintextOf|signGoodbye", // of encryption and keys
   "dropData|closeNow|endWithClient|announceClosing|deferredKeys", // of its end
   "isOver|isFull|isCurrent|needLock|needsLock|learnUser|forgetUser|resumption",
+  "groupOf|keyOf|deviceName|depart|exclude|listens|onFailure|onOpen|isLate|keeps",
+  "prepares|rests|refuses|acquire|discard|interrupt|revive|sweep|heads|keyring",
 ].join("|");
 
 /** Makes a file a twentieth smaller than esbuild alone. */
