@@ -1,7 +1,9 @@
 """Starts baton-relay for tests, and makes tokens for its clients."""
+import contextlib
 import http.client
 import json
 import os
+import threading
 
 import ws
 from lab import BIN, PATIENCE, free_port, until
@@ -120,6 +122,23 @@ class Pair:
     def stay(self):
         for device in self.devices:
             device.stay()
+
+    @contextlib.contextmanager
+    def staying(self):
+        """Answers pings in a thread, while the test waits for something else.
+        A relay ends a leading tab after about 3 s of silence."""
+        done = threading.Event()
+
+        def answer():
+            while not done.is_set():
+                self.stay()
+        thread = threading.Thread(target=answer)
+        thread.start()
+        try:
+            yield
+        finally:
+            done.set()
+            thread.join()
 
     def until(self, what, condition):
         """Waits while both devices answer pings."""

@@ -39,13 +39,10 @@ def between(some, others):
             for pair in ((one.host, other.host), (other.host, one.host))}
 
 
-def heal_late(meanwhile=lambda: None):
+def heal_late():
     began = time.monotonic()
-
-    def over():
-        meanwhile()
-        return time.monotonic() > began + CUT_S
-    until('the kernel rarely retries', over, 2 * CUT_S)
+    until('the kernel rarely retries',
+          lambda: time.monotonic() > began + CUT_S, 2 * CUT_S)
     SPACE.cut([])
 
 
@@ -99,30 +96,31 @@ def clients_recover(lab):
             ws.token(SECRET, 'carol')],
         os.path.join(lab.folder, 'page.log'), stdout=subprocess.PIPE))
     mesh.until('the page is online', lambda: page.find(state='online'))
-    redis = by_redis(lab, cluster, server)
+    with mesh.staying():
+        redis = by_redis(lab, cluster, server)
     ways = [(pair, sender) for pair in (mesh, redis) for sender in (0, 1)]
-    for pair, sender in ways:
-        pair.arrives(sender)
+
+    def all_arrive():
+        for pair, sender in ways:
+            with (redis if pair is mesh else mesh).staying():
+                pair.arrives(sender)
 
     def both(one, others):
         return {pair for other in others
                 for pair in ((one, other), (other, one))}
 
-    def stay():
-        for pair in (mesh, redis):
-            pair.stay()
-
+    all_arrive()
     SPACE.cut(both(ends[0], ends[1:])
               | both(server, [relay.host for relay in redis.relays])
               | both(away, ends + [node.host for node in cluster]))
     # TCP retransmits data sent into a cut at growing intervals.
     for pair, sender in ways:
         pair.devices[sender].send(send=pair.mail(sender))
-    heal_late(stay)
+    with mesh.staying(), redis.staying():
+        heal_late()
     healed = time.monotonic()
     first.process.signal(signal.SIGTERM)
-    for pair, sender in ways:
-        pair.arrives(sender)
+    all_arrive()
     second.wait(role='leader', scope='acme/dave')
     until('the page is online again', lambda: (
         lambda at, line: line['state'] == 'online' and at > healed)(

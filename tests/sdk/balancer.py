@@ -70,11 +70,13 @@ class Balancer:
             with self.lock, contextlib.suppress(OSError):
                 self.streams.append(Stream(near, self.target, self.says))
 
-    def spoil(self, says: bytes) -> None:
-        """The open connections say this for ever, and new ones work."""
+    def spoil(self, says: bytes) -> list[Stream]:
+        """The open connections say this for ever, and new ones work. Returns
+        the connections so far, the oldest first."""
         with self.lock:
             for stream in self.streams:
                 stream.says = says
+            return list(self.streams)
 
     def switch(self, says: bytes | None) -> None:
         """Closes the connections. New ones say this, or work with None."""

@@ -101,8 +101,7 @@ def abandoned_writes(crew: Crew, language: str, group: str) -> None:
                            SSL_CERT_FILE=file, NODE_EXTRA_CA_CERTS=file)
         for ending in ({}, {'cancel_ms': 1000}):
             worker.call('set_state', group, 'a/b', 1)
-            stream = link.streams[-1]
-            link.spoil(SILENCE)
+            stream = link.spoil(SILENCE)[-1]
             worker.result(worker.order('call', name='set_state',
                                        args=[group, 'a/b', 2], **ending))
             until('it resets the connection', lambda: stream.was_reset)
