@@ -3,10 +3,10 @@
 #include <stdlib.h>
 
 #include "cli/setup/cli_context.h"
-#include "client/calls.h"
-#include "client/cluster_map.h"
-#include "client/locate.h"
-#include "client/token.h"
+#include "client/calls/calls.h"
+#include "client/calls/locate.h"
+#include "client/calls/token.h"
+#include "client/names/cluster_map.h"
 
 #define OLD_HISTORY_MS 2000u
 /* libbaton needs about half of this to move a watch to a better node. */

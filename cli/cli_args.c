@@ -5,9 +5,9 @@
 #include <strings.h>
 
 #include "cli/cli.h"
-#include "client/calls.h"
+#include "client/calls/calls.h"
 #include "client/logic/logic_route.h"
-#include "client/names.h"
+#include "client/names/names.h"
 #include "proto/room.h"
 #include "proto/text/canon.h"
 #include "proto/text/digits.h"

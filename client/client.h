@@ -10,33 +10,16 @@
  * on_lost may block, so it runs on a thread of its own, without the mutex.
  * The files of client/logic/ decide, these do the I/O.
  *
- * A file calls only files in the rows below its own:
+ *    api/        the functions of baton.h, on the program's threads
+ *    calls/      sends and retries requests; connections and the token
+ *    sessions/   the lease, its sessions and their roles
+ *    watches/    streams of events from nodes
+ *    names/      canonical names, and the cluster that has a namespace
+ *    loop.c      one turn of the loop thread: hands each input to its owner
+ *    events.c    the queue that baton_poll() reads
  *
- *    api.c  shared.c  slots.c          open and close, shared data, pools
- *    + workers.c                       and partitions
- *    ops.c  poll.c  threads.c          the program's calls and events; threads
- *    loop.c                            a turn: hands each input to its owner
- *    leases.c  locate.c                the lease and its right; the cluster
- *    watches.c                         streams of events from nodes
- *    watch_progress.c                  whether those advance
- *    roles.c  group_set.c              the roles of the lease's sessions; the
- *                                      groups of a watch
- *    held.c                            their partitions
- *    news.c  watch_events.c            tell the program of roles and events
- *    attempts.c  losses.c              send and retry calls; report lost batons
- *    probes.c                          finds the nodes that keep up
- *    calls.c  links.c  token.c         open calls, connections, the token,
- *    + cluster_map.c  slot_names.c     and where a name belongs
- *    + room_names.c
- *    events.c  own_sessions.c          queues, tables, formats and decisions,
- *    + reply.c  order.c  policy.c      which need no other file
- *    + names.c  logic/logic_call.c
- *    + logic/logic_lease.c  logic/logic_role.c
- *    + logic/logic_route.c  logic/logic_watch.c
- *    + system.c                        the clock and random numbers
- *    assert.c                          a failed ASSERT
- *
- * News for a higher row is a return value, or a mark that the loop finds in the
+ * The files never call each other in a circle (tests/directions.py). News for a
+ * caller is a return value, or a flag that the loop finds in the
  * same turn: calls.finished, links_lost, own.wants_state and lease_wanted. The
  * only function pointer is the program's on_lost. The simulator replaces
  * system.c and threads.c. */
@@ -48,16 +31,16 @@
 #include <stdlib.h>
 
 #include "client/baton.h"
-#include "client/calls.h"
+#include "client/calls/calls.h"
+#include "client/calls/links.h"
+#include "client/calls/locate.h"
+#include "client/calls/token.h"
 #include "client/events.h"
-#include "client/links.h"
-#include "client/locate.h"
 #include "client/logic/logic_call.h"
 #include "client/logic/logic_lease.h"
 #include "client/logic/logic_route.h"
-#include "client/losses.h"
-#include "client/own_sessions.h"
-#include "client/token.h"
+#include "client/sessions/losses.h"
+#include "client/sessions/own_sessions.h"
 #include "host/forks.h"
 #include "proto/codec.h"
 

@@ -1,11 +1,11 @@
 #include "client/loop.h"
 
-#include "client/attempts.h"
+#include "client/calls/attempts.h"
 #include "client/client.h"
-#include "client/leases.h"
-#include "client/roles.h"
+#include "client/sessions/leases.h"
+#include "client/sessions/roles.h"
 #include "client/system.h"
-#include "client/watches.h"
+#include "client/watches/watches.h"
 #include "proto/frame.h"
 #include "proto/generation.h"
 

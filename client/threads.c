@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "client/client.h"
-#include "client/leases.h"
 #include "client/loop.h"
+#include "client/sessions/leases.h"
 
 /* poll() doesn't count the time that the machine sleeps, but the right to lead
  * does. So a timer on the lease's clock wakes us. */

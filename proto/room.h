@@ -1,7 +1,8 @@
 /* room.h - the names, rights and limits of shared rooms.
  *
  *   room board-7              -->  the group   baton-room:board-7
- *   user alice, device laptop -->  the device  alice@HEX (client/room_names.h)
+ *   user alice, device laptop -->  the device  alice@HEX
+ * (client/names/room_names.h)
  *
  * A room's group is in its members' namespace. No user may have its prefix. The
  * relay makes each member's device name from the verified user, so that name
@@ -20,8 +21,8 @@
 #define ROOMS_PER_DEVICE_MAX 100
 
 /* The backend's admissions and removals are keys in the user's shared state
- * (client/room_names.h). They have a limit apart from the policy's, so a user
- * can't prevent a removal by filling that state. */
+ * (client/names/room_names.h). They have a limit apart from the policy's, so a
+ * user can't prevent a removal by filling that state. */
 #define ROOM_ADMISSION_PREFIX ".baton/room/"
 #define ROOM_ADMISSIONS_MAX   1024u
 

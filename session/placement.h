@@ -9,10 +9,10 @@
  * one, so two never serve the same namespace (docs/internals/adr/0048). The
  * relays' own namespaces belong to every cluster.
  *
- * A map is text in the form of client/cluster_map.h, with one entry for each
- * cluster. Entries count from 1. Number 0 is the default cluster: it has all
- * other namespaces, and those of an entry with its endpoints. Any text is safe
- * to store. Owns no memory. */
+ * A map is text in the form of client/names/cluster_map.h, with one entry for
+ * each cluster. Entries count from 1. Number 0 is the default cluster: it has
+ * all other namespaces, and those of an entry with its endpoints. Any text is
+ * safe to store. Owns no memory. */
 #ifndef SESSION_PLACEMENT_H
 #define SESSION_PLACEMENT_H
 

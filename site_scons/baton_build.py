@@ -14,7 +14,7 @@ import debian
 import help_text
 import man_page
 import version
-from catalog import USES
+from catalog import ROOT, USES
 from SCons.Script import Action, Alias, Depends, File, Flatten, Glob
 from version import VERSION
 
@@ -101,6 +101,14 @@ def linked(env, folders):
     order = [name for name in reversed(USES) if name in folders]
     return ([env['LIBRARIES'][name] for name in order
              if name in env['LIBRARIES']] + env['SYSTEM_LIBS'])
+
+
+def sources_below(folder: str) -> list[object]:
+    """The C sources of a top-level folder at any depth, without its examples.
+    Glob would fail on a folder that is gone, but that build/ still has."""
+    return [File(path) for path in sorted(glob.glob(
+        '**/*.c', root_dir=os.path.join(ROOT, folder), recursive=True))
+        if not path.startswith('examples/')]
 
 
 def folder_rules(env, name, sources, generated=(), includes=()):

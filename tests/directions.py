@@ -1,39 +1,22 @@
-"""Holds a folder to the direction that its main header draws:
+#!/usr/bin/env python3
+"""Checks that the files of a part never call each other in a circle. So a
+function can't come back into a file whose state is half changed.
 
- * A file calls only files in the rows below its own:
- *
- *    api.c  ops.c      what this row does
- *    + more.c          the same row, continued
- *    calls.c           ...
+    tests/directions.py   prints each part's files, callers before callees
 
 The calls are read from the symbols of the release's objects, so a function
 whose address is taken counts, too."""
 import glob
+import graphlib
 import os
-import re
 import subprocess
+import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-HEADERS = ('client/client.h', 'relay/hub/hub.h', 'relay/backend/backend.h')
-PICTURE = re.compile(
-    r'A file calls only files in the rows below its own:\n \*\n'
-    r'((?: \*   .*\n)+)')
+PARTS = (('client',), ('relay/hub',), ('relay/api', 'relay/webhook'))
 
 # For each file: the names that it defines, and those that it needs.
 Symbols = dict[str, tuple[set[str], set[str]]]
-
-
-def rows_of(header: str) -> dict[str, int]:
-    """Returns the row of each file in a header's text. The top row is 1."""
-    rows: dict[str, int] = {}
-    found = PICTURE.search(header)
-    row = 0
-    for line in found[1].splitlines() if found else []:
-        names = re.findall(r'[\w/]+\.c\b', line)
-        if names and not line.lstrip(' *').startswith('+'):
-            row += 1
-        rows.update({name: row for name in names})
-    return rows
 
 
 def symbols_of(source: str) -> tuple[set[str], set[str]]:
@@ -46,30 +29,40 @@ def symbols_of(source: str) -> tuple[set[str], set[str]]:
             {name for name, kind in pairs if kind == 'U'})
 
 
-def problems(rows: dict[str, int], symbols: Symbols) -> list[str]:
-    wrong = ['%s is in no row' % name for name in symbols if name not in rows]
-    wrong += ['there is no %s' % name for name in rows if name not in symbols]
-    if wrong:
-        return wrong
-    return ['%s calls %s of %s, which is not below it' % (caller, name, callee)
-            for caller, (_, needed) in symbols.items()
-            for callee, (defined, _) in symbols.items()
-            if rows[callee] <= rows[caller]
-            for name in sorted(needed & defined)]
+def symbols_in(folders: tuple[str, ...]) -> Symbols:
+    return {source: symbols_of(source) for folder in folders
+            for source in sorted(glob.glob(folder + '/**/*.c', root_dir=ROOT,
+                                           recursive=True))
+            if '/examples/' not in source}
+
+
+def order(symbols: Symbols) -> list[str]:
+    """Returns the files, callers first. Raises graphlib.CycleError."""
+    callers = {callee: [caller for caller, (_, needed) in symbols.items()
+                        if needed & defined]
+               for callee, (defined, _) in symbols.items()}
+    return list(graphlib.TopologicalSorter(callers).static_order())
+
+
+def circle(symbols: Symbols) -> str:
+    """Returns the calls of one circle as text; empty: there is none."""
+    try:
+        order(symbols)
+    except graphlib.CycleError as error:
+        files = error.args[1]
+        return 'these files call each other in a circle:\n' + ''.join(
+            '  %s calls %s of %s\n' % (
+                caller, min(symbols[caller][1] & symbols[callee][0]), callee)
+            for caller, callee in zip(files, files[1:], strict=False))
+    return ''
 
 
 def check() -> str:
     """Returns the problems as text."""
-    wrong = ''
-    for header in HEADERS:
-        folder = os.path.dirname(header)
-        with open(os.path.join(ROOT, header), encoding='utf-8') as file:
-            rows = rows_of(file.read())
-        sources = glob.glob('**/*.c', root_dir=os.path.join(ROOT, folder),
-                            recursive=True)
-        symbols = {name: symbols_of(os.path.join(folder, name))
-                   for name in sorted(sources)
-                   if not name.startswith('examples/')}
-        wrong += ''.join('%s: %s\n' % (header, line)
-                         for line in problems(rows, symbols))
-    return wrong
+    return ''.join(circle(symbols_in(part)) for part in PARTS)
+
+
+if __name__ == '__main__':
+    if wrong := check():
+        sys.exit(wrong)
+    print('\n\n'.join('\n'.join(order(symbols_in(part))) for part in PARTS))

@@ -168,21 +168,13 @@ def a_starved_test_keeps_its_time(_):
     must(ended == (None, ''), ended)
 
 
-def calls_point_down(_):
-    rows = directions.rows_of(
-        '/* A file calls only files in the rows below its own:\n *\n'
-        ' *    a.c  b.c   the top\n *    + x/c.c\n *    d.c   the bottom\n'
-        ' *\n * Not e.c. */\n')
-    must(rows == {'a.c': 1, 'b.c': 1, 'x/c.c': 1, 'd.c': 2}, rows)
-
-    def problems(caller, callee, files=rows):
-        return directions.problems(rows, {
-            name: ({name}, {callee} if name == caller else set())
-            for name in files})
-    must(not problems('a.c', 'd.c'), 'down')
-    must(problems('d.c', 'a.c'), 'up')
-    must(problems('a.c', 'x/c.c'), 'in one row')
-    must(problems('a.c', 'd.c', [*rows, 'e.c']), 'a file without a row')
+def calls_form_no_circle(_):
+    symbols = {'b.c': ({'b'}, {'c'}), 'a.c': ({'a'}, {'b', 'malloc'}),
+               'c.c': ({'c'}, set())}
+    must(directions.order(symbols) == ['a.c', 'b.c', 'c.c'], 'the order')
+    must(not directions.circle(symbols), 'no circle')
+    symbols['c.c'][1].add('a')
+    must('c.c calls a of a.c' in directions.circle(symbols), 'a circle')
 
 
 if __name__ == '__main__':
@@ -192,4 +184,4 @@ if __name__ == '__main__':
                           reason_of_each, end_fits_a_screen,
                           whole_output_is_kept, comments_need_no_clang_tidy,
                           quick_tier_names_tests, a_starved_test_keeps_its_time,
-                          calls_point_down))
+                          calls_form_no_circle))

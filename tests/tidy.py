@@ -357,12 +357,10 @@ def rows_of(page, heading):
 
 
 def rule_map(_sources):
-    """The map lists every folder with files, except test data, and the
-    files to read first."""
+    """The map lists every top-level folder, and the files to read first."""
     page = Source(MAP_PAGE)
-    there = {os.path.dirname(path) for path in tree()}
-    there = {path for path in there
-             if path and path[0] != '.' and not re.match(r'tests/.*/', path)}
+    there = {path.split('/')[0] for path in tree()
+             if '/' in path and path[0] != '.'}
     told = set()
     for number, cells in rows_of(page, 'Folders'):
         folder = cells[0].strip('`/')

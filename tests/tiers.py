@@ -23,7 +23,7 @@ QUICK = '''
 # the cores that the tests with real servers leave idle.
 PATIENT = '''
     unit/election_random_test unit/raft_random_test unit/ranking_test
-    unit/registry_random_test unit/rows_test unit/views_random_test
+    unit/registry_random_test unit/rows_test unit/group_cache_random_test
     unit/hub_random_test unit/turn_bounds_test unit/sim_linear_test
     unit/store_bundle_test unit/store_crash_test unit/store_fault_test
     unit/store_images_test unit/partitions_test

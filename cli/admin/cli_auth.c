@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "client/calls.h"
+#include "client/calls/calls.h"
 #include "proto/text/canon.h"
 
 #define CHANGE(name) PB__ACCESS_CHANGE__ACCESS_##name

@@ -4,7 +4,7 @@
 #define CLI_ADMIN_CLI_AUTH_H
 
 #include "cli/cli.h"
-#include "client/token.h"
+#include "client/calls/token.h"
 
 /* --- cli_auth_show.c. All need c->b, and return an exit code. --------------
  */

@@ -4,7 +4,7 @@
 #define CLI_ADMIN_CLI_CLUSTERS_H
 
 #include "cli/cli.h"
-#include "client/cluster_map.h"
+#include "client/names/cluster_map.h"
 #include "proto/placement.h"
 
 /* The maps in play. The first two are the default cluster's. */

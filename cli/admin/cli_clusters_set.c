@@ -14,7 +14,7 @@
 #include <time.h>
 
 #include "cli/admin/cli_clusters.h"
-#include "client/calls.h"
+#include "client/calls/calls.h"
 #include "client/system.h"
 
 struct map_change {

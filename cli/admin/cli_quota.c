@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "cli/cli.h"
-#include "client/calls.h"
+#include "client/calls/calls.h"
 #include "proto/quota.h"
 
 #define LARGEST_SHOWN 10u

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "cli/status/cli_health.h"
-#include "client/calls.h"
+#include "client/calls/calls.h"
 #include "client/client.h"
 #include "client/system.h"
 

@@ -5,7 +5,7 @@
 
 #include "cli/cli_signals.h"
 #include "cli/status/cli_view.h"
-#include "client/calls.h"
+#include "client/calls/calls.h"
 #include "client/client.h"
 #include "client/system.h"
 #include "host/snapshot/snapshot_fetch.h"

@@ -5,9 +5,9 @@
 #include "cli/bench/cli_bench.h"
 #include "cli/cli_signals.h"
 #include "cli/status/cli_view.h"
+#include "client/calls/token.h"
 #include "client/client.h"
 #include "client/logic/logic_route.h"
-#include "client/token.h"
 #include "transport/dial.h"
 
 static int check_most(const struct cli *c, const char *name, uint64_t value,

@@ -3,7 +3,7 @@
 
 #include "cli/cli.h"
 #include "client/events.h"
-#include "client/names.h"
+#include "client/names/names.h"
 #include "client/system.h"
 #include "proto/text/utf8.h"
 

@@ -27,9 +27,9 @@
 #include "cli/sessions/cli_name.h"
 #include "cli/sessions/cli_worker.h"
 #include "client/baton.h"
-#include "client/names.h"
+#include "client/calls/token.h"
+#include "client/names/names.h"
 #include "client/system.h"
-#include "client/token.h"
 
 #define SLOTS_POLL_MS 500
 #define FEATURES_TAG  1

@@ -4,7 +4,7 @@
 #define CLI_SESSIONS_CLI_NAME_H
 
 #include "cli/cli.h"
-#include "client/calls.h"
+#include "client/calls/calls.h"
 
 /* Like baton_session_replace(). If the name is in use, prints to
  * stderr which session has it and for how long, and waits until it's free, even

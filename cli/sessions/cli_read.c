@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "cli/cli.h"
-#include "client/calls.h"
+#include "client/calls/calls.h"
 #include "client/events.h"
 #include "proto/feature.h"
 #include "proto/room.h"

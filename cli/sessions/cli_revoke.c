@@ -3,7 +3,7 @@
 #include <time.h>
 
 #include "cli/state/cli_keys.h"
-#include "client/calls.h"
+#include "client/calls/calls.h"
 #include "client/system.h"
 #include "proto/revocation.h"
 

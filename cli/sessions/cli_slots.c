@@ -2,7 +2,7 @@
  * names, so an operator can't find them otherwise. */
 #include "cli/cli.h"
 #include "client/events.h"
-#include "client/slot_names.h"
+#include "client/names/slot_names.h"
 
 int cli_check_pool(const struct cli *c, const struct baton_pool *pool,
                    uint64_t slots)

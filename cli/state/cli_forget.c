@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "cli/state/cli_keys.h"
-#include "client/calls.h"
-#include "client/names.h"
+#include "client/calls/calls.h"
+#include "client/names/names.h"
 #include "client/system.h"
 
 #define FORGET_LOOK_MS 20

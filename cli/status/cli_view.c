@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/calls.h"
+#include "client/calls/calls.h"
 #include "client/client.h"
 #include "client/events.h"
 #include "client/logic/logic_route.h"

@@ -3,7 +3,7 @@
  *
  * Like all of client/logic/, it has no clock, threads or sockets: time and
  * random numbers are arguments, so the simulator uses the same functions.
- * client/links.c adds the streams. Owns no memory. */
+ * client/calls/links.c adds the streams. Owns no memory. */
 #ifndef CLIENT_LOGIC_LOGIC_ROUTE_H
 #define CLIENT_LOGIC_LOGIC_ROUTE_H
 

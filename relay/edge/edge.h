@@ -18,10 +18,10 @@
 #ifndef RELAY_EDGE_EDGE_H
 #define RELAY_EDGE_EDGE_H
 
-#include "relay/backend/backend.h"
-#include "relay/metrics.h"
+#include "relay/api/backend.h"
+#include "relay/cluster/uplinks.h"
+#include "relay/daemon/metrics.h"
 #include "relay/token/token_source.h"
-#include "relay/uplinks.h"
 #include "transport/http/httpd.h"
 
 /* Size of the longest message from a browser. JSON has bytes in hex. */
@@ -29,7 +29,7 @@
 #define EDGE_JSON_FRAME_MAX (2 * (size_t)HUB_FRAME_BYTES_MAX)
 
 struct edge;
-struct feeds;
+struct change_streams;
 struct http_guard;
 
 /* The strings and the structs must outlive the edge. */
@@ -37,14 +37,15 @@ struct edge_options {
     const char *listen;
     const char *tls_cert; /* PEM files; both or NULL */
     const char *tls_key;
-    /* patterns of relay/origin.h, with commas; empty: only the relay's host */
+    /* patterns of relay/common/origin.h, with commas; empty: only the relay's
+     * host */
     const char *origins;
     const char *web;  /* directory served as /baton/; NULL: none */
     const char *demo; /* directory served as / and /demo/; NULL: none */
     /* number of our proxies that add an address to X-Forwarded-For */
     uint32_t forwarded;
-    uint32_t connections_limit;  /* of one namespace */
-    uint32_t connections_max;    /* with the reserve (relay/resource.h) */
+    uint32_t connections_limit; /* of one namespace */
+    uint32_t connections_max;   /* with the reserve (relay/common/resource.h) */
     uint32_t connections_wanted; /* the edge warns if fewer are possible */
     uint32_t spare_descriptors;  /* for others, beyond edge_descriptors() */
     /* Rate limits; 0: unlimited. */
@@ -60,7 +61,7 @@ struct edge_options {
     struct token_source *source; /* fetches unknown keys */
     const struct uplinks *uplinks;
     struct backend *backend;
-    struct feeds *feeds;
+    struct change_streams *feeds;
     const struct metrics_from *metrics;
     struct http_guard *guard; /* of the status pages */
     bool open_metrics;        /* /metrics needs no token */
@@ -89,7 +90,7 @@ void edge_retry(struct edge *e);
  * that waited for the revocations. Call it after uplinks_turn(). */
 void edge_revoke_turn(struct edge *e, uint64_t now_ms);
 /* Writes to the streams of /v1/watch, and ends those that may not go on. Call
- * it after feeds_turn(). Returns the latest time for the next call. */
+ * it after change_streams_turn(). Returns the latest time for the next call. */
 uint64_t edge_stream_turn(struct edge *e, uint64_t now_ms);
 /* Reloads the certificate files for new connections. False: they are unusable
  * and the old ones stay; `error` has a sentence. */

@@ -7,9 +7,9 @@
 #include "client/system.h"
 #include "host/log/log.h"
 #include "proto/codec.h"
+#include "relay/common/origin.h"
 #include "relay/edge/edge_inner.h"
 #include "relay/edge/forwarded.h"
-#include "relay/origin.h"
 #include "transport/http/http_listen.h"
 
 /* --- Origin --------------------------------------------------------------- */

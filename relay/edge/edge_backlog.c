@@ -1,7 +1,7 @@
 /* Keeps a turn short when many messages arrive together. After the turn's slice
  * for input, further messages wait here, and later turns take them. The
- * connections take turns by bytes (relay/fair.h), so a short request passes
- * thousands of hellos. A connection's messages stay in order.
+ * connections take turns by bytes (relay/common/fair.h), so a short request
+ * passes thousands of hellos. A connection's messages stay in order.
  *
  * The relay doesn't read from a connection with a long backlog, so that TCP
  * slows its client. A backlog outlives its socket, since the last message may

@@ -9,8 +9,8 @@
 
 #include "client/system.h"
 #include "proto/decode.h"
+#include "relay/cluster/canonical_names.h"
 #include "relay/edge/edge_inner.h"
-#include "relay/forms.h"
 #include "relay/token/token_proof.h"
 
 struct goodbye {
@@ -48,7 +48,7 @@ static const Pb__TabFrame *next_frame(struct edge *e, struct reader *r,
     if (frame == NULL || frame->op_case != op) {
         return NULL;
     }
-    forms_frame(frame, &e->arena);
+    canonical_names_frame(frame, &e->arena);
     return frame;
 }
 

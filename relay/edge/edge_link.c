@@ -12,7 +12,7 @@
 #include "proto/codec.h"
 #include "proto/text/digits.h"
 #include "proto/text/utf8.h"
-#include "relay/origin.h"
+#include "relay/common/origin.h"
 
 /* An answer ends after so many bytes, which limits what a link keeps. */
 #define ANSWER_BYTES (128u << 10)

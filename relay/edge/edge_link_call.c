@@ -11,8 +11,8 @@
 
 #include "proto/codec.h"
 #include "proto/text/digits.h"
+#include "relay/common/origin.h"
 #include "relay/edge/edge_link.h"
-#include "relay/origin.h"
 
 /* of one write */
 #define BODY_BYTES_MAX (128u << 10)

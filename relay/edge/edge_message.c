@@ -15,9 +15,9 @@
 
 #include "client/system.h"
 #include "proto/codec.h"
+#include "relay/cluster/canonical_names.h"
 #include "relay/edge/edge_inner.h"
 #include "relay/edge/json_in.h"
-#include "relay/forms.h"
 #include "relay/token/token_proof.h"
 
 /* one new token per this many seconds: verifying costs more than sending */
@@ -340,7 +340,7 @@ static Pb__TabFrame *decode(struct edge *e, const struct socket *s,
                             error_bytes)
                 : codec_decode(&pb__tab_frame__descriptor, in, &e->arena);
     if (m != NULL) {
-        forms_frame((Pb__TabFrame *)m, &e->arena);
+        canonical_names_frame((Pb__TabFrame *)m, &e->arena);
     }
     return (Pb__TabFrame *)m;
 }

@@ -1,5 +1,5 @@
-/* Applies the revocations (relay/revocations.h) to new tokens and to open
- * connections.
+/* Applies the revocations (relay/cluster/revocations.h) to new tokens and to
+ * open connections.
  *
  * A closed connection's tabs wait for their client, as after any other close.
  * So a device that gets a new token in time keeps its roles, and no successor

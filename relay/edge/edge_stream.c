@@ -13,8 +13,8 @@
 #include "client/system.h"
 #include "host/clock.h"
 #include "proto/codec.h"
+#include "relay/api/watch/change_stream.h"
 #include "relay/edge/edge_inner.h"
-#include "relay/feed/feed.h"
 
 #define PART_BYTES 32768
 #define PART_STEPS 4096
@@ -36,19 +36,19 @@ struct edge_stream {
     struct share_hold place;
     struct share_hold descriptor;
     const struct uplink *uplink;
-    struct feed_query query;
-    struct feed_reader *reader; /* NULL until the token is judged */
-    bool begun;                 /* the answer's head was sent */
-    uint64_t judged_n;          /* the revocations' read_n at that time */
-    uint64_t wrote_ms;          /* or when the request came */
-    uint64_t heard_ms;          /* when the cluster was last within reach */
+    struct change_query query;
+    struct change_reader *reader; /* NULL until the token is judged */
+    bool begun;                   /* the answer's head was sent */
+    uint64_t judged_n;            /* the revocations' read_n at that time */
+    uint64_t wrote_ms;            /* or when the request came */
+    uint64_t heard_ms;            /* when the cluster was last within reach */
 };
 
 /* --- the end -------------------------------------------------------------- */
 
 static void free_stream(struct edge *e, struct edge_stream *s)
 {
-    feed_reader_close(s->reader);
+    change_reader_close(s->reader);
     list_remove(&s->node);
     list_remove(&s->in_ready);
     resource_release(&s->place);
@@ -106,7 +106,7 @@ static bool reaches_cluster(const struct edge_stream *s, uint64_t now_ms)
     const struct revocations *list = &s->uplink->revocations;
     /* The feed has its own connections, so answers to the relay's other calls
      * say nothing about it. */
-    if (s->reader != NULL && feed_reader_status(s->reader).lags) {
+    if (s->reader != NULL && change_reader_status(s->reader).lags) {
         return false;
     }
     if (list->unsupported) {
@@ -121,9 +121,9 @@ static struct edge_verdict judge(struct edge *e, struct edge_stream *s,
                                  char room[TOKEN_WHY_BYTES], uint64_t now_ms)
 {
     const char *fault = edge_token_lapse(e, &s->grant, &s->judged_n, room);
-    const struct feed_status feed = s->reader != NULL
-                                        ? feed_reader_status(s->reader)
-                                        : (struct feed_status){0};
+    const struct change_status feed = s->reader != NULL
+                                          ? change_reader_status(s->reader)
+                                          : (struct change_status){0};
     if (fault != NULL) {
         return (struct edge_verdict){401, BATON_NOT_ALLOWED, fault};
     }
@@ -166,23 +166,23 @@ static void begin(struct edge_stream *s)
  * with few events a long search of the history. */
 static size_t write_alive(const struct edge_stream *s, char *part)
 {
-    char id[FEED_ID_BYTES];
-    const struct event_place place = feed_reader_status(s->reader).place;
+    char id[CHANGE_ID_BYTES];
+    const struct event_cursor place = change_reader_status(s->reader).place;
     if (place.revision == 0) {
         return (size_t)snprintf(part, PART_BYTES, ": alive\n\n");
     }
-    event_place_write(place, id);
+    event_cursor_write(place, id);
     return (size_t)snprintf(part, PART_BYTES, ": alive\nid: %s\n\n", id);
 }
 
 /* Returns true if more is ready. */
 static bool write_part(struct edge *e, struct edge_stream *s, uint64_t now_ms)
 {
-    char part[PART_BYTES + FEED_FRAME_BYTES_MAX];
+    char part[PART_BYTES + CHANGE_FRAME_BYTES_MAX];
     size_t n = 0;
     uint32_t steps = PART_STEPS;
-    struct feed_event event;
-    while (n < PART_BYTES && feed_read(s->reader, &steps, &event)) {
+    struct change_event event;
+    while (n < PART_BYTES && change_reader_next(s->reader, &steps, &event)) {
         memcpy(part + n, event.frame.data, event.frame.n);
         n += event.frame.n;
         e->counts.stream_events++;
@@ -214,10 +214,10 @@ static bool visit(struct edge *e, struct edge_stream *s, uint64_t now_ms)
     }
     if (s->reader == NULL) {
         s->reader =
-            feed_reader_open(e->o.feeds, s->grant.namespace_name, &s->query);
+            change_reader_open(e->o.feeds, s->grant.namespace_name, &s->query);
         return true;
     }
-    if (!s->begun && feed_reader_status(s->reader).accepted) {
+    if (!s->begun && change_reader_status(s->reader).accepted) {
         begin(s);
     }
     if (s->begun && http_is_blocked(s->link)) {
@@ -241,7 +241,7 @@ uint64_t edge_stream_turn(struct edge *e, uint64_t now_ms)
     if (e->counts.streams == 0) {
         return UINT64_MAX;
     }
-    const uint64_t news = feeds_count(e->o.feeds).news;
+    const uint64_t news = change_streams_count(e->o.feeds).news;
     const uint64_t until_us = host_now_us() + 2 * e->slice.us;
     if (now_ms >=
         e->streams.woken_ms + (news != e->streams.news ? GATHER_MS : LOOK_MS)) {
@@ -281,7 +281,7 @@ void edge_stream_event(struct edge *e, const struct http_event *event)
 
 /* A stream counts for the first user that it names, else for its token's. */
 static struct share_owner owner_of(const struct token_grant *grant,
-                                   const struct feed_query *query)
+                                   const struct change_query *query)
 {
     return (struct share_owner){
         grant->namespace_name, query->names_n > 0 ? query->names : grant->user};
@@ -292,10 +292,10 @@ void edge_stream_open(struct edge *e, const struct http_event *asked,
 {
     const struct uplinks *uplinks = e->o.uplinks;
     const char *name = grant->namespace_name;
-    char error[FEED_ERROR_BYTES];
-    struct feed_query query;
+    char error[CHANGE_ERROR_BYTES];
+    struct change_query query;
     struct edge_verdict v = {200, BATON_OK, ""};
-    if (!feed_query_read(asked->request->target, &query, error)) {
+    if (!change_query_read(asked->request->target, &query, error)) {
         v = (struct edge_verdict){400, BATON_INVALID, error};
     } else if (!resource_allows(&e->shares.streams, owner_of(grant, &query),
                                 1)) {
@@ -310,7 +310,7 @@ void edge_stream_open(struct edge *e, const struct http_event *asked,
         refuse(e, asked->conn, v);
         return;
     }
-    query.after = event_place_read(
+    query.after = event_cursor_read(
         codec_text(asked->request->headers[HEADER_LAST_EVENT_ID]));
     struct edge_stream *s = malloc(sizeof *s);
     ASSERT(s != NULL);

@@ -10,7 +10,7 @@
 #include "proto/text/digits.h"
 #include "proto/text/json.h"
 #include "proto/text/utf8.h"
-#include "relay/json_scan.h"
+#include "relay/common/json_scan.h"
 
 struct json_reader {
     struct arena *a;

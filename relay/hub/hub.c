@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
-#include "relay/hub/upcalls/hub_upcall.h"
+#include "relay/hub/messages/hub_upcall.h"
 
 #define ARENA_BYTES (64u << 10)
 /* the time in which clients of a relay without the cluster spread to others */
@@ -63,19 +63,20 @@ struct hub *hub_open(const struct hub_options *options)
     h->label = strdup(options->label == NULL ? "" : options->label);
     ASSERT(h->label != NULL);
     h->grace_ms = h->o.timeout_ms / 4;
-    const struct views_options v = {.leave_grace_ms = h->o.leave_grace_ms,
-                                    .close_grace_ms = h->o.close_grace_ms,
-                                    .frozen_max = h->o.user_connections_max,
-                                    .seed = h->o.seed};
-    h->views = views_open(&v);
-    ASSERT(h->views != NULL);
+    const struct group_cache_options v = {.leave_grace_ms = h->o.leave_grace_ms,
+                                          .close_grace_ms = h->o.close_grace_ms,
+                                          .frozen_max =
+                                              h->o.user_connections_max,
+                                          .seed = h->o.seed};
+    h->cache = group_cache_open(&v);
+    ASSERT(h->cache != NULL);
     /* The places of memberships take memory only once they are used. */
-    resource_init(&h->memberships,
+    resource_init(&h->rooms.memberships,
                   share_among_namespaces(h->o.memberships_max));
-    const uint64_t members_max = share_capacity(h->memberships.limits);
+    const uint64_t members_max = share_capacity(h->rooms.memberships.limits);
     h->conns =
         hub_alloc((h->o.connections_max + members_max + 1) * sizeof *h->conns);
-    h->member_ids = hub_alloc(members_max * sizeof *h->member_ids);
+    h->rooms.member_ids = hub_alloc(members_max * sizeof *h->rooms.member_ids);
     h->ids_n = h->o.connections_max;
     h->free_ids = hub_alloc(h->o.connections_max * sizeof *h->free_ids);
     for (uint32_t id = h->o.connections_max; id > 0; id--) {
@@ -135,7 +136,7 @@ static void free_tabs(struct hub *h)
             hub_lead_forget(t);
             free((void *)(uintptr_t)t->state.data);
             free(t->features);
-            hub_room_drop(h, t->user);
+            hub_group_drop(h, t->user);
             free(t);
         }
         hub_device_trim(h, d);
@@ -147,15 +148,15 @@ static void free_rooms(struct hub *h)
 {
     struct heap_item timer;
     while (heap_take(&h->timers, UINT64_MAX, &timer)) {
-        ASSERT(timer.id == HUB_TIMER_ROOM);
-        hub_room_free(h, OF_TIMER(struct hub_room, timer));
+        ASSERT(timer.id == HUB_TIMER_GROUP);
+        hub_group_free(h, OF_TIMER(struct hub_group, timer));
     }
 }
 
 void hub_limit_upcalls(struct hub *h, uint32_t upcalls_max)
 {
     h->o.upcalls_max = upcalls_max;
-    h->upcalls.places.limits = share_among_namespaces(upcalls_max);
+    h->messages.upcalls.places.limits = share_among_namespaces(upcalls_max);
 }
 
 void hub_close(struct hub *h)
@@ -185,21 +186,21 @@ void hub_close(struct hub *h)
     if (h->packet != NULL) {
         hub_packet_drop(h->packet);
     }
-    free(h->steps.list);
-    free(h->receivers);
-    views_close(h->views);
-    resource_fini(&h->memberships);
+    free(h->messages.steps.list);
+    free(h->messages.receivers);
+    group_cache_close(h->cache);
+    resource_fini(&h->rooms.memberships);
     resource_fini(&h->direct_bytes);
     map_fini(&h->devices);
-    map_fini(&h->sessions);
+    map_fini(&h->sessions.by_id);
     map_fini(&h->watches);
     map_fini(&h->device_keys);
-    map_fini(&h->visits);
+    map_fini(&h->messages.subscriptions);
     free(h->timers.items);
     free(h->ready);
     free(h->conns);
     free(h->free_ids);
-    free(h->member_ids);
+    free(h->rooms.member_ids);
     free(h->arena_memory);
     free(h->label);
     free(h);
@@ -216,7 +217,7 @@ void hub_frame(struct hub *h, hub_conn id, const Pb__TabFrame *frame,
         return;
     }
     h->counts.frames_in++;
-    if (frame->op_case == PB__TAB_FRAME__OP_ROOM && c->room != NULL) {
+    if (frame->op_case == PB__TAB_FRAME__OP_ROOM && c->group != NULL) {
         hub_member_frame(h, c, frame->room);
     } else {
         hub_conn_frame(h, c, frame, grant);
@@ -266,7 +267,7 @@ void hub_event(struct hub *h, const struct baton_event *e,
     case BATON_LEASE_ENDED:
         h->lease = 0;
         h->right_until_ms = now_ms;
-        h->doubt_ms = now_ms;
+        h->sessions.doubt_ms = now_ms;
         break;
     /* Pings already tell tabs how long they may lead. */
     case BATON_ENDING:
@@ -274,7 +275,7 @@ void hub_event(struct hub *h, const struct baton_event *e,
     }
 }
 
-void hub_way(struct hub *h, uint64_t lease, bool open, uint64_t now_ms)
+void hub_link_changed(struct hub *h, uint64_t lease, bool open, uint64_t now_ms)
 {
     h->now_ms = now_ms;
     hub_mails_waited(h, lease, open ? BATON_OK : BATON_UNAVAILABLE);
@@ -286,26 +287,27 @@ void hub_way(struct hub *h, uint64_t lease, bool open, uint64_t now_ms)
 void hub_mail(struct hub *h, const Pb__RelayMail *mail, uint64_t now_ms)
 {
     h->now_ms = now_ms;
-    const struct hub_room *r = hub_room_find(h, mail->namespace_, mail->group);
+    const struct hub_group *g =
+        hub_group_find(h, mail->namespace_, mail->group);
     const bool elsewhere =
         mail->cluster != 0 && h->cluster != 0 && mail->cluster != h->cluster;
-    if (r == NULL || elsewhere) {
+    if (g == NULL || elsewhere) {
         return; /* no client of that group is here any more */
     }
     switch (mail->mail_case) {
     case PB__RELAY_MAIL__MAIL_DELIVERY:
         if (mail->delivery->delivery != NULL) {
-            hub_delivery_take(h, r, mail);
+            hub_delivery_take(h, g, mail);
         }
         break;
     case PB__RELAY_MAIL__MAIL_COPY:
-        hub_copies_take(h, r, mail);
+        hub_copies_take(h, g, mail);
         break;
     case PB__RELAY_MAIL__MAIL_PRESENCE:
-        hub_presence_take(h, r, mail->presence, mail->from);
+        hub_presence_take(h, g, mail->presence, mail->from);
         break;
     case PB__RELAY_MAIL__MAIL_ASK:
-        hub_presence_tell(h, r, mail->from);
+        hub_presence_tell(h, g, mail->from);
         break;
     default:
         break; /* from a newer relay */
@@ -361,8 +363,8 @@ uint64_t hub_tick(struct hub *h, uint64_t now_ms)
         case HUB_TIMER_CALL:
             hub_call_due(h, OF_TIMER(struct pending_call, timer));
             break;
-        case HUB_TIMER_ROOM:
-            hub_room_due(h, OF_TIMER(struct hub_room, timer));
+        case HUB_TIMER_GROUP:
+            hub_group_due(h, OF_TIMER(struct hub_group, timer));
             break;
         case HUB_TIMER_DEVICE:
             hub_device_gone(h, OF_TIMER(struct hub_device, timer));
@@ -376,7 +378,7 @@ uint64_t hub_tick(struct hub *h, uint64_t now_ms)
         hub_admission_ask_all(h);
     }
     uint64_t next_ms = hub_upcalls_tick(h);
-    next_ms = min_u64(next_ms, hub_rooms_tick(h));
+    next_ms = min_u64(next_ms, hub_groups_tick(h));
     next_ms = min_u64(next_ms, heap_at(&h->timers, 1));
     if (h->classes[CALLS_SESSIONS].users.members.n > 0 && h->failures > 0) {
         next_ms = min_u64(next_ms, max_u64(h->probe_ms, now_ms + 1));
@@ -450,8 +452,8 @@ struct hub_counts hub_count(const struct hub *h)
     struct hub_counts counts = h->counts;
     counts.leaders = count_leaders(h);
     counts.connections = h->conns_n;
-    counts.memberships = h->members_n;
-    counts.sessions = h->sessions.n;
+    counts.memberships = h->rooms.members_n;
+    counts.sessions = h->sessions.by_id.n;
     counts.stale = h->stale;
     return counts;
 }

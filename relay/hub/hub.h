@@ -13,35 +13,7 @@
  * after each round of inputs.
  *
  * hub_uplink.h declares the right side of the picture, and hub_state.h the
- * objects. Lower files return a result or mark work as due; they never call up.
- *
- * A file calls only files in the rows below its own:
- *
- *    hub.c                                        opens; takes events and time
- *    hub_output.c  hub_dispatch.c  hub_check.c    frames out; calls, in and out
- *    members/hub_member.c                         connections in shared rooms
- *    hub_conn.c                                   a connection and its frames
- *    hub_hello.c  hub_session.c  hub_watch.c      hellos, the cluster's news
- *    hub_frame.c  hub_view.c                      one frame; a group's Views
- *    hub_ping.c  hub_early.c  hub_reserve.c       one kind of request each
- *    +  shared/hub_map_op.c
- *    +  members/hub_admission.c
- *    hub_tab.c  hub_send.c  shared/hub_write.c    start and end tabs, messages,
- *    +  shared/hub_feed.c                         writes and reads
- *    hub_handoff.c  hub_work.c                    pass on batons, work and
- *    +  shared/hub_keep.c  shared/hub_kept.c      kept messages
- *    hub_lead.c  hub_slot.c  hub_presence.c       keep the state of a tab,
- *    +  shared/hub_writer.c  shared/hub_map.c     a device or a connection
- *    +  shared/hub_copies.c  shared/hub_posted.c
- *    +  visits/hub_visit.c  upcalls/hub_upcall.c
- *    hub_mail.c  hub_offer.c  hub_stop.c          single steps: deliver, ask,
- *    +  hub_owner.c  shared/hub_order.c           check, find a room,
- *    +  shared/hub_shared.c  base/hub_room.c      mark a tab as due
- *    +  base/hub_job.c  base/hub_stale.c
- *    base/hub_queue.c  base/hub_call.c            queue output, set timers
- *    +  base/hub_right.c  base/hub_step.c
- *    +  visits/hub_visit_result.c
- *    base/hub_packet.c  base/hub_query.c          memory and look-ups
+ * objects. The files never call each other in a circle (tests/directions.py).
  */
 #ifndef RELAY_HUB_HUB_H
 #define RELAY_HUB_HUB_H
@@ -109,8 +81,8 @@ hub_conn hub_connect(struct hub *h, uint64_t now_ms);
 /* The connection only brings a tab's goodbye, so it replaces no other. */
 void hub_only_leaves(struct hub *h, hub_conn c);
 /* All names but a hello's device must have their canonical form
- * (relay/forms.h). `grant` is the verified token of a hello or TabToken; NULL
- * with other frames. */
+ * (relay/cluster/canonical_names.h). `grant` is the verified token of a hello
+ * or TabToken; NULL with other frames. */
 void hub_frame(struct hub *h, hub_conn c, const Pb__TabFrame *frame,
                const struct token_grant *grant, uint64_t now_ms);
 void hub_disconnect(struct hub *h, hub_conn c, uint64_t now_ms);

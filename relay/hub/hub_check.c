@@ -20,7 +20,7 @@ static void check_tab(const struct hub *h, const struct tab *t)
     /* A tab that gives up its device has stopped leading its group. */
     ASSERT_IMPLIES(t->lead[HUB_DEVICE].given, !t->lead[HUB_GROUP].told);
     ASSERT_IMPLIES(t->held, t->session != 0);
-    ASSERT_IMPLIES(t->held, map_get(&h->sessions, t->session) == t);
+    ASSERT_IMPLIES(t->held, map_get(&h->sessions.by_id, t->session) == t);
     ASSERT_IMPLIES(t->conn != NULL, t->wanted);
     /* A tab that has left may have a timer, too: the end of its right. */
     ASSERT_IMPLIES(t->wanted, (t->timer != 0) == (t->conn == NULL));
@@ -70,7 +70,7 @@ static uint32_t check_conn(const struct hub *h, const struct browser_conn *c)
         frames_n += c->out->frames[i];
     }
     ASSERT((c->out != NULL) == (frames_n > 0));
-    ASSERT_IMPLIES(c->kept.at.asked, c->room->reading[FEED_KEPT]);
+    ASSERT_IMPLIES(c->kept.at.asked, c->group->reading[CATCHUP_KEPT]);
     /* Each connection has a next deadline, unless it's being closed. */
     ASSERT((c->timer != 0) == (c->closing == PB__CLOSE_CODE__CLOSE_NONE));
     return n;
@@ -83,7 +83,7 @@ static uint32_t check_members(const struct hub *h, const struct browser_conn *c)
     for (const struct membership *m = hub_first_member(c); m != NULL;
          m = m->next) {
         ASSERT(m->outer == c && m->inner->member == m);
-        ASSERT_IMPLIES(m->inner->room != NULL, (m->rights & ROOM_READ) != 0);
+        ASSERT_IMPLIES(m->inner->group != NULL, (m->rights & ROOM_READ) != 0);
         ASSERT_IMPLIES(c->closing != 0, m->inner->closing != 0);
         /* hub_next_ready() ends it. */
         ASSERT_IMPLIES(m->inner->closing != 0, m->inner->ready);
@@ -108,8 +108,8 @@ void hub_check(const struct hub *h)
             conns_n++;
         }
     }
-    ASSERT(members_n == h->members_n);
-    ASSERT(members_n == h->memberships.held);
+    ASSERT(members_n == h->rooms.members_n);
+    ASSERT(members_n == h->rooms.memberships.held);
     ASSERT(conns_n == h->conns_n + members_n);
     ASSERT(h->conns_n + h->free_n == h->o.connections_max);
     for (uint32_t i = 0; i < h->devices.size; i++) {

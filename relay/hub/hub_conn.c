@@ -3,11 +3,11 @@
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
-#include "relay/hub/upcalls/hub_upcall.h"
+#include "relay/hub/messages/hub_upcall.h"
 
 static uint32_t free_member_ids(const struct hub *h)
 {
-    return h->ids_n - h->o.connections_max - h->members_n;
+    return h->ids_n - h->o.connections_max - h->rooms.members_n;
 }
 
 static hub_conn take_id(struct hub *h, bool is_member)
@@ -16,18 +16,18 @@ static hub_conn take_id(struct hub *h, bool is_member)
         h->conns_n++;
         return h->free_ids[--h->free_n];
     }
-    ASSERT(h->members_n < share_capacity(h->memberships.limits));
+    ASSERT(h->rooms.members_n < share_capacity(h->rooms.memberships.limits));
     const uint32_t free_n = free_member_ids(h);
-    h->members_n++;
-    return free_n > 0 ? h->member_ids[free_n - 1] : ++h->ids_n;
+    h->rooms.members_n++;
+    return free_n > 0 ? h->rooms.member_ids[free_n - 1] : ++h->ids_n;
 }
 
 static void return_id(struct hub *h, const struct browser_conn *c)
 {
     h->conns[c->id] = NULL;
     if (c->is_member) {
-        h->member_ids[free_member_ids(h)] = c->id;
-        h->members_n--;
+        h->rooms.member_ids[free_member_ids(h)] = c->id;
+        h->rooms.members_n--;
     } else {
         h->free_ids[h->free_n++] = c->id;
         h->conns_n--;
@@ -70,15 +70,15 @@ void hub_conn_end(struct hub *h, struct browser_conn *c)
     }
     hub_writer_leave(h, c);
     hub_upcalls_leave(h, c);
-    if (c->room != NULL) {
-        struct hub_room *room = c->room;
+    if (c->group != NULL) {
+        struct hub_group *group = c->group;
         struct hub_device *device = c->device;
         hub_activity_leave(h, c);
-        hub_room_leave(c);
+        hub_group_leave(c);
         device->conns_n--;
         hub_device_cut(h, device);
         hub_device_trim(h, device);
-        hub_room_drop(h, room);
+        hub_group_drop(h, group);
     }
     heap_drop(&h->timers, &c->timer);
     hub_queue_clear(c);
@@ -135,7 +135,7 @@ void hub_revoke_connection(struct hub *h, hub_conn id, const char *reason)
 const char *hub_connection_namespace(const struct hub *h, hub_conn id)
 {
     const struct browser_conn *c = hub_conn_of(h, id);
-    return c == NULL || c->room == NULL ? NULL : c->room->ns->name;
+    return c == NULL || c->group == NULL ? NULL : c->group->ns->name;
 }
 
 Pb__CloseCode hub_closing(const struct hub *h, hub_conn id, const char **reason)
@@ -207,7 +207,7 @@ static bool is_allowed(struct hub *h, struct browser_conn *c,
                        const Pb__TabFrame *frame)
 {
     return hub_device_pays(h, c) &&
-           (c->room == NULL || !hub_is_work(frame) || hub_user_pays(h, c));
+           (c->group == NULL || !hub_is_work(frame) || hub_user_pays(h, c));
 }
 
 static void take_frame(struct hub *h, struct browser_conn *c,
@@ -216,7 +216,7 @@ static void take_frame(struct hub *h, struct browser_conn *c,
 {
     const bool hello = frame->op_case == PB__TAB_FRAME__OP_HELLO;
     const bool token = frame->op_case == PB__TAB_FRAME__OP_TOKEN;
-    if (hello != (c->room == NULL)) {
+    if (hello != (c->group == NULL)) {
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_PROTOCOL,
                        hello ? "a second hello" : "expected a hello first");
     } else if ((hello || token) && grant == NULL) {
@@ -254,7 +254,7 @@ void hub_conn_due(struct hub *h, struct browser_conn *c)
                        "again later");
         return;
     }
-    if (c->room == NULL) {
+    if (c->group == NULL) {
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_NO_HELLO,
                        "no hello came in time");
         return;

@@ -11,10 +11,10 @@ void hub_call_free(struct hub *h, struct pending_call *c)
 {
     hub_call_end(h, c);
     free(c->device);
-    free(c->group);
+    free(c->group_name);
     free((void *)(uintptr_t)c->state.data);
-    if (c->room != NULL) {
-        hub_room_drop(h, c->room);
+    if (c->group != NULL) {
+        hub_group_drop(h, c->group);
     }
     free(c);
 }
@@ -27,7 +27,7 @@ static void fill(struct hub *h, const struct pending_call *c,
     *out = (struct hub_call){
         .type = c->type,
         .tag = c->tag,
-        .scope.group = c->group,
+        .scope.group = c->group_name,
         .session = c->session,
         .epoch = c->epoch,
         .accept = c->accept,
@@ -40,9 +40,9 @@ static void fill(struct hub *h, const struct pending_call *c,
     if (c->ns != NULL) {
         out->scope.namespace_name = c->ns->name;
     }
-    if (c->room != NULL) {
+    if (c->group != NULL) {
         out->scope = (struct baton_scope){
-            c->room->ns->name, group_name(c->room->group), c->device};
+            c->group->ns->name, group_name(c->group->cached), c->device};
     }
 }
 
@@ -53,13 +53,13 @@ static void fill_capabilities(struct hub *h, struct pending_call *c,
     size_t n = 0;
     for (uint32_t i = 0; i < HUB_CAPABILITIES; i++) {
         if ((which & (1u << i)) != 0) {
-            h->shown_capabilities[n] = (struct baton_capability){
+            h->sessions.shown_capabilities[n] = (struct baton_capability){
                 (enum baton_capability_key)(i + 1), t->capabilities[i]};
             n++;
         }
     }
     t->changed = 0;
-    out->capabilities = h->shown_capabilities;
+    out->capabilities = h->sessions.shown_capabilities;
     out->capabilities_n = n;
     if ((which & HUB_IDLE) != 0) {
         hub_work_fill(h, c, out);
@@ -76,8 +76,8 @@ static void fill_job(struct hub *h, struct pending_call *c,
     t->correlation.known = false;
     t->call = c->tag;
     fill(h, c, out);
-    out->scope = (struct baton_scope){t->device->room->ns->name,
-                                      group_name(t->device->room->group),
+    out->scope = (struct baton_scope){t->device->group->ns->name,
+                                      group_name(t->device->group->cached),
                                       t->device->name};
     out->tab = t->name;
     out->parent = t->device->parent;
@@ -129,7 +129,7 @@ static bool begin(struct hub *h, struct pending_call *c, struct hub_call *out)
     if (c->class != CALLS_URGENT) {
         out->op = c->writer != NULL ? hub_write_begin(h, c->writer)
                   : c->conn != 0    ? hub_admission_begin(h, c)
-                                    : hub_feed_begin(h, c);
+                                    : hub_catchup_begin(h, c);
     }
     return c->class == CALLS_URGENT || out->op != NULL;
 }
@@ -190,7 +190,7 @@ static void shared_done(struct hub *h, const struct pending_call *c,
     } else if (c->conn != 0) {
         hub_member_read(h, c, r, page);
     } else {
-        hub_feed_done(h, c, r, page);
+        hub_catchup_done(h, c, r, page);
     }
 }
 

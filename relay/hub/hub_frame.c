@@ -20,9 +20,9 @@ static void leave(struct hub *h, struct browser_conn *c,
     /* A goodbye by HTTP lacks the state if the browser had no room for it. */
     hub_tab_goodbye(h, t,
                     c->only_leaves && leave->state.len == 0
-                        ? hub_tab_deposit(t, h->now_ms)
+                        ? hub_tab_last_will(t, h->now_ms)
                         : codec_bytes(leave->state));
-    if (leave->frozen && !c->room->shared && !hub_device_has_tab_here(d)) {
+    if (leave->frozen && !c->group->is_room && !hub_device_has_tab_here(d)) {
         /* The last tab that was awake froze: keep showing the device. A shared
          * room doesn't, because no relay would see that user's removal. */
         d->frozen = true;
@@ -82,7 +82,7 @@ void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
         if (c->kept.cursors) {
             hub_copies_forget(c); /* the new tab needs them from the first on */
         }
-        hub_feed_wake(h, c);
+        hub_catchup_wake(h, c);
         hub_conn_schedule(h, c);
         return;
     case PB__TAB_FRAME__OP_UPDATE:
@@ -127,10 +127,10 @@ void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
 /* --- frames that waited --------------------------------------------------- */
 
 static void handle(struct hub *h, struct browser_conn *c,
-                   const struct held_frame *f)
+                   const struct buffered_frame *f)
 {
     void *memory = NULL;
-    const Pb__TabFrame *frame = hub_unpack_held(f->frame, &memory);
+    const Pb__TabFrame *frame = hub_unpack_buffered(f->frame, &memory);
     const struct correlation before = h->correlation;
     h->correlation = f->correlation;
     if (frame == NULL) {
@@ -145,7 +145,7 @@ static void handle(struct hub *h, struct browser_conn *c,
     free(memory);
 }
 
-void hub_op_held(struct hub *h, struct browser_conn *c)
+void hub_op_buffered(struct hub *h, struct browser_conn *c)
 {
     while (hub_owner_releases(c)) {
         handle(h, c, c->owner.held);

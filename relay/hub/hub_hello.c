@@ -1,7 +1,7 @@
 /* Admits a connection by its hello, and takes its later tokens. */
 #include <string.h>
 
-#include "client/slot_names.h"
+#include "client/names/slot_names.h"
 #include "proto/text/canon.h"
 #include "relay/hub/hub_inner.h"
 
@@ -51,8 +51,8 @@ static void welcome(struct hub *h, struct browser_conn *c, uint32_t re)
     w.stream = h->cluster_call == 0 ? h->cluster : 0;
     w.message_bytes = h->o.message_bytes;
     w.frame_bytes = HUB_FRAME_BYTES_MAX;
-    w.namespace_ = c->room->ns->name;
-    w.group = (char *)group_name(c->room->group);
+    w.namespace_ = c->group->ns->name;
+    w.group = (char *)group_name(c->group->cached);
     w.device = c->device->name;
     w.token_ms = (uint32_t)min_u64(c->token_until_ms == UINT64_MAX
                                        ? UINT32_MAX
@@ -150,63 +150,64 @@ static const struct token_grant *goodbye_grant(const Pb__TabHello *hello,
 }
 
 /* Counts the memberships of that connection's user. */
-static uint32_t count_user(const struct hub_room *room,
+static uint32_t count_user(const struct hub_group *group,
                            const struct browser_conn *c)
 {
     uint32_t n = 0;
-    for (const struct browser_conn *o = room->conns; c->is_member && o != NULL;
-         o = o->room_next) {
-        n += o->is_member && o->member->outer->room == c->member->outer->room;
+    for (const struct browser_conn *o = group->conns; c->is_member && o != NULL;
+         o = o->group_next) {
+        n += o->is_member && o->member->outer->group == c->member->outer->group;
     }
     return n;
 }
 
 /* Tokens that allow nothing must not lock out the user's other devices. */
-static bool user_is_full(const struct hub *h, const struct hub_room *room,
+static bool user_is_full(const struct hub *h, const struct hub_group *group,
                          const struct token_grant *grant)
 {
-    uint32_t n = room->conns_n;
-    for (const struct browser_conn *o = room->conns;
-         o != NULL && n >= h->o.user_connections_max; o = o->room_next) {
+    uint32_t n = group->conns_n;
+    for (const struct browser_conn *o = group->conns;
+         o != NULL && n >= h->o.user_connections_max; o = o->group_next) {
         n -= grant->scopes != 0 && o->scopes == 0;
     }
     return n >= h->o.user_connections_max;
 }
 
 /* Returns the user's room, or NULL if it refuses the connection. */
-static struct hub_room *admit(struct hub *h, struct browser_conn *c,
-                              const Pb__TabHello *hello,
-                              const struct token_grant *grant)
+static struct hub_group *admit(struct hub *h, struct browser_conn *c,
+                               const Pb__TabHello *hello,
+                               const struct token_grant *grant)
 {
-    struct hub_room *room = hub_room_get(h, grant->namespace_name, grant->user);
-    if (!hub_owner_hello(h, room, hello, &c->owner)) {
+    struct hub_group *group =
+        hub_group_get(h, grant->namespace_name, grant->user);
+    if (!hub_owner_hello(h, group, hello, &c->owner)) {
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_FORBIDDEN, hub_other_user);
-    } else if (c->is_member && room->conns_n >= h->o.room_connections_max) {
+    } else if (c->is_member && group->conns_n >= h->o.room_connections_max) {
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_ROOMS,
                        "the room has too many devices at this relay "
                        "(room-connections-max)");
-    } else if (count_user(room, c) >= h->o.user_connections_max) {
+    } else if (count_user(group, c) >= h->o.user_connections_max) {
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_ROOMS,
                        "the user has too many devices in this room "
                        "(user-connections-max)");
-    } else if (!room->shared && user_is_full(h, room, grant)) {
+    } else if (!group->is_room && user_is_full(h, group, grant)) {
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_RATE,
                        "too many connections of this user");
     } else {
-        return room;
+        return group;
     }
-    hub_room_drop(h, room);
+    hub_group_drop(h, group);
     return NULL;
 }
 
 /* A member's sessions have its user as their parent, so they end with the
  * user's Forget. */
-static struct hub_device *device_of(struct hub *h, struct hub_room *room,
+static struct hub_device *device_of(struct hub *h, struct hub_group *group,
                                     const char *name)
 {
-    struct hub_device *d = hub_device_get(h, room, name);
+    struct hub_device *d = hub_device_get(h, group, name);
     const struct bytes user = room_user_of(name);
-    if (room->shared && user.n > 0 && d->parent == NULL) {
+    if (group->is_room && user.n > 0 && d->parent == NULL) {
         d->parent = memcpy(hub_alloc(user.n + 1), user.data, user.n);
     }
     return d;
@@ -231,17 +232,17 @@ void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame,
     if (c->only_leaves) {
         grant = goodbye_grant(hello, grant, &derived, device);
     }
-    struct hub_room *room = admit(h, c, hello, grant);
-    if (room == NULL) {
+    struct hub_group *group = admit(h, c, hello, grant);
+    if (group == NULL) {
         return;
     }
-    c->device = device_of(h, room, device);
+    c->device = device_of(h, group, device);
     c->device->conns_n++;
     if (strcmp(device, hello->device) != 0 &&
         strlen(hello->device) <= SPELLING_BYTES_MAX) {
         c->spelling = strdup(hello->device);
     }
-    hub_room_join(room, c);
+    hub_group_join(group, c);
     c->stream = hello->stream;
     c->revision = hello->revision;
     c->read = hello->revision;
@@ -269,16 +270,16 @@ void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame,
     if (!hub_owner_holds(h, c, frame)) {
         hub_early_hello(c, hello);
     }
-    hub_show_room(h, c);
+    hub_show_group(h, c);
     hub_ping(h, c);
 }
 
 void hub_token(struct hub *h, struct browser_conn *c,
                const struct token_grant *grant, uint32_t re)
 {
-    const struct hub_room *room = c->room;
-    if (strcmp(grant->namespace_name, room->ns->name) != 0 ||
-        strcmp(grant->user, group_name(room->group)) != 0 ||
+    const struct hub_group *group = c->group;
+    if (strcmp(grant->namespace_name, group->ns->name) != 0 ||
+        strcmp(grant->user, group_name(group->cached)) != 0 ||
         (grant->device[0] != '\0' &&
          strcmp(grant->device, c->device->name) != 0)) {
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_FORBIDDEN,

@@ -1,12 +1,13 @@
-/* hub_inner.h - functions that the hub's files above base/ offer each other.
- * Leadership, mail, presence and shared data have headers of their own. hub.h
- * draws which file may call which. */
+/* hub_inner.h - functions that the hub's own files offer each other and the
+ * features. */
 #ifndef RELAY_HUB_HUB_INNER_H
 #define RELAY_HUB_HUB_INNER_H
 
-#include "relay/hub/base/hub_base.h"
-#include "relay/hub/hub_presence.h"
-#include "relay/hub/hub_work.h"
+#include "relay/hub/hub_call.h"
+#include "relay/hub/hub_group.h"
+#include "relay/hub/hub_queue.h"
+#include "relay/hub/hub_state.h"
+#include "relay/hub/sessions/hub_work.h"
 
 /* --- hub_conn.c ----------------------------------------------------------- */
 /* `member`: the membership of an inner connection, else NULL. The hub must have
@@ -33,93 +34,69 @@ void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame,
 void hub_token(struct hub *h, struct browser_conn *c,
                const struct token_grant *grant, uint32_t re);
 
-/* --- hub_session.c -------------------------------------------------------- */
-void hub_session_done(struct hub *h, struct tab *t,
-                      const struct pending_call *call,
-                      const struct baton_reply *r);
-void hub_session_event(struct hub *h, const struct baton_event *e);
-
 /* --- hub_watch.c ---------------------------------------------------------- */
 void hub_watch_event(struct hub *h, const struct baton_event *e,
                      const ProtobufCMessage *raw);
 /* Takes the cluster's id, which says whose revisions the watches report. */
 void hub_cluster_done(struct hub *h, const struct pending_call *call,
                       const struct baton_reply *r, const ProtobufCMessage *raw);
-uint64_t hub_rooms_tick(struct hub *h);
+uint64_t hub_groups_tick(struct hub *h);
 
 /* --- hub_frame.c ---------------------------------------------------------- */
 /* Handles all frames but hellos and tokens. */
 void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame);
 /* Handles the frames that waited, if all sessions are known now (hub_owner.h).
  */
-void hub_op_held(struct hub *h, struct browser_conn *c);
+void hub_op_buffered(struct hub *h, struct browser_conn *c);
 
-/* --- hub_view.c ----------------------------------------------------------- */
-/* Sends the group's state from the client's cursor on. */
-void hub_show_room(struct hub *h, struct browser_conn *c);
-void hub_tell_changes(struct hub *h);
-/* Handles the room's timer: delayed presence is sent, or an empty room is
- * freed. */
-void hub_room_due(struct hub *h, struct hub_room *r);
+/* --- hub_stale.c ---------------------------------------------------------- */
+/* Notes that the cluster answered. */
+void hub_answered(struct hub *h);
+/* Notes whether the lease's right is too short for tabs now. */
+void hub_check_right(struct hub *h);
+/* Tells all clients when the cluster becomes unreachable or reachable. */
+void hub_check_stale(struct hub *h);
 
-/* --- hub_ping.c ----------------------------------------------------------- */
-void hub_ping(struct hub *h, struct browser_conn *c);
-void hub_echo(struct hub *h, struct browser_conn *c, const Pb__TabEcho *echo);
-/* Closes tabs and connections that were silent for too long. */
-void hub_check_silence(struct hub *h, struct browser_conn *c);
+/* --- hub_query.c ---------------------------------------------------------- */
+struct browser_conn *hub_conn_of(const struct hub *h, hub_conn id);
+/* NULL: the connection has no memberships. */
+struct membership *hub_first_member(const struct browser_conn *c);
+/* Returns the user of a connection that has had its hello, also in a room. */
+struct share_owner hub_user_of(const struct browser_conn *c);
+struct tab *hub_tab_of(const struct browser_conn *c, uint32_t number);
+/* NULL: `level` is invalid. */
+struct lead *hub_lead_of(struct tab *t, Pb__Level level);
+/* The wall clock, in Unix ms. */
+uint64_t hub_wall_ms(const struct hub *h);
+/* Returns the fault in a name, in h->text, or NULL. `whose` is "device" or
+ * "tab". */
+const char *hub_name_fault(struct hub *h, const char *whose, const char *name);
+bool hub_name_is_canonical(const char *name);
+/* Returns the cluster's number for a client's writer, or for its message's id.
+ * In a shared room it depends on the device, so that no member can make
+ * another's writes look late, or another's messages repeated. */
+uint64_t hub_writer_number(const struct hub_group *g, const char *device,
+                           uint64_t writer);
 
-/* --- hub_reserve.c -------------------------------------------------------- */
-void hub_reserve(struct hub *h, struct browser_conn *c,
-                 const Pb__TabFrame *frame);
-void hub_reservation_done(struct hub *h, struct reservation *reservation,
-                          const struct pending_call *call,
-                          const struct baton_reply *r,
-                          const ProtobufCMessage *raw);
-/* Fills in scope, name and secret of a reservation's call. */
-void hub_reservation_fill(struct hub *h, const struct reservation *reservation,
-                          struct hub_call *out);
-/* Ends the reservation that contains `timer`: its time is over. */
-void hub_reservation_due(struct hub *h, uint32_t *timer);
-void hub_reservations_fini(struct hub *h);
-
-struct hub_refusal {
-    uint32_t re; /* the request's id; 0: none */
-    enum baton_status status;
-    const char *message;
-};
-
-/* --- hub_tab.c ------------------------------------------------------------ */
-extern const char hub_name_in_use[]; /* the message of a name conflict */
-/* False: refused, and the client has its answer. hub_lead_again() later reports
- * what the tab leads. */
-bool hub_tab_open(struct hub *h, struct browser_conn *c,
-                  const Pb__TabOpen *open, uint32_t re);
-/* Returns NULL, or the fault in the capabilities. Then none of them is taken,
- * but the rest of the update is. */
-const char *hub_tab_update(struct hub *h, struct tab *t,
-                           const Pb__TabUpdate *update);
-/* The client has closed the tab. `state` is for its successor. May free the
- * tab. */
-void hub_tab_leave(struct hub *h, struct tab *t, struct bytes state);
-/* The same for a TabLeave. If that may be late, the tab is only parked. */
-void hub_tab_goodbye(struct hub *h, struct tab *t, struct bytes state);
-/* The state that a page deposited shortly before it ended; empty: none. */
-struct bytes hub_tab_deposit(const struct tab *t, uint64_t ended_ms);
-/* Ends the tab in the same way and tells its client why. */
-void hub_tab_end(struct hub *h, struct tab *t, enum baton_status status,
-                 const char *message);
-/* Keeps a tab whose connection is gone, for a while. */
-void hub_tab_park(struct hub *h, struct tab *t);
-void hub_tab_due(struct hub *h, struct tab *t);
-void hub_tab_tell(struct hub *h, struct tab *t);
-/* Continues to close the session of a tab that has left, or frees the tab if it
- * has none. */
-void hub_tab_free_if_idle(struct hub *h, struct tab *t);
-
-/* --- hub_slot.c ----------------------------------------------------------- */
-/* Finds or makes the device of a contender, and writes its name there. */
-struct hub_device *hub_slot_get(struct hub *h, const struct browser_conn *c,
-                                const Pb__TabOpen *open,
-                                char out_tab[NAME_BYTES_MAX + 1]);
+/* --- hub_packet.c --------------------------------------------------------- */
+/* Returns zeroed memory. Without memory, an assertion ends the process; a
+ * relay's limits keep it from getting there. */
+void *hub_alloc(size_t n);
+/* The caller frees the copy. */
+struct bytes hub_copy(struct bytes state);
+/* Encodes a message once for many connections. The caller releases its
+ * reference with hub_packet_drop(). */
+struct packet *hub_packet(const ProtobufCMessage *m);
+void hub_packet_drop(struct packet *p);
+/* Returns a new packet: a RelayFrame with `p` in its RoomFrame. */
+struct packet *hub_packet_in_room(const struct packet *p, uint32_t number);
+/* Decodes a TabFrame outside the hub's arena, which its handler may use. The
+ * caller frees *out_memory. NULL: it has too many fields. */
+const Pb__TabFrame *hub_unpack_buffered(const struct packet *p,
+                                        void **out_memory);
+/* Decodes a packet. The result lasts until the next call. */
+const ProtobufCMessage *hub_unpack(struct hub *h,
+                                   const ProtobufCMessageDescriptor *type,
+                                   struct bytes in);
 
 #endif

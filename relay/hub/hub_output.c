@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
-#include "relay/hub/upcalls/hub_upcall.h"
+#include "relay/hub/messages/hub_upcall.h"
 
 /* The edge gets a membership's frames through its outer connection. */
 static void pass_outward(struct hub *h, struct membership *m)
@@ -87,17 +87,17 @@ static struct packet *respell(struct hub *h, const struct browser_conn *c,
 /* The caller drops the packet. NULL: the connection has none. */
 static struct packet *take_packet(struct hub *h, struct browser_conn *c)
 {
-    if (c->out == NULL && c->room != NULL && !c->viewed) {
-        hub_show_room(h, c);
+    if (c->out == NULL && c->group != NULL && !c->viewed) {
+        hub_show_group(h, c);
     }
     if (c->out == NULL) {
         return NULL;
     }
-    bool made_room;
-    struct packet *p = hub_queue_take(h, c, &made_room);
-    if (made_room) {
+    bool made_space;
+    struct packet *p = hub_queue_take(h, c, &made_space);
+    if (made_space) {
         hub_writer_wake(h, c->writer);
-        hub_feed_wake(h, c);
+        hub_catchup_wake(h, c);
         hub_upcalls_wake(h, c);
     }
     return c->spelling != NULL ? respell(h, c, p) : p;
@@ -145,7 +145,7 @@ static struct packet *take_any(struct hub *h, struct browser_conn *outer)
     const bool has_rooms =
         outer->rooms != NULL && outer->closing == PB__CLOSE_CODE__CLOSE_NONE;
     if (has_rooms && outer->out == NULL && !outer->viewed) {
-        hub_show_room(h, outer);
+        hub_show_group(h, outer);
     }
     struct membership *m = NULL;
     while (has_rooms && (m = next_turn(outer)) != NULL) {
@@ -183,9 +183,9 @@ static bool hold_back(struct hub *h, struct browser_conn *c)
     const bool merges = c->out != NULL && hub_queue_merge_views(c);
     /* Not only when the queue is empty, since the client's own messages wait
      * for the View. */
-    if (c->room != NULL && !c->viewed &&
+    if (c->group != NULL && !c->viewed &&
         (c->out == NULL || c->out->first[HUB_PRESENCE] == NULL)) {
-        hub_show_room(h, c);
+        hub_show_group(h, c);
     }
     if (c->out == NULL) {
         return false;

@@ -24,25 +24,20 @@
 #include "proto/feature.h"
 #include "proto/list.h"
 #include "proto/rate.h"
-#include "relay/hub/base/hub_call.h"
-#include "relay/hub/hub_lead.h"
-#include "relay/hub/hub_mail.h"
-#include "relay/hub/hub_owner.h"
-#include "relay/hub/members/hub_member.h"
-#include "relay/hub/shared/hub_shared.h"
-#include "relay/resource.h"
-#include "relay/views/views.h"
+#include "relay/common/resource.h"
+#include "relay/hub/hub_call.h"
+#include "relay/hub/messages/hub_messages.h"
+#include "relay/hub/presence/group_cache.h"
+#include "relay/hub/presence/hub_presence.h"
+#include "relay/hub/rooms/hub_member.h"
+#include "relay/hub/sessions/hub_lead.h"
+#include "relay/hub/sessions/hub_owner.h"
+#include "relay/hub/sessions/hub_sessions.h"
+#include "relay/hub/state/hub_shared.h"
 
-#define HUB_CAPABILITIES 9
-/* the bit behind the capabilities': whether the tab may lead */
-#define HUB_OBSERVER (1u << HUB_CAPABILITIES)
-/* and the one for the scopes that it has no work for */
-#define HUB_IDLE  (HUB_OBSERVER << 1)
 #define HUB_PINGS 2
 /* JavaScript's numbers have this many bits */
 #define HUB_ID_BITS 53
-/* of a session that has never moved */
-#define HUB_FIRST_ATTACHMENT 1
 /* the precision of hub_right(): smaller changes are rounding */
 #define RIGHT_STEP_MS 10
 
@@ -51,107 +46,15 @@ enum hub_timer { /* the type of object that has the timer */
     HUB_TIMER_TAB,
     HUB_TIMER_CALL,
     HUB_TIMER_RESERVATION,
-    HUB_TIMER_ROOM,
+    HUB_TIMER_GROUP,
     HUB_TIMER_DEVICE
 };
 
-struct tab {
-    struct hub_device *device;
-    struct tab *device_next;
-    /* a reference; the device's room, unless the tab is a contender */
-    struct hub_room *user;
-    struct browser_conn *conn; /* NULL: disconnected, or left */
-    struct tab *conn_next;
-    uint32_t timer;     /* runs while disconnected: the end of the wait */
-    uint64_t parked_ms; /* when it lost its connection */
-    uint64_t session;   /* ours if `held`, else the one to attach; 0: none */
-    /* revision of the open or attach that was made for its connection; 0: none
-     * yet (hub_session.c) */
-    uint64_t since;
-    /* `since` of an earlier connection, if no other relay has confirmed its
-     * messages in between; else 0 */
-    uint64_t here_since;
-    uint32_t attachment; /* the session's, as far as we know */
-    uint32_t serial;     /* of its connection, or of its last one */
-    uint64_t doubt_ms;   /* as the hub's, for this tab alone */
-    uint64_t call;       /* tag of its pending call; 0: none */
-    uint64_t heard_ms;   /* time of its last echo or TabOpen */
-    /* when the newest answered ping was sent, or TabOpen came; 0: already used
-     * as a sign of life */
-    uint64_t alive_ms;
-    /* when the oldest unanswered ping was sent; 0: none */
-    uint64_t unanswered_ms;
-    /* The tab may believe until then that it leads: the latest end of a right
-     * that this relay has sent it in a Grant or Ping. */
-    uint64_t right_until_ms;
-    /* The same for a right that the tab got over an earlier connection, to this
-     * relay or another. */
-    uint64_t brought_until_ms;
-    uint64_t deposited_ms; /* when TabUpdate set `state` */
-    /* until then, an event about its device may follow one about its group */
-    uint64_t settling_ms;
-    char *features; /* each with a blank after it; owned; NULL: none */
-    struct lead lead[HUB_LEVELS];
-    uint8_t secret[BATON_SECRET_BYTES];
-    int32_t capabilities[HUB_CAPABILITIES]; /* by key - 1 */
-    uint16_t known;   /* bit key - 1 for each known capability; HUB_OBSERVER */
-    uint16_t changed; /* the same bits, not sent to the cluster yet */
-    uint32_t number;  /* the client's number for it */
-    uint32_t re;      /* the request that opened it, until it's answered */
-    uint32_t rtt_ms;  /* smoothed */
-    struct correlation correlation; /* for its next call */
-    struct bytes state;             /* for its successor; owned */
-    bool observer;
-    bool idle[HUB_LEVELS];   /* it has no work for that scope */
-    bool paused[HUB_LEVELS]; /* it was idle, and the cluster may not know */
-    bool features_changed;
-    bool plain;     /* the cluster has refused its idle scopes or features */
-    bool slot;      /* a contender; its device isn't the connection's */
-    bool throttled; /* its refused update waits for its next echo */
-    bool late;      /* its browser's timers run late */
-    /* its token doesn't let it lead, so it takes over no existing session,
-     * which might lead */
-    bool restricted;
-    /* false: the client left; the tab only waits for its session's end */
-    bool wanted;
-    /* the client said goodbye: close the session wherever it is; after a mere
-     * disconnect it may continue at another relay */
-    bool goodbye;
-    bool held; /* the session is on our lease */
-    /* an open or attach may have succeeded though its answer was lost */
-    bool unsure;
-    bool conflict; /* `session` belongs to a tab with our name */
-    /* `session` may be another user's (hub_owner.h) */
-    bool unchecked;
-    bool resumed;
-    /* The next three are about late goodbyes (hub_session.c). */
-    bool reopened;  /* the cluster has marked its session */
-    bool reopening; /* the cluster is still to mark it; grants wait for that */
-    /* it came from another connection, and its goodbye needs an echo first */
-    bool awaits_echo;
-    bool meant;  /* a receiver of the current message */
-    bool queued; /* its next call waits for its turn */
-    char name[];
-};
-
-/* An activity that waits for its place in the order (hub_presence.c). */
-struct conn_activity {
-    char *text;     /* owned; NULL: none */
-    uint64_t since; /* the connection was in use at this revision; 0: unknown */
-    uint64_t cursor;             /* the highest revision in its hello */
-    uint64_t writer;             /* of its hello */
-    uint32_t frame_id;           /* that set `text` */
-    uint64_t used_ms;            /* it was still in use at this time */
-    struct activity_order rival; /* it may replace this after the echo */
-    uint32_t ping;               /* whose echo that is; 0: it has come */
-    bool withholds;              /* viewers here haven't seen the rival */
-};
-
 struct browser_conn {
-    struct hub_room *room; /* NULL before the hello */
-    struct browser_conn *room_next;
+    struct hub_group *group; /* NULL before the hello */
+    struct browser_conn *group_next;
     /* the pointer to this connection in the room's list */
-    struct browser_conn **room_at;
+    struct browser_conn **group_at;
     struct hub_device *device;
     /* the client's own form of the device's name, if it differs; else NULL */
     char *spelling;
@@ -176,9 +79,9 @@ struct browser_conn {
     struct conn_owner owner;
     struct conn_activity activity;
     struct conn_order order;
-    struct kept_place kept;
-    struct map_place *map; /* NULL: not subscribed */
-    struct writer *writer; /* NULL: no write waits */
+    struct kept_cursor kept;
+    struct map_cursor *map; /* NULL: not subscribed */
+    struct writer *writer;  /* NULL: no write waits */
     union {
         struct memberships *rooms; /* NULL: none */
         struct membership *member; /* if `is_member` */
@@ -193,16 +96,9 @@ struct browser_conn {
     uint16_t slots_n; /* the contenders among its tabs */
     uint16_t closing; /* Pb__CloseCode */
     bool ready;
-    bool is_member;   /* an inner connection (members/hub_member.h) */
+    bool is_member;   /* an inner connection (hub_member.h) */
     bool only_leaves; /* see hub_only_leaves() */
     bool viewed;      /* it has had a full View, so changes may follow */
-};
-
-struct step_queue { /* a queue in [at .. n) */
-    struct hub_step *list;
-    uint32_t at;
-    uint32_t n;
-    uint32_t size;
 };
 
 struct hub {
@@ -210,7 +106,7 @@ struct hub {
     char *label;
     /* a margin between the end of a right and the next holder's start */
     uint64_t grace_ms;
-    struct views *views;
+    struct group_cache *cache;
     uint64_t now_ms;
     int64_t wall_offset_ms; /* wall clock in Unix ms, minus now_ms */
     bool wall_known;
@@ -220,10 +116,6 @@ struct hub {
     uint32_t free_n;
     uint32_t conns_n; /* without the inner ones */
     hub_conn ids_n;   /* no connection has a higher id */
-    /* the free ones above connections_max, up to ids_n */
-    uint32_t *member_ids;
-    uint32_t members_n;
-    struct resource memberships;
     uint32_t serial;
     /* queue of ids in [ready_at .. ready_n); skip those that aren't `ready` any
      * more */
@@ -236,10 +128,9 @@ struct hub {
     hub_conn unshown; /* the next id that show_more() visits; 0: none */
 
     struct hub_namespace *namespaces;
-    uint32_t idle_rooms_n; /* those without references */
-    struct map devices;    /* by hash */
-    struct map sessions;   /* those we hold or are about to hold */
-    struct map watches;    /* namespaces by tag */
+    uint32_t idle_groups_n; /* those without references */
+    struct map devices;     /* by hash */
+    struct map watches;     /* namespaces by tag */
     /* thumbprints by connection, since most connections have none; owned */
     struct map device_keys;
     /* id of the cluster that numbers the Views' revisions; 0: unknown */
@@ -247,28 +138,14 @@ struct hub {
     uint64_t cluster_call; /* tag of the call that asks for it; 0: none */
     struct heap timers;
 
-    /* start of the second in which views_n counts Views */
-    uint64_t views_since_ms;
-    uint32_t views_n;
-    uint32_t views_before;
-
     struct map calls; /* pending ones, by tag */
     struct class_calls classes[CALL_CLASSES];
     struct user_calls urgent;
-    struct writer *writers;
-    struct resource writes_bytes; /* of all writers */
-    /* until then, calls leave out what an older cluster refuses */
-    uint64_t plain_until_ms;
     bool hurries;
     uint64_t tag;
     uint32_t failures; /* in a row */
     /* after failures: earliest time of the next call for a session */
     uint64_t probe_ms;
-
-    uint64_t unsure_until_ms; /* an answer about a session was lost lately */
-    /* when we last lost sessions with the lease; clients not heard of since may
-     * have moved to another relay */
-    uint64_t doubt_ms;
 
     uint64_t right_until_ms; /* of the lease */
     uint64_t proof_ms;       /* last sign that the cluster answers */
@@ -284,35 +161,17 @@ struct hub {
     uint64_t elsewhere_ms;
 
     uint64_t lease; /* 0: none */
-    struct mails mails;
-    /* mails without their packets, until the link to their relay opens */
-    struct mails waiting;
-    struct mail *tried; /* the mail given out last, until hub_mailed() */
-    struct receiver *receivers; /* scratch: the receivers of a message */
-    uint32_t receivers_n;
-    uint32_t receivers_size;
-    struct map visits;       /* by number */
-    struct map reservations; /* reserved keys, by the hash of group and key */
-    struct reservation *reservations_first;
-    struct posted *posted_first; /* for hub_next_posted() */
-    struct posted *posted_last;
-    struct step_queue steps;
-    struct {                   /* upcalls/hub_upcall.c */
-        struct map users;      /* by the address of their room */
-        struct resource turns; /* of users */
-        struct list waiting;   /* oldest first */
-        struct list running;
-        struct resource places; /* of those that run */
-        struct resource waiting_bytes;
-    } upcalls;
+
+    struct hub_sessions sessions;
+    struct hub_messages messages;
+    struct hub_shared shared;
+    struct hub_presence presence;
+    struct hub_rooms rooms;
 
     struct correlation correlation; /* of the current frame or answer */
     /* backs the pointers in the last call or frame given out */
     struct pending_call *shown;
     struct packet *packet;
-    struct baton_capability shown_capabilities[HUB_CAPABILITIES + HUB_LEVELS];
-    const char *shown_features[FEATURES_MAX];
-    struct shared_op op;
     struct arena arena;
     uint8_t *arena_memory;
     uint64_t random; /* counts the ids drawn */

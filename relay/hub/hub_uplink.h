@@ -78,12 +78,13 @@ bool hub_next_mail(struct hub *h, uint64_t *out_lease,
 /* Reports the result of the last mail, before the next one is taken. OK: sent;
  * UNAVAILABLE: that relay can't be reached now; NOT_FOUND: it never can. */
 void hub_mailed(struct hub *h, enum baton_status status);
-/* Alternative result: the mail waits for a link to its relay, and hub_way()
- * reports the outcome. */
+/* Alternative result: the mail waits for a link to its relay, and
+ * hub_link_changed() reports the outcome. */
 void hub_mail_waits(struct hub *h);
 /* The link to a relay opened, so waiting mail was sent; or it failed, and
  * waiting mail is lost. */
-void hub_way(struct hub *h, uint64_t lease, bool open, uint64_t now_ms);
+void hub_link_changed(struct hub *h, uint64_t lease, bool open,
+                      uint64_t now_ms);
 void hub_mail(struct hub *h, const Pb__RelayMail *mail, uint64_t now_ms);
 
 /* --- messages ------------------------------------------------------------- */

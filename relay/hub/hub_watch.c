@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
-#include "relay/hub/hub_reserve.h"
-#include "relay/hub/visits/hub_visit.h"
+#include "relay/hub/messages/hub_subscription.h"
+#include "relay/hub/sessions/hub_reserve.h"
 
 #define WATCH_RETRY_MS 1000
 /* first Views of one step, with the messages that waited for them */
@@ -16,11 +16,11 @@ static void show_more(struct hub *h)
     for (uint32_t n = 0; n < SHOWS_MAX && h->unshown != 0;) {
         struct browser_conn *c = h->conns[h->unshown];
         h->unshown = h->unshown < h->ids_n ? h->unshown + 1 : 0;
-        if (c != NULL && c->room != NULL && group_ready(c->room->group) &&
+        if (c != NULL && c->group != NULL && group_ready(c->group->cached) &&
             !c->viewed) {
             n += 1 + hub_early_count(c);
-            hub_show_room(h, c);
-            hub_room_greet(h, c->room);
+            hub_show_group(h, c);
+            hub_group_greet(h, c->group);
         }
     }
 }
@@ -40,7 +40,7 @@ void hub_cluster_done(struct hub *h, const struct pending_call *call,
     const bool other = h->cluster != m->status_result->cluster;
     h->cluster = m->status_result->cluster;
     h->cluster_call = 0;
-    views_set_stream(h->views, h->cluster);
+    group_cache_set_stream(h->cache, h->cluster);
     for (hub_conn i = 1; other && i <= h->ids_n; i++) {
         if (h->conns[i] != NULL) {
             h->conns[i]->viewed = false;
@@ -52,10 +52,10 @@ void hub_cluster_done(struct hub *h, const struct pending_call *call,
 
 /* Events may be missed from now on. When the state is known again, each client
  * gets its group from its own cursor. */
-static void hide(struct hub *h, struct hub_room *r)
+static void hide(struct hub *h, struct hub_group *g)
 {
-    r->greeted = false;
-    for (struct browser_conn *c = r->conns; c != NULL; c = c->room_next) {
+    g->greeted = false;
+    for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
         c->viewed = false;
         hub_early_send(h, c);
     }
@@ -64,9 +64,9 @@ static void hide(struct hub *h, struct hub_room *r)
 static void hide_all(struct hub *h, struct hub_namespace *s)
 {
     s->synced = false;
-    for (struct list_node *n = list_first(&s->rooms); n != NULL;
-         n = list_after(&s->rooms, n)) {
-        hide(h, LIST_OWNER(n, struct hub_room, in_namespace));
+    for (struct list_node *n = list_first(&s->groups); n != NULL;
+         n = list_after(&s->groups, n)) {
+        hide(h, LIST_OWNER(n, struct hub_group, in_namespace));
     }
 }
 
@@ -74,27 +74,27 @@ static void hide_all(struct hub *h, struct hub_namespace *s)
 static void take_mark(struct hub *h, const struct hub_namespace *s,
                       const Pb__GroupMark *mark)
 {
-    struct hub_room *r = hub_room_find(h, s->name, mark->group);
-    if (r == NULL || group_number(r->group) != mark->number) {
+    struct hub_group *g = hub_group_find(h, s->name, mark->group);
+    if (g == NULL || group_number(g->cached) != mark->number) {
         return;
     }
-    if (!group_ready(r->group)) {
-        hide(h, r);
+    if (!group_ready(g->cached)) {
+        hide(h, g);
         return;
     }
-    r->kept_at = group_revision(r->group);
-    for (struct browser_conn *c = r->conns; c != NULL; c = c->room_next) {
-        hub_show_room(h, c);
-        hub_room_greet(h, r);
+    g->kept_at = group_revision(g->cached);
+    for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
+        hub_show_group(h, c);
+        hub_group_greet(h, g);
     }
-    hub_admission_changed(h, r, NULL);
+    hub_admission_changed(h, g, NULL);
 }
 
 /* The tabs end, so that none opens a new session under the erased name. */
-static void erase(struct hub *h, struct hub_room *r)
+static void erase(struct hub *h, struct hub_group *g)
 {
-    hub_room_hold(r);
-    for (struct browser_conn *c = r->conns; c != NULL; c = c->room_next) {
+    hub_group_hold(g);
+    for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
         for (struct membership *m = hub_first_member(c); m != NULL;
              m = m->next) {
             hub_admission_expel(h, m->inner, PB__CLOSE_CODE__CLOSE_FORGOTTEN,
@@ -102,24 +102,24 @@ static void erase(struct hub *h, struct hub_room *r)
         }
         hub_queue_clear(c);
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_FORGOTTEN,
-                       r->shared ? "the room was erased"
-                                 : "the user was erased");
+                       g->is_room ? "the room was erased"
+                                  : "the user was erased");
         while (c->tabs != NULL) {
             hub_tab_leave(h, c->tabs, (struct bytes){0});
         }
     }
-    hub_writes_forget(h, r);
-    hub_room_drop(h, r);
+    hub_writes_forget(h, g);
+    hub_group_drop(h, g);
 }
 
 /* In a shared room, a session also ends with the Forget of its user, which must
  * not end the other members. */
-static void erase_member(struct hub *h, const struct hub_room *r,
+static void erase_member(struct hub *h, const struct hub_group *g,
                          const char *device)
 {
-    const struct hub_device *d = hub_device_find(h, r, device);
-    for (struct browser_conn *c = d == NULL ? NULL : r->conns; c != NULL;
-         c = c->room_next) {
+    const struct hub_device *d = hub_device_find(h, g, device);
+    for (struct browser_conn *c = d == NULL ? NULL : g->conns; c != NULL;
+         c = c->group_next) {
         if (c->device == d) {
             hub_admission_expel(h, c, PB__CLOSE_CODE__CLOSE_FORGOTTEN,
                                 "the user or the room was erased");
@@ -131,12 +131,12 @@ static void erase_member(struct hub *h, const struct hub_room *r,
 static void erase_namespace(struct hub *h, const struct hub_namespace *s,
                             uint64_t revision)
 {
-    views_erase(h->views, s->name, revision);
+    group_cache_erase(h->cache, s->name, revision);
     for (hub_conn i = 1; i <= h->ids_n; i++) {
         const struct browser_conn *c = h->conns[i];
-        if (c != NULL && c->room != NULL && c->room->ns == s &&
-            c->room->conns == c) {
-            erase(h, c->room);
+        if (c != NULL && c->group != NULL && c->group->ns == s &&
+            c->group->conns == c) {
+            erase(h, c->group);
         }
     }
 }
@@ -152,25 +152,25 @@ static void take_event(struct hub *h, const struct hub_namespace *s,
     const bool shared = e->kind == PB__EVENT_KIND__KEY_SET ||
                         e->kind == PB__EVENT_KIND__KEY_DELETED ||
                         e->kind == PB__EVENT_KIND__MESSAGE_KEPT;
-    struct hub_room *r =
-        erased || shared ? hub_room_find(h, s->name, e->group) : NULL;
+    struct hub_group *g =
+        erased || shared ? hub_group_find(h, s->name, e->group) : NULL;
     if (e->kind == PB__EVENT_KIND__GROUP_FORGOTTEN) {
         hub_reservations_forget(h, s->name, e->group);
     } else if (e->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN) {
         erase_namespace(h, s, e->revision);
     }
-    if (r == NULL) {
+    if (g == NULL) {
         return;
     }
-    if (r->shared && e->kind == PB__EVENT_KIND__SESSION_CLOSED) {
-        erase_member(h, r, e->device);
+    if (g->is_room && e->kind == PB__EVENT_KIND__SESSION_CLOSED) {
+        erase_member(h, g, e->device);
     } else if (erased) {
-        erase(h, r);
+        erase(h, g);
     } else if (strncmp(e->text, ROOM_ADMISSION_PREFIX,
                        strlen(ROOM_ADMISSION_PREFIX)) == 0) {
-        hub_admission_changed(h, r, e->text);
+        hub_admission_changed(h, g, e->text);
     } else {
-        hub_feed_event(h, r, e);
+        hub_catchup_event(h, g, e);
     }
 }
 
@@ -181,7 +181,7 @@ void hub_watch_event(struct hub *h, const struct baton_event *e,
     if (s == NULL) {
         return;
     }
-    views_event(h->views, s->name, e, raw, h->now_ms);
+    group_cache_event(h->cache, s->name, e, raw, h->now_ms);
     if (e->type == BATON_WATCH_EVENT) {
         hub_meet(h, s, (const Pb__Event *)raw);
         take_event(h, s, (const Pb__Event *)raw);
@@ -199,15 +199,15 @@ void hub_watch_event(struct hub *h, const struct baton_event *e,
         s->retry_ms = h->now_ms + WATCH_RETRY_MS;
         hide_all(h, s);
         if (e->status == BATON_NOT_ALLOWED) {
-            hub_visits_refused(h, s, e->message);
+            hub_subscriptions_refused(h, s, e->message);
         }
     }
 }
 
-uint64_t hub_rooms_tick(struct hub *h)
+uint64_t hub_groups_tick(struct hub *h)
 {
     uint64_t next_ms = hub_namespaces_trim(h);
-    next_ms = min_u64(next_ms, views_tick(h->views, h->now_ms));
+    next_ms = min_u64(next_ms, group_cache_tick(h->cache, h->now_ms));
     hub_presence_endings(h);
     for (struct hub_namespace *s = h->namespaces; s != NULL; s = s->next) {
         if (s->watch == 0 && h->now_ms >= s->retry_ms) {

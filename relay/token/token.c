@@ -4,7 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "relay/json_scan.h"
+#include "relay/common/json_scan.h"
 #include "relay/token/token_base64.h"
 #include "relay/token/token_claims.h"
 #include "relay/token/token_keys.h"

@@ -8,8 +8,8 @@
 #include "proto/placement.h"
 #include "proto/room.h"
 #include "proto/text/canon.h"
-#include "relay/json_scan.h"
-#include "relay/origin.h"
+#include "relay/common/json_scan.h"
+#include "relay/common/origin.h"
 
 /* end of the year 9999; a later time is in milliseconds by mistake */
 #define TIME_S_MAX 253402300799

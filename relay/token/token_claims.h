@@ -4,13 +4,12 @@
  *   sub, or user-claim            user
  *   ns, or namespace-claim        namespace; default: the relay's own
  *   exp, nbf, iat, iss, aud       whether the token is valid here and now
- *   baton_origin                  the pages that may use it (relay/origin.h)
- *   baton_rooms                   see token_rooms.h; token.c reads it
- *   cnf.jkt                       the key that may use it (token_proof.h)
- *   scope-claim, if set           permissions: this claim alone decides
- *   else baton_scope, if present  the same
- *   else, with ignore-scope       all permissions
- *   else scope                    may hold other services' words:
+ *   baton_origin                  the pages that may use it
+ * (relay/common/origin.h) baton_rooms                   see token_rooms.h;
+ * token.c reads it cnf.jkt                       the key that may use it
+ * (token_proof.h) scope-claim, if set           permissions: this claim alone
+ * decides else baton_scope, if present  the same else, with ignore-scope all
+ * permissions else scope                    may hold other services' words:
  *      missing, empty, or only other words   all permissions
  *      a word is ours, or meant to be        exactly our words in it
  *

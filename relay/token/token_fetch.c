@@ -8,7 +8,7 @@
 #include <curl/curl.h>
 
 #include "proto/text/text.h"
-#include "relay/http_client.h"
+#include "relay/common/http_client.h"
 #include "relay/token/token_pace.h"
 
 #define BODY_BYTES_MAX (1024 * 1024)

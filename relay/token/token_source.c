@@ -9,7 +9,7 @@
 
 #include "client/system.h"
 #include "host/log/log.h"
-#include "relay/token/token_memo.h"
+#include "relay/token/token_cache.h"
 #include "relay/token/token_pace.h"
 
 struct token_source {
@@ -19,7 +19,7 @@ struct token_source {
     struct token_keys *all;     /* both sets together */
     /* the previous value of `all`, which callers may still use */
     struct token_keys *before;
-    struct token_memo memo;
+    struct token_cache memo;
     struct token_pace pace;
     uint64_t begun;   /* number of started fetches */
     uint64_t done;    /* number of the last successful fetch */
@@ -82,7 +82,7 @@ static bool take(struct token_source *s, struct token_keys **part,
     }
     token_keys_free(*part);
     *part = keys;
-    token_memo_clear(&s->memo);
+    token_cache_clear(&s->memo);
     token_keys_free(s->before);
     s->before = s->all;
     s->all = all;
@@ -119,7 +119,7 @@ enum token_verdict token_source_verify(struct token_source *s,
                                        struct token_grant *out,
                                        struct token_refusal *why)
 {
-    return token_memo_verify(&s->memo, question, out, why);
+    return token_cache_verify(&s->memo, question, out, why);
 }
 
 /* --- the fetch ------------------------------------------------------------ */

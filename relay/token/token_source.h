@@ -41,7 +41,7 @@ int token_source_fd(const struct token_source *s);
 
 /* Never NULL. The set stays valid until the keys have changed twice. */
 const struct token_keys *token_source_keys(const struct token_source *s);
-/* Like token_verify(), but cheap for a repeated token (token_memo.h). The
+/* Like token_verify(), but cheap for a repeated token (token_cache.h). The
  * question's keys are this source's, and its rules last unchanged. */
 MUST_USE enum token_verdict
 token_source_verify(struct token_source *s,

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/slot_names.h"
+#include "client/names/slot_names.h"
 #include "proto/room.h"
 #include "relay/hub/hub.h"
 #include "sim/relay/relay_world.h"

@@ -2,8 +2,8 @@
  * (docs/internals/rules.md).
  *
  * It derives the events that streams must have from the committed log, without
- * the code of relay/feed/. A watch's table is right if its picture was, and if
- * it got each later event once and in order. */
+ * the code of relay/api/watch/. A watch's table is right if its picture was,
+ * and if it got each later event once and in order. */
 #ifndef SIM_LIBRARY_FEED_ORACLE_H
 #define SIM_LIBRARY_FEED_ORACLE_H
 

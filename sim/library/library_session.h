@@ -11,7 +11,7 @@
 #ifndef SIM_LIBRARY_LIBRARY_SESSION_H
 #define SIM_LIBRARY_LIBRARY_SESSION_H
 
-#include "relay/backend/request.h"
+#include "relay/api/request.h"
 #include "sim/library/relay_route.h"
 #include "sim/workers/worker.h"
 

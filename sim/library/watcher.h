@@ -5,15 +5,15 @@
 #ifndef SIM_LIBRARY_WATCHER_H
 #define SIM_LIBRARY_WATCHER_H
 
-#include "relay/feed/feed_query.h"
+#include "relay/api/watch/change_query.h"
 #include "sim/library/feed_oracle.h"
 #include "sim/library/relay_route.h"
 
 struct http_watcher {
     struct relay_route route;
     struct feed_seen seen;
-    char id[FEED_ID_BYTES]; /* the last one; empty: none */
-    bool begun;             /* this connection's answer has the status 200 */
+    char id[CHANGE_ID_BYTES]; /* the last one; empty: none */
+    bool begun;               /* this connection's answer has the status 200 */
 };
 
 /* `name` must outlive it. */

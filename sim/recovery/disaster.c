@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/calls.h"
+#include "client/calls/calls.h"
 #include "proto/generation.h"
 #include "sim/recovery/disaster_state.h"
 #include "sim/relay/relay_world.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "relay/relay_config.h"
+#include "relay/daemon/relay_config.h"
 #include "sim/relay/system.h"
 
 /* Each restart and each lost lease of a relay makes a new peer. */

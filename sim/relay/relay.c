@@ -6,10 +6,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "relay/backend/backend.h"
-#include "relay/forms.h"
+#include "relay/api/backend.h"
+#include "relay/cluster/canonical_names.h"
+#include "relay/cluster/uplinks.h"
 #include "relay/token/token_rooms.h"
-#include "relay/uplinks.h"
 #include "sim/relay/mesh.h"
 #include "sim/relay/relay_http.h"
 #include "sim/relay/relay_world.h"
@@ -120,7 +120,7 @@ static void take_frame(struct sim_relay *r, const struct relay_socket *s,
     }
     Pb__TabFrame *f =
         (Pb__TabFrame *)process_decode(p, &pb__tab_frame__descriptor, body);
-    forms_frame(f, &p->world->relays->arena);
+    canonical_names_frame(f, &p->world->relays->arena);
     const bool greets = f->op_case == PB__TAB_FRAME__OP_HELLO;
     struct token_rooms rooms;
     struct token_grant grant =

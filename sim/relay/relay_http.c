@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "proto/codec.h"
+#include "relay/api/watch/change_stream.h"
 #include "relay/edge/edge_inner.h"
-#include "relay/feed/feed.h"
 #include "sim/relay/system.h"
 
 /* A watch is blocked while so many of its bytes are under way. It's small, so
@@ -183,7 +183,7 @@ struct edge *relay_http_open(struct uplinks *uplinks, struct backend *backend)
     ASSERT(e != NULL);
     e->o.uplinks = uplinks;
     e->o.backend = backend;
-    e->o.feeds = feeds_open(uplinks, backend);
+    e->o.feeds = change_streams_open(uplinks, backend);
     resource_init(&e->shares.streams, share_among_users(EDGE_STREAMS_MAX));
     resource_init(&e->shares.descriptors, share_among_users(EDGE_STREAMS_MAX));
     list_init(&e->streams.all);
@@ -204,7 +204,7 @@ uint64_t relay_http_turn(struct edge *e, struct slice now)
         answer(a.caller, a.status, a.json);
     }
     e->slice = now;
-    const uint64_t next_ms = feeds_turn(e->o.feeds, now.now_ms);
+    const uint64_t next_ms = change_streams_turn(e->o.feeds, now.now_ms);
     return min_u64(next_ms, edge_stream_turn(e, now.now_ms));
 }
 

@@ -8,7 +8,7 @@
 #ifndef SIM_RELAY_RELAY_HTTP_H
 #define SIM_RELAY_RELAY_HTTP_H
 
-#include "relay/backend/backend.h"
+#include "relay/api/backend.h"
 #include "sim/relay/process.h"
 
 struct edge;

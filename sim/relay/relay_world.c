@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "proto/room.h"
-#include "relay/relays.h"
+#include "relay/cluster/discovery.h"
 #include "sim/library/feed_oracle.h"
 #include "sim/relay/page.h"
 #include "sim/relay/page_oracle.h"

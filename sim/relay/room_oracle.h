@@ -7,7 +7,7 @@
 #ifndef SIM_RELAY_ROOM_ORACLE_H
 #define SIM_RELAY_ROOM_ORACLE_H
 
-#include "client/room_names.h"
+#include "client/names/room_names.h"
 #include "sim/relay/relay_world.h"
 
 /* A user's place in a room; `room` is as from RELAY_ROOM(). */

@@ -11,7 +11,7 @@
 #ifndef SIM_RELAY_SERVER_H
 #define SIM_RELAY_SERVER_H
 
-#include "relay/backend/request.h"
+#include "relay/api/request.h"
 #include "sim/library/library.h"
 #include "sim/relay/page_oracle.h"
 #include "sim/relay/process.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "host/log/log.h"
-#include "relay/backend/webhook.h"
+#include "relay/webhook/webhook.h"
 #include "transport/stream/net.h"
 
 static struct sim_process *current;
@@ -98,14 +98,14 @@ bool webhook_read_secret(struct webhook *w, char *error, size_t error_bytes)
 }
 
 void webhook_try(struct webhook *w, const char *body,
-                 struct webhook_errand *errand)
+                 struct webhook_attempt *errand)
 {
     (void)body;
     (void)errand;
     no_webhook(w);
 }
 
-bool webhook_has_tried(struct webhook *w, const struct webhook_errand *errand)
+bool webhook_has_tried(struct webhook *w, const struct webhook_attempt *errand)
 {
     (void)errand;
     no_webhook(w);

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/watches.h"
+#include "client/watches/watches.h"
 #include "sim/rules/oracle.h"
 #include "sim/rules/raft_seen.h"
 #include "sim/rules/session_seen.h"
@@ -11,7 +11,7 @@
 /* L8: the largest delay of a watch without faults */
 #define LATE_US (1 * SIM_S)
 /* A dead stream is noticed after 5 s of silence and 2 s without an answer
- * (client/watches.c); then a new one is opened. */
+ * (client/watches/watches.c); then a new one is opened. */
 #define BACK_US (8 * SIM_S)
 
 /* --- the initial state ---------------------------------------------------- */

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/calls.h"
+#include "client/calls/calls.h"
 #include "client/events.h"
 #include "sim/rules/oracle.h"
 #include "sim/shared/shared_oracle.h"

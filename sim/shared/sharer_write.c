@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/calls.h"
+#include "client/calls/calls.h"
 #include "sim/shared/shared_oracle.h"
 #include "sim/shared/sharer.h"
 

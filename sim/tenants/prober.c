@@ -3,7 +3,7 @@
  * so they have its credential. Only the oracles look at the answers. */
 #include <stdio.h>
 
-#include "client/links.h"
+#include "client/calls/links.h"
 #include "client/system.h"
 #include "sim/rules/session_seen.h"
 #include "sim/tenants/tenants_inner.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/calls.h"
+#include "client/calls/calls.h"
 #include "sim/relay/relay_world.h"
 #include "sim/workers/worker_oracle.h"
 

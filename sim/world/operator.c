@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/calls.h"
+#include "client/calls/calls.h"
 #include "proto/codec.h"
 #include "proto/status.h"
 #include "sim/rules/oracle.h"

@@ -81,7 +81,7 @@ def what_it_accepts(lab):
     equal('type', relay.get('/v1/openapi.json')[1]['content-type'],
           'application/json')
     equal('routes', set(paths), in_sources('**/*.[ch]', r'"(/v1/[\w.]+)"'))
-    words = in_sources('backend/fields/fields.c', r'\[F_\w+\] =\s+\{"(\w+)"')
+    words = in_sources('api/fields.c', r'\[F_\w+\] =\s+\{"(\w+)"')
     for path, methods in paths.items():
         served = {method for method in ('get', 'post', 'put', 'delete')
                   if relay.get(path, method.upper())[0] not in (404, 405)}
@@ -90,7 +90,7 @@ def what_it_accepts(lab):
             check_route(relay, path, words)
     parameters = paths['/v1/watch']['get']['parameters']
     equal('query', {one['name'] for one in parameters if one['in'] == 'query'},
-          in_sources('feed/feed_query.c', r'http_is_word\(name, "(\w+)"'))
+          in_sources('api/watch/change_query.c', r'http_is_word\(name, "(\w+)"'))
 
 
 def what_it_answers(lab):

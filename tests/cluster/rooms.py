@@ -14,7 +14,7 @@ PREFIX = 'baton-room:'
 
 
 def admission_key(room, user):
-    """As in client/room_names.h."""
+    """As in client/names/room_names.h."""
     path = '%s/%s' % (room, user)
     return '.baton/room/' + hashlib.sha256(path.encode()).hexdigest()[:32]
 

@@ -1,7 +1,7 @@
 /* request_fuzz.c - reads any bytes as the body of each request to the backend's
  * API. An accepted one has valid names, and its data is what JSON readers will
  * take; a refused one has a printable reason. */
-#include "relay/backend/request.h"
+#include "relay/api/request.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -9,8 +9,8 @@
 #include <jansson.h>
 
 #include "proto/text/utf8.h"
-#include "relay/backend/request_body.h"
-#include "relay/json_scan.h"
+#include "relay/api/request_body.h"
+#include "relay/common/json_scan.h"
 #include "tests/unit/assert_stub.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,7 +1,7 @@
 /* watch_fuzz.c - reads any bytes as the URL of /v1/watch, and as its
  * Last-Event-ID. An accepted query finds its own users, a refused one has a
  * printable reason, and a place survives being written as an id. */
-#include "relay/feed/feed_query.h"
+#include "relay/api/watch/change_query.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -14,28 +14,28 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void check_query(const char *target)
 {
-    struct feed_query q;
-    char error[FEED_ERROR_BYTES] = "";
-    if (!feed_query_read(target, &q, error)) {
+    struct change_query q;
+    char error[CHANGE_ERROR_BYTES] = "";
+    if (!change_query_read(target, &q, error)) {
         ASSERT(error[0] != 0);
         ASSERT(utf8_is_text(codec_text(error), sizeof error));
         return;
     }
     ASSERT(q.types != 0);
-    ASSERT(q.types < 1u << FEED_FORGOTTEN);
+    ASSERT(q.types < 1u << CHANGE_FORGOTTEN);
     ASSERT(q.after.revision == 0);
-    ASSERT(q.users_n <= FEED_USERS_MAX);
+    ASSERT(q.users_n <= CHANGE_USERS_MAX);
     for (uint32_t i = 0; i < q.users_n; i++) {
-        ASSERT(feed_query_wants(&q, FEED_FORGOTTEN, q.users[i]));
+        ASSERT(change_query_wants(&q, CHANGE_FORGOTTEN, q.users[i]));
     }
 }
 
 static void check_place(struct bytes given)
 {
-    char id[FEED_ID_BYTES];
-    const struct event_place place = event_place_read(given);
-    event_place_write(place, id);
-    const struct event_place again = event_place_read(codec_text(id));
+    char id[CHANGE_ID_BYTES];
+    const struct event_cursor place = event_cursor_read(given);
+    event_cursor_write(place, id);
+    const struct event_cursor again = event_cursor_read(codec_text(id));
     ASSERT(again.revision == place.revision);
     ASSERT_IMPLIES(place.revision != 0, again.cluster == place.cluster);
     ASSERT_IMPLIES(place.revision != 0, again.index == place.index);

@@ -11,9 +11,9 @@
 
 #include "client/baton.h"
 #include "client/client.h"
-#include "client/roles.h"
+#include "client/sessions/roles.h"
 #include "client/system.h"
-#include "client/watches.h"
+#include "client/watches/watches.h"
 #include "tests/unit/assert_stub.h"
 
 #define LEASE       7

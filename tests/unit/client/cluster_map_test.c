@@ -1,6 +1,6 @@
 /* cluster_map_test.c - tests the map from namespaces to clusters: its forms,
  * the choice among patterns, and the message of each refusal. */
-#include "client/cluster_map.h"
+#include "client/names/cluster_map.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* slot_names_test.c - pins the names of slots. Programs and relays of different
  * releases share a pool only while these stay the same. Each hash is the start
  * of `printf FIRST/SECOND | sha256sum`. */
-#include "client/slot_names.h"
+#include "client/names/slot_names.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

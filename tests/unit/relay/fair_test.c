@@ -1,11 +1,12 @@
-/* fair_test.c - tests the order in which relay/fair.h serves its members. */
+/* fair_test.c - tests the order in which relay/common/fair.h serves its
+ * members. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 
 #include <cmocka.h>
 
-#include "relay/fair.h"
+#include "relay/common/fair.h"
 #include "tests/unit/assert_stub.h"
 
 #define MEMBERS 100

@@ -1,5 +1,5 @@
 /* json_hash_test.c - the same JSON has one hash, however it is written. */
-#include "relay/backend/json_hash.h"
+#include "relay/common/json_hash.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "proto/codec.h"
-#include "relay/json_scan.h"
+#include "relay/common/json_scan.h"
 #include "tests/unit/assert_stub.h"
 
 static uint64_t hash_of(const char *text)

@@ -1,6 +1,6 @@
-/* json_scan_test.c - tests relay/json_scan.h: the grammar, and the forms that
- * jansson alone refuses. */
-#include "relay/json_scan.h"
+/* json_scan_test.c - tests relay/common/json_scan.h: the grammar, and the forms
+ * that jansson alone refuses. */
+#include "relay/common/json_scan.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* origin_test.c - tests origins and their patterns. */
-#include "relay/origin.h"
+#include "relay/common/origin.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

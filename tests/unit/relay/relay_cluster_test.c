@@ -12,7 +12,7 @@
 
 #include "client/client.h"
 #include "client/system.h"
-#include "relay/cluster.h"
+#include "relay/cluster/cluster.h"
 #include "relay/hub/hub_state.h"
 #include "tests/unit/relay/hub/hub_kit.h"
 

@@ -1,6 +1,6 @@
 /* relay_config_test.c - tests baton-relay's settings, and the message of each
  * refusal. */
-#include "relay/relay_config.h"
+#include "relay/daemon/relay_config.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /* request_test.c - tests how the backend's requests are read, and the message
  * of each refusal. */
-#include "relay/backend/request.h"
+#include "relay/api/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,7 @@
-/* resource_test.c - tests how relay/resource.h divides a limit, and its turns.
+/* resource_test.c - tests how relay/common/resource.h divides a limit, and its
+ * turns.
  */
-#include "relay/resource.h"
+#include "relay/common/resource.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-#include "relay/backend/webhook.h"
+#include "relay/webhook/webhook.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

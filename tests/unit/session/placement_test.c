@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "client/cluster_map.h"
+#include "client/names/cluster_map.h"
 #include "session/placement.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/session/registry_kit.h"

@@ -119,7 +119,7 @@ static void a_grant_behind_a_late_move_reaches_the_tab(void **state)
     hub_event(k->hub, &taken, NULL, k->now_ms);
     hub_event(k->hub, &granted, NULL, k->now_ms);
     kit_wait(k, 1000);
-    const struct tab *t = map_get(&k->hub->sessions, PHONE_SESSION);
+    const struct tab *t = map_get(&k->hub->sessions.by_id, PHONE_SESSION);
     assert_non_null(t);
     assert_true(t->lead[HUB_DEVICE].told);
 }

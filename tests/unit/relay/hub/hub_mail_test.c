@@ -175,10 +175,10 @@ static void messages_that_wait_are_answered_later(void **state)
         while (hub_next_mail(k->hub, &lease, &mail)) {
             hub_mail_waits(k->hub);
         }
-        hub_way(k->hub, KIT_OTHER_LEASE + 1, open == 0, k->now_ms);
+        hub_link_changed(k->hub, KIT_OTHER_LEASE + 1, open == 0, k->now_ms);
         kit_turn(k);
         say_expect(k, "");
-        hub_way(k->hub, KIT_OTHER_LEASE, open == 1, k->now_ms);
+        hub_link_changed(k->hub, KIT_OTHER_LEASE, open == 1, k->now_ms);
         kit_turn(k);
         say_expect(k, open == 1 ? "1: answer re 9\n"
                                 : "1: answer re 9 UNAVAILABLE\n");
@@ -338,11 +338,11 @@ static void unreachable_relays_learn_the_activity_later(void **state)
     set_activity(k, 1, "typing");
     pass_mail(k, BATON_UNAVAILABLE);
     say_forget(k);
-    hub_way(k->hub, KIT_OTHER_LEASE, false, k->now_ms);
-    hub_way(k->hub, KIT_OTHER_LEASE + 1, true, k->now_ms);
+    hub_link_changed(k->hub, KIT_OTHER_LEASE, false, k->now_ms);
+    hub_link_changed(k->hub, KIT_OTHER_LEASE + 1, true, k->now_ms);
     print_mail(k);
     say_expect(k, "");
-    hub_way(k->hub, KIT_OTHER_LEASE, true, k->now_ms);
+    hub_link_changed(k->hub, KIT_OTHER_LEASE, true, k->now_ms);
     print_mail(k);
     say_expect(k, "mail to 7 about acme/alice: laptop typing\n");
 }

@@ -1,6 +1,6 @@
 /* hub_member_test.c - memberships in shared rooms: the order of their frames,
  * and admissions that change at awkward times. */
-#include "relay/hub/members/hub_member.h"
+#include "relay/hub/rooms/hub_member.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

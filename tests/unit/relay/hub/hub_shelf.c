@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "relay/hub/base/hub_base.h"
+#include "relay/hub/hub_inner.h"
 #include "tests/unit/relay/hub/hub_news.h"
 
 static struct shelf_item *add(struct kit *k, const char *key,

@@ -1,6 +1,6 @@
 /* hub_upcall_test.c - tests the order, limits and epochs of the tabs' messages
  * for the backend. The test takes the backend's part. */
-#include "relay/hub/upcalls/hub_upcall.h"
+#include "relay/hub/messages/hub_upcall.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "relay/hub/base/hub_base.h"
+#include "relay/hub/hub_inner.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/relay/hub/hub_say.h"
 

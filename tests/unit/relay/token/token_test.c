@@ -9,7 +9,7 @@
 #include <cmocka.h>
 #include <openssl/err.h>
 
-#include "relay/token/token_memo.h"
+#include "relay/token/token_cache.h"
 #include "relay/token/token_revoked.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/relay/token/token_cases.h"
@@ -115,7 +115,7 @@ static enum token_verdict ask(const char *payload,
     return verdict;
 }
 
-static struct token_memo memo;
+static struct token_cache memo;
 
 static void expect_same_stamp(const struct token_grant *a,
                               const struct token_grant *b, const char *device)
@@ -133,7 +133,7 @@ static enum token_verdict recall(const struct token_question *question)
     const enum token_verdict verdict = token_verify(question, &expected, &why);
     for (int i = 0; i < 2; i++) {
         struct token_grant grant = {.scopes = 0};
-        assert_int_equal(token_memo_verify(&memo, question, &grant, &why),
+        assert_int_equal(token_cache_verify(&memo, question, &grant, &why),
                          verdict);
         assert_string_equal(grant.user, expected.user);
         assert_int_equal(grant.expires_at, expected.expires_at);
@@ -178,7 +178,7 @@ static void test_a_memo_follows_changes(void **state)
         assert_int_equal(memo.n, 1);
         assert_int_not_equal(recall(&changed[i]), TOKEN_OK);
     }
-    token_memo_clear(&memo);
+    token_cache_clear(&memo);
     token_keys_free(other_keys);
     free(other_jwk);
     free(t.text);
@@ -188,14 +188,14 @@ static void test_more_tokens_than_a_memo_keeps(void **state)
 {
     (void)state;
     static const struct token_rules rules = {.leeway_s = 0};
-    for (int i = 0; i < 2 * TOKEN_MEMO_MAX; i++) {
+    for (int i = 0; i < 2 * TOKEN_CACHE_MAX; i++) {
         const struct kit_text t = token_of_user(i);
         const struct token_question question = {
             keys, &rules, {(const uint8_t *)t.text, t.n}, 19, NULL, false};
         assert_int_equal(recall(&question), TOKEN_OK);
         free(t.text);
     }
-    token_memo_clear(&memo);
+    token_cache_clear(&memo);
 }
 
 static void test_grants(void **state)

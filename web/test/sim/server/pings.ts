@@ -1,5 +1,5 @@
 /* A connection's pings, and the rights to lead that they prolong, after
- * relay/hub/hub_ping.c and base/hub_right.c. The times are a relay's defaults. */
+ * relay/hub/sessions/hub_ping.c and hub_right.c. The times are a relay's defaults. */
 import type { Task } from "../scheduler.js";
 import type { Connection } from "./connection.js";
 import { CLOSE } from "./frames.js";

@@ -1,4 +1,4 @@
-/* A group's devices and their activities, after relay/hub/hub_presence.c. All
+/* A group's devices and their activities, after relay/hub/presence/hub_presence.c. All
  * relays share this one copy. */
 import type { Group } from "./cluster.js";
 import type { Connection } from "./connection.js";

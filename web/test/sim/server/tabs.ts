@@ -1,5 +1,5 @@
 /* A connection's tabs, their sessions and their grants, after
- * relay/hub/hub_tab.c and hub_lead.c. */
+ * relay/hub/sessions/hub_tab.c and hub_lead.c. */
 import type { Connection } from "./connection.js";
 import type { Session } from "./election.js";
 import {

@@ -1,0 +1,19 @@
+/* slot_names.h - the scopes of slots. The relay (relay/hub/sessions/hub_slot.c)
+ * uses these names, too, so that pages and programs can share a pool. */
+#ifndef CLIENT_NAMES_SLOT_NAMES_H
+#define CLIENT_NAMES_SLOT_NAMES_H
+
+#include "client/baton.h"
+
+#define SLOT_GROUP_PREFIX "#slot-"
+#define SLOT_DEVICE       "slot"
+
+/* Returns what is wrong with the pool's names, as a sentence; NULL: nothing. */
+const char *slot_names_fault(const struct baton_pool *pool);
+bool slot_names_is_group(const char *group);
+/* Writes the prefix, 32 hex digits of the pair's hash, and a NUL. The hash is
+ * SHA-256: a user chooses a slot's name, and must not find one that leads to
+ * another user's slot. */
+void slot_names_hash(const char *prefix, const char *const pair[2], char *out);
+
+#endif

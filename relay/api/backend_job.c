@@ -1,0 +1,257 @@
+/* The parts that all jobs share: a client, its calls, and an answer. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+
+#include "client/client.h"
+#include "client/system.h"
+#include "host/log/log.h"
+#include "proto/text/digits.h"
+#include "relay/api/backend_inner.h"
+
+/* The lease limits how long a session's leadership is certain. */
+#define LEASE_MIN_MS 10000
+/* Before its next heartbeat, a lease has less than two thirds of its TTL. */
+#define LEASE_PER_RIGHT 2
+/* for the names and numbers of any answer, and a session's handle */
+#define ANSWER_BYTES 512
+
+/* --- clients -------------------------------------------------------------- */
+
+static void tell_not_opened(const char *why)
+{
+    static uint64_t told_ms;
+    if (log_is_due(&told_ms, client_now_ms())) {
+        log_write(LOG_ERROR,
+                  "client_not_opened why=\"%s\" action=\"backends get 503; "
+                  "raise the relay's limits, or correct the file\"",
+                  why);
+    }
+}
+
+static struct baton *open_baton(const struct backend *b, uint32_t at,
+                                uint32_t ttl_ms)
+{
+    const struct relay_config *c = b->config;
+    const struct baton_options o = {
+        .endpoints = at == CLUSTER_MAP_DEFAULT
+                         ? setting_given(c->endpoints)
+                         : b->uplinks->map.clusters[at].endpoints,
+        .label = b->uplinks->o.label,
+        .ttl_ms = (uint32_t)max_u64(c->ttl_ms, ttl_ms),
+        .without_json = true,
+        .tls_ca_file = setting_given(c->cluster_tls_ca),
+        .tls_cert_key_file = setting_given(c->cluster_tls_cert_key),
+    };
+    const struct baton_place without_map = {
+        .cluster_map = "", .token_file = c->cluster_token_file};
+    struct baton *baton = NULL;
+    struct epoll_event readable = {.events = EPOLLIN};
+    char why[512] = "";
+    if (baton_open_for(&o, &without_map, &baton, why, sizeof why) != BATON_OK) {
+        tell_not_opened(why);
+        return NULL;
+    }
+    client_share(baton);
+    if (epoll_ctl(b->epoll_fd, EPOLL_CTL_ADD, baton_fd(baton), &readable) !=
+        0) {
+        tell_not_opened("out of memory");
+        (void)baton_close(baton, BATON_LEAVE_ABANDON, 0);
+        return NULL;
+    }
+    return baton;
+}
+
+struct baton *backend_connect(const struct backend *b, uint32_t at)
+{
+    return open_baton(b, at, LEASE_MIN_MS);
+}
+
+struct backend_client *backend_client(struct backend *b,
+                                      const char *namespace_name)
+{
+    const uint32_t at = uplinks_find(b->uplinks, namespace_name);
+    struct backend_client *c = &b->clients[at];
+    if (c->baton == NULL) {
+        c->baton = backend_connect(b, at);
+        c->right_max_ms = LEASE_MIN_MS / LEASE_PER_RIGHT;
+    }
+    return c->baton != NULL ? c : NULL;
+}
+
+struct backend_client *backend_client_for_right(struct backend *b,
+                                                const char *namespace_name,
+                                                uint64_t right_ms)
+{
+    static const uint32_t rights_ms[BACKEND_LONG_LEASES] = {
+        10000, 30000, 100000, BACKEND_RIGHT_MAX_MS};
+    ASSERT(right_ms <= BACKEND_RIGHT_MAX_MS);
+    if (right_ms <= LEASE_MIN_MS / LEASE_PER_RIGHT) {
+        return backend_client(b, namespace_name);
+    }
+    size_t i = 0;
+    while (i + 1 < countof(rights_ms) && rights_ms[i] < right_ms) {
+        i++;
+    }
+    const uint32_t at = uplinks_find(b->uplinks, namespace_name);
+    struct backend_client *c = &b->long_clients[at][i];
+    if (c->baton == NULL) {
+        c->baton = open_baton(b, at, LEASE_PER_RIGHT * rights_ms[i]);
+        c->right_max_ms = rights_ms[i];
+    }
+    return c->baton != NULL ? c : NULL;
+}
+
+struct baton_call waiter_call(struct waiter *w,
+                              void (*done)(struct waiter *w,
+                                           const struct baton_reply *reply))
+{
+    w->done = done;
+    return (struct baton_call){.tag = (uintptr_t)w};
+}
+
+void waiter_asked(struct waiter *w, enum baton_status status)
+{
+    if (status == BATON_OK) {
+        return;
+    }
+    struct baton_reply reply = {.status = status};
+    (void)snprintf(reply.message, sizeof reply.message,
+                   "this relay can't ask the cluster: %s", status_name(status));
+    w->done(w, &reply);
+}
+
+struct baton_call job_call(struct backend_job *job,
+                           void (*done)(struct waiter *w,
+                                        const struct baton_reply *reply))
+{
+    struct baton_call call = waiter_call(&job->waiter, done);
+    call.correlated = true;
+    memcpy(call.correlation_id, job->correlation_id,
+           sizeof call.correlation_id);
+    return call;
+}
+
+struct correlation_text backend_correlation(const Pb__Delivery *d)
+{
+    struct correlation_text text = {""};
+    const size_t n = d->correlation_id.len;
+    if (2 * n + 1 == sizeof text.hex) {
+        hex_write(text.hex, d->correlation_id.data, n);
+    }
+    return text;
+}
+
+/* --- answers -------------------------------------------------------------- */
+
+char *backend_dump(json_t *value)
+{
+    char *text = json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY);
+    ASSERT(text != NULL);
+    json_decref(value);
+    return text;
+}
+
+static json_t *error_of(enum baton_status status, const char *message)
+{
+    /* A message that was cut may end within a character. */
+    json_t *text = json_string(message);
+    return json_pack("{s:s, s:o}", "error", status_name(status), "message",
+                     text != NULL ? text : json_string("refused"));
+}
+
+char *backend_error(enum baton_status status, const char *message)
+{
+    return backend_dump(error_of(status, message));
+}
+
+/* As at the nodes (docs/reference/protocol.md). */
+static uint32_t http_status(enum baton_status status)
+{
+    static const uint16_t codes[] = {
+        [BATON_INVALID] = 400,     [BATON_UNSUPPORTED] = 400,
+        [BATON_NOT_ALLOWED] = 403, [BATON_NOT_FOUND] = 404,
+        [BATON_CONFLICT] = 409,    [BATON_STALE_EPOCH] = 409,
+        [BATON_EXPIRED] = 410,     [BATON_LIMIT] = 429,
+    };
+    return (size_t)status < countof(codes) && codes[status] != 0 ? codes[status]
+                                                                 : 503;
+}
+
+void job_finish(struct backend_job *job, uint32_t status, char *json)
+{
+    job->status = status;
+    job->json = json;
+    list_append(&job->backend->answered, &job->node);
+}
+
+struct json_writer answer_begin(size_t more_bytes)
+{
+    struct json_writer w;
+    json_init(&w, malloc(ANSWER_BYTES + more_bytes), ANSWER_BYTES + more_bytes);
+    json_object_begin(&w);
+    return w;
+}
+
+char *answer_end(struct json_writer *w)
+{
+    json_object_end(w);
+    const size_t n = json_finish(w);
+    ASSERT(n > 0);
+    return w->out;
+}
+
+void job_put_member(const struct backend_job *job, struct json_writer *w,
+                    const char *device)
+{
+    const struct bytes user = room_member_in(job->request.user, device);
+    if (user.n > 0) {
+        json_key(w, "user");
+        json_text(w, user);
+    }
+}
+
+void job_answer(struct backend_job *job, struct json_writer *w)
+{
+    job_finish(job, 200, answer_end(w));
+}
+
+void job_fail(struct backend_job *job, enum baton_status status,
+              const char *message)
+{
+    job_finish(job, http_status(status), backend_error(status, message));
+}
+
+void job_too_long(struct backend_job *job, const char *message)
+{
+    job_finish(job, 413, backend_error(BATON_LIMIT, message));
+}
+
+bool job_refused(struct backend_job *job, const struct baton_reply *reply)
+{
+    if (reply->status == BATON_OK) {
+        return false;
+    }
+    if (reply->reason == REASON_VALUE_BYTES ||
+        reply->reason == REASON_MESSAGE_BYTES) {
+        job_too_long(job, reply->message);
+        return true;
+    }
+    /* The end of this relay's lease isn't the caller's matter. */
+    if (reply->status == BATON_EXPIRED || reply->reason == REASON_NO_LEASE) {
+        job_fail(job, BATON_UNAVAILABLE,
+                 "this relay had lost the cluster: try again");
+        return true;
+    }
+    json_t *error = error_of(reply->status, reply->message);
+    if (reply->reason == REASON_KEY_REVISION) {
+        (void)json_object_set_new(error, "revision",
+                                  json_integer(reply->detail));
+    } else if (reply->reason == REASON_SUPERSEDED) {
+        (void)json_object_set_new(error, "sequence",
+                                  json_integer(reply->detail));
+    }
+    job_finish(job, http_status(reply->status), backend_dump(error));
+    return true;
+}

@@ -1,0 +1,116 @@
+/* /v1/presence: the View that a page of the group would get at this relay. */
+#include <stdlib.h>
+
+#include "client/system.h"
+#include "relay/api/routes/routes.h"
+#include "relay/api/sessions/capability.h"
+
+/* A silent relay delays the answer by this long. */
+#define GATHER_MS        1000
+#define FIRST_BYTES      (16u << 10)
+#define ANSWER_BYTES_MAX (8u << 20)
+
+static void put_sessions(struct json_writer *w, const struct cached_group *g,
+                         const char *device)
+{
+    struct group_tab tab;
+    uint64_t cursor = 0;
+    json_key(w, "sessions");
+    json_array_begin(w);
+    while (group_next_tab(g, device, &cursor, &tab)) {
+        json_object_begin(w);
+        json_put_text(w, "tab", tab.tab);
+        json_put_number(w, "session", tab.session);
+        json_object_end(w);
+    }
+    json_array_end(w);
+}
+
+static void put_device(struct json_writer *w, const struct backend_job *job,
+                       const Pb__DeviceView *d)
+{
+    json_object_begin(w);
+    json_put_text(w, "device", d->device);
+    job_put_member(job, w, d->device);
+    json_put_text(w, "presence",
+                  d->presence == PB__PRESENCE__PRESENCE_FROZEN ? "frozen"
+                  : d->presence == PB__PRESENCE__PRESENCE_AWAY ? "away"
+                                                               : "active");
+    json_put_text(w, "tab", d->tab);
+    json_put_number(w, "epoch", d->epoch);
+    json_put_number(w, "tabs", d->tabs);
+    put_sessions(w, hub_subscription_group(job->ask.subscription), d->device);
+    json_put_text(w, "activity", d->activity);
+    json_key(w, "capabilities");
+    json_object_begin(w);
+    for (size_t i = 0; i < d->n_capabilities; i++) {
+        const Pb__Capability *c = d->capabilities[i];
+        capability_put(w, (struct baton_capability){
+                              (enum baton_capability_key)c->key, c->value});
+    }
+    json_object_end(w);
+    json_key(w, "features");
+    json_array_begin(w);
+    for (size_t i = 0; i < d->n_features; i++) {
+        json_cstring(w, d->features[i]);
+    }
+    json_array_end(w);
+    json_object_end(w);
+}
+
+/* NULL: it needs more room. */
+static char *presence_text(const struct backend_job *job, size_t bytes)
+{
+    struct hub *hub = wait_hub(job);
+    struct view_cursor at = {0};
+    const Pb__View *view = NULL;
+    struct json_writer w = answer_begin(bytes);
+    json_key(&w, "devices");
+    json_array_begin(&w);
+    while (hub_subscription_view(hub, job->ask.subscription, &at, &view)) {
+        for (size_t i = 0; i < view->n_devices; i++) {
+            put_device(&w, job, view->devices[i]);
+        }
+    }
+    json_array_end(&w);
+    json_put_flag(&w, "stale", hub_is_stale(hub));
+    json_object_end(&w);
+    if (json_finish(&w) == 0) {
+        free(w.out);
+        return NULL;
+    }
+    return w.out;
+}
+
+static bool await_relays(struct backend_job *job, uint64_t now_ms)
+{
+    if (job->ask.subscription->awaited_n > 0 && now_ms < job->ask.due_ms &&
+        !wait_is_cut(job)) {
+        return false;
+    }
+    if (hub_subscription_group(job->ask.subscription) == NULL) {
+        job_fail(job, BATON_UNAVAILABLE,
+                 "this relay is reading the namespace again: try again");
+        return true;
+    }
+    for (size_t bytes = FIRST_BYTES; bytes <= ANSWER_BYTES_MAX; bytes *= 8) {
+        char *text = presence_text(job, bytes);
+        if (text != NULL) {
+            job_finish(job, 200, text);
+            return true;
+        }
+    }
+    job_too_long(job, "an answer has at most 8 MiB");
+    return true;
+}
+
+static void gather(struct backend_job *job)
+{
+    hub_subscription_gather(wait_hub(job), job->ask.subscription);
+    wait_for(job, await_relays, client_now_ms() + GATHER_MS);
+}
+
+void ask_presence(struct backend_job *job)
+{
+    wait_subscribe(job, gather);
+}

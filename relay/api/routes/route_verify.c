@@ -1,0 +1,95 @@
+/* /v1/verify. A read decides, so a true claim costs no entry in the log. A
+ * false one is then put before the cluster, in the name of the session that had
+ * the epoch:
+ *
+ *   verify --false--> the history at that epoch --> claim --> answer
+ */
+#include "client/calls/calls.h"
+#include "relay/api/routes/routes.h"
+
+/* Stands for an unknown claimant. The cluster records no claim of session 0,
+ * and a log's first entry never opens a session. */
+#define NOBODY 1
+
+static void answer(struct backend_job *job, bool valid)
+{
+    struct json_writer w = answer_begin(0);
+    json_put_flag(&w, "valid", valid);
+    json_put_number(&w, "epoch", job->ask.epoch);
+    job_answer(job, &w);
+}
+
+/* The claim is false, even if it couldn't be recorded. */
+static void on_claimed(struct waiter *w, const struct baton_reply *reply)
+{
+    (void)reply;
+    answer(job_of(w), false);
+}
+
+/* Not baton_claim(), whose record would name this relay's lease as the
+ * claimant's. */
+static void claim(struct backend_job *job, uint64_t session)
+{
+    const struct baton_scope scope = ask_scope(job);
+    Pb__Path path = path_of(&scope);
+    Pb__Claim op = PB__CLAIM__INIT;
+    op.scope = &path;
+    op.session = session;
+    op.epoch = job->request.epoch;
+    const struct baton_call call = job_call(job, on_claimed);
+    waiter_asked(&job->waiter,
+                 ops_query(job->client->baton, &call, &op.base, NULL));
+}
+
+static uint64_t holder_in(const struct backend_job *job,
+                          const Pb__EventsResult *history)
+{
+    for (size_t i = 0; i < history->n_batches; i++) {
+        for (size_t j = 0; j < history->batches[i]->n_events; j++) {
+            const Pb__Event *e = history->batches[i]->events[j];
+            if ((e->kind == PB__EVENT_KIND__GRANTED ||
+                 e->kind == PB__EVENT_KIND__PARTITION_GRANTED) &&
+                ask_is_about(job, e) && e->epoch == job->request.epoch) {
+                return e->session;
+            }
+        }
+    }
+    return NOBODY;
+}
+
+static void on_history(struct waiter *w, const struct baton_reply *reply)
+{
+    struct backend_job *job = job_of(w);
+    claim(job,
+          reply->status == BATON_OK ? holder_in(job, ask_events(job)) : NOBODY);
+}
+
+static void on_verified(struct waiter *w, const struct baton_reply *reply)
+{
+    struct backend_job *job = job_of(w);
+    const uint64_t epoch = job->request.epoch;
+    if (job_refused(job, reply)) {
+        return;
+    }
+    job->ask.epoch = reply->epoch;
+    /* Epoch 0 claims nothing. */
+    if (reply->valid || epoch == 0) {
+        answer(job, reply->valid);
+    } else if (epoch > reply->revision) {
+        claim(job, NOBODY);
+    } else {
+        const struct baton_query q = {
+            .scope = job_group(job), .from = epoch, .to = epoch};
+        const struct baton_call call = job_call(job, on_history);
+        waiter_asked(w, baton_events(job->client->baton, &call, &q, NULL));
+    }
+}
+
+void ask_verify(struct backend_job *job)
+{
+    const struct baton_query q = {.scope = ask_scope(job),
+                                  .epoch = job->request.epoch};
+    const struct baton_call call = job_call(job, on_verified);
+    waiter_asked(&job->waiter,
+                 baton_verify(job->client->baton, &call, &q, NULL));
+}

@@ -1,0 +1,268 @@
+/* Requests to /v1/sessions: their rounds, and the renewals that wait.
+ * session_op.h has the picture. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <openssl/sha.h>
+
+#include "client/system.h"
+#include "relay/api/sessions/session_op.h"
+
+/* of one relay; it refuses to open more */
+#define SESSIONS_MAX 65536
+/* Proxies commonly end a silent request after a minute. */
+#define WAIT_MAX_MS 30000
+/* of one relay; further renewals are answered without a wait */
+#define WAITING_MAX       4096
+#define WAITING_BYTES_MAX (64u << 20)
+/* Calls to the cluster at once. With the reserve, they are half of a client's
+ * CALLS_MAX. A round beyond its share is tried again after a pause. */
+#define ROUND_CALLS_MAX 16384
+#define ROUND_PAUSE_MS  5
+
+void sessions_init(struct backend *b)
+{
+    list_init(&b->renewals.woken);
+    resource_init(&b->shares.sessions, share_among_users(SESSIONS_MAX));
+    resource_init(&b->shares.session_calls, share_among_users(ROUND_CALLS_MAX));
+    resource_init(&b->shares.renewals, share_among_users(WAITING_MAX));
+    resource_init(&b->shares.renewal_bytes,
+                  share_among_users(WAITING_BYTES_MAX));
+}
+
+/* --- the beginning -------------------------------------------------------- */
+
+/* Each relay makes the same secret of an id, so a repeated open can attach the
+ * session of the first one. */
+static bool make_secret(const struct backend_job *job,
+                        uint8_t out[BATON_SECRET_BYTES])
+{
+    const struct api_request *r = &job->request;
+    char text[4 * (NAME_BYTES_MAX + 1) + 21];
+    uint8_t hash[SHA256_DIGEST_LENGTH];
+    if (r->id == 0) {
+        return client_fill_random(out, BATON_SECRET_BYTES);
+    }
+    (void)snprintf(text, sizeof text, "%" PRIu64 "/%s/%s/%s/%s", r->id,
+                   job->namespace_name, r->user, r->device, r->sessions.pool);
+    (void)SHA256((const uint8_t *)text, strlen(text), hash);
+    memcpy(out, hash, BATON_SECRET_BYTES);
+    return true;
+}
+
+static void admit_waiting(struct session_job *request)
+{
+    struct backend *b = request->job->backend;
+    const size_t bytes = sizeof *request->job + sizeof *request +
+                         request->job->request.sessions.body_bytes +
+                         request->parts_n * (sizeof(struct session_part) +
+                                             sizeof(struct session_named));
+    const struct share_owner owner = job_owner(request->job);
+    request->crowded =
+        !resource_allows(&b->shares.renewal_bytes, owner, bytes) ||
+        !resource_take(&b->shares.renewals, owner, 1, &request->job->place);
+    if (!request->crowded) {
+        resource_hold(&b->shares.renewal_bytes, owner, bytes,
+                      &request->waiting_bytes);
+        b->counts.renewals_waiting++;
+    }
+}
+
+/* False: a client can't be opened now. */
+static bool make_parts(struct session_job *request,
+                       const struct session_key *opened)
+{
+    struct backend_job *job = request->job;
+    const struct session_named *named = job->request.sessions.named;
+    for (uint32_t i = 0; i < request->parts_n; i++) {
+        struct session_part *p = &request->parts[i];
+        p->request = request;
+        p->key = named != NULL ? named[i].key : *opened;
+        p->seen = named != NULL ? named[i].seen : p->seen;
+        p->client =
+            p->key.traits == 0
+                ? job->client
+                : backend_client_for_right(job->backend, job->namespace_name,
+                                           key_right_ms(&p->key));
+        if (p->client == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void sessions_start(struct backend_job *job)
+{
+    const struct api_request *r = &job->request;
+    const uint32_t n = r->op == OP_OPEN
+                           ? (uint32_t)max_u64(r->sessions.slots, 1)
+                           : r->sessions.named_n;
+    struct session_key opened = {.ttl_ms = (uint32_t)r->ttl_ms,
+                                 .traits = r->sessions.traits};
+    if (r->data.n > BATON_STATE_BYTES_MAX) {
+        job_too_long(job, "a state has at most 65536 bytes");
+        return;
+    }
+    if (r->op == OP_OPEN &&
+        (!resource_allows(&job->backend->shares.sessions, job_owner(job), n) ||
+         !make_secret(job, opened.secret))) {
+        job_fail(job, BATON_BUSY,
+                 "this relay holds too many sessions: try another one");
+        return;
+    }
+    struct session_job *request =
+        calloc(1, sizeof *request + n * sizeof request->parts[0]);
+    ASSERT(request != NULL);
+    request->job = job;
+    request->parts_n = n;
+    request->arrived_ms = client_now_ms();
+    if (!make_parts(request, &opened)) {
+        free(request);
+        job_fail(job, BATON_UNAVAILABLE, BACKEND_NO_CLIENT);
+        return;
+    }
+    if (r->wait_ms > 0) {
+        admit_waiting(request);
+    }
+    job->sessions = request;
+    for (uint32_t i = 0; i < n; i++) {
+        part_begin(&request->parts[i]);
+    }
+    sessions_wake(job->backend, &request->woken);
+}
+
+/* --- rounds --------------------------------------------------------------- */
+
+static void finish(struct session_job *request)
+{
+    struct backend *b = request->job->backend;
+    for (uint32_t i = 0; i < request->parts_n; i++) {
+        part_undo_abandoned(&request->parts[i]);
+    }
+    sessions_answer(request);
+    for (uint32_t i = 0; i < request->parts_n; i++) {
+        part_fini(&request->parts[i]);
+    }
+    heap_drop(&b->renewals.deadlines, &request->timer);
+    list_remove(&request->woken);
+    b->counts.renewals_waiting -= resource_is_held(&request->waiting_bytes);
+    resource_release(&request->waiting_bytes);
+    request->job->sessions = NULL;
+    free(request);
+}
+
+/* Returns when the request's wait is over; 0: it has to be answered now. */
+static uint64_t wait_until_ms(const struct session_job *request)
+{
+    const struct backend_job *job = request->job;
+    uint64_t wait_ms = min_u64(job->request.wait_ms, WAIT_MAX_MS);
+    if (!resource_is_held(&request->waiting_bytes) || job->caller == NULL ||
+        job->backend->stops) {
+        return 0;
+    }
+    for (uint32_t i = 0; i < request->parts_n; i++) {
+        if (part_has_news(&request->parts[i])) {
+            return 0;
+        }
+        wait_ms = min_u64(wait_ms, request->parts[i].key.ttl_ms / 2);
+    }
+    return request->arrived_ms + wait_ms;
+}
+
+/* A right counts from its read, so holders are read again after a wait. News
+ * doesn't wait for that while half of the right is left. Returns true if it has
+ * begun a read. */
+static bool refreshes(struct session_job *request, bool has_news)
+{
+    const uint64_t now_ms = client_now_ms();
+    bool any = false;
+    for (uint32_t i = 0; i < request->parts_n; i++) {
+        struct session_part *p = &request->parts[i];
+        if (p->stage == PART_READY && part_leads(p) &&
+            (!has_news || now_ms > p->read_ms + part_right_ms(p) / 2)) {
+            p->stage = PART_READ;
+            part_step(p);
+            any = true;
+        }
+    }
+    return any;
+}
+
+/* Returns true if the request is ready for its answer. */
+static bool run_round(struct session_job *request)
+{
+    struct backend *b = request->job->backend;
+    bool awaits = false;
+    for (uint32_t i = 0; i < request->parts_n; i++) {
+        part_step(&request->parts[i]);
+        awaits |= request->parts[i].stage == PART_AWAIT;
+    }
+    /* A call that was refused at once has woken the request again. */
+    if (awaits || request->calls_n > 0 || list_is_in(&request->woken)) {
+        return false;
+    }
+    const uint64_t until_ms = wait_until_ms(request);
+    if (client_now_ms() < until_ms) {
+        request->waited = true;
+        heap_put(&b->renewals.deadlines,
+                 (struct heap_item){until_ms, 0, &request->timer});
+        return false;
+    }
+    const bool waited = request->waited && request->job->caller != NULL;
+    request->waited = false;
+    return !waited || !refreshes(request, until_ms == 0);
+}
+
+static void advance(struct session_job *request)
+{
+    struct backend *b = request->job->backend;
+    const struct share_owner owner = job_owner(request->job);
+    if (request->calls_n > 0) {
+        return;
+    }
+    resource_release(&request->calls);
+    if (!resource_allows(&b->shares.session_calls, owner, 1)) {
+        heap_put(&b->renewals.deadlines,
+                 (struct heap_item){client_now_ms() + ROUND_PAUSE_MS, 0,
+                                    &request->timer});
+    } else if (run_round(request)) {
+        finish(request);
+    } else if (request->calls_n > 0) {
+        resource_hold(&b->shares.session_calls, owner, request->calls_n,
+                      &request->calls);
+    }
+}
+
+uint64_t sessions_turn(struct backend *b, uint64_t now_ms)
+{
+    struct heap_item due;
+    while (heap_take(&b->renewals.deadlines, b->stops ? UINT64_MAX : now_ms,
+                     &due)) {
+        sessions_wake(b,
+                      &LIST_OWNER(due.place, struct session_job, timer)->woken);
+    }
+    for (struct list_node *n = list_first(&b->renewals.woken); n != NULL;
+         n = list_first(&b->renewals.woken)) {
+        /* list_remove() does this, too, but clang-tidy can't follow it there.
+         */
+        b->renewals.woken.head.next = n->next;
+        list_remove(n);
+        advance(LIST_OWNER(n, struct session_job, woken));
+    }
+    return heap_at(&b->renewals.deadlines, 1);
+}
+
+void sessions_abandon(struct backend_job *job)
+{
+    if (job->sessions != NULL) {
+        sessions_wake(job->backend, &job->sessions->woken);
+    }
+}
+
+bool sessions_may_wait(const struct backend_job *job)
+{
+    return job->sessions != NULL &&
+           resource_is_held(&job->sessions->waiting_bytes);
+}

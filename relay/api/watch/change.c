@@ -1,0 +1,346 @@
+/* Turns the cluster's events and rows into the events that readers get. The
+ * fields that name a row come first, so a prefix of the JSON is its key. */
+#include <stdio.h>
+#include <string.h>
+
+#include "client/names/slot_names.h"
+#include "proto/room.h"
+#include "proto/text/json.h"
+#include "relay/api/watch/change_stream_inner.h"
+
+/* for the lines before the JSON, and the end of the frame */
+#define AROUND_BYTES (CHANGE_ID_BYTES + 48)
+
+struct draft {
+    struct json_writer w;
+    enum change_type type;
+    uint64_t user;
+    size_t key_n;
+    bool is_row;
+    struct bytes vacated; /* by a worker's end */
+    const char *name;     /* of its user; only with `vacated` */
+    char json[CHANGE_FRAME_BYTES_MAX - AROUND_BYTES];
+};
+
+/* `user` is a group, or NULL. */
+static void begin(struct draft *d, enum change_type type, const char *user)
+{
+    d->type = type;
+    d->user = user != NULL ? change_user(user) : 0;
+    d->key_n = 0;
+    d->is_row = false;
+    d->vacated = (struct bytes){NULL, 0};
+    json_init(&d->w, d->json, sizeof d->json);
+    json_object_begin(&d->w);
+    json_put_text(&d->w, "type", change_type_name(type));
+    if (user != NULL) {
+        const char *room = room_of_group(user);
+        json_put_text(&d->w, room != NULL ? "room" : "user",
+                      room != NULL ? room : user);
+    }
+}
+
+static struct stream_change *finish(struct draft *d, struct event_cursor place)
+{
+    char id[CHANGE_ID_BYTES];
+    char head[AROUND_BYTES];
+    if (d->type != CHANGE_RESET) {
+        json_put_number(&d->w, "revision", place.revision);
+    }
+    json_object_end(&d->w);
+    const size_t json_n = json_finish(&d->w);
+    ASSERT(json_n > 0);
+    event_cursor_write(place, id);
+    const size_t head_n =
+        (size_t)snprintf(head, sizeof head, "id: %s\nevent: %s\ndata: ", id,
+                         change_type_name(d->type));
+    const size_t name_n = d->vacated.n > 0 ? strlen(d->name) + 1 : 0;
+    struct stream_change *c =
+        malloc(sizeof *c + head_n + json_n + 2 + d->vacated.n + name_n);
+    ASSERT(c != NULL);
+    *c = (struct stream_change){
+        .place = place,
+        .user = d->user,
+        .type = d->type,
+        .is_row = d->is_row,
+        .vacated_n = (uint16_t)d->vacated.n,
+        .id_n = (uint16_t)(strcspn(head, "\n") + 1),
+        .json_at = (uint16_t)head_n,
+        .key_n = (uint16_t)d->key_n,
+        .n = (uint16_t)(head_n + json_n + 2),
+    };
+    memcpy(c->frame, head, head_n);
+    memcpy(c->frame + head_n, d->json, json_n);
+    memset(c->frame + head_n + json_n, '\n', 2);
+    if (d->vacated.n > 0) {
+        memcpy(c->frame + c->n, d->vacated.data, d->vacated.n);
+        memcpy(c->frame + c->n + d->vacated.n, d->name, name_n);
+    }
+    return c;
+}
+
+/* An empty name becomes null. */
+static void put_name(struct draft *d, const char *key, const char *name)
+{
+    json_key(&d->w, key);
+    if (name[0] == 0) {
+        json_nothing(&d->w);
+    } else {
+        json_cstring(&d->w, name);
+    }
+}
+
+/* --- the types ------------------------------------------------------------ */
+
+/* A tab, perhaps as the holder of its device's or its group's scope. */
+struct who {
+    const char *user;
+    const char *device;
+    const char *tab;
+    uint64_t session;
+    bool group_scope;
+};
+
+/* `member` isn't called `user`, so that no reader takes a room's event for one
+ * of that user's own group. */
+static void put_tab(struct draft *d, struct who who)
+{
+    const struct bytes member = room_member_in(who.user, who.device);
+    if (member.n > 0) {
+        json_key(&d->w, "member");
+        json_text(&d->w, member);
+    }
+    put_name(d, "tab", who.tab);
+}
+
+static void begin_scope(struct draft *d, enum change_type type, struct who who)
+{
+    begin(d, type, who.user);
+    json_put_text(&d->w, "scope", who.group_scope ? "group" : "device");
+    const size_t scope_n = d->w.n;
+    put_name(d, "device", who.device);
+    if (type == CHANGE_LEADER) {
+        d->key_n = who.group_scope ? scope_n : d->w.n;
+    }
+    put_tab(d, who);
+}
+
+/* `epoch` 0: the scope is vacant. */
+static void draft_leader(struct draft *d, struct who who, uint64_t epoch)
+{
+    begin_scope(d, CHANGE_LEADER, who);
+    json_put_number(&d->w, "session", who.session);
+    json_put_number(&d->w, "epoch", epoch);
+    d->is_row = epoch != 0;
+}
+
+/* The device is the partition's name, unless the history has erased it. */
+static void draft_partition(struct draft *d, struct who who, uint64_t epoch)
+{
+    uint32_t partition = 0;
+    draft_leader(d, who, epoch);
+    if (partition_number(who.device, &partition)) {
+        json_put_number(&d->w, "partition", partition);
+    }
+}
+
+static void draft_presence(struct draft *d, struct who who, const char *status)
+{
+    begin(d, CHANGE_PRESENCE, who.user);
+    put_name(d, "device", who.device);
+    put_tab(d, who);
+    d->key_n = d->w.n;
+    json_put_number(&d->w, "session", who.session);
+    json_put_text(&d->w, "status", status);
+    d->is_row = strcmp(status, "offline") != 0;
+}
+
+static void put_device_key(struct draft *d, const Pb__Event *e)
+{
+    if (e->device_key[0] != 0) {
+        json_put_text(&d->w, "device_key", e->device_key);
+    }
+}
+
+static void draft_end(struct draft *d, struct who who, const Pb__Event *e)
+{
+    draft_presence(d, who, "offline");
+    d->vacated.data = e->vacated.data;
+    d->vacated.n = min_u64(e->vacated.len, PARTITION_SET_BYTES);
+    d->name = who.user;
+}
+
+static void draft_state(struct draft *d, const Pb__Event *e)
+{
+    begin(d, CHANGE_STATE, e->group);
+    put_name(d, "key", e->text);
+    json_put_flag(&d->w, "deleted", e->kind == PB__EVENT_KIND__KEY_DELETED);
+}
+
+static void draft_message(struct draft *d, const Pb__Event *e)
+{
+    begin(d, CHANGE_MESSAGE, e->group);
+    put_name(d, "sender", e->sender);
+    put_tab(d, (struct who){.user = e->group,
+                            .device = e->sender,
+                            .tab = e->sender_tab});
+    json_put_number(&d->w, "session", e->sender_session);
+    json_put_text(&d->w, "kind", e->text);
+    json_put_id(&d->w, "message_id", e->message_id);
+    put_device_key(d, e);
+}
+
+static void draft_claim(struct draft *d, struct who who, const Pb__Event *e)
+{
+    begin_scope(d, CHANGE_FALSE_CLAIM, who);
+    json_put_number(&d->w, "epoch", e->previous_epoch);
+    json_put_number(&d->w, "current_epoch",
+                    e->previous_session != 0 ? e->epoch : 0);
+}
+
+/* False: the event has no type here. */
+static bool draft_event(struct draft *d, const Pb__Event *e)
+{
+    const struct who who = {e->group, e->device, e->tab, e->session,
+                            e->group_scope};
+    switch ((int)e->kind) {
+    case PB__EVENT_KIND__GRANTED:
+        draft_leader(d, who, e->epoch);
+        return true;
+    case PB__EVENT_KIND__VACATED:
+        draft_leader(d, who, 0);
+        return true;
+    case PB__EVENT_KIND__PARTITION_GRANTED:
+        draft_partition(d, who, e->epoch);
+        return true;
+    case PB__EVENT_KIND__PARTITION_CHANGED:
+        /* With a holder, it is a request to yield or the end of a wait. */
+        draft_partition(d, who, 0);
+        return e->session == 0;
+    case PB__EVENT_KIND__SESSION_OPENED:
+    case PB__EVENT_KIND__SESSION_ATTACHED:
+        draft_presence(d, who, "online");
+        put_device_key(d, e);
+        return true;
+    case PB__EVENT_KIND__SESSION_DETACHED:
+        draft_presence(d, who, "away");
+        return true;
+    case PB__EVENT_KIND__SESSION_CLOSED:
+        draft_end(d, who, e);
+        return true;
+    case PB__EVENT_KIND__KEY_SET:
+    case PB__EVENT_KIND__KEY_DELETED:
+        draft_state(d, e);
+        return strncmp(e->text, HUB_OWN_KEYS, strlen(HUB_OWN_KEYS)) != 0;
+    case PB__EVENT_KIND__MESSAGE_KEPT:
+        draft_message(d, e);
+        return true;
+    case PB__EVENT_KIND__CLAIM_REJECTED:
+        draft_claim(d, who, e);
+        return true;
+    case PB__EVENT_KIND__GROUP_FORGOTTEN:
+        begin(d, CHANGE_FORGOTTEN, e->group);
+        return true;
+    default:
+        return false;
+    }
+}
+
+/* --- their sources -------------------------------------------------------- */
+
+static bool is_user(const char *group)
+{
+    return group[0] != 0 && !slot_names_is_group(group);
+}
+
+bool change_is_erased(const Pb__Event *e)
+{
+    struct draft d;
+    return e->group[0] == 0 && draft_event(&d, e);
+}
+
+struct stream_change *change_of_event(const Pb__Event *e,
+                                      struct event_cursor place)
+{
+    struct draft d;
+    return is_user(e->group) && draft_event(&d, e) ? finish(&d, place) : NULL;
+}
+
+struct stream_change *change_of_session(const Pb__SessionInfo *row,
+                                        uint64_t revision)
+{
+    struct draft d;
+    if (!is_user(row->group)) {
+        return NULL;
+    }
+    draft_presence(
+        &d,
+        (struct who){row->group, row->device, row->tab, row->session, false},
+        row->detached ? "away" : "online");
+    return finish(&d, (struct event_cursor){.revision = revision});
+}
+
+struct stream_change *change_of_scope(const Pb__LeaderResult *row)
+{
+    struct draft d;
+    if (row->scope == NULL || !is_user(row->scope->group)) {
+        return NULL;
+    }
+    const bool group_scope = row->scope->device[0] == 0;
+    const struct who who = {row->scope->group,
+                            group_scope ? row->device : row->scope->device,
+                            row->tab, row->session, group_scope};
+    draft_leader(&d, who, row->session != 0 ? row->epoch : 0);
+    /* An epoch is the revision of its grant. */
+    return finish(&d, (struct event_cursor){.revision = row->epoch});
+}
+
+struct stream_change *change_of_held(const Pb__SessionInfo *worker,
+                                     const Pb__HeldPartition *held)
+{
+    struct draft d;
+    char name[PARTITION_NAME_BYTES];
+    if (!is_user(worker->group) || held->partition >= PARTITIONS_MAX) {
+        return NULL;
+    }
+    (void)partition_name(held->partition, name);
+    draft_partition(
+        &d,
+        (struct who){worker->group, name, worker->tab, worker->session, false},
+        held->epoch);
+    return finish(&d, (struct event_cursor){.revision = held->epoch});
+}
+
+struct stream_change *change_vacancy(const struct stream_change *end,
+                                     uint32_t part)
+{
+    struct draft d;
+    char name[PARTITION_NAME_BYTES];
+    const char *set = end->frame + end->n;
+    const uint32_t partition = partition_set_next(
+        (struct bytes){(const uint8_t *)set, end->vacated_n}, part);
+    if (partition == PARTITIONS_MAX) {
+        return NULL;
+    }
+    struct event_cursor place = end->place;
+    place.part = partition + 1;
+    (void)partition_name(partition, name);
+    draft_partition(&d, (struct who){set + end->vacated_n, name, "", 0, false},
+                    0);
+    return finish(&d, place);
+}
+
+struct stream_change *change_reset(const char *reason)
+{
+    struct draft d;
+    begin(&d, CHANGE_RESET, NULL);
+    json_put_text(&d.w, "reason", reason);
+    return finish(&d, (struct event_cursor){0});
+}
+
+struct stream_change *change_synced(struct event_cursor place)
+{
+    struct draft d;
+    begin(&d, CHANGE_SYNCED, NULL);
+    return finish(&d, place);
+}

@@ -1,0 +1,618 @@
+#include "relay/cluster/cluster.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/baton.h"
+#include "client/calls/calls.h"
+#include "client/calls/token.h"
+#include "client/events.h"
+#include "client/watches/watches.h"
+#include "host/log/log.h"
+#include "proto/text/digits.h"
+#include "relay/cluster/canonical_names.h"
+#include "relay/cluster/discovery.h"
+#include "transport/stream/net.h"
+
+#define REFUSAL_MS   5000 /* between log lines about access control */
+#define WATCH_AGE_MS 100  /* between looks at the age of all watches */
+#define MAIL_ARENA   (256u << 10)
+
+/* Reserved keys are sessions (hub_reserve.c). They must outlive a dead relay
+ * for as long as others wait for them, which is up to twice the longest
+ * reservation. Users share the number of sessions per lease, so each has a
+ * limit. */
+#define CLAIMS_GRACE    "\"session_grace_ms\":1200000"
+#define CLAIMS_POLICY   "{" CLAIMS_GRACE ",\"devices_per_group_max\":1024}"
+#define CLAIMS_RETRY_MS 5000
+#define TAG_GET_POLICY  (CLUSTER_TAG_OWN + 16)
+#define TAG_SET_POLICY  (CLUSTER_TAG_OWN + 17)
+#define TAG_PROBE       (CLUSTER_TAG_OWN + 18)
+#define PROBE_MS        1000 /* between probes, and the timeout of each */
+
+/* A command that waits for its answer, at its tag modulo TIMED_MAX. A command
+ * whose place is taken isn't timed: replacing the older one would hide the slow
+ * answers. */
+#define TIMED_MAX 4096u
+struct timed_command {
+    uint64_t tag; /* 0: free */
+    uint64_t sent_ms;
+};
+
+/* The lease's right to lead, as libbaton gave it at some time. */
+struct right_reading {
+    uint64_t until_ms;
+    uint64_t events_n; /* pushed until then */
+    uint64_t at_ms;
+};
+
+struct cluster {
+    struct cluster_options o;
+    struct discovery *relays; /* NULL: no backplane */
+    uint64_t lease;
+    uint64_t right_until_ms; /* of the last reading whose events the hub has */
+    struct right_reading reading; /* the next one */
+    bool claims_ready;            /* the namespace has its policy */
+    uint64_t claims_ms;           /* when to check it again */
+    uint64_t probe_ms;            /* no probe is sent before */
+    uint64_t refusal_ms;          /* no refusal is logged before */
+    uint64_t watch_age_ms;        /* when to look at that age again */
+    uint8_t *arena_memory;
+    struct arena arena;
+    struct timed_command timed[TIMED_MAX];
+    struct durations command_times;
+    uint8_t mail[BACKPLANE_MAIL_MAX]; /* scratch: an encoded one */
+};
+
+struct cluster *cluster_open(const struct cluster_options *options)
+{
+    struct cluster *c = calloc(1, sizeof *c);
+    if (c == NULL) {
+        return NULL;
+    }
+    c->o = *options;
+    c->arena_memory = malloc(MAIL_ARENA);
+    if (options->backplane != NULL) {
+        c->relays =
+            discovery_open(options->baton, options->backplane, options->mesh);
+    }
+    if (c->arena_memory == NULL ||
+        (options->backplane != NULL && c->relays == NULL)) {
+        cluster_close(c);
+        return NULL;
+    }
+    arena_init(&c->arena, c->arena_memory, MAIL_ARENA);
+    return c;
+}
+
+void cluster_close(struct cluster *c)
+{
+    if (c->relays != NULL) {
+        discovery_close(c->relays);
+    }
+    free(c->arena_memory);
+    free(c);
+}
+
+bool cluster_ready(const struct cluster *c)
+{
+    return c->claims_ready;
+}
+
+uint64_t cluster_lease(const struct cluster *c)
+{
+    return c->lease;
+}
+
+/* --- the time of commands ------------------------------------------------- */
+
+const struct durations *cluster_command_times(const struct cluster *c)
+{
+    return &c->command_times;
+}
+
+static bool is_command(enum hub_call_type type)
+{
+    switch (type) {
+    case HUB_OPEN:
+    case HUB_ATTACH:
+    case HUB_UPDATE:
+    case HUB_FEATURES:
+    case HUB_CLOSE:
+    case HUB_ANSWER:
+    case HUB_YIELD:
+    case HUB_RESIGN:
+    case HUB_STOPPED:
+    case HUB_HANDOFF:
+    case HUB_WRITE:
+        return true;
+    case HUB_ACCUSE:
+    case HUB_STATE:
+    case HUB_SESSION:
+    case HUB_CLUSTER:
+    case HUB_READ:
+    case HUB_GROUP_SET:
+    case HUB_WATCH:
+    case HUB_UNWATCH:
+        break;
+    }
+    return false;
+}
+
+static void time_call(struct cluster *c, const struct hub_call *h,
+                      uint64_t now_ms)
+{
+    struct timed_command *t = &c->timed[h->tag % TIMED_MAX];
+    if (t->tag == 0 && is_command(h->type)) {
+        *t = (struct timed_command){h->tag, now_ms};
+    }
+}
+
+static void time_answer(struct cluster *c, const struct baton_event *e,
+                        uint64_t now_ms)
+{
+    struct timed_command *t = &c->timed[e->tag % TIMED_MAX];
+    if (e->type == BATON_DONE && t->tag != 0 && t->tag == e->tag) {
+        durations_add(&c->command_times, now_ms - min_u64(now_ms, t->sent_ms));
+        t->tag = 0;
+    }
+}
+
+/* --- the hub's calls ------------------------------------------------------ */
+
+static enum baton_status open_session(struct baton *b,
+                                      const struct baton_call *call,
+                                      const struct hub_call *h)
+{
+    const struct baton_session_options o = {
+        .scope = h->scope,
+        .tab = h->tab,
+        .secret = h->secret,
+        .capabilities = h->capabilities,
+        .capabilities_n = h->capabilities_n,
+        .observer = h->observer,
+    };
+    const struct ops_opening more = {.parent = h->parent,
+                                     .parent_namespace = h->parent_namespace,
+                                     .device_key = h->device_key};
+    return ops_open(b, call, &o, more, NULL);
+}
+
+static enum baton_status attach_session(struct baton *b,
+                                        const struct baton_call *call,
+                                        const struct hub_call *h)
+{
+    Pb__AttachSession op = PB__ATTACH_SESSION__INIT;
+    op.session = h->session;
+    op.secret = codec_binary((struct bytes){h->secret, BATON_SECRET_BYTES});
+    op.attachment = h->attachment;
+    op.reopens = h->reopens;
+    op.to_close = h->to_close;
+    if (h->device_key != NULL) {
+        op.device_key = (char *)h->device_key;
+    }
+    return ops_command(b, call, &op.base, NULL);
+}
+
+static enum baton_status update_session(struct baton *b,
+                                        const struct baton_call *call,
+                                        const struct hub_call *h)
+{
+    const struct baton_session_changes changes = {
+        .capabilities = h->capabilities,
+        .capabilities_n = h->capabilities_n,
+        .set_observer = h->set_observer,
+        .observer = h->observer,
+    };
+    return baton_session_update(b, call, h->session, &changes);
+}
+
+static enum baton_status answer(struct baton *b, const struct baton_call *call,
+                                const struct hub_call *h)
+{
+    char scope[SCOPE_BYTES];
+    const char *device = h->scope.device == NULL ? "" : h->scope.device;
+    (void)snprintf(scope, sizeof scope, "%s/%s%s%s", h->scope.namespace_name,
+                   h->scope.group, device[0] == 0 ? "" : "/", device);
+    const struct baton_event offered = {.type = BATON_OFFERED,
+                                        .session = h->session,
+                                        .epoch = h->epoch,
+                                        .scope = scope};
+    return baton_answer(b, call, &offered, h->accept);
+}
+
+static enum baton_status ask_session(struct baton *b,
+                                     const struct baton_call *call,
+                                     const struct hub_call *h)
+{
+    const struct baton_query q = {.scope = h->scope, .session = h->session};
+    return baton_sessions(b, call, &q, NULL);
+}
+
+static enum baton_status watch(struct baton *b, const struct hub_call *h)
+{
+    const struct baton_watch w = {.tag = h->tag,
+                                  .namespace_name = h->scope.namespace_name};
+    return ops_watch(b, &w, &(struct watch_groups){.set = true});
+}
+
+static enum baton_status carry_out(struct baton *b, const struct hub_call *h)
+{
+    struct baton_call call = {.tag = h->tag};
+    const struct baton_handover handover = {.scope = h->scope,
+                                            .session = h->session,
+                                            .epoch = h->epoch,
+                                            .state = h->state.data,
+                                            .state_n = h->state.n};
+    if (h->correlation != NULL) {
+        call.correlated = true;
+        memcpy(call.correlation_id, h->correlation, sizeof call.correlation_id);
+    }
+    switch (h->type) {
+    case HUB_OPEN:
+        return open_session(b, &call, h);
+    case HUB_ATTACH:
+        return attach_session(b, &call, h);
+    case HUB_UPDATE:
+        return update_session(b, &call, h);
+    case HUB_CLOSE:
+        return baton_session_close(b, &call, h->session, h->state.data,
+                                   h->state.n);
+    case HUB_ANSWER:
+        return answer(b, &call, h);
+    case HUB_YIELD:
+        return baton_yield(b, &call, &handover, NULL);
+    case HUB_RESIGN:
+        return baton_resign(b, &call, &handover, NULL);
+    case HUB_STOPPED:
+        return baton_stopped(b, &call, &handover);
+    case HUB_HANDOFF:
+        return baton_handoff(b, &call, &h->scope, h->session, NULL);
+    case HUB_ACCUSE:
+        return baton_claim(b, &call, &handover, NULL);
+    case HUB_STATE:
+        return baton_state(b, &call, &handover, NULL);
+    case HUB_SESSION:
+        return ask_session(b, &call, h);
+    case HUB_CLUSTER:
+        return baton_cluster(b, &call, NULL);
+    case HUB_FEATURES:
+        return baton_session_features(b, &call, h->session, h->features,
+                                      h->features_n);
+    case HUB_READ:
+        return ops_query(b, &call, h->op, NULL);
+    case HUB_WRITE:
+        return ops_command(b, &call, h->op, NULL);
+    case HUB_GROUP_SET:
+        ops_watch_group(b, h->session, h->scope.group, h->epoch);
+        return BATON_OK;
+    case HUB_UNWATCH:
+        /* the watch may have ended already */
+        (void)baton_unwatch(b, h->session);
+        return BATON_OK;
+    case HUB_WATCH:
+        return watch(b, h);
+    }
+    ASSERT(!"a call that the hub doesn't have");
+    return BATON_INVALID;
+}
+
+/* If libbaton refuses a call, the hub gets that as the cluster's answer. */
+static void refuse(const struct cluster *c, const struct hub_call *h,
+                   enum baton_status status, uint64_t now_ms)
+{
+    struct baton_reply reply = {.status = status};
+    (void)snprintf(reply.message, sizeof reply.message,
+                   "this relay can't ask the cluster now: %s",
+                   status_name(status));
+    const struct baton_event e = {
+        .type = h->type == HUB_WATCH ? BATON_WATCH_FAILED : BATON_DONE,
+        .status = status,
+        .tag = h->tag,
+        .scope = "",
+        .device = "",
+        .tab = "",
+        .kind = "",
+        .json = "",
+        .message = reply.message,
+        .reply = &reply,
+    };
+    hub_event(c->o.hub, &e, NULL, now_ms);
+}
+
+static bool give_calls(struct cluster *c, uint64_t now_ms)
+{
+    struct hub_call call;
+    bool any = false;
+    /* Until the list has come, any page may have a revoked token. */
+    while ((c->o.revocations == NULL || c->o.revocations->in_force) &&
+           hub_next_call(c->o.hub, &call)) {
+        ASSERT(call.tag < CLUSTER_TAG_OWN);
+        enum baton_status status = carry_out(c->o.baton, &call);
+        if (status != BATON_OK) {
+            refuse(c, &call, status, now_ms);
+        } else {
+            time_call(c, &call, now_ms);
+        }
+        any = true;
+    }
+    return any;
+}
+
+/* --- the policy for reservations ------------------------------------------ */
+
+static void look_at_claims(struct cluster *c, uint64_t now_ms)
+{
+    const struct baton_call call = {.tag = TAG_GET_POLICY};
+    const struct baton_call probe = {.tag = TAG_PROBE, .timeout_ms = PROBE_MS};
+    const struct baton_query q = {
+        .scope = {.namespace_name = CLAIMS_NAMESPACE}};
+    if (!c->claims_ready && now_ms >= c->claims_ms) {
+        c->claims_ms = now_ms + CLAIMS_RETRY_MS;
+        (void)baton_policy(c->o.baton, &call, &q, NULL);
+    }
+    /* Every relay may read this policy, and every node knows the request. */
+    if (now_ms >= c->probe_ms && hub_wants_probe(c->o.hub)) {
+        c->probe_ms = now_ms + PROBE_MS;
+        (void)baton_policy(c->o.baton, &probe, &q, NULL);
+    }
+}
+
+static void take_policy(struct cluster *c, const struct baton_event *e)
+{
+    const struct baton_call call = {.tag = TAG_SET_POLICY};
+    if (e->status != BATON_OK) {
+        log_write(LOG_WARN,
+                  "not_ready status=%s why=\"%s\" action=\"the rules of %s are "
+                  "set again in %d s\"",
+                  status_name(e->status), e->reply->message, CLAIMS_NAMESPACE,
+                  CLAIMS_RETRY_MS / 1000);
+        return;
+    }
+    c->claims_ready = e->tag == TAG_SET_POLICY ||
+                      strstr(e->reply->json, CLAIMS_GRACE) != NULL;
+    if (!c->claims_ready) {
+        (void)baton_policy_set(c->o.baton, &call, CLAIMS_NAMESPACE,
+                               CLAIMS_POLICY, NULL);
+    }
+}
+
+/* --- events of the cluster ------------------------------------------------ */
+
+static void take_lease(struct cluster *c, const struct baton_event *e)
+{
+    if (e->type == BATON_LEASE_OPENED) {
+        c->lease = e->session;
+        log_write(LOG_INFO, "lease_opened lease=%llu",
+                  (unsigned long long)e->session);
+        if (c->o.backplane != NULL) {
+            backplane_name(c->o.backplane, e->session);
+        }
+    } else if (e->type == BATON_LEASE_ENDED) {
+        log_write(LOG_WARN, "lease_ended lease=%llu why=\"%s\"",
+                  (unsigned long long)c->lease, e->message);
+        c->lease = 0;
+        c->right_until_ms = 0;
+        c->reading.until_ms = 0;
+    }
+}
+
+/* An event in the queue may end a tab's baton, and the right may be that of a
+ * new lease. So the hub gets a longer right only after the events before it. */
+static void pass_right(struct cluster *c, uint64_t now_ms)
+{
+    const uint64_t until_ms = now_ms + baton_right_ms(c->o.baton);
+    const struct event_counts events = client_event_counts(c->o.baton);
+    if (events.fetched_n == events.pushed_n) {
+        c->reading.until_ms = until_ms;
+    }
+    if (events.fetched_n >= c->reading.events_n) {
+        c->right_until_ms = c->reading.until_ms;
+        c->reading = (struct right_reading){until_ms, events.pushed_n, now_ms};
+    }
+    const uint64_t sure_ms = min_u64(c->right_until_ms, until_ms);
+    hub_right(c->o.hub, max_u64(sure_ms, now_ms) - now_ms, now_ms);
+}
+
+/* Returns the event's message if the hub needs it: for watches, and for answers
+ * with sessions, shared data or JSON. Other answers are complete in the reply.
+ */
+static const ProtobufCMessage *message_of(struct baton *b,
+                                          const struct baton_event *e)
+{
+    const struct baton_reply *r = e->reply;
+    const bool tells = e->type >= BATON_WATCH_SESSION ||
+                       (r != NULL && (r->sessions_n > 0 || r->json != NULL ||
+                                      baton_shared_of(r)->versions != NULL));
+    return tells ? client_polled(b) : NULL;
+}
+
+/* Logs a refusal by access control, or of a watch or its groups. One that is
+ * about the relay's own token or lease isn't the page's fault, and may pass:
+ * the hub gets it as an outage, in `scratch`, so that its pages wait instead of
+ * giving up. */
+static void take_refusal(struct cluster *c, struct baton_event *e,
+                         struct baton_reply *scratch, uint64_t now_ms)
+{
+    const bool of_call = e->reply != NULL && token_is_refusal(e->reply->reason);
+    if (!of_call && e->type < BATON_WATCH_SESSION) {
+        return;
+    }
+    if (now_ms >= c->refusal_ms) {
+        char why[BATON_MESSAGE_BYTES];
+        (void)snprintf(why, sizeof why, "%s", e->message);
+        for (char *at = strchr(why, '"'); at != NULL; at = strchr(at, '"')) {
+            *at = '\'';
+        }
+        c->refusal_ms = now_ms + REFUSAL_MS;
+        log_write(LOG_WARN, "cluster_refused why=\"%s\"", why);
+    }
+    if (of_call && e->reply->reason != REASON_VERB) {
+        *scratch = *e->reply;
+        scratch->status = BATON_UNAVAILABLE;
+        e->status = BATON_UNAVAILABLE;
+        e->reply = scratch;
+    }
+}
+
+/* True if a source that has given n items in this turn may give another. */
+static bool has_time(uint32_t n, uint64_t until_us)
+{
+    return n == 0 || host_now_us() < until_us;
+}
+
+static void take_events(struct cluster *c, struct slice slice)
+{
+    struct baton *b = c->o.baton;
+    struct baton_event e;
+    struct baton_reply scratch;
+    const uint64_t now_ms = slice.now_ms;
+    const uint64_t until_us = host_now_us() + slice.us;
+    for (uint32_t n = 0; has_time(n, until_us) && baton_poll(b, 0, &e); n++) {
+        take_lease(c, &e);
+        if (e.type == BATON_LOST) {
+            (void)baton_stopping(b); /* the hub knows when the tab has */
+        }
+        const ProtobufCMessage *m = message_of(b, &e);
+        if ((c->relays != NULL && discovery_event(c->relays, &e, m)) ||
+            revocations_event(c->o.revocations, b, &e)) {
+            continue;
+        }
+        if (e.tag == TAG_GET_POLICY || e.tag == TAG_SET_POLICY) {
+            take_policy(c, &e);
+        } else if (e.tag == TAG_PROBE) {
+            hub_probed(c->o.hub, e.status == BATON_OK, now_ms);
+        } else {
+            ASSERT(e.tag < CLUSTER_TAG_OWN);
+            time_answer(c, &e, now_ms);
+            if (e.status == BATON_NOT_ALLOWED || e.type == BATON_WATCH_FAILED ||
+                (e.type == BATON_WATCH_RESET && e.status != BATON_OK)) {
+                take_refusal(c, &e, &scratch, now_ms);
+            }
+            arena_reset(&c->arena);
+            /* the message is ours alone, so it may be changed */
+            canonical_names_event(&e, (ProtobufCMessage *)(uintptr_t)m,
+                                  &c->arena);
+            hub_event(c->o.hub, &e, m, now_ms);
+        }
+    }
+}
+
+/* --- mail ----------------------------------------------------------------- */
+
+static bool give_mail(struct cluster *c, uint64_t now_ms)
+{
+    uint8_t *bytes = c->mail;
+    const Pb__RelayMail *mail = NULL;
+    uint64_t lease = 0;
+    bool any = false;
+    struct backplane_way way;
+    while (c->o.backplane != NULL && backplane_next_way(c->o.backplane, &way)) {
+        any = true;
+        hub_link_changed(c->o.hub, way.lease, way.open, now_ms);
+    }
+    while (hub_next_mail(c->o.hub, &lease, &mail)) {
+        any = true;
+        size_t n = codec_encode(&mail->base, bytes, BACKPLANE_MAIL_MAX);
+        if (n == 0 || c->o.backplane == NULL) {
+            hub_mailed(c->o.hub, BATON_NOT_FOUND);
+            continue;
+        }
+        switch (
+            backplane_send(c->o.backplane, lease, (struct bytes){bytes, n})) {
+        case BACKPLANE_DROPPED:
+            hub_mailed(c->o.hub, BATON_UNAVAILABLE);
+            break;
+        case BACKPLANE_SENT:
+            hub_mailed(c->o.hub, BATON_OK);
+            break;
+        case BACKPLANE_WAITS:
+            hub_mail_waits(c->o.hub);
+            break;
+        }
+    }
+    return any;
+}
+
+static void take_mail(struct cluster *c, struct slice slice)
+{
+    struct bytes in;
+    uint64_t from = 0;
+    const uint64_t until_us = host_now_us() + slice.us;
+    for (uint32_t n = 0;
+         has_time(n, until_us) &&
+         backplane_next(c->o.backplane, host_now_ms(), &from, &in);
+         n++) {
+        arena_reset(&c->arena);
+        Pb__RelayMail *mail = (Pb__RelayMail *)codec_decode(
+            &pb__relay_mail__descriptor, in, &c->arena);
+        if (mail == NULL) {
+            continue;
+        }
+        mail->from = from;
+        canonical_names_mail(mail, &c->arena);
+        if (c->relays == NULL || !discovery_mail(c->relays, mail)) {
+            hub_mail(c->o.hub, mail, slice.now_ms);
+        }
+    }
+}
+
+static void log_steps(const struct cluster *c)
+{
+    struct hub_step step;
+    while (hub_next_step(c->o.hub, &step)) {
+        char hex[2 * sizeof step.correlation + 1];
+        hex_write(hex, step.correlation, sizeof step.correlation);
+        log_write(LOG_DEBUG, "message step=%s correlation=%s revision=%llu",
+                  step.what, hex, (unsigned long long)step.revision);
+    }
+}
+
+void cluster_take(struct cluster *c, struct slice slice)
+{
+    const bool behind =
+        client_event_counts(c->o.baton).fetched_n < c->reading.events_n;
+    take_events(c, behind ? slice_for(slice, c->reading.at_ms) : slice);
+    if (c->o.backplane != NULL) {
+        take_mail(c, slice);
+    }
+    pass_right(c, slice.now_ms);
+    if (slice.now_ms >= c->watch_age_ms) {
+        c->watch_age_ms = slice.now_ms + WATCH_AGE_MS;
+        hub_watch_age(c->o.hub, baton_watch_age_ms(c->o.baton, 0));
+    }
+    cluster_give(c, slice.now_ms);
+}
+
+void cluster_give(struct cluster *c, uint64_t now_ms)
+{
+    bool any = true;
+    /* A refused call can cause mail, and refused mail a call. The limit is a
+     * safeguard against endless rounds. */
+    for (uint32_t round = 0; any && round < 8; round++) {
+        any = give_calls(c, now_ms);
+        any = give_mail(c, now_ms) || any;
+    }
+    log_steps(c);
+    look_at_claims(c, now_ms);
+    if (c->relays != NULL) {
+        discovery_tick(c->relays, now_ms);
+    }
+    if (c->o.backplane != NULL) {
+        backplane_flush(c->o.backplane);
+    }
+}
+
+void cluster_stop(struct cluster *c)
+{
+    if (c->relays != NULL) {
+        discovery_stop(c->relays);
+        backplane_flush(c->o.backplane);
+    }
+}
+
+bool cluster_is_last(const struct cluster *c)
+{
+    return c->relays != NULL && discovery_is_last(c->relays);
+}

@@ -1,0 +1,151 @@
+#include "relay/cluster/revocations.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "client/calls/calls.h"
+#include "client/client.h"
+#include "client/events.h"
+#include "proto/revocation.h"
+#include "relay/cluster/cluster.h"
+
+#define TAG_READ    (CLUSTER_TAG_OWN + 32)
+#define READ_MS     2000 /* the timeout of a read */
+#define PATIENCE_MS 1000
+/* Old nodes count each read as a refusal. */
+#define UNSUPPORTED_POLL_MS 800
+
+/* True if the process was paused, so the cluster had no chance to answer. */
+static bool has_slept(const struct revocations *r, uint64_t now_ms)
+{
+    return now_ms > r->turn_ms + REVOKE_FRESH_MS;
+}
+
+static void ask(struct revocations *r, struct baton *b, uint64_t now_ms)
+{
+    const struct baton_call call = {.tag = TAG_READ, .timeout_ms = READ_MS};
+    Pb__GetRevocations op = PB__GET_REVOCATIONS__INIT;
+    op.since = r->since;
+    op.with_map = true;
+    op.map_known = r->map.revision;
+    op.consistency =
+        r->confirms ? PB__CONSISTENCY__LINEARIZABLE : PB__CONSISTENCY__STALE;
+    r->next_ms =
+        now_ms + (r->unsupported ? UNSUPPORTED_POLL_MS : REVOKE_POLL_MS);
+    r->trying_ms = r->trying_ms == 0 ? now_ms : r->trying_ms;
+    if (ops_query(b, &call, &op.base, NULL) == BATON_OK) {
+        r->asked_ms = now_ms;
+    }
+}
+
+bool revocations_tick(struct revocations *r, struct baton *b, uint64_t now_ms)
+{
+    const bool was_in_force = r->in_force;
+    r->in_force = r->in_force || r->known_ms != 0 || r->unsupported;
+    r->trying_ms = has_slept(r, now_ms) ? now_ms : r->trying_ms;
+    r->turn_ms = now_ms;
+    if (r->asked_ms == 0 && now_ms >= r->next_ms) {
+        ask(r, b, now_ms);
+    }
+    return r->in_force && !was_in_force;
+}
+
+uint64_t revocations_next_ms(const struct revocations *r, uint64_t now_ms)
+{
+    return min_u64(now_ms + REVOKE_POLL_MS,
+                   r->asked_ms == 0 ? r->next_ms : UINT64_MAX);
+}
+
+/* Only the default cluster's map counts: a relay with the endpoints of another
+ * serves that one alone. */
+static void take_map(struct revocations *r, const Pb__Placement *p)
+{
+    /* A single node may have an older map than we do. */
+    if (p == NULL || p->current == NULL ||
+        (!r->confirms && r->map.read_n != 0)) {
+        return;
+    }
+    struct revocations_map *map = &r->map;
+    const char *text = p->current->own == 0 ? p->current->map : "";
+    map->revision = p->revision;
+    if (p->revision == 0) {
+        return; /* it has lost its data, but the others keep their namespaces */
+    }
+    map->read_n += strcmp(map->text, text) != 0;
+    (void)snprintf(map->text, sizeof map->text, "%s", text);
+    (void)snprintf(map->home, sizeof map->home, "%s", p->current->home);
+}
+
+static void take_page(struct revocations *r, const Pb__RevocationsResult *page,
+                      uint64_t cluster)
+{
+    /* Another cluster counts other revisions, so the page may lack some. */
+    const bool misread = cluster != r->cluster && r->since != 0;
+    if (cluster != r->cluster && r->cluster != 0) {
+        r->map.revision = UINT64_MAX - 1; /* no cluster has this one */
+    }
+    take_map(r, page->map);
+    for (size_t i = 0; i < page->n_revocations; i++) {
+        token_revoked_add(&r->set, page->revocations[i]);
+        r->since = max_u64(r->since, page->revocations[i]->revision);
+    }
+    r->read_n += page->n_revocations;
+    r->cluster = cluster;
+    r->since = misread ? 0 : r->since;
+    if (misread || page->more) {
+        r->next_ms = 0;
+        r->trying_ms = 0;
+    } else if (r->confirms) {
+        r->known_ms = r->asked_ms;
+        r->took_ms = r->turn_ms - min_u64(r->turn_ms, r->trying_ms);
+        r->trying_ms = 0;
+    } else {
+        r->confirms = true;
+        r->next_ms = 0;
+    }
+}
+
+bool revocations_event(struct revocations *r, struct baton *b,
+                       const struct baton_event *e)
+{
+    if (e->tag != TAG_READ) {
+        return false;
+    }
+    const Pb__ClientMessage *m = (const Pb__ClientMessage *)client_polled(b);
+    if (e->status == BATON_OK && m != NULL &&
+        m->result_case == PB__CLIENT_MESSAGE__RESULT_REVOCATIONS) {
+        r->unsupported = false;
+        take_page(r, m->revocations, client_cluster(b));
+    } else if (e->status == BATON_UNSUPPORTED ||
+               e->reply->reason == REASON_VERB) {
+        /* To an old node, an unknown request needs the verb admin. */
+        r->unsupported = true;
+    } else {
+        /* A node without a majority may still know more than this relay. */
+        r->confirms = false;
+    }
+    r->asked_ms = 0;
+    return true;
+}
+
+bool revocations_cover(const struct revocations *r, uint64_t at_ms)
+{
+    return r->unsupported ||
+           (r->known_ms != 0 && at_ms < r->known_ms + REVOKE_FRESH_MS);
+}
+
+bool revocations_keep_up(const struct revocations *r, uint64_t now_ms)
+{
+    /* Until the next answer, the set ages by two round trips. */
+    const uint64_t trips_ms = 2 * min_u64(r->took_ms, READ_MS);
+    return revocations_cover(r, now_ms - min_u64(now_ms, trips_ms));
+}
+
+bool revocations_are_late(const struct revocations *r, uint64_t now_ms)
+{
+    if (revocations_cover(r, now_ms)) {
+        return false;
+    }
+    return has_slept(r, now_ms) || r->trying_ms == 0 ||
+           now_ms < r->trying_ms + PATIENCE_MS;
+}

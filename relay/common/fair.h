@@ -1,0 +1,51 @@
+/* fair.h - a queue whose members take turns, fair by bytes.
+ *
+ *   alice  [hello with 256 slots.............]
+ *   bob    [send][send][send][send]                 carol first, alice last
+ *   carol  [echo]
+ *
+ * The clock advances as if all members were served at once, byte by byte. A
+ * member is due when its first item would be complete. So a short item passes
+ * long ones, equal items keep their order, and each item is due in the end.
+ *
+ * The caller keeps the items, and a place for each member as in heap.h. A
+ * zeroed queue is empty; free `members.items` at the end. */
+#ifndef RELAY_COMMON_FAIR_H
+#define RELAY_COMMON_FAIR_H
+
+#include "host/growing.h"
+
+/* The clock counts fractions of a byte, since many members share one. */
+#define FAIR_TICKS_A_BYTE 65536u
+
+struct fair {
+    struct heap members; /* by when they are due */
+    uint64_t clock;
+    uint64_t serial;
+};
+
+/* Adds or moves a member whose first item has that many bytes. Returns when the
+ * member is due, which isn't before `after`. */
+static inline uint64_t fair_put(struct fair *f, uint32_t *place, uint64_t bytes,
+                                uint64_t after)
+{
+    const uint64_t due = max_u64(after, f->clock + bytes * FAIR_TICKS_A_BYTE);
+    heap_put(&f->members, (struct heap_item){due, ++f->serial, place});
+    return due;
+}
+
+/* Returns the place of the member whose turn is next; NULL: none waits. */
+static inline uint32_t *fair_first(const struct fair *f)
+{
+    return f->members.n == 0 ? NULL : f->members.items[1].place;
+}
+
+/* Removes that member for its turn. With another item, it must be put again. */
+static inline void fair_take(struct fair *f)
+{
+    ASSERT(f->members.n > 0);
+    f->clock += (heap_at(&f->members, 1) - f->clock) / f->members.n;
+    heap_drop(&f->members, fair_first(f));
+}
+
+#endif

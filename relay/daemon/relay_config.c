@@ -1,0 +1,517 @@
+#include "relay/daemon/relay_config.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "host/settings/dry_run.h"
+#include "proto/codec.h"
+#include "proto/text/address.h"
+#include "proto/text/canon.h"
+#include "proto/text/digits.h"
+#include "relay/api/watch/change_query.h"
+#include "relay/backplane/redis_url.h"
+#include "relay/cluster/discovery.h"
+#include "relay/common/origin.h"
+#include "relay/token/token_fetch.h"
+#include "relay/webhook/webhook.h"
+#include "transport/http/http_request.h"
+
+#define SETTINGS_OF struct relay_config
+
+/* A ping lets a tab lead for 2.5 s (profile fast: 1.8 s), but never longer than
+ * the relay's lease. Just before a renewal, two thirds of the lease are left.
+ * With a shorter lease, tabs would stop between two pings. */
+#define TTL_MIN_MS      4000
+#define TTL_FAST_MIN_MS 3000
+/* Those two thirds must outlast an election among distant nodes. */
+#define TTL_REGIONS_MS 10000
+
+/* clang-format off */
+static const struct setting table[] = {
+    {"endpoints", SET_LIST(endpoints), "", "The nodes' addresses for clients: HOST:PORT,... Empty: BATON_ENDPOINTS, or 127.0.0.1:7201 to 7203."},
+    {"cluster-map", SET_MAP(cluster_map), "", "Unless the clusters store a map: namespaces in other clusters than that of endpoints, as NAMESPACE=HOST:PORT,...,PREFIX*=HOST:PORT,... Empty: BATON_CLUSTER_MAP, or none."},
+    {"listen", SET_TEXT(listen), "127.0.0.1:7401", "HOST:PORT for browsers: WebSocket, library, /metrics."},
+    {"keys", SET_PATH(keys), "", "JWKS file with the keys that sign your users' tokens. This, keys-url or secret-file is required."},
+    {"keys-url", SET_TEXT(keys_url), "", "Address of your login service's JWKS: https://..., or http:// on this machine."},
+    {"keys-url-ca", SET_PATH(keys_url_ca), "", "PEM file of the authority for keys-url. Empty: the system's authorities."},
+    {"secret-file", SET_PATH(secret_file), "", "File with the secret that signs tokens by HS256 to HS512, in one line."},
+    {"namespace", SET_TEXT(namespace_name), "", "Namespace for tokens without one. Empty: tokens must name it."},
+    {"audience", SET_TEXT(audience), "", "Required audience of tokens (aud). Empty: tokens must have none."},
+    {"issuer", SET_TEXT(issuer), "", "Required issuer of tokens (iss). Empty: any."},
+    {"user-claim", SET_TEXT(user_claim), "", "Token claim with the user: a name, or a path such as user.id. Empty: sub."},
+    {"namespace-claim", SET_TEXT(namespace_claim), "", "Token claim with the namespace: a name, or a path such as firebase.tenant. Empty: ns."},
+    {"scope-claim", SET_TEXT(scope_claim), "", "The only token claim with permissions; a token without it is refused. Empty: baton_scope, or scope."},
+    {"ignore-scope", SET_SWITCH(ignore_scope, 1), "0", "Take no permissions from the token claim scope, in which a login service has words such as read. baton_scope still counts."},
+    {"device-keys", SET_TEXT(device_keys), "check", "check: a token with cnf.jkt needs a proof by that key. require: each page's token must also have that claim. lenient: such a token also passes without a proof."},
+    {"leeway-s", SET_NUMBER(leeway_s, 0, 3600), "30", "Accepted difference between this clock and the token issuer's, in seconds."},
+    {"origin", SET_LIST(origin), "", "Pages and extensions that may connect: https://app.example,https://*.example,chrome-extension://ID,... or * for all. Empty: pages from this address."},
+    {"tls-cert", SET_PATH(tls_cert), "", "PEM file with the certificate chain for browsers. Turns on TLS."},
+    {"tls-key", SET_PATH(tls_key), "", "PEM file with the key of tls-cert."},
+    {"http-token-file", SET_PATH(http_token_file), "", "File with bearer tokens, one on each line. /metrics and the details of /readyz then need one."},
+    {"http-open-metrics", SET_SWITCH(http_open_metrics, 1), "0", "Serve /metrics without a token."},
+    {"http-idle-ms", SET_NUMBER(http_idle_ms, 1000, 86400000), "620000", "An HTTP connection closes after this time without a request. Keep it above your load balancer's idle timeout."},
+    {"forwarded", SET_SWITCH(forwarded, 16), "0", "Number of addresses that your proxies append to X-Forwarded-For or Forwarded: usually one each, two at Google's balancer. The client's address is at this place from the right. Without a number: 1."},
+    {"web", SET_PATH(web), "", "Directory with the browser library for /baton/. Empty: ../web or ../share/baton/web beside the program."},
+    {"demo", SET_PATH(demo), "", "Directory with pages for / and /demo/. Empty: none."},
+    {"profile", SET_TEXT(profile), "default", "How soon a silent tab loses its roles: default (at most 6 s) or fast (1.5 s, more pings). regions: like default, with ttl-ms 10000, for nodes with that profile."},
+    {"ttl-ms", SET_NUMBER(ttl_ms, 1000, 600000), "5000", "TTL of this relay's lease, at least 4000, with profile fast 3000."},
+    {"label", SET_TEXT(label), "", "Name of this relay in audits and logs. Empty: its address."},
+    {"connections-max", SET_NUMBER(connections_max, 0, 1000000), "0", "Devices at once. Further namespaces have a reserve above it. 0: as many as file descriptors allow, at most 65,536."},
+    {"user-connections-max", SET_NUMBER(user_connections_max, 1, 1000000), "64", "Devices of one user at once."},
+    {"memberships-max", SET_NUMBER(memberships_max, 1, 4000000), "262144", "Memberships of devices in rooms at once. Further namespaces have a reserve above it."},
+    {"room-connections-max", SET_NUMBER(room_connections_max, 1, 1000000), "2000", "Devices in one room at once."},
+    {"connects-per-second", SET_NUMBER(connects_per_second, 0, 1000000), "50", "New connections from one address; ten times as many in a burst. 0: no limit."},
+    {"user-connects-per-second", SET_NUMBER(user_connects_per_second, 0, 1000000), "10", "The same for one user."},
+    {"messages-per-second", SET_NUMBER(messages_per_second, 1, 1000000), "100", "Messages of one device; ten times as many in a burst."},
+    {"user-messages-per-second", SET_NUMBER(user_messages_per_second, 1, 1000000), "1000", "The same for all devices of one user, without echoes and goodbyes."},
+    {"address-messages-per-second", SET_NUMBER(address_messages_per_second, 0, 1000000), "5000", "The same for one address. 0: no limit."},
+    {"room-messages-per-second", SET_NUMBER(room_messages_per_second, 1, 1000000), "5000", "Direct messages into one room; ten times as many in a burst."},
+    {"backend-requests-per-second", SET_NUMBER(backend_requests_per_second, 0, 1000000), "2000", "Requests to /v1/ from one address; ten times as many in a burst. 0: no limit."},
+    {"payload-kb", SET_NUMBER(payload_kb, 1, 64), "64", "Longest data of a message, KiB. The policy limits shared values."},
+    {"deflate-bytes", SET_NUMBER(deflate_bytes, 0, 1048576), "1024", "Shortest frame that is compressed for clients that offer permessage-deflate. 0: no compression in either direction."},
+    {"queue-kb", SET_NUMBER(queue_kb, 16, 1048576), "256", "Data that may wait for one slow device, KiB."},
+    {"hello-ms", SET_NUMBER(hello_ms, 100, 600000), "5000", "Time for a new connection to send its hello."},
+    {"drain-ms", SET_NUMBER(drain_ms, 0, 600000), "5000", "Time over which clients move to other relays after SIGTERM."},
+    {"backend-url", SET_TEXT(backend_url), "", "Gets a POST for each message and request that a page sends to the backend. Needs webhook-secret-file. Empty: pages can't."},
+    {"backend-timeout-ms", SET_NUMBER(backend_timeout_ms, 100, 600000), "10000", "Time for the response to such a POST. A message waits at most as long for its turn."},
+    {"webhook-url", SET_TEXT(webhook_url), "", "Gets a POST for each device that is away when a message is kept for it. Empty: none."},
+    {"webhook-secret-file", SET_PATH(webhook_secret_file), "", "File with the secret that signs these POSTs, at least 32 bytes."},
+    {"webhook-ca", SET_PATH(webhook_ca), "", "PEM file of the authority for webhook-url and backend-url. Empty: the system's authorities."},
+    {"webhook-events", SET_LIST(webhook_events), "", "Also POST these events to webhook-url: leader, presence, state, false_claim, message. Empty: none."},
+    {"webhook-namespaces", SET_LIST(webhook_namespaces), "", "The namespaces of webhook-events, up to 64. Empty: that of the setting namespace."},
+    {"webhook-queue", SET_NUMBER(webhook_queue, 1, 1000000), "10000", "POSTs that may wait for webhook-url. Further namespaces have a reserve above it."},
+    {"webhook-recheck-ms", SET_NUMBER(webhook_recheck_ms, 0, 600000), "25000", "A device that is gone this long after a message is named, too. 0: off."},
+    {"backplane", SET_TEXT(backplane), "mesh", "How relays reach each other: mesh, none, or redis://[[USER]:PASSWORD@]HOST:PORT[/DATABASE or /PREFIX] (rediss:// with TLS)."},
+    {"redis-ca", SET_PATH(redis_ca), "", "PEM file of the authority for rediss://. Empty: cluster-tls-ca, or else the system's authorities."},
+    {"redis-cert-key", SET_PATH(redis_cert_key), "", "PEM file with a certificate and key for a Redis that demands one. Empty: cluster-tls-cert-key, but none with redis-ca."},
+    {"ready-without-redis", SET_NUMBER(ready_without_redis, 0, 1), "0", "Answer /readyz with 200 also while messages can't pass Redis."},
+    {"mesh", SET_TEXT(mesh), "relays", "Relays with the same name here find each other."},
+    {"mesh-listen", SET_TEXT(mesh_listen), "127.0.0.1:0", "HOST:PORT for other relays; port 0: any. Each cluster in cluster-map takes the next port."},
+    {"advertise", SET_TEXT(advertise), "", "HOST:PORT for other relays, if it differs from mesh-listen."},
+    {"mesh-secret-file", SET_PATH(mesh_secret_file), "", "File with the secret that relays prove to each other. Without it or cluster-tls-*, keep mesh-listen private."},
+    {"cluster-tls-ca", SET_PATH(cluster_tls_ca), "", "PEM file of the cluster's authority. Turns on TLS to nodes and relays."},
+    {"cluster-tls-cert-key", SET_PATH(cluster_tls_cert_key), "", "PEM file with this relay's certificate and key of that authority."},
+    {"cluster-token-file", SET_PATH(cluster_token_file), "", "File with the token of this relay's identity, for a cluster with access control. Read again every second."},
+    {"log-level", SET_TEXT(log_level), "info", "error, warn, info or debug."},
+    {"log-format", SET_TEXT(log_format), "text", "text, or json: one object a line."},
+};
+/* clang-format on */
+
+static const char *const foreign[] = {NULL};
+
+static const struct settings settings = {
+    .program = "baton-relay",
+    .about = "connects browsers to a Baton cluster",
+    .prefix = "BATON_RELAY_",
+    .ending = "SIGHUP: read keys and certificates again.\n"
+              "SIGTERM, SIGINT: send clients to other relays, hand over the "
+              "sessions, exit 0. A second one: exit at once.\n\n"
+              "To try it with a cluster from baton dev:\n"
+              "  baton-token new-key -o keys.json\n"
+              "  baton-relay --keys keys.json --listen 127.0.0.1:7411\n"
+              "  baton-token sign --keys keys.json --ns acme --user alice",
+    .foreign = foreign,
+    .table = table,
+    .table_n = countof(table),
+};
+_Static_assert(countof(table) <= SETTINGS_MAX, "a place for each");
+
+void relay_config_where(const struct relay_config *c, const char *name,
+                        char out[SETTINGS_NAMED_BYTES])
+{
+    settings_named(&settings, c->where, name, out);
+}
+
+static enum token_binding binding_of(const struct relay_config *c)
+{
+    if (strcasecmp(c->device_keys, "require") == 0) {
+        return TOKEN_BINDING_REQUIRE;
+    }
+    return strcasecmp(c->device_keys, "lenient") == 0 ? TOKEN_BINDING_LENIENT
+                                                      : TOKEN_BINDING_CHECK;
+}
+
+struct token_rules relay_config_rules(const struct relay_config *c)
+{
+    return (struct token_rules){.audience = c->audience,
+                                .issuer = c->issuer,
+                                .namespace_name = c->namespace_name,
+                                .user_claim = c->user_claim,
+                                .namespace_claim = c->namespace_claim,
+                                .scope_claim = c->scope_claim,
+                                .ignore_scope = c->ignore_scope != 0,
+                                .binding = binding_of(c),
+                                .leeway_s = (uint32_t)c->leeway_s};
+}
+
+/* Returns the port of a checked HOST:PORT; 0 for an empty address. */
+static uint64_t port_of(const char *address)
+{
+    const char *colon = strrchr(address, ':');
+    uint64_t port = 0;
+    return colon != NULL && decimal_read(colon + 1, UINT64_MAX, &port) ? port
+                                                                       : 0;
+}
+
+void relay_config_mesh_address(const char *address, uint32_t at,
+                               char out[SETTINGS_PATH_BYTES])
+{
+    const uint64_t port = port_of(address);
+    if (port == 0 || at == 0) {
+        (void)snprintf(out, SETTINGS_PATH_BYTES, "%s", address);
+        return;
+    }
+    (void)snprintf(out, SETTINGS_PATH_BYTES, "%.*s:%u",
+                   (int)(strrchr(address, ':') - address), address,
+                   (uint32_t)port + at);
+}
+
+/* --- checks --------------------------------------------------------------- */
+
+struct relay_check {
+    struct relay_config *c;
+    char *error;
+    size_t error_bytes;
+};
+
+/* Returns false, unless a dry run goes on. */
+static bool complain(const struct relay_check *k, const char *name,
+                     const char *what)
+{
+    char named[SETTINGS_NAMED_BYTES];
+    relay_config_where(k->c, name, named);
+    (void)snprintf(k->error, k->error_bytes, "%s: %s", named, what);
+    return dry_run_goes_on(name, k->error);
+}
+
+struct setting_pair {
+    const char *name;
+    const char *value;
+    const char *other_name;
+    const char *other;
+};
+
+static bool check_pairs(const struct relay_check *k)
+{
+    const struct relay_config *c = k->c;
+    const struct setting_pair pairs[] = {
+        {"tls-cert", c->tls_cert, "tls-key", c->tls_key},
+        {"cluster-tls-ca", c->cluster_tls_ca, "cluster-tls-cert-key",
+         c->cluster_tls_cert_key},
+        /* One secret signs the calls to both addresses. */
+        {c->backend_url[0] != 0 ? "backend-url" : "webhook-url",
+         c->backend_url[0] != 0 ? c->backend_url : c->webhook_url,
+         "webhook-secret-file", c->webhook_secret_file},
+    };
+    for (size_t i = 0; i < countof(pairs); i++) {
+        const struct setting_pair *p = &pairs[i];
+        if ((p->value[0] == 0) == (p->other[0] == 0)) {
+            continue;
+        }
+        char what[64];
+        bool first = p->value[0] != 0;
+        (void)snprintf(what, sizeof what, "needs %s",
+                       first ? p->other_name : p->name);
+        if (!complain(k, first ? p->name : p->other_name, what)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Browsers send origins in one canonical form; bring the list to the same. */
+static bool check_origins(const struct relay_check *k)
+{
+    char *out = k->c->origin;
+    const char *at = out;
+    while (at[0] != 0) {
+        char form[ORIGIN_BYTES];
+        const size_t n = strcspn(at, ",");
+        const bool more = at[n] == ',';
+        if (!origin_form((struct bytes){(const uint8_t *)at, n}, form)) {
+            char what[SETTINGS_LIST_BYTES + 96];
+            (void)snprintf(what, sizeof what,
+                           "expected https://HOST[:PORT],... as browsers name "
+                           "a page's origin, got \"%.*s\"",
+                           (int)n, at);
+            return complain(k, "origin", what);
+        }
+        const size_t kept = strlen(form);
+        ASSERT(kept <= n);
+        memcpy(out, form, kept);
+        out += kept;
+        at += n + more;
+        if (more) {
+            *out++ = ',';
+        } else {
+            *out = 0;
+        }
+    }
+    return true;
+}
+
+static bool check_address(const struct relay_check *k, const char *name,
+                          char *address, bool listening)
+{
+    char what[SETTINGS_PATH_BYTES + 32];
+    address_trim(address);
+    if (address_ok(address, listening)) {
+        return true;
+    }
+    (void)snprintf(what, sizeof what, "expected HOST:PORT, got \"%s\"",
+                   address);
+    return complain(k, name, what);
+}
+
+static bool check_backplane(const struct relay_check *k)
+{
+    static const char *const words[] = {"mesh", "none"};
+    struct relay_config *c = k->c;
+    bool tls = false;
+    bool known = redis_url_scheme(c->backplane, &tls) != NULL;
+    for (size_t i = 0; i < countof(words); i++) {
+        if (strcasecmp(c->backplane, words[i]) == 0) {
+            memcpy(c->backplane, words[i], strlen(words[i]) + 1);
+            known = true;
+        }
+    }
+    if (!known) {
+        return complain(k, "backplane",
+                        strcasestr(c->backplane, "sentinel") != NULL
+                            ? REDIS_NO_SENTINEL
+                            : "expected mesh, none or redis://HOST:PORT");
+    }
+    return tls || (c->redis_ca[0] == 0 && c->redis_cert_key[0] == 0) ||
+           complain(k, c->redis_ca[0] != 0 ? "redis-ca" : "redis-cert-key",
+                    "needs a backplane that begins with rediss://");
+}
+
+static bool check_addresses(const struct relay_check *k)
+{
+    struct relay_config *c = k->c;
+    return check_address(k, "listen", c->listen, true) &&
+           check_address(k, "mesh-listen", c->mesh_listen, true) &&
+           (c->advertise[0] == 0 ||
+            check_address(k, "advertise", c->advertise, false)) &&
+           check_backplane(k);
+}
+
+static bool check_mesh_ports(const struct relay_check *k, const char *name,
+                             const char *address)
+{
+    const struct relay_config *c = k->c;
+    return strcmp(c->backplane, "mesh") != 0 ||
+           port_of(address) + c->map.clusters_n - 1 <= UINT16_MAX ||
+           complain(k, name,
+                    "expected a lower port: each cluster in cluster-map takes "
+                    "the next one");
+}
+
+static bool check_map(const struct relay_check *k)
+{
+    struct relay_config *c = k->c;
+    char map[SETTINGS_NAMED_BYTES];
+    char endpoints[SETTINGS_NAMED_BYTES];
+    relay_config_where(c, "cluster-map", map);
+    relay_config_where(c, "endpoints", endpoints);
+    const struct cluster_settings from = {
+        .map = cluster_map_setting((struct cluster_setting){
+            c->cluster_map[0] == 0 ? NULL : c->cluster_map, map}),
+        .endpoints = cluster_map_endpoints((struct cluster_setting){
+            c->endpoints[0] == 0 ? NULL : c->endpoints, endpoints}),
+    };
+    if (!cluster_map_read(&c->map, &from, k->error, k->error_bytes)) {
+        return dry_run_goes_on("cluster-map", k->error);
+    }
+    return check_mesh_ports(k, "mesh-listen", c->mesh_listen) &&
+           check_mesh_ports(k, "advertise", c->advertise);
+}
+
+static bool check_profile(const struct relay_check *k)
+{
+    struct relay_config *c = k->c;
+    c->fast = strcasecmp(c->profile, "fast") == 0;
+    const bool regions = strcasecmp(c->profile, "regions") == 0;
+    if (!c->fast && !regions && strcasecmp(c->profile, "default") != 0) {
+        return complain(k, "profile", "expected default, fast or regions");
+    }
+    if (regions &&
+        c->where[settings_find(&settings, "ttl-ms") - table][0] == 0) {
+        c->ttl_ms = TTL_REGIONS_MS;
+    }
+    const uint64_t ttl_min_ms = c->fast ? TTL_FAST_MIN_MS : TTL_MIN_MS;
+    if (c->ttl_ms < ttl_min_ms) {
+        char what[160];
+        (void)snprintf(what, sizeof what,
+                       "expected at least %llu by the profile %s, got %llu: "
+                       "with less, leaders would stop and start again between "
+                       "two pings",
+                       (unsigned long long)ttl_min_ms,
+                       c->fast   ? "fast"
+                       : regions ? "regions"
+                                 : "default",
+                       (unsigned long long)c->ttl_ms);
+        return complain(k, "ttl-ms", what);
+    }
+    return true;
+}
+
+static bool check_keys(const struct relay_check *k)
+{
+    const struct relay_config *c = k->c;
+    const char *fault =
+        c->keys_url[0] == 0 ? NULL : token_fetch_fault(c->keys_url);
+    return (c->keys[0] != 0 || c->secret_file[0] != 0 || c->keys_url[0] != 0 ||
+            complain(k, "keys",
+                     "needed: --keys FILE (baton-token new-key makes one), "
+                     "--keys-url URL or --secret-file FILE")) &&
+           (strncmp(c->keys, "https://", 8) != 0 ||
+            complain(k, "keys",
+                     "expected a file: keys-url takes an address")) &&
+           (c->ignore_scope == 0 || strcmp(c->scope_claim, "scope") != 0 ||
+            complain(k, "ignore-scope", "contradicts scope-claim = scope")) &&
+           (binding_of(c) != TOKEN_BINDING_CHECK ||
+            strcasecmp(c->device_keys, "check") == 0 ||
+            complain(k, "device-keys", "expected check, require or lenient")) &&
+           (fault == NULL || complain(k, "keys-url", fault)) &&
+           (c->keys_url_ca[0] == 0 || c->keys_url[0] != 0 ||
+            complain(k, "keys-url-ca", "needs keys-url"));
+}
+
+static bool check_webhook(const struct relay_check *k)
+{
+    const struct relay_config *c = k->c;
+    const char *const urls[][2] = {{"webhook-url", c->webhook_url},
+                                   {"backend-url", c->backend_url}};
+    for (size_t i = 0; i < countof(urls); i++) {
+        if (urls[i][1][0] != 0 && !webhook_url_is_good(urls[i][1]) &&
+            !complain(k, urls[i][0],
+                      "expected https://HOST/PATH or http://HOST/PATH")) {
+            return false;
+        }
+    }
+    return c->webhook_ca[0] == 0 || c->webhook_url[0] != 0 ||
+           c->backend_url[0] != 0 ||
+           complain(k, "webhook-ca", "needs webhook-url");
+}
+
+/* Adds a namespace of webhook-namespaces, unless it is there already. */
+static bool add_reported(struct relay_config *c, struct bytes given)
+{
+    char name[NAME_BYTES_MAX + 1];
+    struct canon_fault fault;
+    const struct bytes form = canon_name(
+        given, (struct canon_room){(uint8_t *)name, sizeof name}, &fault);
+    if (form.data == NULL || c->reported_n == REPORTED_MAX) {
+        return false;
+    }
+    memmove(name, form.data, form.n);
+    name[form.n] = 0;
+    for (uint32_t i = 0; i < c->reported_n; i++) {
+        if (strcmp(c->reported[i], name) == 0) {
+            return true;
+        }
+    }
+    memcpy(c->reported[c->reported_n++], name, form.n + 1);
+    return strchr(name, '*') == NULL &&
+           !namespace_is_reserved(codec_text(name));
+}
+
+static bool check_webhook_events(const struct relay_check *k)
+{
+    struct relay_config *c = k->c;
+    struct bytes rest = codec_text(c->webhook_namespaces);
+    c->reported_n = 0;
+    if (c->webhook_events[0] == 0) {
+        return rest.n == 0 ||
+               complain(k, "webhook-namespaces", "needs webhook-events");
+    }
+    if (c->webhook_url[0] == 0) {
+        return complain(k, "webhook-events", "needs webhook-url");
+    }
+    if (!change_types_read(c->webhook_events, &c->reported_types)) {
+        return complain(k, "webhook-events", "expected " CHANGE_TYPES_TEXT);
+    }
+    if (rest.n == 0) {
+        return add_reported(c, codec_text(c->namespace_name)) ||
+               complain(k, "webhook-events",
+                        "needs webhook-namespaces or namespace");
+    }
+    while (rest.n > 0) {
+        if (!add_reported(c, http_take_item(&rest, ','))) {
+            return complain(k, "webhook-namespaces",
+                            "expected up to 64 names of your namespaces, "
+                            "without *");
+        }
+    }
+    return true;
+}
+
+/* Replaces the names by their canonical forms. */
+static bool check_names(const struct relay_check *k)
+{
+    const struct {
+        const char *setting;
+        char *value;
+        bool may_be_empty;
+    } names[] = {
+        {"namespace", k->c->namespace_name, true},
+        {"mesh", k->c->mesh, false},
+        {"label", k->c->label, true},
+    };
+    for (size_t i = 0; i < countof(names); i++) {
+        uint8_t room[NAME_BYTES_MAX + 1];
+        char has[CANON_FAULT_BYTES];
+        char what[CANON_FAULT_BYTES + 64];
+        struct canon_fault fault;
+        const bool is_label = names[i].value == k->c->label;
+        const struct bytes form = (is_label ? canon_text : canon_name)(
+            codec_text(names[i].value), (struct canon_room){room, sizeof room},
+            &fault);
+        if (form.data != NULL) {
+            memmove(names[i].value, form.data, form.n);
+            names[i].value[form.n] = '\0';
+        } else if (names[i].value[0] != 0 || !names[i].may_be_empty) {
+            const bool known = canon_fault_text(fault, has, sizeof has) > 0;
+            (void)snprintf(
+                what, sizeof what, "expected %s of at most 128 bytes%s%s%s",
+                is_label ? "text" : "a name", is_label ? "" : ", without /",
+                known ? ": it has " : "", has);
+            if (!complain(k, names[i].setting, what)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static bool check(const struct relay_check *k)
+{
+    const struct relay_config *c = k->c;
+    if (!check_pairs(k) || !check_origins(k) || !check_addresses(k)) {
+        return false;
+    }
+    if (!check_keys(k) || !check_webhook(k)) {
+        return false;
+    }
+    if (!check_names(k) || !check_map(k) || !check_webhook_events(k)) {
+        return false;
+    }
+    return (log_level_from(c->log_level, &k->c->level) ||
+            complain(k, "log-level", "expected error, warn, info or debug")) &&
+           (log_format_from(c->log_format, &k->c->format) ||
+            complain(k, "log-format", "expected text or json")) &&
+           check_profile(k);
+}
+
+enum settings_result relay_config_read(struct relay_config *out,
+                                       const struct settings_source *source,
+                                       char *error, size_t error_bytes)
+{
+    memset(out, 0, sizeof *out);
+    const struct settings_target target = {out, out->where, error, error_bytes};
+    enum settings_result read = settings_read(&settings, source, &target);
+    const struct relay_check k = {out, error, error_bytes};
+    return read == SETTINGS_RUN && !check(&k) ? SETTINGS_WRONG : read;
+}

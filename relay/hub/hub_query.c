@@ -1,0 +1,111 @@
+/* Answers small questions about the hub's objects and inputs. */
+#include <openssl/sha.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "proto/text/canon.h"
+#include "relay/hub/hub_inner.h"
+
+struct browser_conn *hub_conn_of(const struct hub *h, hub_conn id)
+{
+    return id == 0 || id > h->ids_n ? NULL : h->conns[id];
+}
+
+struct membership *hub_first_member(const struct browser_conn *c)
+{
+    return c->is_member || c->rooms == NULL ? NULL : c->rooms->first;
+}
+
+struct share_owner hub_user_of(const struct browser_conn *c)
+{
+    const struct hub_group *g =
+        c->is_member ? c->member->outer->group : c->group;
+    return (struct share_owner){g->ns->name, group_name(g->cached)};
+}
+
+struct tab *hub_tab_of(const struct browser_conn *c, uint32_t number)
+{
+    struct tab *t = c->tabs;
+    while (t != NULL && t->number != number) {
+        t = t->conn_next;
+    }
+    return t;
+}
+
+struct lead *hub_lead_of(struct tab *t, Pb__Level level)
+{
+    return level == PB__LEVEL__LEVEL_DEVICE || level == PB__LEVEL__LEVEL_GROUP
+               ? &t->lead[level - 1]
+               : NULL;
+}
+
+uint64_t hub_wall_ms(const struct hub *h)
+{
+    return (uint64_t)(h->wall_offset_ms + (int64_t)h->now_ms);
+}
+
+const char *hub_name_fault(struct hub *h, const char *whose, const char *name)
+{
+    uint8_t room[NAME_BYTES_MAX + 1];
+    char has[CANON_FAULT_BYTES];
+    struct canon_fault fault;
+    if (canon_name(codec_text(name), (struct canon_room){room, sizeof room},
+                   &fault)
+            .data != NULL) {
+        return NULL;
+    }
+    if (canon_fault_text(fault, has, sizeof has) > 0) {
+        (void)snprintf(h->text, sizeof h->text, "a %s's name has %s", whose,
+                       has);
+    } else {
+        (void)snprintf(h->text, sizeof h->text,
+                       "a %s's name has 1 to 128 bytes, without / and control "
+                       "characters",
+                       whose);
+    }
+    return h->text;
+}
+
+bool hub_name_is_canonical(const char *name)
+{
+    uint8_t room[NAME_BYTES_MAX + 1];
+    struct canon_fault fault;
+    const struct bytes form = canon_name(
+        codec_text(name), (struct canon_room){room, sizeof room}, &fault);
+    return form.data != NULL && bytes_same(form, codec_text(name));
+}
+
+uint64_t hub_writer_number(const struct hub_group *g, const char *device,
+                           uint64_t writer)
+{
+    if (!g->is_room || writer == 0) {
+        return writer;
+    }
+    uint8_t both[sizeof writer + NAME_BYTES_MAX + 1];
+    uint8_t hash[SHA256_DIGEST_LENGTH];
+    const size_t n = strlen(device);
+    ASSERT(n <= NAME_BYTES_MAX);
+    memcpy(both, &writer, sizeof writer);
+    memcpy(both + sizeof writer, device, n + 1);
+    memcpy(&writer, SHA256(both, sizeof writer + n, hash), sizeof writer);
+    return writer >> (64 - HUB_ID_BITS) | 1;
+}
+
+const char *hub_device_key(const struct hub *h, hub_conn c)
+{
+    const char *key = map_get(&h->device_keys, c);
+    return key != NULL ? key : "";
+}
+
+void hub_receiver_of(const char *group, const Pb__KeptMessage *m,
+                     char out[NAME_BYTES_MAX + 1])
+{
+    const struct bytes user = m->target == PB__TARGET__TARGET_USER
+                                  ? codec_text(m->to_device)
+                                  : room_member_in(group, m->to_device);
+    const size_t n = min_u64(user.n, NAME_BYTES_MAX);
+    if (n > 0) {
+        memcpy(out, user.data, n);
+    }
+    out[n] = '\0';
+}

@@ -1,0 +1,164 @@
+/* Holds a connection's messages that came too early: those of its hello, and
+ * those that are sent while the relay waits for the group's state. */
+#include <stdlib.h>
+
+#include "relay/hub/hub_inner.h"
+
+/* as many as a page lets wait */
+#define EARLY_MAX 1000
+
+struct early_message {
+    struct early_message *next;
+    struct packet *send; /* a TabSend */
+    struct correlation correlation;
+    uint32_t re;
+    uint32_t tab;
+    bool as_leader;
+    bool in_hello; /* the rate limits haven't counted it yet */
+};
+
+static struct early_message *make(const Pb__TabSend *send)
+{
+    struct early_message *m = hub_alloc(sizeof *m);
+    m->send = hub_packet(&send->base);
+    m->tab = send->tab;
+    m->as_leader = send->epoch != 0;
+    return m;
+}
+
+static void drop(struct early_message *m)
+{
+    hub_packet_drop(m->send);
+    free(m);
+}
+
+void hub_early_fini(struct browser_conn *c)
+{
+    while (c->early != NULL) {
+        struct early_message *m = c->early;
+        c->early = m->next;
+        drop(m);
+    }
+}
+
+uint32_t hub_early_count(const struct browser_conn *c)
+{
+    uint32_t n = 0;
+    for (const struct early_message *m = c->early; m != NULL; m = m->next) {
+        n++;
+    }
+    return n;
+}
+
+/* True if a message of the tab waits before `end`; NULL: anywhere. */
+static bool has_earlier(const struct browser_conn *c, uint32_t tab,
+                        const struct early_message *end)
+{
+    const struct early_message *m = c->early;
+    while (m != end && m->tab != tab) {
+        m = m->next;
+    }
+    return m != end;
+}
+
+void hub_early_hello(struct browser_conn *c, const Pb__TabHello *hello)
+{
+    ASSERT(c->early == NULL);
+    struct early_message **at = &c->early;
+    for (size_t i = 0; i < hello->n_sends; i++) {
+        *at = make(hello->sends[i]);
+        (*at)->in_hello = true;
+        at = &(*at)->next;
+    }
+}
+
+/* Without a session the cluster may be away, and the wait could be long. */
+static bool may_wait(const struct hub *h, const struct browser_conn *c,
+                     uint32_t tab)
+{
+    const struct tab *t = hub_tab_of(c, tab);
+    const struct hub_namespace *s = c->group->ns;
+    return t != NULL && s->watch != 0 && (t->held || (s->synced && !h->stale));
+}
+
+bool hub_early_take(struct hub *h, struct browser_conn *c,
+                    const Pb__TabSend *send, uint32_t re)
+{
+    if (!may_wait(h, c, send->tab)) {
+        return false;
+    }
+    const bool follows = has_earlier(c, send->tab, NULL) &&
+                         (!c->viewed || hub_tab_of(c, send->tab)->held);
+    if (group_ready(c->group->cached) && !follows) {
+        return false;
+    }
+    uint64_t bytes = 0;
+    uint32_t n = 0;
+    struct early_message **at = &c->early;
+    for (; *at != NULL; at = &(*at)->next) {
+        bytes += (*at)->send->n;
+        n++;
+    }
+    if (n >= EARLY_MAX ||
+        (n > 0 && bytes + send->data.len > h->o.queue_bytes)) {
+        hub_answer(h, c, re, BATON_BUSY,
+                   "too many messages wait until this relay knows the group: "
+                   "try again");
+        return true;
+    }
+    *at = make(send);
+    (*at)->re = re;
+    (*at)->correlation = h->correlation;
+    return true;
+}
+
+static bool waits(const struct hub *h, const struct browser_conn *c,
+                  const struct early_message *m)
+{
+    if (!c->viewed) {
+        /* Otherwise a sender that awaits an answer is refused. */
+        return m->in_hello || may_wait(h, c, m->tab);
+    }
+    /* A holder's message waits for its tab's session. Later messages of that
+     * tab wait behind it to stay in order. */
+    const struct tab *t = hub_tab_of(c, m->tab);
+    return t != NULL && !t->held && (m->as_leader || has_earlier(c, m->tab, m));
+}
+
+static void send_now(struct hub *h, struct browser_conn *c,
+                     const struct early_message *m)
+{
+    /* In its own arena, since delivery uses the hub's. */
+    const size_t n = 4096 + 16 * (size_t)m->send->n;
+    uint8_t *memory = malloc(n);
+    ASSERT(memory != NULL);
+    struct arena a;
+    arena_init(&a, memory, n);
+    const Pb__TabSend *send = (const Pb__TabSend *)codec_decode(
+        &pb__tab_send__descriptor, (struct bytes){m->send->data, m->send->n},
+        &a);
+    if (send != NULL) {
+        const struct correlation before = h->correlation;
+        h->correlation = m->correlation;
+        hub_message(h, c, send, m->re);
+        h->correlation = before;
+    }
+    free(memory);
+}
+
+void hub_early_send(struct hub *h, struct browser_conn *c)
+{
+    struct early_message **at = &c->early;
+    while (*at != NULL && c->closing == PB__CLOSE_CODE__CLOSE_NONE) {
+        struct early_message *m = *at;
+        if (waits(h, c, m)) {
+            at = &m->next;
+            continue;
+        }
+        *at = m->next;
+        if (!m->in_hello || (hub_device_pays(h, c) && hub_user_pays(h, c))) {
+            send_now(h, c, m);
+        }
+        drop(m);
+    }
+}

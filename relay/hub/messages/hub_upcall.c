@@ -1,0 +1,486 @@
+#include "relay/hub/messages/hub_upcall.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "proto/text/utf8.h"
+#include "relay/hub/hub_inner.h"
+
+/* Memory of the upcalls that wait. Beyond its share of the second limit, a
+ * user may still have one. */
+#define USER_BYTES_MAX         (1u << 20)
+#define ALL_BYTES_MAX          (64u << 20)
+#define CONTENT_TYPE_BYTES_MAX 128
+/* Replies may be long, so they must not delay pings or close a slow client.
+ * This class takes any frame; an upcall starts only while it has room. */
+#define REPLY_CLASS HUB_SHARED
+
+/* It exists while it has upcalls. */
+struct upcall_user {
+    struct hub_group *group; /* a reference */
+    struct share_hold turn;  /* in upcalls.turns while one of them may start */
+    struct list waiting;
+    struct list running;
+    uint32_t waiting_n;
+    uint32_t running_n;
+    uint64_t waiting_bytes;
+};
+
+struct upcall {
+    struct list_node in_user;
+    struct list_node in_hub;
+    struct upcall_user *user;
+    struct share_hold hold; /* in upcalls.waiting_bytes or upcalls.places */
+    struct packet *delivery;
+    struct reply_address reply_to;
+    uint64_t until_ms; /* the end of its wait */
+    /* Hashes the names of device and tab, which outlast a connection. So the
+     * repeat of a message waits for its first attempt. */
+    uint64_t sender;
+    uint64_t session;
+    uint64_t epochs[HUB_LEVELS]; /* when it came; 0: the tab didn't lead */
+    uint32_t tab;
+    Pb__Level term; /* the tab has sent it as the leader of this scope */
+    bool is_request;
+    bool runs;
+};
+
+/* --- users ---------------------------------------------------------------- */
+
+static struct upcall_user *user_find(const struct hub *h,
+                                     const struct hub_group *g)
+{
+    return g == NULL ? NULL : map_get(&h->messages.upcalls.users, (uintptr_t)g);
+}
+
+static struct upcall_user *user_get(struct hub *h, struct hub_group *g)
+{
+    struct upcall_user *u = user_find(h, g);
+    if (u == NULL) {
+        u = hub_alloc(sizeof *u);
+        u->group = g;
+        hub_group_hold(g);
+        list_init(&u->waiting);
+        list_init(&u->running);
+        map_put(&h->messages.upcalls.users, (uintptr_t)g, u);
+    }
+    return u;
+}
+
+static struct share_owner owner_of(const struct upcall_user *u)
+{
+    return (struct share_owner){u->group->ns->name,
+                                group_name(u->group->cached)};
+}
+
+/* Call it after each change: gives the user a turn, or frees an idle one. */
+static void user_settle(struct hub *h, struct upcall_user *u)
+{
+    if (u->waiting_n == 0) {
+        resource_release(&u->turn);
+    } else {
+        resource_hold(&h->messages.upcalls.turns, owner_of(u), 1, &u->turn);
+    }
+    if (u->waiting_n == 0 && u->running_n == 0) {
+        (void)map_take(&h->messages.upcalls.users, (uintptr_t)u->group, u);
+        hub_group_drop(h, u->group);
+        free(u);
+    }
+}
+
+/* --- places --------------------------------------------------------------- */
+
+static uint64_t bytes_of(const struct upcall *call)
+{
+    return sizeof *call + call->delivery->n;
+}
+
+static void enter(struct hub *h, struct upcall *call)
+{
+    struct upcall_user *u = call->user;
+    if (call->runs) {
+        list_append(&u->running, &call->in_user);
+        list_append(&h->messages.upcalls.running, &call->in_hub);
+        u->running_n++;
+        resource_hold(&h->messages.upcalls.places, owner_of(u), 1, &call->hold);
+        h->counts.upcalls_running++;
+    } else {
+        list_append(&u->waiting, &call->in_user);
+        list_append(&h->messages.upcalls.waiting, &call->in_hub);
+        u->waiting_n++;
+        u->waiting_bytes += bytes_of(call);
+        resource_hold(&h->messages.upcalls.waiting_bytes, owner_of(u),
+                      bytes_of(call), &call->hold);
+        h->counts.upcalls_waiting++;
+    }
+}
+
+static void leave(struct hub *h, struct upcall *call)
+{
+    struct upcall_user *u = call->user;
+    list_remove(&call->in_user);
+    list_remove(&call->in_hub);
+    resource_release(&call->hold);
+    if (call->runs) {
+        ASSERT(u->running_n > 0);
+        u->running_n--;
+        h->counts.upcalls_running--;
+    } else {
+        ASSERT(u->waiting_n > 0);
+        u->waiting_n--;
+        u->waiting_bytes -= bytes_of(call);
+        h->counts.upcalls_waiting--;
+    }
+}
+
+/* Returns the user, whom the caller settles. */
+static struct upcall_user *drop(struct hub *h, struct upcall *call)
+{
+    struct upcall_user *u = call->user;
+    leave(h, call);
+    hub_packet_drop(call->delivery);
+    free(call);
+    return u;
+}
+
+/* NULL: it has ended, or is closing. */
+static struct browser_conn *conn_of(const struct hub *h,
+                                    const struct upcall *call)
+{
+    struct browser_conn *c = hub_conn_of(h, call->reply_to.conn);
+    return c != NULL && c->serial == call->reply_to.serial &&
+                   c->closing == PB__CLOSE_CODE__CLOSE_NONE
+               ? c
+               : NULL;
+}
+
+static void refuse(struct hub *h, struct upcall *call, enum baton_status status,
+                   const char *message)
+{
+    /* An upcall that waits has its connection, which may be closing. */
+    const struct reply_address reply_to = call->reply_to;
+    user_settle(h, drop(h, call));
+    hub_answer(h, hub_conn_of(h, reply_to.conn), reply_to.re, status, message);
+}
+
+static const Pb__Delivery *delivery_of(struct hub *h, const struct upcall *call)
+{
+    return (const Pb__Delivery *)hub_unpack(
+        h, &pb__delivery__descriptor,
+        (struct bytes){call->delivery->data, call->delivery->n});
+}
+
+/* --- waiting -------------------------------------------------------------- */
+
+static bool is_full(const struct hub *h, const struct upcall_user *u)
+{
+    return u->waiting_n >= UPCALLS_USER_WAITING_MAX ||
+           u->waiting_bytes >= USER_BYTES_MAX ||
+           (u->waiting_n > 0 &&
+            !resource_allows(&h->messages.upcalls.waiting_bytes, owner_of(u),
+                             1));
+}
+
+/* An idle tab holds its scope without a right to work. */
+static uint64_t granted_epoch(const struct lead *l)
+{
+    return l->told && !l->idle && !l->stopped ? l->epoch : 0;
+}
+
+void hub_upcall_add(struct hub *h, const struct tab *t, const Pb__Delivery *d,
+                    uint32_t re)
+{
+    ASSERT(h->o.upcalls_max > 0);
+    struct upcall_user *u = user_get(h, t->conn->group);
+    if (is_full(h, u)) {
+        h->counts.upcalls_busy++;
+        hub_answer(h, t->conn, re, BATON_BUSY,
+                   "too many messages of this user wait for the backend: "
+                   "nothing was sent");
+        return;
+    }
+    const uint64_t device =
+        XXH3_64bits_withSeed(d->device, strlen(d->device), h->o.seed);
+    struct upcall *call = hub_alloc(sizeof *call);
+    *call = (struct upcall){
+        .user = u,
+        .delivery = hub_packet(&d->base),
+        .reply_to = {.conn = t->conn->id, .serial = t->conn->serial, .re = re},
+        .until_ms = h->now_ms + h->o.upcall_wait_ms,
+        .sender = XXH3_64bits_withSeed(d->tab, strlen(d->tab), device),
+        .session = d->session,
+        .epochs = {granted_epoch(&t->lead[HUB_DEVICE]),
+                   granted_epoch(&t->lead[HUB_GROUP])},
+        .tab = t->number,
+        .term = d->level,
+        .is_request = d->request != 0,
+    };
+    if (call->term != PB__LEVEL__LEVEL_NONE) {
+        call->epochs[call->term - 1] = d->epoch;
+    }
+    enter(h, call);
+    user_settle(h, u);
+}
+
+void hub_upcalls_wake(struct hub *h, const struct browser_conn *c)
+{
+    struct upcall_user *u = user_find(h, c->group);
+    if (u != NULL) {
+        user_settle(h, u);
+    }
+}
+
+void hub_upcalls_leave(struct hub *h, const struct browser_conn *c)
+{
+    struct upcall_user *u = user_find(h, c->group);
+    if (u == NULL) {
+        return;
+    }
+    struct list_node *next = NULL;
+    for (struct list_node *n = list_first(&u->waiting); n != NULL; n = next) {
+        struct upcall *call = LIST_OWNER(n, struct upcall, in_user);
+        next = list_after(&u->waiting, n);
+        if (call->reply_to.conn == c->id) {
+            (void)drop(h, call);
+        }
+    }
+    user_settle(h, u);
+}
+
+uint64_t hub_upcalls_tick(struct hub *h)
+{
+    struct list *waiting = &h->messages.upcalls.waiting;
+    struct list_node *next = NULL;
+    for (struct list_node *n = list_first(waiting); n != NULL; n = next) {
+        struct upcall *call = LIST_OWNER(n, struct upcall, in_hub);
+        if (call->until_ms > h->now_ms) {
+            return call->until_ms;
+        }
+        next = list_after(waiting, n);
+        h->counts.upcalls_busy++;
+        refuse(h, call, BATON_BUSY,
+               "the backend is too slow with earlier messages: nothing was "
+               "sent");
+    }
+    return UINT64_MAX;
+}
+
+/* --- starting ------------------------------------------------------------- */
+
+static bool follows_a_message(const struct upcall *call)
+{
+    struct list *running = &call->user->running;
+    for (struct list_node *n = list_first(running); n != NULL;
+         n = list_after(running, n)) {
+        const struct upcall *other = LIST_OWNER(n, struct upcall, in_user);
+        if (!other->is_request && other->sender == call->sender) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Half of a namespace's places are kept for its users who have none. */
+static bool is_crowded(const struct hub *h, const struct hub_namespace *ns)
+{
+    const struct resource *places = &h->messages.upcalls.places;
+    return !resource_allows(places, (struct share_owner){ns->name, ""},
+                            resource_of_namespace(places, ns->name) + 1);
+}
+
+/* A crowd has left: users who were held to one place get their turns again. */
+static void wake_running(struct hub *h)
+{
+    struct list *running = &h->messages.upcalls.running;
+    for (struct list_node *n = list_first(running); n != NULL;
+         n = list_after(running, n)) {
+        user_settle(h, LIST_OWNER(n, struct upcall, in_hub)->user);
+    }
+}
+
+/* NULL: none may start before another one ends, or a queue has room. */
+static struct upcall *first_to_start(const struct hub *h, struct upcall_user *u)
+{
+    if (u->running_n >=
+        (is_crowded(h, u->group->ns) ? 1 : UPCALLS_USER_RUNNING_MAX)) {
+        return NULL;
+    }
+    for (struct list_node *n = list_first(&u->waiting); n != NULL;
+         n = list_after(&u->waiting, n)) {
+        struct upcall *call = LIST_OWNER(n, struct upcall, in_user);
+        const struct browser_conn *c = conn_of(h, call);
+        if (c != NULL && hub_has_space(h, c, REPLY_CLASS) &&
+            (call->is_request || !follows_a_message(call))) {
+            return call;
+        }
+    }
+    return NULL;
+}
+
+/* A tab that gives up its device gives up the group, too. Its successor may
+ * begin before the cluster's event arrives here. */
+static bool still_leads(const struct tab *t, enum hub_level level,
+                        uint64_t epoch)
+{
+    return !t->lead[HUB_DEVICE].given && !t->lead[level].stopped &&
+           hub_leads_under(t, level, epoch);
+}
+
+/* Forgets the epochs that have ended during the wait. Once the relay's lease is
+ * in doubt, another tab may lead unnoticed. */
+static void check_epochs(const struct hub *h, struct upcall *call)
+{
+    const struct tab *t = hub_tab_of(conn_of(h, call), call->tab);
+    const bool known = t != NULL && t->held && t->session == call->session &&
+                       h->right_until_ms > h->now_ms;
+    for (int level = 0; level < HUB_LEVELS; level++) {
+        uint64_t *epoch = &call->epochs[level];
+        if (!known ||
+            (*epoch != 0 && !still_leads(t, (enum hub_level)level, *epoch))) {
+            *epoch = 0;
+        }
+    }
+}
+
+bool hub_upcalls_are_due(struct hub *h)
+{
+    return resource_next(&h->messages.upcalls.turns,
+                         &h->messages.upcalls.places) != NULL;
+}
+
+bool hub_next_upcall(struct hub *h, struct hub_upcall *out)
+{
+    for (struct share_hold *turn;
+         (turn = resource_next(&h->messages.upcalls.turns,
+                               &h->messages.upcalls.places)) != NULL;) {
+        struct upcall_user *u = LIST_OWNER(turn, struct upcall_user, turn);
+        resource_release(turn);
+        struct upcall *call = first_to_start(h, u);
+        if (call == NULL) {
+            continue;
+        }
+        check_epochs(h, call);
+        if (call->term != PB__LEVEL__LEVEL_NONE &&
+            call->epochs[call->term - 1] == 0) {
+            refuse(h, call, BATON_STALE_EPOCH,
+                   "the tab doesn't lead under that epoch any more: nothing "
+                   "was sent");
+            continue;
+        }
+        leave(h, call);
+        call->runs = true;
+        enter(h, call);
+        *out = (struct hub_upcall){.call = call,
+                                   .namespace_name = u->group->ns->name,
+                                   .group = group_name(u->group->cached),
+                                   .delivery = delivery_of(h, call),
+                                   .group_epoch = call->epochs[HUB_GROUP],
+                                   .device_epoch = call->epochs[HUB_DEVICE]};
+        user_settle(h, u);
+        return true;
+    }
+    return false;
+}
+
+/* --- results -------------------------------------------------------------- */
+
+/* Writes the message for the page into h->text. */
+static enum baton_status judge(struct hub *h, const struct upcall *call,
+                               const struct upcall_result *r)
+{
+    const uint32_t class = r->http_status / 100;
+    h->text[0] = '\0';
+    if (class == 2 && (r->whole || !call->is_request)) {
+        return BATON_OK;
+    }
+    if (class == 2) {
+        (void)snprintf(h->text, sizeof h->text,
+                       "the backend has done it, but its answer is incomplete, "
+                       "or has more than %u bytes (payload-kb)",
+                       h->o.message_bytes);
+    } else if (r->http_status != 0) {
+        (void)snprintf(h->text, sizeof h->text,
+                       "the backend %s with HTTP status %u",
+                       class == 4 ? "refused it" : "failed", r->http_status);
+    } else {
+        (void)snprintf(h->text, sizeof h->text, "%s",
+                       r->left ? "the backend didn't answer in time, or broke "
+                                 "the connection: it may have been done"
+                               : "the relay can't reach the backend: nothing "
+                                 "was sent");
+    }
+    return class == 4 ? BATON_NOT_ALLOWED
+           : r->left  ? BATON_UNKNOWN
+                      : BATON_UNAVAILABLE;
+}
+
+void hub_upcall_end(struct hub *h, struct upcall *call,
+                    const struct upcall_result *result)
+{
+    ASSERT(call->runs);
+    const enum baton_status status = judge(h, call, result);
+    Pb__BackendReply reply = PB__BACKEND_REPLY__INIT;
+    Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+    frame.re = call->reply_to.re;
+    frame.status = (Pb__Status)status;
+    frame.message = h->text;
+    frame.retry_ms = status == BATON_UNAVAILABLE ? HUB_RETRY_MS : 0;
+    if (result->http_status != 0) {
+        frame.body_case = PB__RELAY_FRAME__BODY_REPLY;
+        frame.reply = &reply;
+        reply.http_status = result->http_status;
+    }
+    /* The body of a failure may be a stack trace, which no user should see. */
+    const bool refused = status == BATON_NOT_ALLOWED;
+    const bool got = refused || status == BATON_OK;
+    if (result->whole && got && (refused || call->is_request)) {
+        reply.data = codec_binary(result->body);
+        if (utf8_is_text(codec_text(result->content_type),
+                         CONTENT_TYPE_BYTES_MAX)) {
+            reply.content_type = (char *)result->content_type;
+        }
+    }
+    struct browser_conn *c = conn_of(h, call);
+    if (c != NULL && frame.re != 0) {
+        (void)hub_send(h, c, REPLY_CLASS, &frame);
+    }
+    h->counts.upcalls++;
+    h->counts.upcalls_failed += !got;
+    hub_step(h, got ? "delivered" : "lost", delivery_of(h, call), 0);
+    const struct hub_namespace *ns = call->user->group->ns;
+    const bool crowded = is_crowded(h, ns);
+    user_settle(h, drop(h, call));
+    if (crowded && !is_crowded(h, ns)) {
+        wake_running(h);
+    }
+}
+
+/* --- the rest ------------------------------------------------------------- */
+
+void hub_upcalls_init(struct hub *h)
+{
+    resource_init(&h->messages.upcalls.turns, (struct share_limits){0});
+    resource_init(&h->messages.upcalls.places,
+                  share_among_namespaces(h->o.upcalls_max));
+    resource_init(&h->messages.upcalls.waiting_bytes,
+                  share_among_users(ALL_BYTES_MAX));
+    list_init(&h->messages.upcalls.waiting);
+    list_init(&h->messages.upcalls.running);
+}
+
+void hub_upcalls_fini(struct hub *h)
+{
+    struct list *running = &h->messages.upcalls.running;
+    struct list_node *next = NULL;
+    ASSERT(h->counts.upcalls_waiting == 0); /* no connection is left */
+    for (struct list_node *n = list_first(running); n != NULL; n = next) {
+        next = list_after(running, n);
+        user_settle(h, drop(h, LIST_OWNER(n, struct upcall, in_hub)));
+    }
+    map_fini(&h->messages.upcalls.users);
+    resource_fini(&h->messages.upcalls.turns);
+    resource_fini(&h->messages.upcalls.places);
+    resource_fini(&h->messages.upcalls.waiting_bytes);
+}

@@ -1,0 +1,217 @@
+/* A client's part in a hand-off: it answers an offer, yields, or resigns. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "relay/hub/hub_inner.h"
+
+/* state kept for all tabs of a connection; as much as one hello can bring */
+#define KEPT_STATE_BYTES 65536u
+
+/* --- resignations that come before the grant ------------------------------ */
+
+static void forget_resign(struct lead *l)
+{
+    free((void *)(uintptr_t)l->resign.state.data);
+    l->resign = (struct resignation){0};
+}
+
+void hub_lead_forget(struct tab *t)
+{
+    for (int i = 0; i < HUB_LEVELS; i++) {
+        forget_resign(&t->lead[i]);
+    }
+    memset(t->lead, 0, sizeof t->lead);
+}
+
+static size_t kept_state_bytes(const struct browser_conn *c)
+{
+    size_t n = 0;
+    for (const struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
+        for (int i = 0; i < HUB_LEVELS; i++) {
+            n += t->lead[i].resign.state.n;
+        }
+    }
+    return n;
+}
+
+/* Keeps the resignation if the tab may have been granted this epoch through
+ * another relay, while our own event is still to come. False: that's
+ * impossible. */
+static bool resign_when_granted(struct tab *t, const Pb__TabResign *r)
+{
+    struct lead *l = hub_lead_of(t, r->level);
+    if (l->epoch != 0 || r->epoch <= l->over || (t->held && !t->resumed)) {
+        return false;
+    }
+    forget_resign(l);
+    l->resign.epoch = r->epoch;
+    /* Freeing the baton matters more than handing over its state. */
+    if (kept_state_bytes(t->conn) + r->state.len <= KEPT_STATE_BYTES) {
+        l->resign.state = hub_copy(codec_bytes(r->state));
+    }
+    return true;
+}
+
+/* --- requests of clients -------------------------------------------------- */
+
+/* Finds the tab of a request. NULL: no such tab or level; the client has its
+ * answer. */
+static struct tab *tab_of_request(struct hub *h, struct browser_conn *c,
+                                  uint32_t re, uint32_t number, Pb__Level level)
+{
+    struct tab *t = hub_tab_of(c, number);
+    if (t == NULL) {
+        hub_answer(h, c, re, BATON_NOT_FOUND, hub_no_tab);
+        return NULL;
+    }
+    if (hub_lead_of(t, level) == NULL) {
+        hub_answer(h, c, re, BATON_INVALID,
+                   "the level is 1 (device) or 2 (group)");
+        return NULL;
+    }
+    return t;
+}
+
+/* Makes `call` for a frame and answers the frame with its result. */
+static void ask(struct hub *h, const struct browser_conn *c,
+                const Pb__TabFrame *frame, struct pending_call *call)
+{
+    call->conn = c->id;
+    call->serial = c->serial;
+    call->re = frame->id;
+    (void)hub_call(h, call);
+}
+
+void hub_ready(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
+{
+    const Pb__TabReady *ready = frame->ready;
+    struct tab *t = tab_of_request(h, c, frame->id, ready->tab, ready->level);
+    if (t == NULL) {
+        return;
+    }
+    struct lead *l = hub_lead_of(t, ready->level);
+    if (l->offer == 0 || l->offer != ready->offer) {
+        hub_answer(h, c, frame->id, BATON_CONFLICT, "that offer is over");
+        return;
+    }
+    l->offer = 0;
+    struct pending_call call = hub_lead_call(t, HUB_ANSWER, ready->level);
+    call.epoch = ready->offer;
+    call.accept = ready->accept;
+    ask(h, c, frame, &call);
+}
+
+/* True if the client repeats a request whose answer was lost; it's answered
+ * again. */
+static bool is_repeated(struct hub *h, struct browser_conn *c, uint32_t re,
+                        const struct lead *l)
+{
+    if (l->given) {
+        hub_answer(h, c, re, BATON_OK, "");
+    }
+    return l->given;
+}
+
+/* Refuses to give up a scope that the tab doesn't have. Until this answer, the
+ * client ignores grants of that scope and below it, so they are repeated. */
+static void refuse(struct hub *h, struct tab *t, Pb__Level level,
+                   const struct hub_refusal *r)
+{
+    hub_answer(h, t->conn, r->re, r->status, r->message);
+    hub_level_again(h, t, level);
+}
+
+static const char stale[] = "the tab doesn't lead under that epoch any more";
+
+void hub_yielded(struct hub *h, struct browser_conn *c,
+                 const Pb__TabFrame *frame)
+{
+    const Pb__TabYielded *y = frame->yielded;
+    struct tab *t = tab_of_request(h, c, frame->id, y->tab, y->level);
+    if (t == NULL) {
+        return;
+    }
+    struct lead *l = hub_lead_of(t, y->level);
+    if (is_repeated(h, c, frame->id, l)) {
+        return;
+    }
+    if (l->epoch == 0 || l->epoch != y->epoch) {
+        const struct hub_refusal over = {frame->id, BATON_STALE_EPOCH, stale};
+        refuse(h, t, y->level, &over);
+        return;
+    }
+    if (l->yield_ms == 0) {
+        const struct hub_refusal nobody = {
+            frame->id, BATON_CONFLICT,
+            "nobody waits for the baton: resign to give it up"};
+        refuse(h, t, y->level, &nobody);
+        return;
+    }
+    hub_give_up(h, t, y->level);
+    struct pending_call call = hub_lead_call(t, HUB_YIELD, y->level);
+    call.state = codec_bytes(y->state);
+    ask(h, c, frame, &call);
+}
+
+/* The session of the named device's leader tab; 0: none. */
+static uint64_t leader_of(const struct browser_conn *c, const char *device)
+{
+    return device[0] == '\0' ? 0
+                             : group_holder(c->group->cached, device).session;
+}
+
+void hub_resign(struct hub *h, struct browser_conn *c,
+                const Pb__TabFrame *frame)
+{
+    const Pb__TabResign *r = frame->resign;
+    struct tab *t = tab_of_request(h, c, frame->id, r->tab, r->level);
+    if (t == NULL) {
+        return;
+    }
+    struct lead *l = hub_lead_of(t, r->level);
+    if (is_repeated(h, c, frame->id, l)) {
+        return;
+    }
+    if (r->to_device[0] == '\0' && resign_when_granted(t, r)) {
+        hub_answer(h, c, frame->id, BATON_OK, "");
+        return;
+    }
+    if (l->epoch == 0 || l->epoch != r->epoch) {
+        const struct hub_refusal over = {frame->id, BATON_STALE_EPOCH, stale};
+        refuse(h, t, r->level, &over);
+        return;
+    }
+    const uint64_t to = t->slot ? 0 : leader_of(c, r->to_device);
+    if (r->to_device[0] != '\0' && to == 0) {
+        hub_answer(h, c, frame->id, BATON_NOT_FOUND,
+                   "the device named in the request has no leader");
+        return;
+    }
+    struct pending_call call =
+        hub_lead_call(t, to == 0 ? HUB_RESIGN : HUB_HANDOFF, r->level);
+    if (to == 0) {
+        hub_give_up(h, t, r->level);
+        call.state = codec_bytes(r->state);
+    } else {
+        call.session = to;
+    }
+    ask(h, c, frame, &call);
+}
+
+void hub_resign_later(struct hub *h, struct browser_conn *c,
+                      const Pb__TabResign *r)
+{
+    struct tab *t = hub_tab_of(c, r->tab);
+    struct lead *l = t == NULL ? NULL : hub_lead_of(t, r->level);
+    if (l == NULL || r->epoch == 0 || l->given) {
+        return;
+    }
+    if (l->epoch == r->epoch) {
+        hub_give_up(h, t, r->level);
+        struct pending_call call = hub_lead_call(t, HUB_RESIGN, r->level);
+        call.state = codec_bytes(r->state);
+        (void)hub_call(h, &call);
+    } else {
+        (void)resign_when_granted(t, r);
+    }
+}

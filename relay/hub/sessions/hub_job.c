@@ -1,0 +1,140 @@
+/* Finds the next call that a tab's session needs, and marks the tab as due:
+ *
+ *   an unknown session   SESSION, to learn whose it is (hub_owner.h)
+ *   wanted, none held    OPEN, or ATTACH to its former session
+ *   wanted, reconnected  ATTACH, though we hold it
+ *   wanted, held         UPDATE or FEATURES if something changed
+ *   not wanted, unsure   OPEN again, to learn what there is to close
+ *   not wanted, held     CLOSE
+ *   said goodbye         ATTACH to its former session, to close it
+ */
+#include <string.h>
+
+#include "relay/hub/hub_inner.h"
+
+/* True while a tab that left has the same name and its session isn't closed
+ * yet. */
+static bool must_wait(const struct tab *t)
+{
+    if (t->device->left_n == 0) {
+        return false;
+    }
+    for (const struct tab *o = t->device->tabs; o != NULL; o = o->device_next) {
+        if (o != t && !o->wanted && strcmp(o->name, t->name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* After a relay was paused or cut off for longer than its lease, its
+ * connections may be dead without its knowledge, and other relays may have
+ * their sessions. So it asks for a session only after a new sign of life from
+ * the tab, one that can't have waited in a buffer. The same holds for retries
+ * after the cluster was away. */
+static bool is_here(const struct hub *h, const struct tab *t)
+{
+    return t->alive_ms != 0 &&
+           t->alive_ms >= max_u64(h->sessions.doubt_ms, t->doubt_ms);
+}
+
+void hub_session_doubt(struct hub *h, const struct tab *t)
+{
+    struct browser_conn *c = t->conn;
+    const uint64_t doubt_ms = max_u64(h->sessions.doubt_ms, t->doubt_ms);
+    if (c != NULL && (!t->held || t->since == 0) && !is_here(h, t) &&
+        (t->unanswered_ms == 0 ||
+         c->ping_ms[c->pings % HUB_PINGS] < doubt_ms)) {
+        c->next_ping_ms =
+            min_u64(c->next_ping_ms, max_u64(h->now_ms, doubt_ms));
+        hub_conn_schedule(h, c);
+    }
+}
+
+static enum hub_call_type call_to_attach(const struct tab *t)
+{
+    return t->unchecked ? HUB_SESSION : HUB_ATTACH;
+}
+
+/* Picks the call that ends the session of a tab without a client. The session
+ * may be unknown, ours, or another relay's. */
+static bool next_to_end(const struct hub *h, const struct tab *t,
+                        enum hub_call_type *out)
+{
+    if (t->held || (t->unsure && t->session != 0)) {
+        *out = HUB_CLOSE;
+        return true;
+    }
+    *out = t->unsure ? HUB_OPEN : call_to_attach(t);
+    return t->unsure || (t->goodbye && t->session != 0 && is_here(h, t));
+}
+
+/* True if a tab of the connection has a session, so its contenders may, too. */
+static bool admits_contenders(const struct browser_conn *c)
+{
+    const struct tab *t = c->tabs;
+    while (t != NULL && (t->slot || !t->held)) {
+        t = t->conn_next;
+    }
+    return t != NULL;
+}
+
+bool hub_session_next(const struct hub *h, const struct tab *t,
+                      enum hub_call_type *out)
+{
+    if (t->call != 0) {
+        return false;
+    }
+    if (!t->wanted) {
+        return t->timer == 0 && next_to_end(h, t, out);
+    }
+    if (t->held && t->since == 0 && t->conn != NULL && is_here(h, t)) {
+        *out = HUB_ATTACH;
+        return true;
+    }
+    if (t->held) {
+        *out = t->changed != 0 ? HUB_UPDATE : HUB_FEATURES;
+        return t->changed != 0 || (t->features_changed && !t->plain);
+    }
+    *out = t->session != 0 ? call_to_attach(t) : HUB_OPEN;
+    /* A disconnected client may be at another relay by now. */
+    return t->conn != NULL && is_here(h, t) && !must_wait(t) &&
+           (!t->slot || admits_contenders(t->conn));
+}
+
+void hub_correlate(const struct hub *h, struct tab *t)
+{
+    if (h->correlation.known) {
+        t->correlation = h->correlation;
+    }
+}
+
+void hub_session_schedule(struct hub *h, struct tab *t)
+{
+    enum hub_call_type type;
+    hub_correlate(h, t);
+    if (t->queued) {
+        return;
+    }
+    if (!hub_session_next(h, t, &type)) {
+        hub_session_doubt(h, t);
+        /* The frame led to no call, unless one is still pending. */
+        t->correlation.known =
+            t->correlation.known && (t->call != 0 || !t->held);
+        return;
+    }
+    t->queued = true;
+    const struct pending_call c = {
+        .class = CALLS_SESSIONS, .tab = t, .group = t->user};
+    (void)hub_call(h, &c);
+}
+
+void hub_slots_admit(struct hub *h, const struct browser_conn *c)
+{
+    for (struct tab *t = c->tabs; c->slots_n > 0 && t != NULL;
+         t = t->conn_next) {
+        if (t->slot && !t->held) {
+            hub_session_schedule(h, t);
+        }
+    }
+}

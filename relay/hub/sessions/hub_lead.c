@@ -1,0 +1,493 @@
+/* A tab's part in the scopes of its device and its group:
+ *
+ *   offered --TabReady--> granted --> Revoke: over
+ *                 |                     ^
+ *                 '- the holder first: -'
+ *                    Revoke with a deadline, then TabYielded{state}
+ */
+#include "relay/hub/sessions/hub_lead.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "relay/hub/hub_inner.h"
+
+/* how long the cluster keeps a predecessor's state */
+#define STATE_KEPT_MS 60000
+/* the longest time between two events of one entry */
+#define SETTLING_MS 500
+/* ample time for the cluster to act on a hand-off's deadline */
+#define OVERDUE_MS 1000
+
+static Pb__Level level_of(const struct baton_event *e)
+{
+    return e->group_scope ? PB__LEVEL__LEVEL_GROUP : PB__LEVEL__LEVEL_DEVICE;
+}
+
+/* --- grants --------------------------------------------------------------- */
+
+static bool may_be_told(const struct hub *h, const struct tab *t,
+                        Pb__Level level)
+{
+    const struct lead *device = &t->lead[HUB_DEVICE];
+    if (level == PB__LEVEL__LEVEL_DEVICE) {
+        return true;
+    }
+    return device->epoch == 0 ? h->now_ms >= t->settling_ms
+                              : device->told && device->yield_ms == 0;
+}
+
+static void begin(struct hub *h, struct tab *t, Pb__Level level);
+static void ask_to_yield(struct hub *h, struct tab *t, Pb__Level level);
+
+static void grant(struct hub *h, struct tab *t, Pb__Level level,
+                  struct bytes state)
+{
+    struct lead *l = hub_lead_of(t, level);
+    struct browser_conn *c = t->conn;
+    if (c == NULL || l->epoch == 0 || t->reopening) {
+        return;
+    }
+    l->told = true;
+    l->stopped = false;
+    Pb__Grant grant = PB__GRANT__INIT;
+    grant.tab = t->number;
+    grant.level = level;
+    grant.epoch = l->epoch;
+    grant.idle = l->idle;
+    grant.right_ms = hub_right_of(h, t);
+    if (l->yield_ms != 0) {
+        /* The client counts the right from its own echo; the successor waits no
+         * longer than yield_ms. */
+        const uint64_t left_ms =
+            l->yield_ms - min_u64(l->yield_ms, t->heard_ms);
+        grant.right_ms =
+            (uint32_t)min_u64(grant.right_ms, left_ms - left_ms / 4);
+    }
+    grant.echoes = c->echoes;
+    grant.state = codec_binary(state);
+    Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+    frame.body_case = PB__RELAY_FRAME__BODY_GRANT;
+    frame.grant = &grant;
+    (void)hub_send(h, c, HUB_CONTROL, &frame);
+    if (t->right_until_ms < h->now_ms + h->o.ping_ms) {
+        c->next_ping_ms = h->now_ms; /* a ping can extend the right soon */
+    }
+    hub_conn_schedule(h, c);
+    if (l->yield_ms != 0) {
+        ask_to_yield(h, t, level); /* the first request came before the grant */
+    } else if (level == PB__LEVEL__LEVEL_DEVICE) {
+        begin(h, t, PB__LEVEL__LEVEL_GROUP);
+    }
+}
+
+/* Grants leadership at `level`, after fetching the predecessor's state. If the
+ * tab has both scopes, the group's grant follows the device's. */
+static void begin(struct hub *h, struct tab *t, Pb__Level level)
+{
+    struct lead *l = hub_lead_of(t, level);
+    if (t->conn == NULL || l->epoch == 0 || l->told || l->given ||
+        !may_be_told(h, t, level)) {
+        return; /* granted later, after a reconnect */
+    }
+    if (l->fetching) {
+        return; /* granted once the state is there */
+    }
+    if (h->now_ms < l->state_until_ms) {
+        l->fetching = true;
+        const struct pending_call c = hub_lead_call(t, HUB_STATE, level);
+        (void)hub_call(h, &c);
+    } else {
+        grant(h, t, level, (struct bytes){0});
+    }
+}
+
+void hub_grant_group_alone(struct hub *h, struct tab *t)
+{
+    if (t->lead[HUB_DEVICE].epoch == 0) {
+        begin(h, t, PB__LEVEL__LEVEL_GROUP);
+    }
+}
+
+void hub_lead_begin(struct hub *h, struct tab *t)
+{
+    begin(h, t, PB__LEVEL__LEVEL_DEVICE);
+    hub_grant_group_alone(h, t);
+}
+
+/* True if the tab's device can have its two batons at different tabs, as far as
+ * this relay knows. */
+static bool may_be_apart(const struct tab *t)
+{
+    const struct tab *o = t->device->tabs;
+    while (o != NULL && (o == t || !o->idle[HUB_GROUP])) {
+        o = o->device_next;
+    }
+    return t->idle[HUB_DEVICE] || o != NULL;
+}
+
+/* The tab has the group without its device, but the next event may change that.
+ * Otherwise the echo of a ping ends the wait. */
+static void settle(struct hub *h, struct tab *t)
+{
+    t->settling_ms = h->now_ms + SETTLING_MS;
+    if (t->conn != NULL) {
+        t->conn->next_ping_ms = min_u64(t->conn->next_ping_ms, t->settling_ms);
+        hub_conn_schedule(h, t->conn);
+    }
+}
+
+static void revoke(struct hub *h, const struct tab *t, Pb__Revoke *revoke)
+{
+    if (t->conn == NULL) {
+        return;
+    }
+    revoke->tab = t->number;
+    Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+    frame.body_case = PB__RELAY_FRAME__BODY_REVOKE;
+    frame.revoke = revoke;
+    (void)hub_send(h, t->conn, HUB_CONTROL, &frame);
+}
+
+/* A tab that gives up its device gives up the group, too, and stops there
+ * first. */
+static void stop_group(struct hub *h, struct tab *t)
+{
+    struct lead *group = hub_lead_of(t, PB__LEVEL__LEVEL_GROUP);
+    if (group->told) {
+        Pb__Revoke over = PB__REVOKE__INIT;
+        over.level = PB__LEVEL__LEVEL_GROUP;
+        over.epoch = group->epoch;
+        over.reason = (char *)"the tab doesn't lead its device any more";
+        revoke(h, t, &over);
+        group->told = false;
+    }
+}
+
+static void lose(struct hub *h, struct tab *t, Pb__Level level, const char *why)
+{
+    struct lead *l = hub_lead_of(t, level);
+    /* A tab without work for its device keeps the group. */
+    const bool both = level == PB__LEVEL__LEVEL_DEVICE && l->epoch != 0 &&
+                      (!l->idle || l->given || l->yield_ms != 0);
+    if (both && t->lead[HUB_GROUP].epoch != 0) {
+        stop_group(h, t);
+        settle(h, t);
+        t->lead[HUB_GROUP].stopped = l->given;
+    }
+    if (l->told) {
+        Pb__Revoke over = PB__REVOKE__INIT;
+        over.level = level;
+        over.epoch = l->epoch;
+        over.reason = (char *)why;
+        revoke(h, t, &over);
+    }
+    *l = (struct lead){.resign = l->resign, .over = max_u64(l->over, l->epoch)};
+}
+
+void hub_lead_drop(struct hub *h, struct tab *t, const char *why)
+{
+    lose(h, t, PB__LEVEL__LEVEL_GROUP, why);
+    lose(h, t, PB__LEVEL__LEVEL_DEVICE, why);
+}
+
+/* --- events of the cluster ------------------------------------------------ */
+
+static void granted(struct hub *h, struct tab *t, const struct baton_event *e)
+{
+    const Pb__Level level = level_of(e);
+    struct lead *l = hub_lead_of(t, level);
+    if (l->given && l->epoch == e->epoch) {
+        l->role = BATON_ROLE_LEADER;
+        return; /* a repeated event; the resignation is already on its way */
+    }
+    const struct resignation resigned = l->resign;
+    *l = (struct lead){
+        .epoch = e->epoch,
+        .over = l->over,
+        .role = BATON_ROLE_LEADER,
+        .idle = t->idle[level - 1] || t->paused[level - 1] ||
+                (e->kind != NULL && strcmp(e->kind, "IDLE") == 0),
+        .state_until_ms = e->state_bytes > 0 ? h->now_ms + STATE_KEPT_MS : 0};
+    if (level == PB__LEVEL__LEVEL_GROUP) {
+        t->settling_ms = 0;
+        if (t->lead[HUB_DEVICE].epoch == 0 && !may_be_apart(t)) {
+            settle(h, t);
+        }
+    }
+    if (resigned.epoch == e->epoch) {
+        hub_give_up(h, t, level);
+        struct pending_call c = hub_lead_call(t, HUB_RESIGN, level);
+        c.state = resigned.state;
+        (void)hub_call(h, &c);
+    } else {
+        begin(h, t, level);
+        hub_tab_hurry(h, t);
+    }
+    free((void *)(uintptr_t)resigned.state.data);
+}
+
+/* Asks the client to hand over. A tab that is asked for its device hands over
+ * the group with it. */
+static void ask_to_yield(struct hub *h, struct tab *t, Pb__Level level)
+{
+    const struct lead *l = &t->lead[level - 1];
+    const uint64_t left_ms =
+        l->yield_ms > h->now_ms ? l->yield_ms - h->now_ms : 0;
+    Pb__Revoke ask = PB__REVOKE__INIT;
+    ask.level = level;
+    ask.epoch = l->epoch;
+    /* Reserve a part of the time for the network. */
+    ask.deadline_ms =
+        (uint32_t)min_u64(max_u64(left_ms - left_ms / 4, 1), UINT32_MAX);
+    ask.reason = (char *)"the next one is ready";
+    revoke(h, t, &ask);
+    if (level == PB__LEVEL__LEVEL_DEVICE) {
+        stop_group(h, t);
+    }
+}
+
+static void lead_again(struct hub *h, struct tab *t)
+{
+    struct lead *device = &t->lead[HUB_DEVICE];
+    struct lead *group = &t->lead[HUB_GROUP];
+    if (!t->held) {
+        return;
+    }
+    /* A client that was asked to hand over must not get a new grant. */
+    if (device->told && device->yield_ms != 0) {
+        /* the client may still believe that it leads */
+        group->told = group->epoch != 0;
+        ask_to_yield(h, t, PB__LEVEL__LEVEL_DEVICE);
+        return;
+    }
+    const bool asked = group->told && group->yield_ms != 0;
+    device->told = false;
+    group->told = asked;
+    hub_lead_begin(h, t);
+    group->told = group->told && (device->told || device->epoch == 0);
+    if (asked && group->told) {
+        ask_to_yield(h, t, PB__LEVEL__LEVEL_GROUP);
+    }
+}
+
+void hub_lead_again(struct hub *h, const struct browser_conn *c,
+                    uint32_t number)
+{
+    struct tab *t = hub_tab_of(c, number);
+    if (t != NULL) {
+        lead_again(h, t);
+        hub_offer_again(h, t);
+    }
+}
+
+void hub_level_again(struct hub *h, struct tab *t, Pb__Level level)
+{
+    const struct lead *device = &t->lead[HUB_DEVICE];
+    struct lead *group = &t->lead[HUB_GROUP];
+    if (level == PB__LEVEL__LEVEL_DEVICE || !device->told ||
+        device->yield_ms != 0) {
+        lead_again(h, t);
+    } else if (group->told && group->yield_ms != 0) {
+        ask_to_yield(h, t, level);
+    } else {
+        group->told = false;
+        begin(h, t, level);
+    }
+}
+
+void hub_handoff_lapsed(struct hub *h, struct tab *t)
+{
+    for (int i = 0; i < HUB_LEVELS; i++) {
+        struct lead *l = &t->lead[i];
+        /* A renewal's answer follows all news of our roles. So one that was
+         * sent after the deadline proves that the tab has kept the baton. */
+        if (l->epoch != 0 && l->yield_ms != 0 && !l->given &&
+            h->right_until_ms > l->yield_ms + OVERDUE_MS + h->o.ttl_ms) {
+            l->yield_ms = 0;
+            hub_level_again(h, t, (Pb__Level)(i + 1));
+        }
+    }
+}
+
+static void asked_to_yield(struct hub *h, struct tab *t,
+                           const struct baton_event *e)
+{
+    const Pb__Level level = level_of(e);
+    hub_lead_of(t, level)->yield_ms = h->now_ms + e->deadline_ms;
+    if (t->conn == NULL) {
+        /* No client to ask: close the session as soon as the tab can't believe
+         * any more that it leads. Then the successor gets the baton. */
+        uint64_t at_ms = max_u64(hub_rights_end_ms(t), h->now_ms) + h->grace_ms;
+        heap_put(&h->timers, (struct heap_item){
+                                 min_u64(heap_at(&h->timers, t->timer), at_ms),
+                                 HUB_TIMER_TAB, &t->timer});
+        return;
+    }
+    ask_to_yield(h, t, level);
+}
+
+/* Without a role, the tab lost it to time, or its session has left this relay;
+ * another event will tell which. */
+static const char *why_lost(const struct hub *h, const struct baton_event *e)
+{
+    if (e->role != BATON_ROLE_NONE) {
+        return "somebody else leads";
+    }
+    return h->now_ms + RIGHT_STEP_MS < h->right_until_ms
+               ? "the tab's session has left this relay"
+               : "the relay hasn't reached the cluster in time";
+}
+
+static bool is_awaited(const struct baton_event *e)
+{
+    return e->kind != NULL && strcmp(e->kind, "AWAITED") == 0;
+}
+
+static void lost(struct hub *h, struct tab *t, const struct baton_event *e)
+{
+    struct lead *l = hub_lead_of(t, level_of(e));
+    const bool awaited = is_awaited(e);
+    const bool stopped =
+        t->goodbye || l->given || l->stopped || t->lead[HUB_DEVICE].given;
+    /* The client may still have an earlier Grant of this epoch. */
+    l->told = l->told || (awaited && !stopped && l->epoch != 0);
+    /* A role that was lost only to time may be granted again, so a resignation
+     * stays in force. */
+    if (l->epoch != 0 && (!l->given || e->role != BATON_ROLE_NONE)) {
+        lose(h, t, level_of(e), why_lost(h, e));
+    }
+    l->role = (uint8_t)e->role;
+    if (awaited) {
+        hub_stop_awaited(h, t, e, stopped);
+    }
+}
+
+bool hub_lead_event(struct hub *h, struct tab *t, const struct baton_event *e)
+{
+    if (e->type == BATON_LOST && t->slot && e->group_scope && is_awaited(e)) {
+        hub_stop_awaited(h, t, e, true); /* a slot's group is no right */
+    }
+    if ((!t->wanted && e->type != BATON_LOST) || (t->slot && e->group_scope)) {
+        return false;
+    }
+    struct lead *l = hub_lead_of(t, level_of(e));
+    switch (e->type) {
+    case BATON_GRANTED:
+        granted(h, t, e);
+        break;
+    case BATON_LOST:
+        lost(h, t, e);
+        break;
+    case BATON_OFFERED:
+        hub_offered(h, t, level_of(e), e);
+        break;
+    case BATON_YIELD:
+        asked_to_yield(h, t, e);
+        break;
+    case BATON_ROLE:
+        if (l->epoch != 0) {
+            /* in the meantime */
+            lose(h, t, level_of(e), "somebody else leads");
+        }
+        l->role = (uint8_t)e->role;
+        return true;
+    default:
+        break; /* doesn't affect leadership */
+    }
+    return false;
+}
+
+/* --- answers of the cluster ----------------------------------------------- */
+
+static void answer_asker(struct hub *h, const struct pending_call *call,
+                         const struct baton_reply *r)
+{
+    struct browser_conn *c = hub_conn_of(h, call->conn);
+    if (c == NULL || c->serial != call->serial) {
+        return;
+    }
+    if (hub_reply_is_too_long(r)) {
+        hub_answer_too_long(h, c, call->re, r->status, r->message);
+    } else {
+        hub_answer(h, c, call->re, r->status, r->message);
+    }
+}
+
+/* The cluster refused a hand-off or resignation. */
+static void not_taken(struct hub *h, struct tab *t,
+                      const struct pending_call *call, enum baton_status why)
+{
+    struct lead *l = hub_lead_of(t, call->level);
+    if (why == BATON_STALE_EPOCH || why == BATON_NOT_FOUND ||
+        l->role != BATON_ROLE_LEADER) {
+        /* The tab doesn't lead any more. The event can arrive after this answer
+         * if the library watches through another node. */
+        lose(h, t, call->level, "somebody else leads");
+        return;
+    }
+    if (l->yield_ms != 0 && call->state.n > 0 && why != BATON_CONFLICT) {
+        /* A successor waits, and gets the baton by the deadline. Hand over
+         * without the state, which the cluster can't keep. */
+        struct pending_call bare = *call;
+        bare.state = (struct bytes){0};
+        bare.re = 0;
+        (void)hub_call(h, &bare);
+        return;
+    }
+    /* The successor is gone, or the state was refused: the tab leads on, with
+     * its own state. */
+    l->yield_ms = 0;
+    l->given = false;
+    if (may_be_told(h, t, call->level)) {
+        grant(h, t, call->level, call->state);
+    }
+}
+
+void hub_lead_done(struct hub *h, const struct pending_call *call,
+                   const struct baton_reply *r)
+{
+    struct tab *t = map_get(&h->sessions.by_id, call->session);
+    struct lead *l = t == NULL || !t->wanted || call->level == 0
+                         ? NULL
+                         : hub_lead_of(t, call->level);
+    const bool current = l != NULL && l->epoch == call->epoch && l->epoch != 0;
+    const bool gives = call->type == HUB_YIELD || call->type == HUB_RESIGN;
+    if (current && status_is_temporary(r->status) &&
+        (gives || call->type == HUB_STATE)) {
+        (void)hub_call_again(h, call); /* retry until the result is certain */
+        return;
+    }
+    if (current && call->type == HUB_STATE) {
+        l->fetching = false;
+    }
+    /* Answer first: a client ignores grants of a scope that it gave up until it
+     * knows that this was refused. */
+    if (call->re != 0) {
+        answer_asker(h, call, r);
+    }
+    if (current && call->type == HUB_STATE && !l->given && !l->told) {
+        if (may_be_told(h, t, call->level)) {
+            grant(h, t, call->level,
+                  r->status == BATON_OK ? (struct bytes){r->state, r->state_n}
+                                        : (struct bytes){0});
+        }
+    } else if (current && gives && r->status != BATON_OK) {
+        not_taken(h, t, call, r->status);
+    } else if (!current && gives && t != NULL && t->conn != NULL) {
+        /* As in refuse(): the client may have ignored a grant while it
+         * waited. */
+        hub_level_again(h, t, call->level);
+    }
+}
+
+/* --- requests of clients -------------------------------------------------- */
+
+void hub_give_up(struct hub *h, struct tab *t, Pb__Level level)
+{
+    if (level == PB__LEVEL__LEVEL_DEVICE) {
+        stop_group(h, t);
+    }
+    t->lead[level - 1].told = false;
+    t->lead[level - 1].given = true;
+}

@@ -1,0 +1,197 @@
+#include "relay/hub/sessions/hub_owner.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "proto/text/canon.h"
+#include "relay/hub/hub_inner.h"
+
+/* A marked stream. A relay that has just started doesn't know the cluster's id,
+ * so the user's part must be readable without it.
+ *
+ *   | MARK: 20 bits | hash of the user: 24 | hash of the cluster's id: 20 | */
+#define MARK         0xba701ull
+#define MARK_SHIFT   44
+#define USER_BITS    24
+#define CLUSTER_BITS 20
+
+#define USER_BYTES (2 * NAME_BYTES_MAX + 2)
+/* as many as a page lets wait */
+#define HELD_MAX 1000
+const char hub_other_user[] =
+    "the token is for another user than this client's: connect with a new "
+    "client";
+
+/* --- the hello ------------------------------------------------------------ */
+
+static void name_user(const struct hub_group *group, char out[USER_BYTES])
+{
+    const int n = snprintf(out, USER_BYTES, "%s/%s", group->ns->name,
+                           group_name(group->cached));
+    ASSERT(n > 0);
+    ASSERT(n < USER_BYTES);
+}
+
+uint64_t hub_owner_mark(const struct hub_group *group, uint64_t stream)
+{
+    char user[USER_BYTES];
+    name_user(group, user);
+    const XXH64_hash_t of_user = XXH3_64bits(user, strlen(user));
+    const XXH64_hash_t of_cluster = XXH3_64bits_withSeed("", 0, stream);
+    return MARK << MARK_SHIFT | of_user >> (64 - USER_BITS) << CLUSTER_BITS |
+           of_cluster >> (64 - CLUSTER_BITS);
+}
+
+bool hub_owner_hello(const struct hub *h, const struct hub_group *group,
+                     const Pb__TabHello *hello, struct conn_owner *out)
+{
+    char user[USER_BYTES];
+    name_user(group, user);
+    const bool named = hello->user[0] != '\0';
+    const bool by_name = named && strcmp(hello->user, "*") != 0;
+    const bool by_mark =
+        hello->stream >> MARK_SHIFT == MARK && hello->stream != h->cluster;
+    if ((by_name && strcmp(hello->user, user) != 0) ||
+        (by_mark &&
+         (hello->stream ^ hub_owner_mark(group, 0)) >> CLUSTER_BITS)) {
+        return false;
+    }
+    *out = (struct conn_owner){.named = named, .proven = by_name || by_mark};
+    return true;
+}
+
+void hub_owner_unmark(const struct hub *h, struct browser_conn *c)
+{
+    const uint64_t marked = hub_owner_mark(c->group, h->cluster);
+    if (c->stream == marked) {
+        c->stream = h->cluster;
+    }
+    if (c->kept.at.stream == marked) {
+        c->kept.at.stream = h->cluster;
+    }
+}
+
+/* --- sessions ------------------------------------------------------------- */
+
+bool hub_owner_unknown(const struct tab *t)
+{
+    struct group_tab found;
+    const struct hub_group *group = t->device->group;
+    return t->session != 0 &&
+           (!group_find_tab(group->cached, t->session, &found) ||
+            (group->is_room && strcmp(found.device, t->device->name) != 0));
+}
+
+/* The cluster may have a name in another spelling. */
+static bool are_alike(const char *a, const char *b)
+{
+    uint8_t rooms[2][NAME_BYTES_MAX + 1];
+    struct canon_fault fault;
+    const struct bytes x = canon_name(
+        codec_text(a), (struct canon_room){rooms[0], sizeof rooms[0]}, &fault);
+    const struct bytes y = canon_name(
+        codec_text(b), (struct canon_room){rooms[1], sizeof rooms[1]}, &fault);
+    return x.data == NULL || y.data == NULL
+               ? strcmp(a, b) == 0
+               : x.n == y.n && memcmp(x.data, y.data, x.n) == 0;
+}
+
+bool hub_owner_learn(struct tab *t, const struct baton_reply *r)
+{
+    ASSERT(t->unchecked);
+    if (status_is_temporary(r->status)) {
+        /* As after a failed attach, a new sign of life repeats the call. */
+        t->alive_ms = t->wanted ? 0 : t->alive_ms;
+        return false;
+    }
+    const struct hub_group *group = t->device->group;
+    const struct baton_session *s =
+        r->status == BATON_OK && r->sessions_n == 1 ? r->sessions : NULL;
+    /* In a shared room, the device says whose a session is. */
+    const bool own = s != NULL &&
+                     are_alike(s->namespace_name, group->ns->name) &&
+                     are_alike(s->group, group_name(group->cached)) &&
+                     (!group->is_room || are_alike(s->device, t->device->name));
+    t->unchecked = false;
+    t->session = own && !t->restricted ? t->session : 0;
+    /* A new cluster uses the old one's ids again, for unrelated tabs. */
+    return s != NULL && !own && are_alike(s->tab, t->name);
+}
+
+/* --- frames that wait ----------------------------------------------------- */
+
+static bool is_in_doubt(const struct browser_conn *c)
+{
+    const struct tab *t = c->owner.proven ? NULL : c->tabs;
+    while (t != NULL && !t->unchecked) {
+        t = t->conn_next;
+    }
+    return t != NULL;
+}
+
+/* True if the frame brings data to the user's other devices. */
+static bool reaches_others(const Pb__TabFrame *frame)
+{
+    switch (frame->op_case) {
+    case PB__TAB_FRAME__OP_HELLO:
+        return frame->hello->n_sends > 0;
+    case PB__TAB_FRAME__OP_UPDATE:
+        return frame->update->set_activity;
+    case PB__TAB_FRAME__OP_SEND:
+    case PB__TAB_FRAME__OP_CLAIM:
+    case PB__TAB_FRAME__OP_PUT:
+        return true;
+    default:
+        return false;
+    }
+}
+
+bool hub_owner_holds(struct hub *h, struct browser_conn *c,
+                     const Pb__TabFrame *frame)
+{
+    if (!reaches_others(frame) || !is_in_doubt(c)) {
+        return false;
+    }
+    uint64_t bytes = 0;
+    uint32_t n = 0;
+    struct buffered_frame **at = &c->owner.held;
+    for (; *at != NULL; at = &(*at)->next) {
+        bytes += (*at)->frame->n;
+        n++;
+    }
+    if (n >= HELD_MAX || bytes > h->o.queue_bytes) {
+        hub_answer(h, c, frame->id, BATON_BUSY,
+                   "too many requests wait for the tab's session: try again");
+        return true;
+    }
+    *at = hub_alloc(sizeof **at);
+    (*at)->frame = hub_packet(&frame->base);
+    (*at)->correlation = h->correlation;
+    (*at)->re = frame->op_case == PB__TAB_FRAME__OP_HELLO ? 0 : frame->id;
+    return true;
+}
+
+bool hub_owner_releases(const struct browser_conn *c)
+{
+    return c->owner.held != NULL && !is_in_doubt(c) &&
+           c->closing == PB__CLOSE_CODE__CLOSE_NONE;
+}
+
+void hub_owner_drop_first(struct browser_conn *c)
+{
+    struct buffered_frame *f = c->owner.held;
+    c->owner.held = f->next;
+    hub_packet_drop(f->frame);
+    free(f);
+}
+
+void hub_owner_abandon(struct hub *h, struct browser_conn *c)
+{
+    while (c->owner.held != NULL) {
+        hub_answer(h, c, c->owner.held->re, BATON_UNAVAILABLE,
+                   "a tab has left before it got its session: try again");
+        hub_owner_drop_first(c);
+    }
+}

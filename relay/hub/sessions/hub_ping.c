@@ -1,0 +1,168 @@
+/* Pings a connection's tabs, takes their echoes, and ends silent tabs.
+ * hub_right.c computes the times. */
+#include "relay/hub/hub_inner.h"
+
+/* unanswered idle pings of all tabs until the connection is closed */
+#define SILENT_PINGS   3
+#define RTT_NEUTRAL_MS 256
+/* Other devices see within 10 s that one is cut off; the rest is a margin. */
+#define SHOWN_MS 9500
+
+/* Returns the round trip of the last ping, for a client that wants it. */
+static uint32_t last_rtt_ms(const struct browser_conn *c)
+{
+    const uint64_t sent_ms = c->ping_ms[c->pings % HUB_PINGS];
+    const bool known = (c->features & PB__FEATURE__FEATURE_MARKS) != 0 &&
+                       c->echoes > 0 && c->heard_ms >= sent_ms;
+    return known ? (uint32_t)max_u64(c->heard_ms - sent_ms, 1) : 0;
+}
+
+void hub_ping(struct hub *h, struct browser_conn *c)
+{
+    const uint32_t rtt_ms = last_rtt_ms(c);
+    c->pings++;
+    hub_order_ping(c);
+    c->ping_ms[c->pings % HUB_PINGS] = h->now_ms;
+    c->next_ping_ms = h->now_ms + hub_ping_period_ms(h, c);
+    uint32_t right_ms = UINT32_MAX;
+    for (struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
+        if (t->unanswered_ms == 0) {
+            t->unanswered_ms = h->now_ms;
+        }
+        if (hub_leads(t)) {
+            right_ms = (uint32_t)min_u64(right_ms, hub_right_of(h, t));
+        }
+    }
+    Pb__Ping ping = PB__PING__INIT;
+    ping.seq = c->pings;
+    ping.echoes = c->echoes;
+    ping.rtt_ms = rtt_ms;
+    ping.right_ms = right_ms == UINT32_MAX ? 0 : right_ms;
+    ping.next_ms = (uint32_t)(c->next_ping_ms - h->now_ms);
+    Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+    frame.body_case = PB__RELAY_FRAME__BODY_PING;
+    frame.ping = &ping;
+    (void)hub_send(h, c, HUB_CONTROL, &frame);
+    hub_conn_schedule(h, c);
+}
+
+static void count_echo(struct hub *h, struct tab *t, uint64_t took_ms)
+{
+    uint32_t bucket = 0;
+    while (bucket + 1 < countof(h->counts.echo_ms_le) &&
+           took_ms > (1ull << bucket)) {
+        bucket++;
+    }
+    h->counts.echo_ms_le[bucket]++;
+    h->counts.echo_ms += took_ms;
+    uint32_t rtt_ms = (uint32_t)min_u64(took_ms, 600000);
+    t->rtt_ms = t->rtt_ms == 0 ? rtt_ms : (t->rtt_ms * 7 + rtt_ms) / 8;
+}
+
+/* Reports only bad round trips, since each report is an entry in the cluster's
+ * log. An unknown one counts as 256 ms. The registry rounds to powers of two,
+ * so small changes aren't reported. */
+static void report_rtt(struct hub *h, struct tab *t)
+{
+    const uint32_t at = BATON_RTT_MS - 1;
+    const bool known = (t->known & (1u << at)) != 0;
+    const uint32_t told =
+        known ? (uint32_t)t->capabilities[at] : RTT_NEUTRAL_MS;
+    if (t->rtt_ms < told * 5 / 2 && t->rtt_ms * 4 > told * 3) {
+        return;
+    }
+    uint32_t step = RTT_NEUTRAL_MS;
+    while (step * 2 <= t->rtt_ms) {
+        step *= 2;
+    }
+    if (step != told) {
+        t->capabilities[at] = (int32_t)step;
+        t->known |= (uint16_t)(1u << at);
+        t->changed |= (uint16_t)(1u << at);
+        hub_session_schedule(h, t);
+    }
+}
+
+static void echoed(struct hub *h, const struct browser_conn *c, struct tab *t,
+                   uint32_t seq)
+{
+    t->heard_ms = h->now_ms;
+    t->awaits_echo = false;
+    if (seq + HUB_PINGS > c->pings) {
+        t->alive_ms = max_u64(t->alive_ms, c->ping_ms[seq % HUB_PINGS]);
+    }
+    if (!t->held || t->since == 0 || t->throttled) {
+        t->throttled = false;
+        hub_session_schedule(
+            h, t); /* its call may have waited for a sign of life */
+    }
+    hub_work_again(h, t);
+    hub_stop_echoed(h, t, seq);
+    if (seq == c->pings) {
+        count_echo(h, t, h->now_ms - c->ping_ms[seq % HUB_PINGS]);
+        report_rtt(h, t);
+        t->unanswered_ms = 0;
+    } else if (t->unanswered_ms != 0) {
+        /* Later pings are unanswered. The send times of the last two are
+         * known. */
+        uint32_t next = seq + 1 == c->pings ? c->pings : c->pings - 1;
+        t->unanswered_ms =
+            max_u64(t->unanswered_ms, c->ping_ms[next % HUB_PINGS]);
+    }
+}
+
+void hub_echo(struct hub *h, struct browser_conn *c, const Pb__TabEcho *echo)
+{
+    if (echo->seq == 0 || echo->seq > c->pings) {
+        hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_PROTOCOL,
+                       "an echo of a ping that wasn't sent");
+        return;
+    }
+    c->echoes++;
+    if (hub_order_echo(c, echo->seq)) {
+        hub_writer_since(h, c->writer, c->order.since);
+    }
+    hub_activity_echo(h, c, echo->seq);
+    c->heard_ms = h->now_ms;
+    bool again = false;
+    /* Without a tab, contenders count as silent: see hub_slot.c. */
+    for (size_t i = 0; c->tabs_n > c->slots_n && i < echo->n_tabs; i++) {
+        struct tab *t = hub_tab_of(c, echo->tabs[i]);
+        if (t != NULL) {
+            echoed(h, c, t, echo->seq);
+            hub_handoff_lapsed(h, t);
+            hub_grant_group_alone(h, t);
+            again = again || hub_needs_ping(h, c, t);
+        }
+    }
+    if (again) {
+        hub_ping(h, c);
+    } else {
+        hub_conn_schedule(h, c);
+    }
+}
+
+void hub_check_silence(struct hub *h, struct browser_conn *c)
+{
+    if (h->now_ms > c->heard_ms + (uint64_t)SILENT_PINGS * h->o.idle_ping_ms) {
+        hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_SILENT,
+                       "no tab has answered for long");
+        return;
+    }
+    const bool had_tabs = c->tabs_n > c->slots_n;
+    struct tab *next = NULL;
+    for (struct tab *t = c->tabs; t != NULL; t = next) {
+        next = t->conn_next;
+        if (h->now_ms >= hub_silent_at(h, t)) {
+            h->counts.silent++;
+            hub_tab_end(
+                h, t, BATON_EXPIRED,
+                "the tab didn't answer pings, so its session was closed: "
+                "open it again");
+        }
+    }
+    if (had_tabs && !hub_device_has_tab_here(c->device) &&
+        h->now_ms + h->o.close_grace_ms > c->heard_ms + SHOWN_MS) {
+        hub_device_gone(h, c->device);
+    }
+}

@@ -1,0 +1,495 @@
+/* A tab as its client sees it: open, disconnected, closed. hub_session.c
+ * handles its session in the cluster. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/capability.h"
+#include "proto/text/utf8.h"
+#include "relay/hub/hub_inner.h"
+
+#define SLOTS_PER_CONNECTION 256
+/* A page that stays this long after its deposit didn't close after all. */
+#define LAST_WILL_MS 15000
+
+const char hub_name_in_use[] =
+    "another tab of this device has that name: open it under another one";
+
+/* --- ending --------------------------------------------------------------- */
+
+static void detach(struct hub *h, struct tab *t)
+{
+    struct browser_conn *c = t->conn;
+    if (c == NULL) {
+        return;
+    }
+    if (t->unchecked) {
+        hub_owner_abandon(h, c);
+    }
+    struct tab **at = &c->tabs;
+    while (*at != t) {
+        at = &(*at)->conn_next;
+    }
+    *at = t->conn_next;
+    c->tabs_n--;
+    c->slots_n -= t->slot;
+    t->conn = NULL;
+    t->conn_next = NULL;
+    t->re = 0;
+    h->counts.tabs--;
+}
+
+void hub_tab_free_if_idle(struct hub *h, struct tab *t)
+{
+    enum hub_call_type type;
+    if (t->wanted || t->call != 0 || t->queued || t->timer != 0) {
+        return;
+    }
+    if (hub_session_next(h, t, &type)) {
+        hub_session_schedule(h, t);
+        return;
+    }
+    struct hub_device *d = t->device;
+    struct tab **at = &d->tabs;
+    while (*at != t) {
+        at = &(*at)->device_next;
+    }
+    *at = t->device_next;
+    d->left_n--;
+    for (struct tab *o = d->tabs; o != NULL; o = o->device_next) {
+        if (o->wanted && strcmp(o->name, t->name) == 0) {
+            hub_session_schedule(h, o);
+        }
+    }
+    free((void *)(uintptr_t)t->state.data);
+    free(t->features);
+    hub_group_drop(h, t->user);
+    free(t);
+    hub_device_trim(h, d);
+}
+
+/* `state` may be the tab's own. */
+static void set_state(struct tab *t, struct bytes state)
+{
+    const struct bytes old = t->state;
+    t->state = hub_copy(state);
+    free((void *)(uintptr_t)old.data);
+}
+
+void hub_tab_leave(struct hub *h, struct tab *t, struct bytes state)
+{
+    ASSERT(t->wanted);
+    hub_correlate(h, t);
+    detach(h, t);
+    heap_drop(&h->timers, &t->timer);
+    hub_lead_forget(t);
+    /* A close lets the successor begin, so it waits for the tab's right. */
+    const uint64_t stopped_ms = hub_rights_end_ms(t) + h->grace_ms;
+    if (t->held && !t->goodbye &&
+        stopped_ms > max_u64(h->now_ms, h->grace_ms)) {
+        heap_put(&h->timers,
+                 (struct heap_item){stopped_ms, HUB_TIMER_TAB, &t->timer});
+    }
+    t->wanted = false;
+    t->device->left_n++;
+    set_state(t, state);
+    hub_tab_free_if_idle(h, t);
+}
+
+static void tell_ended(struct hub *h, struct browser_conn *c, uint32_t number,
+                       const struct hub_refusal *r)
+{
+    Pb__TabState state = PB__TAB_STATE__INIT;
+    state.tab = number;
+    Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+    frame.re = r->re;
+    frame.status = (Pb__Status)r->status;
+    frame.message = (char *)r->message;
+    frame.body_case = PB__RELAY_FRAME__BODY_STATE;
+    frame.state = &state;
+    (void)hub_send(h, c, HUB_CONTROL, &frame);
+}
+
+void hub_tab_end(struct hub *h, struct tab *t, enum baton_status status,
+                 const char *message)
+{
+    if (t->conn != NULL) {
+        const struct hub_refusal r = {t->re, status, message};
+        tell_ended(h, t->conn, t->number, &r);
+    }
+    hub_tab_leave(h, t, (struct bytes){0});
+}
+
+/* --- disconnected --------------------------------------------------------- */
+
+void hub_tab_park(struct hub *h, struct tab *t)
+{
+    detach(h, t);
+    t->parked_ms = h->now_ms;
+    heap_put(&h->timers, (struct heap_item){h->now_ms + h->o.idle_ping_ms,
+                                            HUB_TIMER_TAB, &t->timer});
+    hub_tab_hurry(h, t);
+}
+
+void hub_tab_goodbye(struct hub *h, struct tab *t, struct bytes state)
+{
+    if (!t->awaits_echo) {
+        t->goodbye = true;
+        hub_tab_leave(h, t, state);
+        return;
+    }
+    /* A later tab may still have a right, and return. */
+    set_state(t, state);
+    t->last_will_ms = h->now_ms;
+    hub_tab_park(h, t);
+}
+
+struct bytes hub_tab_last_will(const struct tab *t, uint64_t ended_ms)
+{
+    const bool fresh = ended_ms <= t->last_will_ms + LAST_WILL_MS;
+    return fresh ? t->state : (struct bytes){0};
+}
+
+void hub_tab_due(struct hub *h, struct tab *t)
+{
+    ASSERT(t->conn == NULL);
+    if (!t->wanted) {
+        hub_tab_free_if_idle(h, t);
+        return;
+    }
+    hub_tab_leave(h, t, hub_tab_last_will(t, t->parked_ms));
+}
+
+/* --- opening -------------------------------------------------------------- */
+
+/* Returns the fault of the first capability that the cluster would refuse,
+ * because it would refuse the others too. NULL: all are valid. */
+static const char *capabilities_fault(struct hub *h,
+                                      Pb__Capability *const *list, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        int64_t detail = 0;
+        const enum baton_reason reason = capability_fault(list[i], &detail);
+        if (reason != REASON_NONE) {
+            (void)status_text(BATON_INVALID, reason, detail, h->text,
+                              sizeof h->text);
+            return h->text;
+        }
+        if (list[i]->key > HUB_CAPABILITIES) {
+            return "a tab's idle scopes aren't capabilities: set idle_device "
+                   "or idle_group";
+        }
+    }
+    return NULL;
+}
+
+static void take_capabilities(struct tab *t, Pb__Capability *const *list,
+                              size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        uint32_t at = (uint32_t)list[i]->key - 1;
+        uint16_t bit = (uint16_t)(1u << at);
+        if (list[i]->key == PB__CAPABILITY_KEY__RTT_MS ||
+            ((t->known & bit) != 0 && t->capabilities[at] == list[i]->value)) {
+            continue; /* the relay measures round trips itself */
+        }
+        t->capabilities[at] = list[i]->value;
+        t->known |= bit;
+        t->changed |= bit;
+    }
+}
+
+static bool is_restricted(const struct browser_conn *c)
+{
+    return (c->scopes & TOKEN_SCOPE_LEAD) == 0;
+}
+
+/* A tab whose token doesn't let it lead stays an observer, whatever its client
+ * asks for. */
+static void set_observer(struct tab *t, bool observer)
+{
+    observer = observer || t->restricted;
+    if (observer != t->observer) {
+        t->observer = observer;
+        t->changed |= HUB_OBSERVER;
+    }
+}
+
+static void join(struct hub *h, struct browser_conn *c, struct tab *t,
+                 uint32_t number)
+{
+    t->conn = c;
+    t->conn_next = c->tabs;
+    c->tabs = t;
+    c->tabs_n++;
+    c->slots_n += t->slot;
+    t->number = number;
+    t->since = t->serial == c->serial ? t->since : 0;
+    t->serial = c->serial;
+    t->heard_ms = h->now_ms;
+    t->alive_ms = h->now_ms;
+    t->unanswered_ms = 0;
+    hub_device_back(h, t->device);
+    h->counts.tabs++;
+    heap_drop(&h->timers, &t->timer);
+}
+
+static struct tab *make(const struct browser_conn *c, struct hub_device *d,
+                        const Pb__TabOpen *open)
+{
+    size_t n = strlen(open->name) + 1;
+    struct tab *t = hub_alloc(sizeof *t + n);
+    memcpy(t->name, open->name, n);
+    memcpy(t->secret, open->secret.data, sizeof t->secret);
+    t->device = d;
+    t->user = c->group;
+    hub_group_hold(t->user);
+    t->device_next = d->tabs;
+    d->tabs = t;
+    t->slot = d != c->device;
+    t->wanted = true;
+    t->restricted = is_restricted(c);
+    t->session = open->session;
+    t->unchecked = hub_owner_unknown(t);
+    t->session = t->restricted && !t->unchecked ? 0 : t->session;
+    t->attachment = HUB_FIRST_ATTACHMENT;
+    t->known = HUB_OBSERVER;
+    return t;
+}
+
+/* True if a goodbye behind `open` can't be that of an earlier tab with the same
+ * name and secret. */
+static bool is_same_for_sure(const struct tab *t, const Pb__TabOpen *open)
+{
+    return open->session == t->session && t->since != 0 && !t->reopened;
+}
+
+/* True if a goodbye by HTTP must leave the tab alone. */
+static bool outlasts_goodbye(const struct tab *t, const Pb__TabOpen *open)
+{
+    return open->session != t->session ||
+           (t->conn != NULL && !is_same_for_sure(t, open));
+}
+
+/* The same tab opens again over another connection before its session was
+ * closed. */
+static void take_over(struct hub *h, struct browser_conn *c, struct tab *t,
+                      const Pb__TabOpen *open)
+{
+    struct browser_conn *old = t->conn;
+    if (old != c) {
+        t->awaits_echo = !is_same_for_sure(t, open);
+    }
+    if (old == c) {
+        detach(h, t); /* the page woke up and starts again */
+    } else if (old != NULL) {
+        const struct hub_refusal r = {0, BATON_CONFLICT,
+                                      "the tab moved to another connection"};
+        tell_ended(h, old, t->number, &r);
+        detach(h, t);
+        if (old->tabs == NULL && !c->only_leaves) {
+            hub_conn_close(h, old, PB__CLOSE_CODE__CLOSE_REPLACED,
+                           "the device connected again");
+        }
+    }
+    hub_copies_return(c, t);
+    join(h, c, t, open->tab);
+    if (t->session != 0 && open->session != t->session) {
+        t->reopening = true;
+        t->since = 0;
+    }
+    t->restricted = is_restricted(c);
+    t->resumed = true;
+    h->counts.resumed++;
+}
+
+static const char number_in_use[] =
+    "a tab's number must not be 0 or in use on its connection";
+
+static const char *fault_of(struct hub *h, const struct browser_conn *c,
+                            const Pb__TabOpen *open, enum baton_status *status)
+{
+    *status = BATON_INVALID;
+    if (open->tab == 0) {
+        return number_in_use;
+    }
+    if (!utf8_is_text(codec_text(open->slot), NAME_BYTES_MAX)) {
+        return "a slot's name has at most 128 bytes of text";
+    }
+    const char *fault = hub_name_fault(h, "tab", open->name);
+    if (fault != NULL) {
+        return fault;
+    }
+    if (open->secret.len != BATON_SECRET_BYTES) {
+        return "a tab's secret has 16 bytes";
+    }
+    fault = capabilities_fault(h, open->capabilities, open->n_capabilities);
+    if (fault == NULL) {
+        fault = hub_features_fault(open->features, open->n_features);
+    }
+    if (fault != NULL) {
+        return fault;
+    }
+    *status = BATON_UNSUPPORTED;
+    if (open->slot[0] != '\0' && c->group->is_room) {
+        return "a room has no slots";
+    }
+    *status = BATON_NOT_ALLOWED;
+    if ((c->scopes & TOKEN_SCOPE_SESSION) == 0) {
+        return "the token doesn't allow sessions: its scope lacks the word "
+               "session (for a login service's own scope, set the relay's "
+               "ignore-scope)";
+    }
+    return NULL;
+}
+
+static struct tab *namesake(const struct hub_device *d, const char *name)
+{
+    struct tab *t = d->tabs;
+    while (t != NULL && (!t->wanted || strcmp(t->name, name) != 0)) {
+        t = t->device_next;
+    }
+    return t;
+}
+
+/* `t` is the tab that has the name already, or NULL. */
+static const char *place_fault(const struct hub *h,
+                               const struct browser_conn *c,
+                               const struct tab *t, const Pb__TabOpen *open,
+                               enum baton_status *status)
+{
+    const struct tab *same = hub_tab_of(c, open->tab);
+    *status = BATON_INVALID;
+    if (same != NULL && same != t) {
+        return number_in_use;
+    }
+    *status = BATON_CONFLICT;
+    if (t != NULL &&
+        (memcmp(t->secret, open->secret.data, sizeof t->secret) != 0 ||
+         (!t->restricted && is_restricted(c)) ||
+         (c->only_leaves && outlasts_goodbye(t, open)))) {
+        return hub_name_in_use;
+    }
+    *status = BATON_LIMIT;
+    if (t != NULL && t->conn == c) {
+        return NULL;
+    }
+    if (open->slot[0] != '\0') {
+        return c->slots_n >= SLOTS_PER_CONNECTION
+                   ? "at most 256 contenders for slots on one connection"
+                   : NULL;
+    }
+    return (uint32_t)(c->tabs_n - c->slots_n) >= h->o.tabs_per_connection
+               ? "too many tabs on one connection"
+               : NULL;
+}
+
+static void take_settings(struct tab *t, const Pb__TabOpen *open)
+{
+    take_capabilities(t, open->capabilities, open->n_capabilities);
+    set_observer(t, open->observer || open->idle);
+    hub_work_idle(t, open->idle_device, open->idle_group);
+    hub_work_features(t, open->features, open->n_features);
+    t->late = open->late;
+}
+
+bool hub_tab_open(struct hub *h, struct browser_conn *c,
+                  const Pb__TabOpen *open, uint32_t re)
+{
+    struct hub_refusal r = {.re = re};
+    r.message = fault_of(h, c, open, &r.status);
+    if (r.message != NULL) {
+        tell_ended(h, c, open->tab, &r);
+        return false;
+    }
+    char name[NAME_BYTES_MAX + 1];
+    Pb__TabOpen as = *open;
+    struct hub_device *d = c->device;
+    if (open->slot[0] != '\0') {
+        d = hub_slot_get(h, c, open, name);
+        as.name = name;
+    }
+    struct tab *t = namesake(d, as.name);
+    r.message = place_fault(h, c, t, open, &r.status);
+    if (r.message != NULL) {
+        tell_ended(h, c, open->tab, &r);
+        hub_device_trim(h, d);
+        return false;
+    }
+    if (t != NULL && (int32_t)(c->serial - t->serial) < 0) {
+        /* The frame may have been under way while the tab went on. If the
+         * client still uses this connection, it makes a newer one. */
+        hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_REPLACED,
+                       "the device connected again");
+        return false;
+    }
+    if (t != NULL) {
+        take_over(h, c, t, open);
+    } else {
+        t = make(c, d, &as);
+        join(h, c, t, open->tab);
+    }
+    hub_stop_join(h, t, open->session != 0 || t->resumed);
+    t->re = re;
+    take_settings(t, open);
+    if (t->held) {
+        hub_tab_tell(h, t);
+    }
+    hub_session_schedule(h, t);
+    return true;
+}
+
+const char *hub_tab_update(struct hub *h, struct tab *t,
+                           const Pb__TabUpdate *update)
+{
+    const char *fault =
+        capabilities_fault(h, update->capabilities, update->n_capabilities);
+    if (fault == NULL) {
+        take_capabilities(t, update->capabilities, update->n_capabilities);
+    }
+    if (update->set_features) {
+        const char *wrong =
+            hub_features_fault(update->features, update->n_features);
+        if (wrong == NULL) {
+            hub_work_features(t, update->features, update->n_features);
+        }
+        fault = fault != NULL ? fault : wrong;
+    }
+    if (update->set_idle) {
+        hub_work_idle(t, update->idle_device, update->idle_group);
+    }
+    if (update->set_observer) {
+        set_observer(t, update->observer);
+    }
+    if (update->state.len > 0 &&
+        (t->lead[HUB_DEVICE].epoch != 0 || t->lead[HUB_GROUP].epoch != 0)) {
+        set_state(t, codec_bytes(update->state));
+        t->last_will_ms = h->now_ms;
+    }
+    t->late = update->set_late ? update->late : t->late;
+    hub_session_schedule(h, t);
+    return fault;
+}
+
+void hub_tab_tell(struct hub *h, struct tab *t)
+{
+    if (t->conn == NULL || !t->held) {
+        return;
+    }
+    Pb__TabState state = PB__TAB_STATE__INIT;
+    state.tab = t->number;
+    state.session = t->session;
+    state.device_role = (Pb__Role)t->lead[HUB_DEVICE].role;
+    state.group_role = (Pb__Role)t->lead[HUB_GROUP].role;
+    state.resumed = t->resumed;
+    state.slot = t->slot;
+    Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+    frame.re = t->re;
+    frame.body_case = PB__RELAY_FRAME__BODY_STATE;
+    frame.state = &state;
+    t->re = 0;
+    if (!t->slot) {
+        hub_slots_admit(h, t->conn);
+    }
+    (void)hub_send(h, t->conn, HUB_CONTROL, &frame);
+}

@@ -1,0 +1,82 @@
+#include "relay/token/token_cache.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include <xxhash.h>
+
+#include "relay/token/token_revoked.h"
+
+struct token_known {
+    struct token_grant grant;
+    size_t token_n;
+    uint8_t token[];
+};
+
+void token_cache_clear(struct token_cache *cache)
+{
+    while (cache->n > 0) {
+        free(cache->known[--cache->n]);
+    }
+}
+
+/* Only equal hashes lead to a comparison of bytes, so its time tells a sender
+ * nothing about the beginning of another's token. */
+static const struct token_known *find(const struct token_cache *cache,
+                                      struct bytes token, uint64_t hash)
+{
+    for (uint32_t i = 0; i < cache->n; i++) {
+        const struct token_known *known = cache->known[i];
+        if (cache->hashes[i] == hash && known->token_n == token.n &&
+            memcmp(known->token, token.data, token.n) == 0) {
+            return known;
+        }
+    }
+    return NULL;
+}
+
+static void keep(struct token_cache *cache, struct bytes token, uint64_t hash,
+                 const struct token_grant *grant)
+{
+    struct token_known *known =
+        cache->n < TOKEN_CACHE_MAX ? malloc(sizeof *known + token.n) : NULL;
+    if (known != NULL) {
+        const struct token_stamp stamp = token_stamp_of(grant, "", 0);
+        known->grant = *grant;
+        known->grant.user_digest = stamp.user;
+        known->grant.device_digest = stamp.device;
+        known->token_n = token.n;
+        memcpy(known->token, token.data, token.n);
+        cache->hashes[cache->n] = hash;
+        cache->known[cache->n++] = known;
+    }
+}
+
+enum token_verdict token_cache_verify(struct token_cache *cache,
+                                      const struct token_question *question,
+                                      struct token_grant *out,
+                                      struct token_refusal *why)
+{
+    if (question->origin != NULL || question->proves) {
+        return token_verify(question, out, why);
+    }
+    if (cache->now_s != question->now_s || cache->keys != question->keys ||
+        cache->rules != question->rules) {
+        token_cache_clear(cache);
+        cache->now_s = question->now_s;
+        cache->keys = question->keys;
+        cache->rules = question->rules;
+    }
+    const struct bytes token = question->token;
+    const uint64_t hash = XXH3_64bits(token.data, token.n);
+    const struct token_known *known = find(cache, token, hash);
+    if (known != NULL) {
+        *out = known->grant;
+        return TOKEN_OK;
+    }
+    const enum token_verdict verdict = token_verify(question, out, why);
+    if (verdict == TOKEN_OK) {
+        keep(cache, token, hash, out);
+    }
+    return verdict;
+}

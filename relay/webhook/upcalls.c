@@ -1,0 +1,138 @@
+/* POSTs the hubs' upcalls to backend-url, and brings the responses back.
+ *
+ * They have a webhook of their own, with its own thread and places. So they and
+ * the calls to webhook-url never wait for each other. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+
+#include "host/log/log.h"
+#include "relay/api/backend_inner.h"
+#include "relay/hub/messages/hub_upcall.h"
+
+/* An escape takes up to 6 bytes. */
+#define NAMES_BYTES (6 * (4 * NAME_BYTES_MAX + HUB_KIND_BYTES_MAX))
+
+struct upcall_post {
+    struct list_node node;
+    struct hub *hub;
+    struct upcall *call;
+    struct webhook_attempt errand;
+};
+
+bool upcalls_open(struct backend *b, char *error, size_t error_bytes)
+{
+    const struct relay_config *c = b->config;
+    const struct webhook_options hook = {
+        .url = c->backend_url,
+        .secret_file = c->webhook_secret_file,
+        .ca_file = setting_given(c->webhook_ca),
+        /* The hubs limit them. No reserve is larger than its limit. */
+        .running_max = 2 * UPCALLS_MAX,
+        .timeout_ms = (uint32_t)c->backend_timeout_ms,
+        .response_bytes_max = (uint32_t)c->payload_kb << 10,
+    };
+    list_init(&b->upcalls.posts);
+    if (hook.url[0] == 0) {
+        return true;
+    }
+    struct epoll_event event = {.events = EPOLLIN};
+    b->upcalls.webhook = webhook_open(&hook, error, error_bytes);
+    if (b->upcalls.webhook == NULL) {
+        return false;
+    }
+    (void)snprintf(error, error_bytes, "out of memory or descriptors");
+    return epoll_ctl(b->epoll_fd, EPOLL_CTL_ADD, webhook_fd(b->upcalls.webhook),
+                     &event) == 0;
+}
+
+/* The caller frees the text. */
+static char *body_of(const struct hub_upcall *up)
+{
+    const Pb__Delivery *d = up->delivery;
+    /* Base64 takes less than 2 bytes for a byte. */
+    struct json_writer w = answer_begin(NAMES_BYTES + 2 * d->data.len);
+    json_put_text(&w, "type", d->request != 0 ? "request" : "message");
+    json_put_text(&w, "namespace", up->namespace_name);
+    json_put_text(&w, "user", up->group);
+    json_put_text(&w, "device", d->device);
+    json_put_text(&w, "tab", d->tab);
+    json_put_number(&w, "session", d->session);
+    json_put_number(&w, "epoch", up->group_epoch);
+    json_put_number(&w, "device_epoch", up->device_epoch);
+    json_put_text(&w, "kind", d->kind);
+    json_put_id(&w, "id", d->id);
+    json_put_text(&w, "correlation", backend_correlation(d).hex);
+    message_put_data(&w, d);
+    return answer_end(&w);
+}
+
+static void begin(struct backend *b, struct hub *hub,
+                  const struct hub_upcall *up)
+{
+    struct upcall_post *post = calloc(1, sizeof *post);
+    ASSERT(post != NULL);
+    post->hub = hub;
+    post->call = up->call;
+    list_append(&b->upcalls.posts, &post->node);
+    char *body = body_of(up);
+    webhook_try(b->upcalls.webhook, body, &post->errand);
+    free(body);
+}
+
+static void end(struct backend *b, struct upcall_post *post, uint64_t now_ms)
+{
+    const struct webhook_response *r = &post->errand.response;
+    const struct upcall_result result = {.left = r->left,
+                                         .http_status = r->status,
+                                         .whole = r->whole,
+                                         .content_type = r->content_type,
+                                         .body = {r->body, r->body_n}};
+    hub_upcall_end(post->hub, post->call, &result);
+    /* A refusal is the app's answer to one page, and no trouble. */
+    if (!post->errand.delivered && r->status / 100 != 4 &&
+        log_is_due(&b->upcalls.told_ms, now_ms)) {
+        log_write(LOG_WARN,
+                  "upcall_failed why=\"%s\" action=\"check backend-url; the "
+                  "page got an error\"",
+                  r->failure);
+    }
+    list_remove(&post->node);
+    free(r->body);
+    free(post);
+}
+
+void upcalls_turn(struct backend *b, uint64_t now_ms)
+{
+    struct webhook *w = b->upcalls.webhook;
+    if (w == NULL) {
+        return;
+    }
+    struct list_node *next = NULL;
+    for (struct list_node *n =
+             webhook_has_news(w) ? list_first(&b->upcalls.posts) : NULL;
+         n != NULL; n = next) {
+        struct upcall_post *post = LIST_OWNER(n, struct upcall_post, node);
+        next = list_after(&b->upcalls.posts, n);
+        if (webhook_has_tried(w, &post->errand)) {
+            end(b, post, now_ms);
+        }
+    }
+    for (uint32_t i = 0; i < b->uplinks->n; i++) {
+        struct hub *hub = b->uplinks->all[i].hub;
+        struct hub_upcall up;
+        while (hub_next_upcall(hub, &up)) {
+            begin(b, hub, &up);
+        }
+    }
+}
+
+bool upcalls_are_due(const struct backend *b)
+{
+    bool due = false;
+    for (uint32_t i = 0; i < b->uplinks->n; i++) {
+        due = due || hub_upcalls_are_due(b->uplinks->all[i].hub);
+    }
+    return due;
+}

@@ -1,0 +1,611 @@
+#include "relay/webhook/webhook.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/eventfd.h>
+#include <time.h>
+#include <unistd.h>
+
+#include <curl/curl.h>
+#include <openssl/hmac.h>
+#include <openssl/sha.h>
+
+#include "client/system.h"
+#include "host/growing.h"
+#include "host/log/log.h"
+#include "host/settings/file.h"
+#include "proto/list.h"
+#include "proto/text/digits.h"
+#include "relay/common/http_client.h"
+
+#define ATTEMPTS_MAX     8
+#define FIRST_RETRY_MS   1000
+#define RUNNING_MAX      16
+#define WHOLE_MS         10000
+#define IDLE_MS          60000
+#define SECRET_BYTES_MIN 32
+#define SECRET_BYTES_MAX 4096
+/* libcurl 7.88 sets no timer for the address that follows a silent one. */
+#define RUNNING_POLL_MS 100
+/* A stopping relay has only its drain window for the whole queue. */
+#define RUNNING_STOPPING_MAX 64
+/* A receiver's wrong date must not keep a call in the queue for days. */
+#define RETRY_AFTER_MAX_S 900
+
+struct hook_call {
+    struct list_node node;
+    uint32_t place;      /* in `retries` */
+    uint64_t allowed_ms; /* the earliest time for its retry */
+    uint32_t failures;
+    bool forgotten;                 /* it gets no retry */
+    struct webhook_attempt *errand; /* NULL: the webhook does the retries */
+    struct webhook_subject subject;
+    struct share_hold queued;  /* an errand has no names, and counts 0 */
+    struct share_hold turn;    /* in `untried`, `due` or `running` */
+    size_t response_bytes_max; /* 0: its body is ignored */
+    /* These three belong to the current attempt. */
+    struct curl_slist *headers;
+    struct curl_slist *addresses;
+    CURLSH *pool;
+    char body[];
+};
+
+struct webhook {
+    struct webhook_options o;
+    struct http_client *client;
+    CURLSH *pool; /* the connections for new attempts; NULL: none yet */
+    CURLM *multi;
+    int news_fd;
+    uint64_t told_ms; /* earliest time to log again */
+    /* The lock guards the rest. */
+    pthread_mutex_t lock;
+    struct file_text secret;
+    struct list waiting[ATTEMPTS_MAX]; /* by their number of failures */
+    struct heap retries;               /* the waiting calls that have failed */
+    uint64_t stop_ms; /* the end of the drain window; 0: the relay goes on */
+    struct list under_way;
+    struct resource queue;
+    struct resource untried;
+    struct resource due; /* retries */
+    struct resource running;
+    char failure[128]; /* the latest one; empty: logged */
+    struct webhook_counts counts;
+};
+
+bool webhook_url_is_good(const char *url)
+{
+    CURLU *parts = curl_url();
+    const bool good = parts != NULL &&
+                      (strncasecmp(url, "https://", 8) == 0 ||
+                       strncasecmp(url, "http://", 7) == 0) &&
+                      curl_url_set(parts, CURLUPART_URL, url, 0) == 0;
+    curl_url_cleanup(parts);
+    return good;
+}
+
+struct webhook_pause webhook_pause(uint32_t failures, int64_t retry_after_s)
+{
+    ASSERT(failures > 0 && failures < ATTEMPTS_MAX);
+    const uint64_t asked_s =
+        retry_after_s < 0 ? 0
+                          : min_u64((uint64_t)retry_after_s, RETRY_AFTER_MAX_S);
+    const uint64_t least_ms = max_u64(asked_s * 1000, FIRST_RETRY_MS);
+    return (struct webhook_pause){
+        least_ms,
+        max_u64(least_ms, (uint64_t)FIRST_RETRY_MS << (failures - 1))};
+}
+
+/* --- attempts: these functions run with the lock -------------------------- */
+
+static void end_call(struct webhook *w, struct hook_call *call)
+{
+    heap_drop(&w->retries, &call->place);
+    resource_release(&call->turn);
+    resource_release(&call->queued);
+    w->counts.queued--;
+    w->counts.untried -= call->failures == 0;
+    if (call->errand != NULL) {
+        call->errand->over = true;
+        (void)eventfd_write(w->news_fd, 1);
+    }
+    free(call);
+}
+
+static void move_to(struct resource *s, struct hook_call *call)
+{
+    resource_hold(s, resource_owner(&call->queued), 1, &call->turn);
+}
+
+static void retry_at(struct webhook *w, struct hook_call *call, uint64_t at_ms)
+{
+    resource_release(&call->turn);
+    heap_put(&w->retries,
+             (struct heap_item){at_ms, call->subject.revision, &call->place});
+}
+
+/* `why` is NULL after a success. */
+static void end_attempt(struct webhook *w, struct hook_call *call,
+                        const char *why, int64_t retry_after_s)
+{
+    curl_slist_free_all(call->headers);
+    curl_slist_free_all(call->addresses);
+    call->headers = NULL;
+    call->addresses = NULL;
+    list_remove(&call->node);
+    if (call->errand != NULL) {
+        call->errand->delivered = why == NULL;
+        call->errand->retry_after_s = retry_after_s;
+        (void)snprintf(call->errand->response.failure,
+                       sizeof call->errand->response.failure, "%s",
+                       why == NULL ? "" : why);
+    }
+    if (why == NULL) {
+        w->counts.delivered++;
+        end_call(w, call);
+        return;
+    }
+    w->counts.failed++;
+    (void)snprintf(w->failure, sizeof w->failure, "%s", why);
+    const bool once = call->forgotten || call->errand != NULL;
+    if (once || call->failures + 1 == ATTEMPTS_MAX) {
+        w->counts.dropped += !once;
+        end_call(w, call);
+        return;
+    }
+    w->counts.untried -= call->failures == 0;
+    list_append(&w->waiting[++call->failures], &call->node);
+    const struct webhook_pause pause =
+        webhook_pause(call->failures, retry_after_s);
+    const uint64_t now_ms = client_now_ms();
+    call->allowed_ms = now_ms + pause.least_ms;
+    retry_at(w, call, now_ms + pause.usual_ms);
+}
+
+/* Each attempt has a new time, so that receivers can refuse old copies. */
+static bool sign(const struct webhook *w, struct hook_call *call)
+{
+    uint8_t mac[SHA256_DIGEST_LENGTH];
+    char header[64 + 2 * sizeof mac];
+    const long long now_s = (long long)time(NULL);
+    char *text = NULL;
+    const int n = asprintf(&text, "%lld.%s", now_s, call->body);
+    if (n < 0) {
+        return false;
+    }
+    const bool good = HMAC(EVP_sha256(), w->secret.text, (int)w->secret.n,
+                           (const uint8_t *)text, (size_t)n, mac, NULL) != NULL;
+    free(text);
+    char *at = header + snprintf(header, sizeof header,
+                                 "Baton-Signature: t=%lld,v1=", now_s);
+    if (good) {
+        hex_write(at, mac, sizeof mac);
+    }
+    call->headers = curl_slist_append(NULL, "Content-Type: application/json");
+    return good && call->headers != NULL &&
+           curl_slist_append(call->headers, header) != NULL;
+}
+
+/* It runs without the lock: only this thread uses an errand's response. A short
+ * count ends the attempt. */
+static size_t take_body(char *data, size_t size, size_t n, void *arg)
+{
+    const struct hook_call *call = arg;
+    const size_t more = size * n;
+    if (call->response_bytes_max == 0 || more == 0) {
+        return more;
+    }
+    struct webhook_response *r = &call->errand->response;
+    uint8_t *body = more > call->response_bytes_max - r->body_n
+                        ? NULL
+                        : realloc(r->body, r->body_n + more);
+    if (body == NULL) {
+        return 0;
+    }
+    memcpy(body + r->body_n, data, more);
+    r->body = body;
+    r->body_n += more;
+    return more;
+}
+
+static bool set_up(const struct webhook *w, CURL *curl, struct hook_call *call)
+{
+    return curl_easy_setopt(curl, CURLOPT_URL, w->o.url) == 0 &&
+           curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https") == 0 &&
+           http_client_set_up(w->client, curl, &call->addresses) &&
+           curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)w->o.timeout_ms) ==
+               0 &&
+           curl_easy_setopt(curl, CURLOPT_HTTPHEADER, call->headers) == 0 &&
+           curl_easy_setopt(curl, CURLOPT_POSTFIELDS, &call->body[0]) == 0 &&
+           curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_body) == 0 &&
+           curl_easy_setopt(curl, CURLOPT_WRITEDATA, (void *)call) == 0 &&
+           curl_easy_setopt(curl, CURLOPT_PRIVATE, (void *)call) == 0;
+}
+
+static bool join_pool(struct webhook *w, CURL *curl, struct hook_call *call)
+{
+    if (w->pool == NULL && (w->pool = curl_share_init()) != NULL) {
+        (void)curl_share_setopt(w->pool, CURLSHOPT_SHARE,
+                                CURL_LOCK_DATA_CONNECT);
+    }
+    call->pool = w->pool;
+    return w->pool != NULL &&
+           curl_easy_setopt(curl, CURLOPT_SHARE, w->pool) == 0;
+}
+
+/* After a timeout, a NAT or a balancer may have forgotten all connections: the
+ * idle ones, and one of HTTP/2 that other attempts still use. So later attempts
+ * get a new pool. libcurl refuses to free the old one before its last attempt
+ * has ended. */
+static void leave_pool(struct webhook *w, CURLSH *pool, CURLcode result)
+{
+    if (result == CURLE_OPERATION_TIMEDOUT && pool == w->pool) {
+        w->pool = NULL;
+    }
+    if (pool != w->pool) {
+        (void)curl_share_cleanup(pool);
+    }
+}
+
+static void begin_attempt(struct webhook *w, struct hook_call *call)
+{
+    CURL *curl = curl_easy_init();
+    list_remove(&call->node);
+    list_append(&w->under_way, &call->node);
+    move_to(&w->running, call);
+    if (curl == NULL || !sign(w, call) || !set_up(w, curl, call) ||
+        !join_pool(w, curl, call) ||
+        curl_multi_add_handle(w->multi, curl) != CURLM_OK) {
+        curl_easy_cleanup(curl);
+        end_attempt(w, call, "out of memory, or libcurl lacks something", 0);
+    }
+}
+
+/* New calls go first. Returns the time until the next one is due. */
+static uint64_t begin_due(struct webhook *w)
+{
+    const uint64_t now_ms = client_now_ms();
+    struct heap_item due;
+    while (heap_take(&w->retries, now_ms, &due)) {
+        move_to(&w->due, LIST_OWNER(due.place, struct hook_call, place));
+    }
+    for (;;) {
+        struct share_hold *turn = resource_next(&w->untried, &w->running);
+        turn = turn != NULL ? turn : resource_next(&w->due, &w->running);
+        if (turn == NULL) {
+            return min_u64(heap_at(&w->retries, 1) - now_ms, IDLE_MS);
+        }
+        begin_attempt(w, LIST_OWNER(turn, struct hook_call, turn));
+    }
+}
+
+static void note_response(CURL *curl, CURLcode code, struct webhook_response *r)
+{
+    long status = 0;
+    long sent_bytes = 0;
+    char *type = NULL;
+    (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+    (void)curl_easy_getinfo(curl, CURLINFO_REQUEST_SIZE, &sent_bytes);
+    (void)curl_easy_getinfo(curl, CURLINFO_CONTENT_TYPE, &type);
+    r->left = sent_bytes > 0 || status != 0;
+    r->status = (uint32_t)status;
+    r->whole = code == CURLE_OK;
+    (void)snprintf(r->content_type, sizeof r->content_type, "%s",
+                   type == NULL ? "" : type);
+}
+
+static void take_results(struct webhook *w)
+{
+    int left = 0;
+    for (const CURLMsg *m = curl_multi_info_read(w->multi, &left); m != NULL;
+         m = curl_multi_info_read(w->multi, &left)) {
+        CURL *curl = m->easy_handle;
+        const CURLcode code = m->data.result;
+        char *owner = NULL;
+        long status = 0;
+        curl_off_t retry_after_s = 0; /* libcurl converts a date */
+        char why[48];
+        (void)curl_easy_getinfo(curl, CURLINFO_PRIVATE, &owner);
+        struct hook_call *call = (struct hook_call *)(void *)owner;
+        if (call->errand != NULL) {
+            note_response(curl, code, &call->errand->response);
+        }
+        (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+        (void)curl_easy_getinfo(curl, CURLINFO_RETRY_AFTER, &retry_after_s);
+        http_client_note_result(w->client, curl);
+        (void)curl_multi_remove_handle(w->multi, curl);
+        curl_easy_cleanup(curl);
+        leave_pool(w, call->pool, code);
+        (void)snprintf(why, sizeof why, "HTTP status %ld, expected 2xx",
+                       status);
+        end_attempt(w, call,
+                    status / 100 == 2 ? NULL
+                    : status == 0     ? curl_easy_strerror(code)
+                                      : why,
+                    retry_after_s);
+    }
+}
+
+static void *run(void *arg)
+{
+    struct webhook *w = arg;
+    http_client_resolve(w->client);
+    for (;;) {
+        int running = 0;
+        (void)curl_multi_perform(w->multi, &running);
+        (void)pthread_mutex_lock(&w->lock);
+        take_results(w);
+        const uint64_t due_ms =
+            min_u64(begin_due(w), running > 0 ? RUNNING_POLL_MS : IDLE_MS);
+        (void)pthread_mutex_unlock(&w->lock);
+        const uint64_t wait_ms =
+            min_u64(due_ms, http_client_refresh(w->client));
+        (void)curl_multi_poll(w->multi, NULL, 0, (int)wait_ms, NULL);
+    }
+    return NULL;
+}
+
+/* --- the relay's thread --------------------------------------------------- */
+
+static bool read_secret(const char *path, struct file_text *out, char *error,
+                        size_t error_bytes)
+{
+    static const struct file_limit limit = {"a secret", SECRET_BYTES_MAX};
+    if (!file_read_secret(path, limit, out,
+                          (struct file_error){error, error_bytes})) {
+        return false;
+    }
+    if (out->n < SECRET_BYTES_MIN) {
+        (void)snprintf(error, error_bytes,
+                       "%s: expected a secret of at least %d bytes, such as "
+                       "openssl rand -hex 32 prints",
+                       path, SECRET_BYTES_MIN);
+        file_free(out);
+        return false;
+    }
+    return true;
+}
+
+bool webhook_check_secret(const char *path, char *error, size_t error_bytes)
+{
+    struct file_text secret = {.text = NULL};
+    const bool good = read_secret(path, &secret, error, error_bytes);
+    file_free(&secret);
+    return good;
+}
+
+bool webhook_read_secret(struct webhook *w, char *error, size_t error_bytes)
+{
+    struct file_text secret = {.text = NULL};
+    if (!read_secret(w->o.secret_file, &secret, error, error_bytes)) {
+        return false;
+    }
+    (void)pthread_mutex_lock(&w->lock);
+    file_free(&w->secret);
+    w->secret = secret;
+    (void)pthread_mutex_unlock(&w->lock);
+    return true;
+}
+
+struct webhook *webhook_open(const struct webhook_options *options, char *error,
+                             size_t error_bytes)
+{
+    struct webhook *w = calloc(1, sizeof *w);
+    pthread_t thread;
+    (void)snprintf(error, error_bytes, "out of memory, threads or descriptors");
+    if (w == NULL) {
+        return NULL;
+    }
+    w->o = *options;
+    w->o.running_max = w->o.running_max == 0 ? RUNNING_MAX : w->o.running_max;
+    w->o.timeout_ms = w->o.timeout_ms == 0 ? WHOLE_MS : w->o.timeout_ms;
+    w->news_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    w->client = http_client_open(
+        (struct http_client_options){options->url, options->ca_file});
+    (void)pthread_mutex_init(&w->lock, NULL);
+    list_init(&w->under_way);
+    resource_init(&w->queue, share_among_namespaces(w->o.queue_max));
+    resource_init(&w->untried, (struct share_limits){0});
+    resource_init(&w->due, (struct share_limits){0});
+    resource_init(&w->running, share_among_namespaces(w->o.running_max));
+    for (size_t i = 0; i < ATTEMPTS_MAX; i++) {
+        list_init(&w->waiting[i]);
+    }
+    if (w->news_fd >= 0 && w->client != NULL &&
+        webhook_read_secret(w, error, error_bytes) &&
+        curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK &&
+        (w->multi = curl_multi_init()) != NULL &&
+        pthread_create(&thread, NULL, run, w) == 0) {
+        (void)pthread_detach(thread);
+        return w;
+    }
+    (void)curl_multi_cleanup(w->multi);
+    http_client_close(w->client);
+    if (w->news_fd >= 0) {
+        (void)close(w->news_fd);
+    }
+    file_free(&w->secret);
+    free(w);
+    return NULL;
+}
+
+/* Drops a call of one of the namespace's largest users. False: all of those are
+ * under way. */
+static bool drop_one(struct webhook *w, const char *namespace_name)
+{
+    for (size_t i = ATTEMPTS_MAX; i > 0; i--) {
+        struct list *list = &w->waiting[i - 1];
+        for (struct list_node *n = list_first(list); n != NULL;
+             n = list_after(list, n)) {
+            struct hook_call *call = LIST_OWNER(n, struct hook_call, node);
+            if (resource_is_large(&call->queued) &&
+                strcmp(resource_owner(&call->queued).namespace_name,
+                       namespace_name) == 0) {
+                list_remove(n);
+                end_call(w, call);
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static void enqueue(struct webhook *w, struct share_owner owner,
+                    struct hook_call *call)
+{
+    resource_hold(&w->queue, owner, call->errand == NULL, &call->queued);
+    move_to(&w->untried, call);
+    list_append(&w->waiting[0], &call->node);
+    w->counts.queued++;
+    w->counts.untried++;
+}
+
+void webhook_post(struct webhook *w, struct share_owner owner,
+                  struct webhook_subject subject, const char *body)
+{
+    const size_t n = strlen(body) + 1;
+    (void)pthread_mutex_lock(&w->lock);
+    const bool full = !resource_allows(&w->queue, owner, 1);
+    struct hook_call *call = !full || drop_one(w, owner.namespace_name)
+                                 ? calloc(1, sizeof *call + n)
+                                 : NULL;
+    w->counts.dropped += full || call == NULL;
+    if (call != NULL) {
+        memcpy(call->body, body, n);
+        call->subject = subject;
+        enqueue(w, owner, call);
+    }
+    (void)pthread_mutex_unlock(&w->lock);
+    (void)curl_multi_wakeup(w->multi);
+}
+
+void webhook_try(struct webhook *w, const char *body,
+                 struct webhook_attempt *errand)
+{
+    const size_t n = strlen(body) + 1;
+    struct hook_call *call = calloc(1, sizeof *call + n);
+    ASSERT(call != NULL);
+    memcpy(call->body, body, n);
+    call->subject.revision = UINT64_MAX; /* no Forget covers it */
+    call->errand = errand;
+    call->response_bytes_max = w->o.response_bytes_max;
+    *errand = (struct webhook_attempt){.over = false};
+    (void)pthread_mutex_lock(&w->lock);
+    enqueue(w, (struct share_owner){"", ""}, call);
+    (void)pthread_mutex_unlock(&w->lock);
+    (void)curl_multi_wakeup(w->multi);
+}
+
+bool webhook_has_tried(struct webhook *w, const struct webhook_attempt *errand)
+{
+    (void)pthread_mutex_lock(&w->lock);
+    const bool over = errand->over;
+    (void)pthread_mutex_unlock(&w->lock);
+    return over;
+}
+
+int webhook_fd(const struct webhook *w)
+{
+    return w->news_fd;
+}
+
+bool webhook_has_news(const struct webhook *w)
+{
+    eventfd_t ended_n = 0;
+    return eventfd_read(w->news_fd, &ended_n) == 0;
+}
+
+/* The lists of all calls, for `i` up to ATTEMPTS_MAX. */
+static struct list *list_at(struct webhook *w, size_t i)
+{
+    return i < ATTEMPTS_MAX ? &w->waiting[i] : &w->under_way;
+}
+
+void webhook_forget(struct webhook *w, struct webhook_subject until)
+{
+    (void)pthread_mutex_lock(&w->lock);
+    for (size_t i = 0; i <= ATTEMPTS_MAX; i++) {
+        struct list *list = list_at(w, i);
+        struct list_node *next = NULL;
+        for (struct list_node *n = list_first(list); n != NULL; n = next) {
+            struct hook_call *call = LIST_OWNER(n, struct hook_call, node);
+            next = list_after(list, n);
+            call->forgotten |= webhook_covers(until, call->subject);
+            if (call->forgotten && list != &w->under_way) {
+                list_remove(n);
+                end_call(w, call);
+            }
+        }
+    }
+    (void)pthread_mutex_unlock(&w->lock);
+}
+
+void webhook_each(struct webhook *w,
+                  void (*visit)(void *arg, const char *namespace_name,
+                                uint64_t revision),
+                  void *arg)
+{
+    (void)pthread_mutex_lock(&w->lock);
+    for (size_t i = 0; i <= ATTEMPTS_MAX; i++) {
+        struct list *list = list_at(w, i);
+        for (struct list_node *n = list_first(list); n != NULL;
+             n = list_after(list, n)) {
+            const struct hook_call *call =
+                LIST_OWNER(n, struct hook_call, node);
+            visit(arg, resource_owner(&call->queued).namespace_name,
+                  call->subject.revision);
+        }
+    }
+    (void)pthread_mutex_unlock(&w->lock);
+}
+
+void webhook_tell(struct webhook *w, uint64_t now_ms)
+{
+    (void)pthread_mutex_lock(&w->lock);
+    if (w->failure[0] != 0 && log_is_due(&w->told_ms, now_ms)) {
+        log_write(
+            LOG_WARN,
+            "webhook_failed why=\"%s\" queued=%llu dropped=%llu "
+            "action=\"check webhook-url; the relay tries each call 8 times\"",
+            w->failure, (unsigned long long)w->counts.queued,
+            (unsigned long long)w->counts.dropped);
+        w->failure[0] = 0;
+    }
+    (void)pthread_mutex_unlock(&w->lock);
+}
+
+void webhook_stop(struct webhook *w, uint64_t until_ms)
+{
+    (void)pthread_mutex_lock(&w->lock);
+    w->stop_ms = until_ms;
+    w->running.limits = share_among_namespaces(RUNNING_STOPPING_MAX);
+    for (size_t i = 1; i < ATTEMPTS_MAX; i++) {
+        for (struct list_node *n = list_first(&w->waiting[i]); n != NULL;
+             n = list_after(&w->waiting[i], n)) {
+            struct hook_call *call = LIST_OWNER(n, struct hook_call, node);
+            retry_at(w, call, call->allowed_ms);
+        }
+    }
+    (void)pthread_mutex_unlock(&w->lock);
+    (void)curl_multi_wakeup(w->multi);
+}
+
+bool webhook_is_idle(struct webhook *w)
+{
+    (void)pthread_mutex_lock(&w->lock);
+    const bool idle = w->running.held == 0 && w->due.held == 0 &&
+                      w->counts.untried == 0 &&
+                      heap_at(&w->retries, 1) >= w->stop_ms;
+    (void)pthread_mutex_unlock(&w->lock);
+    return idle;
+}
+
+struct webhook_counts webhook_count(struct webhook *w)
+{
+    (void)pthread_mutex_lock(&w->lock);
+    const struct webhook_counts counts = w->counts;
+    (void)pthread_mutex_unlock(&w->lock);
+    return counts;
+}
