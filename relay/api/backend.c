@@ -91,9 +91,9 @@ uint64_t backend_turn(struct backend *b, uint64_t now_ms)
 {
     uint64_t next_ms = UINT64_MAX;
     for (uint32_t i = 0; i < b->uplinks->n; i++) {
-        struct hub_posted posted;
+        struct hub_kept_report posted;
         while (b->webhook != NULL &&
-               hub_next_posted(b->uplinks->all[i].hub, &posted)) {
+               hub_next_kept_report(b->uplinks->all[i].hub, &posted)) {
             absent_posted(b, &posted);
         }
         next_ms = min_u64(next_ms, client_turn(&b->clients[i], now_ms));

@@ -5,7 +5,7 @@
  *   edge --backend_start()--------> +---------+ <--> a libbaton client for
  *        <--backend_next_answer()-- | backend |      each cluster
  *        --backend_seen()---------> |         |
- *   hubs --hub_next_posted()------> |         |
+ *   hubs --hub_next_kept_report()------> |         |
  *        --hub_next_upcall()------> +---------+ ---> webhook.h
  *
  * The clients are its own, and open at their first use. So the hubs see its

@@ -275,7 +275,7 @@ uint64_t revoke_tick(struct backend *b, uint64_t now_ms);
 
 /* --- absent.c ----------------------------------------------------- */
 void absent_init(struct backend *b);
-void absent_posted(struct backend *b, const struct hub_posted *posted);
+void absent_posted(struct backend *b, const struct hub_kept_report *posted);
 /* Returns the time of the next call. */
 uint64_t absent_tick(struct backend *b, uint64_t now_ms);
 

@@ -560,8 +560,8 @@ static void take_mail(struct cluster *c, struct slice slice)
 
 static void log_steps(const struct cluster *c)
 {
-    struct hub_step step;
-    while (hub_next_step(c->o.hub, &step)) {
+    struct hub_step_report step;
+    while (hub_next_step_report(c->o.hub, &step)) {
         char hex[2 * sizeof step.correlation + 1];
         hex_write(hex, step.correlation, sizeof step.correlation);
         log_write(LOG_DEBUG, "message step=%s correlation=%s revision=%llu",

@@ -121,8 +121,8 @@ static bool open_hub(const struct uplink_opening *k)
         .message_bytes = (uint32_t)c->payload_kb << 10,
         .upcalls_max = relay_config_upcalls_max(c) / k->map->clusters_n,
         .upcall_wait_ms = (uint32_t)c->backend_timeout_ms,
-        .tell_posted = c->webhook_url[0] != '\0',
-        .tell_steps = c->level == LOG_DEBUG,
+        .reports_kept = c->webhook_url[0] != '\0',
+        .reports_steps = c->level == LOG_DEBUG,
         .probes = true,
         .seed = k->o->seed + k->at,
     };

@@ -153,12 +153,6 @@ static void free_rooms(struct hub *h)
     }
 }
 
-void hub_limit_upcalls(struct hub *h, uint32_t upcalls_max)
-{
-    h->o.upcalls_max = upcalls_max;
-    h->messages.upcalls.places.limits = share_among_namespaces(upcalls_max);
-}
-
 void hub_close(struct hub *h)
 {
     if (h == NULL) {
@@ -172,7 +166,7 @@ void hub_close(struct hub *h)
     }
     free_calls(h);
     hub_writes_fini(h);
-    hub_posted_fini(h);
+    hub_reports_fini(h);
     hub_upcalls_fini(h);
     hub_mail_fini(h);
     free_tabs(h);
@@ -278,7 +272,7 @@ void hub_event(struct hub *h, const struct baton_event *e,
 void hub_link_changed(struct hub *h, uint64_t lease, bool open, uint64_t now_ms)
 {
     h->now_ms = now_ms;
-    hub_mails_waited(h, lease, open ? BATON_OK : BATON_UNAVAILABLE);
+    hub_mail_link_result(h, lease, open ? BATON_OK : BATON_UNAVAILABLE);
     if (open) {
         hub_presence_again(h, lease);
     }
@@ -297,11 +291,11 @@ void hub_mail(struct hub *h, const Pb__RelayMail *mail, uint64_t now_ms)
     switch (mail->mail_case) {
     case PB__RELAY_MAIL__MAIL_DELIVERY:
         if (mail->delivery->delivery != NULL) {
-            hub_delivery_take(h, g, mail);
+            hub_delivery_receive(h, g, mail);
         }
         break;
     case PB__RELAY_MAIL__MAIL_COPY:
-        hub_copies_take(h, g, mail);
+        hub_copies_receive(h, g, mail);
         break;
     case PB__RELAY_MAIL__MAIL_PRESENCE:
         hub_presence_take(h, g, mail->presence, mail->from);

@@ -65,8 +65,8 @@ struct hub_options {
     uint32_t message_bytes;  /* data of a message; 0: 65,536, the most */
     uint32_t upcalls_max;    /* at once; 0: there is no backend to call */
     uint32_t upcall_wait_ms; /* for its turn; 0: 10,000 */
-    bool tell_posted;        /* hub_next_posted() has a reader */
-    bool tell_steps;         /* hub_next_step() has one */
+    bool reports_kept;       /* hub_next_kept_report() has a reader */
+    bool reports_steps;      /* hub_next_step_report() has one */
     bool probes;             /* the caller follows hub_wants_probe() */
     uint64_t seed;           /* random */
 };

@@ -70,7 +70,7 @@ static uint32_t check_conn(const struct hub *h, const struct browser_conn *c)
         frames_n += c->out->frames[i];
     }
     ASSERT((c->out != NULL) == (frames_n > 0));
-    ASSERT_IMPLIES(c->kept.at.asked, c->group->reading[CATCHUP_KEPT]);
+    ASSERT_IMPLIES(c->kept.at.in_read, c->group->reading[CATCHUP_KEPT]);
     /* Each connection has a next deadline, unless it's being closed. */
     ASSERT((c->timer != 0) == (c->closing == PB__CLOSE_CODE__CLOSE_NONE));
     return n;

@@ -83,7 +83,7 @@ void hub_conn_end(struct hub *h, struct browser_conn *c)
     heap_drop(&h->timers, &c->timer);
     hub_queue_clear(c);
     return_id(h, c);
-    hub_early_fini(c);
+    hub_deferred_fini(c);
     hub_copies_forget(c);
     char *device_key = map_get(&h->device_keys, c->id);
     if (device_key != NULL && map_take(&h->device_keys, c->id, device_key)) {

@@ -79,7 +79,7 @@ void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
         if (hub_tab_open(h, c, frame->open, frame->id)) {
             hub_lead_again(h, c, frame->open->tab);
         }
-        if (c->kept.cursors) {
+        if (c->kept.client_has_cursor) {
             hub_copies_forget(c); /* the new tab needs them from the first on */
         }
         hub_catchup_wake(h, c);
@@ -101,8 +101,8 @@ void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
         hub_resign(h, c, frame);
         return;
     case PB__TAB_FRAME__OP_SEND:
-        if (!hub_early_take(h, c, frame->send, frame->id)) {
-            hub_message(h, c, frame->send, frame->id);
+        if (!hub_deferred_add(h, c, frame->send, frame->id)) {
+            hub_message_route(h, c, frame->send, frame->id);
         }
         return;
     case PB__TAB_FRAME__OP_CLAIM:
@@ -111,7 +111,7 @@ void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
     case PB__TAB_FRAME__OP_SUBSCRIBE:
     case PB__TAB_FRAME__OP_PUT:
     case PB__TAB_FRAME__OP_HISTORY:
-        hub_map_op(h, c, frame);
+        hub_map_request(h, c, frame);
         return;
     case PB__TAB_FRAME__OP_HELLO:
     case PB__TAB_FRAME__OP_TOKEN:
@@ -136,8 +136,8 @@ static void handle(struct hub *h, struct browser_conn *c,
     if (frame == NULL) {
         hub_answer(h, c, f->re, BATON_LIMIT, "the frame has too many fields");
     } else if (frame->op_case == PB__TAB_FRAME__OP_HELLO) {
-        hub_early_hello(c, frame->hello);
-        hub_early_send(h, c);
+        hub_deferred_add_hello(c, frame->hello);
+        hub_deferred_send(h, c);
     } else {
         hub_op(h, c, frame);
     }

@@ -9,6 +9,7 @@
 #include "proto/list.h"
 #include "proto/rate.h"
 #include "relay/hub/hub_call.h"
+#include "relay/hub/messages/hub_messages.h"
 #include "relay/hub/presence/group_cache.h"
 
 struct browser_conn;

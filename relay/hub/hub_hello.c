@@ -248,7 +248,7 @@ void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame,
     c->read = hello->revision;
     c->features = (uint16_t)(hello->features & FEATURES);
     if (hello->kept != NULL) {
-        c->kept.cursors = true;
+        c->kept.client_has_cursor = true;
         c->kept.at.stream = hello->kept->stream;
         c->kept.at.revision = hello->kept->revision;
     }
@@ -268,7 +268,7 @@ void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame,
         hub_lead_again(h, c, hello->tabs[i]->tab);
     }
     if (!hub_owner_holds(h, c, frame)) {
-        hub_early_hello(c, hello);
+        hub_deferred_add_hello(c, hello);
     }
     hub_show_group(h, c);
     hub_ping(h, c);

@@ -75,7 +75,7 @@ struct browser_conn {
     uint64_t seen;
     rate_mark paid; /* messages */
     char *why;
-    struct early_message *early; /* oldest first */
+    struct deferred_message *deferred; /* oldest first */
     struct conn_owner owner;
     struct conn_activity activity;
     struct conn_order order;

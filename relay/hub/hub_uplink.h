@@ -89,20 +89,20 @@ void hub_mail(struct hub *h, const Pb__RelayMail *mail, uint64_t now_ms);
 
 /* --- messages ------------------------------------------------------------- */
 /* A step of a message that has a correlation id. */
-struct hub_step {
+struct hub_step_report {
     const char *what;  /* sent, kept, delivered, recovered or lost */
     uint64_t revision; /* of a kept message; else 0 */
     uint8_t correlation[16];
 };
-bool hub_next_step(struct hub *h, struct hub_step *out);
+bool hub_next_step_report(struct hub *h, struct hub_step_report *out);
 /* A message of a tab here that the cluster has accepted; not a repeat. */
-struct hub_posted {
+struct hub_kept_report {
     const char *namespace_name;
     const char *group;
     uint64_t revision;
     const Pb__KeptMessage *message;
 };
 /* Gets the next one; it lasts until the next call for the hub. False: none. */
-bool hub_next_posted(struct hub *h, struct hub_posted *out);
+bool hub_next_kept_report(struct hub *h, struct hub_kept_report *out);
 
 #endif

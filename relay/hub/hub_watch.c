@@ -18,7 +18,7 @@ static void show_more(struct hub *h)
         h->unshown = h->unshown < h->ids_n ? h->unshown + 1 : 0;
         if (c != NULL && c->group != NULL && group_ready(c->group->cached) &&
             !c->viewed) {
-            n += 1 + hub_early_count(c);
+            n += 1 + hub_deferred_count(c);
             hub_show_group(h, c);
             hub_group_greet(h, c->group);
         }
@@ -57,7 +57,7 @@ static void hide(struct hub *h, struct hub_group *g)
     g->greeted = false;
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
         c->viewed = false;
-        hub_early_send(h, c);
+        hub_deferred_send(h, c);
     }
 }
 

@@ -364,7 +364,7 @@ static void start(struct lookup *l)
                  baton_key_get(l->client->baton, &call, &read, NULL));
 }
 
-void absent_posted(struct backend *b, const struct hub_posted *posted)
+void absent_posted(struct backend *b, const struct hub_kept_report *posted)
 {
     const Pb__KeptMessage *m = posted->message;
     struct lookup *l =

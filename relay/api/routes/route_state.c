@@ -48,8 +48,8 @@ static void on_posted(struct backend_job *job, const struct baton_reply *reply)
     /* Also for a repeat: the first attempt's relay may have died before it
      * called the webhook. */
     if (job->backend->webhook != NULL) {
-        const struct hub_posted posted = {job->namespace_name,
-                                          job->request.user, reply->id, &m};
+        const struct hub_kept_report posted = {
+            job->namespace_name, job->request.user, reply->id, &m};
         absent_posted(job->backend, &posted);
     }
     struct json_writer w = answer_begin(0);

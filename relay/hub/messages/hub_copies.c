@@ -63,18 +63,19 @@ static uint64_t complete_to(const struct browser_conn *c)
 {
     const struct catchup_cursor *p = &c->kept.at;
     const struct hub_group *g = c->group;
-    const bool current = (!p->behind && !p->asked) || p->revision >= g->kept_at;
+    const bool current =
+        (!p->behind && !p->in_read) || p->revision >= g->kept_at;
     return c->kept.started && c->viewed && group_ready(g->cached) && current
                ? max_u64(p->revision, group_revision(g->cached))
                : p->revision;
 }
 
 /* A relay that has the cluster would have given the client a later cursor. */
-void hub_copies_return(const struct browser_conn *c, struct tab *t)
+void hub_copies_tab_reconnected(const struct browser_conn *c, struct tab *t)
 {
     const struct hub_group *g = c->group;
     const bool stayed =
-        c->kept.cursors &&
+        c->kept.client_has_cursor &&
         c->kept.at.revision <= max_u64(g->read_to, group_revision(g->cached));
     t->here_since = stayed ? max_u64(t->here_since, t->since) : 0;
 }
@@ -110,7 +111,7 @@ static void deliver(struct hub *h, const struct hub_group *g,
             continue;
         }
         remember(c, d.id);
-        if (hub_kept_aim(c, m)) {
+        if (hub_mark_receivers(c, m)) {
             (void)hub_deliver_to(h, c, &d);
         }
     }
@@ -126,7 +127,7 @@ void hub_copies_send(struct hub *h, const struct hub_group *g,
     Pb__RelayMail mail = hub_mail_about(h, g);
     mail.mail_case = PB__RELAY_MAIL__MAIL_COPY;
     mail.copy = copy;
-    hub_post_all(h, g, &mail);
+    hub_mail_broadcast(h, g, &mail);
 }
 
 void hub_copies_note_kept(struct hub_group *g, const Pb__Delivery *d)
@@ -160,8 +161,8 @@ static bool may_be_passed(const struct recent_senders *s,
     return copy->later_from != 0 && newest >= copy->later_from;
 }
 
-void hub_copies_take(struct hub *h, const struct hub_group *g,
-                     const Pb__RelayMail *mail)
+void hub_copies_receive(struct hub *h, const struct hub_group *g,
+                        const Pb__RelayMail *mail)
 {
     const Pb__MailCopy *copy = mail->copy;
     if (copy->message == NULL || copy->message->delivery == NULL) {

@@ -8,7 +8,7 @@ static void tell_cursor(struct hub *h, struct browser_conn *c, bool gap,
                         bool current)
 {
     h->counts.messages_lost += gap;
-    if (!c->kept.cursors) {
+    if (!c->kept.client_has_cursor) {
         return;
     }
     Pb__Kept kept = PB__KEPT__INIT;
@@ -78,12 +78,13 @@ static bool deliver(struct hub *h, struct browser_conn *c,
     const char *device = c->device->name;
     /* A client without a cursor may not know ids either. */
     if (!hub_is_for_device(m, device) ||
-        (!c->kept.cursors && hub_copies_has(c, m->delivery->id))) {
+        (!c->kept.client_has_cursor && hub_copies_has(c, m->delivery->id))) {
         return false;
     }
     /* A client with a cursor may keep it for a tab that is still to open. */
-    if (!hub_kept_aim(c, m) &&
-        (!c->kept.cursors || strcmp(m->delivery->device, device) == 0)) {
+    if (!hub_mark_receivers(c, m) &&
+        (!c->kept.client_has_cursor ||
+         strcmp(m->delivery->device, device) == 0)) {
         return false;
     }
     m->delivery->recovered = !c->kept.current;
@@ -123,7 +124,7 @@ static void spread(struct hub *h, struct hub_group *g,
         hub_copies_note_kept(g, m->delivery);
     }
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
-        if (c->kept.at.asked && c->kept.at.revision < kept->revision) {
+        if (c->kept.at.in_read && c->kept.at.revision < kept->revision) {
             take(h, c, kept->revision, m);
         }
     }
@@ -160,7 +161,7 @@ static void end_page(struct hub *h, struct browser_conn *c,
     if (page != NULL && last) {
         k->at.revision = page->revision;
     }
-    k->at.asked = false;
+    k->at.in_read = false;
     k->at.behind = k->at.behind || !last;
     if (k->untold || (last && !k->current)) {
         tell_cursor(h, c, false, last && !k->current);
@@ -174,10 +175,10 @@ void hub_kept_page(struct hub *h, struct hub_group *g,
 {
     g->read_to = page == NULL ? g->read_to : page->revision;
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
-        if (c->kept.at.asked && c->tabs_n == c->slots_n) {
-            c->kept.at.asked = false; /* its last tab has left meanwhile */
+        if (c->kept.at.in_read && c->tabs_n == c->slots_n) {
+            c->kept.at.in_read = false; /* its last tab has left meanwhile */
             c->kept.at.behind = true;
-        } else if (c->kept.at.asked) {
+        } else if (c->kept.at.in_read) {
             begin_page(h, c, page);
         }
     }
@@ -185,7 +186,7 @@ void hub_kept_page(struct hub *h, struct hub_group *g,
         spread(h, g, page->messages[i]);
     }
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
-        if (c->kept.at.asked) {
+        if (c->kept.at.in_read) {
             end_page(h, c, page);
         }
     }

@@ -1,5 +1,6 @@
 /* Checks a tab's message, and chooses its way: through the cluster, which keeps
- * it (hub_shared.h), directly (hub_mail.c), or to the backend (hub_upcall.h).
+ * it (hub_shared.h), directly (hub_delivery.c), or to the backend
+ * (hub_upcall.h).
  */
 #include <stdio.h>
 #include <string.h>
@@ -33,9 +34,9 @@ static bool may_speak_for(struct hub *h, const struct tab *t,
     return false;
 }
 
-const char *hub_speaker_fault(struct hub *h, const struct browser_conn *c,
-                              const struct leader_claim *said,
-                              enum baton_status *status)
+const char *hub_sender_error(struct hub *h, const struct browser_conn *c,
+                             const struct leader_claim *said,
+                             enum baton_status *status)
 {
     const struct tab *t = hub_tab_of(c, said->tab);
     *status = BATON_NOT_FOUND;
@@ -142,12 +143,12 @@ static const char *fault_of(struct hub *h, const struct browser_conn *c,
     /* The cluster needs no view to keep a message, and the backend needs none.
      */
     const bool needs_view = !(is_kept(send) || is_upcall(send)) ||
-                            send->epoch != 0 || c->early != NULL;
+                            send->epoch != 0 || c->deferred != NULL;
     if (!group_ready(c->group->cached) && needs_view) {
         return "this relay doesn't know the group yet: try again";
     }
     const struct leader_claim said = {send->tab, send->level, send->epoch};
-    fault = hub_speaker_fault(h, c, &said, status);
+    fault = hub_sender_error(h, c, &said, status);
     /* Other members may have used up this limit, so it closes no connection.
      * The cluster paces kept messages. */
     if (fault == NULL && c->is_member && !is_kept(send) &&
@@ -224,7 +225,7 @@ static void take(struct hub *h, struct browser_conn *c, const Pb__TabSend *send,
         m.to_tab = send->name;
     }
     h->counts.messages_sent++;
-    hub_step(h, "sent", &d, 0);
+    hub_report_step(h, "sent", &d, 0);
     if (is_upcall(send)) {
         hub_upcall_add(h, t, &d, re);
     } else if (is_kept(send)) {
@@ -237,13 +238,13 @@ static void take(struct hub *h, struct browser_conn *c, const Pb__TabSend *send,
         struct reply_address reply_to = hub_reply_address(c, re);
         reply_to.since = t->since;
         if (!hub_subscription_reply(h, c->group, &m, reply_to)) {
-            hub_send_live(h, c->group, &m, reply_to);
+            hub_send_direct(h, c->group, &m, reply_to);
         }
     }
 }
 
-void hub_message(struct hub *h, struct browser_conn *c, const Pb__TabSend *send,
-                 uint32_t re)
+void hub_message_route(struct hub *h, struct browser_conn *c,
+                       const Pb__TabSend *send, uint32_t re)
 {
     const struct correlation before = h->correlation;
     if (send->correlation_id.len == sizeof h->correlation.id) {

@@ -72,9 +72,9 @@ void hub_subscription_send(struct hub *h, struct hub_subscription *v,
     m.delivery = &d;
     v->asks = asks;
     v->awaited_n = 1;
-    hub_step(h, "sent", &d, 0);
-    hub_send_live(h, v->group, &m,
-                  (struct reply_address){.subscription = v->number});
+    hub_report_step(h, "sent", &d, 0);
+    hub_send_direct(h, v->group, &m,
+                    (struct reply_address){.subscription = v->number});
 }
 
 const Pb__Delivery *hub_subscription_answer(struct hub *h,
@@ -95,7 +95,7 @@ static void post(struct hub *h, const struct hub_group *g, uint64_t lease,
 {
     struct receipt *receipt = hub_alloc(sizeof *receipt);
     receipt->reply_to = reply_to;
-    hub_post_delivery(h, g, lease, there, receipt);
+    hub_mail_send_delivery(h, g, lease, there, receipt);
 }
 
 bool hub_subscription_reply(struct hub *h, const struct hub_group *g,
@@ -136,7 +136,7 @@ static void ask_relay(struct hub *h, const struct hub_subscription *v,
     mail.mail_case = PB__RELAY_MAIL__MAIL_ASK;
     mail.ask = &ask;
     struct packet *p = hub_packet(&mail.base);
-    hub_post(h, lease, p, NULL);
+    hub_mail_send(h, lease, p, NULL);
     hub_packet_drop(p);
 
     Pb__Delivery d = PB__DELIVERY__INIT;

@@ -1,5 +1,5 @@
 /* hub_subscription.h - lets the app's backend see a group and reach its tabs,
- * without a session there (docs/internals/adr/0037-backend-visits.md).
+ * without a session there (docs/internals/adr/0037-backend-subscriptions.md).
  *
  *   open --> ready --> hub_subscription_send() or hub_subscription_gather() -->
  * awaited_n 0
@@ -13,7 +13,7 @@
 #ifndef RELAY_HUB_MESSAGES_HUB_SUBSCRIPTION_H
 #define RELAY_HUB_MESSAGES_HUB_SUBSCRIPTION_H
 
-#include "relay/hub/messages/hub_mail.h"
+#include "relay/hub/messages/hub_delivery.h"
 #include "relay/hub/presence/group_cache.h"
 
 /* The caller only reads the fields. */

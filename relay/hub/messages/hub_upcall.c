@@ -448,7 +448,7 @@ void hub_upcall_end(struct hub *h, struct upcall *call,
     }
     h->counts.upcalls++;
     h->counts.upcalls_failed += !got;
-    hub_step(h, got ? "delivered" : "lost", delivery_of(h, call), 0);
+    hub_report_step(h, got ? "delivered" : "lost", delivery_of(h, call), 0);
     const struct hub_namespace *ns = call->user->group->ns;
     const bool crowded = is_crowded(h, ns);
     user_settle(h, drop(h, call));
@@ -468,6 +468,12 @@ void hub_upcalls_init(struct hub *h)
                   share_among_users(ALL_BYTES_MAX));
     list_init(&h->messages.upcalls.waiting);
     list_init(&h->messages.upcalls.running);
+}
+
+void hub_limit_upcalls(struct hub *h, uint32_t upcalls_max)
+{
+    h->o.upcalls_max = upcalls_max;
+    h->messages.upcalls.places.limits = share_among_namespaces(upcalls_max);
 }
 
 void hub_upcalls_fini(struct hub *h)

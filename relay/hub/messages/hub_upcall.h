@@ -11,7 +11,7 @@
 #ifndef RELAY_HUB_MESSAGES_HUB_UPCALL_H
 #define RELAY_HUB_MESSAGES_HUB_UPCALL_H
 
-#include "relay/hub/messages/hub_mail.h"
+#include "relay/hub/messages/hub_delivery.h"
 
 /* of one user, at once */
 #define UPCALLS_USER_RUNNING_MAX 8

@@ -64,11 +64,11 @@ static void post(struct hub *h, const struct hub_group *g, Pb__MailPresence p,
     mail.mail_case = PB__RELAY_MAIL__MAIL_PRESENCE;
     mail.presence = &p;
     if (to == 0) {
-        hub_post_all(h, g, &mail);
+        hub_mail_broadcast(h, g, &mail);
         return;
     }
     struct packet *packet = hub_packet(&mail.base);
-    hub_post(h, to, packet, NULL);
+    hub_mail_send(h, to, packet, NULL);
     hub_packet_drop(packet);
 }
 
@@ -224,7 +224,7 @@ static void publish_activity(struct hub *h, struct browser_conn *c)
         contest(h, c, known);
     }
     if (a->since == 0) {
-        hub_order_ask(h, c, 0);
+        hub_order_request_echo(h, c, 0);
     }
     if (a->since == 0 || a->ping != 0) {
         return;
@@ -371,7 +371,7 @@ void hub_greet(struct hub *h, const struct hub_group *g)
     Pb__RelayMail mail = hub_mail_about(h, g);
     mail.mail_case = PB__RELAY_MAIL__MAIL_ASK;
     mail.ask = &ask;
-    hub_post_all(h, g, &mail);
+    hub_mail_broadcast(h, g, &mail);
     hub_presence_tell(h, g, 0);
 }
 

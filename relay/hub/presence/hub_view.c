@@ -9,7 +9,7 @@
  *                                       with the presence that waited
  */
 #include "relay/hub/hub_inner.h"
-#include "relay/hub/messages/hub_mail.h"
+#include "relay/hub/messages/hub_delivery.h"
 
 /* The pause after a View with presence. It grows with the number of receivers,
  * and with the Views that the relay sent in the last second. */
@@ -98,7 +98,7 @@ void hub_show_group(struct hub *h, struct browser_conn *c)
         hub_group_greet(h, c->group);
         hub_catchup_join(h, c);
     }
-    hub_early_send(h, c);
+    hub_deferred_send(h, c);
 }
 
 /* --- pauses --------------------------------------------------------------- */

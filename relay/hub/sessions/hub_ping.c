@@ -120,7 +120,7 @@ void hub_echo(struct hub *h, struct browser_conn *c, const Pb__TabEcho *echo)
     }
     c->echoes++;
     if (hub_order_echo(c, echo->seq)) {
-        hub_writer_since(h, c->writer, c->order.since);
+        hub_writer_resume(h, c->writer, c->order.since);
     }
     hub_activity_echo(h, c, echo->seq);
     c->heard_ms = h->now_ms;

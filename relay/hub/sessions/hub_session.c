@@ -66,7 +66,7 @@ static void tell_held(struct hub *h, struct tab *t)
 {
     hub_tab_tell(h, t);
     if (t->conn != NULL) {
-        hub_early_send(h, t->conn);
+        hub_deferred_send(h, t->conn);
     }
 }
 

@@ -292,7 +292,7 @@ static void take_over(struct hub *h, struct browser_conn *c, struct tab *t,
                            "the device connected again");
         }
     }
-    hub_copies_return(c, t);
+    hub_copies_tab_reconnected(c, t);
     join(h, c, t, open->tab);
     if (t->session != 0 && open->session != t->session) {
         t->reopening = true;

@@ -1,11 +1,129 @@
 /* Decides when a group's shared data is read, from which revision on, and for
  * which connections. */
 #include "relay/hub/hub_inner.h"
+#include <stdlib.h>
+#include <string.h>
 
 /* waits after a failed read: as a rule, without a majority, after a refusal */
 #define AGAIN_MS   100
 #define STALE_MS   1000
 #define REFUSED_MS 5000
+
+/* The parts that reads and writes of shared data have in common. */
+
+#define PAGE_BYTES_MAX (256u << 10)
+
+Pb__Path *hub_shared_path(struct hub *h, const struct hub_group *g)
+{
+    pb__path__init(&h->shared.op.path);
+    h->shared.op.path.namespace_ = g->ns->name;
+    h->shared.op.path.group = (char *)group_name(g->cached);
+    return &h->shared.op.path;
+}
+
+Pb__GetShared *hub_shared_read(struct hub *h, const struct hub_group *g)
+{
+    Pb__GetShared *get = &h->shared.op.get;
+    pb__get_shared__init(get);
+    get->group = hub_shared_path(h, g);
+    get->limit_bytes =
+        (uint32_t)min_u64(hub_share_of(h, HUB_SHARED), PAGE_BYTES_MAX);
+    return get;
+}
+
+bool hub_key_is_own(const char *key)
+{
+    return strncmp(key, HUB_OWN_KEYS, strlen(HUB_OWN_KEYS)) == 0;
+}
+
+Pb__KeyState hub_key_state(const Pb__KeyVersion *v)
+{
+    Pb__KeyState s = PB__KEY_STATE__INIT;
+    s.key = v->key;
+    s.revision = v->revision;
+    s.value = v->value;
+    s.deleted = v->deleted;
+    s.expired = v->expired;
+    s.writer = v->writer;
+    s.based_on = v->base_revision;
+    s.id = v->write_id;
+    s.ttl_ms = v->ttl_ms;
+    s.leader_only = v->leader_only;
+    s.wall_ms = v->wall_ms;
+    return s;
+}
+
+/* Sends the group's map to a client, as Shared frames. */
+
+static void send_part(struct hub *h, struct browser_conn *c,
+                      const Pb__SharedResult *page)
+{
+    const struct map_cursor *m = c->map;
+    Pb__KeyState *keys = hub_alloc((page->n_keys + 1) * sizeof *keys);
+    Pb__Shared part = PB__SHARED__INIT;
+    part.keys = hub_alloc((page->n_keys + 1) * sizeof *part.keys);
+    for (size_t i = 0; i < page->n_keys; i++) {
+        const Pb__KeyVersion *v = page->keys[i];
+        if (v->revision > m->at.revision && !hub_key_is_own(v->key)) {
+            keys[i] = hub_key_state(v);
+            part.keys[part.n_keys] = &keys[i];
+            part.n_keys++;
+        }
+    }
+    part.stream = m->at.stream;
+    part.first = m->page == 0;
+    part.whole = part.first && m->at.revision == 0;
+    part.since = part.first ? m->at.revision : 0;
+    if (page->next == 0) {
+        part.revision = page->revision;
+        part.wall_ms = hub_wall_ms(h);
+        part.prune = page->prune;
+        part.live = page->live;
+        part.n_live = page->n_live;
+    }
+    Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+    frame.body_case = PB__RELAY_FRAME__BODY_SHARED;
+    frame.shared = &part;
+    (void)hub_send(h, c, HUB_SHARED, &frame);
+    free((void *)part.keys);
+    free(keys);
+}
+
+static void take_map_page(struct hub *h, struct browser_conn *c, uint64_t since,
+                          const Pb__SharedResult *page)
+{
+    struct map_cursor *m = c->map;
+    m->at.in_read = false;
+    m->refused = false;
+    if (m->at.revision > page->revision) {
+        *m = (struct map_cursor){.at = {.stream = h->cluster, .behind = true}};
+        return;
+    }
+    send_part(h, c, page);
+    m->since = since;
+    m->page = page->next;
+    if (page->next == 0) {
+        m->at.revision = page->revision;
+    } else {
+        m->at.behind = true;
+    }
+}
+
+static void send_map_refusal(struct hub *h, struct browser_conn *c,
+                             const struct baton_reply *r)
+{
+    if (c->map->refused) {
+        return;
+    }
+    c->map->refused = true;
+    Pb__Shared none = PB__SHARED__INIT;
+    Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+    frame.status = (Pb__Status)r->status;
+    frame.message = (char *)r->message;
+    frame.body_case = PB__RELAY_FRAME__BODY_SHARED;
+    frame.shared = &none;
+    (void)hub_send(h, c, HUB_SHARED, &frame);
+}
 
 /* NULL: the connection doesn't follow this feed now. */
 static struct catchup_cursor *place_in(struct browser_conn *c,
@@ -36,7 +154,7 @@ static bool is_in_doubt(const struct hub *h, const struct browser_conn *c)
 static bool wants(struct hub *h, struct browser_conn *c, enum catchup_kind feed)
 {
     const struct catchup_cursor *p = place_in(c, feed);
-    if (p == NULL || !p->behind || p->asked || !c->viewed ||
+    if (p == NULL || !p->behind || p->in_read || !c->viewed ||
         c->closing != PB__CLOSE_CODE__CLOSE_NONE || is_in_doubt(h, c) ||
         (feed == CATCHUP_KEPT && c->tabs_n == c->slots_n)) {
         return false;
@@ -123,7 +241,7 @@ ProtobufCMessage *hub_catchup_begin(struct hub *h, struct pending_call *call)
             continue;
         }
         struct catchup_cursor *p = place_in(c, call->feed);
-        p->asked = true;
+        p->in_read = true;
         p->behind = false;
         any = true;
         if (call->feed != CATCHUP_PAGES) {
@@ -141,7 +259,7 @@ static struct catchup_cursor *reply_to(struct browser_conn *c,
                                        enum catchup_kind feed)
 {
     struct catchup_cursor *p = place_in(c, feed);
-    return p != NULL && p->asked ? p : NULL;
+    return p != NULL && p->in_read ? p : NULL;
 }
 
 static void failed(struct hub *h, const struct pending_call *call,
@@ -152,11 +270,11 @@ static void failed(struct hub *h, const struct pending_call *call,
          c = c->group_next) {
         struct catchup_cursor *p = reply_to(c, call->feed);
         if (p != NULL) {
-            p->asked = false;
+            p->in_read = false;
             p->behind = true;
         }
         if (p != NULL && !away) {
-            hub_map_refused(h, c, r);
+            send_map_refusal(h, c, r);
         }
     }
     const uint32_t away_ms = h->stale ? STALE_MS : AGAIN_MS;
@@ -183,10 +301,10 @@ void hub_catchup_done(struct hub *h, const struct pending_call *call,
     for (struct browser_conn *c = group->conns; c != NULL; c = c->group_next) {
         struct catchup_cursor *p = reply_to(c, call->feed);
         if (p != NULL && (!c->viewed || is_in_doubt(h, c))) {
-            p->asked = false;
+            p->in_read = false;
             p->behind = true;
         } else if (p != NULL && call->feed != CATCHUP_KEPT) {
-            hub_map_page(h, c, call->epoch, page);
+            take_map_page(h, c, call->epoch, page);
         }
     }
     if (call->feed == CATCHUP_KEPT) {

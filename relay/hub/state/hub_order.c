@@ -30,7 +30,8 @@ bool hub_order_echo(struct browser_conn *c, uint32_t seq)
     return true;
 }
 
-void hub_order_ask(struct hub *h, struct browser_conn *c, uint64_t revision)
+void hub_order_request_echo(struct hub *h, struct browser_conn *c,
+                            uint64_t revision)
 {
     struct conn_order *o = &c->order;
     if (o->ping == 0 || o->ping_since < revision) {
@@ -45,7 +46,7 @@ void hub_order_pause(struct hub *h, struct browser_conn *c, uint64_t revision)
 {
     c->order.paused = true;
     c->order.ping = 0; /* an earlier ping's echo wouldn't show that */
-    hub_order_ask(h, c, revision);
+    hub_order_request_echo(h, c, revision);
 }
 
 struct writer_order hub_order_begin(const struct hub *h,
@@ -81,5 +82,5 @@ void hub_order_late(struct hub *h, struct browser_conn *c,
     ASSERT(r->reason == REASON_WRITE_LATE);
     order_note_late(&o->lateness, r->detail);
     o->waits = true;
-    hub_order_ask(h, c, r->revision);
+    hub_order_request_echo(h, c, r->revision);
 }

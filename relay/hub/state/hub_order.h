@@ -43,10 +43,11 @@ struct told_order {
 void hub_order_hello(struct browser_conn *c, const Pb__TabHello *hello);
 /* Call it when a ping is sent. */
 void hub_order_ping(struct browser_conn *c);
-/* True: the awaited echo has come, so call hub_writer_since(). */
+/* True: the awaited echo has come, so call hub_writer_resume(). */
 MUST_USE bool hub_order_echo(struct browser_conn *c, uint32_t seq);
 /* Makes sure that a ping is under way whose echo proves that revision. */
-void hub_order_ask(struct hub *h, struct browser_conn *c, uint64_t revision);
+void hub_order_request_echo(struct hub *h, struct browser_conn *c,
+                            uint64_t revision);
 /* Pauses new writers until the client has read all answers so far. */
 void hub_order_pause(struct hub *h, struct browser_conn *c, uint64_t revision);
 
@@ -55,7 +56,7 @@ struct writer_order hub_order_begin(const struct hub *h,
 /* Returns the order for the next call, in the hub's memory. */
 Pb__WriteOrder *hub_order_of(struct hub *h, const struct writer_order *o,
                              struct told_order told);
-/* The cluster found the first job late. hub_writer_since() continues it. */
+/* The cluster found the first job late. hub_writer_resume() continues it. */
 void hub_order_late(struct hub *h, struct browser_conn *c,
                     struct writer_order *o, const struct baton_reply *r);
 

@@ -3,7 +3,7 @@
  *
  *   TabPut, kept TabSend --> writer --> cluster --event--> feed --> GetShared
  *   (hub_writer.c: one call at a time,                 (hub_catchup.c)     |
- *    so they stay in order)            Shared (hub_map.c)      <--------+
+ *    so they stay in order)            Shared (hub_catchup.c)      <--------+
  *                                      Delivery (hub_kept.c)   <--------'
  *
  * An event marks the group's connections as behind. One read then serves all of
@@ -42,32 +42,14 @@ enum catchup_kind {
 struct catchup_cursor {
     uint64_t stream;
     uint64_t revision;
-    bool behind; /* there may be more than the pending read brings */
-    bool asked;  /* the pending read is for it */
-};
-struct kept_cursor {
-    struct catchup_cursor at;
-    struct copies *copies; /* NULL: it has taken no early copy */
-    bool started;          /* the group's first View is out */
-    bool cursors;          /* its client takes Kept frames */
-    bool current;          /* it has got what it missed before it began */
-    bool untold;           /* its client has an older cursor */
+    bool behind;  /* there may be more than the pending read brings */
+    bool in_read; /* the pending read is for it */
 };
 struct map_cursor {
     struct catchup_cursor at; /* revision 0: it needs the whole map */
     uint64_t since;           /* with `page`: of the read that continues */
     uint64_t page;            /* 0: no update is under way */
     bool refused; /* its client knows that the cluster refuses the read */
-};
-
-/* The devices whose kept messages a room has read last, each with the highest
- * revision. */
-struct recent_senders {
-    struct recent_sender {
-        uint64_t device; /* a hash of its name */
-        uint64_t revision;
-    } all[4];
-    uint64_t evicted; /* no other device's revision is higher */
 };
 
 /* The operation of the last call given out. */
@@ -89,7 +71,8 @@ struct hub_shared {
     struct shared_op op;
 };
 
-/* --- hub_shared.c --------------------------------------------------------- */
+/* --- hub_catchup.c ---------------------------------------------------------
+ */
 /* Return parts of h->shared.op. */
 Pb__Path *hub_shared_path(struct hub *h, const struct hub_group *g);
 Pb__GetShared *hub_shared_read(struct hub *h, const struct hub_group *g);
@@ -112,16 +95,14 @@ void hub_catchup_done(struct hub *h, const struct pending_call *call,
                       const struct baton_reply *r,
                       const Pb__SharedResult *page);
 
-/* --- hub_map_op.c, hub_map.c ---------------------------------------------- */
+/* --- hub_map_request.c, hub_catchup.c
+ * ---------------------------------------------- */
 /* Handles TabSubscribe, TabPut and TabHistory. */
-void hub_map_op(struct hub *h, struct browser_conn *c,
-                const Pb__TabFrame *frame);
-void hub_map_page(struct hub *h, struct browser_conn *c, uint64_t since,
-                  const Pb__SharedResult *page);
-void hub_map_refused(struct hub *h, struct browser_conn *c,
-                     const struct baton_reply *r);
+void hub_map_request(struct hub *h, struct browser_conn *c,
+                     const Pb__TabFrame *frame);
 
-/* --- hub_write.c, hub_writer.c, hub_keep.c -------------------------------- */
+/* --- hub_writer.c, hub_writer.c, hub_writer.c --------------------------------
+ */
 /* Queues a TabPut or TabHistory behind the connection's earlier ones, and
  * answers `re` when it's done. */
 void hub_write(struct hub *h, struct browser_conn *c, uint32_t re,
@@ -132,7 +113,7 @@ void hub_write_message(struct hub *h, struct browser_conn *c, uint32_t re,
 /* Continues a writer that waited for room in its connection's queue. */
 void hub_writer_wake(struct hub *h, struct writer *w);
 /* The client still used its connection at that revision. `w` may be NULL. */
-void hub_writer_since(struct hub *h, struct writer *w, uint64_t since);
+void hub_writer_resume(struct hub *h, struct writer *w, uint64_t since);
 /* NULL: it needs no call now, and may be freed. */
 ProtobufCMessage *hub_write_begin(struct hub *h, struct writer *w);
 void hub_write_done(struct hub *h, struct writer *w,

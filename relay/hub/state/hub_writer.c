@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
-#include "relay/hub/state/hub_writer.h"
 
 /* for all writers together */
 #define WRITES_BYTES_MAX (64u << 20)
@@ -13,6 +12,56 @@
 #define USER_WRITES_BYTES_MAX (WRITES_BYTES_MAX / 4)
 /* for one writer, in units of the connection's queue */
 #define WRITER_QUEUES 4
+
+struct write_job {
+    struct write_job *next;
+    const ProtobufCMessageDescriptor *type;
+    struct packet *packet;
+    struct correlation correlation;
+    uint32_t re;
+    /* of a message: its id, and as in MailCopy */
+    uint64_t id;
+    uint64_t after;
+    uint64_t since;
+    bool copied;
+};
+
+/* Exists while it has jobs. Only the first one can have a call. */
+struct writer {
+    struct writer *next;
+    struct writer **at;
+    struct hub_group *group;   /* a reference */
+    struct browser_conn *conn; /* NULL: it has ended */
+    struct write_job *first;
+    struct write_job *last;
+    struct share_hold bytes; /* of its jobs */
+    /* of a history: the next page, and the answer's frames, newest first */
+    uint64_t page;
+    struct outgoing *versions;
+    uint64_t posted;        /* revision of its last confirmed message */
+    uint64_t copy_again_ms; /* when to offer all copies again; 0: no need */
+    struct writer_order order;
+    bool calling;
+    bool waits;     /* the first job is a message, and the cluster was away */
+    bool forgotten; /* the first job belongs to a group that was erased */
+    char
+        device[]; /* after its NUL, the device's key: see writer_device_key() */
+};
+
+static char *writer_device_key(struct writer *w)
+{
+    return w->device + strlen(w->device) + 1;
+}
+
+static bool write_job_is_message(const struct write_job *j)
+{
+    return j->type == &pb__kept_message__descriptor;
+}
+
+static bool write_job_is_history(const struct write_job *j)
+{
+    return j->type == &pb__tab_history__descriptor;
+}
 
 static uint64_t bytes_of(const struct packet *p)
 {
@@ -27,7 +76,7 @@ static void free_job(struct writer *w, struct write_job *j)
     free(j);
 }
 
-void hub_writer_end_job(struct hub *h, struct writer *w, bool send)
+static void end_first_job(struct hub *h, struct writer *w, bool send)
 {
     while (w->versions != NULL) {
         struct outgoing *v = w->versions;
@@ -47,10 +96,10 @@ void hub_writer_end_job(struct hub *h, struct writer *w, bool send)
     free_job(w, j);
 }
 
-void hub_writer_free(struct hub *h, struct writer *w)
+static void free_writer(struct hub *h, struct writer *w)
 {
     while (w->first != NULL) {
-        hub_writer_end_job(h, w, false);
+        end_first_job(h, w, false);
     }
     *w->at = w->next;
     if (w->next != NULL) {
@@ -72,12 +121,12 @@ void hub_writes_init(struct hub *h)
 void hub_writes_fini(struct hub *h)
 {
     while (h->shared.writers != NULL) {
-        hub_writer_free(h, h->shared.writers);
+        free_writer(h, h->shared.writers);
     }
     resource_fini(&h->shared.writes_bytes);
 }
 
-struct pending_call hub_writer_call(struct writer *w)
+static struct pending_call call_for_first_job(struct writer *w)
 {
     const bool reads = write_job_is_history(w->first);
     return (struct pending_call){.type = reads ? HUB_READ : HUB_WRITE,
@@ -96,27 +145,27 @@ void hub_writer_wake(struct hub *h, struct writer *w)
     /* The client repeats a late job elsewhere, and none may overtake it. */
     if (w->order.waits) {
         if (w->conn == NULL) {
-            hub_writer_free(h, w);
+            free_writer(h, w);
         }
         return;
     }
     while (w->first != NULL && write_job_is_history(w->first) &&
            w->conn == NULL) {
-        hub_writer_end_job(h, w, false);
+        end_first_job(h, w, false);
     }
     if (w->first == NULL) {
-        hub_writer_free(h, w);
+        free_writer(h, w);
     } else if (write_job_is_history(w->first) &&
                !hub_has_space(h, w->conn, HUB_SHARED)) {
         h->hurries = true;
     } else {
         w->calling = true;
-        const struct pending_call call = hub_writer_call(w);
+        const struct pending_call call = call_for_first_job(w);
         hub_call(h, &call)->correlation = call.correlation;
     }
 }
 
-void hub_writer_since(struct hub *h, struct writer *w, uint64_t since)
+void hub_writer_resume(struct hub *h, struct writer *w, uint64_t since)
 {
     if (w != NULL) {
         w->order.since = since;
@@ -143,7 +192,7 @@ void hub_writer_leave(struct hub *h, struct browser_conn *c)
 void hub_writer_forget(struct hub *h, struct writer *w)
 {
     if (!w->calling) {
-        hub_writer_free(h, w);
+        free_writer(h, w);
         return;
     }
     w->forgotten = true;
@@ -197,7 +246,7 @@ static bool is_full(const struct hub *h, const struct browser_conn *c)
            (c->writer != NULL && c->writer->bytes.n >= writer_max);
 }
 
-struct write_job *hub_writer_add(struct hub *h, struct browser_conn *c,
+static struct write_job *add_job(struct hub *h, struct browser_conn *c,
                                  uint32_t re, const ProtobufCMessage *m)
 {
     if (is_full(h, c)) {
@@ -222,14 +271,14 @@ struct write_job *hub_writer_add(struct hub *h, struct browser_conn *c,
     return j;
 }
 
-const void *write_job_unpack(struct hub *h, const struct write_job *j)
+static const void *unpack_job(struct hub *h, const struct write_job *j)
 {
     return hub_unpack(h, j->type,
                       (struct bytes){j->packet->data, j->packet->n});
 }
 
-void hub_writer_answer(struct hub *h, const struct writer *w,
-                       const struct baton_reply *r, Pb__RelayFrame *frame)
+static void answer_first_job(struct hub *h, const struct writer *w,
+                             const struct baton_reply *r, Pb__RelayFrame *frame)
 {
     if (w->conn != NULL && w->first->re != 0) {
         frame->re = w->first->re;
@@ -251,7 +300,7 @@ void hub_writer_answer(struct hub *h, const struct writer *w,
     }
 }
 
-void hub_writer_refuse_later(struct hub *h, struct writer *w, bool same)
+static void refuse_later_jobs(struct hub *h, struct writer *w, bool same)
 {
     w->last = w->first;
     while (w->last->next != NULL) {
@@ -267,4 +316,392 @@ void hub_writer_refuse_later(struct hub *h, struct writer *w, bool same)
         }
         free_job(w, j);
     }
+}
+
+/* The kept messages among a writer's jobs.
+ *
+ * While the cluster is away, a message stays in the line until its connection
+ * ends. Clients repeat only unanswered messages, so this serves all of them. */
+
+/* a writer's messages with an early copy; clients remember twice as many ids */
+#define COPIES_MAX 1000
+/* Copies are offered again this often, if there are new ones. A receiver that
+ * has missed one takes no later one. */
+#define COPIES_AGAIN_MS 2000
+
+/* --- early copies --------------------------------------------------------- */
+
+static void copy_job(struct hub *h, const struct writer *w, struct write_job *j,
+                     uint64_t previous)
+{
+    h->counts.messages_unkept += !j->copied;
+    j->copied = true;
+    Pb__MailCopy copy = PB__MAIL_COPY__INIT;
+    copy.previous = previous;
+    copy.after = max_u64(j->after, w->posted);
+    copy.since = j->since;
+    const uint64_t last_kept =
+        copy.after == UINT64_MAX ? w->posted : copy.after;
+    copy.later_from = max_u64(last_kept, group_revision(w->group->cached)) + 1;
+    if (previous != 0 || copy.after != UINT64_MAX) {
+        copy.message = (Pb__KeptMessage *)(uintptr_t)unpack_job(h, j);
+        hub_copies_send(h, w->group, &copy);
+    }
+}
+
+/* Offers copies of the waiting messages; without `again`, only of new ones. */
+static void copy_line(struct hub *h, struct writer *w, bool again)
+{
+    uint64_t previous = 0;
+    uint32_t n = 0;
+    for (struct write_job *j = w->first; j != NULL && n < COPIES_MAX;
+         j = j->next) {
+        if (!write_job_is_message(j)) {
+            continue;
+        }
+        if (!j->copied && w->copy_again_ms == 0) {
+            w->copy_again_ms = h->now_ms + COPIES_AGAIN_MS;
+        }
+        if (again || !j->copied) {
+            copy_job(h, w, j, previous);
+        }
+        previous = j->id;
+        n++;
+    }
+}
+
+void hub_write_message(struct hub *h, struct browser_conn *c, uint32_t re,
+                       const Pb__MailCopy *copy)
+{
+    struct write_job *j = add_job(h, c, re, &copy->message->base);
+    if (j == NULL) {
+        return;
+    }
+    struct writer *w = c->writer;
+    j->id = copy->message->delivery->id;
+    j->after = copy->after;
+    j->since = copy->since;
+    if (w->waits) {
+        copy_line(h, w, false);
+    }
+    hub_writer_wake(h, w);
+}
+
+/* --- calls ---------------------------------------------------------------- */
+
+static bool message_is_fenced(struct hub *h, const struct writer *w)
+{
+    if (!w->first->copied) {
+        return false;
+    }
+    const Pb__Delivery *d =
+        ((const Pb__KeptMessage *)unpack_job(h, w->first))->delivery;
+    const char *device = d->level == PB__LEVEL__LEVEL_GROUP ? NULL : w->device;
+    return d->epoch != 0 &&
+           group_holder(w->group->cached, device).epoch > d->epoch;
+}
+
+static ProtobufCMessage *post_message(struct hub *h, struct writer *w)
+{
+    const Pb__KeptMessage *m = unpack_job(h, w->first);
+    Pb__PostMessage *post = &h->shared.op.post;
+    pb__post_message__init(post);
+    post->group = hub_shared_path(h, w->group);
+    post->payload = codec_binary(
+        (struct bytes){w->first->packet->data, w->first->packet->n});
+    post->write_id = hub_writer_number(w->group, w->device, m->delivery->id);
+    hub_receiver_of(post->group->group, m, h->shared.op.receiver);
+    post->receiver = h->shared.op.receiver;
+    post->sender = w->device;
+    post->sender_tab = m->delivery->tab;
+    post->sender_session = m->delivery->session;
+    post->kind = m->delivery->kind;
+    post->device_key = writer_device_key(w);
+    post->order =
+        hub_order_of(h, &w->order,
+                     (struct told_order){w->device, true, m->delivery->writer,
+                                         m->delivery->sequence});
+    return &post->base;
+}
+
+/* True: the message stays in the line for another call. */
+static bool post_waits(struct hub *h, struct writer *w)
+{
+    const bool again = w->copy_again_ms != 0 && h->now_ms >= w->copy_again_ms;
+    copy_line(h, w, again);
+    w->copy_again_ms = again ? 0 : w->copy_again_ms;
+    /* Without the connection, the client repeats all messages elsewhere. With
+     * it, other jobs get their answer, since they would wait for long. */
+    refuse_later_jobs(h, w, w->conn == NULL);
+    w->waits = w->conn != NULL;
+    if (w->waits) {
+        const struct pending_call call = call_for_first_job(w);
+        hub_call_again(h, &call)->correlation = call.correlation;
+    }
+    return w->waits;
+}
+
+/* A client that misses a refusal sends that message again. Without a mark of
+ * its sequence, the cluster would then keep it after the later ones. */
+static void await_refusal_read(struct hub *h, struct writer *w,
+                               const struct baton_reply *r)
+{
+    if (r->status == BATON_CONFLICT || hub_reply_is_too_long(r)) {
+        return; /* a repeat fails, too */
+    }
+    if (w->conn == NULL) {
+        refuse_later_jobs(h, w, true);
+    } else {
+        hub_order_pause(h, w->conn, r->revision);
+        w->order.waits = w->first->next != NULL;
+    }
+}
+
+static void post_refused(struct hub *h, struct writer *w,
+                         const struct baton_reply *r)
+{
+    if (r->status == BATON_UNSUPPORTED) {
+        struct reply_address reply_to =
+            hub_reply_address(w->conn, w->first->re);
+        reply_to.since = w->first->since;
+        reply_to.keeps = true;
+        h->counts.messages_unkept++;
+        hub_send_direct(h, w->group, unpack_job(h, w->first), reply_to);
+        return;
+    }
+    /* A full cluster doesn't keep connected devices from hearing each other. */
+    if (r->status == BATON_LIMIT && !w->first->copied) {
+        copy_job(h, w, w->first, 0);
+    }
+    Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+    answer_first_job(h, w, r, &frame);
+    await_refusal_read(h, w, r);
+}
+
+static void post_kept(struct hub *h, struct writer *w,
+                      const struct baton_reply *r)
+{
+    const Pb__KeptMessage *m = unpack_job(h, w->first);
+    w->posted = max_u64(w->posted, r->id);
+    if (w->conn != NULL) {
+        w->conn->device->posted = max_u64(w->conn->device->posted, r->id);
+    }
+    hub_report_step(h, "kept", m->delivery, r->id);
+    if (r->detail == 0) {
+        hub_report_kept(h, w->group, w->first->packet, r->id);
+    }
+    Pb__Sent sent = PB__SENT__INIT;
+    sent.revision = r->id;
+    Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+    frame.body_case = PB__RELAY_FRAME__BODY_SENT;
+    frame.sent = &sent;
+    answer_first_job(h, w, r, &frame);
+}
+
+static bool message_done(struct hub *h, struct writer *w,
+                         const struct baton_reply *r)
+{
+    if (status_is_temporary(r->status)) {
+        return !post_waits(h, w);
+    }
+    if (r->status == BATON_OK) {
+        post_kept(h, w, r);
+    } else {
+        post_refused(h, w, r);
+    }
+    return true;
+}
+
+/* Makes the call for a writer's first job, and takes its answer. */
+
+void hub_write(struct hub *h, struct browser_conn *c, uint32_t re,
+               const ProtobufCMessage *m)
+{
+    if (add_job(h, c, re, m) != NULL) {
+        hub_writer_wake(h, c->writer);
+    }
+}
+
+/* --- calls ---------------------------------------------------------------- */
+
+static ProtobufCMessage *put_key(struct hub *h, struct writer *w)
+{
+    const Pb__TabPut *from = unpack_job(h, w->first);
+    Pb__PutKey *put = &h->shared.op.put;
+    pb__put_key__init(put);
+    put->group = hub_shared_path(h, w->group);
+    put->key = from->key;
+    put->erase = from->deleted;
+    put->conditional = from->conditional;
+    put->expected = from->conditional ? from->based_on : 0;
+    put->epoch = from->epoch;
+    put->writer = w->device;
+    put->device_key = writer_device_key(w);
+    put->base_revision = from->based_on;
+    put->write_id = from->id;
+    const uint64_t writer =
+        hub_writer_number(w->group, w->device, from->writer);
+    put->order = hub_order_of(
+        h, &w->order,
+        (struct told_order){w->device, false, writer, from->sequence});
+    if (!from->deleted) {
+        put->value = from->value;
+        put->ttl_ms = from->ttl_ms;
+        put->leader_only = from->leader_only;
+    }
+    h->counts.state_writes++;
+    return &put->base;
+}
+
+static ProtobufCMessage *get_history(struct hub *h, const struct writer *w)
+{
+    const Pb__TabHistory *history = unpack_job(h, w->first);
+    Pb__GetShared *get = hub_shared_read(h, w->group);
+    get->key = history->key;
+    get->versions = true;
+    get->cursor = w->page;
+    h->counts.state_reads++;
+    return &get->base;
+}
+
+ProtobufCMessage *hub_write_begin(struct hub *h, struct writer *w)
+{
+    static const struct baton_reply away = {
+        .status = BATON_UNAVAILABLE,
+        .message = "no majority of the cluster answers: try again later"};
+    static const struct baton_reply fenced = {
+        .status = BATON_STALE_EPOCH,
+        .message = "the term ended while the message waited for the cluster"};
+    ASSERT(w->calling);
+    if (h->stale || w->forgotten) {
+        hub_write_done(h, w, &away, NULL);
+        return NULL;
+    }
+    if (write_job_is_message(w->first) && message_is_fenced(h, w)) {
+        hub_write_done(h, w, &fenced, NULL);
+        return NULL;
+    }
+    if (write_job_is_history(w->first)) {
+        return get_history(h, w);
+    }
+    return write_job_is_message(w->first) ? post_message(h, w) : put_key(h, w);
+}
+
+/* --- answers -------------------------------------------------------------- */
+
+static void put_done(struct hub *h, struct writer *w,
+                     const struct baton_reply *r)
+{
+    Pb__Written written = PB__WRITTEN__INIT;
+    Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+    struct baton_reply busy;
+    if (reason_is_throttle(r->reason)) {
+        /* So the page keeps its write, and the relay needn't. */
+        busy = *r;
+        busy.status = BATON_BUSY;
+        r = &busy;
+    }
+    if (r->status == BATON_OK ||
+        (r->status == BATON_CONFLICT && r->reason != REASON_SUPERSEDED)) {
+        written.revision = r->status == BATON_OK ? r->id : (uint64_t)r->detail;
+        frame.body_case = PB__RELAY_FRAME__BODY_WRITTEN;
+        frame.written = &written;
+    }
+    answer_first_job(h, w, r, &frame);
+    if (status_is_temporary(r->status)) {
+        /* The client will repeat it, and later ones must not overtake it. */
+        refuse_later_jobs(h, w, true);
+    }
+}
+
+/* Adds a frame before the older ones. NULL: one without a version. */
+static void add_version(struct writer *w, const Pb__KeyVersion *v)
+{
+    Pb__KeyState state = PB__KEY_STATE__INIT;
+    Pb__KeyState *list[] = {&state};
+    Pb__Versions versions = PB__VERSIONS__INIT;
+    if (v != NULL) {
+        state = hub_key_state(v);
+        versions.versions = list;
+        versions.n_versions = 1;
+    }
+    versions.more = w->versions != NULL;
+    Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+    frame.re = w->first->re;
+    frame.body_case = PB__RELAY_FRAME__BODY_VERSIONS;
+    frame.versions = &versions;
+    struct outgoing *add = hub_alloc(sizeof *add);
+    *add = (struct outgoing){w->versions, hub_packet(&frame.base)};
+    w->versions = add;
+}
+
+/* False: more pages follow. */
+static bool history_done(struct hub *h, struct writer *w,
+                         const struct baton_reply *r,
+                         const Pb__SharedResult *page)
+{
+    if (page == NULL) {
+        Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+        answer_first_job(h, w, r, &frame);
+        return true;
+    }
+    for (size_t i = 0; i < page->n_keys; i++) {
+        add_version(w, page->keys[i]);
+    }
+    w->page = page->next;
+    if (page->next == 0 && w->versions == NULL) {
+        add_version(w, NULL);
+    }
+    return page->next == 0;
+}
+
+static void write_late(struct hub *h, struct writer *w,
+                       const struct baton_reply *r)
+{
+    h->counts.writes_late++;
+    w->calling = false;
+    if (w->conn == NULL) {
+        free_writer(h, w);
+    } else {
+        hub_order_late(h, w->conn, &w->order, r);
+    }
+}
+
+void hub_write_done(struct hub *h, struct writer *w,
+                    const struct baton_reply *r, const Pb__SharedResult *page)
+{
+    static const struct baton_reply unsure = {
+        .status = BATON_UNKNOWN,
+        .message = "the relay lost the cluster's answer: try again"};
+    static const struct baton_reply older = {
+        .status = BATON_UNSUPPORTED,
+        .message = "the cluster keeps no shared state: upgrade its nodes"};
+    ASSERT(w->calling);
+    if (r->status == BATON_INVALID && r->reason == REASON_OP) {
+        r = &older;
+    }
+    if (r->status == BATON_EXPIRED || r->status == BATON_WINDOW) {
+        r = &unsure; /* these are about the relay's lease */
+    }
+    if (r->reason == REASON_WRITE_LATE && !w->forgotten) {
+        write_late(h, w, r);
+        return;
+    }
+    bool over = true;
+    if (w->forgotten) {
+        page = NULL;
+    } else if (write_job_is_history(w->first)) {
+        over = history_done(h, w, r, page);
+    } else if (write_job_is_message(w->first)) {
+        if (!message_done(h, w, r)) {
+            return; /* its next call is on a timer */
+        }
+    } else {
+        put_done(h, w, r);
+    }
+    if (over) {
+        end_first_job(h, w, page != NULL);
+    }
+    w->calling = false;
+    hub_writer_wake(h, w);
 }

@@ -19,8 +19,8 @@ static int set_up(void **state)
     const struct hub_options o = {.connections_max = 16,
                                   .queue_bytes = 32768,
                                   .message_bytes = 30000,
-                                  .tell_posted = true,
-                                  .tell_steps = true};
+                                  .reports_kept = true,
+                                  .reports_steps = true};
     *state = shelf_open(&o);
     return 0;
 }
@@ -68,11 +68,11 @@ static void a_repeated_message_arrives_once(void **state)
     say_expect(k, "1: sent kept re 9\n1: sent kept re 9\n"
                   "2: delivery from laptop/mail to 1: hi kept\n"
                   "1: cursor\n");
-    struct hub_posted posted;
-    assert_true(hub_next_posted(k->hub, &posted));
+    struct hub_kept_report posted;
+    assert_true(hub_next_kept_report(k->hub, &posted));
     assert_string_equal(posted.group, "alice");
     assert_int_equal(posted.message->delivery->id, 77);
-    assert_false(hub_next_posted(k->hub, &posted));
+    assert_false(hub_next_kept_report(k->hub, &posted));
 }
 
 static void missed_messages_are_recovered(void **state)
@@ -326,13 +326,13 @@ static void a_message_can_be_followed(void **state)
     kit_wait(k, 20);
     assert_int_equal(k->correlated[HUB_WRITE], 0xab);
     static const char *const steps[] = {"sent", "kept", "delivered"};
-    struct hub_step step;
+    struct hub_step_report step;
     for (size_t i = 0; i < countof(steps); i++) {
-        assert_true(hub_next_step(k->hub, &step));
+        assert_true(hub_next_step_report(k->hub, &step));
         assert_string_equal(step.what, steps[i]);
         assert_memory_equal(step.correlation, id, sizeof id);
     }
-    assert_false(hub_next_step(k->hub, &step));
+    assert_false(hub_next_step_report(k->hub, &step));
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, shelf_tear_down)

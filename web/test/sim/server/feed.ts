@@ -1,5 +1,5 @@
 /* Sends a connection the changes of its group: views, kept messages and keys.
- * After relay/hub/presence/hub_view.c, and hub_kept.c, hub_copies.c and hub_map.c. */
+ * After relay/hub/presence/hub_view.c, and hub_kept.c, hub_copies.c and hub_catchup.c. */
 import { START_MS } from "../scheduler.js";
 import { STREAM } from "./cluster.js";
 import type { Connection } from "./connection.js";

@@ -1,4 +1,4 @@
-/* Finds the receivers of a message, after relay/hub/messages/hub_mail.c. */
+/* Finds the receivers of a message, after relay/hub/messages/hub_delivery.c. */
 import type { Connection } from "./connection.js";
 import type { RelayFrame, TabSend } from "./frames.js";
 import type { RelayTab } from "./tabs.js";

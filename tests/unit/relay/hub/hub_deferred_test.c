@@ -1,5 +1,5 @@
-/* hub_early_test.c - tests messages that come while the relay loads the state
- * of their group. */
+/* hub_deferred_test.c - tests messages that come while the relay loads the
+ * state of their group. */
 #include "relay/hub/hub.h"
 
 #include <setjmp.h>

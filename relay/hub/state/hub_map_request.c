@@ -58,11 +58,11 @@ static const char *put_fault(struct hub *h, const struct browser_conn *c,
     }
     const struct leader_claim claim = {put->tab, PB__LEVEL__LEVEL_GROUP,
                                        put->epoch};
-    return hub_speaker_fault(h, c, &claim, status);
+    return hub_sender_error(h, c, &claim, status);
 }
 
-void hub_map_op(struct hub *h, struct browser_conn *c,
-                const Pb__TabFrame *frame)
+void hub_map_request(struct hub *h, struct browser_conn *c,
+                     const Pb__TabFrame *frame)
 {
     enum baton_status status = BATON_NOT_ALLOWED;
     const char *fault = NULL;

@@ -7,8 +7,8 @@
 /* as many as a page lets wait */
 #define EARLY_MAX 1000
 
-struct early_message {
-    struct early_message *next;
+struct deferred_message {
+    struct deferred_message *next;
     struct packet *send; /* a TabSend */
     struct correlation correlation;
     uint32_t re;
@@ -17,34 +17,35 @@ struct early_message {
     bool in_hello; /* the rate limits haven't counted it yet */
 };
 
-static struct early_message *make(const Pb__TabSend *send)
+static struct deferred_message *make(const Pb__TabSend *send)
 {
-    struct early_message *m = hub_alloc(sizeof *m);
+    struct deferred_message *m = hub_alloc(sizeof *m);
     m->send = hub_packet(&send->base);
     m->tab = send->tab;
     m->as_leader = send->epoch != 0;
     return m;
 }
 
-static void drop(struct early_message *m)
+static void drop(struct deferred_message *m)
 {
     hub_packet_drop(m->send);
     free(m);
 }
 
-void hub_early_fini(struct browser_conn *c)
+void hub_deferred_fini(struct browser_conn *c)
 {
-    while (c->early != NULL) {
-        struct early_message *m = c->early;
-        c->early = m->next;
+    while (c->deferred != NULL) {
+        struct deferred_message *m = c->deferred;
+        c->deferred = m->next;
         drop(m);
     }
 }
 
-uint32_t hub_early_count(const struct browser_conn *c)
+uint32_t hub_deferred_count(const struct browser_conn *c)
 {
     uint32_t n = 0;
-    for (const struct early_message *m = c->early; m != NULL; m = m->next) {
+    for (const struct deferred_message *m = c->deferred; m != NULL;
+         m = m->next) {
         n++;
     }
     return n;
@@ -52,19 +53,19 @@ uint32_t hub_early_count(const struct browser_conn *c)
 
 /* True if a message of the tab waits before `end`; NULL: anywhere. */
 static bool has_earlier(const struct browser_conn *c, uint32_t tab,
-                        const struct early_message *end)
+                        const struct deferred_message *end)
 {
-    const struct early_message *m = c->early;
+    const struct deferred_message *m = c->deferred;
     while (m != end && m->tab != tab) {
         m = m->next;
     }
     return m != end;
 }
 
-void hub_early_hello(struct browser_conn *c, const Pb__TabHello *hello)
+void hub_deferred_add_hello(struct browser_conn *c, const Pb__TabHello *hello)
 {
-    ASSERT(c->early == NULL);
-    struct early_message **at = &c->early;
+    ASSERT(c->deferred == NULL);
+    struct deferred_message **at = &c->deferred;
     for (size_t i = 0; i < hello->n_sends; i++) {
         *at = make(hello->sends[i]);
         (*at)->in_hello = true;
@@ -81,8 +82,8 @@ static bool may_wait(const struct hub *h, const struct browser_conn *c,
     return t != NULL && s->watch != 0 && (t->held || (s->synced && !h->stale));
 }
 
-bool hub_early_take(struct hub *h, struct browser_conn *c,
-                    const Pb__TabSend *send, uint32_t re)
+bool hub_deferred_add(struct hub *h, struct browser_conn *c,
+                      const Pb__TabSend *send, uint32_t re)
 {
     if (!may_wait(h, c, send->tab)) {
         return false;
@@ -94,7 +95,7 @@ bool hub_early_take(struct hub *h, struct browser_conn *c,
     }
     uint64_t bytes = 0;
     uint32_t n = 0;
-    struct early_message **at = &c->early;
+    struct deferred_message **at = &c->deferred;
     for (; *at != NULL; at = &(*at)->next) {
         bytes += (*at)->send->n;
         n++;
@@ -113,7 +114,7 @@ bool hub_early_take(struct hub *h, struct browser_conn *c,
 }
 
 static bool waits(const struct hub *h, const struct browser_conn *c,
-                  const struct early_message *m)
+                  const struct deferred_message *m)
 {
     if (!c->viewed) {
         /* Otherwise a sender that awaits an answer is refused. */
@@ -126,7 +127,7 @@ static bool waits(const struct hub *h, const struct browser_conn *c,
 }
 
 static void send_now(struct hub *h, struct browser_conn *c,
-                     const struct early_message *m)
+                     const struct deferred_message *m)
 {
     /* In its own arena, since delivery uses the hub's. */
     const size_t n = 4096 + 16 * (size_t)m->send->n;
@@ -140,17 +141,17 @@ static void send_now(struct hub *h, struct browser_conn *c,
     if (send != NULL) {
         const struct correlation before = h->correlation;
         h->correlation = m->correlation;
-        hub_message(h, c, send, m->re);
+        hub_message_route(h, c, send, m->re);
         h->correlation = before;
     }
     free(memory);
 }
 
-void hub_early_send(struct hub *h, struct browser_conn *c)
+void hub_deferred_send(struct hub *h, struct browser_conn *c)
 {
-    struct early_message **at = &c->early;
+    struct deferred_message **at = &c->deferred;
     while (*at != NULL && c->closing == PB__CLOSE_CODE__CLOSE_NONE) {
-        struct early_message *m = *at;
+        struct deferred_message *m = *at;
         if (waits(h, c, m)) {
             at = &m->next;
             continue;

@@ -5,7 +5,7 @@
  *                 |--> ours: one Delivery for each connection
  *                 '--> others': one mail for each relay, which delivers it
  */
-#include "relay/hub/messages/hub_mail.h"
+#include "relay/hub/messages/hub_delivery.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -40,8 +40,8 @@ static struct mail *take_first(struct mails *from)
     return m;
 }
 
-void hub_post(struct hub *h, uint64_t lease, struct packet *p,
-              struct receipt *receipt)
+void hub_mail_send(struct hub *h, uint64_t lease, struct packet *p,
+                   struct receipt *receipt)
 {
     struct mail *m = hub_alloc(sizeof *m);
     m->lease = lease;
@@ -97,13 +97,13 @@ void hub_find_relays(struct hub *h, const struct hub_group *g)
     }
 }
 
-void hub_post_all(struct hub *h, const struct hub_group *g,
-                  const Pb__RelayMail *mail)
+void hub_mail_broadcast(struct hub *h, const struct hub_group *g,
+                        const Pb__RelayMail *mail)
 {
     struct packet *p = hub_packet(&mail->base);
     hub_find_relays(h, g);
     for (uint32_t i = 0; i < h->messages.receivers_n; i++) {
-        hub_post(h, h->messages.receivers[i].lease, p, NULL);
+        hub_mail_send(h, h->messages.receivers[i].lease, p, NULL);
     }
     hub_packet_drop(p);
 }
@@ -213,7 +213,7 @@ bool hub_is_for_device(const Pb__KeptMessage *m, const char *device)
             strcmp(m->to_device, device) == 0);
 }
 
-bool hub_kept_aim(struct browser_conn *c, const Pb__KeptMessage *m)
+bool hub_mark_receivers(struct browser_conn *c, const Pb__KeptMessage *m)
 {
     const char *device = c->device->name;
     const bool for_device = hub_is_for_device(m, device);
@@ -262,10 +262,11 @@ bool hub_deliver_to(struct hub *h, struct browser_conn *c, Pb__Delivery *d)
     d->n_tabs = 0;
     if (sent) {
         h->counts.messages_delivered++;
-        hub_step(h, d->recovered ? "recovered" : "delivered", d, d->revision);
+        hub_report_step(h, d->recovered ? "recovered" : "delivered", d,
+                        d->revision);
     } else {
         h->counts.messages_lost++;
-        hub_step(h, "lost", d, d->revision);
+        hub_report_step(h, "lost", d, d->revision);
     }
     return sent;
 }
@@ -301,7 +302,7 @@ static struct mail_outcome deliver(struct hub *h, const struct hub_group *g,
     }
     if (away) {
         h->counts.messages_lost++;
-        hub_step(h, "lost", d, 0);
+        hub_report_step(h, "lost", d, 0);
     }
     for (size_t i = 0; i < to.n; i++) {
         struct tab *t = reachable(h, g, to.list[i]);
@@ -321,14 +322,15 @@ static int by_lease(const void *a, const void *b)
     return x->lease < y->lease ? -1 : x->lease > y->lease;
 }
 
-void hub_post_delivery(struct hub *h, const struct hub_group *g, uint64_t lease,
-                       Pb__MailDelivery *there, struct receipt *receipt)
+void hub_mail_send_delivery(struct hub *h, const struct hub_group *g,
+                            uint64_t lease, Pb__MailDelivery *there,
+                            struct receipt *receipt)
 {
     Pb__RelayMail mail = hub_mail_about(h, g);
     mail.mail_case = PB__RELAY_MAIL__MAIL_DELIVERY;
     mail.delivery = there;
     struct packet *p = hub_packet(&mail.base);
-    hub_post(h, lease, p, receipt);
+    hub_mail_send(h, lease, p, receipt);
     hub_packet_drop(p);
 }
 
@@ -364,7 +366,7 @@ static void spread(struct hub *h, const struct hub_group *g, Pb__Delivery *d,
         there.delivery = d;
         there.since = receipt->reply_to.since;
         there.bounce = d->request != 0 && n == h->messages.receivers_n;
-        hub_post_delivery(h, g, lease, &there, receipt);
+        hub_mail_send_delivery(h, g, lease, &there, receipt);
     }
 }
 
@@ -466,7 +468,8 @@ void hub_mail_waits(struct hub *h)
     h->messages.tried = NULL;
 }
 
-void hub_mails_waited(struct hub *h, uint64_t lease, enum baton_status status)
+void hub_mail_link_result(struct hub *h, uint64_t lease,
+                          enum baton_status status)
 {
     struct mails all = h->messages.waiting;
     struct mail *m = NULL;
@@ -503,8 +506,8 @@ void hub_mail_fini(struct hub *h)
 
 /* --- a tab's message ------------------------------------------------------ */
 
-void hub_send_live(struct hub *h, struct hub_group *g, const Pb__KeptMessage *m,
-                   struct reply_address reply_to)
+void hub_send_direct(struct hub *h, struct hub_group *g,
+                     const Pb__KeptMessage *m, struct reply_address reply_to)
 {
     struct receipt *receipt = hub_alloc(sizeof *receipt);
     receipt->reply_to = reply_to;
@@ -551,8 +554,8 @@ enum sender_location hub_sender_location(const struct hub_group *g,
 }
 
 /* The asking tab of a request learns at once that nobody got it. */
-void hub_delivery_take(struct hub *h, const struct hub_group *g,
-                       const Pb__RelayMail *mail)
+void hub_delivery_receive(struct hub *h, const struct hub_group *g,
+                          const Pb__RelayMail *mail)
 {
     const Pb__MailDelivery *m = mail->delivery;
     m->delivery->revision = 0; /* only the cluster's order has one */
@@ -565,7 +568,7 @@ void hub_delivery_take(struct hub *h, const struct hub_group *g,
     if (m->delivery->answers == 0 &&
         hub_sender_location(g, mail, m->delivery, m->since) == SENDER_MOVED) {
         h->counts.messages_lost++;
-        hub_step(h, "lost", m->delivery, 0);
+        hub_report_step(h, "lost", m->delivery, 0);
     } else {
         o = deliver(h, g, (struct sessions){m->sessions, m->n_sessions},
                     m->delivery);
@@ -586,5 +589,5 @@ void hub_delivery_take(struct hub *h, const struct hub_group *g,
     back.sessions = &m->delivery->session;
     back.n_sessions = 1;
     back.delivery = &d;
-    hub_post_delivery(h, g, mail->from, &back, NULL);
+    hub_mail_send_delivery(h, g, mail->from, &back, NULL);
 }
