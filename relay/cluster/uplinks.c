@@ -299,7 +299,7 @@ uint64_t uplinks_turn(struct uplinks *u, struct slice slice)
         }
         next_ms = min_u64(next_ms,
                           revocations_next_ms(&up->revocations, slice.now_ms));
-        next_ms = hub_hurries(up->hub) ? slice.now_ms : next_ms;
+        next_ms = hub_wants_turn(up->hub) ? slice.now_ms : next_ms;
     }
     log_as(u, NULL);
     return next_ms;

@@ -373,7 +373,7 @@ static bool admit(struct edge *e, struct socket *s, const struct taken_frame *t,
     const char *why = "";
     const Pb__CloseCode code =
         t->frame->op_case == PB__TAB_FRAME__OP_HELLO
-            ? hub_hello_fault(edge_hub(e, s), t->frame->hello, &why)
+            ? hub_hello_error(edge_hub(e, s), t->frame->hello, &why)
             : PB__CLOSE_CODE__CLOSE_NONE;
     if (code != PB__CLOSE_CODE__CLOSE_NONE) {
         refuse(e, s, code, why);

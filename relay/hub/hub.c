@@ -235,7 +235,7 @@ void hub_event(struct hub *h, const struct baton_event *e,
     h->now_ms = now_ms;
     switch (e->type) {
     case BATON_DONE:
-        hub_done(h, e, raw);
+        hub_call_done(h, e, raw);
         break;
     case BATON_ROLE:
     case BATON_GRANTED:
@@ -274,7 +274,7 @@ void hub_link_changed(struct hub *h, uint64_t lease, bool open, uint64_t now_ms)
     h->now_ms = now_ms;
     hub_mail_link_result(h, lease, open ? BATON_OK : BATON_UNAVAILABLE);
     if (open) {
-        hub_presence_again(h, lease);
+        hub_presence_resend(h, lease);
     }
 }
 
@@ -301,7 +301,7 @@ void hub_mail(struct hub *h, const Pb__RelayMail *mail, uint64_t now_ms)
         hub_presence_take(h, g, mail->presence, mail->from);
         break;
     case PB__RELAY_MAIL__MAIL_ASK:
-        hub_presence_tell(h, g, mail->from);
+        hub_presence_send_known(h, g, mail->from);
         break;
     default:
         break; /* from a newer relay */
@@ -380,11 +380,11 @@ uint64_t hub_tick(struct hub *h, uint64_t now_ms)
     return min_u64(next_ms, now_ms + 1000);
 }
 
-bool hub_hurries(struct hub *h)
+bool hub_wants_turn(struct hub *h)
 {
-    const bool hurries = h->hurries;
-    h->hurries = false;
-    return hurries;
+    const bool wants_turn = h->wants_turn;
+    h->wants_turn = false;
+    return wants_turn;
 }
 
 static void send_away(struct hub *h, uint32_t window_ms, const char *reason)
@@ -395,7 +395,7 @@ static void send_away(struct hub *h, uint32_t window_ms, const char *reason)
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     frame.body_case = PB__RELAY_FRAME__BODY_GO_AWAY;
     frame.go_away = &go;
-    hub_tell_all(h, &frame);
+    hub_broadcast(h, &frame);
 }
 
 void hub_drain(struct hub *h, uint64_t now_ms)
@@ -418,7 +418,7 @@ void hub_send_elsewhere(struct hub *h)
         max_u64((uint64_t)h->conns_n * ELSEWHERE_EACH_MS, ELSEWHERE_FEW_MS),
         ELSEWHERE_MAX_MS);
     const uint64_t away_ms =
-        h->stale ? max_u64(h->now_ms - h->proof_ms, h->watch_age_ms)
+        h->stale ? max_u64(h->now_ms - h->answered_ms, h->watch_age_ms)
                  : h->now_ms - h->short_first_ms;
     const uint64_t window_ms =
         min_u64(max_u64(away_ms / 2, ELSEWHERE_MIN_MS), longest_ms);

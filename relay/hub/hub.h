@@ -92,7 +92,7 @@ void hub_challenge(struct hub *h, hub_conn c, Pb__Challenge *challenge);
 const char *hub_device_key(const struct hub *h, hub_conn c);
 /* Checks a hello before its token is verified; hub_frame() repeats the check.
  * CLOSE_NONE: valid. *why lasts until the next call for the hub. */
-Pb__CloseCode hub_hello_fault(struct hub *h, const Pb__TabHello *hello,
+Pb__CloseCode hub_hello_error(struct hub *h, const Pb__TabHello *hello,
                               const char **why);
 
 /* Returns a connection that has frames to write or must be closed; 0: none.
@@ -142,7 +142,7 @@ uint64_t hub_tick(struct hub *h, uint64_t now_ms);
 void hub_wall(struct hub *h, int64_t unix_ms, uint64_t now_ms);
 /* True once after work began to wait for room in a queue. Writing the frames
  * may make room, so the next turn should follow without a wait. */
-bool hub_hurries(struct hub *h);
+bool hub_wants_turn(struct hub *h);
 /* Sends GoAway to all clients and accepts no new ones. The caller leaves the
  * cluster with BATON_LEAVE_RUNNING when hub_connections() is 0 or the window
  * ends. */

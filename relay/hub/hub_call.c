@@ -93,9 +93,9 @@ static struct user_calls *user_of(struct hub *h, const struct pending_call *c)
 static void offer_turn(struct hub *h, struct user_calls *u)
 {
     const struct pending_call *c = u->first;
-    if (c != NULL && u->place == 0 &&
+    if (c != NULL && u->position == 0 &&
         (c->class != CALLS_SESSIONS || u->out < USER_JOBS_OUT_MAX)) {
-        (void)fair_put(&h->classes[c->class].users, &u->place,
+        (void)fair_put(&h->classes[c->class].users, &u->position,
                        CALL_BYTES + c->write_bytes, 0);
     }
 }
@@ -124,9 +124,11 @@ struct pending_call *hub_call_take(struct hub *h)
 {
     for (struct class_calls *k = h->classes; k < h->classes + CALL_CLASSES;
          k++) {
-        uint32_t *place = fair_first(&k->users);
+        uint32_t *position = fair_first(&k->users);
         struct user_calls *u =
-            place == NULL ? NULL : LIST_OWNER(place, struct user_calls, place);
+            position == NULL
+                ? NULL
+                : LIST_OWNER(position, struct user_calls, position);
         if (u != NULL && may_start(h, u->first)) {
             struct pending_call *c = u->first;
             fair_take(&k->users);

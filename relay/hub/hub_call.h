@@ -30,7 +30,7 @@ enum call_class { /* in the order of giving out */
 struct user_calls { /* of one class */
     struct pending_call *first;
     struct pending_call *last;
-    uint32_t place; /* in the class's `users`, while it may start a call */
+    uint32_t position; /* in the class's `users`, while it may start a call */
     uint32_t out;
 };
 struct class_calls {
@@ -62,7 +62,7 @@ struct pending_call {
      * `conn`, else for the room's feed. */
     struct writer *writer;
     uint32_t write_bytes; /* the size of the writer's job */
-    enum catchup_kind feed;
+    enum catchup_kind catchup;
     struct hub_group *group; /* a reference; the user, unless it's urgent */
     char *device;            /* NULL: the group's scope */
     char *group_name;        /* for HUB_GROUP_SET, whose room may be gone */

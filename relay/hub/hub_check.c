@@ -28,7 +28,7 @@ static void check_tab(const struct hub *h, const struct tab *t)
     ASSERT_IMPLIES(hub_session_next(h, t, &type), t->queued);
     const struct user_calls *jobs = &t->user->calls[CALLS_SESSIONS - 1];
     ASSERT_IMPLIES(t->queued,
-                   jobs->place != 0 || jobs->out == USER_JOBS_OUT_MAX);
+                   jobs->position != 0 || jobs->out == USER_JOBS_OUT_MAX);
     if (t->call != 0) {
         const struct pending_call *c = map_get(&h->calls, t->call);
         ASSERT(c != NULL && c->tab == t);

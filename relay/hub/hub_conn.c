@@ -76,7 +76,7 @@ void hub_conn_end(struct hub *h, struct browser_conn *c)
         hub_activity_leave(h, c);
         hub_group_leave(c);
         device->conns_n--;
-        hub_device_cut(h, device);
+        hub_device_disconnected(h, device);
         hub_device_trim(h, device);
         hub_group_drop(h, group);
     }
@@ -206,8 +206,8 @@ bool hub_is_work(const Pb__TabFrame *frame)
 static bool is_allowed(struct hub *h, struct browser_conn *c,
                        const Pb__TabFrame *frame)
 {
-    return hub_device_pays(h, c) &&
-           (c->group == NULL || !hub_is_work(frame) || hub_user_pays(h, c));
+    return hub_charge_device(h, c) &&
+           (c->group == NULL || !hub_is_work(frame) || hub_charge_user(h, c));
 }
 
 static void take_frame(struct hub *h, struct browser_conn *c,

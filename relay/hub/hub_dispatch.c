@@ -194,8 +194,8 @@ static void shared_done(struct hub *h, const struct pending_call *c,
     }
 }
 
-void hub_done(struct hub *h, const struct baton_event *e,
-              const ProtobufCMessage *raw)
+void hub_call_done(struct hub *h, const struct baton_event *e,
+                   const ProtobufCMessage *raw)
 {
     struct pending_call *c = map_get(&h->calls, e->tag);
     if (!map_take(&h->calls, e->tag, c) || e->reply == NULL) {

@@ -26,7 +26,7 @@ static void leave(struct hub *h, struct browser_conn *c,
         /* The last tab that was awake froze: keep showing the device. A shared
          * room doesn't, because no relay would see that user's removal. */
         d->frozen = true;
-        hub_presence(h, d);
+        hub_presence_publish(h, d);
     }
     hub_answer(h, c, frame->id, BATON_OK, "");
     hub_conn_schedule(h, c);

@@ -120,7 +120,7 @@ struct hub_group *hub_group_get(struct hub *h, const char *namespace_name,
 {
     struct hub_namespace *s = namespace_get(h, namespace_name);
     struct cached_group *g = group_hold(h->cache, namespace_name, group);
-    struct hub_group *r = group_user(g);
+    struct hub_group *r = group_context(g);
     if (r != NULL) {
         r->kept_at = r->refs == 0 ? group_revision(g) : r->kept_at;
         h->idle_groups_n -= r->refs == 0;
@@ -134,7 +134,7 @@ struct hub_group *hub_group_get(struct hub *h, const char *namespace_name,
     r->refs = 1;
     r->is_room = room_of_group(group) != NULL;
     list_append(&s->groups, &r->in_namespace);
-    group_set_user(g, r);
+    group_set_context(g, r);
     tell_watch(h, r, group_number(g));
     return r;
 }
@@ -142,8 +142,9 @@ struct hub_group *hub_group_get(struct hub *h, const char *namespace_name,
 struct hub_group *hub_group_find(struct hub *h, const char *namespace_name,
                                  const char *group)
 {
-    const struct cached_group *g = group_held(h->cache, namespace_name, group);
-    struct hub_group *r = g == NULL ? NULL : group_user(g);
+    const struct cached_group *g =
+        group_cache_find(h->cache, namespace_name, group);
+    struct hub_group *r = g == NULL ? NULL : group_context(g);
     return r != NULL && r->refs > 0 ? r : NULL;
 }
 
@@ -188,7 +189,7 @@ void hub_group_drop(struct hub *h, struct hub_group *g)
         max_u64(rate_over_ms(g->paid), h->now_ms + (stays ? GROUP_IDLE_MS : 0));
     /* The room keeps its rate limit, so reconnecting doesn't reset it. Other
      * relays don't send presence to an empty room; it asks again later. */
-    g->greeted = false;
+    g->presence_exchanged = false;
     group_resume(g->cached);
     heap_put(&h->timers,
              (struct heap_item){over_ms, HUB_TIMER_GROUP, &g->timer});

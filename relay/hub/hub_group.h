@@ -46,7 +46,7 @@ struct hub_group {
     uint32_t reservations_n;
     uint32_t refs;
     bool reading[CATCHUP_KINDS]; /* a call for that feed is pending */
-    bool greeted;                /* presence was exchanged with other relays */
+    bool presence_exchanged;     /* presence was exchanged with other relays */
 };
 
 struct hub_device {

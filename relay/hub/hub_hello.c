@@ -71,7 +71,7 @@ static void welcome(struct hub *h, struct browser_conn *c, uint32_t re)
     if (re == 0 && h->stale) {
         Pb__Cluster cluster = PB__CLUSTER__INIT;
         cluster.stale = true;
-        cluster.age_ms = h->now_ms - h->proof_ms;
+        cluster.age_ms = h->now_ms - h->answered_ms;
         Pb__RelayFrame also = PB__RELAY_FRAME__INIT;
         also.body_case = PB__RELAY_FRAME__BODY_CLUSTER;
         also.cluster = &cluster;
@@ -79,14 +79,14 @@ static void welcome(struct hub *h, struct browser_conn *c, uint32_t re)
     }
 }
 
-Pb__CloseCode hub_hello_fault(struct hub *h, const Pb__TabHello *hello,
+Pb__CloseCode hub_hello_error(struct hub *h, const Pb__TabHello *hello,
                               const char **why)
 {
     if (hello->version != PROTOCOL_VERSION) {
         *why = "this relay speaks version 1 of the protocol";
         return PB__CLOSE_CODE__CLOSE_VERSION;
     }
-    const char *fault = hub_name_fault(h, "device", hello->device);
+    const char *fault = hub_name_error(h, "device", hello->device);
     if (fault != NULL) {
         *why = fault;
         return PB__CLOSE_CODE__CLOSE_PROTOCOL;
@@ -219,7 +219,7 @@ void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame,
     const Pb__TabHello *hello = frame->hello;
     const char *why = "";
     char device[NAME_BYTES_MAX + 1] = "";
-    Pb__CloseCode code = hub_hello_fault(h, hello, &why);
+    Pb__CloseCode code = hub_hello_error(h, hello, &why);
     if (code == PB__CLOSE_CODE__CLOSE_NONE) {
         set_form(hello->device, device);
         code = refusal(h, device, grant, &why);
@@ -270,7 +270,7 @@ void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame,
     if (!hub_owner_holds(h, c, frame)) {
         hub_deferred_add_hello(c, hello);
     }
-    hub_show_group(h, c);
+    hub_view_catch_up(h, c);
     hub_ping(h, c);
 }
 

@@ -23,8 +23,8 @@ void hub_conn_end(struct hub *h, struct browser_conn *c);
 void hub_conn_due(struct hub *h, struct browser_conn *c);
 
 /* --- hub_dispatch.c ------------------------------------------------------- */
-void hub_done(struct hub *h, const struct baton_event *e,
-              const ProtobufCMessage *raw);
+void hub_call_done(struct hub *h, const struct baton_event *e,
+                   const ProtobufCMessage *raw);
 /* Ends and frees a call that hub_call_take() has returned. */
 void hub_call_free(struct hub *h, struct pending_call *c);
 
@@ -70,7 +70,7 @@ struct lead *hub_lead_of(struct tab *t, Pb__Level level);
 uint64_t hub_wall_ms(const struct hub *h);
 /* Returns the fault in a name, in h->text, or NULL. `whose` is "device" or
  * "tab". */
-const char *hub_name_fault(struct hub *h, const char *whose, const char *name);
+const char *hub_name_error(struct hub *h, const char *whose, const char *name);
 bool hub_name_is_canonical(const char *name);
 /* Returns the cluster's number for a client's writer, or for its message's id.
  * In a shared room it depends on the device, so that no member can make

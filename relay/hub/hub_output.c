@@ -20,7 +20,7 @@ static void pass_outward(struct hub *h, struct membership *m)
 
 hub_conn hub_next_ready(struct hub *h)
 {
-    hub_tell_changes(h);
+    hub_view_send_changes(h);
     while (h->ready_at < h->ready_n) {
         struct browser_conn *c = h->conns[h->ready[h->ready_at]];
         h->ready_at++;
@@ -87,8 +87,8 @@ static struct packet *respell(struct hub *h, const struct browser_conn *c,
 /* The caller drops the packet. NULL: the connection has none. */
 static struct packet *take_packet(struct hub *h, struct browser_conn *c)
 {
-    if (c->out == NULL && c->group != NULL && !c->viewed) {
-        hub_show_group(h, c);
+    if (c->out == NULL && c->group != NULL && !c->has_view) {
+        hub_view_catch_up(h, c);
     }
     if (c->out == NULL) {
         return NULL;
@@ -144,8 +144,8 @@ static struct packet *take_any(struct hub *h, struct browser_conn *outer)
     /* A closing connection needs only its own last answers. */
     const bool has_rooms =
         outer->rooms != NULL && outer->closing == PB__CLOSE_CODE__CLOSE_NONE;
-    if (has_rooms && outer->out == NULL && !outer->viewed) {
-        hub_show_group(h, outer);
+    if (has_rooms && outer->out == NULL && !outer->has_view) {
+        hub_view_catch_up(h, outer);
     }
     struct membership *m = NULL;
     while (has_rooms && (m = next_turn(outer)) != NULL) {
@@ -183,9 +183,9 @@ static bool hold_back(struct hub *h, struct browser_conn *c)
     const bool merges = c->out != NULL && hub_queue_merge_views(c);
     /* Not only when the queue is empty, since the client's own messages wait
      * for the View. */
-    if (c->group != NULL && !c->viewed &&
+    if (c->group != NULL && !c->has_view &&
         (c->out == NULL || c->out->first[HUB_PRESENCE] == NULL)) {
-        hub_show_group(h, c);
+        hub_view_catch_up(h, c);
     }
     if (c->out == NULL) {
         return false;
@@ -195,7 +195,7 @@ static bool hold_back(struct hub *h, struct browser_conn *c)
         c->out->first[HUB_PRESENCE]->packet->update = true;
     }
     c->out->held = true;
-    return hub_queue_presses(h, c);
+    return hub_queue_must_send(h, c);
 }
 
 bool hub_hold_back(struct hub *h, hub_conn id)

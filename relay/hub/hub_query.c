@@ -44,7 +44,7 @@ uint64_t hub_wall_ms(const struct hub *h)
     return (uint64_t)(h->wall_offset_ms + (int64_t)h->now_ms);
 }
 
-const char *hub_name_fault(struct hub *h, const char *whose, const char *name)
+const char *hub_name_error(struct hub *h, const char *whose, const char *name)
 {
     uint8_t room[NAME_BYTES_MAX + 1];
     char has[CANON_FAULT_BYTES];

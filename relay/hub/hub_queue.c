@@ -146,14 +146,14 @@ bool hub_has_space(const struct hub *h, const struct browser_conn *c,
 static void drop_views(struct browser_conn *c)
 {
     clear_class(c->out, HUB_PRESENCE);
-    c->viewed = false;
+    c->has_view = false;
     c->revision = c->read;
     drop_if_empty(c);
 }
 
 bool hub_queue_merge_views(struct browser_conn *c)
 {
-    if (!c->viewed ||
+    if (!c->has_view ||
         c->out->frames[HUB_PRESENCE] <=
             VIEWS_MIN + group_tabs_n(c->group->cached) / TABS_PER_VIEW) {
         return false;
@@ -178,7 +178,7 @@ static bool is_within(const struct hub *h, const struct browser_conn *c,
                            HELD_BYTES / 4 * (5 - quarters));
 }
 
-bool hub_queue_presses(const struct hub *h, const struct browser_conn *c)
+bool hub_queue_must_send(const struct hub *h, const struct browser_conn *c)
 {
     const struct outbox *o = c->out;
     const uint32_t most =
@@ -209,7 +209,7 @@ static bool make_room(struct hub *h, struct browser_conn *c,
                        "the client doesn't read its messages");
         break;
     case HUB_PRESENCE:
-        if (!c->viewed) {
+        if (!c->has_view) {
             return true; /* a full View is being sent */
         }
         h->counts.dropped_presence++;
@@ -316,7 +316,7 @@ bool hub_reply_is_too_long(const struct baton_reply *r)
            r->reason == REASON_MESSAGE_BYTES;
 }
 
-void hub_tell_all(struct hub *h, const Pb__RelayFrame *frame)
+void hub_broadcast(struct hub *h, const Pb__RelayFrame *frame)
 {
     /* Memberships move with their outer connection. */
     const hub_conn last = frame->body_case == PB__RELAY_FRAME__BODY_GO_AWAY
@@ -396,7 +396,7 @@ void hub_conn_close(struct hub *h, struct browser_conn *c, Pb__CloseCode code,
     }
 }
 
-bool hub_device_pays(struct hub *h, struct browser_conn *c)
+bool hub_charge_device(struct hub *h, struct browser_conn *c)
 {
     if (rate_pay(&c->paid, h->now_ms, h->o.messages_per_second)) {
         return true;
@@ -406,7 +406,7 @@ bool hub_device_pays(struct hub *h, struct browser_conn *c)
     return false;
 }
 
-bool hub_user_pays(struct hub *h, struct browser_conn *c)
+bool hub_charge_user(struct hub *h, struct browser_conn *c)
 {
     struct hub_group *user = c->is_member ? c->member->outer->group : c->group;
     if (rate_pay(&user->paid, h->now_ms, h->o.user_messages_per_second)) {

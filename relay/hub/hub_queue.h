@@ -87,12 +87,12 @@ void hub_queue_drop_updates(struct browser_conn *c);
  * them. False: they stay. */
 bool hub_queue_merge_views(struct browser_conn *c);
 /* True if the queue's next frame shouldn't be held back. */
-bool hub_queue_presses(const struct hub *h, const struct browser_conn *c);
+bool hub_queue_must_send(const struct hub *h, const struct browser_conn *c);
 /* Accepts NULL. */
 uint64_t hub_queue_direct_bytes(const struct outbox *o);
 void hub_queue_clear(struct browser_conn *c);
 void hub_make_ready(struct hub *h, struct browser_conn *c);
-void hub_tell_all(struct hub *h, const Pb__RelayFrame *frame);
+void hub_broadcast(struct hub *h, const Pb__RelayFrame *frame);
 /* Takes the next frame of a queue that isn't empty; the caller drops it.
  * *out_made_space: the frame's class was full, and has room now. */
 struct packet *hub_queue_take(struct hub *h, struct browser_conn *c,
@@ -103,7 +103,7 @@ void hub_conn_close(struct hub *h, struct browser_conn *c, Pb__CloseCode code,
                     const char *why);
 /* Charge one message to the device, or to its user. False: too many; the
  * connection is being closed. */
-MUST_USE bool hub_device_pays(struct hub *h, struct browser_conn *c);
-MUST_USE bool hub_user_pays(struct hub *h, struct browser_conn *c);
+MUST_USE bool hub_charge_device(struct hub *h, struct browser_conn *c);
+MUST_USE bool hub_charge_user(struct hub *h, struct browser_conn *c);
 
 #endif

@@ -10,20 +10,20 @@
 
 void hub_answered(struct hub *h)
 {
-    h->proof_ms = h->now_ms;
+    h->answered_ms = h->now_ms;
 }
 
 /* An idle relay sees the cluster only through lease renewals. One is sent each
  * third of the TTL; if it's lost, the next follows a tenth of the TTL later. */
 static uint64_t silence_ms(const struct hub *h)
 {
-    return h->failed_ms > h->proof_ms ? STALE_MS
-                                      : max_u64(STALE_MS, h->o.ttl_ms / 2);
+    return h->failed_ms > h->answered_ms ? STALE_MS
+                                         : max_u64(STALE_MS, h->o.ttl_ms / 2);
 }
 
 bool hub_wants_probe(const struct hub *h)
 {
-    return h->now_ms >= h->proof_ms + STALE_MS / 2;
+    return h->now_ms >= h->answered_ms + STALE_MS / 2;
 }
 
 void hub_probed(struct hub *h, bool answered, uint64_t now_ms)
@@ -48,11 +48,11 @@ void hub_check_stale(struct hub *h)
                 h->cluster_call != 0 ||
                 /* A failed call is retried once its tab answers a ping. */
                 (h->failures > 0 && h->counts.tabs > 0);
-    if (!asks || h->proof_ms == 0) {
+    if (!asks || h->answered_ms == 0) {
         hub_answered(h); /* nothing was asked: silence proves nothing */
     }
     const bool lags = h->watch_age_ms > WATCH_STALE_MS;
-    bool stale = lags || h->now_ms > h->proof_ms + silence_ms(h);
+    bool stale = lags || h->now_ms > h->answered_ms + silence_ms(h);
     if (stale == h->stale) {
         return;
     }
@@ -60,11 +60,11 @@ void hub_check_stale(struct hub *h)
     h->elsewhere_ms = h->now_ms;
     Pb__Cluster cluster = PB__CLUSTER__INIT;
     cluster.stale = stale;
-    cluster.age_ms = lags ? h->watch_age_ms : h->now_ms - h->proof_ms;
+    cluster.age_ms = lags ? h->watch_age_ms : h->now_ms - h->answered_ms;
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     frame.body_case = PB__RELAY_FRAME__BODY_CLUSTER;
     frame.cluster = &cluster;
-    hub_tell_all(h, &frame);
+    hub_broadcast(h, &frame);
 }
 
 bool hub_is_stale(const struct hub *h)

@@ -98,7 +98,7 @@ struct browser_conn {
     bool ready;
     bool is_member;   /* an inner connection (hub_member.h) */
     bool only_leaves; /* see hub_only_leaves() */
-    bool viewed;      /* it has had a full View, so changes may follow */
+    bool has_view;    /* it has had a full View, so changes may follow */
 };
 
 struct hub {
@@ -125,7 +125,7 @@ struct hub {
     uint32_t ready_size;
     struct resource direct_bytes; /* of the direct messages in all queues */
 
-    hub_conn unshown; /* the next id that show_more() visits; 0: none */
+    hub_conn catch_up_next; /* the next id that show_more() visits; 0: none */
 
     struct hub_namespace *namespaces;
     uint32_t idle_groups_n; /* those without references */
@@ -141,14 +141,14 @@ struct hub {
     struct map calls; /* pending ones, by tag */
     struct class_calls classes[CALL_CLASSES];
     struct user_calls urgent;
-    bool hurries;
+    bool wants_turn;
     uint64_t tag;
     uint32_t failures; /* in a row */
     /* after failures: earliest time of the next call for a session */
     uint64_t probe_ms;
 
     uint64_t right_until_ms; /* of the lease */
-    uint64_t proof_ms;       /* last sign that the cluster answers */
+    uint64_t answered_ms;    /* last sign that the cluster answers */
     uint64_t failed_ms;      /* last call without an answer */
     uint64_t watch_age_ms;   /* see hub_watch_age() */
     uint64_t drain_ms;       /* 0: not draining */

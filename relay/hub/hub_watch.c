@@ -13,14 +13,15 @@
 /* Goes on with the connections that waited for the cluster's id. */
 static void show_more(struct hub *h)
 {
-    for (uint32_t n = 0; n < SHOWS_MAX && h->unshown != 0;) {
-        struct browser_conn *c = h->conns[h->unshown];
-        h->unshown = h->unshown < h->ids_n ? h->unshown + 1 : 0;
+    for (uint32_t n = 0; n < SHOWS_MAX && h->catch_up_next != 0;) {
+        struct browser_conn *c = h->conns[h->catch_up_next];
+        h->catch_up_next =
+            h->catch_up_next < h->ids_n ? h->catch_up_next + 1 : 0;
         if (c != NULL && c->group != NULL && group_ready(c->group->cached) &&
-            !c->viewed) {
+            !c->has_view) {
             n += 1 + hub_deferred_count(c);
-            hub_show_group(h, c);
-            hub_group_greet(h, c->group);
+            hub_view_catch_up(h, c);
+            hub_presence_exchange_once(h, c->group);
         }
     }
 }
@@ -43,10 +44,10 @@ void hub_cluster_done(struct hub *h, const struct pending_call *call,
     group_cache_set_stream(h->cache, h->cluster);
     for (hub_conn i = 1; other && i <= h->ids_n; i++) {
         if (h->conns[i] != NULL) {
-            h->conns[i]->viewed = false;
+            h->conns[i]->has_view = false;
         }
     }
-    h->unshown = 1;
+    h->catch_up_next = 1;
     show_more(h);
 }
 
@@ -54,9 +55,9 @@ void hub_cluster_done(struct hub *h, const struct pending_call *call,
  * gets its group from its own cursor. */
 static void hide(struct hub *h, struct hub_group *g)
 {
-    g->greeted = false;
+    g->presence_exchanged = false;
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
-        c->viewed = false;
+        c->has_view = false;
         hub_deferred_send(h, c);
     }
 }
@@ -84,8 +85,8 @@ static void take_mark(struct hub *h, const struct hub_namespace *s,
     }
     g->kept_at = group_revision(g->cached);
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
-        hub_show_group(h, c);
-        hub_group_greet(h, g);
+        hub_view_catch_up(h, c);
+        hub_presence_exchange_once(h, g);
     }
     hub_admission_changed(h, g, NULL);
 }
@@ -183,7 +184,7 @@ void hub_watch_event(struct hub *h, const struct baton_event *e,
     }
     group_cache_event(h->cache, s->name, e, raw, h->now_ms);
     if (e->type == BATON_WATCH_EVENT) {
-        hub_meet(h, s, (const Pb__Event *)raw);
+        hub_presence_note_relay(h, s, (const Pb__Event *)raw);
         take_event(h, s, (const Pb__Event *)raw);
     } else if (raw != NULL && raw->descriptor == &pb__group_mark__descriptor) {
         take_mark(h, s, (const Pb__GroupMark *)raw);
@@ -217,5 +218,5 @@ uint64_t hub_groups_tick(struct hub *h)
         }
     }
     show_more(h);
-    return h->unshown != 0 ? h->now_ms : next_ms;
+    return h->catch_up_next != 0 ? h->now_ms : next_ms;
 }

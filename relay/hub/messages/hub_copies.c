@@ -65,7 +65,7 @@ static uint64_t complete_to(const struct browser_conn *c)
     const struct hub_group *g = c->group;
     const bool current =
         (!p->behind && !p->in_read) || p->revision >= g->kept_at;
-    return c->kept.started && c->viewed && group_ready(g->cached) && current
+    return c->kept.started && c->has_view && group_ready(g->cached) && current
                ? max_u64(p->revision, group_revision(g->cached))
                : p->revision;
 }

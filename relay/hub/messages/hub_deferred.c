@@ -89,7 +89,7 @@ bool hub_deferred_add(struct hub *h, struct browser_conn *c,
         return false;
     }
     const bool follows = has_earlier(c, send->tab, NULL) &&
-                         (!c->viewed || hub_tab_of(c, send->tab)->held);
+                         (!c->has_view || hub_tab_of(c, send->tab)->held);
     if (group_ready(c->group->cached) && !follows) {
         return false;
     }
@@ -116,7 +116,7 @@ bool hub_deferred_add(struct hub *h, struct browser_conn *c,
 static bool waits(const struct hub *h, const struct browser_conn *c,
                   const struct deferred_message *m)
 {
-    if (!c->viewed) {
+    if (!c->has_view) {
         /* Otherwise a sender that awaits an answer is refused. */
         return m->in_hello || may_wait(h, c, m->tab);
     }
@@ -157,7 +157,8 @@ void hub_deferred_send(struct hub *h, struct browser_conn *c)
             continue;
         }
         *at = m->next;
-        if (!m->in_hello || (hub_device_pays(h, c) && hub_user_pays(h, c))) {
+        if (!m->in_hello ||
+            (hub_charge_device(h, c) && hub_charge_user(h, c))) {
             send_now(h, c, m);
         }
         drop(m);

@@ -97,14 +97,14 @@ static const char *field_fault(struct hub *h, const Pb__TabSend *send)
     }
     const char *fault = NULL;
     for (size_t i = 0; fault == NULL && i < send->n_had; i++) {
-        fault = hub_name_fault(h, "tab", send->had[i]);
+        fault = hub_name_error(h, "tab", send->had[i]);
     }
     if (fault == NULL && is_kept(send) && send->device[0] != '\0') {
-        fault = hub_name_fault(h, "device", send->device);
+        fault = hub_name_error(h, "device", send->device);
     }
     if (fault == NULL && is_kept(send) &&
         send->target == PB__TARGET__TARGET_TAB) {
-        fault = hub_name_fault(h, "tab", send->name);
+        fault = hub_name_error(h, "tab", send->name);
     }
     return fault;
 }

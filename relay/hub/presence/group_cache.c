@@ -104,8 +104,9 @@ void group_release(struct group_cache *v, struct cached_group *g)
     }
 }
 
-struct cached_group *group_held(const struct group_cache *v,
-                                const char *namespace_name, const char *group)
+struct cached_group *group_cache_find(const struct group_cache *v,
+                                      const char *namespace_name,
+                                      const char *group)
 {
     const struct namespace_view *ns = namespace_find(v, namespace_name);
     return ns == NULL ? NULL : group_find(ns, group);
@@ -121,12 +122,12 @@ bool group_ready(const struct cached_group *g)
     return g->phase == GROUP_READY;
 }
 
-void *group_user(const struct cached_group *g)
+void *group_context(const struct cached_group *g)
 {
     return g->user;
 }
 
-void group_set_user(struct cached_group *g, void *user)
+void group_set_context(struct cached_group *g, void *user)
 {
     g->user = user;
 }

@@ -85,16 +85,17 @@ struct cached_group *group_hold(struct group_cache *v,
                                 const char *namespace_name, const char *group);
 void group_release(struct group_cache *v, struct cached_group *g);
 /* NULL: the group isn't held. */
-struct cached_group *group_held(const struct group_cache *v,
-                                const char *namespace_name, const char *group);
+struct cached_group *group_cache_find(const struct group_cache *v,
+                                      const char *namespace_name,
+                                      const char *group);
 /* The number under which the watch must add the group. */
 uint64_t group_number(const struct cached_group *g);
 /* True if the group's state is complete, and no event was missed since. Until
  * then it has no Views. Afterwards each client needs group_cache_since(). */
 bool group_ready(const struct cached_group *g);
 /* `user` belongs to the hub and is NULL at first. */
-void *group_user(const struct cached_group *g);
-void group_set_user(struct cached_group *g, void *user);
+void *group_context(const struct cached_group *g);
+void group_set_context(struct cached_group *g, void *user);
 const char *group_name(const struct cached_group *g);
 
 /* --- queries -------------------------------------------------------------- */

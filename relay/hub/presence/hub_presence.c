@@ -106,7 +106,7 @@ static struct presence told_by(const Pb__MailPresence *p, uint64_t from)
     };
 }
 
-void hub_presence(struct hub *h, struct hub_device *d)
+void hub_presence_publish(struct hub *h, struct hub_device *d)
 {
     /* Numbers follow the wall clock, so that the device's current relay wins.
      * They also rise if the previous relay's clock was ahead. */
@@ -127,7 +127,7 @@ static void take(struct hub *h, struct cached_group *g,
     group_presence(h->cache, g, p, h->now_ms);
     if (d != NULL) {
         d->activity_order.number++;
-        hub_presence(h, d);
+        hub_presence_publish(h, d);
     }
     /* Our device's activity may have moved above an older one. */
     d = group == NULL ? NULL : hub_device_find(h, group, p->device);
@@ -188,7 +188,7 @@ void hub_presence_endings(struct hub *h)
     struct cached_group *g = NULL;
     struct presence ending;
     while (group_cache_next_ending(h->cache, &g, &ending)) {
-        const struct hub_group *group = group_user(g);
+        const struct hub_group *group = group_context(g);
         /* Without a room, its next greeting tells the others. */
         if (group != NULL && group->refs > 0 &&
             outlives(h, group, &ending) == NULL) {
@@ -238,7 +238,7 @@ static void publish_activity(struct hub *h, struct browser_conn *c)
                 hub_wall_ms(h) - (h->now_ms - a->used_ms));
     d->activity_stamp =
         (struct activity_stamp){a->frame_id == 0 ? 0 : a->writer, a->frame_id};
-    hub_presence(h, d);
+    hub_presence_publish(h, d);
     /* Without a session, the previous connection's revision may be higher. */
     if (has_session(c)) {
         free(a->text);
@@ -264,7 +264,7 @@ void hub_activity_seen(struct hub *h, struct hub_device *d, const char *text)
     d->activity = strdup(text);
     ASSERT(d->activity != NULL);
     d->activity_order = (struct activity_order){1, 1};
-    hub_presence(h, d);
+    hub_presence_publish(h, d);
 }
 
 void hub_activity_since(struct hub *h, struct browser_conn *c,
@@ -314,7 +314,7 @@ void hub_activity_echo(struct hub *h, struct browser_conn *c, uint32_t seq)
 void hub_activity_leave(struct hub *h, const struct browser_conn *c)
 {
     if (c->activity.withholds) {
-        hub_greet(h, c->group);
+        hub_presence_exchange(h, c->group);
     }
 }
 
@@ -329,7 +329,7 @@ bool hub_device_has_tab_here(const struct hub_device *d)
     return t != NULL;
 }
 
-void hub_device_cut(struct hub *h, struct hub_device *d)
+void hub_device_disconnected(struct hub *h, struct hub_device *d)
 {
     if (d->tabs != NULL && !hub_device_has_tab_here(d)) {
         heap_put(&h->timers, (struct heap_item){h->now_ms + h->o.close_grace_ms,
@@ -342,7 +342,7 @@ void hub_device_gone(struct hub *h, struct hub_device *d)
 {
     if (!d->gone && !d->frozen && !h->stale) {
         d->gone = true;
-        hub_presence(h, d);
+        hub_presence_publish(h, d);
     }
 }
 
@@ -352,11 +352,12 @@ void hub_device_back(struct hub *h, struct hub_device *d)
     d->frozen = false;
     if (d->gone) {
         d->gone = false;
-        hub_presence(h, d);
+        hub_presence_publish(h, d);
     }
 }
 
-void hub_presence_tell(struct hub *h, const struct hub_group *g, uint64_t to)
+void hub_presence_send_known(struct hub *h, const struct hub_group *g,
+                             uint64_t to)
 {
     struct presence known;
     uint64_t cursor = 0;
@@ -365,25 +366,26 @@ void hub_presence_tell(struct hub *h, const struct hub_group *g, uint64_t to)
     }
 }
 
-void hub_greet(struct hub *h, const struct hub_group *g)
+void hub_presence_exchange(struct hub *h, const struct hub_group *g)
 {
     Pb__MailAsk ask = PB__MAIL_ASK__INIT;
     Pb__RelayMail mail = hub_mail_about(h, g);
     mail.mail_case = PB__RELAY_MAIL__MAIL_ASK;
     mail.ask = &ask;
     hub_mail_broadcast(h, g, &mail);
-    hub_presence_tell(h, g, 0);
+    hub_presence_send_known(h, g, 0);
 }
 
-void hub_group_greet(struct hub *h, struct hub_group *g)
+void hub_presence_exchange_once(struct hub *h, struct hub_group *g)
 {
-    if (!g->greeted) {
-        g->greeted = true;
-        hub_greet(h, g);
+    if (!g->presence_exchanged) {
+        g->presence_exchanged = true;
+        hub_presence_exchange(h, g);
     }
 }
 
-void hub_meet(struct hub *h, const struct hub_namespace *s, const Pb__Event *e)
+void hub_presence_note_relay(struct hub *h, const struct hub_namespace *s,
+                             const Pb__Event *e)
 {
     const bool came = e->kind == PB__EVENT_KIND__SESSION_OPENED ||
                       e->kind == PB__EVENT_KIND__SESSION_ATTACHED;
@@ -391,7 +393,7 @@ void hub_meet(struct hub *h, const struct hub_namespace *s, const Pb__Event *e)
         return;
     }
     const struct hub_group *g = hub_group_find(h, s->name, e->group);
-    if (g == NULL || !g->greeted) {
+    if (g == NULL || !g->presence_exchanged) {
         return;
     }
     struct group_tab m;
@@ -401,7 +403,7 @@ void hub_meet(struct hub *h, const struct hub_namespace *s, const Pb__Event *e)
             return; /* that relay has it already */
         }
     }
-    hub_presence_tell(h, g, e->lease);
+    hub_presence_send_known(h, g, e->lease);
 }
 
 static bool has_part_at(const struct hub_group *g, uint64_t lease)
@@ -416,14 +418,15 @@ static bool has_part_at(const struct hub_group *g, uint64_t lease)
     return false;
 }
 
-void hub_presence_again(struct hub *h, uint64_t lease)
+void hub_presence_resend(struct hub *h, uint64_t lease)
 {
     for (hub_conn i = 1; i <= h->ids_n; i++) {
         const struct browser_conn *c = h->conns[i];
         const struct hub_group *g = c == NULL ? NULL : c->group;
         /* Handle each room once, at its first connection. */
-        if (g != NULL && g->conns == c && g->greeted && has_part_at(g, lease)) {
-            hub_presence_tell(h, g, lease);
+        if (g != NULL && g->conns == c && g->presence_exchanged &&
+            has_part_at(g, lease)) {
+            hub_presence_send_known(h, g, lease);
         }
     }
 }

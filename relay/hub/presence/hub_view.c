@@ -67,14 +67,14 @@ static void drop(struct packet *p)
     }
 }
 
-void hub_show_group(struct hub *h, struct browser_conn *c)
+void hub_view_catch_up(struct hub *h, struct browser_conn *c)
 {
     if (c->closing != PB__CLOSE_CODE__CLOSE_NONE) {
         return;
     }
     const Pb__View *view = NULL;
     bool any = false;
-    c->viewed = false;
+    c->has_view = false;
     if (h->cluster_call != 0) {
         return;
     }
@@ -92,10 +92,10 @@ void hub_show_group(struct hub *h, struct browser_conn *c)
         show(h, c, view, p);
         drop(p);
     }
-    c->viewed = any;
+    c->has_view = any;
     if (any) {
         c->seen = max_u64(c->seen, c->revision);
-        hub_group_greet(h, c->group);
+        hub_presence_exchange_once(h, c->group);
         hub_catchup_join(h, c);
     }
     hub_deferred_send(h, c);
@@ -147,7 +147,7 @@ static void tell_change(struct hub *h, const struct hub_group *g,
 {
     struct packet *wholes[2] = {NULL, NULL};
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
-        if (!c->viewed) {
+        if (!c->has_view) {
             continue;
         }
         const uint32_t scopes = view_leader_is_old(view, c->seen)
@@ -167,7 +167,7 @@ static void tell_change(struct hub *h, const struct hub_group *g,
     drop(wholes[1]);
 }
 
-void hub_tell_changes(struct hub *h)
+void hub_view_send_changes(struct hub *h)
 {
     struct cached_group *g = NULL;
     const Pb__View *view = NULL;
@@ -175,7 +175,7 @@ void hub_tell_changes(struct hub *h)
         return;
     }
     while (group_cache_next_change(h->cache, &g, &view)) {
-        struct hub_group *group = group_user(g);
+        struct hub_group *group = group_context(g);
         if (group != NULL && group->conns != NULL) {
             tell_change(h, group, view);
             pause(h, group);

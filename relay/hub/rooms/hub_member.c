@@ -198,7 +198,7 @@ static Pb__CloseCode refusal(struct hub *h, const struct browser_conn *outer,
     if (!room_group(room, group)) {
         return PB__CLOSE_CODE__CLOSE_ROOMS;
     }
-    *why = hub_name_fault(h, "room", room);
+    *why = hub_name_error(h, "room", room);
     if (*why == NULL && !hub_name_is_canonical(group)) {
         *why = "a room's name can't begin with this character";
     }
@@ -263,8 +263,8 @@ void hub_member_frame(struct hub *h, struct browser_conn *outer,
     }
     /* An inner connection pays for its own frames. */
     const bool passes = m != NULL && room->frame != NULL;
-    if ((joins && !hub_device_pays(h, outer)) ||
-        (!passes && !hub_user_pays(h, outer))) {
+    if ((joins && !hub_charge_device(h, outer)) ||
+        (!passes && !hub_charge_user(h, outer))) {
         return;
     }
     m = joins ? join(h, outer, room) : m;

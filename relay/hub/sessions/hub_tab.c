@@ -316,7 +316,7 @@ static const char *fault_of(struct hub *h, const struct browser_conn *c,
     if (!utf8_is_text(codec_text(open->slot), NAME_BYTES_MAX)) {
         return "a slot's name has at most 128 bytes of text";
     }
-    const char *fault = hub_name_fault(h, "tab", open->name);
+    const char *fault = hub_name_error(h, "tab", open->name);
     if (fault != NULL) {
         return fault;
     }

@@ -154,14 +154,14 @@ static bool is_in_doubt(const struct hub *h, const struct browser_conn *c)
 static bool wants(struct hub *h, struct browser_conn *c, enum catchup_kind feed)
 {
     const struct catchup_cursor *p = place_in(c, feed);
-    if (p == NULL || !p->behind || p->in_read || !c->viewed ||
+    if (p == NULL || !p->behind || p->in_read || !c->has_view ||
         c->closing != PB__CLOSE_CODE__CLOSE_NONE || is_in_doubt(h, c) ||
         (feed == CATCHUP_KEPT && c->tabs_n == c->slots_n)) {
         return false;
     }
     const bool room =
         hub_has_space(h, c, feed == CATCHUP_KEPT ? HUB_KEPT : HUB_SHARED);
-    h->hurries = h->hurries || !room;
+    h->wants_turn = h->wants_turn || !room;
     return room;
 }
 
@@ -174,7 +174,7 @@ void hub_catchup_wake(struct hub *h, struct browser_conn *c)
             const struct pending_call call = {.type = HUB_READ,
                                               .class = CALLS_READS,
                                               .group = c->group,
-                                              .feed = feed};
+                                              .catchup = feed};
             (void)hub_call(h, &call);
         }
     }
@@ -231,24 +231,24 @@ ProtobufCMessage *hub_catchup_begin(struct hub *h, struct pending_call *call)
 {
     struct hub_group *g = call->group;
     Pb__GetShared *get = hub_shared_read(h, g);
-    get->messages = call->feed == CATCHUP_KEPT;
+    get->messages = call->catchup == CATCHUP_KEPT;
     get->keys = !get->messages;
     get->since = UINT64_MAX;
     bool any = false;
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
-        if (!wants(h, c, call->feed) ||
-            (call->feed == CATCHUP_PAGES && !joins(c, get, !any))) {
+        if (!wants(h, c, call->catchup) ||
+            (call->catchup == CATCHUP_PAGES && !joins(c, get, !any))) {
             continue;
         }
-        struct catchup_cursor *p = place_in(c, call->feed);
+        struct catchup_cursor *p = place_in(c, call->catchup);
         p->in_read = true;
         p->behind = false;
         any = true;
-        if (call->feed != CATCHUP_PAGES) {
+        if (call->catchup != CATCHUP_PAGES) {
             get->since = min_u64(get->since, p->revision);
         }
     }
-    g->reading[call->feed] = any;
+    g->reading[call->catchup] = any;
     call->epoch = get->since;
     h->counts.state_reads += any && get->keys;
     return any ? &get->base : NULL;
@@ -268,7 +268,7 @@ static void failed(struct hub *h, const struct pending_call *call,
     const bool away = status_is_temporary(r->status);
     for (struct browser_conn *c = call->group->conns; c != NULL;
          c = c->group_next) {
-        struct catchup_cursor *p = reply_to(c, call->feed);
+        struct catchup_cursor *p = reply_to(c, call->catchup);
         if (p != NULL) {
             p->in_read = false;
             p->behind = true;
@@ -294,23 +294,23 @@ void hub_catchup_done(struct hub *h, const struct pending_call *call,
         page = &earlier;
     }
     if (page == NULL &&
-        (call->feed != CATCHUP_KEPT || status_is_temporary(r->status))) {
+        (call->catchup != CATCHUP_KEPT || status_is_temporary(r->status))) {
         failed(h, call, r);
         return;
     }
     for (struct browser_conn *c = group->conns; c != NULL; c = c->group_next) {
-        struct catchup_cursor *p = reply_to(c, call->feed);
-        if (p != NULL && (!c->viewed || is_in_doubt(h, c))) {
+        struct catchup_cursor *p = reply_to(c, call->catchup);
+        if (p != NULL && (!c->has_view || is_in_doubt(h, c))) {
             p->in_read = false;
             p->behind = true;
-        } else if (p != NULL && call->feed != CATCHUP_KEPT) {
+        } else if (p != NULL && call->catchup != CATCHUP_KEPT) {
             take_map_page(h, c, call->epoch, page);
         }
     }
-    if (call->feed == CATCHUP_KEPT) {
+    if (call->catchup == CATCHUP_KEPT) {
         hub_kept_page(h, group, page);
     }
-    group->reading[call->feed] = false;
+    group->reading[call->catchup] = false;
     for (struct browser_conn *c = group->conns; c != NULL; c = c->group_next) {
         hub_catchup_wake(h, c);
     }

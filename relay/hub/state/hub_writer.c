@@ -157,7 +157,7 @@ void hub_writer_wake(struct hub *h, struct writer *w)
         free_writer(h, w);
     } else if (write_job_is_history(w->first) &&
                !hub_has_space(h, w->conn, HUB_SHARED)) {
-        h->hurries = true;
+        h->wants_turn = true;
     } else {
         w->calling = true;
         const struct pending_call call = call_for_first_job(w);

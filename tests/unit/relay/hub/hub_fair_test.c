@@ -185,7 +185,7 @@ static uint32_t viewed_n(const struct kit *k)
 {
     uint32_t n = 0;
     for (hub_conn c = 1; c <= DEVICES; c++) {
-        n += k->hub->conns[c]->viewed;
+        n += k->hub->conns[c]->has_view;
     }
     return n;
 }
