@@ -126,7 +126,7 @@ bool backend_next_answer(struct backend *b, struct backend_answer *out)
                                               job->json};
         list_remove(node);
         wait_fini(job);
-        resource_release(&job->place);
+        resource_release(&job->share);
         request_fini(&job->request);
         json_decref(job->found);
         free(job);
@@ -203,7 +203,7 @@ static void refuse_route(struct backend_job *job, uint32_t lacking)
 }
 
 struct backend_job *backend_start(struct backend *b,
-                                  const struct backend_question *q)
+                                  const struct backend_request *q)
 {
     char error[REQUEST_ERROR_BYTES];
     struct request_body body;
@@ -232,7 +232,7 @@ struct backend_job *backend_start(struct backend *b,
                              &job->request, error)) {
         job_fail(job, BATON_INVALID, error);
     } else if (!resource_take(&b->shares.requests, job_owner(job), 1,
-                              &job->place)) {
+                              &job->share)) {
         job_fail(job, BATON_BUSY, BACKEND_REQUESTS_TEXT);
     } else if (!client_fill_random(job->correlation_id,
                                    sizeof job->correlation_id) ||
@@ -262,14 +262,14 @@ int backend_fd(const struct backend *b)
     return b->epoll_fd;
 }
 
-bool backend_hurries(const struct backend *b)
+bool backend_has_work(const struct backend *b)
 {
     return upcalls_are_due(b);
 }
 
 void backend_stop(struct backend *b, uint64_t until_ms)
 {
-    b->stops = true;
+    b->stopping = true;
     if (b->webhook != NULL) {
         webhook_stop(b->webhook, until_ms);
     }
@@ -283,7 +283,7 @@ bool backend_is_idle(struct backend *b)
            (b->webhook == NULL || webhook_is_idle(b->webhook));
 }
 
-void backend_tell_lost(struct backend *b)
+void backend_log_lost(struct backend *b)
 {
     const uint64_t calls_n =
         b->webhook == NULL ? 0 : webhook_count(b->webhook).queued;

@@ -41,14 +41,14 @@ int backend_fd(const struct backend *b);
 /* Call it after uplinks_turn(). Returns the latest time for the next call. */
 uint64_t backend_turn(struct backend *b, uint64_t now_ms);
 /* True if frames that were written since have made more work for a turn. */
-bool backend_hurries(const struct backend *b);
+bool backend_has_work(const struct backend *b);
 /* The relay stops at until_ms, so the webhook's work can't wait any longer. */
 void backend_stop(struct backend *b, uint64_t until_ms);
 /* After backend_stop(): true if exiting now would cut off no request, and no
  * call of the webhook that can be made in time. */
 bool backend_is_idle(struct backend *b);
 /* Logs how many calls of the webhook end with the process, if any do. */
-void backend_tell_lost(struct backend *b);
+void backend_log_lost(struct backend *b);
 /* Opens another client of an uplink's cluster, whose events make backend_fd()
  * readable. The caller fetches them. NULL: it failed, and has logged why. */
 struct baton *backend_connect(const struct backend *b, uint32_t at);
@@ -67,7 +67,7 @@ struct caller_state {
     bool hung_up;
 };
 
-struct backend_question {
+struct backend_request {
     enum request_path path;
     const struct token_grant *grant; /* has TOKEN_SCOPE_BACKEND */
     struct bytes body;
@@ -77,7 +77,7 @@ struct backend_question {
 };
 /* Copies what it keeps. The job lasts until its answer is taken. */
 struct backend_job *backend_start(struct backend *b,
-                                  const struct backend_question *q);
+                                  const struct backend_request *q);
 /* True if a job that has just started may wait for long, so that its token may
  * lapse meanwhile. */
 bool backend_job_waits(const struct backend_job *job);

@@ -66,7 +66,7 @@ struct backend_job {
     char writer[NAME_BYTES_MAX + 1];
     struct api_request request;
     uint8_t correlation_id[16];
-    struct share_hold place; /* in shares.requests, .asks or .renewals */
+    struct share_hold share; /* in shares.requests, .asks or .renewals */
     json_t *found;           /* route_state.c: the versions of earlier pages */
     size_t found_bytes;
     struct {
@@ -123,7 +123,7 @@ struct backend {
         struct list waiting;
     } asks;                  /* backend_wait.c */
     struct webhook *webhook; /* NULL: none */
-    bool stops;              /* second looks don't wait for their time */
+    bool stopping;           /* second looks don't wait for their time */
     struct {
         struct resource first; /* each lookup counts in one of these two */
         struct resource second;
@@ -166,7 +166,7 @@ struct baton_call waiter_call(struct waiter *w,
                               void (*done)(struct waiter *w,
                                            const struct baton_reply *reply));
 /* Takes libbaton's result of that call. If it was refused, `done` runs now. */
-void waiter_asked(struct waiter *w, enum baton_status status);
+void waiter_submitted(struct waiter *w, enum baton_status status);
 
 /* The same with the job's correlation id. */
 struct baton_call job_call(struct backend_job *job,

@@ -111,7 +111,7 @@ struct baton_call waiter_call(struct waiter *w,
     return (struct baton_call){.tag = (uintptr_t)w};
 }
 
-void waiter_asked(struct waiter *w, enum baton_status status)
+void waiter_submitted(struct waiter *w, enum baton_status status)
 {
     if (status == BATON_OK) {
         return;

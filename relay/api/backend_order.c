@@ -48,7 +48,7 @@ static void attempt(struct backend_job *job, uint64_t source, uint64_t since)
         is_numbered(job) ? job->request.sequence : ++c->order.sequence;
     order.contend_until_ms = job->order.lateness.contend_until_ms;
     const struct baton_call call = job_call(job, on_answer);
-    waiter_asked(&job->waiter, job->order.steps->ask(job, &call, &order));
+    waiter_submitted(&job->waiter, job->order.steps->ask(job, &call, &order));
 }
 
 static void fail_late(struct backend_job *job)

@@ -18,7 +18,7 @@ void wait_init(struct backend *b)
 bool wait_admit(struct backend_job *job)
 {
     if (!resource_take(&job->backend->shares.asks, job_owner(job), 1,
-                       &job->place)) {
+                       &job->share)) {
         job_fail(job, BATON_BUSY,
                  "too many requests wait for pages or hand-offs: try again "
                  "later");
@@ -38,7 +38,7 @@ void wait_for(struct backend_job *job, wait_step step, uint64_t due_ms)
 
 bool wait_is_cut(const struct backend_job *job)
 {
-    return job->caller == NULL || job->backend->stops;
+    return job->caller == NULL || job->backend->stopping;
 }
 
 uint64_t wait_tick(struct backend *b, uint64_t now_ms)
@@ -80,7 +80,7 @@ static bool await_group(struct backend_job *job, uint64_t now_ms)
         job_fail(job, v->status, v->message);
     } else if (hub_subscription_group(v) != NULL) {
         job->ask.ready(job);
-    } else if (now_ms >= job->ask.due_ms || job->backend->stops) {
+    } else if (now_ms >= job->ask.due_ms || job->backend->stopping) {
         job_fail(job, BATON_UNAVAILABLE,
                  "this relay doesn't know the user yet: try again");
     } else {

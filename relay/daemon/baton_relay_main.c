@@ -600,7 +600,7 @@ static void loop(struct relay *r)
         next_ms = min_u64(next_ms, change_streams_turn(r->feeds, now));
         next_ms = min_u64(next_ms, reporters_turn(r->reporters, now));
         edge_flush(r->edge);
-        next_ms = backend_hurries(r->backend) ? 0 : next_ms;
+        next_ms = backend_has_work(r->backend) ? 0 : next_ms;
         next_ms = min_u64(next_ms, edge_stream_turn(r->edge, now));
         look(r, now);
         if (stop_asked != 0 && r->drain_until_ms == 0) {
@@ -672,6 +672,6 @@ int main(int argc, char **argv)
     tell_start(&r);
     log_start();
     loop(&r);
-    backend_tell_lost(r.backend);
+    backend_log_lost(r.backend);
     end(&r, 0);
 }

@@ -250,12 +250,12 @@ static void start(struct edge *e, struct edge_call *call, struct bytes body)
         (void)refuse_token(e, call, &why);
         return;
     }
-    const struct backend_question q = {.path = call->path,
-                                       .grant = &call->grant,
-                                       .body = body,
-                                       .caller = call,
-                                       .look = look_at,
-                                       .encoding = call->encoding};
+    const struct backend_request q = {.path = call->path,
+                                      .grant = &call->grant,
+                                      .body = body,
+                                      .caller = call,
+                                      .look = look_at,
+                                      .encoding = call->encoding};
     call->job = backend_start(e->o.backend, &q);
     if (backend_job_waits(call->job)) {
         call->judged_n = edge_revoke_list(e, &call->grant)->read_n;

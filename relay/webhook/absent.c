@@ -198,8 +198,8 @@ static void remember(struct lookup *l, json_t *devices, uint64_t revision)
         .ttl_ms = (uint64_t)REMEMBER_S * 1000,
     };
     const struct baton_call call = waiter_call(&l->waiter, on_remembered);
-    waiter_asked(&l->waiter,
-                 baton_key_set(l->client->baton, &call, &write, NULL));
+    waiter_submitted(&l->waiter,
+                     baton_key_set(l->client->baton, &call, &write, NULL));
     free(text);
 }
 
@@ -307,7 +307,8 @@ static void ask_sessions(struct lookup *l, uint64_t cursor)
     }
     const struct baton_query q = {.scope = group_of(l), .from = cursor};
     const struct baton_call call = waiter_call(&l->waiter, on_sessions);
-    waiter_asked(&l->waiter, baton_sessions(l->client->baton, &call, &q, NULL));
+    waiter_submitted(&l->waiter,
+                     baton_sessions(l->client->baton, &call, &q, NULL));
 }
 
 /* The second look names no device of a user who was erased meanwhile. */
@@ -360,8 +361,8 @@ static void start(struct lookup *l)
     }
     const struct baton_read read = {.scope = group_of(l), .key = DEVICES_KEY};
     const struct baton_call call = waiter_call(&l->waiter, on_devices);
-    waiter_asked(&l->waiter,
-                 baton_key_get(l->client->baton, &call, &read, NULL));
+    waiter_submitted(&l->waiter,
+                     baton_key_get(l->client->baton, &call, &read, NULL));
 }
 
 void absent_posted(struct backend *b, const struct hub_kept_report *posted)
@@ -391,7 +392,7 @@ uint64_t absent_tick(struct backend *b, uint64_t now_ms)
     for (struct list_node *n = list_first(&b->lookups.later); n != NULL;
          n = list_first(&b->lookups.later)) {
         struct lookup *l = LIST_OWNER(n, struct lookup, node);
-        if (l->due_ms > now_ms && !b->stops) {
+        if (l->due_ms > now_ms && !b->stopping) {
             next_ms = l->due_ms;
             break;
         }

@@ -134,11 +134,11 @@ static void take_request(struct edge *e, const struct process_input *in,
         edge_stream_open(
             e, &(struct http_event){.conn = c, .request = &request}, grant);
     } else {
-        const struct backend_question q = {.path = request_path(target),
-                                           .grant = grant,
-                                           .body = codec_text(body),
-                                           .caller = c,
-                                           .look = look_at};
+        const struct backend_request q = {.path = request_path(target),
+                                          .grant = grant,
+                                          .body = codec_text(body),
+                                          .caller = c,
+                                          .look = look_at};
         c->job = backend_start(e->o.backend, &q);
     }
     free(target);

@@ -144,8 +144,8 @@ static void take_next_user(struct lane *l, struct leader_lookup *k)
     *l = (struct lane){.lookup = k, .at = k->begun_n++};
     const struct baton_query q = query_of(l);
     const struct baton_call call = waiter_call(&l->waiter, on_holder);
-    waiter_asked(&l->waiter,
-                 baton_leader(k->job->client->baton, &call, &q, NULL));
+    waiter_submitted(&l->waiter,
+                     baton_leader(k->job->client->baton, &call, &q, NULL));
 }
 
 /* Ends the lane's user with the last reply about it. */
@@ -204,7 +204,7 @@ static void on_holder(struct waiter *w, const struct baton_reply *reply)
     struct baton_query q = query_of(l);
     q.session = reply->backup;
     const struct baton_call call = waiter_call(w, on_backup);
-    waiter_asked(
+    waiter_submitted(
         w, baton_sessions(l->lookup->job->client->baton, &call, &q, NULL));
 }
 

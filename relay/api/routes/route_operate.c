@@ -14,8 +14,8 @@ static void command(struct backend_job *job, ProtobufCMessage *op,
                                  const struct baton_reply *reply))
 {
     const struct baton_call call = job_call(job, done);
-    waiter_asked(&job->waiter,
-                 ops_command(job->client->baton, &call, op, NULL));
+    waiter_submitted(&job->waiter,
+                     ops_command(job->client->baton, &call, op, NULL));
 }
 
 /* Runs `look` after a pause, or ends the job with `late`. */
@@ -117,8 +117,8 @@ static bool read_handoff(struct backend_job *job, uint64_t now_ms)
     const struct baton_query q = {.scope = job_group(job),
                                   .from = job->ask.from};
     const struct baton_call call = job_call(job, on_events);
-    waiter_asked(&job->waiter,
-                 baton_events(job->client->baton, &call, &q, NULL));
+    waiter_submitted(&job->waiter,
+                     baton_events(job->client->baton, &call, &q, NULL));
     return true;
 }
 
@@ -199,8 +199,8 @@ static bool read_forgetting(struct backend_job *job, uint64_t now_ms)
     }
     const struct baton_read read = {.scope = job_group(job), .limit_bytes = 1};
     const struct baton_call call = job_call(job, on_changes);
-    waiter_asked(&job->waiter,
-                 baton_changes(job->client->baton, &call, &read, NULL));
+    waiter_submitted(&job->waiter,
+                     baton_changes(job->client->baton, &call, &read, NULL));
     return true;
 }
 
@@ -225,7 +225,7 @@ void ask_forget(struct backend_job *job)
     const struct baton_scope group = job_group(job);
     if (wait_admit(job)) {
         const struct baton_call call = job_call(job, on_forgotten);
-        waiter_asked(&job->waiter,
-                     baton_forget(job->client->baton, &call, &group, NULL));
+        waiter_submitted(&job->waiter,
+                         baton_forget(job->client->baton, &call, &group, NULL));
     }
 }

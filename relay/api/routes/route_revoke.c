@@ -34,8 +34,8 @@ void revoke_start(struct backend_job *job)
     op.whose = &whose;
     op.keep_ms = job->request.ttl_ms;
     const struct baton_call call = job_call(job, revoked);
-    waiter_asked(&job->waiter,
-                 ops_command(job->client->baton, &call, &op.base, NULL));
+    waiter_submitted(&job->waiter,
+                     ops_command(job->client->baton, &call, &op.base, NULL));
 }
 
 uint64_t revoke_tick(struct backend *b, uint64_t now_ms)

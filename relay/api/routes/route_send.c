@@ -112,7 +112,7 @@ static bool await_page(struct backend_job *job, uint64_t now_ms)
         answer_sent(job, false);
     } else if (now_ms >= job->ask.due_ms || wait_is_cut(job)) {
         ask_fail(job, 504, status_name(BATON_UNKNOWN),
-                 job->backend->stops
+                 job->backend->stopping
                      ? "this relay is stopping: the page may have got it"
                      : "no answer came in time: the page may have got it");
     } else {

@@ -307,9 +307,9 @@ static void read_page(struct backend_job *job, const struct baton_reply *before)
         .limit_bytes = PAGE_BYTES,
     };
     const struct baton_call call = job_call(job, on_page);
-    waiter_asked(&job->waiter,
-                 (r->op == OP_LIST ? baton_changes : baton_key_versions)(
-                     job->client->baton, &call, &read, NULL));
+    waiter_submitted(&job->waiter,
+                     (r->op == OP_LIST ? baton_changes : baton_key_versions)(
+                         job->client->baton, &call, &read, NULL));
 }
 
 void shared_read(struct backend_job *job)
@@ -323,6 +323,6 @@ void shared_read(struct backend_job *job)
     const struct baton_read read = {.scope = job_group(job),
                                     .key = job->request.key};
     const struct baton_call call = job_call(job, on_key);
-    waiter_asked(&job->waiter,
-                 baton_key_get(job->client->baton, &call, &read, NULL));
+    waiter_submitted(&job->waiter,
+                     baton_key_get(job->client->baton, &call, &read, NULL));
 }

@@ -37,8 +37,8 @@ static void claim(struct backend_job *job, uint64_t session)
     op.session = session;
     op.epoch = job->request.epoch;
     const struct baton_call call = job_call(job, on_claimed);
-    waiter_asked(&job->waiter,
-                 ops_query(job->client->baton, &call, &op.base, NULL));
+    waiter_submitted(&job->waiter,
+                     ops_query(job->client->baton, &call, &op.base, NULL));
 }
 
 static uint64_t holder_in(const struct backend_job *job,
@@ -81,7 +81,7 @@ static void on_verified(struct waiter *w, const struct baton_reply *reply)
         const struct baton_query q = {
             .scope = job_group(job), .from = epoch, .to = epoch};
         const struct baton_call call = job_call(job, on_history);
-        waiter_asked(w, baton_events(job->client->baton, &call, &q, NULL));
+        waiter_submitted(w, baton_events(job->client->baton, &call, &q, NULL));
     }
 }
 
@@ -90,6 +90,6 @@ void ask_verify(struct backend_job *job)
     const struct baton_query q = {.scope = ask_scope(job),
                                   .epoch = job->request.epoch};
     const struct baton_call call = job_call(job, on_verified);
-    waiter_asked(&job->waiter,
-                 baton_verify(job->client->baton, &call, &q, NULL));
+    waiter_submitted(&job->waiter,
+                     baton_verify(job->client->baton, &call, &q, NULL));
 }

@@ -216,10 +216,11 @@ static void expire(struct http_session *s)
 {
     const struct baton_call call = waiter_call(&s->waiter, on_expired);
     s->closing = true;
-    waiter_asked(&s->waiter, key_is_worker(&s->key)
-                                 ? http_session_detach(s, &call)
-                                 : baton_session_close(s->client->baton, &call,
-                                                       s->key.id, NULL, 0));
+    waiter_submitted(
+        &s->waiter,
+        key_is_worker(&s->key)
+            ? http_session_detach(s, &call)
+            : baton_session_close(s->client->baton, &call, s->key.id, NULL, 0));
 }
 
 /* Another relay gives a right only after it has taken the session, and then the
@@ -290,7 +291,7 @@ static void take_offer(struct http_session *s, const struct baton_event *e)
         s->lapse_ms += key_right_ms(&s->key);
         choose(s);
         const struct baton_call call = waiter_call(w, on_accepted);
-        waiter_asked(w, baton_answer(c->baton, &call, e, true));
+        waiter_submitted(w, baton_answer(c->baton, &call, e, true));
     }
     look_by(c, s->lapse_ms);
 }

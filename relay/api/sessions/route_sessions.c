@@ -62,7 +62,7 @@ static void admit_waiting(struct session_job *request)
     const struct share_owner owner = job_owner(request->job);
     request->crowded =
         !resource_allows(&b->shares.renewal_bytes, owner, bytes) ||
-        !resource_take(&b->shares.renewals, owner, 1, &request->job->place);
+        !resource_take(&b->shares.renewals, owner, 1, &request->job->share);
     if (!request->crowded) {
         resource_hold(&b->shares.renewal_bytes, owner, bytes,
                       &request->waiting_bytes);
@@ -159,7 +159,7 @@ static uint64_t wait_until_ms(const struct session_job *request)
     const struct backend_job *job = request->job;
     uint64_t wait_ms = min_u64(job->request.wait_ms, WAIT_MAX_MS);
     if (!resource_is_held(&request->waiting_bytes) || job->caller == NULL ||
-        job->backend->stops) {
+        job->backend->stopping) {
         return 0;
     }
     for (uint32_t i = 0; i < request->parts_n; i++) {
@@ -238,7 +238,7 @@ static void advance(struct session_job *request)
 uint64_t sessions_turn(struct backend *b, uint64_t now_ms)
 {
     struct heap_item due;
-    while (heap_take(&b->renewals.deadlines, b->stops ? UINT64_MAX : now_ms,
+    while (heap_take(&b->renewals.deadlines, b->stopping ? UINT64_MAX : now_ms,
                      &due)) {
         sessions_wake(b,
                       &LIST_OWNER(due.place, struct session_job, timer)->woken);

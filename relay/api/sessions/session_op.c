@@ -82,7 +82,7 @@ static bool probes(struct session_part *p)
         .session = 1,
         .epoch = 1};
     const struct baton_call call = part_call(p, on_probed);
-    waiter_asked(&p->waiter, baton_stopped(c->baton, &call, &h));
+    waiter_submitted(&p->waiter, baton_stopped(c->baton, &call, &h));
     return true;
 }
 
@@ -143,7 +143,8 @@ static void open_session(struct session_part *p)
     part_tab(p, tab);
     part_secret(p, secret);
     const struct baton_call call = part_call(p, on_opened);
-    waiter_asked(&p->waiter, ops_open(p->client->baton, &call, &o, more, NULL));
+    waiter_submitted(&p->waiter,
+                     ops_open(p->client->baton, &call, &o, more, NULL));
 }
 
 /* --- finding the session -------------------------------------------------- */
@@ -191,8 +192,8 @@ static void attach(struct session_part *p)
     p->attaches_n++;
     http_session_need(c, &p->key)->attaching_n++;
     const struct baton_call call = part_call(p, on_attached);
-    waiter_asked(&p->waiter, baton_session_attach(c->baton, &call, p->key.id,
-                                                  secret, NULL));
+    waiter_submitted(&p->waiter, baton_session_attach(c->baton, &call,
+                                                      p->key.id, secret, NULL));
 }
 
 /* False: it isn't the caller's. Sets a plain key's TTL. */
@@ -275,7 +276,8 @@ static void read_session(struct session_part *p)
     p->ends = http_session_ends(p->client, p->key.id);
     p->doubts = s != NULL ? s->doubts : 0;
     p->read_ms = client_now_ms();
-    waiter_asked(&p->waiter, baton_sessions(p->client->baton, &call, &q, NULL));
+    waiter_submitted(&p->waiter,
+                     baton_sessions(p->client->baton, &call, &q, NULL));
 }
 
 /* --- commands ------------------------------------------------------------- */
@@ -468,7 +470,8 @@ static bool fetches_state(struct session_part *p, enum session_baton baton)
     p->fetching = baton;
     const struct baton_handover h = handover_of(p, baton, epoch);
     const struct baton_call call = part_call(p, on_state);
-    waiter_asked(&p->waiter, baton_state(p->client->baton, &call, &h, NULL));
+    waiter_submitted(&p->waiter,
+                     baton_state(p->client->baton, &call, &h, NULL));
     return true;
 }
 
@@ -483,8 +486,8 @@ static void step_ready(struct session_part *p)
                !p->policy_read) {
         const struct baton_query q = {.scope = {part_namespace(p), NULL, NULL}};
         const struct baton_call call = part_call(p, on_policy);
-        waiter_asked(&p->waiter,
-                     baton_policy(p->client->baton, &call, &q, NULL));
+        waiter_submitted(&p->waiter,
+                         baton_policy(p->client->baton, &call, &q, NULL));
     } else if (!fetches_state(p, OF_GROUP)) {
         (void)fetches_state(p, OF_DEVICE);
     }
@@ -514,7 +517,7 @@ static void step_act(struct session_part *p)
         return;
     }
     const struct baton_call call = part_call(p, on_acted);
-    waiter_asked(&p->waiter, command(p, &call));
+    waiter_submitted(&p->waiter, command(p, &call));
 }
 
 void part_step(struct session_part *p)

@@ -49,7 +49,7 @@ uint64_t stops_tick(struct backend_client *c, uint64_t now_ms)
                                          .session = s->session,
                                          .epoch = s->epoch};
         const struct baton_call call = waiter_call(&s->waiter, on_stopped);
-        waiter_asked(&s->waiter, baton_stopped(c->baton, &call, &h));
+        waiter_submitted(&s->waiter, baton_stopped(c->baton, &call, &h));
     }
     return heap_at(&c->stops, 1);
 }
