@@ -50,12 +50,12 @@ const char *backplane_address(const struct backplane *b)
     return b->redis != NULL ? "" : mesh_address(b->mesh);
 }
 
-void backplane_name(struct backplane *b, uint64_t lease)
+void backplane_set_lease(struct backplane *b, uint64_t lease)
 {
     if (b->redis != NULL) {
-        redis_name(b->redis, lease);
+        redis_set_lease(b->redis, lease);
     } else {
-        mesh_name(b->mesh, lease);
+        mesh_set_lease(b->mesh, lease);
     }
 }
 
@@ -68,17 +68,17 @@ void backplane_peer(struct backplane *b, uint64_t lease, const char *address)
     }
 }
 
-enum backplane_fate backplane_send(struct backplane *b, uint64_t lease,
-                                   struct bytes mail)
+enum backplane_result backplane_send(struct backplane *b, uint64_t lease,
+                                     struct bytes mail)
 {
     return b->redis != NULL ? redis_send(b->redis, lease, mail)
                             : mesh_send(b->mesh, lease, mail);
 }
 
-bool backplane_next_way(struct backplane *b, struct backplane_way *out)
+bool backplane_next_change(struct backplane *b, struct backplane_change *out)
 {
-    return b->redis != NULL ? redis_next_way(b->redis, out)
-                            : mesh_next_way(b->mesh, out);
+    return b->redis != NULL ? redis_next_change(b->redis, out)
+                            : mesh_next_change(b->mesh, out);
 }
 
 int backplane_fd(const struct backplane *b)

@@ -56,23 +56,23 @@ void backplane_close(struct backplane *b);
 const char *backplane_address(const struct backplane *b);
 
 /* Sets this relay's lease, as soon as it's known and whenever it changes. */
-void backplane_name(struct backplane *b, uint64_t lease);
+void backplane_set_lease(struct backplane *b, uint64_t lease);
 /* The address in the registry of a relay that takes the database in Redis' URL
  * for a prefix. */
 #define BACKPLANE_OLDER_REDIS "redis"
 /* The registry has added this relay, or (address NULL) removed it. */
 void backplane_peer(struct backplane *b, uint64_t lease, const char *address);
 
-enum backplane_fate {
+enum backplane_result {
     /* unknown or unreachable relay, full queue, mail too long */
     BACKPLANE_DROPPED,
     BACKPLANE_SENT,  /* on its way */
-    BACKPLANE_WAITS, /* for a connection: backplane_next_way() reports it */
+    BACKPLANE_WAITS, /* for a connection: backplane_next_change() reports it */
 };
-enum backplane_fate backplane_send(struct backplane *b, uint64_t lease,
-                                   struct bytes mail);
+enum backplane_result backplane_send(struct backplane *b, uint64_t lease,
+                                     struct bytes mail);
 
-struct backplane_way {
+struct backplane_change {
     uint64_t lease;
     /* True: the waiting mail has left; mail sent over the previous connection
      * may be lost. False: the waiting mail is lost. */
@@ -80,7 +80,7 @@ struct backplane_way {
 };
 /* The next change of a connection to another relay; false: none now. Call it
  * before you send, so that it's clear which mail a change concerns. */
-bool backplane_next_way(struct backplane *b, struct backplane_way *out);
+bool backplane_next_change(struct backplane *b, struct backplane_change *out);
 
 int backplane_fd(const struct backplane *b);
 /* The next mail, valid until the next call; false: none now. It also does the

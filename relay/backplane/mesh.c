@@ -23,12 +23,12 @@ static void tell_way(struct mesh *m, uint64_t lease, bool open)
 {
     struct mesh_news *n = calloc(1, sizeof *n);
     ASSERT(n != NULL);
-    n->way = (struct backplane_way){lease, open};
+    n->way = (struct backplane_change){lease, open};
     *(m->news != NULL ? &m->news_last->next : &m->news) = n;
     m->news_last = n;
 }
 
-bool mesh_next_way(struct mesh *m, struct backplane_way *out)
+bool mesh_next_change(struct mesh *m, struct backplane_change *out)
 {
     struct mesh_news *n = m->news;
     if (n == NULL) {
@@ -230,7 +230,7 @@ static void dialed(struct mesh *m, struct net_dialer *d)
     }
 }
 
-void mesh_name(struct mesh *m, uint64_t lease)
+void mesh_set_lease(struct mesh *m, uint64_t lease)
 {
     if (lease == m->lease) {
         return;
@@ -271,8 +271,8 @@ static bool let_wait(struct mesh *m, struct mesh_peer *p, struct bytes mail)
     return true;
 }
 
-static enum backplane_fate try_send(struct mesh *m, uint64_t lease,
-                                    struct bytes mail)
+static enum backplane_result try_send(struct mesh *m, uint64_t lease,
+                                      struct bytes mail)
 {
     struct mesh_peer *p = map_get(&m->peers, lease);
     if (p == NULL || m->lease == 0 || mail.n == 0 ||
@@ -289,9 +289,10 @@ static enum backplane_fate try_send(struct mesh *m, uint64_t lease,
                                                     : BACKPLANE_DROPPED;
 }
 
-enum backplane_fate mesh_send(struct mesh *m, uint64_t lease, struct bytes mail)
+enum backplane_result mesh_send(struct mesh *m, uint64_t lease,
+                                struct bytes mail)
 {
-    const enum backplane_fate fate = try_send(m, lease, mail);
+    const enum backplane_result fate = try_send(m, lease, mail);
     m->counts.sent += fate == BACKPLANE_SENT;
     m->counts.dropped += fate == BACKPLANE_DROPPED;
     return fate;
@@ -508,8 +509,8 @@ void mesh_close(struct mesh *m)
             remove_peer(m, m->peers.entries[i].value);
         }
     }
-    struct backplane_way way;
-    while (mesh_next_way(m, &way)) {
+    struct backplane_change way;
+    while (mesh_next_change(m, &way)) {
     }
     net_listener_close(&m->listener);
     const uint64_t until = host_now_ms() + NET_CLOSE_MS;

@@ -24,11 +24,11 @@ bool mesh_check(const struct backplane_options *options, char *error,
 void mesh_close(struct mesh *m);
 
 const char *mesh_address(const struct mesh *m);
-void mesh_name(struct mesh *m, uint64_t lease);
+void mesh_set_lease(struct mesh *m, uint64_t lease);
 void mesh_peer(struct mesh *m, uint64_t lease, const char *address);
-enum backplane_fate mesh_send(struct mesh *m, uint64_t lease,
-                              struct bytes mail);
-bool mesh_next_way(struct mesh *m, struct backplane_way *out);
+enum backplane_result mesh_send(struct mesh *m, uint64_t lease,
+                                struct bytes mail);
+bool mesh_next_change(struct mesh *m, struct backplane_change *out);
 
 int mesh_fd(const struct mesh *m);
 bool mesh_next(struct mesh *m, uint64_t now_ms, uint64_t *out_from,

@@ -75,7 +75,7 @@ struct mesh_peer {
 };
 
 struct mesh_news {
-    struct backplane_way way;
+    struct backplane_change way;
     struct mesh_news *next;
 };
 
@@ -91,7 +91,7 @@ struct mesh {
     char address[NAME_BYTES_MAX + 1];
     struct list all; /* connections that aren't closed, oldest first */
     struct list ready;
-    /* changes that mesh_next_way() still has to report */
+    /* changes that mesh_next_change() still has to report */
     struct mesh_news *news;
     struct mesh_news *news_last;
     struct map peers; /* by lease */

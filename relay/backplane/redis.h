@@ -33,11 +33,11 @@ bool redis_check(const struct backplane_options *options, char *error,
                  size_t error_bytes);
 void redis_close(struct redis *r);
 
-void redis_name(struct redis *r, uint64_t lease);
+void redis_set_lease(struct redis *r, uint64_t lease);
 void redis_peer(struct redis *r, uint64_t lease, const char *address);
-enum backplane_fate redis_send(struct redis *r, uint64_t lease,
-                               struct bytes mail);
-bool redis_next_way(struct redis *r, struct backplane_way *out);
+enum backplane_result redis_send(struct redis *r, uint64_t lease,
+                                 struct bytes mail);
+bool redis_next_change(struct redis *r, struct backplane_change *out);
 
 int redis_fd(const struct redis *r);
 bool redis_next(struct redis *r, uint64_t now_ms, uint64_t *out_from,

@@ -109,8 +109,8 @@ struct redis {
     struct redis_peer own;
     struct map peers; /* by lease */
     uint32_t former_n;
-    bool probe_all;             /* a change may have opened or shut any way */
-    struct backplane_way *ways; /* changes; those from ways_at on are new */
+    bool probe_all; /* a change may have opened or shut any way */
+    struct backplane_change *ways; /* changes; those from ways_at on are new */
     size_t ways_at, ways_n, ways_max;
     char nodes[REDIS_NODES_MAX][REDIS_ADDRESS_BYTES];
     size_t nodes_n;

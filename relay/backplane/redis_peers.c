@@ -59,7 +59,7 @@ static void tend_former(struct redis *r)
 
 /* --- ways ----------------------------------------------------------------- */
 
-static void report(struct redis *r, struct backplane_way way)
+static void report(struct redis *r, struct backplane_change way)
 {
     if (r->ways_n == r->ways_max) {
         r->ways_max = 2 * r->ways_max + 16;
@@ -69,7 +69,7 @@ static void report(struct redis *r, struct backplane_way way)
     r->ways[r->ways_n++] = way;
 }
 
-bool redis_next_way(struct redis *r, struct backplane_way *out)
+bool redis_next_change(struct redis *r, struct backplane_change *out)
 {
     if (r->ways_at == r->ways_n) {
         r->ways_at = 0;
@@ -90,7 +90,7 @@ bool redis_way_set(struct redis *r, uint64_t lease, bool open)
     p->way = open ? REDIS_OPEN : REDIS_SHUT;
     p->failures = 0;
     if (p != &r->own) {
-        report(r, (struct backplane_way){lease, open});
+        report(r, (struct backplane_change){lease, open});
     }
     return true;
 }
@@ -100,7 +100,7 @@ void redis_way_unheard(struct redis *r, uint64_t lease)
     struct redis_peer *p = map_get(&r->peers, lease);
     if (p != NULL) {
         p->way = REDIS_UNHEARD;
-        report(r, (struct backplane_way){lease, false});
+        report(r, (struct backplane_change){lease, false});
     }
 }
 
@@ -154,8 +154,8 @@ static void probe(struct redis *r, const struct redis_peer *p)
     }
 }
 
-enum backplane_fate redis_send(struct redis *r, uint64_t lease,
-                               struct bytes mail)
+enum backplane_result redis_send(struct redis *r, uint64_t lease,
+                                 struct bytes mail)
 {
     const struct redis_peer *p = map_get(&r->peers, lease);
     if (p == NULL || p->way == REDIS_SHUT || r->own.lease == 0 || mail.n == 0 ||
@@ -172,7 +172,7 @@ enum backplane_fate redis_send(struct redis *r, uint64_t lease,
 static void remove_peer(struct redis *r, struct redis_peer *p)
 {
     if (p->way == REDIS_UNTRIED || p->way == REDIS_UNHEARD) {
-        report(r, (struct backplane_way){p->lease, false});
+        report(r, (struct backplane_change){p->lease, false});
     }
     r->former_n -= p->former;
     (void)map_take(&r->peers, p->lease, p);
@@ -196,7 +196,7 @@ void redis_peer(struct redis *r, uint64_t lease, const char *address)
     }
 }
 
-void redis_name(struct redis *r, uint64_t lease)
+void redis_set_lease(struct redis *r, uint64_t lease)
 {
     const uint64_t before = r->own.lease;
     if (lease == before) {

@@ -387,7 +387,7 @@ static void take_lease(struct cluster *c, const struct baton_event *e)
         log_write(LOG_INFO, "lease_opened lease=%llu",
                   (unsigned long long)e->session);
         if (c->o.backplane != NULL) {
-            backplane_name(c->o.backplane, e->session);
+            backplane_set_lease(c->o.backplane, e->session);
         }
     } else if (e->type == BATON_LEASE_ENDED) {
         log_write(LOG_WARN, "lease_ended lease=%llu why=\"%s\"",
@@ -507,8 +507,9 @@ static bool give_mail(struct cluster *c, uint64_t now_ms)
     const Pb__RelayMail *mail = NULL;
     uint64_t lease = 0;
     bool any = false;
-    struct backplane_way way;
-    while (c->o.backplane != NULL && backplane_next_way(c->o.backplane, &way)) {
+    struct backplane_change way;
+    while (c->o.backplane != NULL &&
+           backplane_next_change(c->o.backplane, &way)) {
         any = true;
         hub_link_changed(c->o.hub, way.lease, way.open, now_ms);
     }

@@ -217,7 +217,7 @@ bool uplinks_add(struct uplinks *u, const struct mapped_cluster *c, char *error,
     return false;
 }
 
-void uplinks_tell_start(const struct uplinks *u)
+void uplinks_log_start(const struct uplinks *u)
 {
     for (uint32_t i = 0; u->n > 1 && i < u->n; i++) {
         tell_mapped(u, i);

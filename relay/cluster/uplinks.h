@@ -66,7 +66,7 @@ MUST_USE bool uplinks_check_backplane(const struct relay_config *c, char *error,
 MUST_USE bool uplinks_add(struct uplinks *u, const struct mapped_cluster *c,
                           char *error, size_t error_bytes);
 /* With several clusters, logs the addresses of each. */
-void uplinks_tell_start(const struct uplinks *u);
+void uplinks_log_start(const struct uplinks *u);
 
 /* Returns the index of the uplink that serves a namespace. */
 uint32_t uplinks_find(const struct uplinks *u, const char *namespace_name);

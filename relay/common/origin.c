@@ -92,7 +92,7 @@ static bool is_all(struct bytes pattern)
     return pattern.n == 1 && pattern.data[0] == '*';
 }
 
-bool origin_form(struct bytes text, char out[ORIGIN_BYTES])
+bool origin_canonical(struct bytes text, char out[ORIGIN_BYTES])
 {
     struct origin_parts p;
     if (is_all(text)) {

@@ -19,7 +19,7 @@
 
 /* Writes the canonical form of a pattern, which is never longer than `text`.
  * False: it isn't one. */
-MUST_USE bool origin_form(struct bytes text, char out[ORIGIN_BYTES]);
+MUST_USE bool origin_canonical(struct bytes text, char out[ORIGIN_BYTES]);
 
 /* True if the pattern covers the value of a header Origin. Both may have any
  * spelling. */

@@ -117,7 +117,7 @@ static void use_keys(struct relay *r)
                   "removed: they need new tokens\"",
                   gone_n);
     }
-    edge_retry(r->edge);
+    edge_retry_tokens(r->edge);
 }
 
 static bool load_keys(struct relay *r, char *error)
@@ -496,7 +496,7 @@ static void tell_start(const struct relay *r)
               strchr(c->backplane, ':') != NULL ? "redis" : c->backplane,
               b == NULL ? "" : backplane_address(b),
               edge_connections_max(r->edge), version_build());
-    uplinks_tell_start(&r->uplinks);
+    uplinks_log_start(&r->uplinks);
 }
 
 /* --- the loop ------------------------------------------------------------- */

@@ -229,7 +229,7 @@ static bool check_origins(const struct relay_check *k)
         char form[ORIGIN_BYTES];
         const size_t n = strcspn(at, ",");
         const bool more = at[n] == ',';
-        if (!origin_form((struct bytes){(const uint8_t *)at, n}, form)) {
+        if (!origin_canonical((struct bytes){(const uint8_t *)at, n}, form)) {
             char what[SETTINGS_LIST_BYTES + 96];
             (void)snprintf(what, sizeof what,
                            "expected https://HOST[:PORT],... as browsers name "
@@ -361,7 +361,7 @@ static bool check_keys(const struct relay_check *k)
 {
     const struct relay_config *c = k->c;
     const char *fault =
-        c->keys_url[0] == 0 ? NULL : token_fetch_fault(c->keys_url);
+        c->keys_url[0] == 0 ? NULL : token_fetch_url_error(c->keys_url);
     return (c->keys[0] != 0 || c->secret_file[0] != 0 || c->keys_url[0] != 0 ||
             complain(k, "keys",
                      "needed: --keys FILE (baton-token new-key makes one), "

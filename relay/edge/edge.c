@@ -159,7 +159,7 @@ struct slice edge_wait(struct edge *e, uint64_t timeout_ms)
     edge_link_turn(e);
     edge_backlog_turn(e);
     e->slice.now_ms = client_now_ms();
-    edge_tell_large(e);
+    edge_log_large_headers(e);
     return e->slice;
 }
 
@@ -170,7 +170,7 @@ void edge_flush(struct edge *e)
     for (uint32_t i = 0; i < e->o.uplinks->n; i++) {
         struct hub *h = e->o.uplinks->all[i].hub;
         for (hub_conn c = hub_next_ready(h); c != 0; c = hub_next_ready(h)) {
-            struct socket *s = *edge_place(e, i, c);
+            struct socket *s = *edge_socket_entry(e, i, c);
             if (s != NULL) {
                 edge_socket_flush(e, s);
             }
@@ -227,7 +227,7 @@ void edge_close_all(struct edge *e)
 {
     for (uint32_t i = 0; i < e->o.uplinks->n; i++) {
         for (hub_conn c = 1; c <= e->o.connections_max; c++) {
-            if (*edge_place(e, i, c) != NULL) {
+            if (*edge_socket_entry(e, i, c) != NULL) {
                 hub_close_connection(e->o.uplinks->all[i].hub, c,
                                      PB__CLOSE_CODE__CLOSE_DRAINING,
                                      "this relay stops");

@@ -85,7 +85,7 @@ uint32_t edge_connections_max(const struct edge *e);
 uint32_t edge_set_keys(struct edge *e, const struct token_keys *keys);
 /* Lets the next turns check waiting tokens again, after a fetch of keys. Call
  * it after edge_set_keys(). */
-void edge_retry(struct edge *e);
+void edge_retry_tokens(struct edge *e);
 /* Closes connections whose tokens were revoked, and goes on with the tokens
  * that waited for the revocations. Call it after uplinks_turn(). */
 void edge_revoke_turn(struct edge *e, uint64_t now_ms);

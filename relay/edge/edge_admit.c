@@ -36,7 +36,7 @@ static void tell_refused(struct edge *e, char *origin)
               origin);
 }
 
-void edge_tell_token(struct edge *e, const struct token_refusal *why)
+void edge_log_refused_token(struct edge *e, const struct token_refusal *why)
 {
     if (!log_is_due(&e->token_told_ms, client_now_ms())) {
         return;
@@ -56,7 +56,7 @@ void edge_tell_token(struct edge *e, const struct token_refusal *why)
               told.claim[0] != 0 ? told.claim : "none", text);
 }
 
-void edge_tell_large(struct edge *e)
+void edge_log_large_headers(struct edge *e)
 {
     const uint64_t refused_n = httpd_count(e->server).refused_large;
     if (refused_n > e->large_told_n &&

@@ -105,7 +105,7 @@ static bool refuse_token(struct edge *e, struct edge_call *call,
         memcpy(text + strlen(text), advice, sizeof advice);
     }
     e->counts.refused_token++;
-    edge_tell_token(e, why);
+    edge_log_refused_token(e, why);
     const uint32_t code = why->verdict == TOKEN_RESERVED ? 403 : 401;
     return refuse(e, call, VERDICT(code, BATON_NOT_ALLOWED, text));
 }
@@ -137,7 +137,7 @@ static bool check_token(struct edge *e, struct edge_call *call,
     }
     if (why.newer_key) {
         /* This starts a fetch, so that a later request finds a new key. */
-        (void)token_source_ask(e->o.source, token_source_mark(e->o.source));
+        (void)token_source_ask(e->o.source, token_source_fetches(e->o.source));
     }
     return refuse_token(e, call, &why);
 }
@@ -280,7 +280,8 @@ static void take_request(struct edge *e, struct edge_call *call,
 {
     const struct share_owner owner = {call->grant.namespace_name,
                                       call->grant.user};
-    if (!resource_take(&e->shares.descriptors, edge_tenant(&call->grant), 1,
+    if (!resource_take(&e->shares.descriptors,
+                       edge_namespace_owner(&call->grant), 1,
                        &call->descriptor)) {
         (void)refuse(e, call, VERDICT(503, BATON_BUSY, EDGE_FULL_TEXT));
         return;
@@ -353,7 +354,7 @@ static void judge_waiting(struct edge *e, uint64_t now_ms)
         char room[TOKEN_WHY_BYTES];
         next = list_after(&e->waiting_calls, node);
         const char *fault =
-            edge_token_lapse(e, &call->grant, &call->judged_n, room);
+            edge_token_recheck(e, &call->grant, &call->judged_n, room);
         if (fault != NULL) {
             (void)refuse(e, call, VERDICT(401, BATON_NOT_ALLOWED, fault));
         } else if (call->path == PATH_SESSIONS && look_at(call).closed) {

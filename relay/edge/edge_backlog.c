@@ -72,7 +72,8 @@ static struct edge_backlog *backlog_of(struct socket *s)
 void edge_backlog_put(struct edge *e, struct socket *s, struct bytes in,
                       Pb__CloseCode refusal)
 {
-    const struct edge_arrival arrival = {.mark = token_source_mark(e->o.source),
+    const struct edge_arrival arrival = {.mark =
+                                             token_source_fetches(e->o.source),
                                          .refusal = (uint16_t)refusal};
     const bool waits =
         s->backlog != NULL || (refusal == PB__CLOSE_CODE__CLOSE_NONE &&

@@ -143,7 +143,7 @@ struct edge_verdict edge_goodbye(struct edge *e, const char *origin,
     struct token_refusal why;
     if (!check_token(e, &g, origin, &grant, &why)) {
         e->counts.refused_token++;
-        edge_tell_token(e, &why);
+        edge_log_refused_token(e, &why);
         return (struct edge_verdict){403, BATON_NOT_ALLOWED,
                                      why.verdict == TOKEN_REVOKED ||
                                              why.verdict == TOKEN_UNPROVEN ||

@@ -140,7 +140,7 @@ struct edge {
     struct edge_counts counts;
     struct bucket buckets[BUCKETS_N];
     _Alignas(max_align_t) uint8_t arena_memory[1u << 20];
-    struct socket *sockets[]; /* see edge_place() */
+    struct socket *sockets[]; /* see edge_socket_entry() */
 };
 
 static inline struct hub *edge_hub(const struct edge *e, const struct socket *s)
@@ -149,14 +149,15 @@ static inline struct hub *edge_hub(const struct edge *e, const struct socket *s)
 }
 
 /* For a resource that only namespaces divide. */
-static inline struct share_owner edge_tenant(const struct token_grant *grant)
+static inline struct share_owner
+edge_namespace_owner(const struct token_grant *grant)
 {
     return (struct share_owner){grant->namespace_name, ""};
 }
 
 /* Returns the entry of e->sockets for a connection of an uplink's hub. */
-static inline struct socket **edge_place(struct edge *e, size_t uplink,
-                                         hub_conn c)
+static inline struct socket **edge_socket_entry(struct edge *e, size_t uplink,
+                                                hub_conn c)
 {
     ASSERT(uplink < e->o.uplinks->n);
     ASSERT(c <= e->o.connections_max);
@@ -172,9 +173,9 @@ MUST_USE bool edge_admit_origin(struct edge *e, const struct http_request *r,
  * on. */
 uint32_t edge_address(const struct edge *e, const struct http_event *asked);
 /* Logs now and then that the server has refused too long headers. */
-void edge_tell_large(struct edge *e);
+void edge_log_large_headers(struct edge *e);
 /* Logs now and then why a token was refused, without names of users. */
-void edge_tell_token(struct edge *e, const struct token_refusal *why);
+void edge_log_refused_token(struct edge *e, const struct token_refusal *why);
 /* Charge a rate limit. False: over the limit. */
 MUST_USE bool edge_admit_address(struct edge *e, uint32_t address);
 MUST_USE bool edge_admit_user(struct edge *e, const struct token_grant *grant);
@@ -189,19 +190,19 @@ struct edge_close {
 };
 /* Returns a socket without a link, which has its place in a hub. NULL: the
  * client is refused, and *out is set. */
-struct socket *edge_socket_seat(struct edge *e, const struct http_event *asked,
-                                struct edge_close *out);
+struct socket *edge_socket_admit(struct edge *e, const struct http_event *asked,
+                                 struct edge_close *out);
 /* Counts the socket for its namespace. False: that has no room, and the
  * connection is being closed. */
-MUST_USE bool edge_socket_count(struct edge *e, struct socket *s,
-                                const struct token_grant *grant);
+MUST_USE bool edge_socket_take_share(struct edge *e, struct socket *s,
+                                     const struct token_grant *grant);
 void edge_socket_event(struct edge *e, const struct http_event *event);
 /* These three work for both kinds of link. */
 void edge_socket_send(const struct socket *s, struct bytes message);
 void edge_socket_pause(const struct socket *s, bool pause);
 void edge_socket_trust(const struct socket *s);
 /* Takes its link away, which may free it. */
-void edge_socket_lose(struct edge *e, struct socket *s);
+void edge_socket_disconnected(struct edge *e, struct socket *s);
 /* Moves a connection to another uplink's hub, before its hello. */
 void edge_socket_move(struct edge *e, struct socket *s, uint32_t uplink);
 /* Writes the hub's waiting frames, and closes the connection if the hub says
@@ -240,15 +241,15 @@ void edge_message(struct edge *e, struct socket *s, struct bytes in,
 /* Drops the connection's messages that wait for a key. */
 void edge_message_drop(struct edge *e, struct socket *s);
 /* Says why the connection's held messages wait. */
-const char *edge_message_delay(const struct socket *s);
+const char *edge_message_wait_reason(const struct socket *s);
 
 /* --- edge_revoke.c -------------------------------------------------------- */
 /* Returns why a backend's token is no longer good, or NULL. *judged_n: the
  * revocations that it has passed, by their read_n. */
-const char *edge_token_lapse(struct edge *e, const struct token_grant *grant,
-                             uint64_t *judged_n, char room[TOKEN_WHY_BYTES]);
+const char *edge_token_recheck(struct edge *e, const struct token_grant *grant,
+                               uint64_t *judged_n, char room[TOKEN_WHY_BYTES]);
 /* True if a page's token should wait for its cluster's revocations. Then
- * edge_revoke_turn() calls edge_retry() later. */
+ * edge_revoke_turn() calls edge_retry_tokens() later. */
 bool edge_revoke_waits(struct edge *e, const struct token_grant *grant);
 const struct revocations *edge_revoke_list(const struct edge *e,
                                            const struct token_grant *grant);

@@ -239,7 +239,7 @@ void edge_link_open(struct edge *e, const struct http_event *asked,
     const uint32_t n = LINK_ID_DIGITS + LINK_SECRET_DIGITS;
     uint8_t out[LINK_CLOSE_BYTES];
     struct edge_close refusal;
-    struct socket *s = edge_socket_seat(e, asked, &refusal);
+    struct socket *s = edge_socket_admit(e, asked, &refusal);
     if (s == NULL) {
         edge_link_answer(call, 200, close_record(refusal, out));
         return;
@@ -274,7 +274,7 @@ static void end_socket(struct edge *e, struct http_link *l)
     e->links.closed_n++;
     l->closed_ms = client_now_ms();
     l->socket = NULL;
-    edge_socket_lose(e, s);
+    edge_socket_disconnected(e, s);
 }
 
 void edge_link_end(struct edge *e, struct http_link *l)

@@ -126,14 +126,14 @@ void edge_message_drop(struct edge *e, struct socket *s)
     }
 }
 
-const char *edge_message_delay(const struct socket *s)
+const char *edge_message_wait_reason(const struct socket *s)
 {
     return is_challenged(s) ? "no proof of the device's key came in time"
                             : "the login service hasn't sent this token's key "
                               "yet: try again";
 }
 
-void edge_retry(struct edge *e)
+void edge_retry_tokens(struct edge *e)
 {
     uint64_t due = 0; /* the first hello gets the older session */
     for (struct list_node *node = list_first(&e->held); node != NULL;
@@ -157,7 +157,7 @@ static void refuse_token(struct edge *e, const struct socket *s,
     char reason[WEBSOCKET_REASON_BYTES];
     token_refusal_text(why, reason, sizeof reason);
     e->counts.refused_token++;
-    edge_tell_token(e, why);
+    edge_log_refused_token(e, why);
     refuse(e, s,
            why->verdict == TOKEN_WRONG_ORIGIN || why->verdict == TOKEN_RESERVED
                ? PB__CLOSE_CODE__CLOSE_FORBIDDEN
@@ -316,7 +316,7 @@ static bool check_token(struct edge *e, struct socket *s,
                "this user connects too often");
         return false;
     }
-    if (good && hello && !edge_socket_count(e, s, out)) {
+    if (good && hello && !edge_socket_take_share(e, s, out)) {
         return false;
     }
     if (good) {

@@ -9,7 +9,7 @@
 #include "proto/base.h"
 
 struct edge_arrival {
-    uint64_t mark; /* token_source_mark() at that time */
+    uint64_t mark; /* token_source_fetches() at that time */
     /* Not 0: no message, but a Pb__CloseCode. The data is the reason, with its
      * NUL. */
     uint16_t refusal;

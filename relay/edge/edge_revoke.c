@@ -84,10 +84,10 @@ static bool admits(struct edge *e, const struct token_grant *grant,
     const uint32_t uplink = uplinks_find(e->o.uplinks, grant->namespace_name);
     const struct token_judgement judgement =
         token_revoked_judge(&list_of(e, uplink)->set, stamp, wall_ms());
-    if (judgement.standing != STANDING_GOOD) {
+    if (judgement.status != TOKEN_STATUS_GOOD) {
         refuse(e, stamp, judgement, why);
     }
-    return judgement.standing == STANDING_GOOD;
+    return judgement.status == TOKEN_STATUS_GOOD;
 }
 
 bool edge_revoke_admits(struct edge *e, const struct token_grant *grant,
@@ -118,8 +118,8 @@ static bool has_key(const struct edge *e, uint64_t key)
     return false;
 }
 
-const char *edge_token_lapse(struct edge *e, const struct token_grant *grant,
-                             uint64_t *judged_n, char room[TOKEN_WHY_BYTES])
+const char *edge_token_recheck(struct edge *e, const struct token_grant *grant,
+                               uint64_t *judged_n, char room[TOKEN_WHY_BYTES])
 {
     struct token_refusal why;
     const uint64_t read_n = edge_revoke_list(e, grant)->read_n;
@@ -150,14 +150,14 @@ static void judge_socket(struct edge *e, struct socket *s, struct sweep *sweep)
     const char *closing = NULL;
     const struct token_judgement judgement = token_revoked_judge(
         &list_of(e, s->uplink)->set, &s->stamp, sweep->wall_ms);
-    if (judgement.standing == STANDING_GOOD ||
+    if (judgement.status == TOKEN_STATUS_GOOD ||
         hub_closing(edge_hub(e, s), s->conn, &closing) !=
             PB__CLOSE_CODE__CLOSE_NONE) {
         s->doubt_s = 0; /* the revocation may have been lifted */
         return;
     }
     s->doubt_s = s->doubt_s != 0 ? s->doubt_s : sweep->now_s + DOUBT_S;
-    if (judgement.standing == STANDING_DOUBTFUL && sweep->now_s < s->doubt_s) {
+    if (judgement.status == TOKEN_STATUS_SUSPECT && sweep->now_s < s->doubt_s) {
         if (e->revoke.doubt_s == 0 || s->doubt_s < e->revoke.doubt_s) {
             e->revoke.doubt_s = s->doubt_s;
         }
@@ -175,7 +175,7 @@ static void judge_sockets(struct edge *e, uint32_t uplink, uint32_t now_s)
 {
     struct sweep sweep = {.wall_ms = wall_ms(), .now_s = now_s};
     for (hub_conn c = 1; c <= e->o.connections_max; c++) {
-        struct socket *s = *edge_place(e, uplink, c);
+        struct socket *s = *edge_socket_entry(e, uplink, c);
         if (s != NULL) {
             judge_socket(e, s, &sweep);
         }
@@ -202,7 +202,7 @@ void edge_revoke_turn(struct edge *e, uint64_t now_ms)
     }
     if (resumes) {
         e->revoke.waiting = 0;
-        edge_retry(e);
+        edge_retry_tokens(e);
     }
     edge_api_resume(e, now_ms);
 }

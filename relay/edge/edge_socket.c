@@ -70,8 +70,8 @@ static Pb__CloseCode admit(struct edge *e, struct socket *s,
     return PB__CLOSE_CODE__CLOSE_NONE;
 }
 
-struct socket *edge_socket_seat(struct edge *e, const struct http_event *asked,
-                                struct edge_close *out)
+struct socket *edge_socket_admit(struct edge *e, const struct http_event *asked,
+                                 struct edge_close *out)
 {
     struct socket *s = malloc(sizeof *s);
     ASSERT(s != NULL);
@@ -85,8 +85,8 @@ struct socket *edge_socket_seat(struct edge *e, const struct http_event *asked,
         free(s);
         return NULL;
     }
-    ASSERT(*edge_place(e, s->uplink, s->conn) == NULL);
-    *edge_place(e, s->uplink, s->conn) = s;
+    ASSERT(*edge_socket_entry(e, s->uplink, s->conn) == NULL);
+    *edge_socket_entry(e, s->uplink, s->conn) = s;
     e->connections++;
     e->silent++;
     return s;
@@ -95,7 +95,7 @@ struct socket *edge_socket_seat(struct edge *e, const struct http_event *asked,
 static void seat(struct edge *e, const struct http_event *asked, bool json)
 {
     struct edge_close refusal;
-    struct socket *s = edge_socket_seat(e, asked, &refusal);
+    struct socket *s = edge_socket_admit(e, asked, &refusal);
     if (s == NULL) {
         websocket_close(asked->conn, (uint16_t)refusal.code, refusal.why);
         return;
@@ -119,10 +119,10 @@ void edge_socket_open(struct edge *e, const struct http_event *asked)
     }
 }
 
-bool edge_socket_count(struct edge *e, struct socket *s,
-                       const struct token_grant *grant)
+bool edge_socket_take_share(struct edge *e, struct socket *s,
+                            const struct token_grant *grant)
 {
-    const struct share_owner owner = edge_tenant(grant);
+    const struct share_owner owner = edge_namespace_owner(grant);
     if (resource_allows(&e->shares.descriptors, owner, 1) &&
         resource_take(&e->shares.connections, owner, 1, &s->place)) {
         resource_hold(&e->shares.descriptors, owner, 1, &s->descriptor);
@@ -140,13 +140,13 @@ void edge_socket_move(struct edge *e, struct socket *s, uint32_t uplink)
         return;
     }
     const uint64_t now_ms = client_now_ms();
-    *edge_place(e, s->uplink, s->conn) = NULL;
+    *edge_socket_entry(e, s->uplink, s->conn) = NULL;
     hub_disconnect(edge_hub(e, s), s->conn, now_ms);
     s->uplink = (uint8_t)uplink;
     s->conn = hub_connect(edge_hub(e, s), now_ms);
     ASSERT(s->conn != 0); /* each hub has room for all connections */
-    ASSERT(*edge_place(e, uplink, s->conn) == NULL);
-    *edge_place(e, uplink, s->conn) = s;
+    ASSERT(*edge_socket_entry(e, uplink, s->conn) == NULL);
+    *edge_socket_entry(e, uplink, s->conn) = s;
 }
 
 void edge_socket_end(struct edge *e, struct socket *s)
@@ -154,7 +154,7 @@ void edge_socket_end(struct edge *e, struct socket *s)
     ASSERT(s->link == NULL);
     ASSERT(s->backlog == NULL);
     edge_message_drop(e, s);
-    *edge_place(e, s->uplink, s->conn) = NULL;
+    *edge_socket_entry(e, s->uplink, s->conn) = NULL;
     e->connections--;
     resource_release(&s->place);
     resource_release(&s->descriptor);
@@ -165,7 +165,7 @@ void edge_socket_end(struct edge *e, struct socket *s)
     free(s);
 }
 
-void edge_socket_lose(struct edge *e, struct socket *s)
+void edge_socket_disconnected(struct edge *e, struct socket *s)
 {
     s->link = NULL;
     /* A late hello could take its tabs from the device's next connection. */
@@ -243,7 +243,7 @@ void edge_socket_event(struct edge *e, const struct http_event *event)
         edge_socket_flush(e, s);
         break;
     case HTTP_GONE:
-        edge_socket_lose(e, s);
+        edge_socket_disconnected(e, s);
         break;
     case HTTP_ASKED:
     case HTTP_BODY:
@@ -320,7 +320,7 @@ static void close_link(struct edge *e, const struct socket *s,
 {
     struct bytes message;
     if (how.code == PB__CLOSE_CODE__CLOSE_NO_HELLO && s->held != NULL) {
-        how.why = edge_message_delay(s);
+        how.why = edge_message_wait_reason(s);
     }
     while (take_message(e, s, &message)) {
         edge_socket_send(s, message);

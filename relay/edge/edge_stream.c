@@ -120,7 +120,7 @@ static bool reaches_cluster(const struct edge_stream *s, uint64_t now_ms)
 static struct edge_verdict judge(struct edge *e, struct edge_stream *s,
                                  char room[TOKEN_WHY_BYTES], uint64_t now_ms)
 {
-    const char *fault = edge_token_lapse(e, &s->grant, &s->judged_n, room);
+    const char *fault = edge_token_recheck(e, &s->grant, &s->judged_n, room);
     const struct change_status feed = s->reader != NULL
                                           ? change_reader_status(s->reader)
                                           : (struct change_status){0};
@@ -302,8 +302,8 @@ void edge_stream_open(struct edge *e, const struct http_event *asked,
         v = (struct edge_verdict){
             503, BATON_BUSY,
             "this relay has too many streams: try another one"};
-    } else if (!resource_allows(&e->shares.descriptors, edge_tenant(grant),
-                                1)) {
+    } else if (!resource_allows(&e->shares.descriptors,
+                                edge_namespace_owner(grant), 1)) {
         v = (struct edge_verdict){503, BATON_BUSY, EDGE_FULL_TEXT};
     }
     if (v.status != BATON_OK) {
@@ -324,7 +324,7 @@ void edge_stream_open(struct edge *e, const struct http_event *asked,
         .wrote_ms = client_now_ms(),
     };
     resource_hold(&e->shares.streams, owner_of(grant, &query), 1, &s->place);
-    resource_hold(&e->shares.descriptors, edge_tenant(grant), 1,
+    resource_hold(&e->shares.descriptors, edge_namespace_owner(grant), 1,
                   &s->descriptor);
     http_set_user(s->link, s);
     list_append(&e->streams.all, &s->node);

@@ -455,7 +455,7 @@ static bool match_patterns(const char *text, const char *origin, bool *found)
         char form[ORIGIN_BYTES];
         const struct bytes pattern = {(const uint8_t *)text,
                                       strcspn(text, " ,")};
-        if (!origin_form(pattern, form)) {
+        if (!origin_canonical(pattern, form)) {
             return false;
         }
         *found = *found || (origin != NULL && origin_matches(pattern, origin));

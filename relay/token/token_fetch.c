@@ -38,7 +38,7 @@ static bool has_scheme(CURLU *parts, const char *scheme)
     return same;
 }
 
-const char *token_fetch_fault(const char *url)
+const char *token_fetch_url_error(const char *url)
 {
     const char *fault = NULL;
     CURLU *parts = parse(url);

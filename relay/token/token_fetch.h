@@ -10,10 +10,10 @@
 #include "relay/token/token_keys.h"
 
 /* Returns why a URL isn't allowed, or NULL; static. */
-const char *token_fetch_fault(const char *url);
+const char *token_fetch_url_error(const char *url);
 
 struct token_fetch {
-    const char *url;     /* checked by token_fetch_fault() */
+    const char *url;     /* checked by token_fetch_url_error() */
     const char *ca_file; /* PEM; NULL: the system's authorities */
 };
 

@@ -197,7 +197,7 @@ static EVP_PKEY *read_rsa(const json_t *jwk, bool to_sign,
     return pkey;
 }
 
-static EVP_PKEY *read_ec(const json_t *jwk, const struct token_alg_form *form,
+static EVP_PKEY *read_ec(const json_t *jwk, const struct token_alg_info *form,
                          bool to_sign, char reason[TOKEN_REASON_BYTES])
 {
     const size_t size = form->curve_bytes;
@@ -289,7 +289,7 @@ static bool is_open(const struct token_key *key)
  * isn't prime, matching halves. */
 static bool is_sound(const struct token_key *key)
 {
-    if (token_alg_form(key->alg)->type == TOKEN_TYPE_SECRET) {
+    if (token_alg_info(key->alg)->type == TOKEN_TYPE_SECRET) {
         return true;
     }
     if (key->alg == TOKEN_EDDSA) {
@@ -343,7 +343,7 @@ static bool read_type(const json_t *jwk, enum token_alg *out,
         return bad(reason, "\"kty\" is missing or not a string");
     }
     for (enum token_alg alg = 0; alg < TOKEN_ALGS; alg++) {
-        const struct token_alg_form *form = token_alg_form(alg);
+        const struct token_alg_info *form = token_alg_info(alg);
         if (strcmp(type_names[form->type], type) != 0) {
             continue;
         }
@@ -366,12 +366,12 @@ static bool read_type(const json_t *jwk, enum token_alg *out,
 static bool read_alg(const json_t *jwk, struct token_key *key,
                      char reason[TOKEN_REASON_BYTES])
 {
-    const struct token_alg_form *form = token_alg_form(key->alg);
+    const struct token_alg_info *form = token_alg_info(key->alg);
     const json_t *named = field(jwk, "alg");
     const char *name = json_string_value(named);
     enum token_alg alg = key->alg;
     if (named != NULL && (name == NULL || !token_alg_find(name, &alg) ||
-                          !token_alg_is_akin(alg, key->alg))) {
+                          !token_alg_shares_keys(alg, key->alg))) {
         return bad(reason,
                    "\"alg\" is \"%s\", expected %s%s for a key of type %s",
                    name != NULL ? name : "(no string)", form->name,
@@ -403,7 +403,7 @@ static bool read_kid(const json_t *jwk, struct token_key *key,
 static void read_pkey(const json_t *jwk, struct token_key *key,
                       char reason[TOKEN_REASON_BYTES])
 {
-    const struct token_alg_form *form = token_alg_form(key->alg);
+    const struct token_alg_info *form = token_alg_info(key->alg);
     switch (form->type) {
     case TOKEN_TYPE_SECRET:
         key->pkey = read_secret(jwk, reason);
@@ -431,7 +431,7 @@ bool token_jwk_read(const json_t *jwk, bool to_sign, struct token_key *out,
         !read_alg(jwk, &key, reason) || !read_kid(jwk, &key, reason)) {
         return false;
     }
-    const enum token_type type = token_alg_form(key.alg)->type;
+    const enum token_type type = token_alg_info(key.alg)->type;
     key.can_sign =
         type == TOKEN_TYPE_SECRET || (to_sign && field(jwk, "d") != NULL);
     /* The reason if OpenSSL refuses the numbers without telling why. */
@@ -495,7 +495,7 @@ static bool write_pkey(json_t *jwk, const struct token_key *key,
                        bool private_too)
 {
     const EVP_PKEY *pkey = key->pkey;
-    const struct token_alg_form *form = token_alg_form(key->alg);
+    const struct token_alg_info *form = token_alg_info(key->alg);
     const int size = (int)form->curve_bytes;
     switch (form->type) {
     case TOKEN_TYPE_SECRET:
@@ -523,7 +523,7 @@ static bool write_pkey(json_t *jwk, const struct token_key *key,
 
 json_t *token_jwk_write(const struct token_key *key, bool private_too)
 {
-    const struct token_alg_form *form = token_alg_form(key->alg);
+    const struct token_alg_info *form = token_alg_info(key->alg);
     ASSERT(private_too || form->type != TOKEN_TYPE_SECRET);
     ASSERT(!private_too || key->can_sign);
     const char *curve = form->curve;

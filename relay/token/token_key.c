@@ -14,7 +14,7 @@
 #define DER_BYTES_MAX (3 + 2 * (3 + TOKEN_CURVE_BYTES_MAX))
 
 /* RFC 7518, 3.1, and RFC 8037 */
-static const struct token_alg_form forms[TOKEN_ALGS] = {
+static const struct token_alg_info forms[TOKEN_ALGS] = {
     [TOKEN_HS256] = {"HS256", TOKEN_TYPE_SECRET, "SHA256", false, NULL, 0},
     [TOKEN_HS384] = {"HS384", TOKEN_TYPE_SECRET, "SHA384", false, NULL, 0},
     [TOKEN_HS512] = {"HS512", TOKEN_TYPE_SECRET, "SHA512", false, NULL, 0},
@@ -36,7 +36,7 @@ void token_key_fini(struct token_key *key)
     *key = (struct token_key){.pkey = NULL};
 }
 
-const struct token_alg_form *token_alg_form(enum token_alg alg)
+const struct token_alg_info *token_alg_info(enum token_alg alg)
 {
     return &forms[alg];
 }
@@ -62,7 +62,7 @@ bool token_alg_find(const char *name, enum token_alg *out)
     return false;
 }
 
-bool token_alg_is_akin(enum token_alg a, enum token_alg b)
+bool token_alg_shares_keys(enum token_alg a, enum token_alg b)
 {
     return forms[a].type == forms[b].type &&
            forms[a].curve_bytes == forms[b].curve_bytes;
@@ -71,7 +71,8 @@ bool token_alg_is_akin(enum token_alg a, enum token_alg b)
 bool token_key_for(const struct token_key *key, enum token_alg alg,
                    struct token_key *out)
 {
-    if (key->any_alg ? !token_alg_is_akin(key->alg, alg) : key->alg != alg) {
+    if (key->any_alg ? !token_alg_shares_keys(key->alg, alg)
+                     : key->alg != alg) {
         return false;
     }
     *out = *key;

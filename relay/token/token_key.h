@@ -39,7 +39,7 @@ enum token_alg {
 #define TOKEN_ALGS_TEXT                                                        \
     "ES256, RS256, PS256, HS256, the same with 384 or 512, or EdDSA"
 
-struct token_alg_form {
+struct token_alg_info {
     const char *name; /* in headers and keys */
     enum token_type type;
     const char *digest; /* NULL: Ed25519 has its own */
@@ -73,14 +73,14 @@ struct token_key {
 
 void token_key_fini(struct token_key *key);
 
-const struct token_alg_form *token_alg_form(enum token_alg alg);
+const struct token_alg_info *token_alg_info(enum token_alg alg);
 /* Returns the name of `alg` in headers and keys; static. */
 const char *token_alg_name(enum token_alg alg);
 /* False, with *out unchanged: unknown, or "none". Case matters. */
 MUST_USE bool token_alg_find(const char *name, enum token_alg *out);
 
 /* True if both algorithms take the same type and curve of keys. */
-bool token_alg_is_akin(enum token_alg a, enum token_alg b);
+bool token_alg_shares_keys(enum token_alg a, enum token_alg b);
 
 /* Sets *out to the key with this algorithm. It borrows the key's memory, so it
  * needs no token_key_fini(). False: the key doesn't serve that algorithm. */

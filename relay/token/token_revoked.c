@@ -174,19 +174,19 @@ struct token_judgement token_revoked_judge(const struct token_revoked *set,
         const struct revoked_entry *e = find(set, stamp->user, devices[i]);
         if (covers(e, stamp, now_ms)) {
             return (struct token_judgement){
-                devices[i] == SOME_DEVICE ? STANDING_DOUBTFUL
-                                          : STANDING_REVOKED,
+                devices[i] == SOME_DEVICE ? TOKEN_STATUS_SUSPECT
+                                          : TOKEN_STATUS_REVOKED,
                 e->before_ms, e->until_ms, devices[i] != ALL_DEVICES};
         }
     }
-    return (struct token_judgement){.standing = STANDING_GOOD};
+    return (struct token_judgement){.status = TOKEN_STATUS_GOOD};
 }
 
 void token_revoked_refusal(const struct token_stamp *stamp,
                            struct token_judgement judgement,
                            struct token_refusal *out)
 {
-    ASSERT(judgement.standing != STANDING_GOOD);
+    ASSERT(judgement.status != TOKEN_STATUS_GOOD);
     *out = (struct token_refusal){.verdict = TOKEN_REVOKED, .claim = "iat"};
     if (stamp->issued_ms == 0) {
         /* The whole text must fit a WebSocket's reason for closing. */
@@ -201,5 +201,5 @@ void token_revoked_refusal(const struct token_stamp *stamp,
     (void)snprintf(
         out->expected, sizeof out->expected, "at least %llu%s",
         (unsigned long long)judgement.before_ms / 1000 + 1,
-        judgement.standing == STANDING_DOUBTFUL ? ", or the claim dev" : "");
+        judgement.status == TOKEN_STATUS_SUSPECT ? ", or the claim dev" : "");
 }

@@ -29,14 +29,14 @@ struct token_stamp {
     bool any_device; /* it has no `dev` */
 };
 
-enum token_standing {
-    STANDING_GOOD,
-    STANDING_DOUBTFUL,
-    STANDING_REVOKED,
+enum token_status {
+    TOKEN_STATUS_GOOD,
+    TOKEN_STATUS_SUSPECT,
+    TOKEN_STATUS_REVOKED,
 };
 
 struct token_judgement {
-    enum token_standing standing;
+    enum token_status status;
     uint64_t before_ms; /* of the revocation, unless the token is good */
     uint64_t until_ms;
     bool of_device;

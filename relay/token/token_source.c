@@ -226,7 +226,7 @@ int token_source_fd(const struct token_source *s)
 
 /* --- waiting for keys ----------------------------------------------------- */
 
-uint64_t token_source_mark(const struct token_source *s)
+uint64_t token_source_fetches(const struct token_source *s)
 {
     return s->begun;
 }

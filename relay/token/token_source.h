@@ -49,7 +49,7 @@ token_source_verify(struct token_source *s,
                     struct token_grant *out, struct token_refusal *why);
 
 /* Returns the number of fetches started so far. */
-uint64_t token_source_mark(const struct token_source *s);
+uint64_t token_source_fetches(const struct token_source *s);
 
 enum token_ask {
     TOKEN_ASK_NONE, /* the key is unknown: the client needs another token */
@@ -58,7 +58,7 @@ enum token_ask {
     TOKEN_ASK_FAILED,
 };
 /* Tells whether a missing key may still come. `mark` is the value of
- * token_source_mark() when it was first missed. */
+ * token_source_fetches() when it was first missed. */
 enum token_ask token_source_ask(struct token_source *s, uint64_t mark);
 
 struct token_source_counts {

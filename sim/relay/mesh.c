@@ -295,7 +295,7 @@ const char *backplane_address(const struct backplane *b)
 }
 
 /* The open streams were greeted with the old lease. */
-void backplane_name(struct backplane *b, uint64_t lease)
+void backplane_set_lease(struct backplane *b, uint64_t lease)
 {
     b->lease = lease;
     for (uint32_t i = 0; i < PEERS_MAX; i++) {
@@ -322,8 +322,8 @@ void backplane_peer(struct backplane *b, uint64_t lease, const char *address)
     }
 }
 
-enum backplane_fate backplane_send(struct backplane *b, uint64_t lease,
-                                   struct bytes mail)
+enum backplane_result backplane_send(struct backplane *b, uint64_t lease,
+                                     struct bytes mail)
 {
     struct sim_mesh_peer *p = lease == 0 ? NULL : peer_of(b, lease);
     if (p == NULL || p->failed || b->lease == 0) {
@@ -339,13 +339,13 @@ enum backplane_fate backplane_send(struct backplane *b, uint64_t lease,
     return BACKPLANE_WAITS;
 }
 
-bool backplane_next_way(struct backplane *b, struct backplane_way *out)
+bool backplane_next_change(struct backplane *b, struct backplane_change *out)
 {
     struct mesh_item *way = next_of(&b->ways);
     if (way == NULL) {
         return false;
     }
-    *out = (struct backplane_way){way->lease, way->open};
+    *out = (struct backplane_change){way->lease, way->open};
     free(way);
     return true;
 }

@@ -235,7 +235,7 @@ static json_t *public_halves(const struct token_keys *keys, const char *path)
     json_t *list = json_object_get(jwks, "keys");
     size_t secrets = 0;
     for (size_t i = 0; i < keys->n; i++) {
-        if (token_alg_form(keys->list[i].alg)->type == TOKEN_TYPE_SECRET) {
+        if (token_alg_info(keys->list[i].alg)->type == TOKEN_TYPE_SECRET) {
             secrets++;
         } else if (json_array_append_new(
                        list, token_jwk_write(&keys->list[i], false)) != 0) {
@@ -293,8 +293,8 @@ static int check_permissions(const struct tool_asked *asked)
     while (*at != '\0') {
         char form[ORIGIN_BYTES];
         const struct bytes one = {(const uint8_t *)at, strcspn(at, ", ")};
-        if (one.n > 0 &&
-            (!origin_form(one, form) || !utf8_is_text(one, ORIGIN_BYTES))) {
+        if (one.n > 0 && (!origin_canonical(one, form) ||
+                          !utf8_is_text(one, ORIGIN_BYTES))) {
             return tool_usage(asked,
                               "--origin has \"%.*s\": expected origins such as "
                               "https://app.example",

@@ -29,8 +29,8 @@ struct relay {
     uint64_t from;  /* sender of the last mail */
     uint8_t last[BACKPLANE_MAIL_MAX];
     size_t last_n;
-    struct backplane_way way; /* last change of a connection */
-    uint64_t opened;          /* connections opened since the start */
+    struct backplane_change way; /* last change of a connection */
+    uint64_t opened;             /* connections opened since the start */
     uint64_t lost;
     uint64_t next[RELAYS_MAX]; /* next number expected from lease 100 + i */
     bool stopped;              /* turn() skips this relay */
@@ -49,7 +49,7 @@ static inline void relay_open(size_t i, const struct backplane_options *options)
     }
     (void)snprintf(r->address, sizeof r->address, "%s",
                    backplane_address(r->b));
-    backplane_name(r->b, r->lease);
+    backplane_set_lease(r->b, r->lease);
 }
 
 static inline void relay_close(size_t i)
@@ -129,7 +129,7 @@ static inline void turn(int wait_ms)
             take(r, from, mail);
         }
         while (r->b != NULL && !r->stopped &&
-               backplane_next_way(r->b, &r->way)) {
+               backplane_next_change(r->b, &r->way)) {
             r->opened += r->way.open;
             r->lost += !r->way.open;
         }

@@ -121,8 +121,8 @@ static void a_relay_with_a_new_lease(void **state)
     assert_true(send_number(1, 0, 1));
     WAIT_FOR(relays[0].mails == 1 && relays[1].mails == 1);
     relays[1].lease = 110;
-    backplane_name(relays[1].b, 110);
-    backplane_name(relays[1].b, 110);
+    backplane_set_lease(relays[1].b, 110);
+    backplane_set_lease(relays[1].b, 110);
     know();
     backplane_peer(relays[0].b, 101, NULL);
     assert_true(send_number(0, 1, 2));

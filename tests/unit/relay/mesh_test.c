@@ -158,7 +158,7 @@ static void a_relay_that_is_gone(void **state)
     assert_int_equal(relays[1].wrong, 0);
 }
 
-static enum backplane_fate send_to(uint64_t lease)
+static enum backplane_result send_to(uint64_t lease)
 {
     static const uint8_t mail[] = "mail";
     return backplane_send(relays[0].b, lease,

@@ -37,7 +37,7 @@ static void test_forms(void **state)
     };
     for (size_t i = 0; i < countof(rows); i++) {
         char form[ORIGIN_BYTES];
-        const bool good = origin_form(codec_text(rows[i][0]), form);
+        const bool good = origin_canonical(codec_text(rows[i][0]), form);
         if (good != (rows[i][1] != NULL) ||
             (good && strcmp(form, rows[i][1]) != 0)) {
             fail_msg("%s: %s", rows[i][0], good ? form : "refused");

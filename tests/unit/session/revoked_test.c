@@ -152,19 +152,19 @@ static void test_a_relay_judges_tokens(void **state)
         uint64_t issued_ms;
         uint64_t lasts_s;  /* from WALL_MS on */
         uint64_t later_ms; /* than the revocations' end; 0: at their end */
-        enum token_standing standing;
+        enum token_status status;
     } cases[] = {
-        {"alice", "", "tv", BEFORE_MS, 99, 0, STANDING_REVOKED},
-        {"alice", "tv", "tv", 0, 99, 0, STANDING_REVOKED},
-        {"alice", "", "tv", BEFORE_MS + 1, 99, 0, STANDING_GOOD},
-        {"alice", "", "tv", 1, 99, 1, STANDING_GOOD},
-        {"alice", "", "tv", 1, 59, 1, STANDING_REVOKED}, /* in its leeway */
-        {"bob", "phone", "phone", 1, 99, 0, STANDING_REVOKED},
-        {"bob", "", "phone", 1, 99, 0, STANDING_REVOKED},
-        {"bob", "", "tv", 1, 99, 0, STANDING_DOUBTFUL},
-        {"bob", "", "tv", BEFORE_MS + 1, 99, 0, STANDING_GOOD},
-        {"bob", "tv", "tv", 1, 99, 0, STANDING_GOOD},
-        {"carol", "", "phone", 0, 99, 0, STANDING_GOOD},
+        {"alice", "", "tv", BEFORE_MS, 99, 0, TOKEN_STATUS_REVOKED},
+        {"alice", "tv", "tv", 0, 99, 0, TOKEN_STATUS_REVOKED},
+        {"alice", "", "tv", BEFORE_MS + 1, 99, 0, TOKEN_STATUS_GOOD},
+        {"alice", "", "tv", 1, 99, 1, TOKEN_STATUS_GOOD},
+        {"alice", "", "tv", 1, 59, 1, TOKEN_STATUS_REVOKED}, /* in its leeway */
+        {"bob", "phone", "phone", 1, 99, 0, TOKEN_STATUS_REVOKED},
+        {"bob", "", "phone", 1, 99, 0, TOKEN_STATUS_REVOKED},
+        {"bob", "", "tv", 1, 99, 0, TOKEN_STATUS_SUSPECT},
+        {"bob", "", "tv", BEFORE_MS + 1, 99, 0, TOKEN_STATUS_GOOD},
+        {"bob", "tv", "tv", 1, 99, 0, TOKEN_STATUS_GOOD},
+        {"carol", "", "phone", 0, 99, 0, TOKEN_STATUS_GOOD},
     };
     struct token_revoked set = {0};
     struct kit k;
@@ -190,8 +190,8 @@ static void test_a_relay_judges_tokens(void **state)
         const struct token_stamp stamp =
             token_stamp_of(&grant, cases[i].device, leeway_s);
         token_revoked_expire(&set, now_ms);
-        assert_int_equal(token_revoked_judge(&set, &stamp, now_ms).standing,
-                         cases[i].standing);
+        assert_int_equal(token_revoked_judge(&set, &stamp, now_ms).status,
+                         cases[i].status);
     }
     token_revoked_expire(&set, end_ms + REVOKE_LEEWAY_MS);
     assert_int_equal(set.by_digests.n, 0);
@@ -224,13 +224,13 @@ static void test_a_lift_ends_one_revocation(void **state)
     (void)revoke_of(&k, lease, "acme/bob/tv", MINUTE_MS);
     assert_int_equal(revoke_of(&k, lease, "acme/bob", REVOKE_KEEP_LIFT_MS)->id,
                      0);
-    assert_int_equal(judge_bob(&k, &set, "phone").standing, STANDING_REVOKED);
+    assert_int_equal(judge_bob(&k, &set, "phone").status, TOKEN_STATUS_REVOKED);
     (void)revoke_of(&k, lease, "acme/bob/phone", REVOKE_KEEP_LIFT_MS);
-    assert_int_equal(judge_bob(&k, &set, "phone").standing, STANDING_DOUBTFUL);
+    assert_int_equal(judge_bob(&k, &set, "phone").status, TOKEN_STATUS_SUSPECT);
     assert_int_equal(judge_bob(&k, &set, "phone").until_ms,
                      BEFORE_MS + MINUTE_MS);
     (void)revoke_of(&k, lease, "acme/bob/tv", REVOKE_KEEP_LIFT_MS);
-    assert_int_equal(judge_bob(&k, &set, "phone").standing, STANDING_GOOD);
+    assert_int_equal(judge_bob(&k, &set, "phone").status, TOKEN_STATUS_GOOD);
     assert_int_equal(set.by_digests.n, 0);
     token_revoked_fini(&set);
     kit_fini(&k);
@@ -246,7 +246,7 @@ static void test_a_relay_misses_the_lift_before_a_revocation(void **state)
     kit_init(&k);
     const uint64_t lease = kit_lease(&k, 1, "");
     (void)revoke_of(&k, lease, "acme/bob", 0);
-    assert_int_equal(judge_bob(&k, &set, "tv").standing, STANDING_REVOKED);
+    assert_int_equal(judge_bob(&k, &set, "tv").status, TOKEN_STATUS_REVOKED);
     (void)revoke_of(&k, lease, "acme/bob", REVOKE_KEEP_LIFT_MS);
     (void)revoke_of(&k, lease, "acme/bob", MINUTE_MS);
     kit_checkpoint(&k, &rows);

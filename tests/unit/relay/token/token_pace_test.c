@@ -122,7 +122,7 @@ static void test_addresses(void **state)
         {"https://", "expected https://HOST/PATH"},
     };
     for (size_t i = 0; i < countof(rows); i++) {
-        const char *fault = token_fetch_fault(rows[i].url);
+        const char *fault = token_fetch_url_error(rows[i].url);
         const char *expected = rows[i].fault;
         if (expected == NULL
                 ? fault != NULL
