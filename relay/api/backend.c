@@ -45,13 +45,13 @@ struct backend *backend_open(const struct uplinks *uplinks, char *error,
     wait_init(b);
     sessions_init(b);
     absent_init(b);
-    list_init(&b->forgotten.watches);
+    forgotten_init(b);
     for (size_t i = 0; i < countof(b->clients); i++) {
         b->clients[i].backend = b;
-        list_init(&b->clients[i].sessions);
+        sessions_init_client(&b->clients[i]);
         for (size_t k = 0; k < BACKEND_LONG_LEASES; k++) {
             b->long_clients[i][k].backend = b;
-            list_init(&b->long_clients[i][k].sessions);
+            sessions_init_client(&b->long_clients[i][k]);
         }
     }
     if (!upcalls_open(b, error, error_bytes)) {
@@ -83,8 +83,7 @@ static uint64_t client_turn(struct backend_client *c, uint64_t now_ms)
         return UINT64_MAX;
     }
     take_events(c);
-    const uint64_t next_ms = sessions_tick(c, now_ms);
-    return min_u64(next_ms, stops_tick(c, now_ms));
+    return sessions_tick(c, now_ms);
 }
 
 uint64_t backend_turn(struct backend *b, uint64_t now_ms)
@@ -106,7 +105,7 @@ uint64_t backend_turn(struct backend *b, uint64_t now_ms)
     if (b->webhook != NULL) {
         next_ms = min_u64(next_ms, absent_tick(b, now_ms));
         next_ms = min_u64(next_ms, forgotten_tick(b, now_ms));
-        webhook_tell(b->webhook, now_ms);
+        webhook_log_failure(b->webhook, now_ms);
     }
     upcalls_turn(b, now_ms);
     next_ms = min_u64(next_ms, wait_tick(b, now_ms));
@@ -277,9 +276,7 @@ void backend_stop(struct backend *b, uint64_t until_ms)
 
 bool backend_is_idle(struct backend *b)
 {
-    return b->counts.jobs == 0 && b->lookups.first.held == 0 &&
-           b->lookups.second.held == 0 &&
-           list_first(&b->upcalls.posts) == NULL &&
+    return b->counts.jobs == 0 && absent_is_idle(b) && upcalls_are_idle(b) &&
            (b->webhook == NULL || webhook_is_idle(b->webhook));
 }
 

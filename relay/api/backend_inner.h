@@ -10,8 +10,9 @@
 #include "proto/room.h"
 #include "proto/text/json.h"
 #include "relay/api/backend.h"
+#include "relay/api/sessions/sessions.h"
+#include "relay/webhook/outbound.h"
 
-#define FORGOTTEN_KEPT 256
 /* the library's word for data that it doesn't read as JSON */
 #define BYTES_KIND "bytes"
 /* A right must end before its session's lease does. So longer rights have
@@ -28,16 +29,7 @@ struct backend_client {
     struct baton *baton;   /* NULL: not needed so far */
     uint64_t lease;        /* 0: none */
     uint32_t right_max_ms; /* the longest right that the lease covers */
-    bool successors_wait;  /* the cluster has shown that it knows that rule */
-    /* http_session.c: the sessions on the lease, by id and as a list */
-    struct map sessions_by_id;
-    struct list sessions;
-    uint64_t sessions_look_ms;
-    /* Ends of sessions, by their id. The answer to a read may come after that
-     * to a later close. */
-    uint8_t ends[256];
-    struct map choices; /* by worker: the contender for a slot that it keeps */
-    struct heap stops;  /* session_stops.c */
+    struct lease_sessions sessions;
     struct {
         uint64_t source; /* 0: it hasn't written yet */
         uint64_t sequence;
@@ -105,17 +97,10 @@ struct backend {
     struct backend_client clients[CLUSTER_MAP_CLUSTERS_MAX];
     struct backend_client long_clients[CLUSTER_MAP_CLUSTERS_MAX]
                                       [BACKEND_LONG_LEASES];
-    struct {               /* route_sessions.c */
-        struct list woken; /* requests whose next round is due */
-        struct heap deadlines;
-    } renewals;
+    struct sessions_route sessions;
     struct {
         struct resource requests;
         struct resource asks;
-        struct resource sessions;
-        struct resource session_calls;
-        struct resource renewals; /* those that may wait */
-        struct resource renewal_bytes;
     } shares;
     struct list answered;
     struct list settling; /* jobs of /v1/revoke whose answer waits */
@@ -124,27 +109,9 @@ struct backend {
     } asks;                  /* backend_wait.c */
     struct webhook *webhook; /* NULL: none */
     bool stopping;           /* second looks don't wait for their time */
-    struct {
-        struct resource first; /* each lookup counts in one of these two */
-        struct resource second;
-        struct resource ready;
-        struct resource running;
-        struct list later; /* in the order of their times */
-    } lookups;
-    struct {
-        struct list watches;
-        struct map by_name;
-        uint64_t tags; /* the last watch's */
-        uint64_t look_ms;
-        /* A ring of records, for lookups that end after their user's. */
-        struct webhook_subject latest[FORGOTTEN_KEPT];
-        uint32_t latest_n;
-    } forgotten;
-    struct {                     /* upcalls.c */
-        struct webhook *webhook; /* NULL: no backend-url */
-        struct list posts;       /* under way */
-        uint64_t told_ms;        /* earliest time to log again */
-    } upcalls;
+    struct absent_lookups lookups;
+    struct forgotten_users forgotten;
+    struct upcall_sender upcalls;
     struct backend_counts counts;
 };
 
@@ -223,12 +190,6 @@ void job_message(struct backend_job *job, Pb__KeptMessage *m,
 /* Writes the field `data`, or `data_base64` unless the bytes are JSON. */
 void message_put_data(struct json_writer *w, const Pb__Delivery *d);
 
-/* --- upcalls.c ---------------------------------------------------- */
-/* False: `error` has a sentence. */
-MUST_USE bool upcalls_open(struct backend *b, char *error, size_t error_bytes);
-void upcalls_turn(struct backend *b, uint64_t now_ms);
-bool upcalls_are_due(const struct backend *b);
-
 /* --- route_state.c ----------------------------------------------------- */
 void shared_send(struct backend_job *job);
 void shared_write(struct backend_job *job);
@@ -245,48 +206,9 @@ struct order_steps {
 /* Calls `done` with the final answer, or fails a job that is too late. */
 void order_run(struct backend_job *job, const struct order_steps *steps);
 
-/* --- route_sessions.c --------------------------------------------------- */
-void sessions_init(struct backend *b);
-void sessions_start(struct backend_job *job);
-/* True for a renewal that has a place among those that wait. */
-bool sessions_may_wait(const struct backend_job *job);
-/* The caller is gone, so a renewal stops waiting. */
-void sessions_abandon(struct backend_job *job);
-/* Call it after the clients' events. Returns the time of the next call. */
-uint64_t sessions_turn(struct backend *b, uint64_t now_ms);
-
-/* --- http_session.c ------------------------------------------------------ */
-/* Takes each event but those of calls and watches. */
-void sessions_event(struct backend_client *c, const struct baton_event *e);
-/* Closes sessions that weren't renewed. Returns the time of the next call. */
-uint64_t sessions_tick(struct backend_client *c, uint64_t now_ms);
-
-/* --- session_stops.c ------------------------------------------------------ */
-/* Confirms the loss of a baton at at_ms, when its right has run out. */
-void stops_add(struct backend_client *c, const struct baton_event *lost,
-               uint64_t at_ms);
-/* Returns the time of the next call. */
-uint64_t stops_tick(struct backend_client *c, uint64_t now_ms);
-
 /* --- route_revoke.c ----------------------------------------------------- */
 void revoke_start(struct backend_job *job);
 /* Returns the time of the next call. */
 uint64_t revoke_tick(struct backend *b, uint64_t now_ms);
-
-/* --- absent.c ----------------------------------------------------- */
-void absent_init(struct backend *b);
-void absent_posted(struct backend *b, const struct hub_kept_report *posted);
-/* Returns the time of the next call. */
-uint64_t absent_tick(struct backend *b, uint64_t now_ms);
-
-/* --- forgotten.c -------------------------------------------------- */
-/* Calls the webhook about the user's message with that revision, unless the
- * user was forgotten since. */
-void forgotten_post(struct backend *b, struct baton_scope user,
-                    uint64_t revision, const char *body);
-/* Takes each event of a watch. */
-void forgotten_event(struct backend_client *c, const struct baton_event *e);
-/* Returns the time of the next call. */
-uint64_t forgotten_tick(struct backend *b, uint64_t now_ms);
 
 #endif

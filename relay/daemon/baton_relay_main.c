@@ -54,7 +54,7 @@ struct relay {
     struct mapping mapping;
     uint32_t watched_n; /* uplinks whose descriptors wake the loop */
     struct backend *backend;
-    struct change_streams *feeds;
+    struct change_streams *change_streams;
     struct reporters *reporters;
     struct edge *edge;
     struct http_guard *guard;
@@ -347,8 +347,8 @@ static bool open_uplinks(struct relay *r, char *error)
     if (r->backend == NULL) {
         return false;
     }
-    r->feeds = change_streams_open(&r->uplinks, r->backend);
-    r->reporters = reporters_open(&r->uplinks, r->backend, r->feeds);
+    r->change_streams = change_streams_open(&r->uplinks, r->backend);
+    r->reporters = reporters_open(&r->uplinks, r->backend, r->change_streams);
     return true;
 }
 
@@ -404,7 +404,7 @@ static bool open_edge(struct relay *r, char *error)
         .source = r->source,
         .uplinks = &r->uplinks,
         .backend = r->backend,
-        .feeds = r->feeds,
+        .change_streams = r->change_streams,
         .metrics = &r->metrics,
         .guard = r->guard,
         .open_metrics = c->http_open_metrics != 0,
@@ -476,9 +476,9 @@ static bool open_all(struct relay *r, char *error)
         return false;
     }
     r->files = look_at_files(&r->config);
-    r->metrics = (struct metrics_from){&r->uplinks,    r->edge,    r->source,
-                                       r->cluster_tls, r->backend, r->feeds,
-                                       r->reporters};
+    r->metrics = (struct metrics_from){
+        &r->uplinks, r->edge,           r->source,   r->cluster_tls,
+        r->backend,  r->change_streams, r->reporters};
     return true;
 }
 
@@ -597,7 +597,7 @@ static void loop(struct relay *r)
         next_ms = follow_map(r, now) ? 0 : next_ms;
         edge_revoke_turn(r->edge, now);
         next_ms = min_u64(next_ms, backend_turn(r->backend, now));
-        next_ms = min_u64(next_ms, change_streams_turn(r->feeds, now));
+        next_ms = min_u64(next_ms, change_streams_turn(r->change_streams, now));
         next_ms = min_u64(next_ms, reporters_turn(r->reporters, now));
         edge_flush(r->edge);
         next_ms = backend_has_work(r->backend) ? 0 : next_ms;

@@ -241,14 +241,15 @@ static void put_edge(struct exposition *x, const struct edge *edge)
     exposition_put_all(x, ever, countof(ever));
 }
 
-static void put_feeds(struct exposition *x, const struct metrics_from *from)
+static void put_change_streams(struct exposition *x,
+                               const struct metrics_from *from)
 {
-    const struct change_counts c = change_streams_count(from->feeds);
+    const struct change_counts c = change_streams_count(from->change_streams);
     const struct metric all[] = {
         {"watch_namespaces",
          "Namespaces and lists of users followed for /v1/watch and "
          "webhook-events.",
-         c.feeds},
+         c.streams},
         {"watch_rows", "Leaders and tabs in their pictures.", c.rows},
         {"watch_backlog_bytes", "Events that a reader has yet to get.",
          c.backlog_bytes},
@@ -355,8 +356,8 @@ size_t metrics_write(const struct metrics_from *from, char *out,
     if (from->backend != NULL) {
         put_backend(&x, from->backend);
     }
-    if (from->feeds != NULL) {
-        put_feeds(&x, from);
+    if (from->change_streams != NULL) {
+        put_change_streams(&x, from);
     }
     put_certificates(&x, from);
     process_use_metrics(&x);

@@ -21,8 +21,8 @@ struct metrics_from {
     const struct token_source *source;
     struct tls_identity *cluster_tls;
     const struct backend *backend;
-    const struct change_streams *feeds;
-    const struct reporters *reporters; /* given with `feeds` */
+    const struct change_streams *change_streams;
+    const struct reporters *reporters; /* given with `change_streams` */
 };
 
 /* Writes the text format 0.0.4. Returns its length; 0: it doesn't fit. */

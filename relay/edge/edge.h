@@ -61,7 +61,7 @@ struct edge_options {
     struct token_source *source; /* fetches unknown keys */
     const struct uplinks *uplinks;
     struct backend *backend;
-    struct change_streams *feeds;
+    struct change_streams *change_streams;
     const struct metrics_from *metrics;
     struct http_guard *guard; /* of the status pages */
     bool open_metrics;        /* /metrics needs no token */

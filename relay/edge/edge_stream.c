@@ -167,7 +167,7 @@ static void begin(struct edge_stream *s)
 static size_t write_alive(const struct edge_stream *s, char *part)
 {
     char id[CHANGE_ID_BYTES];
-    const struct event_cursor place = change_reader_status(s->reader).place;
+    const struct event_cursor place = change_reader_status(s->reader).cursor;
     if (place.revision == 0) {
         return (size_t)snprintf(part, PART_BYTES, ": alive\n\n");
     }
@@ -213,8 +213,8 @@ static bool visit(struct edge *e, struct edge_stream *s, uint64_t now_ms)
         return false;
     }
     if (s->reader == NULL) {
-        s->reader =
-            change_reader_open(e->o.feeds, s->grant.namespace_name, &s->query);
+        s->reader = change_reader_open(e->o.change_streams,
+                                       s->grant.namespace_name, &s->query);
         return true;
     }
     if (!s->begun && change_reader_status(s->reader).accepted) {
@@ -241,7 +241,7 @@ uint64_t edge_stream_turn(struct edge *e, uint64_t now_ms)
     if (e->counts.streams == 0) {
         return UINT64_MAX;
     }
-    const uint64_t news = change_streams_count(e->o.feeds).news;
+    const uint64_t news = change_streams_count(e->o.change_streams).news;
     const uint64_t until_us = host_now_us() + 2 * e->slice.us;
     if (now_ms >=
         e->streams.woken_ms + (news != e->streams.news ? GATHER_MS : LOOK_MS)) {

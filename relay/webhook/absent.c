@@ -57,11 +57,11 @@ struct lookup {
 void absent_init(struct backend *b)
 {
     /* Second looks wait for long, and must leave room for first ones. */
-    resource_init(&b->lookups.first, share_among_users(LOOKUPS_MAX));
-    resource_init(&b->lookups.second, share_among_users(LOOKUPS_MAX / 2));
+    resource_init(&b->lookups.first_checks, share_among_users(LOOKUPS_MAX));
+    resource_init(&b->lookups.rechecks, share_among_users(LOOKUPS_MAX / 2));
     resource_init(&b->lookups.ready, (struct share_limits){0});
     resource_init(&b->lookups.running, share_among_namespaces(RUNNING_MAX));
-    list_init(&b->lookups.later);
+    list_init(&b->lookups.delayed);
 }
 
 static void make_ready(struct lookup *l)
@@ -77,7 +77,7 @@ static struct lookup *add_lookup(struct backend *b, const char *namespace_name,
                                  const char *user, const char *device)
 {
     const struct share_owner owner = {namespace_name, user};
-    struct lookup *l = resource_allows(&b->lookups.first, owner, 1)
+    struct lookup *l = resource_allows(&b->lookups.first_checks, owner, 1)
                            ? calloc(1, sizeof *l)
                            : NULL;
     if (l == NULL) {
@@ -89,7 +89,7 @@ static struct lookup *add_lookup(struct backend *b, const char *namespace_name,
                    namespace_name);
     (void)snprintf(l->user, sizeof l->user, "%s", user);
     (void)snprintf(l->device, sizeof l->device, "%s", device);
-    resource_hold(&b->lookups.first, owner, 1, &l->place);
+    resource_hold(&b->lookups.first_checks, owner, 1, &l->place);
     make_ready(l);
     return l;
 }
@@ -257,7 +257,7 @@ static void name_absent(struct lookup *l)
     }
     const bool again = !l->late && json_object_size(l->connected) > 0 &&
                        b->config->webhook_recheck_ms != 0;
-    if (!again || !resource_take(&b->lookups.second, resource_owner(&l->turn),
+    if (!again || !resource_take(&b->lookups.rechecks, resource_owner(&l->turn),
                                  1, &l->place)) {
         b->counts.lookups_dropped += again;
         end(l);
@@ -269,7 +269,7 @@ static void name_absent(struct lookup *l)
     l->tries = 0;
     l->due_ms = client_now_ms() + b->config->webhook_recheck_ms;
     resource_release(&l->turn);
-    list_append(&b->lookups.later, &l->node);
+    list_append(&b->lookups.delayed, &l->node);
 }
 
 static void ask_sessions(struct lookup *l, uint64_t cursor);
@@ -389,8 +389,8 @@ void absent_posted(struct backend *b, const struct hub_kept_report *posted)
 uint64_t absent_tick(struct backend *b, uint64_t now_ms)
 {
     uint64_t next_ms = UINT64_MAX;
-    for (struct list_node *n = list_first(&b->lookups.later); n != NULL;
-         n = list_first(&b->lookups.later)) {
+    for (struct list_node *n = list_first(&b->lookups.delayed); n != NULL;
+         n = list_first(&b->lookups.delayed)) {
         struct lookup *l = LIST_OWNER(n, struct lookup, node);
         if (l->due_ms > now_ms && !b->stopping) {
             next_ms = l->due_ms;
@@ -410,4 +410,9 @@ uint64_t absent_tick(struct backend *b, uint64_t now_ms)
         start(LIST_OWNER(turn, struct lookup, turn));
     }
     return now_ms;
+}
+
+bool absent_is_idle(const struct backend *b)
+{
+    return b->lookups.first_checks.held == 0 && b->lookups.rechecks.held == 0;
 }

@@ -25,6 +25,11 @@ struct namespace_watch {
     char name[NAME_BYTES_MAX + 1];
 };
 
+void forgotten_init(struct backend *b)
+{
+    list_init(&b->forgotten.watches);
+}
+
 /* --- users ---------------------------------------------------------------- */
 
 static void digest_names(const char *namespace_name, const char *group,
@@ -130,7 +135,7 @@ static void adjust(struct backend *b, struct namespace_watch *w)
     }
     w->client = backend_client(b, w->name);
     if (w->tag == 0 && w->client != NULL) {
-        const struct baton_watch watch = {.tag = ++b->forgotten.tags,
+        const struct baton_watch watch = {.tag = ++b->forgotten.last_tag,
                                           .namespace_name = w->name,
                                           .from = w->oldest};
         w->from = watch.from;
@@ -143,8 +148,8 @@ static void adjust(struct backend *b, struct namespace_watch *w)
 uint64_t forgotten_tick(struct backend *b, uint64_t now_ms)
 {
     struct list *watches = &b->forgotten.watches;
-    if (now_ms < b->forgotten.look_ms) {
-        return b->forgotten.look_ms;
+    if (now_ms < b->forgotten.next_scan_ms) {
+        return b->forgotten.next_scan_ms;
     }
     const struct webhook_counts counts = webhook_count(b->webhook);
     if (counts.queued == 0 && list_first(watches) == NULL) {
@@ -158,6 +163,6 @@ uint64_t forgotten_tick(struct backend *b, uint64_t now_ms)
         next = list_after(watches, n);
         adjust(b, LIST_OWNER(n, struct namespace_watch, node));
     }
-    b->forgotten.look_ms = now_ms + LOOK_MS;
-    return b->forgotten.look_ms;
+    b->forgotten.next_scan_ms = now_ms + LOOK_MS;
+    return b->forgotten.next_scan_ms;
 }

@@ -20,7 +20,7 @@
 /* The webhook's thread doesn't wake the loop. */
 #define POLL_MS 5
 #define SAVE_MS 500
-/* Without events, the place is saved only so that it stays in the history. */
+/* Without events, the cursor is saved only so that it stays in the history. */
 #define QUIET_SAVE_MS 60000
 #define FAILURES_MAX  7 /* for the longest pause */
 
@@ -50,7 +50,7 @@ struct reporter {
         struct event_cursor end;
         uint64_t began; /* as in the reader's status */
         bool runs;
-        struct webhook_attempt errand;
+        struct webhook_attempt attempt;
         uint32_t failures;
         uint64_t due_ms;
     } post;
@@ -60,11 +60,11 @@ struct reporters {
     const struct uplinks *uplinks;
     const struct relay_config *config;
     struct backend *backend;
-    struct change_streams *feeds;
+    struct change_streams *streams;
     struct baton *clients[CLUSTER_MAP_CLUSTERS_MAX]; /* NULL: not needed yet */
     char group[BATON_SLOT_GROUP_BYTES];
     uint64_t now_ms;
-    uint64_t told_ms; /* earliest time to log again */
+    uint64_t next_log_ms; /* earliest time to log again */
     bool stops;
     uint32_t n;
     struct reporter list[];
@@ -72,7 +72,7 @@ struct reporters {
 
 struct reporters *reporters_open(const struct uplinks *uplinks,
                                  struct backend *backend,
-                                 struct change_streams *feeds)
+                                 struct change_streams *streams)
 {
     const struct relay_config *c = uplinks->o.config;
     struct reporters *all =
@@ -81,7 +81,7 @@ struct reporters *reporters_open(const struct uplinks *uplinks,
     all->uplinks = uplinks;
     all->config = c;
     all->backend = backend;
-    all->feeds = feeds;
+    all->streams = streams;
     all->n = c->reported_n;
     /* No user has the empty name, so this is no user's slot. */
     slot_names_hash(SLOT_GROUP_PREFIX, (const char *const[]){"", c->mesh},
@@ -108,13 +108,13 @@ static void stop_reading(struct reporter *r)
 }
 
 static void read_from(struct reporters *all, struct reporter *r,
-                      struct event_cursor place)
+                      struct event_cursor cursor)
 {
     const struct change_query query = {
-        .types = all->config->reported_types, .after = place, .patient = true};
+        .types = all->config->reported_types, .after = cursor, .patient = true};
     stop_reading(r);
-    r->reader = change_reader_open(all->feeds, r->name, &query);
-    r->delivered = place;
+    r->reader = change_reader_open(all->streams, r->name, &query);
+    r->delivered = cursor;
 }
 
 static void set_epoch(struct reporter *r, uint64_t epoch)
@@ -139,7 +139,7 @@ static void fail(struct reporters *all, struct reporter *r, const char *why)
     r->ask_ms = all->now_ms + RETRY_MS;
     if (all->stops) {
         lose_session(r);
-    } else if (log_is_due(&all->told_ms, all->now_ms)) {
+    } else if (log_is_due(&all->next_log_ms, all->now_ms)) {
         log_write(LOG_WARN,
                   "webhook_events_wait namespace=\"%s\" why=\"%s\" "
                   "action=\"check the cluster, and this relay's role in it\"",
@@ -319,7 +319,7 @@ static bool gather(struct reporter *r)
     struct change_event event;
     struct json_writer w;
     if (!change_reader_next(r->reader, &steps, &event)) {
-        r->delivered = change_reader_status(r->reader).place;
+        r->delivered = change_reader_status(r->reader).cursor;
         return steps == 0;
     }
     r->post.body = malloc(BODY_BYTES);
@@ -337,7 +337,7 @@ static bool gather(struct reporter *r)
     json_object_end(&w);
     const size_t n = json_finish(&w);
     ASSERT(n > 0);
-    r->post.end = change_reader_status(r->reader).place;
+    r->post.end = change_reader_status(r->reader).cursor;
     r->post.began = change_reader_status(r->reader).began;
     return false;
 }
@@ -358,11 +358,11 @@ static void end_post(struct reporters *all, struct reporter *r)
     if (r->post.body == NULL) {
         return; /* the tenure ended meanwhile */
     }
-    if (!r->post.errand.delivered) {
+    if (!r->post.attempt.delivered) {
         r->post.failures += r->post.failures < FAILURES_MAX;
         r->post.due_ms =
             all->now_ms +
-            webhook_pause(r->post.failures, r->post.errand.retry_after_s)
+            webhook_pause(r->post.failures, r->post.attempt.retry_after_s)
                 .usual_ms;
         return;
     }
@@ -376,11 +376,11 @@ static void end_post(struct reporters *all, struct reporter *r)
 /* Returns true if it should be called again at once. */
 static bool post(struct reporters *all, struct reporter *r)
 {
-    const struct change_status feed = change_reader_status(r->reader);
+    const struct change_status stream = change_reader_status(r->reader);
     const struct baton_handover tenure = {
         .scope = group_of(all, r), .session = r->session, .epoch = r->epoch};
-    if (feed.status != BATON_OK) {
-        fail(all, r, feed.message);
+    if (stream.status != BATON_OK) {
+        fail(all, r, stream.message);
         stop_reading(r);
         return false;
     }
@@ -394,7 +394,7 @@ static bool post(struct reporters *all, struct reporter *r)
     if (r->post.body != NULL &&
         baton_leads_ms(all->clients[r->uplink], &tenure) > 0) {
         webhook_try(backend_webhook(all->backend), r->post.body,
-                    &r->post.errand);
+                    &r->post.attempt);
         r->post.runs = true;
     }
     return more;
@@ -413,8 +413,8 @@ uint64_t reporters_turn(struct reporters *all, uint64_t now_ms)
     }
     for (uint32_t i = 0; i < all->n; i++) {
         struct reporter *r = &all->list[i];
-        if (r->post.runs &&
-            webhook_has_tried(backend_webhook(all->backend), &r->post.errand)) {
+        if (r->post.runs && webhook_has_tried(backend_webhook(all->backend),
+                                              &r->post.attempt)) {
             end_post(all, r);
         }
         const bool more =

@@ -4,12 +4,13 @@
  * For each namespace, the relays of a mesh elect one reporter. Their sessions
  * are in a group that looks like a slot's, so no user and no reader sees it.
  *
- *   granted --> read the place --> read events --> POST --2xx--> save the place
+ *   granted --> read the cursor --> read events --> POST --2xx--> save the
+ * cursor
  *                                       ^-------------------'
  *
- * One call is under way at a time, and is repeated until it succeeds. The place
- * is a key of that group, written under the reporter's epoch. So a successor
- * may repeat events, but skips none. */
+ * One call is under way at a time, and is repeated until it succeeds. The
+ * cursor is a key of that group, written under the reporter's epoch. So a
+ * successor may repeat events, but skips none. */
 #ifndef RELAY_WEBHOOK_REPORTER_H
 #define RELAY_WEBHOOK_REPORTER_H
 
@@ -21,11 +22,11 @@ struct reporters;
  * without webhook-events. */
 struct reporters *reporters_open(const struct uplinks *uplinks,
                                  struct backend *backend,
-                                 struct change_streams *feeds);
+                                 struct change_streams *streams);
 /* Call it after change_streams_turn(). Returns the latest time for the next
  * call. */
 uint64_t reporters_turn(struct reporters *all, uint64_t now_ms);
-/* Each reporter finishes its call, saves its place, and leaves. */
+/* Each reporter finishes its call, saves its cursor, and leaves. */
 void reporters_stop(struct reporters *all);
 /* After reporters_stop(): true once they have left. */
 bool reporters_are_idle(const struct reporters *all);

@@ -18,7 +18,7 @@ struct upcall_post {
     struct list_node node;
     struct hub *hub;
     struct upcall *call;
-    struct webhook_attempt errand;
+    struct webhook_attempt attempt;
 };
 
 bool upcalls_open(struct backend *b, char *error, size_t error_bytes)
@@ -77,13 +77,13 @@ static void begin(struct backend *b, struct hub *hub,
     post->call = up->call;
     list_append(&b->upcalls.posts, &post->node);
     char *body = body_of(up);
-    webhook_try(b->upcalls.webhook, body, &post->errand);
+    webhook_try(b->upcalls.webhook, body, &post->attempt);
     free(body);
 }
 
 static void end(struct backend *b, struct upcall_post *post, uint64_t now_ms)
 {
-    const struct webhook_response *r = &post->errand.response;
+    const struct webhook_response *r = &post->attempt.response;
     const struct upcall_result result = {.left = r->left,
                                          .http_status = r->status,
                                          .whole = r->whole,
@@ -91,8 +91,8 @@ static void end(struct backend *b, struct upcall_post *post, uint64_t now_ms)
                                          .body = {r->body, r->body_n}};
     hub_upcall_end(post->hub, post->call, &result);
     /* A refusal is the app's answer to one page, and no trouble. */
-    if (!post->errand.delivered && r->status / 100 != 4 &&
-        log_is_due(&b->upcalls.told_ms, now_ms)) {
+    if (!post->attempt.delivered && r->status / 100 != 4 &&
+        log_is_due(&b->upcalls.next_log_ms, now_ms)) {
         log_write(LOG_WARN,
                   "upcall_failed why=\"%s\" action=\"check backend-url; the "
                   "page got an error\"",
@@ -115,7 +115,7 @@ void upcalls_turn(struct backend *b, uint64_t now_ms)
          n != NULL; n = next) {
         struct upcall_post *post = LIST_OWNER(n, struct upcall_post, node);
         next = list_after(&b->upcalls.posts, n);
-        if (webhook_has_tried(w, &post->errand)) {
+        if (webhook_has_tried(w, &post->attempt)) {
             end(b, post, now_ms);
         }
     }
@@ -135,4 +135,9 @@ bool upcalls_are_due(const struct backend *b)
         due = due || hub_upcalls_are_due(b->uplinks->all[i].hub);
     }
     return due;
+}
+
+bool upcalls_are_idle(struct backend *b)
+{
+    return list_first(&b->upcalls.posts) == NULL;
 }

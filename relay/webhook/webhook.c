@@ -40,10 +40,10 @@ struct hook_call {
     uint32_t place;      /* in `retries` */
     uint64_t allowed_ms; /* the earliest time for its retry */
     uint32_t failures;
-    bool forgotten;                 /* it gets no retry */
-    struct webhook_attempt *errand; /* NULL: the webhook does the retries */
+    bool forgotten;                  /* it gets no retry */
+    struct webhook_attempt *attempt; /* NULL: the webhook does the retries */
     struct webhook_subject subject;
-    struct share_hold queued;  /* an errand has no names, and counts 0 */
+    struct share_hold queued;  /* an attempt has no names, and counts 0 */
     struct share_hold turn;    /* in `untried`, `due` or `running` */
     size_t response_bytes_max; /* 0: its body is ignored */
     /* These three belong to the current attempt. */
@@ -59,7 +59,7 @@ struct webhook {
     CURLSH *pool; /* the connections for new attempts; NULL: none yet */
     CURLM *multi;
     int news_fd;
-    uint64_t told_ms; /* earliest time to log again */
+    uint64_t next_log_ms; /* earliest time to log again */
     /* The lock guards the rest. */
     pthread_mutex_t lock;
     struct file_text secret;
@@ -107,8 +107,8 @@ static void end_call(struct webhook *w, struct hook_call *call)
     resource_release(&call->queued);
     w->counts.queued--;
     w->counts.untried -= call->failures == 0;
-    if (call->errand != NULL) {
-        call->errand->over = true;
+    if (call->attempt != NULL) {
+        call->attempt->over = true;
         (void)eventfd_write(w->news_fd, 1);
     }
     free(call);
@@ -135,11 +135,11 @@ static void end_attempt(struct webhook *w, struct hook_call *call,
     call->headers = NULL;
     call->addresses = NULL;
     list_remove(&call->node);
-    if (call->errand != NULL) {
-        call->errand->delivered = why == NULL;
-        call->errand->retry_after_s = retry_after_s;
-        (void)snprintf(call->errand->response.failure,
-                       sizeof call->errand->response.failure, "%s",
+    if (call->attempt != NULL) {
+        call->attempt->delivered = why == NULL;
+        call->attempt->retry_after_s = retry_after_s;
+        (void)snprintf(call->attempt->response.failure,
+                       sizeof call->attempt->response.failure, "%s",
                        why == NULL ? "" : why);
     }
     if (why == NULL) {
@@ -149,7 +149,7 @@ static void end_attempt(struct webhook *w, struct hook_call *call,
     }
     w->counts.failed++;
     (void)snprintf(w->failure, sizeof w->failure, "%s", why);
-    const bool once = call->forgotten || call->errand != NULL;
+    const bool once = call->forgotten || call->attempt != NULL;
     if (once || call->failures + 1 == ATTEMPTS_MAX) {
         w->counts.dropped += !once;
         end_call(w, call);
@@ -188,8 +188,8 @@ static bool sign(const struct webhook *w, struct hook_call *call)
            curl_slist_append(call->headers, header) != NULL;
 }
 
-/* It runs without the lock: only this thread uses an errand's response. A short
- * count ends the attempt. */
+/* It runs without the lock: only this thread uses an attempt's response. A
+ * short count ends the attempt. */
 static size_t take_body(char *data, size_t size, size_t n, void *arg)
 {
     const struct hook_call *call = arg;
@@ -197,7 +197,7 @@ static size_t take_body(char *data, size_t size, size_t n, void *arg)
     if (call->response_bytes_max == 0 || more == 0) {
         return more;
     }
-    struct webhook_response *r = &call->errand->response;
+    struct webhook_response *r = &call->attempt->response;
     uint8_t *body = more > call->response_bytes_max - r->body_n
                         ? NULL
                         : realloc(r->body, r->body_n + more);
@@ -309,8 +309,8 @@ static void take_results(struct webhook *w)
         char why[48];
         (void)curl_easy_getinfo(curl, CURLINFO_PRIVATE, &owner);
         struct hook_call *call = (struct hook_call *)(void *)owner;
-        if (call->errand != NULL) {
-            note_response(curl, code, &call->errand->response);
+        if (call->attempt != NULL) {
+            note_response(curl, code, &call->attempt->response);
         }
         (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
         (void)curl_easy_getinfo(curl, CURLINFO_RETRY_AFTER, &retry_after_s);
@@ -455,7 +455,7 @@ static bool drop_one(struct webhook *w, const char *namespace_name)
 static void enqueue(struct webhook *w, struct share_owner owner,
                     struct hook_call *call)
 {
-    resource_hold(&w->queue, owner, call->errand == NULL, &call->queued);
+    resource_hold(&w->queue, owner, call->attempt == NULL, &call->queued);
     move_to(&w->untried, call);
     list_append(&w->waiting[0], &call->node);
     w->counts.queued++;
@@ -482,26 +482,26 @@ void webhook_post(struct webhook *w, struct share_owner owner,
 }
 
 void webhook_try(struct webhook *w, const char *body,
-                 struct webhook_attempt *errand)
+                 struct webhook_attempt *attempt)
 {
     const size_t n = strlen(body) + 1;
     struct hook_call *call = calloc(1, sizeof *call + n);
     ASSERT(call != NULL);
     memcpy(call->body, body, n);
     call->subject.revision = UINT64_MAX; /* no Forget covers it */
-    call->errand = errand;
+    call->attempt = attempt;
     call->response_bytes_max = w->o.response_bytes_max;
-    *errand = (struct webhook_attempt){.over = false};
+    *attempt = (struct webhook_attempt){.over = false};
     (void)pthread_mutex_lock(&w->lock);
     enqueue(w, (struct share_owner){"", ""}, call);
     (void)pthread_mutex_unlock(&w->lock);
     (void)curl_multi_wakeup(w->multi);
 }
 
-bool webhook_has_tried(struct webhook *w, const struct webhook_attempt *errand)
+bool webhook_has_tried(struct webhook *w, const struct webhook_attempt *attempt)
 {
     (void)pthread_mutex_lock(&w->lock);
-    const bool over = errand->over;
+    const bool over = attempt->over;
     (void)pthread_mutex_unlock(&w->lock);
     return over;
 }
@@ -561,10 +561,10 @@ void webhook_each(struct webhook *w,
     (void)pthread_mutex_unlock(&w->lock);
 }
 
-void webhook_tell(struct webhook *w, uint64_t now_ms)
+void webhook_log_failure(struct webhook *w, uint64_t now_ms)
 {
     (void)pthread_mutex_lock(&w->lock);
-    if (w->failure[0] != 0 && log_is_due(&w->told_ms, now_ms)) {
+    if (w->failure[0] != 0 && log_is_due(&w->next_log_ms, now_ms)) {
         log_write(
             LOG_WARN,
             "webhook_failed why=\"%s\" queued=%llu dropped=%llu "

@@ -90,12 +90,13 @@ struct webhook_attempt {
     int64_t retry_after_s;
     struct webhook_response response;
 };
-/* Makes one attempt, also if the queue is full. Copies the body. *errand is the
- * webhook's until webhook_has_tried() is true. */
+/* Makes one attempt, also if the queue is full. Copies the body. *attempt is
+ * the webhook's until webhook_has_tried() is true. */
 void webhook_try(struct webhook *w, const char *body,
-                 struct webhook_attempt *errand);
-bool webhook_has_tried(struct webhook *w, const struct webhook_attempt *errand);
-/* Readable from the end of an errand until webhook_has_news() has said so. */
+                 struct webhook_attempt *attempt);
+bool webhook_has_tried(struct webhook *w,
+                       const struct webhook_attempt *attempt);
+/* Readable from the end of an attempt until webhook_has_news() has said so. */
 int webhook_fd(const struct webhook *w);
 bool webhook_has_news(const struct webhook *w);
 
@@ -107,7 +108,7 @@ void webhook_each(struct webhook *w,
                                 uint64_t revision),
                   void *arg);
 /* Logs the latest failure, now and then. */
-void webhook_tell(struct webhook *w, uint64_t now_ms);
+void webhook_log_failure(struct webhook *w, uint64_t now_ms);
 
 /* The relay stops at until_ms: more calls run at once, and those that wait for
  * a retry get it as early as their receiver allows. */

@@ -183,7 +183,7 @@ struct edge *relay_http_open(struct uplinks *uplinks, struct backend *backend)
     ASSERT(e != NULL);
     e->o.uplinks = uplinks;
     e->o.backend = backend;
-    e->o.feeds = change_streams_open(uplinks, backend);
+    e->o.change_streams = change_streams_open(uplinks, backend);
     resource_init(&e->shares.streams, share_among_users(EDGE_STREAMS_MAX));
     resource_init(&e->shares.descriptors, share_among_users(EDGE_STREAMS_MAX));
     list_init(&e->streams.all);
@@ -204,7 +204,8 @@ uint64_t relay_http_turn(struct edge *e, struct slice now)
         answer(a.caller, a.status, a.json);
     }
     e->slice = now;
-    const uint64_t next_ms = change_streams_turn(e->o.feeds, now.now_ms);
+    const uint64_t next_ms =
+        change_streams_turn(e->o.change_streams, now.now_ms);
     return min_u64(next_ms, edge_stream_turn(e, now.now_ms));
 }
 

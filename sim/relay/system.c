@@ -98,16 +98,16 @@ bool webhook_read_secret(struct webhook *w, char *error, size_t error_bytes)
 }
 
 void webhook_try(struct webhook *w, const char *body,
-                 struct webhook_attempt *errand)
+                 struct webhook_attempt *attempt)
 {
     (void)body;
-    (void)errand;
+    (void)attempt;
     no_webhook(w);
 }
 
-bool webhook_has_tried(struct webhook *w, const struct webhook_attempt *errand)
+bool webhook_has_tried(struct webhook *w, const struct webhook_attempt *attempt)
 {
-    (void)errand;
+    (void)attempt;
     no_webhook(w);
     return false;
 }
@@ -140,7 +140,7 @@ void webhook_each(struct webhook *w,
     no_webhook(w);
 }
 
-void webhook_tell(struct webhook *w, uint64_t now_ms)
+void webhook_log_failure(struct webhook *w, uint64_t now_ms)
 {
     (void)now_ms;
     no_webhook(w);

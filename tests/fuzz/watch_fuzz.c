@@ -1,6 +1,6 @@
 /* watch_fuzz.c - reads any bytes as the URL of /v1/watch, and as its
  * Last-Event-ID. An accepted query finds its own users, a refused one has a
- * printable reason, and a place survives being written as an id. */
+ * printable reason, and a cursor survives being written as an id. */
 #include "relay/api/watch/change_query.h"
 
 #include <stdlib.h>
@@ -33,13 +33,13 @@ static void check_query(const char *target)
 static void check_place(struct bytes given)
 {
     char id[CHANGE_ID_BYTES];
-    const struct event_cursor place = event_cursor_read(given);
-    event_cursor_write(place, id);
+    const struct event_cursor cursor = event_cursor_read(given);
+    event_cursor_write(cursor, id);
     const struct event_cursor again = event_cursor_read(codec_text(id));
-    ASSERT(again.revision == place.revision);
-    ASSERT_IMPLIES(place.revision != 0, again.cluster == place.cluster);
-    ASSERT_IMPLIES(place.revision != 0, again.index == place.index);
-    ASSERT_IMPLIES(place.revision != 0, again.part == place.part);
+    ASSERT(again.revision == cursor.revision);
+    ASSERT_IMPLIES(cursor.revision != 0, again.cluster == cursor.cluster);
+    ASSERT_IMPLIES(cursor.revision != 0, again.index == cursor.index);
+    ASSERT_IMPLIES(cursor.revision != 0, again.vacancy == cursor.vacancy);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client/calls/calls.h"
+#include "client/events.h"
 #include "client/system.h"
 
 /* the shortest time between two looks at all sessions */
@@ -42,21 +43,26 @@ static uint64_t worker_of(const struct http_session *s)
 
 /* --- holding -------------------------------------------------------------- */
 
+void sessions_init_client(struct backend_client *c)
+{
+    list_init(&c->sessions.all);
+}
+
 static void look_by(struct backend_client *c, uint64_t at_ms)
 {
-    c->sessions_look_ms = min_u64(c->sessions_look_ms, at_ms);
+    c->sessions.next_scan_ms = min_u64(c->sessions.next_scan_ms, at_ms);
 }
 
 static void count_for_owner(struct http_session *s)
 {
-    resource_hold(&s->client->backend->shares.sessions,
+    resource_hold(&s->client->backend->sessions.shares.sessions,
                   (struct share_owner){s->names[0], s->names[1]}, 1, &s->place);
 }
 
 struct http_session *http_session_find(const struct backend_client *c,
                                        uint64_t id)
 {
-    return map_get(&c->sessions_by_id, id);
+    return map_get(&c->sessions.by_id, id);
 }
 
 struct http_session *http_session_need(struct backend_client *c,
@@ -69,8 +75,8 @@ struct http_session *http_session_need(struct backend_client *c,
         s->client = c;
         s->key = *key;
         list_init(&s->watches);
-        list_append(&c->sessions, &s->node);
-        map_put(&c->sessions_by_id, key->id, s);
+        list_append(&c->sessions.all, &s->node);
+        map_put(&c->sessions.by_id, key->id, s);
         c->backend->counts.sessions++;
         http_session_renew(s, client_now_ms());
     }
@@ -81,7 +87,7 @@ void http_session_verify(struct http_session *s, const struct session_key *key,
                          const char *namespace_name)
 {
     if (!s->verified) {
-        (void)map_take(&s->client->choices, worker_of(s), s);
+        (void)map_take(&s->client->sessions.chosen_contenders, worker_of(s), s);
         s->key = *key;
         s->verified = true;
         memcpy(s->names[0], namespace_name,
@@ -124,12 +130,13 @@ static void wake(struct http_session *s)
 
 uint8_t http_session_ends(const struct backend_client *c, uint64_t id)
 {
-    return c->ends[id % countof(c->ends)];
+    return c->sessions.end_counts[id % countof(c->sessions.end_counts)];
 }
 
 static void count_end(const struct http_session *s)
 {
-    s->client->ends[s->key.id % countof(s->client->ends)]++;
+    s->client->sessions
+        .end_counts[s->key.id % countof(s->client->sessions.end_counts)]++;
 }
 
 static void drop_partitions(struct http_session *s)
@@ -151,8 +158,8 @@ static void release(struct http_session *s)
         http_session_watch(LIST_OWNER(n, struct http_session_watch, node),
                            NULL);
     }
-    (void)map_take(&c->choices, worker_of(s), s);
-    (void)map_take(&c->sessions_by_id, s->key.id, s);
+    (void)map_take(&c->sessions.chosen_contenders, worker_of(s), s);
+    (void)map_take(&c->sessions.by_id, s->key.id, s);
     drop_partitions(s);
     list_remove(&s->node);
     c->backend->counts.sessions--;
@@ -233,16 +240,17 @@ void http_session_end_unused(struct http_session *s)
     }
 }
 
-uint64_t sessions_tick(struct backend_client *c, uint64_t now_ms)
+static uint64_t expire_due(struct backend_client *c, uint64_t now_ms)
 {
-    if (now_ms < c->sessions_look_ms) {
-        return c->sessions_look_ms;
+    if (now_ms < c->sessions.next_scan_ms) {
+        return c->sessions.next_scan_ms;
     }
     struct list_node *next = NULL;
-    c->sessions_look_ms = UINT64_MAX;
-    for (struct list_node *n = list_first(&c->sessions); n != NULL; n = next) {
+    c->sessions.next_scan_ms = UINT64_MAX;
+    for (struct list_node *n = list_first(&c->sessions.all); n != NULL;
+         n = next) {
         struct http_session *s = LIST_OWNER(n, struct http_session, node);
-        next = list_after(&c->sessions, n);
+        next = list_after(&c->sessions.all, n);
         if (s->closing) {
             continue;
         }
@@ -253,15 +261,72 @@ uint64_t sessions_tick(struct backend_client *c, uint64_t now_ms)
         }
         expire(s);
     }
-    c->sessions_look_ms = max_u64(c->sessions_look_ms, now_ms + LOOK_MS);
-    return c->sessions_look_ms;
+    c->sessions.next_scan_ms =
+        max_u64(c->sessions.next_scan_ms, now_ms + LOOK_MS);
+    return c->sessions.next_scan_ms;
+}
+
+/* --- confirming stops ----------------------------------------------------- */
+
+struct late_stop {
+    struct waiter waiter;
+    uint32_t timer;
+    uint64_t session;
+    uint64_t epoch;
+    char scope[SCOPE_BYTES]; /* NAMESPACE/GROUP, perhaps with /DEVICE */
+};
+
+static void stops_add(struct backend_client *c, const struct baton_event *lost,
+                      uint64_t at_ms)
+{
+    struct late_stop *s = calloc(1, sizeof *s);
+    ASSERT(s != NULL);
+    s->session = lost->session;
+    s->epoch = lost->epoch;
+    memcpy(s->scope, lost->scope, strnlen(lost->scope, sizeof s->scope - 1));
+    heap_put(&c->sessions.pending_stops,
+             (struct heap_item){at_ms, 0, &s->timer});
+}
+
+/* After a failure, the successor waits until the cluster's own time is over. */
+static void on_stopped(struct waiter *w, const struct baton_reply *reply)
+{
+    (void)reply;
+    free(LIST_OWNER(w, struct late_stop, waiter));
+}
+
+static uint64_t stops_tick(struct backend_client *c, uint64_t now_ms)
+{
+    struct heap_item due;
+    while (heap_take(&c->sessions.pending_stops, now_ms, &due)) {
+        struct late_stop *s = LIST_OWNER(due.place, struct late_stop, timer);
+        char *group = strchr(s->scope, '/');
+        ASSERT(group != NULL);
+        *group++ = '\0';
+        char *device = strchr(group, '/');
+        if (device != NULL) {
+            *device++ = '\0';
+        }
+        const struct baton_handover h = {.scope = {s->scope, group, device},
+                                         .session = s->session,
+                                         .epoch = s->epoch};
+        const struct baton_call call = waiter_call(&s->waiter, on_stopped);
+        waiter_submitted(&s->waiter, baton_stopped(c->baton, &call, &h));
+    }
+    return heap_at(&c->sessions.pending_stops, 1);
+}
+
+uint64_t sessions_tick(struct backend_client *c, uint64_t now_ms)
+{
+    const uint64_t next_ms = expire_due(c, now_ms);
+    return min_u64(next_ms, stops_tick(c, now_ms));
 }
 
 /* --- offers of slots ------------------------------------------------------ */
 
 static void choose(struct http_session *s)
 {
-    struct map *choices = &s->client->choices;
+    struct map *choices = &s->client->sessions.chosen_contenders;
     (void)map_take(choices, worker_of(s), map_get(choices, worker_of(s)));
     map_put(choices, worker_of(s), s);
 }
@@ -279,7 +344,8 @@ static void take_offer(struct http_session *s, const struct baton_event *e)
 {
     struct backend_client *c = s->client;
     const uint64_t now_ms = client_now_ms();
-    const struct http_session *chosen = map_get(&c->choices, worker_of(s));
+    const struct http_session *chosen =
+        map_get(&c->sessions.chosen_contenders, worker_of(s));
     s->accepted = chosen == NULL || chosen == s ||
                   (chosen->roles[OF_DEVICE].epoch == 0 &&
                    !(chosen->accepted && now_ms < chosen->lapse_ms));
@@ -431,7 +497,7 @@ static void take_role(struct http_session *s, const struct baton_event *e)
         set_epoch(s, role, 0);
     }
     if (e->revision == 0) {
-        s->doubts++;
+        s->invalidations++;
     } else if (e->revision > s->read_revision) {
         role->revision = e->revision;
         if (e->type == BATON_YIELD) {
@@ -494,7 +560,7 @@ void sessions_event(struct backend_client *c, const struct baton_event *e)
         /* It stays until its TTL, but the cluster's limit no longer covers its
          * partitions. If it is still ours, the next read restores them. */
         drop_partitions(s);
-        s->doubts++;
+        s->invalidations++;
         wake(s);
     }
 }

@@ -45,7 +45,8 @@ struct http_session {
      * since its last row. Their one right counts in roles[OF_DEVICE]. */
     struct map partitions;
     uint64_t read_revision;
-    uint32_t doubts; /* counts the news that only a read can put in order */
+    uint32_t
+        invalidations; /* counts the news that only a read can put in order */
     /* A contender for a slot: when its last offer is over. 0: it had none. */
     uint64_t lapse_ms;
     bool accepted;
@@ -123,7 +124,7 @@ static inline bool reply_is_gone(const struct baton_reply *reply)
 static inline void sessions_wake(struct backend *b, struct list_node *request)
 {
     if (!list_is_in(request)) {
-        list_append(&b->renewals.woken, request);
+        list_append(&b->sessions.woken, request);
     }
 }
 

@@ -24,11 +24,13 @@
 
 void sessions_init(struct backend *b)
 {
-    list_init(&b->renewals.woken);
-    resource_init(&b->shares.sessions, share_among_users(SESSIONS_MAX));
-    resource_init(&b->shares.session_calls, share_among_users(ROUND_CALLS_MAX));
-    resource_init(&b->shares.renewals, share_among_users(WAITING_MAX));
-    resource_init(&b->shares.renewal_bytes,
+    list_init(&b->sessions.woken);
+    resource_init(&b->sessions.shares.sessions,
+                  share_among_users(SESSIONS_MAX));
+    resource_init(&b->sessions.shares.calls,
+                  share_among_users(ROUND_CALLS_MAX));
+    resource_init(&b->sessions.shares.renewals, share_among_users(WAITING_MAX));
+    resource_init(&b->sessions.shares.renewal_bytes,
                   share_among_users(WAITING_BYTES_MAX));
 }
 
@@ -57,27 +59,28 @@ static void admit_waiting(struct session_job *request)
     struct backend *b = request->job->backend;
     const size_t bytes = sizeof *request->job + sizeof *request +
                          request->job->request.sessions.body_bytes +
-                         request->parts_n * (sizeof(struct session_part) +
-                                             sizeof(struct session_named));
+                         request->ops_n * (sizeof(struct session_op) +
+                                           sizeof(struct session_named));
     const struct share_owner owner = job_owner(request->job);
     request->crowded =
-        !resource_allows(&b->shares.renewal_bytes, owner, bytes) ||
-        !resource_take(&b->shares.renewals, owner, 1, &request->job->share);
+        !resource_allows(&b->sessions.shares.renewal_bytes, owner, bytes) ||
+        !resource_take(&b->sessions.shares.renewals, owner, 1,
+                       &request->job->share);
     if (!request->crowded) {
-        resource_hold(&b->shares.renewal_bytes, owner, bytes,
+        resource_hold(&b->sessions.shares.renewal_bytes, owner, bytes,
                       &request->waiting_bytes);
         b->counts.renewals_waiting++;
     }
 }
 
 /* False: a client can't be opened now. */
-static bool make_parts(struct session_job *request,
-                       const struct session_key *opened)
+static bool make_ops(struct session_job *request,
+                     const struct session_key *opened)
 {
     struct backend_job *job = request->job;
     const struct session_named *named = job->request.sessions.named;
-    for (uint32_t i = 0; i < request->parts_n; i++) {
-        struct session_part *p = &request->parts[i];
+    for (uint32_t i = 0; i < request->ops_n; i++) {
+        struct session_op *p = &request->ops[i];
         p->request = request;
         p->key = named != NULL ? named[i].key : *opened;
         p->seen = named != NULL ? named[i].seen : p->seen;
@@ -106,19 +109,20 @@ void sessions_start(struct backend_job *job)
         return;
     }
     if (r->op == OP_OPEN &&
-        (!resource_allows(&job->backend->shares.sessions, job_owner(job), n) ||
+        (!resource_allows(&job->backend->sessions.shares.sessions,
+                          job_owner(job), n) ||
          !make_secret(job, opened.secret))) {
         job_fail(job, BATON_BUSY,
                  "this relay holds too many sessions: try another one");
         return;
     }
     struct session_job *request =
-        calloc(1, sizeof *request + n * sizeof request->parts[0]);
+        calloc(1, sizeof *request + n * sizeof request->ops[0]);
     ASSERT(request != NULL);
     request->job = job;
-    request->parts_n = n;
+    request->ops_n = n;
     request->arrived_ms = client_now_ms();
-    if (!make_parts(request, &opened)) {
+    if (!make_ops(request, &opened)) {
         free(request);
         job_fail(job, BATON_UNAVAILABLE, BACKEND_NO_CLIENT);
         return;
@@ -128,7 +132,7 @@ void sessions_start(struct backend_job *job)
     }
     job->sessions = request;
     for (uint32_t i = 0; i < n; i++) {
-        part_begin(&request->parts[i]);
+        session_op_begin(&request->ops[i]);
     }
     sessions_wake(job->backend, &request->woken);
 }
@@ -138,14 +142,14 @@ void sessions_start(struct backend_job *job)
 static void finish(struct session_job *request)
 {
     struct backend *b = request->job->backend;
-    for (uint32_t i = 0; i < request->parts_n; i++) {
-        part_undo_abandoned(&request->parts[i]);
+    for (uint32_t i = 0; i < request->ops_n; i++) {
+        session_op_undo_abandoned(&request->ops[i]);
     }
     sessions_answer(request);
-    for (uint32_t i = 0; i < request->parts_n; i++) {
-        part_fini(&request->parts[i]);
+    for (uint32_t i = 0; i < request->ops_n; i++) {
+        session_op_fini(&request->ops[i]);
     }
-    heap_drop(&b->renewals.deadlines, &request->timer);
+    heap_drop(&b->sessions.deadlines, &request->timer);
     list_remove(&request->woken);
     b->counts.renewals_waiting -= resource_is_held(&request->waiting_bytes);
     resource_release(&request->waiting_bytes);
@@ -162,11 +166,11 @@ static uint64_t wait_until_ms(const struct session_job *request)
         job->backend->stopping) {
         return 0;
     }
-    for (uint32_t i = 0; i < request->parts_n; i++) {
-        if (part_has_news(&request->parts[i])) {
+    for (uint32_t i = 0; i < request->ops_n; i++) {
+        if (session_op_has_news(&request->ops[i])) {
             return 0;
         }
-        wait_ms = min_u64(wait_ms, request->parts[i].key.ttl_ms / 2);
+        wait_ms = min_u64(wait_ms, request->ops[i].key.ttl_ms / 2);
     }
     return request->arrived_ms + wait_ms;
 }
@@ -178,12 +182,12 @@ static bool refreshes(struct session_job *request, bool has_news)
 {
     const uint64_t now_ms = client_now_ms();
     bool any = false;
-    for (uint32_t i = 0; i < request->parts_n; i++) {
-        struct session_part *p = &request->parts[i];
-        if (p->stage == PART_READY && part_leads(p) &&
-            (!has_news || now_ms > p->read_ms + part_right_ms(p) / 2)) {
-            p->stage = PART_READ;
-            part_step(p);
+    for (uint32_t i = 0; i < request->ops_n; i++) {
+        struct session_op *p = &request->ops[i];
+        if (p->stage == STAGE_READY && session_op_leads(p) &&
+            (!has_news || now_ms > p->read_ms + session_op_right_ms(p) / 2)) {
+            p->stage = STAGE_READ;
+            session_op_step(p);
             any = true;
         }
     }
@@ -195,9 +199,9 @@ static bool run_round(struct session_job *request)
 {
     struct backend *b = request->job->backend;
     bool awaits = false;
-    for (uint32_t i = 0; i < request->parts_n; i++) {
-        part_step(&request->parts[i]);
-        awaits |= request->parts[i].stage == PART_AWAIT;
+    for (uint32_t i = 0; i < request->ops_n; i++) {
+        session_op_step(&request->ops[i]);
+        awaits |= request->ops[i].stage == STAGE_AWAIT_CLOSE;
     }
     /* A call that was refused at once has woken the request again. */
     if (awaits || request->calls_n > 0 || list_is_in(&request->woken)) {
@@ -206,7 +210,7 @@ static bool run_round(struct session_job *request)
     const uint64_t until_ms = wait_until_ms(request);
     if (client_now_ms() < until_ms) {
         request->waited = true;
-        heap_put(&b->renewals.deadlines,
+        heap_put(&b->sessions.deadlines,
                  (struct heap_item){until_ms, 0, &request->timer});
         return false;
     }
@@ -223,14 +227,14 @@ static void advance(struct session_job *request)
         return;
     }
     resource_release(&request->calls);
-    if (!resource_allows(&b->shares.session_calls, owner, 1)) {
-        heap_put(&b->renewals.deadlines,
+    if (!resource_allows(&b->sessions.shares.calls, owner, 1)) {
+        heap_put(&b->sessions.deadlines,
                  (struct heap_item){client_now_ms() + ROUND_PAUSE_MS, 0,
                                     &request->timer});
     } else if (run_round(request)) {
         finish(request);
     } else if (request->calls_n > 0) {
-        resource_hold(&b->shares.session_calls, owner, request->calls_n,
+        resource_hold(&b->sessions.shares.calls, owner, request->calls_n,
                       &request->calls);
     }
 }
@@ -238,20 +242,20 @@ static void advance(struct session_job *request)
 uint64_t sessions_turn(struct backend *b, uint64_t now_ms)
 {
     struct heap_item due;
-    while (heap_take(&b->renewals.deadlines, b->stopping ? UINT64_MAX : now_ms,
+    while (heap_take(&b->sessions.deadlines, b->stopping ? UINT64_MAX : now_ms,
                      &due)) {
         sessions_wake(b,
                       &LIST_OWNER(due.place, struct session_job, timer)->woken);
     }
-    for (struct list_node *n = list_first(&b->renewals.woken); n != NULL;
-         n = list_first(&b->renewals.woken)) {
+    for (struct list_node *n = list_first(&b->sessions.woken); n != NULL;
+         n = list_first(&b->sessions.woken)) {
         /* list_remove() does this, too, but clang-tidy can't follow it there.
          */
-        b->renewals.woken.head.next = n->next;
+        b->sessions.woken.head.next = n->next;
         list_remove(n);
         advance(LIST_OWNER(n, struct session_job, woken));
     }
-    return heap_at(&b->renewals.deadlines, 1);
+    return heap_at(&b->sessions.deadlines, 1);
 }
 
 void sessions_abandon(struct backend_job *job)

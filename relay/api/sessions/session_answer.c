@@ -12,7 +12,7 @@
 /* Two clocks may each be off by 1 %. */
 #define CERTAIN_PERCENT 98
 /* for a session's names and numbers */
-#define PART_BYTES      512
+#define SESSION_BYTES   512
 #define PARTITION_BYTES 112
 
 /* --- rights --------------------------------------------------------------- */
@@ -29,22 +29,22 @@ static uint64_t yield_until_ms(const struct http_session *s,
 
 /* A plain session may be in a cluster whose successors don't wait. There, a
  * hand-off that begins right after the read still takes yield_ms. */
-uint64_t part_right_ms(const struct session_part *p)
+uint64_t session_op_right_ms(const struct session_op *p)
 {
     const uint64_t right_ms = key_right_ms(&p->key);
     return p->key.traits == 0 ? min_u64(right_ms, p->policy_yield_ms)
                               : right_ms;
 }
 
-static bool lease_holds(const struct session_part *p)
+static bool lease_holds(const struct session_op *p)
 {
     return p->lease == p->client->lease && baton_right_ms(p->client->baton) > 0;
 }
 
-uint64_t part_epoch(const struct session_part *p, enum session_baton baton)
+uint64_t session_op_epoch(const struct session_op *p, enum session_baton baton)
 {
-    const uint64_t epoch = part_role(p, baton)->epoch;
-    const struct part_state *state = &p->states[baton];
+    const uint64_t epoch = session_op_role(p, baton)->epoch;
+    const struct predecessor_state *state = &p->states[baton];
     return key_uses(&p->key, baton) && lease_holds(p) &&
                    !(state->withheld && state->epoch == epoch)
                ? epoch
@@ -52,7 +52,7 @@ uint64_t part_epoch(const struct session_part *p, enum session_baton baton)
 }
 
 /* Returns a hash of the partitions that a worker gets a right to; 0: none. */
-static uint64_t hash_partitions(const struct session_part *p)
+static uint64_t hash_partitions(const struct session_op *p)
 {
     const struct map *all = &p->watch.session->partitions;
     uint64_t sum = 0;
@@ -67,15 +67,14 @@ static uint64_t hash_partitions(const struct session_part *p)
     return sum != 0 && lease_holds(p) ? sum : 0;
 }
 
-bool part_leads(const struct session_part *p)
+bool session_op_leads(const struct session_op *p)
 {
-    return part_epoch(p, OF_GROUP) != 0 || part_epoch(p, OF_DEVICE) != 0 ||
-           hash_partitions(p) != 0;
+    return session_op_epoch(p, OF_GROUP) != 0 ||
+           session_op_epoch(p, OF_DEVICE) != 0 || hash_partitions(p) != 0;
 }
 
 /* Returns the right in the caller's time, from when it sent the request. */
-static uint64_t give_right(const struct session_part *p,
-                           enum session_baton baton)
+static uint64_t give_right(const struct session_op *p, enum session_baton baton)
 {
     struct http_session *s = p->watch.session;
     const struct session_job *request = p->request;
@@ -83,7 +82,7 @@ static uint64_t give_right(const struct session_part *p,
     const uint64_t from_ms = resource_is_held(&request->waiting_bytes)
                                  ? p->read_ms
                                  : request->arrived_ms;
-    uint64_t until_ms = min_u64(from_ms + part_right_ms(p), s->ends_ms);
+    uint64_t until_ms = min_u64(from_ms + session_op_right_ms(p), s->ends_ms);
     until_ms = min_u64(until_ms, now_ms + baton_right_ms(p->client->baton));
     if (p->key.traits == 0) {
         if (yield_until_ms(s, baton) != 0) {
@@ -92,7 +91,7 @@ static uint64_t give_right(const struct session_part *p,
         /* Another relay's right may be newer than this request, but it rests on
          * a read from before the session came here. */
         s->inherited_until_ms =
-            min_u64(s->inherited_until_ms, now_ms + part_right_ms(p));
+            min_u64(s->inherited_until_ms, now_ms + session_op_right_ms(p));
     }
     struct http_role *role = &s->roles[baton];
     role->given_until_ms = max_u64(role->given_until_ms, until_ms);
@@ -100,7 +99,7 @@ static uint64_t give_right(const struct session_part *p,
            CERTAIN_PERCENT / 100;
 }
 
-static void see(const struct session_part *p, enum session_baton baton,
+static void see(const struct session_op *p, enum session_baton baton,
                 uint64_t epoch, struct seen_roles *seen)
 {
     seen->epochs[baton] = epoch;
@@ -109,17 +108,17 @@ static void see(const struct session_part *p, enum session_baton baton,
     }
 }
 
-bool part_has_news(const struct session_part *p)
+bool session_op_has_news(const struct session_op *p)
 {
     struct seen_roles now = {.yields = 0};
-    if (p->stage != PART_READY) {
+    if (p->stage != STAGE_READY) {
         return true;
     }
     if (key_is_worker(&p->key)) {
         now.epochs[OF_GROUP] = hash_partitions(p);
     } else {
-        see(p, OF_GROUP, part_epoch(p, OF_GROUP), &now);
-        see(p, OF_DEVICE, part_epoch(p, OF_DEVICE), &now);
+        see(p, OF_GROUP, session_op_epoch(p, OF_GROUP), &now);
+        see(p, OF_DEVICE, session_op_epoch(p, OF_DEVICE), &now);
     }
     return memcmp(&now, &p->seen, sizeof now) != 0;
 }
@@ -146,16 +145,16 @@ static void put_yield(struct json_writer *w, uint64_t until_ms)
     json_put_number(w, "yield_ms", max_u64(until_ms, now_ms + 1) - now_ms);
 }
 
-static bool is_detailed(const struct session_part *p)
+static bool is_detailed(const struct session_op *p)
 {
     return p->key.traits != 0 || p->request->job->request.sessions.detailed;
 }
 
-static void put_role(struct json_writer *w, const struct session_part *p,
+static void put_role(struct json_writer *w, const struct session_op *p,
                      enum session_baton baton, struct seen_roles *seen)
 {
-    const struct part_state *state = &p->states[baton];
-    uint64_t epoch = part_epoch(p, baton);
+    const struct predecessor_state *state = &p->states[baton];
+    uint64_t epoch = session_op_epoch(p, baton);
     /* The lease may have recovered since the round that fetched the states. */
     if (is_detailed(p) && p->watch.session->roles[baton].state_bytes > 0 &&
         epoch != p->seen.epochs[baton] && epoch != state->epoch) {
@@ -175,11 +174,11 @@ static void put_role(struct json_writer *w, const struct session_part *p,
     }
 }
 
-static void put_partition(struct json_writer *w, const struct session_part *p,
+static void put_partition(struct json_writer *w, const struct session_op *p,
                           const struct map_entry *entry)
 {
     const struct http_role *role = entry->value;
-    const struct part_state *state = &p->states[OF_DEVICE];
+    const struct predecessor_state *state = &p->states[OF_DEVICE];
     json_object_begin(w);
     json_put_number(w, "partition", entry->key);
     json_put_number(w, "epoch", role->epoch);
@@ -189,14 +188,14 @@ static void put_partition(struct json_writer *w, const struct session_part *p,
     if (role->state_bytes != 0) {
         json_put_number(w, "state_bytes", role->state_bytes);
     }
-    if (role == part_role(p, OF_DEVICE) && state->n > 0 &&
+    if (role == session_op_role(p, OF_DEVICE) && state->n > 0 &&
         state->epoch == role->epoch) {
         put_state(w, (struct bytes){state->data, state->n});
     }
     json_object_end(w);
 }
 
-static void put_worker(struct json_writer *w, const struct session_part *p,
+static void put_worker(struct json_writer *w, const struct session_op *p,
                        struct seen_roles *seen)
 {
     const struct map *all = &p->watch.session->partitions;
@@ -217,28 +216,28 @@ static void put_worker(struct json_writer *w, const struct session_part *p,
     json_array_end(w);
 }
 
-static struct baton_reply failure_of(const struct session_part *p)
+static struct baton_reply failure_of(const struct session_op *p)
 {
     static const struct baton_reply ended = {
         .status = BATON_EXPIRED,
         .message = "this session has ended, or never was: open a new one"};
-    return p->stage == PART_FAILED ? *p->failure : ended;
+    return p->stage == STAGE_FAILED ? *p->failure : ended;
 }
 
-static void put_part(struct json_writer *w, const struct session_part *p)
+static void put_session(struct json_writer *w, const struct session_op *p)
 {
     const struct api_request *r = &p->request->job->request;
     struct seen_roles seen = {.yields = 0};
     char handle[REQUEST_HANDLE_BYTES];
     char seen_text[REQUEST_SEEN_BYTES];
     if (r->sessions.slots > 0) {
-        json_put_number(w, "slot", (uint64_t)(p - p->request->parts));
+        json_put_number(w, "slot", (uint64_t)(p - p->request->ops));
     }
-    if (p->stage == PART_READY || r->op != OP_OPEN) {
+    if (p->stage == STAGE_READY || r->op != OP_OPEN) {
         request_handle(&p->key, handle);
         json_put_text(w, "session", handle);
     }
-    if (p->stage != PART_READY) {
+    if (p->stage != STAGE_READY) {
         const struct baton_reply failure = failure_of(p);
         json_put_text(w, "error", status_name(failure.status));
         json_put_text(w, "message", failure.message);
@@ -267,9 +266,9 @@ static void put_part(struct json_writer *w, const struct session_part *p)
 static size_t bytes_of(const struct session_job *request)
 {
     size_t n = 0;
-    for (uint32_t i = 0; i < request->parts_n; i++) {
-        const struct session_part *p = &request->parts[i];
-        n += PART_BYTES + 2 * (p->states[0].n + p->states[1].n) +
+    for (uint32_t i = 0; i < request->ops_n; i++) {
+        const struct session_op *p = &request->ops[i];
+        n += SESSION_BYTES + 2 * (p->states[0].n + p->states[1].n) +
              (p->failure != NULL ? 6 * strlen(p->failure->message) : 0);
         if (p->watch.session != NULL) {
             n += (size_t)PARTITION_BYTES * p->watch.session->partitions.n;
@@ -279,16 +278,16 @@ static size_t bytes_of(const struct session_job *request)
 }
 
 /* Returns the part whose failure is the whole request's; NULL: none. */
-static const struct session_part *decisive(const struct session_job *request)
+static const struct session_op *decisive(const struct session_job *request)
 {
     const struct api_request *r = &request->job->request;
-    const struct session_part *first = NULL;
-    for (uint32_t i = 0; i < request->parts_n; i++) {
-        const struct session_part *p = &request->parts[i];
-        if (p->stage == PART_FAILED) {
+    const struct session_op *first = NULL;
+    for (uint32_t i = 0; i < request->ops_n; i++) {
+        const struct session_op *p = &request->ops[i];
+        if (p->stage == STAGE_FAILED) {
             first = first != NULL ? first : p;
         } else if (r->op != OP_CLOSE) {
-            return p->stage == PART_ENDED && !r->sessions.many ? p : NULL;
+            return p->stage == STAGE_ENDED && !r->sessions.many ? p : NULL;
         }
     }
     return first;
@@ -297,7 +296,7 @@ static const struct session_part *decisive(const struct session_job *request)
 void sessions_answer(struct session_job *request)
 {
     struct backend_job *job = request->job;
-    const struct session_part *failed = decisive(request);
+    const struct session_op *failed = decisive(request);
     if (failed != NULL) {
         const struct baton_reply failure = failure_of(failed);
         job_fail(job, failure.status, failure.message);
@@ -307,14 +306,14 @@ void sessions_answer(struct session_job *request)
     if (job->request.op != OP_CLOSE && job->request.sessions.many) {
         json_key(&w, "sessions");
         json_array_begin(&w);
-        for (uint32_t i = 0; i < request->parts_n; i++) {
+        for (uint32_t i = 0; i < request->ops_n; i++) {
             json_object_begin(&w);
-            put_part(&w, &request->parts[i]);
+            put_session(&w, &request->ops[i]);
             json_object_end(&w);
         }
         json_array_end(&w);
     } else if (job->request.op != OP_CLOSE) {
-        put_part(&w, &request->parts[0]);
+        put_session(&w, &request->ops[0]);
     }
     if (request->crowded) {
         json_put_flag(&w, "crowded", true);

@@ -17,23 +17,23 @@
 
 #include "relay/api/sessions/http_session.h"
 
-#define PART_DEFAULT_TAB "worker"
+#define SESSION_DEFAULT_TAB "worker"
 /* The cluster takes the first BATON_SECRET_BYTES. */
-#define PART_SECRET_BYTES 32
+#define SESSION_SECRET_BYTES 32
 
-enum part_stage {
-    PART_OPEN,
-    PART_READ,
-    PART_ATTACH,
-    PART_AWAIT,
-    PART_ACT,
-    PART_READY,
-    PART_ENDED,
-    PART_FAILED,
+enum session_op_stage {
+    STAGE_OPEN,
+    STAGE_READ,
+    STAGE_ATTACH,
+    STAGE_AWAIT_CLOSE,
+    STAGE_ACT,
+    STAGE_READY,
+    STAGE_ENDED,
+    STAGE_FAILED,
 };
 
 /* The commands of a request, in their order. */
-enum part_action {
+enum session_op_action {
     ACT_CLOSE,
     ACT_UPDATE,
     ACT_FEATURES,
@@ -46,35 +46,35 @@ enum part_action {
 };
 
 /* The predecessor's state for one baton. */
-struct part_state {
+struct predecessor_state {
     uint64_t epoch; /* that it was asked for */
     bool withheld;  /* it doesn't fit, so the grant waits for the next answer */
     uint8_t *data;
     size_t n;
 };
 
-struct session_part {
+struct session_op {
     struct waiter waiter;
     struct session_job *request;
     struct backend_client *client;
     struct session_key key;
     struct seen_roles seen;
     struct http_session_watch watch;
-    enum part_stage stage;
-    enum part_action action; /* the next one, or the one under way */
-    bool acted;              /* since the last read */
+    enum session_op_stage stage;
+    enum session_op_action action; /* the next one, or the one under way */
+    bool acted;                    /* since the last read */
     bool yielded[BATONS_N];
     bool may_reopen; /* its first open met a session, which isn't ours yet */
     uint8_t attaches_n;
-    uint8_t ends;        /* http_session_ends() when the read began */
-    uint32_t doubts;     /* the session's, then */
-    uint64_t read_ms;    /* when the last read began */
-    uint64_t lease;      /* that it found */
-    uint64_t renewed_ms; /* when the first one found the session here */
+    uint8_t ends;           /* http_session_ends() when the read began */
+    uint32_t invalidations; /* the session's, then */
+    uint64_t read_ms;       /* when the last read began */
+    uint64_t lease;         /* that it found */
+    uint64_t renewed_ms;    /* when the first one found the session here */
     uint64_t policy_yield_ms;
     bool policy_read;
     enum session_baton fetching;
-    struct part_state states[BATONS_N];
+    struct predecessor_state states[BATONS_N];
     struct baton_reply *failure; /* only status, reason and message */
 };
 
@@ -90,26 +90,27 @@ struct session_job {
     bool crowded;            /* it wanted one */
     bool waited;             /* since its last reads */
     size_t state_bytes;
-    uint32_t parts_n;
-    struct session_part parts[];
+    uint32_t ops_n;
+    struct session_op ops[];
 };
 
-static inline const struct api_request *part_asked(const struct session_part *p)
+static inline const struct api_request *
+session_op_request(const struct session_op *p)
 {
     return &p->request->job->request;
 }
 
-static inline const char *part_namespace(const struct session_part *p)
+static inline const char *session_op_namespace(const struct session_op *p)
 {
     return p->request->job->namespace_name;
 }
 
 /* In a worker's request, the partition that it names stands for the device. */
-static inline const struct http_role *part_role(const struct session_part *p,
-                                                enum session_baton baton)
+static inline const struct http_role *
+session_op_role(const struct session_op *p, enum session_baton baton)
 {
     const struct http_session *s = p->watch.session;
-    const struct session_request *r = &part_asked(p)->sessions;
+    const struct session_request *r = &session_op_request(p)->sessions;
     const struct http_role *named =
         baton == OF_DEVICE && r->partition_name[0] != 0
             ? map_get(&s->partitions, r->partition)
@@ -123,43 +124,44 @@ static inline const struct http_role *part_role(const struct session_part *p,
 /* --- session_op.c
  * --------------------------------------------------------------- */
 /* Sets the first stage of a part that has its key and client. */
-void part_begin(struct session_part *p);
+void session_op_begin(struct session_op *p);
 /* Makes the part's next call, if it needs one. */
-void part_step(struct session_part *p);
+void session_op_step(struct session_op *p);
 /* Call it before the answer. If the caller of an open has hung up, the part
  * fails, and ends a session that would hold a baton for nobody. */
-void part_undo_abandoned(struct session_part *p);
-void part_fini(struct session_part *p);
+void session_op_undo_abandoned(struct session_op *p);
+void session_op_fini(struct session_op *p);
 
 /* --- session_op_call.c
  * ---------------------------------------------------------- */
-void part_secret(const struct session_part *p, uint8_t out[PART_SECRET_BYTES]);
-void part_tab(const struct session_part *p, char out[NAME_BYTES_MAX + 1]);
+void session_op_secret(const struct session_op *p,
+                       uint8_t out[SESSION_SECRET_BYTES]);
+void session_op_tab(const struct session_op *p, char out[NAME_BYTES_MAX + 1]);
 /* True if the cluster has accepted the part's key for `s`. Accepts NULL. */
-bool part_owns(const struct session_part *p, const struct http_session *s);
-/* `done` begins with part_answered(). */
-struct baton_call part_call(struct session_part *p,
-                            void (*done)(struct waiter *w,
-                                         const struct baton_reply *reply));
-struct session_part *part_answered(struct waiter *w);
+bool session_op_owns(const struct session_op *p, const struct http_session *s);
+/* `done` begins with session_op_answered(). */
+struct baton_call session_op_call(
+    struct session_op *p,
+    void (*done)(struct waiter *w, const struct baton_reply *reply));
+struct session_op *session_op_answered(struct waiter *w);
 /* Returns false, and leaves the part alone, if the reply is OK. */
-bool part_refused(struct session_part *p, const struct baton_reply *reply);
+bool session_op_refused(struct session_op *p, const struct baton_reply *reply);
 /* Each of these ends the part. A foreign session has another secret. */
-void part_fail(struct session_part *p, enum baton_status status,
-               const char *message);
-void part_moved(struct session_part *p);
-void part_foreign(struct session_part *p);
+void session_op_fail(struct session_op *p, enum baton_status status,
+                     const char *message);
+void session_op_moved(struct session_op *p);
+void session_op_foreign(struct session_op *p);
 
 /* --- session_answer.c
  * ------------------------------------------------------------- */
 /* Returns the epoch under which a ready part gets a right; 0: none. */
-uint64_t part_epoch(const struct session_part *p, enum session_baton baton);
+uint64_t session_op_epoch(const struct session_op *p, enum session_baton baton);
 /* True if it gets any right. */
-bool part_leads(const struct session_part *p);
+bool session_op_leads(const struct session_op *p);
 /* How long after the part's read its rights end at the latest. */
-uint64_t part_right_ms(const struct session_part *p);
+uint64_t session_op_right_ms(const struct session_op *p);
 /* True if the answer would tell the caller something new. */
-bool part_has_news(const struct session_part *p);
+bool session_op_has_news(const struct session_op *p);
 /* Gives the rights, and ends the job. */
 void sessions_answer(struct session_job *request);
 

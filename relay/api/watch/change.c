@@ -40,17 +40,17 @@ static void begin(struct draft *d, enum change_type type, const char *user)
     }
 }
 
-static struct stream_change *finish(struct draft *d, struct event_cursor place)
+static struct stream_change *finish(struct draft *d, struct event_cursor cursor)
 {
     char id[CHANGE_ID_BYTES];
     char head[AROUND_BYTES];
     if (d->type != CHANGE_RESET) {
-        json_put_number(&d->w, "revision", place.revision);
+        json_put_number(&d->w, "revision", cursor.revision);
     }
     json_object_end(&d->w);
     const size_t json_n = json_finish(&d->w);
     ASSERT(json_n > 0);
-    event_cursor_write(place, id);
+    event_cursor_write(cursor, id);
     const size_t head_n =
         (size_t)snprintf(head, sizeof head, "id: %s\nevent: %s\ndata: ", id,
                          change_type_name(d->type));
@@ -59,7 +59,7 @@ static struct stream_change *finish(struct draft *d, struct event_cursor place)
         malloc(sizeof *c + head_n + json_n + 2 + d->vacated.n + name_n);
     ASSERT(c != NULL);
     *c = (struct stream_change){
-        .place = place,
+        .cursor = cursor,
         .user = d->user,
         .type = d->type,
         .is_row = d->is_row,
@@ -260,10 +260,10 @@ bool change_is_erased(const Pb__Event *e)
 }
 
 struct stream_change *change_of_event(const Pb__Event *e,
-                                      struct event_cursor place)
+                                      struct event_cursor cursor)
 {
     struct draft d;
-    return is_user(e->group) && draft_event(&d, e) ? finish(&d, place) : NULL;
+    return is_user(e->group) && draft_event(&d, e) ? finish(&d, cursor) : NULL;
 }
 
 struct stream_change *change_of_session(const Pb__SessionInfo *row,
@@ -312,22 +312,22 @@ struct stream_change *change_of_held(const Pb__SessionInfo *worker,
 }
 
 struct stream_change *change_vacancy(const struct stream_change *end,
-                                     uint32_t part)
+                                     uint32_t vacancy)
 {
     struct draft d;
     char name[PARTITION_NAME_BYTES];
     const char *set = end->frame + end->n;
     const uint32_t partition = partition_set_next(
-        (struct bytes){(const uint8_t *)set, end->vacated_n}, part);
+        (struct bytes){(const uint8_t *)set, end->vacated_n}, vacancy);
     if (partition == PARTITIONS_MAX) {
         return NULL;
     }
-    struct event_cursor place = end->place;
-    place.part = partition + 1;
+    struct event_cursor cursor = end->cursor;
+    cursor.vacancy = partition + 1;
     (void)partition_name(partition, name);
     draft_partition(&d, (struct who){set + end->vacated_n, name, "", 0, false},
                     0);
-    return finish(&d, place);
+    return finish(&d, cursor);
 }
 
 struct stream_change *change_reset(const char *reason)
@@ -338,9 +338,9 @@ struct stream_change *change_reset(const char *reason)
     return finish(&d, (struct event_cursor){0});
 }
 
-struct stream_change *change_synced(struct event_cursor place)
+struct stream_change *change_synced(struct event_cursor cursor)
 {
     struct draft d;
     begin(&d, CHANGE_SYNCED, NULL);
-    return finish(&d, place);
+    return finish(&d, cursor);
 }

@@ -47,20 +47,21 @@ bool change_types_read(const char *list, uint32_t *out)
     return true;
 }
 
-void event_cursor_write(struct event_cursor place, char out[CHANGE_ID_BYTES])
+void event_cursor_write(struct event_cursor cursor, char out[CHANGE_ID_BYTES])
 {
-    if (place.revision == 0) {
+    if (cursor.revision == 0) {
         (void)snprintf(out, CHANGE_ID_BYTES, "0");
-    } else if (place.index == CHANGE_WHOLE) {
+    } else if (cursor.index == CHANGE_WHOLE) {
         (void)snprintf(out, CHANGE_ID_BYTES, "%" PRIu64 "-%" PRIu64,
-                       place.cluster, place.revision);
-    } else if (place.part == 0) {
+                       cursor.cluster, cursor.revision);
+    } else if (cursor.vacancy == 0) {
         (void)snprintf(out, CHANGE_ID_BYTES, "%" PRIu64 "-%" PRIu64 "-%" PRIu32,
-                       place.cluster, place.revision, place.index);
+                       cursor.cluster, cursor.revision, cursor.index);
     } else {
         (void)snprintf(out, CHANGE_ID_BYTES,
                        "%" PRIu64 "-%" PRIu64 "-%" PRIu32 "-%" PRIu32,
-                       place.cluster, place.revision, place.index, place.part);
+                       cursor.cluster, cursor.revision, cursor.index,
+                       cursor.vacancy);
     }
 }
 
@@ -69,7 +70,7 @@ struct event_cursor event_cursor_read(struct bytes id)
     uint64_t cluster = 0;
     uint64_t revision = 0;
     uint64_t index = CHANGE_WHOLE;
-    uint64_t part = 0;
+    uint64_t vacancy = 0;
     const bool good =
         id.n > 0 &&
         decimal_read_bytes(http_take_item(&id, '-'), UINT64_MAX, &cluster) &&
@@ -77,9 +78,9 @@ struct event_cursor event_cursor_read(struct bytes id)
         (id.n == 0 ||
          decimal_read_bytes(http_take_item(&id, '-'), CHANGE_WHOLE, &index)) &&
         (id.n == 0 || (index != CHANGE_WHOLE &&
-                       decimal_read_bytes(id, PARTITIONS_MAX, &part)));
+                       decimal_read_bytes(id, PARTITIONS_MAX, &vacancy)));
     return good ? (struct event_cursor){cluster, revision, (uint32_t)index,
-                                        (uint32_t)part}
+                                        (uint32_t)vacancy}
                 : (struct event_cursor){0};
 }
 

@@ -27,14 +27,14 @@ const char *change_type_name(enum change_type type);
 MUST_USE bool change_types_read(const char *list, uint32_t *out);
 #define CHANGE_TYPES_TEXT "leader, presence, state, false_claim or message"
 
-/* The place behind an event. Zeroed: the reader needs a picture. */
+/* The cursor behind an event. Zeroed: the reader needs a picture. */
 struct event_cursor {
     uint64_t cluster; /* a recovery changes it */
     uint64_t revision;
     /* among the namespace's events of that revision, hidden ones included */
     uint32_t index;
     /* for a vacancy that follows from that event: the partition's number + 1 */
-    uint32_t part;
+    uint32_t vacancy;
 };
 #define CHANGE_WHOLE UINT32_MAX /* the index behind a revision's last event */
 
@@ -43,11 +43,11 @@ static inline bool event_cursor_is_before(struct event_cursor a,
 {
     return a.revision != b.revision ? a.revision < b.revision
            : a.index != b.index     ? a.index < b.index
-                                    : a.part < b.part;
+                                    : a.vacancy < b.vacancy;
 }
-/* Writes the place as an event's id. */
-void event_cursor_write(struct event_cursor place, char out[CHANGE_ID_BYTES]);
-/* Any other text gives the zeroed place. */
+/* Writes the cursor as an event's id. */
+void event_cursor_write(struct event_cursor cursor, char out[CHANGE_ID_BYTES]);
+/* Any other text gives the zeroed cursor. */
 struct event_cursor event_cursor_read(struct bytes id);
 
 struct change_query {

@@ -1,8 +1,8 @@
-/* A reader's way through its feed:
+/* A reader's way through its stream:
  *
- *   WAITS --no place--> reset, PICTURE --.
- *     ^ '--a place----> PAST ------------+--> synced, LIVE
- *     '---- the feed or the history no longer has what it needs
+ *   WAITS --no cursor--> reset, PICTURE --.
+ *     ^ '--a cursor----> PAST ------------+--> synced, LIVE
+ *     '---- the stream or the history no longer has what it needs
  */
 #include "relay/api/watch/change_stream_inner.h"
 
@@ -11,8 +11,8 @@
 
 static void set_phase(struct change_reader *r, enum reader_phase phase)
 {
-    r->feed->painting_n -= r->phase == READER_PICTURE;
-    r->feed->painting_n += phase == READER_PICTURE;
+    r->stream->painting_n -= r->phase == READER_PICTURE;
+    r->stream->painting_n += phase == READER_PICTURE;
     r->phase = phase;
 }
 
@@ -21,7 +21,7 @@ struct change_reader *change_reader_add(struct change_stream *f,
 {
     struct change_reader *r = malloc(sizeof *r);
     ASSERT(r != NULL);
-    *r = (struct change_reader){.feed = f, .query = *q, .reason = "start"};
+    *r = (struct change_reader){.stream = f, .query = *q, .reason = "start"};
     list_init(&r->past.page);
     list_append(&f->readers, &r->node);
     return r;
@@ -42,7 +42,7 @@ void change_reader_restart(struct change_reader *r, const char *reason)
     r->row = NULL;
     r->reason = reason;
     set_phase(r, READER_WAITS);
-    r->feed->all->counts.news++;
+    r->stream->all->counts.news++;
 }
 
 void change_reader_close(struct change_reader *r)
@@ -57,14 +57,14 @@ void change_reader_close(struct change_reader *r)
 
 struct change_status change_reader_status(const struct change_reader *r)
 {
-    const struct change_stream *f = r->feed;
+    const struct change_stream *f = r->stream;
     return (struct change_status){.accepted = f->accepted,
                                   .lags = f->lags,
                                   .status = f->status,
                                   .message = f->message,
                                   .forgotten = f->forgotten.revision,
                                   .began = r->began.revision,
-                                  .place = r->query.after};
+                                  .cursor = r->query.after};
 }
 
 /* --- the past ------------------------------------------------------------- */
@@ -75,28 +75,28 @@ static void lose_place(struct change_reader *r, const char *reason)
     change_reader_restart(r, reason);
 }
 
-/* Does nothing if it must wait. The feeds' next look brings it back. */
+/* Does nothing if it must wait. The streams' next look brings it back. */
 static void ask_page(struct change_reader *r)
 {
-    struct change_streams *all = r->feed->all;
-    const struct share_owner owner = {r->feed->name, ""};
+    struct change_streams *all = r->stream->all;
+    const struct share_owner owner = {r->stream->name, ""};
     if (r->past.read != NULL || all->now_ms < r->past.retry_ms ||
         !resource_allows(&all->read_shares, owner, 1)) {
         return;
     }
     size_t i = 0;
-    while (resource_is_held(&all->reads[i].place)) {
+    while (resource_is_held(&all->reads[i].share)) {
         i++;
         ASSERT(i < CHANGE_READS_MAX);
     }
     const struct baton_call call = {.tag = i + 1};
-    const struct baton_query q = {.scope = {r->feed->name, NULL, NULL},
+    const struct baton_query q = {.scope = {r->stream->name, NULL, NULL},
                                   .from = r->past.from,
                                   .to = r->began.revision,
                                   .limit = PAGE_REVISIONS,
                                   .seen = r->began.revision};
-    if (baton_events(r->feed->baton, &call, &q, NULL) == BATON_OK) {
-        resource_hold(&all->read_shares, owner, 1, &all->reads[i].place);
+    if (baton_events(r->stream->baton, &call, &q, NULL) == BATON_OK) {
+        resource_hold(&all->read_shares, owner, 1, &all->reads[i].share);
         all->reads[i].reader = r;
         r->past.read = &all->reads[i];
     }
@@ -106,17 +106,17 @@ static void ask_page(struct change_reader *r)
 static bool take_batch(struct change_reader *r, const Pb__EventBatch *batch)
 {
     for (uint32_t i = 0; i < batch->n_events; i++) {
-        const struct event_cursor place = {r->began.cluster, batch->revision, i,
-                                           0};
-        struct event_cursor last = place;
-        last.part = batch->events[i]->vacated.len > 0 ? PARTITIONS_MAX : 0;
+        const struct event_cursor cursor = {r->began.cluster, batch->revision,
+                                            i, 0};
+        struct event_cursor last = cursor;
+        last.vacancy = batch->events[i]->vacated.len > 0 ? PARTITIONS_MAX : 0;
         if (!event_cursor_is_before(r->query.after, last)) {
             continue;
         }
         if (change_is_erased(batch->events[i])) {
             return false;
         }
-        struct stream_change *c = change_of_event(batch->events[i], place);
+        struct stream_change *c = change_of_event(batch->events[i], cursor);
         if (c != NULL) {
             list_append(&r->past.page, &c->node);
         }
@@ -129,7 +129,7 @@ void change_reader_page(struct change_streams *all, const struct baton_event *e,
 {
     ASSERT(e->tag >= 1 && e->tag <= CHANGE_READS_MAX);
     struct change_reader *r = all->reads[e->tag - 1].reader;
-    resource_release(&all->reads[e->tag - 1].place);
+    resource_release(&all->reads[e->tag - 1].share);
     if (r == NULL) {
         return;
     }
@@ -173,25 +173,26 @@ static void lend(struct change_reader *r, struct stream_change *c)
     r->lent = c;
 }
 
-/* The place never moves back: another relay may have been ahead of this one. */
-static void pass(struct change_reader *r, struct event_cursor place)
+/* The cursor never moves back: another relay may have been ahead of this one.
+ */
+static void pass(struct change_reader *r, struct event_cursor cursor)
 {
-    if (event_cursor_is_before(r->query.after, place)) {
-        r->query.after = place;
+    if (event_cursor_is_before(r->query.after, cursor)) {
+        r->query.after = cursor;
     }
 }
 
 static bool step_waits(struct change_reader *r, struct change_event *out)
 {
-    struct change_stream *f = r->feed;
+    struct change_stream *f = r->stream;
     const struct event_cursor after = r->query.after;
     if (!f->synced) {
         return false;
     }
-    r->began = f->place;
+    r->began = f->cursor;
     r->taken = f->backlog.whole;
-    if (after.revision != 0 && after.cluster == f->place.cluster) {
-        r->past.from = event_cursor_is_before(after, f->place)
+    if (after.revision != 0 && after.cluster == f->cursor.cluster) {
+        r->past.from = event_cursor_is_before(after, f->cursor)
                            ? after.revision + (after.index == CHANGE_WHOLE)
                            : 0;
         set_phase(r, READER_PAST);
@@ -222,7 +223,7 @@ static bool step_picture(struct change_reader *r, struct change_event *out)
     if (c == NULL || c->number > r->taken) {
         return go_live(r, out);
     }
-    r->row = list_after(&r->feed->rows, r->row);
+    r->row = list_after(&r->stream->rows, r->row);
     if ((c->ended == 0 || c->ended > r->taken) && wants(r, c)) {
         show(c, c->id_n, out);
     }
@@ -235,10 +236,10 @@ static void step_page(struct change_reader *r, struct stream_change *c,
                       struct change_event *out)
 {
     const struct stream_change *next = NULL;
-    if (event_cursor_is_before(r->query.after, c->place)) {
+    if (event_cursor_is_before(r->query.after, c->cursor)) {
         next = c;
     } else if (change_query_wants(&r->query, CHANGE_LEADER, c->user)) {
-        lend(r, change_vacancy(c, r->query.after.part));
+        lend(r, change_vacancy(c, r->query.after.vacancy));
         next = r->lent;
     }
     if (next == NULL) {
@@ -246,7 +247,7 @@ static void step_page(struct change_reader *r, struct stream_change *c,
         free(c);
         return;
     }
-    pass(r, next->place);
+    pass(r, next->cursor);
     if (wants(r, next)) {
         show(next, 0, out);
     }
@@ -268,17 +269,17 @@ static bool step_past(struct change_reader *r, struct change_event *out)
 
 static bool step_live(struct change_reader *r, struct change_event *out)
 {
-    const struct change_stream *f = r->feed;
+    const struct change_stream *f = r->stream;
     if (r->taken == f->backlog.whole) {
-        pass(r, f->place);
+        pass(r, f->cursor);
         return false;
     }
     const struct stream_change *c = map_get(&f->backlog.by_number, ++r->taken);
     ASSERT(c != NULL);
-    if (event_cursor_is_before(r->query.after, c->place) && wants(r, c)) {
+    if (event_cursor_is_before(r->query.after, c->cursor) && wants(r, c)) {
         show(c, 0, out);
     }
-    pass(r, c->place);
+    pass(r, c->cursor);
     return true;
 }
 

@@ -37,7 +37,7 @@ struct change_streams *change_streams_open(const struct uplinks *uplinks,
     all->uplinks = uplinks;
     all->backend = backend;
     all->tags = CHANGE_READS_MAX;
-    list_init(&all->feeds);
+    list_init(&all->streams);
     list_init(&all->trash);
     resource_init(&all->read_shares,
                   share_among_namespaces(CHANGE_READS_LIMIT));
@@ -138,7 +138,7 @@ static size_t bytes_of(const struct stream_change *c)
  * replaces a row, which bounds their number. */
 static size_t counted_bytes_of(const struct stream_change *c)
 {
-    return c->place.part == 0 ? bytes_of(c) : 0;
+    return c->cursor.vacancy == 0 ? bytes_of(c) : 0;
 }
 
 /* Drops the changes up to a number, which no reader needs any more. */
@@ -292,7 +292,7 @@ static void append(struct change_stream *f, struct stream_change *c)
     resource_hold(&f->all->backlog_shares, (struct share_owner){f->name, ""},
                   f->backlog.memory.n + bytes_of(c), &f->backlog.memory);
     if (c->type == CHANGE_FORGOTTEN) {
-        f->forgotten.revision = c->place.revision;
+        f->forgotten.revision = c->cursor.revision;
         f->forgotten.number = c->number;
     }
 }
@@ -305,7 +305,7 @@ static void put_change(struct change_stream *f, struct stream_change *c)
     }
     struct stream_change *vacancy = change_vacancy(c, 0);
     while (vacancy != NULL) {
-        const uint32_t part = vacancy->place.part;
+        const uint32_t part = vacancy->cursor.vacancy;
         (f->synced ? append : load)(f, vacancy);
         f->all->partitions_n++;
         vacancy = change_vacancy(c, part);
@@ -318,9 +318,9 @@ static void put_change(struct change_stream *f, struct stream_change *c)
 static void take_change(struct change_stream *f, const struct baton_event *e,
                         const Pb__Event *event)
 {
-    const struct event_cursor place = {f->place.cluster, e->revision, f->index,
-                                       0};
-    struct stream_change *c = if_wanted(f, change_of_event(event, place));
+    const struct event_cursor cursor = {f->cursor.cluster, e->revision,
+                                        f->index, 0};
+    struct stream_change *c = if_wanted(f, change_of_event(event, cursor));
     if (c != NULL) {
         put_change(f, c);
     }
@@ -335,7 +335,7 @@ static void take_change(struct change_stream *f, const struct baton_event *e,
     f->index = e->more ? f->index + 1 : 0;
     if (!e->more) {
         f->all->counts.news += f->backlog.whole != f->backlog.last;
-        f->place.revision = e->revision;
+        f->cursor.revision = e->revision;
         f->backlog.whole = f->backlog.last;
         limit_backlog(f);
     }
@@ -358,8 +358,8 @@ static void take_event(struct change_stream *f, const struct baton_event *e)
         take_change(f, e, m);
         break;
     case BATON_WATCH_SYNCED:
-        f->place = (struct event_cursor){client_cluster(f->baton), e->revision,
-                                         CHANGE_WHOLE, 0};
+        f->cursor = (struct event_cursor){client_cluster(f->baton), e->revision,
+                                          CHANGE_WHOLE, 0};
         f->forgotten.revision = f->synced ? f->forgotten.revision : e->revision;
         f->synced = true;
         break;
@@ -374,7 +374,8 @@ static void take_event(struct change_stream *f, const struct baton_event *e)
     }
 }
 
-/* --- feeds ---------------------------------------------------------------- */
+/* --- streams ----------------------------------------------------------------
+ */
 
 static struct change_stream *open_feed(struct change_streams *all,
                                        const char *name,
@@ -396,9 +397,9 @@ static struct change_stream *open_feed(struct change_streams *all,
     f->users.types = UINT32_MAX;
     list_init(&f->rows);
     list_init(&f->readers);
-    list_append(&all->feeds, &f->node);
+    list_append(&all->streams, &f->node);
     map_put(&all->by_tag, f->tag, f);
-    all->counts.feeds++;
+    all->counts.streams++;
     const struct baton_watch watch = {.tag = f->tag, .namespace_name = name};
     const struct watch_groups users = {
         .names = {(const uint8_t *)query->names, query->names_n}};
@@ -419,7 +420,7 @@ static void close_feed(struct change_stream *f)
     clear(f);
     (void)map_take(&f->all->by_tag, f->tag, f);
     list_remove(&f->node);
-    f->all->counts.feeds--;
+    f->all->counts.streams--;
     resource_release(&f->backlog.memory);
     free(f);
 }
@@ -437,8 +438,8 @@ struct change_reader *change_reader_open(struct change_streams *all,
                                          const struct change_query *query)
 {
     struct change_stream *found = NULL;
-    for (struct list_node *n = list_first(&all->feeds);
-         n != NULL && found == NULL; n = list_after(&all->feeds, n)) {
+    for (struct list_node *n = list_first(&all->streams);
+         n != NULL && found == NULL; n = list_after(&all->streams, n)) {
         struct change_stream *f = LIST_OWNER(n, struct change_stream, node);
         if (serves(f, namespace_name, query)) {
             found = f;
@@ -473,9 +474,9 @@ static void take_events(struct change_streams *all, struct baton *baton)
 static void look(struct change_streams *all, uint64_t now_ms)
 {
     struct list_node *next = NULL;
-    for (struct list_node *n = list_first(&all->feeds); n != NULL; n = next) {
+    for (struct list_node *n = list_first(&all->streams); n != NULL; n = next) {
         struct change_stream *f = LIST_OWNER(n, struct change_stream, node);
-        next = list_after(&all->feeds, n);
+        next = list_after(&all->streams, n);
         drop_forgotten(f, now_ms);
         f->lags = f->status == BATON_OK &&
                   baton_watch_age_ms(f->baton, f->tag) > LAG_MS;
@@ -498,11 +499,11 @@ uint64_t change_streams_turn(struct change_streams *all, uint64_t now_ms)
             take_events(all, all->clients[i]);
         }
     }
-    if (all->counts.feeds > 0 && now_ms >= all->look_ms) {
+    if (all->counts.streams > 0 && now_ms >= all->look_ms) {
         look(all, now_ms);
     }
     empty_trash(all);
     return list_first(&all->trash) != NULL ? now_ms
-           : all->counts.feeds > 0         ? all->look_ms
+           : all->counts.streams > 0       ? all->look_ms
                                            : UINT64_MAX;
 }

@@ -5,10 +5,10 @@
  *   or of the namespace    the cluster's history --> past ------+--> reader
  *         '--------------> backlog: the latest changes ---------'
  *
- * Readers of the same users share a feed, and so do those of all users.
+ * Readers of the same users share a stream, and so do those of all users.
  *
- * A reader begins at the feed's newest revision. It gets the picture at that
- * revision, or the past from its place up to there, and then the backlog. Each
+ * A reader begins at the stream's newest revision. It gets the picture at that
+ * revision, or the past from its cursor up to there, and then the backlog. Each
  * event follows from one event of the cluster alone, so all relays agree on
  * events and places. An event is formatted once, and readers only point at it.
  *
@@ -32,8 +32,8 @@ uint64_t change_streams_turn(struct change_streams *all, uint64_t now_ms);
 
 struct change_counts {
     uint64_t news; /* grows whenever a reader that waits may go on */
-    uint64_t feeds, rows, backlog_bytes; /* now */
-    uint64_t overruns;                   /* readers that were too slow */
+    uint64_t streams, rows, backlog_bytes; /* now */
+    uint64_t overruns;                     /* readers that were too slow */
 };
 struct change_counts change_streams_count(const struct change_streams *all);
 
@@ -49,11 +49,11 @@ struct change_status {
     bool lags;                /* its node doesn't prove that it keeps up */
     enum baton_status status; /* not OK: no event follows */
     const char *message;
-    /* No Forget that the feed has passed is newer than this revision. */
+    /* No Forget that the stream has passed is newer than this revision. */
     uint64_t forgotten;
-    uint64_t began; /* the feed's revision when the reader last began */
-    /* A new reader with this place would get what this one hasn't read. */
-    struct event_cursor place;
+    uint64_t began; /* the stream's revision when the reader last began */
+    /* A new reader with this cursor would get what this one hasn't read. */
+    struct event_cursor cursor;
 };
 struct change_status change_reader_status(const struct change_reader *r);
 

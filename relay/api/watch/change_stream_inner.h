@@ -1,4 +1,4 @@
-/* change_stream_inner.h - state and functions that the feeds' files share.
+/* change_stream_inner.h - state and functions that the streams' files share.
  *
  *   change_stream.c         the watches, their rows and backlogs; the turn
  *   change_reader.c  a reader's way through picture, past and backlog
@@ -22,11 +22,12 @@
 
 /* One event for readers. */
 struct stream_change {
-    struct list_node node; /* in the feed's rows, or in a reader's past */
-    struct event_cursor place;
+    struct list_node node; /* in the stream's rows, or in a reader's past */
+    struct event_cursor cursor;
     uint64_t user;
-    uint64_t number; /* counts the feed's changes; 0: from the watch's state */
-    uint64_t ended;  /* the number of the change that replaced this row */
+    uint64_t
+        number;     /* counts the stream's changes; 0: from the watch's state */
+    uint64_t ended; /* the number of the change that replaced this row */
     struct stream_change *replaced; /* freed when this one leaves the backlog */
     enum change_type type;
     bool is_row; /* it belongs to the picture until it is replaced */
@@ -52,10 +53,10 @@ struct change_stream {
     bool synced;
     enum baton_status status;
     char message[BATON_MESSAGE_BYTES];
-    struct event_cursor place; /* behind the last complete revision */
-    uint32_t index;            /* of the next event in its revision */
-    struct list rows;          /* in the order of their numbers */
-    struct map rows_by_key;    /* those that weren't replaced */
+    struct event_cursor cursor; /* behind the last complete revision */
+    uint32_t index;             /* of the next event in its revision */
+    struct list rows;           /* in the order of their numbers */
+    struct map rows_by_key;     /* those that weren't replaced */
     struct {
         struct map by_number; /* those after `dropped`, up to `last` */
         uint64_t dropped;
@@ -77,7 +78,7 @@ struct change_stream {
 };
 
 enum reader_phase {
-    READER_WAITS, /* until the feed is synced */
+    READER_WAITS, /* until the stream is synced */
     READER_PICTURE,
     READER_PAST,
     READER_LIVE,
@@ -85,7 +86,7 @@ enum reader_phase {
 
 struct change_reader {
     struct list_node node;
-    struct change_stream *feed;
+    struct change_stream *stream;
     struct change_query query; /* `after` moves with each event */
     enum reader_phase phase;
     const char *reason;        /* for the next `reset` */
@@ -103,7 +104,7 @@ struct change_reader {
 
 /* A call for a page of the history. Its tag is its index, from 1. */
 struct page_read {
-    struct share_hold place;      /* not held: the index is free */
+    struct share_hold share;      /* not held: the index is free */
     struct change_reader *reader; /* NULL: it no longer needs the page */
 };
 
@@ -111,7 +112,7 @@ struct change_streams {
     const struct uplinks *uplinks;
     struct backend *backend;
     struct baton *clients[CLUSTER_MAP_CLUSTERS_MAX]; /* NULL: not needed yet */
-    struct list feeds;
+    struct list streams;
     struct map by_tag;
     uint64_t tags; /* the last watch's */
     struct page_read reads[CHANGE_READS_MAX];
@@ -139,18 +140,18 @@ static inline struct list_node *change_list_take(struct list *l)
 /* --- change.c: the caller frees the results -------------------------- */
 /* NULL: readers don't see it. */
 struct stream_change *change_of_event(const Pb__Event *e,
-                                      struct event_cursor place);
+                                      struct event_cursor cursor);
 struct stream_change *change_of_session(const Pb__SessionInfo *row,
                                         uint64_t revision);
 struct stream_change *change_of_scope(const Pb__LeaderResult *row);
 struct stream_change *change_of_held(const Pb__SessionInfo *worker,
                                      const Pb__HeldPartition *held);
 /* Returns the first vacancy behind `part` that follows from the change; NULL:
- * none. Its place is the change's, with a part of its own. */
+ * none. Its cursor is the change's, with a part of its own. */
 struct stream_change *change_vacancy(const struct stream_change *end,
-                                     uint32_t part);
+                                     uint32_t vacancy);
 struct stream_change *change_reset(const char *reason);
-struct stream_change *change_synced(struct event_cursor place);
+struct stream_change *change_synced(struct event_cursor cursor);
 /* True for a forgotten user's event in the history, which has no names. */
 bool change_is_erased(const Pb__Event *e);
 
@@ -158,7 +159,7 @@ bool change_is_erased(const Pb__Event *e);
  */
 struct change_reader *change_reader_add(struct change_stream *f,
                                         const struct change_query *q);
-/* Makes the reader begin again at its place, or with a picture if it has none.
+/* Makes the reader begin again at its cursor, or with a picture if it has none.
  * `reason` is for that `reset`. */
 void change_reader_restart(struct change_reader *r, const char *reason);
 /* Takes the answer to a read of the history. */
