@@ -134,8 +134,8 @@ static void free_tabs(struct hub *h)
             d->tabs = t->device_next;
             heap_drop(&h->timers, &t->timer);
             hub_lead_forget(t);
-            free((void *)(uintptr_t)t->state.data);
-            free(t->features);
+            free((void *)(uintptr_t)t->last_will.state.data);
+            free(t->capabilities.features);
             hub_group_drop(h, t->user);
             free(t);
         }

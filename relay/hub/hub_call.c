@@ -76,7 +76,7 @@ struct pending_call hub_lead_call(const struct tab *t, enum hub_call_type type,
         .level = level,
         .group = t->device->group,
         .device = level == PB__LEVEL__LEVEL_GROUP ? NULL : t->device->name,
-        .session = t->session,
+        .session = t->state.session,
         .epoch = t->lead[level - 1].epoch,
     };
 }

@@ -4,9 +4,10 @@
 
 static void check_lead(const struct tab *t, const struct lead *l)
 {
-    ASSERT_IMPLIES(l->told, l->epoch != 0);
+    ASSERT_IMPLIES(l->announced, l->epoch != 0);
     ASSERT_IMPLIES(l->yield_ms != 0, l->epoch != 0);
-    ASSERT_IMPLIES(l->epoch != 0, t->held && t->wanted);
+    ASSERT_IMPLIES(l->epoch != 0,
+                   tab_is_attached(&t->state) && tab_is_open(&t->state));
     ASSERT_IMPLIES(l->resign.epoch != 0, l->epoch == 0);
     ASSERT_IMPLIES(l->resign.state.n > 0, l->resign.epoch != 0);
 }
@@ -16,25 +17,28 @@ static void check_tab(const struct hub *h, const struct tab *t)
     for (int i = 0; i < HUB_LEVELS; i++) {
         check_lead(t, &t->lead[i]);
     }
-    ASSERT_IMPLIES(t->slot, t->lead[HUB_GROUP].epoch == 0);
+    ASSERT_IMPLIES(t->is_contender, t->lead[HUB_GROUP].epoch == 0);
     /* A tab that gives up its device has stopped leading its group. */
-    ASSERT_IMPLIES(t->lead[HUB_DEVICE].given, !t->lead[HUB_GROUP].told);
-    ASSERT_IMPLIES(t->held, t->session != 0);
-    ASSERT_IMPLIES(t->held, map_get(&h->sessions.by_id, t->session) == t);
-    ASSERT_IMPLIES(t->conn != NULL, t->wanted);
+    ASSERT_IMPLIES(t->lead[HUB_DEVICE].given_up, !t->lead[HUB_GROUP].announced);
+    ASSERT_IMPLIES(tab_is_attached(&t->state), t->state.session != 0);
+    ASSERT_IMPLIES(tab_is_attached(&t->state),
+                   map_get(&h->sessions.by_id, t->state.session) == t);
+    ASSERT_IMPLIES(t->conn != NULL, tab_is_open(&t->state));
     /* A tab that has left may have a timer, too: the end of its right. */
-    ASSERT_IMPLIES(t->wanted, (t->timer != 0) == (t->conn == NULL));
+    ASSERT_IMPLIES(tab_is_open(&t->state),
+                   (t->timer != 0) == (t->conn == NULL));
     enum hub_call_type type;
-    ASSERT_IMPLIES(hub_session_next(h, t, &type), t->queued);
+    ASSERT_IMPLIES(hub_session_next(h, t, &type), t->call.queued);
     const struct user_calls *jobs = &t->user->calls[CALLS_SESSIONS - 1];
-    ASSERT_IMPLIES(t->queued,
+    ASSERT_IMPLIES(t->call.queued,
                    jobs->position != 0 || jobs->out == USER_JOBS_OUT_MAX);
-    if (t->call != 0) {
-        const struct pending_call *c = map_get(&h->calls, t->call);
+    if (t->call.tag != 0) {
+        const struct pending_call *c = map_get(&h->calls, t->call.tag);
         ASSERT(c != NULL && c->tab == t);
     }
     /* A tab that left stays only while its session needs a call. */
-    ASSERT(t->wanted || t->queued || t->call != 0 || t->timer != 0);
+    ASSERT(tab_is_open(&t->state) || t->call.queued || t->call.tag != 0 ||
+           t->timer != 0);
 }
 
 static uint32_t check_device(const struct hub *h, const struct hub_device *d)
@@ -45,7 +49,7 @@ static uint32_t check_device(const struct hub *h, const struct hub_device *d)
         ASSERT(t->device == d);
         check_tab(h, t);
         n += t->conn != NULL;
-        left_n += !t->wanted;
+        left_n += !tab_is_open(&t->state);
     }
     ASSERT(left_n == d->left_n);
     ASSERT(d->tabs != NULL || d->conns_n > 0);
@@ -57,8 +61,8 @@ static uint32_t check_conn(const struct hub *h, const struct browser_conn *c)
     uint32_t n = 0;
     uint32_t slots_n = 0;
     for (const struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
-        ASSERT(t->conn == c && (t->device == c->device) == !t->slot);
-        slots_n += t->slot;
+        ASSERT(t->conn == c && (t->device == c->device) == !t->is_contender);
+        slots_n += t->is_contender;
         n++;
     }
     ASSERT(n == c->tabs_n);
@@ -123,7 +127,7 @@ void hub_check(const struct hub *h)
     for (uint32_t i = 0; i < h->calls.size; i++) {
         const struct pending_call *c = h->calls.entries[i].value;
         out += c != NULL && c->tab != NULL;
-        ASSERT_IMPLIES(c != NULL && c->tab != NULL, c->tab->call == c->tag);
+        ASSERT_IMPLIES(c != NULL && c->tab != NULL, c->tab->call.tag == c->tag);
     }
     ASSERT(out == h->classes[CALLS_SESSIONS].out);
 }

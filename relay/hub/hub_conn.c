@@ -226,7 +226,7 @@ static void take_frame(struct hub *h, struct browser_conn *c,
         hub_hello(h, c, frame, grant);
     } else if (token) {
         hub_token(h, c, grant, frame->id);
-    } else if (!hub_owner_holds(h, c, frame)) {
+    } else if (!hub_owner_buffer(h, c, frame)) {
         hub_op(h, c, frame);
     }
 }

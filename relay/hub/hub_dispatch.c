@@ -54,15 +54,15 @@ static void fill_capabilities(struct hub *h, struct pending_call *c,
     for (uint32_t i = 0; i < HUB_CAPABILITIES; i++) {
         if ((which & (1u << i)) != 0) {
             h->sessions.shown_capabilities[n] = (struct baton_capability){
-                (enum baton_capability_key)(i + 1), t->capabilities[i]};
+                (enum baton_capability_key)(i + 1), t->capabilities.values[i]};
             n++;
         }
     }
-    t->changed = 0;
+    t->capabilities.changed = 0;
     out->capabilities = h->sessions.shown_capabilities;
     out->capabilities_n = n;
     if ((which & HUB_IDLE) != 0) {
-        hub_work_fill(h, c, out);
+        hub_idle_fill(h, c, out);
     }
 }
 
@@ -70,11 +70,11 @@ static void fill_job(struct hub *h, struct pending_call *c,
                      struct hub_call *out)
 {
     struct tab *t = c->tab;
-    c->session = t->session;
-    c->serial = t->serial;
-    c->correlation = t->correlation;
-    t->correlation.known = false;
-    t->call = c->tag;
+    c->session = t->state.session;
+    c->serial = t->attachment.conn_serial;
+    c->correlation = t->call.correlation;
+    t->call.correlation.known = false;
+    t->call.tag = c->tag;
     fill(h, c, out);
     out->scope = (struct baton_scope){t->device->group->ns->name,
                                       group_name(t->device->group->cached),
@@ -83,28 +83,28 @@ static void fill_job(struct hub *h, struct pending_call *c,
     out->parent = t->device->parent;
     out->device_key = t->conn != NULL ? hub_device_key(h, t->conn->id) : NULL;
     out->secret = t->secret;
-    out->observer = t->observer;
+    out->observer = t->capabilities.observer;
     switch (c->type) {
     case HUB_OPEN:
-        fill_capabilities(h, c, t->known, out);
-        t->features_changed = t->features != NULL;
+        fill_capabilities(h, c, t->capabilities.known, out);
+        t->capabilities.features_changed = t->capabilities.features != NULL;
         break;
     case HUB_ATTACH:
         /* A goodbye is final, so it may come from any connection. */
-        out->attachment = t->wanted ? t->attachment : 0;
-        out->to_close = !t->wanted;
-        c->reopens = t->conflict || t->reopening;
+        out->attachment = tab_is_open(&t->state) ? t->attachment.number : 0;
+        out->to_close = !tab_is_open(&t->state);
+        c->reopens = tab_needs_reopen_mark(&t->state);
         out->reopens = c->reopens;
         break;
     case HUB_UPDATE:
-        out->set_observer = (t->changed & HUB_OBSERVER) != 0;
-        fill_capabilities(h, c, t->changed, out);
+        out->set_observer = (t->capabilities.changed & HUB_OBSERVER) != 0;
+        fill_capabilities(h, c, t->capabilities.changed, out);
         break;
     case HUB_FEATURES:
         hub_features_fill(h, c, out);
         break;
     case HUB_CLOSE:
-        out->state = t->state;
+        out->state = t->last_will.state;
         break;
     default:
         break;
@@ -116,12 +116,12 @@ static void fill_job(struct hub *h, struct pending_call *c,
 static bool begin(struct hub *h, struct pending_call *c, struct hub_call *out)
 {
     if (c->class == CALLS_SESSIONS) {
-        c->tab->queued = false;
+        c->tab->call.queued = false;
         if (hub_session_next(h, c->tab, &c->type)) {
             fill_job(h, c, out);
             return true;
         }
-        hub_session_doubt(h, c->tab);
+        hub_session_ping_if_needed(h, c->tab);
         hub_tab_free_if_idle(h, c->tab);
         return false;
     }
@@ -208,12 +208,13 @@ void hub_call_done(struct hub *h, const struct baton_event *e,
     } else if (c->type == HUB_READ || c->type == HUB_WRITE) {
         shared_done(h, c, e->reply, raw);
     } else if (t != NULL) {
-        ASSERT(t->call == c->tag);
+        ASSERT(t->call.tag == c->tag);
         count_outcome(h, e->reply->status);
-        if (!t->correlation.known) {
-            t->correlation = c->correlation; /* the tab may have to ask again */
+        if (!t->call.correlation.known) {
+            t->call.correlation =
+                c->correlation; /* the tab may have to ask again */
         }
-        t->call = 0;
+        t->call.tag = 0;
         hub_session_done(h, t, c, e->reply);
     } else {
         count_outcome(h, e->reply->status);

@@ -77,7 +77,7 @@ void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
         return;
     case PB__TAB_FRAME__OP_OPEN:
         if (hub_tab_open(h, c, frame->open, frame->id)) {
-            hub_lead_again(h, c, frame->open->tab);
+            hub_lead_resend(h, c, frame->open->tab);
         }
         if (c->kept.client_has_cursor) {
             hub_copies_forget(c); /* the new tab needs them from the first on */
@@ -147,8 +147,8 @@ static void handle(struct hub *h, struct browser_conn *c,
 
 void hub_op_buffered(struct hub *h, struct browser_conn *c)
 {
-    while (hub_owner_releases(c)) {
-        handle(h, c, c->owner.held);
+    while (hub_owner_can_release(c)) {
+        handle(h, c, c->owner.buffered);
         hub_owner_drop_first(c);
     }
 }

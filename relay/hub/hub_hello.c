@@ -262,12 +262,12 @@ void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame,
     }
     /* First the resignations, so that nothing given up is granted again. */
     for (size_t i = 0; i < hello->n_resigns; i++) {
-        hub_resign_later(h, c, hello->resigns[i]);
+        hub_resign_from_hello(h, c, hello->resigns[i]);
     }
     for (size_t i = 0; i < hello->n_tabs; i++) {
-        hub_lead_again(h, c, hello->tabs[i]->tab);
+        hub_lead_resend(h, c, hello->tabs[i]->tab);
     }
-    if (!hub_owner_holds(h, c, frame)) {
+    if (!hub_owner_buffer(h, c, frame)) {
         hub_deferred_add_hello(c, hello);
     }
     hub_view_catch_up(h, c);

@@ -7,7 +7,7 @@
 #include "relay/hub/hub_group.h"
 #include "relay/hub/hub_queue.h"
 #include "relay/hub/hub_state.h"
-#include "relay/hub/sessions/hub_work.h"
+#include "relay/hub/sessions/hub_capabilities.h"
 
 /* --- hub_conn.c ----------------------------------------------------------- */
 /* `member`: the membership of an inner connection, else NULL. The hub must have

@@ -77,7 +77,8 @@ void hub_copies_tab_reconnected(const struct browser_conn *c, struct tab *t)
     const bool stayed =
         c->kept.client_has_cursor &&
         c->kept.at.revision <= max_u64(g->read_to, group_revision(g->cached));
-    t->here_since = stayed ? max_u64(t->here_since, t->since) : 0;
+    t->attachment.here_since =
+        stayed ? max_u64(t->attachment.here_since, t->attachment.since) : 0;
 }
 
 static bool is_next(const struct browser_conn *c, const Pb__MailCopy *copy)

@@ -79,7 +79,8 @@ static bool may_wait(const struct hub *h, const struct browser_conn *c,
 {
     const struct tab *t = hub_tab_of(c, tab);
     const struct hub_namespace *s = c->group->ns;
-    return t != NULL && s->watch != 0 && (t->held || (s->synced && !h->stale));
+    return t != NULL && s->watch != 0 &&
+           (tab_is_attached(&t->state) || (s->synced && !h->stale));
 }
 
 bool hub_deferred_add(struct hub *h, struct browser_conn *c,
@@ -88,8 +89,9 @@ bool hub_deferred_add(struct hub *h, struct browser_conn *c,
     if (!may_wait(h, c, send->tab)) {
         return false;
     }
-    const bool follows = has_earlier(c, send->tab, NULL) &&
-                         (!c->has_view || hub_tab_of(c, send->tab)->held);
+    const bool follows =
+        has_earlier(c, send->tab, NULL) &&
+        (!c->has_view || tab_is_attached(&hub_tab_of(c, send->tab)->state));
     if (group_ready(c->group->cached) && !follows) {
         return false;
     }
@@ -123,7 +125,8 @@ static bool waits(const struct hub *h, const struct browser_conn *c,
     /* A holder's message waits for its tab's session. Later messages of that
      * tab wait behind it to stay in order. */
     const struct tab *t = hub_tab_of(c, m->tab);
-    return t != NULL && !t->held && (m->as_leader || has_earlier(c, m->tab, m));
+    return t != NULL && !tab_is_attached(&t->state) &&
+           (m->as_leader || has_earlier(c, m->tab, m));
 }
 
 static void send_now(struct hub *h, struct browser_conn *c,

@@ -219,7 +219,8 @@ bool hub_mark_receivers(struct browser_conn *c, const Pb__KeptMessage *m)
     const bool for_device = hub_is_for_device(m, device);
     bool any = false;
     for (struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
-        t->meant = for_device && !t->slot && is_for_tab(m, device, t->name);
+        t->meant =
+            for_device && !t->is_contender && is_for_tab(m, device, t->name);
         any = any || t->meant;
     }
     return any;
@@ -276,7 +277,8 @@ static struct tab *reachable(const struct hub *h, const struct hub_group *g,
                              uint64_t session)
 {
     struct tab *t = map_get(&h->sessions.by_id, session);
-    return t != NULL && t->wanted && t->conn != NULL && t->device->group == g
+    return t != NULL && tab_is_open(&t->state) && t->conn != NULL &&
+                   t->device->group == g
                ? t
                : NULL;
 }

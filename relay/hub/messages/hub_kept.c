@@ -28,14 +28,15 @@ static uint64_t new_session_of(const struct hub *h, const struct tab *t)
 {
     struct group_tab seen;
     uint64_t cursor = 0;
-    while (t->session == 0 &&
+    while (t->state.session == 0 &&
            group_next_tab(t->user->cached, t->device->name, &cursor, &seen)) {
-        if (seen.lease == h->lease && t->call != 0 &&
+        if (seen.lease == h->lease && t->call.tag != 0 &&
             strcmp(seen.tab, t->name) == 0) {
             return seen.session;
         }
     }
-    return t->held && !t->resumed ? t->session : UINT64_MAX;
+    return tab_is_attached(&t->state) && !t->resumed ? t->state.session
+                                                     : UINT64_MAX;
 }
 
 /* A new client's messages begin with its first view, or with its new session
@@ -45,7 +46,7 @@ static uint64_t first_revision(const struct hub *h,
 {
     uint64_t revision = group_revision(c->group->cached);
     for (const struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
-        if (c->kept.at.stream == 0 && !t->slot) {
+        if (c->kept.at.stream == 0 && !t->is_contender) {
             revision = min_u64(revision, new_session_of(h, t));
         }
     }

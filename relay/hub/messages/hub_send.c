@@ -27,7 +27,7 @@ static bool may_speak_for(struct hub *h, const struct tab *t,
         .type = HUB_ACCUSE,
         .group = t->device->group,
         .device = group ? NULL : t->device->name,
-        .session = t->session,
+        .session = t->state.session,
         .epoch = said->epoch,
     };
     (void)hub_call(h, &claim);
@@ -40,13 +40,13 @@ const char *hub_sender_error(struct hub *h, const struct browser_conn *c,
 {
     const struct tab *t = hub_tab_of(c, said->tab);
     *status = BATON_NOT_FOUND;
-    if (t == NULL || t->slot) {
+    if (t == NULL || t->is_contender) {
         return hub_no_tab;
     }
     /* All clients of the group see the holder's session id, so naming it proves
      * nothing. */
     *status = BATON_UNAVAILABLE;
-    if (said->epoch != 0 && !t->held) {
+    if (said->epoch != 0 && !tab_is_attached(&t->state)) {
         return "the tab has no session yet that it could lead by: try again";
     }
     *status = BATON_STALE_EPOCH;
@@ -174,7 +174,7 @@ static Pb__Delivery delivery_of(struct hub *h, const struct tab *t,
     Pb__Delivery d = PB__DELIVERY__INIT;
     d.device = t->device->name;
     d.tab = (char *)t->name;
-    d.session = t->held ? t->session : 0;
+    d.session = tab_is_attached(&t->state) ? t->state.session : 0;
     d.data = send->data;
     d.level = send->epoch == 0 ? PB__LEVEL__LEVEL_NONE : send->level;
     d.epoch = send->epoch;
@@ -198,7 +198,8 @@ static Pb__Delivery delivery_of(struct hub *h, const struct tab *t,
  * Other relays have confirmed theirs before the tab got its session here. */
 static uint64_t confirmed_to(const struct tab *t, const Pb__TabSend *send)
 {
-    const uint64_t since = max_u64(t->since, t->here_since);
+    const uint64_t since =
+        max_u64(t->attachment.since, t->attachment.here_since);
     if (send->writer == 0 && since == 0) {
         return UINT64_MAX;
     }
@@ -232,11 +233,11 @@ static void take(struct hub *h, struct browser_conn *c, const Pb__TabSend *send,
         Pb__MailCopy copy = PB__MAIL_COPY__INIT;
         copy.message = &m;
         copy.after = confirmed_to(t, send);
-        copy.since = t->since;
+        copy.since = t->attachment.since;
         hub_write_message(h, c, re, &copy);
     } else {
         struct reply_address reply_to = hub_reply_address(c, re);
-        reply_to.since = t->since;
+        reply_to.since = t->attachment.since;
         if (!hub_subscription_reply(h, c->group, &m, reply_to)) {
             hub_send_direct(h, c->group, &m, reply_to);
         }

@@ -186,7 +186,7 @@ static bool is_full(const struct hub *h, const struct upcall_user *u)
 /* An idle tab holds its scope without a right to work. */
 static uint64_t granted_epoch(const struct lead *l)
 {
-    return l->told && !l->idle && !l->stopped ? l->epoch : 0;
+    return l->announced && !l->idle && !l->stopped ? l->epoch : 0;
 }
 
 void hub_upcall_add(struct hub *h, const struct tab *t, const Pb__Delivery *d,
@@ -324,7 +324,7 @@ static struct upcall *first_to_start(const struct hub *h, struct upcall_user *u)
 static bool still_leads(const struct tab *t, enum hub_level level,
                         uint64_t epoch)
 {
-    return !t->lead[HUB_DEVICE].given && !t->lead[level].stopped &&
+    return !t->lead[HUB_DEVICE].given_up && !t->lead[level].stopped &&
            hub_leads_under(t, level, epoch);
 }
 
@@ -333,7 +333,8 @@ static bool still_leads(const struct tab *t, enum hub_level level,
 static void check_epochs(const struct hub *h, struct upcall *call)
 {
     const struct tab *t = hub_tab_of(conn_of(h, call), call->tab);
-    const bool known = t != NULL && t->held && t->session == call->session &&
+    const bool known = t != NULL && tab_is_attached(&t->state) &&
+                       t->state.session == call->session &&
                        h->right_until_ms > h->now_ms;
     for (int level = 0; level < HUB_LEVELS; level++) {
         uint64_t *epoch = &call->epochs[level];

@@ -203,7 +203,7 @@ void hub_presence_endings(struct hub *h)
 static bool has_session(const struct browser_conn *c)
 {
     const struct tab *t = c->tabs;
-    while (t != NULL && t->since == 0) {
+    while (t != NULL && t->attachment.since == 0) {
         t = t->conn_next;
     }
     return t != NULL;

@@ -40,7 +40,8 @@ static size_t kept_state_bytes(const struct browser_conn *c)
 static bool resign_when_granted(struct tab *t, const Pb__TabResign *r)
 {
     struct lead *l = hub_lead_of(t, r->level);
-    if (l->epoch != 0 || r->epoch <= l->over || (t->held && !t->resumed)) {
+    if (l->epoch != 0 || r->epoch <= l->lost_epoch ||
+        (tab_is_attached(&t->state) && !t->resumed)) {
         return false;
     }
     forget_resign(l);
@@ -106,10 +107,10 @@ void hub_ready(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
 static bool is_repeated(struct hub *h, struct browser_conn *c, uint32_t re,
                         const struct lead *l)
 {
-    if (l->given) {
+    if (l->given_up) {
         hub_answer(h, c, re, BATON_OK, "");
     }
-    return l->given;
+    return l->given_up;
 }
 
 /* Refuses to give up a scope that the tab doesn't have. Until this answer, the
@@ -118,7 +119,7 @@ static void refuse(struct hub *h, struct tab *t, Pb__Level level,
                    const struct hub_refusal *r)
 {
     hub_answer(h, t->conn, r->re, r->status, r->message);
-    hub_level_again(h, t, level);
+    hub_level_resend(h, t, level);
 }
 
 static const char stale[] = "the tab doesn't lead under that epoch any more";
@@ -181,7 +182,7 @@ void hub_resign(struct hub *h, struct browser_conn *c,
         refuse(h, t, r->level, &over);
         return;
     }
-    const uint64_t to = t->slot ? 0 : leader_of(c, r->to_device);
+    const uint64_t to = t->is_contender ? 0 : leader_of(c, r->to_device);
     if (r->to_device[0] != '\0' && to == 0) {
         hub_answer(h, c, frame->id, BATON_NOT_FOUND,
                    "the device named in the request has no leader");
@@ -198,12 +199,12 @@ void hub_resign(struct hub *h, struct browser_conn *c,
     ask(h, c, frame, &call);
 }
 
-void hub_resign_later(struct hub *h, struct browser_conn *c,
-                      const Pb__TabResign *r)
+void hub_resign_from_hello(struct hub *h, struct browser_conn *c,
+                           const Pb__TabResign *r)
 {
     struct tab *t = hub_tab_of(c, r->tab);
     struct lead *l = t == NULL ? NULL : hub_lead_of(t, r->level);
-    if (l == NULL || r->epoch == 0 || l->given) {
+    if (l == NULL || r->epoch == 0 || l->given_up) {
         return;
     }
     if (l->epoch == r->epoch) {

@@ -34,7 +34,7 @@ static bool may_be_told(const struct hub *h, const struct tab *t,
         return true;
     }
     return device->epoch == 0 ? h->now_ms >= t->settling_ms
-                              : device->told && device->yield_ms == 0;
+                              : device->announced && device->yield_ms == 0;
 }
 
 static void begin(struct hub *h, struct tab *t, Pb__Level level);
@@ -45,22 +45,22 @@ static void grant(struct hub *h, struct tab *t, Pb__Level level,
 {
     struct lead *l = hub_lead_of(t, level);
     struct browser_conn *c = t->conn;
-    if (c == NULL || l->epoch == 0 || t->reopening) {
+    if (c == NULL || l->epoch == 0 || tab_is_reopening(&t->state)) {
         return;
     }
-    l->told = true;
+    l->announced = true;
     l->stopped = false;
     Pb__Grant grant = PB__GRANT__INIT;
     grant.tab = t->number;
     grant.level = level;
     grant.epoch = l->epoch;
     grant.idle = l->idle;
-    grant.right_ms = hub_right_of(h, t);
+    grant.right_ms = hub_right_extend(h, t);
     if (l->yield_ms != 0) {
         /* The client counts the right from its own echo; the successor waits no
          * longer than yield_ms. */
         const uint64_t left_ms =
-            l->yield_ms - min_u64(l->yield_ms, t->heard_ms);
+            l->yield_ms - min_u64(l->yield_ms, t->liveness.heard_ms);
         grant.right_ms =
             (uint32_t)min_u64(grant.right_ms, left_ms - left_ms / 4);
     }
@@ -70,7 +70,7 @@ static void grant(struct hub *h, struct tab *t, Pb__Level level,
     frame.body_case = PB__RELAY_FRAME__BODY_GRANT;
     frame.grant = &grant;
     (void)hub_send(h, c, HUB_CONTROL, &frame);
-    if (t->right_until_ms < h->now_ms + h->o.ping_ms) {
+    if (t->right.until_ms < h->now_ms + h->o.ping_ms) {
         c->next_ping_ms = h->now_ms; /* a ping can extend the right soon */
     }
     hub_conn_schedule(h, c);
@@ -86,7 +86,7 @@ static void grant(struct hub *h, struct tab *t, Pb__Level level,
 static void begin(struct hub *h, struct tab *t, Pb__Level level)
 {
     struct lead *l = hub_lead_of(t, level);
-    if (t->conn == NULL || l->epoch == 0 || l->told || l->given ||
+    if (t->conn == NULL || l->epoch == 0 || l->announced || l->given_up ||
         !may_be_told(h, t, level)) {
         return; /* granted later, after a reconnect */
     }
@@ -120,10 +120,10 @@ void hub_lead_begin(struct hub *h, struct tab *t)
 static bool may_be_apart(const struct tab *t)
 {
     const struct tab *o = t->device->tabs;
-    while (o != NULL && (o == t || !o->idle[HUB_GROUP])) {
+    while (o != NULL && (o == t || !o->capabilities.idle[HUB_GROUP])) {
         o = o->device_next;
     }
-    return t->idle[HUB_DEVICE] || o != NULL;
+    return t->capabilities.idle[HUB_DEVICE] || o != NULL;
 }
 
 /* The tab has the group without its device, but the next event may change that.
@@ -154,13 +154,13 @@ static void revoke(struct hub *h, const struct tab *t, Pb__Revoke *revoke)
 static void stop_group(struct hub *h, struct tab *t)
 {
     struct lead *group = hub_lead_of(t, PB__LEVEL__LEVEL_GROUP);
-    if (group->told) {
+    if (group->announced) {
         Pb__Revoke over = PB__REVOKE__INIT;
         over.level = PB__LEVEL__LEVEL_GROUP;
         over.epoch = group->epoch;
         over.reason = (char *)"the tab doesn't lead its device any more";
         revoke(h, t, &over);
-        group->told = false;
+        group->announced = false;
     }
 }
 
@@ -169,20 +169,21 @@ static void lose(struct hub *h, struct tab *t, Pb__Level level, const char *why)
     struct lead *l = hub_lead_of(t, level);
     /* A tab without work for its device keeps the group. */
     const bool both = level == PB__LEVEL__LEVEL_DEVICE && l->epoch != 0 &&
-                      (!l->idle || l->given || l->yield_ms != 0);
+                      (!l->idle || l->given_up || l->yield_ms != 0);
     if (both && t->lead[HUB_GROUP].epoch != 0) {
         stop_group(h, t);
         settle(h, t);
-        t->lead[HUB_GROUP].stopped = l->given;
+        t->lead[HUB_GROUP].stopped = l->given_up;
     }
-    if (l->told) {
+    if (l->announced) {
         Pb__Revoke over = PB__REVOKE__INIT;
         over.level = level;
         over.epoch = l->epoch;
         over.reason = (char *)why;
         revoke(h, t, &over);
     }
-    *l = (struct lead){.resign = l->resign, .over = max_u64(l->over, l->epoch)};
+    *l = (struct lead){.resign = l->resign,
+                       .lost_epoch = max_u64(l->lost_epoch, l->epoch)};
 }
 
 void hub_lead_drop(struct hub *h, struct tab *t, const char *why)
@@ -197,16 +198,17 @@ static void granted(struct hub *h, struct tab *t, const struct baton_event *e)
 {
     const Pb__Level level = level_of(e);
     struct lead *l = hub_lead_of(t, level);
-    if (l->given && l->epoch == e->epoch) {
+    if (l->given_up && l->epoch == e->epoch) {
         l->role = BATON_ROLE_LEADER;
         return; /* a repeated event; the resignation is already on its way */
     }
     const struct resignation resigned = l->resign;
     *l = (struct lead){
         .epoch = e->epoch,
-        .over = l->over,
+        .lost_epoch = l->lost_epoch,
         .role = BATON_ROLE_LEADER,
-        .idle = t->idle[level - 1] || t->paused[level - 1] ||
+        .idle = t->capabilities.idle[level - 1] ||
+                t->capabilities.paused[level - 1] ||
                 (e->kind != NULL && strcmp(e->kind, "IDLE") == 0),
         .state_until_ms = e->state_bytes > 0 ? h->now_ms + STATE_KEPT_MS : 0};
     if (level == PB__LEVEL__LEVEL_GROUP) {
@@ -222,7 +224,7 @@ static void granted(struct hub *h, struct tab *t, const struct baton_event *e)
         (void)hub_call(h, &c);
     } else {
         begin(h, t, level);
-        hub_tab_hurry(h, t);
+        hub_tab_shorten_parking(h, t);
     }
     free((void *)(uintptr_t)resigned.state.data);
 }
@@ -251,28 +253,29 @@ static void lead_again(struct hub *h, struct tab *t)
 {
     struct lead *device = &t->lead[HUB_DEVICE];
     struct lead *group = &t->lead[HUB_GROUP];
-    if (!t->held) {
+    if (!tab_is_attached(&t->state)) {
         return;
     }
     /* A client that was asked to hand over must not get a new grant. */
-    if (device->told && device->yield_ms != 0) {
+    if (device->announced && device->yield_ms != 0) {
         /* the client may still believe that it leads */
-        group->told = group->epoch != 0;
+        group->announced = group->epoch != 0;
         ask_to_yield(h, t, PB__LEVEL__LEVEL_DEVICE);
         return;
     }
-    const bool asked = group->told && group->yield_ms != 0;
-    device->told = false;
-    group->told = asked;
+    const bool asked = group->announced && group->yield_ms != 0;
+    device->announced = false;
+    group->announced = asked;
     hub_lead_begin(h, t);
-    group->told = group->told && (device->told || device->epoch == 0);
-    if (asked && group->told) {
+    group->announced =
+        group->announced && (device->announced || device->epoch == 0);
+    if (asked && group->announced) {
         ask_to_yield(h, t, PB__LEVEL__LEVEL_GROUP);
     }
 }
 
-void hub_lead_again(struct hub *h, const struct browser_conn *c,
-                    uint32_t number)
+void hub_lead_resend(struct hub *h, const struct browser_conn *c,
+                     uint32_t number)
 {
     struct tab *t = hub_tab_of(c, number);
     if (t != NULL) {
@@ -281,17 +284,17 @@ void hub_lead_again(struct hub *h, const struct browser_conn *c,
     }
 }
 
-void hub_level_again(struct hub *h, struct tab *t, Pb__Level level)
+void hub_level_resend(struct hub *h, struct tab *t, Pb__Level level)
 {
     const struct lead *device = &t->lead[HUB_DEVICE];
     struct lead *group = &t->lead[HUB_GROUP];
-    if (level == PB__LEVEL__LEVEL_DEVICE || !device->told ||
+    if (level == PB__LEVEL__LEVEL_DEVICE || !device->announced ||
         device->yield_ms != 0) {
         lead_again(h, t);
-    } else if (group->told && group->yield_ms != 0) {
+    } else if (group->announced && group->yield_ms != 0) {
         ask_to_yield(h, t, level);
     } else {
-        group->told = false;
+        group->announced = false;
         begin(h, t, level);
     }
 }
@@ -302,10 +305,10 @@ void hub_handoff_lapsed(struct hub *h, struct tab *t)
         struct lead *l = &t->lead[i];
         /* A renewal's answer follows all news of our roles. So one that was
          * sent after the deadline proves that the tab has kept the baton. */
-        if (l->epoch != 0 && l->yield_ms != 0 && !l->given &&
+        if (l->epoch != 0 && l->yield_ms != 0 && !l->given_up &&
             h->right_until_ms > l->yield_ms + OVERDUE_MS + h->o.ttl_ms) {
             l->yield_ms = 0;
-            hub_level_again(h, t, (Pb__Level)(i + 1));
+            hub_level_resend(h, t, (Pb__Level)(i + 1));
         }
     }
 }
@@ -348,13 +351,13 @@ static void lost(struct hub *h, struct tab *t, const struct baton_event *e)
 {
     struct lead *l = hub_lead_of(t, level_of(e));
     const bool awaited = is_awaited(e);
-    const bool stopped =
-        t->goodbye || l->given || l->stopped || t->lead[HUB_DEVICE].given;
+    const bool stopped = tab_said_goodbye(&t->state) || l->given_up ||
+                         l->stopped || t->lead[HUB_DEVICE].given_up;
     /* The client may still have an earlier Grant of this epoch. */
-    l->told = l->told || (awaited && !stopped && l->epoch != 0);
+    l->announced = l->announced || (awaited && !stopped && l->epoch != 0);
     /* A role that was lost only to time may be granted again, so a resignation
      * stays in force. */
-    if (l->epoch != 0 && (!l->given || e->role != BATON_ROLE_NONE)) {
+    if (l->epoch != 0 && (!l->given_up || e->role != BATON_ROLE_NONE)) {
         lose(h, t, level_of(e), why_lost(h, e));
     }
     l->role = (uint8_t)e->role;
@@ -365,10 +368,12 @@ static void lost(struct hub *h, struct tab *t, const struct baton_event *e)
 
 bool hub_lead_event(struct hub *h, struct tab *t, const struct baton_event *e)
 {
-    if (e->type == BATON_LOST && t->slot && e->group_scope && is_awaited(e)) {
+    if (e->type == BATON_LOST && t->is_contender && e->group_scope &&
+        is_awaited(e)) {
         hub_stop_awaited(h, t, e, true); /* a slot's group is no right */
     }
-    if ((!t->wanted && e->type != BATON_LOST) || (t->slot && e->group_scope)) {
+    if ((!tab_is_open(&t->state) && e->type != BATON_LOST) ||
+        (t->is_contender && e->group_scope)) {
         return false;
     }
     struct lead *l = hub_lead_of(t, level_of(e));
@@ -438,7 +443,7 @@ static void not_taken(struct hub *h, struct tab *t,
     /* The successor is gone, or the state was refused: the tab leads on, with
      * its own state. */
     l->yield_ms = 0;
-    l->given = false;
+    l->given_up = false;
     if (may_be_told(h, t, call->level)) {
         grant(h, t, call->level, call->state);
     }
@@ -448,7 +453,7 @@ void hub_lead_done(struct hub *h, const struct pending_call *call,
                    const struct baton_reply *r)
 {
     struct tab *t = map_get(&h->sessions.by_id, call->session);
-    struct lead *l = t == NULL || !t->wanted || call->level == 0
+    struct lead *l = t == NULL || !tab_is_open(&t->state) || call->level == 0
                          ? NULL
                          : hub_lead_of(t, call->level);
     const bool current = l != NULL && l->epoch == call->epoch && l->epoch != 0;
@@ -466,7 +471,7 @@ void hub_lead_done(struct hub *h, const struct pending_call *call,
     if (call->re != 0) {
         answer_asker(h, call, r);
     }
-    if (current && call->type == HUB_STATE && !l->given && !l->told) {
+    if (current && call->type == HUB_STATE && !l->given_up && !l->announced) {
         if (may_be_told(h, t, call->level)) {
             grant(h, t, call->level,
                   r->status == BATON_OK ? (struct bytes){r->state, r->state_n}
@@ -477,7 +482,7 @@ void hub_lead_done(struct hub *h, const struct pending_call *call,
     } else if (!current && gives && t != NULL && t->conn != NULL) {
         /* As in refuse(): the client may have ignored a grant while it
          * waited. */
-        hub_level_again(h, t, call->level);
+        hub_level_resend(h, t, call->level);
     }
 }
 
@@ -488,6 +493,6 @@ void hub_give_up(struct hub *h, struct tab *t, Pb__Level level)
     if (level == PB__LEVEL__LEVEL_DEVICE) {
         stop_group(h, t);
     }
-    t->lead[level - 1].told = false;
-    t->lead[level - 1].given = true;
+    t->lead[level - 1].announced = false;
+    t->lead[level - 1].given_up = true;
 }

@@ -31,15 +31,15 @@ struct lead {
     /* until then, the predecessor's state can be fetched, and again after a
      * reconnect; 0: there's none */
     uint64_t state_until_ms;
-    uint64_t over; /* newest epoch that it lost */
+    uint64_t lost_epoch; /* newest epoch that it lost */
     /* A successor waits for the end of `over`, which the echo of this ping
      * confirms; 0: none. */
     uint32_t stop_ping;
-    uint8_t role;  /* enum baton_role */
-    bool idle;     /* the epoch is no right to work */
-    bool fetching; /* the predecessor's state; Grant waits for it */
-    bool told;     /* Grant was sent: the client may believe that it leads */
-    bool given;    /* the client gave it up; the cluster hasn't confirmed yet */
+    uint8_t role;   /* enum baton_role */
+    bool idle;      /* the epoch is no right to work */
+    bool fetching;  /* the predecessor's state; Grant waits for it */
+    bool announced; /* Grant was sent: the client may believe that it leads */
+    bool given_up; /* the client gave it up; the cluster hasn't confirmed yet */
     bool stopped;  /* the client gave up the group with its device */
 };
 
@@ -50,11 +50,11 @@ void hub_lead_done(struct hub *h, const struct pending_call *call,
                    const struct baton_reply *r);
 /* Tells the client of a reconnected tab what it leads, and what it's
  * offered. */
-void hub_lead_again(struct hub *h, const struct browser_conn *c,
-                    uint32_t number);
+void hub_lead_resend(struct hub *h, const struct browser_conn *c,
+                     uint32_t number);
 /* Tells the client again what it leads at `level`. For the group, the device's
  * right continues. */
-void hub_level_again(struct hub *h, struct tab *t, Pb__Level level);
+void hub_level_resend(struct hub *h, struct tab *t, Pb__Level level);
 /* Grants the group to a tab that has it without its device, once that is
  * certain. */
 void hub_grant_group_alone(struct hub *h, struct tab *t);
@@ -77,14 +77,14 @@ void hub_resign(struct hub *h, struct browser_conn *c,
                 const Pb__TabFrame *frame);
 /* Takes what a client gave up while it was disconnected. Ignored if the epoch
  * is outdated. */
-void hub_resign_later(struct hub *h, struct browser_conn *c,
-                      const Pb__TabResign *r);
+void hub_resign_from_hello(struct hub *h, struct browser_conn *c,
+                           const Pb__TabResign *r);
 /* Frees what the tab keeps, without telling its client. */
 void hub_lead_forget(struct tab *t);
 
 /* --- hub_stop.c ----------------------------------------------------------- */
 /* The tab joins a connection. It may bring a right from another one. */
-void hub_stop_join(struct hub *h, struct tab *t, bool resumes);
+void hub_right_inherit(struct hub *h, struct tab *t, bool resumes);
 /* The tab has lost the baton of `e`, and a successor waits for it to stop. */
 void hub_stop_awaited(struct hub *h, struct tab *t, const struct baton_event *e,
                       bool stopped);

@@ -75,13 +75,13 @@ void hub_owner_unmark(const struct hub *h, struct browser_conn *c)
 
 /* --- sessions ------------------------------------------------------------- */
 
-bool hub_owner_unknown(const struct tab *t)
+bool hub_owner_unknown(const struct hub_device *d, uint64_t session)
 {
     struct group_tab found;
-    const struct hub_group *group = t->device->group;
-    return t->session != 0 &&
-           (!group_find_tab(group->cached, t->session, &found) ||
-            (group->is_room && strcmp(found.device, t->device->name) != 0));
+    const struct hub_group *group = d->group;
+    return session != 0 &&
+           (!group_find_tab(group->cached, session, &found) ||
+            (group->is_room && strcmp(found.device, d->name) != 0));
 }
 
 /* The cluster may have a name in another spelling. */
@@ -100,10 +100,11 @@ static bool are_alike(const char *a, const char *b)
 
 bool hub_owner_learn(struct tab *t, const struct baton_reply *r)
 {
-    ASSERT(t->unchecked);
+    ASSERT(tab_is_unchecked(&t->state));
     if (status_is_temporary(r->status)) {
         /* As after a failed attach, a new sign of life repeats the call. */
-        t->alive_ms = t->wanted ? 0 : t->alive_ms;
+        t->liveness.alive_ms =
+            tab_is_open(&t->state) ? 0 : t->liveness.alive_ms;
         return false;
     }
     const struct hub_group *group = t->device->group;
@@ -114,8 +115,7 @@ bool hub_owner_learn(struct tab *t, const struct baton_reply *r)
                      are_alike(s->namespace_name, group->ns->name) &&
                      are_alike(s->group, group_name(group->cached)) &&
                      (!group->is_room || are_alike(s->device, t->device->name));
-    t->unchecked = false;
-    t->session = own && !t->restricted ? t->session : 0;
+    tab_state_check(&t->state, own && !t->restricted);
     /* A new cluster uses the old one's ids again, for unrelated tabs. */
     return s != NULL && !own && are_alike(s->tab, t->name);
 }
@@ -125,7 +125,7 @@ bool hub_owner_learn(struct tab *t, const struct baton_reply *r)
 static bool is_in_doubt(const struct browser_conn *c)
 {
     const struct tab *t = c->owner.proven ? NULL : c->tabs;
-    while (t != NULL && !t->unchecked) {
+    while (t != NULL && !tab_is_unchecked(&t->state)) {
         t = t->conn_next;
     }
     return t != NULL;
@@ -148,15 +148,15 @@ static bool reaches_others(const Pb__TabFrame *frame)
     }
 }
 
-bool hub_owner_holds(struct hub *h, struct browser_conn *c,
-                     const Pb__TabFrame *frame)
+bool hub_owner_buffer(struct hub *h, struct browser_conn *c,
+                      const Pb__TabFrame *frame)
 {
     if (!reaches_others(frame) || !is_in_doubt(c)) {
         return false;
     }
     uint64_t bytes = 0;
     uint32_t n = 0;
-    struct buffered_frame **at = &c->owner.held;
+    struct buffered_frame **at = &c->owner.buffered;
     for (; *at != NULL; at = &(*at)->next) {
         bytes += (*at)->frame->n;
         n++;
@@ -173,24 +173,24 @@ bool hub_owner_holds(struct hub *h, struct browser_conn *c,
     return true;
 }
 
-bool hub_owner_releases(const struct browser_conn *c)
+bool hub_owner_can_release(const struct browser_conn *c)
 {
-    return c->owner.held != NULL && !is_in_doubt(c) &&
+    return c->owner.buffered != NULL && !is_in_doubt(c) &&
            c->closing == PB__CLOSE_CODE__CLOSE_NONE;
 }
 
 void hub_owner_drop_first(struct browser_conn *c)
 {
-    struct buffered_frame *f = c->owner.held;
-    c->owner.held = f->next;
+    struct buffered_frame *f = c->owner.buffered;
+    c->owner.buffered = f->next;
     hub_packet_drop(f->frame);
     free(f);
 }
 
 void hub_owner_abandon(struct hub *h, struct browser_conn *c)
 {
-    while (c->owner.held != NULL) {
-        hub_answer(h, c, c->owner.held->re, BATON_UNAVAILABLE,
+    while (c->owner.buffered != NULL) {
+        hub_answer(h, c, c->owner.buffered->re, BATON_UNAVAILABLE,
                    "a tab has left before it got its session: try again");
         hub_owner_drop_first(c);
     }

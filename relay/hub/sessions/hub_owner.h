@@ -19,6 +19,7 @@
 #include "relay/hub/hub_call.h"
 
 struct browser_conn;
+struct hub_device;
 struct hub_group;
 struct tab;
 
@@ -30,7 +31,7 @@ struct buffered_frame {
 };
 
 struct conn_owner {
-    struct buffered_frame *held; /* oldest first; owned */
+    struct buffered_frame *buffered; /* oldest first; owned */
     bool named;  /* the client names its user, so needs no mark */
     bool proven; /* its hello was the user's */
 };
@@ -48,16 +49,16 @@ uint64_t hub_owner_mark(const struct hub_group *group, uint64_t stream);
 void hub_owner_unmark(const struct hub *h, struct browser_conn *c);
 
 /* True if the tab brings a session that the group's view doesn't have. */
-bool hub_owner_unknown(const struct tab *t);
+bool hub_owner_unknown(const struct hub_device *d, uint64_t session);
 /* Takes the answer to HUB_SESSION. True: the session is another user's. */
 MUST_USE bool hub_owner_learn(struct tab *t, const struct baton_reply *r);
 
 /* True if the frame has to wait; then this has copied or answered it. Of a
  * hello, only the messages wait. */
-MUST_USE bool hub_owner_holds(struct hub *h, struct browser_conn *c,
-                              const Pb__TabFrame *frame);
+MUST_USE bool hub_owner_buffer(struct hub *h, struct browser_conn *c,
+                               const Pb__TabFrame *frame);
 /* True if a frame has waited, and may be handled now. */
-bool hub_owner_releases(const struct browser_conn *c);
+bool hub_owner_can_release(const struct browser_conn *c);
 void hub_owner_drop_first(struct browser_conn *c);
 /* Refuses the frames that wait, because their user will stay unknown. */
 void hub_owner_abandon(struct hub *h, struct browser_conn *c);

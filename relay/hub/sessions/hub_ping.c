@@ -26,11 +26,11 @@ void hub_ping(struct hub *h, struct browser_conn *c)
     c->next_ping_ms = h->now_ms + hub_ping_period_ms(h, c);
     uint32_t right_ms = UINT32_MAX;
     for (struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
-        if (t->unanswered_ms == 0) {
-            t->unanswered_ms = h->now_ms;
+        if (t->liveness.unanswered_ms == 0) {
+            t->liveness.unanswered_ms = h->now_ms;
         }
         if (hub_leads(t)) {
-            right_ms = (uint32_t)min_u64(right_ms, hub_right_of(h, t));
+            right_ms = (uint32_t)min_u64(right_ms, hub_right_extend(h, t));
         }
     }
     Pb__Ping ping = PB__PING__INIT;
@@ -56,7 +56,9 @@ static void count_echo(struct hub *h, struct tab *t, uint64_t took_ms)
     h->counts.echo_ms_le[bucket]++;
     h->counts.echo_ms += took_ms;
     uint32_t rtt_ms = (uint32_t)min_u64(took_ms, 600000);
-    t->rtt_ms = t->rtt_ms == 0 ? rtt_ms : (t->rtt_ms * 7 + rtt_ms) / 8;
+    t->liveness.rtt_ms = t->liveness.rtt_ms == 0
+                             ? rtt_ms
+                             : (t->liveness.rtt_ms * 7 + rtt_ms) / 8;
 }
 
 /* Reports only bad round trips, since each report is an entry in the cluster's
@@ -65,20 +67,21 @@ static void count_echo(struct hub *h, struct tab *t, uint64_t took_ms)
 static void report_rtt(struct hub *h, struct tab *t)
 {
     const uint32_t at = BATON_RTT_MS - 1;
-    const bool known = (t->known & (1u << at)) != 0;
+    const bool known = (t->capabilities.known & (1u << at)) != 0;
     const uint32_t told =
-        known ? (uint32_t)t->capabilities[at] : RTT_NEUTRAL_MS;
-    if (t->rtt_ms < told * 5 / 2 && t->rtt_ms * 4 > told * 3) {
+        known ? (uint32_t)t->capabilities.values[at] : RTT_NEUTRAL_MS;
+    if (t->liveness.rtt_ms < told * 5 / 2 &&
+        t->liveness.rtt_ms * 4 > told * 3) {
         return;
     }
     uint32_t step = RTT_NEUTRAL_MS;
-    while (step * 2 <= t->rtt_ms) {
+    while (step * 2 <= t->liveness.rtt_ms) {
         step *= 2;
     }
     if (step != told) {
-        t->capabilities[at] = (int32_t)step;
-        t->known |= (uint16_t)(1u << at);
-        t->changed |= (uint16_t)(1u << at);
+        t->capabilities.values[at] = (int32_t)step;
+        t->capabilities.known |= (uint16_t)(1u << at);
+        t->capabilities.changed |= (uint16_t)(1u << at);
         hub_session_schedule(h, t);
     }
 }
@@ -86,28 +89,30 @@ static void report_rtt(struct hub *h, struct tab *t)
 static void echoed(struct hub *h, const struct browser_conn *c, struct tab *t,
                    uint32_t seq)
 {
-    t->heard_ms = h->now_ms;
-    t->awaits_echo = false;
+    t->liveness.heard_ms = h->now_ms;
+    t->liveness.awaits_echo = false;
     if (seq + HUB_PINGS > c->pings) {
-        t->alive_ms = max_u64(t->alive_ms, c->ping_ms[seq % HUB_PINGS]);
+        t->liveness.alive_ms =
+            max_u64(t->liveness.alive_ms, c->ping_ms[seq % HUB_PINGS]);
     }
-    if (!t->held || t->since == 0 || t->throttled) {
-        t->throttled = false;
+    if (!tab_is_attached(&t->state) || t->attachment.since == 0 ||
+        t->call.throttled) {
+        t->call.throttled = false;
         hub_session_schedule(
             h, t); /* its call may have waited for a sign of life */
     }
-    hub_work_again(h, t);
+    hub_capabilities_retry(h, t);
     hub_stop_echoed(h, t, seq);
     if (seq == c->pings) {
         count_echo(h, t, h->now_ms - c->ping_ms[seq % HUB_PINGS]);
         report_rtt(h, t);
-        t->unanswered_ms = 0;
-    } else if (t->unanswered_ms != 0) {
+        t->liveness.unanswered_ms = 0;
+    } else if (t->liveness.unanswered_ms != 0) {
         /* Later pings are unanswered. The send times of the last two are
          * known. */
         uint32_t next = seq + 1 == c->pings ? c->pings : c->pings - 1;
-        t->unanswered_ms =
-            max_u64(t->unanswered_ms, c->ping_ms[next % HUB_PINGS]);
+        t->liveness.unanswered_ms =
+            max_u64(t->liveness.unanswered_ms, c->ping_ms[next % HUB_PINGS]);
     }
 }
 

@@ -27,7 +27,7 @@
 
 bool hub_leads(const struct tab *t)
 {
-    return t->lead[HUB_DEVICE].told || t->lead[HUB_GROUP].told;
+    return t->lead[HUB_DEVICE].announced || t->lead[HUB_GROUP].announced;
 }
 
 bool hub_leads_under(const struct tab *t, enum hub_level level, uint64_t epoch)
@@ -35,33 +35,35 @@ bool hub_leads_under(const struct tab *t, enum hub_level level, uint64_t epoch)
     const struct holder now = group_holder(
         t->device->group->cached, level == HUB_GROUP ? NULL : t->device->name);
     const struct lead *l = &t->lead[level];
-    ASSERT(t->held);
-    if (l->epoch == epoch && !l->given && now.epoch <= epoch) {
+    ASSERT(tab_is_attached(&t->state));
+    if (l->epoch == epoch && !l->given_up && now.epoch <= epoch) {
         return true;
     }
     /* The tab may have led at another relay before, and its grant may be on the
      * way to us. The view of the group may also be behind. */
-    return now.epoch == epoch && now.session == t->session && l->epoch == 0 &&
-           l->over < epoch;
+    return now.epoch == epoch && now.session == t->state.session &&
+           l->epoch == 0 && l->lost_epoch < epoch;
 }
 
 /* The interval of pings while the tab leads or is next. */
 static uint32_t ping_ms(const struct hub *h, const struct tab *t)
 {
-    return t->late ? (uint32_t)min_u64(h->o.ping_ms, LATE_PING_MS)
-                   : h->o.ping_ms;
+    return t->liveness.late_timers
+               ? (uint32_t)min_u64(h->o.ping_ms, LATE_PING_MS)
+               : h->o.ping_ms;
 }
 
 /* How long the tab may take to answer a ping. */
 static uint64_t timeout_ms(const struct hub *h, const struct tab *t)
 {
-    return t->late ? max_u64(h->o.timeout_ms, ping_ms(h, t) + LATE_MS)
-                   : h->o.timeout_ms;
+    return t->liveness.late_timers
+               ? max_u64(h->o.timeout_ms, ping_ms(h, t) + LATE_MS)
+               : h->o.timeout_ms;
 }
 
 uint64_t hub_right_max_ms(const struct hub *h)
 {
-    const struct tab longest = {.late = true};
+    const struct tab longest = {.liveness.late_timers = true};
     return timeout_ms(h, &longest);
 }
 
@@ -71,30 +73,32 @@ uint32_t hub_silence_ms(const struct hub *h)
            BUSY_MS;
 }
 
-uint32_t hub_right_of(struct hub *h, struct tab *t)
+uint32_t hub_right_extend(struct hub *h, struct tab *t)
 {
-    uint64_t asked_ms = t->unanswered_ms != 0 ? t->unanswered_ms : h->now_ms;
+    uint64_t asked_ms =
+        t->liveness.unanswered_ms != 0 ? t->liveness.unanswered_ms : h->now_ms;
     uint64_t until_ms = min_u64(h->right_until_ms, asked_ms + timeout_ms(h, t));
-    t->right_until_ms = max_u64(t->right_until_ms, until_ms);
-    if (until_ms <= t->heard_ms) {
+    t->right.until_ms = max_u64(t->right.until_ms, until_ms);
+    if (until_ms <= t->liveness.heard_ms) {
         return 0;
     }
-    uint64_t right_ms = until_ms - t->heard_ms;
+    uint64_t right_ms = until_ms - t->liveness.heard_ms;
     return (uint32_t)min_u64(right_ms - right_ms * DRIFT_PERMILLE / 1000,
                              UINT32_MAX);
 }
 
 uint64_t hub_rights_end_ms(const struct tab *t)
 {
-    return max_u64(t->right_until_ms, t->inherited_until_ms);
+    return max_u64(t->right.until_ms, t->right.inherited_until_ms);
 }
 
 uint64_t hub_silent_at(const struct hub *h, const struct tab *t)
 {
-    return t->unanswered_ms == 0 ? UINT64_MAX
-                                 : max_u64(t->unanswered_ms + timeout_ms(h, t),
-                                           hub_rights_end_ms(t)) +
-                                       h->grace_ms;
+    return t->liveness.unanswered_ms == 0
+               ? UINT64_MAX
+               : max_u64(t->liveness.unanswered_ms + timeout_ms(h, t),
+                         hub_rights_end_ms(t)) +
+                     h->grace_ms;
 }
 
 uint32_t hub_ping_period_ms(const struct hub *h, const struct browser_conn *c)
@@ -118,8 +122,8 @@ bool hub_needs_ping(const struct hub *h, const struct browser_conn *c,
     uint64_t most_ms = timeout_ms(h, t);
     uint64_t could_ms = min_u64(h->right_until_ms, h->now_ms + most_ms);
     uint64_t slack_ms = (most_ms - min_u64(most_ms, ping_ms(h, t))) / 2;
-    return hub_leads(t) && t->right_until_ms < c->next_ping_ms + slack_ms &&
-           could_ms > t->right_until_ms + h->o.ping_ms / 4;
+    return hub_leads(t) && t->right.until_ms < c->next_ping_ms + slack_ms &&
+           could_ms > t->right.until_ms + h->o.ping_ms / 4;
 }
 
 void hub_conn_schedule(struct hub *h, struct browser_conn *c)
@@ -136,12 +140,12 @@ void hub_conn_schedule(struct hub *h, struct browser_conn *c)
     heap_put(&h->timers, (struct heap_item){at_ms, HUB_TIMER_CONN, &c->timer});
 }
 
-void hub_tab_hurry(struct hub *h, struct tab *t)
+void hub_tab_shorten_parking(struct hub *h, struct tab *t)
 {
     const struct lead *device = &t->lead[HUB_DEVICE];
     const struct lead *group = &t->lead[HUB_GROUP];
     const struct lead *first = device->epoch != 0 ? device : group;
-    if (t->conn != NULL || first->epoch == 0 || first->given) {
+    if (t->conn != NULL || first->epoch == 0 || first->given_up) {
         return;
     }
     const uint64_t at_ms =

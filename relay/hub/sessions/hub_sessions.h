@@ -9,8 +9,9 @@
 struct hub_sessions {
     struct map by_id; /* those we hold or are about to hold */
     /* until then, calls leave out what an older cluster refuses */
-    uint64_t plain_until_ms;
-    uint64_t unsure_until_ms; /* an answer about a session was lost lately */
+    uint64_t old_cluster_until_ms;
+    uint64_t
+        lost_answer_until_ms; /* an answer about a session was lost lately */
     /* when we last lost sessions with the lease; clients not heard of since may
      * have moved to another relay */
     uint64_t doubt_ms;
@@ -21,19 +22,21 @@ struct hub_sessions {
     const char *shown_features[FEATURES_MAX];
 };
 
-/* --- hub_session.c -------------------------------------------------------- */
+/* --- hub_session_result.c
+ * -------------------------------------------------------- */
 void hub_session_done(struct hub *h, struct tab *t,
                       const struct pending_call *call,
                       const struct baton_reply *r);
 void hub_session_event(struct hub *h, const struct baton_event *e);
 
-/* --- hub_job.c ------------------------------------------------------------ */
+/* --- hub_session_call.c
+ * ------------------------------------------------------------ */
 /* Gets the type of the next call for the tab's session; false: none is
  * needed. */
 bool hub_session_next(const struct hub *h, const struct tab *t,
                       enum hub_call_type *out);
 /* Pings the client if the tab's next call must wait for a sign of life. */
-void hub_session_doubt(struct hub *h, const struct tab *t);
+void hub_session_ping_if_needed(struct hub *h, const struct tab *t);
 /* Marks the tab's next call with the current frame's correlation id. */
 void hub_correlate(const struct hub *h, struct tab *t);
 /* Queues the tab if its session needs a call. */
@@ -49,7 +52,7 @@ bool hub_leads(const struct tab *t);
 bool hub_leads_under(const struct tab *t, enum hub_level level, uint64_t epoch);
 /* Extends the tab's right to lead and returns its length in ms, which the
  * client counts from its own last echo. */
-uint32_t hub_right_of(struct hub *h, struct tab *t);
+uint32_t hub_right_extend(struct hub *h, struct tab *t);
 /* The longest right that a tab gets. */
 uint64_t hub_right_max_ms(const struct hub *h);
 /* Returns when all rights that the tab has got so far have run out. */
@@ -70,7 +73,7 @@ bool hub_needs_ping(const struct hub *h, const struct browser_conn *c,
 void hub_conn_schedule(struct hub *h, struct browser_conn *c);
 /* If a disconnected tab holds the baton, ends its session as soon as the tab
  * can't believe any more that it leads. */
-void hub_tab_hurry(struct hub *h, struct tab *t);
+void hub_tab_shorten_parking(struct hub *h, struct tab *t);
 
 /* --- hub_ping.c ----------------------------------------------------------- */
 void hub_ping(struct hub *h, struct browser_conn *c);

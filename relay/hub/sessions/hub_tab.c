@@ -1,4 +1,4 @@
-/* A tab as its client sees it: open, disconnected, closed. hub_session.c
+/* A tab as its client sees it: open, disconnected, closed. hub_session_result.c
  * handles its session in the cluster. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,7 +23,7 @@ static void detach(struct hub *h, struct tab *t)
     if (c == NULL) {
         return;
     }
-    if (t->unchecked) {
+    if (tab_is_unchecked(&t->state)) {
         hub_owner_abandon(h, c);
     }
     struct tab **at = &c->tabs;
@@ -32,7 +32,7 @@ static void detach(struct hub *h, struct tab *t)
     }
     *at = t->conn_next;
     c->tabs_n--;
-    c->slots_n -= t->slot;
+    c->slots_n -= t->is_contender;
     t->conn = NULL;
     t->conn_next = NULL;
     t->re = 0;
@@ -42,7 +42,8 @@ static void detach(struct hub *h, struct tab *t)
 void hub_tab_free_if_idle(struct hub *h, struct tab *t)
 {
     enum hub_call_type type;
-    if (t->wanted || t->call != 0 || t->queued || t->timer != 0) {
+    if (tab_is_open(&t->state) || t->call.tag != 0 || t->call.queued ||
+        t->timer != 0) {
         return;
     }
     if (hub_session_next(h, t, &type)) {
@@ -57,12 +58,12 @@ void hub_tab_free_if_idle(struct hub *h, struct tab *t)
     *at = t->device_next;
     d->left_n--;
     for (struct tab *o = d->tabs; o != NULL; o = o->device_next) {
-        if (o->wanted && strcmp(o->name, t->name) == 0) {
+        if (tab_is_open(&o->state) && strcmp(o->name, t->name) == 0) {
             hub_session_schedule(h, o);
         }
     }
-    free((void *)(uintptr_t)t->state.data);
-    free(t->features);
+    free((void *)(uintptr_t)t->last_will.state.data);
+    free(t->capabilities.features);
     hub_group_drop(h, t->user);
     free(t);
     hub_device_trim(h, d);
@@ -71,29 +72,34 @@ void hub_tab_free_if_idle(struct hub *h, struct tab *t)
 /* `state` may be the tab's own. */
 static void set_state(struct tab *t, struct bytes state)
 {
-    const struct bytes old = t->state;
-    t->state = hub_copy(state);
+    const struct bytes old = t->last_will.state;
+    t->last_will.state = hub_copy(state);
     free((void *)(uintptr_t)old.data);
 }
 
-void hub_tab_leave(struct hub *h, struct tab *t, struct bytes state)
+static void leave(struct hub *h, struct tab *t, enum tab_intent intent,
+                  struct bytes state)
 {
-    ASSERT(t->wanted);
     hub_correlate(h, t);
     detach(h, t);
     heap_drop(&h->timers, &t->timer);
     hub_lead_forget(t);
     /* A close lets the successor begin, so it waits for the tab's right. */
     const uint64_t stopped_ms = hub_rights_end_ms(t) + h->grace_ms;
-    if (t->held && !t->goodbye &&
+    if (tab_is_attached(&t->state) && intent == TAB_INTENT_DROPPED &&
         stopped_ms > max_u64(h->now_ms, h->grace_ms)) {
         heap_put(&h->timers,
                  (struct heap_item){stopped_ms, HUB_TIMER_TAB, &t->timer});
     }
-    t->wanted = false;
+    tab_state_leave(&t->state, intent);
     t->device->left_n++;
     set_state(t, state);
     hub_tab_free_if_idle(h, t);
+}
+
+void hub_tab_leave(struct hub *h, struct tab *t, struct bytes state)
+{
+    leave(h, t, TAB_INTENT_DROPPED, state);
 }
 
 static void tell_ended(struct hub *h, struct browser_conn *c, uint32_t number,
@@ -128,32 +134,31 @@ void hub_tab_park(struct hub *h, struct tab *t)
     t->parked_ms = h->now_ms;
     heap_put(&h->timers, (struct heap_item){h->now_ms + h->o.idle_ping_ms,
                                             HUB_TIMER_TAB, &t->timer});
-    hub_tab_hurry(h, t);
+    hub_tab_shorten_parking(h, t);
 }
 
 void hub_tab_goodbye(struct hub *h, struct tab *t, struct bytes state)
 {
-    if (!t->awaits_echo) {
-        t->goodbye = true;
-        hub_tab_leave(h, t, state);
+    if (!t->liveness.awaits_echo) {
+        leave(h, t, TAB_INTENT_SAID_GOODBYE, state);
         return;
     }
     /* A later tab may still have a right, and return. */
     set_state(t, state);
-    t->last_will_ms = h->now_ms;
+    t->last_will.set_ms = h->now_ms;
     hub_tab_park(h, t);
 }
 
 struct bytes hub_tab_last_will(const struct tab *t, uint64_t ended_ms)
 {
-    const bool fresh = ended_ms <= t->last_will_ms + LAST_WILL_MS;
-    return fresh ? t->state : (struct bytes){0};
+    const bool fresh = ended_ms <= t->last_will.set_ms + LAST_WILL_MS;
+    return fresh ? t->last_will.state : (struct bytes){0};
 }
 
 void hub_tab_due(struct hub *h, struct tab *t)
 {
     ASSERT(t->conn == NULL);
-    if (!t->wanted) {
+    if (!tab_is_open(&t->state)) {
         hub_tab_free_if_idle(h, t);
         return;
     }
@@ -190,12 +195,13 @@ static void take_capabilities(struct tab *t, Pb__Capability *const *list,
         uint32_t at = (uint32_t)list[i]->key - 1;
         uint16_t bit = (uint16_t)(1u << at);
         if (list[i]->key == PB__CAPABILITY_KEY__RTT_MS ||
-            ((t->known & bit) != 0 && t->capabilities[at] == list[i]->value)) {
+            ((t->capabilities.known & bit) != 0 &&
+             t->capabilities.values[at] == list[i]->value)) {
             continue; /* the relay measures round trips itself */
         }
-        t->capabilities[at] = list[i]->value;
-        t->known |= bit;
-        t->changed |= bit;
+        t->capabilities.values[at] = list[i]->value;
+        t->capabilities.known |= bit;
+        t->capabilities.changed |= bit;
     }
 }
 
@@ -209,9 +215,9 @@ static bool is_restricted(const struct browser_conn *c)
 static void set_observer(struct tab *t, bool observer)
 {
     observer = observer || t->restricted;
-    if (observer != t->observer) {
-        t->observer = observer;
-        t->changed |= HUB_OBSERVER;
+    if (observer != t->capabilities.observer) {
+        t->capabilities.observer = observer;
+        t->capabilities.changed |= HUB_OBSERVER;
     }
 }
 
@@ -222,13 +228,14 @@ static void join(struct hub *h, struct browser_conn *c, struct tab *t,
     t->conn_next = c->tabs;
     c->tabs = t;
     c->tabs_n++;
-    c->slots_n += t->slot;
+    c->slots_n += t->is_contender;
     t->number = number;
-    t->since = t->serial == c->serial ? t->since : 0;
-    t->serial = c->serial;
-    t->heard_ms = h->now_ms;
-    t->alive_ms = h->now_ms;
-    t->unanswered_ms = 0;
+    t->attachment.since =
+        t->attachment.conn_serial == c->serial ? t->attachment.since : 0;
+    t->attachment.conn_serial = c->serial;
+    t->liveness.heard_ms = h->now_ms;
+    t->liveness.alive_ms = h->now_ms;
+    t->liveness.unanswered_ms = 0;
     hub_device_back(h, t->device);
     h->counts.tabs++;
     heap_drop(&h->timers, &t->timer);
@@ -246,14 +253,15 @@ static struct tab *make(const struct browser_conn *c, struct hub_device *d,
     hub_group_hold(t->user);
     t->device_next = d->tabs;
     d->tabs = t;
-    t->slot = d != c->device;
-    t->wanted = true;
+    t->is_contender = d != c->device;
     t->restricted = is_restricted(c);
-    t->session = open->session;
-    t->unchecked = hub_owner_unknown(t);
-    t->session = t->restricted && !t->unchecked ? 0 : t->session;
-    t->attachment = HUB_FIRST_ATTACHMENT;
-    t->known = HUB_OBSERVER;
+    /* A restricted tab won't use its session, but the check must still reveal
+     * a client of another user. */
+    const bool needs_check = hub_owner_unknown(d, open->session);
+    tab_state_init(&t->state, t->restricted && !needs_check ? 0 : open->session,
+                   needs_check);
+    t->attachment.number = HUB_FIRST_ATTACHMENT;
+    t->capabilities.known = HUB_OBSERVER;
     return t;
 }
 
@@ -261,13 +269,14 @@ static struct tab *make(const struct browser_conn *c, struct hub_device *d,
  * name and secret. */
 static bool is_same_for_sure(const struct tab *t, const Pb__TabOpen *open)
 {
-    return open->session == t->session && t->since != 0 && !t->reopened;
+    return open->session == t->state.session && t->attachment.since != 0 &&
+           !tab_is_reopened(&t->state);
 }
 
 /* True if a goodbye by HTTP must leave the tab alone. */
 static bool outlasts_goodbye(const struct tab *t, const Pb__TabOpen *open)
 {
-    return open->session != t->session ||
+    return open->session != t->state.session ||
            (t->conn != NULL && !is_same_for_sure(t, open));
 }
 
@@ -278,7 +287,7 @@ static void take_over(struct hub *h, struct browser_conn *c, struct tab *t,
 {
     struct browser_conn *old = t->conn;
     if (old != c) {
-        t->awaits_echo = !is_same_for_sure(t, open);
+        t->liveness.awaits_echo = !is_same_for_sure(t, open);
     }
     if (old == c) {
         detach(h, t); /* the page woke up and starts again */
@@ -294,9 +303,9 @@ static void take_over(struct hub *h, struct browser_conn *c, struct tab *t,
     }
     hub_copies_tab_reconnected(c, t);
     join(h, c, t, open->tab);
-    if (t->session != 0 && open->session != t->session) {
-        t->reopening = true;
-        t->since = 0;
+    if (t->state.session != 0 && open->session != t->state.session) {
+        tab_state_begin_reopening(&t->state);
+        t->attachment.since = 0;
     }
     t->restricted = is_restricted(c);
     t->resumed = true;
@@ -325,7 +334,7 @@ static const char *fault_of(struct hub *h, const struct browser_conn *c,
     }
     fault = capabilities_fault(h, open->capabilities, open->n_capabilities);
     if (fault == NULL) {
-        fault = hub_features_fault(open->features, open->n_features);
+        fault = hub_features_error(open->features, open->n_features);
     }
     if (fault != NULL) {
         return fault;
@@ -346,7 +355,8 @@ static const char *fault_of(struct hub *h, const struct browser_conn *c,
 static struct tab *namesake(const struct hub_device *d, const char *name)
 {
     struct tab *t = d->tabs;
-    while (t != NULL && (!t->wanted || strcmp(t->name, name) != 0)) {
+    while (t != NULL &&
+           (!tab_is_open(&t->state) || strcmp(t->name, name) != 0)) {
         t = t->device_next;
     }
     return t;
@@ -388,9 +398,9 @@ static void take_settings(struct tab *t, const Pb__TabOpen *open)
 {
     take_capabilities(t, open->capabilities, open->n_capabilities);
     set_observer(t, open->observer || open->idle);
-    hub_work_idle(t, open->idle_device, open->idle_group);
-    hub_work_features(t, open->features, open->n_features);
-    t->late = open->late;
+    hub_idle_set(t, open->idle_device, open->idle_group);
+    hub_features_set(t, open->features, open->n_features);
+    t->liveness.late_timers = open->late;
 }
 
 bool hub_tab_open(struct hub *h, struct browser_conn *c,
@@ -416,7 +426,7 @@ bool hub_tab_open(struct hub *h, struct browser_conn *c,
         hub_device_trim(h, d);
         return false;
     }
-    if (t != NULL && (int32_t)(c->serial - t->serial) < 0) {
+    if (t != NULL && (int32_t)(c->serial - t->attachment.conn_serial) < 0) {
         /* The frame may have been under way while the tab went on. If the
          * client still uses this connection, it makes a newer one. */
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_REPLACED,
@@ -429,11 +439,11 @@ bool hub_tab_open(struct hub *h, struct browser_conn *c,
         t = make(c, d, &as);
         join(h, c, t, open->tab);
     }
-    hub_stop_join(h, t, open->session != 0 || t->resumed);
+    hub_right_inherit(h, t, open->session != 0 || t->resumed);
     t->re = re;
     take_settings(t, open);
-    if (t->held) {
-        hub_tab_tell(h, t);
+    if (tab_is_attached(&t->state)) {
+        hub_tab_send_state(h, t);
     }
     hub_session_schedule(h, t);
     return true;
@@ -449,14 +459,14 @@ const char *hub_tab_update(struct hub *h, struct tab *t,
     }
     if (update->set_features) {
         const char *wrong =
-            hub_features_fault(update->features, update->n_features);
+            hub_features_error(update->features, update->n_features);
         if (wrong == NULL) {
-            hub_work_features(t, update->features, update->n_features);
+            hub_features_set(t, update->features, update->n_features);
         }
         fault = fault != NULL ? fault : wrong;
     }
     if (update->set_idle) {
-        hub_work_idle(t, update->idle_device, update->idle_group);
+        hub_idle_set(t, update->idle_device, update->idle_group);
     }
     if (update->set_observer) {
         set_observer(t, update->observer);
@@ -464,31 +474,32 @@ const char *hub_tab_update(struct hub *h, struct tab *t,
     if (update->state.len > 0 &&
         (t->lead[HUB_DEVICE].epoch != 0 || t->lead[HUB_GROUP].epoch != 0)) {
         set_state(t, codec_bytes(update->state));
-        t->last_will_ms = h->now_ms;
+        t->last_will.set_ms = h->now_ms;
     }
-    t->late = update->set_late ? update->late : t->late;
+    t->liveness.late_timers =
+        update->set_late ? update->late : t->liveness.late_timers;
     hub_session_schedule(h, t);
     return fault;
 }
 
-void hub_tab_tell(struct hub *h, struct tab *t)
+void hub_tab_send_state(struct hub *h, struct tab *t)
 {
-    if (t->conn == NULL || !t->held) {
+    if (t->conn == NULL || !tab_is_attached(&t->state)) {
         return;
     }
     Pb__TabState state = PB__TAB_STATE__INIT;
     state.tab = t->number;
-    state.session = t->session;
+    state.session = t->state.session;
     state.device_role = (Pb__Role)t->lead[HUB_DEVICE].role;
     state.group_role = (Pb__Role)t->lead[HUB_GROUP].role;
     state.resumed = t->resumed;
-    state.slot = t->slot;
+    state.slot = t->is_contender;
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     frame.re = t->re;
     frame.body_case = PB__RELAY_FRAME__BODY_STATE;
     frame.state = &state;
     t->re = 0;
-    if (!t->slot) {
+    if (!t->is_contender) {
         hub_slots_admit(h, t->conn);
     }
     (void)hub_send(h, t->conn, HUB_CONTROL, &frame);

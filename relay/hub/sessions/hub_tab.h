@@ -4,6 +4,7 @@
 
 #include "relay/hub/hub_call.h"
 #include "relay/hub/sessions/hub_lead.h"
+#include "relay/hub/sessions/tab_state.h"
 
 struct hub_device;
 
@@ -15,89 +16,133 @@ struct hub_device;
 /* of a session that has never moved */
 #define HUB_FIRST_ATTACHMENT 1
 
+/* Ties the session to the tab's newest connection. Each connection attaches the
+ * session again, even at the same relay; hub_sessions.h gives the reason. */
+struct tab_attachment {
+    /* The revision of the OPEN or ATTACH that the hub made for the tab's
+     * current connection. 0: that call hasn't succeeded yet. */
+    uint64_t since;
+    /* The `since` of an earlier connection to this relay, if no other relay has
+     * confirmed messages of the tab in between; else 0. Only messages/ uses
+     * this field, to order early copies. */
+    uint64_t here_since;
+    /* The cluster numbers a session's attachments. This is the newest number
+     * that the hub knows, and an ATTACH with an outdated number fails. */
+    uint32_t number;
+    /* The serial of the tab's connection, or of its last connection. */
+    uint32_t conn_serial;
+};
+
+/* The tab's call to the cluster about its session; there is at most one
+ * (hub_session_call.c). */
+struct tab_call {
+    uint64_t tag; /* of the call that waits for its answer; 0: none */
+    struct correlation correlation; /* for the next call */
+    bool queued;                    /* the next call waits for its turn */
+    /* The namespace's quota has refused the last call. The tab's next echo
+     * causes the retry. */
+    bool throttled;
+};
+
+/* The evidence that the tab's JavaScript still runs (hub_ping.c). */
+struct tab_liveness {
+    uint64_t heard_ms; /* when the last echo or TabOpen arrived */
+    /* The tab's *sign of life*: when the hub sent the newest ping that the tab
+     * has echoed, or when the TabOpen arrived. A failed call sets it to 0, so
+     * that the retry waits for another echo. */
+    uint64_t alive_ms;
+    /* A sign of life before this time doesn't count, because the tab may have
+     * moved to another connection since. */
+    uint64_t doubt_ms;
+    /* When the hub sent the oldest unanswered ping; 0: all are answered. */
+    uint64_t unanswered_ms;
+    uint32_t rtt_ms;  /* the smoothed time from a ping to its echo */
+    bool late_timers; /* the browser delays the page's timers (TabOpen.late) */
+    /* The tab has come from another connection, and its TabOpen may be a late
+     * frame of an earlier page. Until an echo, a goodbye isn't final. */
+    bool awaits_echo;
+};
+
+/* How long the client may believe that it leads (hub_right.c). */
+struct tab_right {
+    /* The latest end of a right that this relay has sent in a Grant or Ping. */
+    uint64_t until_ms;
+    /* The latest end of a right that the tab may have got over an earlier
+     * connection, to this relay or another. */
+    uint64_t inherited_until_ms;
+};
+
+/* What the tab reports about itself to the cluster (hub_capabilities.h). */
+struct tab_capabilities {
+    /* The app's own features, each followed by a blank. Owned; NULL: none. */
+    char *features;
+    int32_t values[HUB_CAPABILITIES]; /* by key - 1 */
+    /* A mask of all that the hub has a value for: bit key - 1 for each
+     * capability, HUB_OBSERVER and HUB_IDLE. */
+    uint16_t known;
+    uint16_t changed; /* the bits of `known` that are still to be sent */
+    bool features_changed;
+    bool observer;         /* the cluster must not choose the tab */
+    bool idle[HUB_LEVELS]; /* the tab has no work for that scope */
+    /* The tab has been idle, and the cluster hasn't confirmed that yet. The
+     * flag stays set even if the tab has work again. */
+    bool paused[HUB_LEVELS];
+    /* The hub withholds idle scopes and features from an older cluster. */
+    bool withheld;
+};
+
+/* The state that the tab's successor gets when the session closes. */
+struct tab_last_will {
+    struct bytes state; /* owned */
+    uint64_t set_ms;    /* when the client sent the state in advance */
+};
+
 struct tab {
     struct hub_device *device;
     struct tab *device_next;
-    /* a reference; the device's room, unless the tab is a contender */
+    /* A reference to the connection's group, whose turns the tab's calls use.
+     * It differs from the device's group only for a contender. */
     struct hub_group *user;
-    struct browser_conn *conn; /* NULL: disconnected, or left */
+    struct browser_conn *conn; /* NULL: the tab is parked, or has left */
     struct tab *conn_next;
-    uint32_t timer;     /* runs while disconnected: the end of the wait */
-    uint64_t parked_ms; /* when it lost its connection */
-    uint64_t session;   /* ours if `held`, else the one to attach; 0: none */
-    /* revision of the open or attach that was made for its connection; 0: none
-     * yet (hub_session.c) */
-    uint64_t since;
-    /* `since` of an earlier connection, if no other relay has confirmed its
-     * messages in between; else 0 */
-    uint64_t here_since;
-    uint32_t attachment; /* the session's, as far as we know */
-    uint32_t serial;     /* of its connection, or of its last one */
-    uint64_t doubt_ms;   /* as the hub's, for this tab alone */
-    uint64_t call;       /* tag of its pending call; 0: none */
-    uint64_t heard_ms;   /* time of its last echo or TabOpen */
-    /* when the newest answered ping was sent, or TabOpen came; 0: already used
-     * as a sign of life */
-    uint64_t alive_ms;
-    /* when the oldest unanswered ping was sent; 0: none */
-    uint64_t unanswered_ms;
-    /* The tab may believe until then that it leads: the latest end of a right
-     * that this relay has sent it in a Grant or Ping. */
-    uint64_t right_until_ms;
-    /* The same for a right that the tab got over an earlier connection, to this
-     * relay or another. */
-    uint64_t inherited_until_ms;
-    uint64_t last_will_ms; /* when TabUpdate set `state` */
-    /* until then, an event about its device may follow one about its group */
-    uint64_t settling_ms;
-    char *features; /* each with a blank after it; owned; NULL: none */
+    uint64_t parked_ms; /* when the tab lost its connection */
+
+    struct tab_state state;
+    struct tab_attachment attachment;
+    struct tab_call call;
+    struct tab_liveness liveness;
+    struct tab_right right;
+    struct tab_capabilities capabilities;
+    struct tab_last_will last_will;
+
     struct lead lead[HUB_LEVELS];
+    /* Until this time, the hub doesn't grant the group without the device,
+     * because the cluster's event about the other scope may still follow. */
+    uint64_t settling_ms;
+
+    /* For a parked tab, the timer ends the wait for its client. For a tab that
+     * has left, it delays the next call. A connected tab has no timer. */
+    uint32_t timer;
+    uint32_t number; /* the client's number for the tab on its connection */
+    uint32_t re;     /* the id of the TabOpen's frame, until it is answered */
+    /* The client draws the secret, and later proves with it that it is the same
+     * tab. */
     uint8_t secret[BATON_SECRET_BYTES];
-    int32_t capabilities[HUB_CAPABILITIES]; /* by key - 1 */
-    uint16_t known;   /* bit key - 1 for each known capability; HUB_OBSERVER */
-    uint16_t changed; /* the same bits, not sent to the cluster yet */
-    uint32_t number;  /* the client's number for it */
-    uint32_t re;      /* the request that opened it, until it's answered */
-    uint32_t rtt_ms;  /* smoothed */
-    struct correlation correlation; /* for its next call */
-    struct bytes state;             /* for its successor; owned */
-    bool observer;
-    bool idle[HUB_LEVELS];   /* it has no work for that scope */
-    bool paused[HUB_LEVELS]; /* it was idle, and the cluster may not know */
-    bool features_changed;
-    bool plain;     /* the cluster has refused its idle scopes or features */
-    bool slot;      /* a contender; its device isn't the connection's */
-    bool throttled; /* its refused update waits for its next echo */
-    bool late;      /* its browser's timers run late */
-    /* its token doesn't let it lead, so it takes over no existing session,
-     * which might lead */
+    /* The tab contends for a slot (hub_tab.c), so `device` is the slot and not
+     * the connection's device. */
+    bool is_contender;
+    /* The token doesn't allow leading. So the tab attaches no session that it
+     * brings or finds by name, because that session might hold a baton. */
     bool restricted;
-    /* false: the client left; the tab only waits for its session's end */
-    bool wanted;
-    /* the client said goodbye: close the session wherever it is; after a mere
-     * disconnect it may continue at another relay */
-    bool goodbye;
-    bool held; /* the session is on our lease */
-    /* an open or attach may have succeeded though its answer was lost */
-    bool unsure;
-    bool conflict; /* `session` belongs to a tab with our name */
-    /* `session` may be another user's (hub_owner.h) */
-    bool unchecked;
-    bool resumed;
-    /* The next three are about late goodbyes (hub_session.c). */
-    bool reopened;  /* the cluster has marked its session */
-    bool reopening; /* the cluster is still to mark it; grants wait for that */
-    /* it came from another connection, and its goodbye needs an echo first */
-    bool awaits_echo;
-    bool meant;  /* a receiver of the current message */
-    bool queued; /* its next call waits for its turn */
+    bool resumed; /* the tab or its session existed before the last TabOpen */
+    bool meant;   /* scratch for messages/: the tab gets the current message */
     char name[];
 };
 
 /* --- hub_tab.c ------------------------------------------------------------ */
 extern const char hub_name_in_use[]; /* the message of a name conflict */
-/* False: refused, and the client has its answer. hub_lead_again() later reports
- * what the tab leads. */
+/* False: refused, and the client has its answer. hub_lead_resend() later
+ * reports what the tab leads. */
 bool hub_tab_open(struct hub *h, struct browser_conn *c,
                   const Pb__TabOpen *open, uint32_t re);
 /* Returns NULL, or the fault in the capabilities. Then none of them is taken,
@@ -117,7 +162,7 @@ void hub_tab_end(struct hub *h, struct tab *t, enum baton_status status,
 /* Keeps a tab whose connection is gone, for a while. */
 void hub_tab_park(struct hub *h, struct tab *t);
 void hub_tab_due(struct hub *h, struct tab *t);
-void hub_tab_tell(struct hub *h, struct tab *t);
+void hub_tab_send_state(struct hub *h, struct tab *t);
 /* Continues to close the session of a tab that has left, or frees the tab if it
  * has none. */
 void hub_tab_free_if_idle(struct hub *h, struct tab *t);

@@ -121,7 +121,7 @@ static void a_grant_behind_a_late_move_reaches_the_tab(void **state)
     kit_wait(k, 1000);
     const struct tab *t = map_get(&k->hub->sessions.by_id, PHONE_SESSION);
     assert_non_null(t);
-    assert_true(t->lead[HUB_DEVICE].told);
+    assert_true(t->lead[HUB_DEVICE].announced);
 }
 
 static void an_earlier_connection_doesnt_take_the_tab(void **state)

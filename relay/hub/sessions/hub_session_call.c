@@ -20,7 +20,8 @@ static bool must_wait(const struct tab *t)
         return false;
     }
     for (const struct tab *o = t->device->tabs; o != NULL; o = o->device_next) {
-        if (o != t && !o->wanted && strcmp(o->name, t->name) == 0) {
+        if (o != t && !tab_is_open(&o->state) &&
+            strcmp(o->name, t->name) == 0) {
             return true;
         }
     }
@@ -34,16 +35,20 @@ static bool must_wait(const struct tab *t)
  * after the cluster was away. */
 static bool is_here(const struct hub *h, const struct tab *t)
 {
-    return t->alive_ms != 0 &&
-           t->alive_ms >= max_u64(h->sessions.doubt_ms, t->doubt_ms);
+    return t->liveness.alive_ms != 0 &&
+           t->liveness.alive_ms >=
+               max_u64(h->sessions.doubt_ms, t->liveness.doubt_ms);
 }
 
-void hub_session_doubt(struct hub *h, const struct tab *t)
+void hub_session_ping_if_needed(struct hub *h, const struct tab *t)
 {
     struct browser_conn *c = t->conn;
-    const uint64_t doubt_ms = max_u64(h->sessions.doubt_ms, t->doubt_ms);
-    if (c != NULL && (!t->held || t->since == 0) && !is_here(h, t) &&
-        (t->unanswered_ms == 0 ||
+    const uint64_t doubt_ms =
+        max_u64(h->sessions.doubt_ms, t->liveness.doubt_ms);
+    if (c != NULL &&
+        (!tab_is_attached(&t->state) || t->attachment.since == 0) &&
+        !is_here(h, t) &&
+        (t->liveness.unanswered_ms == 0 ||
          c->ping_ms[c->pings % HUB_PINGS] < doubt_ms)) {
         c->next_ping_ms =
             min_u64(c->next_ping_ms, max_u64(h->now_ms, doubt_ms));
@@ -53,7 +58,7 @@ void hub_session_doubt(struct hub *h, const struct tab *t)
 
 static enum hub_call_type call_to_attach(const struct tab *t)
 {
-    return t->unchecked ? HUB_SESSION : HUB_ATTACH;
+    return tab_is_unchecked(&t->state) ? HUB_SESSION : HUB_ATTACH;
 }
 
 /* Picks the call that ends the session of a tab without a client. The session
@@ -61,19 +66,21 @@ static enum hub_call_type call_to_attach(const struct tab *t)
 static bool next_to_end(const struct hub *h, const struct tab *t,
                         enum hub_call_type *out)
 {
-    if (t->held || (t->unsure && t->session != 0)) {
+    if (tab_may_be_attached(&t->state)) {
         *out = HUB_CLOSE;
         return true;
     }
-    *out = t->unsure ? HUB_OPEN : call_to_attach(t);
-    return t->unsure || (t->goodbye && t->session != 0 && is_here(h, t));
+    *out = tab_is_in_doubt(&t->state) ? HUB_OPEN : call_to_attach(t);
+    return tab_is_in_doubt(&t->state) ||
+           (tab_said_goodbye(&t->state) && t->state.session != 0 &&
+            is_here(h, t));
 }
 
 /* True if a tab of the connection has a session, so its contenders may, too. */
 static bool admits_contenders(const struct browser_conn *c)
 {
     const struct tab *t = c->tabs;
-    while (t != NULL && (t->slot || !t->held)) {
+    while (t != NULL && (t->is_contender || !tab_is_attached(&t->state))) {
         t = t->conn_next;
     }
     return t != NULL;
@@ -82,30 +89,32 @@ static bool admits_contenders(const struct browser_conn *c)
 bool hub_session_next(const struct hub *h, const struct tab *t,
                       enum hub_call_type *out)
 {
-    if (t->call != 0) {
+    if (t->call.tag != 0) {
         return false;
     }
-    if (!t->wanted) {
+    if (!tab_is_open(&t->state)) {
         return t->timer == 0 && next_to_end(h, t, out);
     }
-    if (t->held && t->since == 0 && t->conn != NULL && is_here(h, t)) {
+    if (tab_is_attached(&t->state) && t->attachment.since == 0 &&
+        t->conn != NULL && is_here(h, t)) {
         *out = HUB_ATTACH;
         return true;
     }
-    if (t->held) {
-        *out = t->changed != 0 ? HUB_UPDATE : HUB_FEATURES;
-        return t->changed != 0 || (t->features_changed && !t->plain);
+    if (tab_is_attached(&t->state)) {
+        *out = t->capabilities.changed != 0 ? HUB_UPDATE : HUB_FEATURES;
+        return t->capabilities.changed != 0 ||
+               (t->capabilities.features_changed && !t->capabilities.withheld);
     }
-    *out = t->session != 0 ? call_to_attach(t) : HUB_OPEN;
+    *out = t->state.session != 0 ? call_to_attach(t) : HUB_OPEN;
     /* A disconnected client may be at another relay by now. */
     return t->conn != NULL && is_here(h, t) && !must_wait(t) &&
-           (!t->slot || admits_contenders(t->conn));
+           (!t->is_contender || admits_contenders(t->conn));
 }
 
 void hub_correlate(const struct hub *h, struct tab *t)
 {
     if (h->correlation.known) {
-        t->correlation = h->correlation;
+        t->call.correlation = h->correlation;
     }
 }
 
@@ -113,17 +122,18 @@ void hub_session_schedule(struct hub *h, struct tab *t)
 {
     enum hub_call_type type;
     hub_correlate(h, t);
-    if (t->queued) {
+    if (t->call.queued) {
         return;
     }
     if (!hub_session_next(h, t, &type)) {
-        hub_session_doubt(h, t);
+        hub_session_ping_if_needed(h, t);
         /* The frame led to no call, unless one is still pending. */
-        t->correlation.known =
-            t->correlation.known && (t->call != 0 || !t->held);
+        t->call.correlation.known =
+            t->call.correlation.known &&
+            (t->call.tag != 0 || !tab_is_attached(&t->state));
         return;
     }
-    t->queued = true;
+    t->call.queued = true;
     const struct pending_call c = {
         .class = CALLS_SESSIONS, .tab = t, .group = t->user};
     (void)hub_call(h, &c);
@@ -133,7 +143,7 @@ void hub_slots_admit(struct hub *h, const struct browser_conn *c)
 {
     for (struct tab *t = c->tabs; c->slots_n > 0 && t != NULL;
          t = t->conn_next) {
-        if (t->slot && !t->held) {
+        if (t->is_contender && !tab_is_attached(&t->state)) {
             hub_session_schedule(h, t);
         }
     }

@@ -2,7 +2,7 @@
  *
  * A cluster that isn't upgraded refuses both. The hub then leaves them out for
  * a while, and each tab that may lead is chosen for both scopes. */
-#include "relay/hub/sessions/hub_work.h"
+#include "relay/hub/sessions/hub_capabilities.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +14,7 @@
 
 static bool is_plain(const struct hub *h)
 {
-    return h->now_ms < h->sessions.plain_until_ms;
+    return h->now_ms < h->sessions.old_cluster_until_ms;
 }
 
 /* --- idle scopes ---------------------------------------------------------- */
@@ -25,17 +25,17 @@ static bool is_plain(const struct hub *h)
 static void set_idle(struct tab *t, enum hub_level level, bool idle)
 {
     struct lead *l = &t->lead[level];
-    if (idle == t->idle[level]) {
+    if (idle == t->capabilities.idle[level]) {
         return;
     }
-    t->idle[level] = idle;
-    t->paused[level] = t->paused[level] || idle;
-    t->known |= HUB_IDLE;
-    t->changed |= HUB_IDLE;
+    t->capabilities.idle[level] = idle;
+    t->capabilities.paused[level] = t->capabilities.paused[level] || idle;
+    t->capabilities.known |= HUB_IDLE;
+    t->capabilities.changed |= HUB_IDLE;
     l->idle = l->idle || (idle && l->epoch != 0);
 }
 
-void hub_work_idle(struct tab *t, bool device, bool group)
+void hub_idle_set(struct tab *t, bool device, bool group)
 {
     set_idle(t, HUB_DEVICE, device);
     set_idle(t, HUB_GROUP, group);
@@ -44,17 +44,17 @@ void hub_work_idle(struct tab *t, bool device, bool group)
 /* Without the cluster's new grant, the tab works under the one it has. */
 static void go_plain(struct hub *h, struct tab *t)
 {
-    t->plain = true;
+    t->capabilities.withheld = true;
     for (int i = 0; i < HUB_LEVELS; i++) {
-        t->paused[i] = false;
-        if (t->lead[i].idle && !t->idle[i]) {
+        t->capabilities.paused[i] = false;
+        if (t->lead[i].idle && !t->capabilities.idle[i]) {
             t->lead[i].idle = false;
-            hub_level_again(h, t, (Pb__Level)(i + 1));
+            hub_level_resend(h, t, (Pb__Level)(i + 1));
         }
     }
 }
 
-void hub_work_fill(struct hub *h, struct pending_call *call,
+void hub_idle_fill(struct hub *h, struct pending_call *call,
                    struct hub_call *out)
 {
     struct tab *t = call->tab;
@@ -63,7 +63,7 @@ void hub_work_fill(struct hub *h, struct pending_call *call,
         return;
     }
     for (int i = 0; i < HUB_LEVELS; i++) {
-        call->idle[i] = t->idle[i] || t->paused[i];
+        call->idle[i] = t->capabilities.idle[i] || t->capabilities.paused[i];
         /* A new session has work unless it says otherwise. */
         if (call->idle[i] || call->type == HUB_UPDATE) {
             call->modern = true;
@@ -78,7 +78,7 @@ void hub_work_fill(struct hub *h, struct pending_call *call,
 
 /* --- features ------------------------------------------------------------- */
 
-const char *hub_features_fault(char *const *names, size_t n)
+const char *hub_features_error(char *const *names, size_t n)
 {
     return features_are_valid(names, n)
                ? NULL
@@ -86,29 +86,33 @@ const char *hub_features_fault(char *const *names, size_t n)
                  "digits or _.:-, and 128 bytes in all";
 }
 
-void hub_work_features(struct tab *t, char *const *names, size_t n)
+void hub_features_set(struct tab *t, char *const *names, size_t n)
 {
     char all[FEATURES_BYTES_MAX + 1] = "";
     char *end = all;
     for (size_t i = 0; i < n; i++) {
         end = stpcpy(stpcpy(end, names[i]), " ");
     }
-    if (strcmp(all, t->features == NULL ? "" : t->features) == 0) {
+    if (strcmp(all, t->capabilities.features == NULL
+                        ? ""
+                        : t->capabilities.features) == 0) {
         return;
     }
-    free(t->features);
-    t->features = n == 0 ? NULL : strdup(all);
-    ASSERT(n == 0 || t->features != NULL);
-    t->features_changed = true;
+    free(t->capabilities.features);
+    t->capabilities.features = n == 0 ? NULL : strdup(all);
+    ASSERT(n == 0 || t->capabilities.features != NULL);
+    t->capabilities.features_changed = true;
 }
 
 void hub_features_fill(struct hub *h, struct pending_call *call,
                        struct hub_call *out)
 {
     struct tab *t = call->tab;
-    t->features_changed = false;
+    t->capabilities.features_changed = false;
     call->modern = true;
-    (void)stpcpy(h->text, t->features == NULL ? "" : t->features);
+    (void)stpcpy(h->text, t->capabilities.features == NULL
+                              ? ""
+                              : t->capabilities.features);
     out->features = h->sessions.shown_features;
     for (char *at = h->text; *at != '\0'; at++) {
         h->sessions.shown_features[out->features_n] = at;
@@ -120,52 +124,55 @@ void hub_features_fill(struct hub *h, struct pending_call *call,
 
 /* --- the session ---------------------------------------------------------- */
 
-void hub_work_resumed(struct tab *t)
+void hub_capabilities_resend(struct tab *t)
 {
     const struct hub_group *g = t->device->group;
     const uint32_t knows = t->conn == NULL ? 0 : t->conn->features;
     /* Its former relay may have reported what the tab has taken back since. */
     if ((knows & PB__FEATURE__FEATURE_IDLE_SCOPES) != 0) {
-        t->known |= HUB_IDLE;
+        t->capabilities.known |= HUB_IDLE;
     }
-    t->features_changed = t->features != NULL ||
-                          group_tab_has_features(g->cached, t->session) ||
-                          (!group_ready(g->cached) &&
-                           (knows & PB__FEATURE__FEATURE_APP_FEATURES) != 0);
+    t->capabilities.features_changed =
+        t->capabilities.features != NULL ||
+        group_tab_has_features(g->cached, t->state.session) ||
+        (!group_ready(g->cached) &&
+         (knows & PB__FEATURE__FEATURE_APP_FEATURES) != 0);
+    t->capabilities.changed = t->capabilities.known;
 }
 
-bool hub_work_done(struct hub *h, const struct pending_call *call,
-                   const struct baton_reply *r)
+bool hub_capabilities_done(struct hub *h, const struct pending_call *call,
+                           const struct baton_reply *r)
 {
     struct tab *t = call->tab;
     if (call->modern &&
         (r->status == BATON_INVALID || r->status == BATON_UNSUPPORTED)) {
-        h->sessions.plain_until_ms = h->now_ms + PLAIN_MS;
-        t->changed = t->known;
-        t->features_changed = t->features_changed || call->type == HUB_FEATURES;
+        h->sessions.old_cluster_until_ms = h->now_ms + PLAIN_MS;
+        t->capabilities.changed = t->capabilities.known;
+        t->capabilities.features_changed =
+            t->capabilities.features_changed || call->type == HUB_FEATURES;
         go_plain(h, t);
         return true;
     }
     if (call->type == HUB_FEATURES && status_is_temporary(r->status)) {
-        t->features_changed = true;
+        t->capabilities.features_changed = true;
     }
     for (int i = 0; i < HUB_LEVELS; i++) {
         if (call->idle[i] && r->status == BATON_OK) {
-            t->paused[i] = false;
+            t->capabilities.paused[i] = false;
         }
-        if (call->idle[i] && !t->idle[i] &&
+        if (call->idle[i] && !t->capabilities.idle[i] &&
             (r->status == BATON_OK || status_is_temporary(r->status))) {
-            t->changed |= HUB_IDLE;
+            t->capabilities.changed |= HUB_IDLE;
         }
     }
     return false;
 }
 
-void hub_work_again(struct hub *h, struct tab *t)
+void hub_capabilities_retry(struct hub *h, struct tab *t)
 {
-    if (t->plain && !is_plain(h)) {
-        t->plain = false;
-        t->changed |= t->known & HUB_IDLE;
+    if (t->capabilities.withheld && !is_plain(h)) {
+        t->capabilities.withheld = false;
+        t->capabilities.changed |= t->capabilities.known & HUB_IDLE;
         hub_session_schedule(h, t);
     }
 }

@@ -1,6 +1,6 @@
 /* Brings a tab's session in the cluster to the state that its client wants, by
- * one call at a time. hub_job.c chooses the call, and this file takes the
- * answers and the session's events.
+ * one call at a time. hub_session_call.c chooses the call, and this file takes
+ * the answers and the session's events.
  *
  * A hello or an ATTACH can be late, and must not take the session from a later
  * connection. So each connection attaches the session, and names the attachment
@@ -28,15 +28,15 @@
 /* Pings of this millisecond may have left before the cluster's answer came. */
 static void doubt_tab(const struct hub *h, struct tab *t, uint32_t attachment)
 {
-    t->attachment = attachment;
-    t->doubt_ms = h->now_ms + 1;
+    t->attachment.number = attachment;
+    t->liveness.doubt_ms = h->now_ms + 1;
 }
 
 static void let_go(struct hub *h, struct tab *t)
 {
-    if (t->held) {
-        t->held = false;
-        (void)map_take(&h->sessions.by_id, t->session, t);
+    if (tab_is_attached(&t->state)) {
+        tab_state_detach(&t->state);
+        (void)map_take(&h->sessions.by_id, t->state.session, t);
     }
 }
 
@@ -48,15 +48,13 @@ static void hold(struct hub *h, struct tab *t, uint64_t session)
         /* It had our secret, so both are the same tab. */
         hub_lead_drop(h, other, "another tab took over the session");
         let_go(h, other);
-        other->session = 0;
-        if (other->wanted) {
+        tab_state_forget_session(&other->state);
+        if (tab_is_open(&other->state)) {
             hub_tab_end(h, other, BATON_CONFLICT,
                         "another connection took over the tab's session");
         }
     }
-    t->held = true;
-    t->unsure = false;
-    t->session = session;
+    tab_state_attach(&t->state, session);
     map_put(&h->sessions.by_id, session, t);
 }
 
@@ -64,7 +62,7 @@ static void hold(struct hub *h, struct tab *t, uint64_t session)
  * it. */
 static void tell_held(struct hub *h, struct tab *t)
 {
-    hub_tab_tell(h, t);
+    hub_tab_send_state(h, t);
     if (t->conn != NULL) {
         hub_deferred_send(h, t->conn);
     }
@@ -72,60 +70,71 @@ static void tell_held(struct hub *h, struct tab *t)
 
 /* --- answers -------------------------------------------------------------- */
 
-/* Only an answer of the cluster resolves what happened to an earlier call. */
-static bool stays_unsure(const struct tab *t, enum baton_status status)
+/* A temporary failure says nothing about earlier calls, so a doubt stays. */
+static void update_doubt(struct tab *t, enum baton_status status)
 {
-    return status == BATON_UNKNOWN ||
-           (t->unsure && status_is_temporary(status));
+    if (status == BATON_UNKNOWN) {
+        tab_state_doubt(&t->state);
+    } else if (!status_is_temporary(status)) {
+        tab_state_resolve(&t->state);
+    }
 }
 
+/* An OPEN has found another session under the tab's name. If the tab is in
+ * doubt, that session may be the result of its own earlier OPEN. So the doubt
+ * stays in the two branches that leave this question open. */
+static void open_conflicted(struct hub *h, struct tab *t,
+                            const struct baton_reply *r,
+                            struct hub_refusal *out)
+{
+    const uint64_t existing = r->detail > 0 ? (uint64_t)r->detail : 0;
+    if (tab_is_attached(&t->state) && existing == t->state.session) {
+        /* The session's events have arrived before this answer. */
+        tab_state_resolve(&t->state);
+    } else if (tab_is_open(&t->state) && t->restricted) {
+        out->status = BATON_CONFLICT;
+        out->message = hub_name_in_use;
+    } else if (tab_is_open(&t->state) && existing != 0) {
+        tab_state_begin_conflict(&t->state, existing);
+        doubt_tab(h, t, HUB_FIRST_ATTACHMENT);
+    } else if (existing != 0 && map_get(&h->sessions.by_id, existing) == NULL) {
+        /* The tab has left, so a CLOSE follows. That is safe even for another
+         * relay's session, because the cluster then refuses the CLOSE. */
+        hold(h, t, existing);
+    } else {
+        tab_state_resolve(&t->state);
+        out->status = r->status;
+        out->message = r->message;
+    }
+}
+
+/* Takes the answer to an OPEN, and sets *out if the tab must end. EXPIRED is
+ * about the relay's lease, so the call is retried on the next lease. */
 static void opened(struct hub *h, struct tab *t, const struct baton_reply *r,
                    struct hub_refusal *out)
 {
-    const uint64_t other = r->detail > 0 ? (uint64_t)r->detail : 0;
-    const bool was_unsure = t->unsure;
-    t->unsure = stays_unsure(t, r->status);
+    if (r->status == BATON_CONFLICT) {
+        open_conflicted(h, t, r, out);
+        return;
+    }
+    update_doubt(t, r->status);
     if (r->status == BATON_OK) {
         h->counts.opened++;
         t->resumed = false;
         hold(h, t, r->id);
         tell_held(h, t);
-    } else if (r->status == BATON_CONFLICT && t->held && other == t->session) {
-        return; /* its events came first */
-    } else if (r->status == BATON_CONFLICT && t->wanted && t->restricted) {
-        t->unsure = was_unsure; /* it may be one of ours that must be closed */
-        out->status = BATON_CONFLICT;
-        out->message = hub_name_in_use;
-    } else if (r->status == BATON_CONFLICT && t->wanted && other != 0) {
-        /* Usually the same tab, which reconnected without its session id.
-         * Attaching with our secret will show it. */
-        t->session = other;
-        t->conflict = true;
-        doubt_tab(h, t, HUB_FIRST_ATTACHMENT);
-        t->unsure = was_unsure; /* until then it may be one of ours */
-    } else if (r->status == BATON_CONFLICT && other != 0 &&
-               map_get(&h->sessions.by_id, other) == NULL) {
-        /* An earlier call opened it, or it belongs to another tab; then closing
-         * it is refused. */
-        hold(h, t, other);
     } else if (!status_is_temporary(r->status) && r->status != BATON_EXPIRED) {
         out->status = r->status;
         out->message = r->message;
     }
 }
 
-static void report_all(struct tab *t)
-{
-    hub_work_resumed(t);
-    t->changed = t->known;
-}
-
 static void resume(struct hub *h, struct tab *t)
 {
-    hold(h, t, t->session);
+    hold(h, t, t->state.session);
     t->resumed = true;
-    t->conflict = false;
-    report_all(t);
+    tab_state_end_conflict(&t->state);
+    hub_capabilities_resend(t);
     h->counts.resumed++;
     tell_held(h, t);
 }
@@ -138,28 +147,31 @@ static void attached(struct hub *h, struct tab *t, const struct baton_reply *r,
         return;
     }
     /* Its events came first, or it only has a new connection. */
-    if (t->held && r->status != BATON_OK) {
-        t->alive_ms = 0; /* the next sign of life repeats the call */
-    } else if (t->held && t->doubt_ms != 0) {
-        report_all(t); /* another relay may have had it meanwhile */
+    if (tab_is_attached(&t->state) && r->status != BATON_OK) {
+        t->liveness.alive_ms = 0; /* the next sign of life repeats the call */
+    } else if (tab_is_attached(&t->state) && t->liveness.doubt_ms != 0) {
+        hub_capabilities_resend(
+            t); /* another relay may have had it meanwhile */
     }
-    if (t->held) {
+    if (tab_is_attached(&t->state)) {
         return;
     }
-    t->unsure = stays_unsure(t, r->status);
+    update_doubt(t, r->status);
     if (r->status == BATON_OK) {
         resume(h, t);
     } else if (status_is_temporary(r->status) || r->status == BATON_EXPIRED) {
         /* After a goodbye, close the session wherever it is; otherwise wait for
          * a new sign of life. */
-        t->alive_ms = t->wanted ? 0 : t->alive_ms;
-    } else if (t->conflict && r->status == BATON_NOT_ALLOWED) {
+        t->liveness.alive_ms =
+            tab_is_open(&t->state) ? 0 : t->liveness.alive_ms;
+    } else if (tab_is_found_by_name(&t->state) &&
+               r->status == BATON_NOT_ALLOWED) {
         out->status = BATON_CONFLICT;
         out->message = hub_name_in_use;
     } else {
         /* The session is gone or was never ours: open a new one. */
-        t->session = 0;
-        t->conflict = false;
+        tab_state_forget_session(&t->state);
+        tab_state_end_conflict(&t->state);
     }
 }
 
@@ -169,7 +181,7 @@ static void refuse_foreign(struct hub *h, struct tab *t)
 {
     struct browser_conn *c = t->conn;
     const struct tab *other = c == NULL ? NULL : c->tabs;
-    while (other != NULL && !other->held) {
+    while (other != NULL && !tab_is_attached(&other->state)) {
         other = other->conn_next;
     }
     /* A later page may only want to say the last user's goodbye. */
@@ -186,7 +198,7 @@ static void refuse_foreign(struct hub *h, struct tab *t)
 static void checked(struct hub *h, struct tab *t, const struct baton_reply *r)
 {
     const bool foreign = hub_owner_learn(t, r);
-    if (!t->wanted) {
+    if (!tab_is_open(&t->state)) {
         hub_tab_free_if_idle(h, t);
     } else if (foreign) {
         refuse_foreign(h, t);
@@ -203,21 +215,22 @@ static void note_attachment(struct hub *h, struct tab *t,
                             const struct pending_call *call,
                             const struct baton_reply *r)
 {
-    t->attachment = (uint32_t)r->detail;
-    const bool was_reopening = t->reopening;
-    t->reopened = call->type == HUB_ATTACH && r->epoch != 0;
-    t->reopening = t->reopening && call->type == HUB_ATTACH && !call->reopens;
-    if (t->reopening) {
-        return; /* the call began earlier, so another one follows */
+    t->attachment.number = (uint32_t)r->detail;
+    const bool was_reopening = tab_is_reopening(&t->state);
+    if (was_reopening && call->type == HUB_ATTACH && !call->reopens) {
+        return; /* the call is older than the reopening, so another follows */
     }
-    if (call->serial == t->serial) {
-        t->since = r->revision;
+    /* The answer to an ATTACH reports the session's mark in `epoch`. */
+    tab_state_end_reopening(&t->state,
+                            call->type == HUB_ATTACH && r->epoch != 0);
+    if (call->serial == t->attachment.conn_serial) {
+        t->attachment.since = r->revision;
     }
-    if (was_reopening && t->held) {
+    if (was_reopening && tab_is_attached(&t->state)) {
         hub_lead_begin(h, t);
     }
     if (t->conn != NULL) {
-        hub_activity_since(h, t->conn, t->since);
+        hub_activity_since(h, t->conn, t->attachment.since);
     }
 }
 
@@ -229,13 +242,15 @@ static void throttled(struct hub *h, struct tab *t,
                       const struct baton_reply *r)
 {
     static const struct baton_reply busy = {.status = BATON_BUSY};
-    (void)hub_work_done(h, call, &busy);
-    t->changed = t->known;
-    if (t->wanted && call->type == HUB_OPEN && !t->held) {
+    (void)hub_capabilities_done(h, call, &busy);
+    t->capabilities.changed = t->capabilities.known;
+    if (tab_is_open(&t->state) && call->type == HUB_OPEN &&
+        !tab_is_attached(&t->state)) {
         hub_tab_end(h, t, r->status, r->message);
-    } else if (t->wanted) {
-        t->throttled = true;
-    } else if (call->type == HUB_OPEN && t->unsure && t->timer == 0) {
+    } else if (tab_is_open(&t->state)) {
+        t->call.throttled = true;
+    } else if (call->type == HUB_OPEN && tab_is_in_doubt(&t->state) &&
+               t->timer == 0) {
         heap_put(&h->timers, (struct heap_item){h->now_ms + HUB_AGAIN_MS,
                                                 HUB_TIMER_TAB, &t->timer});
     } else {
@@ -256,7 +271,7 @@ void hub_session_done(struct hub *h, struct tab *t,
         return;
     }
     if (r->status == BATON_UNKNOWN) {
-        h->sessions.unsure_until_ms = h->now_ms + UNSURE_MS;
+        h->sessions.lost_answer_until_ms = h->now_ms + UNSURE_MS;
     }
     if (r->status == BATON_OK &&
         (call->type == HUB_OPEN || call->type == HUB_ATTACH)) {
@@ -265,7 +280,7 @@ void hub_session_done(struct hub *h, struct tab *t,
     struct hub_refusal refusal = {.re = t->re, .status = BATON_OK};
     const bool away = status_is_temporary(r->status);
     /* Nothing happened if an older cluster refused the call. */
-    switch (hub_work_done(h, call, r) ? HUB_FEATURES : call->type) {
+    switch (hub_capabilities_done(h, call, r) ? HUB_FEATURES : call->type) {
     case HUB_FEATURES:
         break;
     case HUB_OPEN:
@@ -277,27 +292,28 @@ void hub_session_done(struct hub *h, struct tab *t,
     case HUB_UPDATE:
         /* Don't repeat a refused update. If the session is gone, an event
          * reports that. */
-        t->changed = away ? t->known : t->changed;
+        t->capabilities.changed =
+            away ? t->capabilities.known : t->capabilities.changed;
         break;
     case HUB_CLOSE:
-        if (t->state.n > 0 && !away && r->status != BATON_OK) {
+        if (t->last_will.state.n > 0 && !away && r->status != BATON_OK) {
             /* The state may exceed the policy's limit. Close the session
              * without it. */
-            free((void *)(uintptr_t)t->state.data);
-            t->state = (struct bytes){0};
+            free((void *)(uintptr_t)t->last_will.state.data);
+            t->last_will.state = (struct bytes){0};
         } else if (!away) {
             let_go(h, t);
-            t->session = 0;
-            t->unsure = false;
+            tab_state_forget_session(&t->state);
+            tab_state_resolve(&t->state);
         }
         break;
     default:
         ASSERT(!"a call that no tab waits for");
     }
     if (refusal.status != BATON_OK) {
-        t->session = 0;
+        tab_state_forget_session(&t->state);
     }
-    if (!t->wanted) {
+    if (!tab_is_open(&t->state)) {
         hub_tab_free_if_idle(h, t);
     } else if (refusal.status != BATON_OK) {
         hub_tab_end(h, t, refusal.status, refusal.message);
@@ -325,8 +341,10 @@ static struct tab *find_waiting(struct hub *h, const struct baton_event *e)
         group == NULL ? NULL : hub_device_find(h, group, e->device);
     struct tab *t = d == NULL ? NULL : d->tabs;
     while (t != NULL &&
-           (t->held || t->unchecked || strcmp(t->name, e->tab) != 0 ||
-            (!t->unsure && (t->call == 0 || t->session != e->session)))) {
+           (tab_is_attached(&t->state) || tab_is_unchecked(&t->state) ||
+            strcmp(t->name, e->tab) != 0 ||
+            (!tab_is_in_doubt(&t->state) &&
+             (t->call.tag == 0 || t->state.session != e->session)))) {
         t = t->device_next;
     }
     return t;
@@ -338,7 +356,7 @@ static struct tab *hold_early(struct hub *h, const struct baton_event *e)
     if (t == NULL) {
         return NULL;
     }
-    if (t->session == e->session) {
+    if (t->state.session == e->session) {
         resume(h, t);
     } else {
         hold(h, t, e->session);
@@ -355,7 +373,7 @@ void hub_session_event(struct hub *h, const struct baton_event *e)
         e->type == BATON_SESSION_CLOSED || e->type == BATON_SESSION_TAKEN;
     if (t == NULL && !ends &&
         (h->classes[CALLS_SESSIONS].out > 0 ||
-         h->now_ms < h->sessions.unsure_until_ms)) {
+         h->now_ms < h->sessions.lost_answer_until_ms)) {
         t = hold_early(h, e);
     }
     if (t == NULL) {
@@ -366,33 +384,33 @@ void hub_session_event(struct hub *h, const struct baton_event *e)
     }
     if (!ends) {
         if (hub_lead_event(h, t, e)) {
-            hub_tab_tell(h, t);
+            hub_tab_send_state(h, t);
         }
         return;
     }
     let_go(h, t);
-    if (!t->wanted) {
-        t->unsure = false;
+    if (!tab_is_open(&t->state)) {
+        tab_state_resolve(&t->state);
         heap_drop(&h->timers, &t->timer);
         hub_tab_free_if_idle(h, t);
         return;
     }
     hub_lead_drop(h, t, "the session has ended");
     if (e->type == BATON_SESSION_TAKEN && t->conn != NULL &&
-        (t->since == 0 || t->since > e->revision)) {
+        (t->attachment.since == 0 || t->attachment.since > e->revision)) {
         /* An earlier connection's attach may have come just before ours. If
          * ours has succeeded, the session's grants follow without another call.
          */
-        if (t->since != 0) {
-            t->unsure = true;
-            h->sessions.unsure_until_ms = h->now_ms + UNSURE_MS;
+        if (t->attachment.since != 0) {
+            tab_state_doubt(&t->state);
+            h->sessions.lost_answer_until_ms = h->now_ms + UNSURE_MS;
         }
-        doubt_tab(h, t, t->attachment);
+        doubt_tab(h, t, t->attachment.number);
         hub_session_schedule(h, t);
         return;
     }
     if (e->type == BATON_SESSION_TAKEN) {
-        t->session = 0;
+        tab_state_forget_session(&t->state);
         hub_tab_end(h, t, BATON_CONFLICT, "the tab moved to another relay");
         return;
     }
